@@ -14,7 +14,8 @@ import (
 
 // use is the externally visible access of one transaction to one key.
 type use struct {
-	txn, key int32
+	txn int32
+	key int32
 	// readVersion is the version that the transaction read. For a list, it is the number of
 	// versions that precede the read. For a register, it is the index of the writing transaction
 	// plus 1, or 0 if the key was absent. It is none if the transaction did not read the key, or
@@ -26,7 +27,10 @@ type use struct {
 }
 
 // version is the state of a list after one transaction. Its elements end at index end.
-type version struct{ txn, end int32 }
+type version struct {
+	txn int32
+	end int32
+}
 
 // list holds the inferred version order of one key.
 type list struct {
@@ -72,8 +76,10 @@ type analysis struct {
 	ambiguityReason string
 	// accesses holds the last transaction that accessed each key.
 	accesses []keyAccess
-	// begins and ends cache the results of byTime.
-	begins, ends []int32
+	// begins caches the first result of byTime.
+	begins []int32
+	// ends caches the second result of byTime.
+	ends []int32
 	// newer holds the write orders inferred from visibility, which apply to causal consistency and
 	// all levels with session order. It is used only for registers.
 	newer []inferredEdge
@@ -87,29 +93,30 @@ type analysis struct {
 	writesOnly bool
 }
 
+// newAnalysis returns the complete analysis of h.
 func newAnalysis(h *History) *analysis { return analyze(pack(h), false) }
 
 // analyze finds the versions of each key and their uses. With writesOnly, reads of lists only
 // establish the order of the elements.
 func analyze(p *packed, writesOnly bool) *analysis {
-	j := &analysis{packed: p, committed: make([]bool, len(p.h.Txns)), onlyInternal: true, writesOnly: writesOnly}
-	j.excluded = make([]bool, len(j.keys))
-	j.accesses = make([]keyAccess, len(j.keys))
+	an := &analysis{packed: p, committed: make([]bool, len(p.h.Txns)), onlyInternal: true, writesOnly: writesOnly}
+	an.excluded = make([]bool, len(an.keys))
+	an.accesses = make([]keyAccess, len(an.keys))
 	if p.h.Lists {
-		j.lists = make([]list, len(j.keys))
-		j.markCommitted(j.extendList)
-		for k := range j.lists {
-			if !j.excluded[k] {
-				j.splitIntoVersions(int32(k))
+		an.lists = make([]list, len(an.keys))
+		an.markCommitted(an.extendList)
+		for k := range an.lists {
+			if !an.excluded[k] {
+				an.splitIntoVersions(int32(k))
 			}
 		}
-		j.collectUses(j.listRead)
+		an.collectUses(an.listRead)
 	} else {
-		j.markOverwritten()
-		j.markCommitted(j.traceRegisterRead)
-		j.collectUses(j.registerRead)
+		an.markOverwritten()
+		an.markCommitted(an.traceRegisterRead)
+		an.collectUses(an.registerRead)
 	}
-	return j
+	return an
 }
 
 // markCommitted determines which transactions committed. It calls visitRead for each read with a
@@ -118,18 +125,21 @@ func analyze(p *packed, writesOnly bool) *analysis {
 func (an *analysis) markCommitted(visitRead func(t int32, i int, see func(int32))) {
 	queue := make([]int32, 0, len(an.committed))
 	an.seenBy = make([]int32, len(an.committed))
-	by := none
+	by := none // the index in an.ops of the read that is being visited
 	see := func(w int32) {
 		if !an.committed[w] {
-			an.committed[w], an.seenBy[w] = true, by
+			an.committed[w] = true
+			an.seenBy[w] = by
 			queue = append(queue, w)
 		}
 	}
+
 	for t := range an.committed {
 		if an.h.Txns[t].Outcome == checker.Ok {
 			see(int32(t))
 		}
 	}
+
 	// The queue grows during the loop: a transaction that was observed has committed, so its own
 	// reads count too.
 	for n := 0; n < len(queue); n++ {
@@ -154,10 +164,12 @@ func (an *analysis) collectUses(read func(t int32, i int, c *keyAccess)) {
 			case !an.committed[t] || an.excluded[o.key]:
 			case o.write != none:
 				c := an.trackAccess(t, o.key)
-				c.writeCount, c.last = c.writeCount+1, o.write
+				c.writeCount++
+				c.last = o.write
 				an.uses[c.use-1].wrote = !an.h.Lists || an.writes[o.write].at == 0
 			case an.h.Txns[t].Ops[i].Known && !an.writesOnly:
-				read(t, i, an.trackAccess(t, o.key))
+				c := an.trackAccess(t, o.key)
+				read(t, i, c)
 			}
 		}
 		an.usesOf[t+1] = int32(len(an.uses))

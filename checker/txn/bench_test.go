@@ -35,8 +35,15 @@ func serialHistory(txns, clients, most int, lists bool, seed uint64) *History {
 }
 
 func newSerialGenerator(clients, most int, lists bool, seed uint64) *serialGenerator {
-	p := &serialGenerator{r: rand.New(rand.NewPCG(seed, 2)), h: &History{Lists: lists}, clients: clients, maxWritesPerKey: most, next: 10,
-		writes: map[int]int{}, store: map[int][]string{}}
+	p := &serialGenerator{
+		r:               rand.New(rand.NewPCG(seed, 2)),
+		h:               &History{Lists: lists},
+		clients:         clients,
+		maxWritesPerKey: most,
+		next:            10,
+		writes:          map[int]int{},
+		store:           map[int][]string{},
+	}
 	for k := range p.next {
 		p.keys = append(p.keys, k)
 	}
@@ -48,10 +55,12 @@ func (g *serialGenerator) run(txns int) {
 	done := make([]bool, g.clients)
 	for at, left := 0, 0; len(g.h.Txns) < txns || left > 0; {
 		c := g.r.IntN(g.clients)
-		switch t := open[c] - 1; {
+		t := open[c] - 1
+		switch {
 		case t < 0 && len(g.h.Txns) < txns:
 			g.begin(c, at)
-			open[c], done[c] = len(g.h.Txns), false
+			open[c] = len(g.h.Txns)
+			done[c] = false
 			left++
 			at++
 		case t < 0:
@@ -75,10 +84,12 @@ func (g *serialGenerator) begin(c, at int) {
 		o := Op{Key: strconv.Itoa(k)}
 		if g.r.IntN(2) == 0 {
 			g.writes[k]++
-			if o.Kind = Write; g.h.Lists {
+			o.Kind = Write
+			if g.h.Lists {
 				o.Kind = Append
 			}
-			if o.Value = strconv.Itoa(g.writes[k]); g.writes[k] == g.maxWritesPerKey {
+			o.Value = strconv.Itoa(g.writes[k])
+			if g.writes[k] == g.maxWritesPerKey {
 				g.keys[i] = g.next
 				g.next++
 			}
@@ -105,14 +116,17 @@ func (g *serialGenerator) execute(t int) {
 
 func (g *serialGenerator) end(t int, done bool, at int) {
 	txn := &g.h.Txns[t]
-	if txn.Return, txn.Outcome = world.Time(at), checker.Ok; done {
+	txn.Return = world.Time(at)
+	txn.Outcome = checker.Ok
+	if done {
 		return
 	}
 	txn.Outcome = checker.Unknown
 	if g.r.IntN(2) == 0 {
 		g.execute(t)
 		for i := range txn.Ops {
-			txn.Ops[i].Known, txn.Ops[i].Saw = false, nil
+			txn.Ops[i].Known = false
+			txn.Ops[i].Saw = nil
 		}
 	}
 }

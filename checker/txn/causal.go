@@ -21,7 +21,8 @@ func (an *analysis) checkVisibility(l Level) (decision, *proof) {
 		return no, &proof{graph: g, order: order}
 	}
 	s := &visibility{analysis: an, graph: g, order: order}
-	missed, known := arc{from: none}, true
+	missed := arc{from: none}
+	known := true
 	switch {
 	case l == Causal:
 		missed, known = s.findMissedWrite()
@@ -30,43 +31,38 @@ func (an *analysis) checkVisibility(l Level) (decision, *proof) {
 	default:
 		missed = s.fracturedRegisters()
 	}
+
 	switch {
 	case !known:
 		return unknown, nil
 	case missed.from != none:
 		return no, &proof{graph: g, order: order, missed: &missed}
 	}
+
 	// No read has missed a visible write. It remains to check that the order of the writes is
 	// consistent with visibility: the graph must stay acyclic when those edges are added.
 	newer := newGraph(int(g.txns), false, len(s.newer)+len(g.out))
-	newer.nodes, newer.firstTimeNode = g.nodes, g.firstTimeNode
+	newer.nodes = g.nodes
+	newer.firstTimeNode = g.firstTimeNode
 	for v := range g.nodes {
 		for _, w := range g.successors(v) {
 			newer.add(v, w)
 		}
 	}
-	for k := range an.lists {
-		v := an.lists[k].versions
-		for i := 1; i < len(v); i++ {
-			s.newer = append(s.newer, inferredEdge{arc{from: v[i-1].txn, to: v[i].txn, key: int32(k)}, none})
-		}
-	}
-	for _, u := range an.uses {
-		if an.h.Lists && u.wrote && len(an.lists[u.key].versions) > 0 { // the append was never read
-			v := an.lists[u.key].versions
-			s.newer = append(s.newer, inferredEdge{arc{from: v[len(v)-1].txn, to: u.txn, key: u.key}, none})
-		}
-	}
+
+	s.addAppendOrder()
 	for _, a := range s.newer {
 		newer.add(a.from, a.to)
 	}
 	newer.finalize()
 	order = newer.topologicalOrder(nil)
 	if len(order) < int(newer.nodes) {
-		return no, &proof{graph: newer, order: order, newer: s.newer, visibilityProof: &proof{graph: g, order: s.order}}
+		visible := &proof{graph: g, order: s.order}
+		return no, &proof{graph: newer, order: order, newer: s.newer, visibilityProof: visible}
 	}
 	if l == Causal && !an.h.Lists {
-		an.newer, an.visibilityProof = s.newer, &proof{graph: g, order: s.order}
+		an.newer = s.newer
+		an.visibilityProof = &proof{graph: g, order: s.order}
 	}
 	return yes, nil
 }
@@ -88,6 +84,28 @@ type visibility struct {
 	seen [][]int32
 	// newer collects the write orders that isNewer infers.
 	newer []inferredEdge
+}
+
+// addAppendOrder adds the order of the appends to each list to s.newer.
+func (s *visibility) addAppendOrder() {
+	add := func(from, to, key int32) {
+		s.newer = append(s.newer, inferredEdge{arc: arc{from: from, to: to, key: key}, by: none})
+	}
+	for k := range s.lists {
+		v := s.lists[k].versions
+		for i := 1; i < len(v); i++ {
+			add(v[i-1].txn, v[i].txn, int32(k))
+		}
+	}
+	if !s.h.Lists {
+		return
+	}
+	// An append that was never read follows the last version that was.
+	for _, u := range s.uses {
+		if v := s.lists[u.key].versions; u.wrote && len(v) > 0 {
+			add(v[len(v)-1].txn, u.txn, u.key)
+		}
+	}
 }
 
 // inferredEdge is an edge between two transactions that wrote the same key. Its by field is a
@@ -115,16 +133,22 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 			writers[key] = append(writers[key], t)
 		}
 	}
+
 	for _, all := range writers {
 		slices.SortFunc(all, func(a, b int32) int {
 			return cmp.Or(cmp.Compare(s.chain[a], s.chain[b]), cmp.Compare(s.position[a], s.position[b]))
 		})
 	}
+
 	// For each read, only the last visible writer of each chain needs checking, since it follows
 	// all others in that chain.
 	for i := range s.uses {
 		u := &s.uses[i]
-		for all := writers[u.key]; u.readVersion != none && len(all) > 0; {
+		if u.readVersion == none {
+			continue
+		}
+		for all := writers[u.key]; len(all) > 0; {
+			// all[:n] holds the writers of one chain.
 			chain := s.chain[all[0]]
 			n := 1
 			for n < len(all) && s.chain[all[n]] == chain {
@@ -156,7 +180,8 @@ func (s *visibility) buildChains() {
 	for _, t := range begins {
 		of := last[s.h.Txns[t].Client]
 		if i := slices.IndexFunc(of, func(b int32) bool { return s.endedBefore(b, t) }); i >= 0 {
-			s.chain[t], s.position[t] = s.chain[of[i]], s.position[of[i]]
+			s.chain[t] = s.chain[of[i]]
+			s.position[t] = s.position[of[i]]
 			of[i] = t
 		} else {
 			s.chain[t] = int32(s.chains)
@@ -199,7 +224,7 @@ func (s *visibility) isNewer(t int32, u *use) bool {
 	}
 	read := u.readVersion - 1
 	if read != none && read != t {
-		s.newer = append(s.newer, inferredEdge{arc{from: t, to: read, key: u.key}, u.txn})
+		s.newer = append(s.newer, inferredEdge{arc: arc{from: t, to: read, key: u.key}, by: u.txn})
 		return s.seen != nil && s.seen[t][s.chain[read]] >= s.position[read]
 	}
 	return read == none
@@ -231,7 +256,8 @@ func (an *analysis) versionOf(key, t int32) int32 {
 // transaction but missed a second.
 func (s *visibility) fracturedRegisters() arc {
 	for t := range s.committed {
-		mine, reads := s.usesBy(int32(t)), map[int32]*use{}
+		mine := s.usesBy(int32(t))
+		reads := map[int32]*use{}
 		for i := range mine {
 			reads[mine[i].key] = &mine[i]
 		}
@@ -239,9 +265,10 @@ func (s *visibility) fracturedRegisters() arc {
 			if mine[i].readVersion <= 0 {
 				continue
 			}
-			for _, key := range s.writtenKeys(mine[i].readVersion - 1) {
-				if u := reads[key]; u != nil && u.readVersion != none && s.isNewer(mine[i].readVersion-1, u) {
-					return arc{from: u.txn, to: mine[i].readVersion - 1, key: key, rw: true}
+			writer := mine[i].readVersion - 1
+			for _, key := range s.writtenKeys(writer) {
+				if u := reads[key]; u != nil && u.readVersion != none && s.isNewer(writer, u) {
+					return arc{from: u.txn, to: writer, key: key, rw: true}
 				}
 			}
 		}
@@ -249,47 +276,75 @@ func (s *visibility) fracturedRegisters() arc {
 	return arc{from: none}
 }
 
+// listPair is an ordered pair of the keys of two lists.
+type listPair struct {
+	// seen is the list in which a read has observed an append.
+	seen int32
+	// other is the list in which the read may have missed an append of the same transaction.
+	other int32
+}
+
+// pairWriter describes a transaction that appended to both lists of a listPair.
+type pairWriter struct {
+	// version is the transaction's version of the first list.
+	version int32
+	// latest is the highest version of the second list among this writer and those that precede it
+	// in the first list.
+	latest int32
+	// txn is the transaction that created the version latest.
+	txn int32
+}
+
+// pairWriters returns the writers of each pair of lists, sorted by version.
+func (s *visibility) pairWriters() map[listPair][]pairWriter {
+	all := map[listPair][]pairWriter{}
+	for t := range int32(len(s.committed)) {
+		if !s.committed[t] {
+			continue
+		}
+		keys := s.writtenKeys(t)
+		for _, a := range keys {
+			v := s.versionOf(a, t)
+			for _, b := range keys {
+				if a == b || v == none {
+					continue
+				}
+				latest := s.versionOf(b, t)
+				if latest == none {
+					latest = math.MaxInt32 // after all versions that were read
+				}
+				pair := listPair{seen: a, other: b}
+				all[pair] = append(all[pair], pairWriter{version: v, latest: latest, txn: t})
+			}
+		}
+	}
+
+	//tidy:maporder each entry is sorted independently
+	for _, of := range all {
+		slices.SortFunc(of, func(a, b pairWriter) int { return cmp.Compare(a.version, b.version) })
+		for i := 1; i < len(of); i++ {
+			if of[i].latest < of[i-1].latest {
+				of[i].latest = of[i-1].latest
+				of[i].txn = of[i-1].txn
+			}
+		}
+	}
+	return all
+}
+
 // fracturedLists is like fracturedRegisters for lists, where a read observes all transactions that
 // have appended so far.
 func (s *visibility) fracturedLists() arc {
-	type pair struct{ seen, other int32 }
-	// both describes a transaction that appended to both lists of a pair. The entries are sorted by
-	// their version in the first list. After sorting, latest holds the running maximum of the
-	// versions in the second list, and txn holds the transaction that created that version.
-	type both struct{ version, latest, txn int32 }
-	all := map[pair][]both{}
-	for t, counts := range s.committed {
-		keys := s.writtenKeys(int32(t))
-		for _, a := range keys {
-			v := s.versionOf(a, int32(t))
-			for _, b := range keys {
-				if latest := s.versionOf(b, int32(t)); counts && a != b && v != none {
-					if latest == none {
-						latest = math.MaxInt32 // after all versions that were read
-					}
-					all[pair{a, b}] = append(all[pair{a, b}], both{v, latest, int32(t)})
-				}
-			}
-		}
-	}
-	//tidy:maporder each entry is sorted independently
-	for _, of := range all {
-		slices.SortFunc(of, func(a, b both) int { return cmp.Compare(a.version, b.version) })
-		for i := 1; i < len(of); i++ {
-			if of[i].latest < of[i-1].latest {
-				of[i].latest, of[i].txn = of[i-1].latest, of[i-1].txn
-			}
-		}
-	}
+	all := s.pairWriters()
 	for t := range s.committed {
 		mine := s.usesBy(int32(t))
 		for _, a := range mine {
 			for _, b := range mine {
-				of := all[pair{a.key, b.key}]
+				of := all[listPair{seen: a.key, other: b.key}]
 				if a.readVersion <= 0 || b.readVersion == none || len(of) == 0 {
 					continue
 				}
-				n, _ := slices.BinarySearchFunc(of, a.readVersion, func(x both, v int32) int {
+				n, _ := slices.BinarySearchFunc(of, a.readVersion, func(x pairWriter, v int32) int {
 					return cmp.Compare(x.version, v)
 				})
 				if n > 0 && of[n-1].latest >= b.readVersion {

@@ -25,9 +25,11 @@ func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
 			return c
 		}
 	}
+
 	// Every remaining node has a remaining predecessor, so following predecessors leads to a cycle.
 	// The first search starts there and succeeds; the others can only find a shorter cycle.
-	starts, before := []int32{none}, make([]int32, g.nodes)
+	starts := []int32{none}
+	before := make([]int32, g.nodes)
 	for v := range g.nodes {
 		if left[v] {
 			starts = append(starts, v)
@@ -36,22 +38,32 @@ func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
 			}
 		}
 	}
+
+	// Going back as many steps as there are nodes ends on a cycle.
 	starts[0] = starts[1]
 	for n := 1; n < len(starts) || g.txnOf(starts[0]) == none; n++ {
 		starts[0] = before[starts[0]]
 	}
-	w := cycleFinder{graph: g}
-	w.via = make([]int32, g.nodes)
-	w.seen = make([]int32, g.nodes)
-	w.length = make([]int32, g.nodes)
+
+	w := cycleFinder{
+		graph:  g,
+		via:    make([]int32, g.nodes),
+		seen:   make([]int32, g.nodes),
+		length: make([]int32, g.nodes),
+	}
+
 	var best []int32
 	most := int32(math.MaxInt32)
 	for i, v := range starts {
-		if g.txnOf(v) == none || best != nil && (most <= 2 || w.steps > cycleSteps) {
+		// No cycle has fewer than two transactions.
+		goodEnough := best != nil && (most <= 2 || w.steps > cycleSteps)
+		if g.txnOf(v) == none || goodEnough {
 			continue
 		}
-		if c, length := w.shortestCycleThrough(v, int32(i)+1, most); c != nil {
-			best, most = c, length
+		c, length := w.shortestCycleThrough(v, int32(i)+1, most)
+		if c != nil {
+			best = c
+			most = length
 			if i == 0 {
 				most++ // prefer an equally short cycle that starts at an earlier transaction
 			}
@@ -112,7 +124,8 @@ type cycleFinder struct {
 func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, int32) {
 	// This is a breadth-first search with edge weights of 0 and 1. now holds the nodes at the
 	// current distance, and later holds those at the next.
-	now, later := []int32{start}, []int32(nil)
+	now := []int32{start}
+	var later []int32
 	w.seen[start] = stamp
 	w.via[start] = none
 	w.length[start] = 0
@@ -126,14 +139,17 @@ func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, i
 					return w.pathTo(v), length
 				}
 				// Only a node of another transaction adds to the length.
-				u, far := w.txnOf(x), length
+				u := w.txnOf(x)
+				far := length
 				if u == none || u == w.txnOf(v) {
 					far--
 				}
 				if w.seen[x] == stamp && w.length[x] <= far {
 					continue
 				}
-				w.seen[x], w.via[x], w.length[x] = stamp, v, far
+				w.seen[x] = stamp
+				w.via[x] = v
+				w.length[x] = far
 				if far < length {
 					now = append(now, x)
 				} else {
@@ -148,10 +164,10 @@ func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, i
 
 // pathTo returns the path from the start to v.
 func (w *cycleFinder) pathTo(v int32) []int32 {
-	var way []int32
+	var path []int32
 	for ; v != none; v = w.via[v] {
-		way = append(way, v)
+		path = append(path, v)
 	}
-	slices.Reverse(way)
-	return way
+	slices.Reverse(path)
+	return path
 }

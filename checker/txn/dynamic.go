@@ -9,9 +9,11 @@ import (
 // arc is an edge between nodes, labeled with a key. key is none if it can be derived from the
 // endpoints.
 type arc struct {
-	// from and to are nodes of the graph, unlike the ends of an edge, which are transactions.
-	from, to int32
-	key      int32
+	// from is a node of the graph, unlike the ends of an edge, which are transactions.
+	from int32
+	// to is the node that must follow it.
+	to  int32
+	key int32
 	// rw marks an anti-dependency. Otherwise both transactions wrote the key.
 	rw bool
 }
@@ -37,7 +39,8 @@ type dynamic struct {
 	by []int32
 	// searches is the number of the current search.
 	searches int32
-	queue    []int32
+	// queue is the buffer of that search, which is breadth-first.
+	queue []int32
 	// steps is the work so far: the edges followed and the nodes moved.
 	steps int
 }
@@ -61,8 +64,15 @@ type addedEdge struct {
 // newDynamic returns g without added edges. order must be a complete topological order of g.
 // insertEdge changes it in place.
 func newDynamic(g *graph, order []int32) *dynamic {
-	d := &dynamic{graph: g, order: order, nodeIndex: make([]int32, g.nodes), last: make([]int32, g.nodes),
-		seen: make([]int32, g.nodes), via: make([]int32, g.nodes), by: make([]int32, g.nodes)}
+	d := &dynamic{
+		graph:     g,
+		order:     order,
+		nodeIndex: make([]int32, g.nodes),
+		last:      make([]int32, g.nodes),
+		seen:      make([]int32, g.nodes),
+		via:       make([]int32, g.nodes),
+		by:        make([]int32, g.nodes),
+	}
 	for i, v := range order {
 		d.nodeIndex[v] = int32(i)
 	}
@@ -99,7 +109,9 @@ func (d *dynamic) reaches(from, to int32) bool {
 func (d *dynamic) visit(v, w, by, end int32) {
 	d.steps++
 	if d.nodeIndex[w] <= end && d.seen[w] != d.searches {
-		d.seen[w], d.via[w], d.by[w] = d.searches, v, by
+		d.seen[w] = d.searches
+		d.via[w] = v
+		d.by[w] = by
 		d.queue = append(d.queue, w)
 	}
 }
@@ -130,12 +142,15 @@ func (d *dynamic) path(to int32) (arcs []arc, added, txns []int32) {
 func (d *dynamic) insertEdge(e addedEdge, rewind func(place int32)) {
 	// Only the nodes between the two ends can be out of order. Those that e.to reaches move behind
 	// the others, and both groups keep their relative order.
-	if first, last := d.nodeIndex[e.to], d.nodeIndex[e.from]; first < last {
+	first, last := d.nodeIndex[e.to], d.nodeIndex[e.from]
+	if first < last {
 		d.reaches(e.to, e.from)
 		rewind(first)
-		affected, moves := d.order[first:last+1], func(v int32) bool { return d.seen[v] == d.searches }
+		affected := d.order[first : last+1]
+		moves := func(v int32) bool { return d.seen[v] == d.searches }
 		later := xslices.Filter(affected, moves)
-		copy(affected[len(slices.DeleteFunc(affected, moves)):], later)
+		staying := slices.DeleteFunc(affected, moves)
+		copy(affected[len(staying):], later)
 		for i, v := range affected {
 			d.nodeIndex[v] = first + int32(i)
 		}

@@ -11,10 +11,16 @@ import (
 // Snapshot isolation allows this write skew, but serializability does not.
 func ExampleCheck() {
 	readThenAppend := func(client, read, write string) txn.Txn {
-		return txn.Txn{Client: client, Invoke: 10, Return: 20, Outcome: checker.Ok, Ops: []txn.Op{
-			{Kind: txn.Read, Key: read, Known: true},
-			{Kind: txn.Append, Key: write, Value: "1"},
-		}}
+		return txn.Txn{
+			Client:  client,
+			Invoke:  10,
+			Return:  20,
+			Outcome: checker.Ok,
+			Ops: []txn.Op{
+				{Kind: txn.Read, Key: read, Known: true},
+				{Kind: txn.Append, Key: write, Value: "1"},
+			},
+		}
 	}
 	h := &txn.History{Lists: true, Txns: []txn.Txn{readThenAppend("c1", "x", "y"), readThenAppend("c2", "y", "x")}}
 	r := txn.Check(h, txn.Options{Level: txn.Serializable})

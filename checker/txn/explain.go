@@ -22,34 +22,46 @@ func (an *analysis) explain(l Level, p *proof) anomaly {
 	if p.missed != nil {
 		arcs = append(p.path(p.missed.to, p.missed.from), *p.missed)
 	} else {
-		nodes := an.findCycle(p.graph, p.order, l)
-		for i, v := range nodes {
-			a := arc{from: v, to: nodes[(i+1)%len(nodes)], key: none}
-			for _, n := range p.newer {
-				if n.from == p.txnOf(a.from) && n.to == p.txnOf(a.to) && a.from == p.commit(n.from) {
-					a = n.arc
-					if n.by != none {
-						seen = append(seen, an.edges(p.visibilityProof.graph, p.visibilityProof.path(n.from, n.by))...)
-					}
-					break
-				}
-			}
-			arcs = append(arcs, a)
-		}
+		arcs, seen = an.cycleArcs(l, p)
 	}
-	a := anomaly{Cycle: an.shortenCycle(an.edges(p.graph, arcs))}
+
+	cycle := an.edges(p.graph, arcs)
+	a := anomaly{Cycle: an.shortenCycle(cycle)}
 	for _, e := range seen {
 		a.Txns = append(a.Txns, e.From, e.To)
 		a.Keys = append(a.Keys, e.Key)
 	}
+
 	an.nameCycle(&a)
-	t := describer{analysis: an}
-	a.Message = t.describeAnomaly(&a)
+	d := describer{analysis: an}
+	a.Message = d.describeAnomaly(&a)
 	if p.missed != nil && !an.h.Lists {
-		t.addOlder(&a, p)
+		d.addOlder(&a, p)
 	}
 	an.addWitnesses(&a)
 	return a
+}
+
+// cycleArcs returns a short cycle in the graph of p. If the cycle has write orders that were
+// inferred from visibility, seen holds the dependencies that made those writes visible.
+func (an *analysis) cycleArcs(l Level, p *proof) (arcs []arc, seen []edge) {
+	nodes := an.findCycle(p.graph, p.order, l)
+	for i, v := range nodes {
+		a := arc{from: v, to: nodes[(i+1)%len(nodes)], key: none}
+		at := slices.IndexFunc(p.newer, func(n inferredEdge) bool {
+			return n.from == p.txnOf(a.from) && n.to == p.txnOf(a.to) && a.from == p.commit(n.from)
+		})
+		if at >= 0 {
+			inferred := p.newer[at]
+			a = inferred.arc
+			if inferred.by != none {
+				path := p.visibilityProof.path(inferred.from, inferred.by)
+				seen = append(seen, an.edges(p.visibilityProof.graph, path)...)
+			}
+		}
+		arcs = append(arcs, a)
+	}
+	return arcs, seen
 }
 
 // path returns a path between two nodes. One must exist.
@@ -67,24 +79,27 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 	an.nameCycle(&a)
 	if a.Breaks != l {
 		// The cycle includes edges that were inferred from the level.
-		a.Name = conflictNames[l][0]
-		a.Elle = conflictNames[l][1]
+		a.Name = conflictNames[l].name
+		a.Elle = conflictNames[l].elle
 		a.Breaks = l
 	}
+
 	a.Txns = append(a.Txns, toInts(c.txns)...)
 	an.addWitnesses(&a)
-	t := describer{analysis: an}
+	d := describer{analysis: an}
 	if !c.or.rw {
 		for _, e := range an.edges(p.graph, c.eitherPath) {
 			a.Keys = append(a.Keys, e.Key)
 		}
-		a.Name, a.Elle = "write conflict", ""
-		a.Message = t.describeConflict(p)
+		a.Name = "write conflict"
+		a.Elle = ""
+		a.Message = d.describeConflict(p)
 		return a
 	}
-	a.Message = t.describeAnomaly(&a)
+
+	a.Message = d.describeAnomaly(&a)
 	if c.either.from != none && a.Name != lostUpdate {
-		a.Message += t.describeVersions(c.either.key, p.txnOf(c.either.to), p.txnOf(c.either.from),
+		a.Message += d.describeVersions(c.either.key, p.txnOf(c.either.to), p.txnOf(c.either.from),
 			an.edges(p.graph, c.eitherPath))
 	}
 	return a
@@ -92,13 +107,16 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 
 // conflictNames holds, for each level that needs a search, the common name and Elle's name of a
 // conflict that has no more specific classification.
-var conflictNames = [levels][2]string{
-	StrictSerializable:             {"stale read", "G2-item-realtime"},
-	StrongSessionSerializable:      {"stale read", "G2-item-process"},
-	Serializable:                   {"write skew", "G2-item"},
-	StrongSnapshotIsolation:        {"stale read", "G-single-item-realtime"},
-	StrongSessionSnapshotIsolation: {"stale read", "G-single-item-process"},
-	SnapshotIsolation:              {"read skew", "G-single-item"},
+var conflictNames = [levels]struct {
+	name string
+	elle string
+}{
+	StrictSerializable:             {name: "stale read", elle: "G2-item-realtime"},
+	StrongSessionSerializable:      {name: "stale read", elle: "G2-item-process"},
+	Serializable:                   {name: "write skew", elle: "G2-item"},
+	StrongSnapshotIsolation:        {name: "stale read", elle: "G-single-item-realtime"},
+	StrongSessionSnapshotIsolation: {name: "stale read", elle: "G-single-item-process"},
+	SnapshotIsolation:              {name: "read skew", elle: "G-single-item"},
 }
 
 // explainCore minimizes a register history that violates level l, and describes the result.
@@ -106,8 +124,8 @@ func (an *analysis) explainCore(l Level, txns []int32) anomaly {
 	c := an.shrink(l, txns)
 	if c == nil {
 		return anomaly{
-			Name:    conflictNames[l][0],
-			Elle:    conflictNames[l][1],
+			Name:    conflictNames[l].name,
+			Elle:    conflictNames[l].elle,
 			Breaks:  l,
 			Txns:    toInts(txns[:min(len(txns), coreShown)]),
 			Message: fmt.Sprintf("no order of %d transactions is consistent with their reads", len(txns)),
@@ -117,7 +135,8 @@ func (an *analysis) explainCore(l Level, txns []int32) anomaly {
 	a.Txns = toInts(c.from) // includes transactions that only witness a commit of unknown outcome
 	for i := range a.Cycle {
 		e := &a.Cycle[i]
-		e.From, e.To = int(c.from[e.From]), int(c.from[e.To])
+		e.From = int(c.from[e.From])
+		e.To = int(c.from[e.To])
 	}
 	return a
 }
@@ -134,8 +153,10 @@ func (an *analysis) edges(g *graph, arcs []arc) []edge {
 			arcs = append(slices.Clone(arcs[1:]), arcs[0])
 		}
 	}
+
 	var all []edge
-	from, moment := arcs[0].from, false
+	from := arcs[0].from
+	moment := false // whether the path since from has passed a time node
 	for _, a := range arcs {
 		t := g.txnOf(a.to)
 		switch {
@@ -150,7 +171,8 @@ func (an *analysis) edges(g *graph, arcs []arc) []edge {
 		default:
 			all = append(all, edge{From: int(g.txnOf(from)), To: int(t), Kind: writeWrite, Key: an.keys[a.key]})
 		}
-		from, moment = a.to, false
+		from = a.to
+		moment = false
 	}
 	return all
 }
@@ -208,12 +230,13 @@ func (an *analysis) shortenCycle(cycle []edge) []edge {
 		next := (i + 1) % len(cycle)
 		a, b := &cycle[i], cycle[next]
 		appends := b.Kind == writeWrite || b.bothWrote
-		if a.Key != b.Key || !(appends && a.Kind != writeRead || b.Kind == writeRead && a.Kind == writeWrite) {
+		mergeable := appends && a.Kind != writeRead || b.Kind == writeRead && a.Kind == writeWrite
+		if a.Key != b.Key || !mergeable {
 			continue
 		}
 		if a.isPureAntiDependency() && cycle[(next+1)%len(cycle)].isPureAntiDependency() {
-			// keep the transaction that separates two anti-dependencies, without which snapshot
-			// isolation would allow the cycle
+			// Keep the transaction that separates two anti-dependencies, without which snapshot
+			// isolation would allow the cycle.
 			continue
 		}
 		a.To = b.To
@@ -243,6 +266,7 @@ func (an *analysis) addWitnesses(a *anomaly) {
 	for _, e := range a.Cycle {
 		a.Txns = append(a.Txns, e.From)
 	}
+	// The list grows during the loop, since a witness may need a witness too.
 	for i := 0; i < len(a.Txns); i++ {
 		if an.h.Txns[a.Txns[i]].Outcome != checker.Unknown {
 			continue

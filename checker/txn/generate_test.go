@@ -22,18 +22,18 @@ var classes = []struct {
 	holds []Level
 	many  int
 }{
-	{[]Level{StrictSerializable}, 60},
-	{[]Level{StrongSessionSerializable, StrongSnapshotIsolation}, 12},
-	{[]Level{StrongSessionSerializable}, 12},
-	{[]Level{Serializable}, 12},
-	{[]Level{StrongSnapshotIsolation}, 12},
-	{[]Level{StrongSessionSnapshotIsolation}, 12},
-	{[]Level{SnapshotIsolation}, 12},
-	{[]Level{Causal}, 12},
-	{[]Level{ReadAtomic}, 12},
-	{[]Level{ReadCommitted}, 24},
-	{[]Level{ReadUncommitted}, 60},
-	{nil, 60},
+	{holds: []Level{StrictSerializable}, many: 60},
+	{holds: []Level{StrongSessionSerializable, StrongSnapshotIsolation}, many: 12},
+	{holds: []Level{StrongSessionSerializable}, many: 12},
+	{holds: []Level{Serializable}, many: 12},
+	{holds: []Level{StrongSnapshotIsolation}, many: 12},
+	{holds: []Level{StrongSessionSnapshotIsolation}, many: 12},
+	{holds: []Level{SnapshotIsolation}, many: 12},
+	{holds: []Level{Causal}, many: 12},
+	{holds: []Level{ReadAtomic}, many: 12},
+	{holds: []Level{ReadCommitted}, many: 24},
+	{holds: []Level{ReadUncommitted}, many: 60},
+	{holds: nil, many: 60},
 }
 
 // strongestLevels returns the strongest levels that the oracle accepts.
@@ -69,7 +69,8 @@ func TestGenerated(t *testing.T) {
 				h = minimizeHistory(h, c.holds, least)
 				if text := asScript(h); !known[text] && strings.Count(text, "\n") > 1 {
 					known[text] = true
-					fmt.Fprintf(&b, "\n%s: generated %d of %s\n%s", scriptHeader(lists, c.holds), len(known), scriptHeader(lists, c.holds), text)
+					fmt.Fprintf(&b, "\n%s: generated %d of %s\n%s", scriptHeader(lists, c.holds), len(known),
+						scriptHeader(lists, c.holds), text)
 				}
 			}
 		}
@@ -78,7 +79,8 @@ func TestGenerated(t *testing.T) {
 }
 
 func scriptHeader(lists bool, holds []Level) string {
-	kind, names := "registers", []string{}
+	kind := "registers"
+	names := []string{}
 	if lists {
 		kind = "lists"
 	}

@@ -15,19 +15,27 @@ type graph struct {
 	nodes int32
 	// firstTimeNode is the first time node. All later nodes are time nodes too.
 	firstTimeNode int32
-	// from and to hold the ends of the edges until finalize.
-	from, to []int32
-	// out holds the edge targets grouped by source: the successors of node v are
-	// out[head[v]:head[v+1]].
-	head, out []int32
+	// from holds the source of each edge until finalize.
+	from []int32
+	// to holds the target of each edge until finalize.
+	to []int32
+	// out holds the edge targets grouped by source, after finalize.
+	out []int32
+	// head delimits them: the successors of node v are out[head[v]:head[v+1]].
+	head []int32
 }
 
-// newGraph returns a graph without edges. If two is set, each transaction has two nodes. size is
-// the expected number of edges.
-func newGraph(txns int, two bool, size int) *graph {
-	g := &graph{txns: int32(txns), splitNodes: two, nodes: int32(txns)}
-	g.from, g.to = make([]int32, 0, size), make([]int32, 0, size)
-	if two {
+// newGraph returns a graph without edges. If splitNodes is set, each transaction has two nodes.
+// size is the expected number of edges.
+func newGraph(txns int, splitNodes bool, size int) *graph {
+	g := &graph{
+		txns:       int32(txns),
+		splitNodes: splitNodes,
+		nodes:      int32(txns),
+		from:       make([]int32, 0, size),
+		to:         make([]int32, 0, size),
+	}
+	if splitNodes {
 		g.nodes *= 2
 	}
 	return g
@@ -87,7 +95,8 @@ func (g *graph) finalize() {
 		g.head[v+1]++
 	}
 	g.head = g.head[:g.nodes+1]
-	g.from, g.to = nil, nil
+	g.from = nil
+	g.to = nil
 }
 
 // successors returns the targets of the edges from v. It requires finalize. The caller must not
@@ -104,6 +113,7 @@ func (g *graph) topologicalOrder(rank []int32) []int32 {
 	for _, v := range g.out {
 		before[v]++
 	}
+
 	order := make([]int32, 0, g.nodes)
 	var ready heap.Heap[int32, int32]
 	release := func(v int32) {
@@ -113,11 +123,13 @@ func (g *graph) topologicalOrder(rank []int32) []int32 {
 			ready.Push(rank[v], uint64(v), v)
 		}
 	}
+
 	for v, n := range before {
 		if n == 0 {
 			release(int32(v))
 		}
 	}
+
 	for i := 0; i < len(order) || len(ready) > 0; i++ {
 		if rank != nil {
 			order = append(order, ready.Pop())

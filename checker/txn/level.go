@@ -26,9 +26,16 @@ const (
 )
 
 var levelNames = [levels]string{
-	"strict-serializable", "strong-session-serializable", "serializable", "strong-snapshot-isolation",
-	"strong-session-snapshot-isolation", "snapshot-isolation", "causal", "read-atomic", "read-committed",
-	"read-uncommitted",
+	StrictSerializable:             "strict-serializable",
+	StrongSessionSerializable:      "strong-session-serializable",
+	Serializable:                   "serializable",
+	StrongSnapshotIsolation:        "strong-snapshot-isolation",
+	StrongSessionSnapshotIsolation: "strong-session-snapshot-isolation",
+	SnapshotIsolation:              "snapshot-isolation",
+	Causal:                         "causal",
+	ReadAtomic:                     "read-atomic",
+	ReadCommitted:                  "read-committed",
+	ReadUncommitted:                "read-uncommitted",
 }
 
 // String returns the name of the level, as accepted by [ParseLevel].

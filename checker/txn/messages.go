@@ -14,7 +14,11 @@ import (
 
 // defectTemplates holds the names of each kind of defect and a template of its message, in which
 // describe replaces the words in capitals.
-var defectTemplates = [...]struct{ name, elle, template string }{
+var defectTemplates = [...]struct {
+	name     string
+	elle     string
+	template string
+}{
 	unwrittenValue: {name: "value from nowhere", template: "but VALUE was never written to it"},
 	abortedRead:    {name: "aborted read", elle: "G1a", template: "but the WRITE by OTHER had failed"},
 	duplicateElement: {
@@ -49,15 +53,27 @@ var defectTemplates = [...]struct{ name, elle, template string }{
 	},
 }
 
+// incompatibleOrder is Elle's name for a forked list.
 const incompatibleOrder = "incompatible-order"
 
 // describe returns the anomaly of a defect.
 func (an *analysis) describe(d defect) anomaly {
-	o, words := &an.h.Txns[d.txn].Ops[d.op], defectTemplates[d.kind]
-	why := strings.NewReplacer("OTHER", an.txnLabel(int(d.other)), "VALUE", d.value, "WRITE", an.writeLabel(d.value),
-		"CONFLICT", d.conflict).Replace(words.template)
-	return anomaly{Name: words.name, Elle: words.elle, Txns: []int{int(d.txn), int(d.other)}, Keys: []string{o.Key},
-		Message: fmt.Sprintf("%s read %s, %s", an.txnLabel(int(d.txn)), an.formatRead(o.Key, o.Saw), why)}
+	o := &an.h.Txns[d.txn].Ops[d.op]
+	words := defectTemplates[d.kind]
+	replacer := strings.NewReplacer(
+		"OTHER", an.txnLabel(int(d.other)),
+		"VALUE", d.value,
+		"WRITE", an.writeLabel(d.value),
+		"CONFLICT", d.conflict,
+	)
+	why := replacer.Replace(words.template)
+	return anomaly{
+		Name:    words.name,
+		Elle:    words.elle,
+		Txns:    []int{int(d.txn), int(d.other)},
+		Keys:    []string{o.Key},
+		Message: fmt.Sprintf("%s read %s, %s", an.txnLabel(int(d.txn)), an.formatRead(o.Key, o.Saw), why),
+	}
 }
 
 // tornWriteAnomaly returns the anomaly for a transaction whose appends to one key are not
@@ -73,14 +89,18 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 			text += " " + an.source(o.write).Value
 		}
 	}
+
 	if other := an.writes[found].txn; other != writer && an.writes[own].at != 0 {
-		a.Name, a.Elle = "dirty write", "G0"
+		a.Name = "dirty write"
+		a.Elle = "G0"
 		a.Txns = append(a.Txns, int(other))
 		a.Message = fmt.Sprintf("%s, and %s from %s was interleaved with them",
 			text, an.source(found).Value, an.txnLabel(int(other)))
 		return a
 	}
-	a.Name, a.Elle = "partial transaction", "G1b"
+
+	a.Name = "partial transaction"
+	a.Elle = "G1b"
 	a.Message = text + " in this order, atomically"
 	return a
 }
@@ -95,10 +115,10 @@ type describer struct {
 
 // name returns the text for the next mention of a transaction, and records the mention.
 func (d *describer) name(txn int) string {
-	busy := slices.ContainsFunc(d.named, func(other int) bool {
+	ambiguous := slices.ContainsFunc(d.named, func(other int) bool {
 		return other != txn && d.h.Txns[other].Client == d.h.Txns[txn].Client
 	})
-	if slices.Contains(d.named, txn) && !busy {
+	if slices.Contains(d.named, txn) && !ambiguous {
 		return d.clientName(txn)
 	}
 	d.named = append(d.named, txn)
@@ -108,8 +128,10 @@ func (d *describer) name(txn int) string {
 // describeEdge describes an edge.
 func (d *describer) describeEdge(e edge) string {
 	key := checker.KeyName(e.Key)
-	from, to := d.name(e.From), d.name(e.To)
-	first, second := d.clientName(e.From), d.clientName(e.To)
+	from := d.name(e.From)
+	to := d.name(e.To)
+	first := d.clientName(e.From)
+	second := d.clientName(e.To)
 	switch {
 	case e.Kind == realTime && d.h.Txns[e.From].Client == "":
 		return fmt.Sprintf("%s had ended before %s began", first, second)
@@ -128,6 +150,7 @@ func (d *describer) describeEdge(e edge) string {
 		}
 		return text
 	}
+
 	lacks := "without"
 	if !d.h.Lists {
 		lacks = "which predates"
@@ -149,10 +172,12 @@ func (d *describer) describePath(path []edge, last string) string {
 // contradiction: a real-time edge, or else an anti-dependency.
 func (d *describer) describeAnomaly(a *anomaly) string {
 	if e := a.Cycle[0]; a.Name == lostUpdate {
+		from := d.name(e.From)
+		to := d.name(e.To)
 		return fmt.Sprintf(
 			"%s read %s and then wrote %s, %s read %s and then wrote %s: neither observed the other's write",
-			d.name(e.From), d.formatFirstRead(e.From, e.Key), d.lastWrittenValue(e.From, e.Key),
-			d.name(e.To), d.formatFirstRead(e.To, e.Key), d.lastWrittenValue(e.To, e.Key))
+			from, d.formatFirstRead(e.From, e.Key), d.lastWrittenValue(e.From, e.Key),
+			to, d.formatFirstRead(e.To, e.Key), d.lastWrittenValue(e.To, e.Key))
 	}
 	i := slices.IndexFunc(a.Cycle, func(e edge) bool { return e.Kind == realTime })
 	if i < 0 {
@@ -230,7 +255,8 @@ const elementsShown = 6
 // formatRead formats the result of a read: "x = [1 2]", "x = 7", "x absent".
 func (an *analysis) formatRead(key string, saw []string) string {
 	key = checker.KeyName(key)
-	switch n := len(saw) - elementsShown; {
+	n := len(saw) - elementsShown
+	switch {
 	case !an.h.Lists && len(saw) == 0:
 		return key + " absent"
 	case !an.h.Lists:

@@ -10,21 +10,32 @@ import (
 // whose Txn is 0 forms its own transaction.
 func FromOperations(h checker.Operations) *History {
 	all := &History{Lists: true}
-	type name struct{ client, number int }
-	places := map[name]int{}
+	type txnID struct {
+		client int
+		number int
+	}
+	indexes := map[txnID]int{}
 	for i := range h.Len() {
 		o := h.At(i, nil)
-		index, known := places[name{o.Client, o.Txn}]
+		id := txnID{client: o.Client, number: o.Txn}
+		index, known := indexes[id]
 		if !known || o.Txn == 0 {
 			index = len(all.Txns)
-			places[name{o.Client, o.Txn}] = index
-			all.Txns = append(all.Txns, Txn{Client: "c" + strconv.Itoa(o.Client), Invoke: o.Invoke, Return: o.Return,
-				Outcome: o.Outcome, Index: int(none), Err: o.Err})
+			indexes[id] = index
+			all.Txns = append(all.Txns, Txn{
+				Client:  "c" + strconv.Itoa(o.Client),
+				Invoke:  o.Invoke,
+				Return:  o.Return,
+				Outcome: o.Outcome,
+				Index:   int(none),
+				Err:     o.Err,
+			})
 		}
 		t := &all.Txns[index]
 		if o.Outcome == checker.Unknown {
-			// any unknown operation makes the whole transaction unknown
-			t.Outcome, t.Return = checker.Unknown, o.Return
+			// Any unknown operation makes the whole transaction unknown.
+			t.Outcome = checker.Unknown
+			t.Return = o.Return
 		}
 		op := Op{Kind: Read, Key: o.Key, Known: o.Outcome == checker.Ok, Saw: o.Items}
 		if o.Kind == checker.Append {

@@ -12,7 +12,8 @@ import (
 func TestFromOperations(t *testing.T) {
 	t.Parallel()
 	half := func(number int) *checker.History {
-		write, read := checker.NewRecorder(0), checker.NewRecorder(1)
+		write := checker.NewRecorder(0)
+		read := checker.NewRecorder(1)
 		a := write.Begin(checker.Op{Kind: checker.Append, Key: "x", Value: "1", Txn: number}, 10)
 		b := write.Begin(checker.Op{Kind: checker.Append, Key: "y", Value: "1", Txn: number}, 10)
 		x := read.Begin(checker.Op{Kind: checker.Get, Key: "x", Txn: 1}, 12)

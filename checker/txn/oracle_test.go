@@ -23,7 +23,8 @@ func keyOf(o *Op) int { return int(o.Key[0] - 'a') }
 func (s state) apply(h *History, t *Txn) (state, bool) {
 	for i := range t.Ops {
 		o := &t.Ops[i]
-		switch k := keyOf(o); {
+		k := keyOf(o)
+		switch {
 		case o.Kind == Append:
 			s[k] = append(slices.Clip(s[k]), o.Value)
 		case o.Kind == Write:
@@ -70,7 +71,8 @@ func returnTime(t *Txn) world.Time {
 
 // oracle reports whether a history satisfies a level.
 func oracle(h *History, l Level) bool {
-	must, may := 0, 0
+	must := 0
+	may := 0
 	for i := range h.Txns {
 		switch h.Txns[i].Outcome {
 		case checker.Ok:
@@ -107,7 +109,9 @@ type partialOrder struct {
 }
 
 func (po *partialOrder) tryAll(left int) bool {
-	po.states, po.done, po.from = append(po.states[:0], state{}), po.done[:0], po.from[:0]
+	po.states = append(po.states[:0], state{})
+	po.done = po.done[:0]
+	po.from = po.from[:0]
 	return po.next(left)
 }
 
@@ -131,11 +135,13 @@ func (po *partialOrder) next(left int) bool {
 				after[keyOf(o)] = []string{o.Value}
 			}
 		}
-		po.states, po.done = append(po.states, after), append(po.done, t)
+		po.states = append(po.states, after)
+		po.done = append(po.done, t)
 		if po.next(left &^ (1 << i)) {
 			return true
 		}
-		po.states, po.done, po.from = po.states[:len(po.states)-1], po.done[:len(po.done)-1], po.from[:min(len(po.from), len(po.done)-1)]
+		po.states, po.done, po.from = po.states[:len(po.states)-1], po.done[:len(po.done)-1], po.from[:min(len(po.from),
+			len(po.done)-1)]
 	}
 	return false
 }
@@ -234,7 +240,8 @@ func (po *partialOrder) writesOrdered() bool {
 			if !o.Known || len(o.Saw) == 0 {
 				continue
 			}
-			if po.h.Lists && !po.isDirtyPrefix(o.Key, o.Saw, po.states[len(po.done)][keyOf(o)]) || !po.h.Lists && !po.isValidDirtyRead(n, i) {
+			if po.h.Lists && !po.isDirtyPrefix(o.Key, o.Saw, po.states[len(po.done)][keyOf(o)]) || !po.h.Lists && !po.isValidDirtyRead(n,
+				i) {
 				return false
 			}
 		}
@@ -295,10 +302,14 @@ func (po *partialOrder) assignReadStates(t *Txn) bool {
 		}
 		own := slices.IndexFunc(only.Ops, func(o Op) bool { return o.Kind != Read })
 		first := 0
-		if own >= 0 && po.h.Lists && slices.ContainsFunc(only.Ops[own:], func(o Op) bool { return o.Kind == Read && o.Known }) {
+		if own >= 0 && po.h.Lists && slices.ContainsFunc(only.Ops[own:],
+			func(o Op) bool { return o.Kind == Read && o.Known }) {
 			first = len(po.states) - 1 // its own appends follow the last commit
 		}
-		from[k] = slices.IndexFunc(po.states[first:], func(s state) bool { _, ok := s.apply(po.h, &only); return ok })
+		from[k] = slices.IndexFunc(po.states[first:], func(s state) bool {
+			_, ok := s.apply(po.h, &only)
+			return ok
+		})
 		if from[k] < 0 {
 			return false
 		}

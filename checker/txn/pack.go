@@ -29,9 +29,10 @@ type packed struct {
 	h *History
 	// keys maps the number of a key to its name.
 	keys []string
-	// The operations of transaction t are ops[first[t]:first[t+1]].
+	// ops holds the operations of all transactions, in history order.
+	ops []packedOp
+	// first delimits them: the operations of transaction t are ops[first[t]:first[t+1]].
 	first []int32
-	ops   []packedOp
 	// writes is in history order.
 	writes []write
 	// slots is a hash table of writes by key and value. Each entry has 32 bits of the hash,
@@ -49,7 +50,8 @@ type packedOp struct {
 // pack numbers the keys and the writes of h in order of appearance. It counts them first, so that
 // the slices and the hash table never have to grow.
 func pack(h *History) *packed {
-	ops, writes := 0, 0
+	ops := 0
+	writes := 0
 	for i := range h.Txns {
 		ops += len(h.Txns[i].Ops)
 		for k := range h.Txns[i].Ops {
@@ -58,10 +60,14 @@ func pack(h *History) *packed {
 			}
 		}
 	}
+
 	p := &packed{h: h, first: make([]int32, 0, len(h.Txns)+1)}
 	p.ops = make([]packedOp, 0, ops)
 	p.writes = make([]write, 0, writes)
-	p.slots = make([]uint64, 1<<bits.Len(uint(writes+writes/2+8)))
+	// The size of the table is a power of two, and leaves at least a third of the slots free.
+	const spareSlots = 8
+	p.slots = make([]uint64, 1<<bits.Len(uint(writes+writes/2+spareSlots)))
+
 	numbers := map[string]int32{}
 	for i := range h.Txns {
 		p.first = append(p.first, int32(len(p.ops)))
@@ -78,7 +84,7 @@ func pack(h *History) *packed {
 				id = int32(len(p.writes))
 				p.writes = append(p.writes, write{txn: int32(i), op: int32(k)})
 			}
-			p.ops = append(p.ops, packedOp{key, id})
+			p.ops = append(p.ops, packedOp{key: key, write: id})
 			if id != none {
 				p.indexWrite(id, key, o.Value)
 			}
@@ -97,13 +103,21 @@ func (p *packed) source(id int32) *Op {
 	return &p.h.Txns[w.txn].Ops[w.op]
 }
 
+// failed reports whether transaction t certainly had no effect.
 func (p *packed) failed(t int32) bool { return p.h.Txns[t].Outcome == checker.Failed }
+
+// fibonacciMultiplier is 2^64 divided by the golden ratio. Multiplying by it carries the low bits
+// of a number into the high ones.
+const fibonacciMultiplier = 0x9e3779b97f4a7c15
 
 // hash mixes the hash of a value with the number of its key. The upper half of the result selects a
 // slot, and the lower half is stored in it.
 func hash(key int32, value string) uint64 {
-	return (xxhash.Sum64String(value) ^ uint64(key)) * 0x9e3779b97f4a7c15
+	return (xxhash.Sum64String(value) ^ uint64(key)) * fibonacciMultiplier
 }
+
+// writeOf returns the index of the write in an entry of packed.slots, or none for a free slot.
+func writeOf(entry uint64) int32 { return int32(uint32(entry)) - 1 }
 
 // slot returns the slot of a write in the table, or the free slot where it belongs, and its hash.
 func (p *packed) slot(key int32, value string) (slot, h uint64) {
@@ -117,7 +131,7 @@ func (p *packed) slot(key int32, value string) (slot, h uint64) {
 		if uint32(e>>32) != uint32(h) {
 			continue
 		}
-		id := int32(uint32(e)) - 1
+		id := writeOf(e)
 		w := &p.writes[id]
 		if p.ops[p.first[w.txn]+w.op].key == key && p.source(id).Value == value {
 			return i, h
@@ -130,7 +144,7 @@ func (p *packed) slot(key int32, value string) (slot, h uint64) {
 func (p *packed) indexWrite(id, key int32, value string) {
 	slot, h := p.slot(key, value)
 	if e := p.slots[slot]; e != 0 {
-		other := &p.writes[int32(uint32(e))-1]
+		other := &p.writes[writeOf(e)]
 		if p.failed(p.writes[id].txn) {
 			return
 		}
@@ -145,5 +159,5 @@ func (p *packed) indexWrite(id, key int32, value string) {
 // find returns the write of a value to a key, or none.
 func (p *packed) find(key int32, value string) int32 {
 	slot, _ := p.slot(key, value)
-	return int32(uint32(p.slots[slot])) - 1
+	return writeOf(p.slots[slot])
 }

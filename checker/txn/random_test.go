@@ -18,7 +18,8 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", testutil.Size(15_000, 1_000_000), "number of random transaction histories to compare with the oracle, half of them on lists")
+	histories = flag.Int("histories", testutil.Size(15_000, 1_000_000),
+		"number of random transaction histories to compare with the oracle, half of them on lists")
 	firstSeed = flag.Uint64("seed", 1, "seed of the random histories")
 )
 
@@ -74,7 +75,8 @@ func randomHistoryOfSize(r *rand.Rand, lists bool, n int) *History {
 	slices.SortFunc(h.Txns, func(a, b Txn) int { return int(a.Invoke - b.Invoke) })
 	if r.IntN(4) == 0 { // create ties
 		for i := range h.Txns {
-			h.Txns[i].Invoke, h.Txns[i].Return = h.Txns[i].Invoke/2, h.Txns[i].Return/2
+			h.Txns[i].Invoke = h.Txns[i].Invoke / 2
+			h.Txns[i].Return = h.Txns[i].Return / 2
 		}
 	}
 	return h
@@ -88,7 +90,9 @@ func randomSchedule(r *rand.Rand, n int) []int {
 		all = append(all, i, i)
 	}
 	if r.IntN(3) > 0 {
-		r.Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
+		r.Shuffle(len(all), func(i, k int) {
+			all[i], all[k] = all[k], all[i]
+		})
 		return all
 	}
 	for range r.IntN(3) {
@@ -100,7 +104,8 @@ func randomSchedule(r *rand.Rand, n int) []int {
 
 // run generates and executes the operations of a transaction at its end.
 func (fs *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
-	r, now := fs.r, fs.past[len(fs.past)-1]
+	r := fs.r
+	now := fs.past[len(fs.past)-1]
 	view := fs.past[snapshot]
 	if r.IntN(6) == 0 {
 		view = now
@@ -122,7 +127,8 @@ func (fs *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
 			now[k], view[k] = append(slices.Clip(now[k]), o.Value), append(slices.Clip(view[k]), o.Value)
 		default:
 			o.Kind, o.Value, o.Known = Write, fs.value(k), false
-			now[k], view[k] = []string{o.Value}, []string{o.Value}
+			now[k] = []string{o.Value}
+			view[k] = []string{o.Value}
 		}
 		t.Ops = append(t.Ops, o)
 	}
@@ -137,7 +143,8 @@ func (fs *faultyStore) maybeCorrupt(saw, now []string, k int) []string {
 		return saw
 	}
 	any := strconv.Itoa(1 + fs.r.IntN(fs.written[k]+1)) // an existing value, or the next one
-	switch n := len(saw); fs.r.IntN(5) {
+	n := len(saw)
+	switch fs.r.IntN(5) {
 	case 0:
 		return saw[:n/2]
 	case 1:
@@ -158,7 +165,8 @@ func (fs *faultyStore) maybeCorrupt(saw, now []string, k int) []string {
 func disagreement(h *History) (text string, has [levels]bool) {
 	r := Check(h, Options{})
 	for l := range levels {
-		if has[l] = oracle(h, l); (l == Causal || l == ReadAtomic) && hasRepeatedValues(h) {
+		has[l] = oracle(h, l)
+		if (l == Causal || l == ReadAtomic) && hasRepeatedValues(h) {
 			continue // the oracle assumes that a read observed the first writer of a value
 		}
 		found := slices.ContainsFunc(r.Holds, func(s Level) bool { return s.Implies(l) })
@@ -266,7 +274,8 @@ func TestAgreesWithOracle(t *testing.T) {
 // contain the last appended element. This covers histories that are too large for the oracle.
 func TestRegistersOfLists(t *testing.T) {
 	t.Parallel()
-	held, counterexamples := 0, 0
+	held := 0
+	counterexamples := 0
 	for i := range *histories / 10 {
 		r := rand.New(rand.NewPCG(*firstSeed+2, uint64(i)))
 		lists := randomHistoryOfSize(r, true, 6+r.IntN(20))
@@ -285,7 +294,8 @@ func TestRegistersOfLists(t *testing.T) {
 				o.Saw = o.Saw[max(0, len(o.Saw)-1):]
 			}
 		}
-		want, got := Check(lists, Options{}), Check(registers, Options{})
+		want := Check(lists, Options{})
+		got := Check(registers, Options{})
 		for _, l := range want.Holds {
 			held++
 			has := slices.ContainsFunc(got.Holds, func(s Level) bool { return s.Implies(l) })
@@ -295,7 +305,9 @@ func TestRegistersOfLists(t *testing.T) {
 			if len(a.Cycle) > 0 && len(a.Txns) <= 6 {
 				counterexamples++
 				part := subHistory(registers, a.Txns)
-				require.False(t, oracle(part, a.Breaks), "history %d: the oracle accepts the counterexample for %s: %s\n%s", i, a.Breaks, a.Message, asScript(part))
+				require.False(t, oracle(part, a.Breaks),
+					"history %d: the oracle accepts the counterexample for %s: %s\n%s", i, a.Breaks, a.Message,
+					asScript(part))
 			}
 		}
 	}

@@ -21,8 +21,11 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 			decisions[l] = unknown // the level holds only for the checked keys
 		}
 	}
+
 	for _, l := range []Level{StrictSerializable, Serializable} {
-		if decisions[l] != unknown || l == Serializable && an.required == StrictSerializable || !an.h.allows(l) {
+		// Serializability cannot change the verdict if the strict level is required.
+		irrelevant := l == Serializable && an.required == StrictSerializable
+		if decisions[l] != unknown || irrelevant || !an.h.allows(l) {
 			continue
 		}
 		a, at := an.searchSerialOrder(l.RealTime())
@@ -51,8 +54,8 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 // searchSerialOrder searches for a serial order, which must respect real time if inTime is set. If
 // there is none, at is the transaction at whose return the search failed.
 func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
-	p := serialModel{an, map[content]uint32{}}
-	search := frontier.Search[string]{Start: string(make([]byte, 4*len(an.keys)))}
+	p := serialModel{analysis: an, ids: map[content]uint32{}}
+	search := frontier.Search[string]{Start: string(make([]byte, contentIDSize*len(an.keys)))}
 	var txns []int32
 	for t, txn := range an.h.Txns {
 		span := frontier.Span{Call: txn.Invoke, Ret: txn.Return}
@@ -68,8 +71,10 @@ func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
 			txns = append(txns, int32(t))
 		}
 	}
+
 	search.Step = func(state string, i int32) (string, bool) { return p.step(state, txns[i]) }
-	switch result, i := search.Run(frontier.DefaultLimits); result {
+	result, i := search.Run(frontier.DefaultLimits)
+	switch result {
 	case frontier.NotLinearizable:
 		return no, int(txns[i])
 	case frontier.TooWide:
@@ -78,8 +83,11 @@ func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
 	return yes, 0
 }
 
-// serialModel is the model of the whole store. A state has four bytes for each key, with the ID of
-// its content, or 0 if it is absent.
+// contentIDSize is the size of the ID of a content in a state, in bytes.
+const contentIDSize = 4
+
+// serialModel is the model of the whole store. A state has the ID of the content of each key, or 0
+// if the key is absent.
 type serialModel struct {
 	*analysis
 	// ids numbers each distinct content from 1, so that equal lists have equal IDs.
@@ -108,11 +116,13 @@ func (p *serialModel) applyWrite(held uint32, value string) uint32 {
 func (p *serialModel) step(state string, t int32) (string, bool) {
 	now := []byte(state)
 	for i, o := range p.txnOps(t) {
-		op, held := &p.h.Txns[t].Ops[i], now[4*o.key:]
+		op := &p.h.Txns[t].Ops[i]
+		held := now[contentIDSize*o.key:]
 		was := binary.LittleEndian.Uint32(held)
 		switch {
 		case op.Kind != Read:
-			binary.LittleEndian.PutUint32(held, p.applyWrite(was, op.Value))
+			written := p.applyWrite(was, op.Value)
+			binary.LittleEndian.PutUint32(held, written)
 		case op.Known:
 			saw := uint32(0)
 			for _, value := range op.Saw {

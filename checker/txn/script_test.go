@@ -65,7 +65,8 @@ func readScripts(t *testing.T, path string) []script {
 		default:
 			txn, err := parseTxn(words, s.h.Lists)
 			require.NoErrorf(t, err, "%s:%d: %s", path, n+1, line)
-			txn.Line, txn.Index = n+1, -1
+			txn.Line = n + 1
+			txn.Index = -1
 			s.h.Txns = append(s.h.Txns, txn)
 		}
 	}
@@ -76,7 +77,8 @@ func parseTxn(words []string, lists bool) (Txn, error) {
 	from, to, _ := strings.Cut(words[1], "-")
 	t := Txn{Client: strings.TrimPrefix(words[0], "c"), Outcome: checker.Ok, Return: checker.Never}
 	var err error
-	if t.Invoke, err = parseMillis(from); err != nil {
+	t.Invoke, err = parseMillis(from)
+	if err != nil {
 		return t, err
 	}
 	if to == "?" {
@@ -85,7 +87,8 @@ func parseTxn(words []string, lists bool) (Txn, error) {
 		return t, err
 	}
 	for _, w := range words[2:] {
-		switch i := strings.IndexAny(w, "+=?"); {
+		i := strings.IndexAny(w, "+=?")
+		switch {
 		case slices.Contains(checker.Outcomes[:], checker.Outcome(w)):
 			t.Outcome = checker.Outcome(w)
 		case i < 0:

@@ -17,19 +17,25 @@ func (an *analysis) checkReadUncommitted() decision {
 			h.Txns[t].Outcome = checker.Unknown // its writes may be read
 		}
 	}
-	p, note := pack(h), ""
+
+	p := pack(h)
+	note := ""
 	for t := range h.Txns {
 		for i := range h.Txns[t].Ops {
-			if p.keepWriteOrder(int32(t), i) {
+			omitted := p.keepWriteOrder(int32(t), i)
+			if omitted {
 				note = " (elements of uncommitted transactions are omitted)"
 			}
 		}
 	}
+
 	sub := analyze(p, h.Lists)
 	found := slices.DeleteFunc(sub.found, func(a anomaly) bool { return a.Breaks != ReadCommitted })
-	if a, proof := sub.decide(ReadCommitted); a == no && len(found) == 0 {
+	a, proof := sub.decide(ReadCommitted)
+	if a == no && len(found) == 0 {
 		cycle := sub.explain(ReadCommitted, proof)
-		cycle.Name, cycle.Elle = "dirty write", "G0"
+		cycle.Name = "dirty write"
+		cycle.Elle = "G0"
 		if !h.Lists {
 			cycle.Message += "; each then overwrote the value that it had read"
 		}
@@ -37,20 +43,24 @@ func (an *analysis) checkReadUncommitted() decision {
 		cycle.finish()
 		found = append(found, cycle)
 	}
+
 	// These anomalies replace their counterparts at read committed, since a weaker level forbids
 	// them.
 	for _, a := range found {
 		an.found = slices.DeleteFunc(an.found, func(b anomaly) bool {
 			return b.Name == a.Name && b.Breaks == ReadCommitted
 		})
-		a.Breaks, a.Message = ReadUncommitted, a.Message+note
+		a.Breaks = ReadUncommitted
+		a.Message += note
 		an.found = append(an.found, a)
 	}
+
 	if len(found) > 0 {
 		return no
 	}
 	if an.ambiguousKeys == 0 {
-		an.ambiguousKeys, an.ambiguityReason = sub.ambiguousKeys, sub.ambiguityReason
+		an.ambiguousKeys = sub.ambiguousKeys
+		an.ambiguityReason = sub.ambiguityReason
 	}
 	return yes
 }
@@ -60,7 +70,8 @@ func (an *analysis) checkReadUncommitted() decision {
 // transaction of unknown outcome may have aborted, so it counts as uncommitted. A read of a
 // register orders two writes only if the reader then overwrites the value.
 func (p *packed) keepWriteOrder(t int32, i int) bool {
-	o, key := &p.h.Txns[t].Ops[i], p.txnOps(t)[i].key
+	o := &p.h.Txns[t].Ops[i]
+	key := p.txnOps(t)[i].key
 	o.Known = o.Known && p.h.Txns[t].Outcome == checker.Ok
 	if !o.Known {
 		return false
@@ -78,8 +89,12 @@ func (p *packed) keepWriteOrder(t int32, i int) bool {
 		if !p.h.Lists && !writesAfter(t, int32(i)) {
 			return true
 		}
-		return !w.duplicate &&
-			(p.h.Txns[w.txn].Outcome != checker.Ok || !p.h.Lists && (w.txn == t || writesAfter(w.txn, w.op)))
+		if w.duplicate {
+			return false
+		}
+		uncommitted := p.h.Txns[w.txn].Outcome != checker.Ok
+		ownOrIntermediate := !p.h.Lists && (w.txn == t || writesAfter(w.txn, w.op))
+		return uncommitted || ownOrIntermediate
 	})
 	o.Known = len(o.Saw) > 0
 	return p.h.Lists && len(o.Saw) < n
