@@ -85,7 +85,9 @@ func evaluate[T any](b *tab, expression string) T {
 // await waits until an expression is true. Only the test's own timeout applies.
 func (tb *tab) await(expression string) {
 	tb.t.Helper()
-	_, err := chromedp.Run(tb.ctx, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0)))
+	_, err := chromedp.Run(tb.ctx,
+		chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond),
+			chromedp.WithPollingTimeout(0)))
 	require.NoError(tb.t, err, "%s: %s", expression, tb.consoleErrors())
 }
 
@@ -150,7 +152,8 @@ func (tb *tab) drag(selector string, from, to float64) {
 
 // selectOption selects a value in a filter's drop-down list.
 func selectOption(filter, value string) chromedp.Action[chromedp.Void] {
-	return runScript(fmt.Sprintf("{ const f = document.getElementById(%q); f.value = %q; f.dispatchEvent(new Event('input')); }", filter, value))
+	return runScript(fmt.Sprintf("{ const f = document.getElementById(%q); f.value = %q; f.dispatchEvent(new Event('input')); }",
+		filter, value))
 }
 
 // runScript runs JavaScript.
@@ -164,14 +167,16 @@ func runScript(script string) chromedp.Action[chromedp.Void] {
 // countColors returns the number of distinct colors in a canvas.
 func (tb *tab) countColors(selector string) int {
 	return evaluate[int](tb, fmt.Sprintf(`(() => { const c = document.querySelector(%q);
-		return new Set(new Uint32Array(c.getContext('2d').getImageData(0, 0, c.width, c.height).data.buffer)).size })()`, selector))
+		return new Set(new Uint32Array(c.getContext('2d').getImageData(0, 0, c.width, c.height).data.buffer)).size })()`,
+		selector))
 }
 
 func TestBrowserShowsAnOKRun(t *testing.T) {
 	t.Parallel()
 	b := openReport(t, render(t, sampleRun(checker.OK)))
 	b.waitDrawn()
-	require.Equal(t, []string{"header", "timeline", "latency", "moves", "faults", "regions", "checks", "run"}, b.visibleSections())
+	require.Equal(t, []string{"header", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
+		b.visibleSections())
 	require.Equal(t, "OK", b.text(".badge"))
 	b.requireFits("report-ok")
 	require.Empty(t, b.consoleErrors())
@@ -184,7 +189,9 @@ func TestBrowserShowsAFailure(t *testing.T) {
 	d := sampleRun(checker.FAIL)
 	b := openReport(t, render(t, d))
 	b.waitDrawn()
-	require.Equal(t, []string{"header", "violations", "timeline", "latency", "moves", "faults", "regions", "checks", "run"}, b.visibleSections())
+	require.Equal(t,
+		[]string{"header", "violations", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
+		b.visibleSections())
 	require.Equal(t, "FAIL", b.text(".badge"))
 	require.Equal(t, len(d.Violations[0].Ops), evaluate[int](b, "document.querySelectorAll('.first .drawn g').length"))
 	require.Equal(t, 1, evaluate[int](b, "document.querySelectorAll('.first .drawn g.subject').length"))
@@ -207,7 +214,8 @@ func TestBrowserShowsPorcupineVisualization(t *testing.T) {
 	b.waitDrawn()
 	require.Zero(t, countPixels(b.screenshot("", "#violations"), porcupineBlue))
 	b.do(chromedp.Click(chromedp.CSS(".porcupine summary")), chromedp.ScrollIntoView(chromedp.CSS("iframe")))
-	require.Eventually(t, func() bool { return countPixels(b.screenshot("report-porcupine", "#violations"), porcupineBlue) > 1000 },
+	require.Eventually(t,
+		func() bool { return countPixels(b.screenshot("report-porcupine", "#violations"), porcupineBlue) > 1000 },
 		browsertest.Timeout, 50*time.Millisecond, "pixels in porcupine's color")
 	require.Empty(t, b.consoleErrors())
 }
@@ -247,7 +255,8 @@ func TestBrowserZooms(t *testing.T) {
 	b.drag("#panel-faults canvas", .5, .9)
 	// The label gutter takes up some of the width.
 	b.await(`(() => { const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat); return a > 8 && b < 14.5 && b > a })()`)
-	b.do(runScript("scrollTo(0, document.querySelector('#timeline').offsetTop - 300)"), chromedp.DoubleClick(chromedp.CSS("#panel-faults canvas")))
+	b.do(runScript("scrollTo(0, document.querySelector('#timeline').offsetTop - 300)"),
+		chromedp.DoubleClick(chromedp.CSS("#panel-faults canvas")))
 	requireStretch(0, 20)
 	b.drag("#plot-latency .u-over", .5, .75)
 	requireStretch(10, 15)
@@ -270,7 +279,8 @@ func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
 	require.GreaterOrEqual(t, shownTo, to.Seconds())
 	require.Less(t, shownTo-shownFrom, 5*to.Sub(from).Seconds()+1)
 	require.Equal(t, d.Violations[0].Key, evaluate[string](b, "document.querySelector('#key').value"))
-	require.Regexp(t, fmt.Sprintf(`^%d operations of the counterexample, among \d+ on x$`, len(d.Violations[0].Ops)), b.text("#shown"))
+	require.Regexp(t, fmt.Sprintf(`^%d operations of the counterexample, among \d+ on x$`, len(d.Violations[0].Ops)),
+		b.text("#shown"))
 	b.screenshot("report-violation-zoomed", "")
 	require.Empty(t, b.consoleErrors())
 }
@@ -300,7 +310,8 @@ func TestBrowserFilters(t *testing.T) {
 	requireShown(func(o *checker.Op) bool { return o.Key == "x" && o.Client == 3 })
 	b.screenshot("report-filtered", "")
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
-	b.await(fmt.Sprintf("document.querySelector('#shown').textContent === %q", fmt.Sprintf("%s of %s operations", formatCount(all), formatCount(all))))
+	b.await(fmt.Sprintf("document.querySelector('#shown').textContent === %q",
+		fmt.Sprintf("%s of %s operations", formatCount(all), formatCount(all))))
 	b.do(selectOption("region", "1003"))
 	requireShown(func(o *checker.Op) bool { return o.Region == 1003 })
 	b.do(selectOption("kind", "put"))
@@ -324,7 +335,8 @@ func TestBrowserTooltip(t *testing.T) {
 			if (document.querySelector('#tip').textContent.includes('counterexample')) return;
 		}
 	})()`))
-	require.Regexp(t, `^c\d  (get|put) x.* → .*\nat 1\d\.\d+ s, .*\nregion 1003\npart of a counterexample$`, b.text("#tip"))
+	require.Regexp(t, `^c\d  (get|put) x.* → .*\nat 1\d\.\d+ s, .*\nregion 1003\npart of a counterexample$`,
+		b.text("#tip"))
 	require.True(t, evaluate[bool](b, "!document.querySelector('#tip').hidden"))
 }
 
@@ -338,8 +350,13 @@ func TestBrowserCopies(t *testing.T) {
 	b.await(`document.querySelector('.copy').textContent === 'Copied'`)
 	// Paste the copied text.
 	b.do(chromedp.Click(chromedp.CSS("#fit")), chromedp.Focus(chromedp.CSS("#key")), chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
-		_, err := cdp.Call(ctx, t, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: "v",
-			Code: "KeyV", Modifiers: int64(chromedp.ModifierCtrl), Commands: []string{"paste"}})
+		_, err := cdp.Call(ctx, t, input.DispatchKeyEvent, input.DispatchKeyEventParams{
+			Type:      input.DispatchKeyEventTypeKeyDown,
+			Key:       "v",
+			Code:      "KeyV",
+			Modifiers: int64(chromedp.ModifierCtrl),
+			Commands:  []string{"paste"},
+		})
 		return err
 	}))
 	b.await(`document.querySelector('#key').value === 'go run ./cmd/ordeal replay out/register-7'`)
@@ -356,7 +373,8 @@ func TestBrowserShowsALargeRun(t *testing.T) {
 	b.waitDrawn()
 	require.Equal(t, "100\u202f000 of 100\u202f000 operations", b.text("#shown"))
 	require.Less(t, evaluate[int](b, "document.querySelectorAll('*').length"), 2000)
-	t.Logf("%d KiB; drawn %.0f ms after the page was requested", len(page)>>10, evaluate[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
+	t.Logf("%d KiB; drawn %.0f ms after the page was requested", len(page)>>10,
+		evaluate[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
 	b.screenshot("report-large", "")
 	require.Empty(t, b.consoleErrors())
 }
@@ -365,7 +383,8 @@ func TestBrowserShowsALargeRun(t *testing.T) {
 // tests rely on.
 func TestBrowserLogsErrors(t *testing.T) {
 	t.Parallel()
-	page := strings.Replace(render(t, sampleRun(checker.FAIL)), "</body>", `<script>bugInThePage()</script><img src="http://localhost/forbidden"></body>`, 1)
+	page := strings.Replace(render(t, sampleRun(checker.FAIL)), "</body>",
+		`<script>bugInThePage()</script><img src="http://localhost/forbidden"></body>`, 1)
 	b := openReport(t, page)
 	b.waitDrawn()
 	for _, want := range []string{"bugInThePage", "forbidden"} {
@@ -388,7 +407,7 @@ func TestBrowserCorruptTimeline(t *testing.T) {
 
 // porcupineBlue is the color of operations in porcupine's visualization. The rest of the page does
 // not use it.
-var porcupineBlue = color.RGBA{0x42, 0xd1, 0xf5, 0xff}
+var porcupineBlue = color.RGBA{R: 0x42, G: 0xd1, B: 0xf5, A: 0xff}
 
 // countPixels returns the number of pixels of the given color.
 func countPixels(picture image.Image, of color.Color) int {

@@ -48,6 +48,7 @@ type link struct {
 	At string
 	// Kind is one of the kinds of links above.
 	Kind string
+	// What describes the step.
 	What string
 }
 
@@ -62,23 +63,28 @@ func causalChain(d *Data) []link {
 	if len(all) == 0 {
 		all = []link{{at: span(v).to, What: v.Detail()}}
 	}
+
 	all[len(all)-1].Kind = linkFailure
 	if d.Cause != nil {
 		all = insertByTime(all, link{at: d.Cause.At, Kind: linkInvariant, What: d.Cause.Title()})
 	}
-	ops, last := d.ops(), world.Time(0)
+	ops := d.ops()
+	last := world.Time(0) // the return of the last successful operation
 	for i := range ops {
 		if ops[i].Outcome == checker.Ok {
 			last = max(last, ops[i].Return)
 		}
 	}
+
 	// If clients kept trying without success, the chain shows when the outage began.
-	if len(v.Ops) == 0 && last > 0 && v.At.Sub(last) > outageMin && ops[len(ops)-1].Invoke > last {
+	outage := last > 0 && v.At.Sub(last) > outageMin && ops[len(ops)-1].Invoke > last
+	if len(v.Ops) == 0 && outage {
 		all = insertByTime(all, link{at: last, Kind: linkEvent, What: "last successful operation"})
 	}
 	for _, f := range slices.Backward(faultLinks(d, regionsOf(v), all)) {
 		all = insertByTime(all, f)
 	}
+
 	for i := range all {
 		all[i].What = clip(all[i].What)
 		if all[i].at > 0 {
@@ -101,12 +107,15 @@ func insertByTime(all []link, l link) []link {
 // faultLinks returns the latest faults that were active during the rest of the chain, excluding
 // faults in other regions.
 func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
-	begin, end := checker.Never, world.Time(0)
+	begin := checker.Never
+	end := world.Time(0)
 	for _, l := range rest {
 		if l.at > 0 {
-			begin, end = min(begin, l.at), max(end, l.at)
+			begin = min(begin, l.at)
+			end = max(end, l.at)
 		}
 	}
+
 	for _, f := range d.Faults {
 		if !f.TookEffect || f.From() > end || f.To() < begin.Add(-contextWindow) {
 			continue
@@ -121,6 +130,7 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 			What: fmt.Sprintf("%s: %s", f.Fault, clipTo(f.Evidence, evidenceMax)),
 		})
 	}
+
 	slices.SortStableFunc(all, func(a, b link) int { return cmp.Compare(a.at, b.at) })
 	// A fault that started after the invariant was violated cannot have caused the violation.
 	if i := slices.IndexFunc(rest, func(l link) bool { return l.Kind == linkInvariant }); i >= 0 {

@@ -25,7 +25,10 @@ func Span(v *checker.Violation) (from, to world.Time) {
 }
 
 // timeRange is a closed interval of time.
-type timeRange struct{ from, to world.Time }
+type timeRange struct {
+	from world.Time
+	to   world.Time
+}
 
 // distance returns the distance of t from the range, or 0 if t is inside it.
 func (s timeRange) distance(t world.Time) time.Duration { return max(s.from.Sub(t), t.Sub(s.to), 0) }
@@ -33,7 +36,7 @@ func (s timeRange) distance(t world.Time) time.Duration { return max(s.from.Sub(
 // span returns the time range of a violation. The result is meaningful only if isTimed is true.
 func span(v *checker.Violation) timeRange {
 	if len(v.Ops) == 0 {
-		return timeRange{v.At, v.At}
+		return timeRange{from: v.At, to: v.At}
 	}
 	return spanOfOps(v.Ops)
 }
@@ -47,9 +50,10 @@ func spanOfOps(ops []checker.Op) (s timeRange) {
 	for i := range ops {
 		o := &ops[i]
 		if i == 0 {
-			s = timeRange{o.Invoke, o.Invoke}
+			s = timeRange{from: o.Invoke, to: o.Invoke}
 		}
-		s.from, s.to = min(s.from, o.Invoke), max(s.to, o.Invoke)
+		s.from = min(s.from, o.Invoke)
+		s.to = max(s.to, o.Invoke)
 		if o.Return != checker.Never {
 			s.to = max(s.to, o.Return)
 		}
@@ -71,8 +75,8 @@ func violationContext(d *Data, v *checker.Violation) []string {
 			all = append(all, fmt.Sprintf(more, n))
 		}
 	}
+	// The causal chain already lists the faults of the first violation.
 	if len(d.Violations) == 0 || v != &d.Violations[0] {
-		// the causal chain lists the faults of the first violation
 		add(faultsAround(d, from, to), "and %d more faults")
 	}
 	regions := regionsOf(v)

@@ -19,14 +19,30 @@ const (
 	charWidth      = 7.3 // the width of a character
 	smallCharWidth = 6.2 // the width of a small character
 	boxPadding     = 22
-	// boxTextMax bounds a line of text in a box, in bytes.
-	boxTextMax = 43
+	// centerToBaseline is the offset of a baseline that centers text vertically.
+	centerToBaseline = 4
+	// labelGap is the distance between a looping arrow and its label.
+	labelGap = 4
+	// The baselines of the lines of text, from the top of a box.
+	callBaseline     = 20
+	responseBaseline = 37
+	clockBaseline    = 52
+	// The widest drawings of the classes "narrow" and "medium".
+	narrowWidthMax = 440
+	mediumWidthMax = 900
 )
+
+// boxTextMax bounds a line of text in a box, in bytes.
+const boxTextMax = 43
+
+// responsePrefix precedes the response in a box.
+const responsePrefix = "→ "
 
 // drawing is a counterexample drawn as one lane per client. The time axis is not to scale: instants
 // keep their order and are spaced as the text requires, and each box is labeled with its times.
 type drawing struct {
-	Width, Height int
+	Width  int
+	Height int
 	// Class is the CSS class for the page width that the drawing needs.
 	Class  string
 	Lanes  []drawingLane
@@ -46,26 +62,42 @@ type drawingLane struct {
 
 // drawingBox is the box of an operation. Coordinates are in pixels from the top left.
 type drawingBox struct {
-	// X, Y, W and H are the left edge, the top edge, the width and the height.
-	X, Y, W, H int
-	// Call, Answer and Clock are the three lines of text: the request, the response and the times.
-	Call, Answer, Clock string
+	// X is the left edge.
+	X int
+	// Y is the top edge.
+	Y      int
+	Width  int
+	Height int
+	// Call is the first line of text: the request.
+	Call string
+	// Response is the second line.
+	Response string
+	// Clock is the third line: the times.
+	Clock string
 	// TextX is the left edge of the text.
 	TextX int
-	// Y1, Y2 and Y3 are the baselines of the three lines.
-	Y1, Y2, Y3 int
+	// CallY is the baseline of Call.
+	CallY int
+	// ResponseY is the baseline of Response.
+	ResponseY int
+	// ClockY is the baseline of Clock.
+	ClockY int
 	// Class holds the CSS classes. The wrong operation has the class "subject".
 	Class string
 	// Open reports that the operation has no end, so the box extends to the right edge.
 	Open bool
 }
 
-// drawingArrow is an ordering constraint between two operations. Line is SVG path data.
+// drawingArrow is an ordering constraint between two operations.
 type drawingArrow struct {
+	// Line is SVG path data.
 	Line string
-	// TextX and TextY are the position of the label Why.
-	TextX, TextY int
-	Why          string
+	// Why is the label.
+	Why string
+	// TextX is the horizontal position of the label.
+	TextX int
+	// TextY is the baseline of the label.
+	TextY int
 }
 
 // newDrawing lays out a violation. It returns nil if the violation has no operations or more than
@@ -80,31 +112,32 @@ func newDrawing(v *checker.Violation) *drawing {
 	g.Width = right + instantGap
 	for i := range v.Ops {
 		o := &v.Ops[i]
+		top := laneHeight*rows[i] + (laneHeight-boxHeight)/2
 		b := drawingBox{
-			X:      x[o.Invoke],
-			Call:   clipTo(o.Call(), boxTextMax),
-			Answer: "→ " + clipTo(o.Response(), boxTextMax),
-			Clock:  formatOpTimes(o),
-			Class:  opClass(o),
+			X:         x[o.Invoke],
+			Y:         top,
+			Height:    boxHeight,
+			Call:      clipTo(o.Call(), boxTextMax),
+			Response:  responsePrefix + clipTo(o.Response(), boxTextMax),
+			Clock:     formatOpTimes(o),
+			TextX:     x[o.Invoke] + boxPadding/2,
+			CallY:     top + callBaseline,
+			ResponseY: top + responseBaseline,
+			ClockY:    top + clockBaseline,
+			Class:     opClass(o),
+			Open:      isOpenEnded(o),
 		}
-		b.Open = isOpenEnded(o)
 		if b.Open {
-			b.W = right + instantGap - b.X
+			b.Width = right + instantGap - b.X
 		} else {
-			b.W = x[o.Return] - b.X
+			b.Width = x[o.Return] - b.X
 		}
 		if o.ID != 0 && o.ID == v.Wrong {
 			b.Class += " subject"
 		}
-		top := laneHeight*rows[i] + (laneHeight-boxHeight)/2
-		b.Y = top
-		b.H = boxHeight
-		b.TextX = b.X + boxPadding/2
-		b.Y1 = top + 20
-		b.Y2 = top + 37
-		b.Y3 = top + 52
 		g.Boxes = append(g.Boxes, b)
 	}
+
 	for i, a := range v.Arrows {
 		arrow := newArrow(&g.Boxes[a.From], &g.Boxes[a.To], i, a.Why)
 		g.Arrows = append(g.Arrows, arrow)
@@ -118,9 +151,9 @@ func newDrawing(v *checker.Violation) *drawing {
 // allowing for slight scaling. Narrower pages show only the table.
 func widthClass(width int) string {
 	switch {
-	case width <= 440:
+	case width <= narrowWidthMax:
 		return "narrow"
-	case width <= 900:
+	case width <= mediumWidthMax:
 		return "medium"
 	default:
 		return "wide"
@@ -147,15 +180,16 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawingLane) {
 			}
 			free := func(l *checker.Op) bool { return !isOpenEnded(l) && l.Return <= o.Invoke && l.Invoke < o.Invoke }
 			row := first + slices.IndexFunc(last[first:], free)
-			if row < first {
+			if row < first { // none of the client's rows is free
 				row = len(last)
 				last = append(last, nil)
 				lanes = append(lanes, drawingLane{
 					Y:    laneHeight*row + laneHeight/2,
-					Text: laneHeight*row + laneHeight/2 + 4,
+					Text: laneHeight*row + laneHeight/2 + centerToBaseline,
 				})
 			}
-			rows[i], last[row] = row, o
+			rows[i] = row
+			last[row] = o
 		}
 		lanes[first].Name = (&checker.Op{Client: c}).ClientName()
 	}
@@ -165,17 +199,19 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawingLane) {
 // newArrow returns the i-th arrow. It runs directly to a box that starts later, and otherwise loops
 // around on the right, further out for larger i.
 func newArrow(from, to *drawingBox, i int, why string) drawingArrow {
-	x1 := from.X + from.W
-	y1 := from.Y + from.H/2
+	x1 := from.X + from.Width
+	y1 := from.Y + from.Height/2
 	x2 := to.X
-	y2 := to.Y + to.H/2
-	bend1, bend2 := x1+instantGap, x2-instantGap
-	a := drawingArrow{TextX: (x1 + x2) / 2, TextY: (y1+y2)/2 + 4, Why: why}
+	y2 := to.Y + to.Height/2
+	bend1 := x1 + instantGap
+	bend2 := x2 - instantGap
+	a := drawingArrow{TextX: (x1 + x2) / 2, TextY: (y1+y2)/2 + centerToBaseline, Why: why}
 	if x2 < x1+instantGap {
-		x2 = to.X + to.W
+		x2 = to.X + to.Width
 		bend1 = max(x1, x2) + laneHeight*(i+1)
 		bend2 = bend1
-		a.TextX = (x1+x2)/8 + bend1*3/4 + 4 // the apex of the curve
+		// The midpoint of a cubic curve weighs each end with 1/8, and each control point with 3/8.
+		a.TextX = (x1+x2)/8 + bend1*3/4 + labelGap
 	}
 	// The path is a cubic Bézier curve that leaves and enters the boxes horizontally.
 	a.Line = fmt.Sprintf("M%d %dC%d %d %d %d %d %d", x1, y1, bend1, y1, bend2, y2, x2, y2)
@@ -193,6 +229,7 @@ func layoutInstants(v *checker.Violation) (x map[world.Time]int, right int) {
 			instants = append(instants, v.Ops[i].Return)
 		}
 	}
+
 	slices.Sort(instants)
 	x = map[world.Time]int{}
 	at := leftMargin
@@ -205,6 +242,7 @@ func layoutInstants(v *checker.Violation) (x map[world.Time]int, right int) {
 		x[t] = at
 		at += instantGap
 	}
+
 	right = at - instantGap
 	for i := range v.Ops {
 		if o := &v.Ops[i]; isOpenEnded(o) || o.Invoke == o.Return {
@@ -221,10 +259,11 @@ func isOpenEnded(o *checker.Op) bool {
 
 // textWidth returns the width of an operation's text.
 func textWidth(o *checker.Op) int {
-	letters := max(utf8.RuneCountInString(clipTo(o.Call(), boxTextMax)),
-		2+utf8.RuneCountInString(clipTo(o.Response(), boxTextMax)))
+	call := utf8.RuneCountInString(clipTo(o.Call(), boxTextMax))
+	response := utf8.RuneCountInString(responsePrefix + clipTo(o.Response(), boxTextMax))
 	clock := utf8.RuneCountInString(formatOpTimes(o))
-	return int(max(float64(letters)*charWidth, float64(clock)*smallCharWidth)) + boxPadding
+	width := max(float64(max(call, response))*charWidth, float64(clock)*smallCharWidth)
+	return int(width) + boxPadding
 }
 
 // formatOpTimes formats the interval of an operation, as in "4.210 – 4.215 s".

@@ -53,7 +53,8 @@ func Encode(w io.Writer, d Data) error {
 	return gob.NewEncoder(w).Encode(e)
 }
 
-// Decode reads the output of [Encode]. It returns an error if that is corrupt or has another version.
+// Decode reads the output of [Encode]. It returns an error if that is corrupt or has another
+// version.
 func Decode(r io.Reader) (Data, error) {
 	var e encodedData
 	if err := gob.NewDecoder(r).Decode(&e); err != nil {

@@ -18,8 +18,14 @@ func ExampleWrite() {
 	r := checker.Check(h, checker.Options{})
 
 	var page strings.Builder
-	err := report.Write(&page, report.Data{Source: "history.jsonl", Workload: "register",
-		Verdict: r.Verdict, Reasons: r.Reasons, Violations: r.Violations, History: h})
+	err := report.Write(&page, report.Data{
+		Source:     "history.jsonl",
+		Workload:   "register",
+		Verdict:    r.Verdict,
+		Reasons:    r.Reasons,
+		Violations: r.Violations,
+		History:    h,
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -17,11 +17,12 @@ func headline(d *Data) string {
 		if len(d.Violations) == 0 {
 			return genericFailure
 		}
-		switch v := &d.Violations[0]; {
+		v := &d.Violations[0]
+		switch {
 		case v.Headline != "":
 			return clip(v.Headline)
-		// the causal chain has the details
 		case len(v.Events) > 0 || d.Cause != nil || len(v.Ops) == 0 && v.At > 0:
+			// The causal chain has the details.
 			return checker.Capitalize(v.Check)
 		case len(v.Ops) > 0:
 			return clip(v.Title())
@@ -34,4 +35,5 @@ func headline(d *Data) string {
 	}
 }
 
+// genericFailure is the headline of a failed run about which nothing more specific is known.
 const genericFailure = "The system violated a property."

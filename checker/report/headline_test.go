@@ -12,30 +12,63 @@ import (
 func TestHeadlines(t *testing.T) {
 	t.Parallel()
 	put := func(value string, at int) checker.Op {
-		return checker.Op{ID: at, Client: 1, Kind: checker.Put, Key: "x", Value: value, Invoke: second * 1, Return: second*1 + 5, Outcome: checker.Ok}
+		return checker.Op{
+			ID:      at,
+			Client:  1,
+			Kind:    checker.Put,
+			Key:     "x",
+			Value:   value,
+			Invoke:  second * 1,
+			Return:  second*1 + 5,
+			Outcome: checker.Ok,
+		}
 	}
-	one, two := put("1", 1), put("2", 2)
-	two.Invoke, two.Return = 2*second, 2*second+5
-	get := checker.Op{ID: 3, Client: 2, Kind: checker.Get, Key: "x", Invoke: 3 * second, Return: 3*second + 5, Outcome: checker.Ok}
+	one := put("1", 1)
+	two := put("2", 2)
+	two.Invoke = 2 * second
+	two.Return = 2*second + 5
+	get := checker.Op{
+		ID:      3,
+		Client:  2,
+		Kind:    checker.Get,
+		Key:     "x",
+		Invoke:  3 * second,
+		Return:  3*second + 5,
+		Outcome: checker.Ok,
+	}
 	found := func(value string) checker.Op {
 		o := get
-		o.Found, o.Read = true, value
+		o.Found = true
+		o.Read = value
 		return o
 	}
 	for _, c := range []struct {
 		ops  []checker.Op
 		want string
 	}{
-		{[]checker.Op{one, two, found("1")}, `Lost write or stale read: c2 found x = "1", after a put had been acknowledged; no later read shows that it survived`},
-		{[]checker.Op{one, get}, "Lost write or stale read: c2 found x absent, after a put had been acknowledged; no later read shows that it survived"},
-		{[]checker.Op{one, found("3")}, `Read from nowhere: c2's get found x = "3", but that value was never written to the key`},
+		{
+			ops:  []checker.Op{one, two, found("1")},
+			want: `Lost write or stale read: c2 found x = "1", after a put had been acknowledged; no later read shows that it survived`,
+		},
+		{
+			ops:  []checker.Op{one, get},
+			want: "Lost write or stale read: c2 found x absent, after a put had been acknowledged; no later read shows that it survived",
+		},
+		{
+			ops:  []checker.Op{one, found("3")},
+			want: `Read from nowhere: c2's get found x = "3", but that value was never written to the key`,
+		},
 	} {
 		h := &checker.History{Ops: c.ops}
 		r := checker.Check(h, checker.Options{})
 		require.Equal(t, checker.FAIL, r.Verdict)
 		require.Equal(t, c.want, headline(&Data{Verdict: checker.FAIL, Violations: r.Violations}), "%q", r.Reasons)
 	}
-	require.Equal(t, genericFailure, headline(&Data{Verdict: checker.FAIL, Violations: []checker.Violation{{Check: "one leader a term", Message: "two"}}}))
+	require.Equal(t, genericFailure,
+		headline(&Data{
+			Verdict:    checker.FAIL,
+			Violations: []checker.Violation{{Check: "one leader a term", Message: "two"}},
+		}))
 	require.Equal(t, genericFailure, headline(&Data{Verdict: checker.FAIL}))
 }
 

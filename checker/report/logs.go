@@ -27,7 +27,12 @@ const (
 )
 
 // logRow is a log line that is listed with a violation.
-type logRow struct{ At, Node, Region, Text string }
+type logRow struct {
+	At     string
+	Node   string
+	Region string
+	Text   string
+}
 
 // logColumns holds the log lines of the timeline, sorted by time.
 type logColumns struct {
@@ -36,8 +41,9 @@ type logColumns struct {
 	// Nodes holds the names that Node indexes.
 	Nodes dictionary[string] `json:"nodes"`
 	// At is the time of each line, in microseconds since the start of the timeline.
-	At   []int64 `json:"at"`
-	Node []int   `json:"node"`
+	At []int64 `json:"at"`
+	// Node is an index into Nodes.
+	Node []int `json:"node"`
 	// Region is an index into timelineData.Regions, or -1 if the line has no region.
 	Region []int `json:"region"`
 	// Text holds the messages, one per line.
@@ -57,9 +63,11 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	if len(regions) == 0 {
 		nodes = xslices.Map(storesOf(v), storeName)
 	}
+
 	var near, others []int
 	for i := range d.Logs {
-		switch l := &d.Logs[i]; {
+		l := &d.Logs[i]
+		switch {
 		case when.distance(l.At) > logAround:
 		case l.Region == 0 || slices.Contains(regions, l.Region) || slices.Contains(nodes, l.Node):
 			near = append(near, i)
@@ -67,6 +75,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 			others = append(others, i)
 		}
 	}
+
 	if len(near) == 0 {
 		near = others
 	}
@@ -116,14 +125,18 @@ func (p *timelineData) packLogs(d *Data, limit int) {
 			ranges = append(ranges, span(v))
 		}
 	}
+
+	// Without a violation, the lines nearest to the end of time are the last ones.
 	if len(ranges) == 0 {
-		ranges = []timeRange{{checker.Never, checker.Never}}
+		ranges = []timeRange{{from: checker.Never, to: checker.Never}}
 	}
-	all, size := make([]int, len(d.Logs)), 0
+	all := make([]int, len(d.Logs))
+	size := 0
 	for i := range d.Logs {
 		all[i] = i
 		size += min(len(d.Logs[i].Message()), logLineMax)
 	}
+
 	if size > logBytesMax {
 		limit = min(limit, logBytesMax/logLineMax)
 	}

@@ -20,7 +20,10 @@ func sampleWithLogs(verdict checker.Verdict) Data {
 	for at := world.Time(0); at < 20*second; at += world.Time(time.Millisecond) {
 		n := int(at / world.Time(time.Millisecond))
 		d.Logs = append(d.Logs, nodelog.Line{
-			Node: fmt.Sprintf("s%d", n%3+1), At: at, Region: uint64(1001 + n%8), Text: fmt.Sprintf("line %d", n),
+			Node:   fmt.Sprintf("s%d", n%3+1),
+			At:     at,
+			Region: uint64(1001 + n%8),
+			Text:   fmt.Sprintf("line %d", n),
 		})
 	}
 	return d
@@ -29,7 +32,8 @@ func sampleWithLogs(verdict checker.Verdict) Data {
 func TestLogsAroundAViolation(t *testing.T) {
 	t.Parallel()
 	d := sampleWithLogs(checker.FAIL)
-	d.Logs = append(d.Logs, nodelog.Line{Node: "pd", At: d.Violations[0].Ops[0].Invoke, Text: "of no region,\nin two lines"})
+	d.Logs = append(d.Logs,
+		nodelog.Line{Node: "pd", At: d.Violations[0].Ops[0].Invoke, Text: "of no region,\nin two lines"})
 	rows := logsAround(&d, &d.Violations[0])
 	require.Len(t, rows, logAroundMax)
 	at := checker.Clock(d.Violations[0].Ops[0].Invoke)
@@ -51,7 +55,8 @@ func TestLogsAroundAViolation(t *testing.T) {
 func TestLogsAreBounded(t *testing.T) {
 	t.Parallel()
 	d := largeRun(testutil.Size(10_000, 100_000))
-	d.Verdict, d.Violations = checker.FAIL, []checker.Violation{{Check: "x", Message: "x", At: 3 * second}}
+	d.Verdict = checker.FAIL
+	d.Violations = []checker.Violation{{Check: "x", Message: "x", At: 3 * second}}
 	lines := testutil.Size(80_000, 400_000)
 	for i := range lines {
 		long := fmt.Sprint(i, strings.Repeat(" word", 200))

@@ -57,7 +57,8 @@ func TestPackSamplesSuccessfulOps(t *testing.T) {
 	require.Greater(t, p.Ops.Weight, 10)
 	counts := d.History.Count()
 	require.Less(t, len(p.Ops.At), counts.Failed+counts.Unknown+counts.Ok/p.Ops.Weight+300/unsampledDivisor+10)
-	require.Equal(t, 300/unsampledDivisor/2*2, p.Ops.Whole[1]-p.Ops.Whole[0], "all operations near the violation must be kept")
+	require.Equal(t, 300/unsampledDivisor/2*2, p.Ops.Whole[1]-p.Ops.Whole[0],
+		"all operations near the violation must be kept")
 	notOk := 0
 	for _, o := range p.Ops.Outcome {
 		if o != 0 {
@@ -75,24 +76,69 @@ func TestPackSamplesSuccessfulOps(t *testing.T) {
 // without a leader, changes its leader, and merges back into region 1.
 func TestLeaderMap(t *testing.T) {
 	t.Parallel()
-	d := Data{Virtual: 10e9,
-		Ranges: []Range{{Region: 1, To: 2 * second}, {Region: 1, End: []byte("m"), From: 2 * second, To: 8 * second},
-			{Region: 2, Start: []byte("m"), From: 2 * second, To: 8 * second}, {Region: 1, From: 8 * second, To: Open}},
-		Leaders: []Leader{{Region: 1, Store: 3, From: second, Term: 6}, {Region: 2, Store: 1, From: 3 * second, Term: 6}, {Region: 2, Store: 2, From: 5 * second, Term: 7}},
+	d := Data{
+		Virtual: 10e9,
+		Ranges: []Range{
+			{Region: 1, To: 2 * second}, {Region: 1, End: []byte("m"), From: 2 * second, To: 8 * second},
+			{Region: 2, Start: []byte("m"), From: 2 * second, To: 8 * second}, {Region: 1, From: 8 * second, To: Open},
+		},
+		Leaders: []Leader{
+			{Region: 1, Store: 3, From: second, Term: 6},
+			{Region: 2, Store: 1, From: 3 * second, Term: 6}, {Region: 2, Store: 2, From: 5 * second, Term: 7},
+		},
 	}
 	p := packAndDecode(t, d, 1)
-	r := p.River
+	r := p.LeaderMap
 	require.Equal(t, []string{`"m"`}, r.Borders)
 	type piece struct {
 		region, low, high, from, to, store int
 	}
 	var got []piece
 	for i := range r.Region {
-		got = append(got, piece{r.Region[i] + 1, r.Low[i], r.High[i], int(r.From[i] / 1e6), int(r.To[i] / 1e6), r.Store[i]})
+		got = append(got, piece{
+			region: r.Region[i] + 1,
+			low:    r.Low[i],
+			high:   r.High[i],
+			from:   int(r.From[i] / 1e6),
+			to:     int(r.To[i] / 1e6),
+			store:  r.Store[i],
+		})
 	}
 	require.Equal(t, []piece{
-		{1, 0, 2, 0, 1, 0}, {1, 0, 2, 1, 2, 3}, {1, 0, 1, 2, 8, 3},
-		{2, 1, 2, 2, 3, 0}, {2, 1, 2, 3, 5, 1}, {2, 1, 2, 5, 8, 2}, {1, 0, 2, 8, 10, 3},
+		{region: 1, low: 0, high: 2, from: 0, to: 1, store: 0}, {region: 1, low: 0, high: 2, from: 1, to: 2, store: 3},
+		{region: 1, low: 0, high: 1, from: 2, to: 8, store: 3},
+		{
+			region: 2,
+			low:    1,
+			high:   2,
+			from:   2,
+			to:     3,
+			store:  0,
+		},
+		{
+			region: 2,
+			low:    1,
+			high:   2,
+			from:   3,
+			to:     5,
+			store:  1,
+		},
+		{
+			region: 2,
+			low:    1,
+			high:   2,
+			from:   5,
+			to:     8,
+			store:  2,
+		},
+		{
+			region: 1,
+			low:    0,
+			high:   2,
+			from:   8,
+			to:     10,
+			store:  3,
+		},
 	}, got)
 	require.Equal(t, []bool{true, false, true, true, false, false, true}, r.First)
 }
@@ -101,14 +147,21 @@ func TestLeaderMap(t *testing.T) {
 func TestLeaderMapManyRegions(t *testing.T) {
 	t.Parallel()
 	d := sampleRun(checker.OK)
-	d.Ranges, d.Regions, d.Leaders = nil, nil, nil
+	d.Ranges = nil
+	d.Regions = nil
+	d.Leaders = nil
 	for id := range uint64(10_000) {
-		d.Ranges = append(d.Ranges, Range{Region: id + 1, Start: []byte{byte(id >> 8), byte(id)}, End: []byte{byte((id + 1) >> 8), byte(id + 1)}, To: Open})
+		d.Ranges = append(d.Ranges, Range{
+			Region: id + 1,
+			Start:  []byte{byte(id >> 8), byte(id)},
+			End:    []byte{byte((id + 1) >> 8), byte(id + 1)},
+			To:     Open,
+		})
 		d.Leaders = append(d.Leaders, Leader{Region: id + 1, Store: 1, From: second})
 	}
 	p := packAndDecode(t, d, opsDrawnMax)
-	require.Len(t, p.River.Region, 20_000)
-	require.Zero(t, p.River.Lost)
+	require.Len(t, p.LeaderMap.Region, 20_000)
+	require.Zero(t, p.LeaderMap.Lost)
 	require.Less(t, len(render(t, d)), 2<<20)
 }
 
@@ -116,20 +169,48 @@ func TestLeaderMapManyRegions(t *testing.T) {
 // identifies a later response from an older state.
 func TestViolationContext(t *testing.T) {
 	t.Parallel()
-	put := checker.Op{Client: 1, Kind: checker.Put, Key: "x", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 9}
-	get := checker.Op{Client: 2, Kind: checker.Get, Key: "x", Invoke: 3, Return: 4, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 8}
+	put := checker.Op{
+		Client:     1,
+		Kind:       checker.Put,
+		Key:        "x",
+		Invoke:     1,
+		Return:     2,
+		Outcome:    checker.Ok,
+		Region:     5,
+		Term:       7,
+		ApplyIndex: 9,
+	}
+	get := checker.Op{
+		Client:     2,
+		Kind:       checker.Get,
+		Key:        "x",
+		Invoke:     3,
+		Return:     4,
+		Outcome:    checker.Ok,
+		Region:     5,
+		Term:       7,
+		ApplyIndex: 8,
+	}
 	describe := func() string {
 		v := checker.Violation{Key: "x", Ops: []checker.Op{put, get}}
 		checker.Explain(&v, &checker.History{Ops: []checker.Op{put, get}})
-		d := &Data{Faults: []world.FaultRecord{{Fault: "kill(s1)", AtS: 2e-9, HealS: 3e-9, Evidence: "down"}, {Fault: "nightfall", AtS: 9, HealS: 9}}}
+		d := &Data{
+			Faults: []world.FaultRecord{
+				{Fault: "kill(s1)", AtS: 2e-9, HealS: 3e-9, Evidence: "down"},
+				{Fault: "nightfall", AtS: 9, HealS: 9},
+			},
+		}
 		return strings.Join(append(violationContext(d, &v), v.Headline), "\n")
 	}
-	put.ID, get.ID = 1, 2
-	require.Contains(t, describe(), "Stale read: region 5 served a read as of index 8 after region 5 had acknowledged a put at index 9")
+	put.ID = 1
+	get.ID = 2
+	require.Contains(t, describe(),
+		"Stale read: region 5 served a read as of index 8 after region 5 had acknowledged a put at index 9")
 	require.Contains(t, describe(), "Fault kill(s1), 2 ns to 3 ns: down.")
 	require.NotContains(t, describe(), "nightfall")
 	get.Term = 6
 	require.Contains(t, describe(), "Stale read: region 5 served a read from term 6")
-	get.Term, get.ApplyIndex = 7, 9
+	get.Term = 7
+	get.ApplyIndex = 9
 	require.NotContains(t, describe(), "Stale read")
 }

@@ -17,7 +17,8 @@ func formatQuantile(sorted []float64, p float64) string {
 	if len(sorted) == 0 {
 		return "–"
 	}
-	switch s := sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]; {
+	s := sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
+	switch {
 	case s < 1e-3:
 		return fmt.Sprintf("%.0f µs", s*1e6)
 	case s < 1:
@@ -27,15 +28,24 @@ func formatQuantile(sorted []float64, p float64) string {
 	}
 }
 
-// kindRow is a row of the table of operations.
+// kindRow is a row of the table of operations: the counts of one kind by outcome, and the quantiles
+// of its latency.
 type kindRow struct {
-	Kind, Total, Ok, Failed, Unknown, P50, P99, Max string
+	Kind    string
+	Total   string
+	Ok      string
+	Failed  string
+	Unknown string
+	P50     string
+	P99     string
+	Max     string
 }
 
 // kindRows counts operations by kind and outcome. It returns a row for each standard kind that
 // occurs, and a last row for all operations.
 func kindRows(ops []checker.Op) (rows []kindRow) {
-	byKind, all := map[checker.OpKind][]*checker.Op{}, make([]*checker.Op, len(ops))
+	byKind := map[checker.OpKind][]*checker.Op{}
+	all := make([]*checker.Op, len(ops))
 	for i := range ops {
 		all[i] = &ops[i]
 		byKind[ops[i].Kind] = append(byKind[ops[i].Kind], &ops[i])
@@ -92,6 +102,7 @@ func newOperatorRow(kind string, all []*Operator) operatorRow {
 			others[cmp.Or(o.Outcome, "in progress")]++
 		}
 	}
+
 	slices.Sort(took)
 	rest := xslices.Map(slices.Sorted(maps.Keys(others)), func(how string) string {
 		return formatCount(others[how]) + " " + how

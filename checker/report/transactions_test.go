@@ -13,11 +13,26 @@ import (
 // writeSkewViolation returns a violation in which two transactions miss each other's appends.
 func writeSkewViolation() checker.Violation {
 	op := func(client int, kind checker.OpKind, key, value string) checker.Op {
-		return checker.Op{ID: client, Client: client, Kind: kind, Key: key, Value: value, Invoke: 1e9, Return: 2e9 + 1e8, Outcome: checker.Ok}
+		return checker.Op{
+			ID:      client,
+			Client:  client,
+			Kind:    kind,
+			Key:     key,
+			Value:   value,
+			Invoke:  1e9,
+			Return:  2e9 + 1e8,
+			Outcome: checker.Ok,
+		}
 	}
-	return checker.Violation{Check: "write skew", Message: "neither saw the other", Ops: []checker.Op{
-		op(1, checker.Append, "x", "1"), op(1, checker.Get, "y", ""), op(2, checker.Append, "y", "1"), op(2, checker.Get, "x", ""),
-	}, Arrows: []checker.Arrow{{From: 1, To: 2, Why: "did not see"}, {From: 3, To: 0, Why: "did not see"}}}
+	return checker.Violation{
+		Check:   "write skew",
+		Message: "neither saw the other",
+		Ops: []checker.Op{
+			op(1, checker.Append, "x", "1"), op(1, checker.Get, "y", ""), op(2, checker.Append, "y", "1"),
+			op(2, checker.Get, "x", ""),
+		},
+		Arrows: []checker.Arrow{{From: 1, To: 2, Why: "did not see"}, {From: 3, To: 0, Why: "did not see"}},
+	}
 }
 
 // TestTransactionsAreDrawn checks that each operation of a transaction has its own row, and that
@@ -27,7 +42,8 @@ func TestTransactionsAreDrawn(t *testing.T) {
 	v := writeSkewViolation()
 	g := newDrawing(&v)
 	require.Len(t, g.Lanes, 4)
-	require.Equal(t, []string{"c1", "", "c2", ""}, []string{g.Lanes[0].Name, g.Lanes[1].Name, g.Lanes[2].Name, g.Lanes[3].Name})
+	require.Equal(t, []string{"c1", "", "c2", ""},
+		[]string{g.Lanes[0].Name, g.Lanes[1].Name, g.Lanes[2].Name, g.Lanes[3].Name})
 	for i := range g.Boxes {
 		for k := range i {
 			require.NotEqual(t, g.Boxes[i].Y, g.Boxes[k].Y)

@@ -42,12 +42,24 @@ const (
 	stackMax = 32 << 10
 )
 
+// The height of porcupine's visualization, in pixels, is a base plus one lane for each client, up
+// to pictureLanesMax.
+const (
+	pictureBaseHeight = 100
+	pictureLaneHeight = 50
+	pictureLanesMax   = 10
+)
+
 // view is the input of the template. Its lists are truncated, and hide those of the same name in
 // Data. A field whose name starts with More is the number of omitted entries, if it is positive.
 type view struct {
 	*Data
-	CSS         template.CSS
-	Library, JS template.JS
+	// CSS holds the style sheets.
+	CSS template.CSS
+	// Library is the charting library.
+	Library template.JS
+	// JS holds the page's own scripts.
+	JS template.JS
 
 	// Class is the CSS class of the verdict.
 	Class string
@@ -59,34 +71,40 @@ type view struct {
 	Chain []link
 	// DetectedBy names the check that found the failure.
 	DetectedBy string
-	Reasons    []string
-	Replay     string
+	// Reasons holds the reasons that the headline and the violations do not already state.
+	Reasons []string
+	// Replay is the command that reproduces the run.
+	Replay string
 	// Chips holds the few facts about the run that appear with the headline.
-	Chips      []pair
+	Chips []pair
+	// Violations holds the first violation of each property.
 	Violations []violation
 	// Further holds the violations after the first.
-	Further  []violation
-	MoreViol int
+	Further        []violation
+	MoreViolations int
 
 	// Timeline is the packed timeline, or "" if there is nothing to draw.
 	Timeline string
 	// Drawn is a note on sampling, if operations were omitted.
 	Drawn string
-	// Clients and Regions hold the choices of the timeline's filters.
+	// Clients holds the choices of the timeline's client filter.
 	Clients []int
+	// Regions holds the choices of the timeline's region filter.
 	Regions []uint64
-	HasOps  bool
+	// HasOps is set if the timeline has operations.
+	HasOps bool
 	// LogsKept is a note on the omitted log lines, if any.
 	LogsKept string
 
+	// Kinds summarizes the operations by kind.
 	Kinds []kindRow
-	// Moves summarizes PD's operators by kind.
-	Moves      []operatorRow
-	Faults     []faultRow
-	MoreFaults int
-	// Ends lists the regions at the end of the run.
-	Ends     []Region
-	MoreEnds int
+	// OperatorKinds summarizes PD's operators by kind.
+	OperatorKinds []operatorRow
+	Faults        []faultRow
+	MoreFaults    int
+	// FinalRegions lists the regions at the end of the run.
+	FinalRegions     []Region
+	MoreFinalRegions int
 	// Run lists the parameters that identify the run.
 	Run []pair
 	// Checks lists the checked properties.
@@ -97,17 +115,25 @@ type view struct {
 	Order []opRow
 }
 
-type pair struct{ Name, Text string }
+// pair is a labeled fact about the run.
+type pair struct {
+	Name string
+	Text string
+}
 
 // violation is the view of one violated property.
 type violation struct {
-	Check, Message, Stack string
+	Check   string
+	Message string
+	Stack   string
 	// Times is the number of violations of this property, or "" if there is only one.
 	Times string
-	// Promise states the violated property.
-	Promise string
+	// Guarantee states the violated property.
+	Guarantee string
+	// Drawing is nil if there are no operations, or too many.
 	Drawing *drawing
-	Rows    []opRow
+	// Rows lists the operations of the counterexample.
+	Rows []opRow
 	// More is the number of operations that Rows omits.
 	More int
 	// Noted is set if any row has a note.
@@ -116,9 +142,11 @@ type violation struct {
 	Traced bool
 	// Around describes concurrent faults and cluster changes.
 	Around []string
-	Logs   []logRow
+	// Logs holds the log lines nearest to the violation.
+	Logs []logRow
 	// Mark is the index of the violation's timeline mark, or -1 if it has none.
-	Mark    int
+	Mark int
+	// Picture is porcupine's visualization as an HTML page, or "".
 	Picture string
 	// PictureHeight is the height of the visualization in pixels, with one lane per client.
 	PictureHeight int
@@ -129,7 +157,8 @@ type violation struct {
 // opRow is an operation of a counterexample. Class is its CSS class.
 type opRow struct {
 	*checker.Op
-	Note, Class string
+	Note  string
+	Class string
 }
 
 // faultRow is a fault and the index of the color of its kind.
@@ -140,7 +169,12 @@ type faultRow struct {
 
 // operatorRow summarizes PD's operators of one kind.
 type operatorRow struct {
-	Kind, Total, Finished, Other, Median, Example string
+	Kind     string
+	Total    string
+	Finished string
+	Other    string
+	Median   string
+	Example  string
 }
 
 // checkRow is a property, the number of times it was checked, and whether it was violated.
@@ -151,22 +185,35 @@ type checkRow struct {
 
 // newView prepares everything that the template shows, within the given limits.
 func newView(d *Data, size pageLimits) (*view, error) {
-	v := &view{Data: d, CSS: template.CSS(styles), Library: template.JS(library), JS: template.JS(scripts),
-		Class: strings.ToLower(string(d.Verdict)), Headline: headline(d), Replay: strings.TrimSpace(d.Replay),
-		Order: opRows(&checker.Violation{Ops: d.Order}), Kinds: kindRows(d.ops()), Moves: operatorRows(d.Operators)}
-	v.Ends = head(d.Regions, regionRowsMax)
-	v.MoreEnds = len(d.Regions) - regionRowsMax
+	v := &view{
+		Data:             d,
+		CSS:              template.CSS(styles),
+		Library:          template.JS(library),
+		JS:               template.JS(scripts),
+		Class:            strings.ToLower(string(d.Verdict)),
+		Headline:         headline(d),
+		Replay:           strings.TrimSpace(d.Replay),
+		Order:            opRows(&checker.Violation{Ops: d.Order}),
+		Kinds:            kindRows(d.ops()),
+		OperatorKinds:    operatorRows(d.Operators),
+		Faults:           faultRows(head(d.Faults, faultRowsMax)),
+		MoreFaults:       len(d.Faults) - faultRowsMax,
+		FinalRegions:     head(d.Regions, regionRowsMax),
+		MoreFinalRegions: len(d.Regions) - regionRowsMax,
+	}
+
 	v.addFailure(d)
 	for _, full := range head(d.Reasons, reasonsMax) {
 		if r := clip(full); r != v.Lead && r != v.Headline && !isRedundantReason(d, full) {
 			v.Reasons = append(v.Reasons, r)
 		}
 	}
+
 	v.addChecks(d)
 	v.addViolations(d, size)
-	v.Faults, v.MoreFaults = faultRows(head(d.Faults, faultRowsMax)), len(d.Faults)-faultRowsMax
 	v.addRunSummary(d)
-	return v, v.addTimeline(d, size)
+	err := v.addTimeline(d, size)
+	return v, err
 }
 
 // addFailure fills in the top of the page: the causal chain of the first violation, and the check
@@ -186,7 +233,8 @@ func (v *view) addFailure(d *Data) {
 // addViolations adds the first violation of each property, with the number of occurrences.
 func (v *view) addViolations(d *Data, size pageLimits) {
 	// mark counts the timed violations, as newTimeline does when it assigns their marks.
-	mark, times := -1, map[string]int{}
+	mark := -1
+	times := map[string]int{}
 	for i := range d.Violations {
 		from := &d.Violations[i]
 		if isTimed(from) {
@@ -194,13 +242,13 @@ func (v *view) addViolations(d *Data, size pageLimits) {
 		}
 		name := cmp.Or(from.Anomaly, from.Check)
 		if len(from.Ops) == 0 && from.Count > times[name] {
-			// the first violation carries the total count
+			// The first violation of an invariant carries the total count.
 			times[name] = from.Count
 		} else if len(from.Ops) > 0 || from.Count == 0 {
 			times[name]++
 		}
-		if slices.ContainsFunc(v.Violations, func(v violation) bool { return v.Check == name }) ||
-			len(v.Violations) == violationsMax {
+		listed := slices.ContainsFunc(v.Violations, func(v violation) bool { return v.Check == name })
+		if listed || len(v.Violations) == violationsMax {
 			continue
 		}
 		shown := newViolation(d, from, i < size.pictures)
@@ -210,7 +258,8 @@ func (v *view) addViolations(d *Data, size pageLimits) {
 		}
 		v.Violations = append(v.Violations, shown)
 	}
-	v.MoreViol = len(times) - len(v.Violations)
+
+	v.MoreViolations = len(times) - len(v.Violations)
 	for i := range v.Violations {
 		if n := times[v.Violations[i].Check]; n > 1 {
 			v.Violations[i].Times = formatCount(n)
@@ -225,7 +274,8 @@ const spanMin = 100 * time.Microsecond
 
 // addTimeline packs the timeline data, if there is any.
 func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
-	all, s := len(d.ops()), spanOfOps(d.ops())
+	all := len(d.ops())
+	s := spanOfOps(d.ops())
 	// File positions, or times that are too close together, would give a meaningless time axis.
 	if _, timeless := checker.FilePosition(s.to); d.Source != "" && (timeless || s.to.Sub(s.from) < spanMin) {
 		return nil
@@ -233,8 +283,11 @@ func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
 	if all+len(d.Faults)+len(d.Leaders)+len(d.Ranges)+len(d.Operators)+len(d.Logs) == 0 {
 		return nil
 	}
+
 	p := newTimeline(d, size)
-	v.HasOps, v.Clients, v.Regions = all > 0, p.Ops.Clients, head(p.regions, regionChoicesMax)
+	v.HasOps = all > 0
+	v.Clients = p.Ops.Clients
+	v.Regions = head(p.regions, regionChoicesMax)
 	if logged := len(p.Logs.At); logged < len(d.Logs) {
 		v.LogsKept = fmt.Sprintf(
 			"Showing %s of %s lines (those nearest to the violations, or the most recent if there are none).",
@@ -254,7 +307,8 @@ func (v *view) addChecks(d *Data) {
 	var broken, idle, held []checkRow
 	for _, l := range d.Checked {
 		violates := func(v checker.Violation) bool { return v.Check == l.Title }
-		switch row := (checkRow{l, slices.ContainsFunc(d.Violations, violates)}); {
+		row := checkRow{CheckCount: l, Broken: slices.ContainsFunc(d.Violations, violates)}
+		switch {
 		case row.Broken:
 			broken = append(broken, row)
 		case l.Times == 0:
@@ -263,24 +317,28 @@ func (v *view) addChecks(d *Data) {
 			held = append(held, row)
 		}
 	}
-	v.Checks, v.Idle = slices.Concat(broken, idle, held), len(idle)
+	v.Checks = slices.Concat(broken, idle, held)
+	v.Idle = len(idle)
 }
 
 // newViolation returns the view of one violation. Unless picture is set, a note replaces
 // porcupine's visualization.
 func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	v := violation{
-		Check:   cmp.Or(from.Anomaly, from.Check),
-		Message: clip(from.Message),
-		Drawing: newDrawing(from),
-		Rows:    opRows(from),
-		Promise: from.Guarantee,
+		Check:     cmp.Or(from.Anomaly, from.Check),
+		Message:   clip(from.Message),
+		Drawing:   newDrawing(from),
+		Rows:      opRows(from),
+		Guarantee: from.Guarantee,
+		Stack:     clipTo(from.Stack, stackMax),
+		Around:    violationContext(d, from),
+		Logs:      logsAround(d, from),
 	}
-	v.More, v.Stack = len(from.Ops)-len(v.Rows), clipTo(from.Stack, stackMax)
+
+	v.More = len(from.Ops) - len(v.Rows)
 	v.Noted = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Note != "" })
 	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Region != 0 })
-	v.Around = violationContext(d, from)
-	v.Logs = logsAround(d, from)
+
 	switch {
 	case len(from.Picture) == 0:
 	case !picture:
@@ -290,7 +348,8 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 			len(from.Picture)>>10)
 	default:
 		v.Picture = string(from.Picture)
-		v.PictureHeight = 100 + 50*min(len(clientsOf(from.Ops)), 10)
+		lanes := min(len(clientsOf(from.Ops)), pictureLanesMax)
+		v.PictureHeight = pictureBaseHeight + pictureLaneHeight*lanes
 	}
 	return v
 }
@@ -316,7 +375,7 @@ func opRows(v *checker.Violation) []opRow {
 func faultRows(faults []world.FaultRecord) []faultRow {
 	kinds := distinct(faults, func(f *world.FaultRecord) string { return kindOf(f.Fault) })
 	return xslices.Map(faults, func(f world.FaultRecord) faultRow {
-		return faultRow{f, slices.Index(kinds, kindOf(f.Fault)) % paletteSize}
+		return faultRow{FaultRecord: f, Color: slices.Index(kinds, kindOf(f.Fault)) % paletteSize}
 	})
 }
 
@@ -326,13 +385,17 @@ func (v *view) addRunSummary(d *Data) {
 	var counts []pair
 	if d.History != nil {
 		c := d.History.Count()
-		counts = []pair{{"operations", formatCount(c.Total())}, {"unknown", formatCount(c.Unknown)}}
+		counts = []pair{
+			{Name: "operations", Text: formatCount(c.Total())},
+			{Name: "unknown", Text: formatCount(c.Unknown)},
+		}
 	}
 	if d.Source != "" {
-		v.Run = []pair{{"history", clip(d.Source)}, {"checked as", d.Workload}}
+		v.Run = []pair{{Name: "history", Text: clip(d.Source)}, {Name: "checked as", Text: d.Workload}}
 		v.Chips = slices.Concat(v.Run, counts)
 		return
 	}
+
 	tookEffect := xslices.Count(d.Faults, func(f world.FaultRecord) bool { return f.TookEffect })
 	clock := "virtual time"
 	if d.Events == 0 {
@@ -342,15 +405,21 @@ func (v *view) addRunSummary(d *Data) {
 	if d.SkippedFaults > 0 {
 		effective += fmt.Sprintf(" (%d more skipped)", d.SkippedFaults)
 	}
-	v.Run = []pair{{"workload", d.Workload}, {"seed", strconv.FormatUint(d.Seed, 10)}}
-	v.Chips = slices.Concat(v.Run, []pair{{clock, fmt.Sprintf("%.1f s", d.Virtual.Seconds())}}, counts,
-		[]pair{{"faults that took effect", effective}})
-	v.Run = append(v.Run, pair{"flags", clip(d.Flags)}, pair{clock, fmt.Sprintf("%.3f s", d.Virtual.Seconds())})
+
+	v.Run = []pair{{Name: "workload", Text: d.Workload}, {Name: "seed", Text: strconv.FormatUint(d.Seed, 10)}}
+	v.Chips = slices.Clone(v.Run)
+	v.Chips = append(v.Chips, pair{Name: clock, Text: fmt.Sprintf("%.1f s", d.Virtual.Seconds())})
+	v.Chips = append(v.Chips, counts...)
+	v.Chips = append(v.Chips, pair{Name: "faults that took effect", Text: effective})
+
+	v.Run = append(v.Run, pair{Name: "flags", Text: clip(d.Flags)})
+	v.Run = append(v.Run, pair{Name: clock, Text: fmt.Sprintf("%.3f s", d.Virtual.Seconds())})
 	add := func(known bool, name, text string) {
 		if known {
-			v.Run = append(v.Run, pair{name, clip(text)})
+			v.Run = append(v.Run, pair{Name: name, Text: clip(text)})
 		}
 	}
+
 	add(len(d.Settings) > 0, "settings", strings.Join(d.Settings, " "))
 	add(d.Events > 0, "trace hash", d.TraceHash)
 	add(d.Events > 0, "events", formatCount(d.Events))
