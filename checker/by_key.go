@@ -39,11 +39,12 @@ type keyHistory struct {
 	scans []int32
 	// writes is an upper bound on the number of values written to the key.
 	writes int
-	// values maps interned values to strings; values[absent] is unused. steps holds the key's steps
-	// in history order. Both fields are set only for keys that are inspected in detail. During the
-	// main pass, a loader builds this data for one key at a time, to limit memory use.
+	// values maps interned values to strings; values[absent] is unused. Like steps, it is set only
+	// for keys that are inspected in detail. During the main pass, a loader builds this data for
+	// one key at a time, to limit memory use.
 	values []string
-	steps  []step
+	// steps holds the key's steps in history order.
+	steps []step
 }
 
 // loader builds the steps of one key at a time, reusing its buffers.
@@ -61,12 +62,15 @@ func (l *loader) load(k *keyHistory) (steps []step, values []string) {
 	l.interner.reset(k.writes)
 	l.steps = slices.Grow(l.steps[:0], len(k.ops)+len(k.scans))
 	intern := l.interner.intern
+	// The point operations and the scans are merged in history order.
 	scans := k.scans
 	for _, i := range k.ops {
 		for ; len(scans) > 0 && scans[0] < i; scans = scans[1:] {
 			l.appendScanStep(k.key, scans[0])
 		}
-		if st, ok := pointStep(l.h.At(int(i), &l.buf), i, intern); ok {
+		o := l.h.At(int(i), &l.buf)
+		st, ok := pointStep(o, i, intern)
+		if ok {
 			l.steps = append(l.steps, st)
 		}
 	}
@@ -114,14 +118,16 @@ type splitter struct {
 // operations that have neither an effect nor a response are omitted. Otherwise each key is treated
 // as a general object, and no operation is omitted.
 func split(h Operations, validate func(*Op) error) *splitter {
-	s, registers := &splitter{}, validate == nil
+	s := &splitter{}
+	registers := validate == nil
 	if registers {
 		validate = (*Op).validateRegisterOp
 	}
 	var names interner
+
 	// The interner numbers keys from 1 in order of appearance, so the number of a key is its
 	// position in s.keys until that slice is sorted.
-	names.reset(64)
+	names.reset(initialKeys)
 	lookup := func(key string) *keyHistory {
 		n := int(names.intern(key))
 		if n > len(s.keys) {
@@ -129,6 +135,7 @@ func split(h Operations, validate func(*Op) error) *splitter {
 		}
 		return s.keys[n-1]
 	}
+
 	var scans []int32
 	for i, o := range Each(h) {
 		s.malformed = validate(o)
@@ -146,13 +153,19 @@ func split(h Operations, validate func(*Op) error) *splitter {
 			for _, kv := range o.Pairs {
 				lookup(kv.Key)
 			}
-		} else if k := lookup(o.Key); !registers || !silent {
-			k.ops = append(k.ops, int32(i))
-			if o.Kind == Put || o.Kind == CAS {
-				k.writes++
-			}
+			continue
+		}
+		// The key is registered even if the operation is omitted, so that scans cover it.
+		k := lookup(o.Key)
+		if registers && silent {
+			continue
+		}
+		k.ops = append(k.ops, int32(i))
+		if o.Kind == Put || o.Kind == CAS {
+			k.writes++
 		}
 	}
+
 	slices.SortFunc(s.keys, func(a, b *keyHistory) int { return strings.Compare(a.key, b.key) })
 	// Scans are added last, because a scan also reads the keys that only later operations mention.
 	for _, i := range scans {
@@ -176,9 +189,11 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 			st.Expect = intern(*o.Expect)
 		}
 	}
+
 	switch {
 	case o.Kind == Put:
-		st.Kind, st.Value = register.Write, intern(o.Value)
+		st.Kind = register.Write
+		st.Value = intern(o.Value)
 	case o.Kind == Delete:
 		st.Kind = register.Write
 		// A conditional write that did not swap is a read of the value that made it fail.
@@ -191,12 +206,14 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 			st.Value = intern(o.Read)
 		}
 	case o.Kind == CAS:
-		st.Kind, st.Value = register.Swap, intern(o.Value)
-	case st.Expect != absent:
+		st.Kind = register.Swap
+		st.Value = intern(o.Value)
+	case st.Expect != absent: // a conditional delete
 		st.Kind = register.Swap
 	case st.Certain:
 		// A conditional delete of an absent key changes nothing, so it is a read of the absence.
-		st.Kind, st.Expect = register.Read, anything
+		st.Kind = register.Read
+		st.Expect = anything
 	default:
 		return st, false
 	}
@@ -218,6 +235,7 @@ func (s *splitter) addScan(o *Op, index int32) {
 		})
 		return
 	}
+
 	from, _ := slices.BinarySearchFunc(s.keys, o.Start, func(k *keyHistory, key string) int {
 		return strings.Compare(k.key, key)
 	})

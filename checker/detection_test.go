@@ -23,9 +23,17 @@ func TestDetectionRate(t *testing.T) {
 	t.Parallel()
 	const rounds = 400
 	r := rand.New(rand.NewPCG(5, 95))
-	shape := registertest.Shape{Ops: 1000, Clients: 5, Span: 1000, Unknown: 0.05, Busy: true, Mix: []int{10, 5, 0, 4, 1}}
+	shape := registertest.Shape{
+		Ops:     1000,
+		Clients: 5,
+		Span:    1000,
+		Unknown: 0.05,
+		Busy:    true,
+		Mix:     []int{10, 5, 0, 4, 1},
+	}
 	j := keyChecker{engine: Auto}
-	stale, absences := 0, 0
+	stale := 0
+	absences := 0
 	for range rounds {
 		h := registertest.Random(r, shape)
 		require.Equal(t, keyLinearizable, j.checkKey(h.Steps, h.Values), "unmodified history")

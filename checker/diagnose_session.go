@@ -24,18 +24,20 @@ func (dg *diagnoser) diagnoseSession() diagnosis {
 	if d := dg.matchUnwrittenValue(o); d.anomaly != "" {
 		return d
 	}
+
+	// others holds the operations that contradict o, the latest first.
 	others := xslices.Filter(dg.shown, func(r *Op) bool {
 		return r != o && r.Outcome == Ok && dg.contentAfter(r) != dg.observedContent(o)
 	})
 	slices.Reverse(others)
 	if r := xslices.Find(dg.responses, func(r *Op) bool { return isRead(r) && r.Client != o.Client }); r != nil {
-		return diagnosis{divergentOrder, "", r, o}
+		return diagnosis{anomaly: divergentOrder, other: r, wrong: o}
 	}
 	if r := xslices.Find(others, isRead); r != nil {
-		return diagnosis{nonMonotonicRead, "", r, o}
+		return diagnosis{anomaly: nonMonotonicRead, other: r, wrong: o}
 	}
 	if w := xslices.Find(others, func(w *Op) bool { return w.Client == o.Client && w.wrote() }); w != nil {
-		return diagnosis{missedOwnWrite, "", w, o}
+		return diagnosis{anomaly: missedOwnWrite, other: w, wrong: o}
 	}
 	return diagnosis{anomaly: anomaly.Contradiction}
 }

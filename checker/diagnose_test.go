@@ -47,54 +47,192 @@ func TestDiagnosis(t *testing.T) {
 		name, headline, guarantee string
 		ops                       []Op
 	}{
-		{"read from a deposed leader", "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a delete in term 6", leaderReads,
-			[]Op{opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 6, 12), opAt(9, 4, getOp("1"), 4, 7, 5, 11), opAt(3, 6, getOp(""), 2, 7, 6, 13)}},
-		{"read from a follower", "Stale read: store 3 served a read as of index 10 after store 2 had acknowledged a put at index 12", followerReads,
-			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12), opAt(9, 4, getOp("1"), 3, 7, 5, 10)}},
-		{"stale response between fresh ones", "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a put in term 6", leaderReads,
-			[]Op{opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 6, 12), opAt(3, 4, getOp("2"), 2, 7, 6, 12), opAt(9, 6, getOp("1"), 4, 7, 5, 10),
-				opAt(4, 8, getOp("2"), 2, 7, 6, 13)}},
-		{"read from the former region", "Stale read: store 1 served a read from region 7 after store 2 had acknowledged a put in region 8", regionHandover,
-			[]Op{opAt(1, 0, put("1"), 1, 7, 5, 10, 1), opAt(2, 2, put("2"), 2, 8, 6, 6, 2), opAt(9, 4, getOp("1"), 1, 7, 5, 11, 1)}},
-		{"lost write", `Lost write: store 3 found x = "1" as of index 14, after store 2 had acknowledged a put at index 12`, durability,
-			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12), opAt(9, 4, getOp("1"), 3, 7, 5, 14)}},
-		{"resurrected value", `Resurrected value: store 3 found x = "1" as of index 14, after store 2 had acknowledged a delete at index 12`, durability,
-			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 5, 12), opAt(9, 4, getOp("1"), 3, 7, 5, 14)}},
-		{"read of a failed write", `Aborted read: c9's get found x = "7", although c1's put x = "7" failed`, atMostOnce,
-			[]Op{opAt(1, 0, failed), opAt(9, 2, getOp("7"), 3, 7, 5, 14)}},
-		{"read of a failed delete", "Aborted read: c9's get found x absent, although c1's delete x failed",
-			atMostOnce, []Op{opAt(2, 0, put("1"), 2, 7, 5, 10),
-				opAt(1, 2, Op{Kind: Delete, Outcome: Failed}), opAt(9, 4, getOp(""), 3, 7, 5, 14)}},
-		{"value never written", `Read from nowhere: c9's get found x = "5", but that value was never written to the key`, durability,
-			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 2, getOp("5"), 3, 7, 5, 14)}},
-		{"two swaps replace one value", `Lost update: c9's cas x from "1" to "3" was acknowledged, and c2's cas x from "1" to "2" was acknowledged: both replaced x = "1", which was written once`, atomicCompare,
-			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, casOp("1", "2"), 2, 7, 5, 12), opAt(9, 4, casOp("1", "3"), 2, 7, 5, 14)}},
-		{"refusal despite a match", `Wrong refusal: c9's cas found x = "1", but that is the expected value, so the swap should have succeeded`, atomicCompare,
-			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, refused, 2, 7, 5, 14)}},
+		{
+			name:      "read from a deposed leader",
+			headline:  "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a delete in term 6",
+			guarantee: leaderReads,
+			ops: []Op{
+				opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 6, 12),
+				opAt(9, 4, getOp("1"), 4, 7, 5, 11), opAt(3, 6, getOp(""), 2, 7, 6, 13),
+			},
+		},
+		{
+			name:      "read from a follower",
+			headline:  "Stale read: store 3 served a read as of index 10 after store 2 had acknowledged a put at index 12",
+			guarantee: followerReads,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 10),
+			},
+		},
+		{
+			name:      "stale response between fresh ones",
+			headline:  "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a put in term 6",
+			guarantee: leaderReads,
+			ops: []Op{
+				opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 6, 12),
+				opAt(3, 4, getOp("2"), 2, 7, 6, 12), opAt(9, 6, getOp("1"), 4, 7, 5, 10),
+				opAt(4, 8, getOp("2"), 2, 7, 6, 13),
+			},
+		},
+		{
+			name:      "read from the former region",
+			headline:  "Stale read: store 1 served a read from region 7 after store 2 had acknowledged a put in region 8",
+			guarantee: regionHandover,
+			ops: []Op{
+				opAt(1, 0, put("1"), 1, 7, 5, 10, 1), opAt(2, 2, put("2"), 2, 8, 6, 6, 2),
+				opAt(9, 4, getOp("1"), 1, 7, 5, 11, 1),
+			},
+		},
+		{
+			name:      "lost write",
+			headline:  `Lost write: store 3 found x = "1" as of index 14, after store 2 had acknowledged a put at index 12`,
+			guarantee: durability,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14),
+			},
+		},
+		{
+			name:      "resurrected value",
+			headline:  `Resurrected value: store 3 found x = "1" as of index 14, after store 2 had acknowledged a delete at index 12`,
+			guarantee: durability,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 5, 12),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14),
+			},
+		},
+		{
+			name:      "read of a failed write",
+			headline:  `Aborted read: c9's get found x = "7", although c1's put x = "7" failed`,
+			guarantee: atMostOnce,
+			ops:       []Op{opAt(1, 0, failed), opAt(9, 2, getOp("7"), 3, 7, 5, 14)},
+		},
+		{
+			name:      "read of a failed delete",
+			headline:  "Aborted read: c9's get found x absent, although c1's delete x failed",
+			guarantee: atMostOnce,
+			ops: []Op{
+				opAt(2, 0, put("1"), 2, 7, 5, 10),
+				opAt(1, 2, Op{Kind: Delete, Outcome: Failed}), opAt(9, 4, getOp(""), 3, 7, 5, 14),
+			},
+		},
+		{
+			name:      "value never written",
+			headline:  `Read from nowhere: c9's get found x = "5", but that value was never written to the key`,
+			guarantee: durability,
+			ops:       []Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 2, getOp("5"), 3, 7, 5, 14)},
+		},
+		{
+			name:      "two swaps replace one value",
+			headline:  `Lost update: c9's cas x from "1" to "3" was acknowledged, and c2's cas x from "1" to "2" was acknowledged: both replaced x = "1", which was written once`,
+			guarantee: atomicCompare,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, casOp("1", "2"), 2, 7, 5, 12),
+				opAt(9, 4, casOp("1", "3"), 2, 7, 5, 14),
+			},
+		},
+		{
+			name:      "refusal despite a match",
+			headline:  `Wrong refusal: c9's cas found x = "1", but that is the expected value, so the swap should have succeeded`,
+			guarantee: atomicCompare,
+			ops:       []Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, refused, 2, 7, 5, 14)},
+		},
 
-		{"scan omits a key", `Incomplete scan: c9's scan omitted x, after store 2 had acknowledged a put`, completeScans,
-			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, Op{Kind: Scan, Start: "a"}), opAt(2, 6, getOp("1"), 2, 7, 5, 10)}},
+		{
+			name:      "scan omits a key",
+			headline:  `Incomplete scan: c9's scan omitted x, after store 2 had acknowledged a put`,
+			guarantee: completeScans,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, Op{Kind: Scan, Start: "a"}),
+				opAt(2, 6, getOp("1"), 2, 7, 5, 10),
+			},
+		},
 
-		{"no log positions, newer value still observed", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("2"))}},
-		{"newer value observed concurrently, then overwritten", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 4, getOp("2")), opAt(2, 6, put("3"))}},
-		{"newer value overwritten before it is read", `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; no later read shows that it survived`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(2, 6, put("3")), opAt(4, 8, getOp("3"))}},
-		{"older value persists until it is overwritten", `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; no later read shows that it survived`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")), opAt(2, 8, put("3")), opAt(4, 10, getOp("3"))}},
-		{"older value persists, then the newer one appears", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")), opAt(4, 8, getOp("2"))}},
-		{"a second delete explains the later absence", `Lost write or stale read: c9 found x = "1", after a delete had been acknowledged; no later read shows that it survived`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(2, 2, deleteOp), opAt(9, 4, getOp("1")), opAt(2, 6, deleteOp), opAt(4, 8, getOp(""))}},
-		{"one of two concurrent writes still observed", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(3, 2, put("3")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("3"))}},
-		{"a swap replaces the old value", `Lost write: c9 found x = "1", after a put had been acknowledged`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, casOp("1", "3")), opAt(4, 6, getOp("3"))}},
-		{"an indeterminate delete cannot explain the absence", `Lost write or stale read: c9 found x absent, after a put had been acknowledged; no later read shows that it survived`, linearizable,
-			[]Op{opAt(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), opAt(1, 2, put("1")), opAt(9, 4, getOp(""))}},
-		{"no log positions, value never observed again", `Lost write or stale read: c9 found x absent, after a put had been acknowledged; no later read shows that it survived`, linearizable,
-			[]Op{opAt(1, 0, put("1")), opAt(9, 4, getOp("")), opAt(4, 6, getOp(""))}},
+		{
+			name:      "no log positions, newer value still observed",
+			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
+			guarantee: linearizable,
+			ops:       []Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("2"))},
+		},
+		{
+			name:      "newer value observed concurrently, then overwritten",
+			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
+			guarantee: linearizable,
+			ops: []Op{
+				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 4, getOp("2")),
+				opAt(2, 6, put("3")),
+			},
+		},
+		{
+			name:      "newer value overwritten before it is read",
+			headline:  `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; no later read shows that it survived`,
+			guarantee: linearizable,
+			ops: []Op{
+				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(2, 6, put("3")),
+				opAt(4, 8, getOp("3")),
+			},
+		},
+		{
+			name:      "older value persists until it is overwritten",
+			headline:  `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; no later read shows that it survived`,
+			guarantee: linearizable,
+			ops: []Op{
+				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")),
+				opAt(2, 8, put("3")), opAt(4, 10, getOp("3")),
+			},
+		},
+		{
+			name:      "older value persists, then the newer one appears",
+			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
+			guarantee: linearizable,
+			ops: []Op{
+				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")),
+				opAt(4, 8, getOp("2")),
+			},
+		},
+		{
+			name:      "a second delete explains the later absence",
+			headline:  `Lost write or stale read: c9 found x = "1", after a delete had been acknowledged; no later read shows that it survived`,
+			guarantee: linearizable,
+			ops: []Op{
+				opAt(1, 0, put("1")), opAt(2, 2, deleteOp), opAt(9, 4, getOp("1")), opAt(2, 6, deleteOp),
+				opAt(4, 8, getOp("")),
+			},
+		},
+		{
+			name:      "one of two concurrent writes still observed",
+			headline:  `Stale read: c9 found x = "1" after a put had been acknowledged`,
+			guarantee: linearizable,
+			ops: []Op{
+				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(3, 2, put("3")), opAt(9, 4, getOp("1")),
+				opAt(4, 6, getOp("3")),
+			},
+		},
+		{
+			name:      "a swap replaces the old value",
+			headline:  `Lost write: c9 found x = "1", after a put had been acknowledged`,
+			guarantee: linearizable,
+			ops: []Op{
+				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, casOp("1", "3")),
+				opAt(4, 6, getOp("3")),
+			},
+		},
+		{
+			name:      "an indeterminate delete cannot explain the absence",
+			headline:  `Lost write or stale read: c9 found x absent, after a put had been acknowledged; no later read shows that it survived`,
+			guarantee: linearizable,
+			ops: []Op{
+				opAt(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), opAt(1, 2, put("1")),
+				opAt(9, 4, getOp("")),
+			},
+		},
+		{
+			name:      "no log positions, value never observed again",
+			headline:  `Lost write or stale read: c9 found x absent, after a put had been acknowledged; no later read shows that it survived`,
+			guarantee: linearizable,
+			ops:       []Op{opAt(1, 0, put("1")), opAt(9, 4, getOp("")), opAt(4, 6, getOp(""))},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -110,7 +248,8 @@ func TestDiagnosis(t *testing.T) {
 			require.Equal(t, 9, h.Ops[v.Wrong-1].Client, "client with the wrong response")
 			require.NotEmpty(t, v.Events)
 			for _, e := range v.Events {
-				require.True(t, slices.ContainsFunc(v.Ops, func(o Op) bool { return o.Return == e.At }), "%s is not shown", e)
+				require.True(t, slices.ContainsFunc(v.Ops, func(o Op) bool { return o.Return == e.At }),
+					"%s is not shown", e)
 			}
 		})
 	}
@@ -120,10 +259,15 @@ func TestDiagnosis(t *testing.T) {
 // and a read has a later element.
 func TestMissingElement(t *testing.T) {
 	t.Parallel()
-	for want, later := range map[string][]string{"Stale read": {"1", "2"}, "Lost write": {"1", "3"}, "Lost write or stale read": {"1"}} {
+	for want, later := range map[string][]string{
+		"Stale read":               {"1", "2"},
+		"Lost write":               {"1", "3"},
+		"Lost write or stale read": {"1"},
+	} {
 		h := &History{Ops: []Op{
 			opAt(1, 0, Op{Kind: Append, Value: "1"}), opAt(2, 2, Op{Kind: Append, Value: "2"}),
-			opAt(9, 4, Op{Kind: Get, Items: []string{"1"}}), opAt(3, 6, Op{Kind: Append, Value: "3"}), opAt(4, 7, Op{Kind: Get, Items: later}),
+			opAt(9, 4, Op{Kind: Get, Items: []string{"1"}}), opAt(3, 6, Op{Kind: Append, Value: "3"}),
+			opAt(4, 7, Op{Kind: Get, Items: later}),
 		}}
 		for i := range h.Ops {
 			h.Ops[i].ID = i + 1

@@ -35,7 +35,7 @@ func (o *Op) expectedContent() content {
 	if o.Expect == nil {
 		return content{}
 	}
-	return content{true, *o.Expect}
+	return content{found: true, value: *o.Expect}
 }
 
 // writtenContent returns the content that o leaves if it takes effect as a write.
@@ -43,7 +43,7 @@ func (o *Op) writtenContent() content {
 	if o.Kind == Delete || o.Kind == CAD {
 		return content{}
 	}
-	return content{true, o.Value}
+	return content{found: true, value: o.Value}
 }
 
 // latestEffectTime returns the latest time at which o may have taken effect.

@@ -19,7 +19,8 @@ const (
 
 // ParseEngine returns the engine with the given name, or an error that lists the valid names.
 func ParseEngine(name string) (Engine, error) {
-	switch e := Engine(name); e {
+	e := Engine(name)
+	switch e {
 	case Auto, Porcupine, Frontier, Fast:
 		return e, nil
 	}

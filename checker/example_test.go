@@ -12,7 +12,8 @@ import (
 // through the returned pointer when its response arrives.
 func ExampleCheck() {
 	at := func(ms int) world.Time { return world.Time(time.Duration(ms) * time.Millisecond) }
-	alice, bob := checker.NewRecorder(0), checker.NewRecorder(1)
+	alice := checker.NewRecorder(0)
+	bob := checker.NewRecorder(1)
 
 	put := alice.Begin(checker.Op{Kind: checker.Put, Key: "x", Value: "new"}, at(0))
 	alice.End(put, checker.Ok, at(10))

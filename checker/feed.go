@@ -42,7 +42,6 @@ type Change struct {
 	Deleted bool `json:"deleted,omitempty"`
 	// Revision is the revision at which the change took effect. It is 0 in a request.
 	Revision int64 `json:"revision,omitempty"`
-	// Created is the revision that created the key, and Version the number of puts since then,
 	// Created is the revision that created the key. It is 0 for a delete.
 	Created int64 `json:"create_revision,omitempty"`
 	// Version is the number of puts since the key was created, including the first. It is 0 for a
@@ -85,7 +84,10 @@ type Watch struct {
 
 // Matches reports whether c is in the span of w and passes its filters.
 func (w Watch) Matches(c Change) bool {
-	return w.Contains(c.Key) && (c.Deleted && !w.NoDeletes || !c.Deleted && !w.NoPuts)
+	if c.Deleted {
+		return w.Contains(c.Key) && !w.NoDeletes
+	}
+	return w.Contains(c.Key) && !w.NoPuts
 }
 
 // Notification is one response to a watch.

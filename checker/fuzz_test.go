@@ -15,8 +15,12 @@ import (
 func historyFromBytes(data []byte) (h *History, mutations int) {
 	r := nemesis.RandFromBytes(data)
 	s := shape{
-		ops: 1 + r.IntN(12), clients: 1 + r.IntN(5), keys: 1 + r.IntN(2), span: []int{2, 5, 12, 40}[r.IntN(4)],
-		unknown: []float64{0, 0.1, 0.3, 0.6}[r.IntN(4)], scans: r.IntN(2) == 0,
+		ops:     1 + r.IntN(12),
+		clients: 1 + r.IntN(5),
+		keys:    1 + r.IntN(2),
+		span:    []int{2, 5, 12, 40}[r.IntN(4)],
+		unknown: []float64{0, 0.1, 0.3, 0.6}[r.IntN(4)],
+		scans:   r.IntN(2) == 0,
 	}
 	mutations = r.IntN(4)
 	h = randomHistory(r, s)
@@ -30,7 +34,10 @@ func historyFromBytes(data []byte) (h *History, mutations int) {
 // on the unmodified history, every violation must have a counterexample, and the history must
 // survive a JSONL round trip.
 func FuzzHistory(f *testing.F) {
-	for _, seed := range []string{"", "\xff\xff\xff\xff\xff\xff\x00", "a few operations of several clients", "\x80\x40\xc0\x00\x20\x80\xff and changes to them"} {
+	for _, seed := range []string{
+		"", "\xff\xff\xff\xff\xff\xff\x00", "a few operations of several clients",
+		"\x80\x40\xc0\x00\x20\x80\xff and changes to them",
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -17,7 +17,8 @@ import (
 
 func TestRecorderAndMerge(t *testing.T) {
 	t.Parallel()
-	c1, c2 := NewRecorder(1), NewRecorder(2)
+	c1 := NewRecorder(1)
+	c2 := NewRecorder(2)
 	first := c2.Begin(Op{Kind: Put, Key: "x", Value: "1"}, 10)
 	var ops []*Op
 	const many = 768
@@ -25,7 +26,8 @@ func TestRecorderAndMerge(t *testing.T) {
 		ops = append(ops, c1.Begin(Op{Kind: Get, Key: "x"}, world.Time(10+i)))
 	}
 	for i, o := range ops {
-		o.Found, o.Read = true, "1"
+		o.Found = true
+		o.Read = "1"
 		c1.End(o, Ok, world.Time(2000+i))
 	}
 	require.Equal(t, many, c1.Len())
@@ -33,7 +35,8 @@ func TestRecorderAndMerge(t *testing.T) {
 	require.Len(t, h.Ops, many+1)
 	require.Equal(t, Counts{Ok: many, Unknown: 1}, h.Count())
 	require.Equal(t, many+1, h.Count().Total())
-	require.Equal(t, []int{1, 2, 1}, []int{h.Ops[0].Client, h.Ops[1].Client, h.Ops[2].Client}, "by time, then by client")
+	require.Equal(t, []int{1, 2, 1}, []int{h.Ops[0].Client, h.Ops[1].Client, h.Ops[2].Client},
+		"by time, then by client")
 	for i, o := range h.Ops {
 		require.Equal(t, i+1, o.ID)
 	}
@@ -53,14 +56,29 @@ func TestJSONLRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := &History{}
 		for i := range rapid.IntRange(0, 5).Draw(rt, "ops") {
-			o := Op{ID: i + 1, Client: rapid.Int().Draw(rt, "client"),
-				Kind: rapid.SampledFrom(Kinds[:]).Draw(rt, "kind"), Outcome: rapid.SampledFrom(Outcomes[:]).Draw(rt, "outcome"),
-				Key: anyText.Draw(rt, "key"), Value: anyText.Draw(rt, "value"), Start: anyText.Draw(rt, "start"),
-				End: anyText.Draw(rt, "end"), Limit: rapid.IntRange(0, 9).Draw(rt, "limit"),
-				Invoke: world.Time(rapid.Int64Range(0, 1e12).Draw(rt, "invoke")),
-				Found:  rapid.Bool().Draw(rt, "found"), Read: anyText.Draw(rt, "read"), Swapped: rapid.Bool().Draw(rt, "swapped"),
-				Region: rapid.Uint64().Draw(rt, "region"), Epoch: Epoch{rapid.Uint64().Draw(rt, "conf_ver"), 3}, Term: 4,
-				ApplyIndex: rapid.Uint64().Draw(rt, "apply"), Err: anyText.Draw(rt, "err")}
+			o := Op{
+				ID:      i + 1,
+				Client:  rapid.Int().Draw(rt, "client"),
+				Kind:    rapid.SampledFrom(Kinds[:]).Draw(rt, "kind"),
+				Outcome: rapid.SampledFrom(Outcomes[:]).Draw(rt, "outcome"),
+				Key:     anyText.Draw(rt, "key"),
+				Value:   anyText.Draw(rt, "value"),
+				Start:   anyText.Draw(rt, "start"),
+				End:     anyText.Draw(rt, "end"),
+				Limit:   rapid.IntRange(0, 9).Draw(rt, "limit"),
+				Invoke:  world.Time(rapid.Int64Range(0, 1e12).Draw(rt, "invoke")),
+				Found:   rapid.Bool().Draw(rt, "found"),
+				Read:    anyText.Draw(rt, "read"),
+				Swapped: rapid.Bool().Draw(rt, "swapped"),
+				Region:  rapid.Uint64().Draw(rt, "region"),
+				Epoch: Epoch{
+					ConfVer: rapid.Uint64().Draw(rt, "conf_ver"),
+					Version: 3,
+				},
+				Term:       4,
+				ApplyIndex: rapid.Uint64().Draw(rt, "apply"),
+				Err:        anyText.Draw(rt, "err"),
+			}
 			o.Return = o.Invoke.Add(time.Duration(rapid.Int64Range(0, 1e12).Draw(rt, "took")))
 			if o.Outcome == Unknown && rapid.Bool().Draw(rt, "open") {
 				o.Return = Never
@@ -70,7 +88,7 @@ func TestJSONLRoundTrip(t *testing.T) {
 				o.Expect = &e
 			}
 			for range rapid.IntRange(0, 3).Draw(rt, "pairs") {
-				o.Pairs = append(o.Pairs, KV{anyText.Draw(rt, "k"), anyText.Draw(rt, "v")})
+				o.Pairs = append(o.Pairs, KV{Key: anyText.Draw(rt, "k"), Value: anyText.Draw(rt, "v")})
 			}
 			h.Ops = append(h.Ops, o)
 		}
@@ -96,16 +114,28 @@ func TestJSONLBadInput(t *testing.T) {
 	t.Parallel()
 	good := `{"id":1,"client":1,"kind":"put","key":"x","value":"1","invoke_ns":5,"return_ns":9,"outcome":"ok"}`
 	for _, c := range []struct{ name, line, want string }{
-		{"cut", good[:40], "history line 4: truncated line (2 operations read before it)"},
-		{"no json", "hello", "history line 4: invalid JSON: invalid character 'h'"},
-		{"two on a line", good + good, "unexpected data after the operation"},
-		{"unknown field", strings.Replace(good, "value", "vlaue", 1), `unknown field "vlaue"`},
-		{"unknown kind", strings.Replace(good, "put", "pet", 1), `unknown kind "pet", want get, put`},
-		{"unknown outcome", strings.Replace(good, `"ok"`, `"fine"`, 1), `unknown outcome "fine", want ok, failed or unknown`},
-		{"returns before invoked", strings.Replace(good, "9", "4", 1), "before it was invoked"},
-		{"ok and open", strings.Replace(good, `"return_ns":9,`, "", 1), "outcome ok, but it never returned"},
-		{"bad base64", strings.Replace(good, `"x"`, `"b64:!"`, 1), "illegal base64"},
-		{"negative limit", strings.Replace(good, `"key"`, `"limit":-1,"key"`, 1), "negative limit"},
+		{name: "cut", line: good[:40], want: "history line 4: truncated line (2 operations read before it)"},
+		{name: "no json", line: "hello", want: "history line 4: invalid JSON: invalid character 'h'"},
+		{name: "two on a line", line: good + good, want: "unexpected data after the operation"},
+		{name: "unknown field", line: strings.Replace(good, "value", "vlaue", 1), want: `unknown field "vlaue"`},
+		{
+			name: "unknown kind",
+			line: strings.Replace(good, "put", "pet", 1),
+			want: `unknown kind "pet", want get, put`,
+		},
+		{
+			name: "unknown outcome",
+			line: strings.Replace(good, `"ok"`, `"fine"`, 1),
+			want: `unknown outcome "fine", want ok, failed or unknown`,
+		},
+		{name: "returns before invoked", line: strings.Replace(good, "9", "4", 1), want: "before it was invoked"},
+		{
+			name: "ok and open",
+			line: strings.Replace(good, `"return_ns":9,`, "", 1),
+			want: "outcome ok, but it never returned",
+		},
+		{name: "bad base64", line: strings.Replace(good, `"x"`, `"b64:!"`, 1), want: "illegal base64"},
+		{name: "negative limit", line: strings.Replace(good, `"key"`, `"limit":-1,"key"`, 1), want: "negative limit"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -124,20 +154,60 @@ func TestDescribe(t *testing.T) {
 	t.Parallel()
 	seven := "7"
 	for want, o := range map[string]Op{
-		`c3 get x → "7" at [4.210 s, 4.215 s]`:                                             {Client: 3, Kind: Get, Key: "x", Found: true, Read: "7"},
-		`c3 get x → absent at [4.210 s, 4.215 s]`:                                          {Client: 3, Kind: Get, Key: "x"},
-		`c3 put "a b" = "7" → ok at [4.210 s, 4.215 s]`:                                    {Client: 3, Kind: Put, Key: "a b", Value: "7"},
-		`c3 cas x from "7" to "8" → swapped at [4.210 s, 4.215 s]`:                         {Client: 3, Kind: CAS, Key: "x", Expect: &seven, Value: "8", Swapped: true},
-		`c3 compare-and-delete x from absent → not swapped, saw "7" at [4.210 s, 4.215 s]`: {Client: 3, Kind: CAD, Key: "x", Found: true, Read: "7"},
-		`c3 scan [a, end) limit 5 → 1 pairs at [4.210 s, 4.215 s]`:                         {Client: 3, Kind: Scan, Start: "a", Limit: 5, Pairs: []KV{{"a", "1"}}},
+		`c3 get x → "7" at [4.210 s, 4.215 s]`: {
+			Client: 3,
+			Kind:   Get,
+			Key:    "x",
+			Found:  true,
+			Read:   "7",
+		},
+		`c3 get x → absent at [4.210 s, 4.215 s]`: {
+			Client: 3,
+			Kind:   Get,
+			Key:    "x",
+		},
+		`c3 put "a b" = "7" → ok at [4.210 s, 4.215 s]`: {
+			Client: 3,
+			Kind:   Put,
+			Key:    "a b",
+			Value:  "7",
+		},
+		`c3 cas x from "7" to "8" → swapped at [4.210 s, 4.215 s]`: {
+			Client:  3,
+			Kind:    CAS,
+			Key:     "x",
+			Expect:  &seven,
+			Value:   "8",
+			Swapped: true,
+		},
+		`c3 compare-and-delete x from absent → not swapped, saw "7" at [4.210 s, 4.215 s]`: {
+			Client: 3,
+			Kind:   CAD,
+			Key:    "x",
+			Found:  true,
+			Read:   "7",
+		},
+		`c3 scan [a, end) limit 5 → 1 pairs at [4.210 s, 4.215 s]`: {
+			Client: 3,
+			Kind:   Scan,
+			Start:  "a",
+			Limit:  5,
+			Pairs: []KV{{
+				Key:   "a",
+				Value: "1",
+			}},
+		},
 	} {
-		o.Invoke, o.Return, o.Outcome = 4_210_000_000, 4_215_000_000, Ok
+		o.Invoke = 4_210_000_000
+		o.Return = 4_215_000_000
+		o.Outcome = Ok
 		require.Equal(t, want, o.String())
 	}
 	require.Equal(t, "0.000 s", Clock(0))
 	require.Equal(t, "1.000001 s", Clock(1_000_001_001))
 	require.Equal(t, "12.3456 s", Clock(12_345_600_000))
-	require.Equal(t, `c0 delete "\xff" → unknown at [1.000 s, open)`, (&Op{Kind: Delete, Key: "\xff", Invoke: 1e9, Return: Never, Outcome: Unknown}).String())
+	require.Equal(t, `c0 delete "\xff" → unknown at [1.000 s, open)`,
+		(&Op{Kind: Delete, Key: "\xff", Invoke: 1e9, Return: Never, Outcome: Unknown}).String())
 	require.Len(t, quote(strings.Repeat("a", 1000)), textMax+2+len("…"))
 }
 
@@ -158,7 +228,16 @@ func TestCheckVerdicts(t *testing.T) {
 		return Op{Client: 1, Kind: Put, Key: "x", Value: value, Invoke: from, Return: to, Outcome: Ok}
 	}
 	get := func(value string, from, to world.Time) Op {
-		return Op{Client: 2, Kind: Get, Key: "x", Found: value != "", Read: value, Invoke: from, Return: to, Outcome: Ok}
+		return Op{
+			Client:  2,
+			Kind:    Get,
+			Key:     "x",
+			Found:   value != "",
+			Read:    value,
+			Invoke:  from,
+			Return:  to,
+			Outcome: Ok,
+		}
 	}
 	r := Check(&History{}, Options{})
 	require.Equal(t, INCONCLUSIVE, r.Verdict, "nothing was checked")
@@ -190,7 +269,16 @@ func TestCheckTimeout(t *testing.T) {
 	for i := range 40 { // all writes overlap, and the readers disagree about their order
 		v := fmt.Sprint("v", i)
 		h.Ops = append(h.Ops, Op{Client: i, Kind: Put, Key: "hot", Value: v, Return: 1_000_000, Outcome: Ok})
-		h.Ops = append(h.Ops, Op{Client: i, Kind: Get, Key: "hot", Found: true, Read: v, Invoke: 500_000, Return: 500_001 + world.Time(i%2), Outcome: Ok})
+		h.Ops = append(h.Ops, Op{
+			Client:  i,
+			Kind:    Get,
+			Key:     "hot",
+			Found:   true,
+			Read:    v,
+			Invoke:  500_000,
+			Return:  500_001 + world.Time(i%2),
+			Outcome: Ok,
+		})
 	}
 	r := Check(h, Options{Engine: Porcupine, KeyTimeout: 20 * time.Millisecond})
 	if r.Verdict == UNKNOWN {
@@ -232,7 +320,8 @@ func TestShrinkLarge(t *testing.T) {
 	victim := puts[len(puts)/4]
 	for i := 3000; ; i++ {
 		if o := &h.Ops[i]; o.Kind == Get && o.Key == key(0) {
-			o.Found, o.Read = true, victim.Value
+			o.Found = true
+			o.Read = victim.Value
 			break
 		}
 	}

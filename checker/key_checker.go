@@ -74,6 +74,7 @@ type keyChecker struct {
 	// explicitly.
 	useNarrowLimits bool
 
+	// linear is kept between keys for its buffers.
 	linear linear.Checker
 	// sorted holds a copy of steps that were not sorted by call.
 	sorted []step
@@ -82,6 +83,10 @@ type keyChecker struct {
 	// internalErr is set if the linearization that an engine found fails verification.
 	internalErr error
 }
+
+// fibonacciMultiplier is 2^64 divided by the golden ratio. Multiplying by it spreads consecutive
+// numbers over all bits of a hash.
+const fibonacciMultiplier = 0x9e3779b97f4a7c15
 
 // registerModel returns porcupine's model of a register that holds initial. Its inputs are *step.
 func registerModel(initial value) porcupine.Model {
@@ -94,7 +99,7 @@ func registerModel(initial value) porcupine.Model {
 			}
 			return ok, next
 		},
-		Hash: func(state any) uint64 { return (uint64(state.(value)) + 1) * 0x9e3779b97f4a7c15 },
+		Hash: func(state any) uint64 { return (uint64(state.(value)) + 1) * fibonacciMultiplier },
 	}
 }
 
@@ -137,6 +142,7 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 		}
 		return searchFrontier(steps, unique, frontier.DefaultLimits)
 	}
+
 	// There is no tightener if a value is written twice.
 	t := newTightener(steps, values)
 	switch {
@@ -144,7 +150,9 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 		return kc.searchRepeats(steps)
 	case t == nil:
 		result := search(steps, false)
-		if result == keyNotLinearizable || kc.repeats || kc.useNarrowLimits && result == tooWide {
+		// A search within narrow limits reports tooWide, so that it is repeated with wider ones.
+		retry := kc.useNarrowLimits && result == tooWide
+		if result == keyNotLinearizable || kc.repeats || retry {
 			return result
 		}
 		return duplicateValue
@@ -193,11 +201,13 @@ func searchFrontier(steps []step, unique bool, limits frontier.Limits) keyResult
 		}
 		spans[i] = span
 	}
+
 	model := func(state uint64, op int32) (uint64, bool) {
 		ok, next := steps[op].Apply(value(state))
 		return uint64(next), ok
 	}
-	result, _ := frontier.Search[uint64]{Spans: spans, Step: model, Start: uint64(absent)}.Run(limits)
+	search := frontier.Search[uint64]{Spans: spans, Step: model, Start: uint64(absent)}
+	result, _ := search.Run(limits)
 	if result == frontier.TooWide {
 		return tooWide
 	}
@@ -214,15 +224,19 @@ func (kc *keyChecker) checkSegments(steps []step, timeout time.Duration) keyResu
 	busyUntil := world.Time(math.MinInt64)
 	for i := range steps {
 		st := &steps[i]
-		alone := busyUntil < st.Call && (i+1 == len(steps) || st.Ret < steps[i+1].Call) && !st.ValueUnknown()
+		isLast := i+1 == len(steps)
+		overlaps := busyUntil >= st.Call || !isLast && st.Ret >= steps[i+1].Call
+		// A blind refusal does not reveal the state, even if it overlaps nothing.
+		fixesState := !overlaps && !st.ValueUnknown()
 		busyUntil = max(busyUntil, st.Ret)
-		if !alone && i+1 < len(steps) {
+		if !fixesState && !isLast {
 			continue
 		}
 		if result := kc.checkSegment(state, steps[from:i+1], timeout); result != keyLinearizable {
 			return result
 		}
-		state, from = st.Value, i+1
+		state = st.Value
+		from = i + 1
 	}
 	return keyLinearizable
 }

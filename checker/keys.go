@@ -34,21 +34,25 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 	found := make([]*Result, n)
 	run := func(check KeyCheck, i int, limits frontier.Limits) {
 		found[i] = nil
-		if r := check(i, limits); len(r.Reasons)+len(r.Violations) > 0 {
+		r := check(i, limits)
+		if len(r.Reasons)+len(r.Violations) > 0 {
 			found[i] = new(r)
 		}
 	}
+
 	o.runTasks(n, func() func(int) {
 		check := worker()
 		return func(i int) { run(check, i, narrowLimits) }
 	})
+
+	// wide holds the keys whose search reached the narrow limits without finding a violation.
 	var wide []int
 	for i, r := range found {
 		if r != nil && r.gaveUp && !r.failed() {
 			wide = append(wide, i)
 		}
 	}
-	// wide holds the keys whose search reached the narrow limits without finding a violation.
+
 	skip := slices.ContainsFunc(found, (*Result).failed)
 	if !skip {
 		var end atomic.Int64 // the index in wide of a key that fails
@@ -66,6 +70,7 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 			}
 		})
 	}
+
 	// Results after the first failure are discarded, so that they do not depend on scheduling.
 	for _, i := range wide {
 		if skip {
@@ -81,7 +86,8 @@ func undecidedKey(reason string) *Result { return &Result{Verdict: UNKNOWN, Reas
 
 // CheckKeys checks the named keys and merges their results into r. It serves package revision.
 func (r *Result) CheckKeys(names []string, opts Options, check KeyCheck) {
-	r.merge(opts.checkKeys(len(names), func() KeyCheck { return check }), func(i int) string { return names[i] })
+	found := opts.checkKeys(len(names), func() KeyCheck { return check })
+	r.merge(found, func(i int) string { return names[i] })
 }
 
 // CheckObjects checks a history in which each key is an independent object. For each key, it calls
@@ -89,19 +95,20 @@ func (r *Result) CheckKeys(names []string, opts Options, check KeyCheck) {
 // If validate rejects an operation, CheckObjects returns the first such error.
 //
 // CheckObjects serves packages objects and lincheck. Most callers should use one of those instead.
-func CheckObjects(h Operations, opts Options, validate func(*Op) error,
-	check func(ops []*Op, limits frontier.Limits) Result) (Result, error) {
+func CheckObjects(
+	h Operations, opts Options, validate func(*Op) error, check func(ops []*Op, limits frontier.Limits) Result,
+) (Result, error) {
 	s := split(h, validate)
 	if s.malformed != nil {
 		return Result{Verdict: OK}, s.malformed
 	}
-	return s.result(opts.checkKeys(len(s.keys), func() KeyCheck {
-		return func(key int, limits frontier.Limits) Result {
-			ops := xslices.Map(s.keys[key].ops, func(index int32) *Op { return h.At(int(index), nil) })
-			slices.SortStableFunc(ops, func(a, b *Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
-			return check(ops, limits)
-		}
-	})), nil
+	checkKey := func(key int, limits frontier.Limits) Result {
+		ops := xslices.Map(s.keys[key].ops, func(index int32) *Op { return h.At(int(index), nil) })
+		slices.SortStableFunc(ops, func(a, b *Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
+		return check(ops, limits)
+	}
+	found := opts.checkKeys(len(s.keys), func() KeyCheck { return checkKey })
+	return s.result(found), nil
 }
 
 // result merges the results of the keys of s.
@@ -132,6 +139,7 @@ func (r *Result) merge(found []*Result, name func(i int) string) {
 			keys[text] = append(keys[text], name(i))
 		}
 	}
+
 	if n := len(r.Violations); n > 0 {
 		// A violation without a counterexample sorts last.
 		size := func(v Violation) int { return cmp.Or(len(v.Ops), math.MaxInt32) }

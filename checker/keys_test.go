@@ -19,9 +19,9 @@ func TestSearchStopsAtFirstViolation(t *testing.T) {
 		keys              string
 		skipped, thorough []int
 	}{
-		{".w.w", nil, []int{1, 3}},
-		{"wx.w", []int{0, 3}, nil},
-		{"w.WwW", []int{3, 4}, []int{0, 2}},
+		{keys: ".w.w", skipped: nil, thorough: []int{1, 3}},
+		{keys: "wx.w", skipped: []int{0, 3}, thorough: nil},
+		{keys: "w.WwW", skipped: []int{3, 4}, thorough: []int{0, 2}},
 	} {
 		var thorough []int
 		backwards := func(n int, worker func() func(int)) {
@@ -35,7 +35,8 @@ func TestSearchStopsAtFirstViolation(t *testing.T) {
 			opts := Options{Parallel: parallel}
 			found := opts.checkKeys(len(c.keys), func() KeyCheck {
 				return func(i int, limits frontier.Limits) Result {
-					key, r := c.keys[i], Result{Verdict: OK}
+					key := c.keys[i]
+					r := Result{Verdict: OK}
 					if limits == frontier.DefaultLimits {
 						thorough = append(thorough, i)
 					} else if key == 'w' || key == 'W' {

@@ -9,7 +9,8 @@ import (
 )
 
 var (
-	largeFile    = flag.String("large-file", "", "new `file` to which TestLargeFile writes a history for ordeal check; if empty, the test is skipped")
+	largeFile = flag.String("large-file", "",
+		"new `file` to which TestLargeFile writes a history for ordeal check; if empty, the test is skipped")
 	largeOps     = flag.Int("large-ops", 10_000_000, "number of operations in -large-file")
 	largeKeys    = flag.Int("large-keys", 1, "number of keys in -large-file")
 	largeClients = flag.Int("large-clients", 10, "number of concurrent clients per key in -large-file")

@@ -34,6 +34,7 @@ func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Viola
 			words[i] = Clock(fact)
 		}
 	}
+
 	message := fmt.Sprintf("%s → %s %s%s",
 		wrong.label(), wrong.Response(), wrong.formatInterval(), fmt.Sprintf(format, words...))
 	v := &Violation{Check: checkLinear, Key: wrong.Key, Wrong: wrong.ID, Message: message}
@@ -62,13 +63,14 @@ func NewUnwrittenValue(wrong *Op, value string, write *Op) *Violation {
 		v := NewViolation(wrong, nil, ": %q was returned, although %s failed", value, write)
 		return v.Named(anomaly.AbortedRead)
 	}
-	return NewViolation(wrong, nil, ": %q was returned, although %s was not invoked until %s",
-		value, write, write.Invoke).Named(anomaly.FromFuture)
+	v := NewViolation(wrong, nil, ": %q was returned, although %s was not invoked until %s", value, write, write.Invoke)
+	return v.Named(anomaly.FromFuture)
 }
 
 // Named sets the anomaly of v, derives the headline from it and from the message, and returns v.
 func (v *Violation) Named(name string) *Violation {
-	v.Anomaly, v.Headline = name, Capitalize(name)+": "+v.Message
+	v.Anomaly = name
+	v.Headline = Capitalize(name) + ": " + v.Message
 	return v
 }
 
@@ -99,24 +101,24 @@ const linearizable = "Every operation takes effect at one instant between its in
 // as the violations from [Check] do.
 func Explain(v *Violation, h Operations) {
 	if len(v.Ops) > 0 && v.Headline == "" {
-		c := newDiagnoser(v, h)
-		c.annotate(c.diagnose())
+		dg := newDiagnoser(v, h)
+		dg.annotate(dg.diagnose())
 	}
 }
 
 // describeViolation sets the message of a violation that Check found at the given read level. The
 // names of anomalies presume linearizable reads, so they are not set for a weaker level.
 func describeViolation(v *Violation, h Operations, level Reads) {
-	c := newDiagnoser(v, h)
-	c.shrunk = true
-	diagnose := c.diagnose
+	dg := newDiagnoser(v, h)
+	dg.shrunk = true
+	diagnose := dg.diagnose
 	if v.Check != checkLinear && v.Check != ScanForm {
-		diagnose = c.diagnoseSession
+		diagnose = dg.diagnoseSession
 	}
 	d := diagnose()
-	v.Message = c.formatMessage(d, true)
+	v.Message = dg.formatMessage(d, true)
 	if level == "" {
-		c.annotate(d)
+		dg.annotate(d)
 	}
 }
 
@@ -127,7 +129,8 @@ func noLinearization(key string, ops int) string {
 
 // annotate stores d in the violation.
 func (dg *diagnoser) annotate(d diagnosis) {
-	dg.Anomaly, dg.Headline = d.anomaly, Capitalize(d.anomaly)+": "+dg.formatHeadline(d)
+	dg.Anomaly = d.anomaly
+	dg.Headline = Capitalize(d.anomaly) + ": " + dg.formatHeadline(d)
 	dg.Guarantee = linearizable
 	if dg.hasLogPositions {
 		dg.Guarantee = d.guarantee
@@ -135,16 +138,20 @@ func (dg *diagnoser) annotate(d diagnosis) {
 	if d.wrong == nil {
 		return
 	}
+
 	// The events are the wrong response, the operation that it contradicts, and the write of the
 	// outdated value if that is unambiguous.
 	ops := []*Op{d.wrong}
 	if d.other != nil && d.anomaly != anomaly.FromNowhere && d.anomaly != anomaly.FromFuture {
 		ops = []*Op{d.other, d.wrong}
 		v := dg.observedContent(d.wrong)
-		if w := dg.writers(v); v.found && len(w) == 1 && w[0].Outcome == Ok && w[0].Return < d.other.Return {
+		w := dg.writers(v)
+		unambiguous := v.found && len(w) == 1 && w[0].Outcome == Ok
+		if unambiguous && w[0].Return < d.other.Return {
 			ops = slices.Insert(ops, 0, w[0])
 		}
 	}
+
 	var events []Event
 	for _, o := range ops {
 		events = append(events, Event{At: o.Return, Text: dg.formatEvent(o) + servedBy(o)})
@@ -181,6 +188,7 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 		}
 		return dg.formatEvent(o) + " " + o.formatInterval() + servedBy(o)
 	}
+
 	var why string
 	switch d.anomaly {
 	case anomaly.Contradiction, anomaly.MalformedScan:
@@ -221,17 +229,17 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 // earlier operation, the headline names the servers of both operations and their log positions, if
 // those are known.
 func (dg *diagnoser) formatHeadline(d diagnosis) string {
-	earlier, o := d.other, d.wrong
+	earlier := d.other
+	o := d.wrong
 	missesEarlier := []string{
 		anomaly.StaleRead, anomaly.LostWrite, anomaly.LostOrStale, anomaly.Resurrected, anomaly.IncompleteScan,
 	}
 	if !slices.Contains(missesEarlier, d.anomaly) {
 		return dg.formatMessage(d, false)
 	}
-	kind, verb := "a "+earlier.Kind.String(), "served"
-	if strings.ContainsAny(kind[2:3], "aeiou") {
-		kind = "an" + kind[1:]
-	}
+
+	kind := withArticle(earlier.Kind.String())
+	verb := "served"
 	if earlier.wrote() {
 		verb = "acknowledged"
 	}
@@ -243,6 +251,7 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	if d.anomaly == anomaly.LostOrStale {
 		after += "; no later read shows that it survived"
 	}
+
 	who := cmp.Or(serverName(o), o.ClientName())
 	switch {
 	case d.anomaly == anomaly.StaleRead && serverName(o) != "":
@@ -255,6 +264,14 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
 	}
 	return fmt.Sprintf("%s found %s%s, %s", who, dg.formatContent(dg.observedContent(o)), from, after)
+}
+
+// withArticle returns a non-empty noun with its indefinite article.
+func withArticle(noun string) string {
+	if strings.ContainsAny(noun[:1], "aeiou") {
+		return "an " + noun
+	}
+	return "a " + noun
 }
 
 // formatEvent states the outcome of o, for example `c3's get found x = "7"`.
@@ -291,7 +308,8 @@ func (v content) format(key string) string {
 func serverName(o *Op) string {
 	if o.Store != 0 {
 		return fmt.Sprintf("store %d", o.Store)
-	} else if o.Region != 0 {
+	}
+	if o.Region != 0 {
 		return fmt.Sprintf("region %d", o.Region)
 	}
 	return ""
@@ -330,7 +348,7 @@ func logPositions(earlier, later *Op) (in, from string) {
 func (k *keyHistory) note(st *step, o *Op) string {
 	switch {
 	case o.Kind == Scan:
-		return "found " + content{st.Value != absent, k.values[st.Value]}.format(k.key)
+		return "found " + content{found: st.Value != absent, value: k.values[st.Value]}.format(k.key)
 	case st.Weak:
 		return "its condition is irrelevant to the violation"
 	case st.Open && o.Outcome == Ok:

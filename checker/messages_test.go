@@ -12,7 +12,8 @@ import (
 // counterexample keeps the wrong operation.
 func TestNewViolation(t *testing.T) {
 	t.Parallel()
-	wrong, write := opAt(9, 4, getOp("1")), opAt(1, 0, put("2"))
+	wrong := opAt(9, 4, getOp("1"))
+	write := opAt(1, 0, put("2"))
 	v := NewViolation(&wrong, []*Op{&write}, ", although %s returned at %s", &write, write.Return)
 	require.Equal(t, `c9's get x → "1" at [0.004 s, 0.005 s], although c1's put x = "2" returned at 0.001 s`, v.Message)
 	require.Equal(t, []Op{write, wrong}, v.Ops)

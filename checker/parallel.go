@@ -16,7 +16,11 @@ func Parallel(n int, worker func() (do func(i int))) {
 	for range min(n, runtime.GOMAXPROCS(0)) {
 		all.Go(func() {
 			do := worker()
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+			for {
+				i := int(next.Add(1)) - 1
+				if i >= n {
+					return
+				}
 				do(i)
 			}
 		})

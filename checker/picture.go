@@ -23,8 +23,10 @@ func confirmAndVisualize(
 	if len(steps) > pictureStepsMax {
 		return porcupine.Unknown, nil
 	}
+
 	// Porcupine requires consecutive client IDs starting at 0.
-	ops, lanes := porcupineOps(steps), map[int]int{}
+	ops := porcupineOps(steps)
+	lanes := map[int]int{}
 	for i := range steps {
 		client := h.At(int(steps[i].Op), nil).Client
 		if _, known := lanes[client]; !known {
@@ -32,6 +34,7 @@ func confirmAndVisualize(
 		}
 		ops[i].ClientId = lanes[client]
 	}
+
 	model := registerModel(absent)
 	model.DescribeOperation = func(input, _ any) string {
 		o := h.At(int(input.(*step).Op), nil)
@@ -41,13 +44,20 @@ func confirmAndVisualize(
 		}
 		return label
 	}
+
 	model.DescribeState = func(state any) string { return formatRead(state.(value) != absent, k.values[state.(value)]) }
 	result, info := porcupine.CheckOperationsVerbose(model, ops, timeout)
-	var page bytes.Buffer
-	if result != porcupine.Illegal || porcupine.Visualize(model, info, &page) != nil {
+	if result != porcupine.Illegal {
 		return result, nil
 	}
-	return result, canonicalizePage(bytes.Replace(page.Bytes(), []byte("</head>"), legendStyle, 1))
+
+	// The picture is optional, so a failure to render it does not affect the result.
+	var page bytes.Buffer
+	if err := porcupine.Visualize(model, info, &page); err != nil {
+		return result, nil
+	}
+	styled := bytes.Replace(page.Bytes(), []byte("</head>"), legendStyle, 1)
+	return result, canonicalizePage(styled)
 }
 
 // legendStyle is a style that keeps the text of porcupine's legend from being clipped.
@@ -72,6 +82,7 @@ type visualizationData struct {
 	Annotations json.RawMessage
 }
 
+// visualizedStep is one step of a partial linearization in porcupine's data.
 type visualizedStep struct {
 	Index            int
 	StateDescription string
@@ -82,17 +93,24 @@ type visualizedStep struct {
 // in an unexpected format is returned unchanged.
 func canonicalizePage(page []byte) []byte {
 	head, rest, ok := bytes.Cut(page, []byte(pictureData))
-	data, tail, ok2 := bytes.Cut(rest, []byte("\n"))
-	var d visualizationData
-	if !ok || !ok2 || json.Unmarshal(data, &d) != nil {
+	if !ok {
 		return page
 	}
+	data, tail, ok := bytes.Cut(rest, []byte("\n"))
+	if !ok {
+		return page
+	}
+
+	var d visualizationData
+	if err := json.Unmarshal(data, &d); err != nil {
+		return page
+	}
+
+	byIndex := func(x, y visualizedStep) int { return x.Index - y.Index }
 	for p := range d.Partitions {
 		part := &d.Partitions[p]
 		slices.SortFunc(part.PartialLinearizations, func(a, b []visualizedStep) int {
-			return cmp.Or(len(b)-len(a), slices.CompareFunc(a, b, func(x, y visualizedStep) int {
-				return x.Index - y.Index
-			}))
+			return cmp.Or(len(b)-len(a), slices.CompareFunc(a, b, byIndex))
 		})
 		// Largest maps each operation to the longest partial linearization that contains it, and
 		// must be computed again for the new order.
@@ -105,6 +123,7 @@ func canonicalizePage(page []byte) []byte {
 			}
 		}
 	}
+
 	sorted, err := json.Marshal(d)
 	if err != nil {
 		return page

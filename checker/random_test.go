@@ -39,7 +39,8 @@ func randomHistory(r *rand.Rand, s shape) *History {
 		o.Invoke = world.Time(free[o.Client] + r.IntN(s.span))
 		o.Return = o.Invoke + world.Time(r.IntN(s.span))
 		free[o.Client] = int(o.Return) + 1
-		o.Kind, o.Outcome = randomKind(r, s), Ok
+		o.Kind = randomKind(r, s)
+		o.Outcome = Ok
 		o.Key = key(r.IntN(s.keys))
 		if s.live > 0 && s.live < s.keys {
 			o.Key = key(i*(s.keys-s.live)/s.ops + r.IntN(s.live))
@@ -56,11 +57,12 @@ func randomHistory(r *rand.Rand, s shape) *History {
 			}
 		}
 		if act != Never {
-			events = append(events, event{act, o})
+			events = append(events, event{at: act, op: o})
 		}
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
-	state, past := map[string]string{}, []string{}
+	state := map[string]string{}
+	past := []string{}
 	for _, e := range events {
 		applyOp(r, e.op, state, &past, s.keys)
 	}
@@ -97,20 +99,23 @@ func applyOp(r *rand.Rand, o *Op, state map[string]string, past *[]string, keys 
 		}
 		match := found == (o.Expect != nil) && (!found || cur == *o.Expect)
 		if !match {
-			o.Found, o.Read = found, cur
+			o.Found = found
+			o.Read = cur
 			return
 		}
 		o.Swapped = o.Outcome == Ok
 	}
 	switch o.Kind {
 	case Get:
-		o.Found, o.Read = found, cur
+		o.Found = found
+		o.Read = cur
 	case Scan:
-		o.Start, o.End = "k", "l"
+		o.Start = "k"
+		o.End = "l"
 		o.Limit = r.IntN(3)
 		for k := range keys {
 			if v, ok := state[key(k)]; ok && (o.Limit == 0 || len(o.Pairs) < o.Limit) {
-				o.Pairs = append(o.Pairs, KV{key(k), v})
+				o.Pairs = append(o.Pairs, KV{Key: key(k), Value: v})
 			}
 		}
 		o.Key = ""
@@ -128,7 +133,8 @@ func mutate(r *rand.Rand, h *History) {
 	other := fmt.Sprint("v", r.IntN(len(h.Ops))+1)
 	switch r.IntN(7) {
 	case 0, 1:
-		o.Found, o.Read = r.IntN(4) > 0, other
+		o.Found = r.IntN(4) > 0
+		o.Read = other
 		if len(o.Pairs) > 0 {
 			o.Pairs = slices.Clone(o.Pairs)
 			o.Pairs[0].Value = other

@@ -48,7 +48,8 @@ var readsLevels = []readsLevel{
 // ParseReads returns the level with the given name, or an error that lists the valid names. It
 // returns "" for "" and "linearizable".
 func ParseReads(name string) (Reads, error) {
-	switch r := Reads(name); r {
+	r := Reads(name)
+	switch r {
 	case "linearizable":
 		return "", nil
 	case "", OwnWrites, MonotonicReads, StaleReads, EventualReads:
@@ -70,12 +71,14 @@ func (r Reads) level() readsLevel {
 // "" if it satisfies none. known is false if the level could not be determined, or if no key
 // violates linearizability.
 func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
-	opts.Engine, opts.Reads = Auto, ""
-	c := checkRun{h, opts}
+	opts.Engine = Auto
+	opts.Reads = ""
+	c := checkRun{h: h, opts: opts}
 	s := split(h, nil)
 	if s.malformed != nil || len(s.scanViolations) > 0 {
 		return "", false
 	}
+
 	keys := s.keys
 	// A key that satisfies a level also satisfies the weaker ones, so each round checks only the
 	// keys that the previous round has left.
@@ -84,16 +87,19 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 		found := c.checkAll(keys)
 		var left []*keyHistory // the keys that are not known to satisfy the level
 		for i, r := range found {
-			if r != nil && !r.failed() && l.name == "" {
-				return "", false
-			} else if r != nil {
-				left = append(left, keys[i])
+			if r == nil {
+				continue
 			}
+			if !r.failed() && l.name == "" { // it is undecided whether the key is linearizable
+				return "", false
+			}
+			left = append(left, keys[i])
 		}
 		if len(left) == 0 {
 			return l.name, l.name != ""
 		}
-		keys, known = left, slices.ContainsFunc(found, (*Result).failed)
+		keys = left
+		known = slices.ContainsFunc(found, (*Result).failed)
 	}
 	return "", known
 }
@@ -103,7 +109,8 @@ func isRead(o *Op) bool { return o.Kind == Get || o.Kind == Scan }
 
 // checkLevel checks the steps of a key at the given read level.
 func (c *checkRun) checkLevel(steps []step, level Reads) keyResult {
-	all, start := make([]reads.Step, 0, len(steps)), absent
+	all := make([]reads.Step, 0, len(steps))
+	start := absent
 	var buf OpBuffer
 	for _, st := range steps {
 		if o := c.h.At(int(st.Op), &buf); o.Client == Start {
@@ -126,9 +133,9 @@ func (c *checkRun) checkLevel(steps []step, level Reads) keyResult {
 // reported under the weakest level that it violates.
 func (c *checkRun) explainLevel(k *keyHistory) *Violation {
 	s := shrinker{check: func(steps []step) keyResult { return c.checkLevel(steps, c.opts.Reads) }}
-	core := ddmin.Minimize(s.shortestFailingPrefix(k.steps), removeStepsAndReaders, func(steps []step) bool {
-		return s.check(steps) == keyNotLinearizable
-	})
+	fails := func(steps []step) bool { return s.check(steps) == keyNotLinearizable }
+	prefix := s.shortestFailingPrefix(k.steps)
+	core := ddmin.Minimize(prefix, removeStepsAndReaders, fails)
 	register.Sort(core)
 	v := c.counterexample(k, core, isRead)
 	for _, l := range readsLevels[1:] {
@@ -151,8 +158,9 @@ func removeStepsAndReaders(steps []step, from, to int) []step {
 	}
 	var left []step
 	for i, st := range steps {
-		sight := st.Kind == register.Read && (gone[st.Value] || st.ValueUnknown() && len(gone) > 0)
-		if i >= from && i < to || sight {
+		// A blind refusal may have observed any of the removed values.
+		observesGone := st.Kind == register.Read && (gone[st.Value] || st.ValueUnknown() && len(gone) > 0)
+		if i >= from && i < to || observesGone {
 			continue
 		}
 		if st.Kind == register.Swap && gone[st.Expect] {

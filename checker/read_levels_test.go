@@ -38,7 +38,8 @@ func TestReadLevels(t *testing.T) {
 					require.Contains(t, r.Violations[0].Message, words, s.title)
 				}
 				if s.opsMax > 0 {
-					require.LessOrEqual(t, len(r.Violations[0].Ops), s.opsMax, "%s: %s", s.title, r.Violations[0].Message)
+					require.LessOrEqual(t, len(r.Violations[0].Ops), s.opsMax, "%s: %s", s.title,
+						r.Violations[0].Message)
 				}
 			}
 		}
@@ -58,7 +59,14 @@ func TestReadLevelsAreOrdered(t *testing.T) {
 	failed := 0
 	histories := testutil.Size(1000, 20_000)
 	for n := range histories {
-		h := randomHistory(r, shape{ops: 4 + r.IntN(30), clients: 1 + r.IntN(4), keys: 1 + r.IntN(2), span: 1 + r.IntN(20), unknown: 0.1, scans: true})
+		h := randomHistory(r, shape{
+			ops:     4 + r.IntN(30),
+			clients: 1 + r.IntN(4),
+			keys:    1 + r.IntN(2),
+			span:    1 + r.IntN(20),
+			unknown: 0.1,
+			scans:   true,
+		})
 		for range n % 3 {
 			mutate(r, h)
 		}
@@ -69,7 +77,8 @@ func TestReadLevelsAreOrdered(t *testing.T) {
 		for _, l := range readsLevels {
 			opts := Options{Reads: l.name, Repeats: true}
 			got := Check(h, opts)
-			require.False(t, before == OK && got.Verdict != OK, "%s is %s although a stronger level holds: %q%s", l.name, got.Verdict, got.Reasons, formatHistory(h))
+			require.False(t, before == OK && got.Verdict != OK, "%s is %s although a stronger level holds: %q%s",
+				l.name, got.Verdict, got.Reasons, formatHistory(h))
 			before = got.Verdict
 			for _, v := range got.Violations {
 				if v.Check == ScanForm {

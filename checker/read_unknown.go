@@ -34,13 +34,16 @@ func (kc *keyChecker) checkChains(steps []step, values int) (linearizable bool, 
 			indexes = append(indexes, int32(i))
 		}
 	}
-	if linearizable, err = kc.linear.Check(others, values); !linearizable {
+
+	linearizable, err = kc.linear.Check(others, values)
+	if !linearizable {
 		return false, err
 	}
 	order := kc.linear.Order()
 	for n, i := range order {
 		order[n] = indexes[i]
 	}
+
 	if !refusalsFit(steps, order) {
 		return false, linear.ErrUndecided // they may fit into another order
 	}
@@ -51,8 +54,10 @@ func (kc *keyChecker) checkChains(steps []step, values int) (linearizable bool, 
 type gap struct {
 	// state is the value of the key in the gap.
 	state value
-	// from and to bound the instants at which a step can take effect in the gap.
-	from, to world.Time
+	// from is the earliest instant at which a step can take effect in the gap.
+	from world.Time
+	// to is the latest such instant.
+	to world.Time
 	// nextChange is the next gap in which the key holds a different value.
 	nextChange int32
 	// refusals holds the blind refusals that take effect in the gap.
@@ -65,12 +70,14 @@ func refusalsFit(steps []step, order []int32) bool {
 	gaps := make([]gap, len(order)+1)
 	// A forward pass finds the state and the earliest instant of each gap, and a backward pass
 	// finds its latest instant.
-	state, now := absent, Beginning
+	state := absent
+	now := Beginning
 	for n, i := range order {
 		gaps[n] = gap{state: state, from: now}
 		_, state = steps[i].Apply(state)
 		now = max(now, steps[i].Call)
 	}
+
 	last := len(order)
 	gaps[last] = gap{state: state, from: now, to: Never, nextChange: int32(last + 1)}
 	for n := last - 1; n >= 0; n-- {
@@ -80,6 +87,7 @@ func refusalsFit(steps []step, order []int32) bool {
 			gaps[n].nextChange = int32(n + 1)
 		}
 	}
+
 	for i := range steps {
 		st := &steps[i]
 		if !st.ValueUnknown() {
@@ -95,12 +103,16 @@ func refusalsFit(steps []step, order []int32) bool {
 		}
 		gaps[n].refusals = append(gaps[n].refusals, int32(i))
 	}
+
 	// Each refusal was placed by itself, so the verifier has to accept the combined order.
-	all := append(make([]int32, 0, len(steps)), gaps[0].refusals...)
+	all := make([]int32, 0, len(steps))
+	all = append(all, gaps[0].refusals...)
 	for n, i := range order {
-		all = append(append(all, i), gaps[n+1].refusals...)
+		all = append(all, i)
+		all = append(all, gaps[n+1].refusals...)
 	}
-	return new(register.Verifier).Verify(steps, all) == nil
+	var verifier register.Verifier
+	return verifier.Verify(steps, all) == nil
 }
 
 // dropBlindRefusals removes the failed CAS operations that did not return the current value,

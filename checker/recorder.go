@@ -42,7 +42,8 @@ func (r *Recorder) End(op *Op, outcome Outcome, now world.Time) {
 		panic(fmt.Sprintf("client %d: End at %s of an operation invoked at %s that ended at %s",
 			r.client, now, op.Invoke, op.Return))
 	}
-	op.Return, op.Outcome = now, outcome
+	op.Return = now
+	op.Outcome = outcome
 	if outcome == Ok {
 		r.lastOK = now
 	}

@@ -33,11 +33,40 @@ func TestRepeats(t *testing.T) {
 	// configurations for the frontier search, but porcupine needs to find only one.
 	h := history("a")
 	for i := range 40 {
-		at, value := world.Time(10+3*i), string(rune('a'+i%5))
+		at := world.Time(10 + 3*i)
+		value := string(rune('a' + i%5))
 		h.Ops = append(h.Ops,
-			Op{ID: 5 + 3*i, Client: 3 + i, Kind: Put, Key: "k", Value: value, Invoke: at, Return: Never, Outcome: Unknown},
-			Op{ID: 6 + 3*i, Client: 99 + i, Kind: Put, Key: "k", Value: value, Invoke: at, Return: Never, Outcome: Unknown},
-			Op{ID: 7 + 3*i, Client: 2, Kind: Get, Key: "k", Found: true, Read: value, Invoke: at + 1, Return: at + 2, Outcome: Ok})
+			Op{
+				ID:      5 + 3*i,
+				Client:  3 + i,
+				Kind:    Put,
+				Key:     "k",
+				Value:   value,
+				Invoke:  at,
+				Return:  Never,
+				Outcome: Unknown,
+			},
+			Op{
+				ID:      6 + 3*i,
+				Client:  99 + i,
+				Kind:    Put,
+				Key:     "k",
+				Value:   value,
+				Invoke:  at,
+				Return:  Never,
+				Outcome: Unknown,
+			},
+			Op{
+				ID:      7 + 3*i,
+				Client:  2,
+				Kind:    Get,
+				Key:     "k",
+				Found:   true,
+				Read:    value,
+				Invoke:  at + 1,
+				Return:  at + 2,
+				Outcome: Ok,
+			})
 	}
 	require.Equal(t, UNKNOWN, Check(h, Options{Engine: Frontier, Repeats: true}).Verdict)
 	require.Equal(t, OK, Check(h, Options{Repeats: true}).Verdict)

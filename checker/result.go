@@ -26,9 +26,12 @@ const (
 	FAIL Verdict = "FAIL"
 )
 
+// verdicts lists the verdicts from best to worst.
+var verdicts = []Verdict{OK, INCONCLUSIVE, UNKNOWN, FAIL}
+
 // rank orders verdicts: a worse one has a higher rank.
 func (v Verdict) rank() int {
-	if i := slices.Index([]Verdict{OK, INCONCLUSIVE, UNKNOWN, FAIL}, v); i >= 0 {
+	if i := slices.Index(verdicts, v); i >= 0 {
 		return i
 	}
 	panic(fmt.Sprintf("invalid verdict %q", v))
@@ -46,14 +49,14 @@ type Violation struct {
 	// Check names the property or its violation: "linearizability", "two leaders in one term".
 	Check string `json:"check"`
 	// Headline is a one-line diagnosis: "Stale read: store 4 served a read from term 5 after store
-	// 2 had acknowledged a delete in term 6". Anomaly is the name at its start. Both are "" if the
-	// violation was not diagnosed.
+	// 2 had acknowledged a delete in term 6". It is "" if the violation was not diagnosed.
 	Headline string `json:"headline,omitempty"`
-	Anomaly  string `json:"anomaly,omitempty"`
-	// Guarantee and Follows are copied from the violated Property. Guarantee is "" if the property
-	// is unknown.
+	// Anomaly is the name at the start of Headline, or "".
+	Anomaly string `json:"anomaly,omitempty"`
+	// Guarantee is the text of the violated Property, or "" if the property is unknown.
 	Guarantee string `json:"guarantee,omitempty"`
-	Follows   bool   `json:"-"`
+	// Follows is copied from the violated Property.
+	Follows bool `json:"-"`
 	// Events lists the few events that constitute the violation, in order.
 	Events []Event `json:"events,omitempty"`
 	// Key is the affected key. It is empty for an invariant of the store.

@@ -76,7 +76,8 @@ func parseOp(words []string) (op Op, err error) {
 		return op, err
 	}
 	if to == "?" {
-		op.Return, op.Outcome = Never, Unknown
+		op.Return = Never
+		op.Outcome = Unknown
 	} else if op.Return, err = parseMillis(to); err != nil {
 		return op, err
 	}
@@ -95,7 +96,8 @@ func parseArgs(op *Op, args []string) error {
 	case Put:
 		op.Value = val
 	case Get:
-		op.Found, op.Read = has, val
+		op.Found = has
+		op.Read = val
 	case Delete:
 	case CAS:
 		expect, written, _ := strings.Cut(args[1], ">")
@@ -117,7 +119,7 @@ func parseArgs(op *Op, args []string) error {
 		}
 		for _, a := range args {
 			k, v, _ := strings.Cut(a, "=")
-			op.Pairs = append(op.Pairs, KV{k, v})
+			op.Pairs = append(op.Pairs, KV{Key: k, Value: v})
 		}
 	default:
 		return fmt.Errorf("unknown kind %q", op.Kind)
@@ -128,7 +130,8 @@ func parseArgs(op *Op, args []string) error {
 func parseSaw(op *Op, args []string) {
 	op.Swapped = len(args) == 0 && op.Outcome == Ok
 	if len(args) > 1 {
-		op.Found, op.Read = true, args[1]
+		op.Found = true
+		op.Read = args[1]
 	}
 }
 
@@ -153,7 +156,8 @@ func allScripts(t *testing.T) []script {
 // unique.
 func TestScriptCoverage(t *testing.T) {
 	t.Parallel()
-	titles, kinds := map[string]bool{}, map[bool]int{}
+	titles := map[string]bool{}
+	kinds := map[bool]int{}
 	for _, s := range allScripts(t) {
 		require.False(t, titles[s.title], "duplicate title %q", s.title)
 		titles[s.title] = true

@@ -13,7 +13,14 @@ import (
 
 // repeatedValueSteps returns a linearizable history of reads and writes of only the values 1 to 5.
 func repeatedValueSteps(r *rand.Rand, ops, clients int, unknown float64) []step {
-	shape := registertest.Shape{Ops: ops, Clients: clients, Span: 1000, Unknown: unknown, Busy: true, Mix: []int{10, 8, 0, 0, 0}}
+	shape := registertest.Shape{
+		Ops:     ops,
+		Clients: clients,
+		Span:    1000,
+		Unknown: unknown,
+		Busy:    true,
+		Mix:     []int{10, 8, 0, 0, 0},
+	}
 	steps := registertest.Random(r, shape).Steps
 	for i := range steps {
 		if steps[i].Value != absent {
@@ -26,7 +33,8 @@ func repeatedValueSteps(r *rand.Rand, ops, clients int, unknown float64) []step 
 
 func TestSuffixOfRepeatedValuesStaysLinearizable(t *testing.T) {
 	t.Parallel()
-	r, s := rand.New(rand.NewPCG(5, 1)), shrinker{repeated: true}
+	r := rand.New(rand.NewPCG(5, 1))
+	s := shrinker{repeated: true}
 	for range 2000 {
 		steps := repeatedValueSteps(r, 20, 1+r.IntN(4), 0.1)
 		suffix := s.restrictToWindow(slices.Clone(steps), steps[r.IntN(len(steps))].Call, Never)
@@ -42,7 +50,8 @@ func TestShrinkRepeatedValues(t *testing.T) {
 	steps := repeatedValueSteps(rand.New(rand.NewPCG(5, 2)), 2000, 6, 0)
 	for v := range value(2) {
 		at := steps[len(steps)-1].Call + 100_000
-		steps = append(steps, step{Kind: register.Read, Value: 1 + v, Expect: anything, Certain: true, Call: at, Ret: at + 1})
+		steps = append(steps,
+			step{Kind: register.Read, Value: 1 + v, Expect: anything, Certain: true, Call: at, Ret: at + 1})
 	}
 	core := (&shrinker{checker: &keyChecker{engine: Auto, repeats: true}, values: 6}).shrink(steps)
 	legal, _ := registertest.Porcupine(core, 0)

@@ -87,12 +87,15 @@ func (t *tightener) refutes() bool {
 	for i := range steps {
 		st := &steps[i]
 		v := st.Observed()
-		switch w := t.writer[v]; {
+		w := t.writer[v]
+		switch {
 		case isImpossible(*st):
 			return true
 		case !st.Certain || v == absent:
 			continue
-		case w == none || st.Ret < steps[w].Call || st.Kind == register.Swap && t.consumer[v] != none:
+		case w == none || st.Ret < steps[w].Call: // never written, or written too late
+			return true
+		case st.Kind == register.Swap && t.consumer[v] != none:
 			return true
 		case st.Kind == register.Swap:
 			t.consumer[v] = int32(i)
@@ -103,8 +106,12 @@ func (t *tightener) refutes() bool {
 	}
 	// A conditional write cannot be refused while the key must hold the expected value.
 	return slices.ContainsFunc(steps, func(st step) bool {
-		return st.ValueUnknown() && t.lastSeen[st.Expect] != none &&
-			steps[t.writer[st.Expect]].Ret < st.Call && st.Ret < steps[t.lastSeen[st.Expect]].Call
+		if !st.ValueUnknown() || t.lastSeen[st.Expect] == none {
+			return false
+		}
+		heldFrom := steps[t.writer[st.Expect]].Ret
+		heldUntil := steps[t.lastSeen[st.Expect]].Call
+		return heldFrom < st.Call && st.Ret < heldUntil
 	})
 }
 
@@ -137,7 +144,8 @@ func (t *tightener) reduce() (kept []step) {
 // A read that found the key absent is dropped if it was invoked before the first write, because it
 // can then observe the initial state, or if its interval contains another such read.
 func (t *tightener) dropReads() {
-	first, earliestReturn := Never, Never
+	first := Never
+	earliestReturn := Never
 	if i := slices.IndexFunc(t.steps, func(st step) bool { return st.Kind != register.Read }); i >= 0 {
 		first = t.steps[i].Call
 	}
@@ -198,10 +206,12 @@ func (t *tightener) dropUnknownWrites() {
 // more than one delete. If n steps found the key absent, dropUnknownDeletes therefore keeps only
 // the n earliest unconditional deletes of unknown outcome.
 func (t *tightener) dropUnknownDeletes() {
-	finds, until := 0, Beginning
+	finds := 0
+	until := Beginning
 	for i, st := range t.steps {
 		if !t.dropped[i] && st.ObservedAbsent() {
-			finds, until = finds+1, max(until, st.Ret)
+			finds++
+			until = max(until, st.Ret)
 		}
 	}
 	for i, st := range t.steps {
@@ -226,8 +236,11 @@ func countWrong(steps []step, values int) (wrong int) {
 	}
 	replaced := register.ReplacedBefore(len(steps), func(i int) *step { return &steps[i] })
 	for i, st := range steps {
-		if w := t.writer[st.Observed()]; st.Certain && st.Observed() != absent &&
-			(w == none || st.Ret < steps[w].Call || steps[w].Ret < replaced[i]) {
+		if !st.Certain || st.Observed() == absent {
+			continue
+		}
+		w := t.writer[st.Observed()]
+		if w == none || st.Ret < steps[w].Call || steps[w].Ret < replaced[i] {
 			wrong++
 		}
 	}

@@ -53,7 +53,8 @@ type Result struct {
 	// describe is the model's DescribeOperation, or a default.
 	describe func(input, output any) string
 	// ops holds all operations. The operation with ID i in history corresponds to ops[i-1].
-	ops     []porcupine.Operation
+	ops []porcupine.Operation
+	// history holds the same operations in the form that package checker takes.
 	history checker.History
 }
 
@@ -69,17 +70,19 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 	if model.Partition != nil {
 		partitions = model.Partition(history)
 	}
+
 	r.convert(partitions)
 	var err error
 	cores := make([][]porcupine.Operation, len(r.ops)+1) // by the ID of the wrong operation
 	checkPartition := func(ops []*checker.Op, limits frontier.Limits) checker.Result {
 		s := search{model: model, ops: r.ops, timeout: cmp.Or(opts.KeyTimeout, checker.DefaultKeyTimeout)}
 		if limits != frontier.DefaultLimits {
-			// the first of two rounds: one hard partition must not delay the others
+			// This is the first of two rounds. One hard partition must not delay the others.
 			s.stepsMax = limits.Work / stepCost
 		}
 		found := checker.Result{Verdict: checker.OK}
-		switch core, wrong, result := s.run(ops); result {
+		core, wrong, result := s.run(ops)
+		switch result {
 		case porcupine.Unknown:
 			found.GiveUp("the search timed out after %s (see Options.KeyTimeout)", s.timeout)
 		case porcupine.Illegal:
@@ -87,11 +90,13 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 				r.setDescription(o)
 				cores[wrong.ID] = append(cores[wrong.ID], r.ops[o.ID-1])
 			}
-			found.Add(checker.NewViolation(wrong, core,
-				": no linearization of these %d operations allows this response", len(core)).Named("not linearizable"))
+			v := checker.NewViolation(wrong, core,
+				": no linearization of these %d operations allows this response", len(core))
+			found.Add(v.Named("not linearizable"))
 		}
 		return found
 	}
+
 	r.Result, err = checker.CheckObjects(&r.history, opts, validate, checkPartition)
 	if err != nil {
 		r.Lower(checker.UNKNOWN, "malformed history: %v", err)
@@ -102,6 +107,7 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 	return r
 }
 
+// validate returns an error if o returns before its call.
 func validate(o *checker.Op) error {
 	if o.Return < o.Invoke {
 		return fmt.Errorf("an operation of client %d returns at %s, before its call at %s",
@@ -109,6 +115,10 @@ func validate(o *checker.Op) error {
 	}
 	return nil
 }
+
+// unixTimeMin, in nanoseconds, is about 11 days: more than the duration of a test, and less than
+// any current Unix time.
+const unixTimeMin = 1e15
 
 // convert fills in r.ops and r.history. The key of an operation is the number of its partition.
 func (r *Result) convert(partitions [][]porcupine.Operation) {
@@ -118,19 +128,27 @@ func (r *Result) convert(partitions [][]porcupine.Operation) {
 	for _, op := range r.ops {
 		origin = min(origin, op.Call)
 	}
-	if origin >= 0 && origin < 1e15 {
+
+	if origin >= 0 && origin < unixTimeMin {
 		origin = 0
 	}
 	r.history.Ops = make([]checker.Op, 0, len(r.ops))
 	for n, ops := range partitions {
 		for _, op := range ops {
-			o := checker.Op{ID: len(r.history.Ops) + 1, Client: op.ClientId, Kind: checker.Opaque, Outcome: checker.Ok,
-				Invoke: world.Time(op.Call - origin), Return: world.Time(op.Return - origin)}
+			o := checker.Op{
+				ID:      len(r.history.Ops) + 1,
+				Client:  op.ClientId,
+				Kind:    checker.Opaque,
+				Outcome: checker.Ok,
+				Invoke:  world.Time(op.Call - origin),
+				Return:  world.Time(op.Return - origin),
+			}
 			if len(partitions) > 1 {
 				o.Key = "#" + strconv.Itoa(n)
 			}
 			if op.Return == math.MaxInt64 {
-				o.Outcome, o.Return = checker.Unknown, checker.Never
+				o.Outcome = checker.Unknown
+				o.Return = checker.Never
 			}
 			r.history.Ops = append(r.history.Ops, o)
 		}
@@ -140,7 +158,8 @@ func (r *Result) convert(partitions [][]porcupine.Operation) {
 // setDescription describes an operation. By porcupine's convention, an arrow precedes the output.
 func (r *Result) setDescription(o *checker.Op) {
 	op := &r.ops[o.ID-1]
-	o.Value, o.Read, _ = strings.Cut(strings.ReplaceAll(r.describe(op.Input, op.Output), " → ", " -> "), " -> ")
+	text := strings.ReplaceAll(r.describe(op.Input, op.Output), " → ", " -> ")
+	o.Value, o.Read, _ = strings.Cut(text, " -> ")
 }
 
 // String returns the verdict, its reasons and the operations of the counterexample, one per line.

@@ -44,19 +44,27 @@ var registers = porcupine.Model{
 func generate(r *rand.Rand, n int) (history []porcupine.Operation) {
 	var values [2]int
 	for i := range n {
-		in, at := request{key: r.IntN(2)}, int64(1.7e18)+int64(i)*1e6
+		in := request{key: r.IntN(2)}
+		at := int64(1.7e18) + int64(i)*1e6
 		if r.IntN(2) == 0 {
-			in.value, values[in.key] = i+1, i+1
+			in.value = i + 1
+			values[in.key] = i + 1
 		}
-		history = append(history, porcupine.Operation{ClientId: i % 7, Input: in, Output: values[in.key],
-			Call: at - r.Int64N(4)*1e6, Return: at + r.Int64N(4)*1e6})
+		history = append(history, porcupine.Operation{
+			ClientId: i % 7,
+			Input:    in,
+			Output:   values[in.key],
+			Call:     at - r.Int64N(4)*1e6,
+			Return:   at + r.Int64N(4)*1e6,
+		})
 	}
 	return history
 }
 
 func TestAgreesWithPorcupine(t *testing.T) {
 	t.Parallel()
-	r, failed := rand.New(rand.NewPCG(1, 2)), 0
+	r := rand.New(rand.NewPCG(1, 2))
+	failed := 0
 	for range 500 {
 		history := generate(r, 30)
 		history[r.IntN(30)].Output = r.IntN(30)
@@ -84,7 +92,7 @@ func TestLongHistoryAndReport(t *testing.T) {
 	r := Check(registers, history, checker.Options{})
 	require.Contains(t, r.Counterexample, *stale)
 	require.True(t, slices.ContainsFunc(r.Counterexample, func(op porcupine.Operation) bool {
-		return op.Input == request{0, stale.Output.(int)}
+		return op.Input == request{key: 0, value: stale.Output.(int)}
 	}), "the write of the stale value is missing: %s", r)
 	require.LessOrEqual(t, len(r.Counterexample), 8, r)
 
@@ -103,8 +111,10 @@ func TestCounterexampleKeepsItsCause(t *testing.T) {
 	counter := porcupine.Model{Init: func() any { return 0 }, Step: func(state, input, output any) (bool, any) {
 		return output == nil || output == state, state.(int) + input.(int)
 	}}
-	history := []porcupine.Operation{{Input: 1, Call: 1, Return: 2}, {Input: 0, Output: 1, Call: 3, Return: 4},
-		{Input: 1, Call: 5, Return: 6}, {Input: 0, Output: 3, Call: 7, Return: 8}}
+	history := []porcupine.Operation{
+		{Input: 1, Call: 1, Return: 2}, {Input: 0, Output: 1, Call: 3, Return: 4},
+		{Input: 1, Call: 5, Return: 6}, {Input: 0, Output: 3, Call: 7, Return: 8},
+	}
 	r := Check(counter, history, checker.Options{})
 	require.Equal(t, []porcupine.Operation{history[0], history[2], history[3]}, r.Counterexample)
 }
@@ -116,7 +126,7 @@ func TestHardPartitionDoesNotDelayViolation(t *testing.T) {
 	wrong := porcupine.Operation{Input: request{key: 1}, Output: -1, Call: 5, Return: 6}
 	history := []porcupine.Operation{wrong, {Input: request{}, Output: -1, Call: 5, Return: 6}}
 	for i := range 40 {
-		history = append(history, porcupine.Operation{Input: request{0, i + 1}, Return: 9})
+		history = append(history, porcupine.Operation{Input: request{key: 0, value: i + 1}, Return: 9})
 	}
 	r := Check(registers, history, checker.Options{KeyTimeout: time.Hour})
 	require.Equal(t, []porcupine.Operation{wrong}, r.Counterexample)
@@ -135,7 +145,10 @@ func TestNondeterministicModel(t *testing.T) {
 			return slices.DeleteFunc([]any{state}, func(s any) bool { return s != output })
 		},
 	}
-	history := []porcupine.Operation{{Input: 1, Call: 1, Return: 2}, {Output: 0, Call: 3, Return: 4}, {Output: 1, Call: 5, Return: 6}}
+	history := []porcupine.Operation{
+		{Input: 1, Call: 1, Return: 2}, {Output: 0, Call: 3, Return: 4},
+		{Output: 1, Call: 5, Return: 6},
+	}
 	require.Equal(t, checker.OK, Check(lossy.ToModel(), history[:2], checker.Options{}).Verdict)
 	require.Equal(t, history, Check(lossy.ToModel(), history, checker.Options{}).Counterexample)
 }
@@ -148,7 +161,7 @@ func TestUndecidedVerdicts(t *testing.T) {
 
 	history[0].Return = 6
 	for i := range 40 {
-		history = append(history, porcupine.Operation{Input: request{0, i + 1}, Return: 9})
+		history = append(history, porcupine.Operation{Input: request{key: 0, value: i + 1}, Return: 9})
 	}
 	r := Check(registers, history, checker.Options{KeyTimeout: 10 * time.Millisecond})
 	require.Equal(t, checker.UNKNOWN, r.Verdict)

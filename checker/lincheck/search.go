@@ -60,11 +60,13 @@ func (s *search) run(ops []*checker.Op) (core []*checker.Op, wrong *checker.Op, 
 	}
 	// Once a prefix of the responses has no linearization, no longer prefix has one, so a binary
 	// search finds the first wrong response.
-	wrong = returns[sort.Search(last, func(i int) bool { return s.check(ops, returns[i], nil) == porcupine.Illegal })]
+	first := sort.Search(last, func(i int) bool { return s.check(ops, returns[i], nil) == porcupine.Illegal })
+	wrong = returns[first]
 	ops = slices.DeleteFunc(ops, func(o *checker.Op) bool { return o.Invoke > wrong.Return })
 	return s.shrink(ops, wrong), wrong, result
 }
 
+// byReturn orders operations by return time, and breaks ties by ID.
 func byReturn(a, b *checker.Op) int {
 	return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.ID, b.ID))
 }
@@ -79,7 +81,8 @@ func byReturn(a, b *checker.Op) int {
 func (s *search) shrink(ops []*checker.Op, wrong *checker.Op) []*checker.Op {
 	op := &s.ops[wrong.ID-1]
 	var want trace
-	if s.check(ops, wrong, want.record(s, op, nil)) != porcupine.Illegal {
+	result := s.check(ops, wrong, want.record(s, op, nil))
+	if result != porcupine.Illegal {
 		return ops
 	}
 	budget := shrinkBudget
@@ -96,8 +99,12 @@ func (s *search) shrink(ops []*checker.Op, wrong *checker.Op) []*checker.Op {
 		if result == porcupine.Unknown {
 			budget = 0
 		}
-		return result == porcupine.Illegal && len(got.rejected) == len(want.rejected) &&
-			(got.acceptable || !want.acceptable) && got.onlyWrongLeft
+		// A search that timed out may still be writing to got.
+		if result != porcupine.Illegal {
+			return false
+		}
+		sameStates := len(got.rejected) == len(want.rejected) && (got.acceptable || !want.acceptable)
+		return sameStates && got.onlyWrongLeft
 	})
 }
 
@@ -126,8 +133,10 @@ func (t *trace) record(s *search, wrong *porcupine.Operation, among *trace) obse
 		}
 		t.onlyWrongLeft = t.onlyWrongLeft || from.remaining == 1
 		same := func(other any) bool { return s.model.Equal(from.model, other) }
-		if len(t.rejected) < statesMax && !slices.ContainsFunc(t.rejected, same) &&
-			(among == nil || slices.ContainsFunc(among.rejected, same)) {
+		if len(t.rejected) >= statesMax || slices.ContainsFunc(t.rejected, same) {
+			return
+		}
+		if among == nil || slices.ContainsFunc(among.rejected, same) {
 			t.rejected = append(t.rejected, from.model)
 		}
 	}
@@ -153,14 +162,23 @@ func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) po
 			history = append(history, porcupine.Operation{Input: o, Call: int64(o.Invoke), Return: int64(o.Return)})
 		}
 	}
+
 	// The wrapper accepts every step once the required operations have taken effect, so that the
 	// responses of pending operations cannot cause a failure.
 	model := porcupine.Model{
-		Init: func() any { return state{s.model.Init(), required} },
+		Init: func() any { return state{model: s.model.Init(), remaining: required} },
 		StepContext: func(ctx context.Context, before, input, _ any) (bool, any) {
-			from, o := before.(state), input.(*checker.Op)
-			if from.remaining == 0 || s.stepsMax > 0 && steps.Add(1) > int64(s.stepsMax) { // end the search
+			from := before.(state)
+			o := input.(*checker.Op)
+			if from.remaining == 0 {
 				return true, before
+			}
+			if s.stepsMax > 0 {
+				// Beyond the limit, accepting every step ends the search quickly.
+				taken := steps.Add(1)
+				if taken > int64(s.stepsMax) {
+					return true, before
+				}
 			}
 			op := &s.ops[o.ID-1]
 			ok, next := s.model.StepContext(ctx, from.model, op.Input, op.Output)
@@ -170,15 +188,18 @@ func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) po
 			if byReturn(o, last) <= 0 {
 				from.remaining--
 			}
-			return ok, state{next, from.remaining}
+			return ok, state{model: next, remaining: from.remaining}
 		},
 		Equal: func(a, b any) bool { return s.model.Equal(a.(state).model, b.(state).model) },
 	}
+
 	if s.model.Hash != nil {
 		model.Hash = func(a any) uint64 { return s.model.Hash(a.(state).model) }
 	}
-	if result := porcupine.CheckOperationsTimeout(model, history, s.timeout); steps.Load() <= int64(s.stepsMax) {
-		return result
+
+	result := porcupine.CheckOperationsTimeout(model, history, s.timeout)
+	if steps.Load() > int64(s.stepsMax) {
+		return porcupine.Unknown
 	}
-	return porcupine.Unknown
+	return result
 }

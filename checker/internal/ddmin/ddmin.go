@@ -17,7 +17,8 @@ func Minimize[T any](items []T, without func(items []T, from, to int) []T, fails
 			for from := 0; from < len(items); {
 				rest := without(items, from, min(from+size, len(items)))
 				if len(rest) > 0 && len(rest) < len(items) && fails(rest) {
-					items, again = rest, size == 1
+					items = rest
+					again = size == 1
 				} else {
 					from += size
 				}

@@ -45,6 +45,9 @@ const (
 	Once
 )
 
+// hasResponse reports whether an operation of this mode has returned.
+func (m Mode) hasResponse() bool { return m == Certain || m == Reader }
+
 // Span is the interval in which an operation was open, including both ends.
 type Span struct {
 	// Call is the time of the invocation.
@@ -106,11 +109,13 @@ type Search[S comparable] struct {
 // that pass reaches a limit, a breadth-first pass follows, which needs memory for only one response
 // at a time.
 func (s Search[S]) Run(limits Limits) (result Result, op int32) {
-	if i := slices.IndexFunc(s.Spans, func(p Span) bool { return p.Mode <= Reader && p.Ret < p.Call }); i >= 0 {
+	returnsEarly := func(p Span) bool { return p.Mode.hasResponse() && p.Ret < p.Call }
+	if i := slices.IndexFunc(s.Spans, returnsEarly); i >= 0 {
 		return NotLinearizable, int32(i)
 	}
 	sched := newSchedule(s.Spans)
 	result, op = s.runPass(sched, limits, true)
+	// A hint may have excluded the only linearization, and the second pass ignores it.
 	if result == TooWide || result == NotLinearizable && s.Hint != nil {
 		return s.runPass(sched, limits, false)
 	}
@@ -137,22 +142,30 @@ type schedule struct {
 // response counts as earlier, since the two operations are concurrent.
 func newSchedule(spans []Span) *schedule {
 	s := &schedule{slots: make([]uint8, len(spans))}
-	var calls, now []int32
+	var calls []int32
 	var returns []world.Time
 	for i, p := range spans {
 		calls = append(calls, int32(i))
-		if p.Mode <= Reader {
+		if p.Mode.hasResponse() {
 			returns = append(returns, p.Ret)
 		}
 	}
+
 	slices.SortStableFunc(calls, func(a, b int32) int { return cmp.Compare(spans[a].Call, spans[b].Call) })
 	slices.Sort(returns)
+
+	// now holds the open operations with a response, sorted by return time.
+	var now []int32
+	// busy marks the slots of those operations.
 	var busy [OverlapMax + 1]bool
+
 	// groups maps a class to its index in s.unknown, plus 1.
 	groups := map[int32]int{}
 	for _, ret := range returns {
 		for ; len(calls) > 0 && spans[calls[0]].Call <= ret; calls = calls[1:] {
-			switch op, p := calls[0], spans[calls[0]]; p.Mode {
+			op := calls[0]
+			p := spans[op]
+			switch p.Mode {
 			case Once:
 				s.once = append(s.once, op)
 			case Optional, Interchangeable:
@@ -169,6 +182,7 @@ func newSchedule(spans []Span) *schedule {
 				s.unknown[groups[class]-1] = append(s.unknown[groups[class]-1], op)
 			default:
 				s.slots[op] = uint8(slices.Index(busy[:], false))
+				// Among equal return times, the new operation goes last.
 				at, _ := slices.BinarySearchFunc(now, op, func(a, _ int32) int {
 					return cmp.Or(cmp.Compare(spans[a].Ret, p.Ret), -1)
 				})

@@ -89,10 +89,12 @@ func TestFailsAtShortestPrefix(t *testing.T) {
 		}
 		slices.SortStableFunc(rets, func(a, b int32) int { return cmp.Compare(h.Steps[a].Ret, h.Steps[b].Ret) })
 		search := frontier.Search[uint64]{Spans: spansOf(h.Steps), Step: modelOf(h.Steps)}
-		want, wantAt := frontier.Linearizable, int32(0)
+		want := frontier.Linearizable
+		wantAt := int32(0)
 		for k, ret := range rets {
 			if legal, _ := registertest.Porcupine(historyAt(h.Steps, rets[:k+1], h.Steps[ret].Ret), 0); !legal {
-				want, wantAt = frontier.NotLinearizable, ret
+				want = frontier.NotLinearizable
+				wantAt = ret
 				failed++
 				break
 			}
@@ -137,7 +139,8 @@ func historyAt(steps []register.Step, returned []int32, now world.Time) []regist
 	for i := range steps {
 		s := steps[i]
 		if s.Certain && !slices.Contains(returned, int32(i)) {
-			s.Certain, s.Ret = false, register.Never
+			s.Certain = false
+			s.Ret = register.Never
 		}
 		if s.Call <= now && (s.Certain || s.Kind != register.Read) {
 			cut = append(cut, s)
@@ -151,11 +154,24 @@ func historyAt(steps []register.Step, returned []int32, now world.Time) []regist
 func overlappingWrites(n int) []register.Step {
 	var steps []register.Step
 	for i := range n {
-		steps = append(steps, register.Step{Kind: register.Write, Value: register.Value(i + 1), Expect: register.Anything, Certain: true, Ret: 10})
+		steps = append(steps, register.Step{
+			Kind:    register.Write,
+			Value:   register.Value(i + 1),
+			Expect:  register.Anything,
+			Certain: true,
+			Ret:     10,
+		})
 	}
 	for i := range n {
 		at := world.Time(20 + i)
-		steps = append(steps, register.Step{Kind: register.Read, Value: register.Value(max(1, n*(i%2))), Expect: register.Anything, Certain: true, Call: at, Ret: at})
+		steps = append(steps, register.Step{
+			Kind:    register.Read,
+			Value:   register.Value(max(1, n*(i%2))),
+			Expect:  register.Anything,
+			Certain: true,
+			Call:    at,
+			Ret:     at,
+		})
 	}
 	return steps
 }
@@ -163,9 +179,12 @@ func overlappingWrites(n int) []register.Step {
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, frontier.NotLinearizable, check(overlappingWrites(8), frontier.DefaultLimits))
-	require.Equal(t, frontier.TooWide, check(overlappingWrites(8), frontier.Limits{Width: 100, Work: 1 << 40}), "width limit")
-	require.Equal(t, frontier.TooWide, check(overlappingWrites(8), frontier.Limits{Width: 1 << 40, Work: 100}), "work limit")
-	require.Equal(t, frontier.TooWide, check(overlappingWrites(129), frontier.DefaultLimits), "more open operations than slots")
+	require.Equal(t, frontier.TooWide, check(overlappingWrites(8), frontier.Limits{Width: 100, Work: 1 << 40}),
+		"width limit")
+	require.Equal(t, frontier.TooWide, check(overlappingWrites(8), frontier.Limits{Width: 1 << 40, Work: 100}),
+		"work limit")
+	require.Equal(t, frontier.TooWide, check(overlappingWrites(129), frontier.DefaultLimits),
+		"more open operations than slots")
 	require.Equal(t, frontier.TooWide, check(overlappingWrites(30), frontier.DefaultLimits))
 }
 

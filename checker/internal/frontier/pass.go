@@ -53,6 +53,7 @@ type config[S comparable] struct {
 type passState[S comparable] struct {
 	Search[S]
 	*schedule
+	// depthFirst selects the order of the queue; see enqueue.
 	depthFirst bool
 	// queue yields the configuration with the lowest rank first. Ties go to the newest
 	// configuration.
@@ -76,71 +77,82 @@ func (s Search[S]) runPass(sched *schedule, limits Limits, depthFirst bool) (res
 	if !depthFirst {
 		s.Hint = nil
 	}
-	w := passState[S]{Search: s, schedule: sched, depthFirst: depthFirst,
-		seen: make([]map[point[S]][][]int32, len(open)), sizes: make([]int, len(open))}
-	w.add(config[S]{point: point[S]{state: s.Start}, used: make([]int32, len(sched.unknown))})
-	for freed, reached, workMax := 0, 0, limits.Work; w.reached < len(open); {
-		if len(w.queue) == 0 {
-			return NotLinearizable, open[w.reached][0]
+	ps := passState[S]{
+		Search:     s,
+		schedule:   sched,
+		depthFirst: depthFirst,
+		seen:       make([]map[point[S]][][]int32, len(open)),
+		sizes:      make([]int, len(open)),
+	}
+
+	ps.add(config[S]{point: point[S]{state: s.Start}, used: make([]int32, len(sched.unknown))})
+
+	freed := 0   // the entries of seen below this index have been freed
+	reached := 0 // the progress at which workMax was last extended
+	workMax := limits.Work
+	for ps.reached < len(open) {
+		if len(ps.queue) == 0 {
+			return NotLinearizable, open[ps.reached][0]
 		}
-		c := w.queue.Pop()
-		if depthFirst && w.reached > reached {
-			reached = w.reached
-			workMax = min(limits.Work, w.work+limits.Work/stallShare)
+		c := ps.queue.Pop()
+		if depthFirst && ps.reached > reached {
+			reached = ps.reached
+			workMax = min(limits.Work, ps.work+limits.Work/stallShare)
 		}
 		// A breadth-first pass never returns to an earlier response, so it frees those entries.
 		for ; !depthFirst && freed < c.responses; freed++ {
-			w.seen[freed] = nil
-			w.memoryBytes -= w.sizes[freed]
+			ps.seen[freed] = nil
+			ps.memoryBytes -= ps.sizes[freed]
 		}
-		if w.work > workMax || len(w.seen[c.responses]) > limits.Width || w.memoryBytes > memoryMax ||
-			len(open[c.responses]) > OverlapMax {
-			return TooWide, open[w.reached][0]
+		overBudget := ps.work > workMax || ps.memoryBytes > memoryMax
+		tooWide := len(ps.seen[c.responses]) > limits.Width || len(open[c.responses]) > OverlapMax
+		if overBudget || tooWide {
+			return TooWide, open[ps.reached][0]
 		}
-		w.extend(&c)
+		ps.extend(&c)
 	}
 	return Linearizable, 0
 }
 
 // step returns the configuration that results from applying op to c. ok is false if the model or
 // the hint rejects op.
-func (w *passState[S]) step(c *config[S], op int32) (next config[S], ok bool) {
+func (ps *passState[S]) step(c *config[S], op int32) (next config[S], ok bool) {
 	next = config[S]{point: c.point, used: c.used, responses: c.responses, cost: c.cost}
-	next.state, ok = w.Step(c.state, op)
-	return next, ok && (w.Hint == nil || w.Hint(c.state, op))
+	next.state, ok = ps.Step(c.state, op)
+	return next, ok && (ps.Hint == nil || ps.Hint(c.state, op))
 }
 
 // applyUnknownOps adds each configuration that results from applying one more operation of unknown
 // outcome to c.
-func (w *passState[S]) applyUnknownOps(c *config[S]) {
-	ret := w.Spans[w.open[c.responses][0]].Ret
-	for i, class := range w.unknown {
-		if n := int(c.used[i]); n < len(class) && w.Spans[class[n]].Call <= ret {
-			if next, ok := w.step(c, class[n]); ok && next.state != c.state {
+func (ps *passState[S]) applyUnknownOps(c *config[S]) {
+	ret := ps.Spans[ps.open[c.responses][0]].Ret
+	for i, class := range ps.unknown {
+		if n := int(c.used[i]); n < len(class) && ps.Spans[class[n]].Call <= ret {
+			if next, ok := ps.step(c, class[n]); ok && next.state != c.state {
 				next.used = slices.Clone(c.used)
 				next.used[i]++
-				w.add(next)
+				ps.add(next)
 			}
 		}
 	}
-	for _, op := range w.once {
-		if next, ok := w.step(c, op); ok && next.state != c.state && w.Spans[op].Call <= ret {
-			w.add(next)
+	for _, op := range ps.once {
+		if next, ok := ps.step(c, op); ok && next.state != c.state && ps.Spans[op].Call <= ret {
+			ps.add(next)
 		}
 	}
-	w.work += len(w.unknown) + len(w.once)
+	ps.work += len(ps.unknown) + len(ps.once)
 }
 
 // extend adds each configuration that results from applying one more operation to c.
-func (w *passState[S]) extend(c *config[S]) {
+func (ps *passState[S]) extend(c *config[S]) {
 	if c.needsUnknownOp {
-		w.applyUnknownOps(c)
+		ps.applyUnknownOps(c)
 		return
 	}
 	// Operations of unknown outcome are tried later and at a higher cost, since most responses can
 	// be linearized without them.
-	if len(w.unknown)+len(w.once) > 0 {
-		w.enqueue(config[S]{
+	if len(ps.unknown)+len(ps.once) > 0 {
+		ps.enqueue(config[S]{
 			point:          c.point,
 			used:           c.used,
 			responses:      c.responses,
@@ -148,69 +160,81 @@ func (w *passState[S]) extend(c *config[S]) {
 			needsUnknownOp: true,
 		})
 	}
-	calls := w.open[c.responses]
+
+	calls := ps.open[c.responses]
 	for i, op := range slices.Backward(calls) { // the first to return is visited first
-		class := w.Spans[op].Class
-		precedes := func(b int32) bool { return w.Spans[b].Class == class && !c.has(w.slots[b]) }
-		if w.Spans[op].Mode == Reader || c.has(w.slots[op]) || class > 0 && slices.ContainsFunc(calls[:i], precedes) {
+		if ps.Spans[op].Mode == Reader || c.has(ps.slots[op]) {
 			continue
 		}
-		if next, ok := w.step(c, op); ok {
-			next.flip(w.slots[op])
-			w.add(next)
+		// Of the operations of one class, only the first that has not taken effect is tried.
+		class := ps.Spans[op].Class
+		precedes := func(b int32) bool { return ps.Spans[b].Class == class && !c.has(ps.slots[b]) }
+		if class > 0 && slices.ContainsFunc(calls[:i], precedes) {
+			continue
+		}
+		if next, ok := ps.step(c, op); ok {
+			next.flip(ps.slots[op])
+			ps.add(next)
 		}
 	}
 }
 
 // add advances c past every response that c already satisfies. It then enqueues c, unless an equal
 // configuration was reached with a subset of the operations of unknown outcome.
-func (w *passState[S]) add(c config[S]) {
-	w.work += stepCost
-	for ; c.responses < len(w.open) && len(w.open[c.responses]) <= OverlapMax; c.responses++ {
-		for _, op := range w.open[c.responses] {
-			if w.Spans[op].Mode == Reader && !c.has(w.slots[op]) {
-				if _, ok := w.Step(c.state, op); ok {
-					c.flip(w.slots[op])
+func (ps *passState[S]) add(c config[S]) {
+	ps.work += stepCost
+	for ; c.responses < len(ps.open) && len(ps.open[c.responses]) <= OverlapMax; c.responses++ {
+		for _, op := range ps.open[c.responses] {
+			if ps.Spans[op].Mode == Reader && !c.has(ps.slots[op]) {
+				if _, ok := ps.Step(c.state, op); ok {
+					c.flip(ps.slots[op])
 				}
 			}
 		}
-		returning := w.slots[w.open[c.responses][0]]
+		returning := ps.slots[ps.open[c.responses][0]]
 		if !c.has(returning) {
 			break
 		}
 		// The slot is cleared for the next operation that uses it.
 		c.flip(returning)
 	}
-	w.reached = max(w.reached, c.responses)
-	if c.responses == len(w.open) {
+
+	ps.reached = max(ps.reached, c.responses)
+	if c.responses == len(ps.open) {
 		return
-	} else if w.seen[c.responses] == nil {
-		w.seen[c.responses] = map[point[S]][][]int32{}
 	}
-	others := w.seen[c.responses][c.point]
-	w.work += len(others)
-	if !slices.ContainsFunc(others, func(used []int32) bool { return isSubset(used, c.used) }) {
-		text, _ := any(c.state).(string)
-		size := configSize + len(text) + 4*len(c.used)
-		w.seen[c.responses][c.point] = append(others, c.used)
-		w.sizes[c.responses] += size
-		w.memoryBytes += size
-		w.enqueue(c)
+
+	if ps.seen[c.responses] == nil {
+		ps.seen[c.responses] = map[point[S]][][]int32{}
 	}
+	others := ps.seen[c.responses][c.point]
+	ps.work += len(others)
+	if slices.ContainsFunc(others, func(used []int32) bool { return isSubset(used, c.used) }) {
+		return
+	}
+
+	const counterSize = 4 // the bytes of an entry in c.used
+	text, _ := any(c.state).(string)
+	size := configSize + len(text) + counterSize*len(c.used)
+	ps.seen[c.responses][c.point] = append(others, c.used)
+	ps.sizes[c.responses] += size
+	ps.memoryBytes += size
+	ps.enqueue(c)
 }
 
 // enqueue ranks c and adds it to the queue. A depth-first pass prefers the configuration that has
 // linearized the most responses, with a penalty for operations of unknown outcome. A breadth-first
 // pass takes the responses in order, and the cheapest configuration of each first.
-func (w *passState[S]) enqueue(c config[S]) {
+func (ps *passState[S]) enqueue(c config[S]) {
 	rank := backtrackDepth*c.cost - c.responses
-	if !w.depthFirst {
+	if !ps.depthFirst {
 		rank = c.responses<<32 + c.cost
-	} else if w.Hint != nil {
+	} else if ps.Hint != nil {
 		rank = c.cost - c.responses
 	}
-	w.work++
-	w.queue.Push(rank, math.MaxUint64-uint64(w.work), c)
+	// The work only grows, so its complement breaks ties in favor of the newest configuration.
+	ps.work++
+	ps.queue.Push(rank, math.MaxUint64-uint64(ps.work), c)
 }
 
 // isSubset reports whether a[i] <= b[i] for every i.

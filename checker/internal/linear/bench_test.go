@@ -14,8 +14,14 @@ import (
 )
 
 func hotKey(ops, clients int, unknown float64, seed uint64) registertest.Steps {
-	return registertest.Random(rand.New(rand.NewPCG(seed, 1)),
-		registertest.Shape{Ops: ops, Clients: clients, Span: 1000, Unknown: unknown, Busy: true, Mix: []int{10, 5, 1, 4, 1}})
+	return registertest.Random(rand.New(rand.NewPCG(seed, 1)), registertest.Shape{
+		Ops:     ops,
+		Clients: clients,
+		Span:    1000,
+		Unknown: unknown,
+		Busy:    true,
+		Mix:     []int{10, 5, 1, 4, 1},
+	})
 }
 
 func mustLinearize(b *testing.B, c *Checker, h registertest.Steps) {
@@ -31,8 +37,32 @@ func BenchmarkHotKey(b *testing.B) {
 		ops, clients int
 		unknown      float64
 	}{
-		{1_000_000, 10, 0}, {1_000_000, 10, 0.05}, {1_000_000, 10, 0.5}, {1_000_000, 100, 0.05}, {1_000_000, 1000, 0.05},
-		{10_000_000, 10, 0.01}, {10_000_000, 1000, 0.01},
+		{
+			ops:     1_000_000,
+			clients: 10,
+			unknown: 0,
+		},
+		{
+			ops:     1_000_000,
+			clients: 10,
+			unknown: 0.05,
+		},
+		{
+			ops:     1_000_000,
+			clients: 10,
+			unknown: 0.5,
+		},
+		{
+			ops:     1_000_000,
+			clients: 100,
+			unknown: 0.05,
+		},
+		{
+			ops:     1_000_000,
+			clients: 1000,
+			unknown: 0.05,
+		},
+		{ops: 10_000_000, clients: 10, unknown: 0.01}, {ops: 10_000_000, clients: 1000, unknown: 0.01},
 	} {
 		b.Run(fmt.Sprintf("ops=%d/clients=%d/unknown=%v", s.ops, s.clients, s.unknown), func(b *testing.B) {
 			h := hotKey(s.ops, s.clients, s.unknown, 1)
@@ -68,7 +98,8 @@ func BenchmarkThousandKeys(b *testing.B) {
 			workers.Go(func() {
 				var c Checker
 				for i := first; i < keys; i += runtime.GOMAXPROCS(0) {
-					switch answer, err := c.Check(histories[i].Steps, histories[i].Values); {
+					answer, err := c.Check(histories[i].Steps, histories[i].Values)
+					switch {
 					case errors.Is(err, ErrIndeterminateDelete):
 						undecided.Add(1)
 					case !answer:

@@ -11,7 +11,8 @@ import (
 
 // zone is a chain that must occupy the register throughout [from, to].
 type zone struct {
-	from, to world.Time
+	from world.Time
+	to   world.Time
 	// head is the first step of the chain.
 	head int32
 	// exitValue is the final value of the chain if that value has an exit (see the exit type), and
@@ -43,7 +44,8 @@ const (
 
 // item is a step or chain that can be linearized at a single instant in the window [from, to].
 type item struct {
-	from, to world.Time
+	from world.Time
+	to   world.Time
 	// ref is the index of a step, or -1 minus the index of the first step of a chain.
 	ref int32
 	// exitValue is the final value of a chain if that value has an exit, and Absent otherwise.
@@ -68,7 +70,8 @@ func (s *chainSpan) add(ret, call world.Time, at int32) bool {
 	in := ret >= s.last
 	s.first = min(s.first, ret)
 	if call > s.last {
-		s.last, s.at = call, at
+		s.last = call
+		s.at = at
 	}
 	return in
 }
@@ -96,37 +99,44 @@ func (c *Checker) buildChains() bool {
 func (c *Checker) buildChain(head int32) (values int, ok bool) {
 	w := &c.steps[head]
 	all := chainSpan{first: w.Ret, last: w.Call, at: head}
-	v, end := w.Value, head
+	v := w.Value
+	end := head
 	// Each iteration appends the reads of v and then the swap that replaced v. end is the last step
 	// that has been linked.
 	for {
 		values++
-		cl := &c.values[v]
-		if cl.reads != none {
-			if !all.add(cl.readRet, c.steps[cl.lastRead].Call, cl.lastRead) {
+		info := &c.values[v]
+		if info.reads != none {
+			inOrder := all.add(info.readRet, c.steps[info.lastRead].Call, info.lastRead)
+			if !inOrder {
 				return values, false
 			}
-			c.next[end], end = cl.reads, cl.lastRead
+			c.next[end] = info.reads
+			end = info.lastRead
 		}
-		if cl.consumer == none {
+		if info.consumer == none {
 			break
 		}
-		s := &c.steps[cl.consumer]
-		if !all.add(s.Ret, s.Call, cl.consumer) {
+		s := &c.steps[info.consumer]
+		inOrder := all.add(s.Ret, s.Call, info.consumer)
+		if !inOrder {
 			return values, false
 		}
-		c.next[end], end = cl.consumer, cl.consumer
+		c.next[end] = info.consumer
+		end = info.consumer
 		v = s.Value
 		if v == register.Absent {
 			break
 		}
 	}
+
 	c.next[end] = none
-	needsNil, leavesNil := w.Kind == register.Swap, v == register.Absent
-	way := register.Absent
-	if len(c.exits) > 0 && !leavesNil {
+	needsAbsent := w.Kind == register.Swap
+	leavesAbsent := v == register.Absent
+	exitValue := register.Absent
+	if len(c.exits) > 0 && !leavesAbsent {
 		if _, ok := c.exits[v]; ok {
-			way = v
+			exitValue = v
 		}
 	}
 	if all.first < all.last {
@@ -134,23 +144,24 @@ func (c *Checker) buildChain(head int32) (values int, ok bool) {
 			from:         all.first,
 			to:           all.last,
 			head:         head,
-			exitValue:    way,
-			needsAbsent:  needsNil,
-			leavesAbsent: leavesNil,
+			exitValue:    exitValue,
+			needsAbsent:  needsAbsent,
+			leavesAbsent: leavesAbsent,
 		})
 		c.slots[all.at] = -int32(len(c.zones))
 		return values, true
 	}
+
 	class := overwriter
 	switch {
-	case needsNil && leavesNil:
+	case needsAbsent && leavesAbsent:
 		class = absentRead
-	case leavesNil:
+	case leavesAbsent:
 		class = deleter
-	case needsNil:
+	case needsAbsent:
 		class = creator
 	}
-	c.addItem(all.at, item{from: all.last, to: all.first, ref: -1 - head, exitValue: way, class: class})
+	c.addItem(all.at, item{from: all.last, to: all.first, ref: -1 - head, exitValue: exitValue, class: class})
 	return values, true
 }
 
@@ -170,6 +181,7 @@ func (c *Checker) sortAndClip() bool {
 			return false
 		}
 	}
+
 	z := 0
 	for i := range c.items {
 		it := &c.items[i]
@@ -217,7 +229,8 @@ func (c *Checker) mergeLate() {
 		return
 	}
 	slices.SortStableFunc(c.late, func(a, b item) int { return cmp.Compare(a.from, b.from) })
-	i, l := len(c.items)-1, len(c.late)-1
+	i := len(c.items) - 1
+	l := len(c.late) - 1
 	c.items = append(c.items, c.late...)
 	// Merging from the back needs no second buffer.
 	for to := len(c.items) - 1; l >= 0; to-- {
@@ -246,10 +259,13 @@ func (c *Checker) clampOutsideZones(z int, t world.Time, direction int) world.Ti
 	}
 }
 
+// nearZones is the number of zones that zoneAfter checks one by one.
+const nearZones = 4
+
 // zoneAfter returns the index of the first zone at z or later that ends after t. It checks the
 // zones near z first, since most windows are short.
 func (c *Checker) zoneAfter(z int, t world.Time) int {
-	for near := min(z+4, len(c.zones)); z < near; z++ {
+	for near := min(z+nearZones, len(c.zones)); z < near; z++ {
 		if c.zones[z].to > t {
 			return z
 		}
@@ -257,7 +273,8 @@ func (c *Checker) zoneAfter(z int, t world.Time) int {
 	// An exponential search bounds the distance, and a binary search finds the zone.
 	step := 1
 	for z+step <= len(c.zones) && c.zones[z+step-1].to <= t {
-		z, step = z+step, 2*step
+		z += step
+		step *= 2
 	}
 	return z + sort.Search(min(step-1, len(c.zones)-z), func(i int) bool { return c.zones[z+i].to > t })
 }

@@ -40,11 +40,12 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 	for i := int32(len(c.steps)) - 1; i >= 0; i-- {
 		s := &c.steps[i]
 		if s.Kind != register.Read && s.Value != register.Absent {
-			cl := &c.values[s.Value]
-			if cl.writer != none {
+			info := &c.values[s.Value]
+			if info.writer != none {
 				return false, false
 			}
-			cl.writer, cl.applied = i, s.Certain
+			info.writer = i
+			info.applied = s.Certain
 			if s.Certain {
 				c.appliedCount++
 			}
@@ -54,15 +55,16 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 		}
 		switch {
 		case s.Kind == register.Read:
-			sound = c.addRead(i, s) && sound
+			possible := c.addRead(i, s)
+			sound = sound && possible
 		case s.Kind == register.Swap && s.Expect == register.Absent:
 			if s.Value == register.Absent && s.Certain {
 				c.addItem(i, item{from: s.Call, to: s.Ret, ref: i, class: absentRead})
 			}
 		case s.Kind == register.Swap && s.Certain:
-			cl := &c.values[s.Expect]
-			sound = sound && cl.consumer == none
-			cl.consumer = i
+			info := &c.values[s.Expect]
+			sound = sound && info.consumer == none
+			info.consumer = i
 		case s.Kind == register.Swap && s.Value == register.Absent:
 			c.unknownDeletes = append(c.unknownDeletes, i)
 		case s.Value == register.Absent:
@@ -80,19 +82,23 @@ func (c *Checker) reset(values int) {
 	for v := range c.values {
 		c.values[v] = valueInfo{writer: none, consumer: none, reads: none, readRet: register.Never}
 	}
+
 	c.next = slices.Grow(c.next[:0], len(c.steps))[:len(c.steps)]
 	c.slots = slices.Grow(c.slots[:0], len(c.steps))[:len(c.steps)]
 	clear(c.slots)
 	c.order = slices.Grow(c.order[:0], len(c.steps))
-	chains, others := 0, 0
+	chains := 0
+	others := 0
 	for i := range c.steps {
-		switch s := &c.steps[i]; {
+		s := &c.steps[i]
+		switch {
 		case s.Value == register.Absent:
 			others++
 		case s.Kind == register.Write, s.Kind == register.Swap && s.Expect == register.Absent:
 			chains++
 		}
 	}
+
 	c.heads = slices.Grow(c.heads[:0], chains)
 	c.items = slices.Grow(c.items[:0], chains+others)
 	c.late = c.late[:0]
@@ -107,12 +113,13 @@ func (c *Checker) addRead(i int32, s *register.Step) bool {
 		c.addItem(i, item{from: s.Call, to: s.Ret, ref: i, class: absentRead})
 		return s.Expect != s.Value
 	}
-	cl := &c.values[s.Value]
-	if cl.reads == none {
-		cl.lastRead = i
+	info := &c.values[s.Value]
+	if info.reads == none {
+		info.lastRead = i
 	}
-	c.next[i], cl.reads = cl.reads, i
-	cl.readRet = min(cl.readRet, s.Ret)
+	c.next[i] = info.reads
+	info.reads = i
+	info.readRet = min(info.readRet, s.Ret)
 	return s.Expect != s.Value
 }
 
@@ -122,20 +129,21 @@ func (c *Checker) addRead(i int32, s *register.Step) bool {
 // if a value was replaced twice.
 func (c *Checker) markObservedWrites() bool {
 	for v := range c.values {
-		cl := &c.values[v]
-		if cl.applied || v == int(register.Absent) || cl.reads == none && cl.consumer == none {
+		info := &c.values[v]
+		observed := info.reads != none || info.consumer != none
+		if info.applied || v == int(register.Absent) || !observed {
 			continue
 		}
 		for {
-			if cl.writer == none {
+			if info.writer == none {
 				return false
 			}
-			if cl.applied {
+			if info.applied {
 				break
 			}
-			cl.applied = true
+			info.applied = true
 			c.appliedCount++
-			w := &c.steps[cl.writer]
+			w := &c.steps[info.writer]
 			if w.Kind != register.Swap || w.Expect == register.Absent {
 				break
 			}
@@ -143,8 +151,8 @@ func (c *Checker) markObservedWrites() bool {
 			if seen.consumer != none {
 				return false
 			}
-			seen.consumer = cl.writer
-			cl = seen
+			seen.consumer = info.writer
+			info = seen
 		}
 	}
 	return true

@@ -28,15 +28,20 @@ func (c *Checker) findExits() {
 	}
 	for _, i := range c.unknownDeletes {
 		s := &c.steps[i]
-		way := exit{from: s.Call, step: i, next: register.Absent}
+		path := exit{from: s.Call, step: i, next: register.Absent}
 		// Extend the path backward through swaps that may or may not have taken effect.
-		for v := s.Expect; c.addExit(v, way); {
+		v := s.Expect
+		for {
+			added := c.addExit(v, path)
+			if !added {
+				break
+			}
 			w := c.values[v].writer
 			s := &c.steps[w]
 			if c.values[v].applied || s.Kind != register.Swap || s.Expect == register.Absent {
 				break
 			}
-			way = exit{from: max(way.from, s.Call), step: w, next: v}
+			path = exit{from: max(path.from, s.Call), step: w, next: v}
 			v = s.Expect
 		}
 	}
@@ -47,25 +52,25 @@ func (c *Checker) findExits() {
 
 // addExit records an exit from v and returns true, unless v has an earlier exit, was never written
 // or was certainly replaced.
-func (c *Checker) addExit(v register.Value, way exit) bool {
-	if cl := &c.values[v]; cl.writer == none || cl.consumer != none {
+func (c *Checker) addExit(v register.Value, path exit) bool {
+	if info := &c.values[v]; info.writer == none || info.consumer != none {
 		return false
 	}
-	if old, ok := c.exits[v]; ok && old.from <= way.from {
+	if old, ok := c.exits[v]; ok && old.from <= path.from {
 		return false
 	}
-	c.exits[v] = way
+	c.exits[v] = path
 	return true
 }
 
 // addDeleters follows the expected value of a conditional delete of unknown outcome back to an
 // unconditional write. If it is also unknown whether that write took effect, the write is added as
 // a deleter, at most once.
-func (c *Checker) addDeleters(loose int32) {
-	v := c.steps[loose].Expect
+func (c *Checker) addDeleters(condDelete int32) {
+	v := c.steps[condDelete].Expect
 	// The bound ends the walk if swaps expect each other's values in a cycle.
 	for hops := 0; hops < len(c.exits); hops++ {
-		way, ok := c.exits[v]
+		path, ok := c.exits[v]
 		if !ok || c.values[v].applied {
 			return
 		}
@@ -75,7 +80,7 @@ func (c *Checker) addDeleters(loose int32) {
 			if !c.values[v].addedAsDeleter {
 				c.values[v].addedAsDeleter = true
 				c.late = append(c.late, item{
-					from:      max(way.from, w.Call),
+					from:      max(path.from, w.Call),
 					to:        register.Never,
 					ref:       i,
 					exitValue: v,
@@ -102,7 +107,8 @@ func (c *Checker) takeExits() {
 		if from > it.to {
 			return false
 		}
-		it.class, it.from = deleter, from
+		it.class = deleter
+		it.from = from
 		c.late = append(c.late, it)
 		return true
 	})
@@ -112,9 +118,9 @@ func (c *Checker) takeExits() {
 // takeExit appends the steps of the exit from v to the order. It does nothing if v is Absent.
 func (c *Checker) takeExit(v register.Value) {
 	for v != register.Absent {
-		way := c.exits[v]
-		c.order = append(c.order, way.step)
-		v = way.next
+		path := c.exits[v]
+		c.order = append(c.order, path.step)
+		v = path.next
 	}
 }
 
@@ -131,7 +137,7 @@ func (c *Checker) unknownDeleteMatters() bool {
 	}
 	for _, i := range c.unknownDeletes {
 		s := &c.steps[i]
-		if cl := &c.values[s.Expect]; cl.writer != none && cl.consumer == none && s.Call <= until {
+		if info := &c.values[s.Expect]; info.writer != none && info.consumer == none && s.Call <= until {
 			return true
 		}
 	}

@@ -71,8 +71,9 @@ type Checker struct {
 	// next initially links each read of a value to the following read. After buildChains, it links
 	// each step of a chain to the following step.
 	next []int32
-	// zones and items are sorted by time once sortAndClip has run.
+	// zones is sorted by time once sortAndClip has run.
 	zones []zone
+	// items is sorted by the start of the windows once sortAndClip has run.
 	items []item
 	// slots maps each step to the item whose window starts at the step's call, or to the zone that
 	// ends at that call. An entry is i+1 for items[i], -(i+1) for zones[i], and 0 if there is
@@ -80,11 +81,13 @@ type Checker struct {
 	slots []int32
 	// late holds the items that have no entry in slots.
 	late []item
-	// spareZones and spareItems are the buffers into which sort copies zones and items.
+	// spareZones is the buffer into which sort copies zones.
 	spareZones []zone
+	// spareItems is the buffer into which sort copies items.
 	spareItems []item
 	// order is the linearization so far, as indexes into steps.
-	order    []int32
+	order []int32
+	// verifier checks order independently before Check accepts it.
 	verifier register.Verifier
 	// unknownDeletes holds the conditional deletes of unknown outcome.
 	unknownDeletes []int32
@@ -103,14 +106,22 @@ func (c *Checker) Check(steps []register.Step, values int) (linearizable bool, e
 	if !unique {
 		return false, ErrDuplicateValue
 	}
-	if !sound || !c.markObservedWrites() {
+	if !sound {
+		return false, nil
+	}
+
+	// Each stage returns false if it finds a contradiction.
+	if ok := c.markObservedWrites(); !ok {
 		return false, nil
 	}
 	c.findExits()
-	if !c.buildChains() || !c.sortAndClip() {
+	if ok := c.buildChains(); !ok {
 		return false, nil
 	}
-	if !c.orderItems() {
+	if ok := c.sortAndClip(); !ok {
+		return false, nil
+	}
+	if ok := c.orderItems(); !ok {
 		if c.unknownDeleteMatters() {
 			err = ErrIndeterminateDelete
 		}

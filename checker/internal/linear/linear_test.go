@@ -16,7 +16,8 @@ func TestAgreesWithPorcupine(t *testing.T) {
 	const histories = 30_000
 	r := rand.New(rand.NewPCG(19, 1))
 	var c Checker
-	illegal, undecided := 0, 0
+	illegal := 0
+	undecided := 0
 	for n := range histories {
 		h := registertest.Random(r, registertest.Small(r, 24))
 		for range n % 3 {

@@ -29,14 +29,18 @@ func (c *Checker) orderItems() bool {
 	for k := range c.pending {
 		c.pending[k] = c.pending[k][:0]
 	}
-	c.absent, c.exitValue = true, register.Absent
-	items, zones := c.items, c.zones
+	c.absent = true
+	c.exitValue = register.Absent
+	items := c.items
+	zones := c.zones
 	for {
 		// Find the pending window that ends first. due stays at classes if none ever ends.
-		when, due := register.Never, classes
+		when := register.Never
+		due := classes
 		for k := range c.pending {
 			if q := c.pending[k]; len(q) > 0 && q[0].Key < when {
-				when, due = q[0].Key, k
+				when = q[0].Key
+				due = k
 			}
 		}
 		switch {
@@ -50,15 +54,17 @@ func (c *Checker) orderItems() bool {
 			zones = zones[1:]
 		case due == classes:
 			return true // only unneeded deletes of unknown outcome remain
-		case !c.endWindow(class(due), when):
-			return false
+		default:
+			if ok := c.endWindow(class(due), when); !ok {
+				return false
+			}
 		}
 	}
 }
 
 // startWindow handles the start of an item's window.
 func (c *Checker) startWindow(it item) {
-	e := entry{it.ref, it.exitValue}
+	e := entry{ref: it.ref, exitValue: it.exitValue}
 	if it.class == absentRead && c.absent {
 		c.emit(e)
 		return
@@ -84,7 +90,8 @@ func (c *Checker) endWindow(k class, now world.Time) bool {
 		c.emitCreator(now)
 	case overwriter:
 		c.flushCreators(now)
-		c.setPresent(c.emit(c.pending[overwriter].Pop()))
+		exitValue := c.emitNext(overwriter)
+		c.setPresent(exitValue)
 	}
 	return true
 }
@@ -126,21 +133,23 @@ func (c *Checker) makeAbsent(now world.Time) bool {
 
 // emitDeleter emits the pending deleter whose window ends first. There must be one.
 func (c *Checker) emitDeleter() {
-	c.takeExit(c.emit(c.pending[deleter].Pop()))
+	exitValue := c.emitNext(deleter)
+	c.takeExit(exitValue)
 	c.setAbsent()
 }
 
 // setAbsent records that the key is absent and emits all pending reads of absent.
 func (c *Checker) setAbsent() {
-	c.absent, c.exitValue = true, register.Absent
+	c.absent = true
+	c.exitValue = register.Absent
 	c.emitAll(absentRead)
 }
 
-// setPresent records that the key holds a value. The argument is that value if the value has an
-// exit, and Absent otherwise.
-func (c *Checker) setPresent(way register.Value) {
+// setPresent records that the key holds a value. exitValue is that value if the value has an exit,
+// and Absent otherwise.
+func (c *Checker) setPresent(exitValue register.Value) {
 	c.absent = false
-	c.exitValue = way
+	c.exitValue = exitValue
 }
 
 // flushCreators emits pending creators while the key is absent or can take an exit. It is called
@@ -155,7 +164,8 @@ func (c *Checker) flushCreators(now world.Time) {
 // emitCreator emits the first pending creator, and takes the exit from its value if one is
 // available.
 func (c *Checker) emitCreator(now world.Time) {
-	c.setPresent(c.emit(c.pending[creator].Pop()))
+	exitValue := c.emitNext(creator)
+	c.setPresent(exitValue)
 	c.tryExit(now)
 }
 
@@ -174,15 +184,22 @@ func (c *Checker) tryExit(now world.Time) bool {
 // the current state allows them, and must update that state.
 func (c *Checker) emitAll(k class) {
 	for _, e := range c.pending[k] {
-		if way := c.emit(e.Value); k == absentRead {
-			c.takeExit(way)
+		exitValue := c.emit(e.Value)
+		if k == absentRead {
+			c.takeExit(exitValue)
 		}
 	}
 	c.pending[k] = c.pending[k][:0]
 }
 
+// emitNext emits the pending item of class k whose window ends first, and returns its exitValue.
+func (c *Checker) emitNext(k class) (exitValue register.Value) {
+	e := c.pending[k].Pop()
+	return c.emit(e)
+}
+
 // emit appends an item to the order and returns its exitValue.
-func (c *Checker) emit(e entry) (way register.Value) {
+func (c *Checker) emit(e entry) (exitValue register.Value) {
 	if e.ref >= 0 {
 		c.order = append(c.order, e.ref)
 	} else {

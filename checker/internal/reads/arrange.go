@@ -43,7 +43,10 @@ type arrangement struct {
 }
 
 // edge requires one block to precede another.
-type edge struct{ from, to int32 }
+type edge struct {
+	from int32
+	to   int32
+}
 
 // arrange searches for an order of the blocks. If there is none, it returns a set of guesses that
 // includes all guesses that caused the conflict.
@@ -67,7 +70,8 @@ func (s *search) arrange() (why guesses, ok bool) {
 // groupBlocks determines which steps took effect, and groups them into blocks.
 func (s *search) groupBlocks() {
 	n := len(s.steps)
-	s.parent, s.applied = make([]int32, n), make([]bool, n)
+	s.parent = make([]int32, n)
+	s.applied = make([]bool, n)
 	for i := range s.steps {
 		s.parent[i] = int32(i)
 		for r := int32(i); s.steps[i].Certain && r != none && !s.applied[r]; r = s.writerOf[r] {
@@ -76,7 +80,8 @@ func (s *search) groupBlocks() {
 	}
 	for i := range s.steps {
 		if w := s.writerOf[i]; w != none && s.applied[i] && !s.steps[i].WeakRead {
-			s.parent[s.root(int32(i))] = s.root(w)
+			root := s.root(w)
+			s.parent[s.root(int32(i))] = root
 		}
 	}
 }
@@ -118,14 +123,19 @@ func (s *search) linkSwaps() (bad int32) {
 		}
 		s.next[w] = int32(i)
 	}
+
 	for i := range s.steps {
 		if !s.applied[i] || !s.steps[i].isWrite() || s.writerOf[i] != none {
 			continue
 		}
-		for w, depth := int32(i), int32(0); w != none; w, depth = s.next[w], depth+1 {
-			s.head[w], s.depth[w] = int32(i), depth
+		depth := int32(0)
+		for w := int32(i); w != none; w = s.next[w] {
+			s.head[w] = int32(i)
+			s.depth[w] = depth
+			depth++
 		}
 	}
+
 	// A write that no walk has reached is part of a cycle of swaps.
 	for i := range s.steps {
 		if s.applied[i] && s.steps[i].isWrite() && s.head[i] == none {
@@ -139,8 +149,11 @@ func (s *search) linkSwaps() (bad int32) {
 // real time, it returns a write of that block; otherwise it returns none.
 func (s *search) computeBounds() (bad int32) {
 	n := len(s.steps)
-	s.seen, s.called = make([]world.Time, n), make([]world.Time, n)
-	s.first, s.last = make([]world.Time, n), make([]world.Time, n)
+	s.seen = make([]world.Time, n)
+	s.called = make([]world.Time, n)
+	s.first = make([]world.Time, n)
+	s.last = make([]world.Time, n)
+
 	// strict is the earliest return of the linearizable reads of each write.
 	strict := make([]world.Time, n)
 	for i := range s.steps {
@@ -148,8 +161,10 @@ func (s *search) computeBounds() (bad int32) {
 		s.called[i] = s.steps[i].Call
 		strict[i] = register.Never
 	}
+
 	for i := range s.steps {
-		st, w := &s.steps[i], s.writerOf[i]
+		st := &s.steps[i]
+		w := s.writerOf[i]
 		switch {
 		case w == none || !s.applied[i] || st.Kind == register.Swap:
 		case st.WeakRead:
@@ -159,13 +174,16 @@ func (s *search) computeBounds() (bad int32) {
 			s.called[w] = max(s.called[w], st.Call)
 		}
 	}
+
 	for i := range s.steps {
 		if s.head[i] != int32(i) {
 			continue
 		}
-		s.first[i], s.last[i] = register.Never, beginning
+		s.first[i] = register.Never
+		s.last[i] = beginning
 		for w := int32(i); w != none; w = s.next[w] {
-			if s.seen[w] < max(s.last[i], s.steps[w].Call) || strict[w] < max(s.last[i], s.steps[w].Call) {
+			earliest := max(s.last[i], s.steps[w].Call) // when w can take effect at the earliest
+			if s.seen[w] < earliest || strict[w] < earliest {
 				return w
 			}
 			s.first[i] = min(s.first[i], s.seen[w], strict[w])
@@ -192,7 +210,7 @@ func (s *search) addSessionEdges() (bad int32) {
 				continue
 			case before == none || before == w:
 			case s.head[before] != s.head[w]:
-				s.edges = append(s.edges, edge{s.head[before], s.head[w]})
+				s.edges = append(s.edges, edge{from: s.head[before], to: s.head[w]})
 			case s.depth[before] > s.depth[w]:
 				return w
 			}
@@ -213,13 +231,16 @@ func (s *search) sort() (cycle []int32) {
 			byFirst = append(byFirst, int32(i))
 		}
 	}
+
 	slices.SortStableFunc(byFirst, func(a, b int32) int { return cmp.Compare(s.first[a], s.first[b]) })
 	// waits counts the explicit predecessors of each block that have not been ordered yet.
-	waits, followers := make([]int32, len(s.steps)), map[int32][]int32{}
+	waits := make([]int32, len(s.steps))
+	followers := map[int32][]int32{}
 	for _, e := range s.edges {
 		waits[e.to]++
 		followers[e.from] = append(followers[e.from], e.to)
 	}
+
 	// ready holds the blocks that wait for no other block, keyed by their last invocation.
 	var ready heap.Heap[world.Time, int32]
 	for _, b := range byFirst {
@@ -227,6 +248,7 @@ func (s *search) sort() (cycle []int32) {
 			ready = append(ready, heap.Item[world.Time, int32]{Key: s.last[b], Value: b})
 		}
 	}
+
 	ready.Init()
 	s.order = s.order[:0]
 	done := make([]bool, len(s.steps))
@@ -240,7 +262,9 @@ func (s *search) sort() (cycle []int32) {
 		if len(left) == 0 {
 			return nil
 		}
-		least, second := left[0], int32(none)
+		// least and second are the remaining blocks with the smallest s.first.
+		least := left[0]
+		second := int32(none)
 		if i := slices.IndexFunc(left[1:], func(b int32) bool { return !done[b] }); i >= 0 {
 			second = left[1+i]
 		}
@@ -267,12 +291,12 @@ func (s *search) sort() (cycle []int32) {
 // findCycle starts at the block given by least, follows predecessors until a block repeats, and
 // returns the resulting cycle.
 func (s *search) findCycle(least, second int32, done []bool) []int32 {
-	var way []int32
+	var path []int32
 	for b := least; ; {
-		if at := slices.Index(way, b); at >= 0 {
-			return way[at:]
+		if at := slices.Index(path, b); at >= 0 {
+			return path[at:]
 		}
-		way = append(way, b)
+		path = append(path, b)
 		switch {
 		case b != least && s.last[b] > s.first[least]:
 			b = least

@@ -42,14 +42,18 @@ func (o *oracle) hasValidOrder(state register.Value, now world.Time) bool {
 		o.used[i] = true
 		changed := st.Kind == register.Write || st.Kind == register.Swap && st.Expect == state
 		if changed {
-			o.values, o.since, o.by = append(o.values, next), append(o.since, at), append(o.by, i)
+			o.values = append(o.values, next)
+			o.since = append(o.since, at)
+			o.by = append(o.by, i)
 		}
 		if o.hasValidOrder(next, at) {
 			return true
 		}
 		if changed {
 			n := len(o.values) - 1
-			o.values, o.since, o.by = o.values[:n], o.since[:n], o.by[:n]
+			o.values = o.values[:n]
+			o.since = o.since[:n]
+			o.by = o.by[:n]
 		}
 		o.used[i] = false
 	}
@@ -90,13 +94,21 @@ func (o *oracle) assignWeakReads(i int, floors map[int]int) bool {
 }
 
 func bruteForce(steps []Step, start register.Value, level Level) bool {
-	f := &oracle{steps: steps, level: level, used: make([]bool, len(steps)), values: []register.Value{start}, since: []world.Time{beginning}, by: []int{none}}
+	f := &oracle{
+		steps:  steps,
+		level:  level,
+		used:   make([]bool, len(steps)),
+		values: []register.Value{start},
+		since:  []world.Time{beginning},
+		by:     []int{none},
+	}
 	return f.hasValidOrder(start, beginning)
 }
 
 // randomSteps returns a small random register history with weak reads, which may or may not be valid.
 func randomSteps(r *rand.Rand) []Step {
-	clients, values := 1+r.IntN(3), 1+r.IntN(7)
+	clients := 1 + r.IntN(3)
+	values := 1 + r.IntN(7)
 	free := make([]world.Time, clients)
 	span := 1 + r.IntN(12)
 	var steps []Step
@@ -106,9 +118,13 @@ func randomSteps(r *rand.Rand) []Step {
 		st.Call = free[c] + world.Time(r.IntN(span))
 		st.Ret = st.Call + world.Time(r.IntN(span))
 		free[c] = st.Ret + world.Time(r.IntN(2))
-		st.Certain, st.Expect, st.Kind, st.Op = true, register.Anything, register.Write, int32(i)
+		st.Certain = true
+		st.Expect = register.Anything
+		st.Kind = register.Write
+		st.Op = int32(i)
 		value := func() register.Value { return register.Value(r.IntN(values + 1)) }
-		switch n := r.IntN(10); {
+		n := r.IntN(10)
+		switch {
 		case n < 5:
 			st.WeakRead, st.Kind, st.Value = true, register.Read, value()
 		case n < 8:
@@ -122,7 +138,8 @@ func randomSteps(r *rand.Rand) []Step {
 			}
 		}
 		if st.Kind != register.Read && r.IntN(5) == 0 {
-			st.Certain, st.Ret = false, register.Never
+			st.Certain = false
+			st.Ret = register.Never
 		}
 		steps = append(steps, st)
 	}
@@ -178,5 +195,6 @@ func formatSteps(steps []Step) string {
 
 // String formats the step for test failures.
 func (s Step) String() string {
-	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] certain %v weak %v", s.Client, s.Kind, s.Value, s.Expect, s.Call, s.Ret, s.Certain, s.WeakRead)
+	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] certain %v weak %v", s.Client, s.Kind, s.Value,
+		s.Expect, s.Call, s.Ret, s.Certain, s.WeakRead)
 }

@@ -57,7 +57,7 @@ const workMax = 20_000_000
 // is false if the search reached its work limit.
 func Check(steps []Step, start register.Value, level Level) (consistent, decided bool) {
 	s := newSearch(steps, start, level)
-	if s.assignWriters() {
+	if ok := s.assignWriters(); ok {
 		consistent, _ = s.solve()
 	}
 	return consistent, s.workLeft >= 0
@@ -102,13 +102,16 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		Expect:  register.Anything,
 		Certain: true,
 	}
-	s.steps = append(make([]Step, 0, len(steps)+1), Step{Step: first, Client: none})
+
+	s.steps = make([]Step, 0, len(steps)+1)
+	s.steps = append(s.steps, Step{Step: first, Client: none})
 	for i := range steps {
 		// A read without a response constrains nothing.
 		if steps[i].Certain || steps[i].Kind != register.Read {
 			s.steps = append(s.steps, steps[i])
 		}
 	}
+
 	slices.SortStableFunc(s.steps, func(a, b Step) int {
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Ret, b.Ret))
 	})
@@ -121,7 +124,8 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		if st.isWrite() {
 			s.writers[st.Value] = append(s.writers[st.Value], int32(i))
 		}
-		if i == 0 || !st.Certain || level < Monotonic || !st.WeakRead && (level < OwnWrites || !st.isWrite()) {
+		inSession := st.WeakRead && level >= Monotonic || st.isWrite() && level >= OwnWrites
+		if i == 0 || !st.Certain || !inSession {
 			continue
 		}
 		at, known := clients[st.Client]

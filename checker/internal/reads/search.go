@@ -20,6 +20,7 @@ func (s *search) candidates(r int32) []int32 {
 			all = append(all, w)
 		}
 	}
+
 	switch {
 	case st.ValueUnknown():
 		for w := range s.steps {
@@ -49,7 +50,8 @@ func (s *search) assignWriters() bool {
 			s.guessed[i] = true
 			continue
 		}
-		switch all := s.candidates(int32(i)); {
+		all := s.candidates(int32(i))
+		switch {
 		case len(all) == 0 && st.Certain:
 			return false
 		case len(all) == 1:
@@ -74,6 +76,7 @@ func (s *search) solve() (found bool, why guesses) {
 	if why, ok := s.arrange(); !ok {
 		return false, why
 	}
+
 	r := s.findUnsatisfied()
 	if r == none {
 		return true, nil
@@ -82,6 +85,7 @@ func (s *search) solve() (found bool, why guesses) {
 	if !s.steps[r].Certain {
 		why = s.guessesInBlock(s.root(r)) // r need not have taken effect unless its value was observed
 	}
+
 	for _, w := range s.candidates(r) {
 		s.writerOf[r] = w
 		found, blamed := s.solve()
@@ -103,16 +107,16 @@ func (s *search) solve() (found bool, why guesses) {
 // findUnsatisfied returns a step that took effect, has no writer yet, and is not satisfied by the
 // current order. It returns none if there is no such step.
 func (s *search) findUnsatisfied() int32 {
-	loose := false
+	hasWeakRead := false
 	for i := range s.steps {
 		if st := &s.steps[i]; st.needsWriter() && s.applied[i] && s.writerOf[i] == none {
 			if !st.WeakRead {
 				return int32(i)
 			}
-			loose = true
+			hasWeakRead = true
 		}
 	}
-	if !loose {
+	if !hasWeakRead {
 		return none
 	}
 	return s.replay()
@@ -138,6 +142,7 @@ func (s *search) replay() int32 {
 			now = max(now, s.called[w])
 		}
 	}
+
 	// sees returns the first position, at floor or later, that read r can have observed, or none.
 	sees := func(r, floor int32) int32 {
 		all := versions[s.steps[r].Value]
@@ -147,6 +152,7 @@ func (s *search) replay() int32 {
 		}
 		return all[n]
 	}
+
 	if s.level < Monotonic {
 		for i := range s.steps {
 			if s.steps[i].WeakRead && s.writerOf[i] == none && sees(int32(i), 0) == none {
@@ -155,10 +161,12 @@ func (s *search) replay() int32 {
 		}
 		return none
 	}
+
 	for _, session := range s.sessions {
 		// floor is the newest position that the client has observed. free is its latest read
 		// without a writer, which is to blame if a later step needs an older position.
-		floor, free := int32(0), int32(none)
+		floor := int32(0)
+		free := int32(none)
 		for _, i := range session {
 			w := i
 			if s.steps[i].WeakRead {
@@ -166,7 +174,8 @@ func (s *search) replay() int32 {
 			}
 			switch {
 			case w == none:
-				free, floor = i, sees(i, floor)
+				free = i
+				floor = sees(i, floor)
 				if floor == none {
 					return i
 				}

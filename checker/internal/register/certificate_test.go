@@ -29,19 +29,27 @@ func TestVerify(t *testing.T) {
 		order []int32
 		want  string
 	}{
-		{"touching intervals overlap, and unknown steps may be omitted", []int32{0, 1, 2, 3, 5, 6}, ""},
-		{"an unknown step may come last", []int32{0, 1, 2, 3, 5, 6, 4}, ""},
-		{"a swap of unknown outcome does nothing on another value", []int32{0, 1, 5, 2, 3, 6}, "step 2 returned"},
-		{"nothing", nil, "lacks step 0"},
-		{"a step is missing", []int32{0, 1, 2, 5, 6}, "lacks step 3"},
-		{"a step is repeated", []int32{0, 1, 1, 2, 3, 5, 6}, "out of range or repeated"},
-		{"invalid index", []int32{0, 1, 2, 3, 5, 6, 7}, "out of range"},
-		{"invalid index", []int32{-1}, "out of range"},
-		{"too late", []int32{0, 1, 2, 6, 3}, "cannot be applied"},
-		{"a read of another value", []int32{0, 1, 4, 2, 3, 5, 6}, "cannot be applied to value 3"},
-		{"violates real-time order", []int32{0, 4, 2, 1, 3, 5, 6}, "cannot be applied to value 3"},
-		{"violates real-time order", []int32{5, 0, 1, 2, 3, 6}, "step 0 returned at"},
-		{"absent too early", []int32{6, 0, 1, 2, 3}, "step 0 returned at"},
+		{
+			why:   "touching intervals overlap, and unknown steps may be omitted",
+			order: []int32{0, 1, 2, 3, 5, 6},
+			want:  "",
+		},
+		{why: "an unknown step may come last", order: []int32{0, 1, 2, 3, 5, 6, 4}, want: ""},
+		{
+			why:   "a swap of unknown outcome does nothing on another value",
+			order: []int32{0, 1, 5, 2, 3, 6},
+			want:  "step 2 returned",
+		},
+		{why: "nothing", order: nil, want: "lacks step 0"},
+		{why: "a step is missing", order: []int32{0, 1, 2, 5, 6}, want: "lacks step 3"},
+		{why: "a step is repeated", order: []int32{0, 1, 1, 2, 3, 5, 6}, want: "out of range or repeated"},
+		{why: "invalid index", order: []int32{0, 1, 2, 3, 5, 6, 7}, want: "out of range"},
+		{why: "invalid index", order: []int32{-1}, want: "out of range"},
+		{why: "too late", order: []int32{0, 1, 2, 6, 3}, want: "cannot be applied"},
+		{why: "a read of another value", order: []int32{0, 1, 4, 2, 3, 5, 6}, want: "cannot be applied to value 3"},
+		{why: "violates real-time order", order: []int32{0, 4, 2, 1, 3, 5, 6}, want: "cannot be applied to value 3"},
+		{why: "violates real-time order", order: []int32{5, 0, 1, 2, 3, 6}, want: "step 0 returned at"},
+		{why: "absent too early", order: []int32{6, 0, 1, 2, 3}, want: "step 0 returned at"},
 	} {
 		err := new(Verifier).Verify(steps, c.order)
 		if c.want == "" {
@@ -51,5 +59,6 @@ func TestVerify(t *testing.T) {
 		require.ErrorContains(t, err, c.want, c.why)
 	}
 	refused := []Step{0: step(Write, 1, Anything, 0, 1), 1: step(Read, 1, 1, 2, 3)}
-	require.ErrorContains(t, new(Verifier).Verify(refused, []int32{0, 1}), "cannot be applied", "refusal despite the expected value")
+	require.ErrorContains(t, new(Verifier).Verify(refused, []int32{0, 1}), "cannot be applied",
+		"refusal despite the expected value")
 }

@@ -42,8 +42,10 @@ const (
 
 // Step is the effect of one operation on one key.
 type Step struct {
-	// Call and Ret are inclusive bounds on the instant at which the step took effect.
-	Call, Ret world.Time
+	// Call is the earliest instant at which the step can have taken effect.
+	Call world.Time
+	// Ret is the latest such instant.
+	Ret world.Time
 	// Op is the index of the operation in the history.
 	Op int32
 	// Value is the value that a read observed, or that a write or a swap stores.
@@ -100,7 +102,9 @@ func (s *Step) ObservedAbsent() bool {
 
 // DropCondition drops the condition of a conditional write, making it unconditional.
 func (s *Step) DropCondition() {
-	s.Kind, s.Expect, s.Weak = Write, Anything, true
+	s.Kind = Write
+	s.Expect = Anything
+	s.Weak = true
 }
 
 // Sorted reports whether steps are sorted by call.

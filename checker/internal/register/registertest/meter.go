@@ -11,7 +11,7 @@ import (
 type Meter struct{ startCPU time.Duration }
 
 // StartMeter starts a measurement. Call it immediately before b.Loop.
-func StartMeter(b *testing.B) Meter { return Meter{cpuTime(b)} }
+func StartMeter(b *testing.B) Meter { return Meter{startCPU: cpuTime(b)} }
 
 // Report reports the metrics of a loop that checks ops operations per iteration: operations per
 // wall-clock second, operations per CPU second, and the peak memory of the process in GiB.

@@ -24,7 +24,8 @@ func Porcupine(steps []register.Step, limit time.Duration) (explained, checked b
 var oracleModel = porcupine.Model{
 	Init: func() any { return register.Value(0) },
 	Step: func(state, input, _ any) (bool, any) {
-		s, holds := input.(*register.Step), state.(register.Value)
+		s := input.(*register.Step)
+		holds := state.(register.Value)
 		matches := s.Expect == holds
 		switch {
 		case s.Kind == register.Read:

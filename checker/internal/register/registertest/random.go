@@ -32,6 +32,15 @@ type Shape struct {
 	Mix []int
 }
 
+// The kinds of operations, as indexes into Shape.Mix.
+const (
+	mixGet = iota
+	mixPut
+	mixDelete
+	mixSwap
+	mixCondDelete
+)
+
 // defaultMix is the default Shape.Mix.
 var defaultMix = []int{3, 2, 1, 2, 1}
 
@@ -44,16 +53,19 @@ type Steps struct {
 
 // Small returns a random shape of at most opsMax steps, whose histories porcupine checks quickly.
 func Small(r *rand.Rand, opsMax int) Shape {
-	s := Shape{
-		Ops: 1 + r.IntN(opsMax), Clients: 1 + r.IntN(7), Span: []int{2, 3, 5, 12, 40}[r.IntN(5)],
-		Unknown: []float64{0, 0.1, 0.3, 0.6}[r.IntN(4)],
-	}
+	spans := []int{2, 3, 5, 12, 40}
+	unknownShares := []float64{0, 0.1, 0.3, 0.6}
+	var s Shape
+	s.Ops = 1 + r.IntN(opsMax)
+	s.Clients = 1 + r.IntN(7)
+	s.Span = spans[r.IntN(len(spans))]
+	s.Unknown = unknownShares[r.IntN(len(unknownShares))]
 	if r.IntN(3) == 0 { // vary which kinds are rare and which are common
 		s.Mix = make([]int, len(defaultMix))
 		for k := range s.Mix {
 			s.Mix[k] = r.IntN(4)
 		}
-		s.Mix[1]++
+		s.Mix[mixPut]++ // the weights must not all be 0
 	}
 	return s
 }
@@ -75,25 +87,30 @@ func Random(r *rand.Rand, s Shape) Steps {
 	sum := xslices.Sum(mix, func(weight int) int { return weight })
 	kinds := make([]int, s.Ops)
 	steps := make([]register.Step, s.Ops)
+
 	// free holds the earliest time at which each client can invoke its next operation.
 	free := make([]world.Time, s.Clients)
 	var acts []effect
 	for i := range steps {
 		st := &steps[i]
 		c := r.IntN(s.Clients)
-		st.Op, st.Certain = int32(i), true
+		st.Op = int32(i)
+		st.Certain = true
 		st.Call = free[c]
 		if !s.Busy {
 			st.Call += world.Time(r.IntN(s.Span))
 		}
 		st.Ret = st.Call + world.Time(r.IntN(s.Span))
 		free[c] = st.Ret + 1
+		// Choose the kind by weight.
 		for n := r.IntN(sum); n >= mix[kinds[i]]; kinds[i]++ {
 			n -= mix[kinds[i]]
 		}
 		at := st.Call + world.Time(r.Int64N(int64(st.Ret-st.Call)+1))
-		if kinds[i] > 0 && r.Float64() < s.Unknown {
-			st.Certain, st.Ret = false, register.Never
+		if kinds[i] != mixGet && r.Float64() < s.Unknown {
+			st.Certain = false
+			st.Ret = register.Never
+			// The operation takes effect possibly late, never, or on time.
 			switch r.IntN(4) {
 			case 0, 1:
 				at = st.Call + world.Time(r.IntN(3*s.Span))
@@ -101,17 +118,20 @@ func Random(r *rand.Rand, s Shape) Steps {
 				at = register.Never
 			}
 		}
-		acts = append(acts, effect{at, int32(i)})
+		acts = append(acts, effect{at: at, i: int32(i)})
 	}
+
 	slices.SortStableFunc(acts, func(a, b effect) int { return int(min(1, max(-1, a.at-b.at))) })
-	state, last := register.Absent, register.Absent
+	state := register.Absent
+	last := register.Absent
 	for _, a := range acts {
 		applyStep(r, &steps[a.i], kinds[a.i], a, &state, &last)
 	}
+
 	// Drop conditional deletes of absent with an unknown outcome, which constrain nothing.
 	steps = slices.DeleteFunc(steps, func(s register.Step) bool { return s.Kind == 0 })
 	register.Sort(steps)
-	return Steps{steps, s.Ops + 1}
+	return Steps{Steps: steps, Values: s.Ops + 1}
 }
 
 // applyStep applies a step to the register and fills in its arguments and result. kind is an index
@@ -126,29 +146,36 @@ func applyStep(r *rand.Rand, st *register.Step, kind int, a effect, state, last 
 	st.Expect = register.Anything
 	st.Value = register.Value(a.i + 1)
 	switch {
-	case kind == 0:
-		st.Kind, st.Value = register.Read, *state
+	case kind == mixGet:
+		st.Kind = register.Read
+		st.Value = *state
 		return
-	case kind == 2:
+	case kind == mixDelete:
 		st.Value = register.Absent
-	case kind == 4 && expect == register.Absent && !st.Certain:
+	case kind == mixCondDelete && expect == register.Absent && !st.Certain:
 		st.Kind = 0
 		return
-	case kind == 4 && expect == register.Absent && *state == register.Absent:
-		st.Kind, st.Value = register.Read, register.Absent
+	case kind == mixCondDelete && expect == register.Absent && *state == register.Absent:
+		st.Kind = register.Read
+		st.Value = register.Absent
 		return
-	case kind >= 3 && expect != *state && st.Certain:
-		st.Kind, st.Value, st.Expect = register.Read, *state, expect
+	case kind >= mixSwap && expect != *state && st.Certain:
+		st.Kind = register.Read
+		st.Value = *state
+		st.Expect = expect
 		return
-	case kind >= 3:
-		st.Kind, st.Expect = register.Swap, expect
+	case kind >= mixSwap:
+		st.Kind = register.Swap
+		st.Expect = expect
 		acts = acts && expect == *state
-		if kind == 4 {
+		if kind == mixCondDelete {
 			st.Value = register.Absent
 		}
 	}
+
 	if acts {
-		*state, *last = st.Value, max(*last, st.Value)
+		*state = st.Value
+		*last = max(*last, st.Value)
 	}
 }
 
@@ -165,7 +192,10 @@ func (h Steps) Mutate(r *rand.Rand) {
 		}
 		return register.Value(r.IntN(h.Values))
 	}
-	switch n := r.IntN(7); {
+
+	// Change the observed value, the condition, the certainty or the times.
+	n := r.IntN(7)
+	switch {
 	case s.Kind == register.Read && n < 4:
 		s.Value = seen()
 	case s.Kind == register.Read && n == 4:
@@ -173,10 +203,12 @@ func (h Steps) Mutate(r *rand.Rand) {
 	case s.Kind == register.Swap && n < 3:
 		s.Expect = seen()
 		if s.Expect == register.Absent && s.Value == register.Absent {
-			s.Kind, s.Expect = register.Write, register.Anything
+			s.Kind = register.Write
+			s.Expect = register.Anything
 		}
 	case s.Kind != register.Read && n == 3:
-		s.Certain, s.Ret = !s.Certain, register.Never
+		s.Certain = !s.Certain
+		s.Ret = register.Never
 		if s.Certain {
 			s.Ret = s.Call + world.Time(r.IntN(20))
 		}
@@ -213,6 +245,7 @@ func describeStep(s *register.Step) string {
 		}
 		return fmt.Sprint(v)
 	}
+
 	switch {
 	case s.Kind == register.Read && s.Expect == register.Anything:
 		return "get " + name(s.Value)
