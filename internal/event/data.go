@@ -36,17 +36,21 @@ type Pairs func(visit func(key, value []byte)) error
 
 // Wrote reports that an entry set Key to Value.
 type Wrote struct {
-	Store         world.NodeID
-	Region, Index uint64
-	Key, Value    []byte
+	Store  world.NodeID
+	Region uint64
+	Index  uint64
+	Key    []byte
+	Value  []byte
 }
 
 // TxnApplied reports the request and response of an entry that held a command of TiKV's transaction
 // protocol. The command's writes are published separately.
 type TxnApplied struct {
-	Store             world.NodeID
-	Region, Index     uint64
-	Request, Response proto.Message
+	Store    world.NodeID
+	Region   uint64
+	Index    uint64
+	Request  proto.Message
+	Response proto.Message
 	// SafePoint is the region's GC safe point. The outcomes of older transactions may have been
 	// discarded.
 	SafePoint uint64
@@ -54,53 +58,63 @@ type TxnApplied struct {
 
 // TxnRead reports the request and response of a transactional read that a store has served.
 type TxnRead struct {
-	Store             world.NodeID
-	Request, Response proto.Message
+	Store    world.NodeID
+	Request  proto.Message
+	Response proto.Message
 }
 
-// Deleted reports that an entry deleted the keys in [Start, End). An empty End means no upper
-// bound.
+// Deleted reports that an entry deleted the keys in [Start, End).
 type Deleted struct {
-	Store         world.NodeID
-	Region, Index uint64
-	Start, End    []byte
+	Store  world.NodeID
+	Region uint64
+	Index  uint64
+	Start  []byte
+	// End is empty if the range has no upper bound.
+	End []byte
 }
 
-// WriteReplied reports that the region's peer responded to a client's write. The region error is
-// nil if the write was executed.
+// WriteReplied reports that the region's peer responded to a client's write.
 type WriteReplied struct {
-	Store       world.NodeID
-	Region      uint64
+	Store  world.NodeID
+	Region uint64
+	// RegionError is nil if the write was executed.
 	RegionError *errorpb.Error
 }
 
 // WriteNotExecuted reports that the clients waiting for an entry were notified that it will never
 // take effect.
 type WriteNotExecuted struct {
-	Store               world.NodeID
-	Region, Index, Term uint64
+	Store  world.NodeID
+	Region uint64
+	Index  uint64
+	Term   uint64
 }
 
 // Data reports that a peer, or a snapshot, holds Pairs as the region's data at Index.
 type Data struct {
-	Store         world.NodeID
-	Region, Index uint64
-	Pairs         Pairs
+	Store  world.NodeID
+	Region uint64
+	Index  uint64
+	Pairs  Pairs
 }
 
 // SnapshotApplied reports that a snapshot at Index and Term replaced the peer's state.
 type SnapshotApplied struct {
-	Store       world.NodeID
-	Region      *metapb.Region
-	Index, Term uint64
+	Store  world.NodeID
+	Region *metapb.Region
+	Index  uint64
+	Term   uint64
 }
 
 // StateHash reports the hash and the number of the peer's pairs at Index. It is published for each
 // snapshot that is built or applied, and requires a full scan.
 type StateHash struct {
-	Store               world.NodeID
-	Region, Index, Hash uint64
-	Pairs               int
+	Store  world.NodeID
+	Region uint64
+	Index  uint64
+	Hash   uint64
+	// Pairs is the number of pairs that Hash covers.
+	Pairs int
 }
 
 // HashAgreed reports that a leader found a majority of voters to have the same hash at Index.
@@ -113,30 +127,43 @@ type HashAgreed struct {
 // Inconsistent reports that the hash of the peer's data or region metadata at Index differs from
 // that of a majority of voters.
 type Inconsistent struct {
-	Store                         world.NodeID
-	Region, Index, Hash, Majority uint64
+	Store  world.NodeID
+	Region uint64
+	Index  uint64
+	// Hash is the peer's own hash.
+	Hash uint64
+	// Majority is the hash on which a majority of voters agree.
+	Majority uint64
 }
 
 // GarbageScanned reports the garbage and the old locks that a leader found at Index, from the
-// request's start key up to Next. If Next is nil, the scan reached the end of the region.
+// request's start key up to Next.
 type GarbageScanned struct {
 	Store   world.NodeID
 	Region  *metapb.Region
 	Index   uint64
 	Request *ordealpb.CollectGarbageRequest
-	Next    []byte
-	Ops     []*ordealpb.Op
-	Locks   []*kvrpcpb.LockInfo
+	// Next is the key at which the scan stopped, or nil if it reached the end of the region.
+	Next []byte
+	// Ops deletes the garbage.
+	Ops   []*ordealpb.Op
+	Locks []*kvrpcpb.LockInfo
 }
 
 // GarbageRemoved reports that the deletions of the entry at Index were garbage collection, and that
 // the region now serves reads at SafePoint and later.
-type GarbageRemoved struct{ Region, Index, SafePoint uint64 }
+type GarbageRemoved struct {
+	Region    uint64
+	Index     uint64
+	SafePoint uint64
+}
 
-// MemoryCompared reports a comparison of a node's in-memory state with its disk. Diff describes the
-// differences, and Stray a key that belongs to nothing that the node would load. Each is empty if
-// there is none.
+// MemoryCompared reports a comparison of a node's in-memory state with its disk.
 type MemoryCompared struct {
-	Store       world.NodeID
-	Diff, Stray string
+	Store world.NodeID
+	// Diff describes the differences, or is empty if there are none.
+	Diff string
+	// Stray describes a key that belongs to nothing that the node would load, or is empty if there
+	// is none.
+	Stray string
 }

@@ -1,5 +1,14 @@
 // Package event defines the typed events that nodes publish about their own activity. Invariants,
 // the journal, metrics and reports all subscribe to them with [Topic.On] before the cluster starts.
+//
+// # Fields
+//
+// Fields of the same name mean the same in all events, and have no comment of their own:
+//
+//   - Store is the node that published the event: a store or, on PD's bus, a PD member.
+//   - Region is the region concerned, either as its ID or as its metadata.
+//   - Index is a position in the Raft log of that region.
+//   - Term is a Raft term of that region.
 package event
 
 // Topic delivers events of one type to its subscribers. The zero value has no subscribers, and

@@ -29,15 +29,22 @@ type StoreTopics struct {
 
 // Started reports that a peer was loaded from disk with the given applied index and hard state.
 type Started struct {
-	Store                       world.NodeID
-	Region                      *metapb.Region
-	Applied, Term, Vote, Commit uint64
+	Store  world.NodeID
+	Region *metapb.Region
+	// Applied is the index of the last applied entry.
+	Applied uint64
+	Term    uint64
+	// Vote is the peer that this peer voted for in Term, or 0.
+	Vote uint64
+	// Commit is the commit index.
+	Commit uint64
 }
 
-// Loaded reports that a store has started. Regions lists the regions of all its peers in ascending
-// order, including quarantined ones.
+// Loaded reports that a store has started.
 type Loaded struct {
-	Store   world.NodeID
+	Store world.NodeID
+	// Regions lists the regions of all the store's peers in ascending order, including quarantined
+	// ones.
 	Regions []uint64
 }
 
@@ -48,8 +55,10 @@ type Fenced struct{ Store world.NodeID }
 // PeerCreated reports that a store created a peer because of a split, a bootstrap or an incoming
 // message.
 type PeerCreated struct {
-	Store        world.NodeID
-	Region, Peer uint64
+	Store  world.NodeID
+	Region uint64
+	// Peer is the ID of the peer.
+	Peer uint64
 }
 
 // PeerDestroyed reports that a peer was destroyed and its tombstone is durable.
@@ -58,8 +67,9 @@ type PeerDestroyed PeerCreated
 // PeerRemoved reports that a peer is about to be destroyed because it is not a member of its region
 // as of ConfVer.
 type PeerRemoved struct {
-	Store           world.NodeID
-	Region, ConfVer uint64
+	Store   world.NodeID
+	Region  uint64
+	ConfVer uint64
 }
 
 // Quarantined reports that a peer is permanently out of service. Region's range includes any data
@@ -113,28 +123,38 @@ type Resumed struct {
 	Plan *ordealpb.RecoveryPlan
 }
 
-// Load reports a store's queue lengths and their limits at the end of an event loop iteration.
+// Load reports a store's queue lengths at the end of an event loop iteration. Each field whose name
+// ends in Max is the limit of the field before it.
 type Load struct {
 	Store world.NodeID
-	// Requests and Bytes measure the client requests that await a response.
-	Requests, RequestsMax uint64
-	Bytes, BytesMax       uint64
+	// Requests counts the client requests that await a response.
+	Requests    uint64
+	RequestsMax uint64
+	// Bytes is the total size of those requests.
+	Bytes    uint64
+	BytesMax uint64
 	// Barriers counts the loop iterations that await a disk sync.
-	Barriers, BarriersMax uint64
+	Barriers    uint64
+	BarriersMax uint64
 	// DiskStalled is true if the store handles only sync completions.
 	DiskStalled bool
 	// PDCalls counts the calls to PD that await a response.
-	PDCalls, PDCallsMax uint64
+	PDCalls    uint64
+	PDCallsMax uint64
 	// Votes counts the buffered vote requests for regions that do not exist yet.
-	Votes, VotesMax uint64
+	Votes    uint64
+	VotesMax uint64
 }
 
-// Reached reports that a node reached one of its coverage states. Region and Other are the regions
-// involved, or 0.
+// Reached reports that a node reached one of its coverage states.
 type Reached struct {
-	Store         world.NodeID
-	State         string
-	Region, Other uint64
+	Store world.NodeID
+	// State is the name of the coverage state.
+	State string
+	// Region is the region involved, or 0.
+	Region uint64
+	// Other is a second region involved, or 0.
+	Other uint64
 }
 
 // PDRequestSent reports that a store sent a request to PD and expects a response with this ID.

@@ -28,15 +28,17 @@ type RegionChanged struct {
 	Region *metapb.Region
 }
 
-// RegionState describes a peer's replicated metadata at Index: its region, whether it leaves a
-// joint configuration automatically, any merge in progress, and the regions merged into it. Changed
-// is true if the entry at Index changed the state, and false if the state was loaded from disk or
-// from a snapshot.
+// RegionState reports a peer's replicated metadata at Index.
 type RegionState struct {
-	Store         world.NodeID
-	Region, Index uint64
-	Changed       bool
-	State         string
+	Store  world.NodeID
+	Region uint64
+	Index  uint64
+	// Changed is true if the entry at Index changed the state, and false if the state was loaded
+	// from disk or from a snapshot.
+	Changed bool
+	// State describes the region, whether it leaves a joint configuration automatically, any merge
+	// in progress, and the regions merged into it.
+	State string
 }
 
 // SplitIDsRequested reports that a leader requested IDs from PD to split its region at Keys.
@@ -73,12 +75,13 @@ type MergePrepared struct {
 // service.
 type MergeRolledBack MergePrepared
 
-// MergeCommitted reports that the region Source was merged into Region. Commit is the index of the
-// entry in Source's log that froze Source.
+// MergeCommitted reports that the region Source was merged into Region.
 type MergeCommitted struct {
-	Store          world.NodeID
-	Region, Source *metapb.Region
-	Commit         uint64
+	Store  world.NodeID
+	Region *metapb.Region
+	Source *metapb.Region
+	// Commit is the index of the entry in Source's log that froze Source.
+	Commit uint64
 }
 
 // MergeHistory accompanies RegionState. It lists the regions that were merged into this region or
@@ -93,11 +96,13 @@ type MergeHistory struct {
 // resulting region.
 type AdminReplied struct{ Region *metapb.Region }
 
-// RegionReported reports that PD received a region heartbeat from the leader's store, whether or
-// not PD accepts it.
+// RegionReported reports that PD received a region heartbeat, whether or not PD accepts it.
 type RegionReported struct {
-	PD, Store world.NodeID
-	Region    *metapb.Region
+	// PD is the member that received the heartbeat.
+	PD world.NodeID
+	// Store is the store of the region's leader, which sent it.
+	Store  world.NodeID
+	Region *metapb.Region
 }
 
 // PDMembersLearned reports that a store learned a newer list of PD members. Subscribers may retain

@@ -12,17 +12,18 @@ type View interface {
 	// Peers appends the peers of all running stores to the given slice, ordered by store and
 	// region.
 	Peers(all []Peer) []Peer
-	// Machine returns the state of a running store's machine. Down returns the stores that are down
-	// and how long each has been down.
+	// Machine returns the state of a running store's machine.
 	Machine(store world.NodeID) Machine
+	// Down returns the stores that are down and how long each has been down.
 	Down() map[world.NodeID]time.Duration
 	// PDRegions returns PD's leader and the regions known to it. leader is 0 if PD has no healthy
 	// leader.
 	PDRegions() (leader world.NodeID, regions []uint64)
 
 	// Healthy reports whether no machine or link has a current or recent fault, other than cut
-	// links. LinksHealthy reports the same for links only.
+	// links.
 	Healthy() bool
+	// LinksHealthy is like Healthy, but considers only links.
 	LinksHealthy() bool
 	// CanDeliver reports whether m, if sent now, could get from one node to the other. It is false
 	// if a fault drops or holds all such messages. Random loss and delay are reported by
@@ -60,9 +61,10 @@ const (
 
 // Machine is the state of a store's machine.
 type Machine struct {
-	// Uptime is the time since the machine started. ResponsiveFor is the time since it was last
-	// paused or blocked.
-	Uptime, ResponsiveFor time.Duration
+	// Uptime is the time since the machine started.
+	Uptime time.Duration
+	// ResponsiveFor is the time since the machine was last paused or blocked.
+	ResponsiveFor time.Duration
 	// Healthy is true if the machine has no current or recent fault.
 	Healthy bool
 	// Blocked is true if the store processes only disk completions.
@@ -75,26 +77,35 @@ type Machine struct {
 type Peer struct {
 	Store  world.NodeID
 	Region *metapb.Region
-	Peer   uint64
+	// Peer is the ID of the peer.
+	Peer uint64
+	// Leader is true if the peer considers itself the leader of Term.
 	Leader bool
 	Term   uint64
-	// Applied, Last and Commit are log indexes. LastTerm is the term of the last entry.
-	Applied, Last, Commit, LastTerm uint64
+	// Applied is the index of the last applied entry.
+	Applied uint64
+	// Last is the index of the last entry in the log.
+	Last uint64
+	// Commit is the commit index.
+	Commit uint64
+	// LastTerm is the term of the last entry.
+	LastTerm uint64
 	// Truncated is the index of the last entry removed by log compaction.
 	Truncated uint64
 	// Initialized is true if the peer has its region's metadata.
 	Initialized bool
-	// Merging is true if the region is frozen to be merged into the target region. Merged lists the
-	// regions in its merge history.
-	Merging     bool
+	// Merging is true if the region is frozen to be merged into another.
+	Merging bool
+	// MergeTarget is the ID of that other region.
 	MergeTarget uint64
-	Merged      []uint64
+	// Merged lists the regions in the region's merge history.
+	Merged []uint64
 	// TicksSinceQuorum is the number of ticks since a non-hibernating leader was last in contact
 	// with a majority of voters.
 	TicksSinceQuorum uint64
-	// Hibernating is true if the peer hibernates and receives no ticks. LeaderStore is the store
-	// that the peer considers to be the leader.
+	// Hibernating is true if the peer hibernates and receives no ticks.
 	Hibernating bool
+	// LeaderStore is the store that the peer considers to be the leader.
 	LeaderStore world.NodeID
 	// PendingWrites is the number of client writes pending at the peer.
 	PendingWrites int
