@@ -29,25 +29,27 @@ type Batch struct {
 // Put sets key to value.
 func (b *Batch) Put(key, value []byte) {
 	if region, index, ok := DecodeRaftLogKey(key); ok {
-		b.entries = appendPut(b.entries, position{region, index}, value)
+		b.entries = appendPut(b.entries, position{region: region, index: index}, value)
 		b.accountOp(len(key) + len(value))
 		return
 	}
 	b.writers.record(key)
 	b.countDataOp(key)
-	b.accountPebbleOp(len(key)+len(value), b.batch.Set(key, value, nil))
+	err := b.batch.Set(key, value, nil)
+	b.accountPebbleOp(len(key)+len(value), err)
 }
 
 // Delete removes key if it exists.
 func (b *Batch) Delete(key []byte) {
 	if region, index, ok := DecodeRaftLogKey(key); ok {
-		at := position{region, index}
+		at := position{region: region, index: index}
 		b.entries = appendRemove(b.entries, at, at.next())
 		b.accountOp(len(key))
 		return
 	}
 	b.countDataOp(key)
-	b.accountPebbleOp(len(key), b.batch.Delete(key, nil))
+	err := b.batch.Delete(key, nil)
+	b.accountPebbleOp(len(key), err)
 }
 
 // DeleteRange removes all keys in [start, end). It does nothing if start >= end. It panics if end
@@ -60,17 +62,21 @@ func (b *Batch) DeleteRange(start, end []byte) {
 		return
 	}
 	// The range may cover Raft entries, keys in Pebble, or both.
-	if from, to := positionAtOrAfter(start), positionAtOrAfter(end); from.less(to) {
+	from := positionAtOrAfter(start)
+	to := positionAtOrAfter(end)
+	if from.less(to) {
 		b.entries = appendRemove(b.entries, from, to)
 	}
 	if isRaftLogRange(start, end) {
 		b.accountOp(len(start) + len(end))
 		return
 	}
-	b.accountPebbleOp(len(start)+len(end), b.batch.DeleteRange(start, end, nil))
+	err := b.batch.DeleteRange(start, end, nil)
+	b.accountPebbleOp(len(start)+len(end), err)
 }
 
-// accountPebbleOp accounts for an operation that was added to the Pebble batch.
+// accountPebbleOp accounts for an operation that was added to the Pebble batch. It panics if err,
+// the result of adding the operation, is not nil.
 func (b *Batch) accountPebbleOp(payload int, err error) {
 	if err != nil {
 		panic(fmt.Sprintf("engine: operation %d of a batch of %d bytes: %v", b.Count(), b.Size(), err))
@@ -79,12 +85,14 @@ func (b *Batch) accountPebbleOp(payload int, err error) {
 	b.accountOp(payload)
 }
 
+// countDataOp counts an operation on key if the key is user data.
 func (b *Batch) countDataOp(key []byte) {
 	if len(key) > 0 && key[0] == spaceData {
 		b.dataOps++
 	}
 }
 
+// accountOp accounts for an operation whose keys and values total payload bytes.
 func (b *Batch) accountOp(payload int) {
 	b.payloadBytes += payload
 	b.count++

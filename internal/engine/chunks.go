@@ -1,7 +1,5 @@
 package engine
 
-import "slices"
-
 // chunkBytes is the size of a full chunk.
 const chunkBytes = 32 << 10
 
@@ -19,8 +17,10 @@ func (c chunks) size() int {
 
 // readAt copies the content at off into p, and returns the number of bytes copied.
 func (c chunks) readAt(p []byte, off int) (n int) {
-	for end := min(off+len(p), c.size()); off+n < end; {
-		n += copy(p[n:], c[(off+n)/chunkBytes][(off+n)%chunkBytes:])
+	end := min(off+len(p), c.size())
+	for off+n < end {
+		at := off + n
+		n += copy(p[n:], c[at/chunkBytes][at%chunkBytes:])
 	}
 	return n
 }
@@ -28,7 +28,8 @@ func (c chunks) readAt(p []byte, off int) (n int) {
 // read returns a copy of at most n bytes at off.
 func (c chunks) read(off, n int) []byte {
 	p := make([]byte, n)
-	return p[:c.readAt(p, off)]
+	copied := c.readAt(p, off)
+	return p[:copied]
 }
 
 // writeAt writes p at off. A gap between the end of the file and off is filled with zeros.
@@ -37,10 +38,15 @@ func (c *chunks) writeAt(p []byte, off int) {
 		c.writeAt(make([]byte, gap), c.size())
 	}
 	for len(p) > 0 {
-		i, at := off/chunkBytes, off%chunkBytes
+		i := off / chunkBytes
+		at := off % chunkBytes
 		if i == len(*c) {
 			// The first chunk grows on demand, because most files are small.
-			*c = append(*c, slices.Grow([]byte(nil), min(i, 1)*chunkBytes))
+			var fresh []byte
+			if i > 0 {
+				fresh = make([]byte, 0, chunkBytes)
+			}
+			*c = append(*c, fresh)
 		}
 		// Overwrite what the chunk already has, and append the rest.
 		n := min(len(p), chunkBytes-at)

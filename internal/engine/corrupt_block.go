@@ -14,12 +14,18 @@ import (
 	"ordeal/world"
 )
 
-// Block describes a data block of a live table: the bytes [From, To) of the file Table.
+// Block describes a data block of a live table.
 type Block struct {
-	Table    string
-	From, To int
-	// First and Last are the block's first and last keys.
-	First, Last []byte
+	// Table is the name of the table's file.
+	Table string
+	// From is the offset of the block in that file.
+	From int
+	// To is the offset of the block's end.
+	To int
+	// First is the block's first key.
+	First []byte
+	// Last is the block's last key.
+	Last []byte
 	// After is the table's last key before the block, or nil if there is none.
 	After []byte
 	// Before is the table's first key after the block, or nil if there is none. Reading any key
@@ -32,7 +38,9 @@ type Block struct {
 // Overlaps reports whether a read of [start, end) may need the block. An empty end means no upper
 // bound.
 func (b *Block) Overlaps(start, end []byte) bool {
-	return (b.Before == nil || bytes.Compare(start, b.Before) < 0) && (len(end) == 0 || bytes.Compare(b.After, end) < 0)
+	startsBefore := b.Before == nil || bytes.Compare(start, b.Before) < 0
+	endsAfter := len(end) == 0 || bytes.Compare(b.After, end) < 0
+	return startsBefore && endsAfter
 }
 
 // CorruptBlock simulates bit rot on a closed disk. It flips a bit in a block of user data that
@@ -59,9 +67,8 @@ func (d *SimDisk) HasBlock(b *Block) bool {
 		panic(fmt.Sprintf("engine: list tables: %v", err))
 	}
 	return slices.ContainsFunc(slices.Concat(levels...), func(t pebble.SSTableInfo) bool {
-		last := bytes.Compare(b.First, t.Largest.UserKey)
-		return tableName(t) == b.Table && bytes.Compare(t.Smallest.UserKey, b.Last) <= 0 &&
-			(last < 0 || last == 0 && !t.Largest.IsExclusiveSentinel())
+		startsByLastKey := bytes.Compare(t.Smallest.UserKey, b.Last) <= 0
+		return tableName(t) == b.Table && startsByLastKey && tableReaches(t, b.First)
 	})
 }
 
@@ -97,6 +104,7 @@ func (d *SimDisk) findBlocks(match func(*Engine, *Block) bool) (found []*Block, 
 	if d.db != nil {
 		return nil, errors.New("corrupt disk: simulated disk is open")
 	}
+
 	// Opening the disk flushes the log to tables.
 	e, err := d.Open()
 	if err != nil {
@@ -140,6 +148,7 @@ func dataBlocks(table string, r *sstable.Reader, it sstable.Iterator) (found []*
 	if err != nil {
 		return nil, err
 	}
+
 	var b *Block
 	for kv := it.First(); kv != nil; kv = it.Next() {
 		key := bytes.Clone(kv.K.UserKey)
@@ -150,11 +159,13 @@ func dataBlocks(table string, r *sstable.Reader, it sstable.Iterator) (found []*
 		// A table starts with its data blocks, so the disk usage up to a key is the end offset of
 		// that key's block, plus a proportional share of the value blocks.
 		end := upTo * props.DataSize / (props.DataSize + props.ValueBlocksSize)
-		h := layout.Data[sort.Search(len(layout.Data), func(i int) bool { return layout.Data[i].Offset >= end })-1]
+		following := sort.Search(len(layout.Data), func(i int) bool { return layout.Data[i].Offset >= end })
+		h := layout.Data[following-1]
 		if b == nil || b.From != int(h.Offset) {
 			next := &Block{Table: table, From: int(h.Offset), To: int(h.Offset + h.Length), First: key}
 			if b != nil {
-				b.Before, next.After = key, b.Last
+				b.Before = key
+				next.After = b.Last
 			}
 			b = next
 			found = append(found, b)

@@ -14,7 +14,8 @@ import (
 
 func anyBlock(*Block) bool { return true }
 
-// corruptDisk returns a disk with the keys k000 to k499 and one corrupt block, and a key in that block.
+// corruptDisk returns a disk with the keys k000 to k499 and one corrupt block, and a key in that
+// block.
 func corruptDisk(t *testing.T, n uint64) (*SimDisk, *Engine, string) {
 	t.Helper()
 	d := NewSimDisk()
@@ -89,8 +90,8 @@ func TestExciseRemovesCorruption(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestMetadataReadableWithCorruptData corrupts the first data block and checks that reads of other key
-// spaces do not touch it, even for missing keys that would sort next to it.
+// TestMetadataReadableWithCorruptData corrupts the first data block and checks that reads of other
+// key spaces do not touch it, even for missing keys that would sort next to it.
 func TestMetadataReadableWithCorruptData(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
@@ -194,8 +195,8 @@ func TestWritesWithCorruptBlock(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestCompactionReportsCorruption checks that a compaction reports a corrupt block that no read has touched,
-// and reports it again until the block is excised.
+// TestCompactionReportsCorruption checks that a compaction reports a corrupt block that no read has
+// touched, and reports it again until the block is excised.
 func TestCompactionReportsCorruption(t *testing.T) {
 	t.Parallel()
 	d, e, key := corruptDisk(t, 5)
@@ -214,7 +215,8 @@ func TestCompactionReportsCorruption(t *testing.T) {
 		require.False(t, e.HasDamage())
 		require.Len(t, found, 1)
 		start, end := found[0].Range()
-		require.True(t, bytes.Compare(start, DataKey([]byte(key))) < 0 && bytes.Compare(DataKey([]byte(key)), end) < 0)
+		require.Negative(t, bytes.Compare(start, DataKey([]byte(key))))
+		require.Negative(t, bytes.Compare(DataKey([]byte(key)), end))
 		affects := func(from, to string) bool {
 			lo, hi := DataRange([]byte(from), []byte(to))
 			return e.Affects(found[0], lo, hi)
@@ -276,9 +278,9 @@ func corruptDiskIn(t *testing.T, from, to string) (*SimDisk, *Engine, *Block) {
 	return d, open(t, d), block
 }
 
-// TestReadNearCorruptBlock checks a corrupt block that is hidden by a range tombstone and remains until it
-// is excised. A scan that hits the block while seeking to the end of the tombstone reports the
-// table, and the block does not affect the scanned range.
+// TestReadNearCorruptBlock checks a corrupt block that is hidden by a range tombstone and remains
+// until it is excised. A scan that hits the block while seeking to the end of the tombstone reports
+// the table, and the block does not affect the scanned range.
 func TestReadNearCorruptBlock(t *testing.T) {
 	t.Parallel()
 	d, e, block := corruptDiskIn(t, "k300", "k400")
@@ -305,8 +307,8 @@ func TestReadNearCorruptBlock(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestReverseReadNearCorruptBlock checks reverse scans to the start of a partly excised table. Pebble then loads
-// the preceding block, which may be corrupt and already excised.
+// TestReverseReadNearCorruptBlock checks reverse scans to the start of a partly excised table.
+// Pebble then loads the preceding block, which may be corrupt and already excised.
 func TestReverseReadNearCorruptBlock(t *testing.T) {
 	t.Parallel()
 	d, e, block := corruptDiskIn(t, "k300", "k301")

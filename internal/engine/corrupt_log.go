@@ -16,7 +16,7 @@ func (d *SimDisk) CorruptLog(n uint64) (desc string, err error) {
 		return "", errors.New("corrupt disk: simulated disk is open")
 	}
 	var records []wal.Record
-	err = wal.Scan(logDir{d.fs, simDir}, func(r wal.Record) error {
+	err = wal.Scan(logDir{fs: d.fs, path: simDir}, func(r wal.Record) error {
 		r.Body = nil // valid only during the call
 		if r.Seq >= d.firstUnflushed {
 			records = append(records, r)
@@ -26,12 +26,14 @@ func (d *SimDisk) CorruptLog(n uint64) (desc string, err error) {
 	if len(records) == 0 || err != nil {
 		return "", err
 	}
+
 	// n modulo the count selects the record, and the quotient selects the byte and the bit.
 	count := uint64(len(records))
 	i := world.Pick(n, len(records))
 	r := records[i]
-	at := int(r.From) + int(n/count%uint64(r.To-r.From))
-	d.fs.flipBit(r.File, at, uint(n/count%8))
+	quotient := n / count
+	at := int(r.From) + int(quotient%uint64(r.To-r.From))
+	d.fs.flipBit(r.File, at, uint(quotient%8))
 	return fmt.Sprintf("corrupted record %d of %d, in %s at offset %d", i+1, count, r.File, at), nil
 }
 

@@ -34,7 +34,8 @@ type crashFS struct {
 	frozen bool
 	// locked is set while a database holds the directory's lock. A crash releases it.
 	locked bool
-	fault  diskFault
+	// fault is the injected fault, if any; see disk_fault.go.
+	fault diskFault
 	// syncsFail makes every sync fail without writing anything.
 	syncsFail bool
 }
@@ -73,7 +74,8 @@ func (fs *crashFS) thaw() {
 		n.revertLostPages()
 		fs.names[name] = n
 	}
-	fs.frozen, fs.locked = false, false
+	fs.frozen = false
+	fs.locked = false
 }
 
 // syncDir makes the current directory entries durable. Pebble syncs the directory after creating
@@ -205,6 +207,7 @@ func (fs *crashFS) Lock(p string) (io.Closer, error) {
 	return &lock{fs: fs}, nil
 }
 
+// lock is a held lock on the directory of a crashFS.
 type lock struct{ fs *crashFS }
 
 // Close releases the lock.
@@ -248,11 +251,14 @@ func (fs *crashFS) PathJoin(elem ...string) string { return path.Join(elem...) }
 // PathDir implements vfs.FS.
 func (fs *crashFS) PathDir(p string) string { return path.Dir(p) }
 
+// simCapacityBytes is the size that a simulated disk reports. No run comes close to filling it.
+const simCapacityBytes = 1 << 40
+
 // GetDiskUsage implements vfs.FS. It reports either ample free space or none.
 func (fs *crashFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	u := vfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40}
+	u := vfs.DiskUsage{AvailBytes: simCapacityBytes, TotalBytes: simCapacityBytes}
 	if fs.fault.OutOfSpace() {
 		fs.fault.failedOps++
 		u.AvailBytes = 0

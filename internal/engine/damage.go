@@ -16,8 +16,10 @@ import (
 type Damage struct {
 	// table is the table's file name, or "" if it is unknown.
 	table string
-	// start and last are the bounds of the table's keys, both inclusive.
-	start, last []byte
+	// start is the inclusive lower bound of the table's keys.
+	start []byte
+	// last is the inclusive upper bound of the table's keys.
+	last []byte
 }
 
 // Known reports whether the table was identified. Not every corruption error names a table.
@@ -80,7 +82,8 @@ func (ds *damageTracker) addRecent(d Damage) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	ds.recent = slices.DeleteFunc(ds.recent, d.sameTable)
-	ds.recent = append(ds.recent[max(0, len(ds.recent)+1-maxDamages):], d)
+	evicted := max(0, len(ds.recent)+1-maxDamages)
+	ds.recent = append(ds.recent[evicted:], d)
 }
 
 // clearRecent clears the known corruptions after an excision, because the remaining parts of a
@@ -136,6 +139,8 @@ func (e *Engine) Affects(d Damage, start, end []byte) bool {
 	if _, err := e.fs.Stat(path); err != nil {
 		return false
 	}
+
+	// Clamp the range to the table's bounds.
 	from, to := d.Range()
 	if len(end) == 0 || bytes.Compare(to, end) < 0 {
 		end = to
@@ -143,7 +148,11 @@ func (e *Engine) Affects(d Damage, start, end []byte) bool {
 	if bytes.Compare(from, start) > 0 {
 		start = from
 	}
-	return bytes.Compare(start, end) < 0 && pebble.IsCorruptionError(readTable(e.fs, path, start, end))
+	if bytes.Compare(start, end) >= 0 {
+		return false
+	}
+	err := readTable(e.fs, path, start, end)
+	return pebble.IsCorruptionError(err)
 }
 
 // readTable reads the keys of a table in [start, end), bypassing Pebble's cache.

@@ -51,10 +51,15 @@ var _ Disk = (*DirDisk)(nil)
 
 // NewDirDisk returns a disk in the directory path. Open creates the directory if necessary.
 func NewDirDisk(path string) *DirDisk {
-	return &DirDisk{path: path, sizes: dirLogSizes, baseFS: vfs.Default, onDiskFull: func() {
-		// Pebble would retry forever and block all commits in the meantime.
-		panic(&FailedError{Op: "write to disk " + path, Cause: syscall.ENOSPC})
-	}}
+	return &DirDisk{
+		path:   path,
+		sizes:  dirLogSizes,
+		baseFS: vfs.Default,
+		onDiskFull: func() {
+			// Pebble would retry forever and block all commits in the meantime.
+			panic(&FailedError{Op: "write to disk " + path, Cause: syscall.ENOSPC})
+		},
+	}
 }
 
 // Open implements Disk.
@@ -66,11 +71,19 @@ func (d *DirDisk) Open() (*Engine, error) {
 	}
 	tracker := &damageTracker{}
 	if err := d.acquire(tracker); err != nil {
-		return nil, fmt.Errorf("open disk %s: %w", d.path, errors.Join(err, d.release()))
+		err = errors.Join(err, d.release())
+		return nil, fmt.Errorf("open disk %s: %w", d.path, err)
 	}
 	return &Engine{
-		db: d.db, log: d.log, fs: d.baseFS, dir: d.path, committed: &d.committed, views: d.views, damages: tracker,
-		cache: d.reclaimer.reads, reclaimer: d.reclaimer,
+		db:        d.db,
+		log:       d.log,
+		fs:        d.baseFS,
+		dir:       d.path,
+		committed: &d.committed,
+		views:     d.views,
+		damages:   tracker,
+		cache:     d.reclaimer.reads,
+		reclaimer: d.reclaimer,
 	}, nil
 }
 
@@ -79,9 +92,11 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	if err := vfs.Default.MkdirAll(d.path, 0o755); err != nil {
 		return err
 	}
-	if d.lock, err = pebble.LockDirectory(d.path, vfs.Default); err != nil {
+	d.lock, err = pebble.LockDirectory(d.path, vfs.Default)
+	if err != nil {
 		return fmt.Errorf("lock directory (is another process using it?): %w", err)
 	}
+
 	osmem.MapLargeAllocations()
 	o := dirOptions(tracker)
 	o.Cache = pebble.NewCache(dirCacheBytes)
@@ -91,18 +106,18 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		o.MemTableSize = dirMemTableBytes * readMemTableFactor
 		o.MemTableStopWritesThreshold = dirMemTables / readMemTableFactor
 	}
-	room := &roomFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull), dir: d.path, memTableBytes: o.MemTableSize}
-	fs := &orderedFS{FS: room}
+	guard := &spaceGuardFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull), dir: d.path, memTableBytes: o.MemTableSize}
+	fs := &orderedFS{FS: guard}
 	d.compactions = newScheduler()
 	o.FS = fs
 	o.Lock = d.lock
 	o.Experimental.CompactionScheduler = d.compactions
 	// The log is opened after the database, which may flush in the meantime.
-	var flushed atomic.Pointer[engineLog]
+	var openedLog atomic.Pointer[engineLog]
 	o.EventListener.FlushEnd = func(pebble.FlushInfo) {
-		if t := flushed.Load(); t != nil {
-			t.flushed.Store(true)
-			t.unflushedDataOps.Store(0)
+		if l := openedLog.Load(); l != nil {
+			l.flushed.Store(true)
+			l.unflushedDataOps.Store(0)
 		}
 	}
 	db, err := pebble.Open(d.path, o)
@@ -110,15 +125,23 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		return err
 	}
 	d.db = db
-	replayed := false
-	if d.log, replayed, err = openLog(fs, d.path, d.db, d.sizes); err != nil {
+
+	var replayed bool
+	d.log, replayed, err = openLog(fs, d.path, d.db, d.sizes)
+	if err != nil {
 		return err
 	}
 	fs.log.Store(d.log.log)
-	flushed.Store(d.log)
+	openedLog.Store(d.log)
+
 	d.views = &viewSet{}
 	d.reclaimer = &reclaimer{
-		db: d.db, log: d.log, fs: room, views: d.views, reads: &readCache{bytesMax: dirReadCacheBytes}, blocks: o.Cache,
+		db:     d.db,
+		log:    d.log,
+		fs:     guard,
+		views:  d.views,
+		reads:  &readCache{bytesMax: dirReadCacheBytes},
+		blocks: o.Cache,
 	}
 	d.reclaimer.ctx, d.reclaimer.cancel = context.WithCancel(context.Background())
 	if replayed {
@@ -134,16 +157,17 @@ func (d *DirDisk) release() (err error) {
 		d.reclaimer.stop()
 		d.reclaimer = nil
 	}
-	db, elog, lock := d.db, d.log, d.lock
-	d.db, d.log, d.lock = nil, nil, nil
-	if db != nil {
-		err = db.Close() // Pebble may still be flushing, which needs the log
+	if d.db != nil {
+		err = d.db.Close() // Pebble may still be flushing, which needs the log
+		d.db = nil
 	}
-	if elog != nil {
-		err = errors.Join(err, elog.log.Close())
+	if d.log != nil {
+		err = errors.Join(err, d.log.log.Close())
+		d.log = nil
 	}
-	if lock != nil {
-		err = errors.Join(err, lock.Close())
+	if d.lock != nil {
+		err = errors.Join(err, d.lock.Close())
+		d.lock = nil
 	}
 	return err
 }
@@ -193,10 +217,15 @@ func (d *DirDisk) Close() error {
 // small store uses little space.
 var dirLogSizes = logSizes{
 	Options:      wal.Options{SegmentBytes: 16 << 20, PreallocBytes: 1 << 20, FreeMax: 16},
-	GarbageBytes: 64 << 20, MoveBytes: 1 << 20, FlushBytes: 128 << 20, BufferBytes: 8 << 20, IdleBytes: 1 << 20,
+	GarbageBytes: 64 << 20,
+	MoveBytes:    1 << 20,
+	FlushBytes:   128 << 20,
+	BufferBytes:  8 << 20,
+	IdleBytes:    1 << 20,
 }
 
 const (
+	// dirCacheBytes is the size of Pebble's block cache.
 	dirCacheBytes = 64 << 20
 	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about
 	// 100,000 transactional keys.

@@ -94,15 +94,15 @@ func (d *SimDisk) FailedOps() uint64 {
 
 // ClearFaults clears all faults and returns the number of operations that have failed since the
 // last call.
-func (d *SimDisk) ClearFaults() (refused uint64) {
+func (d *SimDisk) ClearFaults() (failedOps uint64) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	refused = d.fs.fault.failedOps
 	if d.fs.fault.permanent {
 		return 0 // keep the count as evidence that the disk has failed
 	}
+	failedOps = d.fs.fault.failedOps
 	d.fs.fault = diskFault{}
-	return refused
+	return failedOps
 }
 
 // WithoutFaults calls f with all faults suspended. It is intended for observers.
@@ -123,11 +123,13 @@ func (d *SimDisk) WithoutFaults(f func()) {
 func (fs *crashFS) checkWritable() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	errno := syscall.ENOSPC
+	var errno syscall.Errno
 	switch {
 	case fs.fault.permanent:
 		errno = syscall.EIO
-	case !fs.fault.Full:
+	case fs.fault.Full:
+		errno = syscall.ENOSPC
+	default:
 		return nil
 	}
 	fs.fault.failedOps++

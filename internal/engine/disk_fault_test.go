@@ -53,8 +53,8 @@ func TestFullDisk(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestPermanentDiskFailure checks that a permanently failed disk rejects every operation until it is wiped,
-// regardless of other injected or cleared faults.
+// TestPermanentDiskFailure checks that a permanently failed disk rejects every operation until it
+// is wiped, regardless of other injected or cleared faults.
 func TestPermanentDiskFailure(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
@@ -230,8 +230,8 @@ func TestFailedErrorMessage(t *testing.T) {
 	require.True(t, strings.HasPrefix((&FailedError{Op: "x", Cause: syscall.EIO}).Error(), "engine: x: "))
 }
 
-// TestCrashAfterInterruptedFlush checks that a node can lose power after a read has failed in a flush,
-// which had already synced the log.
+// TestCrashAfterInterruptedFlush checks that a node can lose power after a read has failed in a
+// flush, which had already synced the log.
 func TestCrashAfterInterruptedFlush(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()

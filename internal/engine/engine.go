@@ -59,8 +59,9 @@ type Disk interface {
 type Engine struct {
 	db  database
 	log *engineLog
-	// fs and dir locate Pebble's tables.
-	fs  vfs.FS
+	// fs is the file system that holds Pebble's tables.
+	fs vfs.FS
+	// dir is their directory.
 	dir string
 	// committed is owned by the disk, so that the count continues when the disk is reopened.
 	committed *atomic.Uint64
@@ -80,7 +81,7 @@ type Engine struct {
 	writers writers
 	// claimed holds the [start, end) ranges that have an owner. It is nil unless the engine is
 	// inert; see inert.go.
-	claimed *[][2][]byte
+	claimed *[]keyRange
 }
 
 // UsedBytes returns the approximate disk usage in bytes, excluding the log.
@@ -113,6 +114,7 @@ func (e *Engine) Commit(b *Batch) {
 		return
 	}
 	if e.claimed != nil {
+		// An inert engine discards its writes.
 		b.Reset()
 		return
 	}
@@ -122,6 +124,7 @@ func (e *Engine) Commit(b *Batch) {
 		}
 		e.flusher.beforeCommit(b)
 	}
+
 	written := b.batch.Repr() // Pebble empties a large batch when it applies it
 	if err := e.log.commit(e.db, b); err != nil {
 		panic(&FailedError{

@@ -98,6 +98,7 @@ func (l *engineLog) commit(db database, b *Batch) error {
 	l.writtenBytes.Add(int64(b.Size()))
 	l.unflushedDataOps.Add(int64(b.dataOps))
 
+	// Apply without the lock, so that concurrent commits overlap in Pebble.
 	err := db.(*pebble.DB).Apply(b.batch.(*pebble.Batch), pebble.NoSync)
 
 	l.mu.Lock()
@@ -124,43 +125,47 @@ func (l *engineLog) append(ops, batch []byte) {
 
 // openLog opens the log in db's directory and replays the batches that db has not flushed. It
 // reports whether there were any.
-func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (t *engineLog, replayed bool, err error) {
+func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (l *engineLog, replayed bool, err error) {
 	marker, err := readMarker(db)
 	if err != nil {
 		return nil, false, err
 	}
-	t = &engineLog{sizes: sizes, entries: newEntries()}
-	t.log, err = wal.Open(logDir{fs, dirPath}, sizes.Options, func(r wal.Record) error {
+	l = &engineLog{sizes: sizes, entries: newEntries()}
+	replay := func(r wal.Record) error {
 		ops, batch := splitRecord(r.Body)
 		r.At.Offset += opsOffset
 		// Every record rebuilds the index of entries, but only those after the marker are applied
 		// to Pebble.
-		t.entries.apply(ops, r.At)
+		l.entries.apply(ops, r.At)
 		if r.Seq <= marker || len(batch) == 0 {
 			return nil
 		}
 		replayed = true
-		t.writtenBytes.Add(int64(len(batch)))
+		l.writtenBytes.Add(int64(len(batch)))
 		b := db.(*pebble.DB).NewBatch()
 		if err := b.SetRepr(slices.Clone(batch)); err != nil {
 			return fmt.Errorf("replay log record %d: %w", r.Seq, err)
 		}
 		return db.(*pebble.DB).Apply(b, pebble.NoSync)
-	})
+	}
+	l.log, err = wal.Open(logDir{fs: fs, path: dirPath}, sizes.Options, replay)
 	if err != nil {
 		return nil, false, err
 	}
-	if last := t.log.Next() - 1; last < marker {
+
+	// The log is synced before each flush, so the tables can be ahead of it only if it lost
+	// records.
+	if last := l.log.Next() - 1; last < marker {
 		err := &LogDamagedError{
 			File:   "the log",
 			Reason: fmt.Sprintf("last record is %d, but the tables contain record %d", last, marker),
 		}
-		return nil, false, errors.Join(err, t.log.Close())
+		return nil, false, errors.Join(err, l.log.Close())
 	}
-	if segs := t.log.Segments(); len(segs) > 0 {
-		t.lastRecoveredSegment = segs[len(segs)-1].Number
+	if segs := l.log.Segments(); len(segs) > 0 {
+		l.lastRecoveredSegment = segs[len(segs)-1].Number
 	}
-	return t, replayed, nil
+	return l, replayed, nil
 }
 
 // splitRecord splits a record into its entry operations and its Pebble batch.
@@ -183,7 +188,8 @@ func readMarker(db database) (marker uint64, err error) {
 	if it.First() {
 		marker = binary.BigEndian.Uint64(it.Value())
 	}
-	if err = it.Close(); pebble.IsCorruptionError(err) {
+	err = it.Close()
+	if pebble.IsCorruptionError(err) {
 		err = &CorruptError{Op: "flush marker", Cause: err, Damage: damageFromError(err)}
 	}
 	return marker, err
@@ -237,7 +243,7 @@ func (l *engineLog) iterate(from, to position, reverse bool) (next func() (key, 
 		l.mu.Unlock()
 	}
 	var buf []byte
-	return func() (key, value []byte, err error) {
+	next = func() (key, value []byte, err error) {
 		if len(runs) == 0 {
 			return nil, nil, nil
 		}
@@ -245,17 +251,14 @@ func (l *engineLog) iterate(from, to position, reverse bool) (next func() (key, 
 		if reverse {
 			i = len(runs) - 1
 		}
-		r, region := &runs[i], runs[i].region
-		var e entry
-		if last := len(r.entries) - 1; reverse {
-			e, r.entries = r.entries[last], r.entries[:last]
-		} else {
-			e, r.entries = r.entries[0], r.entries[1:]
-		}
-		if len(r.entries) == 0 {
+		run := &runs[i]
+		region := run.region
+		e := run.pop(reverse)
+		if len(run.entries) == 0 {
 			runs = slices.Delete(runs, i, i+1)
 		}
 		buf, err = l.read(region, e, buf)
 		return RaftLogKey(region, e.index), buf, err
-	}, done
+	}
+	return next, done
 }

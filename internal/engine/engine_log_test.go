@@ -37,8 +37,8 @@ var smallLogSizes = logSizes{
 	GarbageBytes: 256 << 10, MoveBytes: 16 << 10, FlushBytes: 256 << 10, BufferBytes: 64 << 10,
 }
 
-// writeWithIdleRegions commits one entry for each of many idle regions, then the writes of one busy region that
-// periodically compacts its log. It returns the number of bytes written.
+// writeWithIdleRegions commits one entry for each of many idle regions, then the writes of one busy
+// region that periodically compacts its log. It returns the number of bytes written.
 func writeWithIdleRegions(t *testing.T, d Disk, e *Engine, regions, commits int) (written int) {
 	t.Helper()
 	b := e.NewBatch()
@@ -75,7 +75,10 @@ func TestIdleRegionsDoNotPinLog(t *testing.T) {
 	written := writeWithIdleRegions(t, d, e, 1000, 5000)
 	require.NoError(t, d.Sync())
 	live := int64(1000*(opPutBytes+len(testEntry(50, 7))) + 200*1000)
-	bound := 2*live + smallLogSizes.GarbageBytes + unflushedFactorMax*smallLogSizes.FlushBytes + int64(smallLogSizes.FreeMax+4)*int64(smallLogSizes.SegmentBytes)
+	flushedMax := 2*live + smallLogSizes.GarbageBytes
+	unflushedMax := unflushedFactorMax * smallLogSizes.FlushBytes
+	spareMax := int64(smallLogSizes.FreeMax+4) * int64(smallLogSizes.SegmentBytes)
+	bound := flushedMax + unflushedMax + spareMax
 	require.Greater(t, int64(written), 3*bound)
 	require.Less(t, logBytes(t, d.path), bound)
 	check := func(e *Engine) {
@@ -175,8 +178,8 @@ func TestDirDiskDetectsLogCorruption(t *testing.T) {
 	}
 }
 
-// TestCleanlyClosedLogReopens checks that a cleanly closed log is never mistaken for a truncated one,
-// wherever in a segment it ends.
+// TestCleanlyClosedLogReopens checks that a cleanly closed log is never mistaken for a truncated
+// one, wherever in a segment it ends.
 func TestCleanlyClosedLogReopens(t *testing.T) {
 	t.Parallel()
 	for short := range 170 {
@@ -188,8 +191,9 @@ func TestCleanlyClosedLogReopens(t *testing.T) {
 	}
 }
 
-// copyLiveDir copies the directory of an open engine as a crash would leave it, and returns the path
-// of the copy. A compaction may change files meanwhile, so it retries until no name or size changes.
+// copyLiveDir copies the directory of an open engine as a crash would leave it, and returns the
+// path of the copy. A compaction may change files meanwhile, so it retries until no name or size
+// changes.
 func copyLiveDir(t *testing.T, dir string) string {
 	sizes := func() map[string]int64 {
 		all := map[string]int64{}

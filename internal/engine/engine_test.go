@@ -130,7 +130,8 @@ func TestGet(t *testing.T) {
 func TestScan(t *testing.T) {
 	onBothDisks(t, func(t *testing.T, d Disk) {
 		e := open(t, d)
-		commit(e, [2]string{"a1", ""}, [2]string{"a2", ""}, [2]string{"a3", ""}, [2]string{"b1", ""}, [2]string{"\xff\xff", ""})
+		commit(e, [2]string{"a1", ""}, [2]string{"a2", ""}, [2]string{"a3", ""}, [2]string{"b1", ""},
+			[2]string{"\xff\xff", ""})
 		for _, c := range []struct {
 			start, end string
 			limit      int

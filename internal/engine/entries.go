@@ -50,8 +50,10 @@ func (es *entries) apply(ops []byte, at wal.Addr) {
 			continue
 		}
 		es.put(op.from.region, entry{
-			index: op.from.index, at: wal.Addr{Segment: at.Segment, Offset: at.Offset + uint32(op.offset)},
-			size: uint32(len(op.value)), checksum: op.checksum,
+			index:    op.from.index,
+			at:       wal.Addr{Segment: at.Segment, Offset: at.Offset + uint32(op.offset)},
+			size:     uint32(len(op.value)),
+			checksum: op.checksum,
 		})
 	}
 }
@@ -79,6 +81,7 @@ func (es *entries) put(region uint64, e entry) {
 		}
 		all[i] = e
 	default:
+		// Insert shifts entries in place, which a reader must not see.
 		all = slices.Insert(slices.Clone(all), i, e)
 	}
 	es.byRegion[region] = all
@@ -108,7 +111,8 @@ func (es *entries) remove(from, to position) {
 		i := searchEntries(all, r.entries[0].index)
 		// before has no spare capacity, so a later append cannot overwrite entries that a reader
 		// holds.
-		before, after := all[:i:i], all[i+len(r.entries):]
+		before := all[:i:i]
+		after := all[i+len(r.entries):]
 		switch {
 		case len(before)+len(after) == 0:
 			delete(es.byRegion, r.region)
@@ -131,6 +135,20 @@ type entryRun struct {
 	entries []entry
 }
 
+// pop removes and returns the first entry of the run, or the last one if reverse is set. The run
+// must not be empty.
+func (r *entryRun) pop(reverse bool) entry {
+	if reverse {
+		last := len(r.entries) - 1
+		e := r.entries[last]
+		r.entries = r.entries[:last]
+		return e
+	}
+	e := r.entries[0]
+	r.entries = r.entries[1:]
+	return e
+}
+
 // runsInRange returns the entries in [from, to), without empty runs.
 func (es *entries) runsInRange(from, to position) (found []entryRun) {
 	i, _ := slices.BinarySearch(es.regions, from.region)
@@ -141,10 +159,10 @@ func (es *entries) runsInRange(from, to position) (found []entryRun) {
 			all = all[:searchEntries(all, to.index)]
 		}
 		if region == from.region {
-			all = all[min(searchEntries(all, from.index), len(all)):]
+			all = all[searchEntries(all, from.index):]
 		}
 		if len(all) > 0 {
-			found = append(found, entryRun{region, all})
+			found = append(found, entryRun{region: region, entries: all})
 		}
 	}
 	return found

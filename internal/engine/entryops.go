@@ -25,7 +25,10 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // position identifies a Raft entry. Positions sort in the same order as the entries' keys.
-type position struct{ region, index uint64 }
+type position struct {
+	region uint64
+	index  uint64
+}
 
 // positionsEnd sorts after all entries and is not a valid position for one.
 var positionsEnd = position{region: math.MaxUint64, index: math.MaxUint64}
@@ -38,9 +41,9 @@ func (p position) less(o position) bool {
 func (p position) next() position {
 	switch {
 	case p.index < math.MaxUint64:
-		return position{p.region, p.index + 1}
+		return position{region: p.region, index: p.index + 1}
 	case p.region < math.MaxUint64:
-		return position{p.region + 1, 0}
+		return position{region: p.region + 1}
 	}
 	return positionsEnd
 }
@@ -53,15 +56,20 @@ func positionAtOrAfter(key []byte) position {
 	case key[0] > spaceRaft:
 		return positionsEnd
 	}
+
+	// Padding a short key with zeros yields the first full-length key at or after it.
 	var padded [raftLogKeyLen]byte
 	copy(padded[:], key)
 	p := position{region: binary.BigEndian.Uint64(padded[1:]), index: binary.BigEndian.Uint64(padded[raftKeyLen:])}
 	switch kind := padded[raftKeyLen-1]; {
 	case kind < raftLog:
+		// The key precedes the region's log.
 		return position{region: p.region}
 	case kind > raftLog:
+		// The key follows the region's log.
 		return position{region: p.region, index: math.MaxUint64}.next()
 	case len(key) > raftLogKeyLen:
+		// The key of entry p is a proper prefix of the key, and thus precedes it.
 		return p.next()
 	}
 	return p
@@ -113,17 +121,26 @@ type entryOp struct {
 // nextOp decodes the operation at offset at and returns the offset of the next one. It panics on
 // malformed input, which the record's checksum rules out.
 func nextOp(ops []byte, at int) (op entryOp, next int) {
-	b := ops[at:]
-	number := func(i int) uint64 { return binary.LittleEndian.Uint64(b[i:]) }
-	op.from = position{number(1), number(9)}
-	if b[0] == opRemove {
-		op.to = position{number(17), number(25)}
+	kind := ops[at]
+	rest := ops[at+1:]
+	op.from, rest = decodePosition(rest)
+	if kind == opRemove {
+		op.to, _ = decodePosition(rest)
 		return op, at + opRemoveBytes
 	}
-	size := int(binary.LittleEndian.Uint32(b[17:]))
+
+	size := int(binary.LittleEndian.Uint32(rest))
 	op.put = true
-	op.checksum = binary.LittleEndian.Uint32(b[21:])
+	op.checksum = binary.LittleEndian.Uint32(rest[4:])
 	op.offset = at + opPutBytes
-	op.value = b[opPutBytes : opPutBytes+size]
-	return op, at + opPutBytes + size
+	next = op.offset + size
+	op.value = ops[op.offset:next]
+	return op, next
+}
+
+// decodePosition decodes the position at the start of b, and returns the bytes after it.
+func decodePosition(b []byte) (p position, rest []byte) {
+	p.region = binary.LittleEndian.Uint64(b)
+	p.index = binary.LittleEndian.Uint64(b[8:])
+	return p, b[16:]
 }

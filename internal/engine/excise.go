@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,23 +19,28 @@ import (
 // all earlier commits are durable when it returns.
 func (e *Engine) Excise(start, end []byte) error {
 	if e.flusher != nil {
-		panicIfFailed(e.flusher.fs.checkWritable(), "excise [%x, %x)", start, end)
+		err := e.flusher.fs.checkWritable()
+		panicIfFailed(err, "excise [%x, %x)", start, end)
 		e.flusher.flush()
 	} else {
-		panicIfFailed(e.db.Flush(), "excise [%x, %x): flush", start, end)
+		err := e.db.Flush()
+		panicIfFailed(err, "excise [%x, %x): flush", start, end)
 	}
-	in, err := e.checkExciseBounds(start, end)
-	for missing := ""; errors.Is(err, os.ErrNotExist) && in.table != missing; {
+
+	damage, err := e.checkExciseBounds(start, end)
+	missing := ""
+	for errors.Is(err, os.ErrNotExist) && damage.table != missing {
 		// On a real disk, a compaction may have removed the table since it was listed. If the same
 		// table is listed again, its file is really missing.
-		missing = in.table
-		in, err = e.checkExciseBounds(start, end)
+		missing = damage.table
+		damage, err = e.checkExciseBounds(start, end)
 	}
 	if err != nil {
 		bad := corruptionOrPanic(err, "excise [%x, %x)", start, end)
-		bad.Damage = in
+		bad.Damage = damage
 		return bad
 	}
+
 	e.views.excise(start, end)
 	defer e.cache.clear()
 	e.damages.clearRecent()
@@ -47,7 +51,8 @@ func (e *Engine) Excise(start, end []byte) error {
 	} else {
 		// Concurrent commits may have made Pebble queue the excision in memory, and Pebble's WAL is
 		// disabled.
-		panicIfFailed(e.db.Flush(), "excise [%x, %x): flush", start, end)
+		err := e.db.Flush()
+		panicIfFailed(err, "excise [%x, %x): flush", start, end)
 	}
 	return nil
 }
@@ -61,10 +66,7 @@ func (e *Engine) checkExciseBounds(start, end []byte) (Damage, error) {
 		return Damage{}, err
 	}
 	cutAt := func(t pebble.SSTableInfo, key []byte) bool {
-		// If the table ends with a range tombstone, its largest key is the tombstone's exclusive
-		// end.
-		last := bytes.Compare(key, t.Largest.UserKey)
-		return bytes.Compare(t.Smallest.UserKey, key) < 0 && (last < 0 || last == 0 && !t.Largest.IsExclusiveSentinel())
+		return bytes.Compare(t.Smallest.UserKey, key) < 0 && tableReaches(t, key)
 	}
 	for _, t := range slices.Concat(levels...) {
 		d := Damage{table: tableName(t), start: t.Smallest.UserKey, last: t.Largest.UserKey}
@@ -86,6 +88,13 @@ func (e *Engine) checkExciseBounds(start, end []byte) (Damage, error) {
 		}
 	}
 	return Damage{}, nil
+}
+
+// tableReaches reports whether key is within the upper bound of a table. If the table ends with a
+// range tombstone, its largest key is the tombstone's exclusive end.
+func tableReaches(t pebble.SSTableInfo, key []byte) bool {
+	order := bytes.Compare(key, t.Largest.UserKey)
+	return order < 0 || order == 0 && !t.Largest.IsExclusiveSentinel()
 }
 
 // tableName returns the name of a table's backing file.
@@ -126,5 +135,9 @@ func withTable(
 		return err
 	}
 	defer it.Close()
-	return cmp.Or(read(r, it), it.Error())
+
+	if err := read(r, it); err != nil {
+		return err
+	}
+	return it.Error()
 }

@@ -78,7 +78,8 @@ func (fs *crashFS) failSyncs(fail bool) {
 func (fs *crashFS) unfreeze() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.frozen, fs.locked = false, false
+	fs.frozen = false
+	fs.locked = false
 }
 
 // FailSync implements world.SyncFailer.
@@ -86,16 +87,21 @@ func (d *SimDisk) FailSync(durable, upTo uint64) (surviving uint64) {
 	if d.db == nil {
 		return d.committed.Load()
 	}
-	p := d.flusher
+	// A simulated disk writes its log lazily, so first write the commits that are already durable.
+	flusher := d.flusher
+	log := flusher.log.log
 	durable = max(durable, d.Durable())
-	err := p.log.log.SyncUpTo(p.seqForCommit(durable))
+	syncErr := log.SyncUpTo(flusher.seqForCommit(durable))
+
 	d.fs.failSyncs(true)
-	last, failed := p.log.log.SimulateFailedSync(p.seqForCommit(max(upTo, durable)))
+	lastSeq, failErr := log.SimulateFailedSync(flusher.seqForCommit(max(upTo, durable)))
 	d.fs.failSyncs(false)
-	if err = errors.Join(err, failed); err != nil {
+	if err := errors.Join(syncErr, failErr); err != nil {
 		panic(fmt.Sprintf("engine: simulate failed sync of %d commits: %v", upTo, err))
 	}
-	surviving = p.flushed + last + 1 - p.nextSeq
+
+	// Each commit since the last flush is one log record, starting at nextSeq.
+	surviving = flusher.flushed + lastSeq + 1 - flusher.nextSeq
 	d.abort(surviving, d.fs.unfreeze)
 	return surviving
 }

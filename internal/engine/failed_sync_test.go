@@ -9,8 +9,8 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// TestFailedSyncLosesPages checks that pages lost by a failed sync remain readable, and reach the disk
-// only if they are written again.
+// TestFailedSyncLosesPages checks that pages lost by a failed sync remain readable, and reach the
+// disk only if they are written again.
 func TestFailedSyncLosesPages(t *testing.T) {
 	t.Parallel()
 	old, fresh := make([]byte, 3*pageBytes), make([]byte, 3*pageBytes)

@@ -85,9 +85,10 @@ func (s *flushScheduler) start(replayed bool) {
 
 // beforeCommit flushes the memtable if b might not fit.
 func (s *flushScheduler) beforeCommit(b *Batch) {
-	full := s.pendingBytes+reservedBytes(b) > flushBytes>>s.shrink ||
-		s.memTableBytes+b.pebbleBytes+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
-	if s.pendingBytes > 0 && (full || isLargeBatch(b)) {
+	pebbleEntries := int(b.batch.Count()) + 1 // the commit adds the marker
+	flushDue := s.pendingBytes+reservedBytes(b) > flushBytes>>s.shrink
+	memTableFull := s.memTableBytes+b.pebbleBytes+pebbleEntries*entryBytesMax > flushBytes
+	if s.pendingBytes > 0 && (flushDue || memTableFull || isLargeBatch(b)) {
 		if n := s.flushesStarted.Load(); n != s.flushesRequested {
 			panic(fmt.Sprintf("engine: commit %d: unscheduled Pebble flush at %d bytes",
 				s.committed.Load(), s.pendingBytes))
@@ -96,7 +97,7 @@ func (s *flushScheduler) beforeCommit(b *Batch) {
 	}
 	s.reclaimed = false
 	s.pendingBytes += b.payloadBytes + b.Count()*entryBytes
-	s.memTableBytes += b.pebbleBytes + (int(b.batch.Count())+1)*entryBytes
+	s.memTableBytes += b.pebbleBytes + pebbleEntries*entryBytes
 }
 
 // afterCommit flushes a large batch, which Pebble would otherwise flush at an arbitrary time.
@@ -115,9 +116,11 @@ func isLargeBatch(b *Batch) bool { return reservedBytes(b) > largeBatchBytes }
 // seqForCommit returns the log sequence number of a commit, which must be the last flushed commit
 // or a later one.
 func (s *flushScheduler) seqForCommit(commit uint64) uint64 {
-	if next := s.log.log.Next(); s.flushing {
+	next := s.log.log.Next()
+	if s.flushing {
 		return next - 1
-	} else if next-s.nextSeq != s.committed.Load()-s.flushed {
+	}
+	if next-s.nextSeq != s.committed.Load()-s.flushed {
 		panic(fmt.Sprintf("engine: log records %d to %d do not match commits %d to %d",
 			s.nextSeq, next-1, s.flushed+1, s.committed.Load()))
 	}
@@ -128,7 +131,8 @@ func (s *flushScheduler) seqForCommit(commit uint64) uint64 {
 func (s *flushScheduler) flush() {
 	err := s.log.log.Sync()
 	s.flushing = err == nil
-	panicIfFailed(errors.Join(err, s.db.Flush()), "flush after commit %d", s.committed.Load())
+	err = errors.Join(err, s.db.Flush())
+	panicIfFailed(err, "flush after commit %d", s.committed.Load())
 	*s.tableBytes += s.pendingBytes
 	s.afterFlush()
 }
@@ -137,17 +141,20 @@ func (s *flushScheduler) flush() {
 // anything was committed, unless views are open, which would keep old values alive.
 func (s *flushScheduler) reclaim(hasViews bool) {
 	compacts := !hasViews && !s.reclaimed
-	if !compacts && !s.log.isOversized() || s.fs.isFull() {
+	hasWork := compacts || s.log.isOversized()
+	if !hasWork || s.fs.isFull() {
 		return
 	}
 	if compacts {
 		s.reclaimed = true
-		*s.flushes = compactFlushes
+		*s.flushes = compactFlushes // makes the next flush compact
 	}
 	s.flush()
 	if s.log.isOversized() {
 		s.flushing = true // the log is synced, and shrink adds records that are not commits
-		panicIfFailed(s.log.shrink(s.db, func() bool { return true }), "shrink log after commit %d", s.committed.Load())
+		hasSpace := func() bool { return true }
+		err := s.log.shrink(s.db, hasSpace)
+		panicIfFailed(err, "shrink log after commit %d", s.committed.Load())
 		s.waitAndReleaseLog()
 	}
 }
@@ -179,8 +186,9 @@ func (s *flushScheduler) waitAndReleaseLog() {
 	s.fs.syncDir()
 	for more := true; more; {
 		var err error
-		if more, err = s.log.release(s.db); more && err == nil {
-			// once the moved entries are durable, the old copies can be released
+		more, err = s.log.release(s.db)
+		if more && err == nil {
+			// Once the moved entries are durable, the old copies can be released.
 			err = s.log.log.Sync()
 		}
 		panicIfFailed(err, "release log before commit %d", s.committed.Load())

@@ -21,14 +21,23 @@ func FuzzKeys(f *testing.F) {
 		require.Equal(t, len(b) == 0 || bytes.Compare(a, b) < 0, within(DataKey(a), start, end))
 
 		r, i, ok := DecodeRaftLogKey(RaftLogKey(region, index))
-		require.True(t, ok && r == region && i == index)
+		require.True(t, ok)
+		require.Equal(t, region, r)
+		require.Equal(t, index, i)
 		r, ok = DecodeRegionStateKey(RegionStateKey(region))
-		require.True(t, ok && r == region)
+		require.True(t, ok)
+		require.Equal(t, region, r)
 		start, end = RegionRaftRange(region)
 		for _, k := range [][]byte{RaftLogKey(region, index), HardStateKey(region), ApplyStateKey(region)} {
 			require.True(t, within(k, start, end), "%x", k)
 		}
-		for _, k := range [][]byte{RaftLogKey(region+1, index), HardStateKey(region - 1), DataKey(a), PDKey(string(a)), SpoolKey(region, index)} {
+		for _, k := range [][]byte{
+			RaftLogKey(region+1, index),
+			HardStateKey(region - 1),
+			DataKey(a),
+			PDKey(string(a)),
+			SpoolKey(region, index),
+		} {
 			require.False(t, within(k, start, end), "%x", k)
 		}
 		if start, end = PDRange(string(a)); len(end) > 0 {

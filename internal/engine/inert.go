@@ -14,44 +14,49 @@ import (
 // that Get or Read reads, and each range that Scan reads to its end.
 func (e *Engine) Inert() *Engine {
 	inert := *e
-	inert.claimed = new([][2][]byte)
+	inert.claimed = new([]keyRange)
 	return &inert
 }
 
 // Claim records that the keys in [start, end) have an owner. The engine must be inert.
-func (e *Engine) Claim(start, end []byte) { *e.claimed = append(*e.claimed, [2][]byte{start, end}) }
+func (e *Engine) Claim(start, end []byte) {
+	*e.claimed = append(*e.claimed, keyRange{start: start, end: end})
+}
 
 // FirstUnclaimed returns the first key that is neither claimed nor exempt, or nil. It misses keys
 // in and after corrupt blocks. The engine must be inert.
 func (e *Engine) FirstUnclaimed(exempt func(key []byte) bool) (first []byte) {
 	// Search the gaps between the claimed ranges, which may overlap. An empty range at keysEnd
 	// closes the last gap.
-	slices.SortFunc(*e.claimed, func(a, b [2][]byte) int { return bytes.Compare(a[0], b[0]) })
+	slices.SortFunc(*e.claimed, func(a, b keyRange) int { return bytes.Compare(a.start, b.start) })
 	from := firstKey
-	for _, r := range append(*e.claimed, [2][]byte{keysEnd, keysEnd}) {
-		if first == nil && bytes.Compare(from, r[0]) < 0 {
-			_ = e.ReadRange(from, r[0], func(key, _ []byte) bool {
+	for _, r := range append(*e.claimed, keyRange{start: keysEnd, end: keysEnd}) {
+		if first == nil && bytes.Compare(from, r.start) < 0 {
+			_ = e.ReadRange(from, r.start, func(key, _ []byte) bool {
 				if !exempt(key) {
 					first = bytes.Clone(key)
 				}
 				return first == nil
 			})
 		}
-		if bytes.Compare(from, r[1]) < 0 {
-			from = r[1]
+		if bytes.Compare(from, r.end) < 0 {
+			from = r.end
 		}
 	}
 	return first
 }
 
+// writerFrames is the number of stack frames that are recorded for each write.
+const writerFrames = 4
+
 // writers holds the innermost calls that last wrote each key since a simulated disk was opened. It
 // omits user data and Raft entries, which are written too often and by few functions.
-type writers map[string][4]uintptr
+type writers map[string][writerFrames]uintptr
 
 // record records the callers of Batch.Put. It does nothing if w is nil.
 func (w writers) record(key []byte) {
 	if w != nil && len(key) > 0 && key[0] != spaceData {
-		var calls [4]uintptr
+		var calls [writerFrames]uintptr
 		runtime.Callers(3, calls[:]) // skip Callers, record and Put
 		w[string(key)] = calls
 	}
@@ -65,10 +70,13 @@ func (e *Engine) LastWriter(key []byte) string {
 		return ""
 	}
 	var names []string
-	for frames, more := runtime.CallersFrames(calls[:]), true; more; {
-		var f runtime.Frame
-		f, more = frames.Next()
-		names = append(names, path.Base(f.Function))
+	frames := runtime.CallersFrames(calls[:])
+	for {
+		frame, more := frames.Next()
+		names = append(names, path.Base(frame.Function))
+		if !more {
+			break
+		}
 	}
 	return ", last written by " + strings.Join(names, " from ")
 }

@@ -17,12 +17,13 @@ func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 		o := simOptions(readOnlyFS{d.fs}, &damageTracker{}, &atomic.Uint64{})
 		o.ReadOnly = true
 		var db *pebble.DB
-		if db, err = pebble.Open(simDir, o); err != nil {
+		db, err = pebble.Open(simDir, o)
+		if err != nil {
 			err = fmt.Errorf("inspect simulated disk: %w", err)
 			return
 		}
 		defer func() { err = errors.Join(err, db.Close()) }()
-		err = f(&DiskReader{db})
+		err = f(&DiskReader{db: db})
 	})
 	return err
 }

@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// TestInspect checks that an observer can read everything on an unreadable disk, and does not populate
-// the cache.
+// TestInspect checks that an observer can read everything on an unreadable disk, and does not
+// populate the cache.
 func TestInspect(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()

@@ -35,9 +35,17 @@ const (
 )
 
 const (
-	raftKeyLen    = 1 + 8 + 1
+	// raftKeyLen is the length of a Raft key without an index: key space, region and kind.
+	raftKeyLen = 1 + 8 + 1
+	// raftLogKeyLen is the length of the key of a Raft log entry.
 	raftLogKeyLen = raftKeyLen + 8
 )
+
+// keyRange is the range of engine keys [start, end).
+type keyRange struct {
+	start []byte
+	end   []byte
+}
 
 // StoreIdentKey returns the key of the store's identity.
 func StoreIdentKey() []byte { return []byte{spaceStore, storeIdent} }
@@ -103,7 +111,9 @@ func AllSpoolsRange() (start, end []byte) { return []byte{spaceSpool}, []byte{sp
 
 // DataKey returns the engine key for a user key. Any user key is valid, including the empty one.
 func DataKey(user []byte) []byte {
-	return append(append(make([]byte, 0, 1+len(user)), spaceData), user...)
+	key := make([]byte, 0, 1+len(user))
+	key = append(key, spaceData)
+	return append(key, user...)
 }
 
 // DataRange returns the key range of the user keys [startUser, endUser). An empty endUser means no
@@ -117,7 +127,8 @@ func DataRange(startUser, endUser []byte) (start, end []byte) {
 
 // DataPairs returns a function that uses scan to visit the pairs in [startUser, endUser), passing
 // user keys to visit.
-func DataPairs(startUser, endUser []byte, scan func(start, end []byte, fn func(key, value []byte) bool) error,
+func DataPairs(
+	startUser, endUser []byte, scan func(start, end []byte, fn func(key, value []byte) bool) error,
 ) func(visit func(key, value []byte)) error {
 	return func(visit func(key, value []byte)) error {
 		start, end := DataRange(startUser, endUser)
@@ -156,8 +167,10 @@ func DecodeRaftKey(key []byte) (region uint64, ok bool) {
 // raftKey returns the key, or for raftLog the key prefix, of one kind of a region's Raft state. The
 // result has spare capacity for an index.
 func raftKey(region uint64, suffix byte) []byte {
-	k := append(make([]byte, 0, raftLogKeyLen), spaceRaft)
-	return append(binary.BigEndian.AppendUint64(k, region), suffix)
+	k := make([]byte, 0, raftLogKeyLen)
+	k = append(k, spaceRaft)
+	k = binary.BigEndian.AppendUint64(k, region)
+	return append(k, suffix)
 }
 
 // successor returns the smallest key greater than all keys with the given prefix, or nil if there

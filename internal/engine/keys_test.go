@@ -110,11 +110,24 @@ func TestKeysDecode(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, n, region)
 	}
-	for _, k := range [][]byte{nil, StoreIdentKey(), HardStateKey(1), RegionStateKey(1), RaftLogKey(1, 2)[:17], append(RaftLogKey(1, 2), 0)} {
+	for _, k := range [][]byte{
+		nil,
+		StoreIdentKey(),
+		HardStateKey(1),
+		RegionStateKey(1),
+		RaftLogKey(1, 2)[:17],
+		append(RaftLogKey(1, 2), 0),
+	} {
 		_, _, ok := DecodeRaftLogKey(k)
 		require.False(t, ok, "%x", k)
 	}
-	for _, k := range [][]byte{nil, {spaceRegionState}, HardStateKey(1), append(RegionStateKey(1), 0), PDKey("12345678")} {
+	for _, k := range [][]byte{
+		nil,
+		{spaceRegionState},
+		HardStateKey(1),
+		append(RegionStateKey(1), 0),
+		PDKey("12345678"),
+	} {
 		_, ok := DecodeRegionStateKey(k)
 		require.False(t, ok, "%x", k)
 	}

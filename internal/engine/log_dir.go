@@ -37,6 +37,7 @@ func (d logDir) Sync() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
+// logFile implements wal.File on a Pebble file.
 type logFile struct{ vfs.File }
 
 // Size implements wal.File.

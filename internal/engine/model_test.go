@@ -70,8 +70,8 @@ func commitOps(e *Engine, b *Batch, ops []op) {
 	e.Commit(b)
 }
 
-// randSource returns a random number in [0, n). It is backed either by rapid, which can shrink, or by a
-// seeded generator.
+// randSource returns a random number in [0, n). It is backed either by rapid, which can shrink, or
+// by a seeded generator.
 type randSource func(name string, n int) int
 
 // randomKey picks a key from a small set that spans several key spaces, so that batches overlap.
@@ -254,7 +254,8 @@ func TestSimDiskIsDeterministic(t *testing.T) {
 			l.step()
 			if i%50 == 0 {
 				h, pairs := l.e.Hash(nil, nil)
-				l.trace = append(l.trace, fmt.Sprintf("%d pairs, hash %x, %d of %d durable", pairs, h, l.disk.Durable(), l.disk.Position()))
+				l.trace = append(l.trace,
+					fmt.Sprintf("%d pairs, hash %x, %d of %d durable", pairs, h, l.disk.Durable(), l.disk.Position()))
 			}
 		}
 		require.NoError(t, l.disk.Close())

@@ -41,8 +41,10 @@ const SimIdleBytes = 16 << 10
 // simLogSizes configures the log of a simulated disk. The sizes are small, so that runs use many
 // segments.
 var simLogSizes = logSizes{
-	Options: wal.Options{SegmentBytes: 64 << 10, FreeMax: 4}, GarbageBytes: 128 << 10, MoveBytes: 32 << 10,
-	IdleBytes: SimIdleBytes,
+	Options:      wal.Options{SegmentBytes: 64 << 10, FreeMax: 4},
+	GarbageBytes: 128 << 10,
+	MoveBytes:    32 << 10,
+	IdleBytes:    SimIdleBytes,
 }
 
 // simOptions returns Pebble options that disable automatic flushes, compactions and statistics.
@@ -61,7 +63,7 @@ func simOptions(fs vfs.FS, tracker *damageTracker, flushesStarted *atomic.Uint64
 		CacheSize:                   simCacheBytes,
 		MaxOpenFiles:                simFiles,
 	}
-	o.Experimental.ReadSamplingMultiplier = -1
+	o.Experimental.ReadSamplingMultiplier = -1 // disables read-triggered compactions
 	o.Experimental.FileCacheShards = 1
 	o.Experimental.CompactionScheduler = immediateScheduler{}
 	for i := range o.Levels {

@@ -27,7 +27,7 @@ func (e *Engine) Read(key []byte) (value []byte, ok bool, err error) {
 		e.Claim(key, append(slices.Clip(key), 0))
 	}
 	if region, index, ok := DecodeRaftLogKey(key); ok {
-		return e.log.get(position{region, index})
+		return e.log.get(position{region: region, index: index})
 	}
 	return get(e.db, key)
 }
@@ -56,8 +56,11 @@ func (e *Engine) ReadMany(keys [][]byte, fn func(i int, value []byte, ok bool) b
 	defer view.Close()
 	for i, key := range keys {
 		value, ok, err := get(view.snap, key)
-		if err != nil || !fn(i, value, ok) {
+		if err != nil {
 			return err
+		}
+		if !fn(i, value, ok) {
+			break
 		}
 	}
 	return nil
@@ -101,41 +104,61 @@ func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) 
 		return more
 	})
 	var bad *CorruptError
-	if !more || !errors.As(err, &bad) || !bad.Damage.Known() || e.Affects(bad.Damage, start, end) {
+	if !more || !errors.As(err, &bad) {
 		return err
 	}
+	if !bad.Damage.Known() || e.Affects(bad.Damage, start, end) {
+		return err
+	}
+
+	// The corrupt block is outside the range. Read the keys that fn has not seen in ascending
+	// order.
 	if last == nil {
 		last = end
 	}
-	var rest [][2][]byte
+	type pair struct {
+		key   []byte
+		value []byte
+	}
+	var rest []pair
 	err = e.scan(start, last, false, func(key, value []byte) bool {
-		rest = append(rest, [2][]byte{bytes.Clone(key), bytes.Clone(value)})
+		rest = append(rest, pair{key: bytes.Clone(key), value: bytes.Clone(value)})
 		return true
 	})
-	for i := len(rest) - 1; err == nil && i >= 0; i-- {
-		if !fn(rest[i][0], rest[i][1]) {
+	if err != nil {
+		return err
+	}
+	for _, p := range slices.Backward(rest) {
+		if !fn(p.key, p.value) {
 			break
 		}
 	}
-	return err
+	return nil
 }
 
 // scan iterates over [start, end), merging Pebble's pairs with the Raft entries.
 func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
-	from, to := positionAtOrAfter(start), positionsEnd
+	from := positionAtOrAfter(start)
+	to := positionsEnd
 	if end := effectiveEnd(start, end); end != nil {
 		to = positionAtOrAfter(end)
 	}
 	if !from.less(to) {
+		// The range has no Raft entries.
 		return scan(e.db, start, end, reverse, fn)
 	}
+
 	next, done := e.log.iterate(from, to, reverse)
 	defer done()
 	key, value, err := next()
 	more := true
 	// entriesUpTo visits the entries that precede limit, or all of them if limit is nil.
 	entriesUpTo := func(limit []byte) bool {
-		for more && err == nil && key != nil && (limit == nil || (bytes.Compare(key, limit) < 0) != reverse) {
+		for more && err == nil && key != nil {
+			precedes := limit == nil || (bytes.Compare(key, limit) < 0) != reverse
+			if !precedes {
+				break
+			}
 			more = fn(key, value)
 			if more {
 				key, value, err = next()
@@ -171,9 +194,11 @@ func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byt
 			err = corruptionOrPanic(bad, "scan from %x", start)
 		}
 	}()
-	first, next := it.First, it.Next
+	first := it.First
+	next := it.Next
 	if reverse {
-		first, next = it.Last, it.Prev
+		first = it.Last
+		next = it.Prev
 	}
 	for ok := first(); ok; ok = next() {
 		v, bad := it.ValueAndErr()

@@ -33,17 +33,22 @@ func (e *Engine) ReadCached(key []byte) (value []byte, ok bool, err error) {
 	if value, cached := c.values[string(key)]; cached {
 		return value, value != nil, nil
 	}
-	if value, ok, err = get(e.db, key); err == nil {
-		if c.values == nil {
-			c.values, c.bytes = map[string][]byte{}, 0
-		}
-		c.bytes += len(key) + cacheEntryBytes
-		c.set(key, value)
+
+	// The lock is held during the read, so a concurrent commit updates the cache only afterward.
+	value, ok, err = get(e.db, key)
+	if err != nil {
+		return nil, false, err
 	}
-	return value, ok, err
+	if c.values == nil {
+		c.values = map[string][]byte{}
+		c.bytes = 0
+	}
+	c.bytes += len(key) + cacheEntryBytes
+	c.set(key, value)
+	return value, ok, nil
 }
 
-// set stores a value. The caller must hold the lock.
+// set stores a value, and empties the cache if that overfills it. The caller must hold the lock.
 func (c *readCache) set(key, value []byte) {
 	c.bytes += len(value) - len(c.values[string(key)])
 	c.values[string(key)] = value
@@ -58,7 +63,8 @@ func (c *readCache) update(batch []byte) {
 	defer c.mu.Unlock()
 	for r := batchrepr.Read(batch); len(r) > 0 && c.values != nil; {
 		kind, key, value, _, _ := r.Next() // Pebble has just applied the batch, so it is valid
-		switch _, cached := c.values[string(key)]; {
+		_, cached := c.values[string(key)]
+		switch {
 		case kind == pebble.InternalKeyKindRangeDelete:
 			// A range deletion is rare, so empty the cache instead of searching it.
 			c.values = nil

@@ -37,7 +37,10 @@ func (e *Engine) Reclaim(d Demand) {
 	quiet := written-e.writtenAtReclaim <= quietFactor*e.log.sizes.IdleBytes
 	e.writtenAtReclaim = written
 	switch {
-	case e.claimed != nil, !quiet && !d.LowSpace:
+	case e.claimed != nil:
+	// An inert engine must not change the disk.
+	case !quiet && !d.LowSpace:
+		// Commits still drive flushes and compactions.
 	case e.flusher != nil:
 		e.flusher.reclaim(e.OpenViews() > 0)
 	default:
@@ -67,9 +70,9 @@ func (l *engineLog) isOversized() bool {
 }
 
 // shrink flushes Pebble and removes the log's existing segments, oldest first, until the rest are
-// at least half live. It may run concurrently with commits. It calls hasRoom before each step that
+// at least half live. It may run concurrently with commits. It calls hasSpace before each step that
 // copies entries, and stops copying if that returns false.
-func (l *engineLog) shrink(db database, hasRoom func() bool) error {
+func (l *engineLog) shrink(db database, hasSpace func() bool) error {
 	l.mu.Lock()
 	flushedSeq := l.log.Next() - 1
 	if len(l.applying) > 0 {
@@ -86,7 +89,8 @@ func (l *engineLog) shrink(db database, hasRoom func() bool) error {
 	}
 	for more := true; more; {
 		var err error
-		if more, err = l.shrinkStep(flushedSeq, hasRoom()); err != nil {
+		more, err = l.shrinkStep(flushedSeq, hasSpace())
+		if err != nil {
 			return err
 		}
 		if err := l.syncAndRemoveFree(); err != nil {
@@ -111,7 +115,8 @@ func (l *engineLog) shrinkStep(flushedSeq uint64, mayCopy bool) (more bool, err 
 		l.append(nil, nil) // starts a segment, since the last one cannot be released
 	}
 	flushed := l.releaseFlushed(flushedSeq)
-	if !mayCopy || l.excessBytes(flushed, func(s wal.Segment) int64 { return s.FileBytes }) <= 0 {
+	fileSize := func(s wal.Segment) int64 { return s.FileBytes }
+	if !mayCopy || l.excessBytes(flushed, fileSize) <= 0 {
 		return false, nil
 	}
 	return true, l.relocateEntries(flushed[0].Number)
@@ -125,6 +130,8 @@ func (l *engineLog) startSegment() {
 	l.append(nil, nil)
 }
 
+// syncAndRemoveFree syncs the log, which completes pending releases, and removes the files that are
+// no longer needed.
 func (l *engineLog) syncAndRemoveFree() error {
 	if err := l.log.Sync(); err != nil {
 		return err

@@ -42,7 +42,7 @@ type pass struct {
 type reclaimer struct {
 	db    database
 	log   *engineLog
-	fs    *roomFS
+	fs    *spaceGuardFS
 	views *viewSet
 	reads *readCache
 	// blocks is Pebble's block cache.
@@ -68,7 +68,10 @@ type reclaimer struct {
 
 // failedPass records the circumstances of a failure. Until they change, a retry would fail too.
 type failedPass struct {
-	tableBytes, freeBytes uint64
+	// tableBytes is the total size of the live tables.
+	tableBytes uint64
+	// freeBytes is the free space of the file system.
+	freeBytes uint64
 }
 
 // request starts a pass in the background. If one is still running, it may be waiting for a long
@@ -134,18 +137,18 @@ func (r *reclaimer) shrinkLog(p pass) error {
 	if !p.all && !r.log.isOversized() && superseded < r.log.sizes.IdleBytes {
 		return nil
 	}
-	if !r.hasRoom() {
+	if !r.hasSpace() {
 		if p.all {
-			return errNoRoom
+			return errLowSpace
 		}
 		return nil
 	}
 	r.changed.Store(true)
-	return r.log.shrink(r.db, r.hasRoom)
+	return r.log.shrink(r.db, r.hasSpace)
 }
 
-// hasRoom reports whether the pass may continue with a flush or a step of shrinking the log.
-func (r *reclaimer) hasRoom() bool {
+// hasSpace reports whether the pass may continue with a flush or a step of shrinking the log.
+func (r *reclaimer) hasSpace() bool {
 	return r.ctx.Err() == nil && r.fs.freeBytes() > r.fs.memTableBytes+uint64(r.log.sizes.MoveBytes)
 }
 
@@ -156,7 +159,8 @@ func (r *reclaimer) compactTables(p pass) (failures error) {
 	if !p.all && !r.shouldCompact(p) {
 		return nil
 	}
-	for after := []byte(nil); r.ctx.Err() == nil; {
+	var after []byte // the start of the last span that was attempted
+	for r.ctx.Err() == nil {
 		levels, err := r.db.(*pebble.DB).SSTables()
 		if err != nil {
 			return err
@@ -167,7 +171,8 @@ func (r *reclaimer) compactTables(p pass) (failures error) {
 			break
 		}
 		after = spans[i].start
-		if err := r.compact(spans[i]); failures == nil {
+		err = r.compact(spans[i])
+		if failures == nil {
 			failures = err
 		}
 	}
@@ -195,13 +200,17 @@ func (p pass) compacts(s span) bool {
 
 // shouldCompact reports whether an automatic pass should look for spans to compact.
 func (r *reclaimer) shouldCompact(p pass) bool {
-	if f := r.failure; f != nil && f.tableBytes == r.tableBytes() && r.fs.freeBytes() <= 2*f.freeBytes {
-		return false
+	if f := r.failure; f != nil {
+		// Retry only once the tables have changed or the free space has doubled.
+		if f.tableBytes == r.tableBytes() && r.fs.freeBytes() <= 2*f.freeBytes {
+			return false
+		}
 	}
 	// A compaction would copy the values that a view can see to the bottom level, where they stay.
 	return p.lowSpace || r.views.count() == 0
 }
 
+// tableBytes returns the total size of the live tables.
 func (r *reclaimer) tableBytes() uint64 {
 	return r.db.(*pebble.DB).Metrics().Table.Local.LiveSize
 }
@@ -209,8 +218,8 @@ func (r *reclaimer) tableBytes() uint64 {
 // compact merges all tables of a span into the bottom level, and waits until the old files are
 // gone.
 func (r *reclaimer) compact(s span) error {
-	if !r.hasRoom() {
-		return errNoRoom
+	if !r.hasSpace() {
+		return errLowSpace
 	}
 	r.changed.Store(true)
 	err := r.db.Compact(r.ctx, s.start, s.end(), true)
@@ -223,13 +232,17 @@ func (r *reclaimer) compact(s span) error {
 
 // releaseMemory frees the memory that only a busy engine needs.
 func (r *reclaimer) releaseMemory() (err error) {
-	if written := r.log.writtenBytes.Load(); written-r.writtenAtRenewal > r.log.sizes.IdleBytes && r.hasRoom() {
+	written := r.log.writtenBytes.Load()
+	memTablesUsed := written-r.writtenAtRenewal > r.log.sizes.IdleBytes
+	if memTablesUsed && r.hasSpace() {
 		r.writtenAtRenewal = written
 		r.changed.Store(true)
 		err = r.renewMemTables()
 	}
-	if !r.changed.Load() && r.blocks.Size() <= idleCacheBytes &&
-		osmem.Retained() <= r.retained+r.retained/regrowthDivisor {
+
+	cacheGrew := r.blocks.Size() > idleCacheBytes
+	heapGrew := osmem.Retained() > r.retained+r.retained/regrowthDivisor
+	if !r.changed.Load() && !cacheGrew && !heapGrew {
 		return err
 	}
 	unreserve := r.blocks.Reserve(dirCacheBytes) // evicts all blocks
@@ -253,7 +266,8 @@ func (r *reclaimer) renewMemTables() (err error) {
 	var pins []io.Closer
 	for len(pins) < memTableRenewals && err == nil {
 		var it *pebble.Iterator
-		if it, err = r.db.(*pebble.DB).NewIter(nil); err == nil {
+		it, err = r.db.(*pebble.DB).NewIter(nil)
+		if err == nil {
 			pins = append(pins, it)
 			err = r.db.Flush()
 		}

@@ -23,10 +23,14 @@ const (
 
 // span is the key range from the start of one table of the bottom level to the start of the next.
 type span struct {
-	// start and last are the inclusive bounds of the keys that the span's tables hold.
-	start, last []byte
-	// bytes and entries are the size of the bottom table.
-	bytes, entries float64
+	// start is the inclusive lower bound of the keys that the span's tables hold.
+	start []byte
+	// last is their inclusive upper bound.
+	last []byte
+	// bytes is the size of the bottom table.
+	bytes float64
+	// entries is the number of entries in the bottom table.
+	entries float64
 	// garbage is the number of bytes that the upper levels may supersede, or 0 if they do not
 	// overlap the span.
 	garbage float64
@@ -35,12 +39,15 @@ type span struct {
 // findSpans returns the spans of the tables in levels, in key order. If the bottom level is empty,
 // it returns a single span.
 func findSpans(levels [][]pebble.SSTableInfo) []span {
-	bottom, upper := levels[len(levels)-1], slices.Concat(levels[:len(levels)-1]...)
+	bottom := levels[len(levels)-1]
+	upper := slices.Concat(levels[:len(levels)-1]...)
 	spans := make([]span, max(len(bottom), 1))
 	for i, t := range bottom {
 		spans[i] = span{
-			start: t.Smallest.UserKey, last: t.Largest.UserKey,
-			bytes: float64(t.Size), entries: float64(t.TableStats.NumEntries),
+			start:   t.Smallest.UserKey,
+			last:    t.Largest.UserKey,
+			bytes:   float64(t.Size),
+			entries: float64(t.TableStats.NumEntries),
 		}
 	}
 	// The first span starts at the lowest key, so that every key belongs to a span.
@@ -49,7 +56,8 @@ func findSpans(levels [][]pebble.SSTableInfo) []span {
 		return sort.Search(len(spans), func(i int) bool { return bytes.Compare(spans[i].start, key) > 0 }) - 1
 	}
 	for _, t := range upper {
-		first, last := spanOf(t.Smallest.UserKey), spanOf(t.Largest.UserKey)
+		first := spanOf(t.Smallest.UserKey)
+		last := spanOf(t.Largest.UserKey)
 		if first < last && bytes.Compare(spans[first].last, t.Smallest.UserKey) < 0 {
 			first++ // the table starts after the keys of that span
 		}
@@ -74,6 +82,7 @@ func addGarbage(spans []span, t pebble.SSTableInfo) {
 		garbage = max(garbage, float64(t.TableStats.NumEntries)*size/entries)
 	}
 	garbage += float64(t.TableStats.RangeDeletionsBytesEstimate)
+	// Each span gets a share in proportion to its size, plus one byte so that an empty span counts.
 	for i := range spans {
 		spans[i].garbage += garbage * (spans[i].bytes + 1) / (size + float64(len(spans)))
 	}

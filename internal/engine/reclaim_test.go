@@ -114,8 +114,8 @@ func TestReclaimDoesNotRewriteForATrickle(t *testing.T) {
 	require.Len(t, d.log.log.Segments(), segments)
 }
 
-// TestShrinkKeepsLiveEntries checks that the log shrinks around its live entries, that they survive a
-// kill, and that another pass has nothing to do.
+// TestShrinkKeepsLiveEntries checks that the log shrinks around its live entries, that they survive
+// a kill, and that another pass has nothing to do.
 func TestShrinkKeepsLiveEntries(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())
@@ -197,14 +197,14 @@ func TestCompactFailsBeforeTheDiskIsFull(t *testing.T) {
 	e := open(t, d)
 	for range 2 { // two tables, so that Pebble cannot just move one
 		b := e.NewBatch()
-		for i := range 2 * roomCheckBytes / reclaimValueBytes {
+		for i := range 2 * spaceCheckBytes / reclaimValueBytes {
 			putRandom(b, i)
 		}
 		e.Commit(b)
 		require.NoError(t, d.db.Flush())
 	}
 	want := dump(e, "", "")
-	require.ErrorIs(t, d.Compact(), errNoRoom)
+	require.ErrorIs(t, d.Compact(), errLowSpace)
 	require.Equal(t, want, dump(e, "", ""))
 	require.NoError(t, d.Close())
 }

@@ -37,7 +37,8 @@ func (l *engineLog) release(db database) (more bool, err error) {
 		return false, nil
 	}
 	flushed := l.releaseFlushed(marker)
-	if l.excessBytes(flushed, func(s wal.Segment) int64 { return s.Bytes }) <= l.sizes.GarbageBytes {
+	usedSize := func(s wal.Segment) int64 { return s.Bytes }
+	if l.excessBytes(flushed, usedSize) <= l.sizes.GarbageBytes {
 		return false, nil
 	}
 	return true, l.relocateEntries(flushed[0].Number)
@@ -57,11 +58,13 @@ func (l *engineLog) releaseFlushed(marker uint64) []wal.Segment {
 		oldest++
 	}
 	l.log.Release(segs[oldest].Number)
+
 	unflushed := int64(0)
 	for i := last; i >= 0 && segs[i].Last > marker; i-- {
 		unflushed += segs[i].Bytes
 	}
 	l.unflushedBytes.Store(unflushed)
+
 	end := oldest
 	for end < last && segs[end].Last <= marker {
 		end++
@@ -80,6 +83,7 @@ func (l *engineLog) excessBytes(segs []wal.Segment, size func(wal.Segment) int64
 
 // afterSync runs one step of release if Pebble has flushed since the last call or work remains.
 func (l *engineLog) afterSync(db database) error {
+	// The Load spares most syncs an atomic write.
 	if !l.flushed.Load() || !l.flushed.Swap(false) {
 		return nil
 	}
@@ -100,22 +104,26 @@ func (l *engineLog) enforceLimits(db database) error {
 		}
 	}
 	// Beyond the limit, a flush starts in the background. Far beyond it, the commit waits for one.
-	grown, limit := l.unflushedBytes.Load(), l.sizes.FlushBytes
+	grown := l.unflushedBytes.Load()
+	limit := l.sizes.FlushBytes
 	switch {
 	case limit == 0 || grown < limit:
+		return nil
 	case grown > unflushedFactorMax*limit:
 		if err := db.Flush(); err != nil {
 			return err
 		}
 		return l.afterSync(db)
-	case !l.flushRequested.Swap(true):
-		_, err := db.(*pebble.DB).AsyncFlush() // only real disks set a limit
-		return err
 	}
-	return nil
+	if alreadyRequested := l.flushRequested.Swap(true); alreadyRequested {
+		return nil
+	}
+	_, err := db.(*pebble.DB).AsyncFlush() // only real disks set a limit
+	return err
 }
 
-// relocateEntries copies a segment's live entries to the end of the log.
+// relocateEntries copies a segment's live entries to the end of the log. It stops after the region
+// at which it has copied MoveBytes bytes. The caller must hold the lock.
 func (l *engineLog) relocateEntries(segment uint32) error {
 	var ops, buf []byte
 	for _, region := range l.entries.regions {
@@ -124,10 +132,11 @@ func (l *engineLog) relocateEntries(segment uint32) error {
 				continue
 			}
 			var err error
-			if buf, err = l.read(region, e, buf); err != nil {
+			buf, err = l.read(region, e, buf)
+			if err != nil {
 				return fmt.Errorf("move log entries: %w", err)
 			}
-			ops = appendPut(ops, position{region, e.index}, buf)
+			ops = appendPut(ops, position{region: region, index: e.index}, buf)
 		}
 		if int64(len(ops)) >= l.sizes.MoveBytes {
 			break

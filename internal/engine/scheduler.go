@@ -11,6 +11,7 @@ import (
 // after a flush, which is soon followed by a sync.
 type compactionScheduler struct {
 	*pebble.ConcurrencyLimitScheduler
+	// flushed is set if the limit may have changed since the last call of afterSync.
 	flushed atomic.Bool
 }
 
@@ -32,6 +33,7 @@ func (s *compactionScheduler) afterSync() {
 	if !s.flushed.Load() || !s.flushed.Swap(false) {
 		return
 	}
+	// Take a slot and return it at once: to the scheduler, a compaction has ended.
 	if free, grant := s.TrySchedule(); free {
 		grant.Done()
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakeCompactionDB is a fake database that always has a compaction waiting and allows a given number to run
-// concurrently.
+// fakeCompactionDB is a fake database that always has a compaction waiting and allows a given
+// number to run concurrently.
 type fakeCompactionDB struct{ allowed, running int }
 
 func (b *fakeCompactionDB) GetAllowedWithoutPermission() int { return b.allowed }

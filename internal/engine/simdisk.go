@@ -56,32 +56,32 @@ func (d *SimDisk) Open() (*Engine, error) {
 		return nil, &FailedError{Op: "open simulated disk", Cause: err} // recovery needs to write
 	}
 	tracker := &damageTracker{}
-	p := &flushScheduler{
+	flusher := &flushScheduler{
 		fs:             d.fs,
 		committed:      &d.committed,
 		flushes:        &d.flushes,
 		tableBytes:     &d.tableBytes,
 		flushesStarted: &atomic.Uint64{},
+		shrink:         d.Shrink,
 	}
-	p.shrink = d.Shrink
-	db, err := pebble.Open(simDir, simOptions(d.fs, tracker, p.flushesStarted))
+	db, err := pebble.Open(simDir, simOptions(d.fs, tracker, flusher.flushesStarted))
 	if err == nil {
-		p.db = db
-		err = d.recover(p)
+		flusher.db = db
+		err = d.recover(flusher)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open simulated disk after %d commits: %w", d.committed.Load(), err)
 	}
 	d.db = db
-	d.flusher = p
+	d.flusher = flusher
 	d.views = &viewSet{}
 	return &Engine{
 		db:        db,
-		log:       p.log,
+		log:       flusher.log,
 		fs:        d.fs,
 		dir:       simDir,
 		committed: &d.committed,
-		flusher:   p,
+		flusher:   flusher,
 		views:     d.views,
 		damages:   tracker,
 		writers:   writers{},
@@ -91,28 +91,29 @@ func (d *SimDisk) Open() (*Engine, error) {
 
 // recover opens the log and replays it into the newly opened database. This may trigger a
 // compaction. On failure, such as an unreadable disk, it closes the database.
-func (d *SimDisk) recover(p *flushScheduler) (err error) {
+func (d *SimDisk) recover(flusher *flushScheduler) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			bad, ok := r.(*FailedError)
 			if !ok {
 				panic(r)
 			}
-			err = errors.Join(bad, p.log.log.Close())
+			err = errors.Join(bad, flusher.log.log.Close())
 		}
 		if err != nil {
-			err = errors.Join(err, p.db.Close())
+			err = errors.Join(err, flusher.db.Close())
 		}
 	}()
 	sizes := simLogSizes
 	sizes.GarbageBytes >>= d.Shrink
 	sizes.MoveBytes >>= d.Shrink
 	var replayed bool
-	if p.log, replayed, err = openLog(d.fs, simDir, p.db, sizes); err != nil {
+	flusher.log, replayed, err = openLog(d.fs, simDir, flusher.db, sizes)
+	if err != nil {
 		return err
 	}
-	p.start(replayed)
-	p.log.checkReadable = d.fs.checkEntriesReadable // set only now, so that recovery is not affected
+	flusher.start(replayed)
+	flusher.log.checkReadable = d.fs.checkEntriesReadable // set only now, so that recovery is not affected
 	return nil
 }
 
@@ -180,7 +181,8 @@ func (d *SimDisk) Close() error {
 	if d.db == nil {
 		return nil
 	}
-	db, log := d.db, d.flusher.log.log
+	db := d.db
+	log := d.flusher.log.log
 	d.firstUnflushed = d.flusher.nextSeq
 	d.db = nil
 	d.flusher = nil

@@ -25,7 +25,7 @@ type View struct {
 	snap  reader   `restart:"external"`
 	// excised holds the [start, end) ranges excised since the view was opened. It is guarded by
 	// views.mu.
-	excised [][2][]byte
+	excised []keyRange
 }
 
 // viewSet tracks the open views of one engine.
@@ -88,7 +88,7 @@ func (vs *viewSet) excise(start, end []byte) {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
 	for _, v := range vs.open {
-		v.excised = append(v.excised, [2][]byte{start, end})
+		v.excised = append(v.excised, keyRange{start: start, end: end})
 	}
 }
 
@@ -102,7 +102,7 @@ func (v *View) Scan(start, end []byte, fn func(key, value []byte) bool) error {
 	v.views.mu.Lock()
 	defer v.views.mu.Unlock()
 	for _, x := range v.excised {
-		if bytes.Compare(x[0], end) < 0 && bytes.Compare(start, x[1]) < 0 {
+		if bytes.Compare(x.start, end) < 0 && bytes.Compare(start, x.end) < 0 {
 			return ErrExcised
 		}
 	}

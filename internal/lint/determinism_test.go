@@ -54,7 +54,7 @@ var exemptFiles = []struct{ files, why string }{
 	{"cluster/remote.go", "queries a real cluster"},
 	{"cluster/single_node.go", "exposes the state of a real node"},
 	{"internal/engine/reclaim_real.go", "compacts a real disk in the background"},
-	{"internal/engine/room_fs.go", "delays the compactions of a real disk"},
+	{"internal/engine/space_guard.go", "delays the compactions of a real disk"},
 	{"checker/parallel.go", "checks the histories of finished runs in parallel"},
 	{"harness/wall.go", "executes runs in real time and measures the duration of simulated ones"},
 	{"harness/runner.go", "waits for a run or a signal but is not part of the run"},

@@ -22,5 +22,7 @@ func Release() {
 func Retained() uint64 {
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(samples)
-	return samples[0].Value.Uint64() - samples[1].Value.Uint64()
+	mapped := samples[0].Value.Uint64()
+	released := samples[1].Value.Uint64()
+	return mapped - released
 }

@@ -60,8 +60,8 @@ func TestCorruptionIsDetected(t *testing.T) {
 	require.Zero(t, dir.openHandles())
 }
 
-// TestCorruptionWithoutMark checks that, if a power failure loses the mark, corruption before the last
-// sync or the last segment is still detected.
+// TestCorruptionWithoutMark checks that, if a power failure loses the mark, corruption before the
+// last sync or the last segment is still detected.
 func TestCorruptionWithoutMark(t *testing.T) {
 	t.Parallel()
 	dir := newClosedLog(t, 60)
@@ -136,7 +136,8 @@ func FuzzRecovery(f *testing.F) {
 
 		if names, _ := dir.List(); len(names) > 0 && len(content) > 0 {
 			g := dir.files[names[int(file)%len(names)]]
-			g.data = slices.Concat(g.data[:min(int(at), len(g.data))], content, g.data[min(int(at)+len(content), len(g.data)):])
+			g.data = slices.Concat(g.data[:min(int(at), len(g.data))], content,
+				g.data[min(int(at)+len(content), len(g.data)):])
 		}
 		next := uint64(0)
 		_ = Scan(dir, func(r Record) error {

@@ -63,7 +63,8 @@ func (d *memDir) Remove(name string) error {
 
 func (d *memDir) Sync() error { return nil }
 
-// simulatePowerLoss simulates power loss: each sector written since the last sync survives with probability 1/2.
+// simulatePowerLoss simulates power loss: each sector written since the last sync survives with
+// probability 1/2.
 func (d *memDir) simulatePowerLoss(r *rand.Rand) {
 	for _, name := range slices.Sorted(maps.Keys(d.files)) {
 		f := d.files[name]
@@ -89,7 +90,12 @@ func (d *memDir) openHandles() (n int) {
 func (d *memDir) clone() *memDir {
 	c := newMemDir()
 	for name, f := range d.files {
-		c.files[name] = &memFile{dir: c, data: slices.Clone(f.data), synced: slices.Clone(f.synced), dirty: maps.Clone(f.dirty)}
+		c.files[name] = &memFile{
+			dir:    c,
+			data:   slices.Clone(f.data),
+			synced: slices.Clone(f.synced),
+			dirty:  maps.Clone(f.dirty),
+		}
 	}
 	return c
 }

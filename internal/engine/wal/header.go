@@ -19,16 +19,25 @@ type header struct {
 // atomically.
 const headerBytes = 64
 
+// magic begins every valid header.
 var magic = [8]byte{'t', 'u', 'r', 'n', 'l', 'o', 'g', '1'}
 
-// encode writes h to the start of b: the magic, the three fields (8 bytes each, little-endian), and
-// a CRC-32C of those 32 bytes.
+// The offsets of a header's little-endian fields, which follow the magic. The checksum is a CRC-32C
+// of all bytes before it.
+const (
+	headerNumberOffset   = 8
+	headerFirstOffset    = 16
+	headerOldestOffset   = 24
+	headerChecksumOffset = 32
+)
+
+// encode writes h to the start of b.
 func (h header) encode(b []byte) {
 	copy(b, magic[:])
-	binary.LittleEndian.PutUint64(b[8:], h.number)
-	binary.LittleEndian.PutUint64(b[16:], h.first)
-	binary.LittleEndian.PutUint64(b[24:], h.oldest)
-	binary.LittleEndian.PutUint32(b[32:], crc32.Checksum(b[:32], castagnoli))
+	binary.LittleEndian.PutUint64(b[headerNumberOffset:], h.number)
+	binary.LittleEndian.PutUint64(b[headerFirstOffset:], h.first)
+	binary.LittleEndian.PutUint64(b[headerOldestOffset:], h.oldest)
+	binary.LittleEndian.PutUint32(b[headerChecksumOffset:], crc32.Checksum(b[:headerChecksumOffset], castagnoli))
 }
 
 // decodeHeader decodes the header at the start of b and reports whether it is valid.
@@ -36,11 +45,11 @@ func decodeHeader(b []byte) (h header, ok bool) {
 	if len(b) < headerBytes || [8]byte(b) != magic {
 		return h, false
 	}
-	if crc32.Checksum(b[:32], castagnoli) != binary.LittleEndian.Uint32(b[32:]) {
+	if crc32.Checksum(b[:headerChecksumOffset], castagnoli) != binary.LittleEndian.Uint32(b[headerChecksumOffset:]) {
 		return h, false
 	}
-	h.number = binary.LittleEndian.Uint64(b[8:])
-	h.first = binary.LittleEndian.Uint64(b[16:])
-	h.oldest = binary.LittleEndian.Uint64(b[24:])
+	h.number = binary.LittleEndian.Uint64(b[headerNumberOffset:])
+	h.first = binary.LittleEndian.Uint64(b[headerFirstOffset:])
+	h.oldest = binary.LittleEndian.Uint64(b[headerOldestOffset:])
 	return h, h.number > 0 && h.first > 0 && h.oldest > 0 && h.oldest <= h.number
 }

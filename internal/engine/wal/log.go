@@ -19,13 +19,18 @@ type Options struct {
 
 // Addr is the address of a byte in the log.
 type Addr struct {
-	Segment, Offset uint32
+	// Segment is the segment number.
+	Segment uint32
+	// Offset is the offset in the segment's file.
+	Offset uint32
 }
 
 // segment is a contiguous run of records in one file.
 type segment struct {
-	// number and first are as in the header.
-	number, first uint64
+	// number is the segment number, counting from 1.
+	number uint64
+	// first is the sequence number of the segment's first record.
+	first uint64
 	// salt is the initial value of the records' checksums; see segmentSalt.
 	salt uint32
 	// end is the offset of the next record.
@@ -44,6 +49,11 @@ type chunk struct {
 	// off is the offset of data in the segment. At offset 0, data starts with space for the header.
 	off  int64
 	data []byte
+}
+
+// contains reports whether c holds the n bytes at offset off of its segment.
+func (c chunk) contains(off int64, n int) bool {
+	return c.off <= off && off+int64(n) <= c.off+int64(len(c.data))
 }
 
 // Log is an open write-ahead log. Its methods are safe for concurrent use, except for Close and
@@ -107,7 +117,7 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Addr) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.roll || l.segs[len(l.segs)-1].end+n > l.segs[len(l.segs)-1].size {
+	if !l.fits(n) {
 		l.startSegment(n)
 	}
 	s := l.segs[len(l.segs)-1]
@@ -115,6 +125,7 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Addr) {
 		l.tail = append(l.tail, l.newChunk(s))
 	}
 	c := &l.tail[len(l.tail)-1]
+
 	seq = l.next
 	body = Addr{Segment: uint32(s.number), Offset: uint32(s.end + recordHeader)}
 	if cap(c.data)-len(c.data) < int(n) {
@@ -127,13 +138,26 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Addr) {
 	return seq, body
 }
 
+// fits reports whether a record of n bytes can be appended to the last segment. The caller must
+// hold the lock.
+func (l *Log) fits(n int64) bool {
+	if l.roll {
+		return false
+	}
+	last := l.segs[len(l.segs)-1]
+	return last.end+n <= last.size
+}
+
 // startSegment starts a new segment with space for at least n bytes.
 func (l *Log) startSegment(n int64) {
 	l.newest++
 	l.roll = false
 	l.segs = append(l.segs, &segment{
-		number: l.newest, first: l.next, salt: segmentSalt(l.newest),
-		end: headerBytes, size: max(int64(l.opts.SegmentBytes), headerBytes+n),
+		number: l.newest,
+		first:  l.next,
+		salt:   segmentSalt(l.newest),
+		end:    headerBytes,
+		size:   max(int64(l.opts.SegmentBytes), headerBytes+n),
 	})
 }
 
@@ -142,7 +166,8 @@ func (l *Log) startSegment(n int64) {
 func (l *Log) newChunk(s *segment) chunk {
 	c := chunk{seg: s, off: s.end}
 	if n := len(l.spareBuffers); n > 0 {
-		c.data, l.spareBuffers = l.spareBuffers[n-1][:0], l.spareBuffers[:n-1]
+		c.data = l.spareBuffers[n-1][:0]
+		l.spareBuffers = l.spareBuffers[:n-1]
 	}
 	if s.end == headerBytes {
 		c.off = 0
@@ -170,7 +195,7 @@ func (l *Log) Read(at Addr, b []byte) error {
 	// The record may not have reached its file yet.
 	for _, chunks := range [][]chunk{l.writing, l.tail} {
 		for _, c := range chunks {
-			if c.seg == s && c.off <= off && off+int64(len(b)) <= c.off+int64(len(c.data)) {
+			if c.seg == s && c.contains(off, len(b)) {
 				copy(b, c.data[off-c.off:])
 				l.mu.Unlock()
 				return nil
@@ -225,14 +250,20 @@ func (l *Log) Release(before uint32) {
 	defer l.mu.Unlock()
 	if n := len(l.releases); n == 0 || l.releases[n-1].before < uint64(before) {
 		l.releases = append(l.releases, release{before: uint64(before), after: l.next - 1})
-		l.roll = l.roll || uint64(before) > l.newest
+		if uint64(before) > l.newest {
+			l.roll = true // the last segment is released too
+		}
 	}
 	l.freeReleased()
 }
 
-// release is a pending request to free the segments numbered below release.before, once record
-// number release.after is durable.
-type release struct{ before, after uint64 }
+// release is a pending request to free segments.
+type release struct {
+	// before is the number of the oldest segment to keep.
+	before uint64
+	// after is the sequence number of the record that must be durable first.
+	after uint64
+}
 
 // freeReleased frees the files of released segments whose superseding records are durable. The
 // caller must hold the lock.

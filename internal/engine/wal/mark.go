@@ -56,7 +56,8 @@ type markWriter struct {
 // openMark opens the mark file in dir, creating it if necessary, and reads the latest mark. The
 // file stays open.
 func openMark(dir Dir) (m markWriter, err error) {
-	if m.file, err = dir.Open(markName); err != nil {
+	m.file, err = dir.Open(markName)
+	if err != nil {
 		return m, err
 	}
 	content := make([]byte, markBytes*markCopies)
@@ -93,7 +94,8 @@ func (m *markWriter) close() error {
 // marks, and does not sync the file.
 func (m *markWriter) write(synced uint64) error {
 	m.last = mark{synced: synced, count: m.last.count + 1}
-	if _, err := m.file.WriteAt(m.last.encode(), int64(m.last.count%markCopies*markBytes)); err != nil {
+	offset := int64(m.last.count % markCopies * markBytes)
+	if _, err := m.file.WriteAt(m.last.encode(), offset); err != nil {
 		return fmt.Errorf("wal: sync mark: %w", err)
 	}
 	return nil

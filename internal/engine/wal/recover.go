@@ -9,9 +9,11 @@ import (
 
 // DamagedError reports that a log has lost or corrupted synced records.
 type DamagedError struct {
-	// File is readable up to offset At. Reason is the evidence that more was synced.
-	File   string
-	At     int64
+	// File names the damaged part of the log.
+	File string
+	// At is the offset up to which File is readable.
+	At int64
+	// Reason is the evidence that more was synced.
 	Reason string
 }
 
@@ -25,10 +27,14 @@ func (e *DamagedError) Error() string {
 type Record struct {
 	Seq  uint64
 	Body []byte
-	// At is the address of Body. The whole record occupies the bytes [From, To) of File.
-	At       Addr
-	File     string
-	From, To int64
+	// At is the address of Body.
+	At Addr
+	// File is the name of the file that holds the record.
+	File string
+	// From is the offset of the record's header in File.
+	From int64
+	// To is the offset of the record's end.
+	To int64
 }
 
 // Open opens the log in dir and calls fn, in order, for each record that may still be needed. It
@@ -76,26 +82,30 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 	if err := l.openSlots(); err != nil {
 		return err
 	}
-	newest := (*slot)(nil)
+	var newest *slot
 	for _, s := range l.free {
 		if newest == nil || s.header.number > newest.header.number {
 			newest = s
 		}
 	}
 	if newest == nil || newest.header.number == 0 {
+		// No file has a valid header, so the log is new, unless the mark proves otherwise.
 		if l.mark.last.synced > 0 {
 			return &DamagedError{File: slotName(1), Reason: fmt.Sprintf("%d records were synced", l.mark.last.synced)}
 		}
 		return nil
 	}
+
 	l.newest = newest.header.number
 	l.oldestNeeded = newest.header.oldest
 	if err := l.loadSegments(newest); err != nil {
 		return err
 	}
+	// Each segment is synced before the next one starts, so only the newest may not be durable.
 	if err := persist(l, newest); err != nil {
 		return fmt.Errorf("wal: rewrite %s: %w", newest.name, err)
 	}
+
 	var content []byte
 	for i, s := range l.segs {
 		content = slices.Grow(content[:0], int(s.slot.fileSize))[:s.slot.fileSize]
@@ -132,12 +142,12 @@ func (l *Log) rewrite(s *slot) error {
 // one is missing. It moves their files from l.free to l.segs, and sets l.next to the first record
 // of the oldest segment.
 func (l *Log) loadSegments(newest *slot) error {
-	in := map[uint64]*slot{}
+	byNumber := map[uint64]*slot{}
 	for _, s := range l.free {
-		in[s.header.number] = s
+		byNumber[s.header.number] = s
 	}
 	for number := l.oldestNeeded; number <= l.newest; number++ {
-		s := in[number]
+		s := byNumber[number]
 		if s == nil {
 			return &DamagedError{
 				File:   fmt.Sprintf("segment %d", number),
@@ -145,8 +155,12 @@ func (l *Log) loadSegments(newest *slot) error {
 			}
 		}
 		l.segs = append(l.segs, &segment{
-			number: number, first: s.header.first, salt: segmentSalt(number), end: headerBytes,
-			slot: s, fileBytes: s.fileSize,
+			number:    number,
+			first:     s.header.first,
+			salt:      segmentSalt(number),
+			end:       headerBytes,
+			slot:      s,
+			fileBytes: s.fileSize,
 		})
 		l.free = slices.DeleteFunc(l.free, func(o *slot) bool { return o == s })
 	}
@@ -172,8 +186,12 @@ func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Reco
 		from := s.end
 		s.end += recordHeader + int64(len(body))
 		err := fn(Record{
-			Seq: l.next, Body: body, At: Addr{Segment: uint32(s.number), Offset: uint32(from + recordHeader)},
-			File: s.slot.name, From: from, To: s.end,
+			Seq:  l.next,
+			Body: body,
+			At:   Addr{Segment: uint32(s.number), Offset: uint32(from + recordHeader)},
+			File: s.slot.name,
+			From: from,
+			To:   s.end,
 		})
 		if err != nil {
 			return err
@@ -185,6 +203,7 @@ func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Reco
 	case l.next < until:
 		return damaged("records up to %d were synced before the next segment", until-1)
 	case until > 0:
+		// The segment is complete, and the next one continues the log.
 	case l.next <= synced:
 		return damaged("records up to %d were synced", synced)
 	case provesSynced(content[s.end:], s.salt, l.next):
@@ -218,13 +237,16 @@ func (l *Log) openSlots() error {
 		}
 		s := &slot{File: f, name: name}
 		l.free = append(l.free, s)
-		if s.fileSize, err = f.Size(); err != nil {
+		s.fileSize, err = f.Size()
+		if err != nil {
 			return fmt.Errorf("wal: stat %s: %w", name, err)
 		}
 		b := make([]byte, headerBytes)
-		if n, err := f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
+		size, err := f.ReadAt(b, 0)
+		if err != nil && !errors.Is(err, io.EOF) {
 			return fmt.Errorf("wal: read %s: %w", name, err)
-		} else if h, ok := decodeHeader(b[:n]); ok {
+		}
+		if h, ok := decodeHeader(b[:size]); ok {
 			s.header = h
 		}
 	}

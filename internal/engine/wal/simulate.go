@@ -21,7 +21,9 @@ func (l *Log) SimulateCrash(keep uint64, torn bool) error {
 // SyncUpTo makes the records with sequence numbers of at most upTo durable, and leaves the rest in
 // memory. It is for simulated disks, which write lazily.
 func (l *Log) SyncUpTo(upTo uint64) error {
-	tail, next := l.tail, l.next
+	// truncateTail discards the later records, so restore them afterward.
+	tail := l.tail
+	next := l.next
 	done := l.truncateTail(max(upTo, l.synced), false)
 	l.tail = nil
 	l.next = next
@@ -29,7 +31,8 @@ func (l *Log) SyncUpTo(upTo uint64) error {
 	for i, c := range tail {
 		if i < len(done) {
 			n := len(done[i].data)
-			c.off, c.data = c.off+int64(n), c.data[n:]
+			c.off += int64(n)
+			c.data = c.data[n:]
 		}
 		if len(c.data) > 0 {
 			l.tail = append(l.tail, c)
@@ -47,10 +50,13 @@ func (l *Log) SyncUpTo(upTo uint64) error {
 func (l *Log) SimulateFailedSync(upTo uint64) (last uint64, err error) {
 	remaining := l.truncateTail(upTo, false)
 	if len(remaining) > 1 {
+		// Each chunk is synced on its own, so the process exits before it writes the second.
 		upTo = remaining[1].seg.first - 1
 	}
-	if len(remaining) > 0 && l.write(remaining[:1], upTo) == nil {
-		panic(fmt.Sprintf("wal: sync of records up to %d unexpectedly succeeded", upTo))
+	if len(remaining) > 0 {
+		if err := l.write(remaining[:1], upTo); err == nil {
+			panic(fmt.Sprintf("wal: sync of records up to %d unexpectedly succeeded", upTo))
+		}
 	}
 	return upTo, l.closeFiles()
 }
@@ -83,9 +89,12 @@ func (l *Log) truncateTail(keep uint64, torn bool) (remaining []chunk) {
 			break
 		}
 	}
-	l.tail, l.next = nil, keep+1
+	l.tail = nil
+	l.next = keep + 1
 	return remaining
 }
 
 // recordBytes returns the length of the record at the start of b.
-func recordBytes(b []byte) int { return recordHeader + int(binary.LittleEndian.Uint32(b[4:])) }
+func recordBytes(b []byte) int {
+	return recordHeader + int(binary.LittleEndian.Uint32(b[lengthOffset:]))
+}

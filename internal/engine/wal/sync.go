@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// spareBuffersMax is the number of chunk buffers kept for reuse, and spareBufferBytesMax is the
-// maximum size of each.
 const (
-	spareBuffersMax     = 4
+	// spareBuffersMax is the number of chunk buffers kept for reuse.
+	spareBuffersMax = 4
+	// spareBufferBytesMax is the maximum size of such a buffer.
 	spareBufferBytesMax = 8 << 20
 )
 
@@ -17,7 +17,8 @@ const (
 func (l *Log) Sync() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for last := l.next - 1; l.synced < last && l.err == nil; {
+	last := l.next - 1
+	for l.synced < last && l.err == nil {
 		if l.writeInProgress {
 			l.writeDone.Wait()
 			continue
@@ -66,10 +67,12 @@ func (l *Log) writeUnlocked(upTo uint64) error {
 // sequence number. The caller must not hold the lock.
 func (l *Log) write(chunks []chunk, upTo uint64) error {
 	for _, c := range chunks {
-		s, created := c.seg.slot, false
+		s := c.seg.slot
+		created := false
 		if s == nil {
 			var err error
-			if s, created, err = l.acquireSlot(); err != nil {
+			s, created, err = l.acquireSlot()
+			if err != nil {
 				return err
 			}
 			s.header = header{number: c.seg.number, first: c.seg.first, oldest: l.oldestSegment()}
@@ -102,7 +105,8 @@ func (l *Log) writeChunk(s *slot, c chunk) error {
 	if end > s.fileSize {
 		s.fileSize = end
 		if fill := int64(l.opts.PreallocBytes); fill > 0 {
-			if err := s.preallocate(min((end+fill-1)/fill*fill, c.seg.size)); err != nil {
+			rounded := (end + fill - 1) / fill * fill
+			if err := s.preallocate(min(rounded, c.seg.size)); err != nil {
 				return err
 			}
 		}
@@ -127,6 +131,7 @@ func (l *Log) acquireSlot() (found *slot, created bool, err error) {
 	for _, s := range l.free {
 		switch {
 		case s.header.number >= l.oldestNeeded:
+			// Recovery would still look for this segment.
 			keep = append(keep, s)
 		case found == nil:
 			found = s
@@ -138,6 +143,7 @@ func (l *Log) acquireSlot() (found *slot, created bool, err error) {
 	}
 	l.free = keep
 	l.mu.Unlock()
+
 	for _, s := range excess {
 		if err := l.remove(s); err != nil {
 			return nil, false, err
@@ -158,7 +164,8 @@ func (l *Log) acquireSlot() (found *slot, created bool, err error) {
 // Close syncs the log and the mark, and closes the files.
 func (l *Log) Close() error {
 	err := l.Sync()
-	return errors.Join(err, l.mark.file.Sync(), l.closeFiles())
+	err = errors.Join(err, l.mark.file.Sync())
+	return errors.Join(err, l.closeFiles())
 }
 
 // closeFiles closes all files without syncing them. The log is unusable afterward.
@@ -171,6 +178,7 @@ func (l *Log) closeFiles() (err error) {
 	for _, s := range l.free {
 		err = errors.Join(err, s.Close())
 	}
-	l.segs, l.free = nil, nil
+	l.segs = nil
+	l.free = nil
 	return errors.Join(err, l.mark.close())
 }

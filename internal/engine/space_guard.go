@@ -9,25 +9,27 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// errNoRoom reports that a flush or a compaction would have filled the disk.
-var errNoRoom = errors.New("too little free space to rewrite the data; delete more data or other files")
+// errLowSpace reports that a flush or a compaction would have filled the disk.
+var errLowSpace = errors.New("too little free space to rewrite the data; delete more data or other files")
 
 const (
 	// compactionWrites is the category of the tables that Pebble's compactions write.
 	compactionWrites vfs.DiskWriteCategory = "pebble-compaction"
-	// roomCheckBytes is the amount that a compaction writes to a table before each check of the
+	// spaceCheckBytes is the amount that a compaction writes to a table before each check of the
 	// free space. A smaller table is always written: it may be all that is left of deleted data.
-	roomCheckBytes = 256 << 10
+	spaceCheckBytes = 256 << 10
 	// floorMemTables is the free space that compactions leave for flushes and the log, in
 	// memtables.
 	floorMemTables = 3
-	// noRoomPause delays the compaction after one that did not fit, because Pebble retries at once.
-	noRoomPause = time.Second
+	// lowSpacePause delays the compaction after one that did not fit, because Pebble retries at
+	// once.
+	lowSpacePause = time.Second
 )
 
-// roomFS makes compactions fail before they fill the disk, which would stop the node. The size of
-// a compaction's output is not known in advance. Pebble removes the output of a failed compaction.
-type roomFS struct {
+// spaceGuardFS makes compactions fail before they fill the disk, which would stop the node. The
+// size of a compaction's output is not known in advance. Pebble removes the output of a failed
+// compaction.
+type spaceGuardFS struct {
 	vfs.FS
 	// dir is the disk's directory.
 	dir string
@@ -38,9 +40,9 @@ type roomFS struct {
 }
 
 // Unwrap implements vfs.FS.
-func (fs *roomFS) Unwrap() vfs.FS { return fs.FS }
+func (fs *spaceGuardFS) Unwrap() vfs.FS { return fs.FS }
 
-func (fs *roomFS) freeBytes() uint64 { return freeBytes(fs, fs.dir) }
+func (fs *spaceGuardFS) freeBytes() uint64 { return freeBytes(fs, fs.dir) }
 
 // freeBytes returns the free space of the file system of dir, or math.MaxUint64 if it is unknown.
 func freeBytes(fs vfs.FS, dir string) uint64 {
@@ -52,21 +54,21 @@ func freeBytes(fs vfs.FS, dir string) uint64 {
 }
 
 // Create implements vfs.FS.
-func (fs *roomFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (fs *spaceGuardFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if c == compactionWrites && fs.failed.Swap(false) {
-		time.Sleep(noRoomPause)
+		time.Sleep(lowSpacePause)
 	}
 	f, err := fs.FS.Create(path, c)
 	if err != nil || c != compactionWrites {
 		return f, err
 	}
-	return &compactionOutput{File: f, fs: fs, unchecked: roomCheckBytes}, nil
+	return &compactionOutput{File: f, fs: fs, unchecked: spaceCheckBytes}, nil
 }
 
 // compactionOutput is a table that a compaction is writing.
 type compactionOutput struct {
 	vfs.File
-	fs *roomFS
+	fs *spaceGuardFS
 	// unchecked is the number of bytes that may still be written without checking the free space.
 	unchecked int
 }
@@ -77,9 +79,9 @@ func (f *compactionOutput) Write(p []byte) (int, error) {
 	if f.unchecked < 0 {
 		if f.fs.freeBytes() < floorMemTables*f.fs.memTableBytes+uint64(len(p)) {
 			f.fs.failed.Store(true)
-			return 0, errNoRoom
+			return 0, errLowSpace
 		}
-		f.unchecked = roomCheckBytes
+		f.unchecked = spaceCheckBytes
 	}
 	return f.File.Write(p)
 }
