@@ -30,8 +30,10 @@ const Timeout = 2 * time.Minute
 type Screen struct {
 	// Name identifies the screen in failures and in the names of screenshots.
 	Name string
-	// Width and Height are in pixels.
-	Width, Height int64
+	// Width is the width of the viewport in pixels.
+	Width int64
+	// Height is the height of the viewport in pixels.
+	Height int64
 	// Dark makes the browser prefer the dark color scheme.
 	Dark bool
 	// Touch emulates a mobile device with a touch screen.
@@ -55,8 +57,11 @@ var screens = []Screen{
 // longer than most tests.
 var sharedBrowser struct {
 	once sync.Once
-	ctx  context.Context
-	err  error
+	// ctx is the parent of each test's context.
+	ctx context.Context
+	// err is the error, if any, with which the browser failed to start.
+	err error
+	// stop ends the browser and removes its files. It is nil until the browser is started.
 	stop func()
 }
 
@@ -68,6 +73,7 @@ func Close() {
 	}
 }
 
+// startBrowser starts the executable at path and records the result in sharedBrowser.
 func startBrowser(path string) {
 	// The browser's temporary files include sockets, whose paths must be short.
 	temp, err := os.MkdirTemp("", "page")
@@ -75,10 +81,15 @@ func startBrowser(path string) {
 		sharedBrowser.err = err
 		return
 	}
-	ctx, stop := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
+	options := append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.ExecPath(path),
+		chromedp.NoSandbox,
+		chromedp.DisableGPU,
 		chromedp.UserDataDir(filepath.Join(temp, "user")),
-		chromedp.Env("TMPDIR="+temp), chromedp.WSURLReadTimeout(Timeout))...)
+		chromedp.Env("TMPDIR="+temp),
+		chromedp.WSURLReadTimeout(Timeout),
+	)
+	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, cancel := chromedp.NewContext(ctx)
 	sharedBrowser.ctx = ctx
 	sharedBrowser.stop = func() {
@@ -105,6 +116,7 @@ func Open(t *testing.T, address string, options ...chromedp.ContextOption) conte
 	return ctx
 }
 
+// emulateScreen applies the size, touch support and color scheme of s to the open page.
 func emulateScreen(t *testing.T, ctx context.Context, s Screen) {
 	t.Helper()
 	scheme := "light"
@@ -177,6 +189,7 @@ func commandAction[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chro
 	})
 }
 
+// findBrowser returns the path of a browser. If there is none, it ends the test as Open describes.
 func findBrowser(t *testing.T) string {
 	t.Helper()
 	for _, name := range browserNames {

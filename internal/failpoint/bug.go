@@ -19,6 +19,7 @@ import (
 const BugDir = "cluster/simtest/bugs"
 
 var (
+	// bugFile matches the name of a bug file, and captures the name of the bug.
 	bugFile = regexp.MustCompile(`^([a-z0-9]+(?:-[a-z0-9]+)*)[.]txt$`)
 	// bugField matches the description lines that precede a bug's first section.
 	bugField = regexp.MustCompile(`^[a-z]+: `)
@@ -51,13 +52,18 @@ type hunk struct {
 	// firstChangedLine is the line of the first added line or, if there is none, of the first
 	// removed one. Compiler errors are reported relative to it.
 	firstChangedLine int
-	// before and after are the context around the lines that the bug removes. All three must be
-	// consecutive in the source, ignoring indentation, comments and blank lines.
-	before, removed, after []string
+	// before is the context that precedes the change. The lines of before, removed and after must
+	// be consecutive in the source, ignoring indentation, comments and blank lines.
+	before []string
+	// removed holds the lines that the bug skips.
+	removed []string
+	// after is the context that follows the change.
+	after []string
 	// added holds the lines that the bug inserts directly after the removed lines.
 	added []string
 }
 
+// errorf returns an error that refers to a line of the bug file.
 func (h *hunk) errorf(line int, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %s", h.bugPath, line, fmt.Sprintf(format, args...))
 }
@@ -70,7 +76,8 @@ func readBugs(root string) (map[string][]*hunk, error) {
 	}
 	bySource := map[string][]*hunk{}
 	for _, e := range entries {
-		file, name := path.Join(BugDir, e.Name()), bugFile.FindStringSubmatch(e.Name())
+		file := path.Join(BugDir, e.Name())
+		name := bugFile.FindStringSubmatch(e.Name())
 		if name == nil {
 			return nil, fmt.Errorf(
 				"%s: invalid bug file name: want NAME.txt, with lowercase letters, digits and hyphens", file)
@@ -96,7 +103,9 @@ func parseBug(name, file, text string) (changes []*hunk, err error) {
 	for i, line := range strings.Split(text, "\n") {
 		switch {
 		case len(changes) == 0 && bugField.MatchString(line):
+			// The description is for the simulation runner.
 		case line != "" && !strings.ContainsAny(line[:1], " \t+-"):
+			// A line without a diff prefix is a path, which starts a section.
 			c = &hunk{
 				point:      bugPoint(name, len(changes)+1),
 				bugPath:    file,
@@ -127,12 +136,18 @@ func parseBug(name, file, text string) (changes []*hunk, err error) {
 
 // addLine appends a line to the section.
 func (h *hunk) addLine(line string, number int) error {
-	kind, code := ' ', line
+	kind := ' '
+	code := line
 	if strings.HasPrefix(line, "+") || strings.HasPrefix(line, "-") {
-		kind, code = rune(line[0]), line[1:]
+		kind = rune(line[0])
+		code = line[1:]
 	}
+
+	// A section is context, removed lines, added lines and more context, in that order.
+	changeAfterContext := kind != ' ' && len(h.after) > 0
+	removalAfterAddition := kind == '-' && len(h.added) > 0
 	switch {
-	case kind != ' ' && len(h.after) > 0, kind == '-' && len(h.added) > 0:
+	case changeAfterContext || removalAfterAddition:
 		return h.errorf(number, "second change in one section: start a new section with the line %s", h.sourcePath)
 	case kind == '+':
 		if len(h.added) == 0 {
@@ -157,10 +172,15 @@ func (h *hunk) validate() error {
 	if len(h.removed)+len(h.added) == 0 {
 		return h.errorf(h.line, "section has no change: prefix added lines with + and removed lines with -")
 	}
-	h.before, h.removed, h.after = codeLines(h.before), codeLines(h.removed), codeLines(h.after)
+	h.before = codeLines(h.before)
+	h.removed = codeLines(h.removed)
+	h.after = codeLines(h.after)
 	if len(h.before)+len(h.removed)+len(h.after) == 0 {
 		return h.errorf(h.line, "section has no context: add the source line before or after the change")
 	}
+
+	// Parse the added lines as a function body. The line directive attributes errors to the bug
+	// file.
 	body := fmt.Sprintf("package p\nfunc _() {\n//line %s:%d\n%s\n}",
 		h.bugPath, h.firstChangedLine, strings.Join(h.added, "\n"))
 	_, err := parser.ParseFile(token.NewFileSet(), "", body, parser.SkipObjectResolution)

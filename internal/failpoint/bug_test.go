@@ -127,7 +127,11 @@ func TestBuildRejectsInvalidBugFiles(t *testing.T) {
 		"main.go\n+	return\n func main() {\n":         `:1: expected declaration`,
 		"main.go\n 	return sum\n+	sum = = 1\n":        `wrong.txt:3: expected operand`,
 	} {
-		root := writeModule(t, map[string]string{"main.go": sampleMain, "main_test.go": "package main\n", BugDir + "/wrong.txt": text})
+		root := writeModule(t, map[string]string{
+			"main.go":             sampleMain,
+			"main_test.go":        "package main\n",
+			BugDir + "/wrong.txt": text,
+		})
 		_, _, err := Build(root, t.TempDir())
 		require.ErrorContains(t, err, BugDir+"/wrong.txt", text)
 		require.ErrorContains(t, err, want, text)

@@ -2,7 +2,6 @@ package failpoint
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -31,25 +30,34 @@ func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, er
 			err = fmt.Errorf("plant bugs: %w", err)
 		}
 	}()
-	root, rootErr := filepath.Abs(moduleRoot)
-	cacheDir, cacheErr := filepath.Abs(cacheDir)
-	bySource, err := readBugs(root)
-	if err := cmp.Or(rootErr, cacheErr, err); err != nil {
+	root, err := filepath.Abs(moduleRoot)
+	if err != nil {
 		return "", nil, err
 	}
+	cacheDir, err = filepath.Abs(cacheDir)
+	if err != nil {
+		return "", nil, err
+	}
+	bySource, err := readBugs(root)
+	if err != nil {
+		return "", nil, err
+	}
+
 	o := overlay{Replace: map[string]string{}}
 	for _, source := range slices.Sorted(maps.Keys(bySource)) {
 		changes := bySource[source]
 		file := filepath.Join(root, filepath.FromSlash(source))
 		text, err := os.ReadFile(file)
-		if errors.Is(err, fs.ErrNotExist) || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
+		isSource := strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go")
+		if errors.Is(err, fs.ErrNotExist) || !isSource {
 			c := changes[0]
 			err = c.errorf(c.line, "%s is not a non-test Go file: use a path relative to the module root", source)
 		}
 		if err != nil {
 			return "", nil, err
 		}
-		if text, err = plant(root, file, text, changes); err != nil {
+		text, err = plant(root, file, text, changes)
+		if err != nil {
 			return "", nil, err
 		}
 		o.Replace[file], err = writeCached(cacheDir, filepath.Base(file), text)
@@ -82,7 +90,8 @@ func writeCached(cacheDir, name string, text []byte) (string, error) {
 		return "", err
 	}
 	_, err = temp.Write(text)
-	if err = errors.Join(err, temp.Close()); err == nil {
+	err = errors.Join(err, temp.Close())
+	if err == nil {
 		err = os.Rename(temp.Name(), file)
 	}
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 func plant(root, file string, text []byte, changes []*hunk) ([]byte, error) {
 	lines := strings.SplitAfter(string(text), "\n")
 	// Both slices are indexed by the source line that the inserted text precedes.
-	inserts, labels := make([]string, len(lines)+1), make([]string, len(lines)+1)
+	inserts := make([]string, len(lines)+1)
+	labels := make([]string, len(lines)+1)
 	clause := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "package ") })
 	inserts[clause+1] = "import bug_gofail \"go.etcd.io/gofail/runtime\"\n"
 	var declarations string
@@ -29,6 +30,7 @@ func plant(root, file string, text []byte, changes []*hunk) ([]byte, error) {
 		}
 		declarations += fmt.Sprintf("\nvar %s = bug_gofail.NewFailpoint(%[1]q)\n", c.point)
 	}
+
 	var planted []byte
 	for i, line := range lines {
 		if added := labels[i] + inserts[i]; added != "" {
@@ -44,13 +46,16 @@ func plant(root, file string, text []byte, changes []*hunk) ([]byte, error) {
 // find returns the index of the source line before which the change is inserted and, if the change
 // removes lines, the index of the line after them.
 func (h *hunk) find(lines []string) (from, to int, err error) {
+	// Match against the code lines only. numbers[i] is the index in lines of code[i].
 	var code []string
 	var numbers []int
 	for i, line := range lines {
-		if counts := codeLines([]string{line}); counts != nil {
-			code, numbers = append(code, counts...), append(numbers, i)
+		if trimmed := codeLines([]string{line}); trimmed != nil {
+			code = append(code, trimmed...)
+			numbers = append(numbers, i)
 		}
 	}
+
 	want := slices.Concat(h.before, h.removed, h.after)
 	var found []int
 	for i := range len(code) - len(want) + 1 {
@@ -66,8 +71,10 @@ func (h *hunk) find(lines []string) (from, to int, err error) {
 		return 0, 0, h.errorf(h.line, "ambiguous context in %s (lines %d and %d): add more context lines",
 			h.sourcePath, numbers[found[0]]+1, numbers[found[1]]+1)
 	}
+
 	at := found[0] + len(h.before)
 	if len(h.before) == len(want) {
+		// There is only preceding context, so insert directly after it.
 		return numbers[at-1] + 1, 0, nil
 	}
 	if len(h.removed) > 0 {

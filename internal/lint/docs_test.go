@@ -19,7 +19,8 @@ func TestReadmeIsShort(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("README.md")
 	require.NoError(t, err)
-	require.LessOrEqual(t, len(strings.Fields(string(text))), readmeWordsMax, "words in README.md; move details to docs")
+	require.LessOrEqual(t, len(strings.Fields(string(text))), readmeWordsMax,
+		"words in README.md; move details to docs")
 }
 
 func TestDocsAreShort(t *testing.T) {

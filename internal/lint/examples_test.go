@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// storePackages are the store and its protocol, on which the examples must not depend. A user of the
-// harness should not have to link them.
+// storePackages are the store and its protocol, on which the examples must not depend. A user of
+// the harness should not have to link them.
 var storePackages = []string{"system", "pd", "raft", "internal/proto"}
 
 // TestExamplesDoNotImportStore checks that external modules can use the harness without the store.

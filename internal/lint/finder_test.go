@@ -32,8 +32,8 @@ const syncDirective = "//tidy:sync"
 type finder struct {
 	fset *token.FileSet
 	info *types.Info
-	// marked holds the lines that follow a mapOrderDirective directive. A line is removed when the directive
-	// is used.
+	// marked holds the lines that follow a mapOrderDirective directive. A line is removed when the
+	// directive is used.
 	marked map[int]bool
 	// sorted holds the uses of maps.Keys and similar functions whose result is sorted immediately.
 	sorted map[*ast.Ident]bool
@@ -63,7 +63,8 @@ func findViolations(fset *token.FileSet, info *types.Info, file *ast.File) []vio
 	})
 	for line := range f.marked {
 		pos := token.Position{Filename: fset.Position(file.Pos()).Filename, Line: line - 1}
-		f.found = append(f.found, violation{pos, mapOrderDirective + " above a line that does not iterate over a map: delete it"})
+		f.found = append(f.found,
+			violation{pos, mapOrderDirective + " above a line that does not iterate over a map: delete it"})
 	}
 	slices.SortStableFunc(f.found, func(a, b violation) int { return a.pos.Line - b.pos.Line })
 	return f.found
@@ -180,8 +181,8 @@ func calledName(call *ast.CallExpr) *ast.Ident {
 	return nil
 }
 
-// qualifiedName returns the package path and name of the package-level function that name refers to, or
-// "".
+// qualifiedName returns the package path and name of the package-level function that name refers
+// to, or "".
 func (f *finder) qualifiedName(name *ast.Ident) string {
 	function, ok := f.info.Uses[name].(*types.Func)
 	if !ok || function.Pkg() == nil || function.Signature().Recv() != nil {
@@ -190,8 +191,8 @@ func (f *finder) qualifiedName(name *ast.Ident) string {
 	return function.Pkg().Path() + "." + function.Name()
 }
 
-// TestFindViolations checks the finder itself, because a broken finder would make the repository look
-// clean.
+// TestFindViolations checks the finder itself, because a broken finder would make the repository
+// look clean.
 func TestFindViolations(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -207,21 +208,45 @@ func TestFindViolations(t *testing.T) {
 		{"deadline", `import "context"; var _, _ = context.WithTimeout(nil, 0)`, []string{"context.WithTimeout"}},
 		{"lock", `import "sync"; var _ sync.Mutex`, []string{"import of sync:"}},
 		{"lock with a directive", "import \"sync\" //tidy:sync Pebble calls back\nvar _ sync.Mutex", nil},
-		{"sync directive on another import", "import \"time\" //tidy:sync old\nvar _ time.Time", []string{syncDirective + " on an import"}},
-		{"sync directive without a reason", "import \"sync\" //tidy:sync\nvar _ sync.Mutex", []string{syncDirective + " without"}},
+		{
+			"sync directive on another import",
+			"import \"time\" //tidy:sync old\nvar _ time.Time",
+			[]string{syncDirective + " on an import"},
+		},
+		{
+			"sync directive without a reason",
+			"import \"sync\" //tidy:sync\nvar _ sync.Mutex",
+			[]string{syncDirective + " without"},
+		},
 		{"global randomness", `import "math/rand/v2"; var _ = rand.IntN(2)`, []string{"math/rand/v2.IntN"}},
 		{"generic global randomness", `import "math/rand/v2"; var _ = rand.N[int](2)`, []string{"math/rand/v2.N"}},
 		{"seeded randomness", `import "math/rand/v2"; var _ = rand.New(rand.NewPCG(1, 2)).IntN(2)`, nil},
 		{"goroutine", `func f() { go f() }`, []string{"go statement"}},
 		{"channel", `func f(c chan int) { c <- 1; <-c }`, []string{"channel type", "send", "receive"}},
-		{"loop over a channel", `var c chan int; func f() { for range c {} }`, []string{"channel type", "loop over a channel"}},
+		{
+			"loop over a channel",
+			`var c chan int; func f() { for range c {} }`,
+			[]string{"channel type", "loop over a channel"},
+		},
 		{"select", `func f() { select {} }`, []string{"select"}},
 		{"loop over a map", `type m map[int]int; func f(x m) { for range x {} }`, []string{"map iteration order"}},
 		{"loop over a slice", `func f(x []int) { for range x {} }`, nil},
-		{"map loop with a directive", "func f(x map[int]int) (n int) {\n//tidy:maporder a sum\nfor _, v := range x { n += v }; return }", nil},
-		{"map directive without a reason", "func f(x map[int]int) {\n//tidy:maporder\nfor range x {}}", []string{mapOrderDirective + " without"}},
+		{
+			"map loop with a directive",
+			"func f(x map[int]int) (n int) {\n//tidy:maporder a sum\nfor _, v := range x { n += v }; return }",
+			nil,
+		},
+		{
+			"map directive without a reason",
+			"func f(x map[int]int) {\n//tidy:maporder\nfor range x {}}",
+			[]string{mapOrderDirective + " without"},
+		},
 		{"unused map directive", "//tidy:maporder old\nvar _ int", []string{mapOrderDirective + " above"}},
-		{"keys", `import ("maps"; "slices"); var _ = slices.Collect(maps.Keys(map[int]int{}))`, []string{"map iteration order"}},
+		{
+			"keys",
+			`import ("maps"; "slices"); var _ = slices.Collect(maps.Keys(map[int]int{}))`,
+			[]string{"map iteration order"},
+		},
 		{"sorted keys", `import ("maps"; "slices"); var _ = slices.Sorted(maps.Keys(map[int]int{}))`, nil},
 	}
 	fset := token.NewFileSet()
@@ -234,7 +259,8 @@ func TestFindViolations(t *testing.T) {
 		found := findViolations(fset, info, file)
 		require.Len(t, found, len(test.want), "%s: %v", test.name, found)
 		for i, want := range test.want {
-			require.True(t, strings.HasPrefix(found[i].text, want), "%s: found %q, want %q", test.name, found[i].text, want)
+			require.True(t, strings.HasPrefix(found[i].text, want), "%s: found %q, want %q", test.name, found[i].text,
+				want)
 		}
 	}
 }

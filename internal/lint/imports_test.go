@@ -21,17 +21,26 @@ var layers = []struct {
 	{"internal", []string{"world"}, "storage, messages and events depend on neither the store nor the harness"},
 	{"raft", []string{"world", "internal"}, "a Raft group depends on its log, not on the store"},
 	{"pd", []string{"world", "internal", "raft"}, "PD reaches stores by messages only"},
-	{"system", []string{"world", "internal", "raft"}, "a store reaches PD by messages only, and does not depend on test code"},
+	{
+		"system",
+		[]string{"world", "internal", "raft"},
+		"a store reaches PD by messages only, and does not depend on test code",
+	},
 	{"nemesis", []string{"world"}, "faults apply to any system"},
 	{"checker", []string{"world", "internal"}, "histories come from any system"},
 	{"workloads", []string{"world", "checker"}, "workloads run against any system"},
 	{"harness", []string{"world", "nemesis", "checker", "workloads"}, "the harness does not depend on the store"},
 	{"cluster", []string{"world", "internal", "raft", "pd", "system", "nemesis", "checker", "workloads", "harness"},
 		"this is the only layer that combines the store and the harness"},
-	{"cmd", []string{"world", "internal", "pd", "system", "checker", "harness", "cluster"}, "commands only parse flags and print"},
+	{
+		"cmd",
+		[]string{"world", "internal", "pd", "system", "checker", "harness", "cluster"},
+		"commands only parse flags and print",
+	},
 }
 
-// restrictedLibraries restricts third-party libraries to specific packages. It also applies to tests.
+// restrictedLibraries restricts third-party libraries to specific packages. It also applies to
+// tests.
 var restrictedLibraries = []struct {
 	library string
 	only    []string
@@ -110,7 +119,8 @@ func TestOrdealDoesNotImportAdapters(t *testing.T) {
 			for _, imported := range importPaths(file) {
 				name, inModule := strings.CutPrefix(imported, module+"/")
 				if inModule && matches("harness/adapters/...", name) {
-					t.Errorf("%s imports %s and is part of cmd/ordeal: move the code to cmd/ordeal-test", file.path, name)
+					t.Errorf("%s imports %s and is part of cmd/ordeal: move the code to cmd/ordeal-test", file.path,
+						name)
 				} else if inModule && !slices.Contains(reached, name) {
 					reached = append(reached, name)
 				}

@@ -108,7 +108,8 @@ func loadRepository(root fs.FS) (repository, error) {
 		if path.Ext(name) != ".go" || strings.Contains("/"+name, "/testdata/") {
 			continue
 		}
-		syntax, err := parser.ParseFile(repo.fset, name, repo.texts[name], parser.ParseComments|parser.SkipObjectResolution)
+		syntax, err := parser.ParseFile(repo.fset, name, repo.texts[name],
+			parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return repository{}, err
 		}
@@ -182,8 +183,8 @@ func TestPackageDocs(t *testing.T) {
 	}
 }
 
-// todoPattern matches notes about unfinished work, which must reference an issue. The pattern is split
-// so that it does not match itself.
+// todoPattern matches notes about unfinished work, which must reference an issue. The pattern is
+// split so that it does not match itself.
 var todoPattern = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME)\b(\(#\d+\))?`)
 
 func TestTodosReferenceAnIssue(t *testing.T) {
@@ -193,7 +194,8 @@ func TestTodosReferenceAnIssue(t *testing.T) {
 		for number, line := range strings.Split(string(repo.texts[name]), "\n") {
 			for _, match := range todoPattern.FindAllStringSubmatch(line, -1) {
 				if match[2] == "" {
-					t.Errorf("%s:%d: %s without an issue: resolve it, or write %s(#N)", name, number+1, match[1], match[1])
+					t.Errorf("%s:%d: %s without an issue: resolve it, or write %s(#N)", name, number+1, match[1],
+						match[1])
 				}
 			}
 		}

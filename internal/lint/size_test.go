@@ -14,8 +14,8 @@ const (
 	functionLinesMax = 70
 )
 
-// lengthExceptions is a ratchet of known violations and their lengths, which may only decrease. Keys are
-// "path" for a file, and "path:Function" or "path:Type.Method" for a function.
+// lengthExceptions is a ratchet of known violations and their lengths, which may only decrease.
+// Keys are "path" for a file, and "path:Function" or "path:Type.Method" for a function.
 var lengthExceptions = map[string]int{}
 
 // countLines returns the number of lines in source that are not comments.
@@ -53,7 +53,9 @@ func TestLengths(t *testing.T) {
 		check(file.path, countLines(file.source), fileLinesMax)
 		for _, declaration := range file.syntax.Decls {
 			if function, ok := declaration.(*ast.FuncDecl); ok {
-				lines := countLines(file.source[repo.fset.Position(function.Pos()).Offset:repo.fset.Position(function.End()).Offset])
+				start := repo.fset.Position(function.Pos()).Offset
+				end := repo.fset.Position(function.End()).Offset
+				lines := countLines(file.source[start:end])
 				check(file.path+":"+functionName(function), lines, functionLinesMax)
 			}
 		}

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// storeComponents maps each component of store.Store to its files, as path.Match patterns. Other files
-// may use a component's fields only to initialize it, so that all changes to its state are in one
-// place.
+// storeComponents maps each component of store.Store to its files, as path.Match patterns. Other
+// files may use a component's fields only to initialize it, so that all changes to its state are in
+// one place.
 var storeComponents = map[string][]string{
 	"applier":     {"apply.go", "overlay.go"},
 	"hashes":      {"integrity.go"},

@@ -29,8 +29,8 @@ func TestTutorialPatchApplies(t *testing.T) {
 }
 
 // TestTutorial follows docs/tutorial.md in a copy of the repository. Each line of an sh block is a
-// command, which must succeed unless it ends in "# exits with 1". A diff block lists lines to delete
-// from tutorialSource.
+// command, which must succeed unless it ends in "# exits with 1". A diff block lists lines to
+// delete from tutorialSource.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	testutil.OnlyLong(t)

@@ -12,8 +12,10 @@ import (
 type difference struct {
 	// path leads from the root to the value, such as ".peers[7].applied.Index".
 	path string
-	// live and loaded describe the value in the node and in its twin.
-	live, loaded string
+	// live describes the value in the node.
+	live string
+	// loaded describes the value in its twin.
+	loaded string
 	// id is the outermost numeric map key on the path, which is usually a region ID, or 0.
 	id uint64
 }
@@ -38,9 +40,11 @@ func (c comparer) compare(a, b reflect.Value, tag string) (all []difference) {
 		}
 	case reflect.Struct:
 		for _, f := range fieldsOf(a.Type()) {
-			if f.tag != "volatile" && strings.TrimPrefix(tag, "volatile=") != f.name {
-				all = appendUnder(all, ".%s", f.name, c.compare(a.Field(f.index), b.Field(f.index), cmp.Or(f.tag, tag)))
+			if f.tag == "volatile" || strings.TrimPrefix(tag, "volatile=") == f.name {
+				continue
 			}
+			found := c.compare(a.Field(f.index), b.Field(f.index), cmp.Or(f.tag, tag))
+			all = appendUnder(all, ".%s", f.name, found)
 		}
 	case reflect.Slice, reflect.Array:
 		return c.compareLists(a, b, tag)
@@ -79,7 +83,13 @@ func (c comparer) compareLists(a, b reflect.Value, tag string) (all []difference
 	return all
 }
 
-var presence = map[bool]string{true: "present", false: "absent"}
+// presence describes the result of a map lookup.
+func presence(v reflect.Value) string {
+	if v.IsValid() {
+		return "present"
+	}
+	return "absent"
+}
 
 // compareMaps compares two maps in key order, so that the first difference is deterministic.
 func (c comparer) compareMaps(a, b reflect.Value, tag string) (all []difference) {
@@ -90,10 +100,13 @@ func (c comparer) compareMaps(a, b reflect.Value, tag string) (all []difference)
 		if x, y := a.MapIndex(k), b.MapIndex(k); x.IsValid() && y.IsValid() {
 			found = c.compare(x, y, tag)
 		} else {
-			found = differ("%s", presence[x.IsValid()], presence[y.IsValid()])
+			found = differ("%s", presence(x), presence(y))
 		}
-		for i := 0; i < len(found) && k.CanUint(); i++ {
-			found[i].id = k.Uint()
+		if k.CanUint() {
+			// This overwrites the keys of inner maps, so the outermost key remains.
+			for i := range found {
+				found[i].id = k.Uint()
+			}
 		}
 		all = appendUnder(all, "[%v]", k, found)
 	}

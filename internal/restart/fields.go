@@ -38,7 +38,8 @@ func fieldsOf(t reflect.Type) (all []field) {
 		if !isMessage {
 			x.qualified = t.Name() + "." + f.Name
 		}
-		if x.tag != "external" && f.Type.Kind() != reflect.Func && (f.IsExported() || !isMessage) {
+		isInternal := isMessage && !f.IsExported()
+		if x.tag != "external" && f.Type.Kind() != reflect.Func && !isInternal {
 			all = append(all, x)
 		}
 	}

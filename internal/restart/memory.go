@@ -14,9 +14,14 @@ import (
 // message that holds the two bounds of a key range.
 const recordBytesMax = 2*region.MaxKeySize + 1<<10
 
-// usage is the memory that is reachable through a field, summed over all instances of its struct:
-// the number of elements in its slices and maps, and their size. Spare capacity is not counted.
-type usage struct{ elements, bytes int }
+// usage is the memory that is reachable through a field, summed over all instances of its struct.
+// Spare capacity is not counted.
+type usage struct {
+	// elements is the number of elements in the field's slices and maps.
+	elements int
+	// bytes is their total size.
+	bytes int
+}
 
 // meter measures the memory that is reachable from a node.
 type meter struct {
@@ -30,6 +35,7 @@ type meter struct {
 	views int
 }
 
+// measure returns the memory that is reachable from root, by field.
 func measure(root any, limits map[string]int) *meter {
 	m := &meter{limits: limits, seen: map[uintptr]bool{}, byField: map[string]usage{}}
 	m.walk(reflect.ValueOf(root), "", false)
@@ -93,19 +99,22 @@ func (m *meter) charge(owner string, elements, bytes int, nested bool) {
 // elements that Limits allows. Every open view must also be reachable, because an open view
 // prevents the engine from reclaiming overwritten data.
 func (t *Twin) Leak(nodes int) (leak string) {
-	live, loaded := measure(t.Live, t.Limits), measure(t.Loaded, t.Limits)
+	live := measure(t.Live, t.Limits)
+	loaded := measure(t.Loaded, t.Limits)
 	if open := t.Disk.OpenViews(); open > live.views {
 		return fmt.Sprintf("%d engine views are open, but only %d are in use", open, live.views)
 	}
 	largest := 0
 	for _, name := range slices.Sorted(maps.Keys(live.byField)) {
-		is, base := live.byField[name], loaded.byField[name]
+		used := live.byField[name]
+		base := loaded.byField[name]
 		limit := t.Members + 2*nodes + t.Limits[name]
-		most := usage{base.elements + limit, base.bytes + limit*recordBytesMax}
-		if (is.elements > most.elements || is.bytes > most.bytes) && is.bytes >= largest {
-			largest = is.bytes
+		allowed := usage{elements: base.elements + limit, bytes: base.bytes + limit*recordBytesMax}
+		exceeds := used.elements > allowed.elements || used.bytes > allowed.bytes
+		if exceeds && used.bytes >= largest {
+			largest = used.bytes
 			leak = fmt.Sprintf("%s holds %d bytes in %d elements, but at most %d bytes in %d elements are needed",
-				name, is.bytes, is.elements, most.bytes, most.elements)
+				name, used.bytes, used.elements, allowed.bytes, allowed.elements)
 		}
 	}
 	return leak

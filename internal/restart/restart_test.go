@@ -26,7 +26,11 @@ type node struct {
 type record struct{ steps []int }
 
 func newNode() *node {
-	n := &node{regions: map[uint64]*metapb.Region{7: {Id: 7}}, index: new(btree.Map[uint64, string]), voters: []uint64{1, 2}}
+	n := &node{
+		regions: map[uint64]*metapb.Region{7: {Id: 7}},
+		index:   new(btree.Map[uint64, string]),
+		voters:  []uint64{1, 2},
+	}
 	n.self = n
 	n.index.Set(1, "a")
 	return n
@@ -76,7 +80,8 @@ func TestDiff(t *testing.T) {
 func TestStray(t *testing.T) {
 	t.Parallel()
 	eng := openDisk(t)
-	put(eng, engine.HardStateKey(3), engine.RaftLogKey(7, 5), engine.ApplyStateKey(7), engine.SpoolKey(7, 0), engine.DataKey([]byte("k")))
+	put(eng, engine.HardStateKey(3), engine.RaftLogKey(7, 5), engine.ApplyStateKey(7), engine.SpoolKey(7, 0),
+		engine.DataKey([]byte("k")))
 	twin := &Twin{Disk: eng.Inert()}
 	put(twin.Disk, engine.StoreIdentKey()) // discarded
 	scan := func(start, end []byte, more bool) { twin.Disk.Scan(start, end, func(_, _ []byte) bool { return more }) }
@@ -97,7 +102,13 @@ func TestStray(t *testing.T) {
 func TestLeak(t *testing.T) {
 	t.Parallel()
 	eng, live := openDisk(t), newNode()
-	twin := &Twin{Live: live, Loaded: newNode(), Disk: eng.Inert(), Members: 3, Limits: map[string]int{"node.history": 10}}
+	twin := &Twin{
+		Live:    live,
+		Loaded:  newNode(),
+		Disk:    eng.Inert(),
+		Members: 3,
+		Limits:  map[string]int{"node.history": 10},
+	}
 	live.queue, live.history, live.shared = make([][]byte, 5), make([]record, 15), make([]int, 100)
 	live.history[0].steps, live.view = make([]int, 100), eng.View()
 	require.Empty(t, twin.Leak(1))

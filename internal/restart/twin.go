@@ -21,8 +21,10 @@ import (
 
 // Twin is a running node and an inert copy that was loaded from its disk.
 type Twin struct {
-	// Live and Loaded are pointers of the same type.
-	Live, Loaded any
+	// Live points to the running node.
+	Live any
+	// Loaded points to the copy, and has the same type as Live.
+	Loaded any
 	// Disk is the inert engine from which Loaded was read.
 	Disk *engine.Engine
 	// Members is the total number of members of the regions that the node knows.

@@ -17,6 +17,7 @@ func Fields(v any) map[string]string {
 	return fields
 }
 
+// addFields adds v, which is at path, to fields in the way that Fields describes.
 func addFields(fields map[string]string, path string, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:

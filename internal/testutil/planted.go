@@ -17,7 +17,11 @@ import (
 // in place of the correct expression. All mutations in a list are compiled into one test binary and
 // selected by an environment variable, so production code is unaffected. The type is an alias so
 // that literals can omit field names.
-type PlantedBug = struct{ File, Original, Planted string }
+type PlantedBug = struct {
+	File     string
+	Original string
+	Planted  string
+}
 
 // plantedBugEnv is the environment variable that selects the active mutation.
 const plantedBugEnv = "ORDEAL_PLANTED_MISTAKE"
@@ -46,7 +50,8 @@ func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) P
 	dir := t.TempDir()
 	here, err := os.Getwd()
 	require.NoError(t, err)
-	texts, replace := map[string]string{}, map[string]string{}
+
+	texts := map[string]string{} // the mutated sources, by relative path
 	for n, m := range bugs {
 		if texts[m.File] == "" {
 			source, err := os.ReadFile(m.File)
@@ -61,6 +66,9 @@ func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) P
 	for pkgDir, name := range packages {
 		texts[pkgDir+"planted_choice.go"] = fmt.Sprintf(selectorSource, name, plantedBugEnv)
 	}
+
+	// The overlay makes the compiler read the mutated copies in place of the originals.
+	replace := map[string]string{}
 	for file, text := range texts {
 		copied := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
 		require.NoError(t, os.WriteFile(copied, []byte(text), 0o600))
@@ -69,6 +77,7 @@ func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) P
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
+
 	program := filepath.Join(dir, "planted.test")
 	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay="+filepath.Join(dir, "overlay.json"),
 		"-o", program, ".")

@@ -87,8 +87,8 @@ Builds of version %[3]d would misread it. Undo the change, or add a version:
 		path, changes, version.Current, version.Current+1, freezeCommand)
 }
 
-// TestSupportedVersionsRemainReadable fails if this build lacks a field or an enum value that one of
-// its older versions may have stored.
+// TestSupportedVersionsRemainReadable fails if this build lacks a field or an enum value that one
+// of its older versions may have stored.
 func TestSupportedVersionsRemainReadable(t *testing.T) {
 	t.Parallel()
 	messages := describeMessages(storedMessages(t))

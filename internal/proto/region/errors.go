@@ -63,7 +63,10 @@ func KeyNotInRegion(key []byte, r *metapb.Region) *errorpb.Error {
 	return &errorpb.Error{
 		Message: fmt.Sprintf("key %s is not in %s", FormatKey(key), Format(r)),
 		KeyNotInRegion: &errorpb.KeyNotInRegion{
-			Key: key, RegionId: r.GetId(), StartKey: r.GetStartKey(), EndKey: r.GetEndKey(),
+			Key:      key,
+			RegionId: r.GetId(),
+			StartKey: r.GetStartKey(),
+			EndKey:   r.GetEndKey(),
 		},
 	}
 }

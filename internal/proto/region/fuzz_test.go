@@ -55,7 +55,8 @@ func FuzzKeys(f *testing.F) {
 			}
 			require.True(t, Overlaps(boundaries[i], boundaries[i+1], start, end))
 			for j := range i {
-				require.False(t, Overlaps(boundaries[j], boundaries[j+1], boundaries[i], boundaries[i+1]), "parts %d and %d of %q", j, i, boundaries)
+				require.False(t, Overlaps(boundaries[j], boundaries[j+1], boundaries[i], boundaries[i+1]),
+					"parts %d and %d of %q", j, i, boundaries)
 			}
 			require.Equal(t, i == len(boundaries)-2, EndsIn(part, end), "the last keys are in the last part")
 		}

@@ -43,8 +43,11 @@ const (
 	SplitKeysMax = 64
 )
 
-// Compile-time check that the largest batch, with some overhead per key, fits in an entry.
-const _ = uint(RaftEntrySizeMax - (BatchBytesMax + BatchKeysMax*32))
+// keyOverheadBytes is the allowance for the encoding of each key of a batch.
+const keyOverheadBytes = 32
+
+// Compile-time check that the largest batch fits in an entry.
+const _ = uint(RaftEntrySizeMax - (BatchBytesMax + BatchKeysMax*keyOverheadBytes))
 
 // Compile-time check that the largest operation (key, value and expected value) fits in an entry.
 const _ = uint(RaftEntrySizeMax - (MaxKeySize + 2*MaxValueSize))

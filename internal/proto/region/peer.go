@@ -35,9 +35,9 @@ func RemovePeer(r *metapb.Region, storeID uint64) *metapb.Peer {
 // IsJoint reports whether r is in a joint configuration, in which decisions need a majority of both
 // the old and the new voters. Such a region always has an incoming or demoting voter.
 func IsJoint(r *metapb.Region) bool {
-	return xslices.Find(r.GetPeers(), func(p *metapb.Peer) bool {
+	return slices.ContainsFunc(r.GetPeers(), func(p *metapb.Peer) bool {
 		return p.GetRole() == metapb.PeerRole_IncomingVoter || p.GetRole() == metapb.PeerRole_DemotingVoter
-	}) != nil
+	})
 }
 
 // IsVoter reports whether p is a voter or, in a joint configuration, will be one after the
@@ -88,9 +88,11 @@ const formatKeyMax = 64
 // FormatKey formats a key for display. It quotes keys that contain anything other than letters,
 // digits and _-./: and truncates keys after 64 bytes, appending the full length.
 func FormatKey(key []byte) string {
-	shown, cut := key, ""
+	shown := key
+	cut := ""
 	if len(key) > formatKeyMax {
-		shown, cut = key[:formatKeyMax], fmt.Sprintf("..(%d B)", len(key))
+		shown = key[:formatKeyMax]
+		cut = fmt.Sprintf("..(%d B)", len(key))
 	}
 	if slices.ContainsFunc(shown, needsQuoting) {
 		return strconv.QuoteToASCII(string(shown)) + cut

@@ -56,8 +56,10 @@ func PrevKey(end []byte) []byte {
 	}
 	last := len(end) - 1
 	if end[last] == 0 {
+		// No key lies between k and k+"\x00".
 		return end[:last:last]
 	}
+	// Decrement the last byte, and pad the key with 0xff to the maximum size.
 	key := bytes.Repeat([]byte{0xff}, MaxKeySize)
 	copy(key, end)
 	key[last]--

@@ -46,8 +46,8 @@ func RejectUnimplemented(call *tikvpb.BatchCommandsRequest_Request) *tikvpb.Batc
 	// This build's schema lacks the call, so its number is that of the first unknown field.
 	number, _, _ := protowire.ConsumeTag(call.ProtoReflect().GetUnknown())
 	kind, known := unimplemented[number]
-	why := fmt.Sprintf("Ordeal does not implement %s; see docs/wire.md",
-		cmp.Or(kind.name, fmt.Sprintf("call %d of BatchCommands", number)))
+	name := cmp.Or(kind.name, fmt.Sprintf("call %d of BatchCommands", number))
+	why := fmt.Sprintf("Ordeal does not implement %s; see docs/wire.md", name)
 	switch {
 	case !known: // its response may have no other error field
 		return batchResponse(number, regionErrorField, Marshal(region.Invalid(0, why)))
@@ -73,7 +73,9 @@ func RejectBatchCall(
 func batchResponse(number, field protowire.Number, value []byte) *tikvpb.BatchCommandsResponse_Response {
 	resp := &tikvpb.BatchCommandsResponse_Response{}
 	if number >= protowire.MinValidNumber { // otherwise the request is empty
-		body := protowire.AppendBytes(protowire.AppendTag(nil, field, protowire.BytesType), value)
+		// The schema lacks the response too, so encode it by hand as an unknown field.
+		body := protowire.AppendTag(nil, field, protowire.BytesType)
+		body = protowire.AppendBytes(body, value)
 		tag := protowire.AppendTag(nil, number, protowire.BytesType)
 		resp.ProtoReflect().SetUnknown(protowire.AppendBytes(tag, body))
 	}

@@ -26,8 +26,11 @@ type Call interface {
 type Kind struct {
 	// Method is the name of the gRPC method in the service tikvpb.Tikv. It is empty for admin
 	// requests, which gRPC does not carry.
-	Method         string
-	Call, Response protoreflect.MessageType
+	Method string
+	// Call is the type of the request.
+	Call protoreflect.MessageType
+	// Response is the type of its response.
+	Response protoreflect.MessageType
 }
 
 // Kinds lists the kinds of calls: admin requests, and the unary methods in tikvpb.proto.
@@ -82,12 +85,15 @@ func Context(req *ordealpb.Request) *kvrpcpb.Context {
 func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
 	resp := KindOf(call).Response.New()
 	fields := resp.Descriptor().Fields()
-	if f := fields.ByName("error"); f != nil && f.Kind() == protoreflect.StringKind {
-		resp.Set(f, protoreflect.ValueOfString(invalid))
-	} else if f := fields.ByName("errors"); f != nil && invalid != "" {
+	errorField := fields.ByName("error")
+	keyErrorsField := fields.ByName("errors")
+	switch {
+	case errorField != nil && errorField.Kind() == protoreflect.StringKind:
+		resp.Set(errorField, protoreflect.ValueOfString(invalid))
+	case keyErrorsField != nil && invalid != "":
 		refusal := &kvrpcpb.KeyError{Abort: Refused + invalid}
-		resp.Mutable(f).List().Append(protoreflect.ValueOfMessage(refusal.ProtoReflect()))
-	} else if invalid != "" {
+		resp.Mutable(keyErrorsField).List().Append(protoreflect.ValueOfMessage(refusal.ProtoReflect()))
+	case invalid != "":
 		err = region.Invalid(call.GetContext().GetRegionId(), invalid)
 	}
 	if err != nil {

@@ -31,8 +31,10 @@ func Inner(envelope proto.Message) proto.Message {
 // Wrap puts inner into the first field of its type in an empty envelope, and returns the envelope.
 // It panics if there is no such field.
 func Wrap[M proto.Message](envelope M, inner proto.Message) M {
-	m, in := envelope.ProtoReflect(), inner.ProtoReflect()
-	fields, kind := m.Descriptor().Oneofs().Get(0).Fields(), in.Descriptor()
+	m := envelope.ProtoReflect()
+	in := inner.ProtoReflect()
+	fields := m.Descriptor().Oneofs().Get(0).Fields()
+	kind := in.Descriptor()
 	for i := range fields.Len() {
 		if f := fields.Get(i); f.Message() == kind {
 			m.Set(f, protoreflect.ValueOfMessage(in))

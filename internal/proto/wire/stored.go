@@ -9,7 +9,7 @@ import (
 )
 
 // A stateError reports that a node's own state, on its disk or in its Raft log, is invalid. Both
-// are checksummed, so the cause is a bug, another program or another build. The node cannot go on.
+// are checksummed, so the cause is a bug, another program or another build. The node must stop.
 type stateError struct{ error }
 
 // Unwrap returns the cause.
@@ -33,7 +33,8 @@ func MustDecode[T any, M interface {
 	proto.Message
 }](data []byte) M {
 	m := M(new(T))
-	Must(proto.Unmarshal(data, m), "decode %T", m)
+	err := proto.Unmarshal(data, m)
+	Must(err, "decode %T", m)
 	MustKnow(CheckKnown(m.ProtoReflect().Descriptor(), data))
 	return m
 }

@@ -61,6 +61,7 @@ func checkValue(f protoreflect.FieldDescriptor, wireType protowire.Type, value [
 	if kind == protoreflect.MessageKind {
 		return CheckKnown(f.Message(), value)
 	}
+	// The value is one enum number, or several if the field is packed.
 	for len(value) > 0 {
 		number, size := protowire.ConsumeVarint(value)
 		if size < 0 {
@@ -109,18 +110,21 @@ func dropUnknown(m protoreflect.Message) (replaced error) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if f.Message() == nil && f.Enum() == nil || !m.Has(f) {
+		mayHoldUnknown := f.Message() != nil || f.Enum() != nil
+		if !mayHoldUnknown || !m.Has(f) {
 			continue
 		}
 		if !f.IsList() {
 			reset := func(zero protoreflect.Value) { m.Set(f, zero) }
-			replaced = cmp.Or(replaced, dropFromValue(f, m.Get(f), reset))
+			err := dropFromValue(f, m.Get(f), reset)
+			replaced = cmp.Or(replaced, err)
 			continue
 		}
 		list := m.Get(f).List()
 		for j := range list.Len() {
 			reset := func(zero protoreflect.Value) { list.Set(j, zero) }
-			replaced = cmp.Or(replaced, dropFromValue(f, list.Get(j), reset))
+			err := dropFromValue(f, list.Get(j), reset)
+			replaced = cmp.Or(replaced, err)
 		}
 	}
 	return replaced
