@@ -76,7 +76,8 @@ func (m *Member) newerCheckpoint(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint
 	c := &m.checkpoints
 	if c.checkedIndex != m.rep.applied.Index {
 		c.checkedIndex = m.rep.applied.Index
-		if next := m.readCheckpoint(); c.current == nil || isWorthSaving(c.current, next) {
+		next := m.readCheckpoint()
+		if c.current == nil || isWorthSaving(c.current, next) {
 			c.current = next
 		}
 	}

@@ -39,6 +39,9 @@ func (r *replica) loadClusterID() {
 	r.clusterID = wire.MustDecode[metapb.Cluster](raw).GetId()
 }
 
+// initialClusterBits is the number of low bits of a generated ID that hold Config.InitialCluster.
+const initialClusterBits = 32
+
 // proposeClusterID proposes a cluster ID on a new leader if the group has none. The ID is derived
 // from the nonce, so it consumes no further randomness.
 func (r *replica) proposeClusterID() {
@@ -48,12 +51,13 @@ func (r *replica) proposeClusterID() {
 	// The nonce must not yield 0, which means that there is no ID.
 	id := max(r.nonce, 1)
 	if r.cfg.InitialCluster != 0 {
-		id = id<<32 | uint64(r.cfg.InitialCluster)
+		id = id<<initialClusterBits | uint64(r.cfg.InitialCluster)
 	}
 	w := &ordealpb.PDWrites{Writes: []*ordealpb.PDWrite{
 		{Key: engine.PDKey(keyClusterID), Value: binary.BigEndian.AppendUint64(nil, id)},
 	}}
-	if r.group.Propose(r.appliedSeq, wire.Marshal(w)) == nil {
+	// If the proposal is dropped, the next call retries.
+	if err := r.group.Propose(r.appliedSeq, wire.Marshal(w)); err == nil {
 		r.clusterIDProposalTerm = r.group.Term()
 	}
 }

@@ -9,8 +9,8 @@ import (
 var States coverage.Table
 
 var (
-	stateTookOver         = States.Declare("pd-leader-elected", "a new leader took over a bootstrapped cluster")
-	stateReserved         = States.Declare("pd-reserved", "the PD leader reserved more IDs or timestamps in the log")
+	stateLeaderElected    = States.Declare("pd-leader-elected", "a new leader took over a bootstrapped cluster")
+	stateBoundReserved    = States.Declare("pd-reserved", "the PD leader reserved more IDs or timestamps in the log")
 	stateOperatorCanceled = States.Declare("pd-operator-canceled", "an operator became stale or was replaced")
 )
 

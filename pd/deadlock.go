@@ -39,12 +39,15 @@ type waitEdge struct {
 // waitFor adds or removes a wait-for edge. If the new edge would close a cycle, waitFor returns the
 // cycle instead of adding the edge.
 func (m *Member) waitFor(req *ordealpb.WaitForRequest) *ordealpb.WaitForResponse {
-	w, e := &m.waits, req.GetEntry()
+	w := &m.waits
+	e := req.GetEntry()
 	w.sweep(m.now)
 	w.removeEdge(e)
 	if req.GetEnded() {
 		return &ordealpb.WaitForResponse{}
 	}
+
+	// The edge closes a cycle if the lock's holder already waits, transitively, for the waiter.
 	if path := w.findPath(e.GetWaitForTxn(), e.GetTxn(), m.now); path != nil {
 		return &ordealpb.WaitForResponse{Chain: append(path, e)}
 	}
@@ -75,10 +78,10 @@ func (w *waitForGraph) sweep(now world.Time) {
 	}
 }
 
-// filterEdges keeps only those edges of a waiting transaction for which stays returns true.
-func (w *waitForGraph) filterEdges(txn uint64, stays func(waitEdge) bool) {
+// filterEdges keeps only those edges of a waiting transaction for which keep returns true.
+func (w *waitForGraph) filterEdges(txn uint64, keep func(waitEdge) bool) {
 	before := len(w.edges[txn])
-	left := slices.DeleteFunc(w.edges[txn], func(x waitEdge) bool { return !stays(x) })
+	left := slices.DeleteFunc(w.edges[txn], func(x waitEdge) bool { return !keep(x) })
 	w.count -= before - len(left)
 	if len(left) > 0 {
 		w.edges[txn] = left
@@ -91,10 +94,10 @@ func (w *waitForGraph) filterEdges(txn uint64, stays func(waitEdge) bool) {
 func (w *waitForGraph) findPath(from, to uint64, now world.Time) []*kvrpcpb.WaitForEntry {
 	type step struct {
 		txn uint64
-		// by is the edge that led to this transaction, or nil for the first step.
-		by *kvrpcpb.WaitForEntry
-		// before is the index of the previous step.
-		before int
+		// edge is the edge that led to this transaction, or nil for the first step.
+		edge *kvrpcpb.WaitForEntry
+		// parent is the index of the previous step.
+		parent int
 	}
 	// Search breadth-first, so that the path is a shortest one. steps is the queue.
 	steps := []step{{txn: from}}
@@ -102,8 +105,8 @@ func (w *waitForGraph) findPath(from, to uint64, now world.Time) []*kvrpcpb.Wait
 	for i := 0; i < len(steps); i++ {
 		if steps[i].txn == to {
 			var path []*kvrpcpb.WaitForEntry
-			for ; steps[i].by != nil; i = steps[i].before {
-				path = append(path, steps[i].by)
+			for ; steps[i].edge != nil; i = steps[i].parent {
+				path = append(path, steps[i].edge)
 			}
 			slices.Reverse(path)
 			return path
@@ -111,7 +114,7 @@ func (w *waitForGraph) findPath(from, to uint64, now world.Time) []*kvrpcpb.Wait
 		for _, x := range w.edges[steps[i].txn] {
 			if next := x.GetWaitForTxn(); x.expiresAt > now && !seen[next] {
 				seen[next] = true
-				steps = append(steps, step{txn: next, by: x.WaitForEntry, before: i})
+				steps = append(steps, step{txn: next, edge: x.WaitForEntry, parent: i})
 			}
 		}
 	}

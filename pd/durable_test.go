@@ -30,7 +30,8 @@ func TestIDs(t *testing.T) {
 	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, allocID(allocCountMax+1))
 }
 
-// TestBootstrapIDsAreNotReused checks that IDs chosen by the bootstrapping store are never allocated.
+// TestBootstrapIDsAreNotReused checks that IDs chosen by the bootstrapping store are never
+// allocated.
 func TestBootstrapIDsAreNotReused(t *testing.T) {
 	t.Parallel()
 	for _, ids := range [][2]uint64{{50_000, 60_000}, {60_000, 50_000}, {1, 2}} {
@@ -46,8 +47,9 @@ func TestBootstrapIDsAreNotReused(t *testing.T) {
 	}
 }
 
-// TestResponsesWaitForEarlierWrites checks that a response waits for the writes of earlier steps. The
-// second step writes nothing, but allocates from a batch that the first step has not yet synced.
+// TestResponsesWaitForEarlierWrites checks that a response waits for the writes of earlier steps.
+// The second step writes nothing, but allocates from a batch that the first step has not yet
+// synced.
 func TestResponsesWaitForEarlierWrites(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
@@ -101,8 +103,8 @@ func TestHeldResponsesAreBounded(t *testing.T) {
 	require.Len(t, h.m.outbox.held, heldMax)
 }
 
-// TestAcknowledgedStateSurvivesCrashes checks that acknowledged ID allocations, store registrations and
-// bootstraps survive any crash, and that no ID is allocated twice.
+// TestAcknowledgedStateSurvivesCrashes checks that acknowledged ID allocations, store registrations
+// and bootstraps survive any crash, and that no ID is allocated twice.
 func TestAcknowledgedStateSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -233,7 +235,8 @@ func TestSnapshotIsBounded(t *testing.T) {
 		// 9000 regions with maximum-length keys take 70 MiB
 		batch := h.m.rep.eng.NewBatch()
 		for id := first; id < first+1000; id++ {
-			batch.Put(numberedKey(prefixRegion, id), marshal(&metapb.Region{Id: id, StartKey: make([]byte, 4<<10), EndKey: make([]byte, 4<<10)}))
+			batch.Put(numberedKey(prefixRegion, id),
+				marshal(&metapb.Region{Id: id, StartKey: make([]byte, 4<<10), EndKey: make([]byte, 4<<10)}))
 		}
 		h.m.rep.eng.Commit(batch)
 	}

@@ -30,14 +30,15 @@ type Events struct {
 	OperatorEnded event.Topic[OperatorEnded]
 }
 
-// OperatorStarted is published when an operator is accepted. Input is the input of the next
-// scheduling decision and is valid only during the callback. Running lists all operators, including
-// this one.
+// OperatorStarted is published when an operator is accepted.
 type OperatorStarted struct {
+	// Member is the PD leader that accepted the operator.
 	Member   world.NodeID
 	Operator *schedule.Operator
-	Input    schedule.Input
-	Running  []*schedule.Operator
+	// Input is the input of the next scheduling decision. It is valid only during the callback.
+	Input schedule.Input
+	// Running lists all operators, including this one.
+	Running []*schedule.Operator
 }
 
 // OperatorEnded is published when an operator finishes, expires or is canceled.
@@ -88,13 +89,20 @@ func (r *replica) publishReady(rd *raft.Ready) {
 	events := r.cfg.Events
 	if rd.Snapshot != nil {
 		events.SnapshotApplied.Publish(event.SnapshotApplied{
-			Store: r.id(), Region: groupRegion(r.members), Index: r.applied.Index, Term: r.applied.Term,
+			Store:  r.id(),
+			Region: groupRegion(r.members),
+			Index:  r.applied.Index,
+			Term:   r.applied.Term,
 		})
 	}
 	if events.Appended.HasSubscribers() {
 		for _, e := range rd.Appended {
 			events.Appended.Publish(event.Appended{
-				Store: r.id(), Region: GroupID, Index: e.GetIndex(), Term: e.GetTerm(), Hash: xxhash.Sum64(e.GetData()),
+				Store:  r.id(),
+				Region: GroupID,
+				Index:  e.GetIndex(),
+				Term:   e.GetTerm(),
+				Hash:   xxhash.Sum64(e.GetData()),
 			})
 		}
 	}
@@ -102,8 +110,13 @@ func (r *replica) publishReady(rd *raft.Ready) {
 		if events.ConfChangeProposed.HasSubscribers() && raft.IsConfChange(e) && r.group.IsLeader() {
 			w, _ := decodeEntry(e)
 			events.ConfChangeProposed.Publish(event.ConfChangeProposed{
-				Store: r.id(), Before: groupRegion(r.members), After: groupRegion(membersIn(w)),
-				Index: e.GetIndex(), Term: e.GetTerm(), Applied: r.applied.Index, PromoteLagMax: promoteLagMax,
+				Store:         r.id(),
+				Before:        groupRegion(r.members),
+				After:         groupRegion(membersIn(w)),
+				Index:         e.GetIndex(),
+				Term:          e.GetTerm(),
+				Applied:       r.applied.Index,
+				PromoteLagMax: promoteLagMax,
 			})
 		}
 	}

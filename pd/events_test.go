@@ -42,7 +42,11 @@ func TestMemberEvents(t *testing.T) {
 	d.mustChangeMembers(removeMember(leader))
 	require.Len(t, changes, 3, "want three changes: add learner, promote, remove")
 	require.Equal(t, event.LeaderTransferStarted{
-		Store: memberAddr(leader).Node, Region: GroupID, Term: term, Applied: transfers[0].Applied, Peer: transfers[0].Peer,
+		Store:   memberAddr(leader).Node,
+		Region:  GroupID,
+		Term:    term,
+		Applied: transfers[0].Applied,
+		Peer:    transfers[0].Peer,
 	}, transfers[0])
 	require.NotZero(t, transfers[0].Applied)
 }
@@ -53,7 +57,9 @@ func TestHeartbeatEvents(t *testing.T) {
 	t.Parallel()
 	events, heartbeats := &Events{}, 0
 	events.RegionHeartbeat.On(func(e event.RegionReported) { heartbeats++ })
-	events.RegionReported.On(func(e event.RegionReported) { t.Errorf("published as an event of PD's group: %v", e.Region) })
+	events.RegionReported.On(func(e event.RegionReported) {
+		t.Errorf("published as an event of PD's group: %v", e.Region)
+	})
 	h := newMemberHarness(t, func(c *Config) { c.Events = events })
 	h.bootstrapCluster(1)
 	h.call(heartbeat("r5000 [,) v2 c1 {s1:9000} leader=1 term=5"))

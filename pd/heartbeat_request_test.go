@@ -11,7 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// requestedHeartbeats returns, by store, the regions whose heartbeats were requested since the last call.
+// requestedHeartbeats returns, by store, the regions whose heartbeats were requested since the last
+// call.
 func (h *memberHarness) requestedHeartbeats(stores ...uint64) map[uint64][]uint64 {
 	regions := map[uint64][]uint64{}
 	for _, id := range stores {

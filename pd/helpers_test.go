@@ -16,8 +16,8 @@ import (
 	"ordeal/world"
 )
 
-// memberHarness runs a single member that the test steps manually. Nothing is durable before sync, so tests
-// control which writes a crash loses.
+// memberHarness runs a single member that the test steps manually. Nothing is durable before sync,
+// so tests control which writes a crash loses.
 type memberHarness struct {
 	t    require.TestingT
 	cfg  Config
@@ -147,8 +147,8 @@ func (h *memberHarness) send(store uint64, req *ordealpb.PDRequest) {
 	h.step(world.Event{Kind: world.EventMessage, From: storeAddr(store), Payload: marshal(req)})
 }
 
-// sendRegionHeartbeat sends a region heartbeat from the region's leader and returns the resulting command, or
-// nil.
+// sendRegionHeartbeat sends a region heartbeat from the region's leader and returns the resulting
+// command, or nil.
 func (h *memberHarness) sendRegionHeartbeat(line string) *pdpb.RegionHeartbeatResponse {
 	req := heartbeat(line)
 	from := req.GetRegionHeartbeat().GetLeader().GetStoreId()
@@ -219,7 +219,8 @@ func isBootstrapped() *ordealpb.PDRequest {
 }
 
 func getRegion(key string) *ordealpb.PDRequest {
-	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetRegion{GetRegion: &pdpb.GetRegionRequest{RegionKey: []byte(key)}}}
+	req := &pdpb.GetRegionRequest{RegionKey: []byte(key)}
+	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetRegion{GetRegion: req}}
 }
 
 func getRegionByID(id uint64) *ordealpb.PDRequest {

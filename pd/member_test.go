@@ -72,7 +72,8 @@ func TestBootstrapIsAllOrNothing(t *testing.T) {
 	require.NotContains(t, h.replies, id)
 	require.Empty(t, h.m.Stores())
 	require.Empty(t, h.m.Regions())
-	require.Nil(t, h.call(bootstrap(2)).GetBootstrap().GetHeader().GetError(), "the unacknowledged first bootstrap must not block a second")
+	require.Nil(t, h.call(bootstrap(2)).GetBootstrap().GetHeader().GetError(),
+		"the unacknowledged first bootstrap must not block a second")
 	require.Len(t, h.m.Stores(), 1)
 }
 
@@ -112,7 +113,8 @@ func TestStores(t *testing.T) {
 func TestTombstones(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
-	require.NoError(t, h.m.cluster.PutStore(&metapb.Store{Id: 5, Address: "5/0", State: metapb.StoreState_Tombstone}, 0))
+	require.NoError(t, h.m.cluster.PutStore(&metapb.Store{Id: 5, Address: "5/0", State: metapb.StoreState_Tombstone},
+		0))
 	requireErrorType(t, h, pdpb.ErrorType_STORE_TOMBSTONE, putStore(5))
 	requireErrorType(t, h, pdpb.ErrorType_STORE_TOMBSTONE, storeHeartbeat(5))
 	require.Len(t, h.call(getAllStores()).GetGetAllStores().GetStores(), 1)
@@ -228,11 +230,13 @@ func TestReplicasAreAdded(t *testing.T) {
 	cmd = h.sendRegionHeartbeat("r1 [,) v1 c2 {s1:2,s2:1001(Learner)} leader=1 term=5")
 	require.Equal(t, "r1 v1 c2 to s1:2: AddNode s2:1001", pdtest.FormatCommand(cmd))
 	cmd = h.sendRegionHeartbeat("r1 [,) v1 c3 {s1:2,s2:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s3:1002", pdtest.FormatCommand(cmd), "the next operator must start immediately")
+	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s3:1002", pdtest.FormatCommand(cmd),
+		"the next operator must start immediately")
 	require.Nil(t, h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:1001,s3:1002} leader=1 term=5"))
 	require.Empty(t, h.m.Operators())
 	c := h.m.Counters()
-	require.Equal(t, [2]uint64{2, 2}, [2]uint64{c.OperatorsStarted, c.OperatorsFinished})
+	require.Equal(t, uint64(2), c.OperatorsStarted)
+	require.Equal(t, uint64(2), c.OperatorsFinished)
 }
 
 func TestOnlyLastHeartbeatOfStepIsDispatched(t *testing.T) {
@@ -267,7 +271,11 @@ func TestManyHeartbeatsInOneStep(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	rng.Shuffle(len(in), func(a, b int) { in[a], in[b] = in[b], in[a] })
 	for id := range uint64(stores) {
-		in = append(in, world.Event{Kind: world.EventMessage, From: storeAddr(id + 1), Payload: marshal(storeHeartbeat(id + 1))})
+		in = append(in, world.Event{
+			Kind:    world.EventMessage,
+			From:    storeAddr(id + 1),
+			Payload: marshal(storeHeartbeat(id + 1)),
+		})
 	}
 	h.step(in...)
 	h.sync()
@@ -300,7 +308,8 @@ func TestDownStoreIsReplaced(t *testing.T) {
 	h.advance(16*time.Second, 1, 2, 4)
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsExpired)
 	cmd = h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", pdtest.FormatCommand(cmd), "a new operator must replace the expired one")
+	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", pdtest.FormatCommand(cmd),
+		"a new operator must replace the expired one")
 	h.sendRegionHeartbeat("r1 [m,) v2 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsCanceled)
 }
@@ -313,7 +322,8 @@ func TestTicksCheckRegionsRoundRobin(t *testing.T) {
 	// missing replicas.
 	for _, line := range []string{
 		"r1 [,c) v2 c1 {s1:2} leader=1 term=5", "r2 [c,f) v2 c1 {s1:3} leader=1 term=5",
-		"r3 [f,m) v2 c1 {s1:4} leader=1 term=5", "r4 [m,t) v2 c1 {s1:5} leader=1 term=5", "r5 [t,) v2 c1 {s1:6} leader=1 term=5",
+		"r3 [f,m) v2 c1 {s1:4} leader=1 term=5", "r4 [m,t) v2 c1 {s1:5} leader=1 term=5",
+		"r5 [t,) v2 c1 {s1:6} leader=1 term=5",
 	} {
 		_, err := h.m.cluster.ProcessHeartbeat(pdtest.MustRegion(line))
 		require.NoError(t, err)
@@ -377,7 +387,8 @@ func TestConfig(t *testing.T) {
 func FuzzStep(f *testing.F) {
 	for _, req := range []*ordealpb.PDRequest{
 		bootstrap(1), putStore(2), storeHeartbeat(1), heartbeat("r1 [,m) v2 c3 {s1:2,s2:3} leader=1 term=5 pending=2"),
-		getRegion("a"), scanRegions("a", "b", -1), askBatchSplit(firstRegionLine, 3), allocID(7), getAllStores(), getStore(1),
+		getRegion("a"), scanRegions("a", "b", -1), askBatchSplit(firstRegionLine, 3),
+		allocID(7), getAllStores(), getStore(1),
 	} {
 		f.Add(marshal(req), true)
 	}

@@ -38,7 +38,12 @@ func TestPolicyChangesArePersisted(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
-	rules := &ordealpb.PlacementRules{LocationLabels: []string{"zone"}, TolerancePercent: 5, SplitBytes: 1 << 20, HotBytes: 100}
+	rules := &ordealpb.PlacementRules{
+		LocationLabels:   []string{"zone"},
+		TolerancePercent: 5,
+		SplitBytes:       1 << 20,
+		HotBytes:         100,
+	}
 	h.call(addSchedulerRequest("hot-region"))
 	h.call(addSchedulerRequest("scatter"))
 	h.call(addSchedulerRequest("scatter"))
@@ -46,7 +51,8 @@ func TestPolicyChangesArePersisted(t *testing.T) {
 	h.call(removeSchedulerRequest("balance-leader"))
 	h.call(removeSchedulerRequest("balance-leader"))
 	h.call(pauseSchedulerRequest("balance-region", time.Minute))
-	got := h.call(policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: rules}})).GetPolicy().GetPolicy()
+	setRules := policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: rules}})
+	got := h.call(setRules).GetPolicy().GetPolicy()
 	want := &ordealpb.PlacementPolicy{
 		Schedulers: []string{"replica", "evict-leader-3", "balance-region", "hot-region", "scatter"}, Rules: rules,
 		Pauses: []*ordealpb.SchedulerPause{{Name: "balance-region", Milliseconds: 60_000}},
@@ -65,7 +71,8 @@ func TestPolicyChangesArePersisted(t *testing.T) {
 		return names
 	}
 	h.now = h.now.Add(59 * time.Second)
-	require.Equal(t, []string{"evict-leader-3", "hot-region", "scatter"}, running(), "the pause must restart with the new leader")
+	require.Equal(t, []string{"evict-leader-3", "hot-region", "scatter"}, running(),
+		"the pause must restart with the new leader")
 	h.now = h.now.Add(time.Second)
 	require.Contains(t, running(), "balance-region")
 	h.call(pauseSchedulerRequest("balance-region", 0))
@@ -89,7 +96,8 @@ func TestInvalidPolicyChanges(t *testing.T) {
 	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
 	for _, req := range []*ordealpb.PDRequest{
-		addSchedulerRequest("shuffle"), removeSchedulerRequest("replica"), pauseSchedulerRequest("hot-region", time.Second), pauseSchedulerRequest("replica", 2*time.Hour),
+		addSchedulerRequest("shuffle"), removeSchedulerRequest("replica"), pauseSchedulerRequest("hot-region",
+			time.Second), pauseSchedulerRequest("replica", 2*time.Hour),
 		policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: &ordealpb.PlacementRules{TolerancePercent: 101}}}),
 	} {
 		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, req)
@@ -108,13 +116,23 @@ func TestAdminOperators(t *testing.T) {
 		req  *ordealpb.OperatorRequest
 		want string // the resulting operator
 	}{
-		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 2}}, "r1 ordered (admin request): transfer s1 to s2"},
-		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}}}, "r1 ordered (admin request): add s4:1001, then remove s3:4"},
-		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}, "r1 ordered (admin request): split in the middle"},
+		{
+			&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 2}},
+			"r1 ordered (admin request): transfer s1 to s2",
+		},
+		{
+			&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}}},
+			"r1 ordered (admin request): add s4:1001, then remove s3:4",
+		},
+		{
+			&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}},
+			"r1 ordered (admin request): split in the middle",
+		},
 	} {
 		require.Equal(t, c.want, h.call(adminOperator(c.req)).GetOperator().GetOperator())
 		require.NotNil(t, h.sendRegionHeartbeat(healthy), "the operator must be dispatched")
-		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}))
+		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE,
+			adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}))
 		cancel := adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Cancel{Cancel: true}})
 		require.Equal(t, c.want, h.call(cancel).GetOperator().GetOperator())
 		require.Empty(t, h.call(cancel).GetOperator().GetOperator())

@@ -57,7 +57,7 @@ type queryResponse struct {
 // newQuorum numbers queries from a random start, so that delayed responses to an earlier
 // incarnation are ignored.
 func newQuorum(nonce, durable uint64) quorum {
-	first := nonce >> 1
+	first := nonce >> 1 // halved, so that the numbers cannot overflow
 	return quorum{queryBase: first, lastQuery: first, responses: map[uint64]queryResponse{}, durableVersion: durable}
 }
 
@@ -86,7 +86,8 @@ func (r *replica) sendQuery() {
 	for _, member := range list.GetMembers() {
 		if member.GetId() != r.self {
 			p := r.sendNow.getOrCreate(member.GetId())
-			p.Question, p.MembersVersion = r.quorum.lastQuery, list.GetVersion()
+			p.Question = r.quorum.lastQuery
+			p.MembersVersion = list.GetVersion()
 		}
 	}
 }
@@ -95,13 +96,17 @@ func (r *replica) sendQuery() {
 // messages gets the newest list without a query. A member with an empty disk does not respond,
 // since it may be a voter that has lost its disk.
 func (r *replica) respondToQuery(from uint64, p *ordealpb.PDPacket) {
-	if r.isEmpty() || p.GetQuestion() == 0 && (len(p.GetRaft()) == 0 || !r.wasRemoved(from)) {
+	isQuery := p.GetQuestion() != 0
+	fromRemoved := len(p.GetRaft()) > 0 && r.wasRemoved(from)
+	needsResponse := isQuery || fromRemoved
+	if r.isEmpty() || !needsResponse {
 		return
 	}
-	a := r.sendNow.getOrCreate(from)
-	a.Answer, a.MembersVersion = p.GetQuestion(), r.quorum.durableVersion
+	resp := r.sendNow.getOrCreate(from)
+	resp.Answer = p.GetQuestion()
+	resp.MembersVersion = r.quorum.durableVersion
 	if list := r.newestMembers(); list.GetVersion() > p.GetMembersVersion() {
-		a.Members = list
+		resp.Members = list
 	}
 }
 
@@ -141,8 +146,11 @@ func (r *replica) countConfirmations(list *ordealpb.PDMembers, since uint64) (co
 	version := r.newestMembers().GetVersion()
 	ids := confState(list).GetVoters()
 	confirmed = xslices.Count(ids, func(id uint64) bool {
-		a, ok := r.quorum.responses[id]
-		return id == r.self && r.quorum.durableVersion >= version || ok && a.query >= since && a.version >= version
+		if id == r.self && r.quorum.durableVersion >= version {
+			return true
+		}
+		resp, ok := r.quorum.responses[id]
+		return ok && resp.query >= since && resp.version >= version
 	})
 	return confirmed, len(ids)
 }
@@ -169,7 +177,8 @@ func (r *replica) queryWithoutLeader() {
 // adoptMembers makes the Raft group use a newer list than this member has applied. The list is
 // committed, so any member elected under it has the change in its log.
 func (r *replica) adoptMembers() {
-	list, old := r.quorum.received, r.newestMembers()
+	list := r.quorum.received
+	old := r.newestMembers()
 	r.quorum.received = nil
 	if list.GetVersion() <= old.GetVersion() || r.group.IsLeader() {
 		return
@@ -179,8 +188,9 @@ func (r *replica) adoptMembers() {
 	if r.isEmpty() {
 		return // the configuration will arrive with a snapshot
 	}
+
+	// Add before removing, since the group must always have a voter.
 	for _, member := range list.GetMembers() {
-		// add before removing, since the group must always have a voter
 		change := raft.PeerChange{Change: raft.AddVoter, Peer: member.GetId()}
 		if member.GetLearner() {
 			change.Change = raft.AddLearner

@@ -22,8 +22,9 @@ import (
 )
 
 var (
-	quorumScripts = flag.Int("quorum-scripts", testutil.Size(50, 1500), "number of random scripts that TestMajorityIsKept runs")
-	quorumSeed    = flag.Int("quorum-seed", 1, "seed of the first random script")
+	quorumScripts = flag.Int("quorum-scripts", testutil.Size(50, 1500),
+		"number of random scripts that TestMajorityIsKept runs")
+	quorumSeed = flag.Int("quorum-seed", 1, "seed of the first random script")
 )
 
 // quorumScript is a random sequence of membership changes, disk losses, delayed messages and
@@ -72,13 +73,20 @@ func TestMajorityIsKept(t *testing.T) {
 
 func newQuorumScript(t require.TestingT, seed uint64) *quorumScript {
 	s := &quorumScript{rng: rand.New(rand.NewPCG(seed, 0)), lostDisk: map[uint64]bool{}, shutDown: map[uint64]bool{}}
-	w := sim.New(sim.Config{Seed: seed, Net: sim.DefaultNet(), Disk: sim.DefaultDisk(), KindOf: func([]byte) uint64 { return 1 }})
+	w := sim.New(sim.Config{
+		Seed:   seed,
+		Net:    sim.DefaultNet(),
+		Disk:   sim.DefaultDisk(),
+		KindOf: func([]byte) uint64 { return 1 },
+	})
 	s.pdGroup = newPDGroupIn(t, w, 2+s.rng.IntN(4), func(c *Config) {
 		c.LogEntriesMax = 1 + s.rng.Uint64N(20)
 		if c.Events == nil {
 			c.Events = &Events{}
 			s.inv = invariants.New(w.Now, &c.Events.Bus)
-			c.Events.ConfChangeProposed.On(func(e event.ConfChangeProposed) { s.lists = append(s.lists, membersOf(e.After)) })
+			c.Events.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+				s.lists = append(s.lists, membersOf(e.After))
+			})
 		}
 	})
 	s.recordLeaderList()
@@ -89,7 +97,8 @@ func newQuorumScript(t require.TestingT, seed uint64) *quorumScript {
 func membersOf(r *metapb.Region) *ordealpb.PDMembers {
 	list := &ordealpb.PDMembers{Version: r.GetRegionEpoch().GetConfVer() - 1}
 	for _, m := range r.GetPeers() {
-		list.Members = append(list.Members, &ordealpb.PDMember{Id: m.GetId(), Learner: m.GetRole() == metapb.PeerRole_Learner})
+		list.Members = append(list.Members,
+			&ordealpb.PDMember{Id: m.GetId(), Learner: m.GetRole() == metapb.PeerRole_Learner})
 	}
 	return list
 }
@@ -131,7 +140,13 @@ func (s *quorumScript) step() {
 	case 4:
 		q := world.LinkFault{}
 		if s.rng.IntN(3) > 0 {
-			q = world.LinkFault{Loss: 10, Duplicate: 30, Reorder: 30, Replay: 30, Delay: time.Duration(s.rng.Int64N(int64(messageDelayMax)))}
+			q = world.LinkFault{
+				Loss:      10,
+				Duplicate: 30,
+				Reorder:   30,
+				Replay:    30,
+				Delay:     time.Duration(s.rng.Int64N(int64(messageDelayMax))),
+			}
 		}
 		s.logf("links of %d %+v", i, q)
 		require.NoError(s.t, s.w.DegradeLinks("script", memberAddr(i).Node, q))
@@ -156,8 +171,8 @@ func (s *quorumScript) step() {
 	}
 }
 
-// requestChange requests a membership change from the leader, without always waiting for the response. The
-// machine of a removed member may be shut down.
+// requestChange requests a membership change from the leader, without always waiting for the
+// response. The machine of a removed member may be shut down.
 func (s *quorumScript) requestChange(what string, i int, req *ordealpb.PDRequest) {
 	leader := s.leader()
 	if leader < 0 {
@@ -185,8 +200,8 @@ func (s *quorumScript) requestChange(what string, i int, req *ordealpb.PDRequest
 	}
 }
 
-// possibleLists returns all lists that may be in effect, including those in which a learner has been
-// promoted.
+// possibleLists returns all lists that may be in effect, including those in which a learner has
+// been promoted.
 func (s *quorumScript) possibleLists() []*ordealpb.PDMembers {
 	all := slices.Clone(s.lists)
 	for _, list := range s.lists {
@@ -254,9 +269,9 @@ func (s *quorumScript) finish() {
 	require.NotZero(s.t, s.mustCall(allocID(1)).GetAllocId().GetId())
 }
 
-// TestMemberListPropagatesWithoutLeader checks that member lists propagate without a leader. The member
-// with the longest log does not know that a removal was committed, so it needs the removed member's
-// vote, and it denies its own vote to the member that has the newer list.
+// TestMemberListPropagatesWithoutLeader checks that member lists propagate without a leader. The
+// member with the longest log does not know that a removal was committed, so it needs the removed
+// member's vote, and it denies its own vote to the member that has the newer list.
 func TestMemberListPropagatesWithoutLeader(t *testing.T) {
 	t.Parallel()
 	d := newPDGroup(t, 4)

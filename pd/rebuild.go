@@ -149,7 +149,8 @@ func (m *Member) Rebuilding() (rebuilding bool, awaited []uint64) {
 		// A store with another disk has lost the data that it had under this ID.
 		disk, reported := m.rebuild.disks[s.GetId()]
 		reported = reported && disk == region.Label(s, region.DiskLabel)
-		if !reported && s.GetState() != metapb.StoreState_Tombstone && !slices.Contains(m.rebuild.failed, s.GetId()) {
+		gone := s.GetState() == metapb.StoreState_Tombstone || slices.Contains(m.rebuild.failed, s.GetId())
+		if !reported && !gone {
 			awaited = append(awaited, s.GetId())
 		}
 	}
@@ -190,7 +191,8 @@ func (m *Member) collectCheckpoint(from *metapb.Store, c *ordealpb.PDCheckpoint)
 	r.disks[from.GetId()] = region.Label(from, region.DiskLabel)
 	r.timestampBound = max(r.timestampBound, c.GetTimestampBound())
 	if wire.IsNewerCheckpoint(c, r.newest) {
-		r.newest, r.stores = c, storesIn(c)
+		r.newest = c
+		r.stores = storesIn(c)
 		for _, s := range r.stores {
 			_ = m.cluster.PutStore(s, m.now)
 		}
@@ -219,7 +221,7 @@ func (m *Member) advanceRebuild() {
 	switch {
 	case !rebuilding:
 	case m.rebuild.written && m.isApplied():
-		m.takeOver()
+		m.becomeLeader()
 	case !m.rebuild.written && m.rebuild.newest != nil && len(awaited) == 0:
 		m.writeRebuiltState()
 		m.rebuild.written = true

@@ -120,6 +120,7 @@ func (m *Member) beginRecovery(failed []uint64) error {
 func (m *Member) commitRecovery(c *ordealpb.RecoveryCommit) error {
 	r := &m.recovery
 	if c.GetAttempt() != 0 && c.GetAttempt() == r.record.GetGeneration() {
+		// The caller retries because the response was lost.
 		return nil
 	}
 	if r.attempt == 0 || c.GetAttempt() != r.attempt {
@@ -134,6 +135,8 @@ func (m *Member) commitRecovery(c *ordealpb.RecoveryCommit) error {
 		return requestErrorf(pdpb.ErrorType_INVALID_VALUE,
 			"stores %v have prepared the plan, but the remaining stores are %v", c.GetPreparedStores(), want)
 	}
+
+	// The record lists every store that did not prepare the plan, including earlier tombstones.
 	record := &ordealpb.RecoveryRecord{Generation: r.attempt}
 	for _, s := range m.cluster.Stores(m.now) {
 		if slices.Contains(c.GetPreparedStores(), s.ID()) {

@@ -25,39 +25,42 @@ const (
 // advances past a barrier.
 func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
 	old := m.safePoints
-	second := int64(time.Duration(m.now.Add(m.cfg.ClockOrigin)) / time.Second)
-	ttlStart := second + 1 // exclude the current second, so that a barrier lasts its full TTL
-	now := &pdpb.GCState{TxnSafePoint: old.GetTxnSafePoint()}
-	limit := uint64(math.MaxUint64)
+	nowSeconds := int64(time.Duration(m.now.Add(m.cfg.ClockOrigin)) / time.Second)
+	ttlStart := nowSeconds + 1 // exclude the current second, so that a barrier lasts its full TTL
+	next := &pdpb.GCState{TxnSafePoint: old.GetTxnSafePoint()}
+	limit := uint64(math.MaxUint64) // the timestamp of the lowest barrier
+
 	// Keep the barriers that have not expired and that the request does not replace or delete.
 	for _, b := range old.GetGcBarriers() {
-		if b.GetTtlSeconds() > second && b.GetBarrierId() != req.GetBarrier().GetBarrierId() {
-			now.GcBarriers = append(now.GcBarriers, b)
+		if b.GetTtlSeconds() > nowSeconds && b.GetBarrierId() != req.GetBarrier().GetBarrierId() {
+			next.GcBarriers = append(next.GcBarriers, b)
 			limit = min(limit, b.GetBarrierTs())
 		}
 	}
 	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
 		// A barrier without an ID would be deleted by the next request that has no barrier.
-		if b.GetBarrierId() == "" || b.GetBarrierTs() < old.GetTxnSafePoint() ||
-			len(now.GetGcBarriers()) >= gcBarriersMax {
+		isValid := b.GetBarrierId() != "" && b.GetBarrierTs() >= old.GetTxnSafePoint()
+		if !isValid || len(next.GetGcBarriers()) >= gcBarriersMax {
 			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE,
 				"invalid GC barrier %q at %d: it must have an ID and be at or above the safe point %d, "+
 					"and at most %d barriers may exist",
 				b.GetBarrierId(), b.GetBarrierTs(), old.GetTxnSafePoint(), gcBarriersMax)
 		}
 		b = proto.CloneOf(b)
-		b.TtlSeconds = ttlStart + min(b.GetTtlSeconds(), math.MaxInt64-ttlStart)
-		now.GcBarriers = append(now.GcBarriers, b)
+		b.TtlSeconds = ttlStart + min(b.GetTtlSeconds(), math.MaxInt64-ttlStart) // saturates
+		next.GcBarriers = append(next.GcBarriers, b)
 		limit = min(limit, b.GetBarrierTs())
 	}
-	now.TxnSafePoint = max(now.GetTxnSafePoint(), min(req.GetRaise().GetTxnSafePoint(), limit))
-	now.GcSafePoint = min(now.GetTxnSafePoint(), max(old.GetGcSafePoint(), req.GetRaise().GetGcSafePoint()))
-	if !proto.Equal(old, now) {
-		m.safePoints = now
-		m.outbox.put(engine.PDKey(keySafePoints), wire.Marshal(now))
+
+	next.TxnSafePoint = max(next.GetTxnSafePoint(), min(req.GetRaise().GetTxnSafePoint(), limit))
+	next.GcSafePoint = min(next.GetTxnSafePoint(), max(old.GetGcSafePoint(), req.GetRaise().GetGcSafePoint()))
+	if !proto.Equal(old, next) {
+		m.safePoints = next
+		m.outbox.put(engine.PDKey(keySafePoints), wire.Marshal(next))
 	}
+
 	// The response has remaining lifetimes instead of expiry times.
-	result := proto.CloneOf(now)
+	result := proto.CloneOf(next)
 	for _, b := range result.GetGcBarriers() {
 		b.TtlSeconds -= ttlStart
 	}

@@ -40,7 +40,11 @@ func TestGCBarriersLimitSafePoints(t *testing.T) {
 		return now.GetSafePoints().GetGcState().GetGcSafePoint()
 	}
 	for id, ts := range map[string]uint64{"backup": 20, "other": 30} {
-		h.call(newRequest(&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: id, BarrierTs: ts, TtlSeconds: math.MaxInt64}}))
+		h.call(newRequest(&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{
+			BarrierId:  id,
+			BarrierTs:  ts,
+			TtlSeconds: math.MaxInt64,
+		}}))
 	}
 	require.EqualValues(t, 10, raise(10))
 	require.EqualValues(t, 20, raise(100))

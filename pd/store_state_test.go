@@ -13,7 +13,8 @@ import (
 )
 
 func removeStoreRequest(id uint64, cancel bool) *ordealpb.PDRequest {
-	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RemoveStore{RemoveStore: &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: cancel}}}
+	req := &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: cancel}
+	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RemoveStore{RemoveStore: req}}
 }
 
 func (h *memberHarness) storeState(id uint64) core.StoreState {

@@ -38,10 +38,12 @@ func TestTimestamps(t *testing.T) {
 	h.crash(0)
 	require.Equal(t, [2]int64{5 + tsoBatchMS + 1, 1}, get(1))
 	h.now = h.now.Add(100 * time.Millisecond)
-	require.Equal(t, [2]int64{5 + tsoBatchMS + 1 + 50, 1}, get(1), "timestamps ahead of the clock must advance at half speed")
+	require.Equal(t, [2]int64{5 + tsoBatchMS + 1 + 50, 1}, get(1),
+		"timestamps ahead of the clock must advance at half speed")
 }
 
-// TestTimestampsAreMonotonic checks that timestamps strictly increase despite crashes and clock jumps.
+// TestTimestampsAreMonotonic checks that timestamps strictly increase despite crashes and clock
+// jumps.
 func TestTimestampsAreMonotonic(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -59,7 +61,8 @@ func TestTimestampsAreMonotonic(t *testing.T) {
 				n := rapid.Uint32Range(1, tsoCountMax).Draw(t, "n")
 				ts := h.call(tso(n)).GetTso().GetTimestamp()
 				first := [2]int64{ts.GetPhysical(), ts.GetLogical() - int64(n) + 1}
-				require.True(t, first[0] > last[0] || first[0] == last[0] && first[1] > last[1], "%v after %v", first, last)
+				require.True(t, first[0] > last[0] || first[0] == last[0] && first[1] > last[1], "%v after %v", first,
+					last)
 				last = [2]int64{ts.GetPhysical(), ts.GetLogical()}
 			}
 		}

@@ -56,8 +56,8 @@ func TestTwin(t *testing.T) {
 	require.Contains(t, diff(d.members[down]), "members.Members")
 }
 
-// TestMemberRemovedBeforeJoining checks that a member learns of its removal even if it never received
-// any state.
+// TestMemberRemovedBeforeJoining checks that a member learns of its removal even if it never
+// received any state.
 func TestMemberRemovedBeforeJoining(t *testing.T) {
 	t.Parallel()
 	d := newPDGroup(t, 3)

@@ -143,6 +143,7 @@ func (m *Member) routeFromStore(req *ordealpb.PDRequest) (proto.Message, error) 
 	if _, known := m.storeReports[id]; known || len(m.storeReports) < versionReportsMax {
 		m.storeReports[id] = versionReport{versions: report, received: m.now}
 	}
+
 	// A store is ahead of PD only if PD has lost its data and was rebuilt. The store's data then
 	// determines the version.
 	v := max(m.leaderVersion(), version.Version(report.GetCluster()))
@@ -153,6 +154,7 @@ func (m *Member) routeFromStore(req *ordealpb.PDRequest) (proto.Message, error) 
 	if err := wire.SupportedVersions(report).Check("the cluster", v); err != nil {
 		return nil, requestErrorf(pdpb.ErrorType_INCOMPATIBLE_VERSION, "PD refused store %d: %v", id, err)
 	}
+
 	result, err := m.route(req)
 	if err == nil && v > m.leaderVersion() {
 		m.saveVersion(v, m.version.GetHeld())

@@ -29,12 +29,22 @@ func benchRegion(i, n int) *core.RegionInfo {
 		return binary.BigEndian.AppendUint64([]byte("tableX_r"), uint64(i))
 	}
 	m := &metapb.Region{
-		Id: uint64(4*i + 1), StartKey: key(i), EndKey: key(i + 1), RegionEpoch: &metapb.RegionEpoch{Version: 1, ConfVer: 3},
+		Id:          uint64(4*i + 1),
+		StartKey:    key(i),
+		EndKey:      key(i + 1),
+		RegionEpoch: &metapb.RegionEpoch{Version: 1, ConfVer: 3},
 	}
 	for p := range 3 {
 		m.Peers = append(m.Peers, &metapb.Peer{Id: uint64(4*i + 2 + p), StoreId: uint64((i*7+p*11)%benchStores + 1)})
 	}
-	return &core.RegionInfo{Region: m, Leader: m.Peers[0], Term: 5, ApproximateSize: 96 << 20, ApproximateKeys: 1e6, Reported: 1}
+	return &core.RegionInfo{
+		Region:          m,
+		Leader:          m.Peers[0],
+		Term:            5,
+		ApproximateSize: 96 << 20,
+		ApproximateKeys: 1e6,
+		Reported:        1,
+	}
 }
 
 // benchShared is the cluster that the benchmarks share and modify, because filling it takes
@@ -63,8 +73,8 @@ func fullCluster(b *testing.B) *core.Cluster {
 	return c
 }
 
-// benchHeartbeats returns heartbeats of n distinct regions. Each is allocated separately, as if it had
-// just been unmarshaled.
+// benchHeartbeats returns heartbeats of n distinct regions. Each is allocated separately, as if it
+// had just been unmarshaled.
 func benchHeartbeats(seed, n int) []*core.RegionInfo {
 	rng := rand.New(rand.NewPCG(2, uint64(seed)))
 	var out []*core.RegionInfo
@@ -126,7 +136,8 @@ func BenchmarkOverlaps(b *testing.B) {
 		b.StopTimer()
 		r.Region = proto.Clone(r.Region).(*metapb.Region)
 		r.Leader = r.Region.Peers[0]
-		r.Region.RegionEpoch.Version = max(r.Region.GetRegionEpoch().GetVersion(), next.Region.GetRegionEpoch().GetVersion()) + 1
+		r.Region.RegionEpoch.Version = max(r.Region.GetRegionEpoch().GetVersion(),
+			next.Region.GetRegionEpoch().GetVersion()) + 1
 		r.Region.EndKey = append([]byte(nil), next.Region.GetStartKey()...)
 		b.StartTimer()
 		if _, err := c.ProcessHeartbeat(&r); err != nil {

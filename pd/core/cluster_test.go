@@ -69,9 +69,9 @@ func TestViewShowsTheCurrentState(t *testing.T) {
 	require.Len(t, next.Stores(), 2)
 }
 
-// TestHeartbeatsInAnyOrder delivers the heartbeats of a model cluster late, duplicated and reordered
-// while its regions split, merge, move and elect leaders. PD's view must keep its invariants, never
-// regress, and match the model once every region has reported.
+// TestHeartbeatsInAnyOrder delivers the heartbeats of a model cluster late, duplicated and
+// reordered while its regions split, merge, move and elect leaders. PD's view must keep its
+// invariants, never regress, and match the model once every region has reported.
 func TestHeartbeatsInAnyOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -34,8 +34,7 @@ type HeartbeatResult struct {
 // only the leader or the statistics needs no overlap check.
 func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	old := c.Region(r.ID())
-	if old != nil && sameMeta(old.Region, r.Region) && r.Term >= old.Term &&
-		(r.Leader == nil || isPeer(old.Region, r.Leader)) {
+	if old != nil && onlyRefreshes(r, old) {
 		c.recordHeartbeatTime(r)
 		r.inheritSize(old)
 		r.setLastSplit(old)
@@ -46,6 +45,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 		c.put(old, r)
 		return HeartbeatResult{Old: old, New: r}, nil
 	}
+
 	if err := r.validate(); err != nil {
 		return HeartbeatResult{}, err
 	}
@@ -58,6 +58,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	if err != nil {
 		return HeartbeatResult{}, err
 	}
+
 	for _, o := range evicted {
 		c.removeRegion(o)
 		c.evicted.add(o)
@@ -69,11 +70,21 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	return HeartbeatResult{Old: old, New: r, Evicted: evicted}, nil
 }
 
+// onlyRefreshes reports whether r is a valid successor of old that keeps its epoch, range and
+// peers. Such a heartbeat needs neither full validation nor an overlap check.
+func onlyRefreshes(r, old *RegionInfo) bool {
+	if !sameMeta(old.Region, r.Region) || r.Term < old.Term {
+		return false
+	}
+	return r.Leader == nil || isPeer(old.Region, r.Leader)
+}
+
 // inheritSize retains the last known size of a range if the leader has not computed it yet, for
 // example after a restart.
 func (r *RegionInfo) inheritSize(old *RegionInfo) {
 	if r.ApproximateSize == 0 && old != nil && sameRange(old.Region, r.Region) {
-		r.ApproximateSize, r.ApproximateKeys = old.ApproximateSize, old.ApproximateKeys
+		r.ApproximateSize = old.ApproximateSize
+		r.ApproximateKeys = old.ApproximateKeys
 	}
 }
 
@@ -170,9 +181,12 @@ func sameRange(a, b *metapb.Region) bool {
 
 // sameState reports whether two heartbeats are equal in the fields that sameMeta ignores.
 func sameState(a, b *RegionInfo) bool {
-	return a.Term == b.Term && a.Leader.GetId() == b.Leader.GetId() && (a.Leader == nil) == (b.Leader == nil) &&
-		a.ApproximateSize == b.ApproximateSize && a.ApproximateKeys == b.ApproximateKeys && a.Load == b.Load &&
-		slices.EqualFunc(a.Pending, b.Pending, samePeer) && slices.EqualFunc(a.Down, b.Down, sameDownPeer)
+	sameLeader := a.Leader.GetId() == b.Leader.GetId() && (a.Leader == nil) == (b.Leader == nil)
+	sameSize := a.ApproximateSize == b.ApproximateSize && a.ApproximateKeys == b.ApproximateKeys
+	if a.Term != b.Term || !sameLeader || !sameSize || a.Load != b.Load {
+		return false
+	}
+	return slices.EqualFunc(a.Pending, b.Pending, samePeer) && slices.EqualFunc(a.Down, b.Down, sameDownPeer)
 }
 
 func samePeer(a, b *metapb.Peer) bool {

@@ -23,7 +23,10 @@ func TestLowSpace(t *testing.T) {
 		{regions: 1, available: 2 * gib, capacity: 8 * gib},
 		{regions: 100}, // no disk statistics
 	} {
-		s := StoreInfo{Counts: Counts{Regions: c.regions}, Stats: &pdpb.StoreStats{Available: c.available, Capacity: c.capacity}}
+		s := StoreInfo{
+			Counts: Counts{Regions: c.regions},
+			Stats:  &pdpb.StoreStats{Available: c.available, Capacity: c.capacity},
+		}
 		require.Equal(t, c.low, s.IsLowSpace(), "%+v", c)
 	}
 }

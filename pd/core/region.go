@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -43,7 +44,10 @@ type RegionInfo struct {
 
 // Load is a region's read and write traffic in bytes and keys per second. It is zero if unknown.
 type Load struct {
-	ReadBytes, WriteBytes, ReadKeys, WriteKeys uint64
+	ReadBytes  uint64
+	WriteBytes uint64
+	ReadKeys   uint64
+	WriteKeys  uint64
 }
 
 // FromHeartbeat converts a heartbeat to a RegionInfo. The result shares the messages in req, so the
@@ -64,14 +68,17 @@ func FromHeartbeat(req *pdpb.RegionHeartbeatRequest) *RegionInfo {
 // loadFromHeartbeat returns the traffic rates over the heartbeat's interval, or zero if the
 // interval is missing or empty.
 func loadFromHeartbeat(req *pdpb.RegionHeartbeatRequest) Load {
-	from, to := req.GetInterval().GetStartTimestamp(), req.GetInterval().GetEndTimestamp()
+	from := req.GetInterval().GetStartTimestamp()
+	to := req.GetInterval().GetEndTimestamp()
 	if to <= from {
 		return Load{}
 	}
 	seconds := to - from
 	return Load{
-		ReadBytes: req.GetBytesRead() / seconds, WriteBytes: req.GetBytesWritten() / seconds,
-		ReadKeys: req.GetKeysRead() / seconds, WriteKeys: req.GetKeysWritten() / seconds,
+		ReadBytes:  req.GetBytesRead() / seconds,
+		WriteBytes: req.GetBytesWritten() / seconds,
+		ReadKeys:   req.GetKeysRead() / seconds,
+		WriteKeys:  req.GetKeysWritten() / seconds,
 	}
 }
 
@@ -112,36 +119,36 @@ func (r *RegionInfo) String() string {
 // validate returns ErrInvalid if r is malformed. A valid region preserves the invariants of the
 // region tree and the store counts.
 func (r *RegionInfo) validate() error {
+	if err := r.checkFields(); err != nil {
+		return fmt.Errorf("%w: %w in %s", ErrInvalid, err, region.Format(r.Region))
+	}
+	return nil
+}
+
+// checkFields returns an error that describes the first malformed field of r, or nil.
+func (r *RegionInfo) checkFields() error {
 	m := r.Region
-	problem := ""
 	switch {
 	case m.GetId() == 0:
-		problem = "missing ID"
-	case m.GetRegionEpoch() == nil || m.GetRegionEpoch().GetVersion() == 0 || m.GetRegionEpoch().GetConfVer() == 0:
-		problem = "missing epoch"
+		return errors.New("missing ID")
+	case m.GetRegionEpoch().GetVersion() == 0 || m.GetRegionEpoch().GetConfVer() == 0:
+		return errors.New("missing epoch")
 	case len(m.GetEndKey()) > 0 && bytes.Compare(m.GetStartKey(), m.GetEndKey()) >= 0:
-		problem = "empty key range"
+		return errors.New("empty key range")
 	case len(m.GetPeers()) == 0 || len(m.GetPeers()) > region.PeersMax:
-		problem = fmt.Sprintf("%d peers (want 1..%d)", len(m.GetPeers()), region.PeersMax)
+		return fmt.Errorf("%d peers (want 1..%d)", len(m.GetPeers()), region.PeersMax)
 	case r.Leader != nil && !isPeer(m, r.Leader):
-		problem = fmt.Sprintf("leader %s is not a peer", region.FormatPeer(r.Leader))
+		return fmt.Errorf("leader %s is not a peer", region.FormatPeer(r.Leader))
 	}
 	for i, p := range m.GetPeers() {
-		if problem != "" {
-			break
-		}
-		if p.GetId() == 0 || p.GetStoreId() == 0 {
-			problem = fmt.Sprintf("peer %s lacks an ID or a store", region.FormatPeer(p))
-		}
-		for _, q := range m.GetPeers()[:i] {
+		for _, q := range slices.Backward(m.GetPeers()[:i]) {
 			if p.GetStoreId() == q.GetStoreId() || p.GetId() == q.GetId() {
-				problem = fmt.Sprintf("peers %s and %s share an ID or a store",
-					region.FormatPeer(q), region.FormatPeer(p))
+				return fmt.Errorf("peers %s and %s share an ID or a store", region.FormatPeer(q), region.FormatPeer(p))
 			}
 		}
-	}
-	if problem != "" {
-		return fmt.Errorf("%w: %s in %s", ErrInvalid, problem, region.Format(m))
+		if p.GetId() == 0 || p.GetStoreId() == 0 {
+			return fmt.Errorf("peer %s lacks an ID or a store", region.FormatPeer(p))
+		}
 	}
 	return nil
 }

@@ -38,6 +38,7 @@ func (t regionTree) Region(id uint64) *RegionInfo {
 // RegionByKey returns the region that contains key, or nil if key is in a gap.
 func (t regionTree) RegionByKey(key []byte) *RegionInfo {
 	var found *RegionInfo
+	// Only the last region that starts at or before key can contain it.
 	t.byKey.Descend(treeItem{start: key}, func(it treeItem) bool {
 		if r := t.Region(it.id); region.Contains(r.Region, key) {
 			found = r

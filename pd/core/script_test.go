@@ -146,8 +146,8 @@ func formatRegions(regions []*core.RegionInfo) string {
 	return out.String()
 }
 
-// checkInvariants checks the invariants that must hold after any sequence of heartbeats: regions are
-// ordered and do not overlap, both indexes agree, and the incrementally maintained counts and
+// checkInvariants checks the invariants that must hold after any sequence of heartbeats: regions
+// are ordered and do not overlap, both indexes agree, and the incrementally maintained counts and
 // regions of each store match a recount.
 func checkInvariants(c *core.Cluster, now world.Time) error {
 	all := c.Scan(nil, nil, 0)
@@ -207,7 +207,8 @@ func checkRoles(s *core.Snapshot, want map[string][]uint64) error {
 				return true
 			})
 			if !slices.Equal(got, want[fmt.Sprint(id, role)]) || s.CountByRole(id, role) != len(got) {
-				return fmt.Errorf("store %d, role %d: regions are %v, want %v", id, role, got, want[fmt.Sprint(id, role)])
+				return fmt.Errorf("store %d, role %d: regions are %v, want %v", id, role, got,
+					want[fmt.Sprint(id, role)])
 			}
 		}
 	}

@@ -43,6 +43,7 @@ func (s *Snapshot) Store(id uint64) *StoreInfo {
 	return nil
 }
 
+// rolesOf returns the peers on a store by role. They are empty if the store is unknown.
 func (s *Snapshot) rolesOf(id uint64) *roleTrees {
 	if i, found := s.find(id); found {
 		return &s.roles[i]
@@ -50,6 +51,7 @@ func (s *Snapshot) rolesOf(id uint64) *roleTrees {
 	return &roleTrees{}
 }
 
+// find returns the index of a store in s.stores.
 func (s *Snapshot) find(id uint64) (i int, found bool) {
 	return slices.BinarySearchFunc(s.stores, id, func(info StoreInfo, id uint64) int {
 		return cmp.Compare(info.ID(), id)

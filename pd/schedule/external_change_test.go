@@ -10,7 +10,8 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// changeExternally changes a region's membership outside of PD: it removes, adds or promotes a peer.
+// changeExternally changes a region's membership outside of PD: it removes, adds or promotes a
+// peer.
 func (m *model) changeExternally() {
 	i := m.rng.IntN(len(m.regions))
 	r := copyOf(m.regions[i])
@@ -38,8 +39,8 @@ func (m *model) changeExternally() {
 	m.regions[i] = r
 }
 
-// TestExternalMembershipChanges changes membership externally while PD moves several peers at once. PD must
-// never add back a removed peer, and every region must end up fully replicated.
+// TestExternalMembershipChanges changes membership externally while PD moves several peers at once.
+// PD must never add back a removed peer, and every region must end up fully replicated.
 func TestExternalMembershipChanges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {

@@ -11,8 +11,9 @@ import (
 // isHealthy reports whether p is a voter on a live store that keeps up with its leader.
 func isHealthy(s *core.Snapshot, r *core.RegionInfo, p *metapb.Peer) bool {
 	store := s.Store(p.GetStoreId())
-	return p.GetRole() == metapb.PeerRole_Voter && store != nil && store.Alive &&
-		!r.IsPending(p.GetId()) && !r.IsDown(p.GetId())
+	isAlive := store != nil && store.Alive
+	keepsUp := !r.IsPending(p.GetId()) && !r.IsDown(p.GetId())
+	return p.GetRole() == metapb.PeerRole_Voter && isAlive && keepsUp
 }
 
 // allHealthy reports whether every peer of r is healthy. Schedulers leave other regions to the
@@ -21,6 +22,7 @@ func allHealthy(s *core.Snapshot, r *core.RegionInfo) bool {
 	return !slices.ContainsFunc(r.Region.GetPeers(), func(p *metapb.Peer) bool { return !isHealthy(s, r, p) })
 }
 
+// quorum returns the size of a majority of the voters.
 func quorum(voters int) int { return voters/2 + 1 }
 
 // quorumRiskReason returns the reason why it is unsafe for r to lose the listed voters and gain the
@@ -28,7 +30,9 @@ func quorum(voters int) int { return voters/2 + 1 }
 // before the change, so that it can commit, and after it. All quorum safety checks for membership
 // changes go through this function.
 func quorumRiskReason(s *core.Snapshot, r *core.RegionInfo, without []uint64, added int) string {
-	voters, up, votersAfter, upAfter := 0, 0, added, added
+	var voters, healthy int
+	votersAfter := added
+	healthyAfter := added
 	for _, p := range r.Region.GetPeers() {
 		if p.GetRole() == metapb.PeerRole_Learner {
 			continue
@@ -39,17 +43,17 @@ func quorumRiskReason(s *core.Snapshot, r *core.RegionInfo, without []uint64, ad
 			votersAfter++
 		}
 		if isHealthy(s, r, p) {
-			up++
+			healthy++
 			if stays {
-				upAfter++
+				healthyAfter++
 			}
 		}
 	}
-	if up < quorum(voters) {
-		return fmt.Sprintf("only %d of %d voters are healthy", up, voters)
+	if healthy < quorum(voters) {
+		return fmt.Sprintf("only %d of %d voters are healthy", healthy, voters)
 	}
-	if upAfter < quorum(votersAfter) {
-		return fmt.Sprintf("only %d of %d voters would be healthy afterward", upAfter, votersAfter)
+	if healthyAfter < quorum(votersAfter) {
+		return fmt.Sprintf("only %d of %d voters would be healthy afterward", healthyAfter, votersAfter)
 	}
 	return ""
 }

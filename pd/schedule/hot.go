@@ -37,11 +37,12 @@ func (in Input) writeLoad(s *core.StoreInfo) int64 {
 // hotRegions returns hot regions with a peer in one of the given roles on the store, sorted by
 // descending load.
 func (in Input) hotRegions(store uint64, roles []core.Role, load func(*core.RegionInfo) uint64) []*core.RegionInfo {
+	isHot := func(r *core.RegionInfo) bool {
+		return load(r) >= in.Rules.HotBytes && len(r.Region.GetPeers()) == in.Replicas && allHealthy(in.Snapshot, r)
+	}
 	var out []*core.RegionInfo
 	for _, role := range roles {
-		out = append(out, in.candidates(store, role, func(r *core.RegionInfo) bool {
-			return load(r) >= in.Rules.HotBytes && len(r.Region.GetPeers()) == in.Replicas && allHealthy(in.Snapshot, r)
-		})...)
+		out = append(out, in.candidates(store, role, isHot)...)
 	}
 	slices.SortStableFunc(out, func(a, b *core.RegionInfo) int { return cmp.Compare(load(b), load(a)) })
 	return out

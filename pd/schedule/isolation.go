@@ -12,7 +12,7 @@ import (
 const isolationBase = 100
 
 // isolationScore returns a score for the distance between a store and the stores of r's other
-// peers. The last argument is a store whose peer is ignored, or 0. A missing label counts as equal
+// peers. It ignores the peer on the store without, which may be 0. A missing label counts as equal
 // to any value.
 func (in Input) isolationScore(r *core.RegionInfo, store, without uint64) int {
 	labels := in.Rules.LocationLabels
@@ -23,6 +23,7 @@ func (in Input) isolationScore(r *core.RegionInfo, store, without uint64) int {
 		if p.GetStoreId() == without || other == nil || s == nil || other.ID() == store {
 			continue
 		}
+		// Only the widest label in which the two stores differ counts.
 		labelWeight := 1
 		for range labels {
 			labelWeight *= isolationBase
@@ -42,11 +43,16 @@ func (in Input) isolationScore(r *core.RegionInfo, store, without uint64) int {
 // CheckIsolation returns an operator that moves one peer of a healthy region to a store more
 // isolated from the other peers, or nil.
 func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
-	if len(in.Rules.LocationLabels) == 0 || in.Running.Has(r.ID()) || !in.hasLiveLeader(r) ||
-		len(r.Region.GetPeers()) != in.Replicas || !allHealthy(in.Snapshot, r) {
+	if len(in.Rules.LocationLabels) == 0 || in.Running.Has(r.ID()) || !in.hasLiveLeader(r) {
 		return nil
 	}
-	from, to, gain := uint64(0), uint64(0), 0
+	if len(r.Region.GetPeers()) != in.Replicas || !allHealthy(in.Snapshot, r) {
+		return nil
+	}
+
+	// Find the move that improves the isolation most.
+	var from, to uint64
+	gain := 0
 	for _, p := range r.Region.GetPeers() {
 		best := in.bestTargetFor(r, p.GetStoreId())
 		if best == 0 {
@@ -54,8 +60,11 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 		}
 		improvement := in.isolationScore(r, best, p.GetStoreId()) - in.isolationScore(r, p.GetStoreId(), p.GetStoreId())
 		// On a tie, prefer a peer that is not the leader.
-		if improvement > gain || (improvement == gain && improvement > 0 && from == r.LeaderStore()) {
-			from, to, gain = p.GetStoreId(), best, improvement
+		winsTie := improvement == gain && improvement > 0 && from == r.LeaderStore()
+		if improvement > gain || winsTie {
+			from = p.GetStoreId()
+			to = best
+			gain = improvement
 		}
 	}
 	if gain == 0 {

@@ -49,8 +49,8 @@ type model struct {
 	// catchUp maps a region to the tick at which its new peer will have caught up.
 	catchUp map[uint64]int
 	ticks   int
-	// movedOff is the set of (region, store) pairs for which the region has left the store. A return is
-	// counted in moveBacks.
+	// movedOff is the set of (region, store) pairs for which the region has left the store. A
+	// return is counted in moveBacks.
 	movedOff         map[[2]uint64]bool
 	moves, moveBacks int
 	transfers        int
@@ -60,13 +60,17 @@ type model struct {
 // peer of each region is its leader.
 func newModel(o scale) (*model, error) {
 	m := &model{
-		rng:     rand.New(rand.NewPCG(o.seed, 5)),
-		cluster: core.NewCluster(core.Liveness{DisconnectAfter: 3 * time.Second, DownAfter: time.Hour}),
-		ctl:     schedule.NewController(limits(o.stores)),
-		stores:  uint64(o.stores), lastID: uint64((1 + replicas) * o.regions), catchUp: map[uint64]int{}, movedOff: map[[2]uint64]bool{},
+		rng:      rand.New(rand.NewPCG(o.seed, 5)),
+		cluster:  core.NewCluster(core.Liveness{DisconnectAfter: 3 * time.Second, DownAfter: time.Hour}),
+		ctl:      schedule.NewController(limits(o.stores)),
+		stores:   uint64(o.stores),
+		lastID:   uint64((1 + replicas) * o.regions),
+		catchUp:  map[uint64]int{},
+		movedOff: map[[2]uint64]bool{},
 	}
 	var err error
-	m.schedulers, err = schedule.NewSchedulerSet(string(schedule.KindReplica), string(schedule.KindBalanceRegion), string(schedule.KindBalanceLeader))
+	m.schedulers, err = schedule.NewSchedulerSet(string(schedule.KindReplica), string(schedule.KindBalanceRegion),
+		string(schedule.KindBalanceLeader))
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +85,9 @@ func newModel(o scale) (*model, error) {
 	full := o.stores - o.empty
 	for i := range o.regions {
 		r := &metapb.Region{
-			Id: uint64(i + 1), StartKey: fmt.Appendf(nil, "%08d", i), EndKey: fmt.Appendf(nil, "%08d", i+1),
+			Id:          uint64(i + 1),
+			StartKey:    fmt.Appendf(nil, "%08d", i),
+			EndKey:      fmt.Appendf(nil, "%08d", i+1),
 			RegionEpoch: &metapb.RegionEpoch{Version: 1, ConfVer: replicas},
 		}
 		at := m.rng.IntN(full)
@@ -101,8 +107,10 @@ func newModel(o scale) (*model, error) {
 // limits returns equal limits for moves and leader transfers.
 func limits(stores int) schedule.Limits {
 	return schedule.Limits{
-		OperatorsMax: operatorsPerStore * stores / 2, OperatorsPerStoreMax: operatorsPerStore,
-		LeaderTransfersMax: operatorsPerStore * stores / 2, LeaderTransfersPerStoreMax: operatorsPerStore,
+		OperatorsMax:               operatorsPerStore * stores / 2,
+		OperatorsPerStoreMax:       operatorsPerStore,
+		LeaderTransfersMax:         operatorsPerStore * stores / 2,
+		LeaderTransfersPerStoreMax: operatorsPerStore,
 	}
 }
 
@@ -124,8 +132,13 @@ func (m *model) heartbeats() error {
 func (m *model) input() schedule.Input {
 	view := m.cluster.View(m.now)
 	return schedule.Input{
-		Snapshot: view, Running: m.ctl.Running(view), Rand: m.rng, Replicas: replicas, Timeout: operatorTimeout,
-		NextID: func() uint64 { m.lastID++; return m.lastID }, Rules: schedule.Rules{TolerancePercent: 1},
+		Snapshot: view,
+		Running:  m.ctl.Running(view),
+		Rand:     m.rng,
+		Replicas: replicas,
+		Timeout:  operatorTimeout,
+		NextID:   func() uint64 { m.lastID++; return m.lastID },
+		Rules:    schedule.Rules{TolerancePercent: 1},
 	}
 }
 
@@ -201,11 +214,16 @@ func (m *model) execute(old *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse)
 
 // copyOf returns a copy of r without pending peers.
 func copyOf(r *core.RegionInfo) *core.RegionInfo {
-	return &core.RegionInfo{Region: region.Clone(r.Region), Leader: r.Leader, Term: r.Term, ApproximateSize: r.ApproximateSize}
+	return &core.RegionInfo{
+		Region:          region.Clone(r.Region),
+		Leader:          r.Leader,
+		Term:            r.Term,
+		ApproximateSize: r.ApproximateSize,
+	}
 }
 
-// maxDeviation returns the largest deviation of any store from the mean weight and the mean leader count,
-// in percent.
+// maxDeviation returns the largest deviation of any store from the mean weight and the mean leader
+// count, in percent.
 func (m *model) maxDeviation() (weights, leaders float64) {
 	stores := m.cluster.Stores(m.now)
 	var w, l float64

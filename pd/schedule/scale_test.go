@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// quiescentTicks is the number of idle ticks after which a cluster is quiescent. balancedPercent is
-	// the largest deviation from the mean that counts as balanced.
+	// quiescentTicks is the number of idle ticks after which a cluster is quiescent.
+	// balancedPercent is the largest deviation from the mean that counts as balanced.
 	quiescentTicks  = 20
 	balancedPercent = 5
 )
 
-// runUntilQuiescent runs the schedulers until the cluster is quiescent, and returns the tick from which all
-// stores were balanced. No region may return to a store that it has left.
+// runUntilQuiescent runs the schedulers until the cluster is quiescent, and returns the tick from
+// which all stores were balanced. No region may return to a store that it has left.
 func (m *model) runUntilQuiescent(t testing.TB, ticksMax int) (evenAfter int) {
 	for quiet := 0; quiet < quiescentTicks; quiet++ {
 		started, err := m.tick()
@@ -43,7 +43,8 @@ func TestBalanceAtScale(t *testing.T) {
 	require.NoError(t, err)
 	necessary := m.minMoves()
 	even := m.runUntilQuiescent(t, 2000)
-	t.Logf("balanced after %d ticks, quiescent after %d; %d moves (%.0f necessary), %d transfers", even, m.ticks, m.moves, necessary, m.transfers)
+	t.Logf("balanced after %d ticks, quiescent after %d; %d moves (%.0f necessary), %d transfers", even, m.ticks,
+		m.moves, necessary, m.transfers)
 	require.Less(t, m.redundantPercent(necessary), 30.0)
 }
 

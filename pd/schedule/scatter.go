@@ -13,7 +13,8 @@ func ScatterAny(in Input) *Operator {
 	if n == 0 {
 		return nil
 	}
-	return Scatter(in, in.Snapshot.At(in.Rand.IntN(n)))
+	i := in.Rand.IntN(n)
+	return Scatter(in, in.Snapshot.At(i))
 }
 
 // Scatter returns an operator that moves the peers of r to random stores without reducing their
@@ -24,27 +25,22 @@ func Scatter(in Input, r *core.RegionInfo) *Operator {
 		return nil
 	}
 	var from, to, stay []uint64
-	// this peer stays, so that it can be the leader during the change
+	// The anchor peer stays, so that it can be the leader during the change.
 	anchor := in.Rand.IntN(len(r.Region.GetPeers()))
 	for n, p := range r.Region.GetPeers() {
-		open := []uint64{p.GetStoreId()}
-		stores := in.Snapshot.Stores()
-		for i := range stores {
-			id := stores[i].ID()
-			if !slices.Contains(to, id) && in.canMovePeer(r, p.GetStoreId(), id) &&
-				rejectReason(in, &stores[i], balanceFilters...) == "" {
-				open = append(open, id)
-			}
-		}
+		choices := in.scatterTargets(r, p.GetStoreId(), to)
+		next := choices[in.Rand.IntN(len(choices))]
 		// With location labels, move one peer at a time, since isolation is checked against the
 		// current stores of the other peers.
-		next := open[in.Rand.IntN(len(open))]
-		if n == anchor || next == p.GetStoreId() || (len(in.Rules.LocationLabels) > 0 && len(to) > 0) {
+		mustWait := len(in.Rules.LocationLabels) > 0 && len(to) > 0
+		if n == anchor || next == p.GetStoreId() || mustWait {
 			stay = append(stay, p.GetStoreId())
 			continue
 		}
-		from, to = append(from, p.GetStoreId()), append(to, next)
+		from = append(from, p.GetStoreId())
+		to = append(to, next)
 	}
+
 	mayLead := slices.DeleteFunc(slices.Clone(stay), func(id uint64) bool {
 		return rejectReason(in, in.Snapshot.Store(id), filterNotUp, filterEvicting) != ""
 	})
@@ -56,4 +52,21 @@ func Scatter(in Input, r *core.RegionInfo) *Operator {
 		return nil
 	}
 	return in.buildOperator(r, KindScatter, "scatter", from, to, leader)
+}
+
+// scatterTargets returns the stores on which r's peer on the source store may end up: that store
+// itself, and each eligible store that is not yet taken by another of r's peers.
+func (in Input) scatterTargets(r *core.RegionInfo, from uint64, taken []uint64) []uint64 {
+	targets := []uint64{from}
+	stores := in.Snapshot.Stores()
+	for i := range stores {
+		s := &stores[i]
+		if slices.Contains(taken, s.ID()) || !in.canMovePeer(r, from, s.ID()) {
+			continue
+		}
+		if rejectReason(in, s, balanceFilters...) == "" {
+			targets = append(targets, s.ID())
+		}
+	}
+	return targets
 }

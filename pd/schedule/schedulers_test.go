@@ -13,7 +13,8 @@ func TestSchedulerSetChanges(t *testing.T) {
 	t.Parallel()
 	p, err := NewSchedulerSet("balance-leader", "replica", "evict-leader-3", "joint-state", "balance-region")
 	require.NoError(t, err)
-	require.Equal(t, []string{"joint-state", "replica", "evict-leader-3", "balance-region", "balance-leader"}, p.Names(), "names must be in execution order")
+	require.Equal(t, []string{"joint-state", "replica", "evict-leader-3", "balance-region", "balance-leader"},
+		p.Names(), "names must be in execution order")
 	require.Equal(t, []uint64{3}, p.EvictLeaderStores())
 	running := func(now world.Time) (names []string) {
 		for _, s := range p.Running(now) {

@@ -12,7 +12,7 @@ import (
 
 // rangeChanger marks steps that change their region's range. For these, a higher version does not
 // mean that the operator is stale.
-type rangeChanger interface{ reshapes() }
+type rangeChanger interface{ changesRange() }
 
 // SplitRegion is a step that splits a region at a key chosen by its leader. It is done when the
 // version has increased.
@@ -27,7 +27,7 @@ type SplitRegion struct {
 	KeysMin uint64
 }
 
-func (SplitRegion) reshapes() {}
+func (SplitRegion) changesRange() {}
 
 // String returns a description of the step.
 func (SplitRegion) String() string { return "split in the middle" }
@@ -44,8 +44,9 @@ func (sr SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) stri
 	if region.IsJoint(r.Region) {
 		return "the region is in a joint configuration"
 	}
-	if sr.BytesMin+sr.KeysMin > 0 && r.ApproximateSize > 0 && !reachesThreshold(r.ApproximateSize, sr.BytesMin) &&
-		!reachesThreshold(r.ApproximateKeys, sr.KeysMin) {
+	hasThreshold := sr.BytesMin+sr.KeysMin > 0
+	isLarge := reachesThreshold(r.ApproximateSize, sr.BytesMin) || reachesThreshold(r.ApproximateKeys, sr.KeysMin)
+	if hasThreshold && r.ApproximateSize > 0 && !isLarge {
 		return fmt.Sprintf("the region has only %d B and %d keys", r.ApproximateSize, r.ApproximateKeys)
 	}
 	return ""
@@ -68,7 +69,7 @@ type MergeInto struct {
 	Target *metapb.Region
 }
 
-func (MergeInto) reshapes() {}
+func (MergeInto) changesRange() {}
 
 // String returns a description of the step.
 func (m MergeInto) String() string { return fmt.Sprintf("merge into r%d", m.Target.GetId()) }

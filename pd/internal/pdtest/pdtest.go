@@ -27,7 +27,9 @@ func Region(line string) (*core.RegionInfo, error) {
 		return nil, fmt.Errorf("invalid region %q (example: r1001 [a,m) v2 c3 {s1:1002,s2:1003} leader=1)", line)
 	}
 	r := &core.RegionInfo{Region: &metapb.Region{
-		Id: number(m[1]), StartKey: []byte(m[2]), EndKey: []byte(m[3]),
+		Id:          number(m[1]),
+		StartKey:    []byte(m[2]),
+		EndKey:      []byte(m[3]),
 		RegionEpoch: &metapb.RegionEpoch{Version: number(m[4]), ConfVer: number(m[5])},
 	}}
 	for peer := range strings.SplitSeq(m[6], ",") {
@@ -84,13 +86,16 @@ func set(r *core.RegionInfo, attr string) error {
 	return nil
 }
 
+// missingPeerID is the ID of a peer that is not part of its region.
+const missingPeerID = 9999
+
 // peerOn returns r's peer on a store. If there is none, it fabricates one, so that tests can send
 // invalid input.
 func peerOn(r *core.RegionInfo, store string) *metapb.Peer {
 	if p := region.FindPeer(r.Region, number(store)); p != nil {
 		return p
 	}
-	return &metapb.Peer{Id: 9999, StoreId: number(store)}
+	return &metapb.Peer{Id: missingPeerID, StoreId: number(store)}
 }
 
 // number parses a decimal number. It returns 0 for malformed input.
