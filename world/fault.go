@@ -31,11 +31,15 @@ func (f DiskFault) OutOfSpace() bool { return f.Full || f.Low }
 // LinkFault describes the faults of a link for messages or packets, in addition to the normal
 // behavior of the network. The zero value is a healthy link.
 type LinkFault struct {
-	// Loss, Duplicate, Reorder and Replay are percentages of messages. They specify, respectively,
-	// how many messages are lost, are delivered twice, are delivered out of order, and are
-	// accompanied by a copy of an arbitrarily old message from the same link. Networks of processes
-	// do not support Replay.
-	Loss, Duplicate, Reorder, Replay uint64
+	// Loss is the percentage of messages that are lost.
+	Loss uint64
+	// Duplicate is the percentage of messages that are delivered twice.
+	Duplicate uint64
+	// Reorder is the percentage of messages that are delivered out of order.
+	Reorder uint64
+	// Replay is the percentage of messages that are accompanied by a copy of an arbitrarily old
+	// message from the same link. Networks of processes do not support it.
+	Replay uint64
 	// Delay is the maximum additional latency, sampled uniformly for each message. Beyond 0.2 s,
 	// TCP retransmits and slows down.
 	Delay time.Duration
@@ -55,10 +59,20 @@ type Link struct {
 // LinkEffects counts the messages, packets or stream segments that faults have affected. It is
 // the evidence that a fault took effect.
 type LinkEffects struct {
-	// These count the effects of the fields of a [LinkFault].
-	Lost, Duplicated, Reordered, Replayed, Delayed uint64
-	// Cut counts the effects of Link.Cut, and Late counts the effects of Link.Latency.
-	Cut, Late uint64
+	// Lost counts the effects of LinkFault.Loss.
+	Lost uint64
+	// Duplicated counts the effects of LinkFault.Duplicate.
+	Duplicated uint64
+	// Reordered counts the effects of LinkFault.Reorder.
+	Reordered uint64
+	// Replayed counts the effects of LinkFault.Replay.
+	Replayed uint64
+	// Delayed counts the effects of LinkFault.Delay.
+	Delayed uint64
+	// Cut counts the effects of Link.Cut.
+	Cut uint64
+	// Late counts the effects of Link.Latency.
+	Late uint64
 }
 
 // Add adds the counts of o to e.
@@ -78,12 +92,14 @@ type FaultRecord struct {
 	Kind string `json:"kind"`
 	// Fault is the fault's source text, as in the schedule.
 	Fault string `json:"fault"`
-	// AtS and HealS are when the fault began and ended, in seconds on the clock of the world.
-	AtS   float64 `json:"at_s"`
+	// AtS is when the fault began, in seconds on the clock of the world.
+	AtS float64 `json:"at_s"`
+	// HealS is when the fault ended, on the same clock.
 	HealS float64 `json:"heal_s"`
 	// Evidence describes the fault's effect, followed by the error that it encountered, if any.
 	Evidence string `json:"evidence,omitempty"`
-	// Regions lists the regions that the evidence concerns. It is empty for a fault of nodes or links.
+	// Regions lists the regions that the evidence concerns. It is empty for a fault of nodes or
+	// links.
 	Regions []uint64 `json:"regions,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`
@@ -92,10 +108,10 @@ type FaultRecord struct {
 }
 
 // From returns AtS as a Time.
-func (r FaultRecord) From() Time { return Time(math.Round(r.AtS * 1e9)) }
+func (r FaultRecord) From() Time { return Time(math.Round(r.AtS * float64(time.Second))) }
 
 // To returns HealS as a Time.
-func (r FaultRecord) To() Time { return Time(math.Round(r.HealS * 1e9)) }
+func (r FaultRecord) To() Time { return Time(math.Round(r.HealS * float64(time.Second))) }
 
 // During reports whether the fault was in force at any moment of [from, to].
 func (r FaultRecord) During(from, to Time) bool {

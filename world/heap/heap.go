@@ -32,11 +32,17 @@ func (h Heap[K, V]) Init() {
 
 // Push adds a value.
 func (h *Heap[K, V]) Push(key K, seq uint64, value V) {
-	item := Item[K, V]{key, seq, value}
+	item := Item[K, V]{Key: key, Seq: seq, Value: value}
 	items := append(*h, item)
+	// Move the hole at i toward the root until item fits into it.
 	i := len(items) - 1
-	for ; i > 0 && item.less(&items[(i-1)/2]); i = (i - 1) / 2 {
-		items[i] = items[(i-1)/2]
+	for i > 0 {
+		parent := (i - 1) / 2
+		if !item.less(&items[parent]) {
+			break
+		}
+		items[i] = items[parent]
+		i = parent
 	}
 	items[i] = item
 	*h = items
@@ -44,7 +50,8 @@ func (h *Heap[K, V]) Push(key K, seq uint64, value V) {
 
 // Pop removes the least item and returns its value. It panics if the heap is empty.
 func (h *Heap[K, V]) Pop() V {
-	items, last := *h, len(*h)-1
+	items := *h
+	last := len(items) - 1
 	least := items[0].Value
 	*h = items[:last]
 	if last > 0 {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync" //tidy:sync real processes print at any time
+	"time"
 
 	"ordeal/world"
 )
@@ -22,8 +23,10 @@ type Line struct {
 	Node string
 	// Region is the region that the line is about, or 0.
 	Region uint64
-	// Event is the name of the event, and Text has its details. Unstructured output has only Text.
-	Event, Text string
+	// Event is the name of the event. It is empty for unstructured output.
+	Event string
+	// Text has the details of the event, or the whole of unstructured output.
+	Text string
 }
 
 // Message returns the event and the text.
@@ -59,7 +62,8 @@ func Parse(node, log string) (lines []Line) {
 	for line := range strings.Lines(log) {
 		clock, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if seconds, err := strconv.ParseFloat(clock, 64); err == nil {
-			lines = append(lines, Line{At: world.Time(seconds * 1e9), Node: node, Text: clip(text)})
+			at := world.Time(seconds * float64(time.Second))
+			lines = append(lines, Line{At: at, Node: node, Text: clip(text)})
 		}
 	}
 	return lines

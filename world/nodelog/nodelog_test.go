@@ -47,7 +47,8 @@ func TestFileFormats(t *testing.T) {
 	require.NoError(t, w.Close())
 	w.Add(Line{Text: "too late"})
 	require.NoError(t, w.Close())
-	require.Equal(t, output+"   2.000000 s2   region 7     elected term=2\n   3.000000 pd   -            started\n", read())
+	require.Equal(t, output+"   2.000000 s2   region 7     elected term=2\n   3.000000 pd   -            started\n",
+		read())
 
 	require.Equal(t, []Line{
 		{At: 1e9, Node: "n1", Text: "indented"},

@@ -28,6 +28,7 @@ func Set(rn *raft.RawNode, ticks int) {
 // Hash returns a hash of a seed, a peer ID and a term. The election jitter must depend on nothing
 // else, or a run would depend on how often it is computed.
 func Hash(seed, peer, term uint64) uint64 {
+	// Multiply and xor-shift. The constants are arbitrary, but changing them changes every run.
 	h := seed
 	for _, v := range [...]uint64{peer, term} {
 		h ^= v

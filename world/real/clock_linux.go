@@ -12,8 +12,8 @@ const (
 	// the machine was suspended. Both run at the same rate, including NTP adjustments, and diverge
 	// only on a suspension or when the time is set.
 	jumpMin = int64(time.Millisecond)
-	// recheckInterval is the longest interval between two reads of the boot clock. It bounds how long a
-	// suspension stays undetected if the wall clock is set back at the same time.
+	// recheckInterval is the longest interval between two reads of the boot clock. It bounds how
+	// long a suspension stays undetected if the wall clock is set back at the same time.
 	recheckInterval = int64(100 * time.Millisecond)
 )
 
@@ -24,23 +24,27 @@ const (
 // jumped, or if recheckInterval has passed.
 func (w *World) detectSuspension() {
 	now := time.Now()
-	since := int64(now.Sub(w.start))
-	apart := now.UnixNano() - since
-	gained := apart - w.wallOffset.Load()
+	elapsed := int64(now.Sub(w.start))
+	wallOffset := now.UnixNano() - elapsed
+	gained := wallOffset - w.wallOffset.Load()
 	steady := -jumpMin < gained && gained < jumpMin
-	if steady && since < w.lastChecked.Load()+recheckInterval {
+	if steady && elapsed < w.lastChecked.Load()+recheckInterval {
 		return
 	}
+
 	boot := sinceBoot()
 	// The monotonic clock is read second, so this never overestimates, and the world's time neither
 	// jumps ahead nor goes back.
-	found := boot - w.bootOffset - int64(time.Since(w.start))
+	suspended := boot - w.bootOffset - int64(time.Since(w.start))
 	// Actors may get here concurrently, so keep the maximum.
-	for old := w.suspended.Load(); found > old && !w.suspended.CompareAndSwap(old, found); {
-		old = w.suspended.Load()
+	for {
+		old := w.suspended.Load()
+		if suspended <= old || w.suspended.CompareAndSwap(old, suspended) {
+			break
+		}
 	}
-	w.wallOffset.Store(apart)
-	w.lastChecked.Store(since)
+	w.wallOffset.Store(wallOffset)
+	w.lastChecked.Store(elapsed)
 }
 
 // sinceBoot returns the nanoseconds since the machine booted, including suspensions.

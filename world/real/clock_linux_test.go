@@ -27,7 +27,8 @@ func TestSuspensionIsDetected(t *testing.T) {
 	w.bootOffset -= int64(time.Hour)
 	w.lastChecked.Store(-recheckInterval)
 	w.detectSuspension()
-	require.Greater(t, w.suspended.Load(), int64(time.Hour)+most, "the periodic check must detect a suspension that the wall clock hides")
+	require.Greater(t, w.suspended.Load(), int64(time.Hour)+most,
+		"the periodic check must detect a suspension that the wall clock hides")
 }
 
 func BenchmarkDetectSuspension(b *testing.B) {

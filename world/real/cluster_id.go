@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"syscall"
 
@@ -28,7 +29,8 @@ func (w *World) IsOtherCluster(id uint64) bool {
 	if mine == 0 || id == 0 {
 		return false
 	}
-	if mine>>32 == 0 || id>>32 == 0 {
+	if mine <= math.MaxUint32 || id <= math.MaxUint32 {
+		// One ID is only partly known, so compare the lower halves.
 		return uint32(mine) != uint32(id)
 	}
 	return mine != id
@@ -39,12 +41,12 @@ type otherClusterError uint64
 
 func (o otherClusterError) Error() string { return fmt.Sprintf("peer belongs to cluster %d", o) }
 
-// handshakeClosesMax is the number of consecutive connections that a node may close during the handshake
-// before that counts as a refusal. A node that is shutting down closes one.
+// handshakeClosesMax is the number of consecutive connections that a node may close during the
+// handshake before that counts as a refusal. A node that is shutting down closes one.
 const handshakeClosesMax = 3
 
-// explainHandshakeError adds advice to a permanent handshake error and reports it to Config.Refused. It returns
-// other errors unchanged.
+// explainHandshakeError adds advice to a permanent handshake error and reports it to
+// Config.Refused. It returns other errors unchanged.
 func (l *link) explainHandshakeError(addr string, err error) error {
 	w := l.set.w
 	other, isOther := errors.AsType[otherClusterError](err)
@@ -78,6 +80,7 @@ func (l *link) explainHandshakeError(addr string, err error) error {
 	return err
 }
 
+// reportRefusal calls Config.Refused, if it is set.
 func (w *World) reportRefusal(peer world.NodeID, err error) {
 	if w.cfg.Refused != nil {
 		w.cfg.Refused(peer, err)

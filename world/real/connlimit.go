@@ -45,17 +45,17 @@ type LimitedConn struct {
 	released bool
 }
 
-// Acquire assigns a slot to c, or returns nil if none is available. It may close a silent connection
-// to free a slot.
+// Acquire assigns a slot to c, or returns nil if none is available. It may close a silent
+// connection to free a slot.
 func (cl *ConnLimiter) Acquire(c net.Conn) *LimitedConn {
-	g := &LimitedConn{limiter: cl, conn: c}
-	// addresses without a port all count as one host
-	g.host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
+	lc := &LimitedConn{limiter: cl, conn: c}
+	// Addresses without a port all count as one host.
+	lc.host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	hostFull := cl.perHost[g.host] >= cl.hostLimit
+	hostFull := cl.perHost[lc.host] >= cl.hostLimit
 	if hostFull || cl.open >= cl.limit {
-		victim := cl.oldestSilent(g.host, hostFull)
+		victim := cl.oldestSilent(lc.host, hostFull)
 		if victim == nil {
 			return nil
 		}
@@ -63,17 +63,17 @@ func (cl *ConnLimiter) Acquire(c net.Conn) *LimitedConn {
 		victim.conn.Close()
 	}
 	cl.open++
-	cl.perHost[g.host]++
-	g.silent = cl.silent.PushBack(g)
-	return g
+	cl.perHost[lc.host]++
+	lc.silent = cl.silent.PushBack(lc)
+	return lc
 }
 
-// oldestSilent returns the oldest connection that has not sent anything, or nil. If the last
-// argument is true, it considers only connections from host.
-func (cl *ConnLimiter) oldestSilent(host string, only bool) *LimitedConn {
+// oldestSilent returns the oldest connection that has not sent anything, or nil. If sameHost is
+// set, it considers only connections from host.
+func (cl *ConnLimiter) oldestSilent(host string, sameHost bool) *LimitedConn {
 	for e := cl.silent.Front(); e != nil; e = e.Next() {
-		if g := e.Value.(*LimitedConn); !only || g.host == host {
-			return g
+		if lc := e.Value.(*LimitedConn); !sameHost || lc.host == host {
+			return lc
 		}
 	}
 	return nil
@@ -86,11 +86,11 @@ func (lc *LimitedConn) MarkActive() {
 	lc.limiter.markActive(lc)
 }
 
-// markActive removes g from the candidates for eviction. The caller must hold cl.mu.
-func (cl *ConnLimiter) markActive(g *LimitedConn) {
-	if g.silent != nil {
-		cl.silent.Remove(g.silent)
-		g.silent = nil
+// markActive removes lc from the candidates for eviction. The caller must hold cl.mu.
+func (cl *ConnLimiter) markActive(lc *LimitedConn) {
+	if lc.silent != nil {
+		cl.silent.Remove(lc.silent)
+		lc.silent = nil
 	}
 }
 
@@ -101,16 +101,16 @@ func (lc *LimitedConn) Release() {
 	lc.limiter.release(lc)
 }
 
-// release frees the slot of g without closing its connection. The caller must hold cl.mu.
-func (cl *ConnLimiter) release(g *LimitedConn) {
-	if g.released {
+// release frees the slot of lc without closing its connection. The caller must hold cl.mu.
+func (cl *ConnLimiter) release(lc *LimitedConn) {
+	if lc.released {
 		return
 	}
-	g.released = true
-	cl.markActive(g)
+	lc.released = true
+	cl.markActive(lc)
 	cl.open--
-	cl.perHost[g.host]--
-	if cl.perHost[g.host] == 0 {
-		delete(cl.perHost, g.host)
+	cl.perHost[lc.host]--
+	if cl.perHost[lc.host] == 0 {
+		delete(cl.perHost, lc.host)
 	}
 }

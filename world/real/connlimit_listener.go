@@ -5,9 +5,10 @@ import "net"
 // LimitListener returns a listener whose connections are bounded by a ConnLimiter with the given
 // number of slots.
 func LimitListener(l net.Listener, slots int) net.Listener {
-	return &limitedListener{l, NewConnLimiter(slots)}
+	return &limitedListener{Listener: l, limiter: NewConnLimiter(slots)}
 }
 
+// limitedListener is the listener that LimitListener returns.
 type limitedListener struct {
 	net.Listener
 	limiter *ConnLimiter
@@ -20,8 +21,8 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if g := l.limiter.Acquire(c); g != nil {
-			return &slotConn{c, g}, nil
+		if slot := l.limiter.Acquire(c); slot != nil {
+			return &slotConn{Conn: c, slot: slot}, nil
 		}
 		c.Close()
 	}
@@ -33,6 +34,7 @@ type slotConn struct {
 	slot *LimitedConn
 }
 
+// Read implements net.Conn. The first byte protects the connection from eviction.
 func (c *slotConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
@@ -41,6 +43,7 @@ func (c *slotConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// Close implements net.Conn.
 func (c *slotConn) Close() error {
 	c.slot.Release()
 	return c.Conn.Close()

@@ -13,8 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// localAndRemote runs a test twice: with caller and callee in one world, where calls bypass the network,
-// and in two worlds connected by TCP. The caller must observe the same results.
+// localAndRemote runs a test twice: with caller and callee in one world, where calls bypass the
+// network, and in two worlds connected by TCP. The caller must observe the same results.
 func localAndRemote(t *testing.T, cfg Config, f func(t *testing.T, server, client *World)) {
 	t.Parallel()
 	t.Run("one process", func(t *testing.T) {

@@ -32,11 +32,12 @@ const (
 )
 
 const (
-	// frameHeaderBytes is the size of a header: length of the rest of the frame (4), kind (1),
-	// sending actor (2), receiving actor (2) and call (8).
-	frameHeaderBytes = 4 + 1 + 2 + 2 + 8
+	// frameLengthBytes is the size of the length field, which counts the bytes after it.
+	frameLengthBytes = 4
+	// frameHeaderBytes is the size of a header.
+	frameHeaderBytes = frameCallOffset + 8
 	// frameFixedBytes is the part of a header that its length field counts.
-	frameFixedBytes = frameHeaderBytes - 4
+	frameFixedBytes = frameHeaderBytes - frameLengthBytes
 	// helloPayloadBytes is the size of a hello: magic (8), dialing node (8), destination node (8)
 	// and the dialer's cluster (8).
 	helloPayloadBytes = 32
@@ -45,6 +46,18 @@ const (
 	helloMagic uint64 = 0x6f7264_65616c_0003
 	// oldHelloMagic identifies the protocol of builds whose actors negotiate no versions.
 	oldHelloMagic uint64 = 0x6f7264_65616c_0002
+)
+
+// A frame is a header of big-endian fields at these offsets, followed by the payload:
+//
+//	+------------+----------+----------------+--------------+----------+---------+
+//	| length (4) | kind (1) | from actor (2) | to actor (2) | call (8) | payload |
+//	+------------+----------+----------------+--------------+----------+---------+
+const (
+	frameKindOffset = 4
+	frameFromOffset = 5
+	frameToOffset   = 7
+	frameCallOffset = 9
 )
 
 // ErrOldProtocol is wrapped by the error that Config.Refused receives for a peer whose build
@@ -70,11 +83,11 @@ func (f *frame) size() int { return frameHeaderBytes + len(f.payload) }
 // writeFrame encodes f, with big-endian integers, and does not flush w.
 func writeFrame(w *bufio.Writer, f *frame) error {
 	var h [frameHeaderBytes]byte
-	binary.BigEndian.PutUint32(h[0:], uint32(frameFixedBytes+len(f.payload)))
-	h[4] = byte(f.kind)
-	binary.BigEndian.PutUint16(h[5:], f.fromActor)
-	binary.BigEndian.PutUint16(h[7:], f.toActor)
-	binary.BigEndian.PutUint64(h[9:], f.call)
+	binary.BigEndian.PutUint32(h[:], uint32(frameFixedBytes+len(f.payload)))
+	h[frameKindOffset] = byte(f.kind)
+	binary.BigEndian.PutUint16(h[frameFromOffset:], f.fromActor)
+	binary.BigEndian.PutUint16(h[frameToOffset:], f.toActor)
+	binary.BigEndian.PutUint64(h[frameCallOffset:], f.call)
 	_, _ = w.Write(h[:]) // after an error, the next write returns it too
 	_, err := w.Write(f.payload)
 	return err
@@ -87,15 +100,16 @@ func readFrame(r *bufio.Reader, sizeMax int) (frame, error) {
 	if _, err := io.ReadFull(r, h[:]); err != nil {
 		return frame{}, err
 	}
-	n := int64(binary.BigEndian.Uint32(h[0:]))
-	if n < frameFixedBytes || n+4 > int64(sizeMax) {
-		return frame{}, fmt.Errorf("%w: length %d is outside [%d, %d]", errFrame, n, frameFixedBytes, sizeMax-4)
+	n := int64(binary.BigEndian.Uint32(h[:]))
+	lengthMax := int64(sizeMax - frameLengthBytes)
+	if n < frameFixedBytes || n > lengthMax {
+		return frame{}, fmt.Errorf("%w: length %d is outside [%d, %d]", errFrame, n, frameFixedBytes, lengthMax)
 	}
 	f := frame{
-		kind:      frameKind(h[4]),
-		fromActor: binary.BigEndian.Uint16(h[5:]),
-		toActor:   binary.BigEndian.Uint16(h[7:]),
-		call:      binary.BigEndian.Uint64(h[9:]),
+		kind:      frameKind(h[frameKindOffset]),
+		fromActor: binary.BigEndian.Uint16(h[frameFromOffset:]),
+		toActor:   binary.BigEndian.Uint16(h[frameToOffset:]),
+		call:      binary.BigEndian.Uint64(h[frameCallOffset:]),
 	}
 	if f.kind < frameHello || f.kind > frameOtherCluster {
 		return frame{}, fmt.Errorf("%w: kind %d", errFrame, f.kind)
@@ -116,8 +130,9 @@ func readPayload(r io.Reader, size int) ([]byte, error) {
 	_, err := io.ReadFull(r, payload)
 	for err == nil && len(payload) < size {
 		got := len(payload)
-		payload = append(make([]byte, 0, min(size, 2*got)), payload...)
-		payload = payload[:cap(payload)]
+		grown := make([]byte, min(size, 2*got))
+		copy(grown, payload)
+		payload = grown
 		_, err = io.ReadFull(r, payload[got:])
 	}
 	return payload, err
@@ -125,13 +140,17 @@ func readPayload(r io.Reader, size int) ([]byte, error) {
 
 // hello is the first frame of a connection.
 type hello struct {
-	from, to world.NodeID
+	// from is the dialing node.
+	from world.NodeID
+	// to is the node that the dialer means to reach.
+	to world.NodeID
 	// cluster is 0 if the dialer belongs to no cluster.
 	cluster uint64
 	// old is set if the hello has oldHelloMagic.
 	old bool
 }
 
+// frame encodes the hello.
 func (h hello) frame() *frame {
 	magic := helloMagic
 	if h.old {
@@ -153,6 +172,11 @@ func parseHello(f *frame) (h hello, err error) {
 		return h, fmt.Errorf("%w: protocol %#x, want %#x", errFrame, magic, helloMagic)
 	}
 	field := func(i int) uint64 { return binary.BigEndian.Uint64(f.payload[8*i:]) }
-	h = hello{from: world.NodeID(field(1)), to: world.NodeID(field(2)), cluster: field(3), old: magic == oldHelloMagic}
+	h = hello{
+		from:    world.NodeID(field(1)),
+		to:      world.NodeID(field(2)),
+		cluster: field(3),
+		old:     magic == oldHelloMagic,
+	}
 	return h, nil
 }

@@ -46,7 +46,7 @@ type incarnation struct {
 // goroutines. boots is the number of the node's earlier incarnations, which varies the actors'
 // random sources.
 func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, error) {
-	l := &incarnation{
+	inc := &incarnation{
 		w:       w,
 		node:    node,
 		conns:   make(map[uint32]*inbound),
@@ -57,8 +57,9 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 	if err != nil {
 		return nil, err
 	}
-	l.ln = ln
-	l.ctx, l.cancel = context.WithCancel(context.Background())
+	inc.ln = ln
+	inc.ctx, inc.cancel = context.WithCancel(context.Background())
+
 	envs := make([]world.Env, node.Actors)
 	for i := range envs {
 		envs[i] = world.Env{
@@ -72,23 +73,25 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 		err = fmt.Errorf("booted %d actors instead of %d", len(impls), node.Actors)
 	}
 	if err != nil {
-		l.cancel()
+		inc.cancel()
 		ln.Close()
 		err = fmt.Errorf("boot node %d (%s): %w", node.ID, node.Name, err)
-		return nil, errors.Join(err, l.closeDisk())
+		return nil, errors.Join(err, inc.closeDisk())
 	}
-	l.barriers = newQueue[barrier](math.MaxInt, math.MaxInt) // each actor bounds its own open barriers
-	l.links = newLinkSet(w, node.ID)
-	l.local.timer = time.AfterFunc(math.MaxInt64, l.local.expire)
-	for i, code := range impls {
-		l.actors = append(l.actors, &actor{inc: l, addr: envs[i].Addr, impl: code, inbox: newMailbox(w.cfg.InboxMax)})
+
+	inc.barriers = newQueue[barrier](math.MaxInt, math.MaxInt) // each actor bounds its own open barriers
+	inc.links = newLinkSet(w, node.ID)
+	inc.local.timer = time.AfterFunc(math.MaxInt64, inc.local.expire) // idle until the first call
+	for i, impl := range impls {
+		a := &actor{inc: inc, addr: envs[i].Addr, impl: impl, inbox: newMailbox(w.cfg.InboxMax)}
+		inc.actors = append(inc.actors, a)
 	}
-	for _, a := range l.actors {
-		l.wg.Go(a.run)
+	for _, a := range inc.actors {
+		inc.wg.Go(a.run)
 	}
-	l.wg.Go(func() { l.barriers.drain(l.ctx.Done(), l.sync) })
-	l.wg.Go(l.accept)
-	return l, nil
+	inc.wg.Go(func() { inc.barriers.drain(inc.ctx.Done(), inc.sync) })
+	inc.wg.Go(inc.accept)
+	return inc, nil
 }
 
 // shutdown stops the incarnation, waits for its goroutines and closes the disk.
@@ -127,7 +130,10 @@ func (inc *incarnation) send(from world.Addr, s world.Send) {
 	}
 	f := frame{kind: frameMessage, fromActor: from.Actor, toActor: s.To.Actor, payload: s.Payload}
 	inc.mustFit(&f, from, s.To)
-	if !inc.w.isCut(from.Node, s.To.Node) && !inc.links.linkTo(s.To.Node).q.put(outgoing{frame: f}) {
+	if inc.w.isCut(from.Node, s.To.Node) {
+		return
+	}
+	if queued := inc.links.linkTo(s.To.Node).q.put(outgoing{frame: f}); !queued {
 		inc.w.dropped.Add(1)
 	}
 }
@@ -135,21 +141,22 @@ func (inc *incarnation) send(from world.Addr, s world.Send) {
 // reply sends a reply on the connection named by its call ID. If that connection is gone, the call
 // has already failed and the reply is dropped.
 func (inc *incarnation) reply(from world.Addr, r world.Reply) {
+	connID, callID := splitCallID(r.Call)
 	f := frame{
 		kind:      frameReply,
 		fromActor: from.Actor,
 		toActor:   r.To.Actor,
-		call:      uint64(uint32(r.Call)),
+		call:      uint64(callID),
 		payload:   r.Payload,
 	}
 	inc.mustFit(&f, from, r.To)
-	if r.Call>>32 == localConn {
+	if connID == localConn {
 		if !inc.w.isCut(from.Node, r.To.Node) {
 			inc.replyLocal(r)
 		}
 		return
 	}
-	c := inc.inbound(uint32(r.Call >> 32))
+	c := inc.inbound(connID)
 	if c == nil {
 		inc.w.dropped.Add(1)
 		return
@@ -158,7 +165,10 @@ func (inc *incarnation) reply(from world.Addr, r world.Reply) {
 		panic(fmt.Sprintf("actor %s replied to %s with call ID %#x, which belongs to node %d",
 			from, r.To, r.Call, c.peer))
 	}
-	if !inc.w.isCut(from.Node, r.To.Node) && !c.q.put(outgoing{frame: f}) {
+	if inc.w.isCut(from.Node, r.To.Node) {
+		return
+	}
+	if queued := c.q.put(outgoing{frame: f}); !queued {
 		inc.w.dropped.Add(1)
 	}
 }
@@ -174,7 +184,10 @@ func (inc *incarnation) mustFit(f *frame, from, to world.Addr) {
 
 // post delivers an event to one of the node's actors and reports whether it was accepted.
 func (inc *incarnation) post(actor uint16, e world.Event) bool {
-	return int(actor) < len(inc.actors) && inc.actors[actor].inbox.put(e)
+	if int(actor) >= len(inc.actors) {
+		return false
+	}
+	return inc.actors[actor].inbox.put(e)
 }
 
 // newRand returns an independent random source for each combination of arguments.

@@ -2,7 +2,6 @@ package real
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -16,14 +15,17 @@ import (
 )
 
 const (
+	// dialTimeout bounds the TCP connect, but not the handshake.
 	dialTimeout = 2 * time.Second
-	// backoffMin and backoffMax bound the exponential backoff after a failed dial. During the
-	// backoff, messages are dropped and calls are refused immediately.
+	// backoffMin is the backoff after the first failed dial. It doubles with each further failure.
+	// During the backoff, messages are dropped and calls are refused immediately.
 	backoffMin = 5 * time.Millisecond
+	// backoffMax is the longest backoff.
 	backoffMax = 250 * time.Millisecond
-	// linkFramesMax and linkBytesMax bound the send queue of one connection.
+	// linkFramesMax bounds the number of frames in the send queue of one connection.
 	linkFramesMax = 4096
-	linkBytesMax  = 64 << 20
+	// linkBytesMax bounds their total size.
+	linkBytesMax = 64 << 20
 )
 
 // linkSet holds one node's outgoing connections. They send messages and requests, and receive
@@ -55,8 +57,10 @@ func (s *linkSet) linkTo(id world.NodeID) *link {
 	l, ok := s.links[id]
 	if !ok {
 		l = &link{
-			set: s, to: id, pending: make(map[uint32]*call),
-			q: newQueue[outgoing](linkFramesMax, linkBytesMax),
+			set:     s,
+			to:      id,
+			pending: make(map[uint32]*call),
+			q:       newQueue[outgoing](linkFramesMax, linkBytesMax),
 		}
 		s.links[id] = l
 		if s.ctx.Err() == nil {
@@ -121,9 +125,10 @@ type call struct {
 	done chan callResult
 	// callback, if not nil, receives the result instead of done. Only local calls use it.
 	callback func(reply any, err error)
-	// id and abandoned are guarded by the mutex of the link or of localCalls. id is 0 while the
-	// call is queued.
-	id        uint32
+	// id is 0 while the call is queued. Like abandoned, it is guarded by the mutex of the link or
+	// of localCalls.
+	id uint32
+	// abandoned is set once the caller has stopped waiting.
 	abandoned bool
 	// deadline is the deadline of a local call.
 	deadline world.Time
@@ -175,6 +180,7 @@ func (l *link) write(batch []outgoing) (sent int, err error) {
 		}
 	}
 	if err := c.w.Flush(); err != nil {
+		// The frames may have been sent, so their calls are reset rather than refused.
 		l.closeConn(c)
 	}
 	return len(batch), nil
@@ -191,9 +197,7 @@ func (l *link) markPending(c *linkConn, o *outgoing) (skip bool, err error) {
 	if o.call.abandoned {
 		return true, nil
 	}
-	// IDs wrap around, so skip 0 and those in use.
-	for l.lastCallID++; l.lastCallID == 0 || l.pending[l.lastCallID] != nil; l.lastCallID++ {
-	}
+	l.lastCallID = nextFreeID(l.lastCallID, l.pending)
 	o.call.id = l.lastCallID
 	o.frame.call = uint64(l.lastCallID)
 	l.pending[l.lastCallID] = o.call
@@ -276,26 +280,26 @@ func (l *link) dial() (*linkConn, error) {
 	if addr == "" {
 		return nil, fmt.Errorf("node %d has no address", l.to)
 	}
-	w, err := l.openConn(addr)
+	conn, err := l.openConn(addr)
 	if err != nil {
 		return nil, err
 	}
-	if err := l.handshake(w, false); err != nil {
-		w.c.Close()
+	if err := l.handshake(conn, false); err != nil {
+		conn.c.Close()
 		return nil, fmt.Errorf("handshake with node %d at %s: %w", l.to, addr, l.explainHandshakeError(addr, err))
 	}
-	return w, nil
+	return conn, nil
 }
 
 // acceptsOldProtocol reports whether the node at addr responds to a hello of the old protocol. Such
 // a node closes the connection without an explanation at any other hello.
 func (l *link) acceptsOldProtocol(addr string) bool {
-	w, err := l.openConn(addr)
+	conn, err := l.openConn(addr)
 	if err != nil {
 		return false
 	}
-	defer w.c.Close()
-	err = l.handshake(w, true)
+	defer conn.c.Close()
+	err = l.handshake(conn, true)
 	return err == nil || errors.As(err, new(otherClusterError))
 }
 
@@ -307,23 +311,32 @@ func (l *link) openConn(addr string) (*linkConn, error) {
 		return nil, fmt.Errorf("dial node %d: %w", l.to, err)
 	}
 	if dial := l.set.w.cfg.Dial; dial != nil {
-		secure := dial()
-		secure.ServerName, _, _ = net.SplitHostPort(addr) // cannot fail, since the dial succeeded
-		c = tls.Client(c, secure)
+		config := dial()
+		config.ServerName, _, _ = net.SplitHostPort(addr) // cannot fail, since the dial succeeded
+		c = tls.Client(c, config)
 	}
 	return &linkConn{c: c, r: bufio.NewReaderSize(c, socketBuffer), w: bufio.NewWriterSize(c, socketBuffer)}, nil
 }
 
 // handshake sends a hello, of the old protocol if old is set, and waits for the welcome.
-func (l *link) handshake(w *linkConn, old bool) error {
-	defer context.AfterFunc(l.set.ctx, func() { w.c.Close() })()
-	w.cluster = l.set.w.clusterID.Load()
-	first := hello{from: l.set.from, to: l.to, cluster: w.cluster, old: old}.frame()
+func (l *link) handshake(conn *linkConn, old bool) error {
+	stop := context.AfterFunc(l.set.ctx, func() { conn.c.Close() })
+	defer stop()
+
+	conn.cluster = l.set.w.clusterID.Load()
+	first := hello{from: l.set.from, to: l.to, cluster: conn.cluster, old: old}.frame()
 	deadline := time.Now().Add(handshakeTimeout)
-	if err := cmp.Or(w.c.SetDeadline(deadline), writeFrame(w.w, first), w.w.Flush()); err != nil {
+	if err := conn.c.SetDeadline(deadline); err != nil {
 		return err
 	}
-	f, err := readFrame(w.r, frameHeaderBytes)
+	if err := writeFrame(conn.w, first); err != nil {
+		return err
+	}
+	if err := conn.w.Flush(); err != nil {
+		return err
+	}
+
+	f, err := readFrame(conn.r, frameHeaderBytes)
 	if err != nil {
 		return err
 	}
@@ -333,13 +346,14 @@ func (l *link) handshake(w *linkConn, old bool) error {
 	if f.kind != frameWelcome {
 		return fmt.Errorf("%w: got frame kind %d, want a welcome frame", errFrame, f.kind)
 	}
-	return w.c.SetDeadline(time.Time{})
+	return conn.c.SetDeadline(time.Time{})
 }
 
 // read completes calls with their replies until the connection fails.
 func (l *link) read(c *linkConn) {
 	defer l.closeConn(c)
-	defer context.AfterFunc(l.set.ctx, func() { c.c.Close() })()
+	stop := context.AfterFunc(l.set.ctx, func() { c.c.Close() })
+	defer stop()
 	for {
 		f, err := readFrame(c.r, l.set.w.cfg.FrameBytesMax)
 		if err != nil || (f.kind != frameReply && f.kind != frameRefuse) {

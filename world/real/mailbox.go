@@ -24,8 +24,8 @@ type mailbox struct {
 	closed  bool
 }
 
-func newMailbox(sharedMax int) *mailbox {
-	return &mailbox{boundedMax: sharedMax, notify: make(chan struct{}, 1)}
+func newMailbox(boundedMax int) *mailbox {
+	return &mailbox{boundedMax: boundedMax, notify: make(chan struct{}, 1)}
 }
 
 // put appends an event. It returns false if the mailbox is full or closed.
@@ -44,6 +44,7 @@ func (m *mailbox) put(e world.Event) bool {
 	return true
 }
 
+// isBounded reports whether e counts against the capacity of a mailbox.
 func isBounded(e world.Event) bool {
 	return e.Kind == world.EventMessage || e.Kind == world.EventRequest
 }
@@ -71,5 +72,6 @@ func (m *mailbox) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.closed = true
-	m.events, m.bounded = nil, 0
+	m.events = nil
+	m.bounded = 0
 }

@@ -58,9 +58,12 @@ func (w *World) Go(node world.NodeID, name string, f func(world.Proc)) {
 	h := fnv.New64a()
 	h.Write([]byte(name))
 	// The constant separates the random streams of procs from those of actors on the same node.
-	const procs = 1 << 32
+	const procStreams = 1 << 32
 	p := &proc{
-		w: w, node: node, links: links, rand: newRand(w.cfg.Seed, uint64(node), h.Sum64(), procs),
+		w:     w,
+		node:  node,
+		links: links,
+		rand:  newRand(w.cfg.Seed, uint64(node), h.Sum64(), procStreams),
 		local: &call{done: make(chan callResult, 1)},
 	}
 	s.wg.Go(func() { f(p) })
@@ -81,9 +84,13 @@ type proc struct {
 
 var _ world.Proc = (*proc)(nil)
 
-func (p *proc) Now() world.Time  { return p.w.Now() }
+// Now implements world.Proc.
+func (p *proc) Now() world.Time { return p.w.Now() }
+
+// Rand implements world.Proc.
 func (p *proc) Rand() *rand.Rand { return p.rand }
 
+// Sleep implements world.Proc.
 func (p *proc) Sleep(d time.Duration) {
 	select {
 	case <-time.After(d):
@@ -100,16 +107,19 @@ func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byt
 		return nil, fmt.Errorf("%w: a request of %d bytes exceeds FrameBytesMax, %d",
 			world.ErrRefused, f.size(), p.w.cfg.FrameBytesMax)
 	}
-	if l, here := p.w.localIncarnation(to.Node); here {
-		return p.callLocal(l, to, request, timeout)
+	if inc, isLocal := p.w.localIncarnation(to.Node); isLocal {
+		return p.callLocal(inc, to, request, timeout)
 	}
+
 	t := time.NewTimer(timeout)
 	defer t.Stop()
 	c := &call{done: make(chan callResult, 1)}
 	link := p.links.linkTo(to.Node)
-	if !p.w.isCut(p.node, to.Node) && !link.q.put(outgoing{frame: f, call: c}) {
-		p.w.refused.Add(1)
-		return nil, fmt.Errorf("%w: the queue to node %d is full", world.ErrRefused, to.Node)
+	if !p.w.isCut(p.node, to.Node) {
+		if queued := link.q.put(outgoing{frame: f, call: c}); !queued {
+			p.w.refused.Add(1)
+			return nil, fmt.Errorf("%w: the queue to node %d is full", world.ErrRefused, to.Node)
+		}
 	}
 	select {
 	case r := <-c.done:

@@ -10,7 +10,8 @@ type outgoing struct {
 
 func (o outgoing) size() int { return o.frame.size() }
 
-// sized is an item of a queue. size returns the number of bytes that count against the queue's bound.
+// sized is an item of a queue. size returns the number of bytes that count against the queue's
+// bound.
 type sized interface{ size() int }
 
 // queue is a bounded queue between many senders and the goroutine that writes to a socket or syncs
@@ -56,7 +57,8 @@ func (q *queue[T]) takeAll(buf []T) []T {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	out := q.items
-	q.items, q.bytes = buf[:0], 0
+	q.items = buf[:0]
+	q.bytes = 0
 	return out
 }
 

@@ -16,8 +16,8 @@ import (
 	"ordeal/world/secure"
 )
 
-// TestUnauthorizedPeersAreRejected checks that a peer with no certificate, another cluster's certificate or
-// a client certificate is rejected with an explanatory error.
+// TestUnauthorizedPeersAreRejected checks that a peer with no certificate, another cluster's
+// certificate or a client certificate is rejected with an explanatory error.
 func TestUnauthorizedPeersAreRejected(t *testing.T) {
 	t.Parallel()
 	ours, stranger := testutil.NewAuthority(t), testutil.NewAuthority(t)
@@ -102,7 +102,8 @@ func TestAdministratorsSendNoMessages(t *testing.T) {
 	}
 	require.NoError(t, ask(hello{from: 2, to: 1}.frame()))
 	require.NoError(t, ask(&frame{kind: frameRequest, call: 1}))
-	require.Error(t, ask(&frame{kind: frameMessage}, &frame{kind: frameRequest, call: 2}), "the connection must be closed")
+	require.Error(t, ask(&frame{kind: frameMessage}, &frame{kind: frameRequest, call: 2}),
+		"the connection must be closed")
 }
 
 // TestCertificateMustMatchAddress checks that a node is rejected if its certificate does not

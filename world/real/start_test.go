@@ -22,7 +22,9 @@ func TestStartCompletesOnce(t *testing.T) {
 	addNode(t, w, 1, nil, bootWith(byReference), bootWith(silent))
 	ends := make(chan string, 10)
 	start := func(to world.Addr, request string, timeout time.Duration) {
-		w.Start(to, &request, timeout, func(reply any, err error) { ends <- fmt.Sprintf("%t %v", reply == &request, err) })
+		w.Start(to, &request, timeout, func(reply any, err error) {
+			ends <- fmt.Sprintf("%t %v", reply == &request, err)
+		})
 	}
 	start(world.Addr{Node: 1}, "a", testTimeout)
 	require.Equal(t, "true <nil>", await(t, ends))

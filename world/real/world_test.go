@@ -61,7 +61,12 @@ func TestTimerOrder(t *testing.T) {
 	tokens := make(chan uint64, 10)
 	addNode(t, w, 1, nil, bootWith(stepFunc(func(now world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
-			for _, tm := range []world.Timer{{Delay: 30, Token: 3}, {Delay: 10, Token: 1}, {Delay: 30, Token: 4}, {Delay: 20, Token: 2}} {
+			for _, tm := range []world.Timer{
+				{Delay: 30, Token: 3},
+				{Delay: 10, Token: 1},
+				{Delay: 30, Token: 4},
+				{Delay: 20, Token: 2},
+			} {
 				out.After(tm.Delay*time.Millisecond, tm.Token)
 			}
 		}
@@ -296,7 +301,8 @@ func TestAddNodeErrors(t *testing.T) {
 		return func([]world.Env) ([]world.Actor, error) { return make([]world.Actor, n), err }
 	}
 	require.ErrorContains(t, w.AddNode(world.Node{ID: 1, Boot: boot(0, nil)}), "node already exists")
-	require.ErrorContains(t, w.AddNode(world.Node{ID: 2, Actors: 2, Boot: boot(1, nil)}), "booted 1 actors instead of 2")
+	require.ErrorContains(t, w.AddNode(world.Node{ID: 2, Actors: 2, Boot: boot(1, nil)}),
+		"booted 1 actors instead of 2")
 	require.ErrorContains(t, w.AddNode(world.Node{ID: 2, Boot: boot(0, net.ErrClosed)}), net.ErrClosed.Error())
 	require.ErrorContains(t, w.AddNode(world.Node{ID: 9, Boot: boot(0, nil)}), "listen for node 9")
 	require.ErrorContains(t, w.Crash(2), "no such node")

@@ -33,6 +33,7 @@ const (
 // roleNames holds the organizational unit that grants each role.
 var roleNames = []string{None: "none", Read: "read", Write: "write", Administer: "administer", Node: "node"}
 
+// String returns the name of the role, as it appears in certificates.
 func (r Role) String() string { return roleNames[r] }
 
 // RoleOf returns the highest role in the peer's certificate, or None if there is no verified
@@ -49,6 +50,7 @@ func RoleOf(state *tls.ConnectionState) Role {
 func certRole(cert *x509.Certificate) Role {
 	best := None
 	for _, unit := range cert.Subject.OrganizationalUnit {
+		// An unknown unit has index -1, which is below None.
 		best = max(best, Role(slices.Index(roleNames, unit)))
 	}
 	return best
@@ -64,8 +66,8 @@ type Files struct {
 	Key string
 }
 
-// reloadInterval is the minimum interval between checks for changed files. Checks happen only on new
-// connections.
+// reloadInterval is the minimum interval between checks for changed files. Checks happen only on
+// new connections.
 const reloadInterval = time.Second
 
 // Identity holds this process's certificate and the authority against which it verifies peers. It
@@ -92,15 +94,15 @@ func Open(f Files) (*Identity, error) {
 // load reads the files if they have changed. After an error, i is unchanged. The caller must hold
 // i.mu, unless i is not shared yet.
 func (i *Identity) load() error {
-	var stamp [3]time.Time
+	var modTimes [3]time.Time
 	for n, path := range []string{i.files.Authority, i.files.Cert, i.files.Key} {
 		info, err := os.Stat(path)
 		if err != nil {
 			return fmt.Errorf("load certificates: %w", err)
 		}
-		stamp[n] = info.ModTime()
+		modTimes[n] = info.ModTime()
 	}
-	if i.cert != nil && stamp == i.modTimes {
+	if i.cert != nil && modTimes == i.modTimes {
 		return nil
 	}
 	cert, err := tls.LoadX509KeyPair(i.files.Cert, i.files.Key)
@@ -117,7 +119,7 @@ func (i *Identity) load() error {
 	}
 	i.cert = &cert
 	i.pool = pool
-	i.modTimes = stamp
+	i.modTimes = modTimes
 	return nil
 }
 
@@ -141,8 +143,11 @@ func (i *Identity) Server() *tls.Config {
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			cert, pool := i.reloadIfDue()
 			return &tls.Config{
-				MinVersion: tls.VersionTLS13, NextProtos: []string{"http/1.1", "h2"},
-				Certificates: []tls.Certificate{*cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool,
+				MinVersion:   tls.VersionTLS13,
+				NextProtos:   []string{"http/1.1", "h2"},
+				Certificates: []tls.Certificate{*cert},
+				ClientAuth:   tls.RequireAndVerifyClientCert,
+				ClientCAs:    pool,
 			}, nil
 		},
 	}
@@ -153,7 +158,8 @@ func (i *Identity) Server() *tls.Config {
 func (i *Identity) Client() *tls.Config {
 	_, pool := i.reloadIfDue()
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, RootCAs: pool,
+		MinVersion: tls.VersionTLS13,
+		RootCAs:    pool,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			cert, _ := i.reloadIfDue()
 			return cert, nil
@@ -170,9 +176,9 @@ func (i *Identity) Role() Role {
 // ErrRole indicates that the peer's certificate has an insufficient role.
 var ErrRole = errors.New("wrong role")
 
-// PeerConfigs returns the TLS configurations for the peer port of a cluster. The listening side must have
-// the Node role. The dialing side must have at least Administer, so that administrators can make
-// calls.
+// PeerConfigs returns the TLS configurations for the peer port of a cluster. The listening side
+// must have the Node role. The dialing side must have at least Administer, so that administrators
+// can make calls.
 func (i *Identity) PeerConfigs() (accept *tls.Config, dial func() *tls.Config) {
 	accept = i.Server()
 	configFor := accept.GetConfigForClient
@@ -183,11 +189,12 @@ func (i *Identity) PeerConfigs() (accept *tls.Config, dial func() *tls.Config) {
 		}
 		return config, err
 	}
-	return accept, func() *tls.Config {
+	dial = func() *tls.Config {
 		config := i.Client()
 		config.VerifyConnection = requireRole(Node)
 		return config
 	}
+	return accept, dial
 }
 
 // requireRole returns a check for tls.Config.VerifyConnection, which runs after the peer's

@@ -25,7 +25,8 @@ func TestClocksDriftWithinTheirBound(t *testing.T) {
 			require.LessOrEqual(t, passed, time.Duration(float64(at)*(1+drift)))
 			require.GreaterOrEqual(t, c.read(at+1), c.read(at))
 			for _, d := range []time.Duration{0, 1, 3, time.Millisecond, time.Minute} {
-				require.GreaterOrEqual(t, c.read(at.Add(c.worldDuration(d))).Sub(c.read(at)), d-1, "%v of %d ppm", d, c.driftPPM)
+				require.GreaterOrEqual(t, c.read(at.Add(c.worldDuration(d))).Sub(c.read(at)), d-1, "%v of %d ppm", d,
+					c.driftPPM)
 			}
 		}
 	}

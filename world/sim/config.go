@@ -36,8 +36,10 @@ type Config struct {
 // Like a TCP connection, a link preserves order: a slow message delays those sent after it, except
 // for the few that Reorder lets overtake.
 type NetConfig struct {
-	// LatencyMin and LatencyMax bound the normal one-way latency, which is uniformly distributed.
-	LatencyMin, LatencyMax time.Duration
+	// LatencyMin is the lower bound of the normal one-way latency, which is uniformly distributed.
+	LatencyMin time.Duration
+	// LatencyMax is its upper bound.
+	LatencyMax time.Duration
 	// Tail is the fraction of messages, from 0 to 1, whose latency lies between LatencyMax and
 	// LatencyTail instead.
 	Tail float64
@@ -57,8 +59,11 @@ type NetConfig struct {
 
 // DiskConfig describes every disk.
 type DiskConfig struct {
-	// SyncMin and SyncMax bound the normal duration of an fsync, which is uniformly distributed.
-	SyncMin, SyncMax time.Duration
+	// SyncMin is the lower bound of the normal duration of an fsync, which is uniformly
+	// distributed.
+	SyncMin time.Duration
+	// SyncMax is its upper bound.
+	SyncMax time.Duration
 	// Stall is the probability that an fsync takes up to StallMax longer.
 	Stall float64
 	// StallMax bounds the additional duration, which is uniformly distributed.
@@ -70,17 +75,23 @@ const defaultTurnDelay = 50 * time.Microsecond
 // DefaultNet returns a healthy data center network with occasional losses and latency spikes.
 func DefaultNet() NetConfig {
 	return NetConfig{
-		LatencyMin: 200 * time.Microsecond, LatencyMax: time.Millisecond,
-		Tail: 0.01, LatencyTail: 20 * time.Millisecond,
-		Loss: 0.001, Duplicate: 0.001, Reorder: 0.01,
+		LatencyMin:  200 * time.Microsecond,
+		LatencyMax:  time.Millisecond,
+		Tail:        0.01,
+		LatencyTail: 20 * time.Millisecond,
+		Loss:        0.001,
+		Duplicate:   0.001,
+		Reorder:     0.01,
 	}
 }
 
 // DefaultDisk returns a solid-state disk that rarely stalls.
 func DefaultDisk() DiskConfig {
 	return DiskConfig{
-		SyncMin: 200 * time.Microsecond, SyncMax: 1500 * time.Microsecond,
-		Stall: 0.001, StallMax: 50 * time.Millisecond,
+		SyncMin:  200 * time.Microsecond,
+		SyncMax:  1500 * time.Microsecond,
+		Stall:    0.001,
+		StallMax: 50 * time.Millisecond,
 	}
 }
 
@@ -107,12 +118,14 @@ func (c NetConfig) mustBeValid() {
 	}
 }
 
+// mustBeProbability panics unless p, the value of the named field, is in [0, 1].
 func mustBeProbability(name string, p float64) {
 	if !(p >= 0 && p <= 1) { // written so that NaN fails
 		panic(fmt.Sprintf("sim: %s is %v, want a probability from 0 to 1", name, p))
 	}
 }
 
+// mustBeRange panics unless 0 <= low <= high.
 func mustBeRange(name string, low, high time.Duration) {
 	if low < 0 || high < low {
 		panic(fmt.Sprintf("sim: invalid %s range [%v, %v]", name, low, high))

@@ -38,6 +38,7 @@ func (w *World) failpointCrash(n *node, c *world.Crash) {
 	w.notifyCrash(n, c)
 }
 
+// notifyCrash calls the handlers of OnCrash.
 func (w *World) notifyCrash(n *node, c *world.Crash) {
 	for _, f := range w.crashHandlers {
 		f(n.id, c)
@@ -49,26 +50,27 @@ func (w *World) notifyCrash(n *node, c *world.Crash) {
 func (w *World) crash(n *node) (lost uint64) {
 	torn := false
 	if n.disk != nil {
-		made := n.position()
-		if made < n.syncs.durable {
-			panic(fmt.Sprintf("sim: node %d made %d commits, but %d are durable", n.id, made, n.syncs.durable))
+		committed := n.position()
+		if committed < n.syncs.durable {
+			panic(fmt.Sprintf("sim: node %d made %d commits, but %d are durable", n.id, committed, n.syncs.durable))
 		}
-		kept := n.syncs.durable + n.crashRand.Uint64N(made-n.syncs.durable+1)
+		unsynced := committed - n.syncs.durable
+		kept := n.syncs.durable + n.crashRand.Uint64N(unsynced+1)
 		// torn lets the disk leave a part of the first lost commit, as an interrupted write does.
-		torn = n.crashRand.IntN(2) == 0 && kept < made
+		torn = n.crashRand.IntN(2) == 0 && kept < committed
 		lost = n.disk.Crash(kept, torn)
-		if left := n.position(); left < kept || left > made || lost != made-left {
+		if left := n.position(); left < kept || left > committed || lost != committed-left {
 			panic(fmt.Sprintf("sim: the disk of node %d had %d commits and should have kept %d, "+
 				"but it lost %d and is at position %d",
-				n.id, made, kept, lost, left))
+				n.id, committed, kept, lost, left))
 		}
 	}
 	w.endIncarnation(n, lost, torn)
 	return lost
 }
 
-// endIncarnation ends the node's incarnation: its memory is discarded, and the calls that it had received are
-// reset. Messages already in flight are still delivered.
+// endIncarnation ends the node's incarnation: its memory is discarded, and the calls that it had
+// received are reset. Messages already in flight are still delivered.
 func (w *World) endIncarnation(n *node, lost uint64, torn bool) {
 	n.up = false
 	n.paused = false
@@ -77,6 +79,7 @@ func (w *World) endIncarnation(n *node, lost uint64, torn bool) {
 	n.syncs.held = false
 	n.syncs.running.reset()
 	n.syncs.waiting.reset()
+
 	kept := n.position() // a disk may have persisted more than was requested
 	n.syncs.durable = kept
 	hash := uint64(0)

@@ -30,7 +30,10 @@ func TestBarrierOrder(t *testing.T) {
 			case world.EventTimer:
 				disk.commit(e.Token)
 				out.Sync(e.Token, []world.Send{
-					{To: world.Addr{Node: 2}, Payload: encodeNumber(2 * e.Token)}, {To: world.Addr{Node: 2}, Payload: encodeNumber(2*e.Token + 1)}})
+					{To: world.Addr{Node: 2}, Payload: encodeNumber(2 * e.Token)}, {
+						To:      world.Addr{Node: 2},
+						Payload: encodeNumber(2*e.Token + 1),
+					}})
 			case world.EventSynced:
 				require.LessOrEqual(t, e.Token, w.nodesByID[1].syncs.durable)
 				synced = append(synced, e.Token)
@@ -99,8 +102,8 @@ func TestSyncWithoutDisk(t *testing.T) {
 	require.True(t, synced)
 }
 
-// TestIncarnationsAreIsolated checks that no event, timer or barrier carries over to the next incarnation,
-// and that each incarnation has its own random source.
+// TestIncarnationsAreIsolated checks that no event, timer or barrier carries over to the next
+// incarnation, and that each incarnation has its own random source.
 func TestIncarnationsAreIsolated(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: fixedLatency()})
@@ -247,9 +250,9 @@ func storeActor(disk *memDisk) stepFunc {
 	}
 }
 
-// runCrashWorkload runs clients that write numbers to a node that crashes after each of the given delays,
-// and requires that all acknowledged writes survive. It returns the number of commits lost, the
-// number of non-durable commits kept, and the number of crashes that left a torn commit.
+// runCrashWorkload runs clients that write numbers to a node that crashes after each of the given
+// delays, and requires that all acknowledged writes survive. It returns the number of commits lost,
+// the number of non-durable commits kept, and the number of crashes that left a torn commit.
 func runCrashWorkload(t require.TestingT, cfg Config, clients int, crashes []time.Duration) (lost, spared, torn uint64) {
 	cfg.CheckPayloads = true
 	w := New(cfg)
@@ -285,8 +288,8 @@ func runCrashWorkload(t require.TestingT, cfg Config, clients int, crashes []tim
 	return lost, spared, torn
 }
 
-// addCrashWorkload adds the store, a node that records its messages, and the clients to w. It returns
-// the acknowledged numbers.
+// addCrashWorkload adds the store, a node that records its messages, and the clients to w. It
+// returns the acknowledged numbers.
 func addCrashWorkload(t require.TestingT, w *World, disk *memDisk, clients int) *[]uint64 {
 	acked := new([]uint64)
 	require.NoError(t, w.AddNode(oneActor(1, disk, func(world.Env) stepFunc { return storeActor(disk) })))
@@ -330,7 +333,8 @@ func TestCrashesReachAllOutcomes(t *testing.T) {
 	t.Parallel()
 	var lost, spared, torn uint64
 	for seed := range uint64(10) {
-		l, s, n := runCrashWorkload(t, Config{Seed: seed, Disk: DiskConfig{SyncMin: time.Millisecond, SyncMax: 10 * time.Millisecond}},
+		l, s, n := runCrashWorkload(t,
+			Config{Seed: seed, Disk: DiskConfig{SyncMin: time.Millisecond, SyncMax: 10 * time.Millisecond}},
 			8, slices.Repeat([]time.Duration{5 * time.Millisecond}, 10))
 		lost, spared, torn = lost+l, spared+s, torn+n
 	}
@@ -394,6 +398,7 @@ func TestRemovedNode(t *testing.T) {
 	require.ErrorIs(t, errs[1], world.ErrRefused)
 	require.EqualError(t, w.Restart(1), "restart node 1: node was removed")
 	require.EqualError(t, w.RemoveNode(1), "remove node 1: no such node")
-	require.ErrorContains(t, w.AddNode(oneActor(1, nil, func(world.Env) stepFunc { return ignoreEvents })), "node already exists")
+	require.ErrorContains(t, w.AddNode(oneActor(1, nil, func(world.Env) stepFunc { return ignoreEvents })),
+		"node already exists")
 	require.NoError(t, w.Close())
 }

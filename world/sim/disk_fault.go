@@ -16,14 +16,14 @@ const FsyncFailed = "fsync failed"
 // A failed fsync stops the node. If the disk is a world.SyncFailer, only the process exits.
 // Otherwise the node loses power. Space and read faults are the responsibility of the node's
 // world.Disk, and are ignored here.
-func (w *World) InjectDiskFault(id world.NodeID, what world.DiskFault) error {
+func (w *World) InjectDiskFault(id world.NodeID, fault world.DiskFault) error {
 	w.mustNotStep("InjectDiskFault")
-	mustBeRange("DiskFault.Slow", 0, what.Slow)
+	mustBeRange("DiskFault.Slow", 0, fault.Slow)
 	n := w.node(id)
 	if n.disk == nil {
 		return fmt.Errorf("node %d has no disk", id)
 	}
-	n.syncs.fault = what
+	n.syncs.fault = fault
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindDisk, Node: id})
 	w.releaseHeldSync(n)
 	return nil
@@ -31,21 +31,22 @@ func (w *World) InjectDiskFault(id world.NodeID, what world.DiskFault) error {
 
 // HealDisk ends the fault of a node's disk and returns how many fsyncs it has affected since the
 // last call.
-func (w *World) HealDisk(id world.NodeID) (touched uint64) {
+func (w *World) HealDisk(id world.NodeID) (affected uint64) {
 	n := w.node(id)
-	touched, n.syncs.affected = n.syncs.affected, 0
+	affected = n.syncs.affected
+	n.syncs.affected = 0
 	if f := n.syncs.fault; f.Slow > 0 || f.Stalls || f.Fails {
 		_ = w.InjectDiskFault(id, world.DiskFault{}) // cannot fail, since only a disk can have a fault
 	}
-	return touched
+	return affected
 }
 
 // HealDisks calls HealDisk for every node and returns the sum.
-func (w *World) HealDisks() (touched uint64) {
+func (w *World) HealDisks() (affected uint64) {
 	for _, id := range w.nodeIDs() {
-		touched += w.HealDisk(id)
+		affected += w.HealDisk(id)
 	}
-	return touched
+	return affected
 }
 
 // holdSyncIfBlocked reports whether a pause or a disk stall blocks the node's due fsync, and if so
@@ -81,13 +82,13 @@ func (w *World) maybeFailSync(n *node) bool {
 		w.failpointCrash(n, c)
 		return true
 	}
-	made, wanted := n.position(), q.running.position
-	left := f.FailSync(q.durable, wanted)
-	if left < q.durable || left > made {
+	committed := n.position()
+	surviving := f.FailSync(q.durable, q.running.position)
+	if surviving < q.durable || surviving > committed {
 		panic(fmt.Sprintf("sim: the disk of node %d had %d durable commits of %d, but reports %d after a failed fsync",
-			n.id, q.durable, made, left))
+			n.id, q.durable, committed, surviving))
 	}
-	w.endIncarnation(n, made-left, false)
+	w.endIncarnation(n, committed-surviving, false)
 	w.notifyCrash(n, c)
 	return true
 }

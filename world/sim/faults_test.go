@@ -74,8 +74,8 @@ type numberDisk interface {
 	commit(uint64)
 }
 
-// addSyncingNode adds a node that commits every millisecond, and returns the completion times of its
-// barriers.
+// addSyncingNode adds a node that commits every millisecond, and returns the completion times of
+// its barriers.
 func addSyncingNode(t *testing.T, w *World, disk numberDisk) (times *[]world.Time) {
 	times = &[]world.Time{}
 	addNode(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {

@@ -32,21 +32,23 @@ func (w *World) DegradeLinks(owner string, id world.NodeID, f world.LinkFault) e
 		return fmt.Errorf("degrade links of node %d: invalid fault %+v", id, f)
 	}
 	n := w.node(id)
-	fault := &linkFault{LinkFault: f, node: n, owner: owner, effects: w.endLinkFault(owner, n)}
+	earlier := w.endLinkFault(owner, n)
+	fault := &linkFault{LinkFault: f, node: n, owner: owner, effects: earlier}
 	w.linkFaults = append(w.linkFaults, fault)
 	w.activate(fault)
 	return nil
 }
 
 // RestoreLinks ends all link faults of an owner and returns their effects.
-func (w *World) RestoreLinks(owner string) (done world.LinkEffects) {
+func (w *World) RestoreLinks(owner string) (total world.LinkEffects) {
 	w.mustNotStep("RestoreLinks")
 	for _, f := range slices.Clone(w.linkFaults) {
 		if f.owner == owner {
-			done.Add(w.endLinkFault(owner, f.node))
+			effects := w.endLinkFault(owner, f.node)
+			total.Add(effects)
 		}
 	}
-	return done
+	return total
 }
 
 // LinksDegraded reports whether any fault of DegradeLinks is in force.
@@ -65,14 +67,14 @@ func (w *World) activate(f *linkFault) {
 
 // endLinkFault removes an owner's fault from a node, if there is one, and returns its effects. The
 // newest of the node's remaining faults becomes active.
-func (w *World) endLinkFault(owner string, n *node) (done world.LinkEffects) {
+func (w *World) endLinkFault(owner string, n *node) (effects world.LinkEffects) {
 	if n.degraded.isActive() {
 		w.traceNet(n)
 	}
 	n.degraded = nil
 	owned := func(f *linkFault) bool { return f.node == n && f.owner == owner }
 	if i := slices.IndexFunc(w.linkFaults, owned); i >= 0 {
-		done = w.linkFaults[i].effects
+		effects = w.linkFaults[i].effects
 		w.linkFaults = slices.Delete(w.linkFaults, i, i+1)
 	}
 	for _, f := range slices.Backward(w.linkFaults) {
@@ -81,7 +83,7 @@ func (w *World) endLinkFault(owner string, n *node) (done world.LinkEffects) {
 			break
 		}
 	}
-	return done
+	return effects
 }
 
 // Tamper injects a fault into the one-way messages from and to a node, or changes that fault. It
@@ -98,15 +100,16 @@ func (w *World) Tamper(id world.NodeID, f world.LinkFault) {
 }
 
 // EndTamper ends the fault of Tamper and returns its effects since the last call.
-func (w *World) EndTamper(id world.NodeID) (done world.LinkEffects) {
+func (w *World) EndTamper(id world.NodeID) (effects world.LinkEffects) {
 	if f := w.node(id).tampered; f != nil {
 		w.Tamper(id, world.LinkFault{})
-		done = f.effects
+		effects = f.effects
 		f.effects = world.LinkEffects{}
 	}
-	return done
+	return effects
 }
 
+// traceNet records that the faults on the links of a node have changed.
 func (w *World) traceNet(n *node) { w.tracer.add(TraceEvent{Time: w.now, Kind: KindNet, Node: n.id}) }
 
 // isActive reports whether f, which may be nil, affects any message.
@@ -150,12 +153,15 @@ func (w *World) tamperWith(l *link, ev *event) (late time.Duration) {
 		return 0
 	}
 	if old := f.pickReplay(l, ev); old != nil {
-		w.queue.push(w.timeAfter(uniformDuration(f.rng, 0, f.Delay)), old)
+		delay := uniformDuration(f.rng, 0, f.Delay)
+		w.queue.push(w.timeAfter(delay), old)
 	}
 	if f.sampleAndCount(f.Duplicate, &f.effects.Duplicated) {
-		w.queue.push(w.timeAfter(uniformDuration(f.rng, 0, f.Delay)), ev)
+		delay := uniformDuration(f.rng, 0, f.Delay)
+		w.queue.push(w.timeAfter(delay), ev)
 	}
 	if f.sampleAndCount(f.Reorder, &f.effects.Reordered) {
+		// At least 1 ns, because a result of 0 would leave the message in order.
 		return uniformDuration(f.rng, 1, f.Delay)
 	}
 	return 0

@@ -7,11 +7,11 @@ import "ordeal/world"
 // must copy it to change it.
 type MessageFilter func(from, to world.Addr, payload []byte) []byte
 
-// SetMessageFilter installs a filter, or removes it if s is nil. Requests and replies are not
+// SetMessageFilter installs a filter, or removes it if filter is nil. Requests and replies are not
 // filtered.
-func (w *World) SetMessageFilter(s MessageFilter) {
+func (w *World) SetMessageFilter(filter MessageFilter) {
 	w.mustNotStep("SetMessageFilter")
-	w.filter = s
+	w.filter = filter
 }
 
 // Forward sends a message on behalf of an actor, bypassing the filter. The actor's node may be
@@ -19,7 +19,12 @@ func (w *World) SetMessageFilter(s MessageFilter) {
 func (w *World) Forward(from, to world.Addr, payload []byte) {
 	w.mustNotStep("Forward")
 	w.transmit(&event{
-		kind: KindMessage, src: w.node(from.Node), to: w.node(to.Node), actor: to.Actor, from: from,
-		payload: payload, sum: w.payloadHash(payload),
+		kind:    KindMessage,
+		src:     w.node(from.Node),
+		to:      w.node(to.Node),
+		actor:   to.Actor,
+		from:    from,
+		payload: payload,
+		sum:     w.payloadHash(payload),
 	})
 }

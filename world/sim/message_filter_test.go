@@ -51,8 +51,8 @@ func (d *syncFailingDisk) FailSync(_, upTo uint64) uint64 {
 	return upTo
 }
 
-// TestFailedFsyncKeepsCommitsReadable checks that only the process exits after a failed fsync, and that the unsynced
-// commits remain readable.
+// TestFailedFsyncKeepsCommitsReadable checks that only the process exits after a failed fsync, and
+// that the unsynced commits remain readable.
 func TestFailedFsyncKeepsCommitsReadable(t *testing.T) {
 	t.Parallel()
 	disk := &syncFailingDisk{}

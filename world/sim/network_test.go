@@ -42,14 +42,16 @@ func sendNumbered(t *testing.T, net NetConfig, n int, gap time.Duration, during 
 
 func TestLinksKeepOrder(t *testing.T) {
 	t.Parallel()
-	_, got := sendNumbered(t, NetConfig{LatencyMax: 5 * time.Millisecond, Tail: 0.1, LatencyTail: time.Second}, 2000, time.Millisecond, nil)
+	_, got := sendNumbered(t, NetConfig{LatencyMax: 5 * time.Millisecond, Tail: 0.1, LatencyTail: time.Second}, 2000,
+		time.Millisecond, nil)
 	require.Len(t, got, 2000)
 	require.IsIncreasing(t, got)
 }
 
 func TestReorder(t *testing.T) {
 	t.Parallel()
-	_, got := sendNumbered(t, NetConfig{LatencyMax: 5 * time.Millisecond, Reorder: 0.1}, 2000, 100*time.Microsecond, nil)
+	_, got := sendNumbered(t, NetConfig{LatencyMax: 5 * time.Millisecond, Reorder: 0.1}, 2000, 100*time.Microsecond,
+		nil)
 	require.Len(t, got, 2000)
 	overtaken := 0
 	for i := 1; i < len(got); i++ {

@@ -65,8 +65,12 @@ type actor struct {
 
 // accepts reports whether the actor that ev is addressed to is running in the intended incarnation.
 func (n *node) accepts(ev *event) bool {
-	return n.up && (ev.incarnation == 0 || ev.incarnation == n.incarnation) && int(ev.actor) < len(n.actors)
+	sameIncarnation := ev.incarnation == 0 || ev.incarnation == n.incarnation
+	return n.up && sameIncarnation && int(ev.actor) < len(n.actors)
 }
+
+// isRunning reports whether the node is up in the given incarnation.
+func (n *node) isRunning(incarnation uint64) bool { return n.up && n.incarnation == incarnation }
 
 // node returns the node with the given ID, and creates it on first use.
 func (w *World) node(id world.NodeID) *node {
@@ -165,8 +169,8 @@ func (w *World) nodeIDs() []world.NodeID { return slices.Sorted(maps.Keys(w.node
 // Up reports whether a node exists and is running.
 func (w *World) Up(id world.NodeID) bool { return w.node(id).up }
 
-// Incarnation returns the incarnation number of a running node, which counts its boots from 1. It returns
-// 0 if the node is not running.
+// Incarnation returns the incarnation number of a running node, which counts its boots from 1. It
+// returns 0 if the node is not running.
 func (w *World) Incarnation(id world.NodeID) uint64 {
 	if !w.Up(id) {
 		return 0
@@ -178,7 +182,8 @@ func (w *World) Incarnation(id world.NodeID) uint64 {
 // events. A failpoint that crashes the node in Boot leaves it down, and is not an error.
 func (w *World) boot(n *node) error {
 	n.incarnation++
-	n.stall, n.stalledUntil = 0, 0
+	n.stall = 0
+	n.stalledUntil = 0
 	envs := make([]world.Env, n.spec.Actors)
 	for i := range envs {
 		ids := []uint64{uint64(n.id), uint64(i), n.incarnation}
@@ -189,7 +194,10 @@ func (w *World) boot(n *node) error {
 		}
 	}
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindBoot, Node: n.id, Ref: n.incarnation})
-	w.stepping, w.steppingActor = n, 0
+
+	w.stepping = n
+	w.steppingActor = 0
+	// If Boot panics, w.stepping stays set for DumpState; see World.unwinding.
 	returned := false
 	defer func() { w.unwinding = !returned }()
 	impls, failpoint, err := n.bootGuarded(envs)
@@ -204,11 +212,12 @@ func (w *World) boot(n *node) error {
 	}
 	if err != nil {
 		if n.disk != nil {
-			// so that another boot attempt starts from the same state
+			// Close the disk, so that another boot attempt starts from the same state.
 			err = errors.Join(err, n.disk.Close())
 		}
 		return fmt.Errorf("boot node %d: %w", n.id, err)
 	}
+
 	n.up = true
 	n.actors = make([]actor, len(impls))
 	for i, impl := range impls {
@@ -232,9 +241,9 @@ func (n *node) stepGuarded(a *actor, now world.Time, out *world.Effects) (failpo
 	return nil
 }
 
-// crashFromPanic converts a recovered world.Crash of this node, or a failure of its disk, to a crash. It
-// re-panics with any other value while the original frames are still on the stack, so that the
-// stack trace includes them.
+// crashFromPanic converts a recovered world.Crash of this node, or a failure of its disk, to a
+// crash. It re-panics with any other value while the original frames are still on the stack, so
+// that the stack trace includes them.
 func (n *node) crashFromPanic(recovered any) *world.Crash {
 	if recovered == nil {
 		return nil
@@ -282,7 +291,8 @@ func (w *World) runTurn(n *node, actorID uint16) {
 	a := &n.actors[actorID]
 	a.queued = false
 	out := &w.effects
-	w.stepping, w.steppingActor = n, actorID
+	w.stepping = n
+	w.steppingActor = actorID
 	turns.Add(1)
 	failpoint := n.stepGuarded(a, n.clock.read(w.now), out)
 	turns.Add(1)
@@ -293,19 +303,36 @@ func (w *World) runTurn(n *node, actorID uint16) {
 		return
 	}
 	w.tracer.add(TraceEvent{
-		Time: w.now, Kind: KindTurn, Node: n.id, Actor: actorID, Ref: n.position(), Len: len(a.inbox),
-		Hash: uint64(len(out.Sends))<<48 | uint64(len(out.Replies))<<32 |
-			uint64(len(out.Timers))<<16 | uint64(len(out.Barriers)),
+		Time:  w.now,
+		Kind:  KindTurn,
+		Node:  n.id,
+		Actor: actorID,
+		Ref:   n.position(),
+		Len:   len(a.inbox),
+		Hash:  effectCounts(out),
 	})
 	w.checkInbox(n, actorID)
 	clear(a.inbox)
-	a.inbox, a.sums = a.inbox[:0], a.sums[:0]
+	a.inbox = a.inbox[:0]
+	a.sums = a.sums[:0]
+
 	if n.stall > 0 {
 		w.delayEffects(n, actorID, out)
 	} else {
 		w.applyEffects(n, actorID, out)
 	}
 	out.Reset()
+}
+
+// effectCounts packs the numbers of sends, replies, timers and barriers into 16 bits each, for the
+// trace.
+func effectCounts(out *world.Effects) uint64 {
+	const bits = 16
+	var packed uint64
+	for _, n := range [...]int{len(out.Sends), len(out.Replies), len(out.Timers), len(out.Barriers)} {
+		packed = packed<<bits | uint64(n)
+	}
+	return packed
 }
 
 // checkInbox panics if a step modified one of its input payloads.
@@ -348,6 +375,12 @@ func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
 		sum = w.payloadHash(s.Payload)
 	}
 	w.transmit(&event{
-		kind: KindMessage, src: n, to: w.node(s.To.Node), actor: s.To.Actor, from: from, payload: s.Payload, sum: sum,
+		kind:    KindMessage,
+		src:     n,
+		to:      w.node(s.To.Node),
+		actor:   s.To.Actor,
+		from:    from,
+		payload: s.Payload,
+		sum:     sum,
 	})
 }

@@ -18,8 +18,9 @@ func (w *World) Current() world.Proc {
 func (w *World) Park(timeout time.Duration) {
 	p := w.Current().(*proc)
 	p.mustBeRunning("Park")
-	p.calls++
-	p.call = call{id: world.CallID(p.id<<callBits | p.calls), deadline: w.timeAfter(timeout)} // a call without a callee
+	// A call without a callee ends only by its timeout or by Wake.
+	id := p.nextCallID()
+	p.call = call{id: id, deadline: w.timeAfter(timeout)}
 	w.scheduleTimeout(p)
 	p.park()
 }

@@ -10,6 +10,12 @@ import (
 // Further messages are dropped.
 const pausedInboxMax = 4096
 
+// isInboxFull reports whether a message to an actor must be dropped. Only a paused node limits its
+// inboxes.
+func (n *node) isInboxFull(actorID uint16) bool {
+	return n.paused && len(n.actors[actorID].inbox) >= pausedInboxMax
+}
+
 // Pause suspends a node, like SIGSTOP or a hypervisor. The node keeps its memory and its clock
 // keeps running, but it takes no turns and sends nothing. Messages to it are queued. Pause fails if
 // the node is down, and is idempotent. A crash ends the pause.
@@ -45,6 +51,7 @@ func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 		return 0
 	}
 	n.paused = false
+	// The effects of stalled turns precede those of any new turn.
 	for _, apply := range n.deferred {
 		apply()
 	}

@@ -63,8 +63,13 @@ func (w *World) Go(id world.NodeID, name string, f func(world.Proc)) {
 	ordinal := home.procCounts[name]
 	home.procCounts[name]++
 	p := &proc{
-		w: w, id: uint64(len(w.procs)) + 1, node: home, name: name, body: f, timeoutAt: never,
-		rng: newStream(w.cfg.Seed, "proc "+name, uint64(id), ordinal),
+		w:         w,
+		id:        uint64(len(w.procs)) + 1,
+		node:      home,
+		name:      name,
+		body:      f,
+		timeoutAt: never,
+		rng:       newStream(w.cfg.Seed, "proc "+name, uint64(id), ordinal),
 	}
 	w.procs = append(w.procs, p)
 	w.queue.push(w.now, &event{kind: KindStart, to: home, actor: procActor, ref: p.id})
@@ -89,6 +94,7 @@ func (p *proc) run(yield func(struct{}) bool) {
 	defer func() {
 		switch r := recover(); r.(type) {
 		case nil, stopSignal:
+			// The proc returned, or the world has closed.
 		default:
 			panic(ProcPanic{Proc: p.String(), Value: r, Stack: string(debug.Stack())})
 		}
@@ -103,14 +109,14 @@ func (p *proc) park() {
 	}
 }
 
-// mustBeRunning unwinds a proc whose deferred calls use it after the world has closed. It panics if p is
-// used outside the function that received it.
-func (p *proc) mustBeRunning(what string) {
+// mustBeRunning unwinds a proc whose deferred calls use it after the world has closed. It panics if
+// p is used outside the function that received it.
+func (p *proc) mustBeRunning(op string) {
 	if p.w.closed {
 		panic(stopSignal{})
 	}
 	if p.w.current != p {
-		panic(fmt.Sprintf("sim: %s of proc %s called from outside that proc", what, p))
+		panic(fmt.Sprintf("sim: %s of proc %s called from outside that proc", op, p))
 	}
 }
 
@@ -136,16 +142,25 @@ func (p *proc) Sleep(d time.Duration) {
 func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
 	p.mustBeRunning("Call")
 	w := p.w
-	p.calls++
+	id := p.nextCallID()
 	target := w.node(to.Node)
-	p.call = call{id: world.CallID(p.id<<callBits | p.calls), to: target, deadline: w.timeAfter(timeout)}
+	p.call = call{id: id, to: target, deadline: w.timeAfter(timeout)}
 	w.scheduleTimeout(p)
 	w.transmit(&event{
-		kind: KindRequest, src: p.node, to: target, actor: to.Actor, from: p.addr(),
-		ref: uint64(p.call.id), payload: request, sum: w.payloadHash(request),
+		kind:    KindRequest,
+		src:     p.node,
+		to:      target,
+		actor:   to.Actor,
+		from:    p.addr(),
+		ref:     uint64(p.call.id),
+		payload: request,
+		sum:     w.payloadHash(request),
 	})
 	p.park()
-	reply, err := p.result, p.err
-	p.result, p.err = nil, nil
+
+	reply := p.result
+	err := p.err
+	p.result = nil
+	p.err = nil
 	return reply, err
 }

@@ -84,13 +84,15 @@ func (q *queue) isFIFOFirst() bool {
 // push adds a copy of ev.
 func (q *queue) push(at world.Time, ev *event) {
 	q.heap = append(q.heap, entry{})
-	q.siftUp(len(q.heap)-1, q.store(at, ev))
+	p := q.store(at, ev)
+	q.siftUp(len(q.heap)-1, p)
 }
 
-// pushMonotonic adds a copy of ev at a time that must not precede that of any earlier pushMonotonic. It is
-// cheaper than push, and suits events that always have the same delay.
+// pushMonotonic adds a copy of ev at a time that must not precede that of any earlier
+// pushMonotonic. It is cheaper than push, and suits events that always have the same delay.
 func (q *queue) pushMonotonic(at world.Time, ev *event) {
-	q.fifo.push(q.store(at, ev))
+	p := q.store(at, ev)
+	q.fifo.push(p)
 }
 
 // store copies ev to the slab.
@@ -123,7 +125,9 @@ func (q *queue) pop(ev *event) world.Time {
 		}
 	}
 	*ev = q.slab[top.slot]
-	q.slab[top.slot].payload, q.slab[top.slot].fn = nil, nil // allow garbage collection
+	// Let the garbage collector free what the unused slot refers to.
+	q.slab[top.slot].payload = nil
+	q.slab[top.slot].fn = nil
 	q.free = append(q.free, top.slot)
 	return top.at
 }
@@ -165,8 +169,12 @@ func (q *queue) siftDown(i int, p entry) {
 
 // entryRing is a ring buffer of entries that are pushed in time order.
 type entryRing struct {
-	ring       []entry // its length is a power of two
-	head, tail int     // the number of pops and pushes so far
+	// ring holds the entries. Its length is a power of two.
+	ring []entry
+	// head is the number of pops so far.
+	head int
+	// tail is the number of pushes so far.
+	tail int
 }
 
 // ringSizeMin is the initial capacity of an entryRing.

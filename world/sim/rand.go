@@ -10,10 +10,11 @@ import (
 	"ordeal/world"
 )
 
-// deriveSeed hashes the seed, a purpose and IDs into an independent seed. Streams seeded this way do
-// not depend on the order in which nodes, links and procs are created.
+// deriveSeed hashes the seed, a purpose and IDs into an independent seed. Streams seeded this way
+// do not depend on the order in which nodes, links and procs are created.
 func deriveSeed(seed uint64, purpose string, ids ...uint64) uint64 {
-	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 96), seed)
+	const typicalBytes = 96 // enough to avoid an allocation in most calls
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, typicalBytes), seed)
 	b = append(b, purpose...)
 	b = append(b, 0) // separates the purpose from the IDs
 	for _, id := range ids {
@@ -59,18 +60,20 @@ type nodeClock struct {
 func newNodeClock(seed uint64, id world.NodeID, drift float64) nodeClock {
 	rng := newStream(seed, "clock", uint64(id))
 	c := nodeClock{offset: uniformDuration(rng, 0, clockOffsetMax)}
-	if most := int64(drift * million); most > 0 {
+	if maxPPM := int64(drift * million); maxPPM > 0 {
+		// Of eight clocks, three have no drift, four have the maximum, and one is in between.
 		switch rng.IntN(8) {
 		case 0, 1, 2:
 		case 3, 4, 5, 6:
-			c.driftPPM = most
+			c.driftPPM = maxPPM
 		default:
-			c.driftPPM = rng.Int64N(most + 1)
+			c.driftPPM = rng.Int64N(maxPPM + 1)
 		}
 	}
 	return c
 }
 
+// million is the denominator of nodeClock.driftPPM.
 const million = 1_000_000
 
 // read returns the clock's reading at world time t. Only read and worldDuration convert between the
@@ -80,13 +83,14 @@ func (c nodeClock) read(t world.Time) world.Time {
 	return t.Add(c.offset) + world.Time(gain)
 }
 
-// worldDuration returns the world time that it takes the clock to advance by d. It rounds up, so no timer
-// fires more than a nanosecond early on its node's clock.
+// worldDuration returns the world time that it takes the clock to advance by d. It rounds up, so no
+// timer fires more than a nanosecond early on its node's clock.
 func (c nodeClock) worldDuration(d time.Duration) time.Duration {
 	if c.driftPPM == 0 || d <= 0 {
 		return d
 	}
 	rate := int64(million) + c.driftPPM
-	whole, rest := int64(d)/rate, int64(d)%rate
+	whole := int64(d) / rate
+	rest := int64(d) % rate
 	return time.Duration(whole*million + (rest*million+rate-1)/rate)
 }

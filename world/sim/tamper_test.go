@@ -69,7 +69,8 @@ func TestTamperReplay(t *testing.T) {
 	require.Greater(t, oldest, uint64(900))
 }
 
-// TestTamperExemptsRequestsAndOtherNodes checks that Tamper affects neither requests nor other nodes.
+// TestTamperExemptsRequestsAndOtherNodes checks that Tamper affects neither requests nor other
+// nodes.
 func TestTamperExemptsRequestsAndOtherNodes(t *testing.T) {
 	t.Parallel()
 	w, got := sendNumbered(t, fixedLatency(), 1000, time.Millisecond, func(w *World) {

@@ -45,11 +45,31 @@ const (
 )
 
 var kindNames = [...]string{
-	KindMessage: "message", KindRequest: "request", KindReply: "reply", KindRefused: "refused", KindReset: "reset",
-	KindTimer: "timer", KindTurn: "turn", KindSync: "sync", KindSynced: "synced", KindStart: "start", KindWake: "wake",
-	KindTimeout: "timeout", KindCallback: "callback", KindLost: "lost", KindCutDrop: "cutdrop",
-	KindVanished: "vanished", KindBoot: "boot", KindCrash: "crash", KindCut: "cut", KindHeal: "heal", KindNet: "net",
-	KindPause: "pause", KindResume: "resume", KindDisk: "disk", KindClock: "clock",
+	KindMessage:  "message",
+	KindRequest:  "request",
+	KindReply:    "reply",
+	KindRefused:  "refused",
+	KindReset:    "reset",
+	KindTimer:    "timer",
+	KindTurn:     "turn",
+	KindSync:     "sync",
+	KindSynced:   "synced",
+	KindStart:    "start",
+	KindWake:     "wake",
+	KindTimeout:  "timeout",
+	KindCallback: "callback",
+	KindLost:     "lost",
+	KindCutDrop:  "cutdrop",
+	KindVanished: "vanished",
+	KindBoot:     "boot",
+	KindCrash:    "crash",
+	KindCut:      "cut",
+	KindHeal:     "heal",
+	KindNet:      "net",
+	KindPause:    "pause",
+	KindResume:   "resume",
+	KindDisk:     "disk",
+	KindClock:    "clock",
 }
 
 // String returns the kind's name.
@@ -67,15 +87,17 @@ type TraceEvent struct {
 	// Time is the world's virtual time.
 	Time world.Time
 	Kind Kind
-	// Node and Actor identify the event's target.
-	Node  world.NodeID
+	// Node is the node of the event's target.
+	Node world.NodeID
+	// Actor is the target's actor number.
 	Actor uint16
 	// From is the sender, if any.
 	From world.Addr
-	// Ref is a call or token. Len and Hash are the length and the xxhash64 of the payload. See the
-	// kinds for exceptions.
-	Ref  uint64
-	Len  int
+	// Ref is a call or token. For this field and the next two, see the kinds for exceptions.
+	Ref uint64
+	// Len is the length of the payload.
+	Len int
+	// Hash is the xxhash64 of the payload.
 	Hash uint64
 }
 

@@ -13,7 +13,17 @@ import (
 
 func TestTraceEventText(t *testing.T) {
 	t.Parallel()
-	e := TraceEvent{N: 7, Time: 1500, Kind: KindMessage, Node: 3, Actor: 1, From: world.Addr{Node: 2}, Ref: 9, Len: 4, Hash: 0xab}
+	e := TraceEvent{
+		N:     7,
+		Time:  1500,
+		Kind:  KindMessage,
+		Node:  3,
+		Actor: 1,
+		From:  world.Addr{Node: 2},
+		Ref:   9,
+		Len:   4,
+		Hash:  0xab,
+	}
 	require.Equal(t, "7 1500 message 3/1 from=2/0 ref=9 len=4 hash=ab", e.String())
 	for k := KindMessage; k <= KindNet; k++ {
 		require.NotEmpty(t, k.String())
