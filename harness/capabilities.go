@@ -32,11 +32,15 @@ var capabilities = []reflect.Type{
 func checkCapabilities(s System) error {
 	typ := reflect.TypeOf(s)
 	for _, capability := range capabilities {
-		for i := 0; i < capability.NumMethod() && !typ.Implements(capability); i++ {
+		if typ.Implements(capability) {
+			continue
+		}
+		for i := range capability.NumMethod() {
 			want := capability.Method(i)
 			have := reflect.ValueOf(s).MethodByName(want.Name)
 			switch {
 			case !have.IsValid():
+				// A system that has none of the methods simply lacks the capability.
 			case have.Type() != want.Type:
 				return fmt.Errorf("%v: method %s has type %v, but %v requires %v; rename it or change its signature",
 					typ, want.Name, have.Type(), capability, want.Type)

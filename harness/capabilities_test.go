@@ -24,8 +24,9 @@ func (partialMembers) AddPeer(world.Proc, uint64, world.NodeID) error { return n
 func TestMismatchedCapabilities(t *testing.T) {
 	t.Parallel()
 	_, err := harness.Run(harness.Config{System: wrongLeaderSignature{}})
-	require.EqualError(t, err, "harness_test.wrongLeaderSignature: method Leader has type func() uint64, but nemesis.Leaders requires "+
-		"func() world.NodeID; rename it or change its signature")
+	require.EqualError(t, err,
+		"harness_test.wrongLeaderSignature: method Leader has type func() uint64, but nemesis.Leaders requires "+
+			"func() world.NodeID; rename it or change its signature")
 	_, err = harness.Run(harness.Config{System: partialMembers{}})
 	require.EqualError(t, err,
 		"harness_test.partialMembers has method AddPeer but does not fully implement nemesis.Members; see go doc "+

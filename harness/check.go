@@ -23,19 +23,21 @@ func (s *Session) recoverPanic() {
 	}
 	message := fmt.Sprint(recovered)
 	stack := string(debug.Stack())
-	var in sim.ProcPanic
-	if err, ok := recovered.(error); ok && errors.As(err, &in) {
-		message = fmt.Sprintf("%s: %v", in.Proc, in.Value)
-		stack = in.Stack
+	// The panic of a proc was rethrown on this goroutine, whose own stack does not show the cause.
+	var procPanic sim.ProcPanic
+	if err, ok := recovered.(error); ok && errors.As(err, &procPanic) {
+		message = fmt.Sprintf("%s: %v", procPanic.Proc, procPanic.Value)
+		stack = procPanic.Stack
 	}
+
 	s.panicked = true
 	s.stack = stack
 	if systemPanicked(stack) {
 		s.Violate(NoPanic, "%s", message)
 	} else {
 		s.kind = KindInternal
-		s.Add(checker.Result{Verdict: checker.UNKNOWN, Reasons: []string{
-			fmt.Sprintf("%v: panic: %s (see %s for the stack trace)", ErrInternal, message, CrashFile)}})
+		reason := fmt.Sprintf("%v: panic: %s (see %s for the stack trace)", ErrInternal, message, CrashFile)
+		s.Add(checker.Result{Verdict: checker.UNKNOWN, Reasons: []string{reason}})
 	}
 	s.Notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
 }
@@ -47,15 +49,16 @@ func (s *Session) CheckHistory() (checker.Result, error) {
 		return s.checkResult, s.checkErr
 	}
 	s.checkErr = s.checkHistory()
+	if s.Reads != "" || s.Load.Transactions {
+		// Anomalies depend on the consistency model, and package txn names its own.
+		return s.checkResult, s.checkErr
+	}
 	for i := range s.checkResult.Violations {
-		if s.Reads != "" || s.Load.Transactions {
-			break // anomalies depend on the consistency model, and package txn names its own
-		}
 		v := &s.checkResult.Violations[i]
 		// Replace the checker's generic reason with the diagnosis.
-		was := v.Message
+		generic := v.Message
 		checker.Explain(v, s.history)
-		if at := slices.Index(s.checkResult.Reasons, was); at >= 0 {
+		if at := slices.Index(s.checkResult.Reasons, generic); at >= 0 {
 			s.checkResult.Reasons[at] = v.Title()
 		}
 	}
@@ -120,7 +123,8 @@ func (s *Session) Conclude(cut bool) {
 		s.markInconclusive(KindNoUpgrade, nil)
 	}
 	tookEffect := slices.ContainsFunc(s.faults(), func(f Fault) bool { return f.TookEffect })
-	if (s.Config.Schedule != "" || s.Nemesis != noFaults) && !tookEffect {
+	wantsFaults := s.Config.Schedule != "" || s.Nemesis != noFaults
+	if wantsFaults && !tookEffect {
 		s.markInconclusive(KindNoFaults, nil)
 	}
 }

@@ -122,7 +122,8 @@ func (c Config) WithSchedule(text string) Config {
 
 // Args returns the flags that select this run, apart from its schedule, quoted for a shell.
 func (c Config) Args() (args []string) {
-	// add appends a flag unless its value is omit.
+	// add appends a flag unless its value equals omit, which must then have the same type. With an
+	// omit of nil, the flag is always present.
 	add := func(name string, value, omit any) {
 		if value != omit {
 			args = append(args, "-"+name+"="+ShellQuote(fmt.Sprint(value)))
@@ -148,9 +149,6 @@ func (c Config) Args() (args []string) {
 
 // check returns the errors in c that can be found without starting the system.
 func (c Config) check() error {
-	_, workloadErr := workloads.ByName(c.Workload)
-	_, familiesErr := nemesis.ParseFamilies(c.Nemesis)
-	_, scheduleErr := nemesis.ParseSchedule(c.Schedule)
 	for _, entry := range c.Known {
 		if _, err := CompileKnown(entry); err != nil {
 			return err
@@ -162,7 +160,16 @@ func (c Config) check() error {
 	case c.Clients < 0 || c.Clients > ClientsMax:
 		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, ClientsMax)
 	}
-	return cmp.Or(workloadErr, familiesErr, scheduleErr, workloads.CheckRate(c.Knobs.Rate))
+	if _, err := workloads.ByName(c.Workload); err != nil {
+		return err
+	}
+	if _, err := nemesis.ParseFamilies(c.Nemesis); err != nil {
+		return err
+	}
+	if _, err := nemesis.ParseSchedule(c.Schedule); err != nil {
+		return err
+	}
+	return workloads.CheckRate(c.Knobs.Rate)
 }
 
 // checkSystem returns an error if the system cannot run in this process.
@@ -183,10 +190,15 @@ const workloadStride = 1_000_000_007
 // WorkloadSeed returns the seed for a run's faults and settings. It depends on the workload,
 // because workloads with the same faults and settings would mostly find the same bugs.
 func WorkloadSeed(seed uint64, workload string) uint64 {
-	return seed + uint64(max(0, slices.Index(workloads.Names(), workload)))*workloadStride
+	index := max(0, slices.Index(workloads.Names(), workload)) // an unknown workload counts as the first
+	return seed + uint64(index)*workloadStride
 }
 
+// goldenGamma is 2^64 divided by the golden ratio. Its small multiples are spread evenly over all
+// 64-bit values.
+const goldenGamma = 0x9e3779b97f4a7c15
+
 // WorldSeed returns the seed of a run's simulated world. A second seed of 0 leaves the seed
-// unchanged. Any other is multiplied by 2^64 divided by the golden ratio, so that small second
-// seeds do not lead to the worlds of neighboring seeds.
-func WorldSeed(seed, second uint64) uint64 { return seed ^ second*0x9e3779b97f4a7c15 }
+// unchanged. Any other is multiplied by goldenGamma, so that small second seeds do not lead to the
+// worlds of neighboring seeds.
+func WorldSeed(seed, second uint64) uint64 { return seed ^ second*goldenGamma }

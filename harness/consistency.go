@@ -17,7 +17,8 @@ type Isolated interface {
 
 // resolveConsistency normalizes c.Reads and returns the isolation level to check for transactions.
 func (c *Config) resolveConsistency(load workloads.Workload) (level txn.Level, err error) {
-	if c.Reads, err = checker.ParseReads(string(c.Reads)); err != nil {
+	c.Reads, err = checker.ParseReads(string(c.Reads))
+	if err != nil {
 		return level, fmt.Errorf("reads: %w", err)
 	}
 	if c.Reads == checker.EventualReads {
@@ -26,8 +27,11 @@ func (c *Config) resolveConsistency(load workloads.Workload) (level txn.Level, e
 	if c.Reads != "" && load.Model != "" {
 		return level, fmt.Errorf("reads %q: applies only to registers, and workload %s has none", c.Reads, c.Workload)
 	}
+
+	// The user's choice overrides the level that the system declares.
 	if c.Consistency != "" {
-		if level, err = txn.ParseLevel(c.Consistency); err != nil {
+		level, err = txn.ParseLevel(c.Consistency)
+		if err != nil {
 			return level, fmt.Errorf("consistency %q: %w", c.Consistency, err)
 		}
 	} else if s, ok := c.System.(Isolated); ok {

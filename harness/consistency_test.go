@@ -47,7 +47,9 @@ func (c snapshotClient) CompareAndSwap(context.Context, string, workloads.Value,
 	return workloads.Swap{}, workloads.NoEffect(errors.ErrUnsupported)
 }
 
-func (c snapshotClient) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
+func (c snapshotClient) Transact(
+	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
+) ([]workloads.Value, error) {
 	var seen []workloads.Value
 	before := map[string]workloads.Value{}
 	for _, key := range keys {
@@ -74,9 +76,18 @@ func (c snapshotClient) Transact(ctx context.Context, keys []string, change func
 func TestConsistency(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[string]checker.Verdict{
-		"": checker.FAIL, "serializable": checker.FAIL, "strong-snapshot-isolation": checker.OK, "read-committed": checker.OK,
+		"":                          checker.FAIL,
+		"serializable":              checker.FAIL,
+		"strong-snapshot-isolation": checker.OK,
+		"read-committed":            checker.OK,
 	} {
-		r, err := harness.Run(harness.Config{System: &snapshotSystem{}, Workload: "txn", Nemesis: "none", Duration: time.Second, Consistency: level})
+		r, err := harness.Run(harness.Config{
+			System:      &snapshotSystem{},
+			Workload:    "txn",
+			Nemesis:     "none",
+			Duration:    time.Second,
+			Consistency: level,
+		})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict, "%s: %q", level, r.Reasons)
 	}

@@ -75,7 +75,8 @@ type PackageCoverage struct {
 
 // Percent returns the share of covered statements, rounded down to one decimal.
 func (p PackageCoverage) Percent() string {
-	return fmt.Sprintf("%.1f%%", float64(1000*p.Covered/max(p.Statements, 1))/10)
+	perMille := 1000 * p.Covered / max(p.Statements, 1)
+	return fmt.Sprintf("%.1f%%", float64(perMille)/10)
 }
 
 // Packages returns the coverage by package.
@@ -86,7 +87,9 @@ func (c Coverage) Packages() (all []PackageCoverage) {
 		}
 		p := &all[len(all)-1]
 		p.Statements += b.Statements
-		p.Covered += b.Statements * min(b.Runs, 1)
+		if b.Runs > 0 {
+			p.Covered += b.Statements
+		}
 		if b.Statements > 0 && 100*b.Runs < rarePercent*c.Runs {
 			p.Rare = append(p.Rare, b)
 		}
@@ -104,17 +107,18 @@ func (c Coverage) Write(dir string) error {
 	for _, b := range c.Blocks {
 		profile = fmt.Appendf(profile, "%s:%s %d %d\n", b.File, b.Range, b.Statements, b.Runs)
 	}
+	profileErr := ReplaceFile(filepath.Join(dir, CoverageProfile), func(w io.Writer) error {
+		_, err := w.Write(profile)
+		return err
+	})
+
 	page := template.Must(template.New("").Parse(coverageText))
-	return errors.Join(
-		ReplaceFile(filepath.Join(dir, CoverageProfile), func(w io.Writer) error {
-			_, err := w.Write(profile)
-			return err
-		}),
-		ReplaceFile(filepath.Join(dir, CoveragePage), func(w io.Writer) error {
-			return page.Execute(w, map[string]any{
-				"CSS":      template.CSS(report.BaseCSS()),
-				"Runs":     c.Runs,
-				"Packages": c.Packages(),
-			})
-		}))
+	pageErr := ReplaceFile(filepath.Join(dir, CoveragePage), func(w io.Writer) error {
+		return page.Execute(w, map[string]any{
+			"CSS":      template.CSS(report.BaseCSS()),
+			"Runs":     c.Runs,
+			"Packages": c.Packages(),
+		})
+	})
+	return errors.Join(profileErr, pageErr)
 }

@@ -36,7 +36,8 @@ func TestCoverageCountsRuns(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, all.Coverage.Write(dir))
 	profile, _ := os.ReadFile(filepath.Join(dir, harness.CoverageProfile))
-	require.Equal(t, "mode: count\nm/a/x.go:1.1,2.2 1 101\nm/a/x.go:3.1,4.2 1 1\nm/a/y.go:1.1,2.2 1 0\n", string(profile))
+	require.Equal(t, "mode: count\nm/a/x.go:1.1,2.2 1 101\nm/a/x.go:3.1,4.2 1 1\nm/a/y.go:1.1,2.2 1 0\n",
+		string(profile))
 	page, _ := os.ReadFile(filepath.Join(dir, harness.CoveragePage))
 	require.Contains(t, string(page), "rarely()")
 	require.Contains(t, string(page), "never()")

@@ -77,11 +77,16 @@ func ReplaceFile(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
-	if err = errors.Join(write(f), f.Chmod(0o644), f.Close()); err == nil {
+	writeErr := write(f)
+	chmodErr := f.Chmod(0o644) // a temporary file is readable only by its owner
+	closeErr := f.Close()
+	err = errors.Join(writeErr, chmodErr, closeErr)
+	if err == nil {
 		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", name, err), os.Remove(f.Name()))
+		removeErr := os.Remove(f.Name())
+		return errors.Join(fmt.Errorf("write %s: %w", name, err), removeErr)
 	}
 	return nil
 }
@@ -124,8 +129,11 @@ func ReadSummary(dir string) (*Summary, error) {
 	if err := s.Config.check(); err != nil {
 		return nil, Usagef("%s: %w", file, err)
 	}
+
+	// The schedule's own file takes precedence over its copy in the summary.
 	file = filepath.Join(dir, ScheduleFile)
-	if text, err = os.ReadFile(file); errors.Is(err, fs.ErrNotExist) {
+	text, err = os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil // the run ended before it had a schedule
 	}
 	if err == nil {

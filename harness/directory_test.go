@@ -15,8 +15,8 @@ import (
 	"ordeal/harness"
 )
 
-// TestDirectoryHoldsOneRun checks that a passing run removes the files of an earlier failed run in the
-// same directory, but keeps the user's files.
+// TestDirectoryHoldsOneRun checks that a passing run removes the files of an earlier failed run in
+// the same directory, but keeps the user's files.
 func TestDirectoryHoldsOneRun(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
@@ -26,7 +26,8 @@ func TestDirectoryHoldsOneRun(t *testing.T) {
 	require.Equal(t, checker.FAIL, r.Verdict)
 	require.NoError(t, os.WriteFile(filepath.Join(out, "notes.txt"), nil, 0o644))
 
-	cfg.System, cfg.FailedOnly = toy{}, true
+	cfg.System = toy{}
+	cfg.FailedOnly = true
 	r, err = harness.Run(cfg)
 	require.NoError(t, err)
 	require.NoError(t, r.Err())
@@ -44,7 +45,8 @@ func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 		return err
 	}
 	require.NoError(t, run(), "an empty directory")
-	oldLog, oldSmall := filepath.Join(c.Out, "n7.log"), filepath.Join(c.Out, harness.ShrunkDir)
+	oldLog := filepath.Join(c.Out, "n7.log")
+	oldSmall := filepath.Join(c.Out, harness.ShrunkDir)
 	require.NoError(t, errors.Join(os.WriteFile(oldLog, nil, 0o644), os.Mkdir(oldSmall, 0o755)))
 	oldLogs := filepath.Join(c.Out, "n7"+harness.LogsSuffix)
 	require.NoError(t, os.Mkdir(oldLogs, 0o755))
@@ -65,7 +67,8 @@ func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 
 func TestCorruptRunDirectories(t *testing.T) {
 	t.Parallel()
-	good := `{"verdict":"OK","config":{"workload":"scan","seed":7,"nemesis":"none","duration_ns":20000000000,"clients":8}}`
+	good := `{"verdict":"OK",` +
+		`"config":{"workload":"scan","seed":7,"nemesis":"none","duration_ns":20000000000,"clients":8}}`
 	for _, c := range []struct{ summary, schedule, want string }{
 		{good[:40], "", "is corrupt: unexpected end"},
 		{"", "", "is corrupt: unexpected end"},
@@ -122,7 +125,12 @@ func TestRunWithFormerNames(t *testing.T) {
 func TestUpdateReport(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	_, err := harness.Run(harness.Config{System: toy{AnyReads: true}, Nemesis: "partition", Duration: time.Second, Out: dir})
+	_, err := harness.Run(harness.Config{
+		System:   toy{AnyReads: true},
+		Nemesis:  "partition",
+		Duration: time.Second,
+		Out:      dir,
+	})
 	require.NoError(t, err)
 	read := func() string {
 		page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
@@ -142,7 +150,13 @@ func TestUpdateReport(t *testing.T) {
 func TestDeferredReportOfPassingRun(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	_, err := harness.Run(harness.Config{System: toy{}, Nemesis: "none", Duration: time.Second, Out: dir, DeferReport: true})
+	_, err := harness.Run(harness.Config{
+		System:      toy{},
+		Nemesis:     "none",
+		Duration:    time.Second,
+		Out:         dir,
+		DeferReport: true,
+	})
 	require.NoError(t, err)
 	require.NoFileExists(t, filepath.Join(dir, harness.ReportFile))
 	require.NoError(t, harness.UpdateReport(dir, func(*report.Data) {}))

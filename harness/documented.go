@@ -40,9 +40,10 @@ func (s *Session) noteDocumented(system System) {
 			names[note] = append(names[note], name)
 		}
 	}
+
 	for _, note := range notes {
-		s.documented = append(s.documented,
-			fmt.Sprintf(documentedPrefix+"%s): %s", strings.Join(names[note], ", "), note))
+		reason := fmt.Sprintf(documentedPrefix+"%s): %s", strings.Join(names[note], ", "), note)
+		s.documented = append(s.documented, reason)
 	}
 }
 

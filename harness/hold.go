@@ -16,16 +16,18 @@ type clientHolds struct {
 }
 
 // Hold implements nemesis.Holds.
-func (h clientHolds) Hold(of world.NodeID) {
+func (h clientHolds) Hold(node world.NodeID) {
 	stores := nemesis.NodesOf(h.session.Target, nemesis.RoleStore)
-	at := slices.Index(stores, of)
+	index := slices.Index(stores, node)
 	h.locked(func() {
-		h.session.hold.Begin(func(client int) bool { return NodeOfClient(client, len(stores)) == at })
+		h.session.hold.Begin(func(client int) bool { return NodeOfClient(client, len(stores)) == index })
 	})
 }
 
 // Follow implements nemesis.Holds.
-func (h clientHolds) Follow() { h.locked(func() { h.session.hold.Follow(h.session.Runtime.Now()) }) }
+func (h clientHolds) Follow() {
+	h.locked(func() { h.session.hold.Follow(h.session.Runtime.Now()) })
+}
 
 // Release implements nemesis.Holds.
 func (h clientHolds) Release() (reads uint64) {

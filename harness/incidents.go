@@ -42,10 +42,11 @@ func (s *Session) checkIncidents() {
 	if !ok {
 		return
 	}
-	var all []Incident
-	var found []checker.Violation
-	all, s.assertions = system.Incidents(s.faults())
+	all, assertions := system.Incidents(s.faults())
+	s.assertions = assertions
 	slices.SortStableFunc(all, func(a, b Incident) int { return cmp.Compare(a.At, b.At) })
+
+	var found []checker.Violation
 	s.explained = map[string]int{}
 	for _, in := range all {
 		if in.Cause != "" {

@@ -63,6 +63,8 @@ func (j *journal) flush(s *Session, now world.Time) {
 
 // write writes operations in an order in which no read precedes the write that it observed.
 func (j *journal) write(ops []checker.Op) {
+	// A write that was not refused may be observed from its invocation on. Any other operation is
+	// placed at its response, which follows the invocation of every write that it has observed.
 	visible := func(o checker.Op) world.Time {
 		if o.Kind.Writes() && !o.Refused() {
 			return o.Invoke

@@ -63,7 +63,8 @@ func (s *Session) isKnown(v checker.Violation) bool {
 func (s *Session) knownName(v checker.Violation) string {
 	if v.Check == panicCheck {
 		return s.detectedBy(&v)
-	} else if v.Anomaly == "" && len(v.Ops) > 0 { // only the workload distinguishes it
+	}
+	if v.Anomaly == "" && len(v.Ops) > 0 { // only the workload distinguishes it
 		return failureName(v) + " in " + s.Workload
 	}
 	return failureName(v)
@@ -84,9 +85,14 @@ func (s *Session) summarizeKnown(sum *Summary) {
 	}
 	sum.Matched = slices.Compact(slices.Sorted(slices.Values(sum.Matched)))
 	sum.Unlisted = slices.Compact(slices.Sorted(slices.Values(sum.Unlisted)))
-	if len(failures) > 0 && len(sum.Unlisted) == 0 {
+
+	switch {
+	case len(failures) == 0:
+	case len(sum.Unlisted) == 0:
 		sum.Known = known
-	} else if len(failures) > 0 && s.isKnown(failures[len(failures)-1]) { // the unknown failure heads the run
+	case s.isKnown(failures[len(failures)-1]):
+		// Known failures are ordered last, so the run has both known and unknown ones. The first
+		// unknown failure becomes its main kind.
 		kinds := append([]string{sum.Kind}, sum.Also...)
 		sum.Also = slices.DeleteFunc(kinds, func(kind string) bool { return kind == sum.DetectedBy })
 		sum.Kind = sum.DetectedBy

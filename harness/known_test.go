@@ -50,7 +50,9 @@ func TestUnknownFailureHeadsTheRun(t *testing.T) {
 			Duration: 100 * time.Millisecond, Known: strings.Fields(c.entries)})
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, s.Verdict)
-		require.Equal(t, []string{c.kind, c.known, c.unlisted}, []string{s.Kind, s.Known, strings.Join(s.Unlisted, " ")}, c)
+		require.Equal(t, c.kind, s.Kind, c)
+		require.Equal(t, c.known, s.Known, c)
+		require.Equal(t, c.unlisted, strings.Join(s.Unlisted, " "), c)
 		require.Contains(t, s.Headline, checker.Capitalize(c.kind))
 		require.Len(t, s.Also, 1)
 	}

@@ -31,7 +31,9 @@ func (c nonblockingClient) CompareAndSwap(context.Context, string, workloads.Val
 // TestNonblockingClientsStop checks that clients that never block still stop.
 func TestNonblockingClientsStop(t *testing.T) {
 	t.Parallel()
-	system := configurableSystem{client: func(world.Proc) workloads.KV { return nonblockingClient{errors.New("out of order")} }}
+	system := configurableSystem{client: func(world.Proc) workloads.KV {
+		return nonblockingClient{errors.New("out of order")}
+	}}
 	for _, wall := range []bool{false, true} {
 		cfg := system.config(wall, 100*time.Millisecond)
 		cfg.Knobs.FinalWithin = 100 * time.Millisecond

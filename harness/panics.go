@@ -6,7 +6,6 @@ import (
 	"path"
 	"reflect"
 	"runtime/debug"
-	"slices"
 	"strings"
 )
 
@@ -33,24 +32,25 @@ func systemPanicked(stack string) bool {
 	inTurn := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").bootGuarded(")
 	external := false // whether the panic came through code outside Ordeal and the standard library
 	for _, f := range panicFrames(stack) {
-		dir, ours := strings.CutPrefix(f[1], modulePrefix)
-		under := func(dirs ...string) bool {
-			return slices.ContainsFunc(dirs, func(d string) bool { return strings.HasPrefix(dir+"/", d+"/") })
-		}
-		switch top, _, _ := strings.Cut(f[1], "/"); {
-		case f[2] == "stepGuarded" || f[2] == "bootGuarded":
+		dir, ours := strings.CutPrefix(f.pkg, modulePrefix)
+		// Unlike the standard library, a third-party import path starts with a domain name.
+		top, _, _ := strings.Cut(f.pkg, "/")
+		thirdParty := !ours && strings.Contains(top, ".")
+		switch {
+		case f.function == "stepGuarded" || f.function == "bootGuarded":
 			return true
-		// The user's program, a third-party library or a test.
-		case top == "main" || !ours && strings.Contains(top, ".") || strings.HasSuffix(f[1], "_test"):
+		case top == "main" || thirdParty || strings.HasSuffix(f.pkg, "_test"):
 			external = true
-		// The standard library and the packages that only forward calls decide nothing.
-		case !ours || under("world", "internal/event"):
-		case under("harness", "workloads", "nemesis"): // they call the user's System and client
+		case !ours || inPackages(dir, "world", "internal/event"):
+			// The standard library and the packages that only forward calls decide nothing.
+		case inPackages(dir, "harness", "workloads", "nemesis"):
+			// These packages call the user's System and client.
 			return external
-		case under("checker", "cluster"):
+		case inPackages(dir, "checker", "cluster"):
 			return false
 		default:
-			return inTurn || under("system/kvclient", "system/tikvrpc", "system/client")
+			// The clients of Ordeal's own store are under test too, and run outside of any step.
+			return inTurn || inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client")
 		}
 	}
 	return external

@@ -26,7 +26,8 @@ func TestSystemPanicked(t *testing.T) {
 		"@nemesis.Partition.Apply @harness.(*Session).InjectFaults main.main":                     false,
 		"@harness/adapters/etcd.(*client).Get @harness/process.(*client).Get @workloads.register": false,
 	} {
-		stack := "goroutine 1 [running]:\nmain.recovers()\n\t/src/a.go:1\npanic({0x1, 0x2})\n\t/go/panic.go:860 +0x13a\n"
+		stack := "goroutine 1 [running]:\nmain.recovers()\n\t/src/a.go:1\n" +
+			"panic({0x1, 0x2})\n\t/go/panic.go:860 +0x13a\n"
 		for _, f := range strings.Fields(functions) {
 			stack += strings.Replace(f, "@", modulePrefix, 1) + "(0x1)\n\t/src/a.go:1 +0x1\n"
 		}

@@ -15,9 +15,17 @@ import (
 func TestWeakerReadGuarantees(t *testing.T) {
 	t.Parallel()
 	for reads, want := range map[checker.Reads]checker.Verdict{
-		"linearizable": checker.FAIL, checker.OwnWrites: checker.FAIL, checker.MonotonicReads: checker.FAIL, checker.StaleReads: checker.OK,
+		"linearizable":         checker.FAIL,
+		checker.OwnWrites:      checker.FAIL,
+		checker.MonotonicReads: checker.FAIL,
+		checker.StaleReads:     checker.OK,
 	} {
-		r, err := harness.Run(harness.Config{System: toy{AnyReads: true}, Nemesis: "partition", Duration: 3 * time.Second, Reads: reads})
+		r, err := harness.Run(harness.Config{
+			System:   toy{AnyReads: true},
+			Nemesis:  "partition",
+			Duration: 3 * time.Second,
+			Reads:    reads,
+		})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict, "%s: %q", reads, r.Reasons)
 	}

@@ -28,7 +28,8 @@ func (s *Session) awaitReady() error {
 			}
 		}
 	})
-	if s.Await(func() bool { return err != nil && !IsPermanent(err) }, StartTimeout) {
+	decided := s.Await(func() bool { return err != nil && !IsPermanent(err) }, StartTimeout)
+	if decided {
 		return err
 	}
 	return fmt.Errorf("not ready after %v: %w", StartTimeout, err)

@@ -39,14 +39,16 @@ func (s *Session) supervise(system System) {
 		return
 	}
 	s.Runtime.GoBlocking(s.NodeIDs.Helper, "supervisor", func(p world.Proc, locked func(func())) {
-		for ; ; p.Sleep(superviseInterval) {
-			loops := s.supervised.Supervise()
+		for {
+			crashLoop := s.supervised.Supervise()
 			locked(func() {
-				s.crashLoopDuration += superviseInterval
-				if !loops {
+				if crashLoop {
+					s.crashLoopDuration += superviseInterval
+				} else {
 					s.crashLoopDuration = 0
 				}
 			})
+			p.Sleep(superviseInterval)
 		}
 	})
 }
@@ -64,7 +66,8 @@ func (s *Session) failRecovery(format string, args ...any) {
 		message += ": " + cause
 	}
 	s.Fail("%s", message)
-	if v := &s.failures[len(s.failures)-1]; len(events) > 0 {
+	if len(events) > 0 {
+		v := &s.failures[len(s.failures)-1] // the failure that Fail has added
 		v.Events = events
 		v.At = events[len(events)-1].At
 	}

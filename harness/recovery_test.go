@@ -39,7 +39,11 @@ func (crashLoopSystem) Documented(_, message string) string {
 
 func TestCrashLoopFailsWithItsCause(t *testing.T) {
 	t.Parallel()
-	r, err := harness.Run(harness.Config{System: crashLoopSystem{}, Nemesis: "none", Duration: harness.DefaultDuration / 100})
+	r, err := harness.Run(harness.Config{
+		System:   crashLoopSystem{},
+		Nemesis:  "none",
+		Duration: harness.DefaultDuration / 100,
+	})
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
 	require.Contains(t, r.Reasons[0], "n2 exited 10 times in a row")
@@ -49,7 +53,10 @@ func TestCrashLoopFailsWithItsCause(t *testing.T) {
 func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	t.Parallel()
 	const second = world.Time(time.Second)
-	system := crashLoopSystem{events: []checker.Event{{At: 2 * second, Text: "n2 started"}, {At: 3 * second, Text: "n2 exited"}}}
+	system := crashLoopSystem{events: []checker.Event{
+		{At: 2 * second, Text: "n2 started"},
+		{At: 3 * second, Text: "n2 exited"},
+	}}
 	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1}
 	r, err := harness.Run(c.WithSchedule("+1s for 1s kill store(2)\n+5s for 1s kill store(3)"))
 	require.NoError(t, err)
@@ -62,7 +69,9 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 	t.Parallel()
-	r, err := harness.Run(harness.Config{System: configurableSystem{start: func(*harness.Testbed) error { return errors.New("no program") }}})
+	r, err := harness.Run(harness.Config{System: configurableSystem{start: func(*harness.Testbed) error {
+		return errors.New("no program")
+	}}})
 	require.NoError(t, err)
 	require.Equal(t, driver.ExitUnknown, driver.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)

@@ -28,9 +28,11 @@ func (s *Session) writeResults(sum *Summary) error {
 	if s.Notes != "" {
 		errs = append(errs, s.writeFile(CrashFile, s.Notes))
 	}
-	errs = append(errs, ReplaceFile(filepath.Join(s.Out, HistoryFile), func(w io.Writer) error {
+	err := ReplaceFile(filepath.Join(s.Out, HistoryFile), func(w io.Writer) error {
 		return checker.WriteJSONL(w, s.history)
-	}))
+	})
+	errs = append(errs, err)
+
 	page := s.completePage(sum)
 	if s.DeferReport {
 		errs = append(errs, writeReportData(s.Out, page))
@@ -83,12 +85,16 @@ func (s *Session) Page() report.Data {
 // writeReport renders the report in dir. It keeps the data only for a run that is not OK.
 func writeReport(dir string, d report.Data) error {
 	err := ReplaceFile(filepath.Join(dir, ReportFile), func(w io.Writer) error { return report.Write(w, d) })
+	var dataErr error
 	if d.Verdict == checker.OK {
-		return errors.Join(err, os.RemoveAll(filepath.Join(dir, ReportDataFile)))
+		dataErr = os.RemoveAll(filepath.Join(dir, ReportDataFile))
+	} else {
+		dataErr = writeReportData(dir, d)
 	}
-	return errors.Join(err, writeReportData(dir, d))
+	return errors.Join(err, dataErr)
 }
 
+// writeReportData replaces the ReportDataFile in dir.
 func writeReportData(dir string, d report.Data) error {
 	return ReplaceFile(filepath.Join(dir, ReportDataFile), func(w io.Writer) error { return report.Encode(w, d) })
 }

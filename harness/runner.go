@@ -52,18 +52,21 @@ func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
 			return nil, err
 		}
 	}
+
 	s, err := r.execute(ctx, c)
+
 	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
 	// An abandoned run in this process keeps its directory, which has the history so far.
 	canceled := s == nil && ctx.Err() != nil && r.Executor != nil
 	if c.Out != "" && (passed || canceled || IsUsage(err)) {
 		err = errors.Join(err, RemoveRun(c.Out))
-		c.Out = ""
+		c.Out = "" // so that Record writes no summary
 	}
 	if s == nil {
 		return nil, err
 	}
-	return s, errors.Join(err, r.Record(c, s))
+	recordErr := r.Record(c, s)
+	return s, errors.Join(err, recordErr)
 }
 
 // execute performs a run. An in-process run cannot be canceled, so after a signal it is abandoned
@@ -101,12 +104,17 @@ func (r Runner) Record(c Config, s *Summary) error {
 	if s.Kind == "" && s.Verdict != checker.OK {
 		s.Kind = cmp.Or(s.DetectedBy, KindUnfinished)
 	}
-	if s.Verdict == checker.FAIL && s.Known == "" && s.Unlisted == nil { // no session has classified the failure
+
+	// A summary that no session has produced, such as that of a process that died, is classified
+	// here.
+	classified := s.Known != "" || s.Unlisted != nil
+	if s.Verdict == checker.FAIL && !classified {
 		s.Matched = c.matchKnown(s.Kind, s.Headline, s.Reason())
 		if s.Matched != nil {
 			s.Known = KnownListed
 		}
 	}
+
 	if c.Out == "" {
 		return nil
 	}
@@ -121,7 +129,8 @@ func (r Runner) Record(c Config, s *Summary) error {
 // flags of the run instead.
 func (r Runner) replayCommand(c Config) string {
 	if c.Out == "" || r.ReplayCommand == nil {
-		return cmp.Or(c.Replay, cmp.Or(r.Name, "harness.Run with")+" "+strings.Join(c.Args(), " "))
+		program := cmp.Or(r.Name, "harness.Run with")
+		return cmp.Or(c.Replay, program+" "+strings.Join(c.Args(), " "))
 	}
 	return r.ReplayCommand(c.Out)
 }

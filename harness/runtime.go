@@ -31,7 +31,8 @@ type simRuntime struct{ *sim.World }
 
 // GoBlocking implements Runtime. Nothing blocks in a simulated world.
 func (s simRuntime) GoBlocking(node world.NodeID, name string, f func(world.Proc, func(func()))) {
-	s.Go(node, name, func(p world.Proc) { f(p, func(do func()) { do() }) })
+	locked := func(do func()) { do() } // only one proc runs at a time, so no lock is needed
+	s.Go(node, name, func(p world.Proc) { f(p, locked) })
 }
 
 // Outside runs f, which blocks on an external resource such as a socket, on behalf of a proc. In

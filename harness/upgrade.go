@@ -35,7 +35,8 @@ func (s *Session) finishUpgrade() {
 	for range u.Versions() {
 		limit += 2*RecoveryTimeout + drainTimeout
 	}
-	if !s.Await(func() bool { return !done }, limit) {
+	finished := s.Await(func() bool { return !done }, limit)
+	if !finished {
 		s.failRecovery("the upgrade did not finish within %v"+AfterHealing, limit)
 	} else if err != nil {
 		s.failRecovery("the upgrade cannot be completed"+AfterHealing+" (%v)", err)
@@ -44,8 +45,9 @@ func (s *Session) finishUpgrade() {
 
 // missedUpgrade reports whether the system has a new version that no node has received.
 func (s *Session) missedUpgrade() bool {
-	_, ok := nemesis.As[nemesis.Upgrades](s.Target)
-	return ok && !slices.ContainsFunc(s.Records, func(r nemesis.Record) bool {
-		return r.TookEffect && nemesis.Schedule{r.Entry}.HasUpgrade()
-	})
+	if _, ok := nemesis.As[nemesis.Upgrades](s.Target); !ok {
+		return false
+	}
+	upgraded := func(r nemesis.Record) bool { return r.TookEffect && nemesis.Schedule{r.Entry}.HasUpgrade() }
+	return !slices.ContainsFunc(s.Records, upgraded)
 }

@@ -28,17 +28,21 @@ func (r rangesOnlySystem) Client(p world.Proc, i int) workloads.KV {
 func TestInvalidConfigIsUsageError(t *testing.T) {
 	t.Parallel()
 	for want, cfg := range map[string]harness.Config{
-		"invalid config: missing System":               {},
-		`unknown workload "nonsense" (valid:`:          {System: toy{}, Workload: "nonsense"},
-		`unknown nemesis "nonsense": want all, none`:   {System: toy{}, Nemesis: "nonsense"},
-		"schedule, line 1, column 1: want a time":      {System: toy{}, Schedule: "nonsense"},
-		"invalid duration -1s: want 0 to":              {System: toy{}, Duration: -time.Second},
-		"invalid number of clients -1: want 1 to":      {System: toy{}, Clients: -1},
-		"invalid number of clients 1001: want 1 to":    {System: toy{}, Clients: 1001},
-		"this system does not support PD faults":       {System: toy{}, Nemesis: "pd-kill"},
-		"workload scan needs a client that scans":      {System: toy{}, Workload: "scan"},
-		"workload batch needs a client that reads and": {System: rangesOnlySystem{newInstant()}, Workload: "batch", Wall: true},
-		"Wall requires a System that":                  {System: toy{}, Wall: true},
+		"invalid config: missing System":             {},
+		`unknown workload "nonsense" (valid:`:        {System: toy{}, Workload: "nonsense"},
+		`unknown nemesis "nonsense": want all, none`: {System: toy{}, Nemesis: "nonsense"},
+		"schedule, line 1, column 1: want a time":    {System: toy{}, Schedule: "nonsense"},
+		"invalid duration -1s: want 0 to":            {System: toy{}, Duration: -time.Second},
+		"invalid number of clients -1: want 1 to":    {System: toy{}, Clients: -1},
+		"invalid number of clients 1001: want 1 to":  {System: toy{}, Clients: 1001},
+		"this system does not support PD faults":     {System: toy{}, Nemesis: "pd-kill"},
+		"workload scan needs a client that scans":    {System: toy{}, Workload: "scan"},
+		"workload batch needs a client that reads and": {
+			System:   rangesOnlySystem{newInstant()},
+			Workload: "batch",
+			Wall:     true,
+		},
+		"Wall requires a System that": {System: toy{}, Wall: true},
 	} {
 		_, err := harness.Run(cfg)
 		require.ErrorContains(t, err, want)
