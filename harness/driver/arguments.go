@@ -26,9 +26,10 @@ func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
 		}
 		// Package flag stops at the first positional argument, but more flags may follow it.
 		args = fs.Args()
+		undefined := err != nil && strings.HasPrefix(err.Error(), undefinedFlag)
 		switch {
-		// Package flag has consumed a negative number as an unknown flag.
-		case err != nil && strings.HasPrefix(err.Error(), undefinedFlag) && negativeNumber.MatchString(last):
+		case undefined && negativeNumber.MatchString(last):
+			// Package flag has consumed a negative number as an unknown flag.
 			rest = append(rest, last)
 			continue
 		case err != nil:

@@ -20,6 +20,12 @@ const (
 	statusInterval = 10 * time.Second
 )
 
+// Escape sequences that change the style of text on a terminal.
+const (
+	ansiBoldRed = "\x1b[31;1m"
+	ansiReset   = "\x1b[0m"
+)
+
 // Console displays progress. On a terminal it overwrites one status line; otherwise it prints a new
 // line periodically. It is safe for concurrent use.
 type Console struct {
@@ -56,7 +62,7 @@ func Colored(w io.Writer, v checker.Verdict) string {
 	if v != checker.FAIL || !IsTerminal(w) || os.Getenv("NO_COLOR") != "" {
 		return string(v)
 	}
-	return "\x1b[31;1m" + string(v) + "\x1b[0m"
+	return ansiBoldRed + string(v) + ansiReset
 }
 
 // Line prints a permanent line.

@@ -34,17 +34,23 @@ func sortEvents(all []nodelog.Line) {
 // readEvents returns the log lines, faults and operations in a run's directory, ordered by time.
 func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 	defer func() { sortEvents(all) }()
-	if all, err = harness.ReadLogs(dir); err != nil {
+	all, err = harness.ReadLogs(dir)
+	if err != nil {
 		return nil, err
 	}
+
 	text, err := fs.ReadFile(dir, harness.SummaryFile)
+	if err != nil {
+		return nil, err
+	}
 	var s harness.Summary
-	if err := cmp.Or(err, json.Unmarshal(text, &s)); err != nil {
+	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, err
 	}
 	for _, f := range s.Faults {
 		all = append(all, nodelog.Line{At: f.From(), Text: "fault " + f.Fault})
 	}
+
 	history, err := dir.Open(harness.HistoryFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return all, nil
@@ -58,6 +64,7 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 		if left < 0 {
 			return
 		}
+		// An operation is placed at its response, or at its invocation if it has none.
 		at := o.Return
 		if at == checker.Never {
 			at = o.Invoke
@@ -77,7 +84,8 @@ func printDifference(w io.Writer, recorded, repeated fs.FS) error {
 	if err := cmp.Or(errA, errB); err != nil {
 		return err
 	}
-	same := 0
+
+	same := 0 // the length of the common prefix
 	for same < min(len(a), len(b)) && a[same] == b[same] {
 		same++
 	}
@@ -85,6 +93,7 @@ func printDifference(w io.Writer, recorded, repeated fs.FS) error {
 		fmt.Fprintln(w, "the logs, operations and faults are identical; the runs differ only in their network messages")
 		return nil
 	}
+
 	show := func(label string, events []nodelog.Line, limit int) {
 		for _, e := range events[:min(limit, len(events))] {
 			fmt.Fprintf(w, "%-8s %v\n", label, e)

@@ -26,8 +26,9 @@ func TestFirstDifference(t *testing.T) {
 	t.Parallel()
 	const get = `{"id":1,"client":3,"kind":"get","key":"x","invoke_ns":1000000000,"return_ns":%d,"outcome":"ok"}` + "\n"
 	one := runDirOf(map[string]string{
-		harness.EventsFile: "   0.500000 s1   region 1     elected term=2\n   3.000000 s2   region 1     elected term=3\n",
-		"n1.log":           "     1.000 started\nwithout a time\n", harness.HistoryFile: fmt.Sprintf(get, 2500000000),
+		harness.EventsFile: "   0.500000 s1   region 1     elected term=2\n" +
+			"   3.000000 s2   region 1     elected term=3\n",
+		"n1.log": "     1.000 started\nwithout a time\n", harness.HistoryFile: fmt.Sprintf(get, 2500000000),
 	})
 	var out strings.Builder
 	require.NoError(t, printDifference(&out, one, one))

@@ -43,7 +43,8 @@ func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
 		d, text := newDriver(harness.Config{Out: out})
 		d.ReplayCommand = func(dir string) string { return "replay " + dir }
 		d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
-			s.Verdict, s.TraceHash = v, traceHash
+			s.Verdict = v
+			s.TraceHash = traceHash
 			return harness.ReplaceFile(filepath.Join(c.Out, harness.ReportDataFile), func(w io.Writer) error {
 				return report.Encode(w, report.Data{Verdict: v, Replay: c.Replay})
 			})

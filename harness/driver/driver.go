@@ -10,7 +10,6 @@ import (
 	"iter"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"sync" //tidy:sync runs are performed in parallel, each in a world of its own
 	"time"
 
@@ -99,30 +98,45 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 // has one seed of each workload, plus its extra seeds. With -workload=register,scan -seeds=2, the
 // order is register-1, scan-1, register-2, scan-2.
 func (d *Driver) Configs(yield func(harness.Config) bool) {
-	// used counts the seeds that each workload has had.
 	began := time.Now()
+	expired := func() bool { return d.For > 0 && time.Since(began) >= d.For }
+	// used counts the seeds that each workload has had.
 	used := map[string]uint64{}
 	for range d.Seeds {
 		for _, workload := range d.Workloads() {
-			isOther := func(w string) bool { return w != workload }
-			extra := len(slices.DeleteFunc(slices.Clone(d.favored), isOther))
-			for n := range d.Repetitions * (1 + min(extra, extraSeedsMax)) {
-				n %= d.Repetitions
-				if n == 0 {
-					used[workload]++
-				}
-				c := d.ConfigFor(workload, d.Seed+used[workload]-1)
-				if n > 0 && c.Out != "" {
-					// Repetitions of a seed keep their directories only if they fail.
-					c.Out = fmt.Sprintf("%s-repeat-%d", c.Out, n+1)
-					c.FailedOnly = true
-				}
-				if !yield(c) || d.For > 0 && time.Since(began) >= d.For {
-					return
+			for range 1 + d.extraSeeds(workload) {
+				seed := d.Seed + used[workload]
+				used[workload]++
+				for n := range d.Repetitions {
+					if !yield(d.repetition(workload, seed, n)) || expired() {
+						return
+					}
 				}
 			}
 		}
 	}
+}
+
+// extraSeeds returns the number of additional seeds that a workload gets in each round; see
+// favorWorkload.
+func (d *Driver) extraSeeds(workload string) (extra int) {
+	for _, w := range d.favored {
+		if w == workload {
+			extra++
+		}
+	}
+	return min(extra, extraSeedsMax)
+}
+
+// repetition returns the configuration of run n of a seed, counting from 0. Each run after the
+// first has a directory of its own, which it keeps only if it is not OK.
+func (d *Driver) repetition(workload string, seed uint64, n int) harness.Config {
+	c := d.ConfigFor(workload, seed)
+	if n > 0 && c.Out != "" {
+		c.Out = fmt.Sprintf("%s-repeat-%d", c.Out, n+1)
+		c.FailedOnly = true
+	}
+	return c
 }
 
 // Run performs one run and maintains its directory; see [harness.Runner.Run].
@@ -154,6 +168,7 @@ func (d *Driver) Each(
 	defer cancel(nil)
 	next, stop := iter.Pull(configs)
 	defer stop()
+
 	var mu sync.Mutex // held except while a run is performed
 	started := 0
 	work := func() {
@@ -167,20 +182,30 @@ func (d *Driver) Each(
 			i := started
 			started++
 			mu.Unlock()
-			// Once take has returned false, the results of the remaining runs are dropped. After an
-			// error or a signal, runs that still finish are passed to it.
 			s, err := d.Run(runCtx, c)
 			mu.Lock()
 			if err != nil {
 				cancel(err)
-			} else if context.Cause(runCtx) != errStopped && !take(i, s) {
+				continue
+			}
+			// Once take has returned false, the results of the remaining runs are dropped. After an
+			// error or a signal, runs that still finish are passed to it.
+			if context.Cause(runCtx) == errStopped {
+				continue
+			}
+			if proceed := take(i, s); !proceed {
 				cancel(errStopped)
 			}
 		}
 	}
-	// The calling goroutine is one of the workers, and the only one without an Executor.
+
+	workers := 1
+	if d.Executor != nil {
+		workers = cmp.Or(d.Workers, Parallel())
+	}
+	// The calling goroutine is one of the workers.
 	var wg sync.WaitGroup
-	for i := 1; d.Executor != nil && i < cmp.Or(d.Workers, Parallel()); i++ {
+	for range workers - 1 {
 		wg.Go(work)
 	}
 	work()

@@ -27,8 +27,10 @@ type toy = toytest.System
 
 // newDriver returns a driver whose output and status go to one buffer.
 func newDriver(c harness.Config) (*driver.Driver, *bytes.Buffer) {
-	d, out := driver.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c), &bytes.Buffer{}
-	d.Stdout, d.Console = out, driver.NewConsole(out)
+	d := driver.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c)
+	out := &bytes.Buffer{}
+	d.Stdout = out
+	d.Console = driver.NewConsole(out)
 	return d, out
 }
 
@@ -46,7 +48,9 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
 		Reached: map[string]uint64{"split": 2, "merging": 0},
 		Faults: []harness.Fault{
-			{Kind: "split", Skipped: "too little data"}, {Kind: "kill", TookEffect: true, Evidence: strings.Repeat("cut ", 50)}, {Kind: "kill"},
+			{Kind: "split", Skipped: "too little data"},
+			{Kind: "kill", TookEffect: true, Evidence: strings.Repeat("cut ", 50)},
+			{Kind: "kill"},
 		},
 	}
 	if err := f(ctx, c, s); err != nil {
@@ -58,24 +62,33 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 // main runs a program with one worker in a new directory, which appears as "out" in the output.
 func (f fakeExecutor) main(t *testing.T, args ...string) (code int, text, dir string) {
 	d, out := newDriver(harness.Config{Out: t.TempDir()})
-	d.Executor, d.Workers, d.States = f, 1, map[string]string{"merging": "a region is frozen"}
+	d.Executor = f
+	d.Workers = 1
+	d.States = map[string]string{"merging": "a region is frozen"}
 	d.Console = driver.NewConsole(io.Discard)
 	code = d.Main(args)
-	return code, regexp.MustCompile(` in \d+s:`).ReplaceAllString(strings.ReplaceAll(out.String(), d.Out, "out"), " in 0s:"), d.Out
+	text = strings.ReplaceAll(out.String(), d.Out, "out")
+	text = regexp.MustCompile(` in \d+s:`).ReplaceAllString(text, " in 0s:")
+	return code, text, d.Out
 }
 
 var passingExecutor fakeExecutor = func(context.Context, harness.Config, *harness.Summary) error { return nil }
 
-// failingExecutor fails seed 2 with one kind of failure and seeds 4 and above with another. Seed 3 is
-// UNKNOWN.
+// failingExecutor fails seed 2 with one kind of failure and seeds 4 and above with another. Seed 3
+// is UNKNOWN.
 var failingExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
 	switch {
 	case c.Seed == 2:
-		s.Verdict, s.Reasons = checker.FAIL, []string{`c4 read "x" < y`, "two", "three", "four", "five"}
+		s.Verdict = checker.FAIL
+		s.Reasons = []string{`c4 read "x" < y`, "two", "three", "four", "five"}
 	case c.Seed == 3:
-		s.Verdict, s.Reasons = checker.UNKNOWN, []string{"too long"}
+		s.Verdict = checker.UNKNOWN
+		s.Reasons = []string{"too long"}
 	case c.Seed >= 4:
-		s.Verdict, s.Kind, s.DetectedBy, s.Headline = checker.FAIL, "stale", "linearizability", strings.Repeat("c4 read an old value ", 50)
+		s.Verdict = checker.FAIL
+		s.Kind = "stale"
+		s.DetectedBy = "linearizability"
+		s.Headline = strings.Repeat("c4 read an old value ", 50)
 	}
 	return nil
 }
@@ -141,7 +154,12 @@ func TestJSONAndJUnit(t *testing.T) {
 func TestAnnotationsAreOneLine(t *testing.T) {
 	t.Setenv("GITHUB_ACTIONS", "true")
 	var out strings.Builder
-	s := &harness.Summary{Verdict: checker.FAIL, Kind: "stale read: c4, c5", Reasons: []string{"100 %"}, Replay: "replay"}
+	s := &harness.Summary{
+		Verdict: checker.FAIL,
+		Kind:    "stale read: c4, c5",
+		Reasons: []string{"100 %"},
+		Replay:  "replay",
+	}
 	driver.Failures{{Summary: s, Count: 1}}.Print(&out)
 	require.Contains(t, out.String(), "\n::error title=stale read%3A c4%2C c5::100 %25%0Areplay\n")
 }
@@ -183,7 +201,8 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		d, _ := newDriver(harness.Config{Out: t.TempDir()})
 		started := make(chan struct{})
-		d.Seeds, d.Workers = 2, 2
+		d.Seeds = 2
+		d.Workers = 2
 		d.Executor = fakeExecutor(func(ctx context.Context, c harness.Config, _ *harness.Summary) error {
 			if c.Seed == 1 {
 				<-started
@@ -195,7 +214,8 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 		})
 		var seeds []uint64
 		require.NoError(t, d.Each(ctx, d.Configs, func(_ int, s *harness.Summary) bool {
-			if seeds = append(seeds, s.Seed); interrupt {
+			seeds = append(seeds, s.Seed)
+			if interrupt {
 				cancel()
 			}
 			return interrupt
@@ -237,8 +257,8 @@ func TestReplay(t *testing.T) {
 	require.Contains(t, text, "replay diverged")
 }
 
-// TestReplayComparesParsedSchedules checks that a replay falls back to the recorded schedule only if
-// the seed generates other faults, and not if a state has merely been renamed.
+// TestReplayComparesParsedSchedules checks that a replay falls back to the recorded schedule only
+// if the seed generates other faults, and not if a state has merely been renamed.
 func TestReplayComparesParsedSchedules(t *testing.T) {
 	t.Parallel()
 	const warning = "the seed now generates different faults"
@@ -276,10 +296,14 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 	t.Parallel()
 	runs := 0
 	code, text, dir := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
-		if runs++; runs == 1 {
-			s.Verdict, s.TraceHash = checker.FAIL, "bad"
+		runs++
+		if runs == 1 {
+			s.Verdict = checker.FAIL
+			s.TraceHash = "bad"
 		}
-		c.System, c.Duration, c.Nemesis = toy{AnyReads: true}, time.Second, "partition"
+		c.System = toy{AnyReads: true}
+		c.Duration = time.Second
+		c.Nemesis = "partition"
 		_, err := harness.Execute(c) // writes a report
 		return err
 	}).main(t, "-shrink=0")
@@ -301,11 +325,15 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 // failure.
 func TestReplayInRealTime(t *testing.T) {
 	t.Parallel()
-	dir, attempts := t.TempDir(), 0
+	dir := t.TempDir()
+	attempts := 0
 	run := func(args ...string) (int, string) {
 		d, out := newDriver(harness.Config{Wall: true, Out: dir})
-		d.Workers, d.Executor = 1, fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
-			if s.TraceHash, attempts = "", attempts+1; attempts%3 == 1 {
+		d.Workers = 1
+		d.Executor = fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+			s.TraceHash = ""
+			attempts++
+			if attempts%3 == 1 {
 				s.Verdict = checker.FAIL
 			}
 			return nil

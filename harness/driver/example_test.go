@@ -23,7 +23,12 @@ func (racyExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, 
 
 func ExampleDriver_Shrink() {
 	d := driver.Driver{Executor: racyExecutor{}, Workers: 1}
-	large, err := d.Run(context.Background(), harness.Config{Workload: "register", Nemesis: "none", Duration: 10 * time.Second, Clients: 16})
+	large, err := d.Run(context.Background(), harness.Config{
+		Workload: "register",
+		Nemesis:  "none",
+		Duration: 10 * time.Second,
+		Clients:  16,
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

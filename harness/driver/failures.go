@@ -66,6 +66,7 @@ func (all Failures) Print(w io.Writer) {
 		}
 		annotate(w, f.Summary)
 	}
+
 	if len(all) == 0 {
 		return
 	}
@@ -75,15 +76,24 @@ func (all Failures) Print(w io.Writer) {
 	}
 	fmt.Fprintln(w, "replay:", first.Replay)
 	if first.RunDir != "" {
-		// A run whose process crashed has no report, but may have left its stacks.
-		label := "report:"
-		file := filepath.Join(first.RunDir, harness.ReportFile)
-		if _, err := os.Stat(file); err != nil {
-			if _, err := os.Stat(filepath.Join(first.RunDir, harness.CrashFile)); err == nil {
-				label = "stacks:"
-				file = filepath.Join(first.RunDir, harness.CrashFile)
-			}
-		}
-		fmt.Fprintln(w, label, file)
+		printReportPath(w, first.RunDir)
 	}
+}
+
+// printReportPath prints the path of the report in dir. A run whose process crashed has no report,
+// but may have left its stacks, whose path is then printed instead.
+func printReportPath(w io.Writer, dir string) {
+	reportPath := filepath.Join(dir, harness.ReportFile)
+	crashPath := filepath.Join(dir, harness.CrashFile)
+	if !exists(reportPath) && exists(crashPath) {
+		fmt.Fprintln(w, "stacks:", crashPath)
+	} else {
+		fmt.Fprintln(w, "report:", reportPath)
+	}
+}
+
+// exists reports whether a file exists and is accessible.
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }

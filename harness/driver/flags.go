@@ -204,6 +204,7 @@ func (d *Driver) Open(ctx context.Context) error {
 			return err
 		}
 	}
+
 	// Only options that differ from their original defaults are recorded. A default that SetDefault
 	// has changed therefore counts as a choice.
 	d.Options = map[string]string{}
@@ -212,6 +213,8 @@ func (d *Driver) Open(ctx context.Context) error {
 			d.Options[name] = value
 		}
 	}
+
+	// An unusable -junit path must be reported before the runs, and not after them.
 	if err := os.MkdirAll(filepath.Dir(d.JUnit), 0o755); err != nil {
 		return harness.Usagef("-junit=%s: %w", d.JUnit, err)
 	}
@@ -223,7 +226,8 @@ func (d *Driver) Open(ctx context.Context) error {
 	if d.Repetitions > 1 && !d.Wall {
 		err := harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
 			d.Repetitions)
-		return errors.Join(err, d.Close())
+		closeErr := d.Close()
+		return errors.Join(err, closeErr)
 	}
 	return nil
 }
@@ -241,6 +245,7 @@ func commonExcept(except ...string) (names []string) {
 func (d *Driver) checkFlags() error {
 	fs := d.FlagSet
 	if (d.UntilFail || d.For > 0) && !IsSet(fs, "seeds") {
+		// Use as many seeds as fit without an overflow of the last one.
 		d.Seeds = int(min(SeedsMax-1, math.MaxUint64-d.Seed)) + 1
 	}
 	if d.Seed+uint64(d.Seeds-1) < d.Seed {
@@ -252,11 +257,13 @@ func (d *Driver) checkFlags() error {
 	if d.JSON || d.ReplayPath != "" || d.Out == "" {
 		d.SetDefault("shrink", time.Duration(0))
 	}
-	if r := d.Knobs.Readers; r < -1 || r > d.Clients && IsSet(fs, "readers") {
-		return fmt.Errorf("-readers=%d: want -1 to %d (the number of clients)", r, d.Clients)
+	tooManyReaders := d.Knobs.Readers > d.Clients && IsSet(fs, "readers")
+	if d.Knobs.Readers < -1 || tooManyReaders {
+		return fmt.Errorf("-readers=%d: want -1 to %d (the number of clients)", d.Knobs.Readers, d.Clients)
 	}
-	// "all" includes txn if the system supports it
-	transactions := d.Workload == "all"
+
+	// -consistency needs a workload with transactions, and -readers one on keys and values.
+	transactions := d.Workload == "all" // includes txn if the system supports it
 	keyValue := false
 	for i, name := range d.Workloads() {
 		load, err := workloads.ByName(name)
@@ -269,6 +276,7 @@ func (d *Driver) checkFlags() error {
 		transactions = transactions || load.Transactions
 		keyValue = keyValue || load.Final == nil
 	}
+
 	return cmp.Or(
 		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings",
 			commonExcept("replay", "shrink", "repeat", "json", "v")...),
@@ -312,12 +320,16 @@ func (d *Driver) readSchedule(file string) error {
 // timeFlag returns a set function for DefineFlag that parses a duration in [lo, hi] into *to.
 func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
 	return func(text string) (err error) {
-		if *to, err = time.ParseDuration(text); err != nil || *to < lo || *to > hi {
+		*to, err = time.ParseDuration(text)
+		if err != nil || *to < lo || *to > hi {
 			return fmt.Errorf("want a duration from %v to %v, such as 30s or 2m", lo, hi)
 		}
 		return nil
 	}
 }
+
+// helpIndent is the column at which the description of each flag starts.
+const helpIndent = 25
 
 // printHelp prints the usage and the flags in groups, the common ones first.
 func (d *Driver) printHelp() {
@@ -327,17 +339,18 @@ func (d *Driver) printHelp() {
 		flagGroup{title: "Command options", names: own},
 		flagGroup{title: "System options", names: d.options})
 	for _, g := range groups {
-		for i, name := range g.names {
-			if i == 0 {
-				fmt.Fprintf(d.Stdout, "\n%s:\n", g.title)
-			}
+		if len(g.names) > 0 {
+			fmt.Fprintf(d.Stdout, "\n%s:\n", g.title)
+		}
+		for _, name := range g.names {
 			f := d.FlagSet.Lookup(name)
 			kind, usage := flag.UnquoteUsage(f)
-			if !slices.Contains([]string{"", "0", "0s", "false"}, f.DefValue) {
+			isZero := slices.Contains([]string{"", "0", "0s", "false"}, f.DefValue)
+			if !isZero {
 				usage += " (default " + f.DefValue + ")"
 			}
-			const column = 24
-			fmt.Fprintf(d.Stdout, "%-*s %s\n", column, "  -"+name+" "+kind, Wrap(usage, lineWidth-column-1, column+1))
+			usage = Wrap(usage, lineWidth-helpIndent, helpIndent)
+			fmt.Fprintf(d.Stdout, "%-*s %s\n", helpIndent-1, "  -"+name+" "+kind, usage)
 		}
 	}
 	fmt.Fprint(d.Stdout, "\n"+ExitCodesHelp)

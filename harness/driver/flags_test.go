@@ -47,7 +47,8 @@ func TestSeveralWorkloads(t *testing.T) {
 // TestSeedsFromZero checks that -seed=0 is an ordinary seed, distinct from seed 1.
 func TestSeedsFromZero(t *testing.T) {
 	t.Parallel()
-	_, text := runMain(harness.Config{System: toy{}}, "-out=", "-seed=0", "-seeds=2", "-duration=100ms", "-nemesis=none", "-v")
+	_, text := runMain(harness.Config{System: toy{}}, "-out=", "-seed=0", "-seeds=2", "-duration=100ms",
+		"-nemesis=none", "-v")
 	require.Contains(t, text, "register seed 0: OK")
 	require.Contains(t, text, "register seed 1: OK")
 }

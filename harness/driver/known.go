@@ -31,7 +31,9 @@ func (counts knownCounts) add(d *Driver, s *harness.Summary) (err error) {
 	if first && s.Known == harness.KnownDocumented {
 		d.Console.Line("  %s", Wrap(Clip(s.Reason(), headlineMax), lineWidth, 2))
 	}
-	if s.Known != "" && !first && s.Config.FailedOnly && s.RunDir != "" {
+
+	repeated := s.Known != "" && !first
+	if repeated && s.Config.FailedOnly && s.RunDir != "" {
 		err = harness.RemoveRun(s.RunDir)
 		s.RunDir = ""
 	}

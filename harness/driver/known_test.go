@@ -17,11 +17,14 @@ import (
 func TestSearchPassesOverKnownFailures(t *testing.T) {
 	t.Parallel()
 	executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
-		s.Verdict, s.Kind = checker.FAIL, "old"
+		s.Verdict = checker.FAIL
+		s.Kind = "old"
 		if c.Seed == 4 {
-			s.Kind, s.Known = "manual", harness.KnownDocumented
+			s.Kind = "manual"
+			s.Known = harness.KnownDocumented
 		} else if c.Seed > 4 {
-			s.Kind, s.Unlisted = "new", []string{"new (P1)"}
+			s.Kind = "new"
+			s.Unlisted = []string{"new (P1)"}
 		}
 		return nil
 	})
@@ -36,7 +39,11 @@ FAIL 1× register seed 5`)
 	require.NoError(t, err)
 	require.Len(t, kept, 3, "the first run of each failure")
 
-	for args, want := range map[string]int{"-seeds=3": driver.ExitOK, "-seeds=4": driver.ExitFail, "-known=(": driver.ExitUsage} {
+	for args, want := range map[string]int{
+		"-seeds=3": driver.ExitOK,
+		"-seeds=4": driver.ExitFail,
+		"-known=(": driver.ExitUsage,
+	} {
 		code, _, _ = executor.main(t, "-known=old", "-shrink=0", args)
 		require.Equal(t, want, code, args)
 	}
@@ -48,11 +55,13 @@ func TestSearchFavorsWorkloadWithManyFailures(t *testing.T) {
 	executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
 		if c.Workload == "scan" {
 			scans.Add(1)
-			s.Verdict, s.Kind = checker.FAIL, "old"
+			s.Verdict = checker.FAIL
+			s.Kind = "old"
 			s.Kind += strings.Repeat("er", int(c.Seed%4))
 			s.Known = harness.KnownListed
 		} else if c.Seed == 20 {
-			s.Verdict, s.Kind = checker.FAIL, "new"
+			s.Verdict = checker.FAIL
+			s.Kind = "new"
 		}
 		return nil
 	})

@@ -50,7 +50,11 @@ func (e Exit) Error() string { return fmt.Sprint("exit status ", int(e)) }
 
 // Report prints err, unless it is nil or an Exit, and returns the exit code for it.
 func (c *Console) Report(err error) int {
-	if code := Exit(ExitOK); err == nil || errors.As(err, &code) {
+	if err == nil {
+		return ExitOK
+	}
+	var code Exit
+	if errors.As(err, &code) {
 		return int(code)
 	}
 	c.Line("ordeal: %v", err)
@@ -62,15 +66,22 @@ func (c *Console) Report(err error) int {
 
 // Main is the main function of a program that tests a system. c specifies the system and the flag
 // defaults. The program may define its own flags beforehand. Main does not return.
-func Main(c harness.Config) { os.Exit(New(ProgramName(), flag.CommandLine, c).Main(os.Args[1:])) }
+func Main(c harness.Config) {
+	d := New(ProgramName(), flag.CommandLine, c)
+	os.Exit(d.Main(os.Args[1:]))
+}
 
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
-func (d *Driver) Main(args []string) int { return d.Console.Report(d.main(args)) }
+func (d *Driver) Main(args []string) int {
+	err := d.main(args)
+	return d.Console.Report(err)
+}
 
 // main implements Main. Once a job has run, the error is an Exit with the code of its verdict.
 func (d *Driver) main(args []string) (err error) {
 	defer harness.RecoverInternal(&err)
-	switch rest, err := ParseArgs(d.FlagSet, args); {
+	rest, err := ParseArgs(d.FlagSet, args)
+	switch {
 	case errors.Is(err, flag.ErrHelp):
 		d.printHelp()
 		return nil
@@ -79,6 +90,7 @@ func (d *Driver) main(args []string) (err error) {
 	case len(rest) > 0:
 		return harness.Usagef("unexpected argument %q (only flags are accepted; see -h)", rest[0])
 	}
+
 	ctx := context.Background()
 	if err := d.Open(ctx); err != nil {
 		return err
@@ -87,6 +99,7 @@ func (d *Driver) main(args []string) (err error) {
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal kills the process
 	d.interrupted = ctx.Done()
+
 	job := d.search
 	switch {
 	case d.Nemesis == ListValue:
@@ -98,7 +111,8 @@ func (d *Driver) main(args []string) (err error) {
 	}
 	verdict, err := job(ctx)
 	d.Console.Done()
-	if err := errors.Join(err, d.Close()); err != nil {
+	closeErr := d.Close()
+	if err := errors.Join(err, closeErr); err != nil {
 		return err
 	}
 	return Exit(ExitCode(verdict))
@@ -121,13 +135,16 @@ func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error
 		}
 		s.Unavailable = sum.Unavailable
 	} else if c.System != nil {
-		if err = s.Prepare(); err == nil && s.Verdict() != checker.OK {
+		err = s.Prepare()
+		if err == nil && s.Verdict() != checker.OK {
 			err = errors.New(s.Reasons()[0])
 		}
-		if err := errors.Join(err, s.Close()); err != nil {
+		closeErr := s.Close()
+		if err := errors.Join(err, closeErr); err != nil {
 			return "", err
 		}
 	}
+
 	for _, f := range nemesis.Families() {
 		text := f.Name + ": " + f.About
 		for _, why := range s.Unavailable {

@@ -23,13 +23,15 @@ const replayTries = 5
 // loadRecorded replaces the configuration with that of the run that -replay names. An option that
 // the user has given, such as the path of a fixed server, overrides the recorded one.
 func (d *Driver) loadRecorded() (err error) {
-	if d.recorded, err = harness.ReadSummary(d.ReplayPath); err != nil {
+	d.recorded, err = harness.ReadSummary(d.ReplayPath)
+	if err != nil {
 		return err
 	}
 	if builtinSystem(d.recorded.Program) != builtinSystem(d.Name) {
 		return harness.Usagef("%s was recorded by %q; replay it with: %s",
 			d.ReplayPath, d.recorded.Program, d.recorded.Replay)
 	}
+
 	c := d.recorded.Config
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		if !slices.Contains(d.options, name) {
@@ -43,6 +45,7 @@ func (d *Driver) loadRecorded() (err error) {
 			}
 		}
 	}
+
 	// These fields are not recorded.
 	c.System = d.System
 	c.Wall = d.Wall
@@ -79,21 +82,26 @@ func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) error {
 	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, harness.ReplayDir)
 	}
+
 	d.Console.Status("replaying " + s.Title())
-	switch again, err := d.Run(ctx, c); {
+	again, err := d.Run(ctx, c)
+	switch {
 	case err != nil && ctx.Err() == nil:
 		s.Divergence = err.Error()
 	case err == nil && (again.TraceHash != s.TraceHash || again.Verdict != s.Verdict):
 		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)",
 			s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
 	}
+
 	if c.Out == "" {
 		return nil
-	} else if s.Divergence == "" {
+	}
+	if s.Divergence == "" {
 		return harness.RemoveRun(c.Out)
 	}
-	return errors.Join(harness.WriteSummary(s.RunDir, s),
-		harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Divergence = s.DivergenceWarning() }))
+	summaryErr := harness.WriteSummary(s.RunDir, s)
+	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Divergence = s.DivergenceWarning() })
+	return errors.Join(summaryErr, reportErr)
 }
 
 // Comparison is the output of -replay with -json.
@@ -111,38 +119,14 @@ type Comparison struct {
 // verdict is that of the new run, or UNKNOWN if the traces differ.
 func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	recorded := d.recorded
-	c := d.Config
-	tries := d.Repetitions
 	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
 		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
-	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
-	if c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat") {
-		tries = replayTries
+	s, err := d.repeatRecorded(ctx)
+	if err != nil {
+		return "", err
 	}
-	var s *harness.Summary
-	for try := 1; try <= tries && (s == nil || s.Verdict != checker.FAIL); try++ {
-		c.OnProgress = func(p harness.Progress) {
-			d.Console.Status(fmt.Sprintf("replay %d of %d, %.0f s", try, tries, p.VirtualS))
-		}
-		var err error
-		if s, err = d.Run(ctx, c); err != nil {
-			return "", err
-		}
-		// A change of the generator must not make old runs unrepeatable, so fall back to the
-		// recorded schedule.
-		if c.Schedule == "" && recorded.Schedule != "" && !sameSchedule(s.Schedule, recorded.Schedule) {
-			d.Console.Line("the seed now generates different faults; replaying the recorded ones")
-			c.Schedule = recorded.Schedule
-			s = nil
-			try-- // the attempt does not count
-			continue
-		}
-		d.Console.Done()
-		if !d.JSON {
-			fmt.Fprintln(d.Stdout, s)
-		}
-	}
+
 	result := Comparison{Recorded: recorded, Replayed: s, Agree: recorded.TraceHash == s.TraceHash}
 	verdict := s.Verdict
 	if recorded.TraceHash == "" {
@@ -159,6 +143,46 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	s.RunDir = d.ReplayPath // store the shrunk run under the recorded one
 	d.ShrinkAndPrint(ctx, s)
 	return verdict, nil
+}
+
+// repeatRecorded performs the recorded run until it fails or the attempts are used up, and returns
+// the summary of the last attempt.
+func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
+	recorded := d.recorded
+	c := d.Config
+	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
+	tries := d.Repetitions
+	if c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat") {
+		tries = replayTries
+	}
+
+	for try := 1; try <= tries; try++ {
+		c.OnProgress = func(p harness.Progress) {
+			d.Console.Status(fmt.Sprintf("replay %d of %d, %.0f s", try, tries, p.VirtualS))
+		}
+		s, err = d.Run(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		// A change of the generator must not make old runs unrepeatable, so fall back to the
+		// recorded schedule.
+		generated := c.Schedule == "" && recorded.Schedule != ""
+		if generated && !sameSchedule(s.Schedule, recorded.Schedule) {
+			d.Console.Line("the seed now generates different faults; replaying the recorded ones")
+			c.Schedule = recorded.Schedule
+			try-- // the attempt does not count
+			continue
+		}
+
+		d.Console.Done()
+		if !d.JSON {
+			fmt.Fprintln(d.Stdout, s)
+		}
+		if s.Verdict == checker.FAIL {
+			break
+		}
+	}
+	return s, nil
 }
 
 // sameSchedule reports whether two texts describe the same faults. They may still differ as text,

@@ -36,6 +36,7 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 				r.tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
+
 	var reportErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
 		d.Configs(func(c harness.Config) bool {
@@ -81,18 +82,24 @@ type searchResults struct {
 // addRun counts and prints a finished run, and replays it if it is the first failure of its kind.
 func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summary) error {
 	r.tally.Add(s)
+	// Keep the intersection of the unavailable families of all runs.
 	if r.tally.Count() == 1 {
 		r.unavailable = slices.Clone(s.Unavailable)
 	}
 	r.unavailable = slices.DeleteFunc(r.unavailable, func(why string) bool {
 		return !slices.Contains(s.Unavailable, why)
 	})
+
 	verdict := s.Verdict
 	err := r.known.add(d, s)
 	if s.Known == harness.KnownListed {
 		verdict = checker.OK
-	} else if first := r.failures.Add(s); first && s.Verdict == checker.FAIL {
-		err = cmp.Or(err, d.CheckReplay(ctx, s))
+	} else {
+		first := r.failures.Add(s)
+		if first && s.Verdict == checker.FAIL {
+			replayErr := d.CheckReplay(ctx, s)
+			err = cmp.Or(err, replayErr)
+		}
 	}
 	r.unlisted.Add(&harness.Summary{Verdict: verdict})
 	d.favorWorkload(s)
@@ -102,9 +109,10 @@ func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summar
 	if d.JUnit != "" {
 		r.junit.Add(s.Workload, s.Title(), s.WallS, verdict, s.Reason(), s.Replay)
 	}
-	err = cmp.Or(err, d.PrintRun(s))
+
+	printErr := d.PrintRun(s)
 	d.Console.Status(d.progress(&r.tally, r.planned, time.Since(r.began)))
-	return err
+	return cmp.Or(err, printErr)
 }
 
 // finishSearch prints and writes the results, and shrinks the first of the failures. err is the
@@ -124,13 +132,16 @@ func (d *Driver) finishSearch(ctx context.Context, r *searchResults, err error) 
 		notes = append(notes, "the search was interrupted")
 	}
 	notes = append(notes, d.describeFiles(&r.tally, r.failures, r.kept)...)
-	err = cmp.Or(err, r.tally.Coverage.Write(d.Out))
+
+	coverageErr := r.tally.Coverage.Write(d.Out)
+	err = cmp.Or(err, coverageErr)
 	if !d.JSON {
 		d.PrintTally(&r.tally, time.Since(r.began), verdict, notes...)
 		r.failures.Print(d.Stdout)
 	}
 	if d.JUnit != "" {
-		err = cmp.Or(err, r.junit.Write(d.JUnit))
+		junitErr := r.junit.Write(d.JUnit)
+		err = cmp.Or(err, junitErr)
 	}
 	if err == nil && verdict == checker.FAIL {
 		d.ShrinkAndPrint(ctx, r.failures[0].Summary)
@@ -170,7 +181,8 @@ func (d *Driver) PrintRun(s *harness.Summary) (err error) {
 	if d.JSON {
 		d.Console.Done()
 		return harness.WriteJSON(d.Stdout, s)
-	} else if d.Verbose {
+	}
+	if d.Verbose {
 		d.Console.Done()
 		_, err = fmt.Fprintln(d.Stdout, s)
 	}
@@ -194,7 +206,9 @@ func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
 // describeUnavailable returns lines about the requested faults that the system does not support.
 func (d *Driver) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
-	if len(reasons) > 0 && !d.Verbose && (d.Nemesis == harness.DefaultNemesis || len(reasons) > listedMax) {
+	// The reasons are listed only on request, or for a few families that the user has named.
+	countOnly := d.Nemesis == harness.DefaultNemesis || len(reasons) > listedMax
+	if len(reasons) > 0 && countOnly && !d.Verbose {
 		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
 	}
 	return reasons
@@ -204,19 +218,33 @@ func (d *Driver) describeUnavailable(reasons []string) []string {
 // reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
 // other run in dir is left for the new run to replace.
 func (d *Driver) preserveFailure(dir string) error {
+	if dir == "" {
+		return nil
+	}
 	s, err := harness.ReadSummary(dir)
-	if dir == "" || err != nil || s.Verdict != checker.FAIL || s.TraceHash != "" || s.VirtualS == 0 {
+	if err != nil {
 		return nil // RemoveRun decides whether dir may be replaced
 	}
-	for n := 1; err == nil; n++ {
+	// A simulated run whose process died has no trace hash either, but it also has no duration.
+	realTime := s.TraceHash == "" && s.VirtualS != 0
+	if s.Verdict != checker.FAIL || !realTime {
+		return nil
+	}
+
+	for n := 1; ; n++ {
 		s.RunDir = fmt.Sprintf("%s-failed-%d", dir, n)
-		_, err = os.Lstat(s.RunDir)
+		if _, err := os.Lstat(s.RunDir); err != nil {
+			break
+		}
 	}
 	if err := os.Rename(dir, s.RunDir); err != nil {
 		return fmt.Errorf("keep the earlier failed run: %w", err)
 	}
 	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, s.RunDir)
+
+	// The replay command names the directory, in both the summary and the report.
 	s.Replay = strings.Replace(s.Replay, dir, s.RunDir, 1)
-	return errors.Join(harness.WriteSummary(s.RunDir, s),
-		harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Replay = s.Replay }))
+	summaryErr := harness.WriteSummary(s.RunDir, s)
+	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Replay = s.Replay })
+	return errors.Join(summaryErr, reportErr)
 }

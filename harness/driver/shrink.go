@@ -31,6 +31,7 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 	if err != nil {
 		return nil, err
 	}
+
 	budgetCtx, cancel := context.WithTimeout(ctx, budget)
 	defer cancel()
 	c := s.Config
@@ -50,6 +51,7 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 	if search.err != nil || search.summary == s || ctx.Err() != nil {
 		return s, search.err
 	}
+
 	c = search.best.Config
 	if s.RunDir != "" {
 		c.Out = filepath.Join(s.RunDir, harness.ShrunkDir)
@@ -76,7 +78,11 @@ func (s *shrinker) hasTimeFor(ctx context.Context, c harness.Config) bool {
 func (d *Driver) confirm(
 	ctx, budget context.Context, c harness.Config, best *harness.Summary,
 ) (*harness.Summary, error) {
-	for try := 0; try < wallTries && (try == 0 || budget.Err() == nil); try++ {
+	for try := range wallTries {
+		// The first attempt is made even if the budget is spent.
+		if try > 0 && budget.Err() != nil {
+			break
+		}
 		s, err := d.Run(ctx, c)
 		if err != nil || s.Verdict == checker.FAIL {
 			return s, err
@@ -90,11 +96,12 @@ func (d *Driver) confirm(
 	if c.Out == "" {
 		return best, nil
 	}
-	return best, errors.Join(
-		harness.RemoveRun(c.Out),
-		os.MkdirAll(c.Out, 0o755),
-		os.WriteFile(filepath.Join(c.Out, harness.ScheduleFile), []byte(c.Schedule), 0o644),
-		d.runner().Record(c, best))
+
+	removeErr := harness.RemoveRun(c.Out)
+	mkdirErr := os.MkdirAll(c.Out, 0o755)
+	scheduleErr := os.WriteFile(filepath.Join(c.Out, harness.ScheduleFile), []byte(c.Schedule), 0o644)
+	recordErr := d.runner().Record(c, best)
+	return best, errors.Join(removeErr, mkdirErr, scheduleErr, recordErr)
 }
 
 // ShrinkAndPrint shrinks a failed run for the duration of -shrink and prints the result. It does

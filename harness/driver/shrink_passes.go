@@ -41,7 +41,7 @@ const (
 // passes returns the main passes in order of benefit. Fewer clients and a shorter duration speed up
 // all later runs.
 func (s *shrinker) passes() []pass {
-	smallestSystems := func(int) []candidate { return s.inSmallestSystems(s.with(func(*candidate) {})) }
+	smallestSystems := func(int) []candidate { return s.inSmallestSystems(s.copyOfBest()) }
 	return []pass{
 		{parts: fixedParts(1), smaller: s.truncatedAtFailure, seeds: 1},
 		{parts: fixedParts(1), smaller: s.withoutIneffective, seeds: 1},
@@ -82,9 +82,14 @@ const timeSteps = 8
 // faultMin is the minimum duration to which a fault is shortened.
 const faultMin = 20 * time.Millisecond
 
+// copyOfBest returns a copy of the best run, whose faults the caller may modify.
+func (s *shrinker) copyOfBest() candidate {
+	return candidate{Config: s.best.Config, faults: slices.Clone(s.best.faults)}
+}
+
 // with returns a changed copy of the best run.
 func (s *shrinker) with(change func(*candidate)) candidate {
-	c := candidate{Config: s.best.Config, faults: slices.Clone(s.best.faults)}
+	c := s.copyOfBest()
 	change(&c)
 	return c
 }
@@ -104,6 +109,7 @@ func (s *shrinker) withoutFaults() []candidate {
 // applied, since the first may matter, and then with all of them applied. It returns nil if there
 // are no system-specific passes.
 func (s *shrinker) inSmallestSystems(c candidate) (all []candidate) {
+	// first is the index of the first pass that is applied: 1 if there are several, and then 0.
 	for first := min(2, len(s.driver.Passes)) - 1; first >= 0; first-- {
 		small := c
 		parts := 0
@@ -125,8 +131,12 @@ func (s *shrinker) inSmallestSystems(c candidate) (all []candidate) {
 // fails.
 func (s *shrinker) truncatedAtFailure(int) []candidate {
 	failed := s.failedAfter()
+	if failed == 0 {
+		return nil
+	}
 	d := max(DurationMin, failed.Truncate(time.Millisecond)+time.Millisecond)
-	if failed == 0 || s.best.Unhealed && d > s.best.Duration/timeSteps*(timeSteps-1) {
+	savesLittle := d > s.best.Duration/timeSteps*(timeSteps-1)
+	if s.best.Unhealed && savesLittle {
 		return nil
 	}
 	c := s.window(0, min(d, s.best.Duration))
@@ -169,8 +179,9 @@ func (s *shrinker) effectiveFaults() nemesis.Schedule {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(s.best.faults), func(e nemesis.Entry) bool {
-		left[nemesis.Text(e.Fault)]--
-		return left[nemesis.Text(e.Fault)] < 0
+		text := nemesis.Text(e.Fault)
+		left[text]--
+		return left[text] < 0
 	})
 }
 
@@ -208,6 +219,7 @@ func (s *shrinker) fewerClients(parts int) []candidate {
 	if parts == 2 {
 		left = min(left, 1)
 	}
+	// A single client is proposed only once, for 2 parts.
 	if left == 0 || parts == 1 && left == 1 {
 		return nil
 	}

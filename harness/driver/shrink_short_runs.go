@@ -32,8 +32,11 @@ const packGap = 60 * time.Millisecond
 // the right few faults to coincide, and a 300 ms run costs little more than its startup. All runs
 // of one size together therefore cost about as much as the original, and a hit is nearly minimal.
 func (s *shrinker) searchShortRuns(ctx context.Context) {
+	if s.best.Wall {
+		return
+	}
 	whole := s.best.Duration
-	for d := sizeMin; !s.best.Wall && 2*d <= whole && ctx.Err() == nil; d *= sizeStep {
+	for d := sizeMin; 2*d <= whole && ctx.Err() == nil; d *= sizeStep {
 		var all []candidate
 		for round := range searchRounds {
 			parts := slices.Concat(s.singleFaultRuns(d, round), s.familyRuns(d), s.windowRuns(d, round))
@@ -46,7 +49,7 @@ func (s *shrinker) searchShortRuns(ctx context.Context) {
 				all = append(all, systems[(i+round)%len(systems)])
 			}
 		}
-		if s.tryCandidates(ctx, all, 1) {
+		if found := s.tryCandidates(ctx, all, 1); found {
 			return
 		}
 	}
@@ -127,12 +130,16 @@ func (s *shrinker) window(from, to time.Duration) candidate {
 	c := candidate{Config: s.best.Config}
 	c.Duration = max(DurationMin, to-from)
 	for _, e := range s.best.faults {
-		if e.At < to && (e.At >= from || e.At+e.For > from) {
-			begins, ends := max(e.At, from), min(e.At+e.For, to)
-			e.At = begins - from
-			e.For = ends - begins
-			c.faults = append(c.faults, e)
+		// A fault without a duration is kept even if it lies exactly at the start.
+		endedBefore := e.At < from && e.At+e.For <= from
+		if endedBefore || e.At >= to {
+			continue
 		}
+		begins := max(e.At, from)
+		ends := min(e.At+e.For, to)
+		e.At = begins - from
+		e.For = ends - begins
+		c.faults = append(c.faults, e)
 	}
 	return c
 }

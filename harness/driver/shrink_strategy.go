@@ -66,7 +66,8 @@ func (s *shrinker) shrink(ctx context.Context) {
 	secondSeed := s.best.SecondSeed
 	// The largest reductions come first: a minimal run without faults, or truncation at the
 	// failure.
-	if !s.tryCandidates(ctx, s.withoutFaults(), manySeeds) {
+	failsWithoutFaults := s.tryCandidates(ctx, s.withoutFaults(), manySeeds)
+	if !failsWithoutFaults {
 		s.tryCandidates(ctx, s.truncatedAtFailure(0), 1)
 		s.halve(ctx)
 	}
@@ -118,8 +119,11 @@ func (s *shrinker) reduce(ctx context.Context) {
 		})
 		// A round has gained enough if it removed a fault, a client, or a quarter of the duration
 		// or of the operations.
-		gained = len(s.best.faults) < len(before.faults) || s.best.Clients < before.Clients ||
-			4*s.best.Duration < 3*before.Duration || 4*s.summary.Ops.All() < 3*ops
+		fewerFaults := len(s.best.faults) < len(before.faults)
+		fewerClients := s.best.Clients < before.Clients
+		shorter := 4*s.best.Duration < 3*before.Duration
+		fewerOps := 4*s.summary.Ops.All() < 3*ops
+		gained = fewerFaults || fewerClients || shorter || fewerOps
 	}
 }
 
@@ -130,7 +134,8 @@ func (s *shrinker) halve(ctx context.Context) {
 	for !s.best.Wall && s.failedAfter() == 0 && s.best.Duration >= 2*sizeMin {
 		half := (s.best.Duration / 2).Truncate(time.Millisecond)
 		whole := s.best.Duration
-		if !s.tryCandidates(ctx, []candidate{s.window(0, half), s.window(half, whole)}, defaultSeeds) {
+		halves := []candidate{s.window(0, half), s.window(half, whole)}
+		if found := s.tryCandidates(ctx, halves, defaultSeeds); !found {
 			return
 		}
 	}
@@ -148,22 +153,30 @@ type position struct {
 // their size. It does not retry failed removals after a successful one.
 func (s *shrinker) exhaust(ctx context.Context, passes ...pass) {
 	for _, p := range passes {
-		for from := (position{parts: p.parts()}); ctx.Err() == nil && s.err == nil; from = s.best.position {
-			var all []candidate
-			for parts := min(from.parts, p.parts()); parts >= 1; parts /= 2 {
-				for at, c := range p.smaller(parts) {
-					c.position = position{parts: parts, at: at}
-					if parts < from.parts || at >= from.at {
-						all = append(all, c)
-					}
-				}
-			}
+		from := position{parts: p.parts()}
+		for ctx.Err() == nil && s.err == nil {
 			affordable := max(int(seedsTime/s.best.Duration), 1)
-			if !s.tryCandidates(ctx, all, min(affordable, p.seeds)) {
+			found := s.tryCandidates(ctx, p.candidatesFrom(from), min(affordable, p.seeds))
+			if !found {
 				break
+			}
+			from = s.best.position
+		}
+	}
+}
+
+// candidatesFrom returns the candidates of the pass at and after a position, those that remove the
+// most parts first.
+func (p pass) candidatesFrom(from position) (all []candidate) {
+	for parts := min(from.parts, p.parts()); parts >= 1; parts /= 2 {
+		for at, c := range p.smaller(parts) {
+			c.position = position{parts: parts, at: at}
+			if parts < from.parts || at >= from.at {
+				all = append(all, c)
 			}
 		}
 	}
+	return all
 }
 
 // tryCandidates tries each candidate with the given number of second seeds. It adopts the first
@@ -193,6 +206,7 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 			}
 		}
 	}
+
 	s.err = s.driver.Each(ctx, configs, func(i int, sum *harness.Summary) bool {
 		found = failsAlike(sum, s.summary) && (all[0].allowMoreOps || s.isSmaller(sum))
 		if found {

@@ -37,7 +37,8 @@ func (c fakeRun) has(fault string) bool {
 // opCount returns an operation count of one per client and millisecond.
 func opCount(c harness.Config) int { return int(c.Duration.Milliseconds()) * c.Clients }
 
-// fakeRuns is an Executor whose runs fail if the function returns true. The function may edit the summary.
+// fakeRuns is an Executor whose runs fail if the function returns true. The function may edit the
+// summary.
 type fakeRuns func(fakeRun, *harness.Summary) (fails bool, err error)
 
 func (f fakeRuns) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
@@ -67,7 +68,13 @@ func newFakeDriver(fails func(fakeRun) bool) *Driver {
 // fakeFailure returns the summary of a failed run with 5 clients and 16 shards.
 func fakeFailure(schedule string, d time.Duration) *harness.Summary {
 	c := harness.Config{Duration: d, Options: map[string]string{"shards": "16"}}.WithDefaults()
-	return &harness.Summary{Verdict: checker.FAIL, Kind: "stale read", Config: c, Schedule: schedule, Ops: harness.Ops{OK: opCount(c)}}
+	return &harness.Summary{
+		Verdict:  checker.FAIL,
+		Kind:     "stale read",
+		Config:   c,
+		Schedule: schedule,
+		Ops:      harness.Ops{OK: opCount(c)},
+	}
 }
 
 func mustShrink(t *testing.T, s *Driver, schedule string, d time.Duration) fakeRun {
@@ -82,7 +89,9 @@ func mustShrink(t *testing.T, s *Driver, schedule string, d time.Duration) fakeR
 func TestShrinkKeepsRequiredParts(t *testing.T) {
 	t.Parallel()
 	var progress strings.Builder
-	s := newFakeDriver(func(c fakeRun) bool { return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3 })
+	s := newFakeDriver(func(c fakeRun) bool {
+		return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3
+	})
 	s.Console = &Console{w: &progress, terminal: true}
 	got := mustShrink(t, s, `
 		+0.500s for 1.000s kill all
@@ -114,12 +123,14 @@ func TestShrinkEndsWithALongFault(t *testing.T) {
 	runs := 0
 	s := newFakeDriver(nil)
 	s.Executor = fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) {
-		if runs++; runs > 1000 {
+		runs++
+		if runs > 1000 {
 			return false, errors.New("the search does not terminate")
 		}
 		return c.has("partition isolate(store(1))") && c.Duration >= 25*time.Second, nil
 	})
-	got := mustShrink(t, s, "+0.500s for 28.000s partition isolate(store(1))\n+29.000s for 0.100s kill store(2)\n", 30*time.Second)
+	got := mustShrink(t, s, "+0.500s for 28.000s partition isolate(store(1))\n+29.000s for 0.100s kill store(2)\n",
+		30*time.Second)
 	require.Len(t, got.faults, 1)
 	require.Less(t, got.Duration, 29*time.Second)
 }
@@ -136,9 +147,11 @@ func TestShrinkFindsTheCulprit(t *testing.T) {
 		}
 		fmt.Fprintf(&all, "+%d.%03ds for 0.900s %s\n", i/8, i%8*125, fault)
 	}
-	runs, ops := 0, 0
+	runs := 0
+	ops := 0
 	s := newFakeDriver(func(c fakeRun) bool {
-		runs, ops = runs+1, ops+opCount(c.Config)
+		runs++
+		ops += opCount(c.Config)
 		return c.has("partition isolate(store(1))")
 	})
 	got := mustShrink(t, s, all.String(), 10*time.Second)
@@ -155,7 +168,8 @@ func TestShrinkEndsWithoutOperations(t *testing.T) {
 	runs := 0
 	s := newFakeDriver(nil)
 	s.Executor = fakeRuns(func(_ fakeRun, sum *harness.Summary) (bool, error) {
-		runs, sum.Ops = runs+1, harness.Ops{}
+		runs++
+		sum.Ops = harness.Ops{}
 		return true, nil
 	})
 	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
@@ -170,7 +184,8 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	const struck, idle = "partition isolate(store(1))", "kill all"
 	s := newFakeDriver(func(c fakeRun) bool { return c.has(struck) })
 	first := fakeFailure("+0.100s for 0.100s "+struck+"\n+0.200s for 0.100s "+idle, time.Second)
-	first.VirtualS, first.Faults = 1, []harness.Fault{{Fault: struck, TookEffect: true}, {Fault: idle}}
+	first.VirtualS = 1
+	first.Faults = []harness.Fault{{Fault: struck, TookEffect: true}, {Fault: idle}}
 	best, err := s.Shrink(t.Context(), first, 0)
 	require.NoError(t, err)
 	require.Len(t, parseFakeRun(best.Config).faults, 1)
@@ -179,7 +194,9 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 
 func TestShrinkStopsAtFirstError(t *testing.T) {
 	t.Parallel()
-	s, calls, broken := newFakeDriver(nil), 0, errors.New("disk is full")
+	s := newFakeDriver(nil)
+	calls := 0
+	broken := errors.New("disk is full")
 	s.Executor = fakeRuns(func(fakeRun, *harness.Summary) (bool, error) {
 		calls++
 		return false, broken

@@ -65,7 +65,8 @@ type statefulSystem struct {
 }
 
 func (s statefulSystem) Start(testbed *harness.Testbed) error {
-	if *s.runs++; *s.runs > 2 {
+	*s.runs++
+	if *s.runs > 2 {
 		return s.toy.Start(testbed)
 	}
 	panic(io.ErrUnexpectedEOF)
@@ -124,7 +125,8 @@ func TestTestShrinksFirstFailure(t *testing.T) {
 	dir := t.TempDir()
 	run := func(pattern, flags string) string {
 		cmd := exec.Command(os.Args[0], "-test.v", "-test.run="+pattern)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "TOY_LOSES_DATA=1", driver.FlagsVariable+"="+flags)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "TOY_LOSES_DATA=1", driver.FlagsVariable+"="+flags)
 		text, err := cmd.CombinedOutput()
 		require.Error(t, err, "%s", text)
 		return string(text)
@@ -135,7 +137,8 @@ func TestTestShrinksFirstFailure(t *testing.T) {
 	_, text, _ = strings.Cut(text, "shrunk to")
 	words := regexp.MustCompile(`replay: ORDEAL_FLAGS=(.*) go test -run '(.*)'`).FindStringSubmatch(text)
 	require.NotNil(t, words)
-	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", harness.ShrunkDir, harness.SummaryFile))
+	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", harness.ShrunkDir,
+		harness.SummaryFile))
 	require.NoError(t, err)
 	replayed := run(words[2], words[1])
 	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])

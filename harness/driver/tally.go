@@ -82,6 +82,7 @@ func (t *Tally) Add(s *harness.Summary) {
 		}
 	}
 	for state, times := range s.Reached {
+		// A state that was not reached still gets an entry, which marks it as declared.
 		t.Reached[state] += int(min(times, 1))
 	}
 }
@@ -182,46 +183,13 @@ func (t *Tally) RarestStates() []string {
 // of faults and states come first.
 func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Verdict, notes ...string) {
 	w := d.Stdout
-	// Without -v, the tables are computed all the same, for their totals, and discarded.
-	tables := tabwriter.NewWriter(io.Discard, 0, 0, 2, ' ', 0)
 	if d.Verbose {
-		tables.Init(w, 0, 0, 2, ' ', 0)
+		d.printTables(t)
 	}
-	var total FaultCount
-	var idle, unreached []string
-	for i, family := range slices.Sorted(maps.Keys(t.Faults)) {
-		if i == 0 {
-			fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tevidence")
-		}
-		n := t.Faults[family]
-		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n",
-			family, n.TookEffect, n.Applied, n.Skipped, Clip(n.Example, evidenceMax))
-		total.TookEffect += n.TookEffect
-		total.Applied += n.Applied
-		total.Skipped += n.Skipped
-		if n.TookEffect == 0 {
-			idle = append(idle, family)
-		}
-	}
-	for i, state := range t.RarestStates() {
-		if i == 0 {
-			fmt.Fprintln(tables, "\nstate\truns\tdescription")
-		}
-		fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], Clip(d.States[state], evidenceMax))
-		if t.Reached[state] == 0 {
-			unreached = append(unreached, state)
-		}
-	}
-	fmt.Fprintln(tables)
-	_ = tables.Flush() // terminal write errors are ignored
 	fmt.Fprintf(w, "%s\noperations: %d ok, %d failed, %d unknown, in %.0f s of test time\n",
 		t.Headline(elapsed), t.Ops.OK, t.Ops.Failed, t.Ops.Unknown, t.VirtualS)
-	faults := fmt.Sprintf("faults: %d of %d took effect", total.TookEffect, total.Applied)
-	if total.Skipped > 0 {
-		faults += fmt.Sprintf(", %d more skipped", total.Skipped)
-	}
-	printWithNames(w, faults, "never", idle)
-	d.printStates(t, unreached)
+	d.printFaults(t)
+	d.printStates(t)
 	for _, p := range t.Coverage.Packages() {
 		fmt.Fprintf(w, "coverage: %6s of %4d statements in %s\n", p.Percent(), p.Statements, p.Path)
 	}
@@ -237,25 +205,81 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
 }
 
-// printStates prints how many states and failpoints the runs have reached. unreached names those of
-// both kinds that no run has. A few states without descriptions get one line each instead.
-func (d *Driver) printStates(t *Tally, unreached []string) {
+// printTables prints a table of the fault families, and one of the states with the rarest first. It
+// omits a table without rows.
+func (d *Driver) printTables(t *Tally) {
+	tables := tabwriter.NewWriter(d.Stdout, 0, 0, 2, ' ', 0)
+	if len(t.Faults) > 0 {
+		fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tevidence")
+	}
+	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
+		n := t.Faults[family]
+		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n",
+			family, n.TookEffect, n.Applied, n.Skipped, Clip(n.Example, evidenceMax))
+	}
+
+	if len(t.Reached) > 0 {
+		fmt.Fprintln(tables, "\nstate\truns\tdescription")
+	}
+	for _, state := range t.RarestStates() {
+		fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], Clip(d.States[state], evidenceMax))
+	}
+	fmt.Fprintln(tables)
+	_ = tables.Flush() // terminal write errors are ignored
+}
+
+// printFaults prints how many faults took effect, and names the families of which none did.
+func (d *Driver) printFaults(t *Tally) {
+	var total FaultCount
+	var ineffective []string
+	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
+		n := t.Faults[family]
+		total.TookEffect += n.TookEffect
+		total.Applied += n.Applied
+		total.Skipped += n.Skipped
+		if n.TookEffect == 0 {
+			ineffective = append(ineffective, family)
+		}
+	}
+
+	line := fmt.Sprintf("faults: %d of %d took effect", total.TookEffect, total.Applied)
+	if total.Skipped > 0 {
+		line += fmt.Sprintf(", %d more skipped", total.Skipped)
+	}
+	printWithNames(d.Stdout, line, "never", ineffective)
+}
+
+// printStates prints how many states and failpoints the runs have reached, and names the states
+// that no run has. A few states without descriptions get one line each instead.
+func (d *Driver) printStates(t *Tally) {
 	w := d.Stdout
-	// Failpoints are counted like states, but get a line of their own.
-	isPoint := func(state string) bool { return strings.HasPrefix(state, harness.FailpointPrefix) }
-	states := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Reached)), isPoint)
-	missed := len(unreached)
-	unreached = slices.DeleteFunc(unreached, isPoint)
+	var states, unreached []string
+	var failpoints, failpointsReached int
+	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
+		// Failpoints are counted like states, but get a line of their own.
+		if strings.HasPrefix(name, harness.FailpointPrefix) {
+			failpoints++
+			if t.Reached[name] > 0 {
+				failpointsReached++
+			}
+			continue
+		}
+		states = append(states, name)
+		if t.Reached[name] == 0 {
+			unreached = append(unreached, name)
+		}
+	}
+
 	if len(d.States) > 0 || len(states) > statesListedMax {
-		printWithNames(w, fmt.Sprintf("states: %d of %d reached", len(states)-len(unreached), len(states)),
-			"never", unreached)
+		line := fmt.Sprintf("states: %d of %d reached", len(states)-len(unreached), len(states))
+		printWithNames(w, line, "never", unreached)
 	} else {
 		for _, state := range states {
 			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], plural(t.Count(), "run"))
 		}
 	}
-	if points := len(t.Reached) - len(states); points > 0 {
-		fmt.Fprintf(w, "failpoints: %d of %d reached\n", points-missed+len(unreached), points)
+	if failpoints > 0 {
+		fmt.Fprintf(w, "failpoints: %d of %d reached\n", failpointsReached, failpoints)
 	}
 }
 

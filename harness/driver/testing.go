@@ -38,10 +38,12 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	d.ReplayCommand = func(dir string) string {
 		return FlagsVariable + "=" + harness.ShellQuote("-replay="+dir) + " " + command
 	}
+
 	d.SetDefault("seeds", seeds)
 	d.SetDefault("keep", 0)
 	d.SetDefault("shrink", testShrinkBudget)
 	d.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
+
 	d.Job = func(ctx context.Context) (checker.Verdict, error) {
 		for c := range d.Configs {
 			name := fmt.Sprintf("seed=%d", c.Seed)
@@ -53,13 +55,16 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 				break
 			}
 		}
-		return checker.OK, nil
+		return checker.OK, nil // the subtests have reported the failures
 	}
 	d.Prepare = func(context.Context) error {
 		return RejectFlags(d.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit", "known")
 	}
-	if code := d.Main(strings.Fields(os.Getenv(FlagsVariable))); code != ExitOK {
-		t.Errorf("%s=%q: exit code %d", FlagsVariable, os.Getenv(FlagsVariable), code)
+
+	flags := os.Getenv(FlagsVariable)
+	code := d.Main(strings.Fields(flags))
+	if code != ExitOK {
+		t.Errorf("%s=%q: exit code %d", FlagsVariable, flags, code)
 	}
 }
 
