@@ -30,7 +30,9 @@ func ExampleMain() {
 	defer os.RemoveAll(dir)
 	run := func(args ...string) int {
 		d := driver.New("example", flag.NewFlagSet("example", flag.ContinueOnError), harness.Config{})
-		d.Stdout, d.Executor, d.Prepare = io.Discard, passingExecutor{}, func(context.Context) error { return nil }
+		d.Stdout = io.Discard
+		d.Executor = passingExecutor{}
+		d.Prepare = func(context.Context) error { return nil }
 		return nightly.Main(d, append(args, "-out="+dir), false)
 	}
 	run("-shard=0/2", "-runs=3", "-workload=register")

@@ -69,14 +69,16 @@ type command struct {
 // with the outer process, which has network access.
 func Main(d *driver.Driver, args []string, inner bool) int {
 	c := &command{Driver: d, release: func() {}}
-	defer func() { c.release() }()
+	defer func() { c.release() }() // open replaces the function
 	c.defineFlags(time.Now())
 	prepare := d.Prepare
 	d.Job = c.run
 	d.Prepare = func(ctx context.Context) error {
-		err := driver.RejectFlags(d.FlagSet, true, "to -replay or -nemesis=list", "shard", "runs", "merge", "notify")
+		var err error
 		if d.ReplayPath == "" && d.Nemesis != driver.ListValue {
 			err = c.open(inner)
+		} else {
+			err = driver.RejectFlags(d.FlagSet, true, "to -replay or -nemesis=list", "shard", "runs", "merge", "notify")
 		}
 		if err != nil {
 			return err
@@ -98,8 +100,10 @@ func (c *command) defineFlags(now time.Time) {
 		"merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
 	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
+
 	year, month, day := now.UTC().Date()
-	c.SetDefault("seed", uint64(year*10_000+int(month)*100+day)*seedsPerDay)
+	yyyymmdd := year*10_000 + int(month)*100 + day
+	c.SetDefault("seed", uint64(yyyymmdd)*seedsPerDay)
 	fs.Lookup("seed").Usage = "first `seed` of the first nightly run; the default is the date followed by nine zeros"
 	c.SetDefault("seeds", driver.SeedsMax)
 	c.SetDefault("for", defaultLength)
@@ -115,7 +119,8 @@ func (c *command) setShard(text string) error {
 	var errIndex, errCount error
 	c.index, errIndex = strconv.Atoi(first)
 	c.count, errCount = strconv.Atoi(second)
-	if cmp.Or(errIndex, errCount) != nil || c.index < 0 || c.index >= c.count || c.count > results.ShardsMax {
+	inRange := 0 <= c.index && c.index < c.count && c.count <= results.ShardsMax
+	if errIndex != nil || errCount != nil || !inRange {
 		return fmt.Errorf("want i/n, where n is 1 to %d and i is 0 to n-1, such as 3/10", results.ShardsMax)
 	}
 	return nil
@@ -143,6 +148,7 @@ func (c *command) open(inner bool) error {
 	case inner:
 		return nil
 	}
+
 	if _, err := exec.LookPath("sh"); err != nil && c.notify != "" {
 		return harness.Usagef("-notify needs a shell: %w", err)
 	}
@@ -195,13 +201,14 @@ func (c *command) checkRoot() error {
 // lockTries attempts, lock returns a usage error.
 func (c *command) lock() (*os.File, error) {
 	dir := filepath.Join(c.root, c.name)
-	made := os.MkdirAll(dir, 0o755)
+	mkdirErr := os.MkdirAll(dir, 0o755) // explains a failure to open the file best
 	f, err := os.OpenFile(filepath.Join(dir, results.LockFile), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
-		return nil, harness.Usagef("%v; choose another -out", cmp.Or(made, err))
+		return nil, harness.Usagef("%v; choose another -out", cmp.Or(mkdirErr, err))
 	}
 	for range lockTries {
-		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if err == nil {
 			return f, nil
 		}
 		time.Sleep(lockRetryInterval)
@@ -227,12 +234,14 @@ func (c *command) page() *results.Page {
 // may do this at the same time.
 func (c *command) publish(p *results.Page) error {
 	junit := p.Nightly.JUnit(c.replayCommand)
-	err := errors.Join(harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write),
-		junit.Write(filepath.Join(c.root, results.JUnitFile)), p.Nightly.Tally.Coverage.Write(c.root))
+	pageErr := harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write)
+	junitErr := junit.Write(filepath.Join(c.root, results.JUnitFile))
+	coverageErr := p.Nightly.Tally.Coverage.Write(c.root)
+	var copyErr error
 	if c.JUnit != "" {
-		return errors.Join(err, junit.Write(c.JUnit))
+		copyErr = junit.Write(c.JUnit)
 	}
-	return err
+	return errors.Join(pageErr, junitErr, coverageErr, copyErr)
 }
 
 // mergeShards publishes and prints the result of all shards. It writes nothing if a state is
@@ -242,10 +251,12 @@ func (c *command) mergeShards() error {
 	if len(p.Problems) > 0 {
 		return harness.Usagef("cannot merge the shards in %s: %v; move that shard's directory elsewhere to "+
 			"merge the others", c.root, p.Problems[0])
-	} else if p.Nightly == nil {
+	}
+	if p.Nightly == nil {
 		return harness.Usagef("no %s found under %s: -out must be the directory that holds the shards",
 			results.StateFile, c.root)
 	}
+
 	r := p.Nightly
 	for _, s := range r.Shards {
 		if s.Status == results.Finished && time.Since(s.Updated) > staleAfter {
@@ -255,6 +266,7 @@ func (c *command) mergeShards() error {
 	if err := c.publish(p); err != nil {
 		return err
 	}
+
 	note := fmt.Sprintf("%s; %d of %d shards finished", describeNightlyRun(r.Latest()),
 		len(r.Shards)-len(r.Incomplete()), len(r.Shards))
 	for _, s := range r.Incomplete() {

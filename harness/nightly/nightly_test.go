@@ -52,9 +52,16 @@ func newFixture(t *testing.T, kinds map[uint64]string) *fixture {
 }
 
 func (f *fixture) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
-	sum := &harness.Summary{Verdict: checker.OK, TraceHash: "c0ffee", WallS: 1000 / float64(c.Seed), Reached: map[string]uint64{"split": 2, "merging": 0}}
+	sum := &harness.Summary{
+		Verdict:   checker.OK,
+		TraceHash: "c0ffee",
+		WallS:     1000 / float64(c.Seed),
+		Reached:   map[string]uint64{"split": 2, "merging": 0},
+	}
 	if kind := f.kinds[c.Seed]; kind != "" {
-		sum.Verdict, sum.Kind, sum.Reasons = checker.FAIL, kind, []string{kind + " of k1"}
+		sum.Verdict = checker.FAIL
+		sum.Kind = kind
+		sum.Reasons = []string{kind + " of k1"}
 	}
 	if f.hook != nil {
 		if err := f.hook(c, sum); err != nil {
@@ -68,8 +75,12 @@ func (f *fixture) Run(_ context.Context, c harness.Config) (*harness.Summary, er
 }
 
 func (f *fixture) driver() (*driver.Driver, *bytes.Buffer) {
-	d, out := driver.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall}), &bytes.Buffer{}
-	d.Stdout, d.Console, d.Executor, d.Workers = out, driver.NewConsole(out), f, 1
+	d := driver.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall})
+	out := &bytes.Buffer{}
+	d.Stdout = out
+	d.Console = driver.NewConsole(out)
+	d.Executor = f
+	d.Workers = 1
 	d.Prepare = func(context.Context) error { return nil }
 	return d, out
 }
@@ -143,11 +154,13 @@ func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 	require.Contains(t, s.main(driver.ExitOK, "-shard=1/2 -runs=1"), "-seed is ignored")
 }
 
-// TestMergeMatchesNightlyRunsByTime checks that nightly runs are matched by time, since machines with
-// separate directories may number them differently.
+// TestMergeMatchesNightlyRunsByTime checks that nightly runs are matched by time, since machines
+// with separate directories may number them differently.
 func TestMergeMatchesNightlyRunsByTime(t *testing.T) {
 	t.Parallel()
-	all, a, b := newFixture(t, nil), newFixture(t, nil), newFixture(t, nil)
+	all := newFixture(t, nil)
+	a := newFixture(t, nil)
+	b := newFixture(t, nil)
 	a.main(driver.ExitOK, "-shard=0/2 -runs=1")
 	a.main(driver.ExitOK, "-shard=0/2 -runs=1")
 	b.main(driver.ExitOK, "-shard=1/2 -runs=1")
@@ -172,11 +185,20 @@ func TestOneRunOfEachKindIsKept(t *testing.T) {
 	s := newFixture(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
 	text := s.main(driver.ExitFail, "-runs=8")
 	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
-	require.Contains(t, text, "verdict: FAIL\nFAIL 2× register seed 104: (new) stale read of k1\nFAIL 1× register seed 102")
+	require.Contains(t, text,
+		"verdict: FAIL\nFAIL 2× register seed 104: (new) stale read of k1\nFAIL 1× register seed 102")
 	kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
 	require.NoError(t, err)
-	require.Equal(t, []string{"shard-0/runs/register-102", "shard-0/runs/register-104"}, kept, "the fastest of each kind")
-	for _, want := range []string{"stale read of k1", `href="shard-0/runs/register-104/summary.json"`, "toy -replay=", `<td>split</td><td class="num">8</td>`} {
+	require.Equal(t, []string{
+		"shard-0/runs/register-102",
+		"shard-0/runs/register-104",
+	}, kept, "the fastest of each kind")
+	for _, want := range []string{
+		"stale read of k1",
+		`href="shard-0/runs/register-104/summary.json"`,
+		"toy -replay=",
+		`<td>split</td><td class="num">8</td>`,
+	} {
 		require.Contains(t, s.read(results.IndexFile), want)
 	}
 }
@@ -211,8 +233,12 @@ func TestInterruptedShardResumes(t *testing.T) {
 	s.main(driver.ExitUnknown, "-runs=6")
 	require.Equal(t, results.Interrupted, s.report().Shards[0].Status)
 	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
-	s.edit("shard-0", func(state *results.Shard) { state.Next, state.Ahead = 2, []uint64{3} })
-	s.hook, s.performed = nil, nil
+	s.edit("shard-0", func(state *results.Shard) {
+		state.Next = 2
+		state.Ahead = []uint64{3}
+	})
+	s.hook = nil
+	s.performed = nil
 	require.Contains(t, s.main(driver.ExitOK, "-runs=6"), "nightly run 1: 6 runs")
 	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
 	require.Empty(t, s.report().Shards[0].Ahead)
@@ -251,8 +277,8 @@ func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 }
 
 // TestFailuresExpireInRealTime checks expiry for runs that cannot be replayed exactly. A failure
-// that took 40 runs to find counts as fixed after 120 runs without it, but not in the nightly run in
-// which it occurred.
+// that took 40 runs to find counts as fixed after 120 runs without it, but not in the nightly run
+// in which it occurred.
 func TestFailuresExpireInRealTime(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{139: "stale read"})
@@ -307,7 +333,8 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 func TestOnlyTheFirstShardNotifies(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 101: "stale read"})
-	require.Contains(t, s.main(driver.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"), "-notify failed: exit status 1: called")
+	require.Contains(t, s.main(driver.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"),
+		"-notify failed: exit status 1: called")
 	require.NotContains(t, s.main(driver.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
 }
 
@@ -317,7 +344,8 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	s.main(driver.ExitOK, "-shard=0/3 -runs=1")
 	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
 	s.edit("shard-1", func(state *results.Shard) { state.Status = results.Running })
-	require.Contains(t, s.main(driver.ExitUnknown, "-merge"), "1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
+	require.Contains(t, s.main(driver.ExitUnknown, "-merge"),
+		"1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
 	require.Contains(t, s.read(results.IndexFile), "Incomplete: shard 1 (died), shard 2 (missing).")
 	require.Contains(t, s.read(results.JUnitFile), `errors="2"`)
 	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
@@ -327,7 +355,8 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	// A shard that skips the second nightly run is missing, although it finished the first.
 	s.main(driver.ExitOK, "-shard=0/3 -runs=1")
 	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
-	require.Contains(t, s.main(driver.ExitUnknown, "-merge"), "nightly run 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
+	require.Contains(t, s.main(driver.ExitUnknown, "-merge"),
+		"nightly run 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
 
 	// A day later that shard starts first, and the others join its nightly run.
 	for _, dir := range []string{"shard-0", "shard-1"} {
@@ -377,11 +406,13 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		refused("-merge", "shard-0/nightly.json is corrupt")
 	}
 	page := s.read(results.IndexFile)
-	require.Contains(t, s.main(driver.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt", "other shards run, with a warning")
+	require.Contains(t, s.main(driver.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt",
+		"other shards run, with a warning")
 	require.Equal(t, page, s.read(results.IndexFile))
 
 	s = newFixture(t, nil)
-	require.NoError(t, errors.Join(os.Mkdir(s.dir, 0o755), os.WriteFile(filepath.Join(s.dir, results.IndexFile), []byte("mine"), 0o644)))
+	require.NoError(t, os.Mkdir(s.dir, 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, results.IndexFile), []byte("mine"), 0o644))
 	refused("", "refusing to use")
 }
 
@@ -400,7 +431,8 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 	s.main(driver.ExitFail, "-shard=2/3 -runs=2")
 	ctx := browsertest.Open(t, (&url.URL{Scheme: "file", Path: filepath.Join(s.dir, results.IndexFile)}).String())
 	text := func(selector string) string {
-		return browsertest.Eval[string](t, ctx, "[...document.querySelectorAll('"+selector+"')].map((n) => n.textContent).join()")
+		return browsertest.Eval[string](t, ctx,
+			"[...document.querySelectorAll('"+selector+"')].map((n) => n.textContent).join()")
 	}
 	browsertest.OnScreens(t, ctx, "night", nil)
 	require.Equal(t, "2", text(".cell.met"))
@@ -418,11 +450,24 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 // failureReport returns the report of a run in which region 7 had two leaders after 5 s.
 func failureReport(t *testing.T) []byte {
 	const at = 5e9 // nanoseconds
-	v := checker.Violation{Check: "two leaders in one term", At: at, Regions: []uint64{7},
-		Message: "store 1 and store 2 lead region 7 in term 5", Events: []checker.Event{{At: at, Text: "store 2 was elected"}}}
-	d := report.Data{Workload: "register", Verdict: checker.FAIL, Violations: []checker.Violation{v}, Virtual: 20 * time.Second,
-		Logs: []nodelog.Line{{Node: "s2", At: at, Region: 7, Text: "elected"}, {Node: "s2", At: at, Region: 8, Text: "split"},
-			{Node: "s2", At: 4 * at, Region: 7, Text: "deposed"}}}
+	v := checker.Violation{
+		Check:   "two leaders in one term",
+		At:      at,
+		Regions: []uint64{7},
+		Message: "store 1 and store 2 lead region 7 in term 5",
+		Events:  []checker.Event{{At: at, Text: "store 2 was elected"}},
+	}
+	d := report.Data{
+		Workload:   "register",
+		Verdict:    checker.FAIL,
+		Violations: []checker.Violation{v},
+		Virtual:    20 * time.Second,
+		Logs: []nodelog.Line{
+			{Node: "s2", At: at, Region: 7, Text: "elected"},
+			{Node: "s2", At: at, Region: 8, Text: "split"},
+			{Node: "s2", At: 4 * at, Region: 7, Text: "deposed"},
+		},
+	}
 	var text bytes.Buffer
 	require.NoError(t, report.Write(&text, d))
 	return text.Bytes()

@@ -38,12 +38,13 @@ func (c *command) startNotifier() (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for last := false; !last; since = c.notifyAfter(since) {
+		for last := false; !last; {
 			select {
 			case <-stopped:
 				last = true
 			case <-time.After(notifyInterval):
 			}
+			since = c.notifyAfter(since)
 		}
 	}()
 	return func() {
@@ -67,14 +68,21 @@ func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 		if f.Found.After(latest) {
 			latest = f.Found
 		}
-		if all := c.page().Nightly; all != nil {
-			if first := results.Find(all.Failures, f.Verdict, f.Kind); first != nil && first.Found.Before(f.Found) {
-				continue
-			}
+		if !c.foundEarlier(f) {
+			c.announce(f)
 		}
-		c.announce(f)
 	}
 	return latest
+}
+
+// foundEarlier reports whether another visible shard found the same kind of failure before f.
+func (c *command) foundEarlier(f *results.Failure) bool {
+	merged := c.page().Nightly
+	if merged == nil {
+		return false
+	}
+	first := results.Find(merged.Failures, f.Verdict, f.Kind)
+	return first != nil && first.Found.Before(f.Found)
 }
 
 // announce runs the -notify command. A failure is printed and does not end the nightly run. The
@@ -91,11 +99,12 @@ func (c *command) announce(f *results.Failure) {
 		"replay":   c.replayCommand(dir),
 		"report":   filepath.Join(c.root, dir, harness.ReportFile),
 	})
+
 	ctx, cancel := context.WithTimeout(context.Background(), notifyTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-c", c.notify)
 	cmd.Stdin = bytes.NewReader(input)
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = time.Second // a child of the shell may keep the output open
 	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Kind, "ORDEAL_REPLAY="+c.replayCommand(dir))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		c.Console.Line("-notify failed: %v: %s", err, driver.Clip(string(out), outputMax))

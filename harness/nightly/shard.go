@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -66,7 +67,6 @@ type shard struct {
 // other flags.
 func (c *command) load(now time.Time) (*shard, error) {
 	cfg := c.Config
-	root := os.DirFS(c.root)
 	cfg.Seed = 0
 	fresh := &results.Shard{
 		Format:  results.Format,
@@ -78,6 +78,8 @@ func (c *command) load(now time.Time) (*shard, error) {
 		Dir:     c.name,
 	}
 	fresh.Tally.Merge(driver.Tally{}) // allocates the maps, which a valid state must have
+
+	root := os.DirFS(c.root)
 	state, err := results.ReadShard(root, c.name)
 	if errors.Is(err, fs.ErrNotExist) {
 		state = fresh
@@ -85,6 +87,8 @@ func (c *command) load(now time.Time) (*shard, error) {
 	} else if err == nil && state.Index != c.index {
 		err = fmt.Errorf("%s holds the state of shard %d", c.name, state.Index)
 	}
+
+	// Check the other shards, and find the latest nightly run of any of them.
 	all, damaged := results.FindShards(root)
 	var latest results.NightlyRun
 	for _, s := range all {
@@ -100,6 +104,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 		return nil, harness.Usagef("in %s: %v; nothing was changed; move it elsewhere, or choose another -out",
 			c.root, err)
 	}
+
 	for _, err := range damaged { // errors in other shards must not stop this one
 		c.Console.Line("ordeal: in %s: %v; %s and %s will not be updated until it is moved elsewhere",
 			c.root, err, results.IndexFile, results.JUnitFile)
@@ -108,10 +113,12 @@ func (c *command) load(now time.Time) (*shard, error) {
 		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d",
 			state.Base)
 	}
+
 	s := &shard{Shard: state, c: c}
 	// Join the nightly run that another shard has recently begun, or begin the next one. If neither
 	// case applies, the shard resumes its own interrupted run.
-	switch behind := len(s.NightlyRuns) == 0 || s.Latest().Number < latest.Number; {
+	behind := len(s.NightlyRuns) == 0 || s.Latest().Number < latest.Number
+	switch {
 	case behind && now.Sub(latest.Begun) < resumeWithin:
 		s.startNightlyRun(latest.Number, now)
 	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= resumeWithin:
@@ -144,25 +151,32 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	if err := s.rerunKnownFailures(ctx); err != nil {
 		return "", err
 	}
+
 	var saveErr error
 	pending := map[int]uint64{} // the number of each run in progress, by its position in configs
 	err = c.Each(ctx, s.configs(pending), func(i int, sum *harness.Summary) bool {
 		number := pending[i]
 		delete(pending, i)
-		saveErr = cmp.Or(c.PrintRun(sum), s.add(ctx, number, sum))
+		printErr := c.PrintRun(sum)
+		addErr := s.add(ctx, number, sum)
+		saveErr = cmp.Or(printErr, addErr)
 		elapsed := time.Since(s.resumed).Round(time.Second)
 		c.Console.Status(fmt.Sprintf("%s, %v of %v", describeNightlyRun(*s.Latest()), elapsed, c.For))
 		return saveErr == nil && !(c.UntilFail && sum.Verdict == checker.FAIL)
 	})
 	c.Console.Done()
+
+	// The state is saved even after an error, so that the shard can resume.
 	s.Status = results.Finished
 	if cmp.Or(err, saveErr, ctx.Err()) != nil {
 		s.Status = results.Interrupted
 	}
-	if err := cmp.Or(err, saveErr, s.save(true)); err != nil {
+	finalErr := s.save(true)
+	if err := cmp.Or(err, saveErr, finalErr); err != nil {
 		return "", err
 	}
-	r, _ := results.Merge(s.Shard)
+
+	r, _ := results.Merge(s.Shard) // a single shard cannot conflict with another
 	verdict := r.Found()
 	if s.Status != results.Finished {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
@@ -178,12 +192,14 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 // pending.
 func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) {
 	return func(yield func(harness.Config) bool) {
-		left := cmp.Or(s.c.runs, 1<<62)
+		left := cmp.Or(s.c.runs, math.MaxInt)
 		if driver.IsSet(s.c.FlagSet, "seeds") {
 			left = min(left, s.c.Seeds*len(s.c.Workloads()))
 		}
 		left -= s.Latest().Runs
-		for i, number := 0, s.Next; i < left && time.Since(s.resumed) < s.c.For; i, number = i+1, number+1 {
+
+		number := s.Next
+		for i := 0; i < left && time.Since(s.resumed) < s.c.For; i++ {
 			// Skip the runs that had finished before an interruption.
 			for number < s.Next || slices.Contains(s.Ahead, number) {
 				number++
@@ -192,6 +208,7 @@ func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) 
 			if !yield(s.config(number)) {
 				return
 			}
+			number++
 		}
 	}
 }
@@ -205,7 +222,8 @@ func (s *shard) config(number uint64) harness.Config {
 	// overlap.
 	count := uint64(s.Count)
 	first := s.Base + (count+uint64(s.Index)-s.Base%count)%count
-	cfg := s.c.ConfigFor(names[number%uint64(len(names))], first+round*count)
+	workload := names[number%uint64(len(names))]
+	cfg := s.c.ConfigFor(workload, first+round*count)
 	cfg.Out = s.path(path.Join(results.RunsDir, filepath.Base(cfg.Out)))
 	cfg.FailedOnly = round >= uint64(s.c.Keep)
 	return cfg
@@ -240,6 +258,7 @@ func (s *shard) countRun(number uint64, sum *harness.Summary) {
 		s.Ahead = s.Ahead[1:]
 		s.Next++
 	}
+
 	s.Tally.Add(sum)
 	for state, times := range sum.Reached {
 		if times > 0 {
@@ -250,8 +269,13 @@ func (s *shard) countRun(number uint64, sum *harness.Summary) {
 	n.Runs++
 	n.States = len(s.Seen)
 	n.Revision = sum.Revision
+
 	for _, f := range s.Failures {
-		if since := s.Tally.Count() - f.Last; f.Fixed == "" && f.Confirmed < n.Number && since >= fixedAfter*f.Gap {
+		// A failure that this nightly run has confirmed stays open, however rare it is.
+		if f.Fixed != "" || f.Confirmed >= n.Number {
+			continue
+		}
+		if since := s.Tally.Count() - f.Last; since >= fixedAfter*f.Gap {
 			f.Fixed = fmt.Sprintf("not seen in the last %d runs (it took %d runs to find)", since, f.Gap)
 		}
 	}
@@ -268,7 +292,8 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 	if f == nil && len(s.Failures) >= kindsMax {
 		s.Others++
 		return sum.RunDir
-	} else if f == nil {
+	}
+	if f == nil {
 		// The bug may have been introduced today, so runs of earlier nightly runs do not count.
 		f = &results.Failure{
 			Verdict:      sum.Verdict,
@@ -278,6 +303,7 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		}
 		s.Failures = append(s.Failures, f)
 	}
+
 	isNew := f.Count == 0 || f.Fixed != ""
 	// A run whose path was in a notification is not replaced by a faster one.
 	// Neither is a run whose replay diverged, which is the evidence of another bug.
@@ -290,6 +316,7 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		}
 		f.Run = s.keepRun(ctx, sum)
 	}
+
 	if isNew {
 		f.Found = time.Now()
 		f.NightlyRun = n.Number
@@ -328,10 +355,14 @@ func (s *shard) keepRun(ctx context.Context, sum *harness.Summary) results.KeptR
 // rerunKnownFailures reruns the saved runs of known failures with the current code when a nightly
 // run starts. A failure whose simulated run now passes is marked as fixed.
 func (s *shard) rerunKnownFailures(ctx context.Context) error {
+	// A shard that resumes has rerun them already, and a pass in real time proves nothing.
+	if s.Latest().Runs > 0 || s.c.Wall {
+		return nil
+	}
 	var failures []*results.Failure
 	var configs []harness.Config
 	for _, f := range s.Failures {
-		if f.Fixed != "" || len(failures) == retriesMax || s.Latest().Runs > 0 || s.c.Wall {
+		if f.Fixed != "" || len(failures) == retriesMax {
 			continue
 		}
 		sum, err := harness.ReadSummary(s.path(f.Run.Dir))
@@ -362,8 +393,12 @@ func (s *shard) save(publish bool) error {
 	err := harness.ReplaceFile(s.path(results.StateFile), func(w io.Writer) error {
 		return json.NewEncoder(w).Encode(s.Shard)
 	})
-	if err != nil || !publish && time.Since(s.published) < publishInterval {
+	if err != nil {
 		return err
+	}
+
+	if !publish && time.Since(s.published) < publishInterval {
+		return nil
 	}
 	s.published = s.saved
 	if p := s.c.page(); p.Nightly != nil && len(p.Problems) == 0 {

@@ -26,17 +26,23 @@ func readCheckedHistory(dir fs.FS, name string) (run Run, ok bool) {
 	}
 	defer f.Close()
 	info, err := f.Stat()
+	if err != nil {
+		return Run{}, false
+	}
+
 	head, _ := io.ReadAll(io.LimitReader(f, headMax)) // an unreadable page has no title
 	_, title, _ := strings.Cut(string(head), "<title>")
 	title, _, _ = strings.Cut(title, "</title>")
 	// The title has the form: verdict · model · file · Ordeal.
 	parts := strings.Split(html.UnescapeString(title), " · ")
-	if err != nil || len(parts) < 4 || parts[len(parts)-1] != "Ordeal" {
+	if len(parts) < 4 || parts[len(parts)-1] != "Ordeal" {
 		return Run{}, false
 	}
-	s := &harness.Summary{}
-	s.Verdict = checker.Verdict(parts[0])
-	s.Workload = parts[1]
-	s.Reasons = []string{"history " + strings.Join(parts[2:len(parts)-1], " · ")}
+	file := strings.Join(parts[2:len(parts)-1], " · ") // its name may contain the separator
+	s := &harness.Summary{
+		Verdict:  checker.Verdict(parts[0]),
+		Workload: parts[1],
+		Reasons:  []string{"history " + file},
+	}
 	return Run{Summary: s, Path: name, At: info.ModTime(), HasReport: true, Recorded: true}, true
 }

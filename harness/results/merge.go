@@ -47,15 +47,16 @@ func FindShards(fsys fs.FS) (shards []*Shard, problems []error) {
 		if err != nil || e.Type().IsRegular() {
 			return nil // skip unreadable directories such as lost+found
 		}
-		_, notShard := fs.Stat(fsys, path.Join(name, StateFile))
-		if notShard == nil {
+		_, statErr := fs.Stat(fsys, path.Join(name, StateFile))
+		isShard := statErr == nil
+		if isShard {
 			if s, err := ReadShard(fsys, name); err != nil {
 				problems = append(problems, err)
 			} else {
 				shards = append(shards, s)
 			}
 		}
-		if e.IsDir() && (notShard == nil || strings.Count(name, "/") >= shardDepthMax) {
+		if e.IsDir() && (isShard || strings.Count(name, "/") >= shardDepthMax) {
 			return fs.SkipDir
 		}
 		return nil
@@ -86,6 +87,7 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 			r.add(s, 0)
 		}
 	}
+
 	slices.SortFunc(r.NightlyRuns, func(a, b NightlyRun) int { return a.Number - b.Number })
 	r.NightlyRuns = r.NightlyRuns[max(0, len(r.NightlyRuns)-NightlyRunsMax):]
 	for i, s := range r.Shards {
@@ -95,10 +97,15 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 			s.Status = Missing
 		}
 	}
+
 	order := []string{"new", "known", "fixed"}
 	slices.SortStableFunc(r.Failures, func(a, b *Failure) int {
-		return cmp.Or(slices.Index(order, r.Status(a))-slices.Index(order, r.Status(b)),
-			checker.CompareWorst(a.Verdict, b.Verdict), b.Count-a.Count, cmp.Compare(a.Kind, b.Kind))
+		return cmp.Or(
+			slices.Index(order, r.Status(a))-slices.Index(order, r.Status(b)),
+			checker.CompareWorst(a.Verdict, b.Verdict),
+			b.Count-a.Count,
+			cmp.Compare(a.Kind, b.Kind),
+		)
 	})
 	return r, problems
 }
@@ -111,6 +118,7 @@ func (r *Report) add(s *Shard, shift int) {
 	s.NightlyRuns = slices.Clone(s.NightlyRuns)
 	r.Tally.Merge(s.Tally)
 	maps.Copy(r.States, s.States)
+
 	for j := range s.NightlyRuns {
 		s.NightlyRuns[j].Number += shift
 		n := s.NightlyRuns[j]
@@ -125,12 +133,15 @@ func (r *Report) add(s *Shard, shift int) {
 		sum.Runs += n.Runs
 		sum.States = max(sum.States, n.States)
 		sum.Elapsed = max(sum.Elapsed, n.Elapsed)
-		sum.FirstFailure = min(cmp.Or(sum.FirstFailure, n.FirstFailure), cmp.Or(n.FirstFailure, sum.FirstFailure))
+		if n.FirstFailure != 0 && (sum.FirstFailure == 0 || n.FirstFailure < sum.FirstFailure) {
+			sum.FirstFailure = n.FirstFailure
+		}
 	}
+
 	for _, own := range s.Failures {
 		f := *own
 		f.ByNightlyRun = map[int]int{}
-		f.NightlyRun = f.NightlyRun + shift
+		f.NightlyRun += shift
 		f.Run.Dir = path.Join(s.Dir, f.Run.Dir)
 		for number, n := range own.ByNightlyRun {
 			f.ByNightlyRun[number+shift] = n
@@ -153,6 +164,7 @@ func Find(all []*Failure, v checker.Verdict, kind string) *Failure {
 
 // merge adds the same failure from another shard. The result is fixed only if both are.
 func (f *Failure) merge(o Failure) {
+	// The origin and the kept run come from a shard in which the failure is still open, if any.
 	if o.Fixed == "" && (f.Fixed != "" || o.Found.Before(f.Found)) {
 		f.Found = o.Found
 		f.NightlyRun = o.NightlyRun
@@ -186,7 +198,8 @@ func (r *Report) Elapsed() (d time.Duration) {
 func (r *Report) Status(f *Failure) string {
 	if f.Fixed != "" {
 		return "fixed"
-	} else if f.NightlyRun == r.Latest().Number {
+	}
+	if f.NightlyRun == r.Latest().Number {
 		return "new"
 	}
 	return "known"
@@ -201,10 +214,11 @@ func (r *Report) Incomplete() []*Shard {
 // nightly run had no runs. A replay that diverged makes it at best UNKNOWN, and failures beyond the
 // shards' limit of kinds make it FAIL.
 func (r *Report) Found() checker.Verdict {
-	v := checker.OK
 	if r.Others > 0 {
 		return checker.FAIL
-	} else if r.Latest().Runs == 0 {
+	}
+	v := checker.OK
+	if r.Latest().Runs == 0 {
 		v = checker.INCONCLUSIVE
 	}
 	for _, f := range r.Failures {
@@ -231,7 +245,8 @@ func (r *Report) Verdict() checker.Verdict {
 func (r *Report) JUnit(replay func(dir string) string) *driver.JUnit {
 	j := &driver.JUnit{Name: "ordeal nightly"}
 	for _, s := range r.Shards {
-		if name := fmt.Sprint("shard ", s.Index); s.Status == Finished {
+		name := fmt.Sprint("shard ", s.Index)
+		if s.Status == Finished {
 			j.Add("shards", name, s.Latest().Elapsed.Seconds(), checker.OK, "", "")
 		} else {
 			j.AddError("shards", name, s.Status)

@@ -55,7 +55,13 @@ type Page struct {
 func NewPage(fsys fs.FS, title string, replay func(dir string) string) *Page {
 	shards, unreadable := FindShards(fsys)
 	merged, problems := Merge(shards...)
-	return &Page{Title: title, Nightly: merged, Problems: append(unreadable, problems...), Replay: replay, fsys: fsys}
+	return &Page{
+		Title:    title,
+		Nightly:  merged,
+		Problems: append(unreadable, problems...),
+		Replay:   replay,
+		fsys:     fsys,
+	}
 }
 
 // Write lists the runs and renders the page. Unless it is served, the page is a single file that
@@ -66,7 +72,8 @@ func (p *Page) Write(w io.Writer) error {
 		return err
 	}
 	found := slices.DeleteFunc(slices.Clone(all), func(r Run) bool { return !r.matches(p.Query) })
-	failures := groupFailures(slices.DeleteFunc(slices.Clone(found), p.isInShard))
+	outsideShards := slices.DeleteFunc(slices.Clone(found), p.isInShard)
+	failures := groupFailures(outsideShards)
 	var filters []filter
 	for _, name := range filterNames {
 		filters = append(filters, newFilter(name, all))
@@ -127,9 +134,10 @@ func (t Trend) Last() string { return t.Bars[len(t.Bars)-1].Text }
 
 // Trends returns the charts of the page.
 func (r *Report) Trends() []Trend {
+	// trend builds one chart. of returns the value of a bar, and that value as it is displayed.
 	trend := func(name string, of func(NightlyRun) (float64, any)) Trend {
 		t := Trend{Name: name}
-		most := 1.0
+		most := 1.0 // avoids a division by zero
 		for _, n := range r.NightlyRuns {
 			value, text := of(n)
 			day := n.Begun.UTC().Format(time.DateOnly)

@@ -80,7 +80,10 @@ func readRun(dir fs.FS, name string) (Run, error) {
 	}
 	b, err := fs.ReadFile(dir, file)
 	r := Run{Summary: &harness.Summary{}, Path: name, At: info.ModTime()}
-	if err := cmp.Or(err, json.Unmarshal(b, r.Summary)); err != nil {
+	if err == nil {
+		err = json.Unmarshal(b, r.Summary)
+	}
+	if err != nil {
 		return Run{}, fmt.Errorf("read %s: %w", harness.SummaryFile, err)
 	}
 	_, err = fs.Stat(dir, path.Join(name, harness.ReportFile))
@@ -90,13 +93,15 @@ func readRun(dir fs.FS, name string) (Run, error) {
 
 // matches reports whether a run matches all filters and the search text of a query.
 func (r Run) matches(q url.Values) bool {
-	text := strings.ToLower(strings.Join(append([]string{r.Path, r.Kind, r.DetectedBy}, r.Reasons...), "\n"))
 	for _, filter := range filterNames {
 		if want := q.Get(filter); want != "" && !slices.Contains(r.values(filter), want) {
 			return false
 		}
 	}
-	return strings.Contains(text, strings.ToLower(strings.TrimSpace(q.Get("q"))))
+	searched := append([]string{r.Path, r.Kind, r.DetectedBy}, r.Reasons...)
+	text := strings.ToLower(strings.Join(searched, "\n"))
+	want := strings.ToLower(strings.TrimSpace(q.Get("q")))
+	return strings.Contains(text, want)
 }
 
 // failureGroup is a group of runs with the same verdict and kind.
@@ -169,7 +174,9 @@ type filter struct {
 func newFilter(name string, all []Run) filter {
 	f := filter{Name: name, Counts: map[string]int{}}
 	for _, r := range all {
-		for _, value := range slices.Compact(slices.Sorted(slices.Values(r.values(name)))) {
+		values := r.values(name)
+		slices.Sort(values)
+		for _, value := range slices.Compact(values) {
 			f.Counts[value]++
 		}
 	}

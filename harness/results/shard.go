@@ -198,6 +198,7 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 		return nil, fmt.Errorf("%s is corrupt or from another version of Ordeal: %w", file, err)
 	}
 	s.Dir = dir
+	// The lock is tested again, in case the shard has started since the first test.
 	if s.Status == Running && !alive && !isLocked(fsys, path.Join(dir, LockFile)) {
 		s.Status = Died
 	}
@@ -256,8 +257,10 @@ func decodeShard(text []byte) (*Shard, error) {
 // check returns an error if the state is invalid.
 func (s *Shard) check() error {
 	invalid := func(f *Failure) bool {
-		return f.ByNightlyRun == nil || f.Verdict == checker.OK || !slices.Contains(harness.Verdicts, f.Verdict) ||
-			path.Dir(f.Run.Dir) != RunsDir || !fs.ValidPath(f.Run.Dir)
+		validVerdict := f.Verdict != checker.OK && slices.Contains(harness.Verdicts, f.Verdict)
+		// The shard may later remove this directory, so it must not lead outside of RunsDir.
+		validDir := path.Dir(f.Run.Dir) == RunsDir && fs.ValidPath(f.Run.Dir)
+		return f.ByNightlyRun == nil || !validVerdict || !validDir
 	}
 	hasTally := s.Tally.Runs != nil && s.Tally.Faults != nil && s.Tally.Reached != nil
 	switch {
@@ -284,5 +287,9 @@ func isLocked(fsys fs.FS, name string) bool {
 	}
 	defer f.Close()
 	file, ok := f.(interface{ Fd() uintptr })
-	return ok && syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) == syscall.EWOULDBLOCK
+	if !ok {
+		return false // not a file of the operating system
+	}
+	err = syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
+	return err == syscall.EWOULDBLOCK
 }
