@@ -49,6 +49,7 @@ func Cached(p Program, simulated bool, status io.Writer) (string, error) {
 	if path := builtIn(dir); path != "" && p.Dir == "" {
 		return path, nil
 	}
+
 	path, err := p.Build(dir, simulated, status)
 	if err != nil {
 		return "", err
@@ -56,7 +57,8 @@ func Cached(p Program, simulated bool, status io.Writer) (string, error) {
 	if simulated {
 		removeOldBuilds(filepath.Dir(dir))
 	}
-	return path, os.WriteFile(filepath.Join(dir, pathFile), []byte(path), 0o644)
+	err = os.WriteFile(filepath.Join(dir, pathFile), []byte(path), 0o644)
+	return path, err
 }
 
 // Each change to Go or to the simulation produces new simulated builds. For each system, the most
@@ -72,8 +74,8 @@ const (
 func removeOldBuilds(system string) {
 	builds, _ := filepath.Glob(filepath.Join(system, "*"+simulatedInfix+"*")) // the pattern is valid
 	age := func(path string) time.Duration {
-		if at, err := os.Stat(path); err == nil {
-			return time.Since(at.ModTime())
+		if info, err := os.Stat(path); err == nil {
+			return time.Since(info.ModTime())
 		}
 		return 0
 	}

@@ -14,7 +14,8 @@ func TestOldBuildsAreRemoved(t *testing.T) {
 	t.Parallel()
 	system := t.TempDir()
 	build := func(name string, age time.Duration) string {
-		path, at := filepath.Join(system, name), time.Now().Add(-age)
+		path := filepath.Join(system, name)
+		at := time.Now().Add(-age)
 		require.NoError(t, os.Mkdir(path, 0o755))
 		require.NoError(t, os.Chtimes(path, at, at))
 		return path
@@ -24,7 +25,8 @@ func TestOldBuildsAreRemoved(t *testing.T) {
 	for i := range buildsKept - 1 {
 		build(fmt.Sprint("v1-simulated-", i), time.Duration(i)*time.Minute)
 	}
-	newest, old := build("v1-simulated-x", 2*day), build("v1-simulated-y", 3*day)
+	newest := build("v1-simulated-x", 2*day)
+	old := build("v1-simulated-y", 3*day)
 	removeOldBuilds(system)
 	require.NoDirExists(t, old)
 	require.DirExists(t, newest)

@@ -78,6 +78,7 @@ func (p Program) atRevision() (Program, error) {
 		return p, fmt.Errorf("look up %s in the repository of %s (want a commit, a tag or a branch, or a path that "+
 			"starts with . or /): %w", p.Version, p.Dir, err)
 	}
+
 	root, rootErr := git(p.Dir, nil, "rev-parse", "--show-toplevel")
 	within, withinErr := git(p.Dir, nil, "rev-parse", "--show-prefix")
 	sources, cacheErr := toolchain.CacheDir("sources")
@@ -104,6 +105,7 @@ func exportCommit(repository, commit, tree string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(work) }() // leftovers in the cache are harmless
+
 	files := filepath.Join(work, "files")
 	// A separate index leaves the user's staged changes alone.
 	index := []string{"GIT_INDEX_FILE=" + filepath.Join(work, "index")}

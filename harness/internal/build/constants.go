@@ -62,6 +62,7 @@ func adjustConstants(text []byte, pkg string, constants []Constant) []byte {
 	if err != nil {
 		return nil // the compiler reports it
 	}
+
 	insertions := map[token.Pos]string{}
 	for node := range ast.Preorder(file) {
 		decl, ok := node.(*ast.GenDecl)
@@ -85,6 +86,7 @@ func adjustConstants(text []byte, pkg string, constants []Constant) []byte {
 	if len(insertions) == 0 {
 		return nil
 	}
+
 	text = slices.Clone(text)
 	// Insert from the end, so that the earlier positions stay valid.
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(insertions))) {

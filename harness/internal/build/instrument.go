@@ -65,8 +65,10 @@ func instrument(o toolchain.Options, constants []Constant) (names []string, file
 			if len(found) == 0 && adjusted == nil {
 				continue
 			}
+
 			dir := p.Dir
-			if m := p.Module; p.Downloaded() {
+			if p.Downloaded() {
+				m := p.Module
 				link, err := linkModule(m)
 				if err != nil {
 					return nil, nil, err
@@ -80,6 +82,7 @@ func instrument(o toolchain.Options, constants []Constant) (names []string, file
 				dir = link + strings.TrimPrefix(dir, m.Dir)
 				replaces = append(replaces, fmt.Sprintf("\nreplace %s %s => %q\n", m.Path, m.Version, link))
 			}
+
 			if len(found) > 0 {
 				hook := strings.Replace(hookSource, "\npackage hook", "\npackage "+p.Name, 1)
 				files[filepath.Join(dir, "ordeal_hook.go")] = []byte(hook)
@@ -124,11 +127,15 @@ func insertHooks(path string) (text []byte, names []string, err error) {
 	}
 	// Insert from the end, so that the earlier offsets stay valid.
 	for _, m := range slices.Backward(failpointPattern.FindAllSubmatchIndex(text, -1)) {
-		if comment := m[2]; isComment[comment] {
-			name := string(text[m[4]:m[5]])
-			names = append(names, name)
-			text = slices.Insert(text, comment, fmt.Appendf(nil, "ordealFailpoint(%q) ", name)...)
+		// m has a start and an end offset for the match, for the comment, and for the name.
+		commentStart := m[2]
+		if !isComment[commentStart] {
+			continue
 		}
+		name := string(text[m[4]:m[5]])
+		names = append(names, name)
+		call := fmt.Appendf(nil, "ordealFailpoint(%q) ", name)
+		text = slices.Insert(text, commentStart, call...)
 	}
 	return text, names, nil
 }
@@ -156,10 +163,14 @@ func addDirectives(o toolchain.Options, files map[string][]byte, directives stri
 	if err := goCommand(o, &env, "env", "-json", "GOWORK", "GOMOD"); err != nil {
 		return err
 	}
+	file := env.GOMOD
 	if filepath.IsAbs(env.GOWORK) { // otherwise it is "" or "off"
-		env.GOMOD = env.GOWORK
+		file = env.GOWORK
 	}
-	text, err := os.ReadFile(env.GOMOD)
-	files[env.GOMOD] = append(text, directives...)
-	return err
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	files[file] = append(text, directives...)
+	return nil
 }

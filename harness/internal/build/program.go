@@ -64,13 +64,16 @@ func (p Program) Build(dir string, simulated bool, status io.Writer) (string, er
 	if p.Cgo {
 		cgo = "CGO_ENABLED=1"
 	}
+	tags := append([]string{assertionsTag}, p.Tags...)
 	o := toolchain.Options{
 		Dir:     p.Dir,
 		Package: p.Package,
 		Out:     filepath.Join(dir, p.Name),
 		Env:     []string{cgo, "GOOS=", "GOARCH="}, // for this machine, even if the user cross-compiles
+		Flags:   []string{"-tags=" + strings.Join(tags, ",")},
 	}
-	o.Flags = []string{"-tags=" + strings.Join(append([]string{assertionsTag}, p.Tags...), ",")}
+
+	// Only the source in a directory can change between two builds.
 	build := func() error { return p.build(o, simulated, status) }
 	if p.Dir == "" {
 		return o.Out, build()
@@ -102,6 +105,7 @@ func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) er
 			return fmt.Errorf("fetch %s (check that the version exists): %w", p.title(), err)
 		}
 	}
+
 	fmt.Fprintf(status, "%s: compiling%s\n", p.title(), note)
 	failpoints, err := compile(o, simulated, p.Constants)
 	if err != nil && len(p.Constants) > 0 {
@@ -115,9 +119,11 @@ func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) er
 	if err != nil {
 		return fmt.Errorf("build %s: %w", p.title(), err)
 	}
-	// The list comes first, so that whoever sees the executable also sees its failpoints.
-	err = os.WriteFile(installed+failpointsSuffix, []byte(strings.Join(failpoints, "\n")), 0o644)
-	return errors.Join(err, os.Rename(o.Out, installed))
+
+	// The list comes first, so that a process that sees the executable also sees its failpoints.
+	listErr := os.WriteFile(installed+failpointsSuffix, []byte(strings.Join(failpoints, "\n")), 0o644)
+	renameErr := os.Rename(o.Out, installed)
+	return errors.Join(listErr, renameErr)
 }
 
 // compile compiles a program with its failpoints, and returns their names.
@@ -126,7 +132,8 @@ func compile(o toolchain.Options, simulated bool, constants []Constant) (failpoi
 	if err != nil {
 		return nil, err
 	}
-	if dir := filepath.Dir(o.Out); len(files) > 0 {
+	if len(files) > 0 {
+		dir := filepath.Dir(o.Out)
 		if err := toolchain.WriteOverlay(dir, dir, "", files); err != nil {
 			return nil, err
 		}
@@ -152,7 +159,8 @@ func goCommand(o toolchain.Options, result any, args ...string) error {
 	out, err := cmd.Output()
 	if err != nil {
 		lines := strings.Split(cmp.Or(strings.TrimSpace(stderr.String()), err.Error()), "\n")
-		return errors.New("go " + args[0] + ": " + strings.Join(lines[max(0, len(lines)-linesShown):], "\n"))
+		tail := lines[max(0, len(lines)-linesShown):]
+		return fmt.Errorf("go %s: %s", args[0], strings.Join(tail, "\n"))
 	}
 	if result == nil {
 		return nil

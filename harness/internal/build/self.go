@@ -32,16 +32,19 @@ func Self(status io.Writer) (string, error) {
 	// Each checkout of the source gets its own executable.
 	path := filepath.Join(programs, fmt.Sprintf("%s-%x", filepath.Base(dir), xxhash.Sum64String(dir)))
 	o := toolchain.Options{Dir: dir, Package: ".", Out: path}
-	return path, toolchain.IfChanged(o, id, func() error {
+	err = toolchain.IfChanged(o, id, func() error {
 		fmt.Fprintln(status, "building this program for simulated time")
 		return toolchain.Build(context.Background(), o)
 	})
+	return path, err
 }
 
 // mainDir returns the source directory of this program's package main.
 func mainDir() (string, error) {
-	callers := make([]uintptr, 100)
-	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
+	const depthMax = 100
+	callers := make([]uintptr, depthMax)
+	n := runtime.Callers(0, callers)
+	frames := runtime.CallersFrames(callers[:n])
 	for {
 		frame, more := frames.Next()
 		if frame.Function == "main.main" || frame.Function == "main.TestMain" {

@@ -61,9 +61,13 @@ func (p Program) download(o toolchain.Options) error {
 	if err := goCommand(o, nil, "get", o.Package+"@"+p.Version); err != nil {
 		return err
 	}
+
 	var sdk toolchain.Module
-	if goCommand(o, &sdk, "list", "-m", "-json", assertionsModule) != nil || !oldAssertions.MatchString(sdk.Version) {
-		return nil // the command fails if the program does not use the SDK
+	if err := goCommand(o, &sdk, "list", "-m", "-json", assertionsModule); err != nil {
+		return nil // the program does not use the SDK
+	}
+	if !oldAssertions.MatchString(sdk.Version) {
+		return nil
 	}
 	return goCommand(o, nil, "get", assertionsModule+"@"+assertionsVersion)
 }
@@ -105,7 +109,10 @@ func (p Program) pinSiblings(o toolchain.Options, commit string) error {
 
 // VersionName shortens a commit's hash or a path for messages.
 func VersionName(version string) string {
-	const hashLength, shown = 40, 12
+	const (
+		hashLength = 40 // of a complete Git hash
+		shown      = 12 // as in a pseudo-version
+	)
 	if IsPath(version) {
 		return ".../" + filepath.Base(version)
 	}

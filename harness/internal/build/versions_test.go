@@ -12,8 +12,16 @@ func TestIsRelease(t *testing.T) {
 	t.Parallel()
 	const toyCommit = "0123456789ab"
 	const toyVersion = "v0.0.0-20240102030405-" + toyCommit
-	for version, want := range map[string]bool{"v3.5.7": true, "v3.6.0-alpha.0": true, "": false, "main": false, "v3.5": false,
-		toyCommit: false, toyVersion: false, "v3.6.0-alpha.0.0.20240102030405-" + toyCommit: false} {
+	for version, want := range map[string]bool{
+		"v3.5.7":         true,
+		"v3.6.0-alpha.0": true,
+		"":               false,
+		"main":           false,
+		"v3.5":           false,
+		toyCommit:        false,
+		toyVersion:       false,
+		"v3.6.0-alpha.0.0.20240102030405-" + toyCommit: false,
+	} {
 		require.Equal(t, want, IsRelease(version), version)
 	}
 }

@@ -51,36 +51,38 @@ func Start(c *exec.Cmd, execs int) (*Wall, error) {
 	if err := startTraced(c, execs); err != nil {
 		return nil, err
 	}
-	k := &Wall{untraced: make(chan struct{})}
+	w := &Wall{untraced: make(chan struct{})}
 	pid := c.Process.Pid
 	if isShell(pid) {
-		return k, k.followShell(pid)
+		return w, w.followShell(pid)
 	}
-	close(k.untraced)
-	why := k.install(pid)
+	close(w.untraced)
+	installErr := w.install(pid)
 	if err := syscall.PtraceDetach(pid); err != nil {
 		return nil, fmt.Errorf("detach from process: %w", err)
 	}
-	if why != nil {
-		return nil, clockUnsupportedError(why)
+	if installErr != nil {
+		return nil, clockUnsupportedError(installErr)
 	}
-	return k, nil
+	return w, nil
 }
 
 // install installs the clock in a traced process that has not executed any instruction of its
 // program yet.
-func (c *Wall) install(pid int) (err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (w *Wall) install(pid int) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	memory, err := os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	if c.at, err = installClockCode(pid, memory); err != nil {
-		return errors.Join(err, memory.Close())
+	w.at, err = installClockCode(pid, memory)
+	if err != nil {
+		closeErr := memory.Close()
+		return errors.Join(err, closeErr)
 	}
-	c.memFile = memory
-	return c.write(c.memFile)
+	w.memFile = memory
+	return w.write(w.memFile)
 }
 
 // clockUnsupportedError returns the error for a process that is running without an adjustable
@@ -100,8 +102,11 @@ func startTraced(c *exec.Cmd, execs int) error {
 	if _, err := awaitStop(pid); err != nil || execs == 0 {
 		return err
 	}
-	err := errors.Join(syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXEC), syscall.PtraceCont(pid, 0))
-	if err != nil {
+
+	// The process has stopped in the first wrapper. Let it run to the last exec.
+	optionsErr := syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXEC)
+	continueErr := syscall.PtraceCont(pid, 0)
+	if err := errors.Join(optionsErr, continueErr); err != nil {
 		return fmt.Errorf("trace process: %w", err)
 	}
 	return awaitExec(pid, func() bool {
@@ -109,6 +114,13 @@ func startTraced(c *exec.Cmd, execs int) error {
 		return execs == 0
 	})
 }
+
+// The codes with which waitid reports that a process has ended. Package unix lacks them.
+const (
+	cldExited = 1
+	cldKilled = 2
+	cldDumped = 3
+)
 
 // awaitStop waits until the process stops. If the process exits, it is left for c.Wait to reap.
 func awaitStop(pid int) (syscall.WaitStatus, error) {
@@ -123,16 +135,18 @@ func awaitStop(pid int) (syscall.WaitStatus, error) {
 		if err != nil {
 			return 0, fmt.Errorf("wait for process: %w", err)
 		}
-		const exited, killed, dumped = 1, 2, 3 // CLD_EXITED and so on
-		if info.Code == exited || info.Code == killed || info.Code == dumped {
+		if info.Code == cldExited || info.Code == cldKilled || info.Code == cldDumped {
 			return 0, errors.New("process exited before exec")
 		}
-		if _, err = syscall.Wait4(pid, &status, syscall.WALL, nil); err != syscall.EINTR {
-			if err == nil && !status.Stopped() {
-				err = errors.New("process was killed before exec")
-			}
-			return status, err
+
+		_, err = syscall.Wait4(pid, &status, syscall.WALL, nil)
+		if err == syscall.EINTR {
+			continue
 		}
+		if err == nil && !status.Stopped() {
+			err = errors.New("process was killed before exec")
+		}
+		return status, err
 	}
 }
 
@@ -140,20 +154,20 @@ func awaitStop(pid int) (syscall.WaitStatus, error) {
 // also updates the clock's copies in any relatives that were forked from the process. It returns
 // nemesis.ErrClockUnreachable if the process currently has no such clock, because it is a shell or
 // has executed another program.
-func (c *Wall) Set(ahead time.Duration, relatives ...int) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (w *Wall) Set(ahead time.Duration, relatives ...int) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if time.Now().Add(ahead).UnixNano() < 0 {
 		return fmt.Errorf("the clock would be before 1970: %v", ahead)
 	}
-	c.offset = ahead
-	if c.memFile == nil {
+	w.offset = ahead
+	if w.memFile == nil {
 		return nemesis.ErrClockUnreachable
 	}
-	err := c.write(c.memFile)
+	err := w.write(w.memFile)
 	for _, pid := range relatives {
 		if memory, err := os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0); err == nil {
-			_ = c.write(memory) // the process may have executed another program or exited
+			_ = w.write(memory) // the process may have executed another program or exited
 			memory.Close()
 		}
 	}
@@ -161,20 +175,23 @@ func (c *Wall) Set(ahead time.Duration, relatives ...int) error {
 }
 
 // write stores the offset in a process's memory, if clockCode is installed there.
-func (c *Wall) write(memory *os.File) error {
+func (w *Wall) write(memory *os.File) error {
+	// The header varies, so only the instructions after it identify the code.
 	found := make([]byte, len(clockCode))
 	header := binary.Size(clockHeader{})
-	if _, err := memory.ReadAt(found, c.at); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
+	if _, err := memory.ReadAt(found, w.at); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
 		return nemesis.ErrClockUnreachable
 	}
+
 	// The process may read concurrently, so write the inactive slot first and then switch to it.
-	use := settingSize - int64(found[activeSlotOffset])
+	inactive := settingSize - int64(found[activeSlotOffset])
 	writes := []struct{ at, value int64 }{
-		{at: settingsOffset + use, value: int64(c.offset)},
-		{at: activeSlotOffset, value: use},
+		{at: settingsOffset + inactive, value: int64(w.offset)},
+		{at: activeSlotOffset, value: inactive},
 	}
-	for _, w := range writes {
-		if _, err := memory.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(w.value)), c.at+w.at); err != nil {
+	for _, word := range writes {
+		b := binary.LittleEndian.AppendUint64(nil, uint64(word.value))
+		if _, err := memory.WriteAt(b, w.at+word.at); err != nil {
 			return fmt.Errorf("%w: %w", nemesis.ErrClockUnreachable, err) // the process has just exited
 		}
 	}
@@ -183,7 +200,7 @@ func (c *Wall) write(memory *os.File) error {
 
 // AwaitUntraced waits until tracing has ended. Call it before Wait, which would treat a ptrace stop
 // as an exit.
-func (c *Wall) AwaitUntraced() { <-c.untraced }
+func (w *Wall) AwaitUntraced() { <-w.untraced }
 
 // Close releases the process's memory file and leaves its clock unchanged.
-func (c *Wall) Close() error { return c.memFile.Close() }
+func (w *Wall) Close() error { return w.memFile.Close() }

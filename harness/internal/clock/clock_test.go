@@ -109,7 +109,8 @@ func TestWallClockMoves(t *testing.T) {
 // the meantime.
 func TestClockThroughShell(t *testing.T) {
 	t.Parallel()
-	c := exec.Command("sh", "-c", `trap 'echo trapped' USR1; kill -USR1 $$; read go; env true; exec sh -c 'exec "$0"' "$0"`, testExecutable(t))
+	c := exec.Command("sh", "-c",
+		`trap 'echo trapped' USR1; kill -USR1 $$; read go; env true; exec sh -c 'exec "$0"' "$0"`, testExecutable(t))
 	c.Env = append(os.Environ(), clockVariable+"=1")
 	a, k := startClockProcess(t, c, 0)
 	require.True(t, a.lines.Scan())
@@ -184,7 +185,8 @@ func TestClockOfMissingProgram(t *testing.T) {
 	require.Error(t, err)
 	require.NotErrorIs(t, err, errors.ErrUnsupported)
 	c := exec.Command("true")
-	if _, err = Start(c, 1); errors.Is(err, syscall.EPERM) {
+	_, err = Start(c, 1)
+	if errors.Is(err, syscall.EPERM) {
 		t.Skip("tracing is not permitted")
 	}
 	require.Error(t, err, "the program never calls exec")
@@ -201,7 +203,8 @@ func TestClockBinaryMatchesSource(t *testing.T) {
 			t.Skip(err)
 		}
 	}
-	object, binary := filepath.Join(t.TempDir(), "clock.o"), filepath.Join(t.TempDir(), "clock.bin")
+	object := filepath.Join(t.TempDir(), "clock.o")
+	binary := filepath.Join(t.TempDir(), "clock.bin")
 	out, err := exec.Command("as", "-o", object, "clock.asm").CombinedOutput()
 	require.NoError(t, err, string(out))
 	out, err = exec.Command("objcopy", "-O", "binary", "-j", ".text", object, binary).CombinedOutput()

@@ -26,27 +26,39 @@ func isShell(pid int) bool {
 // followShell installs the clock when a shell execs its server, since each exec maps a new vDSO.
 // That may take long or never happen, so the calling thread hands the tracing over to another
 // thread. SIGSTOP holds the shell during the handover.
-func (c *Wall) followShell(pid int) error {
-	if err := errors.Join(syscall.Kill(pid, syscall.SIGSTOP), syscall.PtraceDetach(pid)); err != nil {
+func (w *Wall) followShell(pid int) error {
+	stopErr := syscall.Kill(pid, syscall.SIGSTOP)
+	detachErr := syscall.PtraceDetach(pid)
+	if err := errors.Join(stopErr, detachErr); err != nil {
 		return fmt.Errorf("stop shell: %w", err)
 	}
+
 	seized := make(chan error)
 	go func() {
-		defer close(c.untraced)
+		defer close(w.untraced)
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := ptrace(unix.PTRACE_SEIZE, pid, unix.PTRACE_O_TRACEEXEC)
 		seized <- err
-		if err == nil && awaitExec(pid, func() bool { return !isShell(pid) }) == nil {
-			_ = c.install(pid)            // on failure, jumps report no effect
-			_ = syscall.PtraceDetach(pid) // fails if the process was killed
+		if err != nil {
+			return
 		}
+		if err := awaitExec(pid, func() bool { return !isShell(pid) }); err != nil {
+			return // the shell has exited
+		}
+		_ = w.install(pid)            // on failure, jumps report no effect
+		_ = syscall.PtraceDetach(pid) // fails if the process was killed
 	}()
-	why := <-seized
-	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil || why == nil {
+
+	// The shell continues even if it cannot be traced.
+	seizeErr := <-seized
+	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
 		return err
 	}
-	return clockUnsupportedError(why)
+	if seizeErr != nil {
+		return clockUnsupportedError(seizeErr)
+	}
+	return nil
 }
 
 // awaitExec lets a traced process run until an exec after which final returns true. It returns an
@@ -59,7 +71,8 @@ func awaitExec(pid int, final func() bool) error {
 		}
 		request := unix.PTRACE_CONT
 		signal := 0
-		switch event := int(status >> 16); {
+		event := int(status >> 16) // a PTRACE_EVENT constant, or 0 for a signal; see ptrace(2)
+		switch {
 		case event == unix.PTRACE_EVENT_EXEC && final():
 			return nil
 		case event == unix.PTRACE_EVENT_STOP && status.StopSignal() != syscall.SIGTRAP:

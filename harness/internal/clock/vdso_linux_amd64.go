@@ -35,11 +35,17 @@ type clockHeader struct {
 }
 
 // Positions and sizes in clockHeader, in bytes.
-
 const (
 	activeSlotOffset = 0
 	settingsOffset   = 8
 	settingSize      = 8
+)
+
+const (
+	// codeAlignment is the alignment of clockCode in the vDSO, in bytes.
+	codeAlignment = 16
+	// symbolValueOffset is the position of the value in an entry of an ELF symbol table.
+	symbolValueOffset = 8
 )
 
 // installClockCode installs clockCode in the vDSO of a process that has not executed any
@@ -53,9 +59,8 @@ func installClockCode(pid int, memory *os.File) (at int64, err error) {
 	if _, err := memory.ReadAt(image, from); err != nil {
 		return 0, err
 	}
-	// The vDSO is padded with zeros to whole pages. The code goes at their end, aligned to 16
-	// bytes.
-	codeOffset := int64(len(image)-len(clockCode)) &^ 15
+	// The vDSO is padded with zeros to whole pages. The code goes at their end.
+	codeOffset := int64(len(image)-len(clockCode)) &^ (codeAlignment - 1)
 	if codeOffset < 0 || len(bytes.Trim(image[codeOffset:], "\x00")) > 0 {
 		return 0, errors.New("no free space in this kernel's vDSO")
 	}
@@ -94,6 +99,7 @@ func patchVDSO(image []byte, base, codeOffset int64) error {
 	if _, err := binary.Decode(clockCode, binary.LittleEndian, &h); err != nil {
 		panic("clock.bin is too short: " + err.Error())
 	}
+
 	for i, s := range symbols {
 		var to uint64
 		switch strings.TrimPrefix(s.Name, "__vdso_") {
@@ -107,13 +113,15 @@ func patchVDSO(image []byte, base, codeOffset int64) error {
 		default:
 			continue
 		}
-		// DynamicSymbols omits the null symbol. The value is at offset 8 of a symbol.
-		at := int64(table.Offset) + int64(i+1)*elf.Sym64Size + 8
+		// DynamicSymbols omits the null symbol.
+		at := int64(table.Offset) + int64(i+1)*elf.Sym64Size + symbolValueOffset
 		binary.LittleEndian.PutUint64(image[at:], uint64(codeOffset)+to)
 	}
 	if h.Kernel == 0 {
 		return errors.New("this kernel's vDSO has no clock_gettime")
 	}
+
+	// Install the code, and then overwrite its header with the completed one.
 	copy(image[codeOffset:], clockCode)
 	_, err = binary.Encode(image[codeOffset:], binary.LittleEndian, &h)
 	return err

@@ -25,26 +25,32 @@ func legacyRules(base uint32) []rule {
 // The handlers then need to know only the calls that all architectures have. Only the supervisor's
 // copy changes; if the call continues, the kernel executes the original.
 func (c *call) modernize() {
-	const here = unix.AT_FDCWD & (1<<64 - 1)
 	a := c.args
 	switch c.nr {
 	case unix.SYS_OPEN:
-		c.nr, c.args = unix.SYS_OPENAT, [6]uint64{here, a[0], a[1], a[2]}
+		c.replace(unix.SYS_OPENAT, currentDir, a[0], a[1], a[2])
 	case unix.SYS_CREAT:
-		c.nr, c.args = unix.SYS_OPENAT, [6]uint64{here, a[0], unix.O_CREAT | unix.O_WRONLY | unix.O_TRUNC, a[1]}
+		c.replace(unix.SYS_OPENAT, currentDir, a[0], unix.O_CREAT|unix.O_WRONLY|unix.O_TRUNC, a[1])
 	case unix.SYS_RENAME:
-		c.nr, c.args = unix.SYS_RENAMEAT2, [6]uint64{here, a[0], here, a[1]}
+		c.replace(unix.SYS_RENAMEAT2, currentDir, a[0], currentDir, a[1])
 	case unix.SYS_UNLINK:
-		c.nr, c.args = unix.SYS_UNLINKAT, [6]uint64{here, a[0]}
+		c.replace(unix.SYS_UNLINKAT, currentDir, a[0])
 	case unix.SYS_MKDIR:
-		c.nr, c.args = unix.SYS_MKDIRAT, [6]uint64{here, a[0], a[1]}
+		c.replace(unix.SYS_MKDIRAT, currentDir, a[0], a[1])
 	case unix.SYS_RMDIR:
-		c.nr, c.args = unix.SYS_UNLINKAT, [6]uint64{here, a[0], unix.AT_REMOVEDIR}
+		c.replace(unix.SYS_UNLINKAT, currentDir, a[0], unix.AT_REMOVEDIR)
 	case unix.SYS_LINK:
-		c.nr, c.args = unix.SYS_LINKAT, [6]uint64{here, a[0], here, a[1]}
+		c.replace(unix.SYS_LINKAT, currentDir, a[0], currentDir, a[1])
 	case unix.SYS_SYMLINK:
-		c.nr, c.args = unix.SYS_SYMLINKAT, [6]uint64{a[0], here, a[1]}
+		c.replace(unix.SYS_SYMLINKAT, a[0], currentDir, a[1])
 	case unix.SYS_DUP2:
 		c.nr = unix.SYS_DUP3
 	}
+}
+
+// replace changes the number and the arguments of a call. Arguments that are not given become 0.
+func (c *call) replace(nr int32, args ...uint64) {
+	c.nr = nr
+	c.args = [6]uint64{}
+	copy(c.args[:], args)
 }

@@ -6,8 +6,10 @@ import "golang.org/x/sys/unix"
 
 // extent is the byte range that a call is about to write.
 type extent struct {
-	// at and end are offsets in the file. end is exclusive.
-	at, end int64
+	// at is the offset of the first byte in the file.
+	at int64
+	// end is the offset after the last byte.
+	end int64
 	// durable is set if the call returns only after the data is on disk.
 	durable bool
 }
@@ -29,6 +31,8 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		d.affectedCalls++
 		return emulated(unix.EIO)
 	}
+
+	// f is nil for a memory-mapped file, whose changes are never undone.
 	f, err := d.undo.track(&st, fdFile(c.tid, fd))
 	if err != nil {
 		d.addNote("cannot save previous file contents: " + err.Error())
@@ -43,6 +47,7 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 	case unix.SYS_FALLOCATE:
 		return d.allocate(f, &st, uint32(c.args[1]), int64(c.args[2]), int64(c.args[3]))
 	}
+
 	e, ok := s.writeExtent(c, fd, &st)
 	switch {
 	case !ok:
@@ -83,29 +88,35 @@ func (s *supervisor) writeExtent(c *call, fd uint32, st *unix.Stat_t) (e extent,
 	if err != nil {
 		return e, false
 	}
+
 	length := int64(c.args[2])
-	var special uint64 // the RWF flags of pwritev2
+	var callFlags uint64 // the RWF flags of pwritev2
 	switch c.nr {
 	case unix.SYS_PWRITE64:
 		e.at = int64(c.args[3])
 	case unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2:
-		if length, ok = readLength(c.tid, c.args[1], c.args[2]); !ok {
+		length, ok = readLength(c.tid, c.args[1], c.args[2])
+		if !ok {
 			return e, false
 		}
+		// With an offset of -1, pwritev2 writes at the descriptor's offset.
 		if c.nr != unix.SYS_WRITEV && int64(c.args[3]) >= 0 {
 			e.at = int64(c.args[3])
 		}
 		if c.nr == unix.SYS_PWRITEV2 {
-			special = c.args[5]
+			callFlags = c.args[5]
 		}
 	}
-	if flags&unix.O_APPEND != 0 || special&unix.RWF_APPEND != 0 {
+	if flags&unix.O_APPEND != 0 || callFlags&unix.RWF_APPEND != 0 {
 		e.at = st.Size
 	}
 	e.end = e.at + length
-	e.durable = flags&(unix.O_SYNC|unix.O_DSYNC) != 0 || special&(unix.RWF_SYNC|unix.RWF_DSYNC) != 0
+	e.durable = flags&(unix.O_SYNC|unix.O_DSYNC) != 0 || callFlags&(unix.RWF_SYNC|unix.RWF_DSYNC) != 0
 	return e, e.at >= 0 && length >= 0
 }
+
+// statBlockSize is the unit of Stat_t.Blocks in bytes, regardless of the file system.
+const statBlockSize = 512
 
 // needsSpace reports whether a write must allocate new blocks.
 func needsSpace(st *unix.Stat_t, f *file, e extent) bool {
@@ -113,7 +124,7 @@ func needsSpace(st *unix.Stat_t, f *file, e extent) bool {
 		return true
 	}
 	// Within its size, only a sparse file needs new blocks, where the write reaches a hole.
-	if st.Blocks*512 >= st.Size || f == nil {
+	if st.Blocks*statBlockSize >= st.Size || f == nil {
 		return false
 	}
 	hole, err := unix.Seek(int(f.f.Fd()), e.at, unix.SEEK_HOLE)
@@ -130,9 +141,12 @@ func (d *Disk) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64)
 	if f == nil || at < 0 || length <= 0 {
 		return passThrough
 	}
+
+	// Save the content that the call is about to destroy.
 	var err error
-	switch kind := mode &^ unix.FALLOC_FL_KEEP_SIZE; {
-	case kind == 0:
+	kind := mode &^ unix.FALLOC_FL_KEEP_SIZE
+	switch {
+	case kind == 0: // a plain allocation changes no content
 	case !f.canSave(0, st.Size):
 		d.undo.markAllDurable()
 		return passThrough
@@ -144,6 +158,7 @@ func (d *Disk) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64)
 	if err != nil {
 		return emulated(err)
 	}
+
 	if err := unix.Fallocate(int(f.f.Fd()), mode, at, length); err != nil {
 		return emulated(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"syscall"
 	"unsafe"
@@ -30,6 +31,10 @@ const (
 	dataFrom = 16384
 	// dataMax is the maximum number of descriptors for data files.
 	dataMax = 4096
+	// messageMax is the size, in bytes, at which a message from the child is truncated.
+	messageMax = 1024
+	// exitCannotExecute is the child's exit code after an error, as in a shell.
+	exitCannotExecute = 127
 )
 
 // fdRange is the range [from, to) of descriptors.
@@ -48,8 +53,9 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 	}
 	theirs := os.NewFile(uintptr(pair[1]), "disk")
 	// The socket follows the descriptors that the program expects, and is closed on exec.
-	c.ExtraFiles = append(c.ExtraFiles[:len(c.ExtraFiles):len(c.ExtraFiles)], theirs)
-	c.Args = append([]string{childName, strconv.Itoa(2 + len(c.ExtraFiles)), c.Path}, c.Args...)
+	socketFD := firstNonStdFD + len(c.ExtraFiles)
+	c.ExtraFiles = append(slices.Clip(c.ExtraFiles), theirs)
+	c.Args = append([]string{childName, strconv.Itoa(socketFD), c.Path}, c.Args...)
 	c.Path = "/proc/self/exe"
 	return func() error {
 		theirs.Close()
@@ -67,9 +73,9 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 // A message with a descriptor holds the two bounds of the range. A message without one is the text
 // of an error.
 func receiveListener(socket int) (l listener, data fdRange, err error) {
-	text := make([]byte, 1024)
+	text := make([]byte, messageMax)
 	rights := make([]byte, unix.CmsgSpace(4)) // for one descriptor
-	n, k, _, _, err := unix.Recvmsg(socket, text, rights, unix.MSG_CMSG_CLOEXEC)
+	n, rightsLen, _, _, err := unix.Recvmsg(socket, text, rights, unix.MSG_CMSG_CLOEXEC)
 	if err != nil {
 		return 0, fdRange{}, fmt.Errorf("receive seccomp listener: %w", err)
 	}
@@ -77,11 +83,12 @@ func receiveListener(socket int) (l listener, data fdRange, err error) {
 		return 0, fdRange{}, errors.New(
 			"process exited before its disk was set up: the parent program must call disk.Child first")
 	}
-	if k == 0 {
+	if rightsLen == 0 {
 		return 0, fdRange{}, errors.New(string(text[:n]))
 	}
-	data = fdRange{binary.LittleEndian.Uint32(text), binary.LittleEndian.Uint32(text[4:])}
-	messages, err := unix.ParseSocketControlMessage(rights[:k])
+
+	data = fdRange{from: binary.LittleEndian.Uint32(text), to: binary.LittleEndian.Uint32(text[4:])}
+	messages, err := unix.ParseSocketControlMessage(rights[:rightsLen])
 	if err != nil {
 		return 0, fdRange{}, err
 	}
@@ -89,8 +96,10 @@ func receiveListener(socket int) (l listener, data fdRange, err error) {
 	if err != nil {
 		return 0, fdRange{}, err
 	}
+
 	// The socket is closed on a successful exec. Before that, the child may send an error.
-	if n, _, err = unix.Recvfrom(socket, text, 0); err != nil || n > 0 {
+	n, _, err = unix.Recvfrom(socket, text, 0)
+	if err != nil || n > 0 {
 		unix.Close(fds[0])
 		return 0, fdRange{}, errors.Join(err, errors.New(string(text[:n])))
 	}
@@ -110,6 +119,7 @@ func Child() {
 	if len(os.Args) < 4 || os.Args[0] != childName {
 		return
 	}
+	// The arguments are the socket, the path of the program, and the program's own argv.
 	socket, err := strconv.Atoi(os.Args[1])
 	if err != nil {
 		panic("disk: child was not started by Wrap")
@@ -117,10 +127,12 @@ func Child() {
 	unix.CloseOnExec(socket)
 	err = install(socket)
 	if err == nil {
-		err = fmt.Errorf("start %s: %w", os.Args[2], syscall.Exec(os.Args[2], os.Args[3:], os.Environ()))
+		path := os.Args[2]
+		execErr := syscall.Exec(path, os.Args[3:], os.Environ()) // returns only if it fails
+		err = fmt.Errorf("start %s: %w", path, execErr)
 	}
 	unix.Write(socket, []byte(err.Error()))
-	unix.Exit(127)
+	unix.Exit(exitCannotExecute)
 }
 
 // install installs the filter on this thread, from which the program inherits it, and sends the
@@ -133,22 +145,24 @@ func install(socket int) error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("set no_new_privs: %w", err)
 	}
+
 	code := filter(data.from)
 	program := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
-	var l uintptr
-	for _, flags := range []uintptr{unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV, 0} { // since Linux 5.19
-		var e unix.Errno
-		l, _, e = unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER,
+	// The first flag needs Linux 5.19. An older kernel rejects it with EINVAL.
+	for _, flags := range []uintptr{unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV, 0} {
+		l, _, errno := unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER,
 			flags|unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, uintptr(unsafe.Pointer(&program)))
-		switch e {
+		switch errno {
 		case 0:
-			text := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, data.from), data.to)
+			text := binary.LittleEndian.AppendUint32(nil, data.from)
+			text = binary.LittleEndian.AppendUint32(text, data.to)
 			return unix.Sendmsg(socket, text, unix.UnixRights(int(l)), nil, 0)
 		case unix.EINVAL:
+			continue
 		case unix.EBUSY:
 			return errors.New("install seccomp filter: the process already has a seccomp listener")
 		default:
-			return fmt.Errorf("install seccomp filter: %w", e)
+			return fmt.Errorf("install seccomp filter: %w", errno)
 		}
 	}
 	return errors.New("install seccomp filter: requires Linux 5.9 or later")

@@ -3,7 +3,6 @@
 package disk
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -82,6 +81,7 @@ func (s *supervisor) statDataFile(tid, fd uint32) (st unix.Stat_t, ok bool) {
 	if kind := st.Mode & unix.S_IFMT; kind != unix.S_IFREG && kind != unix.S_IFDIR {
 		return st, false
 	}
+	// A file that is already known needs no lookup of its path.
 	id := inodeOf(&st)
 	if s.d.undo.files[id] != nil || s.fds.copies[fd].id == id {
 		return st, true
@@ -98,8 +98,10 @@ func (s *supervisor) handleSync(tid, fd uint32) verdict {
 		return passThrough
 	}
 	if s.d.trap != nil && !s.d.poweredOff {
-		if path, err := os.Readlink(fdFile(tid, fd)); err == nil && s.d.fireTrap(false, path) {
-			return verdict{kind: actionHang}
+		if path, err := os.Readlink(fdFile(tid, fd)); err == nil {
+			if fired := s.d.fireTrap(false /* rename */, path); fired {
+				return verdict{kind: actionHang}
+			}
 		}
 	}
 	return s.hangIfPoweredOff(verdict{kind: actionSync, sync: inodeOf(&st)})
@@ -117,6 +119,8 @@ func (s *supervisor) handleOpen(c *call) verdict {
 	if flags&unix.O_TMPFILE == unix.O_TMPFILE {
 		return emulated(unix.EOPNOTSUPP) // programs fall back to a named file
 	}
+
+	// Only regular files are tracked, whether they exist or are about to be created.
 	var st unix.Stat_t
 	err := unix.Stat(path, &st)
 	irregular := err == nil && st.Mode&unix.S_IFMT != unix.S_IFREG
@@ -137,8 +141,12 @@ func (s *supervisor) handleOpen(c *call) verdict {
 // installFD responds with a data descriptor and takes ownership of fd.
 func (s *supervisor) installFD(c *call, fd int, closeOnExec bool) verdict {
 	var st unix.Stat_t
-	n, full := s.fds.allocFD(c.tid)
-	if err := cmp.Or(unix.Fstat(fd, &st), full); err != nil {
+	var n uint32
+	err := unix.Fstat(fd, &st)
+	if err == nil {
+		n, err = s.fds.allocFD(c.tid)
+	}
+	if err != nil {
 		unix.Close(fd)
 		return emulated(err)
 	}
@@ -154,13 +162,13 @@ func (s *supervisor) installFD(c *call, fd int, closeOnExec bool) verdict {
 // handleDup duplicates a data descriptor within the intercepted range. The kernel would choose the
 // lowest free number, which the filter ignores.
 func (s *supervisor) handleDup(c *call, fd uint32, closeOnExec bool) verdict {
-	h, ok := s.fds.copies[fd]
+	original, ok := s.fds.copies[fd]
 	if !ok {
 		s.d.addNote("a process duplicated a locked or inherited descriptor; " +
 			"writes through the copy are not intercepted")
 		return passThrough
 	}
-	copied, err := unix.FcntlInt(uintptr(h.fd), unix.F_DUPFD_CLOEXEC, 0)
+	copied, err := unix.FcntlInt(uintptr(original.fd), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return emulated(err)
 	}

@@ -3,9 +3,9 @@
 package disk
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -55,12 +55,19 @@ const (
 // New returns a disk for the files under dir, which must exist. The current contents are considered
 // durable.
 func New(dir string) (*Disk, error) {
-	dir, absErr := filepath.Abs(dir)
-	real, linkErr := filepath.EvalSymlinks(dir)
-	if err := cmp.Or(absErr, linkErr); err != nil {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
 		return nil, err
 	}
-	d := &Disk{dir: dir, realDir: real, undo: undoLog{files: map[inode]*file{}, mapped: map[inode]bool{}}}
+	realDir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return nil, err
+	}
+	d := &Disk{
+		dir:     dir,
+		realDir: realDir,
+		undo:    undoLog{files: map[inode]*file{}, mapped: map[inode]bool{}},
+	}
 	d.changed.L = &d.mu
 	return d, nil
 }
@@ -146,10 +153,12 @@ func (d *Disk) Settle() (Loss, error) {
 
 // awaitExit waits for the processes to exit. d.mu must be held; it is released while waiting.
 func (d *Disk) awaitExit() error {
-	for end := time.Now().Add(settleTimeout); d.supervisors > 0; d.wait(time.Until(end)) {
+	end := time.Now().Add(settleTimeout)
+	for d.supervisors > 0 {
 		if time.Now().After(end) {
 			return fmt.Errorf("disk %s is still in use: kill its processes first", d.dir)
 		}
+		d.wait(time.Until(end))
 	}
 	return nil
 }
@@ -170,5 +179,5 @@ func (d *Disk) Close() error {
 func (d *Disk) Notes() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return append([]string(nil), d.notes...)
+	return slices.Clone(d.notes)
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// programVariable is the environment variable that makes the test binary run a test program instead of
-// the tests.
+// programVariable is the environment variable that makes the test binary run a test program instead
+// of the tests.
 const programVariable = "ORDEAL_TEST_VICTIM"
 
-// testPrograms holds the test programs by name. They run in the data directory, print their progress,
-// and must keep running until they are killed.
+// testPrograms holds the test programs by name. They run in the data directory, print their
+// progress, and must keep running until they are killed.
 var testPrograms = map[string]func(){}
 
 func TestMain(m *testing.M) {

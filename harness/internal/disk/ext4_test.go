@@ -19,8 +19,8 @@ import (
 	"ordeal/harness/internal/disk/disktest"
 )
 
-// mountsVariable is the environment variable that is set when the test binary runs in a private mount
-// namespace.
+// mountsVariable is the environment variable that is set when the test binary runs in a private
+// mount namespace.
 const mountsVariable = "ORDEAL_TEST_MOUNTS"
 
 // hasOwnMounts reports whether this process has a private mount namespace. If not, it reruns the

@@ -301,7 +301,8 @@ func TestProcessOfAnotherUser(t *testing.T) {
 func TestWipeAfterClose(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
-	p := startOnDisk(t, d, "script", "mkdir a; symlink f link; create f old; write f new; remove a; remove link; remove f")
+	p := startOnDisk(t, d, "script",
+		"mkdir a; symlink f link; create f old; write f new; remove a; remove link; remove f")
 	p.awaitLine("done")
 	p.kill()
 	require.NoError(t, errors.Join(d.Close(), os.RemoveAll(dir), os.Mkdir(dir, 0o755)))

@@ -108,11 +108,17 @@ func failWith(errno unix.Errno) uint32 { return returnErrno | uint32(errno) }
 // number with that of each rule, and skips the rule's body unless they are equal. Every path
 // through a body returns, so the number stays in the accumulator for the next comparison.
 func filter(base uint32) []unix.SockFilter {
-	code := []unix.SockFilter{load(4), jump(unix.BPF_JEQ, auditArch, 1, 0), ret(allow), load(0)}
+	code := []unix.SockFilter{
+		load(offsetArch),
+		jump(unix.BPF_JEQ, auditArch, 1, 0),
+		ret(allow),
+		load(offsetNumber),
+	}
 	for _, r := range rules(base) {
 		body := append(slices.Concat(r.when...), ret(r.then))
 		for _, nr := range r.calls {
-			code = slices.Concat(code, []unix.SockFilter{jump(unix.BPF_JEQ, nr, 0, uint8(len(body)))}, body)
+			code = append(code, jump(unix.BPF_JEQ, nr, 0, uint8(len(body))))
+			code = append(code, body...)
 		}
 	}
 	return append(code, ret(allow))
@@ -127,6 +133,7 @@ func hasBit(arg, bits uint32) condition {
 func isOneOf(arg uint32, values ...uint32) condition {
 	c := condition{loadArg(arg)}
 	for i, v := range values {
+		// A match skips the remaining comparisons and the return.
 		c = append(c, jump(unix.BPF_JEQ, v, uint8(len(values)-i), 0))
 	}
 	return append(c, ret(allow))
@@ -134,13 +141,23 @@ func isOneOf(arg uint32, values ...uint32) condition {
 
 // isData matches descriptors at or above base, but not -1.
 func isData(arg, base uint32) condition {
-	return condition{loadArg(arg), jump(unix.BPF_JGE, 1<<31, 1, 0), jump(unix.BPF_JGE, base, 1, 0), ret(allow)}
+	return condition{
+		loadArg(arg),
+		jump(unix.BPF_JGE, 1<<31, 1, 0), // negative, since the comparison is unsigned: allow
+		jump(unix.BPF_JGE, base, 1, 0),  // a data descriptor: continue with the rule
+		ret(allow),
+	}
 }
 
 // isDataOrStandard matches descriptors at or above base, and the three standard ones, which a shell
 // may have redirected to a data file.
 func isDataOrStandard(arg, base uint32) condition {
-	return condition{loadArg(arg), jump(unix.BPF_JGE, base, 2, 0), jump(unix.BPF_JGE, firstNonStdFD, 0, 1), ret(allow)}
+	return condition{
+		loadArg(arg),
+		jump(unix.BPF_JGE, base, 2, 0),          // a data descriptor: continue with the rule
+		jump(unix.BPF_JGE, firstNonStdFD, 0, 1), // below it, a standard descriptor: likewise
+		ret(allow),
+	}
 }
 
 // ret returns an instruction that ends the filter with an action.
@@ -148,13 +165,21 @@ func ret(what uint32) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: what}
 }
 
-// load loads 32 bits of struct seccomp_data: 0 is the call's number, 4 the architecture.
+// The layout of struct seccomp_data, which is the input of the filter, in bytes.
+const (
+	offsetNumber = 0
+	offsetArch   = 4
+	offsetArgs   = 16
+	argSize      = 8
+)
+
+// load returns an instruction that loads 32 bits of struct seccomp_data into the accumulator.
 func load(offset uint32) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
 }
 
 // loadArg loads the lower 32 bits of an argument, assuming little-endian byte order.
-func loadArg(i uint32) unix.SockFilter { return load(16 + 8*i) }
+func loadArg(i uint32) unix.SockFilter { return load(offsetArgs + argSize*i) }
 
 // jump returns an instruction that skips the number of instructions given by yes if the test holds,
 // and by no otherwise.

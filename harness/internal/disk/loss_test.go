@@ -144,7 +144,9 @@ func TestSharedCases(t *testing.T) {
 			t.Parallel()
 			d, dir := newDisk(t)
 			d.Inject(world.DiskFault{Fails: c.SyncFails})
-			runScripts(c.Scripts, func(script string) *process { return startOnDisk(t, d, "script", script) }).losePower()
+			runScripts(c.Scripts, func(script string) *process {
+				return startOnDisk(t, d, "script", script)
+			}).losePower()
 			require.Equal(t, c.Outcomes[0], describe(t, dir))
 			if strings.Contains(c.Scripts[0], "mmap") {
 				require.Len(t, d.Notes(), 1)

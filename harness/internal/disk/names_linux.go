@@ -3,7 +3,6 @@
 package disk
 
 import (
-	"cmp"
 	"io"
 	"os"
 
@@ -33,7 +32,7 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	case unix.SYS_SYMLINKAT:
 		add(a[1], a[2])
 	case unix.SYS_TRUNCATE:
-		add(unix.AT_FDCWD&(1<<32-1), a[0])
+		add(currentDir, a[0])
 	}
 	if inside == 0 {
 		return passThrough
@@ -47,6 +46,7 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 		d.undo.commitJournal()
 		return passThrough
 	}
+
 	switch c.nr {
 	case unix.SYS_RENAMEAT:
 		return d.rename(paths[0], paths[1], 0)
@@ -64,8 +64,9 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 		if !ok {
 			return passThrough
 		}
-		return emulated(d.undo.create(paths[0], unix.Symlink(target, paths[0])))
-	default:
+		err := unix.Symlink(target, paths[0])
+		return emulated(d.undo.create(paths[0], err))
+	default: // SYS_TRUNCATE
 		return emulated(d.truncate(paths[0], int64(a[1])))
 	}
 }
@@ -73,10 +74,13 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 // rename performs a rename. If that triggers the trap, the call never returns.
 func (d *Disk) rename(from, to string, flags uint) verdict {
 	err := d.undo.rename(from, to, flags)
-	if err == nil && d.fireTrap(true, to) {
+	if err != nil {
+		return emulated(err)
+	}
+	if fired := d.fireTrap(true /* rename */, to); fired {
 		return verdict{kind: actionHang}
 	}
-	return emulated(err)
+	return emulated(nil)
 }
 
 // open is open(2), with the owner and mode of a new file derived from thread tid.
@@ -85,7 +89,9 @@ func (d *Disk) rename(from, to string, flags uint) verdict {
 // occurred.
 func (d *Disk) open(path string, flags int, mode, tid uint32) (fd int, err error) {
 	const special = unix.O_CREAT | unix.O_EXCL | unix.O_TRUNC
-	for range 3 { // the file may be created and removed concurrently
+	const attemptsMax = 3 // the file may be created and removed concurrently
+	for range attemptsMax {
+		// First try to open an existing file, without modifying it.
 		fd, err = unix.Open(path, flags&^special|unix.O_CLOEXEC, 0)
 		switch {
 		case err == nil && flags&unix.O_CREAT != 0 && flags&unix.O_EXCL != 0:
@@ -99,6 +105,8 @@ func (d *Disk) open(path string, flags int, mode, tid uint32) (fd int, err error
 		case err != unix.ENOENT || flags&unix.O_CREAT == 0:
 			return fd, err
 		}
+
+		// With O_EXCL, success proves that this call has created the file.
 		fd, err = unix.Open(path, flags&^unix.O_TRUNC|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
 		if err == nil {
 			if err = setOwnerAndMode(path, mode, tid); err != nil {
@@ -118,7 +126,8 @@ func (d *Disk) mkdir(path string, mode, tid uint32) error {
 	if err := unix.Mkdir(path, 0o700); err != nil {
 		return err
 	}
-	return d.undo.create(path, setOwnerAndMode(path, mode, tid))
+	err := setOwnerAndMode(path, mode, tid)
+	return d.undo.create(path, err)
 }
 
 // setOwnerAndMode gives a new file the owner and mode that it would have if thread tid had created
@@ -193,21 +202,25 @@ func (u *undoLog) rename(from, to string, flags uint) error {
 	replaces := flags&unix.RENAME_EXCHANGE == 0
 	if replaces {
 		var err error
-		if replaced, err = u.restoreStep(to); err != nil && err != unix.ENOENT {
+		replaced, err = u.restoreStep(to)
+		if err != nil && err != unix.ENOENT {
 			return err
 		}
 		replaces = err == nil
 	}
+
 	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, flags)
 	if err != nil || replaced.removedInode == inodeOf(&moved) {
-		// renaming between links to one file is a no-op
+		// Nothing has changed: a rename between two links to one file is a no-op.
 		replaced.close()
 		return err
 	}
-	if f := u.files[inodeOf(&moved)]; f != nil && replaces {
-		f.ordered = true
-	}
+
 	if replaces {
+		// ext4 writes the content of a file that replaces another before it commits the rename.
+		if f := u.files[inodeOf(&moved)]; f != nil {
+			f.ordered = true
+		}
 		u.record(replaced)
 		if replaced.revert == nil {
 			return nil // record has made the rename durable
@@ -266,8 +279,13 @@ func restoreFile(path string, from *os.File, st *unix.Stat_t) error {
 		return err
 	}
 	defer to.Close()
-	if _, err = io.Copy(to, from); err == nil && int(st.Uid) != os.Geteuid() {
-		err = to.Chown(int(st.Uid), int(st.Gid))
+	if _, err := io.Copy(to, from); err != nil {
+		return err
 	}
-	return cmp.Or(err, to.Chmod(os.FileMode(st.Mode&0o777)))
+	if int(st.Uid) != os.Geteuid() {
+		if err := to.Chown(int(st.Uid), int(st.Gid)); err != nil {
+			return err
+		}
+	}
+	return to.Chmod(os.FileMode(st.Mode & 0o777))
 }

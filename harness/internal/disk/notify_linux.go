@@ -26,6 +26,9 @@ type call struct {
 	args [6]uint64
 }
 
+// currentDir is AT_FDCWD, which is negative, as a raw argument of a call.
+const currentDir = unix.AT_FDCWD & (1<<64 - 1)
+
 // response is struct seccomp_notif_resp.
 type response struct {
 	id uint64
@@ -72,7 +75,7 @@ func (l listener) next(c *call) bool {
 		*c = call{}
 		// ENOENT means that the thread was interrupted or exited. Other threads may still make
 		// calls.
-		if l.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(c)) == 0 {
+		if errno := l.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(c)); errno == 0 {
 			return true
 		}
 	}
@@ -87,8 +90,11 @@ func (l listener) enableSyncWakeup() {
 }
 
 // send sends a response. It can fail only if the calling thread has exited.
-func (l listener) send(a *response) {
-	for l.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(a)) == unix.EINTR {
+func (l listener) send(r *response) {
+	for {
+		if errno := l.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(r)); errno != unix.EINTR {
+			return
+		}
 	}
 }
 
@@ -103,13 +109,15 @@ func (l listener) addFD(c *call, from int, to uint32, closeOnExec bool) unix.Err
 		a.bits = unix.O_CLOEXEC
 	}
 	for {
-		switch e := l.ioctl(unix.SECCOMP_IOCTL_NOTIF_ADDFD, unsafe.Pointer(&a)); e {
+		errno := l.ioctl(unix.SECCOMP_IOCTL_NOTIF_ADDFD, unsafe.Pointer(&a))
+		switch errno {
 		case 0:
 			l.send(&response{id: c.id, value: int64(to)})
 			return 0
 		case unix.EINTR:
+			continue
 		default:
-			return e
+			return errno
 		}
 	}
 }

@@ -63,18 +63,26 @@ func readMemory(tid uint32, at uint64, b []byte) int {
 // readPath reads a NUL-terminated path from a thread's memory.
 func readPath(tid uint32, at uint64) (string, bool) {
 	var b [unix.PathMax]byte
-	path, _, terminated := bytes.Cut(b[:readMemory(tid, at, b[:])], []byte{0})
+	n := readMemory(tid, at, b[:])
+	path, _, terminated := bytes.Cut(b[:n], []byte{0})
 	return string(path), terminated
 }
 
-// readLength returns the total length of an iovec array.
-func readLength(tid uint32, at, pieces uint64) (total int64, ok bool) {
-	if pieces == 0 || pieces > 1024 { // the kernel's limit
-		return 0, pieces == 0
+// iovecsMax is the kernel's limit on the length of an iovec array (UIO_MAXIOV).
+const iovecsMax = 1024
+
+// readLength returns the total length of the buffers in an array of count iovecs in a thread's
+// memory. ok is false if the array is too long or unreadable.
+func readLength(tid uint32, at, count uint64) (total int64, ok bool) {
+	if count == 0 {
+		return 0, true
 	}
-	v := make([]unix.Iovec, pieces)
+	if count > iovecsMax {
+		return 0, false
+	}
+	v := make([]unix.Iovec, count)
 	b := unsafe.Slice((*byte)(unsafe.Pointer(&v[0])), len(v)*int(unsafe.Sizeof(v[0])))
-	if readMemory(tid, at, b) != len(b) {
+	if n := readMemory(tid, at, b); n != len(b) {
 		return 0, false
 	}
 	for _, p := range v {

@@ -99,7 +99,8 @@ func TestRandomChangesMatchExt4(t *testing.T) {
 			p = startOnDisk(t, d, "random")
 			p.changeRandomly(seed)
 			p.losePower()
-			want, got := readFiles(t, e.dir), readFiles(t, dir)
+			want := readFiles(t, e.dir)
+			got := readFiles(t, dir)
 			if try == 5 {
 				require.Equal(t, want, got, "seed %d\n%s", seed, log)
 			}

@@ -13,7 +13,9 @@ import (
 )
 
 const (
+	// pageSize is the unit, in bytes, in which content is kept or lost.
 	pageSize = 4096
+
 	// Limits on the undo state. Beyond them, everything is considered durable. A kernel also writes
 	// back under memory pressure, so this is a valid outcome.
 	pagesMax = 1 << 16
@@ -66,9 +68,11 @@ type file struct {
 	old map[int64][]byte
 	// lost is like old, for pages whose sync failed.
 	lost map[int64][]byte
-	// Size changes reach the journal before the content does: the file shrinks to minSize and then
-	// grows to nextSize.
-	minSize, nextSize int64
+	// minSize is the smallest size since the last journal commit. Size changes reach the journal
+	// before the content does: the file shrinks to minSize and then grows to nextSize.
+	minSize int64
+	// nextSize is the size that the next journal commit makes durable.
+	nextSize int64
 	// ordered is set if the content is written before the journal.
 	ordered bool
 	// orderedPages lists individual pages for which that is true.
@@ -85,7 +89,7 @@ type undoStep struct {
 	removedInode inode
 }
 
-func inodeOf(st *unix.Stat_t) inode { return inode{uint64(st.Dev), st.Ino} }
+func inodeOf(st *unix.Stat_t) inode { return inode{dev: uint64(st.Dev), ino: st.Ino} }
 
 // track returns the undo state of a file that is about to change, or nil if the file cannot be
 // tracked. The path may be that of a descriptor in /proc, because the file may be unlinked.
@@ -129,10 +133,12 @@ func (u *undoLog) savePages(f *file, off, end int64) error {
 		if _, ok := f.old[p]; ok {
 			continue
 		}
+		// The durable content of a lost page is its saved copy, and not what the file holds.
 		b, ok := f.lost[p]
 		if !ok {
 			var err error
-			if b, err = f.read(p); err != nil {
+			b, err = f.read(p)
+			if err != nil {
 				return err
 			}
 			u.pages++
@@ -174,7 +180,9 @@ func (u *undoLog) resize(f *file, size int64) error {
 		return err
 	}
 	u.recordResize(f, st.Size, size)
-	f.ordered = f.ordered || size == 0 && st.Size > 0
+	if size == 0 && st.Size > 0 {
+		f.ordered = true // ext4 takes a truncation to zero as the replacement of the file
+	}
 	return nil
 }
 
@@ -242,10 +250,17 @@ func (u *undoLog) markDurable(id inode, f *file) {
 		return
 	}
 	if st, err := f.f.Stat(); err == nil {
-		f.size, f.minSize, f.nextSize = st.Size(), st.Size(), st.Size()
+		f.setDurableSize(st.Size())
 	}
 	f.ordered = false
 	f.orderedPages = nil
+}
+
+// setDurableSize records that the file has the given size on disk, with no size change pending.
+func (f *file) setDurableSize(size int64) {
+	f.size = size
+	f.minSize = size
+	f.nextSize = size
 }
 
 // commitJournal makes names and sizes durable.
@@ -259,11 +274,13 @@ func (u *undoLog) commitJournal() {
 	}
 	clear(u.steps)
 	u.steps = u.steps[:0]
+
 	for id, f := range u.files {
+		resized := f.minSize < f.size || f.nextSize != f.size
 		switch {
 		case f.ordered:
 			u.markDurable(id, f)
-		case f.minSize < f.size || f.nextSize != f.size || len(f.orderedPages) > 0:
+		case resized || len(f.orderedPages) > 0:
 			u.pages -= len(f.old) + len(f.lost)
 			truncatePages(f.old, f.minSize, f.nextSize)
 			truncatePages(f.lost, f.minSize, f.nextSize)
@@ -271,8 +288,7 @@ func (u *undoLog) commitJournal() {
 				delete(f.old, p)
 			}
 			u.pages += len(f.old) + len(f.lost)
-			f.size = f.nextSize
-			f.minSize = f.nextSize
+			f.setDurableSize(f.nextSize)
 			f.orderedPages = nil
 		}
 	}
@@ -281,8 +297,12 @@ func (u *undoLog) commitJournal() {
 // dropIfUnlinked drops the state of a file that has no links left.
 func (u *undoLog) dropIfUnlinked(id inode) {
 	delete(u.mapped, id)
+	f := u.files[id]
+	if f == nil {
+		return
+	}
 	var st unix.Stat_t
-	if f := u.files[id]; f != nil && unix.Fstat(int(f.f.Fd()), &st) == nil && st.Nlink == 0 {
+	if err := unix.Fstat(int(f.f.Fd()), &st); err == nil && st.Nlink == 0 {
 		u.drop(id, f)
 	}
 }
@@ -290,7 +310,8 @@ func (u *undoLog) dropIfUnlinked(id inode) {
 // truncatePages zeroes the saved pages from size up to next, and drops those beyond next.
 func truncatePages(pages map[int64][]byte, size, next int64) {
 	for p, b := range pages {
-		switch at := p * pageSize; {
+		at := p * pageSize
+		switch {
 		case at >= next:
 			delete(pages, p)
 		case at >= size:
@@ -310,7 +331,7 @@ func (u *undoLog) recordFailedSync(id inode) {
 			// The file keeps its new size, and appended data reads as zeros.
 			if st, err := f.f.Stat(); err == nil {
 				u.saveZeros(f.lost, f.size, st.Size())
-				f.size, f.minSize, f.nextSize = st.Size(), st.Size(), st.Size()
+				f.setDurableSize(st.Size())
 			}
 		}
 	}

@@ -11,10 +11,12 @@ import (
 // supervisor handles the calls of one process and its descendants. Its fields are guarded by the
 // disk's mutex.
 type supervisor struct {
+	// d is the disk that the processes use.
 	d *Disk
 	// l is closed when exited is set. No response may be sent afterward, because the number may
 	// have been reused.
-	l   listener
+	l listener
+	// fds holds the data descriptors that the processes were given.
 	fds fdTable
 	// exited is set when all of the processes have exited.
 	exited bool
@@ -29,10 +31,12 @@ func (d *Disk) startSupervisor(l listener, data fdRange) {
 	defer d.mu.Unlock()
 	d.supervisors++
 	go func() {
-		for c := (call{}); l.next(&c); {
+		var c call
+		for l.next(&c) {
 			c.modernize()
 			s.handle(c)
 		}
+
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		unix.Close(int(l))
@@ -121,7 +125,8 @@ func (s *supervisor) delaySync(c call, v verdict) {
 		} else if rest := d.fault.Slow - time.Since(begin); rest > 0 {
 			d.wait(rest)
 		} else {
-			s.send(&c, s.sync(v))
+			result := s.sync(v)
+			s.send(&c, result)
 			return
 		}
 	}
@@ -141,7 +146,7 @@ func (s *supervisor) sync(v verdict) verdict {
 	}
 	d.undo.recordSync(v.sync)
 	if v.kind == actionSyncThenContinue {
-		return verdict{}
+		return passThrough
 	}
 	return verdict{kind: actionReturn}
 }

@@ -8,7 +8,14 @@ import (
 
 // counters records the effects of faults. Each field is that of the same name in world.LinkEffects.
 // It counts packets in the switch, and chunks in pipes.
-type counters struct{ cut, lost, duplicated, reordered, delayed, late atomic.Uint64 }
+type counters struct {
+	cut        atomic.Uint64
+	lost       atomic.Uint64
+	duplicated atomic.Uint64
+	reordered  atomic.Uint64
+	delayed    atomic.Uint64
+	late       atomic.Uint64
+}
 
 // snapshot reads the counters one by one, so a concurrent packet may be counted in only some.
 func (c *counters) snapshot() world.LinkEffects {

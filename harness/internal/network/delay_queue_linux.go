@@ -15,6 +15,7 @@ type delayQueue struct {
 	// start is the origin of all due times.
 	start time.Time
 
+	// mu guards the fields below.
 	mu sync.Mutex
 	// queue is ordered by due time, and then by seq.
 	queue heap.Heap[time.Duration, packet]
@@ -36,9 +37,9 @@ type packet struct {
 
 // newDelayQueue returns an empty queue. The caller must close it.
 func newDelayQueue(send func([]byte)) *delayQueue {
-	w := &delayQueue{send: send, start: time.Now(), last: make(map[path]time.Duration)}
-	w.timer = time.AfterFunc(time.Hour, w.wake)
-	return w
+	q := &delayQueue{send: send, start: time.Now(), last: make(map[path]time.Duration)}
+	q.timer = time.AfterFunc(time.Hour, q.wake) // any delay will do, because add resets the timer
+	return q
 }
 
 // add sends a packet after the delay, in order with earlier packets. If reorder is set, some later
@@ -49,6 +50,7 @@ func (q *delayQueue) add(p path, data []byte, delay time.Duration, reorder bool)
 	now := time.Since(q.start)
 	due := max(now+delay, q.last[p])
 	if reorder {
+		// last stays unchanged, so later packets do not wait for this one.
 		due += reorderDelay
 	} else {
 		q.last[p] = due
@@ -75,7 +77,8 @@ func (q *delayQueue) flush(p path) {
 	q.queue = nil
 	for len(all) > 0 {
 		next := all[0]
-		if all.Pop().path == p {
+		all.Pop()
+		if next.Value.path == p {
 			q.send(next.Value.data)
 		} else {
 			q.queue = append(q.queue, next) // a sorted slice is a valid heap
@@ -90,7 +93,8 @@ func (q *delayQueue) wake() {
 	defer q.mu.Unlock()
 	now := time.Since(q.start)
 	for len(q.queue) > 0 && q.queue[0].Key <= now {
-		q.send(q.queue.Pop().data)
+		next := q.queue.Pop()
+		q.send(next.data)
 	}
 	if len(q.queue) > 0 && !q.closed {
 		q.timer.Reset(q.queue[0].Key - now)

@@ -9,7 +9,7 @@ import (
 // path is a directed link.
 type path struct{ from, to int }
 
-func (p path) reverse() path { return path{p.to, p.from} }
+func (p path) reverse() path { return path{from: p.to, to: p.from} }
 
 // affectsPackets reports whether the link has a packet-level fault.
 func affectsPackets(l world.Link) bool {

@@ -26,7 +26,8 @@ func TestMain(m *testing.M) {
 	sandbox.Child()
 	var code int
 	var err error
-	if testSandbox, code, err = sandbox.Enter(); testSandbox == nil {
+	testSandbox, code, err = sandbox.Enter()
+	if testSandbox == nil {
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 		}
@@ -35,9 +36,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// sharedNamespaces is shared by all tests, because a sandbox supports only one network. Each test uses
-// distinct nodes.
-var sharedNamespaces = sync.OnceValues(func() (*namespaces, error) { return newNamespaces(os.Getenv(bridgeVariable) == "") })
+// sharedNamespaces is shared by all tests, because a sandbox supports only one network. Each test
+// uses distinct nodes.
+var sharedNamespaces = sync.OnceValues(func() (*namespaces, error) {
+	return newNamespaces(os.Getenv(bridgeVariable) == "")
+})
 
 // bridgeVariable is set to run the tests without a bridge.
 const bridgeVariable = "NETWORK_TEST_NO_BRIDGE"

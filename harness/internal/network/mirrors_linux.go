@@ -43,9 +43,10 @@ func (m *mirrors) enable(p path) error {
 			return fmt.Errorf("mirror node %d for node %d: %w", p.to, p.from, err)
 		}
 	}
+	// A listener connects through the mirror of its peer, so both must exist by now.
 	for _, p := range []path{p, p.reverse()} {
 		for _, port := range m.net.ports[p.to] {
-			if err := m.listen(endpoint{p, port}); err != nil {
+			if err := m.listen(endpoint{path: p, port: port}); err != nil {
 				return fmt.Errorf("mirror port %d of node %d for node %d: %w", port, p.to, p.from, err)
 			}
 		}
@@ -66,21 +67,22 @@ func (m *mirrors) disable(p path) {
 
 // addAddress adds the address of the path's destination to the mirror of its source.
 func (m *mirrors) addAddress(p path) error {
-	r := m.byNode[p.from]
-	if r == nil {
+	mirror := m.byNode[p.from]
+	if mirror == nil {
 		var err error
-		if r, err = newNetns(unix.CLONE_NEWNET); err != nil {
+		mirror, err = newNetns(unix.CLONE_NEWNET)
+		if err != nil {
 			return err
 		}
-		if err := m.net.attach("m"+strconv.Itoa(p.from), r, mirrorMAC(p.from)); err != nil {
+		if err := m.net.attach("m"+strconv.Itoa(p.from), mirror, mirrorMAC(p.from)); err != nil {
 			return err
 		}
-		if err := r.setNeighbor(p.from, nodeMAC(p.from)); err != nil {
+		if err := mirror.setNeighbor(p.from, nodeMAC(p.from)); err != nil {
 			return err
 		}
-		m.byNode[p.from] = r
+		m.byNode[p.from] = mirror
 	}
-	return r.assignAddress(p.to)
+	return mirror.assignAddress(p.to)
 }
 
 // listen accepts the connections to an endpoint in the mirror of its source, unless it already
@@ -92,11 +94,12 @@ func (m *mirrors) listen(at endpoint) error {
 	peerMirror := m.byNode[at.to]
 	return m.byNode[at.from].runInside(func() error {
 		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: address(at.to), Port: at.port})
-		if err == nil {
-			m.ports[at] = l
-			go serve(l, func(near *net.TCPConn) { m.connect(at, near, peerMirror) })
+		if err != nil {
+			return err
 		}
-		return err
+		m.ports[at] = l
+		go serve(l, func(near *net.TCPConn) { m.connect(at, near, peerMirror) })
+		return nil
 	})
 }
 
@@ -116,12 +119,13 @@ func (m *mirrors) connect(at endpoint, near *net.TCPConn, peerMirror *netns) {
 	m.pipes.forward(at.path, near, far)
 }
 
+// close resets all connections, and releases the listeners and the namespaces.
 func (m *mirrors) close() {
 	m.pipes.close()
 	for _, l := range m.ports {
 		l.Close()
 	}
-	for _, r := range m.byNode {
-		r.close()
+	for _, mirror := range m.byNode {
+		mirror.close()
 	}
 }

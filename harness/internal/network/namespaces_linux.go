@@ -33,9 +33,11 @@ const (
 // its packets through a switch in this process. Healthy links therefore have no overhead.
 type namespaces struct {
 	// links is shared with the switch and the pipes, which read it without mu.
-	links   *links
+	links *links
+	// effects counts the faults that the switch and the pipes have applied.
 	effects counters
-	sw      *faultySwitch
+	// sw applies the faults of links to packets.
+	sw *faultySwitch
 
 	// mu guards the fields below, and serializes changes to the kernel's configuration.
 	mu sync.Mutex
@@ -46,7 +48,8 @@ type namespaces struct {
 	// interfaces lists the interfaces to delete on Close.
 	interfaces []netlink.Link
 	// byNode includes the sandbox's namespace, as that of Clients.
-	byNode  map[int]*netns
+	byNode map[int]*netns
+	// mirrors carries the connections of links with latency.
 	mirrors *mirrors
 	// ports holds the ports that have been requested for each node. Mirrors listen on all of them.
 	ports map[int][]int
@@ -64,14 +67,15 @@ func newNamespaces(bridge bool) (*namespaces, error) {
 	n := &namespaces{links: newLinks(), byNode: make(map[int]*netns), ports: make(map[int][]int)}
 	n.mirrors = &mirrors{
 		net:    n,
-		pipes:  newPipes(n.links, &n.effects, false),
+		pipes:  newPipes(n.links, &n.effects, false /* emulateAll */),
 		byNode: map[int]*netns{},
 		ports:  map[endpoint]net.Listener{},
 	}
 	n.sw = &faultySwitch{net: n, ports: map[[6]byte]*os.File{}}
 	n.sw.queue = newDelayQueue(n.sw.send)
 	if err := n.build(bridge); err != nil {
-		return nil, errors.Join(err, n.Close())
+		closeErr := n.Close()
+		return nil, errors.Join(err, closeErr)
 	}
 	return n, nil
 }
@@ -122,46 +126,52 @@ func (n *namespaces) makeBridge() error {
 	}
 	n.interfaces = append(n.interfaces, bridge)
 	n.bridge = bridge.Index
-	return errors.Join(n.byNode[Clients].bringUp(), n.sw.joinBridge(n))
+	if err := n.byNode[Clients].bringUp(); err != nil {
+		return err
+	}
+	return n.sw.joinBridge(n)
 }
 
 // netnsOf returns the node's namespace, creating it if necessary. n.mu must be held.
 func (n *namespaces) netnsOf(node int) (*netns, error) {
-	if r := n.byNode[node]; r != nil {
-		return r, nil
+	if ns := n.byNode[node]; ns != nil {
+		return ns, nil
 	}
 	if node < 1 || node >= Clients {
 		panic("invalid node ID " + strconv.Itoa(node))
 	}
-	r, err := newNetns(unix.CLONE_NEWNET)
+	ns, err := newNetns(unix.CLONE_NEWNET)
 	if err != nil {
 		return nil, err
 	}
-	return r, n.join(node, r)
+	return ns, n.join(node, ns)
 }
 
 // join connects a new namespace to all others.
-func (n *namespaces) join(node int, r *netns) error {
-	if err := n.attach("n"+strconv.Itoa(node), r, nodeMAC(node)); err != nil {
+func (n *namespaces) join(node int, ns *netns) error {
+	if err := n.attach("n"+strconv.Itoa(node), ns, nodeMAC(node)); err != nil {
 		return fmt.Errorf("connect node %d: %w", node, err)
 	}
-	n.byNode[node] = r
-	errs := []error{r.assignAddress(node)}
+	n.byNode[node] = ns
+	errs := []error{ns.assignAddress(node)}
 	for other := range n.byNode {
 		if other != node {
-			errs = append(errs, n.updateRoute(path{other, node}), n.updateRoute(path{node, other}))
+			errs = append(errs, n.updateRoutes(path{from: other, to: node}))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // attach connects a namespace to the bridge with a static forwarding entry, or else to the switch.
-func (n *namespaces) attach(name string, r *netns, mac net.HardwareAddr) error {
-	port := &netlink.Veth{PeerName: nodeInterface, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(r.fd)}
+func (n *namespaces) attach(name string, ns *netns, mac net.HardwareAddr) error {
+	port := &netlink.Veth{PeerName: nodeInterface, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(ns.fd)}
 	if err := n.addPort(name, port); err != nil {
 		return err
 	}
-	if err := errors.Join(r.bringUp(), n.awaitUp(name)); err != nil {
+	if err := ns.bringUp(); err != nil {
+		return err
+	}
+	if err := n.awaitUp(name); err != nil {
 		return err
 	}
 	if n.bridge == 0 {
@@ -186,7 +196,8 @@ func (n *namespaces) addPort(name string, port *netlink.Veth) error {
 // awaitUp waits until an interface forwards packets. The kernel activates the first end of a veth
 // pair asynchronously and drops packets until then, which would delay a connection by a second.
 func (n *namespaces) awaitUp(name string) error {
-	for end := time.Now().Add(upTimeout); ; time.Sleep(upPollInterval) {
+	end := time.Now().Add(upTimeout)
+	for {
 		port, err := n.link.LinkByName(name)
 		if err != nil || port.Attrs().OperState == netlink.OperUp {
 			return err
@@ -194,6 +205,7 @@ func (n *namespaces) awaitUp(name string) error {
 		if time.Now().After(end) {
 			return fmt.Errorf("interface %s is not up after %v", name, upTimeout)
 		}
+		time.Sleep(upPollInterval)
 	}
 }
 
@@ -201,17 +213,26 @@ func (n *namespaces) awaitUp(name string) error {
 // packets. Only the switch's port is then flooded with those for unknown addresses, which include
 // all faulty links.
 func (n *namespaces) setStaticForwarding(port netlink.Link, mac net.HardwareAddr) error {
-	return errors.Join(
-		n.link.LinkSetLearning(port, false),
-		n.link.LinkSetFlood(port, false),
-		n.link.NeighSet(&netlink.Neigh{
-			LinkIndex:    port.Attrs().Index,
-			Family:       unix.AF_BRIDGE,
-			State:        unix.NUD_NOARP,
-			Flags:        netlink.NTF_MASTER,
-			HardwareAddr: mac,
-		}),
-	)
+	if err := n.link.LinkSetLearning(port, false); err != nil {
+		return err
+	}
+	if err := n.link.LinkSetFlood(port, false); err != nil {
+		return err
+	}
+	return n.link.NeighSet(&netlink.Neigh{
+		LinkIndex:    port.Attrs().Index,
+		Family:       unix.AF_BRIDGE,
+		State:        unix.NUD_NOARP,
+		Flags:        netlink.NTF_MASTER,
+		HardwareAddr: mac,
+	})
+}
+
+// updateRoutes calls updateRoute for both directions of a link. n.mu must be held.
+func (n *namespaces) updateRoutes(p path) error {
+	forwardErr := n.updateRoute(p)
+	reverseErr := n.updateRoute(p.reverse())
+	return errors.Join(forwardErr, reverseErr)
 }
 
 // updateRoute routes a link's packets according to its state. n.mu must be held.
@@ -242,26 +263,29 @@ func (n *namespaces) Listen(node, port int) string {
 	if !slices.Contains(n.ports[node], port) {
 		n.ports[node] = append(n.ports[node], port)
 		for other := range n.byNode {
-			if p := (path{node, other}); n.links.hasLatency(p) {
-				n.err = errors.Join(n.err, n.mirrors.enable(p))
+			p := path{from: node, to: other}
+			if n.links.hasLatency(p) {
+				err := n.mirrors.enable(p)
+				n.err = errors.Join(n.err, err)
 			}
 		}
 	}
 	return net.JoinHostPort(address(node).String(), strconv.Itoa(port))
 }
 
+// Addr implements Network. Others dial the address on which the node listens.
 func (n *namespaces) Addr(node, port int) string { return n.Listen(node, port) }
 
 // Start implements Network. A process inherits the namespace of the thread that starts it.
 func (n *namespaces) Start(node int, _ *exec.Cmd, start func() error) error {
 	n.mu.Lock()
-	r, err := n.netnsOf(node)
+	ns, err := n.netnsOf(node)
 	err = errors.Join(n.err, err)
 	n.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return r.thread.Do(start)
+	return ns.thread.Do(start)
 }
 
 // Set implements Network. Packet faults apply to open connections too. Latency changes the endpoint
@@ -269,27 +293,30 @@ func (n *namespaces) Start(node int, _ *exec.Cmd, start func() error) error {
 func (n *namespaces) Set(from, to int, l world.Link) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p := path{from, to}
+	p := path{from: from, to: to}
 	for _, id := range []int{from, to} {
 		if _, err := n.netnsOf(id); err != nil {
 			return err
 		}
 	}
-	before := n.links.hasLatency(p)
-	if !before && l.Latency > 0 {
+
+	// The mirrors must exist for as long as any route leads to them.
+	hadLatency := n.links.hasLatency(p)
+	if !hadLatency && l.Latency > 0 {
 		if err := n.mirrors.enable(p); err != nil {
 			return err
 		}
 	}
 	n.links.set(p, l)
 	n.sw.queue.flush(p)
-	err := errors.Join(n.updateRoute(p), n.updateRoute(p.reverse()))
-	if before && !n.links.hasLatency(p) {
+	err := n.updateRoutes(p) // latency in one direction reroutes both
+	if hadLatency && !n.links.hasLatency(p) {
 		n.mirrors.disable(p)
 	}
 	return err
 }
 
+// Effects implements Network.
 func (n *namespaces) Effects() world.LinkEffects { return n.effects.snapshot() }
 
 // Close implements Network. It also cleans up a partly built network, and leaves the sandbox's
@@ -300,12 +327,12 @@ func (n *namespaces) Close() error {
 	errs := []error{n.sw.close()}
 	// Delete the veth pairs first, because closing a mirror destroys its pair and LinkDel would
 	// fail.
-	for _, plug := range n.interfaces {
-		errs = append(errs, n.link.LinkDel(plug))
+	for _, link := range n.interfaces {
+		errs = append(errs, n.link.LinkDel(link))
 	}
 	n.mirrors.close()
-	for _, r := range n.byNode {
-		r.close()
+	for _, ns := range n.byNode {
+		ns.close()
 	}
 	clear(n.byNode)
 	return errors.Join(errs...)

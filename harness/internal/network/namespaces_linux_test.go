@@ -49,7 +49,12 @@ func TestSlowAndLossyLinks(t *testing.T) {
 	n := useNamespaces(t)
 	at := n.serve(t, 5)
 	c := n.dial(t, 6, at)
-	require.NoError(t, n.Set(6, 5, world.Link{LinkFault: world.LinkFault{Delay: 20 * time.Millisecond, Loss: 5, Duplicate: 20, Reorder: 20}}))
+	require.NoError(t, n.Set(6, 5, world.Link{LinkFault: world.LinkFault{
+		Delay:     20 * time.Millisecond,
+		Loss:      5,
+		Duplicate: 20,
+		Reorder:   20,
+	}}))
 	for range 50 {
 		_, err := roundTrip(c, 5*time.Second)
 		require.NoError(t, err)

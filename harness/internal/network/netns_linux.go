@@ -24,13 +24,13 @@ type netns struct {
 
 // newNetns creates a namespace if flags is CLONE_NEWNET, and opens the current one if it is 0.
 func newNetns(flags int) (*netns, error) {
-	r := &netns{thread: sandbox.NewThread(), fd: -1}
-	err := r.thread.Do(func() error { return r.open(flags) })
+	ns := &netns{thread: sandbox.NewThread(), fd: -1}
+	err := ns.thread.Do(func() error { return ns.open(flags) })
 	if err != nil {
-		r.close()
+		ns.close()
 		return nil, err
 	}
-	return r, nil
+	return ns, nil
 }
 
 // open moves the calling thread into the namespace. It must run on ns.thread.
@@ -38,10 +38,12 @@ func (ns *netns) open(flags int) (err error) {
 	if err := unix.Unshare(flags); err != nil {
 		return fmt.Errorf("create network namespace: %w", err)
 	}
-	if ns.fd, err = unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0); err != nil {
+	ns.fd, err = unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
 		return err
 	}
-	if ns.link, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
+	ns.link, err = netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
 		return err
 	}
 	return sandbox.LoopbackUp()
@@ -60,7 +62,8 @@ func (ns *netns) runInside(f func() error) error {
 
 // bringUp brings up the namespace's existing interface.
 func (ns *netns) bringUp() (err error) {
-	if ns.eth, err = ns.link.LinkByName(nodeInterface); err != nil {
+	ns.eth, err = ns.link.LinkByName(nodeInterface)
+	if err != nil {
 		return err
 	}
 	return ns.link.LinkSetUp(ns.eth)
@@ -68,7 +71,8 @@ func (ns *netns) bringUp() (err error) {
 
 // assignAddress assigns a node's address to the namespace. It is idempotent.
 func (ns *netns) assignAddress(node int) error {
-	return ns.link.AddrReplace(ns.eth, &netlink.Addr{IPNet: &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)}})
+	subnet := &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)} // contains all nodes
+	return ns.link.AddrReplace(ns.eth, &netlink.Addr{IPNet: subnet})
 }
 
 // close releases this process's references. The kernel destroys the namespace once its processes

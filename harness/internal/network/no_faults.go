@@ -15,6 +15,9 @@ import (
 // the range 127.A.*.*.
 const guardPort = 20100
 
+// groupsMax is the highest A in 127.A.*.*. The lowest is 1, because other programs use 127.0.*.*.
+const groupsMax = 254
+
 // NoFaults is a Network on plain loopback that cannot inject faults. It reserves a range of
 // addresses, so that concurrent runs do not collide.
 type NoFaults struct {
@@ -31,8 +34,8 @@ func NewPlain() (Network, error) { return newNoFaults() }
 
 // newNoFaults reserves the first free range, in random order.
 func newNoFaults() (_ *NoFaults, err error) {
-	for _, group := range rand.Perm(254) {
-		p := &NoFaults{group: byte(group + 1)} // 127.0.*.* is shared
+	for _, group := range rand.Perm(groupsMax) {
+		p := &NoFaults{group: byte(group + 1)}
 		p.guard, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: p.ip(0, nodeIP), Port: guardPort})
 		if err == nil {
 			p.start = sandbox.NewThread()
@@ -43,7 +46,10 @@ func newNoFaults() (_ *NoFaults, err error) {
 }
 
 // A node listens on its first address, and its proxy, if it has one, on the second.
-const nodeIP, proxyIP = 1, 2
+const (
+	nodeIP  = 1
+	proxyIP = 2
+)
 
 // ip returns one of the addresses of a node.
 func (p *NoFaults) ip(node int, which byte) net.IP { return net.IPv4(127, p.group, byte(node), which) }

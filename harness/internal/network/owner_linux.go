@@ -56,12 +56,18 @@ func hasFile(pid int, name string) bool {
 // See sock_diag(7). Ports and addresses are in network byte order, and the other fields in that of
 // the host.
 type socketQuery struct {
-	Family, Protocol, More, _ uint8
+	Family   uint8
+	Protocol uint8
+	// Extensions is the bit set of the additional information to return.
+	Extensions uint8
+	_          uint8
 	// States is the bit set of the TCP states to match.
-	States                 uint32
-	SourcePort, TargetPort [2]byte
-	Source, Target         [16]byte
-	Interface              uint32
+	States     uint32
+	SourcePort [2]byte
+	TargetPort [2]byte
+	Source     [16]byte
+	Target     [16]byte
+	Interface  uint32
 	// Cookie is TCPDIAG_NOCOOKIE, so that the addresses alone select the socket.
 	Cookie [2]uint32
 }
@@ -82,12 +88,17 @@ const inodeOffset = 68
 // package netlink, the query takes constant time, and also finds an IPv6 socket that is connected
 // to an IPv4 address, as those of Java are.
 func inodeOf(from, to *net.TCPAddr) (uint32, error) {
-	q := &socketQuery{Family: unix.AF_INET, Protocol: unix.IPPROTO_TCP, States: ^uint32(0)}
-	q.Cookie = [2]uint32{nl.TCPDIAG_NOCOOKIE, nl.TCPDIAG_NOCOOKIE}
+	q := &socketQuery{
+		Family:   unix.AF_INET,
+		Protocol: unix.IPPROTO_TCP,
+		States:   ^uint32(0), // any state
+		Cookie:   [2]uint32{nl.TCPDIAG_NOCOOKIE, nl.TCPDIAG_NOCOOKIE},
+	}
 	binary.BigEndian.PutUint16(q.SourcePort[:], uint16(from.Port))
 	binary.BigEndian.PutUint16(q.TargetPort[:], uint16(to.Port))
 	copy(q.Source[:], from.IP.To4())
 	copy(q.Target[:], to.IP.To4())
+
 	request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, 0)
 	request.AddData(q)
 	responses, err := request.Execute(unix.NETLINK_INET_DIAG, nl.SOCK_DIAG_BY_FAMILY)

@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// sendDatagrams sends numbered UDP packets between two nodes and returns the numbers received and the
-// elapsed time. UDP exposes the fate of each packet.
+// sendDatagrams sends numbered UDP packets between two nodes and returns the numbers received and
+// the elapsed time. UDP exposes the fate of each packet.
 func (n *namespaces) sendDatagrams(t *testing.T, from, to int, l world.Link) (got []int, took time.Duration) {
 	t.Helper()
 	require.NoError(t, n.Set(from, to, l))
@@ -26,7 +26,8 @@ func (n *namespaces) sendDatagrams(t *testing.T, from, to int, l world.Link) (go
 		require.NoError(t, c.SetReadBuffer(1<<20)) // all packets may arrive at once
 		return c
 	}
-	sender, receiver := listen(from), listen(to)
+	sender := listen(from)
+	receiver := listen(to)
 	began := time.Now()
 	for i := range packetsSent {
 		_, err := sender.WriteTo(binary.BigEndian.AppendUint32(nil, uint32(i)), receiver.LocalAddr())

@@ -57,33 +57,37 @@ func newPipes(links *links, effects *counters, emulateAll bool) *pipes {
 
 // forward forwards data between two connections until both have closed. near belongs to the path's
 // source node.
-func (s *pipes) forward(p path, near, far *net.TCPConn) {
-	j := newStream(s, p, near, far)
-	back := newStream(s, p.reverse(), far, near)
-	j.other, back.other = back, j
-	s.mu.Lock()
-	if s.closed.Load() {
-		s.mu.Unlock()
-		j.abort()
+func (ps *pipes) forward(p path, near, far *net.TCPConn) {
+	s := newStream(ps, p, near, far)
+	back := newStream(ps, p.reverse(), far, near)
+	s.other = back
+	back.other = s
+
+	ps.mu.Lock()
+	if ps.closed.Load() {
+		ps.mu.Unlock()
+		s.abort()
 		return
 	}
-	s.open[j] = struct{}{}
-	s.mu.Unlock()
+	ps.open[s] = struct{}{}
+	ps.mu.Unlock()
+
 	var reverse sync.WaitGroup
 	reverse.Go(back.run)
-	j.run()
+	s.run()
 	reverse.Wait()
+
 	near.Close()
 	far.Close()
-	s.mu.Lock()
-	delete(s.open, j)
-	s.mu.Unlock()
+	ps.mu.Lock()
+	delete(ps.open, s)
+	ps.mu.Unlock()
 }
 
 // abort resets both connections of a stream.
-func (d *stream) abort() {
-	abort(d.from)
-	abort(d.to)
+func (s *stream) abort() {
+	abort(s.from)
+	abort(s.to)
 }
 
 // abort resets a connection.
@@ -93,27 +97,27 @@ func abort(c *net.TCPConn) {
 }
 
 // reset resets the connections between a pair of nodes.
-func (s *pipes) reset(p path) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for j := range s.open {
-		if j.path == p || j.other.path == p {
-			j.abort()
+func (ps *pipes) reset(p path) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for s := range ps.open {
+		if s.path == p || s.other.path == p {
+			s.abort()
 		}
 	}
 }
 
 // close resets all connections, and wakes the streams that wait for a link.
-func (s *pipes) close() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.closed.Store(true)
-	for j := range s.open {
-		j.abort()
+func (ps *pipes) close() {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.closed.Store(true)
+	for s := range ps.open {
+		s.abort()
 	}
-	s.links.mu.Lock()
-	defer s.links.mu.Unlock()
-	s.links.wake()
+	ps.links.mu.Lock()
+	defer ps.links.mu.Unlock()
+	ps.links.wake()
 }
 
 // chunk is a chunk of data or the end of a stream.
@@ -133,8 +137,10 @@ type stream struct {
 	pipes *pipes
 	// path is the link whose faults apply.
 	path path
-	// Data flows from the connection from to the connection to.
-	from, to *net.TCPConn
+	// from is the connection that the stream reads.
+	from *net.TCPConn
+	// to is the connection that the stream writes.
+	to *net.TCPConn
 	// other is the opposite direction.
 	other *stream
 	// ended is closed once the end has been forwarded.
@@ -155,23 +161,25 @@ type stream struct {
 	closed bool
 }
 
-func newStream(s *pipes, p path, from, to *net.TCPConn) *stream {
-	d := &stream{pipes: s, path: p, from: from, to: to, ended: make(chan struct{})}
-	d.notFull.L = &d.mu
-	return d
+func newStream(ps *pipes, p path, from, to *net.TCPConn) *stream {
+	s := &stream{pipes: ps, path: p, from: from, to: to, ended: make(chan struct{})}
+	s.notFull.L = &s.mu
+	return s
 }
 
 // run reads until the stream ends, and returns once that end has been forwarded.
-func (d *stream) run() {
+func (s *stream) run() {
 	buffer := make([]byte, chunkSize)
 	for {
-		n, err := d.from.Read(buffer)
-		if n > 0 && !d.tryForward(buffer[:n]) {
-			d.add(chunk{data: bytes.Clone(buffer[:n])})
+		n, err := s.from.Read(buffer)
+		if n > 0 {
+			if forwarded := s.tryForward(buffer[:n]); !forwarded {
+				s.add(chunk{data: bytes.Clone(buffer[:n])})
+			}
 		}
 		if err != nil {
-			d.add(chunk{end: err})
-			<-d.ended
+			s.add(chunk{end: err})
+			<-s.ended
 			return
 		}
 	}
@@ -180,111 +188,116 @@ func (d *stream) run() {
 // tryForward forwards data immediately if the link is healthy and the queue is empty.
 //
 // It returns false if the caller must queue the data instead.
-func (d *stream) tryForward(data []byte) bool {
-	d.mu.Lock()
-	waits := d.draining || d.closed
-	d.mu.Unlock()
-	if l, _ := d.pipes.links.get(d.path); waits || l != (world.Link{}) {
+func (s *stream) tryForward(data []byte) bool {
+	s.mu.Lock()
+	waits := s.draining || s.closed
+	s.mu.Unlock()
+	if l, _ := s.pipes.links.get(s.path); waits || l != (world.Link{}) {
 		return false
 	}
-	d.write(data)
+	s.write(data)
 	return true
 }
 
 // write writes data to the destination. It reports an error to the sender with the link's delay, or
 // immediately if the opposite direction has already ended.
-func (d *stream) write(data []byte) {
-	_, err := d.to.Write(data)
-	if err != nil && !d.other.add(chunk{end: err}) {
-		abort(d.from)
+func (s *stream) write(data []byte) {
+	_, err := s.to.Write(data)
+	if err == nil {
+		return
+	}
+	if queued := s.other.add(chunk{end: err}); !queued {
+		abort(s.from)
 	}
 }
 
-// add appends a piece to the queue. It returns false if the stream has ended.
+// add appends a chunk to the queue. It returns false if the stream has ended.
 //
 // It blocks while more than bufferedMax bytes are queued, which stops the reads and so makes TCP
 // slow down the sender.
-func (d *stream) add(p chunk) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for d.buffered > bufferedMax && !d.closed {
-		d.notFull.Wait()
+func (s *stream) add(c chunk) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.buffered > bufferedMax && !s.closed {
+		s.notFull.Wait()
 	}
-	if d.closed {
+	if s.closed {
 		return false
 	}
-	p.due = time.Now().Add(d.delay())
-	d.closed = p.end != nil
-	d.queue = append(d.queue, p)
-	d.buffered += len(p.data)
-	if !d.draining {
-		d.draining = true
-		go d.drain()
+	c.due = time.Now().Add(s.delay())
+	s.closed = c.end != nil
+	s.queue = append(s.queue, c)
+	s.buffered += len(c.data)
+	if !s.draining {
+		s.draining = true
+		go s.drain()
 	}
 	return true
 }
 
 // delay returns the delay of the next chunk, and counts the faults that affect it. A stream cannot
 // lose data, so a loss takes the time of a retransmission.
-func (d *stream) delay() time.Duration {
-	l, _ := d.pipes.links.get(d.path)
+func (s *stream) delay() time.Duration {
+	l, _ := s.pipes.links.get(s.path)
 	wait := l.Latency
 	if l.Latency > 0 {
-		d.pipes.effects.late.Add(1)
+		s.pipes.effects.late.Add(1)
 	}
 	if l.Cut {
-		d.pipes.effects.cut.Add(1)
+		s.pipes.effects.cut.Add(1)
 	}
-	if !d.pipes.emulateAll {
+	if !s.pipes.emulateAll {
 		return wait
 	}
 	if l.Delay > 0 {
-		d.pipes.effects.delayed.Add(1)
+		s.pipes.effects.delayed.Add(1)
 		wait += rand.N(l.Delay)
 	}
 	if withProbability(l.Loss) {
-		d.pipes.effects.lost.Add(1)
+		s.pipes.effects.lost.Add(1)
 		wait += retransmitDelay
 	}
 	return wait
 }
 
 // drain delivers the queued chunks, and returns when there are none. At most one goroutine runs it.
-func (d *stream) drain() {
+func (s *stream) drain() {
 	for {
-		d.mu.Lock()
-		if len(d.queue) == 0 {
-			d.draining = false
-			d.mu.Unlock()
+		s.mu.Lock()
+		if len(s.queue) == 0 {
+			s.draining = false
+			s.mu.Unlock()
 			return
 		}
-		p := d.queue[0]
-		d.mu.Unlock()
-		d.await(p)
-		d.deliver(p)
-		d.mu.Lock()
-		d.queue = d.queue[1:]
-		d.buffered -= len(p.data)
-		d.notFull.Broadcast()
-		d.mu.Unlock()
+		c := s.queue[0]
+		s.mu.Unlock()
+		s.await(c)
+		s.deliver(c)
+		s.mu.Lock()
+		s.queue = s.queue[1:]
+		s.buffered -= len(c.data)
+		s.notFull.Broadcast()
+		s.mu.Unlock()
 	}
 }
 
-// await blocks until a piece may be delivered. Healing the link releases all pieces immediately.
-func (d *stream) await(p chunk) {
-	breaks := time.Now().Add(d.pipes.cutTimeout)
+// await blocks until a chunk may be delivered. Healing the link releases all chunks immediately.
+func (s *stream) await(c chunk) {
+	resetAt := time.Now().Add(s.pipes.cutTimeout)
 	for {
-		l, changed := d.pipes.links.get(d.path)
-		until := p.due
+		l, changed := s.pipes.links.get(s.path)
+		until := c.due
 		if l.Cut {
-			until = breaks
+			until = resetAt
 		}
 		wait := time.Until(until)
-		if d.pipes.closed.Load() || l == (world.Link{}) || !l.Cut && wait <= 0 {
+		healthy := l == world.Link{}
+		due := !l.Cut && wait <= 0
+		if healthy || due || s.pipes.closed.Load() {
 			return
 		}
 		if l.Cut && wait <= 0 {
-			abort(d.from)
+			abort(s.from)
 			wait = cutTimeout // the peer is not notified until the link heals
 		}
 		select {
@@ -296,17 +309,17 @@ func (d *stream) await(p chunk) {
 
 // deliver passes a chunk to the destination. An orderly end closes only this direction, and an
 // error resets the connection.
-func (d *stream) deliver(p chunk) {
+func (s *stream) deliver(c chunk) {
 	switch {
-	case p.end == nil:
-		d.write(p.data)
+	case c.end == nil:
+		s.write(c.data)
 		return
-	case errors.Is(p.end, io.EOF):
-		d.to.CloseWrite()
+	case errors.Is(c.end, io.EOF):
+		s.to.CloseWrite()
 	default:
-		abort(d.to)
+		abort(s.to)
 	}
-	close(d.ended)
+	close(s.ended)
 }
 
 // withProbability returns true with a probability of p percent.

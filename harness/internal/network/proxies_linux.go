@@ -32,6 +32,7 @@ type proxies struct {
 	// NoFaults provides the range of addresses, and the thread that starts processes.
 	*NoFaults
 
+	// mu guards ports, open and err.
 	mu sync.Mutex
 	// ports holds the actual port for each default port. They are usually equal.
 	ports map[endpoint]int
@@ -52,14 +53,14 @@ func newProxies() (*proxies, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &proxies{
+	px := &proxies{
 		links:     newLinks(),
 		NoFaults:  plain,
 		ports:     make(map[endpoint]int),
 		processes: make(map[int]int),
 	}
-	x.pipes = newPipes(x.links, &x.effects, true)
-	return x, nil
+	px.pipes = newPipes(px.links, &px.effects, true /* emulateAll */)
+	return px, nil
 }
 
 // Listen implements Network. Connections to this address bypass all faults, so a node must
@@ -79,7 +80,7 @@ func (px *proxies) Addr(node, port int) string {
 func (px *proxies) port(node, port int) int {
 	px.mu.Lock()
 	defer px.mu.Unlock()
-	at := endpoint{path{to: node}, port}
+	at := endpoint{path: path{to: node}, port: port} // one proxy serves all sources
 	var errs []error
 	for i := 0; px.ports[at] == 0; i++ {
 		if i == portTries {
@@ -102,7 +103,11 @@ func (px *proxies) port(node, port int) int {
 
 // serve calls handle in a new goroutine for each connection, until the listener is closed.
 func serve(l net.Listener, handle func(*net.TCPConn)) {
-	for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			return
+		}
 		go handle(c.(*net.TCPConn))
 	}
 }
@@ -110,8 +115,8 @@ func serve(l net.Listener, handle func(*net.TCPConn)) {
 // connect forwards a connection that the proxy of node has accepted. If the node is down, the
 // dialer sees a reset rather than a refused connection.
 func (px *proxies) connect(near *net.TCPConn, node int) {
-	p := path{px.owner(near), node}
-	if !px.awaitConnectivity(p, near) {
+	p := path{from: px.owner(near), to: node}
+	if connected := px.awaitConnectivity(p, near); !connected {
 		abort(near)
 		return
 	}
@@ -173,21 +178,22 @@ func (px *proxies) Start(node int, c *exec.Cmd, start func() error) error {
 		defer px.starting.Unlock()
 		// Forget the processes that have exited, because their PIDs may be reused.
 		maps.DeleteFunc(px.processes, func(pid, _ int) bool { return unix.Kill(pid, 0) == unix.ESRCH })
-		err := start()
-		if err == nil {
-			px.processes[c.Process.Pid] = node
+		if err := start(); err != nil {
+			return err
 		}
-		return err
+		px.processes[c.Process.Pid] = node
+		return nil
 	})
 }
 
 // Set implements Network. Open connections observe the change with their next chunk, and those that
 // wait are woken.
 func (px *proxies) Set(from, to int, l world.Link) error {
-	px.links.set(path{from, to}, l)
+	px.links.set(path{from: from, to: to}, l)
 	return nil
 }
 
+// Effects implements Network.
 func (px *proxies) Effects() world.LinkEffects { return px.effects.snapshot() }
 
 // Close implements Network. It resets the open connections.

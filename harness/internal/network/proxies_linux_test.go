@@ -70,7 +70,8 @@ func (px *proxies) dial(t *testing.T, from int, to string, helper string) net.Co
 	}
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	require.NoError(t, err)
-	mine, theirs := os.NewFile(uintptr(pair[0]), "mine"), os.NewFile(uintptr(pair[1]), "theirs")
+	mine := os.NewFile(uintptr(pair[0]), "mine")
+	theirs := os.NewFile(uintptr(pair[1]), "theirs")
 	defer mine.Close()
 	defer theirs.Close()
 	process := exec.Command("/proc/self/exe")
@@ -160,7 +161,8 @@ func TestCutProxyBlocksConnections(t *testing.T) {
 	x := useProxies(t)
 	at := x.serveEcho(t, 1)
 	require.NoError(t, x.Set(1, Clients, world.Link{Cut: true}))
-	gone, stays := x.dial(t, Clients, at, ""), x.dial(t, Clients, at, "")
+	gone := x.dial(t, Clients, at, "")
+	stays := x.dial(t, Clients, at, "")
 	_, err := roundTrip(stays, 50*time.Millisecond)
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	require.NoError(t, gone.Close())
@@ -172,7 +174,8 @@ func TestCutProxyBlocksConnections(t *testing.T) {
 
 func TestNetworksUseDistinctAddresses(t *testing.T) {
 	t.Parallel()
-	a, b := useProxies(t), useProxies(t)
+	a := useProxies(t)
+	b := useProxies(t)
 	require.NotEqual(t, a.Addr(1, 7007), b.Addr(1, 7007))
 }
 

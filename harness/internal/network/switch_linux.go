@@ -41,6 +41,7 @@ type faultySwitch struct {
 	// readers waits for the goroutine that reads each file.
 	readers sync.WaitGroup
 
+	// mu guards files and ports.
 	mu sync.RWMutex
 	// files holds the packet sockets. With a bridge, there is only one.
 	files []*os.File
@@ -59,7 +60,10 @@ func (s *faultySwitch) joinBridge(n *namespaces) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(n.link.LinkSetLearning(port, false), n.link.LinkSetUp(inner)); err != nil {
+	if err := n.link.LinkSetLearning(port, false); err != nil {
+		return err
+	}
+	if err := n.link.LinkSetUp(inner); err != nil {
 		return err
 	}
 	return s.attach(inner.Attrs().Index, nil)
@@ -119,8 +123,9 @@ func (s *faultySwitch) read(file *os.File) {
 		if size < virtioHeader+ethernetHeader {
 			continue
 		}
-		if mac := buffer[virtioHeader:][:6]; mac[0] == 2 && mac[1] == macFaulty {
-			s.applyFaults(path{int(mac[4]), int(mac[5])}, buffer[:size])
+		destination := [6]byte(buffer[virtioHeader:])
+		if p, ok := parseFaultyMAC(destination); ok {
+			s.applyFaults(p, buffer[:size])
 		} else if s.net.bridge == 0 {
 			s.send(buffer[:size])
 		}
@@ -139,6 +144,7 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 		effects.lost.Add(1)
 		return
 	}
+
 	// Replace the address of the faulty link with the real one.
 	copy(packet[virtioHeader:], s.net.destinationMAC(p))
 	var delay time.Duration
@@ -150,10 +156,15 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 	if overtaken {
 		effects.reordered.Add(1)
 	}
-	if !s.queue.add(p, packet, delay, overtaken) {
+
+	if added := s.queue.add(p, packet, delay, overtaken); !added {
 		effects.lost.Add(1)
-	} else if withProbability(l.Duplicate) && s.queue.add(p, packet, delay, overtaken) {
-		effects.duplicated.Add(1)
+		return
+	}
+	if withProbability(l.Duplicate) {
+		if added := s.queue.add(p, packet, delay, overtaken); added {
+			effects.duplicated.Add(1)
+		}
 	}
 }
 

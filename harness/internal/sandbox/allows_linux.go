@@ -14,7 +14,11 @@ import (
 // in ways that no version number shows. refused is the reason why namespaces are unavailable, or
 // "".
 func probeFeatures(refused string) Features {
-	return Features{Namespaces: refused, Seccomp: runProbe(trySeccomp), Ptrace: runProbe(tryPtrace)}
+	return Features{
+		Namespaces: refused,
+		Seccomp:    runProbe(trySeccomp),
+		Ptrace:     runProbe(tryPtrace),
+	}
 }
 
 // namespaceErrorReason returns the reason why namespaces could not be created.

@@ -42,7 +42,8 @@ func Child() {
 	}
 	l := &list{file: inheritFile(listFile)}
 	if role == supervisorRole {
-		os.Exit(supervise(l, inheritFile(frontFile), refused))
+		code := supervise(l, inheritFile(frontFile), refused)
+		os.Exit(code)
 	}
 	current = &Sandbox{Features: probeFeatures(refused), list: l}
 }

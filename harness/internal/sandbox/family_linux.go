@@ -36,17 +36,32 @@ func StartFamily(c *exec.Cmd, start func() error) (f Family, err error) {
 	c.SysProcAttr.Setpgid = true
 	markMu.Lock()
 	defer markMu.Unlock()
-	var own unix.Rlimit
+	// The high bit gives every mark 19 digits, so it matches no ordinary limit and no part of
+	// another mark.
 	mark := 1<<62 | rand.Uint64()>>2
-	if !isForeignProcfs() && unix.Getrlimit(unix.RLIMIT_LOCKS, &own) == nil &&
-		unix.Setrlimit(unix.RLIMIT_LOCKS, &unix.Rlimit{Cur: mark, Max: own.Max}) == nil {
+	if previous, ok := setMark(mark); ok {
 		f.mark = strconv.AppendUint(nil, mark, 10)
-		defer unix.Setrlimit(unix.RLIMIT_LOCKS, &own)
+		defer unix.Setrlimit(unix.RLIMIT_LOCKS, &previous)
 	}
-	if err = start(); err == nil {
-		f.leader = c.Process.Pid
+	if err := start(); err != nil {
+		return f, err
 	}
-	return f, err
+	f.leader = c.Process.Pid
+	return f, nil
+}
+
+// setMark marks this process, so that its next child inherits the mark, and returns the limit to
+// restore afterward. ok is false if the limit cannot be set, or if the PIDs in /proc are those of
+// another namespace. markMu must be held.
+func setMark(mark uint64) (previous unix.Rlimit, ok bool) {
+	if isForeignProcfs() {
+		return previous, false
+	}
+	if err := unix.Getrlimit(unix.RLIMIT_LOCKS, &previous); err != nil {
+		return previous, false
+	}
+	err := unix.Setrlimit(unix.RLIMIT_LOCKS, &unix.Rlimit{Cur: mark, Max: previous.Max})
+	return previous, err == nil
 }
 
 // Signal sends a signal to every process of the family, including those forked concurrently.
@@ -69,7 +84,11 @@ func (f Family) Signal(s syscall.Signal) {
 
 // End kills the family and returns once its ports and files are released.
 func (f Family) End() {
-	for f.Signal(unix.SIGKILL); len(f.Members()) > 0; f.Signal(unix.SIGKILL) {
+	for {
+		f.Signal(unix.SIGKILL)
+		if len(f.Members()) == 0 {
+			return
+		}
 		time.Sleep(exitPollInterval)
 	}
 }

@@ -1,7 +1,6 @@
 package sandbox
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/rand"
 	"errors"
@@ -33,20 +32,35 @@ type list struct {
 func newList() (*list, error) {
 	var errs []error
 	for _, dir := range listDirs() {
-		err := os.MkdirAll(dir, 0o700)
-		sweep(dir)
-		for err == nil {
-			l := new(list)
-			l.file, err = os.CreateTemp(dir, "")
-			if err == nil && l.lock() && l.exists() {
-				return l, nil
-			}
-			l.file.Close() // a concurrently starting sandbox may have removed the new file as stale
+		l, err := newListIn(dir)
+		if err == nil {
+			return l, nil
 		}
 		errs = append(errs, err)
 	}
 	return nil, fmt.Errorf("create cleanup list: set XDG_CACHE_HOME or TMPDIR to a writable directory: %w",
 		errors.Join(errs...))
+}
+
+// newListIn is newList for one directory, which it creates if necessary.
+func newListIn(dir string) (*list, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	sweep(dir)
+	for {
+		file, err := os.CreateTemp(dir, "")
+		if err != nil {
+			return nil, err
+		}
+		l := &list{file: file}
+		if locked := l.lock(); locked && l.exists() {
+			return l, nil
+		}
+		// Until it is locked, the file looks stale, so a sandbox that starts at the same time may
+		// have removed it.
+		file.Close()
+	}
 }
 
 // listDirs returns the per-user directories for lists, in order of preference.
@@ -63,12 +77,15 @@ func listDirs() []string {
 func sweep(dir string) {
 	entries, _ := os.ReadDir(dir) // newList reports an unusable directory
 	for _, entry := range entries {
-		if file, err := os.OpenFile(filepath.Join(dir, entry.Name()), os.O_RDWR, 0); err == nil {
-			if l := (&list{file: file}); l.lock() {
-				l.remove()
-			}
-			file.Close()
+		file, err := os.OpenFile(filepath.Join(dir, entry.Name()), os.O_RDWR, 0)
+		if err != nil {
+			continue
 		}
+		l := &list{file: file}
+		if stale := l.lock(); stale {
+			l.remove()
+		}
+		file.Close()
 	}
 }
 
@@ -128,9 +145,16 @@ func (l *list) forget(path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	text, err := l.read()
-	if at := bytes.Index(append([]byte("\n"), text...), []byte("\n"+path+"\n")); err == nil && at >= 0 {
-		_, err = l.file.WriteAt([]byte(canceledMarker), int64(at))
+	if err != nil {
+		return err
 	}
+	// The added newline lets the first line match too. It also shifts the text by one byte, so the
+	// index of the match is the offset of the path in the file.
+	at := strings.Index("\n"+string(text), "\n"+path+"\n")
+	if at < 0 {
+		return nil
+	}
+	_, err = l.file.WriteAt([]byte(canceledMarker), int64(at))
 	return err
 }
 
@@ -156,7 +180,7 @@ func (l *list) remove() error {
 // removeDir removes a directory, even if a server has left mounts or read-only directories in it.
 func removeDir(dir string) error {
 	unmountBelow(dir)
-	if os.RemoveAll(dir) == nil {
+	if err := os.RemoveAll(dir); err == nil {
 		return nil
 	}
 	// Entries cannot be removed from a read-only directory.
@@ -174,8 +198,10 @@ func removeDir(dir string) error {
 func unmountBelow(dir string) {
 	text, _ := os.ReadFile("/proc/self/mountinfo") // without it, no mounts are known
 	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) > 4 && strings.HasPrefix(fields[4], dir+"/") {
-			unix.Unmount(fields[4], unix.MNT_DETACH)
+		const mountPoint = 4 // index of the field; see proc_pid_mountinfo(5)
+		fields := strings.Fields(line)
+		if len(fields) > mountPoint && strings.HasPrefix(fields[mountPoint], dir+"/") {
+			unix.Unmount(fields[mountPoint], unix.MNT_DETACH)
 		}
 	}
 }

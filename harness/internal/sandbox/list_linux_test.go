@@ -17,7 +17,8 @@ func TestListKeepsCanceledPaths(t *testing.T) {
 	require.NoError(t, err)
 	defer file.Close()
 	l := &list{file: file}
-	given, own := filepath.Join(dir, "given"), filepath.Join(dir, "own")
+	given := filepath.Join(dir, "given")
+	own := filepath.Join(dir, "own")
 	for _, path := range []string{given, own, given} {
 		require.NoError(t, l.add(path))
 		require.NoError(t, os.MkdirAll(path, 0o755))

@@ -30,18 +30,21 @@ func Enter() (box *Sandbox, code int, err error) {
 		return nil, 1, err
 	}
 	defer l.file.Close()
+
 	// If the supervisor is killed, this process inherits its descendants.
 	if err := adoptOrphans(); err != nil {
 		return nil, 1, fmt.Errorf("become subreaper: %w", err)
 	}
 	// Children that were started before the sandbox are not part of it.
 	others := ReadProcessTree()[os.Getpid()]
+
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
 	supervisor, toSupervisor, err := startSupervisor(l)
 	if err != nil {
-		return nil, 1, errors.Join(err, l.remove())
+		removeErr := l.remove()
+		return nil, 1, errors.Join(err, removeErr)
 	}
 	defer toSupervisor.Close()
 	go forwardSignals(signals, toSupervisor)
@@ -49,6 +52,8 @@ func Enter() (box *Sandbox, code int, err error) {
 	if supervisor.ProcessState != nil && supervisor.ProcessState.Exited() {
 		err = nil // the exit code is the result
 	}
+
+	// The supervisor has normally cleaned up, unless it was killed.
 	killAll(others)
 	if err := l.remove(); err != nil {
 		return nil, 1, fmt.Errorf("clean up sandbox: %w", err)
@@ -71,7 +76,8 @@ func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
 	const spaces = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWIPC
 	tries := []uintptr{
 		spaces | unix.CLONE_NEWPID | unix.CLONE_NEWUSER,
-		// where container engines mask /proc, a new /proc cannot be mounted
+		// A PID namespace needs a new /proc, which cannot be mounted where a container engine masks
+		// parts of the old one.
 		spaces | unix.CLONE_NEWUSER,
 	}
 	if os.Geteuid() == 0 { // root needs no user namespace
@@ -101,14 +107,18 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 	mine := os.NewFile(uintptr(pair[0]), "supervisor")
 	theirs := os.NewFile(uintptr(pair[1]), "front")
 	defer theirs.Close()
+
 	supervisor := exec.Command("/proc/self/exe")
 	supervisor.Args = os.Args
 	supervisor.Env = append(os.Environ(), roleVariable+"="+supervisorRole+":"+refused)
-	supervisor.Stdin, supervisor.Stdout, supervisor.Stderr = os.Stdin, os.Stdout, os.Stderr
+	supervisor.Stdin = os.Stdin
+	supervisor.Stdout = os.Stdout
+	supervisor.Stderr = os.Stderr
 	supervisor.ExtraFiles = []*os.File{l.file, theirs} // listFile and frontFile
 	supervisor.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: flags}
 	if flags&unix.CLONE_NEWUSER != 0 {
-		uid, gid := os.Getuid(), os.Getgid()
+		uid := os.Getuid()
+		gid := os.Getgid()
 		supervisor.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
 		supervisor.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
 		// An unprivileged user keeps the same UID and would lose the namespace capabilities on
@@ -121,6 +131,8 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 		mine.Close()
 		return nil, nil, namespaceError{err}
 	}
+
+	// Without this process's copy of the other end, the read below ends if the supervisor exits.
 	theirs.Close()
 	response, _ := bufio.NewReader(mine).ReadString('\n') // "" if the supervisor was killed
 	response = strings.TrimSpace(response)

@@ -15,6 +15,7 @@ type Sandbox struct {
 	// Features lists the kernel features that are available.
 	Features Features
 
+	// list holds the paths to remove when the sandbox exits.
 	list *list
 }
 
@@ -37,6 +38,6 @@ func (s *Sandbox) MkdirTemp(parent string) (string, error) { return s.list.tempo
 // creating the path.
 func (s *Sandbox) RemoveOnExit(path string) error { return s.list.add(path) }
 
-// CancelRemoval records that path was deleted, so that it is not removed again after others have reused
-// it.
+// CancelRemoval records that path was deleted, so that it is not removed again after others have
+// reused it.
 func (s *Sandbox) CancelRemoval(path string) error { return s.list.forget(path) }

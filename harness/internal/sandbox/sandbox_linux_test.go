@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// markVariable is an environment variable that all processes of one sandbox inherit, so that the test can
-// find them.
+// markVariable is an environment variable that all processes of one sandbox inherit, so that the
+// test can find them.
 const markVariable = "CELL_TEST_MARK"
 
 func TestMain(m *testing.M) {
@@ -94,7 +94,8 @@ func start(t *testing.T, end string, more ...string) *testSandbox {
 	r := prepare(t, end, more...)
 	read, write, err := os.Pipe()
 	require.NoError(t, err)
-	r.front.Stdout, r.front.Stderr = write, write
+	r.front.Stdout = write
+	r.front.Stderr = write
 	require.NoError(t, r.front.Start())
 	write.Close()
 	buffer := make([]byte, 4096)
@@ -122,10 +123,12 @@ func (s *testSandbox) processes() []int {
 	return pids
 }
 
-// mainPIDs returns the PIDs of the front process, the supervisor and the worker, if they have started.
+// mainPIDs returns the PIDs of the front process, the supervisor and the worker, if they have
+// started.
 func (s *testSandbox) mainPIDs() []int {
 	parts := []int{s.front.Process.Pid}
-	all, tree := s.processes(), ReadProcessTree()
+	all := s.processes()
+	tree := ReadProcessTree()
 	for range 2 {
 		child := slices.IndexFunc(all, func(pid int) bool { return slices.Contains(tree[parts[len(parts)-1]], pid) })
 		if child >= 0 {
@@ -230,7 +233,8 @@ func TestKillAtAnyMomentLeavesNothing(t *testing.T) {
 func TestStaleSandboxIsCleanedUp(t *testing.T) {
 	t.Parallel()
 	cache := "XDG_CACHE_HOME=" + t.TempDir()
-	dead, live := start(t, "deaf", cache), start(t, "", cache)
+	dead := start(t, "deaf", cache)
+	live := start(t, "", cache)
 	for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
 		for _, pid := range dead.processes() {
 			syscall.Kill(pid, signal)

@@ -13,6 +13,15 @@ import (
 	"ordeal/world"
 )
 
+const (
+	// numServers is the number of servers, whose IDs start at 1.
+	numServers = 3
+	// primary is the server that accepts writes.
+	primary world.NodeID = 1
+	// callTimeout bounds each request of a client.
+	callTimeout = 100 * time.Millisecond
+)
+
 // System is a system of three servers. The first accepts all writes and replicates them
 // asynchronously. It also serves all reads, unless AnyReads is set, in which case any server may
 // return a stale value.
@@ -54,40 +63,40 @@ func mustUnmarshal[T any](b []byte) (v T) {
 // Step implements world.Actor.
 func (s *toyServer) Step(_ world.Time, in []world.Event, out *world.Effects) {
 	for _, ev := range in {
-		q := mustUnmarshal[toyRequest](ev.Payload)
-		value, found := s.data[q.Key]
+		req := mustUnmarshal[toyRequest](ev.Payload)
+		value, found := s.data[req.Key]
 		seen := workloads.Value{Found: found, Value: value}
-		swap := workloads.Swap{Swapped: q.Op == "put" || q.Op == "cas" && q.Old == seen, Seen: &seen}
-		if swap.Swapped {
-			s.data[q.Key] = q.Value
+		stores := req.Op == "put" || req.Op == "cas" && req.Old == seen
+		if stores {
+			s.data[req.Key] = req.Value
 		}
-		if q.Op == "delete" {
-			delete(s.data, q.Key)
+		if req.Op == "delete" {
+			delete(s.data, req.Key)
 		}
 		if ev.Kind != world.EventRequest {
+			continue // a replicated write needs no reply
+		}
+		out.Reply(ev.From, ev.Call, mustMarshal(workloads.Swap{Swapped: stores, Seen: &seen}))
+
+		if !stores && req.Op != "delete" {
 			continue
 		}
-		out.Reply(ev.From, ev.Call, mustMarshal(swap))
-		for n := world.NodeID(2); n <= 3 && (swap.Swapped || q.Op == "delete"); n++ {
-			replicated := q
-			if q.Op == "cas" {
-				replicated.Op = "put"
-			}
-			out.Send(world.Addr{Node: n}, mustMarshal(replicated))
+		if req.Op == "cas" {
+			req.Op = "put" // the other servers must not repeat the comparison
+		}
+		for n := primary + 1; n <= numServers; n++ {
+			out.Send(world.Addr{Node: n}, mustMarshal(req))
 		}
 	}
 }
 
 // Start implements harness.System.
 func (System) Start(testbed *harness.Testbed) error {
-	for id, name := range []string{"", "first", "second", "third"} {
-		if id == 0 {
-			continue
-		}
+	for i, name := range [numServers]string{"first", "second", "third"} {
 		boot := func([]world.Env) ([]world.Actor, error) {
 			return []world.Actor{&toyServer{data: map[string]string{}}}, nil
 		}
-		err := testbed.AddNode(world.Node{ID: world.NodeID(id), Name: name, Actors: 1, Boot: boot})
+		err := testbed.AddNode(world.Node{ID: world.NodeID(i + 1), Name: name, Actors: 1, Boot: boot})
 		if err != nil {
 			return err
 		}
@@ -96,16 +105,19 @@ func (System) Start(testbed *harness.Testbed) error {
 }
 
 // Client implements harness.System.
-func (t System) Client(p world.Proc, _ int) workloads.KV { return &toyClient{p, t.AnyReads} }
+func (s System) Client(p world.Proc, _ int) workloads.KV {
+	return &toyClient{p: p, anyReads: s.AnyReads}
+}
 
+// toyClient is the client of a System. It never retries.
 type toyClient struct {
 	p        world.Proc
 	anyReads bool
 }
 
 // call sends a request once. Only a refused call is known to have had no effect.
-func (k *toyClient) call(to world.NodeID, q toyRequest) (workloads.Swap, error) {
-	reply, err := k.p.Call(world.Addr{Node: to}, mustMarshal(q), 100*time.Millisecond)
+func (c *toyClient) call(to world.NodeID, req toyRequest) (workloads.Swap, error) {
+	reply, err := c.p.Call(world.Addr{Node: to}, mustMarshal(req), callTimeout)
 	if errors.Is(err, world.ErrRefused) {
 		return workloads.Swap{}, workloads.NoEffect(err)
 	}
@@ -116,33 +128,33 @@ func (k *toyClient) call(to world.NodeID, q toyRequest) (workloads.Swap, error) 
 }
 
 // Get implements workloads.KV.
-func (k *toyClient) Get(_ context.Context, key string) (workloads.Value, error) {
-	to := world.NodeID(1)
-	if k.anyReads {
-		to += world.NodeID(k.p.Rand().IntN(3))
+func (c *toyClient) Get(_ context.Context, key string) (workloads.Value, error) {
+	to := primary
+	if c.anyReads {
+		to += world.NodeID(c.p.Rand().IntN(numServers))
 	}
-	a, err := k.call(to, toyRequest{Op: "get", Key: key})
+	reply, err := c.call(to, toyRequest{Op: "get", Key: key})
 	if err != nil {
 		return workloads.Value{}, err
 	}
-	return *a.Seen, nil
+	return *reply.Seen, nil
 }
 
 // Put implements workloads.KV.
-func (k *toyClient) Put(_ context.Context, key, value string) error {
-	_, err := k.call(1, toyRequest{Op: "put", Key: key, Value: value})
+func (c *toyClient) Put(_ context.Context, key, value string) error {
+	_, err := c.call(primary, toyRequest{Op: "put", Key: key, Value: value})
 	return err
 }
 
 // Delete implements workloads.KV.
-func (k *toyClient) Delete(_ context.Context, key string) error {
-	_, err := k.call(1, toyRequest{Op: "delete", Key: key})
+func (c *toyClient) Delete(_ context.Context, key string) error {
+	_, err := c.call(primary, toyRequest{Op: "delete", Key: key})
 	return err
 }
 
 // CompareAndSwap implements workloads.KV.
-func (k *toyClient) CompareAndSwap(
+func (c *toyClient) CompareAndSwap(
 	_ context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
-	return k.call(1, toyRequest{Op: "cas", Key: key, Value: value, Old: old})
+	return c.call(primary, toyRequest{Op: "cas", Key: key, Value: value, Old: old})
 }

@@ -34,7 +34,8 @@ var table string
 func Cases() (cases []*Case) {
 	var c *Case
 	for line := range strings.Lines(table) {
-		switch key, value, _ := strings.Cut(strings.TrimSpace(line), " "); key {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		switch key {
 		case "", "#":
 		case "case":
 			c = &Case{Name: value}

@@ -44,7 +44,10 @@ func (r *runner) do(op, name, arg, text string) (err error) {
 	switch op {
 	case "":
 	case "create":
-		err = errors.Join(r.do("open", name, "", ""), r.do("write", name, arg, ""), r.do("fsync", name, "", ""))
+		openErr := r.do("open", name, "", "")
+		writeErr := r.do("write", name, arg, "")
+		syncErr := r.do("fsync", name, "", "")
+		err = errors.Join(openErr, writeErr, syncErr)
 	case "open":
 		r.fds[name], err = unix.Open(name, openFlags[arg], 0o600)
 	case "close":
