@@ -22,12 +22,13 @@ type core struct {
 // coresMax is the capacity of unix.CPUSet.
 const coresMax = 1024
 
+// newCore reserves a free core of this machine, if there is one.
 func newCore() core { return lockCore("/sys/devices/system/cpu") }
 
 // lockCore reserves the first free core that has a directory in dir.
 func lockCore(dir string) (c core) {
 	var allowed unix.CPUSet
-	if unix.SchedGetaffinity(os.Getpid(), &allowed) != nil {
+	if err := unix.SchedGetaffinity(os.Getpid(), &allowed); err != nil {
 		return c
 	}
 	for i := range coresMax {
@@ -38,7 +39,7 @@ func lockCore(dir string) (c core) {
 		if err != nil {
 			return c
 		}
-		if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+		if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil {
 			c.lock = f
 			c.Set(i)
 			return c
@@ -63,8 +64,15 @@ func (c *core) enter() (leave func()) {
 		attr.Policy = unix.SCHED_BATCH
 		_ = unix.SchedSetAttr(0, attr, 0)
 	}
+
+	if c.Count() == 0 {
+		return runtime.UnlockOSThread
+	}
 	var before unix.CPUSet
-	if c.Count() == 0 || unix.SchedGetaffinity(0, &before) != nil || unix.SchedSetaffinity(0, &c.CPUSet) != nil {
+	if err := unix.SchedGetaffinity(0, &before); err != nil {
+		return runtime.UnlockOSThread
+	}
+	if err := unix.SchedSetaffinity(0, &c.CPUSet); err != nil {
 		return runtime.UnlockOSThread
 	}
 	return func() {

@@ -53,7 +53,10 @@ func TestPowerLoss(t *testing.T) {
 		}
 		require.Equal(t, mappedAddress(t, program), mappedAddress(t, program))
 	})
-	for mode, why := range map[string]string{"panic": "for a reason", "fatal": "fatal error: sync: unlock of unlocked mutex"} {
+	for mode, why := range map[string]string{
+		"panic": "for a reason",
+		"fatal": "fatal error: sync: unlock of unlocked mutex",
+	} {
 		t.Run("output of "+mode, func(t *testing.T) {
 			t.Parallel()
 			checkCrashOutput(t, program, mode, why)
@@ -134,8 +137,8 @@ func checkPausedPowerLoss(t *testing.T, program string) {
 	require.LessOrEqual(t, size(), before)
 }
 
-// checkCrashOutput checks the output of a crashing process. Printing takes real time, so all output must
-// be delivered at once after the process exits.
+// checkCrashOutput checks the output of a crashing process. Printing takes real time, so all output
+// must be delivered at once after the process exits.
 func checkCrashOutput(t *testing.T, program, mode, why string) {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir()})

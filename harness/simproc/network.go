@@ -1,6 +1,7 @@
 package simproc
 
 import (
+	"bytes"
 	"encoding/binary"
 	"time"
 
@@ -9,6 +10,9 @@ import (
 
 // retransmitDelayMax is the maximum delay of a TCP retransmission after a link heals.
 const retransmitDelayMax = int64(200 * time.Millisecond)
+
+// loopbackNet is the first byte of every loopback address.
+const loopbackNet = 127
 
 // path identifies one direction between two sites; see Node.ShareLinks.
 type path struct{ from, to *Node }
@@ -24,11 +28,11 @@ type link struct {
 
 // link returns the state of the path between the sites of two nodes. A new link is healthy.
 func (w *World) link(from, to *Node) *link {
-	from, to = from.site, to.site
-	l := w.links[path{from, to}]
+	p := path{from: from.site, to: to.site}
+	l := w.links[p]
 	if l == nil {
 		l = &link{}
-		w.links[path{from, to}] = l
+		w.links[p] = l
 	}
 	return l
 }
@@ -43,14 +47,15 @@ func (w *World) SetLink(from, to *Node, how world.Link) {
 	w.logEvent("link from %s to %s: %+v", from.name, to.name, how)
 	l.Link = how
 	// When a cut ends, TCP retransmits what the link has held back.
-	if held := l.held; !how.Cut && len(held) > 0 {
+	if !how.Cut && len(l.held) > 0 {
+		held := l.held
 		l.held = nil
-		again := w.now + w.rng.Int64N(retransmitDelayMax)
+		retransmitAt := w.now + w.rng.Int64N(retransmitDelayMax)
 		if w.cfg.CutsReset {
 			w.send(from, newPacket(kindGone, w.now, to.ip))
 		}
 		for _, p := range held {
-			w.scheduleArrival(l, p, again)
+			w.scheduleArrival(l, p, retransmitAt)
 		}
 	}
 }
@@ -71,14 +76,17 @@ func (w *World) send(from *Node, b []byte) {
 		from.trapped = string(b[headerSize:])
 		return
 	}
+
+	// The packet returns to its own node, unless the address is that of the host or another node.
 	w.sent++
 	p := packet{seq: w.sent, from: from, to: from, b: b}
 	if ip == hostIP {
-		p.at, p.to = at, nil // served before the next turn
+		p.at = at // served before the next turn
+		p.to = nil
 		w.queue.Push(p.at, p.seq, p)
 		return
 	}
-	if ip[0] != 127 && ip != from.ip {
+	if ip[0] != loopbackNet && ip != from.ip {
 		p.to = w.byIP[ip]
 		if p.to == nil {
 			return // unknown destination
@@ -101,14 +109,14 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 			l.held = append(l.held, p)
 		}
 		return
-	case l.Loss > 0 && w.rng.Uint64N(100) < l.Loss:
+	case w.withProbability(l.Loss):
 		w.counts.Lost++
 		if !stream {
 			return
 		}
 		at += retransmitDelayMax
 	}
-	if l.Reorder > 0 && w.rng.Uint64N(100) < l.Reorder {
+	if w.withProbability(l.Reorder) {
 		w.counts.Reordered++
 		at += 2 * jitterMax
 	}
@@ -120,19 +128,24 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 		w.counts.Delayed++
 		at += w.rng.Int64N(int64(l.Delay))
 	}
+
 	p.at = at + int64(w.cfg.Latency) + w.rng.Int64N(jitterMax)
 	if stream {
 		p.at = max(p.at, l.last+1)
 		l.last = p.at
-	} else if l.Duplicate > 0 && w.rng.Uint64N(100) < l.Duplicate {
+	} else if w.withProbability(l.Duplicate) {
 		w.counts.Duplicated++
-		again := p
-		again.at += w.rng.Int64N(jitterMax)
-		again.b = append([]byte(nil), p.b...)
-		w.queue.Push(again.at, again.seq, again)
+		duplicate := p
+		duplicate.at += w.rng.Int64N(jitterMax)
+		duplicate.b = bytes.Clone(p.b) // deliver writes the arrival time into each copy
+		w.queue.Push(duplicate.at, duplicate.seq, duplicate)
 	}
 	w.queue.Push(p.at, p.seq, p)
 }
+
+// withProbability returns true with a probability of p percent. It consumes no randomness if p is
+// 0.
+func (w *World) withProbability(p uint64) bool { return p > 0 && w.rng.Uint64N(100) < p }
 
 // deliver queues an arriving packet for the receiver's next turn.
 func (w *World) deliver(p packet) {
@@ -147,8 +160,9 @@ func (w *World) deliver(p packet) {
 		if p.kind() == kindConnect { // the dialer retries until the node has power
 			to.pendingConnects = append(to.pendingConnects, p)
 		}
-	// The machine is up without a process, so its kernel resets the connection.
-	case p.from.run != nil && p.kind() != kindReset && p.kind() != kindGone && p.kind() != kindDatagram:
+	case p.from.run != nil && p.provokesReset():
+		// The machine is up without a process, so its kernel resets the connection. The reset names
+		// the same connection, and is addressed to its other side.
 		refusal := newPacket(kindReset, w.now, p.from.ip)
 		refusal[offsetSide] = p.b[offsetSide] ^ 1
 		copy(refusal[offsetConn:], p.b[offsetConn:offsetIP])

@@ -120,10 +120,14 @@ func (n *Node) ShareLinks(other *Node) { n.site = other.site }
 // Dir returns the node's directory, which is created when its first process starts.
 func (n *Node) Dir() string { return n.dir }
 
-// tempDir returns the node's temporary and home directory. It outlives a process, but not the world.
-// A killed process leaves files behind, and in a directory of the real machine they would change the
-// next run of the same seed, which generates the same "random" names.
+// tempDir returns the node's temporary and home directory. It outlives a process, but not the
+// world. A killed process leaves files behind, and in a directory of the real machine they would
+// change the next run of the same seed, which generates the same "random" names.
 func (n *Node) tempDir() string { return n.dir + ".tmp" }
+
+// keptPath returns the file through which a process passes its unsynced writes to the node's next
+// process, so that a later power loss can still revert them.
+func (n *Node) keptPath() string { return n.dir + ".kept" }
 
 // IP returns the node's address.
 func (n *Node) IP() string { return IP(int(n.ip[3])) }
@@ -146,7 +150,8 @@ func (n *Node) Start(c Command) error {
 	}
 	c.Dir = cmp.Or(c.Dir, n.dir)
 	var err error
-	if c.Path, err = filepath.Abs(c.Path); err == nil {
+	c.Path, err = filepath.Abs(c.Path)
+	if err == nil {
 		err = toolchain.Check(c.Path)
 	}
 	if err == nil {
@@ -155,6 +160,7 @@ func (n *Node) Start(c Command) error {
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
+
 	w := n.w
 	n.incarnations++
 	c.Env = n.environment(c)
@@ -169,15 +175,20 @@ func (n *Node) Start(c Command) error {
 	n.paused = false
 	n.inbox = nil
 	w.logEvent("%s starts", n.name)
+
 	// The peers learn only now that their connections did not survive the power loss.
 	if n.poweredOff {
 		n.poweredOff = false
 		n.resetConnections()
 	}
+	// Each waiting dialer retransmits its request within a second.
 	for _, p := range n.pendingConnects {
-		w.scheduleArrival(w.link(p.from, n), p, w.now+w.rng.Int64N(int64(time.Second)))
+		retransmitAt := w.now + w.rng.Int64N(int64(time.Second))
+		w.scheduleArrival(w.link(p.from, n), p, retransmitAt)
 	}
 	n.pendingConnects = nil
+
+	// A new process runs its first turn without being asked to.
 	n.finishTurn()
 	if n.trap.Ops != 0 {
 		n.SetTrap(n.trap)
@@ -188,18 +199,19 @@ func (n *Node) Start(c Command) error {
 // environment returns the environment of a new process, and draws its seed. The command's variables
 // can override the defaults, but not the settings of the simulated runtime, which come last.
 func (n *Node) environment(c Command) []string {
+	seed := n.w.rng.Uint32()
 	defaults := []string{"TZ=UTC", "HOME=" + n.tempDir(), "TMPDIR=" + n.tempDir(), "PATH=/usr/bin:/bin"}
 	settings := []string{
 		"GOMAXPROCS=1",
 		"GOGC=off",
 		fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax),
 		"PWD=" + c.Dir,
-		fmt.Sprint("SIM=", n.w.rng.Uint32(), " ", n.w.now, " ", c.GoroutinePauses),
+		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.GoroutinePauses),
 		"SIM_IP=" + n.IP(),
 		fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),
 		fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()),
-		"SIM_KEPT=" + n.dir + ".kept",
+		"SIM_KEPT=" + n.keptPath(),
 		"SIM_HOSTS=" + n.w.hostsPath(),
 		"SIM_STDIO=" + c.Stdio,
 	}
@@ -209,12 +221,17 @@ func (n *Node) environment(c Command) []string {
 // prepareFiles creates the node's directories and its output file, and rewrites the hosts file so
 // that it lists all nodes added so far.
 func (n *Node) prepareFiles() error {
+	for _, dir := range []string{n.dir, n.tempDir()} {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return err
+		}
+	}
+
 	hosts := []byte("127.0.0.1 localhost\n")
 	for _, o := range n.w.nodes {
 		hosts = fmt.Appendln(hosts, o.IP(), o.name)
 	}
-	err := errors.Join(os.MkdirAll(n.dir, 0o755), os.MkdirAll(n.tempDir(), 0o755),
-		os.WriteFile(n.w.hostsPath(), hosts, 0o600))
+	err := os.WriteFile(n.w.hostsPath(), hosts, 0o600)
 	if err != nil || n.out != nil {
 		return err
 	}
@@ -227,8 +244,13 @@ func (n *Node) close() error {
 	if n.out == nil {
 		return nil
 	}
-	return errors.Join(n.out.Close(), os.Remove(n.out.Name()),
-		os.RemoveAll(n.dir+".kept"), os.RemoveAll(n.tempDir()), os.RemoveAll(n.dir))
+	closeErr := n.out.Close()
+	removeErr := os.Remove(n.out.Name())
+	errs := []error{closeErr, removeErr}
+	for _, path := range []string{n.keptPath(), n.tempDir(), n.dir} {
+		errs = append(errs, os.RemoveAll(path))
+	}
+	return errors.Join(errs...)
 }
 
 // stop kills the process if it is still running. Its peers' connections are reset unless the
@@ -249,6 +271,7 @@ func (n *Node) stop(why string) {
 	if how == unsupportedStatus {
 		n.w.err = cmp.Or(n.w.err, n.unsupportedError())
 	}
+
 	n.run = nil
 	n.timer = never
 	n.inbox = nil
@@ -264,12 +287,12 @@ func (n *Node) stop(why string) {
 // prints the feature first.
 const unsupportedStatus = "exit status 97"
 
-// unsupportedError returns the unsupported feature that the process printed, or nil if the program itself
-// exited with that status.
+// unsupportedError returns the unsupported feature that the process printed, or nil if the program
+// itself exited with that status.
 func (n *Node) unsupportedError() error {
-	const most = 1 << 16 // includes the stack trace
+	const tailBytes = 1 << 16 // includes the stack trace
 	end, seekErr := n.out.Seek(0, io.SeekEnd)
-	text, readErr := io.ReadAll(io.NewSectionReader(n.out, max(0, end-most), most))
+	text, readErr := io.ReadAll(io.NewSectionReader(n.out, max(0, end-tailBytes), tailBytes))
 	if err := cmp.Or(seekErr, readErr); err != nil {
 		return err
 	}
@@ -332,7 +355,8 @@ func (n *Node) Resume() {
 		return
 	}
 	n.paused = false
-	n.inbox = append([][]byte{newPacket(kindJump, n.w.now, n.ip)}, n.inbox...)
+	// The jump precedes the packets that have arrived during the pause.
+	n.inbox = slices.Insert(n.inbox, 0, newPacket(kindJump, n.w.now, n.ip))
 }
 
 // diskFlags encodes the boolean faults of the node's disk for the simulated runtime.
@@ -361,7 +385,8 @@ func (n *Node) SetClock(ahead time.Duration) {
 
 // Reseed resets all randomness of the process from seed.
 func (n *Node) Reseed(seed uint64) {
-	n.inbox = append(n.inbox, newPacket(kindSeed, n.w.now, n.ip, binary.LittleEndian.AppendUint64(nil, seed)...))
+	data := binary.LittleEndian.AppendUint64(nil, seed)
+	n.inbox = append(n.inbox, newPacket(kindSeed, n.w.now, n.ip, data...))
 }
 
 // sendSettings sends the disk and clock settings to the process.
@@ -370,7 +395,8 @@ func (n *Node) sendSettings() {
 		return
 	}
 	clock := binary.LittleEndian.AppendUint64(nil, uint64(n.clockOffset))
-	disk := append(binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow)), n.diskFlags())
+	disk := binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow))
+	disk = append(disk, n.diskFlags())
 	n.inbox = append(n.inbox,
 		newPacket(kindClock, n.w.now, n.ip, clock...),
 		newPacket(kindDisk, n.w.now, n.ip, disk...))

@@ -43,7 +43,8 @@ type packet struct {
 	// at is the time of its arrival.
 	at int64
 	// seq is a sequence number that orders packets with equal times.
-	seq  uint64
+	seq uint64
+	// from is the sender.
 	from *Node
 	// to is nil for the host.
 	to *Node
@@ -53,12 +54,20 @@ type packet struct {
 
 func (p packet) kind() byte { return p.b[offsetKind] }
 
+// provokesReset reports whether a machine without a process responds to p with a reset. Responding
+// to a reset would start an endless exchange, and a datagram has no connection.
+func (p packet) provokesReset() bool {
+	kind := p.kind()
+	return kind != kindReset && kind != kindGone && kind != kindDatagram
+}
+
 // newPacket returns a packet that originates from the world.
 func newPacket(kind byte, at int64, ip [4]byte, data ...byte) []byte {
-	b := append(make([]byte, headerSize, headerSize+len(data)), data...)
+	b := make([]byte, headerSize+len(data))
 	binary.LittleEndian.PutUint32(b, uint32(len(b)))
 	b[offsetKind] = kind
 	binary.LittleEndian.PutUint64(b[offsetTime:], uint64(at))
 	copy(b[offsetIP:], ip[:])
+	copy(b[headerSize:], data)
 	return b
 }

@@ -36,6 +36,7 @@ func supported() error { return nil }
 // pipe is a descriptor with blocking reads. Go's poller would double the system calls per turn.
 type pipe int
 
+// Read implements io.Reader.
 func (p pipe) Read(b []byte) (int, error) {
 	for {
 		// Raw calls keep Go's scheduler from handing the processor to another thread in every turn.
@@ -73,36 +74,40 @@ func newPipe() (r, w *os.File, err error) {
 const readerBytes = 1 << 16
 
 // startProcess starts a program whose output goes to out. It is killed when this process exits.
-func startProcess(c Command, out *os.File, on *core) (*process, error) {
-	theirIn, toThem, err := newPipe()
+func startProcess(c Command, out *os.File, cpu *core) (*process, error) {
+	childIn, toChild, err := newPipe()
 	if err != nil {
 		return nil, err
 	}
-	defer theirIn.Close()
-	fromThem, theirOut, err := newPipe()
+	defer childIn.Close()
+	fromChild, childOut, err := newPipe()
 	if err != nil {
-		toThem.Close()
+		toChild.Close()
 		return nil, err
 	}
-	defer theirOut.Close()
-	p := &process{cmd: exec.Command(c.Path, c.Args...), files: [2]*os.File{toThem, fromThem}}
+	defer childOut.Close()
+
+	p := &process{cmd: exec.Command(c.Path, c.Args...), files: [2]*os.File{toChild, fromChild}}
 	p.cmd.Dir = c.Dir
 	p.cmd.Env = c.Env
 	p.cmd.Stdout = out
 	p.cmd.Stderr = out
-	p.cmd.ExtraFiles = []*os.File{theirIn, theirOut}
+	p.cmd.ExtraFiles = []*os.File{childIn, childOut}
 	// Use a new process group so that Ctrl-C does not reach the child.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := starter().Do(func() error {
-		defer on.enter()() // the child inherits the affinity
+
+	err = starter().Do(func() error {
+		leave := cpu.enter() // the child inherits the affinity
+		defer leave()
 		return p.cmd.Start()
-	}); err != nil {
-		toThem.Close()
-		fromThem.Close()
+	})
+	if err != nil {
+		toChild.Close()
+		fromChild.Close()
 		return nil, err
 	}
-	p.to = toThem
-	p.from = bufio.NewReaderSize(pipe(fromThem.Fd()), readerBytes)
+	p.to = toChild
+	p.from = bufio.NewReaderSize(pipe(fromChild.Fd()), readerBytes)
 	return p, nil
 }
 
@@ -130,7 +135,7 @@ var starter = sync.OnceValue(func() sandbox.Thread {
 // fixAddresses disables address space randomization for processes that this thread starts. Some
 // containers do not permit it.
 func fixAddresses() error {
-	const noRandomAddresses = 0x40000
+	const noRandomAddresses = 0x40000 // ADDR_NO_RANDOMIZE
 	if _, _, err := syscall.RawSyscall(syscall.SYS_PERSONALITY, noRandomAddresses, 0, 0); err != 0 {
 		return err
 	}

@@ -30,9 +30,9 @@ type Trap struct {
 	Words []string
 	// Odds, if greater than 1, lets only one in this many operations trigger the trap.
 	Odds uint64
-	// Interval, if not 0, keeps frequent operations from hiding rare ones. An operation triggers the
-	// trap with a probability that grows to 1 over this time since the last one of its kind. Operations
-	// are of one kind if their types are equal and their paths differ only in numbers.
+	// Interval, if not 0, keeps frequent operations from hiding rare ones. An operation triggers
+	// the trap with a probability that grows to 1 over this time since the last one of its kind.
+	// Operations are of one kind if their types are equal and their paths differ only in numbers.
 	Interval time.Duration
 	// CutsPower makes the crash a power loss, as in CutPower. Otherwise it is like Kill.
 	CutsPower bool
@@ -42,13 +42,15 @@ type Trap struct {
 // phrase such as "before the sync of /dir/log".
 const TrapStatus = "crashed "
 
-// SetTrap replaces the node's trap, before the process runs again. The trap applies to later processes
-// too, from their second turn, until it has triggered once.
+// SetTrap replaces the node's trap, before the process runs again. The trap applies to later
+// processes too, from their second turn, until it has triggered once.
 func (n *Node) SetTrap(t Trap) {
 	n.trap = t
 	if n.run == nil {
 		return
 	}
+	// The data is: [1] operations [1] cuts power [8] odds [8] interval in ns, and then the words,
+	// each followed by a zero byte.
 	data := []byte{byte(t.Ops), 0}
 	if t.CutsPower {
 		data[1] = 1
@@ -56,9 +58,12 @@ func (n *Node) SetTrap(t Trap) {
 	data = binary.LittleEndian.AppendUint64(data, max(t.Odds, 1))
 	data = binary.LittleEndian.AppendUint64(data, uint64(t.Interval))
 	for _, word := range t.Words {
-		data = append(append(data, word...), 0)
+		data = append(data, word...)
+		data = append(data, 0)
 	}
-	// The packet follows only earlier traps. Its time is 0, so that no time passes before it arrives.
+
+	// The packet follows only earlier traps. Its time is 0, so that no time passes before it
+	// arrives.
 	at := 0
 	for i, b := range n.inbox {
 		if b[offsetKind] == kindTrap {
@@ -70,10 +75,12 @@ func (n *Node) SetTrap(t Trap) {
 
 // stopIfTrapped ends a process whose trap has triggered in this turn.
 func (n *Node) stopIfTrapped() {
-	if where := n.trapped; where != "" {
-		n.poweredOff = n.trap.CutsPower
-		n.trap = Trap{}
-		n.trapped = ""
-		n.stop(TrapStatus + where)
+	if n.trapped == "" {
+		return
 	}
+	where := n.trapped
+	n.poweredOff = n.trap.CutsPower
+	n.trap = Trap{}
+	n.trapped = ""
+	n.stop(TrapStatus + where)
 }

@@ -12,7 +12,8 @@ import (
 	"ordeal/harness/internal/disk/disktest"
 )
 
-// checkTraps checks that a trap crashes a process exactly where it reports, and hits rare operations.
+// checkTraps checks that a trap crashes a process exactly where it reports, and hits rare
+// operations.
 func checkTraps(t *testing.T, program string) {
 	t.Helper()
 	for _, c := range []struct {
@@ -36,14 +37,17 @@ func checkTraps(t *testing.T, program string) {
 	}
 	rare := 0
 	for seed := range uint64(20) {
-		if strings.Contains(runTrap(t, program, "skewed", seed, Trap{Ops: Syncs, Odds: 2, Interval: time.Second}), "sync of rare") {
+		trap := Trap{Ops: Syncs, Odds: 2, Interval: time.Second}
+		result := runTrap(t, program, "skewed", seed, trap)
+		if strings.Contains(result, "sync of rare") {
 			rare++
 		}
 	}
 	require.InDelta(t, 10, rare, 8)
 }
 
-// runTrap sets a trap in a running process, and returns where it triggered and the files that are left.
+// runTrap sets a trap in a running process, and returns where it triggered and the files that are
+// left.
 func runTrap(t *testing.T, program, scenario string, seed uint64, trap Trap) string {
 	t.Helper()
 	w, err := New(Config{Seed: seed, Dir: t.TempDir(), Latency: 50 * time.Millisecond})

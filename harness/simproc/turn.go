@@ -6,8 +6,17 @@ import (
 	"math"
 )
 
-// timerExiting is the timer value in a process's last report. Its exit is detected in its next turn.
+// timerExiting is the timer value in a process's last report. Its exit is detected in its next
+// turn.
 const timerExiting = 1
+
+// The sizes of the headers of a turn and of a report, in bytes. In both, the second word is the
+// size of the packets that follow.
+const (
+	turnHeaderSize    = 16
+	reportHeaderSize  = 24
+	offsetPacketsSize = 8
+)
 
 // startTurn sends the process its inbox and lets it run until the given time. It does not wait, so
 // that several processes can run at once; finishTurn must follow. A turn is:
@@ -19,7 +28,8 @@ func (n *Node) startTurn(until int64) {
 	for _, b := range n.inbox {
 		turn = append(turn, b...)
 	}
-	binary.LittleEndian.PutUint64(turn[8:], uint64(len(turn)-16))
+	binary.LittleEndian.PutUint64(turn[offsetPacketsSize:], uint64(len(turn)-turnHeaderSize))
+
 	clear(n.inbox)
 	n.inbox = n.inbox[:0]
 	n.w.turn = turn
@@ -34,10 +44,12 @@ func (n *Node) startTurn(until int64) {
 //
 // The draw is part of the trace hash, so a divergence shows even if it has not changed a packet.
 func (n *Node) finishTurn() {
-	w, p := n.w, n.run
+	w := n.w
+	p := n.run
 	p.beginTurn()
 	defer p.endTurn()
-	var head [24]byte
+
+	var head [reportHeaderSize]byte
 	if _, err := io.ReadFull(p.from, head[:]); err != nil {
 		n.stop("")
 		return
@@ -46,12 +58,13 @@ func (n *Node) finishTurn() {
 	if n.timer == 0 {
 		n.timer = never
 	}
-	ends := n.timer == timerExiting
-	packets := make([]byte, binary.LittleEndian.Uint64(head[8:]))
+	exiting := n.timer == timerExiting
+	packets := make([]byte, binary.LittleEndian.Uint64(head[offsetPacketsSize:]))
 	if _, err := io.ReadFull(p.from, packets); err != nil {
 		n.stop("")
 		return
 	}
+
 	w.trace.Write(head[:])
 	w.trace.Write(packets)
 	for len(packets) > 0 {
@@ -59,7 +72,7 @@ func (n *Node) finishTurn() {
 		w.send(n, packets[:size:size])
 		packets = packets[size:]
 	}
-	if !ends { // an exiting process may still be printing, which is not deterministic
+	if !exiting { // an exiting process may still be printing, which is not deterministic
 		n.forwardOutput()
 	}
 	n.stopIfTrapped()

@@ -21,13 +21,18 @@ const HungStatus = "hung without ending its turn; see the goroutine dump in its 
 // watchdogInterval is the watchdog's polling interval.
 const watchdogInterval = time.Second
 
+// beginTurn starts to count the polls.
 func (d *watchdog) beginTurn() { d.polls.Store(0) }
-func (d *watchdog) endTurn()   { d.polls.Store(math.MinInt64) }
+
+// endTurn makes the count so negative that further polls never reach the limit.
+func (d *watchdog) endTurn() { d.polls.Store(math.MinInt64) }
 
 // watch calls hung once a turn has lasted longer than limit, unless the watchdog is stopped first.
 func (d *watchdog) watch(limit time.Duration, hung func()) {
 	time.AfterFunc(watchdogInterval, func() {
-		if waited := d.polls.Add(1) - 1; waited > int64(limit/watchdogInterval) {
+		// The first poll may come right after the turn has begun, so it does not count.
+		waited := d.polls.Add(1) - 1
+		if waited > int64(limit/watchdogInterval) {
 			hung()
 		} else if !d.stopped.Load() {
 			d.watch(limit, hung)

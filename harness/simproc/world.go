@@ -38,8 +38,8 @@ type Config struct {
 	// Latency is the minimum packet latency, 1 ms by default. It is also the simulated time that a
 	// turn covers, so a longer latency needs fewer turns.
 	Latency time.Duration
-	// CutsReset resets the connections of a link when its cut ends, as if they had timed out. Otherwise
-	// they deliver all data that was sent in the meantime.
+	// CutsReset resets the connections of a link when its cut ends, as if they had timed out.
+	// Otherwise they deliver all data that was sent in the meantime.
 	CutsReset bool
 }
 
@@ -53,7 +53,8 @@ type World struct {
 	rng *rand.Rand
 	// now is the simulated Unix time in nanoseconds, like all times of type int64.
 	now int64
-	// nodes holds the nodes in the order in which they were added, which is the order of their turns.
+	// nodes holds the nodes in the order in which they were added, which is the order of their
+	// turns.
 	nodes []*Node
 	byIP  map[[4]byte]*Node
 	// queue holds the packets in flight by their arrival time.
@@ -70,9 +71,11 @@ type World struct {
 	trace *xxhash.Digest
 	// turns counts the turns of all processes.
 	turns uint64
-	// turn and buf are reusable buffers for a process's input and output.
+	// turn is the reusable buffer in which startTurn encodes a turn.
 	turn []byte
-	buf  [1 << 14]byte
+	// buf is the reusable buffer through which forwardOutput copies.
+	buf [1 << 14]byte
+	// core is the CPU core on which the turns run.
 	core core
 	// err is the error that invalidated the simulation, such as the use of an unsupported
 	// feature.
@@ -83,7 +86,8 @@ type World struct {
 func New(cfg Config) (*World, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New("invalid config: missing Dir")
-	} else if cfg.Latency < 0 {
+	}
+	if cfg.Latency < 0 {
 		return nil, fmt.Errorf("invalid config: negative Latency %v", cfg.Latency)
 	}
 	if err := supported(); err != nil {
@@ -128,8 +132,10 @@ func (w *World) Run(d time.Duration) error {
 // RunWhile advances simulated time while cond holds, for at most limit, and reports whether cond
 // stopped holding. After an error, the simulation cannot continue.
 func (w *World) RunWhile(cond func() bool, limit time.Duration) (bool, error) {
-	defer w.core.enter()()
-	for end := w.now + int64(limit); w.err == nil; {
+	leave := w.core.enter()
+	defer leave()
+	end := w.now + int64(limit)
+	for w.err == nil {
 		if !cond() {
 			return true, nil
 		}
@@ -159,6 +165,7 @@ func (w *World) hostsPath() string { return filepath.Join(w.cfg.Dir, "hosts") }
 // step runs one turn of every process that has work within the minimum packet latency. It skips
 // idle time.
 func (w *World) step(limit int64) {
+	// Advance to the earliest timer or packet.
 	next := limit
 	for _, n := range w.nodes {
 		if n.paused {
@@ -173,6 +180,7 @@ func (w *World) step(limit int64) {
 		next = min(next, w.queue[0].Key)
 	}
 	w.now = max(w.now, next)
+
 	// A packet that is sent in this turn arrives after until, so the processes are independent.
 	// Their reports are read in the order of the nodes, whichever finishes first.
 	until := w.now + int64(w.cfg.Latency) - 1
@@ -181,7 +189,9 @@ func (w *World) step(limit int64) {
 	}
 	var busy []*Node
 	for _, n := range w.nodes {
-		if n.run != nil && !n.paused && (len(n.inbox) > 0 || n.timer <= until) {
+		runnable := n.run != nil && !n.paused
+		hasWork := len(n.inbox) > 0 || n.timer <= until
+		if runnable && hasWork {
 			n.startTurn(until)
 			busy = append(busy, n)
 		}
@@ -192,6 +202,7 @@ func (w *World) step(limit int64) {
 	w.now = until + 1
 }
 
+// logEvent passes an event to Config.Events, if that is set.
 func (w *World) logEvent(format string, args ...any) {
 	if w.cfg.Events != nil {
 		w.cfg.Events(w.Now(), fmt.Sprintf(format, args...))

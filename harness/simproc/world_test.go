@@ -24,7 +24,8 @@ func runGreet(t *testing.T, program string, seed uint64) (string, uint64) {
 	w, err := New(Config{Seed: seed, Dir: t.TempDir()})
 	require.NoError(t, err)
 	var out bytes.Buffer
-	server, client := w.AddNode("server"), w.AddNode("client")
+	server := w.AddNode("server")
+	client := w.AddNode("client")
 	require.NoError(t, server.Start(Command{Path: program}))
 	require.NoError(t, client.Start(Command{Path: program, Args: []string{"http://server"}, Output: &out}))
 	require.NoError(t, w.Run(1500*time.Millisecond))
@@ -58,7 +59,8 @@ func TestSeedDeterminesRun(t *testing.T) {
 	t.Run("long pauses", func(t *testing.T) { checkLongPauses(t, program) })
 	t.Run("hung process", func(t *testing.T) { checkHang(t, program) })
 	t.Run("kills during requests", func(t *testing.T) {
-		dir, all := t.TempDir(), "" // a process can observe the name of its directory
+		dir := t.TempDir()
+		all := "" // a process can observe the name of its directory
 		for seed := range testutil.Size[uint64](4, 200) {
 			out, trace := runKills(t, program, dir, seed)
 			again, traceAgain := runKills(t, program, dir, seed)
@@ -77,11 +79,16 @@ func runKills(t *testing.T, program, dir string, seed uint64) (string, uint64) {
 	w, err := New(Config{Seed: seed, Dir: dir, Latency: time.Duration(1+seed%4) * time.Millisecond})
 	require.NoError(t, err)
 	var out, log bytes.Buffer
-	server, serve := w.AddNode("server"), Command{Path: program, Output: &log, GoroutinePauses: 60}
+	server := w.AddNode("server")
+	serve := Command{Path: program, Output: &log, GoroutinePauses: 60}
 	require.NoError(t, server.Start(serve))
 	require.NoError(t, w.Run(time.Second))
 	for _, name := range []string{"a", "b", "c"} {
-		require.NoError(t, w.AddNode(name).Start(Command{Path: program, Args: []string{"http://server/save"}, Output: &out}))
+		require.NoError(t, w.AddNode(name).Start(Command{
+			Path:   program,
+			Args:   []string{"http://server/save"},
+			Output: &out,
+		}))
 	}
 	delays := rand.New(rand.NewPCG(seed, 0))
 	for _, crash := range []func(){server.Kill, server.Kill, func() { server.CutPower() }} {
@@ -107,7 +114,8 @@ func checkCutsReset(t *testing.T, program string) {
 		w, err := New(Config{Dir: t.TempDir(), CutsReset: resets})
 		require.NoError(t, err)
 		var out bytes.Buffer
-		server, client := w.AddNode("server"), w.AddNode("client")
+		server := w.AddNode("server")
+		client := w.AddNode("client")
 		require.NoError(t, server.Start(Command{Path: program}))
 		require.NoError(t, client.Start(Command{Path: program, Args: []string{"http://server"}, Output: &out}))
 		require.NoError(t, w.Run(500*time.Millisecond))
@@ -131,7 +139,12 @@ func checkLongPauses(t *testing.T, program string) {
 		require.NoError(t, err)
 		var out bytes.Buffer
 		n := w.AddNode("server")
-		require.NoError(t, n.Start(Command{Path: program, Args: []string{"allocate"}, Output: &out, GoroutinePauses: 10}))
+		require.NoError(t, n.Start(Command{
+			Path:            program,
+			Args:            []string{"allocate"},
+			Output:          &out,
+			GoroutinePauses: 10,
+		}))
 		_, _ = w.RunWhile(n.Up, time.Hour)
 		require.NoError(t, w.Close())
 		require.Contains(t, out.String(), "often: false")
@@ -161,11 +174,18 @@ func checkStdio(t *testing.T, program string) {
 	require.NoError(t, err)
 	defer w.Close()
 	var stderr bytes.Buffer
-	server, site, client := w.AddNode("server"), w.AddNode("site"), w.AddNode("client")
+	server := w.AddNode("server")
+	site := w.AddNode("site")
+	client := w.AddNode("client")
 	client.ShareLinks(site)
 	w.SetLink(site, server, world.Link{Cut: true})
 	require.NoError(t, server.Start(Command{Path: program}))
-	require.NoError(t, client.Start(Command{Path: program, Args: []string{"-"}, Stdio: server.IP() + ":80", Output: &stderr}))
+	require.NoError(t, client.Start(Command{
+		Path:   program,
+		Args:   []string{"-"},
+		Stdio:  server.IP() + ":80",
+		Output: &stderr,
+	}))
 	require.NoError(t, w.Run(time.Second))
 	require.Empty(t, stderr.String())
 	w.SetLink(site, server, world.Link{})
@@ -183,7 +203,11 @@ func TestOrdinaryProgramsAreRejected(t *testing.T) {
 	defer w.Close()
 	own, err := os.Executable()
 	require.NoError(t, err)
-	for path, why := range map[string]string{own: "not built for simulated time", "/bin/sh": "not written in Go", "none": "no such file"} {
+	for path, why := range map[string]string{
+		own:       "not built for simulated time",
+		"/bin/sh": "not written in Go",
+		"none":    "no such file",
+	} {
 		require.ErrorContains(t, w.AddNode("server").Start(Command{Path: path}), why)
 	}
 }
@@ -191,10 +215,14 @@ func TestOrdinaryProgramsAreRejected(t *testing.T) {
 func TestUnsupportedFeatureFailsWorld(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "refused")
-	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./toolchain/testdata/refused", Out: program}))
+	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{
+		Package: "./toolchain/testdata/refused",
+		Out:     program,
+	}))
 	w, err := New(Config{Dir: t.TempDir()})
 	require.NoError(t, err)
 	defer w.Close()
 	require.NoError(t, w.AddNode("server").Start(Command{Path: program, Args: []string{"exec"}}))
-	require.ErrorContains(t, w.Run(time.Second), "cannot simulate server: starting another program (os/exec) is not simulated")
+	require.ErrorContains(t, w.Run(time.Second),
+		"cannot simulate server: starting another program (os/exec) is not simulated")
 }

@@ -14,7 +14,6 @@ package toolchain
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"debug/buildinfo"
@@ -51,7 +50,8 @@ type Options struct {
 // set, and normally otherwise. It leaves an up-to-date executable unchanged.
 func Build(ctx context.Context, options Options) (err error) {
 	b := builder{ctx: ctx, Options: options}
-	if b.Out, err = filepath.Abs(b.Out); err != nil {
+	b.Out, err = filepath.Abs(b.Out)
+	if err != nil {
 		return err
 	}
 	if err := b.build(); err != nil {
@@ -82,9 +82,11 @@ func (b builder) goCommand(environment []string, args ...string) (stdout, stderr
 		env = append(env, "GOROOT="+b.goroot, "GOTOOLCHAIN=local")
 	}
 	command := exec.CommandContext(b.ctx, program, args...)
-	command.Dir, command.Env = b.Dir, env
+	command.Dir = b.Dir
+	command.Env = env
 	var out, errs bytes.Buffer
-	command.Stdout, command.Stderr = &out, &errs
+	command.Stdout = &out
+	command.Stderr = &errs
 	if err := command.Run(); err != nil {
 		return nil, nil, fmt.Errorf("go %s: %w\n%s", args[0], err, errs.Bytes())
 	}
@@ -103,8 +105,11 @@ func ID(ctx context.Context) (string, error) {
 // Later commands use the same Go installation.
 func (b *builder) overlay() (string, error) {
 	text, _, err := b.goCommand(nil, "env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOMODCACHE")
+	if err != nil {
+		return "", err
+	}
 	var installation goInstallation
-	if err := cmp.Or(err, json.Unmarshal(text, &installation)); err != nil {
+	if err := json.Unmarshal(text, &installation); err != nil {
 		return "", err
 	}
 	if err := installation.check(); err != nil {
@@ -125,6 +130,8 @@ func (b *builder) build() error {
 	if err != nil {
 		return err
 	}
+
+	// With all packages in the build cache, the plan refers to their archives there.
 	if _, err := b.compile(nil, append(b.flags(), b.Package)...); err != nil {
 		return err
 	}
@@ -137,8 +144,9 @@ func (b *builder) build() error {
 	}
 	id := plan.id(overlay)
 	if buildID(b.Out) == id {
-		return nil
+		return nil // up to date
 	}
+
 	// Disable cgo to get the pure Go resolver, which is simulated.
 	args := append([]string{"-pgo=off", "-overlay=" + overlay}, changedPackages()...)
 	patched, err := b.compile([]string{"CGO_ENABLED=0"}, args...)
@@ -166,10 +174,12 @@ func (b builder) compile(environment []string, args ...string) (map[string]strin
 
 // linkPlan describes how `go build` would link the program.
 type linkPlan struct {
-	args []string // without -o, -importcfg and -buildid
+	// args holds the arguments of the linker, without -o, -importcfg and -buildid.
+	args []string
 	// packages maps each import path to the package's archive.
 	packages map[string]string
-	others   []string // further lines of the linker's configuration
+	// others holds the remaining lines of the linker's configuration.
+	others []string
 }
 
 // linkPlan parses the linker's configuration and command from the output of `go build -n`.
@@ -180,6 +190,8 @@ func (b builder) linkPlan() (linkPlan, error) {
 	if err != nil {
 		return plan, err
 	}
+
+	// The output is a shell script, which writes the configuration as a here-document.
 	configuration := false
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSuffix(line, "\n")
@@ -201,19 +213,26 @@ func (b builder) linkPlan() (linkPlan, error) {
 			if err != nil {
 				return plan, err
 			}
-			for i := 1; i < len(words); i++ { // the first is the output
-				if words[i] == "-importcfg" {
-					i++
-				} else if !strings.HasPrefix(words[i], "-buildid=") {
-					plan.args = append(plan.args, withSynchronousTimers(words[i]))
-				}
-			}
+			plan.addArgs(words)
 		}
 	}
+
+	// The last argument is the archive of the main package.
 	if len(plan.args) == 0 || strings.HasPrefix(plan.args[len(plan.args)-1], "$WORK") {
 		return plan, errors.New("no link command in the output of `go build -n`: the package must be a main package")
 	}
 	return plan, nil
+}
+
+// addArgs adds the words that follow "link -o", except for those that builder.link supplies itself.
+func (p *linkPlan) addArgs(words []string) {
+	for i := 1; i < len(words); i++ { // the first is the output
+		if words[i] == "-importcfg" {
+			i++ // skip its value too
+		} else if !strings.HasPrefix(words[i], "-buildid=") {
+			p.args = append(p.args, withSynchronousTimers(words[i]))
+		}
+	}
 }
 
 // withSynchronousTimers changes the linker argument that gives a module for Go 1.22 or older the
@@ -228,7 +247,8 @@ func splitWords(line string) ([]string, error) {
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
 		if line[0] != '"' {
 			word, rest, _ := strings.Cut(line, " ")
-			words, line = append(words, word), rest
+			words = append(words, word)
+			line = rest
 			continue
 		}
 		quoted, err := strconv.QuotedPrefix(line)
@@ -236,14 +256,15 @@ func splitWords(line string) ([]string, error) {
 			return nil, fmt.Errorf("parse linker arguments: %w", err)
 		}
 		word, _ := strconv.Unquote(quoted) // QuotedPrefix has validated it
-		words, line = append(words, word), line[len(quoted):]
+		words = append(words, word)
+		line = line[len(quoted):]
 	}
 	return words, nil
 }
 
 // id returns the build ID of a program. It covers the content, because Go's cache files are
 // content-addressed.
-func (p linkPlan) id(overlay string) string {
+func (p *linkPlan) id(overlay string) string {
 	text, _ := json.Marshal([]any{overlay, p.args, p.packages, p.others}) // cannot fail
 	return fmt.Sprintf(idPrefix+"%x", sha256.Sum256(text))
 }
@@ -281,7 +302,8 @@ func buildID(program string) string {
 	if err != nil || len(note) < header {
 		return ""
 	}
-	return string(note[header:min(len(note), header+int(binary.LittleEndian.Uint32(note[4:])))])
+	size := int(binary.LittleEndian.Uint32(note[4:]))
+	return string(note[header:min(len(note), header+size)])
 }
 
 // link links the program with the patched archives in place of the original ones. It writes to a
@@ -297,6 +319,7 @@ func (b builder) link(plan linkPlan, patched map[string]string, id string) error
 		return err
 	}
 	defer os.RemoveAll(temporary)
+
 	for i, name := range changed {
 		archive, err := relinker.rewrite(name)
 		if err != nil {
@@ -308,15 +331,18 @@ func (b builder) link(plan linkPlan, patched map[string]string, id string) error
 		}
 		plan.packages[name] = file
 	}
+
 	var configuration bytes.Buffer
 	for _, name := range slices.Sorted(maps.Keys(plan.packages)) {
 		fmt.Fprintf(&configuration, "packagefile %s=%s\n", name, plan.packages[name])
 	}
 	configuration.WriteString(strings.Join(plan.others, "\n") + "\n")
-	file, program := filepath.Join(temporary, "importcfg"), filepath.Join(temporary, "program")
+	file := filepath.Join(temporary, "importcfg")
 	if err := os.WriteFile(file, configuration.Bytes(), 0o600); err != nil {
 		return err
 	}
+
+	program := filepath.Join(temporary, "program")
 	// The overlay uses linknames that the linker rejects by default.
 	args := []string{"tool", "link", "-o", program, "-importcfg", file, "-buildid=" + id, "-checklinkname=0", "-w"}
 	if _, _, err := b.goCommand(nil, append(args, plan.args...)...); err != nil {

@@ -33,8 +33,8 @@ func TestProgramRunsInSimulatedTime(t *testing.T) {
 	require.NotEqual(t, first, simulate(2))
 }
 
-// TestAllocationsAndRandomnessAreDeterministic detects nondeterminism from a new Go version or a missing
-// edit, which may have no other symptom.
+// TestAllocationsAndRandomnessAreDeterministic detects nondeterminism from a new Go version or a
+// missing edit, which may have no other symptom.
 func TestAllocationsAndRandomnessAreDeterministic(t *testing.T) {
 	t.Parallel()
 	program := build(t, "busy")
@@ -181,10 +181,13 @@ func start(t *testing.T, program string, seed int, args ...string) *process {
 	require.NoError(t, err)
 	reportsOut, reportsIn, err := os.Pipe()
 	require.NoError(t, err)
-	p.turns, p.reports = turnsIn, reportsOut
+	p.turns = turnsIn
+	p.reports = reportsOut
 	p.notes, err = os.Create(filepath.Join(t.TempDir(), "notes"))
 	require.NoError(t, err)
-	p.command.Dir, p.command.Stdout, p.command.Stderr = t.TempDir(), &p.out, &p.out
+	p.command.Dir = t.TempDir()
+	p.command.Stdout = &p.out
+	p.command.Stderr = &p.out
 	p.command.ExtraFiles = []*os.File{turnsOut, reportsIn, p.notes}
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	require.NoError(t, os.WriteFile(hosts, []byte("127.0.0.1 localhost\n10.0.0.2 other\n"), 0o600))
@@ -231,7 +234,8 @@ func (p *process) run(d time.Duration) {
 func (p *process) cutPower(status string) {
 	const size = 30
 	packet := make([]byte, size)
-	packet[0], packet[4] = size, 'P'
+	packet[0] = size
+	packet[4] = 'P'
 	binary.LittleEndian.PutUint64(packet[6:], uint64(p.now))
 	p.runTurn(packet)
 	require.ErrorContains(p.t, p.command.Wait(), status, &p.out)

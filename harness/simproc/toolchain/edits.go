@@ -134,13 +134,14 @@ var edits = []edit{
 		file: "syscall/exec_unix.go", decl: "forkExec", at: entry,
 		code: "if simOn { simFatal(\"starting another program (os/exec)\") }",
 	},
-	// Package os gets the PID without calling any Go function that is not inlined.
+	// Package os gets the PID without calling any Go function that is not inlined. 39 is
+	// SYS_GETPID.
 	{
 		file: "syscall/asm_linux_amd64.s", decl: "rawSyscallNoError", at: before, anchor: "SYSCALL",
 		code: "\tCMPQ\tAX, $39\n\tJNE\treal\n\tCMPB\t·simOn(SB), $1\n\tJNE\treal\n" +
 			"\tMOVQ\t$1, r1+32(FP)\n\tRET\nreal:\n",
 	},
-
+	// Gettimeofday would read the real clock through the vDSO, without a system call.
 	{
 		file: "syscall/asm_linux_amd64.s", decl: "gettimeofday", at: before,
 		anchor: "MOVQ\truntime·vdsoGettimeofdaySym(SB), AX",
@@ -150,6 +151,7 @@ var edits = []edit{
 			"\tMOVQ\t$0, err+8(FP)\n\tRET\nreal:\n",
 	},
 
+	// List the interfaces of the simulated machine instead of the real ones.
 	{
 		file: "net/interface_linux.go", decl: "interfaceTable", at: entry,
 		code: "if simOn { return simInterfaces(ifindex), nil }",

@@ -33,18 +33,35 @@ const (
 
 const (
 	// objectMagic starts the compiled part of an archive. It changes with the format.
-	objectMagic     = "\x00go120ld"
-	offsetsAt       = 20 // in the header: magic, fingerprint, flags
+	objectMagic = "\x00go120ld"
+
+	// The header consists of the magic, the fingerprint, flags and the offsets of the blocks.
 	fingerprintAt   = 8
 	fingerprintSize = 8
+	offsetsAt       = 20
+
+	// stringRefSize is the size of a reference to a string: its length and its offset. The entries
+	// for symbols, imports and packages all start with one.
+	stringRefSize = 8
+	// wordSize is the size of an offset, of an index, and of an entry of an index block.
+	wordSize = 4
+
 	// symbolSize and the other sizes are those of one entry of a block, in bytes.
-	symbolSize       = 21
-	relocationSize   = 23
-	relocationTarget = 15 // offset of a relocation's target symbol
-	auxSize          = 9
-	hashSize         = 16
+	symbolSize         = 21
+	relocationSize     = 23
+	relocationTarget   = 15 // offset of a relocation's target symbol
+	auxSize            = 9
+	auxTarget          = 1 // offset of an auxiliary entry's symbol, which follows its type
+	hashSize           = 16
+	importSize         = stringRefSize + fingerprintSize
+	referenceFlagsSize = 10
+	referenceNameSize  = 16
+
 	// archiveHeader is the size of the header of each member of a Unix archive.
 	archiveHeader = 60
+	// The header holds the member's size in decimal, from memberSizeAt up to memberSizeEnd.
+	memberSizeAt  = 48
+	memberSizeEnd = 58
 
 	// Symbols are identified by package and index. These pseudo-packages refer to the file's own
 	// lists.
@@ -83,13 +100,17 @@ func readObject(file string) (*object, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &object{archive: archive, start: bytes.Index(archive, []byte(objectMagic)), index: make(map[symbolKey]int)}
+	o := &object{
+		archive: archive,
+		start:   bytes.Index(archive, []byte(objectMagic)),
+		index:   make(map[symbolKey]int),
+	}
 	if o.start < 0 {
 		return nil, fmt.Errorf("%s: unknown object file format", file)
 	}
 	o.data = archive[o.start:]
 	for i := range o.offsets {
-		o.offsets[i] = binary.LittleEndian.Uint32(o.data[offsetsAt+4*i:])
+		o.offsets[i] = binary.LittleEndian.Uint32(o.data[offsetsAt+wordSize*i:])
 	}
 	return o, nil
 }
@@ -98,7 +119,7 @@ func readObject(file string) (*object, error) {
 func (o *object) indexSymbols() {
 	seen := make(map[symbolKey]int)
 	for at := o.offsets[blockSymbols]; at < o.offsets[blockHashed64Symbols]; at += symbolSize {
-		key := symbolKey{name: o.stringAt(at), abi: binary.LittleEndian.Uint16(o.data[at+8:])}
+		key := symbolKey{name: o.stringAt(at), abi: binary.LittleEndian.Uint16(o.data[at+stringRefSize:])}
 		seen[key]++
 		key.n = seen[key]
 		o.index[key] = len(o.keys)
@@ -108,15 +129,17 @@ func (o *object) indexSymbols() {
 
 // stringAt reads a string that is given by its length and offset.
 func (o *object) stringAt(at uint32) string {
-	size, offset := binary.LittleEndian.Uint32(o.data[at:]), binary.LittleEndian.Uint32(o.data[at+4:])
+	size := binary.LittleEndian.Uint32(o.data[at:])
+	offset := binary.LittleEndian.Uint32(o.data[at+wordSize:])
 	return string(o.data[offset : offset+size])
 }
 
+// block returns the content of block i, without copying it.
 func (o *object) block(i int) []byte { return o.data[o.offsets[i]:o.offsets[i+1]] }
 
 // position returns the entry of an index block for a symbol: the start of the symbol's content.
 func (o *object) position(index, symbol int) int {
-	return int(binary.LittleEndian.Uint32(o.block(index)[4*symbol:]))
+	return int(binary.LittleEndian.Uint32(o.block(index)[wordSize*symbol:]))
 }
 
 // fingerprint returns the hash of the package's export data. The linker requires that importers
@@ -138,18 +161,18 @@ func (o *object) repack(data []byte) ([]byte, error) {
 	out := []byte(magic)
 	for at := len(magic); at < len(o.archive); {
 		header := o.archive[at : at+archiveHeader]
-		// Bytes 48 to 57 of a header hold the member's size in decimal. Members start at even
-		// offsets.
-		size, err := strconv.Atoi(string(bytes.TrimSpace(header[48:58])))
+		size, err := strconv.Atoi(string(bytes.TrimSpace(header[memberSizeAt:memberSizeEnd])))
 		if err != nil {
 			return nil, fmt.Errorf("parse package archive: %w", err)
 		}
-		start, end := at+archiveHeader, at+archiveHeader+size
+		start := at + archiveHeader
+		end := start + size
 		body := o.archive[start:end]
 		if start <= o.start && o.start < end {
 			body = append(bytes.Clone(o.archive[start:o.start]), data...)
 		}
-		out = fmt.Appendf(out, "%s%-10d%s%s", header[:48], len(body), header[58:], body)
+		out = fmt.Appendf(out, "%s%-10d%s%s", header[:memberSizeAt], len(body), header[memberSizeEnd:], body)
+		// Members start at even offsets, in both the old and the new archive.
 		if len(body)%2 == 1 {
 			out = append(out, '\n')
 		}

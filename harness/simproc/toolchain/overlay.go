@@ -15,12 +15,12 @@ import (
 	"strings"
 )
 
-// supportedVersions lists the tested Go versions. Test a new version with pairs of runs, since it can break
-// determinism even if all edits apply.
+// supportedVersions lists the tested Go versions. Test a new version with pairs of runs, since it
+// can break determinism even if all edits apply.
 var supportedVersions = []string{"go1.25", "go1.26", "go1.27"}
 
-// overlayFiles holds the files that are added to standard library packages, in directories named after the
-// packages.
+// overlayFiles holds the files that are added to standard library packages, in directories named
+// after the packages.
 //
 //go:embed _overlay
 var overlayFiles embed.FS
@@ -40,7 +40,11 @@ func changedPackages() []string {
 
 // goInstallation is the output of `go env` in a module's directory.
 type goInstallation struct {
-	GOVERSION, GOROOT, GOOS, GOARCH, GOMODCACHE string
+	GOVERSION  string
+	GOROOT     string
+	GOOS       string
+	GOARCH     string
+	GOMODCACHE string
 }
 
 // version returns the release version without experiment tags.
@@ -111,7 +115,8 @@ func (g goInstallation) patchedSources() (map[string][]byte, error) {
 		}
 		sources[file] = text
 	}
-	return sources, fs.WalkDir(overlayFiles, addedRoot, func(name string, entry fs.DirEntry, err error) error {
+
+	err := fs.WalkDir(overlayFiles, addedRoot, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
@@ -119,22 +124,25 @@ func (g goInstallation) patchedSources() (map[string][]byte, error) {
 		sources[strings.TrimPrefix(name, addedRoot+"/")] = text
 		return err
 	})
+	return sources, err
 }
 
 // OverlayFile is the file that WriteOverlay creates for `go build -overlay`.
 const OverlayFile = "overlay.json"
 
-// WriteOverlay writes OverlayFile and the contents of files to dir, which must have the path final when
-// the overlay is used. The keys of files are the paths to replace, relative to root.
-func WriteOverlay(dir, final, root string, files map[string][]byte) (err error) {
+// WriteOverlay writes OverlayFile and the contents of files to dir, which must have the path final
+// when the overlay is used. The keys of files are the paths to replace, relative to root.
+func WriteOverlay(dir, final, root string, files map[string][]byte) error {
 	replace := map[string]string{}
 	for path, text := range files {
 		name := fmt.Sprint(len(replace), ".overlay")
 		replace[filepath.Join(root, path)] = filepath.Join(final, name)
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), text, 0o644))
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
+			return err
+		}
 	}
 	text, _ := json.Marshal(map[string]any{"Replace": replace}) // cannot fail
-	return errors.Join(err, os.WriteFile(filepath.Join(dir, OverlayFile), text, 0o644))
+	return os.WriteFile(filepath.Join(dir, OverlayFile), text, 0o644)
 }
 
 // writeOverlay returns the file for `go build -overlay`. It is in a content-addressed cache
@@ -148,17 +156,20 @@ func (g goInstallation) writeOverlay() (string, error) {
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		fmt.Fprintf(hash, "%s %d\n%s", name, len(sources[name]), sources[name])
 	}
+	// Include GOROOT in the hash, because the overlay refers to files in it.
+	fmt.Fprint(hash, g.GOROOT)
+
 	cache, err := CacheDir("simproc")
 	if err != nil {
 		return "", err
 	}
-	// Include GOROOT in the hash, because the overlay refers to files in it.
-	fmt.Fprint(hash, g.GOROOT)
 	dir := filepath.Join(cache, fmt.Sprintf("%s-%x", g.version(), hash.Sum(nil)[:8]))
 	overlay := filepath.Join(dir, OverlayFile)
 	if _, err := os.Stat(overlay); err == nil {
 		return overlay, nil
 	}
+
+	// The directory appears atomically, because other processes may be building at the same time.
 	temporary, err := os.MkdirTemp(cache, "new")
 	if err != nil {
 		return "", err
@@ -167,8 +178,8 @@ func (g goInstallation) writeOverlay() (string, error) {
 	if err := WriteOverlay(temporary, dir, filepath.Join(g.GOROOT, "src"), sources); err != nil {
 		return "", err
 	}
+	// ErrExist means that another process has written the same overlay first.
 	if err := os.Rename(temporary, dir); err != nil && !errors.Is(err, fs.ErrExist) {
-		// ErrExist means that another process won the race
 		return "", err
 	}
 	return overlay, nil

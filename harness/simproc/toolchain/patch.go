@@ -34,7 +34,8 @@ type edit struct {
 	file string
 	// decl is the function ("rand", "netFD.Read") or the type.
 	decl string
-	at   position
+	// at is the position of the code in decl.
+	at position
 	// anchor lists identifiers. The edit matches the innermost statement that contains all of them.
 	// In an assembly file, it is the whole line.
 	anchor string
@@ -91,12 +92,13 @@ func locate(file *ast.File, e edit) ([]insertion, error) {
 		for n := range ast.Preorder(file) {
 			if t, ok := n.(*ast.TypeSpec); ok && t.Name.Name == e.decl {
 				if s, ok := t.Type.(*ast.StructType); ok {
-					return []insertion{{offset(s.Fields.Closing), e.code + "\n"}}, nil
+					return []insertion{{offset: offset(s.Fields.Closing), text: e.code + "\n"}}, nil
 				}
 			}
 		}
 		return nil, fmt.Errorf("struct %s not found in %s", e.decl, e.file)
 	}
+
 	var functions []*ast.FuncDecl
 	for _, declaration := range file.Decls {
 		if f, ok := declaration.(*ast.FuncDecl); ok && f.Body != nil && functionName(f) == e.decl {
@@ -107,20 +109,25 @@ func locate(file *ast.File, e edit) ([]insertion, error) {
 		return nil, fmt.Errorf("function %s is declared in %s %d times, want 1", e.decl, e.file, len(functions))
 	}
 	if e.at == entry {
-		return []insertion{{offset(functions[0].Body.Lbrace) + 1, " " + e.code + "; "}}, nil
+		return []insertion{{offset: offset(functions[0].Body.Lbrace) + 1, text: " " + e.code + "; "}}, nil
 	}
+
 	found := innermostStatements(functions[0].Body, strings.Fields(e.anchor))
 	if len(found) != 1 {
 		return nil, fmt.Errorf("%v matches %d times, want 1", e, len(found))
 	}
-	start, end := offset(found[0].Pos()), offset(found[0].End())
+	start := offset(found[0].Pos())
+	end := offset(found[0].End())
 	switch e.at {
 	case before:
-		return []insertion{{start, e.code + "; "}}, nil
+		return []insertion{{offset: start, text: e.code + "; "}}, nil
 	case after:
-		return []insertion{{end, "; " + e.code}}, nil
-	default:
-		return []insertion{{start, "if simOn { " + e.code + " } else { "}, {end, " }"}}, nil
+		return []insertion{{offset: end, text: "; " + e.code}}, nil
+	default: // instead
+		return []insertion{
+			{offset: start, text: "if simOn { " + e.code + " } else { "},
+			{offset: end, text: " }"},
+		}, nil
 	}
 }
 
@@ -147,7 +154,7 @@ func innermostStatements(n ast.Node, names []string) (found []ast.Stmt) {
 				found = append(found, s)
 			}
 		}
-		return list == nil
+		return list == nil // the recursion above has already searched the statements
 	})
 	return found
 }
@@ -181,12 +188,12 @@ func applyAssembly(source []byte, edits []edit) ([]byte, error) {
 	lines := strings.SplitAfter(string(source), "\n")
 	for _, e := range edits {
 		var found []int
-		in := false
+		inFunction := false
 		for i, line := range lines {
 			if strings.HasPrefix(line, "TEXT") {
-				in = strings.HasPrefix(line, "TEXT ·"+e.decl+"(SB)")
+				inFunction = strings.HasPrefix(line, "TEXT ·"+e.decl+"(SB)")
 			}
-			if in && strings.TrimSpace(line) == e.anchor {
+			if inFunction && strings.TrimSpace(line) == e.anchor {
 				found = append(found, i)
 			}
 		}

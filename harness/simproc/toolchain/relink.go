@@ -1,7 +1,6 @@
 package toolchain
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -14,8 +13,10 @@ import (
 // therefore reorders a patched package's symbols to match the original, and resolves the package's
 // own references again by name.
 type relinker struct {
-	original map[string]*object // by package; compiled from the original sources
-	patched  map[string]*object // the patched packages and their dependencies
+	// original holds the counterparts of patched that were compiled from the original sources.
+	original map[string]*object
+	// patched holds the patched packages and their dependencies, by import path.
+	patched map[string]*object
 	// final holds the final symbol indexes: the original symbols first, then those added by
 	// patches.
 	final map[string]map[symbolKey]int
@@ -48,8 +49,10 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 			continue
 		}
 		o.indexSymbols()
-		r.original[name], r.final[name] = o, o.index
+		r.original[name] = o
+		r.final[name] = o.index
 	}
+
 	for name, file := range patched {
 		o, err := readObject(file)
 		if err != nil {
@@ -58,6 +61,8 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 		o.indexSymbols()
 		r.patched[name] = o
 	}
+
+	// In a changed package, the original symbols keep their indexes, and new ones follow.
 	for _, name := range changed {
 		final := maps.Clone(r.original[name].index)
 		for _, key := range r.patched[name].keys {
@@ -81,7 +86,14 @@ type layout struct {
 }
 
 // indexedBlocks lists the blocks with per-symbol content, each with its index block.
-var indexedBlocks = []struct{ index, content, size int }{
+var indexedBlocks = []struct {
+	// index is the block that holds the position of each symbol's first entry in content.
+	index int
+	// content is the block that holds the entries.
+	content int
+	// size is the size of an entry in bytes.
+	size int
+}{
 	{index: blockRelocationIndex, content: blockRelocations, size: relocationSize},
 	{index: blockAuxIndex, content: blockAux, size: auxSize},
 	{index: blockDataIndex, content: blockData, size: 1},
@@ -99,71 +111,118 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 	}
 	o.eachHash(l.blocks[blockHash], func(symbol string, hash []byte) { copy(hash, r.methodTables[symbol]) })
 	r.reorder(l)
+
 	// The linker compares fingerprints, so the package takes those of the original compilation, for
 	// its imports and for itself.
-	for at := 0; at < len(l.blocks[blockAutolib]); at += 16 {
+	for at := 0; at < len(l.blocks[blockAutolib]); at += importSize {
 		imported := o.stringAt(o.offsets[blockAutolib] + uint32(at))
 		if r.original[imported] == nil {
 			return nil, fmt.Errorf("patched package %s imports %s, which is not in the program", name, imported)
 		}
-		copy(l.blocks[blockAutolib][at+8:], r.original[imported].fingerprint())
+		copy(l.blocks[blockAutolib][at+stringRefSize:], r.original[imported].fingerprint())
 	}
 	return o.repack(l.join(r.original[name].fingerprint()))
 }
 
 // fixReferences resolves all of a package's symbol references again.
-func (r *relinker) fixReferences(l *layout) (failed error) {
-	fix := func(b []byte) { failed = cmp.Or(failed, r.fixReference(l, b)) }
+func (r *relinker) fixReferences(l *layout) error {
 	// Each entry of these blocks has size bytes, with a reference at offset at.
 	for _, b := range []struct{ block, size, at int }{
 		{block: blockRelocations, size: relocationSize, at: relocationTarget},
-		{block: blockAux, size: auxSize, at: 1},
-		{block: blockReferenceFlags, size: 10, at: 0},
-		{block: blockReferenceNames, size: 16, at: 0},
+		{block: blockAux, size: auxSize, at: auxTarget},
+		{block: blockReferenceFlags, size: referenceFlagsSize, at: 0},
+		{block: blockReferenceNames, size: referenceNameSize, at: 0},
 	} {
 		for at := 0; at < len(l.blocks[b.block]); at += b.size {
-			fix(l.blocks[b.block][at+b.at:])
+			if err := r.fixReference(l, l.blocks[b.block][at+b.at:]); err != nil {
+				return err
+			}
 		}
 	}
-	// A function's inlining tree is stored in the data of a separate symbol.
+	return r.fixInliningTrees(l)
+}
+
+// The encoding of a function's metadata, which is FuncInfo in cmd/internal/goobj:
+//
+//	[16] fixed fields [4] number of files, [4] for each file, [4] number of nodes, nodes
+const (
+	// auxFunctionInfo is the type of the auxiliary entry that refers to the metadata.
+	auxFunctionInfo = 1
+	// fileCountAt is the offset of the number of files.
+	fileCountAt = 16
+	// inlineNodeSize is the size of a node of the inlining tree.
+	inlineNodeSize = 24
+	// inlineNodeTarget is the offset, within a node, of the reference to the inlined function.
+	inlineNodeTarget = 12
+)
+
+// fixInliningTrees resolves the references to the functions that a package has inlined. They are
+// not relocations, but part of the data of a separate symbol for each function.
+func (r *relinker) fixInliningTrees(l *layout) error {
+	// The index blocks number the symbols of all four lists consecutively. firsts holds the number
+	// of the first symbol of each list.
 	first := func(block int) uint32 { return (l.o.offsets[block] - l.o.offsets[blockSymbols]) / symbolSize }
-	firsts := map[uint32]uint32{selfPackage: 0, hashed64Package: first(blockHashed64Symbols),
-		hashedPackage: first(blockHashedSymbols), otherPackage: first(blockOtherSymbols)}
-	const functionInfo = 1
-	done := make(map[[2]uint32]bool)
+	firsts := map[uint32]uint32{
+		selfPackage:     0,
+		hashed64Package: first(blockHashed64Symbols),
+		hashedPackage:   first(blockHashedSymbols),
+		otherPackage:    first(blockOtherSymbols),
+	}
+
+	// Several entries may refer to one symbol, whose references must be translated only once.
+	done := make(map[symbolRef]bool)
 	aux := l.o.block(blockAux)
 	for at := 0; at < len(aux); at += auxSize {
-		symbol := [2]uint32{binary.LittleEndian.Uint32(aux[at+1:]), binary.LittleEndian.Uint32(aux[at+5:])}
-		if aux[at] != functionInfo || done[symbol] {
+		symbol := decodeSymbolRef(aux[at+auxTarget:])
+		if aux[at] != auxFunctionInfo || done[symbol] {
 			continue
 		}
 		done[symbol] = true
-		info := l.blocks[blockData][l.o.position(blockDataIndex, int(firsts[symbol[0]]+symbol[1])):]
-		inlined := info[20+4*binary.LittleEndian.Uint32(info[16:]):]
-		for i := range binary.LittleEndian.Uint32(inlined) {
-			fix(inlined[4+24*i+12:])
+
+		start := l.o.position(blockDataIndex, int(firsts[symbol.pkg]+symbol.index))
+		files := l.blocks[blockData][start+fileCountAt:]
+		fileCount := binary.LittleEndian.Uint32(files)
+		tree := files[wordSize+fileCount*wordSize:]
+		nodeCount := binary.LittleEndian.Uint32(tree)
+		nodes := tree[wordSize:]
+		for i := range nodeCount {
+			if err := r.fixReference(l, nodes[i*inlineNodeSize+inlineNodeTarget:]); err != nil {
+				return err
+			}
 		}
 	}
-	return failed
+	return nil
 }
 
-// fixReference updates the symbol index of a reference. b holds the package index followed by the
-// symbol index.
+// symbolRef is a reference to a symbol.
+type symbolRef struct {
+	// pkg is an index into blockPackages, or a pseudo-package such as selfPackage.
+	pkg uint32
+	// index is the position of the symbol in that package.
+	index uint32
+}
+
+// decodeSymbolRef decodes the reference at the start of b.
+func decodeSymbolRef(b []byte) symbolRef {
+	return symbolRef{pkg: binary.LittleEndian.Uint32(b), index: binary.LittleEndian.Uint32(b[wordSize:])}
+}
+
+// fixReference updates the symbol index of the reference at the start of b.
 func (r *relinker) fixReference(l *layout, b []byte) error {
-	number, index := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
+	ref := decodeSymbolRef(b)
 	name := l.name
-	if number != selfPackage {
-		if number == 0 || int(number) >= len(l.blocks[blockPackages])/8 {
+	if ref.pkg != selfPackage {
+		if ref.pkg == 0 || int(ref.pkg) >= len(l.blocks[blockPackages])/stringRefSize {
 			return nil // referenced by name
 		}
-		name = l.o.stringAt(l.o.offsets[blockPackages] + 8*number)
+		name = l.o.stringAt(l.o.offsets[blockPackages] + stringRefSize*ref.pkg)
 	}
-	key := r.patched[name].keys[index]
+	key := r.patched[name].keys[ref.index]
 	final, ok := r.final[name][key]
 	if !ok {
 		return fmt.Errorf("patched package %s refers to %s of %s, which is not in the program", l.name, key.name, name)
 	}
-	binary.LittleEndian.PutUint32(b[4:], uint32(final))
+	binary.LittleEndian.PutUint32(b[wordSize:], uint32(final))
 	return nil
 }
 
@@ -176,6 +235,7 @@ func (r *relinker) reorder(l *layout) {
 	for i, key := range l.o.keys {
 		order[r.final[l.name][key]] = i
 	}
+
 	var symbols []byte
 	for _, i := range order {
 		if i == gone {
@@ -185,20 +245,26 @@ func (r *relinker) reorder(l *layout) {
 		}
 	}
 	l.blocks[blockSymbols] = symbols
-	// The index blocks also cover the hashed and other symbols, which keep their order.
-	for i := len(l.o.keys); i < len(l.blocks[blockDataIndex])/4-1; i++ {
+
+	// The index blocks also cover the hashed and other symbols, which keep their order. Their last
+	// entry is the end of the last symbol.
+	total := len(l.blocks[blockDataIndex])/wordSize - 1
+	for i := len(l.o.keys); i < total; i++ {
 		order = append(order, i)
 	}
 	for _, b := range indexedBlocks {
-		content, index := make([]byte, 0, len(l.blocks[b.content])), make([]byte, 4, 4*len(order)+4)
+		content := make([]byte, 0, len(l.blocks[b.content]))
+		index := make([]byte, wordSize, wordSize*(len(order)+1)) // the first symbol starts at 0
 		for _, i := range order {
 			if i != gone {
-				from, to := l.o.position(b.index, i), l.o.position(b.index, i+1)
+				from := l.o.position(b.index, i)
+				to := l.o.position(b.index, i+1)
 				content = append(content, l.blocks[b.content][from*b.size:to*b.size]...)
 			}
 			index = binary.LittleEndian.AppendUint32(index, uint32(len(content)/b.size))
 		}
-		l.blocks[b.content], l.blocks[b.index] = content, index
+		l.blocks[b.content] = content
+		l.blocks[b.index] = index
 	}
 }
 
@@ -208,7 +274,7 @@ func (l *layout) join(fingerprint []byte) []byte {
 	copy(out[fingerprintAt:], fingerprint)
 	for i, b := range l.blocks {
 		out = append(out, b...)
-		binary.LittleEndian.PutUint32(out[offsetsAt+4*(i+1):], uint32(len(out))) // the next block's offset
+		binary.LittleEndian.PutUint32(out[offsetsAt+wordSize*(i+1):], uint32(len(out))) // the next block's offset
 	}
 	return out
 }

@@ -15,16 +15,34 @@ import (
 
 // Package describes a package, as `go list` does.
 type Package struct {
-	Name, Dir                     string
-	Standard                      bool
-	GoFiles, CgoFiles, EmbedFiles []string
-	Module                        Module
+	// Name is the name in the package clause.
+	Name string
+	// Dir is the directory of the source files. The lists of files are relative to it.
+	Dir string
+	// Standard is set for a package of the standard library.
+	Standard bool
+	// GoFiles lists the Go files that do not use cgo.
+	GoFiles []string
+	// CgoFiles lists the Go files that use cgo.
+	CgoFiles []string
+	// EmbedFiles lists the files that the package embeds.
+	EmbedFiles []string
+	// Module is the module that contains the package.
+	Module Module
 }
 
-// Module describes a module, as `go list` does. Dir is "" for a vendored module.
+// Module describes a module, as `go list` does.
 type Module struct {
-	Path, Version, Dir, GoMod string
-	Replace                   *Module
+	// Path is the module path.
+	Path string
+	// Version is "" for the main module, and for a directory that replaces a module.
+	Version string
+	// Dir holds the module's files. It is "" for a vendored module.
+	Dir string
+	// GoMod is the path of its go.mod file.
+	GoMod string
+	// Replace is the target of a replace directive, or nil.
+	Replace *Module
 }
 
 // Downloaded reports whether the package is in the module cache, where files never change.
@@ -38,13 +56,22 @@ func List(o Options) (all []Package, err error) {
 	b := builder{ctx: context.Background(), Options: o}
 	args := []string{"list", "-deps", "-json=Name,Dir,Standard,GoFiles,CgoFiles,EmbedFiles,Module"}
 	text, _, err := b.goCommand(nil, slices.Concat(args, b.flags(), []string{o.Package})...)
-	for d := json.NewDecoder(bytes.NewReader(text)); err == nil && d.More(); {
+	if err != nil {
+		return nil, err
+	}
+
+	// The output is a sequence of JSON objects, and not an array.
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	for decoder.More() {
 		var p Package
-		if err = d.Decode(&p); !p.Standard {
+		if err := decoder.Decode(&p); err != nil {
+			return nil, err
+		}
+		if !p.Standard {
 			all = append(all, p)
 		}
 	}
-	return all, err
+	return all, nil
 }
 
 // stamp records the inputs of an executable.
@@ -57,29 +84,25 @@ type stamp struct {
 	Output string
 }
 
-// IfChanged calls build, which must write o.Out, unless an earlier call has built that file from the
-// same options, key, Go settings and source files. It compares the sizes and modification times of
-// the files, which takes milliseconds, whereas the go command needs about a second for a large
+// IfChanged calls build, which must write o.Out, unless an earlier call has built that file from
+// the same options, key, Go settings and source files. It compares the sizes and modification times
+// of the files, which takes milliseconds, whereas the go command needs about a second for a large
 // program.
 func IfChanged(o Options, key string, build func() error) error {
 	began := time.Now()
 	b := builder{ctx: context.Background(), Options: o}
 	env, _, err := b.goCommand(nil, "env", "GOWORK", "GOMOD", "GOVERSION", "GOROOT", "GOFLAGS",
-		"GOOS", "GOARCH", "GOAMD64",
-		"GOEXPERIMENT", "GOMODCACHE", "CGO_ENABLED", "CC")
+		"GOOS", "GOARCH", "GOAMD64", "GOEXPERIMENT", "GOMODCACHE", "CGO_ENABLED", "CC")
 	if err != nil {
 		return build() // which explains the problem
 	}
 	cgo := slices.DeleteFunc(os.Environ(), func(v string) bool { return !strings.HasPrefix(v, "CGO_") })
 	settings := fmt.Sprintf("%q %q %q %q", o, key, env, cgo)
 	path := o.Out + ".stamp"
-	var s stamp
-	if text, err := os.ReadFile(path); err == nil && json.Unmarshal(text, &s) == nil {
-		inputs, _ := hashInputs(settings, s.Dirs)
-		if inputs == s.Inputs && describeFile(o.Out, new(time.Time)) == s.Output {
-			return nil
-		}
+	if isUpToDate(o.Out, path, settings) {
+		return nil
 	}
+
 	if err := build(); err != nil {
 		return err
 	}
@@ -87,15 +110,31 @@ func IfChanged(o Options, key string, build func() error) error {
 	if err != nil {
 		return err
 	}
-	workFile, _, _ := strings.Cut(string(env), "\n")
-	s = stamp{Dirs: sourceDirs(packages, workFile), Output: describeFile(o.Out, new(time.Time))}
-	var newest time.Time
-	s.Inputs, newest = hashInputs(settings, s.Dirs)
+	workFile, _, _ := strings.Cut(string(env), "\n") // GOWORK is the first line
+	dirs := sourceDirs(packages, workFile)
+	output, _ := describeFile(o.Out)
+	inputs, newest := hashInputs(settings, dirs)
 	if newest.After(began.Add(-timestampLag)) {
 		return nil // the build may have missed that change
 	}
-	text, _ := json.Marshal(s) // cannot fail
+	text, _ := json.Marshal(stamp{Dirs: dirs, Inputs: inputs, Output: output}) // cannot fail
 	return os.WriteFile(path, text, 0o644)
+}
+
+// isUpToDate reports whether the stamp in a file matches the executable, the settings and the
+// current source files. A missing or corrupt stamp matches nothing.
+func isUpToDate(executable, stampFile, settings string) bool {
+	text, err := os.ReadFile(stampFile)
+	if err != nil {
+		return false
+	}
+	var s stamp
+	if err := json.Unmarshal(text, &s); err != nil {
+		return false
+	}
+	inputs, _ := hashInputs(settings, s.Dirs)
+	output, _ := describeFile(executable)
+	return inputs == s.Inputs && output == s.Output
 }
 
 // timestampLag bounds the time by which a modification time precedes the modification.
@@ -128,21 +167,22 @@ func hashInputs(settings string, dirs []string) (sum string, newest time.Time) {
 		entries, err := os.ReadDir(dir)
 		fmt.Fprintln(hash, dir, err)
 		for _, e := range entries {
-			fmt.Fprintln(hash, e.Name(), describeFile(filepath.Join(dir, e.Name()), &newest))
+			description, modified := describeFile(filepath.Join(dir, e.Name()))
+			fmt.Fprintln(hash, e.Name(), description)
+			if modified.After(newest) {
+				newest = modified
+			}
 		}
 	}
 	return fmt.Sprintf("%x", hash.Sum(nil)), newest
 }
 
-// describeFile returns the size and modification time of a regular file, or "". It advances newest to
-// that time.
-func describeFile(path string, newest *time.Time) string {
+// describeFile returns the size and modification time of a regular file as text, and that time. It
+// returns zero values for any other path.
+func describeFile(path string) (description string, modified time.Time) {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
-		return ""
+		return "", time.Time{}
 	}
-	if info.ModTime().After(*newest) {
-		*newest = info.ModTime()
-	}
-	return fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+	return fmt.Sprint(info.Size(), info.ModTime().UnixNano()), info.ModTime()
 }

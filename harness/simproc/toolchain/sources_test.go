@@ -12,10 +12,12 @@ import (
 // TestIfChanged checks that a build is skipped only if none of its inputs has changed.
 func TestIfChanged(t *testing.T) {
 	t.Parallel()
-	dir, age := t.TempDir(), time.Hour
+	dir := t.TempDir()
+	age := time.Hour
 	o := Options{Dir: dir, Package: "./cmd", Out: filepath.Join(t.TempDir(), "program")}
 	write := func(name, text string) {
-		path, at := filepath.Join(dir, name), time.Now().Add(-age)
+		path := filepath.Join(dir, name)
+		at := time.Now().Add(-age)
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 		require.NoError(t, os.Chtimes(path, at, at))

@@ -12,15 +12,26 @@ func simStarted() bool
 
 var simOn = simStarted()
 
+// The indexes of the two interfaces.
+const (
+	simLoopback = 1
+	simEthernet = 2
+)
+
 // simInterfaces returns the interface with an index, or both if index is 0. The machine has a
 // loopback interface and one with its simulated address.
 func simInterfaces(index int) []Interface {
 	ip := syscall.SimIP
 	var all []Interface
 	for _, i := range []Interface{
-		{Index: 1, MTU: 65536, Name: "lo", Flags: FlagUp | FlagLoopback | FlagRunning},
-		{Index: 2, MTU: 1500, Name: "eth0", HardwareAddr: HardwareAddr{2, 0, ip[0], ip[1], ip[2], ip[3]},
-			Flags: FlagUp | FlagBroadcast | FlagRunning},
+		{Index: simLoopback, MTU: 65536, Name: "lo", Flags: FlagUp | FlagLoopback | FlagRunning},
+		{
+			Index:        simEthernet,
+			MTU:          1500,
+			Name:         "eth0",
+			HardwareAddr: HardwareAddr{2, 0, ip[0], ip[1], ip[2], ip[3]},
+			Flags:        FlagUp | FlagBroadcast | FlagRunning,
+		},
 	} {
 		if index == 0 || index == i.Index {
 			all = append(all, i)
@@ -33,10 +44,10 @@ func simInterfaces(index int) []Interface {
 func simAddresses(i *Interface) []Addr {
 	ip := syscall.SimIP
 	var all []Addr
-	if i == nil || i.Index == 1 {
+	if i == nil || i.Index == simLoopback {
 		all = append(all, &IPNet{IP: IPv4(127, 0, 0, 1), Mask: CIDRMask(8, 32)})
 	}
-	if i == nil || i.Index == 2 {
+	if i == nil || i.Index == simEthernet {
 		all = append(all, &IPNet{IP: IPv4(ip[0], ip[1], ip[2], ip[3]), Mask: CIDRMask(24, 32)})
 	}
 	return all

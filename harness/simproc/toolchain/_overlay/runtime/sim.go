@@ -2,6 +2,10 @@
 // whole program, including package initialization, runs in one testing/synctest bubble whose timers
 // and random numbers are derived from the seed. Every edit follows one rule: no allocation or
 // random draw may depend on real time, because map order depends on addresses.
+//
+// The trace of a seed also depends on the machine code of the patched packages, since simIsCold
+// hashes return addresses. A change that alters the code may therefore alter traces, even if it
+// preserves all allocations and draws.
 package runtime
 
 import (
@@ -34,11 +38,13 @@ var (
 	simCaches uint32
 )
 
+// simStarted returns simOn to the other patched packages.
 func simStarted() bool { return simOn }
 
 // simReadEnvironment parses SIM. It runs before the runtime has initialized its environment.
 func simReadEnvironment() {
 	const prefix = "SIM="
+	// The environment follows the arguments and their terminating nil.
 	for i := argc + 1; argv_index(argv, i) != nil; i++ {
 		p := argv_index(argv, i)
 		s := unsafe.String(p, findnull(p))
@@ -101,9 +107,11 @@ func simShuffle(gp *g) bool {
 // simIdle reports whether time may advance while a goroutine waits for w. The holder of a lock may
 // be sleeping.
 func simIdle(w waitReason) bool {
-	return simOn && (w == waitReasonSyncMutexLock || w == waitReasonSyncRWMutexLock ||
+	return simOn && (w == waitReasonSyncMutexLock ||
+		w == waitReasonSyncRWMutexLock ||
 		w == waitReasonSyncRWMutexRLock ||
-		w == waitReasonSyncWaitGroupWait || w == waitReasonIOWait)
+		w == waitReasonSyncWaitGroupWait ||
+		w == waitReasonIOWait)
 }
 
 // simChan returns the next channel ID. Select locks channels in sortkey order.
@@ -128,11 +136,14 @@ func simNow() int64 {
 // simAhead is the offset of the wall clock from simNow, which never jumps.
 var simAhead int64
 
+// simSetAhead sets the offset of the wall clock, in nanoseconds.
 func simSetAhead(ns int64) { simAhead = ns }
 
 // simSetSeed restarts the random sequence, so that the run continues differently from here on.
 func simSetSeed(state uint64) { simRandState = state }
 
+// simWallNow returns the simulated wall time in Unix nanoseconds.
+//
 //go:nosplit
 func simWallNow() int64 { return simNow() + simAhead }
 
@@ -151,17 +162,18 @@ func simNext() int64 {
 	return simBubble.timers.wakeTime()
 }
 
-// simWait ends a turn. It lets the spinning goroutines try again, and waits until all goroutines are
-// blocked.
+// simWait ends a turn. It lets the spinning goroutines try again, and waits until all goroutines
+// are blocked.
 func simWait() {
-	for simYields = 0; !simSpinners.empty(); {
+	simYields = 0
+	for !simSpinners.empty() {
 		goready(simSpinners.pop(), 0)
 	}
 	synctestWait()
 }
 
-// Time passes only while all goroutines are blocked. After simYieldsMax calls of Gosched in one turn,
-// further callers therefore block until the end of the turn.
+// Time passes only while all goroutines are blocked. After simYieldsMax calls of Gosched in one
+// turn, further callers therefore block until the end of the turn.
 const simYieldsMax = 1000
 
 var (
@@ -171,12 +183,14 @@ var (
 	simSpinners gList
 )
 
-// simSpins counts a call of Gosched. If gp must block, simSpins prepares it for park_m and returns true.
+// simSpins counts a call of Gosched. If gp must block, simSpins prepares it for park_m and returns
+// true.
 func simSpins(gp *g) bool {
 	if gp.bubble == nil || gp == simDriver {
 		return false
 	}
-	if simYields++; simYields <= simYieldsMax {
+	simYields++
+	if simYields <= simYieldsMax {
 		return false
 	}
 	gp.waitreason = waitReasonSleep
@@ -225,13 +239,18 @@ func simCollect() {
 // simLive is the size of the live heap after the last collection, in bytes.
 var simLive uint64
 
+// simExitUnsupported is the exit code of simFatal. It must match simproc's unsupportedStatus.
+const simExitUnsupported = 97
+
 // simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
 // code.
 func simFatal(what string) {
 	print("simproc: ", what, " is not simulated. It was called from:\n")
-	pc, sp, gp := sys.GetCallerPC(), sys.GetCallerSP(), getg()
+	pc := sys.GetCallerPC()
+	sp := sys.GetCallerSP()
+	gp := getg()
 	systemstack(func() { traceback(pc, sp, 0, gp) })
-	exit(97)
+	exit(simExitUnsupported)
 }
 
 // simEnding is called before the process exits.
@@ -271,17 +290,18 @@ func simPause() {
 	if simHeld > 0 || gp.bubble == nil || gp == simDriver || gp.m.locks != 0 || gp.m.preemptoff != "" {
 		return
 	}
+	// Bit 1 of the seed selects the processes that have long pauses.
 	cold := simArgs.seed&2 != 0 && simIsCold(getfp())
 	if simDraw()%simArgs.pause != 0 {
 		return
 	}
 	if now := simNow(); cold && now >= simNextLongPause {
-		long := int64(2e6) << (simDraw() % 8)
+		long := int64(2e6) << (simDraw() % 8) // 2 to 256 ms
 		simNextLongPause = now + simLongPauseShare*long
 		timeSleep(long)
 		return
 	}
-	timeSleep(1000 << (simDraw() % 12))
+	timeSleep(1000 << (simDraw() % 12)) // 1 µs to 2 ms
 }
 
 // Code that runs rarely, such as the installation of a snapshot, needs pauses that outlast a round
@@ -293,8 +313,8 @@ const (
 	simColdMs = 200
 	// Long pauses take at most one in simLongPauseShare parts of the time.
 	simLongPauseShare = 4
-	// simSiteFrames is the number of return addresses that identify a site. The first two are in the
-	// allocator.
+	// simSiteFrames is the number of return addresses that identify a site. The first two are in
+	// the allocator.
 	simSiteFrames = 4
 )
 
@@ -313,10 +333,12 @@ var (
 func simIsCold(frame uintptr) bool {
 	hash := uint64(0)
 	for i := 0; i < simSiteFrames && frame != 0; i++ {
+		// A frame pointer points to the saved one of the caller, which the return address follows.
 		hash = (hash + *(*uint64)(unsafe.Pointer(frame + 8))) * 0x9e3779b97f4a7c15
 		frame = *(*uintptr)(unsafe.Pointer(frame))
 	}
-	last, now := &simSites[hash>>49], uint32((simNow()-int64(simArgs.time))/1e6)
+	last := &simSites[hash>>49]
+	now := uint32((simNow() - int64(simArgs.time)) / 1e6)
 	cold := now-*last > simColdMs
 	*last = now
 	return cold
@@ -360,8 +382,11 @@ func simRoot() {
 // simParked is used to start all threads that the runtime may need in advance. Each thread is a
 // heap object, so starting one later would shift subsequent allocations.
 var (
-	simParked                    [8]note
-	simThreadsUp, simThreadsDown int
+	simParked [8]note
+	// simThreadsUp counts the goroutines that have blocked.
+	simThreadsUp int
+	// simThreadsDown counts those that have been released.
+	simThreadsDown int
 )
 
 // simStartThreads blocks one goroutine in the kernel for each element of simParked, which makes the
@@ -381,6 +406,7 @@ func simStartThreads() {
 	}
 }
 
+// simThread occupies a thread until simStartThreads releases it.
 func simThread() {
 	n := &simParked[simThreadsUp]
 	simThreadsUp++
@@ -393,6 +419,7 @@ func simThread() {
 const (
 	simNoteWords   = 12
 	simNoteCallers = 3 // index of the first caller
+	simNotesFD     = 5
 )
 
 var (
@@ -411,7 +438,9 @@ func simNote(x uintptr) {
 	note := simNotes[simNoteCount : simNoteCount+simNoteWords]
 	simNoteCount += simNoteWords
 	gp := getg()
-	note[0], note[1], note[2] = uintptr(simNow()), uintptr(gp.goid), x
+	note[0] = uintptr(simNow())
+	note[1] = uintptr(gp.goid)
+	note[2] = x
 	frame := getfp()
 	for i := simNoteCallers; i < simNoteWords; i++ {
 		note[i] = 0
@@ -422,12 +451,12 @@ func simNote(x uintptr) {
 	}
 }
 
-// simFlushNotes writes the buffered notes to descriptor 5.
+// simFlushNotes writes the buffered notes to simNotesFD.
 //
 //go:nosplit
 func simFlushNotes() {
 	if simNoteCount > 0 {
-		write1(5, unsafe.Pointer(&simNotes[0]), int32(simNoteCount*8))
+		write1(simNotesFD, unsafe.Pointer(&simNotes[0]), int32(simNoteCount*8))
 		simNoteCount = 0
 	}
 }

@@ -27,7 +27,8 @@ func simPollOpen(fd uintptr, pd *pollDesc) uintptr {
 	}
 	simPolled[fd].descriptor = pd
 	// Deadlines use the bubble's clock.
-	pd.rt.isFake, pd.wt.isFake = true, true
+	pd.rt.isFake = true
+	pd.wt.isFake = true
 	pd.rg.Store(pdReady)
 	pd.wg.Store(pdReady)
 	return 0

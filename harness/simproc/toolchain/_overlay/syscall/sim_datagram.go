@@ -21,7 +21,8 @@ func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, 
 	simHold(true)
 	defer simHold(false)
 	if !s.bound {
-		s.self.port, s.bound = simFreePort(), true
+		s.self.port = simFreePort()
+		s.bound = true
 		simBound = append(simBound, s)
 	}
 	data := unsafe.Slice((*byte)(p), n)
@@ -39,7 +40,7 @@ func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, 
 	simSleep(simLocalDelay)
 	simHold(true)
 	if other := simBoundTo(SOCK_DGRAM, to); other != nil {
-		other.takeGram(simDatagram{from, copied})
+		other.takeGram(simDatagram{from: from, data: copied})
 	}
 	return uintptr(n), 0
 }
@@ -57,14 +58,15 @@ func (s *simSocket) takeGram(d simDatagram) {
 // simGramArrives delivers a datagram from another machine to the socket on its port, if any.
 func simGramArrives(p simPacket) {
 	if s := simBoundTo(SOCK_DGRAM, simAddress{ip: SimIP, port: p.port()}); s != nil {
-		s.takeGram(simDatagram{p.address(), append([]byte(nil), p.data()...)})
+		s.takeGram(simDatagram{from: p.address(), data: append([]byte(nil), p.data()...)})
 	}
 }
 
 // readGram returns the oldest datagram, and discards the part of it that exceeds n bytes. It stores
 // the sender's address at from, unless that is nil.
 func (s *simSocket) readGram(p unsafe.Pointer, n int, from unsafe.Pointer, size *uint32) (uintptr, Errno) {
-	if err := s.await('r', func() bool { return len(s.grams) > 0 || s.inDone }); err != 0 || len(s.grams) == 0 {
+	err := s.await('r', func() bool { return len(s.grams) > 0 || s.inDone })
+	if err != 0 || len(s.grams) == 0 {
 		return 0, err
 	}
 	d := s.grams[0]
@@ -102,6 +104,7 @@ func simMessage(fd int, m *Msghdr, flags int, send bool) (uintptr, Errno) {
 	if send {
 		return simSendTo(fd, data, int(m.Iov.Len), unsafe.Pointer(m.Name), int(m.Namelen))
 	}
-	m.Controllen, m.Flags = 0, 0
+	m.Controllen = 0
+	m.Flags = 0
 	return s.readGram(data, int(m.Iov.Len), unsafe.Pointer(m.Name), &m.Namelen)
 }

@@ -87,7 +87,8 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 		} else if at < 0 {
 			// The cached position is unknown, or a duplicate of the descriptor may have moved it.
 			if d.offset < 0 || d.copied {
-				here, _, _ := simKernel(SYS_LSEEK, uintptr(fd), 0, 1, 0, 0, 0)
+				const seekCurrent = 1
+				here, _, _ := simKernel(SYS_LSEEK, uintptr(fd), 0, seekCurrent, 0, 0, 0)
 				d.offset = int64(here)
 			}
 			at = d.offset
@@ -96,11 +97,14 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 			return 0, err
 		}
 	}
+
 	var done uintptr
 	var err Errno
 	if offset < 0 {
-		if done, _, err = simKernel(SYS_WRITE, uintptr(fd), uintptr(p), uintptr(n), 0, 0, 0); f != nil {
-			if d.offset += int64(done); err != 0 || d.flags&O_APPEND != 0 {
+		done, _, err = simKernel(SYS_WRITE, uintptr(fd), uintptr(p), uintptr(n), 0, 0, 0)
+		if f != nil {
+			d.offset += int64(done)
+			if err != 0 || d.flags&O_APPEND != 0 {
 				d.offset = -1
 			}
 		}
@@ -108,6 +112,7 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 		done, _, err = simKernel(SYS_PWRITE64, uintptr(fd), uintptr(p), uintptr(n), uintptr(offset), 0, 0)
 	}
 	if f != nil && d.flags&O_DSYNC != 0 && err == 0 {
+		// O_SYNC includes the bit of O_DSYNC.
 		err = f.sync(d.flags&O_SYNC != O_SYNC)
 	}
 	return done, err
@@ -220,8 +225,11 @@ func simTruncate(fd int, size int64) (uintptr, Errno) {
 		}
 		simHold(true)
 		c := &f.changes[len(f.changes)-1]
-		c.size, c.cut, f.resized = f.size, true, true
-		f.size, f.blank = size, min(f.blank, size)
+		c.size = f.size
+		c.cut = true
+		f.resized = true
+		f.size = size
+		f.blank = min(f.blank, size)
 		simHold(false)
 	} else if f != nil && size > f.size {
 		if err := f.change(f.size, 0, size); err != 0 {
@@ -252,7 +260,12 @@ func simTruncatePath(path *byte, size int64) (uintptr, Errno) {
 // simAllocate implements fallocate. Punching a hole or zeroing a range counts as a write, and a
 // plain allocation changes only the size.
 func simAllocate(fd int, mode uintptr, offset, n int64) (uintptr, Errno) {
-	const keepSize, punchHole, zeroRange = 1, 2, 16
+	// The FALLOC_FL flags of mode.
+	const (
+		keepSize  = 0x01
+		punchHole = 0x02
+		zeroRange = 0x10
+	)
 	if f := simDescribed(fd).file; f != nil {
 		size := f.size
 		if mode&keepSize == 0 {

@@ -43,7 +43,8 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
 		return fd, err
 	}
-	created := ""
+
+	created := "" // the path of the file, if this call creates it
 	if flags&O_CREAT != 0 {
 		if created = simAbsolute(dir, name); simExists(created) {
 			created = ""
@@ -96,13 +97,15 @@ var simStart = simWallNow()
 // simDate replaces the real timestamps of a file. A file that this incarnation has not written gets
 // the incarnation's start time.
 func simDate(st *Stat_t) {
-	at, key := simStart, [2]uint64{st.Dev, st.Ino}
+	at := simStart
+	key := [2]uint64{st.Dev, st.Ino}
 	if f := *simKnown(key); f != nil && f.modified != 0 {
 		at = f.modified
 	}
 	st.Mtim = Timespec{Sec: at / 1e9, Nsec: at % 1e9}
-	st.Atim, st.Ctim = st.Mtim, st.Mtim
-	// real block allocation is nondeterministic
+	st.Atim = st.Mtim
+	st.Ctim = st.Mtim
+	// The real allocation is not deterministic, so report whole pages, in blocks of 512 bytes.
 	st.Blocks = (st.Size + simPage - 1) / simPage * (simPage / 512)
 }
 
@@ -134,7 +137,7 @@ func simCopyDescriptor(from, to int) {
 		simHold(true)
 		simForget(to)
 		simGrowDescriptors(to)
-		d = simDescribed(from)
+		d = simDescribed(from) // the slice may have moved
 		d.copied = true
 		d.file.uses++
 		simDescriptors[to] = *d
@@ -182,7 +185,8 @@ func simRemember(fd int) *simFile {
 			f = &simFile{key: [2]uint64{st.Dev, st.Ino}}
 			*known = f
 		}
-		f.fd, f.size = int(copied), st.Size
+		f.fd = int(copied)
+		f.size = st.Size
 		f.blank = f.findBlank()
 	}
 	f.path = simPathOf(fd)
@@ -208,14 +212,17 @@ func (f *simFile) forget() {
 	}
 	for i := 0; f.listed; i++ {
 		if simWritten[i] == f {
-			simWritten, f.listed = append(simWritten[:i], simWritten[i+1:]...), false
+			simWritten = append(simWritten[:i], simWritten[i+1:]...)
+			f.listed = false
 		}
 	}
 	if f.uses > 0 {
 		return
 	}
 	fd := f.fd
-	f.fd, f.changes, f.lost = -1, nil, nil
+	f.fd = -1
+	f.changes = nil
+	f.lost = nil
 	simRemoved(fd)
 	simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)
 }
@@ -223,8 +230,8 @@ func (f *simFile) forget() {
 // simRemoved drops the modification time of an unlinked file before its inode is reused.
 func simRemoved(fd int) {
 	var st Stat_t
-	if _, _, err := simKernel(SYS_FSTAT, uintptr(fd),
-		uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0); err != 0 || st.Nlink > 0 {
+	_, _, err := simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
+	if err != 0 || st.Nlink > 0 {
 		return
 	}
 	if known := simKnown([2]uint64{st.Dev, st.Ino}); *known != nil && (*known).fd < 0 {

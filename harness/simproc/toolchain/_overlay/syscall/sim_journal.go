@@ -75,6 +75,7 @@ func simPathCall(trap uintptr, path string, a3, a4 uintptr) (uintptr, Errno) {
 	return n, err
 }
 
+// simExists reports whether a file exists.
 func simExists(path string) bool {
 	_, err := simPathCall(SYS_FACCESSAT, path, 0, 0)
 	return err == 0
@@ -84,7 +85,7 @@ func simExists(path string) bool {
 // -1 if there is no such file.
 func simKeep(path string) int {
 	var st Stat_t
-	const noFollow = 0x100
+	const noFollow = 0x100 // AT_SYMLINK_NOFOLLOW
 	_, err := simPathCall(SYS_NEWFSTATAT, path, uintptr(unsafe.Pointer(&st)), noFollow)
 	if err != 0 || st.Mode&S_IFMT != S_IFREG {
 		return -1
@@ -101,7 +102,6 @@ func simKeep(path string) int {
 func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte, flags uintptr) (uintptr, Errno) {
 	simHold(true)
 	defer simHold(false)
-	const removeDir = 0x200
 	c := simNameChange{at: simNow(), call: trap, path: simAbsolute(dir, simString(name)), lost: -1}
 	if trap == SYS_UNLINKAT && simExists(c.path) {
 		defer simAfter(simBefore(simOpRemove, c.path))
@@ -109,7 +109,8 @@ func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte
 		c.new = simAbsolute(int(a3), simString(newName))
 		defer simAfter(simBefore(simOpRename, c.new))
 	}
-	own := append([]byte(c.path), 0)
+
+	own := append([]byte(c.path), 0) // as a C string
 	path, at := uintptr(unsafe.Pointer(&own[0])), simCurrentDir
 	var n uintptr
 	var err Errno
@@ -117,11 +118,12 @@ func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte
 	case SYS_MKDIRAT:
 		n, _, err = simKernel(trap, uintptr(at), path, a3, 0, 0, 0)
 	case SYS_UNLINKAT:
-		if c.dir = a3&removeDir != 0; !c.dir {
+		c.dir = a3&simRemoveDir != 0
+		if !c.dir {
 			c.lost = simKeep(c.path)
 		}
 		n, _, err = simKernel(trap, uintptr(at), path, a3, 0, 0, 0)
-	default:
+	default: // a rename
 		c.lost = simKeep(c.new)
 		if fd := simKeep(c.path); fd >= 0 {
 			if f := simRemember(fd); f != nil && c.lost >= 0 && len(f.changes) > 0 {
@@ -143,6 +145,7 @@ func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte
 		simRemoved(c.lost)
 	}
 	simNames = append(simNames, c)
+
 	// Commit the changes that are older than the commit interval, or too many.
 	old := 0
 	for old < len(simNames) && (simNames[old].at < c.at-simNamesWritten || len(simNames)-old > simNamesMax) {
@@ -158,7 +161,9 @@ func simLink(trap, dir uintptr, old *byte, newDir int, name *byte, flags uintptr
 	defer simHold(false)
 	path := simAbsolute(newDir, simString(name))
 	own := append([]byte(path), 0)
-	from, to, here := uintptr(unsafe.Pointer(old)), uintptr(unsafe.Pointer(&own[0])), simCurrentDir
+	from := uintptr(unsafe.Pointer(old))
+	to := uintptr(unsafe.Pointer(&own[0]))
+	here := simCurrentDir
 	var err Errno
 	if trap == SYS_LINKAT {
 		_, _, err = simKernel(trap, dir, from, uintptr(here), to, flags, 0)
@@ -217,7 +222,7 @@ func (c *simNameChange) undo() {
 	case c.call == SYS_OPENAT:
 		simPathCall(SYS_UNLINKAT, c.path, 0, 0)
 	case c.call == SYS_MKDIRAT:
-		simPathCall(SYS_UNLINKAT, c.path, 0x200, 0)
+		simPathCall(SYS_UNLINKAT, c.path, simRemoveDir, 0)
 	case c.dir:
 		simPathCall(SYS_MKDIRAT, c.path, 0o755, 0)
 	case c.call == SYS_UNLINKAT:

@@ -51,9 +51,15 @@ func (f *simFile) keep(out []byte) []byte {
 	if len(f.changes)+len(f.lost) == 0 || st.Nlink == 0 {
 		return out
 	}
-	times := [2]Timespec{{Sec: f.modified / 1e9, Nsec: f.modified % 1e9},
-		{Sec: f.modified / 1e9, Nsec: f.modified % 1e9}}
+
+	// Give the real file the simulated time, which simLoadFile compares. Any real write replaces
+	// it.
+	times := [2]Timespec{
+		{Sec: f.modified / 1e9, Nsec: f.modified % 1e9}, // access
+		{Sec: f.modified / 1e9, Nsec: f.modified % 1e9}, // modification
+	}
 	simKernel(SYS_UTIMENSAT, uintptr(f.fd), 0, uintptr(unsafe.Pointer(&times)), 0, 0, 0)
+
 	out = simAppend(out, simPathOf(f.fd), f.modified, int64(len(f.changes)), int64(len(f.lost)))
 	for i := range f.changes {
 		c := &f.changes[i]
@@ -131,6 +137,7 @@ func simLoadFile(in *[]byte) {
 	for i := range kept.lost {
 		kept.lost[i].old = simTake(in, &kept.lost[i].number)
 	}
+
 	fd, err := simPathCall(SYS_OPENAT, path, O_RDONLY|O_CLOEXEC, 0)
 	if err != 0 {
 		return

@@ -16,6 +16,8 @@ func simStarted() bool
 //go:linkname simDraw runtime.simDraw
 func simDraw() uint64
 
+// simHold disables or re-enables the random delays of goroutines. Calls nest.
+//
 //go:linkname simHold runtime.simHold
 func simHold(bool)
 
@@ -127,7 +129,6 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 //go:nosplit
 //go:norace
 func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 uintptr) {
-	const removeDir = 0x200
 	at := simCurrentDir
 	here := uintptr(at)
 	switch trap {
@@ -140,7 +141,7 @@ func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 u
 	case SYS_UNLINK:
 		return SYS_UNLINKAT, here, a1, 0, 0, 0
 	case SYS_RMDIR:
-		return SYS_UNLINKAT, here, a1, removeDir, 0, 0
+		return SYS_UNLINKAT, here, a1, simRemoveDir, 0, 0
 	case SYS_RENAME:
 		return SYS_RENAMEAT, here, a1, here, a2, 0
 	case SYS_LINK:
@@ -167,8 +168,9 @@ const (
 	simRenameat2     = 316
 	simCopyFileRange = 326
 	simPwritev2      = 328
-	simStatx         = 332  // this and later calls are missing, as in Linux 4.10
-	simCurrentDir    = -100 // AT_FDCWD
+	simStatx         = 332   // this and later calls are missing, as in Linux 4.10
+	simCurrentDir    = -100  // AT_FDCWD
+	simRemoveDir     = 0x200 // AT_REMOVEDIR
 )
 
 // simRandomDevice is the descriptor kind of /dev/urandom.
@@ -199,7 +201,10 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 	case SYS_INOTIFY_INIT, SYS_INOTIFY_INIT1, SYS_IO_SETUP, SYS_TIMERFD_CREATE:
 		return failed, 0, ENOSYS
 	case SYS_IOCTL:
-		const clone, cloneRange = 0x40049409, 0x4020940d
+		const (
+			clone      = 0x40049409 // FICLONE
+			cloneRange = 0x4020940d // FICLONERANGE
+		)
 		if a2 == clone || a2 == cloneRange {
 			return failed, 0, EOPNOTSUPP // as on ext4
 		}
@@ -221,9 +226,9 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 		simSleep(t.Nano())
 		return 0, 0, 0
 	case SYS_CLOCK_NANOSLEEP:
-		const until = 1
+		const absolute = 1 // TIMER_ABSTIME
 		ns := (*Timespec)(unsafe.Pointer(a3)).Nano()
-		if a2&until != 0 {
+		if a2&absolute != 0 {
 			ns -= simClock(a1)
 		}
 		simSleep(ns)
@@ -273,13 +278,20 @@ func simDescribeMachine(trap, a1, a2 uintptr) {
 	}
 }
 
+// simBootTime is the Unix time in ns at which the machine appears to have booted: 1000 s before
+// the simulation begins.
+const simBootTime = 1_799_999_000e9
+
 // simClock returns the time of one of the kernel's clocks.
 func simClock(id uintptr) int64 {
-	const realtime, realtimeCoarse = 0, 5
+	const (
+		realtime       = 0 // CLOCK_REALTIME
+		realtimeCoarse = 5 // CLOCK_REALTIME_COARSE
+	)
 	if id == realtime || id == realtimeCoarse {
 		return simWallNow()
 	}
-	return simNow() - 1_799_999_000e9 // time since boot
+	return simNow() - simBootTime
 }
 
 // simTimeOfDay is the result of gettimeofday, which calls simGetTimeOfDay first.

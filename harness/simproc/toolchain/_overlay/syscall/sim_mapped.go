@@ -5,7 +5,8 @@ package syscall
 
 // simMapping is a shared, writable mapping of a tracked file. It counts as a use of the file.
 type simMapping struct {
-	address, size uintptr
+	address uintptr
+	size    uintptr
 	// offset is the position in the file at which the mapping starts.
 	offset int64
 	file   *simFile
@@ -24,7 +25,7 @@ func simMap(address, size, protection, flags uintptr, fd int, offset int64) (uin
 	if f := simDescribed(fd).file; f != nil && written && err == 0 {
 		simHold(true)
 		f.uses++
-		simMappings = append(simMappings, simMapping{at, size, offset, f})
+		simMappings = append(simMappings, simMapping{address: at, size: size, offset: offset, file: f})
 		f.rememberMapped()
 		simHold(false)
 	}
@@ -34,6 +35,7 @@ func simMap(address, size, protection, flags uintptr, fd int, offset int64) (uin
 // simMappingAt returns the index of the mapping that contains an address, or -1.
 func simMappingAt(address uintptr) int {
 	for i := range simMappings {
+		// The unsigned difference wraps around for an address below the mapping.
 		if address-simMappings[i].address < simMappings[i].size {
 			return i
 		}
@@ -60,7 +62,8 @@ func simRemap(address, oldSize, size, flags, to uintptr) (uintptr, Errno) {
 	at, _, err := simKernel(SYS_MREMAP, address, oldSize, size, flags, to, 0)
 	if i := simMappingAt(address); i >= 0 && err == 0 {
 		m := &simMappings[i]
-		m.address, m.size = at, size
+		m.address = at
+		m.size = size
 		simHold(true)
 		m.file.rememberMapped()
 		simHold(false)
@@ -101,7 +104,8 @@ func (f *simFile) rememberMapped() {
 		}
 		// Stores through the mapping may have filled a part that was blank.
 		if !seen {
-			f.blank, seen = f.findBlank(), true
+			f.blank = f.findBlank()
+			seen = true
 		}
 		f.remember(m.offset, min(int64(m.size), f.size-m.offset), f.size)
 	}

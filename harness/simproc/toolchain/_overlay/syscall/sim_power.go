@@ -18,11 +18,12 @@ func simCrash() {
 	for i := len(simNames) - 1; i >= 0; i-- {
 		simNames[i].undo()
 	}
+
 	var data [8]byte
 	simPut64(data[:], uint64(lost))
 	simSend(simLost, 0, 0, simAddress{ip: SimIP}, 0, data[:])
 	simReport(simNext())
-	Exit(137)
+	Exit(simExitKilled)
 }
 
 const (
@@ -61,16 +62,20 @@ func (f *simFile) writtenBack() int {
 // ext4 never exposes allocated but unwritten blocks. If the size is unchanged, pages may be written
 // in any order, each in some past state. It returns the number of changes and pages that were lost.
 func (f *simFile) crash() (lost int) {
+	// Either the first inOrder changes are kept or, in one of four crashes, pages are written in
+	// any order.
 	most := uint64(len(f.changes) + 1)
 	inOrder := int(simDraw() % most)
 	anyOrder := simDraw()%4 == 0
 	salt := simDraw()
 	for i := range f.changes {
 		anyOrder = anyOrder && f.changes[i].size < 0
+		// If a truncation to zero is kept, so are the writes after it; see journaled.
 		if i < inOrder && f.changes[i].empties() {
 			inOrder = len(f.changes)
 		}
 	}
+
 	// kept reports whether change i has reached the disk for a page. In any order, a hash of the
 	// page selects how many of the changes it has.
 	kept := func(i int, page int64) bool {
@@ -79,6 +84,7 @@ func (f *simFile) crash() (lost int) {
 		}
 		return i < inOrder
 	}
+
 	// A lost page is durable again if a change that rewrote it is kept.
 	for i := range f.changes {
 		for l := len(f.lost) - 1; l >= 0; l-- {
@@ -88,7 +94,8 @@ func (f *simFile) crash() (lost int) {
 		}
 	}
 	for i := len(f.changes) - 1; i >= 0; i-- {
-		if f.undo(&f.changes[i], func(page int64) bool { return kept(i, page) }) {
+		undone := f.undo(&f.changes[i], func(page int64) bool { return kept(i, page) })
+		if undone {
 			lost++
 		}
 	}
@@ -100,7 +107,8 @@ func (f *simFile) crash() (lost int) {
 func (f *simFile) undo(c *simChange, kept func(page int64) bool) (undone bool) {
 	if c.size >= 0 && !kept(0) {
 		simKernel(SYS_FTRUNCATE, uintptr(f.fd), uintptr(c.size), 0, 0, 0, 0)
-		f.size, undone = c.size, true
+		f.size = c.size
+		undone = true
 	}
 	end := c.offset + int64(len(c.old)) + c.zeros
 	for from := c.offset; from < end; {

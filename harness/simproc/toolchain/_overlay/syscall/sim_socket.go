@@ -17,11 +17,16 @@ func (a simAddress) local() bool {
 // simSocket is a socket or one end of a pipe. Its descriptors are real but unconnected, so that
 // socket options and flags work.
 type simSocket struct {
-	// domain is AF_INET or AF_UNIX. kind is SOCK_STREAM, SOCK_DGRAM or simRandomDevice.
-	domain, kind int
+	// domain is AF_INET or AF_UNIX.
+	domain int
+	// kind is SOCK_STREAM, SOCK_DGRAM or simRandomDevice.
+	kind int
 	// fds holds the descriptors that refer to the socket. Closing the last one closes the socket.
-	fds        []int
-	self, peer simAddress
+	fds []int
+	// self is the local address.
+	self simAddress
+	// peer is the address to which the socket is connected.
+	peer simAddress
 	// bound is set once the socket is in simBound.
 	bound     bool
 	listening bool
@@ -51,6 +56,8 @@ const simLocalDelay = 10_000
 //go:linkname simPollable runtime.simPollable
 func simPollable(fd int, is bool)
 
+// simReady wakes the goroutines that wait to read from a descriptor ('r') or write to it ('w').
+//
 //go:linkname simReady runtime.simReady
 func simReady(fd int, mode int32)
 
@@ -81,7 +88,8 @@ func (s *simSocket) ready(mode int32) {
 
 // fail breaks the connection and wakes all waiters. err is returned once, by a later call.
 func (s *simSocket) fail(err Errno) {
-	s.failure, s.broken = err, true
+	s.failure = err
+	s.broken = true
 	s.ready('r')
 	s.ready('w')
 }
@@ -213,7 +221,9 @@ func simNewSocket(domain, kind, protocol int) (uintptr, Errno) {
 	fd, _, err := simKernel(SYS_SOCKET, uintptr(domain), uintptr(kind), uintptr(protocol), 0, 0, 0)
 	if err == 0 {
 		simHold(true)
-		(&simSocket{domain: domain, kind: kind & 0xf, blocks: kind&SOCK_NONBLOCK == 0}).describe(int(fd))
+		const kindMask = 0xf // removes the flags
+		s := &simSocket{domain: domain, kind: kind & kindMask, blocks: kind&SOCK_NONBLOCK == 0}
+		s.describe(int(fd))
 		simHold(false)
 	}
 	return fd, err
@@ -228,7 +238,8 @@ func simNewPipe(fds *[2]int32, flags uintptr) Errno {
 	*fds = own
 	simHold(true)
 	r, w := simPair(AF_UNIX)
-	r.blocks, w.blocks = flags&O_NONBLOCK == 0, flags&O_NONBLOCK == 0
+	r.blocks = flags&O_NONBLOCK == 0
+	w.blocks = flags&O_NONBLOCK == 0
 	r.describe(int(own[0]))
 	w.describe(int(own[1]))
 	simHold(false)
@@ -238,7 +249,8 @@ func simNewPipe(fds *[2]int32, flags uintptr) Errno {
 // simBind implements bind. Port 0 selects a free port. Only a Unix socket is also bound in the real
 // kernel, which then detects a conflict; ports exist only in the simulation.
 func simBind(fd int, p unsafe.Pointer, size int) Errno {
-	s, at := simSocketOf(fd), simReadAddress(p, size)
+	s := simSocketOf(fd)
+	at := simReadAddress(p, size)
 	if !at.local() {
 		return EADDRNOTAVAIL
 	}
@@ -256,7 +268,8 @@ func simBind(fd int, p unsafe.Pointer, size int) Errno {
 		}
 	}
 	simHold(true)
-	s.self, s.bound = at, true
+	s.self = at
+	s.bound = true
 	simBound = append(simBound, s)
 	simHold(false)
 	return 0
@@ -264,9 +277,13 @@ func simBind(fd int, p unsafe.Pointer, size int) Errno {
 
 // simFreePort returns the next port in Linux's default ephemeral range to which no socket is bound.
 func simFreePort() int {
-	const first, last = 32768, 60999
+	const (
+		first = 32768
+		last  = 60999
+	)
 	for {
-		if simLastPort++; simLastPort > last {
+		simLastPort++
+		if simLastPort > last {
 			simLastPort = first
 		}
 		used := false
@@ -320,7 +337,8 @@ func simName(fd int, p unsafe.Pointer, size *uint32, peer bool) Errno {
 	s := simSocketOf(fd)
 	at := s.self
 	if peer {
-		if at = s.peer; !s.up {
+		at = s.peer
+		if !s.up {
 			return ENOTCONN
 		}
 	}
@@ -335,7 +353,8 @@ func simReadAddress(p unsafe.Pointer, size int) (a simAddress) {
 	}
 	if *(*uint16)(p) == AF_INET {
 		raw := (*RawSockaddrInet4)(p)
-		a.ip, a.port = raw.Addr, int(raw.Port>>8|raw.Port<<8)
+		a.ip = raw.Addr
+		a.port = int(raw.Port>>8 | raw.Port<<8)
 		return a
 	}
 	path := unsafe.Slice((*byte)(unsafe.Add(p, 2)), size-2)
@@ -353,9 +372,11 @@ func simWriteAddress(domain int, a simAddress, p unsafe.Pointer, size *uint32) {
 		return
 	}
 	if domain == AF_INET {
-		*(*RawSockaddrInet4)(p) = RawSockaddrInet4{Family: AF_INET,
-			Port: uint16(a.port)>>8 | uint16(a.port)<<8,
-			Addr: a.ip}
+		*(*RawSockaddrInet4)(p) = RawSockaddrInet4{
+			Family: AF_INET,
+			Port:   uint16(a.port)>>8 | uint16(a.port)<<8,
+			Addr:   a.ip,
+		}
 		*size = SizeofSockaddrInet4
 		return
 	}

@@ -26,8 +26,11 @@ type simStream struct {
 	outDone bool
 	resets  bool // close sends a reset
 
-	sent, confirmed uint64 // bytes written, and those that the peer has read
-	taken, reported uint64 // bytes read, and those reported to the peer
+	// The byte counts of flow control. sent-confirmed is at most simWindowSize.
+	sent      uint64 // written by this end
+	confirmed uint64 // of those, known to have been read by the peer
+	taken     uint64 // read by this end
+	reported  uint64 // of those, reported to the peer
 }
 
 // simWindowSize bounds the bytes in flight, like the buffers of both endpoints.
@@ -47,9 +50,11 @@ func (s *simSocket) key() uint64 { return s.id<<1 | uint64(s.side) }
 func simOpenConnections() []*simSocket {
 	var all []*simSocket
 	for fd, s := range simFDs {
+		// A socket with several descriptors is visited at its first one.
 		if s != nil && s.id != 0 && s.fds[0] == fd {
 			all = append(all, s)
 		}
+		// A connection that waits for accept has no descriptor yet.
 		if s != nil && s.fds[0] == fd {
 			for _, a := range s.accepted {
 				if a.id != 0 {
@@ -63,8 +68,12 @@ func simOpenConnections() []*simSocket {
 
 // simPair returns a pair of connected sockets.
 func simPair(domain int) (a, b *simSocket) {
-	a, b = &simSocket{domain: domain, kind: SOCK_STREAM}, &simSocket{domain: domain, kind: SOCK_STREAM}
-	a.mate, b.mate, a.up, b.up = b, a, true, true
+	a = &simSocket{domain: domain, kind: SOCK_STREAM}
+	b = &simSocket{domain: domain, kind: SOCK_STREAM}
+	a.mate = b
+	b.mate = a
+	a.up = true
+	b.up = true
 	return a, b
 }
 
@@ -72,7 +81,8 @@ func simPair(domain int) (a, b *simSocket) {
 // connected or refused before the call returns. For a stream to another machine, the call returns
 // EINPROGRESS, even in blocking mode, and the socket becomes writable when the response arrives.
 func simConnect(fd int, p unsafe.Pointer, size int) Errno {
-	s, to := simSocketOf(fd), simReadAddress(p, size)
+	s := simSocketOf(fd)
+	to := simReadAddress(p, size)
 	if s.up {
 		return EISCONN
 	}
@@ -85,7 +95,8 @@ func simConnect(fd int, p unsafe.Pointer, size int) Errno {
 		s.self.port = simFreePort()
 	}
 	if s.self.ip == [4]byte{} && s.domain == AF_INET {
-		if s.self.ip = SimIP; to.ip[0] == 127 {
+		s.self.ip = SimIP
+		if to.ip[0] == 127 {
 			s.self.ip = to.ip
 		}
 	}
@@ -120,7 +131,10 @@ func (s *simSocket) connectLocally(to simAddress) Errno {
 		return ECONNREFUSED
 	}
 	other := &simSocket{domain: s.domain, kind: SOCK_STREAM, self: to, peer: s.self}
-	other.mate, s.mate, other.up, s.up = s, other, true, true
+	other.mate = s
+	s.mate = other
+	other.up = true
+	s.up = true
 	listener.accepted = append(listener.accepted, other)
 	listener.ready('r')
 	return 0
@@ -161,8 +175,10 @@ func (s *simSocket) readStream(p unsafe.Pointer, n int, peek bool) (uintptr, Err
 	if peek || got == 0 {
 		return uintptr(got), 0
 	}
-	if s.read += got; s.read == len(s.in) {
-		s.in, s.read = s.in[:0], 0
+	s.read += got
+	if s.read == len(s.in) {
+		s.in = s.in[:0]
+		s.read = 0
 	}
 	s.taken += uint64(got)
 	// Reporting a quarter of the window at a time keeps the number of packets low.
@@ -266,7 +282,8 @@ func (s *simSocket) closeStream() {
 		s.abort()
 		return
 	}
-	if s.shutdown(SHUT_WR); s.mate != nil {
+	s.shutdown(SHUT_WR)
+	if s.mate != nil {
 		s.mate.broken = true // writes get EPIPE, but buffered data stays readable
 		s.mate.ready('w')
 	}
@@ -290,8 +307,8 @@ func (s *simSocket) abort() {
 
 // simStreamArrives handles a packet of a connection to another machine.
 func simStreamArrives(p simPacket) {
-	side, id := p[5], p.id()
-	if p[4] == simSyn {
+	side, id := p[simOffsetSide], p.id()
+	if p[simOffsetKind] == simSyn {
 		simSynArrives(p)
 		return
 	}
@@ -299,12 +316,12 @@ func simStreamArrives(p simPacket) {
 	if s == nil {
 		// The connection is closed, or belonged to an earlier process. A reset is never answered,
 		// which would start an endless exchange.
-		if p[4] != simReset && p[4] != simFin && p[4] != simWindow {
+		if p[simOffsetKind] != simReset && p[simOffsetKind] != simFin && p[simOffsetKind] != simWindow {
 			simSend(simReset, side^1, id, p.address(), 0, nil)
 		}
 		return
 	}
-	switch p[4] {
+	switch p[simOffsetKind] {
 	case simAck:
 		if s.broken { // reset when the peer's previous process exited
 			simSend(simReset, side^1, id, p.address(), 0, nil)
@@ -332,14 +349,17 @@ func simStreamArrives(p simPacket) {
 // simSynArrives accepts a connection request on behalf of the listener, or refuses it if there is
 // none. The backlog has no limit.
 func simSynArrives(p simPacket) {
-	from, self := p.address(), simAddress{ip: SimIP, port: p.port()}
+	from := p.address()
+	self := simAddress{ip: SimIP, port: p.port()}
 	listener := simBoundTo(SOCK_STREAM, self)
 	if listener == nil || !listener.listening {
 		simSend(simReset, 0, p.id(), from, 0, nil)
 		return
 	}
 	s := &simSocket{domain: AF_INET, kind: SOCK_STREAM, self: self, peer: from}
-	s.id, s.side, s.up = p.id(), 1, true
+	s.id = p.id()
+	s.side = 1
+	s.up = true
 	simConnected[s.key()] = s
 	listener.accepted = append(listener.accepted, s)
 	listener.ready('r')
@@ -362,7 +382,8 @@ func simVector(fd int, p unsafe.Pointer, parts int, write bool) (uintptr, Errno)
 		if err != 0 && total == 0 {
 			return 0, err
 		}
-		if total += n; err != 0 || n < uintptr(part.Len) {
+		total += n
+		if err != 0 || n < uintptr(part.Len) {
 			break
 		}
 	}

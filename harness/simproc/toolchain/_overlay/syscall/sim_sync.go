@@ -55,7 +55,8 @@ func simDiskSyncs() Errno {
 // simLostPage.
 func (f *simFile) sync(onlyData bool) Errno {
 	defer simAfter(simBefore(simOpSync, f.path))
-	upto, names := f.synced+len(f.changes), f.names
+	upto := f.synced + len(f.changes)
+	names := f.names
 	if !onlyData {
 		names = simNamesGone + len(simNames)
 	}
@@ -103,7 +104,8 @@ func (f *simFile) journaled(at int64) (n int) {
 		if c.at > at {
 			break
 		}
-		if emptied = emptied || c.empties(); emptied || c.cut || i == n && c.grows() {
+		emptied = emptied || c.empties()
+		if emptied || c.cut || i == n && c.grows() {
 			n = i + 1
 		}
 	}
@@ -125,7 +127,7 @@ func (f *simFile) lose(n int) {
 		c := &f.changes[i]
 		for page := c.offset / simPage; page*simPage < min(c.end, f.size); page++ {
 			if !f.isLost(page) {
-				f.lost = append(f.lost, simLostPage{page, f.written(page)})
+				f.lost = append(f.lost, simLostPage{number: page, old: f.written(page)})
 			}
 		}
 	}
@@ -135,6 +137,7 @@ func (f *simFile) lose(n int) {
 	f.synced += n
 }
 
+// isLost reports whether a sync of the page has failed since it was last written.
 func (f *simFile) isLost(page int64) bool {
 	for i := range f.lost {
 		if f.lost[i].number == page {
@@ -147,7 +150,8 @@ func (f *simFile) isLost(page int64) bool {
 // written returns the durable content of a page. It reads the current content and reverts all
 // unsynced changes in memory, newest first.
 func (f *simFile) written(page int64) []byte {
-	b, start := make([]byte, simPage), page*simPage
+	b := make([]byte, simPage)
+	start := page * simPage
 	simKernel(SYS_PREAD64, uintptr(f.fd), uintptr(unsafe.Pointer(&b[0])), simPage, uintptr(start), 0, 0)
 	for i := len(f.changes) - 1; i >= 0; i-- {
 		c := &f.changes[i]
@@ -155,7 +159,8 @@ func (f *simFile) written(page int64) []byte {
 			clear(b[min(max(c.size-start, 0), simPage):])
 		}
 		for at := max(c.offset, start); at < min(c.offset+int64(len(c.old))+c.zeros, start+simPage); at++ {
-			if b[at-start] = 0; at < c.offset+int64(len(c.old)) {
+			b[at-start] = 0
+			if at < c.offset+int64(len(c.old)) {
 				b[at-start] = c.old[at-c.offset]
 			}
 		}
@@ -175,6 +180,7 @@ func (f *simFile) rewritten(c *simChange) {
 	f.lost = left
 }
 
+// touches reports whether the change wrote to a page.
 func (c *simChange) touches(page int64) bool {
 	return c.offset < page*simPage+simPage && c.end > page*simPage
 }

@@ -51,10 +51,14 @@ func simBefore(op int, path string) (after string) {
 	t, last := &simTrap, &simLastOps[kind%uint(len(simLastOps))]
 	idle := simNow() - *last
 	*last = simNow()
+
+	// The operation must match the trap and beat its odds. Within the interval, it then triggers
+	// with a probability of idle/interval.
 	if t.ops&(1<<op) == 0 || !simHasWord(path, t.words) || simDraw()%t.odds != 0 ||
 		idle < t.interval && int64(simDraw()%uint64(t.interval)) >= idle {
 		return ""
 	}
+
 	simHold(true) // a delay here would let other goroutines see the caller's state
 	defer simHold(false)
 	if simDraw()%2 == 0 {
@@ -73,6 +77,7 @@ func simAfter(what string) {
 // simHasWord reports whether there are no words, or the base name of path contains one in any case.
 func simHasWord(path, words string) bool {
 	for at := len(path) - 1; at >= 0 && path[at] != '/'; at-- {
+		// Compare each word with the path from at on. Setting bit 0x20 makes a letter lowercase.
 		for i := 0; i < len(words); i++ {
 			for n := at; words[i] != 0 && n < len(path) && path[n]|0x20 == words[i]|0x20; n++ {
 				i++
@@ -80,7 +85,7 @@ func simHasWord(path, words string) bool {
 			if words[i] == 0 {
 				return true
 			}
-			for words[i] != 0 {
+			for words[i] != 0 { // skip to the next word
 				i++
 			}
 		}
@@ -88,7 +93,8 @@ func simHasWord(path, words string) bool {
 	return words == ""
 }
 
-// simSpring reports where the trap has triggered, and crashes the process in the middle of its turn.
+// simSpring reports where the trap has triggered, and crashes the process in the middle of its
+// turn.
 func simSpring(when, what string) {
 	simHold(true)
 	simSend(simTrapped, 0, 0, simAddress{ip: SimIP}, 0, []byte(when+what))
@@ -96,5 +102,5 @@ func simSpring(when, what string) {
 		simCrash()
 	}
 	simEnd()
-	Exit(137)
+	Exit(simExitKilled)
 }

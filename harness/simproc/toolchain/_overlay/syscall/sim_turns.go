@@ -2,6 +2,8 @@ package syscall
 
 import "unsafe"
 
+// The functions without a body are implemented and documented in the overlay of package runtime.
+
 //go:linkname simDrives runtime.simDrives
 func simDrives()
 
@@ -51,24 +53,54 @@ const (
 // simPacket is [4]length kind side [8]time [8]connection [4]ip [2]port [2]port2 data.
 type simPacket []byte
 
-// simHeader is the size of a packet without its data. The layout must match that in package
-// simproc.
-const simHeader = 30
+// The layout of a packet, in bytes. It must match that in package simproc.
+const (
+	simOffsetKind   = 4
+	simOffsetSide   = 5
+	simOffsetTime   = 6
+	simOffsetID     = 14
+	simOffsetIP     = 22
+	simOffsetPort   = 26
+	simOffsetSource = 28
+	// simHeader is the size of a packet without its data.
+	simHeader = 30
+)
 
-func (p simPacket) time() int64 { return int64(simGet64(p[6:])) }
-func (p simPacket) id() uint64  { return simGet64(p[14:]) }
+// The pipes to the scheduler.
+const (
+	simTurnsFD   = 3
+	simReportsFD = 4
+)
 
-// address returns the sender of a received packet, and port returns the destination port.
+const (
+	// simExitKilled is the exit code that a shell reports after SIGKILL.
+	simExitKilled = 128 + 9
+	// simExitOrphaned is the exit code of a process whose scheduler has closed the pipes.
+	simExitOrphaned = 9
+)
+
+func (p simPacket) time() int64 { return int64(simGet64(p[simOffsetTime:])) }
+func (p simPacket) id() uint64  { return simGet64(p[simOffsetID:]) }
+
+// address returns the sender of a received packet.
 func (p simPacket) address() simAddress {
-	return simAddress{ip: [4]byte(p[22:26]), port: int(p[28]) | int(p[29])<<8}
+	return simAddress{
+		ip:   [4]byte(p[simOffsetIP:simOffsetPort]),
+		port: int(p[simOffsetSource]) | int(p[simOffsetSource+1])<<8,
+	}
 }
-func (p simPacket) port() int    { return int(p[26]) | int(p[27])<<8 }
+
+// port returns the destination port.
+func (p simPacket) port() int { return int(p[simOffsetPort]) | int(p[simOffsetPort+1])<<8 }
+
+// data returns the bytes after the header, without copying them.
 func (p simPacket) data() []byte { return p[simHeader:] }
 
 // simPut64 stores v in the byte order of amd64, the only supported architecture. It panics if b has
 // fewer than 8 bytes.
 func simPut64(b []byte, v uint64) { *(*uint64)(unsafe.Pointer(&b[:8][0])) = v }
 
+// simGet64 is the inverse of simPut64.
 func simGet64(b []byte) uint64 { return *(*uint64)(unsafe.Pointer(&b[:8][0])) }
 
 // simOut is the next report: space for its header, followed by the packets sent since the last
@@ -87,11 +119,13 @@ func simSend(kind, side byte, id uint64, to simAddress, from int, data []byte) {
 	var h [simHeader]byte
 	n := simHeader + len(data)
 	h[0], h[1], h[2], h[3] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24)
-	h[4], h[5] = kind, side
-	simPut64(h[6:], uint64(simNow()))
-	simPut64(h[14:], id)
-	copy(h[22:], to.ip[:])
-	h[26], h[27], h[28], h[29] = byte(to.port), byte(to.port>>8), byte(from), byte(from>>8)
+	h[simOffsetKind] = kind
+	h[simOffsetSide] = side
+	simPut64(h[simOffsetTime:], uint64(simNow()))
+	simPut64(h[simOffsetID:], id)
+	copy(h[simOffsetIP:], to.ip[:])
+	h[simOffsetPort], h[simOffsetPort+1] = byte(to.port), byte(to.port>>8)
+	h[simOffsetSource], h[simOffsetSource+1] = byte(from), byte(from>>8)
 	simOut = append(append(simOut, h[:]...), data...)
 }
 
@@ -101,10 +135,11 @@ func init() {
 	if !simOn {
 		return
 	}
+	// Close any descriptors that the scheduler has leaked.
 	for fd := simFirstDescriptor; fd < simDescriptorsMax; fd++ {
-		// close descriptors leaked by the scheduler
 		simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)
 	}
+
 	ip, _ := Getenv("SIM_IP")
 	SimIP = simParseAddress(ip).Addr
 	life, _ := Getenv("SIM_LIFE")
@@ -118,9 +153,11 @@ func init() {
 			simDisk.slow, simDisk.faults = simAtoi(disk[:i]), byte(simAtoi(disk[i+1:]))
 		}
 	}
-	if simKeptFile, _ = Getenv("SIM_KEPT"); simKeptFile != "" {
+	simKeptFile, _ = Getenv("SIM_KEPT")
+	if simKeptFile != "" {
 		simLoadUnsynced()
 	}
+
 	simAtEnd(simEnd)
 	go simDrive()
 	if stdio, _ := Getenv("SIM_STDIO"); stdio != "" {
@@ -185,8 +222,9 @@ func simDrive() {
 		in = simReceive(in)
 		until := int64(simGet64(in))
 		for b := in[simTurnHeader:]; len(b) > 0; {
+			// Each packet starts with its length.
 			p := simPacket(b[:*(*uint32)(unsafe.Pointer(&b[0]))])
-			if p[4] == simJumps {
+			if p[simOffsetKind] == simJumps {
 				simJump(p.time())
 			}
 			simSleep(p.time() - simNow())
@@ -197,19 +235,19 @@ func simDrive() {
 	}
 }
 
-// simReport ends a turn by writing simOut to the scheduler's pipe, descriptor 4. next is the time
+// simReport ends a turn by writing simOut to the scheduler's pipe. next is the time
 // of the next timer, or simEnds.
 func simReport(next int64) {
 	simPut64(simOut, uint64(next))
 	simPut64(simOut[8:], uint64(len(simOut)-simReportHeader))
 	simPut64(simOut[16:], simDraw())
 	for b := simOut; len(b) > 0; {
-		n, _, err := simKernel(SYS_WRITE, 4, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
+		n, _, err := simKernel(SYS_WRITE, simReportsFD, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
 		if err == EINTR {
 			continue
 		}
 		if err != 0 {
-			Exit(9) // the simulation is over
+			Exit(simExitOrphaned)
 		}
 		b = b[n:]
 	}
@@ -217,18 +255,19 @@ func simReport(next int64) {
 }
 
 // simReceive reads a turn, usually with one system call. No data follows until the turn's report is
-// sent. It reads from descriptor 3 into b, which it grows if necessary.
+// sent. It reads into b, which it grows if necessary.
 func simReceive(b []byte) []byte {
 	b = b[:cap(b)]
 	for got, size := 0, simTurnHeader; got < size; {
-		n, _, err := simKernel(SYS_READ, 3, uintptr(unsafe.Pointer(&b[got])), uintptr(len(b)-got), 0, 0, 0)
+		n, _, err := simKernel(SYS_READ, simTurnsFD, uintptr(unsafe.Pointer(&b[got])), uintptr(len(b)-got), 0, 0, 0)
 		if err == EINTR {
 			continue
 		}
 		if err != 0 || n == 0 {
-			Exit(9) // the simulation is over
+			Exit(simExitOrphaned)
 		}
-		if got += int(n); got >= simTurnHeader {
+		got += int(n)
+		if got >= simTurnHeader {
 			size = simTurnHeader + int(simGet64(b[8:]))
 		}
 		if size > len(b) {
@@ -244,12 +283,12 @@ func simReceive(b []byte) []byte {
 // simArrive handles one packet of a turn at the packet's time. It does not return after a power
 // loss or a kill.
 func simArrive(p simPacket) {
-	switch p[4] {
+	switch p[simOffsetKind] {
 	case simPower:
 		simCrash()
 	case simKilled:
 		simEnd()
-		Exit(137)
+		Exit(simExitKilled)
 	case simSignaled:
 		simSignal(p.port())
 	case simAhead:
