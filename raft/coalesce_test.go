@@ -10,7 +10,12 @@ import (
 
 func newMsgApp(to, index, commit uint64, entries int) *Message {
 	m := &Message{
-		Type: raftpb.MsgApp.Enum(), To: new(to), Term: new(uint64(5)), LogTerm: new(uint64(5)), Index: new(index), Commit: new(commit),
+		Type:    raftpb.MsgApp.Enum(),
+		To:      new(to),
+		Term:    new(uint64(5)),
+		LogTerm: new(uint64(5)),
+		Index:   new(index),
+		Commit:  new(commit),
 	}
 	for i := range entries {
 		m.Entries = append(m.Entries, &Entry{Index: new(index + 1 + uint64(i)), Term: new(uint64(5))})
@@ -33,35 +38,44 @@ func TestCoalesceMessages(t *testing.T) {
 	heartbeat := &Message{Type: raftpb.MsgHeartbeat.Enum(), To: new(uint64(2)), Term: new(uint64(5))}
 	for name, c := range map[string]struct{ in, want []*Message }{
 		"a commit before entries": {
-			[]*Message{newMsgApp(2, 10, 9, 0), newMsgApp(2, 10, 9, 2)}, []*Message{newMsgApp(2, 10, 9, 2)},
+			in:   []*Message{newMsgApp(2, 10, 9, 0), newMsgApp(2, 10, 9, 2)},
+			want: []*Message{newMsgApp(2, 10, 9, 2)},
 		},
 		"a commit after entries": {
-			[]*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 0)}, []*Message{newMsgApp(2, 10, 9, 2)},
+			in:   []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 0)},
+			want: []*Message{newMsgApp(2, 10, 9, 2)},
 		},
 		"consecutive appends are not merged": {
-			[]*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 1)}, []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 1)},
+			in:   []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 1)},
+			want: []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 1)},
 		},
 		"a commit after unrelated entries is not merged": {
-			[]*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 13, 9, 0)}, []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 13, 9, 0)},
+			in:   []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 13, 9, 0)},
+			want: []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 13, 9, 0)},
 		},
 		"to different peers": {
-			[]*Message{newMsgApp(2, 10, 9, 0), newMsgApp(3, 10, 9, 2), newMsgApp(2, 10, 9, 1)}, []*Message{newMsgApp(2, 10, 9, 1), newMsgApp(3, 10, 9, 2)},
+			in:   []*Message{newMsgApp(2, 10, 9, 0), newMsgApp(3, 10, 9, 2), newMsgApp(2, 10, 9, 1)},
+			want: []*Message{newMsgApp(2, 10, 9, 1), newMsgApp(3, 10, 9, 2)},
 		},
 		"different terms": {
-			[]*Message{newMsgApp(2, 10, 9, 0), later}, []*Message{newMsgApp(2, 10, 9, 0), later},
+			in:   []*Message{newMsgApp(2, 10, 9, 0), later},
+			want: []*Message{newMsgApp(2, 10, 9, 0), later},
 		},
 		"messages are not reordered": {
-			[]*Message{newMsgApp(2, 10, 9, 0), heartbeat, newMsgApp(2, 10, 9, 2)}, []*Message{newMsgApp(2, 10, 9, 0), heartbeat, newMsgApp(2, 10, 9, 2)},
+			in:   []*Message{newMsgApp(2, 10, 9, 0), heartbeat, newMsgApp(2, 10, 9, 2)},
+			want: []*Message{newMsgApp(2, 10, 9, 0), heartbeat, newMsgApp(2, 10, 9, 2)},
 		},
 		"answers": {
-			[]*Message{newMsgAppResp(1, 10, false), newMsgAppResp(1, 12, false)}, []*Message{newMsgAppResp(1, 12, false)},
+			in:   []*Message{newMsgAppResp(1, 10, false), newMsgAppResp(1, 12, false)},
+			want: []*Message{newMsgAppResp(1, 12, false)},
 		},
 		"decreasing responses are not merged": {
-			[]*Message{newMsgAppResp(1, 12, false), newMsgAppResp(1, 10, false)}, []*Message{newMsgAppResp(1, 12, false), newMsgAppResp(1, 10, false)},
+			in:   []*Message{newMsgAppResp(1, 12, false), newMsgAppResp(1, 10, false)},
+			want: []*Message{newMsgAppResp(1, 12, false), newMsgAppResp(1, 10, false)},
 		},
 		"rejections are not merged": {
-			[]*Message{newMsgAppResp(1, 10, true), newMsgAppResp(1, 12, false), newMsgAppResp(1, 13, true)},
-			[]*Message{newMsgAppResp(1, 10, true), newMsgAppResp(1, 12, false), newMsgAppResp(1, 13, true)},
+			in:   []*Message{newMsgAppResp(1, 10, true), newMsgAppResp(1, 12, false), newMsgAppResp(1, 13, true)},
+			want: []*Message{newMsgAppResp(1, 10, true), newMsgAppResp(1, 12, false), newMsgAppResp(1, 13, true)},
 		},
 	} {
 		var got []*Message
@@ -70,7 +84,8 @@ func TestCoalesceMessages(t *testing.T) {
 		}
 		require.Len(t, got, len(c.want), name)
 		for i := range got {
-			require.True(t, proto.Equal(c.want[i], got[i]), "%s: message %d: got %v, want %v", name, i, got[i], c.want[i])
+			require.True(t, proto.Equal(c.want[i], got[i]),
+				"%s: message %d: got %v, want %v", name, i, got[i], c.want[i])
 		}
 	}
 }

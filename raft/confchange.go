@@ -156,6 +156,7 @@ func (g *Group) TransferLeader(peer uint64) error {
 	if !slices.Contains(g.log.conf.GetVoters(), peer) || (peer == g.cfg.Peer && !g.Transferring()) {
 		return ErrRefused
 	}
+
 	// The pending change may remove the target peer.
 	if !g.hasAppliedCurrentTerm() || g.hasPendingConfChange() {
 		return ErrBusy

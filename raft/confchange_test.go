@@ -19,8 +19,14 @@ func TestConfChangeKeepsCommitIndex(t *testing.T) {
 	require.NoError(t, err)
 	start := ID{Index: InitialIndex, Term: InitialTerm}
 	g, err := Open(Config{
-		Region: 1, Peer: 2, ElectionTicks: 10, HeartbeatTicks: 1, Nonce: 1,
-		Conf: &ConfState{Voters: []uint64{1, 2, 3}}, Applied: start, Truncated: start,
+		Region:         1,
+		Peer:           2,
+		ElectionTicks:  10,
+		HeartbeatTicks: 1,
+		Nonce:          1,
+		Conf:           &ConfState{Voters: []uint64{1, 2, 3}},
+		Applied:        start,
+		Truncated:      start,
 	}, eng)
 	require.NoError(t, err)
 
@@ -29,8 +35,14 @@ func TestConfChangeKeepsCommitIndex(t *testing.T) {
 		logTerm, err := g.log.Term(e.GetIndex() - 1)
 		require.NoError(t, err)
 		g.Step(&Message{
-			Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(6)),
-			Index: new(e.GetIndex() - 1), LogTerm: new(logTerm), Entries: []*Entry{e}, Commit: new(commit),
+			Type:    raftpb.MsgApp.Enum(),
+			From:    new(uint64(1)),
+			To:      new(uint64(2)),
+			Term:    new(uint64(6)),
+			Index:   new(e.GetIndex() - 1),
+			LogTerm: new(logTerm),
+			Entries: []*Entry{e},
+			Commit:  new(commit),
 		})
 		for g.HasReady() {
 			b := eng.NewBatch()
@@ -50,6 +62,8 @@ func TestConfChangeKeepsCommitIndex(t *testing.T) {
 	require.Equal(t, uint64(5), step(&Entry{Index: new(uint64(7)), Data: []byte("data")}, 6))
 	change := ConfChange{Changes: []PeerChange{{Change: Remove, Peer: 3}}}
 	require.Equal(t, uint64(7), step(&Entry{
-		Index: new(uint64(8)), Type: raftpb.EntryConfChangeV2.Enum(), Data: wire.Marshal(change.encode()),
+		Index: new(uint64(8)),
+		Type:  raftpb.EntryConfChangeV2.Enum(),
+		Data:  wire.Marshal(change.encode()),
 	}, 7))
 }

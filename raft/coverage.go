@@ -6,13 +6,19 @@ import "ordeal/internal/coverage"
 var States coverage.Table
 
 var (
-	stateConflict          = States.Declare("log-conflict", "entries of one leader were replaced by those of another")
-	stateDeposed           = States.Declare("leader-deposed", "a leader stepped down")
-	stateDeposedWithTail   = States.Declare("deposed-with-tail", "a leader with uncommitted entries stepped down")
-	stateReadBeforeOwnTerm = States.Declare("read-before-own-term", "a read waited for its new leader's first entry")
-	stateVoteWithheld      = States.Declare("vote-withheld", "a vote was withheld because of a leader's lease")
-	stateLeaseForbidden    = States.Declare("lease-revoked", "a valid lease was given up for a leader transfer")
-	stateLongOldLog        = States.Declare("longer-stale-log",
+	stateLogConflict = States.Declare("log-conflict",
+		"entries of one leader were replaced by those of another")
+	stateLeaderDeposed = States.Declare("leader-deposed",
+		"a leader stepped down")
+	stateDeposedWithTail = States.Declare("deposed-with-tail",
+		"a leader with uncommitted entries stepped down")
+	stateReadBeforeOwnTerm = States.Declare("read-before-own-term",
+		"a read waited for its new leader's first entry")
+	stateVoteWithheld = States.Declare("vote-withheld",
+		"a vote was withheld because of a leader's lease")
+	stateLeaseRevoked = States.Declare("lease-revoked",
+		"a valid lease was given up for a leader transfer")
+	stateLongerStaleLog = States.Declare("longer-stale-log",
 		"a candidate's log was longer than a voter's but ended in an earlier term")
 )
 

@@ -40,7 +40,7 @@ func (c *entryCache) truncateFrom(l *log, index uint64) {
 		return
 	}
 	for i := max(index, first); i <= l.lastIndex(); i++ {
-		c.bytes -= uint64(l.sizes[i-l.truncated.Index-1])
+		c.bytes -= l.entrySize(i)
 	}
 	// A slice that Entries has returned may still hold the dropped entries, so they must not be
 	// overwritten.
@@ -54,7 +54,7 @@ func (c *entryCache) dropThrough(l *log, index uint64) {
 		return
 	}
 	for i := first; i <= index; i++ {
-		c.bytes -= uint64(l.sizes[i-l.truncated.Index-1])
+		c.bytes -= l.entrySize(i)
 	}
 	// Copy, so that the old array can be freed once no slice returned by Entries refers to it.
 	c.entries = append([]*raftpb.Entry(nil), c.entries[index-first+1:]...)
@@ -71,10 +71,11 @@ func (c *entryCache) trim(l *log, applied uint64) {
 // release drops the oldest entries that are durable and applied, until no more than keep bytes are
 // left.
 func (c *entryCache) release(l *log, applied, keep uint64) {
-	index, bytes := c.firstIndex(l)-1, c.bytes
+	index := c.firstIndex(l) - 1
+	bytes := c.bytes
 	for index < min(applied, c.stable) && bytes > keep {
 		index++
-		bytes -= uint64(l.sizes[index-l.truncated.Index-1])
+		bytes -= l.entrySize(index)
 	}
 	c.dropThrough(l, index)
 }

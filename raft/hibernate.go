@@ -1,6 +1,9 @@
 package raft
 
-import etcd "go.etcd.io/raft/v3"
+import (
+	etcd "go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+)
 
 // CanHibernate reports whether this leader's group is idle: every peer is recently active and has
 // the whole log, the log is committed and applied locally, and no transfer, conf change, snapshot
@@ -8,27 +11,39 @@ import etcd "go.etcd.io/raft/v3"
 // monitored by other means.
 func (g *Group) CanHibernate() bool {
 	last := g.log.lastIndex()
-	if g.applied.Index != last || !g.hasAppliedCurrentTerm() || g.hasPendingWork() ||
-		len(g.log.conf.GetVotersOutgoing()) > 0 {
+	if g.applied.Index != last || !g.hasAppliedCurrentTerm() {
 		return false
 	}
+	if g.hasPendingWork() || g.Joint() {
+		return false
+	}
+
 	st := g.rn.BasicStatus()
-	if st.RaftState != etcd.StateLeader || st.LeadTransferee != 0 ||
-		st.HardState.GetCommit() != last || st.Applied != last {
+	if st.RaftState != etcd.StateLeader || st.LeadTransferee != etcd.None {
 		return false
 	}
-	all := true
-	g.rn.WithProgress(func(id uint64, _ etcd.ProgressType, pr progress) {
-		all = all && pr.Match == last && (id == g.cfg.Peer || pr.RecentActive)
+	if st.HardState.GetCommit() != last || st.Applied != last {
+		return false
+	}
+
+	caughtUp := true
+	g.rn.WithProgress(func(id uint64, _ etcd.ProgressType, pr tracker.Progress) {
+		active := id == g.cfg.Peer || pr.RecentActive
+		if !active || pr.Match != last {
+			caughtUp = false
+		}
 	})
-	return all
+	return caughtUp
 }
 
 // CanHibernateAt reports whether this follower can hibernate with a leader that has the given term
 // and last index. The follower's log must end at the same index and be fully committed and applied.
 func (g *Group) CanHibernateAt(term, last uint64) bool {
-	return g.role == etcd.StateFollower && g.lead != 0 && g.term == term && !g.hasPendingWork() &&
-		g.log.lastIndex() == last && g.applied.Index == last && g.log.hardState.GetCommit() == last
+	following := g.role == etcd.StateFollower && g.lead != 0 && g.term == term
+	if !following || g.hasPendingWork() {
+		return false
+	}
+	return g.log.lastIndex() == last && g.applied.Index == last && g.log.hardState.GetCommit() == last
 }
 
 // hasPendingWork reports whether the group has output for Ready, or has pending proposals or reads.
@@ -38,7 +53,9 @@ func (g *Group) hasPendingWork() bool {
 
 // Hibernate frees the memory that a hibernating group does not need.
 func (g *Group) Hibernate() {
-	g.proposed, g.snapshotTicks = nil, nil
+	g.proposed = nil
+	g.snapshotTicks = nil
+	// Keep the sequence number, so that a late response cannot confirm a new round.
 	g.reads = readQueue{seq: g.reads.seq}
 	g.ReleaseCache()
 }
@@ -52,6 +69,7 @@ func (g *Group) LeaderSilent() {
 	if g.WithholdsVotes() {
 		return
 	}
+	// The owner's next tick completes the election timeout.
 	for range g.cfg.ElectionTicks - 1 {
 		if g.rn.BasicStatus().RaftState == etcd.StateFollower {
 			g.rn.Tick()

@@ -52,7 +52,8 @@ func (m *logModel) append(*rapid.T) {
 }
 
 func (m *logModel) apply(*rapid.T) {
-	if m.applied = max(m.applied, m.truncated.Index); m.applied < m.l.cache.stable {
+	m.applied = max(m.applied, m.truncated.Index)
+	if m.applied < m.l.cache.stable {
 		m.applied = rapid.Uint64Range(m.applied, m.l.cache.stable).Draw(m.t, "applied")
 	}
 	m.l.cache.trim(m.l, m.applied)
@@ -76,14 +77,17 @@ func (m *logModel) compact(*rapid.T) {
 	removed := m.entries[:to-m.truncated.Index]
 	at := ID{Index: to, Term: removed[len(removed)-1].GetTerm()}
 	m.commit(func(b *engine.Batch) { m.l.compact(b, at) })
-	m.entries, m.truncated = m.entries[len(removed):], at
+	m.entries = m.entries[len(removed):]
+	m.truncated = at
 }
 
 func (m *logModel) restart(*rapid.T) {
 	m.term++
 	at := ID{Index: m.last() + 3, Term: m.term}
 	m.commit(func(b *engine.Batch) { m.l.resetToSnapshot(b, at) })
-	m.entries, m.truncated, m.applied = nil, at, at.Index
+	m.entries = nil
+	m.truncated = at
+	m.applied = at.Index
 }
 
 func (m *logModel) reload(*rapid.T) {
@@ -116,9 +120,11 @@ func (m *logModel) check(*rapid.T) {
 	size := rapid.Uint64Range(0, 300).Draw(m.t, "max")
 	got, err := m.l.Entries(lo, hi, size)
 	require.NoError(m.t, err)
-	want, sum := m.entries[lo-m.truncated.Index-1:hi-m.truncated.Index-1], uint64(0)
+	want := m.entries[lo-m.truncated.Index-1 : hi-m.truncated.Index-1]
+	sum := uint64(0)
 	for i, e := range want {
-		if sum += uint64(proto.Size(e)); sum > size && i > 0 {
+		sum += uint64(proto.Size(e))
+		if sum > size && i > 0 {
 			want = want[:i]
 			break
 		}
@@ -145,8 +151,13 @@ func TestLogMatchesModel(t *testing.T) {
 		m.max = rapid.SampledFrom([]uint64{0, 50, 500}).Draw(t, "cache")
 		m.reload(t)
 		t.Repeat(map[string]func(*rapid.T){
-			"append": m.append, "more": m.append, "apply": m.apply, "compact": m.compact, "restart": m.restart,
-			"reload": m.reload, "": m.check,
+			"append":  m.append,
+			"more":    m.append,
+			"apply":   m.apply,
+			"compact": m.compact,
+			"restart": m.restart,
+			"reload":  m.reload,
+			"":        m.check,
 		})
 	})
 }
@@ -161,7 +172,10 @@ func TestLogMissingOnDisk(t *testing.T) {
 	l, err := loadLog(eng, 7, ID{}, 0)
 	require.NoError(t, err)
 	b := eng.NewBatch()
-	l.append(b, []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}, {Index: new(uint64(2)), Term: new(uint64(1))}})
+	l.append(b, []*raftpb.Entry{
+		{Index: new(uint64(1)), Term: new(uint64(1))},
+		{Index: new(uint64(2)), Term: new(uint64(1))},
+	})
 	eng.Commit(b)
 	l.cache.stable = 2
 	l.cache.trim(l, 2)

@@ -33,8 +33,12 @@ func TestReadIndexResponseFromBeforeRestart(t *testing.T) {
 	respond := func(index uint64, context []byte) []ConfirmedRead {
 		t.Helper()
 		p.g.Step(&Message{
-			Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(p.g.Term()),
-			Index: new(index), Entries: []*Entry{{Data: context}},
+			Type:    raftpb.MsgReadIndexResp.Enum(),
+			From:    new(uint64(1)),
+			To:      new(uint64(2)),
+			Term:    new(p.g.Term()),
+			Index:   new(index),
+			Entries: []*Entry{{Data: context}},
 		})
 		if !p.g.HasReady() {
 			return nil

@@ -29,7 +29,9 @@ func (s *script) writeInitialState(m *member, lines string) {
 		}
 		b := eng.NewBatch()
 		b.Put(engine.HardStateKey(1), wire.Marshal(&raftpb.HardState{
-			Term: new(uintArg(args, "term")), Vote: new(uintArg(args, "vote")), Commit: new(max(m.applied.Index, uintArg(args, "commit"))),
+			Term:   new(uintArg(args, "term")),
+			Vote:   new(uintArg(args, "vote")),
+			Commit: new(max(m.applied.Index, uintArg(args, "commit"))),
 		}))
 		for _, e := range entriesArg(m.truncated, args, "log") {
 			b.Put(engine.RaftLogKey(1, e.GetIndex()), wire.Marshal(e))
@@ -74,7 +76,11 @@ func entriesArg(after ID, args []datadriven.CmdArg, name string) []*Entry {
 	var out []*Entry
 	for i, v := range argValues(args, name) {
 		at := ID{Index: after.Index + uint64(i) + 1, Term: mustParseUint(v)}
-		out = append(out, &Entry{Index: new(at.Index), Term: new(at.Term), Data: fmt.Appendf(nil, "%d/%d", at.Index, at.Term)})
+		out = append(out, &Entry{
+			Index: new(at.Index),
+			Term:  new(at.Term),
+			Data:  fmt.Appendf(nil, "%d/%d", at.Index, at.Term),
+		})
 	}
 	return out
 }
@@ -90,10 +96,15 @@ func (s *script) step(m *member, d *datadriven.TestData) {
 	args := d.CmdArgs[2:]
 	after := positionArg(args, "after")
 	msg := &Message{
-		Type: raftpb.MessageType(raftpb.MessageType_value[d.CmdArgs[1].Key]).Enum(), To: new(m.id),
-		From: new(uintArg(args, "from")), Term: new(uintArg(args, "term")), Commit: new(uintArg(args, "commit")),
-		Index: new(after.Index), LogTerm: new(after.Term), Entries: entriesArg(after, args, "entries"),
-		Reject: new(d.HasArg("reject")),
+		Type:    raftpb.MessageType(raftpb.MessageType_value[d.CmdArgs[1].Key]).Enum(),
+		To:      new(m.id),
+		From:    new(uintArg(args, "from")),
+		Term:    new(uintArg(args, "term")),
+		Commit:  new(uintArg(args, "commit")),
+		Index:   new(after.Index),
+		LogTerm: new(after.Term),
+		Entries: entriesArg(after, args, "entries"),
+		Reject:  new(d.HasArg("reject")),
 	}
 	if msg.GetType() == raftpb.MsgSnap {
 		conf := &ConfState{}

@@ -60,7 +60,8 @@ type member struct {
 
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	s.out.Reset()
-	if s.printMessages = d.HasArg("mail"); s.printMessages {
+	s.printMessages = d.HasArg("mail")
+	if s.printMessages {
 		// valid for any command: print messages instead of sending
 		d.CmdArgs = slices.DeleteFunc(d.CmdArgs, func(a datadriven.CmdArg) bool { return a.Key == "mail" })
 	}
@@ -185,16 +186,26 @@ func (s *script) newGroup(d *datadriven.TestData) {
 // start loads a peer from its disk.
 func (s *script) start(m *member) {
 	var err error
-	if m.eng, err = m.disk.Open(); err != nil {
+	m.eng, err = m.disk.Open()
+	if err != nil {
 		panic(err)
 	}
-	m.down, m.inbox, m.waiting = false, nil, nil
+	m.down = false
+	m.inbox = nil
+	m.waiting = nil
 	m.leases.NoVotesUntil = m.leases.Ticks + max(m.leases.Promise, 1) - 1
 	m.g, err = Open(Config{
-		Region: 1, Peer: m.id, ElectionTicks: 10, HeartbeatTicks: 1, Nonce: m.disk.Position() + 1, Leases: &m.leases,
-		Jitter: func(term uint64) int { return int((m.id + term) % 10) },
-		Conf:   m.conf, Applied: m.applied, Truncated: m.truncated,
-		Snapshot: func() []byte { return []byte(strings.Join(m.data, " ")) },
+		Region:         1,
+		Peer:           m.id,
+		ElectionTicks:  10,
+		HeartbeatTicks: 1,
+		Nonce:          m.disk.Position() + 1,
+		Leases:         &m.leases,
+		Jitter:         func(term uint64) int { return int((m.id + term) % 10) },
+		Conf:           m.conf,
+		Applied:        m.applied,
+		Truncated:      m.truncated,
+		Snapshot:       func() []byte { return []byte(strings.Join(m.data, " ")) },
 	}, m.eng)
 	if err != nil {
 		panic(err)
@@ -304,7 +315,8 @@ func (s *script) handleReady(m *member, rd *Ready) {
 	if rd.Snapshot != nil {
 		m.data = strings.Fields(string(rd.Snapshot.GetData()))
 		m.applied = ID{Index: rd.Snapshot.GetMetadata().GetIndex(), Term: rd.Snapshot.GetMetadata().GetTerm()}
-		m.truncated, m.conf = m.applied, rd.Snapshot.GetMetadata().GetConfState()
+		m.truncated = m.applied
+		m.conf = rd.Snapshot.GetMetadata().GetConfState()
 		s.printf("%d applied snapshot at %d", m.id, m.applied.Index)
 	}
 	s.send(m, rd.Send)

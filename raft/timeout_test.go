@@ -25,14 +25,17 @@ func TestElectionTimeouts(t *testing.T) {
 			return int((h ^ h>>32) % electionTicks)
 		},
 	} {
-		seen, ties := map[int]int{}, 0
+		seen := map[int]int{}
+		ties := 0
 		for round := range uint64(rounds) {
-			first, atFirst := 2*electionTicks, 0
+			first := 2 * electionTicks
+			atFirst := 0
 			for id := range uint64(peers) {
 				region++
 				n := ticksToCampaign(t, eng, region, id+1, round+6, electionTicks, jitter)
 				if seen[n]++; n < first {
-					first, atFirst = n, 0
+					first = n
+					atFirst = 0
 				}
 				if n == first {
 					atFirst++
@@ -43,7 +46,8 @@ func TestElectionTimeouts(t *testing.T) {
 			}
 		}
 		for n := range electionTicks {
-			require.Greater(t, seen[electionTicks+n], peers*rounds/electionTicks/2, "%s: too few elections with jitter %d", name, n)
+			require.Greater(t, seen[electionTicks+n], peers*rounds/electionTicks/2,
+				"%s: too few elections with jitter %d", name, n)
 			delete(seen, electionTicks+n)
 		}
 		require.Empty(t, seen, "%s: elections start too early or too late", name)
@@ -58,8 +62,14 @@ func ticksToCampaign(
 	t.Helper()
 	start := ID{Index: InitialIndex, Term: term}
 	cfg := Config{
-		Region: region, Peer: id, ElectionTicks: electionTicks, HeartbeatTicks: 1, Nonce: 1,
-		Conf: &ConfState{Voters: []uint64{1, 2, 3, 4, 5}}, Applied: start, Truncated: start,
+		Region:         region,
+		Peer:           id,
+		ElectionTicks:  electionTicks,
+		HeartbeatTicks: 1,
+		Nonce:          1,
+		Conf:           &ConfState{Voters: []uint64{1, 2, 3, 4, 5}},
+		Applied:        start,
+		Truncated:      start,
 	}
 	if jitter != nil {
 		cfg.Jitter = func(term uint64) int { return jitter(id, term) }

@@ -27,7 +27,8 @@ func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfSt
 	cs := &raft.ConfState{}
 	joint := region.IsJoint(r)
 	for _, m := range r.GetPeers() {
-		role, id := m.GetRole(), m.GetId()
+		role := m.GetRole()
+		id := m.GetId()
 		if region.IsVoter(m) {
 			cs.Voters = append(cs.Voters, id)
 		}
@@ -41,6 +42,7 @@ func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfSt
 			cs.LearnersNext = append(cs.LearnersNext, id)
 		}
 	}
+	// The peer was removed, but its vote may still be needed; see lingerAfterRemoval.
 	if len(r.GetPeers()) > 0 && region.FindPeerByID(r, self.GetId()) == nil {
 		cs.Voters = append(cs.Voters, self.GetId())
 	}

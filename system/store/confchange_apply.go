@@ -19,7 +19,7 @@ import (
 func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	cc, c, fits := s.decodeChange(p, e)
 	if e.GetTerm() < p.group.Term() && p.group.IsLeader() {
-		s.recordPeerState(p, stateChangeByDeposed)
+		s.recordPeerState(p, stateConfChangeInherited)
 	}
 	if !p.acceptsConfChanges() {
 		s.ops.failProposal(p, pr, region.ProposalInMergingMode(p.region.GetId()))
@@ -29,6 +29,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		s.ops.failProposal(p, pr, region.EpochNotMatch(p.region))
 		return
 	}
+
 	r := regionAfterChange(p.region, c)
 	if !p.isMember() {
 		// The leader that proposed this change had already applied the earlier change that removed
@@ -37,22 +38,27 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		s.destroyWithData(p, r, "membership changed again after the peer was removed")
 		return
 	}
+	// m is nil if the change removes this peer.
 	m := region.FindPeerByID(r, p.meta.GetId())
 	if m == nil && p.meta.GetRole() == metapb.PeerRole_Voter && region.CountVoters(p.region) == 2 {
-		s.recordPeerState(p, stateSecondVoterLeaves)
+		s.recordPeerState(p, stateSecondVoterRemoved)
 		s.lingerAfterRemoval(p, r)
 		return
 	}
+
 	s.recordChange(p, c, cc, m == nil)
-	now := p.group.ApplyConfChange(cc)
+	conf := p.group.ApplyConfChange(cc)
 	if m == nil {
 		s.destroyWithData(p, r, "peer was removed from its region")
 		return
 	}
+
 	// The library and the descriptor track the membership separately. A restart derives the
 	// configuration from the descriptor, so the two must agree.
-	is, want := raft.FormatConf(now), raft.FormatConf(confState(r, m, now.GetAutoLeave()))
-	s.assert(p, is == want, "raft configuration is %s, want %s", is, want)
+	got := raft.FormatConf(conf)
+	want := raft.FormatConf(confState(r, m, conf.GetAutoLeave()))
+	s.assert(p, got == want, "raft configuration is %s, want %s", got, want)
+
 	p.meta = m
 	s.setRegion(p, r)
 	p.confChangeBarrier = s.turn.nextBarrier()
@@ -94,7 +100,7 @@ func (s *membership) decodeChange(
 	cmd := wire.MustDecode[ordealpb.Command](cc.Context)
 	c = cmd.GetAdmin().GetChangePeerV2()
 	s.assert(p, c != nil, "conf change at index %d has no request", e.GetIndex())
-	return cc, c, region.CheckEpoch(cmd.GetEpoch(), p.region.GetRegionEpoch(), true, false)
+	return cc, c, p.matchesConfVer(cmd.GetEpoch())
 }
 
 // lingerAfterRemoval handles this peer's removal from a region with two voters. The remaining voter
@@ -126,7 +132,9 @@ func (s *membership) transferFromRemoved(p *peer) {
 // version of the region that no longer includes the peer.
 func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {
 	s.cfg.Events.PeerRemoved.Publish(event.PeerRemoved{
-		Store: s.id(), Region: p.region.GetId(), ConfVer: r.GetRegionEpoch().GetConfVer(),
+		Store:   s.id(),
+		Region:  p.region.GetId(),
+		ConfVer: r.GetRegionEpoch().GetConfVer(),
 	})
 	s.ops.failAll(p, reason)
 	if p.initialized() {
@@ -142,7 +150,8 @@ func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {
 // createByMessage creates the uninitialized peer that a message is addressed to. It returns nil if
 // the peer must not be created.
 func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
-	id, to := m.GetRegionId(), m.GetToPeer()
+	id := m.GetRegionId()
+	to := m.GetToPeer()
 	if kind != raft.KindVote && kind != raft.KindHeartbeat {
 		return nil
 	}
@@ -151,8 +160,10 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 		return nil
 	}
 	// A newer peer of the same region proves that the quarantined replica is obsolete.
-	if o := s.quarantines.find(id); o != nil && !s.quarantines.purge(o) {
-		return nil
+	if o := s.quarantines.find(id); o != nil {
+		if purged := s.quarantines.purge(o); !purged {
+			return nil
+		}
 	}
 	if s.ranges.findOverlapping(id, m.GetStartKey(), m.GetEndKey()) != nil {
 		// The sender has probably applied a split that this store has not. Buffer its vote request,
@@ -162,10 +173,14 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 		}
 		return nil
 	}
-	s.splits.takeVote(id)
+
+	s.splits.takeVote(id) // m supersedes any buffered vote request
 	p := s.openPeer(&metapb.Region{Id: id}, to)
 	p.creationRegion = &metapb.Region{
-		Id: id, RegionEpoch: m.GetRegionEpoch(), StartKey: m.GetStartKey(), EndKey: m.GetEndKey(),
+		Id:          id,
+		RegionEpoch: m.GetRegionEpoch(),
+		StartKey:    m.GetStartKey(),
+		EndKey:      m.GetEndKey(),
 	}
 	s.recordPeerState(p, statePeerByMessage)
 	s.addPeer(p)

@@ -22,16 +22,16 @@ type membership struct{ *Store }
 // invalid change, and a retryable regionError for a change that cannot be made yet.
 func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request, req *request) error {
 	if !p.acceptsConfChanges() {
-		return regionError{region.ProposalInMergingMode(p.region.GetId())}
+		return regionError{err: region.ProposalInMergingMode(p.region.GetId())}
 	}
-	if reason := validateChanges(p.region, c); reason != "" {
-		return errors.New("change peer: " + reason + " in " + region.Format(p.region))
+	if err := validateChanges(p.region, c); err != nil {
+		return fmt.Errorf("change peer: %w in %s", err, region.Format(p.region))
 	}
 	if reason := s.confChangeDelayReason(p, c); reason != "" {
-		return regionError{region.ServerIsBusy(reason)}
+		return regionError{err: region.ServerIsBusy(reason)}
 	}
 	if s.evalFailpoint(errorConfChange, p.region.GetId()) {
-		return regionError{region.ServerIsBusy("conf change failed at failpoint")}
+		return regionError{err: region.ServerIsBusy("conf change failed at failpoint")}
 	}
 
 	cmd := adminCommand(p.region.GetRegionEpoch(), c)
@@ -39,82 +39,89 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 	cc.Context = wire.Marshal(cmd)
 	s.nextToken++
 	if err := p.group.ProposeConfChange(s.nextToken, cc); err != nil {
-		return regionError{s.ops.groupError(p, err)}
+		return regionError{err: s.ops.groupError(p, err)}
 	}
 	if region.CountVoters(p.region) == 2 && region.CountVoters(regionAfterChange(p.region, c)) == 1 {
-		s.recordPeerState(p, stateSecondVoterRemovalProposed)
+		s.recordPeerState(p, stateSecondVoterRemoving)
 	}
 	p.unindexed = append(p.unindexed, proposal{token: s.nextToken, admin: req})
 	s.markReady(p)
 	return nil
 }
 
-// validateChanges returns the reason that c is invalid for r, or "" if it is valid.
-func validateChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
+// validateChanges returns an error if c is invalid for r.
+func validateChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) error {
 	cc := toRaftConfChange(c)
-	switch joint := region.IsJoint(r); {
+	joint := region.IsJoint(r)
+	switch {
 	case cc.LeavesJoint() && !joint:
-		return "no joint configuration to leave"
+		return errors.New("no joint configuration to leave")
 	case cc.LeavesJoint():
-		return ""
+		return nil
 	case joint:
-		return "must leave the joint configuration first"
+		return errors.New("must leave the joint configuration first")
 	case len(cc.Changes) > region.PeersMax:
-		return "too many changes at once"
+		return errors.New("too many changes at once")
 	}
+
 	// voting records whether any change concerns a current or future voter.
 	voting := false
 	for i, one := range c.GetChanges() {
 		for _, other := range c.GetChanges()[:i] {
 			a, b := one.GetPeer(), other.GetPeer()
 			if a.GetStoreId() == b.GetStoreId() || a.GetId() == b.GetId() {
-				return "multiple changes for the same peer or store"
+				return errors.New("multiple changes for the same peer or store")
 			}
 		}
-		if reason := validateChange(r, one, cc.EntersJoint()); reason != "" {
-			return reason
+		if err := validateChange(r, one, cc.EntersJoint()); err != nil {
+			return err
 		}
-		on := region.FindPeer(r, one.GetPeer().GetStoreId())
-		voting = voting || one.GetChangeType() == pdpb.ConfChangeType_AddNode || (on != nil && region.IsVoter(on))
+		existing := region.FindPeer(r, one.GetPeer().GetStoreId())
+		isVoter := existing != nil && region.IsVoter(existing)
+		if isVoter || one.GetChangeType() == pdpb.ConfChangeType_AddNode {
+			voting = true
+		}
 	}
+
 	after := regionAfterChange(r, c)
 	switch {
 	case cc.EntersJoint() && !voting:
 		// No peer's role would indicate that the configuration is joint.
-		return "joint change must change a voter"
+		return errors.New("joint change must change a voter")
 	case region.CountVoters(after) == 0:
-		return "cannot remove the last voter"
+		return errors.New("cannot remove the last voter")
 	case len(after.GetPeers()) > region.PeersMax:
-		return "too many peers"
+		return errors.New("too many peers")
 	}
-	return ""
+	return nil
 }
 
-// validateChange returns the reason that a single change is invalid for r, or "" if it is valid.
-func validateChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) string {
+// validateChange returns an error if a single change is invalid for r. joint is set if the change
+// is part of one that enters a joint configuration.
+func validateChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) error {
 	id := c.GetPeer().GetId()
-	on := region.FindPeer(r, c.GetPeer().GetStoreId())
+	existing := region.FindPeer(r, c.GetPeer().GetStoreId())
 	if c.GetChangeType() == pdpb.ConfChangeType_RemoveNode {
 		switch {
-		case on == nil || on.GetId() != id:
-			return "no such peer to remove"
-		case joint && region.IsVoter(on):
-			return "joint change cannot remove a voter (demote it first)"
+		case existing == nil || existing.GetId() != id:
+			return errors.New("no such peer to remove")
+		case joint && region.IsVoter(existing):
+			return errors.New("joint change cannot remove a voter (demote it first)")
 		}
-		return ""
+		return nil
 	}
 	wantsVote := c.GetChangeType() == pdpb.ConfChangeType_AddNode
 	switch {
 	case id == 0 || c.GetPeer().GetStoreId() == 0:
-		return "new peer must have an ID and a store ID"
-	case on != nil && on.GetId() != id:
-		return "store already has a different peer"
-	case on != nil && region.IsVoter(on) == wantsVote:
-		return "peer already exists"
-	case on == nil && region.FindPeerByID(r, id) != nil:
-		return "peer already exists on another store"
+		return errors.New("new peer must have an ID and a store ID")
+	case existing != nil && existing.GetId() != id:
+		return errors.New("store already has a different peer")
+	case existing != nil && region.IsVoter(existing) == wantsVote:
+		return errors.New("peer already exists")
+	case existing == nil && region.FindPeerByID(r, id) != nil:
+		return errors.New("peer already exists on another store")
 	}
-	return ""
+	return nil
 }
 
 // confChangeDelayReason returns the reason that a valid change must wait, or "" if it need not. A
@@ -125,10 +132,12 @@ func validateChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool)
 func (s *membership) confChangeDelayReason(p *peer, c *ordealpb.ChangePeerV2Request) string {
 	after := regionAfterChange(p.region, c)
 	self := region.FindPeerByID(after, p.meta.GetId())
-	if (self == nil || !region.IsVoter(self)) && region.IsVoter(p.meta) ||
-		len(c.GetChanges()) == 0 && p.meta.GetRole() == metapb.PeerRole_DemotingVoter {
+	losesVote := region.IsVoter(p.meta) && (self == nil || !region.IsVoter(self))
+	finishesDemotion := len(c.GetChanges()) == 0 && p.meta.GetRole() == metapb.PeerRole_DemotingVoter
+	if losesVote || finishesDemotion {
 		return s.transferBeforeRemoval(p, after)
 	}
+
 	followers := map[uint64]raft.PeerProgress{}
 	for _, f := range p.group.Followers() {
 		followers[f.Peer] = f
@@ -149,6 +158,7 @@ func (s *membership) confChangeDelayReason(p *peer, c *ordealpb.ChangePeerV2Requ
 			return fmt.Sprintf("learner %s has not responded recently", region.FormatPeer(m))
 		}
 	}
+
 	if region.CountVoters(p.region) == 1 && !toRaftConfChange(c).EntersJoint() {
 		return "" // a peer added to a single voter cannot have caught up yet
 	}
@@ -176,8 +186,9 @@ func (s *membership) checkQuorumAfter(p *peer, after *metapb.Region, followers m
 // quarantined, and needs no snapshot.
 func (s *membership) isHealthyFollower(p *peer, f raft.PeerProgress) bool {
 	last, ok := p.lastContact[f.Peer]
-	return ok && !slices.Contains(p.quarantinedMembers, f.Peer) && s.ticks-last <= uint64(s.cfg.ElectionTicks) &&
-		!f.Snapshotting && f.Match >= p.group.Truncated().Index
+	responsive := ok && s.ticks-last <= uint64(s.cfg.ElectionTicks)
+	needsSnapshot := f.Snapshotting || f.Match < p.group.Truncated().Index
+	return responsive && !needsSnapshot && !slices.Contains(p.quarantinedMembers, f.Peer)
 }
 
 // transferBeforeRemoval transfers leadership from a leader that is about to lose its vote to the
@@ -188,10 +199,12 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 	best := uint64(0)
 	for _, f := range p.group.Followers() {
 		m := region.FindPeerByID(p.region, f.Peer)
-		then := region.FindPeerByID(after, f.Peer)
-		votes := m != nil && region.IsVoter(m) && then != nil && region.IsVoter(then)
-		if votes && s.isHealthyFollower(p, f) && !s.transferRecentlyFailed(p, f.Peer) && f.Match > best {
-			to, best = m, f.Match
+		future := region.FindPeerByID(after, f.Peer)
+		staysVoter := m != nil && region.IsVoter(m) && future != nil && region.IsVoter(future)
+		eligible := staysVoter && s.isHealthyFollower(p, f) && !s.transferRecentlyFailed(p, f.Peer)
+		if eligible && f.Match > best {
+			to = m
+			best = f.Match
 		}
 	}
 	if to == nil {
@@ -220,8 +233,8 @@ type transferee struct {
 
 // transferRecentlyFailed reports whether a recent transfer to peer id ended with p being reelected.
 func (s *membership) transferRecentlyFailed(p *peer, id uint64) bool {
-	return p.transferee.peer == id && p.electedTick > p.transferee.at &&
-		s.ticks-p.electedTick < uint64(transferBackoffElections*s.cfg.ElectionTicks)
+	reelected := p.transferee.peer == id && p.electedTick > p.transferee.at
+	return reelected && s.ticks-p.electedTick < uint64(transferBackoffElections*s.cfg.ElectionTicks)
 }
 
 // transferLeader starts a leader transfer. The request is not replicated, and success means only
@@ -236,20 +249,27 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 		return errors.New("transfer leader: no such peer in " + region.Format(p.region))
 	}
 	if s.quorumSilence(p) > uint64(s.cfg.ElectionTicks) {
-		return regionError{region.ServerIsBusy("leader has lost contact with a quorum")}
+		return regionError{err: region.ServerIsBusy("leader has lost contact with a quorum")}
 	}
 	if s.transferRecentlyFailed(p, m.GetId()) {
-		return regionError{region.ServerIsBusy("a recent transfer to this peer failed")}
+		return regionError{err: region.ServerIsBusy("a recent transfer to this peer failed")}
 	}
-	switch err := p.group.TransferLeader(m.GetId()); {
+
+	err := p.group.TransferLeader(m.GetId())
+	switch {
 	case errors.Is(err, raft.ErrRefused):
 		return fmt.Errorf("transfer leader: %s is already the leader or is not a voter in %s",
 			region.FormatPeer(m), region.Format(p.region))
 	case err != nil:
-		return regionError{s.ops.groupError(p, err)}
+		return regionError{err: s.ops.groupError(p, err)}
 	}
+
 	s.cfg.Events.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
-		Store: s.id(), Region: p.region.GetId(), Term: p.group.Term(), Applied: p.applied.Index, Peer: m.GetId(),
+		Store:   s.id(),
+		Region:  p.region.GetId(),
+		Term:    p.group.Term(),
+		Applied: p.applied.Index,
+		Peer:    m.GetId(),
 	})
 	p.transferee = transferee{peer: m.GetId(), at: s.ticks}
 	s.markReady(p)

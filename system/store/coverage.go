@@ -20,51 +20,51 @@ var (
 		"a merge was rolled back because the target had changed")
 	stateMergeCommitted = states.Declare("merge-committed",
 		"a region was merged into its neighbor")
-	stateMergeByLog = states.Declare("merge-catching-up",
+	stateMergeCatchingUp = states.Declare("merge-catching-up",
 		"a lagging source peer applied the rest of its own log before the merge")
 	stateMergeDeclined = states.Declare("merge-declined",
 		"a target declined a merge because one of its peers was waiting for a snapshot")
-	stateLeaderWhileMerging = states.Declare("elected-while-merging",
+	stateElectedWhileMerging = states.Declare("elected-while-merging",
 		"a frozen region elected a new leader")
 	stateSnapshotSending = states.Declare("snapshot-sending",
 		"a leader began to send a snapshot")
-	stateSnapshotArriving = states.Declare("snapshot-receiving",
+	stateSnapshotReceiving = states.Declare("snapshot-receiving",
 		"the first chunk of a snapshot was accepted")
 	stateSnapshotOverData = states.Declare("snapshot-over-data",
 		"a snapshot replaced a peer's data")
-	stateSnapshotWhileSplitting = states.Declare("snapshot-of-old-range",
+	stateSnapshotOfOldRange = states.Declare("snapshot-of-old-range",
 		"a region split while a snapshot of its old range was being sent")
 	stateSplit = states.Declare("split",
 		"a region was split")
-	stateChildByMessage = states.Declare("child-before-split",
+	stateChildBeforeSplit = states.Declare("child-before-split",
 		"a split found that a message had already created the new region's peer")
-	stateVoteBuffered = states.Declare("vote-before-split",
+	stateVoteBeforeSplit = states.Declare("vote-before-split",
 		"a vote request was buffered for a region that a pending split will create")
-	stateChangeByDeposed = states.Declare("conf-change-inherited",
+	stateConfChangeInherited = states.Declare("conf-change-inherited",
 		"a leader applied a membership change that an earlier leader had proposed")
 	stateJoint = states.Declare("joint",
 		"a region entered a joint configuration")
 	stateLeaderRemoved = states.Declare("leader-removed",
 		"a leader applied its own removal")
-	stateSecondVoterRemovalProposed = states.Declare("second-voter-removing",
+	stateSecondVoterRemoving = states.Declare("second-voter-removing",
 		"a leader proposed removing one of two voters")
-	stateSecondVoterLeaves = states.Declare("second-voter-removed",
+	stateSecondVoterRemoved = states.Declare("second-voter-removed",
 		"one of two voters was removed but was kept alive in case its vote was needed")
 	statePeerByMessage = states.Declare("peer-by-message",
 		"a message created an uninitialized peer")
 	stateRemovalApplied = states.Declare("removal-applied",
 		"a peer applied the removal of another peer")
-	stateRemovalWaits = states.Declare("removal-unsynced",
+	stateRemovalUnsynced = states.Declare("removal-unsynced",
 		"a removal notification waited for the removal to become durable")
-	stateVoteWaits = states.Declare("vote-unsynced",
+	stateVoteUnsynced = states.Declare("vote-unsynced",
 		"a vote waited for a disk sync")
-	stateAppendAckWaits = states.Declare("response-unsynced",
+	stateResponseUnsynced = states.Declare("response-unsynced",
 		"an append response waited for a disk sync (recorded once per tick)")
 	stateLogTruncatedEarly = states.Declare("log-truncated-early",
 		"a log was compacted although a follower still needed it")
-	stateHibernated = states.Declare("hibernating",
+	stateHibernating = states.Declare("hibernating",
 		"a leader hibernated after all of its followers had hibernated")
-	stateWokenBySilence = states.Declare("woken-by-store-timeout",
+	stateWokenByStoreTimeout = states.Declare("woken-by-store-timeout",
 		"hibernating peers woke because a store stopped sending heartbeats")
 	stateWokenByRestart = states.Declare("woken-by-restart",
 		"hibernating peers woke because a store had restarted")

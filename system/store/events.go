@@ -23,33 +23,39 @@ func (s *Store) id() world.NodeID { return world.NodeID(s.cfg.StoreID) }
 // follows once the turn is durable, unless the peer has been destroyed by then. Its Commit is 0 if
 // rd did not write the hard state.
 func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
-	id, bus := p.region.GetId(), s.cfg.Events
+	id := p.region.GetId()
+	bus := s.cfg.Events
 	if bus.Appended.HasSubscribers() {
 		for _, e := range rd.Appended {
 			bus.Appended.Publish(event.Appended{
-				Store: s.id(), Region: id, Index: e.GetIndex(), Term: e.GetTerm(), Hash: xxhash.Sum64(e.GetData()),
+				Store:  s.id(),
+				Region: id,
+				Index:  e.GetIndex(),
+				Term:   e.GetTerm(),
+				Hash:   xxhash.Sum64(e.GetData()),
 			})
 		}
 	}
 	s.publishConfChanges(p, rd)
+
 	if !rd.HardStateChanged {
 		return
 	}
-	hard := p.group.HardState()
-	if hard.Vote == p.meta.GetId() {
-		bus.Campaigned.Publish(event.Campaigned{Store: s.id(), Region: id, Term: hard.Term})
+	hs := p.group.HardState()
+	if hs.Vote == p.meta.GetId() {
+		bus.Campaigned.Publish(event.Campaigned{Store: s.id(), Region: id, Term: hs.Term})
 	}
-	now := event.HardState{Store: s.id(), Region: id, Term: hard.Term, Vote: hard.Vote, Commit: hard.Commit}
-	bus.HardState.Publish(now)
+	state := event.HardState{Store: s.id(), Region: id, Term: hs.Term, Vote: hs.Vote, Commit: hs.Commit}
+	bus.HardState.Publish(state)
 	if bus.HardStateDurable.HasSubscribers() && rd.Persisted != nil {
 		// The term and vote may have been written earlier, but the messages after this barrier
 		// still depend on them.
 		if !rd.HardStateWritten {
-			now.Commit = 0
+			state.Commit = 0
 		}
 		s.turn.whenDurable(func() {
 			if !p.destroyed {
-				bus.HardStateDurable.Publish(event.HardStateDurable(now))
+				bus.HardStateDurable.Publish(event.HardStateDurable(state))
 			}
 		})
 	}
@@ -86,16 +92,21 @@ func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
 		if !raft.IsConfChange(e) {
 			continue
 		}
-		kept := event.ConfChangePersisted{Store: s.id(), Region: p.region.GetId(), Index: e.GetIndex()}
+		persisted := event.ConfChangePersisted{Store: s.id(), Region: p.region.GetId(), Index: e.GetIndex()}
 		if rd.HardStateWritten {
-			kept.Commit = p.group.CommitIndex()
+			persisted.Commit = p.group.CommitIndex()
 		}
-		s.cfg.Events.ConfChangePersisted.Publish(kept)
+		s.cfg.Events.ConfChangePersisted.Publish(persisted)
 		if s.cfg.Events.ConfChangeProposed.HasSubscribers() && p.group.IsLeader() {
 			_, c, _ := s.membership.decodeChange(p, e)
 			s.cfg.Events.ConfChangeProposed.Publish(event.ConfChangeProposed{
-				Store: s.id(), Before: p.region, After: regionAfterChange(p.region, c),
-				Index: e.GetIndex(), Term: e.GetTerm(), Applied: p.applied.Index, PromoteLagMax: s.cfg.PromoteLagMax,
+				Store:         s.id(),
+				Before:        p.region,
+				After:         regionAfterChange(p.region, c),
+				Index:         e.GetIndex(),
+				Term:          e.GetTerm(),
+				Applied:       p.applied.Index,
+				PromoteLagMax: s.cfg.PromoteLagMax,
 			})
 		}
 	}
@@ -105,8 +116,11 @@ func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
 func (s *Store) publishApplied(p *peer, e *raft.Entry) {
 	if s.cfg.Events.Applied.HasSubscribers() {
 		s.cfg.Events.Applied.Publish(event.Applied{
-			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Term: p.applied.Term,
-			Hash: xxhash.Sum64(e.GetData()),
+			Store:  s.id(),
+			Region: p.region.GetId(),
+			Index:  p.applied.Index,
+			Term:   p.applied.Term,
+			Hash:   xxhash.Sum64(e.GetData()),
 		})
 	}
 }
@@ -117,12 +131,20 @@ func (s *Store) publishApplied(p *peer, e *raft.Entry) {
 func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
 	wrote := func(key, value []byte) {
 		s.cfg.Events.Wrote.Publish(event.Wrote{
-			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Key: key, Value: value,
+			Store:  s.id(),
+			Region: p.region.GetId(),
+			Index:  p.applied.Index,
+			Key:    key,
+			Value:  value,
 		})
 	}
 	deleted := func(start, end []byte) {
 		s.cfg.Events.Deleted.Publish(event.Deleted{
-			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Start: start, End: end,
+			Store:  s.id(),
+			Region: p.region.GetId(),
+			Index:  p.applied.Index,
+			Start:  start,
+			End:    end,
 		})
 	}
 	switch op.GetKind() {
@@ -151,7 +173,11 @@ func (s *Store) publishStateHash(p *peer) {
 			return
 		}
 		s.cfg.Events.StateHash.Publish(event.StateHash{
-			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Hash: hash, Pairs: pairs,
+			Store:  s.id(),
+			Region: p.region.GetId(),
+			Index:  p.applied.Index,
+			Hash:   hash,
+			Pairs:  pairs,
 		})
 	}
 }
@@ -178,6 +204,10 @@ func (s *Store) publishRegionState(p *peer, changed bool) {
 		state += fmt.Sprintf(", history evicted up to v%d", v)
 	}
 	s.cfg.Events.RegionState.Publish(event.RegionState{
-		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Changed: changed, State: state,
+		Store:   s.id(),
+		Region:  p.region.GetId(),
+		Index:   p.applied.Index,
+		Changed: changed,
+		State:   state,
 	})
 }

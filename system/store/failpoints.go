@@ -36,7 +36,9 @@ type failpoint struct {
 
 // newFailpoint registers a failpoint with gofail. It is called only to initialize package-level
 // variables.
-func newFailpoint(name string) failpoint { return failpoint{name, gofail.NewFailpoint(name)} }
+func newFailpoint(name string) failpoint {
+	return failpoint{name: name, gate: gofail.NewFailpoint(name)}
+}
 
 // evalFailpoint evaluates a failpoint for a region (0 for none), and reports whether the operation
 // must fail. It panics if the hook crashes the store, so the caller must hold no lock and must not
@@ -48,6 +50,8 @@ func (s *Store) evalFailpoint(point failpoint, region uint64) (fail bool) {
 	if s.cfg.Failpoint == nil {
 		return false
 	}
-	_, disabled := point.gate.Acquire()
-	return disabled == nil && s.cfg.Failpoint(point.name, region)
+	if _, err := point.gate.Acquire(); err != nil {
+		return false // the failpoint is disabled
+	}
+	return s.cfg.Failpoint(point.name, region)
 }

@@ -62,6 +62,7 @@ func (s *operations) reclaim() {
 	if !due && s.ticks%uint64(s.cfg.StoreHeartbeatTicks) != 0 {
 		return
 	}
+
 	wanted := max(reclaimReserves*s.cfg.ReserveBytes, s.cfg.CapacityBytes/reclaimDivisor)
 	demand := engine.Demand{LowSpace: s.availableBytes() < wanted}
 	if due {
@@ -94,9 +95,11 @@ func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	if err != nil {
 		return err
 	}
+
 	s.admitted++
 	req.chargedTo = [2]*load{&p.load, &s.load}
-	req.cost, req.admittedTick = cost, s.ticks
+	req.cost = cost
+	req.admittedTick = s.ticks
 	for _, l := range req.chargedTo {
 		l.requests++
 		l.bytes += cost

@@ -23,7 +23,9 @@ func fuzzCluster(t *testing.T) *script {
 // fuzzRequests returns a variety of valid requests for the leader of fuzzCluster.
 func fuzzRequests() []*ordealpb.Request {
 	ctx := &kvrpcpb.Context{
-		RegionId: 1, RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1}, Peer: &metapb.Peer{Id: 2, StoreId: 1},
+		RegionId:    1,
+		RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1},
+		Peer:        &metapb.Peer{Id: 2, StoreId: 1},
 	}
 	admin := func(a *ordealpb.AdminRequest) *ordealpb.Request {
 		a.Context = ctx
@@ -33,24 +35,39 @@ func fuzzRequests() []*ordealpb.Request {
 	return []*ordealpb.Request{
 		{Body: &ordealpb.Request_Get{Get: &kvrpcpb.RawGetRequest{Context: ctx, Key: k}}},
 		{Body: &ordealpb.Request_Put{Put: &kvrpcpb.RawPutRequest{Context: ctx, Key: k, Value: v}}},
-		{Body: &ordealpb.Request_Cas{Cas: &kvrpcpb.RawCASRequest{Context: ctx, Key: k, Value: v, PreviousNotExist: true}}},
-		admin(&ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Split{Split: &ordealpb.SplitRequest{SplitKeys: [][]byte{k, []byte("p")}}}}),
+		{
+			Body: &ordealpb.Request_Cas{
+				Cas: &kvrpcpb.RawCASRequest{Context: ctx, Key: k, Value: v, PreviousNotExist: true},
+			},
+		},
+		admin(&ordealpb.AdminRequest{
+			Body: &ordealpb.AdminRequest_Split{Split: &ordealpb.SplitRequest{SplitKeys: [][]byte{k, []byte("p")}}},
+		}),
 		admin(&ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_TransferLeader{
 			TransferLeader: &ordealpb.TransferLeaderRequest{Peer: &metapb.Peer{Id: 3, StoreId: 2}},
 		}}),
 		admin(&ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeer{ChangePeer: &ordealpb.ChangePeerRequest{
-			ChangeType: pdpb.ConfChangeType_AddNode, Peer: &metapb.Peer{Id: 90, StoreId: 4},
+			ChangeType: pdpb.ConfChangeType_AddNode,
+			Peer:       &metapb.Peer{Id: 90, StoreId: 4},
 		}}}),
 		admin(&ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: &ordealpb.ChangePeerV2Request{
-			ExplicitLeave: true, Changes: []*ordealpb.ChangePeerRequest{
+			ExplicitLeave: true,
+			Changes: []*ordealpb.ChangePeerRequest{
 				{ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: &metapb.Peer{Id: 4, StoreId: 3}},
 				{ChangeType: pdpb.ConfChangeType_AddLearnerNode, Peer: &metapb.Peer{Id: 91, StoreId: 4}},
 			},
 		}}}),
 		admin(&ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Merge{Merge: &ordealpb.MergeRequest{
-			Target: &metapb.Region{Id: 9, StartKey: k, RegionEpoch: ctx.GetRegionEpoch(), Peers: []*metapb.Peer{{Id: 92, StoreId: 1}}},
+			Target: &metapb.Region{
+				Id:          9,
+				StartKey:    k,
+				RegionEpoch: ctx.GetRegionEpoch(),
+				Peers:       []*metapb.Peer{{Id: 92, StoreId: 1}},
+			},
 		}}}),
-		admin(&ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ConsistencyCheck{ConsistencyCheck: &ordealpb.ConsistencyCheckRequest{}}}),
+		admin(&ordealpb.AdminRequest{
+			Body: &ordealpb.AdminRequest_ConsistencyCheck{ConsistencyCheck: &ordealpb.ConsistencyCheckRequest{}},
+		}),
 		admin(&ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_CollectGarbage{
 			CollectGarbage: &ordealpb.CollectGarbageRequest{SafePoint: 10, StartKey: k},
 		}}),
@@ -70,7 +87,10 @@ func FuzzRequest(f *testing.F) {
 		m := s.machine(1)
 		s.calls = append(s.calls, call{id: s.nextCall, to: m.id, label: "fuzzed"})
 		m.inbox = append(m.inbox, world.Event{
-			Kind: world.EventRequest, From: world.Addr{Node: 1001}, Call: s.nextCall, Payload: payload,
+			Kind:    world.EventRequest,
+			From:    world.Addr{Node: 1001},
+			Call:    s.nextCall,
+			Payload: payload,
 		})
 		s.nextCall++
 		s.settle()
@@ -85,7 +105,16 @@ func FuzzRequest(f *testing.F) {
 func FuzzPacket(f *testing.F) {
 	peer := func(id, store uint64) *metapb.Peer { return &metapb.Peer{Id: id, StoreId: store} }
 	for _, p := range []*ordealpb.StorePacket{
-		{Raft: []*ordealpb.RaftMessage{{RegionId: 1, FromPeer: peer(3, 2), ToPeer: peer(2, 1), RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1}}}},
+		{
+			Raft: []*ordealpb.RaftMessage{
+				{
+					RegionId:    1,
+					FromPeer:    peer(3, 2),
+					ToPeer:      peer(2, 1),
+					RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1},
+				},
+			},
+		},
 		{SnapshotAcks: []*ordealpb.SnapshotAck{{Id: 3}}},
 		{SnapshotChunks: []*ordealpb.SnapshotChunk{{Id: 3, Header: []byte("header")}}},
 	} {

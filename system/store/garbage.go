@@ -50,20 +50,22 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		return errors.New("collect garbage: start_key must be a region boundary or the previous response's next_key")
 	}
 	if p.applied.Term != p.group.Term() {
-		return regionError{region.ServerIsBusy("new leader has not yet applied an entry of its term")}
+		return regionError{err: region.ServerIsBusy("new leader has not yet applied an entry of its term")}
 	}
+
 	// The scan counts as a read: a lock that it misses must commit after LocksUntil.
 	if ts := c.GetLocksUntil(); ts > p.reads.scanTS {
 		p.reads.scanTS = ts
 		p.reads.scanIndex = p.observeRead(ts)
 	}
 	if p.applied.Index < p.reads.scanIndex {
-		return regionError{region.ServerIsBusy("earlier prewrites are not yet applied")}
+		return regionError{err: region.ServerIsBusy("earlier prewrites are not yet applied")}
 	}
+
 	found, next, err := s.findGarbage(p, c)
 	if err != nil {
 		s.quarantines.handleReadError(p, err)
-		return regionError{region.ServerIsBusy("failed to read region data")}
+		return regionError{err: region.ServerIsBusy("failed to read region data")}
 	}
 	s.cfg.Events.GarbageScanned.Publish(event.GarbageScanned{
 		Store:   s.id(),
@@ -74,10 +76,12 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		Ops:     found.Ops,
 		Locks:   found.Locks,
 	})
+
 	collect := &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops}
 	cmd := adminCommand(p.region.GetRegionEpoch(), collect)
 	resp := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
-	return asError(s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: resp}))
+	regionErr := s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: resp})
+	return asError(regionErr)
 }
 
 // findGarbage scans part of the region, unless an earlier scan showed that the region is clean.
@@ -87,6 +91,7 @@ func (s *operations) findGarbage(
 ) (found mvcc.Garbage, next []byte, err error) {
 	from := maxKey(c.GetStartKey(), p.region.GetStartKey())
 	g := &p.garbage
+	// A request for the start of the region begins a new full scan.
 	if bytes.Equal(from, p.region.GetStartKey()) {
 		if g.isClean() {
 			return found, nil, nil
@@ -96,25 +101,32 @@ func (s *operations) findGarbage(
 		g.scannedClean = false
 		g.next = from
 	}
-	found, next, err = mvcc.FindGarbage(mvcc.Region{
-		Snapshot: engineSnapshot{s.eng},
+
+	data := mvcc.Region{
+		Snapshot: engineSnapshot{Engine: s.eng},
 		Start:    p.region.GetStartKey(),
 		End:      p.region.GetEndKey(),
 		BytesMax: s.cfg.GarbageBytesMax,
-	}, from, c.GetSafePoint(), c.GetLocksUntil())
-	if err == nil {
-		// A request that does not resume where the last one ended may skip records, so the scan
-		// cannot prove that the region is clean.
-		g.foundGarbage = g.foundGarbage || found.MoreLater || len(found.Ops) > 0 || !bytes.Equal(from, g.next)
-		g.scannedClean = next == nil && !g.foundGarbage
-		g.next = next
 	}
-	return found, next, err
+	found, next, err = mvcc.FindGarbage(data, from, c.GetSafePoint(), c.GetLocksUntil())
+	if err != nil {
+		return found, next, err
+	}
+
+	// A request that does not resume where the last one ended may skip records, so the scan cannot
+	// prove that the region is clean.
+	maySkip := !bytes.Equal(from, g.next)
+	if found.MoreLater || len(found.Ops) > 0 || maySkip {
+		g.foundGarbage = true
+	}
+	g.scannedClean = next == nil && !g.foundGarbage
+	g.next = next
+	return found, next, nil
 }
 
 // applyGarbage deletes the garbage that the leader found.
 func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.CollectGarbageCommand, pr *proposal) {
-	if !region.CheckEpoch(epoch, p.region.GetRegionEpoch(), false, true) {
+	if !p.matchesVersion(epoch) {
 		s.ops.failProposal(p, pr, region.EpochNotMatch(p.region))
 		return
 	}

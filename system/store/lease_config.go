@@ -35,7 +35,8 @@ func (s *Store) setClock() {
 	if s.leases == nil {
 		return
 	}
-	s.leases.Now, s.leases.Ticks = s.now, s.ticks
+	s.leases.Now = s.now
+	s.leases.Ticks = s.ticks
 	if !s.started {
 		s.leases.NoVotesUntil = s.leases.Promise - 1 // the first tick follows a full interval
 	}

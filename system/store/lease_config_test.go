@@ -12,7 +12,10 @@ import (
 func TestLeaseWithinPromise(t *testing.T) {
 	t.Parallel()
 	cfg := DefaultConfig()
-	cfg.LeaseReads, cfg.TickInterval, cfg.ElectionTicks, cfg.ClockDrift = true, 100*time.Millisecond, 10, 0.1
+	cfg.LeaseReads = true
+	cfg.TickInterval = 100 * time.Millisecond
+	cfg.ElectionTicks = 10
+	cfg.ClockDrift = 0.1
 	require.LessOrEqual(t, newLeases(cfg).Length*11/10, 900*time.Millisecond)
 
 	cfg.LeasePromise = 180 * time.Millisecond
@@ -22,6 +25,8 @@ func TestLeaseWithinPromise(t *testing.T) {
 	require.Zero(t, newLeases(cfg).Length, "leaders must not hold leases")
 	require.EqualValues(t, 10, newLeases(cfg).Promise, "the store must still honor other stores' leases")
 
-	cfg.StoreID, cfg.PD, cfg.LeasePromise = 1, []world.Addr{{Node: 100}}, time.Second
+	cfg.StoreID = 1
+	cfg.PD = []world.Addr{{Node: 100}}
+	cfg.LeasePromise = time.Second
 	require.ErrorContains(t, cfg.validate(), "LeasePromise")
 }

@@ -10,8 +10,9 @@ func (c *Config) mergeEnabled() bool { return c.RegionMergeBytes > 0 || c.Region
 
 // isSmall reports whether a region is within every configured merge limit.
 func (s *sizeState) isSmall(c *Config) bool {
-	return s.known && (c.RegionMergeBytes == 0 || s.bytes <= c.RegionMergeBytes) &&
-		(c.RegionMergeKeys == 0 || s.keys <= c.RegionMergeKeys)
+	fewBytes := c.RegionMergeBytes == 0 || s.bytes <= c.RegionMergeBytes
+	fewKeys := c.RegionMergeKeys == 0 || s.keys <= c.RegionMergeKeys
+	return s.known && fewBytes && fewKeys
 }
 
 // maybeMerge merges a leader's region into a neighbor if the region has been small for mergeChecks
@@ -51,10 +52,14 @@ func (s *merges) mergeIntoNeighbor(p *peer) {
 			continue
 		}
 		t := s.peers[r.GetId()]
-		if validateMerge(p, t) != "" {
+		if validateMerge(p, t) != nil {
 			continue
 		}
-		if t.isMerging() || t.size.isScanDue(&s.cfg) && !s.splits.scanSize(t) {
+		sizeKnown := !t.isMerging()
+		if sizeKnown && t.size.isScanDue(&s.cfg) {
+			sizeKnown = s.splits.scanSize(t)
+		}
+		if !sizeKnown {
 			p.size.mergeChecked = false // the neighbor's size is not known yet
 			continue
 		}
@@ -66,7 +71,10 @@ func (s *merges) mergeIntoNeighbor(p *peer) {
 			best = t
 		}
 	}
-	if best != nil && s.prepareMerge(p, best.region, nil) != nil {
+	if best == nil {
+		return
+	}
+	if err := s.prepareMerge(p, best.region, nil); err != nil {
 		p.size.mergeChecked = false // stay active to retry a few checks later
 	}
 }

@@ -29,11 +29,13 @@ func findMerged(m *ordealpb.Merged, id uint64) *ordealpb.MergedRegion {
 // of their merge. Beyond MaxMerged records, it evicts those with the lowest versions, which are the
 // least likely to be queried.
 func appendMergeHistory(ours, theirs *ordealpb.Merged, last *ordealpb.MergedRegion) *ordealpb.Merged {
-	all := append(slices.Clone(ours.GetRegions()), theirs.GetRegions()...)
+	all := slices.Concat(ours.GetRegions(), theirs.GetRegions())
 	all = append(all, last)
 	byID := func(a, b *ordealpb.MergedRegion) int { return cmp.Compare(a.GetId(), b.GetId()) }
 	slices.SortFunc(all, byID)
+	// Both regions may have inherited the same records from a common ancestor.
 	all = slices.CompactFunc(all, func(a, b *ordealpb.MergedRegion) bool { return a.GetId() == b.GetId() })
+
 	m := &ordealpb.Merged{Forgotten: max(ours.GetForgotten(), theirs.GetForgotten())}
 	if drop := len(all) - MaxMerged; drop > 0 {
 		slices.SortFunc(all, func(a, b *ordealpb.MergedRegion) int {
@@ -70,10 +72,13 @@ func provenOutcome(
 	if target == nil || m.GetForgotten() >= mergedVersion(version, target.GetRegionEpoch().GetVersion()) {
 		return ordealpb.MergeAnswer_UNKNOWN
 	}
-	now, then := r.GetRegionEpoch(), target.GetRegionEpoch()
-	same := r.GetId() == target.GetId() && now.GetConfVer() > then.GetConfVer()
-	descends := r.GetId() == target.GetId() || region.Contains(r, target.GetStartKey())
-	if same || now.GetVersion() > then.GetVersion() && descends {
+
+	current, prepared := r.GetRegionEpoch(), target.GetRegionEpoch()
+	isTarget := r.GetId() == target.GetId()
+	descends := isTarget || region.Contains(r, target.GetStartKey())
+	membershipChanged := isTarget && current.GetConfVer() > prepared.GetConfVer()
+	rangeChanged := descends && current.GetVersion() > prepared.GetVersion()
+	if membershipChanged || rangeChanged {
 		return ordealpb.MergeAnswer_NOT_MERGED
 	}
 	return ordealpb.MergeAnswer_UNKNOWN
@@ -84,9 +89,11 @@ func provenOutcome(
 // matter whether records have been evicted from m. Many records may have been evicted, because
 // frequently merged regions have high versions, and their records displace the others.
 func changedByOtherMerge(m *ordealpb.Merged, target *metapb.Region) bool {
-	then := target.GetRegionEpoch().GetVersion()
+	version := target.GetRegionEpoch().GetVersion()
 	return slices.ContainsFunc(m.GetRegions(), func(e *ordealpb.MergedRegion) bool {
-		absorbed := e.GetInto() == target.GetId() && e.GetTargetVersion() == then
-		return absorbed || e.GetId() == target.GetId() && e.GetSourceVersion() == then+1
+		absorbed := e.GetInto() == target.GetId() && e.GetTargetVersion() == version
+		// A source's version is recorded after its PrepareMerge has incremented it.
+		frozen := e.GetId() == target.GetId() && e.GetSourceVersion() == version+1
+		return absorbed || frozen
 	})
 }

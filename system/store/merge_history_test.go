@@ -33,14 +33,19 @@ func TestMergeHistory(t *testing.T) {
 	require.Equal(t, uint64(7), m.GetForgotten())
 	require.NotNil(t, findMerged(m, 1000))
 	later := appendMergeHistory(nil, m, &ordealpb.MergedRegion{Id: 2, Into: 8, Version: 999})
-	require.Equal(t, uint64(8), later.GetForgotten(), "the target inherits the eviction watermark and evicts one more record")
+	require.Equal(t, uint64(8), later.GetForgotten(),
+		"the target inherits the eviction watermark and evicts one more record")
 }
 
 func TestProvenOutcome(t *testing.T) {
 	t.Parallel()
 	region := func(id uint64, start, end string, version, confVer uint64) *metapb.Region {
-		return &metapb.Region{Id: id, StartKey: []byte(start), EndKey: []byte(end),
-			RegionEpoch: &metapb.RegionEpoch{Version: version, ConfVer: confVer}}
+		return &metapb.Region{
+			Id:          id,
+			StartKey:    []byte(start),
+			EndKey:      []byte(end),
+			RegionEpoch: &metapb.RegionEpoch{Version: version, ConfVer: confVer},
+		}
 	}
 	const source, frozen = 7, 4 // frozen is the source's version
 	target := region(8, "m", "z", 5, 3)
@@ -53,19 +58,91 @@ func TestProvenOutcome(t *testing.T) {
 		target *metapb.Region
 		want   ordealpb.MergeAnswer_Outcome
 	}{
-		{"unchanged target", target, none, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"an older state of the target", region(8, "m", "", 4, 3), none, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"target with different members", region(8, "m", "z", 5, 4), none, target, ordealpb.MergeAnswer_NOT_MERGED},
-		{"target with a different range", region(8, "m", "p", 6, 3), none, target, ordealpb.MergeAnswer_NOT_MERGED},
-		{"target keeps the last part of a split", region(8, "p", "z", 6, 3), none, target, ordealpb.MergeAnswer_NOT_MERGED},
-		{"the target after the merge", region(8, "a", "z", 6, 3), absorbedIt, target, ordealpb.MergeAnswer_MERGED},
-		{"child of the merged target", region(9, "q", "z", 7, 3), absorbedIt, target, ordealpb.MergeAnswer_MERGED},
-		{"query from a peer unaware of the merge", region(9, "q", "z", 7, 3), absorbedIt, nil, ordealpb.MergeAnswer_MERGED},
-		{"later owner of the target's start key", region(9, "k", "n", 6, 1), none, target, ordealpb.MergeAnswer_NOT_MERGED},
-		{"earlier owner of the target's start key", region(9, "k", "n", 5, 9), none, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"owner of another part of the target", region(9, "n", "p", 6, 9), none, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"record may have been evicted", region(8, "m", "p", 9, 3), &ordealpb.Merged{Forgotten: 6}, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"only earlier records were evicted", region(8, "m", "p", 9, 3), &ordealpb.Merged{Forgotten: 5}, target, ordealpb.MergeAnswer_NOT_MERGED},
+		{what: "unchanged target", r: target, m: none, target: target, want: ordealpb.MergeAnswer_UNKNOWN},
+		{
+			what:   "an older state of the target",
+			r:      region(8, "m", "", 4, 3),
+			m:      none,
+			target: target,
+			want:   ordealpb.MergeAnswer_UNKNOWN,
+		},
+		{
+			what:   "target with different members",
+			r:      region(8, "m", "z", 5, 4),
+			m:      none,
+			target: target,
+			want:   ordealpb.MergeAnswer_NOT_MERGED,
+		},
+		{
+			what:   "target with a different range",
+			r:      region(8, "m", "p", 6, 3),
+			m:      none,
+			target: target,
+			want:   ordealpb.MergeAnswer_NOT_MERGED,
+		},
+		{
+			what:   "target keeps the last part of a split",
+			r:      region(8, "p", "z", 6, 3),
+			m:      none,
+			target: target,
+			want:   ordealpb.MergeAnswer_NOT_MERGED,
+		},
+		{
+			what:   "the target after the merge",
+			r:      region(8, "a", "z", 6, 3),
+			m:      absorbedIt,
+			target: target,
+			want:   ordealpb.MergeAnswer_MERGED,
+		},
+		{
+			what:   "child of the merged target",
+			r:      region(9, "q", "z", 7, 3),
+			m:      absorbedIt,
+			target: target,
+			want:   ordealpb.MergeAnswer_MERGED,
+		},
+		{
+			what:   "query from a peer unaware of the merge",
+			r:      region(9, "q", "z", 7, 3),
+			m:      absorbedIt,
+			target: nil,
+			want:   ordealpb.MergeAnswer_MERGED,
+		},
+		{
+			what:   "later owner of the target's start key",
+			r:      region(9, "k", "n", 6, 1),
+			m:      none,
+			target: target,
+			want:   ordealpb.MergeAnswer_NOT_MERGED,
+		},
+		{
+			what:   "earlier owner of the target's start key",
+			r:      region(9, "k", "n", 5, 9),
+			m:      none,
+			target: target,
+			want:   ordealpb.MergeAnswer_UNKNOWN,
+		},
+		{
+			what:   "owner of another part of the target",
+			r:      region(9, "n", "p", 6, 9),
+			m:      none,
+			target: target,
+			want:   ordealpb.MergeAnswer_UNKNOWN,
+		},
+		{
+			what:   "record may have been evicted",
+			r:      region(8, "m", "p", 9, 3),
+			m:      &ordealpb.Merged{Forgotten: 6},
+			target: target,
+			want:   ordealpb.MergeAnswer_UNKNOWN,
+		},
+		{
+			what:   "only earlier records were evicted",
+			r:      region(8, "m", "p", 9, 3),
+			m:      &ordealpb.Merged{Forgotten: 5},
+			target: target,
+			want:   ordealpb.MergeAnswer_NOT_MERGED,
+		},
 	} {
 		require.Equal(t, c.want, provenOutcome(c.r, c.m, source, frozen, c.target), c.what)
 	}

@@ -18,15 +18,16 @@ import (
 func New(cfg Config, env world.Env, eng *engine.Engine) (_ *Store, err error) {
 	defer wire.Recover(&err)
 	defer func() {
-		if bad := corruptionFromPanic(recover()); bad != nil {
+		if corruption := corruptionFromPanic(recover()); corruption != nil {
 			err = fmt.Errorf("store %d: local state is corrupt and its replicas are lost; "+
-				"restart it with an empty disk and a new store ID: %w", cfg.StoreID, bad)
+				"restart it with an empty disk and a new store ID: %w", cfg.StoreID, corruption)
 		}
 	}()
 	cfg.Events = cmp.Or(cfg.Events, &event.Bus{})
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
+
 	s := newStore(cfg, env, eng)
 	if err := s.pd.loadIdent(); err != nil {
 		return nil, err
@@ -47,6 +48,7 @@ func (s *Store) loadPeers() {
 		states = append(states, wire.MustDecode[ordealpb.RegionLocalState](v))
 		return true
 	})
+
 	var live []uint64 // in ascending order, like the keys
 	for _, st := range states {
 		s.loadPeer(st)

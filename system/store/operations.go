@@ -17,8 +17,10 @@ import (
 
 // isRead reports whether a request is read-only, so that any replica may serve it.
 func isRead(body *ordealpb.Request) bool {
-	return body.GetGet() != nil || body.GetBatchGet() != nil || body.GetScan() != nil ||
-		body.GetTxn() != nil && mvcc.IsRead(wire.Inner(body.GetTxn()))
+	if txn := body.GetTxn(); txn != nil {
+		return mvcc.IsRead(wire.Inner(txn))
+	}
+	return body.GetGet() != nil || body.GetBatchGet() != nil || body.GetScan() != nil
 }
 
 // isMultiKeyRead reports whether a request is a scan or a batch of reads.
@@ -119,15 +121,21 @@ func logOp(body *ordealpb.Request) *ordealpb.Op {
 		return &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: b.Delete.GetKey()}
 	case *ordealpb.Request_DeleteRange:
 		return &ordealpb.Op{
-			Kind: ordealpb.Op_DELETE_RANGE, Key: b.DeleteRange.GetStartKey(), Value: b.DeleteRange.GetEndKey(),
+			Kind:  ordealpb.Op_DELETE_RANGE,
+			Key:   b.DeleteRange.GetStartKey(),
+			Value: b.DeleteRange.GetEndKey(),
 		}
 	case *ordealpb.Request_Cas:
 		op := &ordealpb.Op{
-			Kind: ordealpb.Op_COMPARE_AND_SWAP, Key: b.Cas.GetKey(), Value: b.Cas.GetValue(),
-			Expect: b.Cas.GetPreviousValue(), ExpectAbsent: b.Cas.GetPreviousNotExist(),
+			Kind:         ordealpb.Op_COMPARE_AND_SWAP,
+			Key:          b.Cas.GetKey(),
+			Value:        b.Cas.GetValue(),
+			Expect:       b.Cas.GetPreviousValue(),
+			ExpectAbsent: b.Cas.GetPreviousNotExist(),
 		}
 		if b.Cas.GetDelete() {
-			op.Kind, op.Value = ordealpb.Op_COMPARE_AND_DELETE, nil
+			op.Kind = ordealpb.Op_COMPARE_AND_DELETE
+			op.Value = nil
 		}
 		return op
 	case *ordealpb.Request_Txn:

@@ -59,6 +59,8 @@ func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
 			return p.body
 		}
 	}
+
+	// The store has no packet yet, or its last one is full.
 	if len(o.spare) == 0 {
 		o.spare = append(o.spare, &ordealpb.StorePacket{})
 	}

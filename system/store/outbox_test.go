@@ -86,7 +86,8 @@ func TestOutboxReusesBuffers(t *testing.T) {
 func TestOutboxSplitsPackets(t *testing.T) {
 	t.Parallel()
 	const each, regions = packetMax/2 + 1, 7
-	to, other := world.Addr{Node: 1}, world.Addr{Node: 2}
+	to := world.Addr{Node: 1}
+	other := world.Addr{Node: 2}
 	var box outbox
 	for id := range uint64(regions) {
 		box.add(to, &ordealpb.RaftMessage{RegionId: id + 1, Message: make([]byte, each)})
@@ -96,7 +97,8 @@ func TestOutboxSplitsPackets(t *testing.T) {
 		p := box.packet(to, each)
 		p.SnapshotChunks = append(p.SnapshotChunks, &ordealpb.SnapshotChunk{Data: make([]byte, each)})
 	}
-	messages, chunks := 0, 0
+	messages := 0
+	chunks := 0
 	for _, s := range box.take(nil, packetHeader{clusterID: 1}) {
 		require.Less(t, len(s.Payload), packetMax+each+1024)
 		p := &ordealpb.StorePacket{}

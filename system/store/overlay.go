@@ -63,6 +63,6 @@ func (s *applier) delRange(start, end []byte) {
 			delete(s.overlay.values, key)
 		}
 	}
-	s.overlay.deleted = append(s.overlay.deleted, keyRange{start, end})
+	s.overlay.deleted = append(s.overlay.deleted, keyRange{start: start, end: end})
 	s.batch.DeleteRange(engine.DataRange(start, end))
 }

@@ -17,9 +17,12 @@ import (
 // splits.
 const confirmationsMax = MaxPDCalls / 4
 
+// isStaleAtPD reports whether PD is not known to have the current version of p's region.
+func (p *peer) isStaleAtPD() bool { return p.versionAtPD < p.region.GetRegionEpoch().GetVersion() }
+
 // confirmLater queues a newly hibernating leader for confirmation.
 func (s *pdClient) confirmLater(p *peer) {
-	if !p.confirming && p.versionAtPD < p.region.GetRegionEpoch().GetVersion() {
+	if !p.confirming && p.isStaleAtPD() {
 		p.confirming = true
 		s.unconfirmed = append(s.unconfirmed, p)
 	}
@@ -38,15 +41,15 @@ func (s *pdClient) reportAllRegions() {
 // they send regular heartbeats.
 func (s *pdClient) confirmRegions() {
 	s.unconfirmed = slices.DeleteFunc(s.unconfirmed, func(p *peer) bool {
-		p.confirming = !p.destroyed && p.hibernation.isHibernating() && p.group.IsLeader() &&
-			p.versionAtPD < p.region.GetRegionEpoch().GetVersion()
+		hibernatingLeader := !p.destroyed && p.hibernation.isHibernating() && p.group.IsLeader()
+		p.confirming = hibernatingLeader && p.isStaleAtPD()
 		return !p.confirming
 	})
 	for _, p := range s.unconfirmed[:min(len(s.unconfirmed), confirmationsMax)] {
 		req := &pdpb.GetRegionByIDRequest{RegionId: p.region.GetId()}
 		s.call(p.region.GetId(), req, func(resp *ordealpb.PDResponse) {
 			p.versionAtPD = resp.GetGetRegionById().GetRegion().GetRegionEpoch().GetVersion()
-			if !p.destroyed && p.group.IsLeader() && p.versionAtPD < p.region.GetRegionEpoch().GetVersion() {
+			if !p.destroyed && p.group.IsLeader() && p.isStaleAtPD() {
 				s.heartbeatRegion(p)
 			}
 		}, nil)

@@ -28,8 +28,10 @@ func (s *pdClient) loadIdent() error {
 		s.saveIdent(id)
 		return nil
 	}
+
 	id = wire.MustDecode[ordealpb.StoreIdent](v)
-	if id.GetStoreId() != s.cfg.StoreID || s.cfg.ClusterID != 0 && id.GetClusterId() != s.cfg.ClusterID {
+	otherCluster := s.cfg.ClusterID != 0 && id.GetClusterId() != s.cfg.ClusterID
+	if id.GetStoreId() != s.cfg.StoreID || otherCluster {
 		return fmt.Errorf("store %d of cluster %d: the disk belongs to store %d of cluster %d",
 			s.cfg.StoreID, s.cfg.ClusterID, id.GetStoreId(), id.GetClusterId())
 	}
@@ -72,20 +74,25 @@ func (s *Store) isAdmitted() bool { return s.pd.ident.GetRegistered() || s.pd.id
 
 // onRegistered handles PD's response to the store's registration.
 func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
-	if bad := resp.GetHeader().GetError(); bad != nil {
-		s.stopIfIncompatible(bad)
+	if refusal := resp.GetHeader().GetError(); refusal != nil {
+		s.stopIfIncompatible(refusal)
 		s.retryRegistration = true
-		s.permanentlyRejected = bad.GetType() == pdpb.ErrorType_STORE_TOMBSTONE ||
-			bad.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
+		s.permanentlyRejected = refusal.GetType() == pdpb.ErrorType_STORE_TOMBSTONE ||
+			refusal.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
 		if !s.isAdmitted() {
-			s.cfg.Events.RegistrationRefused.Publish(event.RegistrationRefused{Store: s.id(), Reason: bad.GetMessage()})
+			s.cfg.Events.RegistrationRefused.Publish(event.RegistrationRefused{
+				Store:  s.id(),
+				Reason: refusal.GetMessage(),
+			})
 		}
 		return
 	}
-	s.registered, s.retryRegistration = true, false
+
+	s.registered = true
+	s.retryRegistration = false
 	s.heartbeatDue = true // PD places no peers on a store before its first heartbeat
 	if !s.isAdmitted() {
-		id := proto.Clone(s.ident).(*ordealpb.StoreIdent)
+		id := proto.CloneOf(s.ident)
 		id.Registered = true
 		id.ClusterId = cmp.Or(id.GetClusterId(), resp.GetHeader().GetClusterId())
 		s.saveIdent(id)

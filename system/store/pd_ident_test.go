@@ -82,7 +82,9 @@ func diskLabel(m *metapb.Store) string {
 // heartbeatPacket returns a leader's heartbeat for a peer that the store does not have yet.
 func heartbeatPacket() *ordealpb.StorePacket {
 	return &ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{{
-		RegionId: 7, FromPeer: &metapb.Peer{Id: 70, StoreId: 1}, ToPeer: &metapb.Peer{Id: 71, StoreId: 3},
+		RegionId:    7,
+		FromPeer:    &metapb.Peer{Id: 70, StoreId: 1},
+		ToPeer:      &metapb.Peer{Id: 71, StoreId: 3},
 		RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
 		// MsgHeartbeat to 71, from 70, in term 6
 		Message: []byte{1 << 3, 8, 2 << 3, 71, 3 << 3, 70, 4 << 3, 6},
@@ -102,8 +104,11 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	require.Empty(t, n.s.peers, "must not create peers before registration")
 
 	no := &pdpb.Error{Type: pdpb.ErrorType_DUPLICATED_ENTRY, Message: "another disk"}
-	resp := &ordealpb.PDResponse{Id: durable[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
-		PutStore: &pdpb.PutStoreResponse{Header: &pdpb.ResponseHeader{Error: no}}}}
+	resp := &ordealpb.PDResponse{
+		Id: durable[0].GetId(),
+		Body: &ordealpb.PDResponse_PutStore{
+			PutStore: &pdpb.PutStoreResponse{Header: &pdpb.ResponseHeader{Error: no}}},
+	}
 	n.step(&ordealpb.StorePacket{Pd: resp}, heartbeatPacket())
 	require.Equal(t, []string{"another disk"}, n.refused)
 	require.Empty(t, n.s.peers)
@@ -115,8 +120,11 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	again := append(now, durable...)
 	require.Len(t, again, 1)
 	require.Equal(t, first, diskLabel(again[0].GetPutStore().GetStore()))
-	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: again[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
-		PutStore: &pdpb.PutStoreResponse{}}}}, heartbeatPacket())
+	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{
+		Id: again[0].GetId(),
+		Body: &ordealpb.PDResponse_PutStore{
+			PutStore: &pdpb.PutStoreResponse{}},
+	}}, heartbeatPacket())
 	require.Len(t, n.s.peers, 1)
 
 	// Once registered, the store participates without waiting for PD.
@@ -134,8 +142,11 @@ func TestTombstoneRegistrationBackoff(t *testing.T) {
 	n.boot()
 	_, requests := n.step()
 	no := &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_STORE_TOMBSTONE}}
-	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: requests[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
-		PutStore: &pdpb.PutStoreResponse{Header: no}}}})
+	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{
+		Id: requests[0].GetId(),
+		Body: &ordealpb.PDResponse_PutStore{
+			PutStore: &pdpb.PutStoreResponse{Header: no}},
+	}})
 	for tick := 1; tick <= n.s.cfg.StoreHeartbeatTicks; tick++ {
 		require.Empty(t, n.s.pd.calls, "tick %d", tick)
 		n.s.Step(0, []world.Event{{Kind: world.EventTimer, Token: tokenTick}}, &world.Effects{})
@@ -173,8 +184,11 @@ func TestStoreAdoptsClusterID(t *testing.T) {
 	require.Len(t, durable, 1)
 	require.Zero(t, durable[0].GetPutStore().GetHeader().GetClusterId())
 	require.Zero(t, n.s.ClusterID())
-	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: durable[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
-		PutStore: &pdpb.PutStoreResponse{Header: &pdpb.ResponseHeader{ClusterId: 7}}}}})
+	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{
+		Id: durable[0].GetId(),
+		Body: &ordealpb.PDResponse_PutStore{
+			PutStore: &pdpb.PutStoreResponse{Header: &pdpb.ResponseHeader{ClusterId: 7}}},
+	}})
 	require.Equal(t, uint64(7), n.s.ClusterID())
 
 	require.Zero(t, n.disk.Crash(n.disk.Position(), false))

@@ -22,7 +22,9 @@ func (s *pdClient) findLeader() {
 // from the next tick.
 func (s *pdClient) onNotLeader(id uint64, notLeader *ordealpb.NotPDLeader) {
 	s.failCall(id)
-	if was := s.finder.Leader(); s.finder.Follow(notLeader.GetLeader()) && s.finder.Leader() != was {
+	previous := s.finder.Leader()
+	known := s.finder.Follow(notLeader.GetLeader())
+	if known && s.finder.Leader() != previous {
 		s.lastResponse = s.ticks
 		s.heartbeatDue = true
 	}

@@ -28,7 +28,8 @@ func newManualStore(t *testing.T) *manualStore {
 	disk := engine.NewSimDisk()
 	t.Cleanup(func() { require.NoError(t, disk.Close()) })
 	cfg := DefaultConfig()
-	cfg.StoreID, cfg.PD = 1, []world.Addr{{Node: 100}, {Node: 101}, {Node: 102}}
+	cfg.StoreID = 1
+	cfg.PD = []world.Addr{{Node: 100}, {Node: 101}, {Node: 102}}
 	eng, err := disk.Open()
 	require.NoError(t, err)
 	s, err := New(cfg, world.Env{Addr: world.Addr{Node: 1}, Rand: rand.New(rand.NewPCG(1, 2)), Nonce: 1 << 32}, eng)
@@ -78,7 +79,9 @@ func notLeader(id uint64, leader string) *ordealpb.PDResponse {
 }
 
 func heartbeatResponse() *ordealpb.PDResponse {
-	return &ordealpb.PDResponse{Body: &ordealpb.PDResponse_StoreHeartbeat{StoreHeartbeat: &pdpb.StoreHeartbeatResponse{}}}
+	return &ordealpb.PDResponse{
+		Body: &ordealpb.PDResponse_StoreHeartbeat{StoreHeartbeat: &pdpb.StoreHeartbeatResponse{}},
+	}
 }
 
 func TestPDLeaderDiscovery(t *testing.T) {
@@ -91,7 +94,10 @@ func TestPDLeaderDiscovery(t *testing.T) {
 	l.deliver(notLeader(l.ids[0], "102/0"))
 	require.Equal(t, []world.NodeID{102}, l.advanceTicks(1), "an unregistered store sends only its registration")
 	require.Len(t, l.ids, 2)
-	l.deliver(&ordealpb.PDResponse{Id: l.ids[1], Body: &ordealpb.PDResponse_PutStore{PutStore: &pdpb.PutStoreResponse{}}})
+	l.deliver(&ordealpb.PDResponse{
+		Id:   l.ids[1],
+		Body: &ordealpb.PDResponse_PutStore{PutStore: &pdpb.PutStoreResponse{}},
+	})
 	require.True(t, l.s.pd.registered)
 	l.advanceTicks(1)
 
@@ -110,7 +116,9 @@ func TestPDLeaderDiscovery(t *testing.T) {
 	}
 	// A command from another member does not count as a heartbeat response.
 	for range every + 1 {
-		l.deliver(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatResponse{RegionId: 1}}})
+		l.deliver(&ordealpb.PDResponse{
+			Body: &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatResponse{RegionId: 1}},
+		})
 		l.advanceTicks(1)
 	}
 	require.Equal(t, world.NodeID(100), l.s.pd.finder.Leader().Node)
@@ -122,9 +130,13 @@ func TestPDMemberUpdate(t *testing.T) {
 	t.Parallel()
 	l := newManualStore(t)
 	every := l.s.cfg.StoreHeartbeatTicks
-	list := &ordealpb.PDMembers{Version: 2, LastId: 104, Members: []*ordealpb.PDMember{
-		{Id: 101}, {Id: 103}, {Id: 104, Learner: true},
-	}}
+	list := &ordealpb.PDMembers{
+		Version: 2,
+		LastId:  104,
+		Members: []*ordealpb.PDMember{
+			{Id: 101}, {Id: 103}, {Id: 104, Learner: true},
+		},
+	}
 	no := notLeader(l.ids[0], "103/0")
 	no.PdMembers = list
 	l.deliver(no)
@@ -135,9 +147,12 @@ func TestPDMemberUpdate(t *testing.T) {
 	older := &ordealpb.PDMembers{Version: 1, Members: []*ordealpb.PDMember{{Id: 100}}}
 	l.deliver(&ordealpb.PDResponse{PdMembers: older})
 	require.Equal(t, world.NodeID(103), l.s.pd.finder.Leader().Node)
-	l.deliver(&ordealpb.PDResponse{PdMembers: &ordealpb.PDMembers{Version: 3, Members: []*ordealpb.PDMember{
-		{Id: 103}, {Id: 104},
-	}}})
+	l.deliver(&ordealpb.PDResponse{PdMembers: &ordealpb.PDMembers{
+		Version: 3,
+		Members: []*ordealpb.PDMember{
+			{Id: 103}, {Id: 104},
+		},
+	}})
 	require.Equal(t, world.NodeID(103), l.s.pd.finder.Leader().Node)
 	tried := false
 	for range 3 * every {

@@ -9,11 +9,12 @@ import (
 // timestamp of every read that has missed the transaction, or that read would not be repeatable.
 // Three rules ensure this:
 //
-//   - A leader records the timestamp of each read when the read arrives, and writes the maximum into
-//     each such prewrite. Followers send their reads' timestamps with their ReadIndex requests.
+//   - A leader records the timestamp of each read when the read arrives, and writes the maximum
+//     into each such prewrite. Followers send their reads' timestamps with their ReadIndex
+//     requests.
 //   - A read that arrives later waits until those prewrites are applied.
-//   - A new leader, or one whose region has absorbed another, does not know the earlier reads. It first
-//     obtains a timestamp from PD, which exceeds them all.
+//   - A new leader, or one whose region has absorbed another, does not know the earlier reads. It
+//     first obtains a timestamp from PD, which exceeds them all.
 
 // readTimestamps is a peer's record of reads and of the prewrites that reads must wait for.
 type readTimestamps struct {
@@ -65,14 +66,18 @@ func (s *pdClient) requestTimestamp() {
 	if r.pending || r.done >= r.wanted {
 		return
 	}
-	r.sent++
-	r.pending = s.call(0, &pdpb.TsoRequest{Header: s.header(), Count: 1}, func(resp *ordealpb.PDResponse) {
+
+	onResponse := func(resp *ordealpb.PDResponse) {
 		r.pending = false
 		if ts := resp.GetTso().GetTimestamp(); ts != nil {
-			r.done, r.ts = r.sent, uint64(ts.GetPhysical())<<logicalBits+uint64(ts.GetLogical())
+			r.done = r.sent
+			r.ts = uint64(ts.GetPhysical())<<logicalBits + uint64(ts.GetLogical())
 			s.requestTimestamp()
 		}
-	}, func() { r.pending = false })
+	}
+	onFailure := func() { r.pending = false }
+	r.sent++
+	r.pending = s.call(0, &pdpb.TsoRequest{Header: s.header(), Count: 1}, onResponse, onFailure)
 }
 
 // maxTimestamp returns a timestamp at or above every read of p's region, or 0 if p does not know

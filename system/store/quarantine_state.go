@@ -39,7 +39,7 @@ type quarantinedPeer struct {
 	// mergedRegion is the peer's region, extended by any merged range that the peer failed to
 	// absorb.
 	mergedRegion *metapb.Region `restart:"volatile"`
-	// placeholder is a placeholder peer that searches for a region that may have absorbed this one.
+	// placeholder is a peer without a Raft group, on whose behalf messages and queries are sent.
 	placeholder *peer
 	// lastPurgeTick is the tick of the last attempt to remove the data.
 	lastPurgeTick uint64 `restart:"volatile"`

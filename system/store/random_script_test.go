@@ -57,7 +57,11 @@ func TestRandomScripts(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+*randomScripts; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			z := &randomScript{script: &script{t: t}, rng: rand.New(rand.NewPCG(uint64(seed), 0)), last: map[string]string{}}
+			z := &randomScript{
+				script: &script{t: t},
+				rng:    rand.New(rand.NewPCG(uint64(seed), 0)),
+				last:   map[string]string{},
+			}
 			z.clients = &history{}
 			defer func() {
 				if x := recover(); x != nil {
@@ -97,7 +101,8 @@ func (s *randomScript) exec(format string, args ...any) string {
 	words := strings.Fields(cmd)
 	for _, w := range words[1:] {
 		name, id, _ := strings.Cut(w, "=")
-		if name != "into" && (name != "region" || !slices.Contains([]string{"split", "merge", "change", "transfer", "check"}, words[0])) {
+		takesRegion := slices.Contains([]string{"split", "merge", "change", "transfer", "check"}, words[0])
+		if name != "into" && (name != "region" || !takesRegion) {
 			continue
 		}
 		if _, v := s.findLeader(s.parseUint(id), ""); v == nil {
@@ -114,11 +119,19 @@ func (s *randomScript) oneIn(n int) bool { return s.rng.IntN(n) == 0 }
 
 func (s *randomScript) startCluster() {
 	s.minVoters = 1 + s.rng.IntN(2)
-	if s.injectCorruption = s.oneIn(3); s.injectCorruption {
+	s.injectCorruption = s.oneIn(3)
+	if s.injectCorruption {
 		s.minVoters = 3 // a majority must remain without the quarantined peer
 	}
 	options := ""
-	for _, o := range []string{"hibernate=20 report=40", "leases", "receiving=1", "sending=1", "chunk=5 window=2", "in-flight=3"} {
+	for _, o := range []string{
+		"hibernate=20 report=40",
+		"leases",
+		"receiving=1",
+		"sending=1",
+		"chunk=5 window=2",
+		"in-flight=3",
+	} {
 		if s.oneIn(3) {
 			options += " " + o
 		}
@@ -149,7 +162,8 @@ func (s *randomScript) randomStep() {
 		return
 	}
 	r := led[s.rng.IntN(len(led))]
-	switch k := s.rng.IntN(100); {
+	k := s.rng.IntN(100)
+	switch {
 	case k < 16:
 		s.sendOperation(s.randomStore(), r)
 	case k < 20:
@@ -213,7 +227,8 @@ func (s *randomScript) keys(r *metapb.Region) (keys []string) {
 func (s *randomScript) split(r *metapb.Region) {
 	keys := s.keys(r)[1:]
 	s.rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	if keys = keys[:min(len(keys), 1+s.rng.IntN(4)/2)]; len(keys) > 0 {
+	keys = keys[:min(len(keys), 1+s.rng.IntN(4)/2)]
+	if len(keys) > 0 {
 		slices.Sort(keys)
 		s.exec("split region=%d key=(%s)%s", r.GetId(), strings.Join(keys, ","), []string{"", " right"}[s.rng.IntN(2)])
 	}
@@ -235,7 +250,8 @@ func (s *randomScript) sendOperation(m *machine, r *metapb.Region) {
 // randomOperation returns a random operation on r. Written values are unique.
 func (s *randomScript) randomOperation(r *metapb.Region) string {
 	keys := s.keys(r)
-	one, other := keys[s.rng.IntN(len(keys))], keys[s.rng.IntN(len(keys))]
+	one := keys[s.rng.IntN(len(keys))]
+	other := keys[s.rng.IntN(len(keys))]
 	old := cmp.Or(s.last[one], "none")
 	s.puts++
 	v := fmt.Sprint(s.puts)
@@ -246,7 +262,8 @@ func (s *randomScript) randomOperation(r *metapb.Region) string {
 	case 1:
 		return "scan " + formatScriptKey(r.GetStartKey()) + " " + formatScriptKey(r.GetEndKey()) + from
 	case 2:
-		return fmt.Sprintf("rscan %s %s region=%d%s", formatScriptKey(r.GetEndKey()), formatScriptKey(r.GetStartKey()), r.GetId(), from)
+		return fmt.Sprintf("rscan %s %s region=%d%s", formatScriptKey(r.GetEndKey()), formatScriptKey(r.GetStartKey()),
+			r.GetId(), from)
 	case 3:
 		return "mget " + one + " " + other + from
 	case 4:
@@ -258,7 +275,8 @@ func (s *randomScript) randomOperation(r *metapb.Region) string {
 		return "cas " + one + " " + old + " " + v
 	case 7:
 		if one != other {
-			s.last[one], s.last[other] = v, v
+			s.last[one] = v
+			s.last[other] = v
 			return "mput " + one + " " + v + " " + other + " " + v
 		}
 	}
@@ -281,7 +299,8 @@ func (s *randomScript) put(m *machine, r *metapb.Region) {
 // after an election timeout, or immediately during a leader transfer.
 func (s *randomScript) depose(r *metapb.Region) {
 	old, _ := s.findLeader(r.GetId(), "")
-	next, keys := s.randomStore(), s.keys(r)
+	next := s.randomStore()
+	keys := s.keys(r)
 	key := keys[s.rng.IntN(len(keys))]
 	if s.oneIn(3) {
 		// one peer campaigns early, while the others hold promises that a restart may erase
@@ -402,7 +421,8 @@ func (s *randomScript) changeMembership(r *metapb.Region) {
 func (s *randomScript) swap(r *metapb.Region, from *machine) {
 	for _, p := range r.GetPeers() {
 		if !region.IsVoter(p) {
-			s.exec("change region=%d add=s%d add-learner=s%d%s", r.GetId(), p.GetStoreId(), from.id, []string{"", " explicit"}[s.rng.IntN(2)])
+			s.exec("change region=%d add=s%d add-learner=s%d%s", r.GetId(), p.GetStoreId(), from.id,
+				[]string{"", " explicit"}[s.rng.IntN(2)])
 			return
 		}
 	}
@@ -411,7 +431,8 @@ func (s *randomScript) swap(r *metapb.Region, from *machine) {
 // replace replaces a voter of r with a new, empty peer in one change.
 func (s *randomScript) replace(r *metapb.Region, from *machine) {
 	if to := s.randomStore(); region.FindPeer(r, uint64(to.id)) == nil {
-		s.exec("change region=%d add=s%d remove=s%d%s", r.GetId(), to.id, from.id, []string{"", " explicit"}[s.rng.IntN(2)])
+		s.exec("change region=%d add=s%d remove=s%d%s", r.GetId(), to.id, from.id,
+			[]string{"", " explicit"}[s.rng.IntN(2)])
 	}
 }
 
@@ -424,14 +445,19 @@ func (s *randomScript) corruptValue(r *metapb.Region) {
 	s.exec("tick n=20") // a majority must be up to date to identify the bad replica
 	_, v := s.findLeader(r.GetId(), "")
 	down := s.anyDown()
-	if s.corruptStore != nil && s.corruptionDetected && !s.blockCorrupted && !down && len(s.corruptStore.node.Quarantined()) == 0 {
-		s.corruptStore.corrupted, s.corruptStore, s.corruptionDetected = false, nil, false
+	detected := s.corruptStore != nil && s.corruptionDetected && !s.blockCorrupted
+	if detected && !down && len(s.corruptStore.node.Quarantined()) == 0 {
+		s.corruptStore.corrupted = false
+		s.corruptStore = nil
+		s.corruptionDetected = false
 	}
 	m := cmp.Or(s.corruptStore, s.randomStore())
-	if down || v == nil || v.Merging || region.FindPeer(v.Region, uint64(m.id)) == nil || region.CountVoters(v.Region) < 3 {
+	unavailable := down || v == nil || v.Merging
+	if unavailable || region.FindPeer(v.Region, uint64(m.id)) == nil || region.CountVoters(v.Region) < 3 {
 		return // a frozen region cannot be checked
 	}
-	r, s.corruptStore = v.Region, m
+	r = v.Region
+	s.corruptStore = m
 	s.exec("spoil s%d %s0 %s", m.id, r.GetStartKey(), corruptMarker) // all region boundaries are letters
 	s.exec("check region=%d", r.GetId())
 	s.exec("tick n=3")
@@ -473,7 +499,8 @@ func (s *randomScript) corruptBlock(m *machine) {
 	if s.blockCorrupted || s.corruptStore != nil && s.corruptStore != m || !s.canLose(m) {
 		return
 	}
-	s.corruptStore, s.blockCorrupted = m, true
+	s.corruptStore = m
+	s.blockCorrupted = true
 	s.exec("crash s%d keep=all", m.id)
 	s.exec("rot s%d from=a", m.id)
 	s.exec("restart s%d", m.id)
@@ -531,10 +558,12 @@ func (s *randomScript) randomMessageFault() {
 		return
 	}
 	kinds := []string{
-		"MsgApp", "MsgAppResp", "MsgHeartbeat", "MsgHeartbeatResp", "MsgPreVote", "MsgVote", "MsgVoteResp", "MsgTimeoutNow",
+		"MsgApp", "MsgAppResp", "MsgHeartbeat", "MsgHeartbeatResp",
+		"MsgPreVote", "MsgVote", "MsgVoteResp", "MsgTimeoutNow",
 		"Chunk", "ChunkAck", "MergeQuery", "MergeAnswer", "Tombstone",
 	}
-	how, kind := []string{"hold", "copy", "drop", "drop-next"}[s.rng.IntN(4)], kinds[s.rng.IntN(len(kinds))]
+	how := []string{"hold", "copy", "drop", "drop-next"}[s.rng.IntN(4)]
+	kind := kinds[s.rng.IntN(len(kinds))]
 	if how != "copy" && strings.HasPrefix(kind, "MsgVote") {
 		how = "drop-next" // a peer whose votes are always lost would keep starting elections
 	}
@@ -572,7 +601,8 @@ func (s *randomScript) healAndQuiesce() {
 		if s.exec("tick n=100"); s.t.Failed() {
 			return
 		}
-		if why = s.nonQuiescentReason(); why == "" && (round > 0 || !s.injectCorruption) {
+		why = s.nonQuiescentReason()
+		if why == "" && (round > 0 || !s.injectCorruption) {
 			// check for corrupt blocks at least once
 			return
 		}
@@ -594,7 +624,8 @@ func (s *randomScript) verify() {
 		m, _ := s.findLeader(r.GetId(), "")
 		s.put(m, r)
 		for _, p := range r.GetPeers() {
-			s.exec("scan s%d %s %s from=any", p.GetStoreId(), formatScriptKey(r.GetStartKey()), formatScriptKey(r.GetEndKey()))
+			s.exec("scan s%d %s %s from=any", p.GetStoreId(), formatScriptKey(r.GetStartKey()),
+				formatScriptKey(r.GetEndKey()))
 		}
 	}
 	s.exec("tick n=100")
@@ -621,7 +652,8 @@ func (s *randomScript) nonQuiescentReason() string {
 		for _, v := range m.node.Peers() {
 			on := fmt.Sprintf("s%d r%d", m.id, v.Region.GetId())
 			if want[on] != v.Peer || !v.Initialized || v.Merging {
-				return fmt.Sprintf("s%d has peer %d of %s, frozen: %t", m.id, v.Peer, region.Format(v.Region), v.Merging)
+				return fmt.Sprintf("s%d has peer %d of %s, frozen: %t", m.id, v.Peer,
+					region.Format(v.Region), v.Merging)
 			}
 			delete(want, on)
 		}

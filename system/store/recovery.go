@@ -105,7 +105,8 @@ func (s *recovery) observeTimestamp(ts uint64) {
 	}
 }
 
-// checkpointFor returns the value of the field checkpoint for a request to PD.
+// checkpointFor returns the checkpoint to attach to a request to PD. A registration carries the
+// whole checkpoint, from which PD can be rebuilt. Any other request carries only its index.
 func (s *recovery) checkpointFor(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint {
 	have := s.state.GetCheckpoint()
 	if req.GetPutStore() == nil || have == nil {
@@ -147,15 +148,18 @@ func (s *recovery) onCheckpoint(c *ordealpb.PDCheckpoint) {
 // intercept handles a request that belongs to a recovery, or that a suspended store must reject. It
 // reports whether it has responded.
 func (s *recovery) intercept(req *request, ctx *kvrpcpb.Context) bool {
-	report, plan := req.body.GetAdmin().GetReportReplicas(), req.body.GetAdmin().GetPrepareRecovery()
+	report := req.body.GetAdmin().GetReportReplicas()
+	plan := req.body.GetAdmin().GetPrepareRecovery()
 	if report == nil && plan == nil && !s.isSuspended() {
 		return false
 	}
+
 	var resp *ordealpb.AdminResponse
 	var err error
-	switch to := ctx.GetPeer().GetStoreId(); {
+	to := ctx.GetPeer().GetStoreId()
+	switch {
 	case to != s.cfg.StoreID || s.removed:
-		err = regionError{region.StoreNotMatch(to, s.cfg.StoreID)}
+		err = regionError{err: region.StoreNotMatch(to, s.cfg.StoreID)}
 	case report != nil:
 		resp, err = s.report(report)
 	case plan != nil:
@@ -163,6 +167,7 @@ func (s *recovery) intercept(req *request, ctx *kvrpcpb.Context) bool {
 	default:
 		err = errBusy("the store is suspended while failed stores are removed")
 	}
+
 	if retryable, ok := errors.AsType[regionError](err); ok {
 		s.ops.replyError(req, nil, retryable.err)
 		return true
@@ -175,12 +180,15 @@ func (s *recovery) intercept(req *request, ctx *kvrpcpb.Context) bool {
 }
 
 // errBusy returns the error for a request that the caller should repeat.
-func errBusy(reason string) error { return regionError{region.BusyWithBackoff(reason, storeBackoff)} }
+func errBusy(reason string) error {
+	return regionError{err: region.BusyWithBackoff(reason, storeBackoff)}
+}
 
 // suspend suspends the store for an attempt. It returns a retryable error until the replicas have
 // stopped changing and are durable, so that a restart finds them in the same state.
 func (s *recovery) suspend(attempt uint64) error {
-	switch current := s.state.GetAttempt(); {
+	current := s.state.GetAttempt()
+	switch {
 	case attempt <= s.generation() || attempt < current:
 		return fmt.Errorf("attempt %d has ended", attempt)
 	case current == 0:
@@ -191,7 +199,7 @@ func (s *recovery) suspend(attempt uint64) error {
 	case current < attempt:
 		return errBusy("the store has yet to learn the outcome of an earlier attempt from PD")
 	}
-	if !s.turn.settle() {
+	if settled := s.turn.settle(); !settled {
 		return errBusy("the store has yet to finish and sync its work")
 	}
 	return nil
@@ -211,7 +219,7 @@ func (s *recovery) prepare(plan *ordealpb.RecoveryPlan) (*ordealpb.AdminResponse
 		s.save()
 		s.cfg.Events.PlanPrepared.Publish(event.PlanPrepared{Store: s.id(), Plan: s.state.GetPlan()})
 	}
-	if !s.turn.settle() {
+	if settled := s.turn.settle(); !settled {
 		return nil, errBusy("the store has yet to sync the plan")
 	}
 	return &ordealpb.AdminResponse{}, nil
@@ -229,6 +237,7 @@ func (s *recovery) onSuspendedTick() {
 	if s.querying {
 		return
 	}
+
 	attempt := s.state.GetAttempt()
 	onResponse := func(resp *ordealpb.PDResponse) {
 		s.querying = false
@@ -252,7 +261,8 @@ func isAborted(attempt uint64, resp *ordealpb.RecoveryResponse) bool {
 // resume ends the suspension. executed is the plan that was executed, or nil.
 func (s *recovery) resume(executed *ordealpb.RecoveryPlan) {
 	s.cfg.Events.Resumed.Publish(event.Resumed{Store: s.id(), Attempt: s.state.GetAttempt(), Plan: executed})
-	s.state.Attempt, s.state.Plan = 0, nil
+	s.state.Attempt = 0
+	s.state.Plan = nil
 	s.saveDurably()
 	for _, p := range s.sortedPeers {
 		s.markReady(p) // hibernating peers have missed the messages that would have woken them

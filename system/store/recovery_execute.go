@@ -22,8 +22,7 @@ func (s *recovery) validate(plan *ordealpb.RecoveryPlan) error {
 	var previous *metapb.Region
 	for _, recovered := range plan.GetRegions() {
 		r := recovered.GetRegion()
-		if previous != nil &&
-			(len(previous.GetEndKey()) == 0 || string(previous.GetEndKey()) > string(r.GetStartKey())) {
+		if previous != nil && !endsBefore(previous, r) {
 			return fmt.Errorf("%s does not follow %s", region.Format(r), region.Format(previous))
 		}
 		previous = r
@@ -68,6 +67,11 @@ func checkNewRegions(plan *ordealpb.RecoveryPlan) error {
 // isLocal reports whether r has a peer on this store.
 func (s *recovery) isLocal(r *metapb.Region) bool { return region.FindPeer(r, s.cfg.StoreID) != nil }
 
+// endsBefore reports whether all keys of a precede all keys of b.
+func endsBefore(a, b *metapb.Region) bool {
+	return len(a.GetEndKey()) > 0 && string(a.GetEndKey()) <= string(b.GetStartKey())
+}
+
 // covers reports whether outer contains every key of inner.
 func covers(outer, inner *metapb.Region) bool {
 	return region.Contains(outer, inner.GetStartKey()) && region.EndsIn(outer, inner.GetEndKey())
@@ -89,6 +93,8 @@ func (s *recovery) execute(plan *ordealpb.RecoveryPlan) {
 	for _, id := range plan.GetEndedRegions() {
 		s.endReplica(id)
 	}
+
+	// Keep only the data that a new local region adopts from its source.
 	var created []*ordealpb.RecoveredRegion
 	for _, recovered := range plan.GetRegions() {
 		r, source := recovered.GetRegion(), recovered.GetSourceRegionId()
@@ -100,6 +106,7 @@ func (s *recovery) execute(plan *ordealpb.RecoveryPlan) {
 			created = append(created, recovered)
 		}
 	}
+
 	s.resume(plan)
 	s.commit() // the new peers are loaded from disk
 	for _, recovered := range created {
@@ -192,6 +199,7 @@ func (f *projection) advance(e *raft.Entry) *ordealpb.Command {
 	}
 	cmd := wire.MustDecode[ordealpb.Command](e.GetData())
 	admin := cmd.GetAdmin()
+	// A frozen region applies only the RollbackMerge of its current merge.
 	if f.prepareIndex != 0 {
 		if admin.GetRollbackMerge().GetCommitIndex() != f.prepareIndex {
 			return nil
@@ -200,6 +208,7 @@ func (f *projection) advance(e *raft.Entry) *ordealpb.Command {
 		f.raiseEpoch(0)
 		return cmd
 	}
+	// Writes depend only on the key range. Admin commands also depend on the membership.
 	writes := admin == nil || admin.GetCollectGarbage() != nil
 	if !region.CheckEpoch(cmd.GetEpoch(), f.region.GetRegionEpoch(), !writes, true) {
 		return nil

@@ -15,11 +15,16 @@ func TestMalformedPlanIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newLoneLeader(t).s
 	part := func(id uint64, start, end string) *ordealpb.RecoveredRegion {
-		return &ordealpb.RecoveredRegion{SourceRegionId: FirstRegion, Region: &metapb.Region{
-			Id: id, StartKey: []byte(start), EndKey: []byte(end),
-			RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 100},
-			Peers:       []*metapb.Peer{{Id: id + 1, StoreId: s.cfg.StoreID}},
-		}}
+		return &ordealpb.RecoveredRegion{
+			SourceRegionId: FirstRegion,
+			Region: &metapb.Region{
+				Id:          id,
+				StartKey:    []byte(start),
+				EndKey:      []byte(end),
+				RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 100},
+				Peers:       []*metapb.Peer{{Id: id + 1, StoreId: s.cfg.StoreID}},
+			},
+		}
 	}
 	validate := func(change func(*metapb.Region)) error {
 		plan := &ordealpb.RecoveryPlan{

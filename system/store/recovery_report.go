@@ -20,7 +20,9 @@ func (s *recovery) report(req *ordealpb.ReportReplicasRequest) (*ordealpb.AdminR
 		}
 	}
 	// Tombstones are reported too, so the IDs come from both tables.
-	ids := slices.Concat(slices.Sorted(maps.Keys(s.peers)), slices.Sorted(maps.Keys(s.tombstones)))
+	live := slices.Sorted(maps.Keys(s.peers))
+	destroyed := slices.Sorted(maps.Keys(s.tombstones))
+	ids := slices.Concat(live, destroyed)
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
 	first, _ := slices.BinarySearch(ids, req.GetFirstRegionId())
@@ -43,13 +45,15 @@ func (s *recovery) report(req *ordealpb.ReportReplicasRequest) (*ordealpb.AdminR
 func (s *recovery) reportReplica(id uint64) *ordealpb.ReplicaReport {
 	r := &ordealpb.ReplicaReport{Region: &metapb.Region{Id: id}, DestroyedPeerId: s.tombstones[id]}
 	if o := s.quarantines.find(id); o != nil {
-		r.Region, r.Quarantined = o.region, true
+		r.Region = o.region
+		r.Quarantined = true
 	}
 	p := s.peers[id]
 	if p == nil {
 		return r
 	}
-	r.Region, r.PeerId = p.lastKnownRegion(), p.meta.GetId()
+	r.Region = p.lastKnownRegion()
+	r.PeerId = p.meta.GetId()
 	if !p.initialized() {
 		return r
 	}

@@ -28,27 +28,59 @@ type inflightMessage struct {
 func splitPacket(from, to world.NodeID, pkt *ordealpb.StorePacket) []inflightMessage {
 	var ls []inflightMessage
 	for _, m := range pkt.GetRaft() {
-		ls = append(ls, inflightMessage{from: from, to: to, kind: kindName(m), region: m.GetRegionId(),
-			pkt: &ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{m}}})
+		ls = append(ls, inflightMessage{
+			from:   from,
+			to:     to,
+			kind:   kindName(m),
+			region: m.GetRegionId(),
+			pkt:    &ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{m}},
+		})
 	}
 	if pkt.GetAlive() != nil {
-		ls = append(ls, inflightMessage{from: from, to: to, kind: "Alive", pkt: &ordealpb.StorePacket{Alive: pkt.GetAlive()}})
+		ls = append(ls, inflightMessage{
+			from: from,
+			to:   to,
+			kind: "Alive",
+			pkt:  &ordealpb.StorePacket{Alive: pkt.GetAlive()},
+		})
 	}
 	for _, c := range pkt.GetSnapshotChunks() {
-		ls = append(ls, inflightMessage{from: from, to: to, kind: "Chunk", region: c.GetRegionId(), seq: c.GetSeq(),
-			pkt: &ordealpb.StorePacket{SnapshotChunks: []*ordealpb.SnapshotChunk{c}}})
+		ls = append(ls, inflightMessage{
+			from:   from,
+			to:     to,
+			kind:   "Chunk",
+			region: c.GetRegionId(),
+			seq:    c.GetSeq(),
+			pkt:    &ordealpb.StorePacket{SnapshotChunks: []*ordealpb.SnapshotChunk{c}},
+		})
 	}
 	for _, a := range pkt.GetSnapshotAcks() {
-		ls = append(ls, inflightMessage{from: from, to: to, kind: "ChunkAck", region: a.GetRegionId(), seq: a.GetNext(),
-			pkt: &ordealpb.StorePacket{SnapshotAcks: []*ordealpb.SnapshotAck{a}}})
+		ls = append(ls, inflightMessage{
+			from:   from,
+			to:     to,
+			kind:   "ChunkAck",
+			region: a.GetRegionId(),
+			seq:    a.GetNext(),
+			pkt:    &ordealpb.StorePacket{SnapshotAcks: []*ordealpb.SnapshotAck{a}},
+		})
 	}
 	for _, q := range pkt.GetMergeQueries() {
-		ls = append(ls, inflightMessage{from: from, to: to, kind: "MergeQuery", region: q.GetSourceId(),
-			pkt: &ordealpb.StorePacket{MergeQueries: []*ordealpb.MergeQuery{q}}})
+		ls = append(ls, inflightMessage{
+			from:   from,
+			to:     to,
+			kind:   "MergeQuery",
+			region: q.GetSourceId(),
+			pkt:    &ordealpb.StorePacket{MergeQueries: []*ordealpb.MergeQuery{q}},
+		})
 	}
 	for _, a := range pkt.GetMergeAnswers() {
-		ls = append(ls, inflightMessage{from: from, to: to, kind: "MergeAnswer", region: a.GetSourceId(),
-			pkt: &ordealpb.StorePacket{MergeAnswers: []*ordealpb.MergeAnswer{a}}})
+		ls = append(ls, inflightMessage{
+			from:   from,
+			to:     to,
+			kind:   "MergeAnswer",
+			region: a.GetSourceId(),
+			pkt:    &ordealpb.StorePacket{MergeAnswers: []*ordealpb.MergeAnswer{a}},
+		})
 	}
 	return ls
 }
@@ -89,9 +121,11 @@ func (t messageFilter) matches(l inflightMessage) bool {
 func (s *script) filterCommand(d *datadriven.TestData) {
 	switch d.Cmd {
 	case "deliver-late", "discard":
-		held, only := s.held, ""
+		held := s.held
+		only := ""
 		d.MaybeScanArgs(s.t, "only", &only)
-		if s.filters = nil; !d.HasArg("keep") {
+		s.filters = nil
+		if !d.HasArg("keep") {
 			s.held = nil
 		}
 		for i := range held {
@@ -110,8 +144,10 @@ func (s *script) filterCommand(d *datadriven.TestData) {
 		return
 	}
 	t := messageFilter{
-		action: strings.TrimSuffix(d.Cmd, "-next"), kind: d.CmdArgs[0].Key, seq: -1,
-		once: d.Cmd == "copy" || d.Cmd == "drop-next",
+		action: strings.TrimSuffix(d.Cmd, "-next"),
+		kind:   d.CmdArgs[0].Key,
+		seq:    -1,
+		once:   d.Cmd == "copy" || d.Cmd == "drop-next",
 	}
 	d.MaybeScanArgs(s.t, "region", &t.region)
 	d.MaybeScanArgs(s.t, "seq", &t.seq)
@@ -159,7 +195,8 @@ func (s *script) isChunkHeld(l inflightMessage) bool {
 
 // kindName returns the type name of a message, such as MsgHeartbeat or Tombstone.
 func kindName(m *ordealpb.RaftMessage) string {
-	switch h := m.GetExtra().GetHibernate(); {
+	h := m.GetExtra().GetHibernate()
+	switch {
 	case m.GetIsTombstone():
 		return "Tombstone"
 	case m.GetExtra().GetWake() != nil:

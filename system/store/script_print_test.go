@@ -20,7 +20,10 @@ func (s *script) printState(m *machine, what string) {
 	case "spools":
 		pieces := 0
 		lo, hi := engine.AllSpoolsRange()
-		m.eng.Scan(lo, hi, func(_, _ []byte) bool { pieces++; return true })
+		m.eng.Scan(lo, hi, func(_, _ []byte) bool {
+			pieces++
+			return true
+		})
 		s.printf("s%d: %d snapshot chunks", m.id, pieces)
 	case "streams":
 		s.printf("s%d is sending %d snapshots", m.id, len(m.node.snapshots.sending))

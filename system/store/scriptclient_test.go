@@ -39,7 +39,10 @@ func (s *script) send(m *machine, label string, req *ordealpb.Request) {
 	payload, err := proto.Marshal(req)
 	s.must(err)
 	m.inbox = append(m.inbox, world.Event{
-		Kind: world.EventRequest, From: world.Addr{Node: 1001}, Call: s.nextCall, Payload: payload,
+		Kind:    world.EventRequest,
+		From:    world.Addr{Node: 1001},
+		Call:    s.nextCall,
+		Payload: payload,
 	})
 	s.nextCall++
 }
@@ -155,7 +158,8 @@ func formatResponse(resp *ordealpb.Response) string {
 func requestError(resp *ordealpb.Response) string {
 	why := resp.GetError()
 	for _, r := range []interface{ GetError() string }{
-		resp.GetGet(), resp.GetPut(), resp.GetBatchPut(), resp.GetDelete(), resp.GetDeleteRange(), resp.GetCas(), resp.GetAdmin(),
+		resp.GetGet(), resp.GetPut(), resp.GetBatchPut(), resp.GetDelete(),
+		resp.GetDeleteRange(), resp.GetCas(), resp.GetAdmin(),
 	} {
 		why += r.GetError()
 	}
@@ -201,7 +205,9 @@ func (s *script) sendDataRequest(m *machine, args []datadriven.CmdArg) {
 	case "delete":
 		req.Body = &ordealpb.Request_Delete{Delete: &kvrpcpb.RawDeleteRequest{Context: ctx, Key: key}}
 	case "scan":
-		req.Body = &ordealpb.Request_Scan{Scan: &kvrpcpb.RawScanRequest{Context: ctx, StartKey: key, EndKey: []byte(w[2]), Limit: 100}}
+		req.Body = &ordealpb.Request_Scan{
+			Scan: &kvrpcpb.RawScanRequest{Context: ctx, StartKey: key, EndKey: []byte(w[2]), Limit: 100},
+		}
 	case "rscan": // rscan FROM TO: descending, FROM is exclusive
 		scan := &kvrpcpb.RawScanRequest{Context: ctx, StartKey: key, EndKey: []byte(w[2]), Limit: 100, Reverse: true}
 		req.Body = &ordealpb.Request_Scan{Scan: scan}
@@ -219,11 +225,14 @@ func (s *script) sendDataRequest(m *machine, args []datadriven.CmdArg) {
 		req.Body = &ordealpb.Request_BatchPut{BatchPut: put}
 	case "delete-range":
 		req.Body = &ordealpb.Request_DeleteRange{DeleteRange: &kvrpcpb.RawDeleteRangeRequest{
-			Context: ctx, StartKey: key, EndKey: []byte(w[2]),
+			Context:  ctx,
+			StartKey: key,
+			EndKey:   []byte(w[2]),
 		}}
 	case "cas", "cad":
 		c := &kvrpcpb.RawCASRequest{Context: ctx, Key: key, Delete: w[0] == "cad"}
-		if c.PreviousNotExist = w[2] == "none"; !c.GetPreviousNotExist() {
+		c.PreviousNotExist = w[2] == "none"
+		if !c.GetPreviousNotExist() {
 			c.PreviousValue = []byte(w[2])
 		}
 		if !c.GetDelete() {
@@ -241,8 +250,9 @@ func (s *script) context(m *machine, id uint64, key []byte) *kvrpcpb.Context {
 	for _, v := range m.node.Peers() {
 		if v.Region.GetId() == id || (id == 0 && v.Initialized && region.Contains(v.Region, key)) {
 			return &kvrpcpb.Context{
-				RegionId: v.Region.GetId(), RegionEpoch: v.Region.GetRegionEpoch(),
-				Peer: &metapb.Peer{Id: v.Peer, StoreId: uint64(m.id)},
+				RegionId:    v.Region.GetId(),
+				RegionEpoch: v.Region.GetRegionEpoch(),
+				Peer:        &metapb.Peer{Id: v.Peer, StoreId: uint64(m.id)},
 			}
 		}
 	}
@@ -271,7 +281,9 @@ func (s *script) admin(d *datadriven.TestData) {
 		a.Body = &ordealpb.AdminRequest_Split{Split: c}
 		if d.HasArg("by-pd") {
 			s.sendPDCommand(m.id, &pdpb.RegionHeartbeatResponse{
-				RegionId: view.Region.GetId(), RegionEpoch: view.Region.GetRegionEpoch(), SplitRegion: &pdpb.SplitRegion{Keys: c.SplitKeys},
+				RegionId:    view.Region.GetId(),
+				RegionEpoch: view.Region.GetRegionEpoch(),
+				SplitRegion: &pdpb.SplitRegion{Keys: c.SplitKeys},
 			})
 			return
 		}
@@ -301,7 +313,8 @@ func (s *script) admin(d *datadriven.TestData) {
 			s.sendConfChange(m.id, view.Region, c)
 			return
 		}
-		if a.Body = (&ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: c}); len(c.GetChanges()) == 1 && !c.GetExplicitLeave() {
+		a.Body = &ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: c}
+		if len(c.GetChanges()) == 1 && !c.GetExplicitLeave() {
 			a.Body = &ordealpb.AdminRequest_ChangePeer{ChangePeer: c.GetChanges()[0]}
 		}
 	}
@@ -312,8 +325,9 @@ func (s *script) admin(d *datadriven.TestData) {
 // the peer ID. explicit keeps the region in the joint configuration, and an empty change leaves it.
 func (s *script) parseConfChange(d *datadriven.TestData, r *metapb.Region) (*ordealpb.ChangePeerV2Request, string) {
 	kinds := map[string]pdpb.ConfChangeType{
-		"add": pdpb.ConfChangeType_AddNode, "add-learner": pdpb.ConfChangeType_AddLearnerNode,
-		"remove": pdpb.ConfChangeType_RemoveNode,
+		"add":         pdpb.ConfChangeType_AddNode,
+		"add-learner": pdpb.ConfChangeType_AddLearnerNode,
+		"remove":      pdpb.ConfChangeType_RemoveNode,
 	}
 	c := &ordealpb.ChangePeerV2Request{ExplicitLeave: d.HasArg("explicit")}
 	var what []string
@@ -372,7 +386,8 @@ func (s *script) findLeader(id uint64, on string) (where *machine, best *event.P
 		}
 		for _, v := range m.node.Peers() {
 			if v.Region.GetId() == id && (on != "" || v.Leader) && (best == nil || v.Term > best.Term) {
-				best, where = &v, m
+				best = &v
+				where = m
 			}
 		}
 	}

@@ -35,7 +35,10 @@ func (h *history) recordRequest(req *ordealpb.Request, r *metapb.Region) []*chec
 	h.now += historyStep
 	var ops []*checker.Op
 	add := func(op checker.Op) {
-		op.Client, op.Invoke, op.Return, op.Outcome = len(h.ops)+1, h.now, checker.Never, checker.Unknown
+		op.Client = len(h.ops) + 1
+		op.Invoke = h.now
+		op.Return = checker.Never
+		op.Outcome = checker.Unknown
 		h.ops = append(h.ops, &op)
 		ops = append(ops, &op)
 	}
@@ -81,31 +84,39 @@ func (h *history) recordRequest(req *ordealpb.Request, r *metapb.Region) []*chec
 func (h *history) recordResponse(ops []*checker.Op, resp *ordealpb.Response) {
 	h.now += historyStep
 	outcome := checker.Ok
-	switch err := regionErrorOf(resp); {
+	err := regionErrorOf(resp)
+	switch {
 	case err != nil && !region.IsDefinite(err):
 		return // it may still take effect
 	case err != nil || requestError(resp) != "":
 		outcome = checker.Failed
 	}
 	for _, op := range ops {
-		if op.Return, op.Outcome = h.now, outcome; outcome == checker.Failed {
+		op.Return = h.now
+		op.Outcome = outcome
+		if outcome == checker.Failed {
 			continue
 		}
 		w := resp.GetServedAt()
-		op.Region, op.Term, op.ApplyIndex = w.GetRegionId(), w.GetTerm(), w.GetApplyIndex()
+		op.Region = w.GetRegionId()
+		op.Term = w.GetTerm()
+		op.ApplyIndex = w.GetApplyIndex()
 		op.Epoch = checker.Epoch{ConfVer: w.GetRegionEpoch().GetConfVer(), Version: w.GetRegionEpoch().GetVersion()}
 		switch b := resp.GetBody().(type) {
 		case *ordealpb.Response_Get:
-			op.Found, op.Read = !b.Get.GetNotFound(), string(b.Get.GetValue())
+			op.Found = !b.Get.GetNotFound()
+			op.Read = string(b.Get.GetValue())
 		case *ordealpb.Response_BatchGet:
 			for _, kv := range b.BatchGet.GetPairs() {
 				if string(kv.GetKey()) == op.Key {
-					op.Found, op.Read = true, string(kv.GetValue())
+					op.Found = true
+					op.Read = string(kv.GetValue())
 				}
 			}
 		case *ordealpb.Response_Cas:
 			op.Swapped = b.Cas.GetSucceed()
-			op.Found, op.Read = !op.Swapped && !b.Cas.GetPreviousNotExist(), ""
+			op.Found = !op.Swapped && !b.Cas.GetPreviousNotExist()
+			op.Read = ""
 			if op.Found {
 				op.Read = string(b.Cas.GetPreviousValue())
 			}
@@ -132,7 +143,8 @@ func toCheckerPairs(kvs []*kvrpcpb.KvPair) (ps []checker.KV) {
 // regionErrorOf returns the region error of a response, or nil.
 func regionErrorOf(resp *ordealpb.Response) *errorpb.Error {
 	for _, r := range []interface{ GetRegionError() *errorpb.Error }{
-		resp.GetGet(), resp.GetBatchGet(), resp.GetScan(), resp.GetPut(), resp.GetBatchPut(), resp.GetCas(), resp.GetDelete(), resp.GetDeleteRange(), resp.GetAdmin(),
+		resp.GetGet(), resp.GetBatchGet(), resp.GetScan(), resp.GetPut(), resp.GetBatchPut(),
+		resp.GetCas(), resp.GetDelete(), resp.GetDeleteRange(), resp.GetAdmin(),
 	} {
 		if err := r.GetRegionError(); err != nil {
 			return err

@@ -49,7 +49,8 @@ func (f *fakePD) update(r *metapb.Region) {
 	}
 	for id := range f.next {
 		o := f.regions[id]
-		if o == nil || !region.Overlaps(o.GetStartKey(), o.GetEndKey(), r.GetStartKey(), r.GetEndKey()) || id == r.GetId() {
+		overlaps := o != nil && region.Overlaps(o.GetStartKey(), o.GetEndKey(), r.GetStartKey(), r.GetEndKey())
+		if !overlaps || id == r.GetId() {
 			continue
 		}
 		if o.GetRegionEpoch().GetVersion() > r.GetRegionEpoch().GetVersion() {
@@ -143,7 +144,8 @@ func (s *script) pdCommand(d *datadriven.TestData) {
 	for _, a := range d.CmdArgs {
 		switch a.Key {
 		case "lose", "lose-all":
-			s.pd.dropKind, s.pd.dropAll = a.Vals[0], a.Key == "lose-all"
+			s.pd.dropKind = a.Vals[0]
+			s.pd.dropAll = a.Key == "lose-all"
 		case "lose-none":
 			s.pd.dropKind = ""
 		case "ids":

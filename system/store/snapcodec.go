@@ -11,24 +11,38 @@ import (
 // appendPair appends a pair in chunk format: the key and the value, each prefixed with its varint
 // length.
 func appendPair(b, key, value []byte) []byte {
-	b = append(binary.AppendUvarint(b, uint64(len(key))), key...)
-	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
+	b = binary.AppendUvarint(b, uint64(len(key)))
+	b = append(b, key...)
+	b = binary.AppendUvarint(b, uint64(len(value)))
+	return append(b, value...)
 }
 
 // eachPair calls fn for each pair in a chunk's data. It returns false at the first malformed pair.
 func eachPair(data []byte, fn func(key, value []byte)) bool {
 	for len(data) > 0 {
-		var pair [2][]byte
-		for i := range pair {
-			size, n := binary.Uvarint(data)
-			if n <= 0 || size > uint64(len(data)-n) {
-				return false
-			}
-			pair[i], data = data[n:n+int(size)], data[n+int(size):]
+		key, rest, ok := cutField(data)
+		if !ok {
+			return false
 		}
-		fn(pair[0], pair[1])
+		value, rest, ok := cutField(rest)
+		if !ok {
+			return false
+		}
+		fn(key, value)
+		data = rest
 	}
 	return true
+}
+
+// cutField splits data into its first length-prefixed field and the rest. ok is false if the length
+// is malformed or exceeds the data.
+func cutField(data []byte) (field, rest []byte, ok bool) {
+	size, n := binary.Uvarint(data)
+	if n <= 0 || size > uint64(len(data)-n) {
+		return nil, nil, false
+	}
+	end := n + int(size)
+	return data[n:end], data[end:], true
 }
 
 // chunkChecksum returns the checksum of a chunk's header and data.
@@ -43,7 +57,7 @@ func chunkChecksum(c *ordealpb.SnapshotChunk) uint64 {
 // streamSum computes a stream's checksum from the checksums of its chunks, in order.
 type streamSum struct{ digest *xxhash.Digest }
 
-func newStreamSum() streamSum { return streamSum{xxhash.New()} }
+func newStreamSum() streamSum { return streamSum{digest: xxhash.New()} }
 
 func (s streamSum) add(chunk uint64) {
 	var b [8]byte

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
@@ -54,7 +55,8 @@ func (s *sizeState) recordOp(op *ordealpb.Op) {
 	s.mergeChecked = false
 	switch op.GetKind() {
 	case ordealpb.Op_DELETE_RANGE:
-		s.known, s.scan = false, nil
+		s.known = false
+		s.scan = nil
 		return
 	case ordealpb.Op_DELETE, ordealpb.Op_COMPARE_AND_DELETE:
 		s.deleted++
@@ -92,6 +94,9 @@ const rescanBytes = 4096
 // 1/rescanDivisor of that limit has been written.
 const rescanDivisor = 8
 
+// deletedDivisor triggers a rescan once the deletions reach 1/deletedDivisor of the scanned keys.
+const deletedDivisor = 4
+
 // isScanDue reports whether a scan is needed to decide on a split or a merge.
 func (s *sizeState) isScanDue(c *Config) bool {
 	if s.splitRequested {
@@ -106,9 +111,12 @@ func (s *sizeState) isScanDue(c *Config) bool {
 	if c.MeasureSizes && s.expired {
 		return true
 	}
+
 	// bytes and keys are the amounts written since the last scan.
-	bytes, keys := s.bytes-s.scannedBytes, s.keys-s.scannedKeys
-	if c.MeasureSizes && (bytes > max(s.scannedBytes, rescanBytes) || s.deleted > 0 && s.deleted >= s.scannedKeys/4) {
+	bytes := s.bytes - s.scannedBytes
+	keys := s.keys - s.scannedKeys
+	manyDeleted := s.deleted > 0 && s.deleted >= s.scannedKeys/deletedDivisor
+	if c.MeasureSizes && (bytes > max(s.scannedBytes, rescanBytes) || manyDeleted) {
 		return true // the estimate may be off by half
 	}
 	if reachesLimit(s.bytes, c.RegionSplitBytes) && bytes >= c.RegionSplitBytes/rescanDivisor && bytes > 0 {
@@ -121,8 +129,8 @@ func (s *sizeState) isScanDue(c *Config) bool {
 		return false
 	}
 	// Deletions and overwrites may have left the region small enough to merge.
-	return s.deleted > 0 && s.deleted >= s.scannedKeys/4 ||
-		s.scannedBytes <= 2*c.RegionMergeBytes && c.RegionMergeBytes > 0 && bytes > c.RegionMergeBytes
+	nearlySmall := c.RegionMergeBytes > 0 && s.scannedBytes <= 2*c.RegionMergeBytes
+	return manyDeleted || (nearlySmall && bytes > c.RegionMergeBytes)
 }
 
 // hasPendingWork reports whether size-related work is pending even without further writes.
@@ -189,9 +197,9 @@ func (s *splits) tick() { s.budget = s.cfg.SplitCheckBytesPerTick }
 // the scan is complete.
 func (s *splits) scanSize(p *peer) bool {
 	version := p.region.GetRegionEpoch().GetVersion()
-	l := p.size.scan
-	if l == nil || l.version != version {
-		l = &sizeScan{
+	scan := p.size.scan
+	if scan == nil || scan.version != version {
+		scan = &sizeScan{
 			version:       version,
 			before:        sizeState{bytes: p.size.bytes, keys: p.size.keys, deleted: p.size.deleted},
 			next:          p.region.GetStartKey(),
@@ -200,19 +208,21 @@ func (s *splits) scanSize(p *peer) bool {
 			spacingKeys:   candidateSpacing(s.cfg.RegionSplitKeys),
 		}
 		if p.size.splitRequested {
-			l.spacingBytes = min(l.spacingBytes, candidateSpacing(p.size.bytes))
+			scan.spacingBytes = min(scan.spacingBytes, candidateSpacing(p.size.bytes))
 		}
-		p.size.scan = l
+		p.size.scan = scan
 	}
-	lo, hi := engine.DataRange(l.next, p.region.GetEndKey())
+
+	lo, hi := engine.DataRange(scan.next, p.region.GetEndKey())
 	done := true
 	err := s.eng.ReadRange(lo, hi, func(k, v []byte) bool {
 		if s.budget <= 0 {
-			l.next, done = append([]byte(nil), engine.UserKey(k)...), false
+			scan.next = append([]byte(nil), engine.UserKey(k)...)
+			done = false
 			return false
 		}
 		s.budget -= len(k) + len(v) + scanOverhead
-		l.add(s.cfg.splitKeyFor(engine.UserKey(k)), len(engine.UserKey(k))+len(v))
+		scan.add(s.cfg.splitKeyFor(engine.UserKey(k)), len(engine.UserKey(k))+len(v))
 		return true
 	})
 	if err != nil {
@@ -223,22 +233,24 @@ func (s *splits) scanSize(p *peer) bool {
 	if !done {
 		return false
 	}
-	z := &p.size
-	z.scan = nil
-	z.known = true
-	z.partial = false
-	z.expired = false
-	z.scannedBytes, z.scannedKeys = l.bytes, l.keys
+
+	size := &p.size
+	size.scan = nil
+	size.known = true
+	size.partial = false
+	size.expired = false
+	size.scannedBytes = scan.bytes
+	size.scannedKeys = scan.keys
 	// Keep the writes that were applied during the scan.
-	z.bytes = z.scannedBytes + z.bytes - l.before.bytes
-	z.keys = z.scannedKeys + z.keys - l.before.keys
-	z.deleted -= l.before.deleted
-	z.splitKeys = l.splitKeys(s.cfg.RegionSplitBytes, s.cfg.RegionSplitKeys)
-	if z.splitRequested && len(z.splitKeys) == 0 {
+	size.bytes = size.scannedBytes + size.bytes - scan.before.bytes
+	size.keys = size.scannedKeys + size.keys - scan.before.keys
+	size.deleted -= scan.before.deleted
+	size.splitKeys = scan.splitKeys(s.cfg.RegionSplitBytes, s.cfg.RegionSplitKeys)
+	if size.splitRequested && len(size.splitKeys) == 0 {
 		// Use the region's own size as the limit, which yields two halves.
-		z.splitKeys = l.splitKeys(l.bytes, 0)
+		size.splitKeys = scan.splitKeys(scan.bytes, 0)
 	}
-	z.splitRequested = false
+	size.splitRequested = false
 	return true
 }
 
@@ -258,6 +270,7 @@ func (s *sizeScan) add(key []byte, size int) {
 		return
 	}
 	s.last = splitCandidate{key: append(s.last.key[:0], key...), bytes: s.bytes, keys: s.keys}
+
 	before := splitCandidate{}
 	if n := len(s.splitCandidates); n > 0 {
 		before = s.splitCandidates[n-1]
@@ -271,7 +284,8 @@ func (s *sizeScan) add(key []byte, size int) {
 		})
 	}
 	if len(s.splitCandidates) > s.candidatesMax {
-		s.spacingBytes, s.spacingKeys = 2*s.spacingBytes, 2*s.spacingKeys
+		s.spacingBytes = 2 * s.spacingBytes
+		s.spacingKeys = 2 * s.spacingKeys
 		for i := range len(s.splitCandidates) / 2 {
 			s.splitCandidates[i] = s.splitCandidates[2*i+1]
 		}
@@ -287,20 +301,24 @@ func (s *sizeScan) splitKeys(boundBytes, boundKeys uint64) [][]byte {
 	if s.keys < 2 {
 		return nil
 	}
-	by := func(m splitCandidate) uint64 { return m.bytes }
-	total, parts := s.bytes, numSplitParts(s.bytes, boundBytes)
+
+	// offset returns a candidate's position in the unit of the limit that is exceeded most.
+	offset := func(m splitCandidate) uint64 { return m.bytes }
+	total := s.bytes
+	parts := numSplitParts(s.bytes, boundBytes)
 	if n := numSplitParts(s.keys, boundKeys); n > parts {
-		by = func(m splitCandidate) uint64 { return m.keys }
-		total, parts = s.keys, n
+		offset = func(m splitCandidate) uint64 { return m.keys }
+		total = s.keys
+		parts = n
 	}
 	// The last key is always a candidate, because its value may be larger than all others combined.
-	marks := append(s.splitCandidates[:len(s.splitCandidates):len(s.splitCandidates)], s.last)
+	marks := append(slices.Clip(s.splitCandidates), s.last)
 	var keys [][]byte
 	at := 0
 	// For each ideal cut, take the nearest candidate. Several cuts may share one.
 	for i := uint64(1); i < parts; i++ {
 		want := total * i / parts
-		for at+1 < len(marks) && absDiff(by(marks[at+1]), want) <= absDiff(by(marks[at]), want) {
+		for at+1 < len(marks) && absDiff(offset(marks[at+1]), want) <= absDiff(offset(marks[at]), want) {
 			at++
 		}
 		if n := len(keys); n == 0 || string(keys[n-1]) < string(marks[at].key) {
@@ -316,7 +334,8 @@ func numSplitParts(n, bound uint64) uint64 {
 	if !reachesLimit(n, bound) {
 		return 1
 	}
-	return min(max(2, (2*n+bound/2)/bound), region.SplitKeysMax+1)
+	parts := (2*n + bound/2) / bound // n divided by half of bound, rounded
+	return min(max(2, parts), region.SplitKeysMax+1)
 }
 
 func absDiff(a, b uint64) uint64 { return max(a, b) - min(a, b) }
@@ -324,14 +343,14 @@ func absDiff(a, b uint64) uint64 { return max(a, b) - min(a, b) }
 // checkSize updates a leader's size estimate and starts a split or merge if needed. A scan in
 // progress continues on every tick.
 func (s *splits) checkSize(p *peer, due bool) {
-	z := &p.size
-	if z.scan != nil || (due && z.isScanDue(&s.cfg)) {
+	size := &p.size
+	if size.scan != nil || (due && size.isScanDue(&s.cfg)) {
 		s.scanSize(p)
 	}
-	if !due || z.scan != nil {
+	if !due || size.scan != nil {
 		return
 	}
-	if len(z.splitKeys) > 0 {
+	if len(size.splitKeys) > 0 {
 		s.splitBySize(p)
 		return
 	}
@@ -357,7 +376,8 @@ func (s *splits) splitBySize(p *peer) {
 	if p.size.idsRequestedAt != 0 && s.ticks < p.size.idsRequestedAt+pdCallTicks {
 		return
 	}
-	if err := s.requestSplit(p, p.size.splitKeys, s.cfg.RightDerive, nil); err.GetKeyNotInRegion() != nil {
+	err := s.requestSplit(p, p.size.splitKeys, s.cfg.RightDerive, nil)
+	if err.GetKeyNotInRegion() != nil {
 		// The range has changed since the scan, so the keys and the estimate are obsolete.
 		p.size = sizeState{mergeAfter: p.size.mergeAfter}
 	}

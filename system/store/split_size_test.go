@@ -13,7 +13,11 @@ import (
 
 // scanSizes scans pairs of the given sizes, with sequential keys.
 func scanSizes(boundBytes, boundKeys uint64, sizes ...int) *sizeScan {
-	l := &sizeScan{candidatesMax: DefaultConfig().SplitCandidatesMax, spacingBytes: candidateSpacing(boundBytes), spacingKeys: candidateSpacing(boundKeys)}
+	l := &sizeScan{
+		candidatesMax: DefaultConfig().SplitCandidatesMax,
+		spacingBytes:  candidateSpacing(boundBytes),
+		spacingKeys:   candidateSpacing(boundKeys),
+	}
 	for i, n := range sizes {
 		l.add([]byte(fmt.Sprintf("k%05d", i)), n)
 	}
@@ -42,7 +46,13 @@ func TestSplitKeySelection(t *testing.T) {
 		{name: "a single key cannot be split", bytes: 10, sizes: repeat(1, 100)},
 		{name: "two halves", bytes: 100, sizes: repeat(10, 10), want: "k00005"},
 		{name: "by keys", keys: 10, sizes: repeat(10, 1), want: "k00005"},
-		{name: "the most exceeded limit wins", bytes: 100, keys: 3, sizes: append(repeat(5, 1), 99), want: "k00001 k00003 k00004"},
+		{
+			name:  "the most exceeded limit wins",
+			bytes: 100,
+			keys:  3,
+			sizes: append(repeat(5, 1), 99),
+			want:  "k00001 k00003 k00004",
+		},
 		{name: "many parts", bytes: 100, sizes: repeat(30, 10), want: "k00005 k00010 k00015 k00020 k00025"},
 		{name: "the last key outweighs the rest", bytes: 100, sizes: []int{1, 1, 1, 500}, want: "k00003"},
 		{name: "the first key outweighs the rest", bytes: 100, sizes: []int{500, 1, 1, 1}, want: "k00001"},
@@ -108,10 +118,12 @@ func parseKeyIndex(t *testing.T, key string) int {
 // discard the result of the first scan.
 func TestRepeatedPDSplitCommand(t *testing.T) {
 	t.Parallel()
-	s, p := &Store{}, &peer{}
+	s := &Store{}
+	p := &peer{}
 	s.splits.splitByPDCommand(p, nil)
 	require.True(t, p.size.splitRequested)
-	p.size.splitRequested, p.size.splitKeys = false, [][]byte{[]byte("m")}
+	p.size.splitRequested = false
+	p.size.splitKeys = [][]byte{[]byte("m")}
 	s.splits.splitByPDCommand(p, nil)
 	require.False(t, p.size.splitRequested)
 }

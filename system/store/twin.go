@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 
 	"ordeal/internal/engine"
@@ -20,20 +19,36 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 	}
 	defer wire.Recover(&err)
 	defer func() {
-		if _, corrupt := errors.AsType[*engine.CorruptError](cmp.Or(corruptionFromPanic(recover()), err)); corrupt {
-			t, err = nil, nil
+		cause := corruptionFromPanic(recover())
+		if cause == nil {
+			cause = err
+		}
+		if _, corrupt := errors.AsType[*engine.CorruptError](cause); corrupt {
+			t = nil
+			err = nil
 		}
 	}()
-	cfg, eng := s.cfg, s.eng.Inert()
-	cfg.Events, cfg.Failpoint = nil, nil
+
+	cfg := s.cfg
+	eng := s.eng.Inert()
+	cfg.Events = nil
+	cfg.Failpoint = nil
 	loaded, err := New(cfg, world.Env{Addr: s.env.Addr}, eng)
 	if err != nil {
 		return nil, err
 	}
+
 	others := len(s.peers) * MaxNonMembers
-	t = &restart.Twin{Live: s, Loaded: loaded, Disk: eng, Limits: map[string]int{
-		"splits.votes": s.cfg.PendingVotesMax, "peer.nonMembers": others, "peer.lastContact": others,
-	}}
+	t = &restart.Twin{
+		Live:   s,
+		Loaded: loaded,
+		Disk:   eng,
+		Limits: map[string]int{
+			"splits.votes":     s.cfg.PendingVotesMax,
+			"peer.nonMembers":  others,
+			"peer.lastContact": others,
+		},
+	}
 	for _, p := range s.sortedPeers {
 		id := p.region.GetId()
 		if !p.initialized() && loaded.peers[id] == nil {
@@ -46,6 +61,8 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 	for _, p := range loaded.sortedPeers {
 		p.group.ReleaseCache() // as an idle peer does
 	}
+
+	// Record the owners of the data, of the logs of quarantined peers, and of snapshot chunks.
 	for _, r := range loaded.ranges.allOverlapping(0, nil, nil) {
 		t.Members += len(r.GetPeers())
 		eng.Claim(engine.DataRange(r.GetStartKey(), r.GetEndKey()))

@@ -92,13 +92,14 @@ func storeChoosesTimestamp(call *tikvpb.BatchCommandsRequest_Request) bool {
 func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	call := wire.MustDecode[tikvpb.BatchCommandsRequest_Request](op.GetValue())
 	inner := wire.Inner(call)
-	if old := mvcc.CheckSafePoint(inner, p.garbage.safePoint); old != nil {
-		return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, old)}, nil
+	if rejection := mvcc.CheckSafePoint(inner, p.garbage.safePoint); rejection != nil {
+		return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, rejection)}, nil
 	}
+
 	if storeChoosesTimestamp(call) {
 		mvcc.ChooseAbove(call.GetPrewrite(), op.GetMaxTs())
 	}
-	resp, writes, err := mvcc.Execute(overlayReader{s}, inner)
+	resp, writes, err := mvcc.Execute(overlayReader{applier: s}, inner)
 	if err != nil {
 		return opResult{}, err
 	}
@@ -113,21 +114,26 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 		Response:  resp,
 		SafePoint: p.garbage.safePoint,
 	})
+
 	if outcomeMayBeCollected(inner, resp, p.garbage.safePoint) {
 		resp = &kvrpcpb.CommitResponse{
 			RegionError: region.UndeterminedResult(
 				"transaction has finished, and its outcome may have been garbage collected"),
 		}
 	}
-	if r, ok := resp.(*kvrpcpb.CheckSecondaryLocksResponse); ok && len(r.GetLocks()) == 0 && r.GetCommitTs() == 0 &&
-		call.GetCheckSecondaryLocks().GetStartVersion() < p.garbage.safePoint {
-		// This is no region error, because a client that resolves a remaining lock must proceed.
-		r.Error = &kvrpcpb.KeyError{Abort: "the transaction's outcome may have been garbage collected"}
+	if r, ok := resp.(*kvrpcpb.CheckSecondaryLocksResponse); ok {
+		seemsRolledBack := len(r.GetLocks()) == 0 && r.GetCommitTs() == 0
+		if seemsRolledBack && call.GetCheckSecondaryLocks().GetStartVersion() < p.garbage.safePoint {
+			// Not a region error, because a client that resolves a remaining lock must proceed.
+			r.Error = &kvrpcpb.KeyError{Abort: "the transaction's outcome may have been garbage collected"}
+		}
 	}
+
 	if len(writes) > 0 {
 		p.garbage.lastWriteTurn = s.turns
 	}
 	for _, w := range writes {
+		// Only conditional operations can fail, and mvcc.Execute returns none.
 		if _, err := s.applyOp(p, w); err != nil {
 			panic("store: apply transactional write: " + err.Error())
 		}
@@ -155,19 +161,21 @@ func (c overlayReader) Read(key []byte) ([]byte, bool, error) {
 
 // readTxn serves a transactional read.
 func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request) (*ordealpb.Response, error) {
-	resp, next, err := mvcc.Read(mvcc.Region{
-		Snapshot:  engineSnapshot{s.eng},
+	data := mvcc.Region{
+		Snapshot:  engineSnapshot{Engine: s.eng},
 		Start:     p.region.GetStartKey(),
 		End:       p.region.GetEndKey(),
 		BytesMax:  s.cfg.ScanBytesMax,
 		SafePoint: p.garbage.safePoint,
-	}, wire.Inner(call))
+	}
+	resp, next, err := mvcc.Read(data, wire.Inner(call))
 	if err == nil {
 		s.cfg.Events.TxnRead.Publish(event.TxnRead{Store: s.id(), Request: wire.Inner(call), Response: resp})
 	}
 	return &ordealpb.Response{
-		Body: &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)},
-		More: next.More, NextKey: next.Key,
+		Body:    &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)},
+		More:    next.More,
+		NextKey: next.Key,
 	}, err
 }
 

@@ -25,13 +25,20 @@ func TestTxnRegionSplitBySize(t *testing.T) {
 	s.do("cluster stores=1 txn split-bytes=2000")
 	m := s.machine(1)
 	for i := range 20 {
-		key, start := fmt.Appendf(nil, "k%d", i%2), uint64(10*i+10)
+		key := fmt.Appendf(nil, "k%d", i%2)
+		start := uint64(10*i + 10)
 		ctx := s.context(m, 1, nil)
 		s.send(m, "prewrite", txnRequest(&kvrpcpb.PrewriteRequest{
-			Context: ctx, StartVersion: start, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key, Value: make([]byte, 100)}},
+			Context:      ctx,
+			StartVersion: start,
+			PrimaryLock:  key,
+			Mutations:    []*kvrpcpb.Mutation{{Key: key, Value: make([]byte, 100)}},
 		}))
 		s.send(m, "commit", txnRequest(&kvrpcpb.CommitRequest{
-			Context: ctx, StartVersion: start, CommitVersion: start + 5, Keys: [][]byte{key},
+			Context:       ctx,
+			StartVersion:  start,
+			CommitVersion: start + 5,
+			Keys:          [][]byte{key},
 		}))
 		s.settle()
 	}
@@ -52,7 +59,8 @@ func (s *script) collectGarbage(safePoint uint64) string {
 	s.send(m, "collect", &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: &ordealpb.AdminRequest{
 		Context: s.context(m, 1, nil),
 		Body: &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: &ordealpb.CollectGarbageRequest{
-			SafePoint: safePoint, LocksUntil: safePoint,
+			SafePoint:  safePoint,
+			LocksUntil: safePoint,
 		}},
 	}}})
 	s.settle()
@@ -76,16 +84,25 @@ func TestDuplicateCommitAfterGC(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
 	s.do("cluster stores=1 txn")
-	m, key := s.machine(1), []byte("k")
+	m := s.machine(1)
+	key := []byte("k")
 	ctx := s.context(m, 1, nil)
 	commit := func() string {
 		s.out.Reset()
-		s.send(m, "commit", txnRequest(&kvrpcpb.CommitRequest{Context: ctx, StartVersion: 10, CommitVersion: 15, Keys: [][]byte{key}}))
+		s.send(m, "commit", txnRequest(&kvrpcpb.CommitRequest{
+			Context:       ctx,
+			StartVersion:  10,
+			CommitVersion: 15,
+			Keys:          [][]byte{key},
+		}))
 		s.settle()
 		return s.out.String()
 	}
 	s.send(m, "prewrite", txnRequest(&kvrpcpb.PrewriteRequest{
-		Context: ctx, StartVersion: 10, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key}},
+		Context:      ctx,
+		StartVersion: 10,
+		PrimaryLock:  key,
+		Mutations:    []*kvrpcpb.Mutation{{Key: key}},
 	}))
 	s.settle()
 	require.Contains(t, commit(), "ok")
@@ -95,7 +112,11 @@ func TestDuplicateCommitAfterGC(t *testing.T) {
 
 func TestCostOfTransactionalReads(t *testing.T) {
 	t.Parallel()
-	for _, call := range []proto.Message{&kvrpcpb.ScanRequest{}, &kvrpcpb.BatchGetRequest{}, &kvrpcpb.ScanLockRequest{}} {
+	for _, call := range []proto.Message{
+		&kvrpcpb.ScanRequest{},
+		&kvrpcpb.BatchGetRequest{},
+		&kvrpcpb.ScanLockRequest{},
+	} {
 		require.EqualValues(t, 7+scanCost+requestOverhead, requestCost(txnRequest(call), 7), "%T", call)
 	}
 	require.EqualValues(t, 7+requestOverhead, requestCost(txnRequest(&kvrpcpb.GetRequest{}), 7))

@@ -11,10 +11,10 @@ func (s *turn) reportUnsyncedAcks(p *peer, responses []*raft.Message) {
 	for _, m := range responses {
 		switch {
 		case raft.IsVoteGranted(m):
-			s.recordPeerState(p, stateVoteWaits)
+			s.recordPeerState(p, stateVoteUnsynced)
 		case raft.IsAppendAck(m) && s.lastAckRecorded != s.ticks:
 			s.lastAckRecorded = s.ticks
-			s.recordPeerState(p, stateAppendAckWaits)
+			s.recordPeerState(p, stateResponseUnsynced)
 		}
 	}
 }
