@@ -114,7 +114,7 @@ var prewriteOps = []kvrpcpb.Op{
 // missing primary key, and a commit timestamp that is not after the start timestamp. Every request
 // except a scan or a range deletion needs at least one key.
 func Check(req proto.Message) error {
-	keys, size := Keys(req), 0
+	keys := Keys(req)
 	if n := proto.Size(req); len(keys) > keysMax || n > requestSizeMax {
 		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)",
 			len(keys), n, keysMax, requestSizeMax)
@@ -122,12 +122,15 @@ func Check(req proto.Message) error {
 	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) > KeySizeMax {
 		return fmt.Errorf("primary key too large: %d B (limit: %d B)", len(r.GetPrimaryLock()), KeySizeMax)
 	}
+
+	size := 0 // of the keys and values, in bytes
 	for _, key := range keys {
 		if len(key) == 0 || len(key) > KeySizeMax {
 			return fmt.Errorf("invalid key size %d B (want 1 to %d B)", len(key), KeySizeMax)
 		}
 		size += len(key)
 	}
+
 	switch r := req.(type) {
 	case *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest:
 		return nil
@@ -165,11 +168,12 @@ func Check(req proto.Message) error {
 	default:
 		return fmt.Errorf("%T is %w", req, ErrNotTransactional)
 	}
+
 	if len(keys) == 0 || size > region.BatchBytesMax {
 		return fmt.Errorf("invalid request size: %d keys and %d B of keys and values "+
 			"(want at least one key and at most %d B)", len(keys), size, region.BatchBytesMax)
 	}
-	// Nobody could resolve a lock without a primary key, so it would block garbage collection.
+	// A lock without a primary key could never be resolved, and would block garbage collection.
 	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) == 0 {
 		return errors.New("missing primary key")
 	}

@@ -15,16 +15,30 @@ func TestCheck(t *testing.T) {
 	key := [][]byte{[]byte("a")}
 	require.NoError(t, Check(&kvrpcpb.CommitRequest{Keys: key, StartVersion: 1, CommitVersion: 2}))
 	for want, call := range map[string]proto.Message{
-		"not a transactional request":        &kvrpcpb.RawBatchGetRequest{Keys: key},
-		"want at least one key":              &kvrpcpb.CommitRequest{},
-		"want 1 to":                          &kvrpcpb.GetRequest{},
-		"want one per mutation":              &kvrpcpb.PrewriteRequest{Mutations: []*kvrpcpb.Mutation{{Key: key[0]}}, ForUpdateTs: 1},
-		"unsupported mutation type 9":        &kvrpcpb.PrewriteRequest{Mutations: []*kvrpcpb.Mutation{{Key: key[0], Op: 9}}},
-		"unsupported lock type 8":            &kvrpcpb.PessimisticLockRequest{Mutations: []*kvrpcpb.Mutation{{Key: key[0], Op: 8}}},
-		"primary key too large: 5000 B":      &kvrpcpb.PrewriteRequest{PrimaryLock: make([]byte, 5000), Mutations: []*kvrpcpb.Mutation{{Key: key[0]}}},
-		"request too large: 16385 keys":      &kvrpcpb.CommitRequest{Keys: slices.Repeat(key, keysMax+1)},
-		"request too large: 1 keys and 9437": &kvrpcpb.PrewriteRequest{Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 9<<20)}}},
-		"1048577":                            &kvrpcpb.PrewriteRequest{Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 1<<20+1)}}},
+		"not a transactional request": &kvrpcpb.RawBatchGetRequest{Keys: key},
+		"want at least one key":       &kvrpcpb.CommitRequest{},
+		"want 1 to":                   &kvrpcpb.GetRequest{},
+		"want one per mutation": &kvrpcpb.PrewriteRequest{
+			Mutations:   []*kvrpcpb.Mutation{{Key: key[0]}},
+			ForUpdateTs: 1,
+		},
+		"unsupported mutation type 9": &kvrpcpb.PrewriteRequest{
+			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Op: 9}},
+		},
+		"unsupported lock type 8": &kvrpcpb.PessimisticLockRequest{
+			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Op: 8}},
+		},
+		"primary key too large: 5000 B": &kvrpcpb.PrewriteRequest{
+			PrimaryLock: make([]byte, 5000),
+			Mutations:   []*kvrpcpb.Mutation{{Key: key[0]}},
+		},
+		"request too large: 16385 keys": &kvrpcpb.CommitRequest{Keys: slices.Repeat(key, keysMax+1)},
+		"request too large: 1 keys and 9437": &kvrpcpb.PrewriteRequest{
+			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 9<<20)}},
+		},
+		"1048577": &kvrpcpb.PrewriteRequest{
+			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 1<<20+1)}},
+		},
 	} {
 		require.ErrorContains(t, Check(call), want)
 	}

@@ -75,6 +75,10 @@ func (c *command) put(key, value []byte) {
 	c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_PUT, Key: key, Value: value})
 }
 
+func (c *command) delete(key []byte) {
+	c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: key})
+}
+
 // record is a key with its state.
 type record struct {
 	// key is the user key.
@@ -100,7 +104,7 @@ func decodeState(b []byte) *ordealpb.TxnKey { return wire.MustDecode[ordealpb.Tx
 // locked leaves nothing behind.
 func (c *command) save(r record) {
 	if r.Lock == nil && r.CommitTs == 0 && r.EndedTs == 0 {
-		c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: stateKey(r.encoded)})
+		c.delete(stateKey(r.encoded))
 		return
 	}
 	c.put(stateKey(r.encoded), wire.Marshal(r.TxnKey))
@@ -134,6 +138,8 @@ func (c *command) loadOutcome(r record, start uint64) (commit uint64, ok bool) {
 // loadRecentOutcome is like loadOutcome for a transaction that started at or after the safe point.
 // It usually needs no read.
 func (c *command) loadRecentOutcome(r record, start uint64) (commit uint64, ok bool) {
+	// A commit of this transaction would have raised CommitTs above start, and any other outcome
+	// would have raised EndedTs to at least start.
 	if start >= r.CommitTs && start > r.EndedTs {
 		return 0, false
 	}
@@ -147,18 +153,15 @@ func (c *command) finishTxn(r record, start, commit uint64) {
 	if commit == 0 || !r.isPrewrittenBy(start) {
 		r.EndedTs = max(r.EndedTs, start)
 	}
-	if !r.isLockedBy(start) {
-		c.save(r)
-	} else {
+	if r.isLockedBy(start) {
 		if commit != 0 {
 			c.commitValue(r, commit)
 		} else if r.ValueApart {
-			c.writes = append(c.writes, &ordealpb.Op{
-				Kind: ordealpb.Op_DELETE,
-				Key:  timestampedKey(r.encoded, recordValue, start),
-			})
+			c.delete(timestampedKey(r.encoded, recordValue, start))
 		}
 		c.unlock(r)
+	} else {
+		c.save(r)
 	}
 	c.put(timestampedKey(r.encoded, recordOutcome, start), binary.BigEndian.AppendUint64(nil, commit))
 }
@@ -171,7 +174,8 @@ func (c *command) commitValue(r record, commit uint64) {
 		return
 	}
 	v := version{startTS: r.Lock.GetLockVersion()}
-	r.CommitTs, r.StartTs = commit, v.startTS
+	r.CommitTs = commit
+	r.StartTs = v.startTS
 	switch r.Lock.GetLockType() {
 	case kvrpcpb.Op_Put:
 		r.ValueTs = commit
@@ -194,7 +198,9 @@ func (c *command) commitValue(r record, commit uint64) {
 // request, because a client retries with a later timestamp after CommitTsExpired, and a duplicate
 // of its first request may still arrive.
 func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
-	start, at := req.GetStartVersion(), req.GetCommitVersion()
+	start := req.GetStartVersion()
+	at := req.GetCommitVersion()
+	// earlier is the commit timestamp of the keys that are already committed.
 	var earlier uint64
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
@@ -253,7 +259,8 @@ func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartB
 	r := c.load(req.GetPrimaryLock())
 	if !r.isLockedBy(req.GetStartVersion()) {
 		return &kvrpcpb.TxnHeartBeatResponse{Error: &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{
-			StartTs: req.GetStartVersion(), PrimaryKey: req.GetPrimaryLock(),
+			StartTs:    req.GetStartVersion(),
+			PrimaryKey: req.GetPrimaryLock(),
 		}}}
 	}
 	if req.GetAdviseLockTtl() > r.Lock.GetLockTtl() {
@@ -284,7 +291,10 @@ func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveL
 func (c *command) deleteRange(req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRangeResponse {
 	if !req.GetNotifyOnly() {
 		c.writes = append(c.writes, &ordealpb.Op{
-			Kind: ordealpb.Op_DELETE_RANGE, Key: Encode(req.GetStartKey()), Value: EncodeEnd(req.GetEndKey()),
+			// A range deletion carries its end key in Value.
+			Kind:  ordealpb.Op_DELETE_RANGE,
+			Key:   Encode(req.GetStartKey()),
+			Value: EncodeEnd(req.GetEndKey()),
 		})
 	}
 	return &kvrpcpb.DeleteRangeResponse{}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"ordeal/internal/proto/region"
 )
@@ -53,6 +54,7 @@ func encodedLen(b []byte) int {
 		if b[i] == groupFull {
 			continue
 		}
+		// This is the last group. Its padding must consist of zeros.
 		zeros := groupFull - int(b[i])
 		if zeros > groupSize || len(bytes.Trim(b[i-zeros:i], "\x00")) > 0 {
 			return 0
@@ -83,6 +85,9 @@ func Decode(encoded []byte) []byte {
 	return key
 }
 
+// timestampLen is the size of an encoded timestamp in bytes.
+const timestampLen = 8
+
 // Record kinds, stored in the byte after the encoded key.
 const (
 	recordState   = 0
@@ -92,12 +97,13 @@ const (
 )
 
 // stateKey returns the key of the state record. It never modifies the array of encoded.
-func stateKey(encoded []byte) []byte { return append(encoded[:len(encoded):len(encoded)], recordState) }
+func stateKey(encoded []byte) []byte { return append(slices.Clip(encoded), recordState) }
 
 // timestampedKey returns the key of a version, an outcome or a long value. The timestamp is
 // inverted, so that a scan from ts finds the newest record at or before ts.
 func timestampedKey(encoded []byte, kind byte, ts uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(encoded[:len(encoded):len(encoded)], kind), ^ts)
+	key := append(slices.Clip(encoded), kind)
+	return binary.BigEndian.AppendUint64(key, ^ts)
 }
 
 // splitRecord parses a record key. ts is 0 for a state record.
@@ -106,7 +112,8 @@ func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 		panic(fmt.Sprintf("mvcc: invalid record key %x", b))
 	}
 	n := encodedLen(b)
-	encoded, kind = b[:n], b[n]
+	encoded = b[:n]
+	kind = b[n]
 	if kind != recordState {
 		ts = ^binary.BigEndian.Uint64(b[n+1:])
 	}
@@ -119,8 +126,14 @@ func StateKey(key []byte) []byte { return stateKey(Encode(key)) }
 // IsRecord reports whether b is a valid record key.
 func IsRecord(b []byte) bool {
 	n := encodedLen(b)
-	rest := b[n:]
-	return n > 0 && (len(rest) == 1 && rest[0] == recordState || len(rest) == 1+8 && rest[0] != recordState)
+	if n == 0 || n == len(b) {
+		return false
+	}
+	kind, suffix := b[n], b[n+1:]
+	if kind == recordState {
+		return len(suffix) == 0
+	}
+	return len(suffix) == timestampLen
 }
 
 // version is a committed write to a key.
@@ -139,21 +152,29 @@ const (
 	versionDelete    = 'd'
 )
 
+// versionHeaderLen is the size of a version's start timestamp and kind, in bytes.
+const versionHeaderLen = timestampLen + 1
+
 // shortValueMax is the size in bytes of the largest value that is stored inline, as in TiKV.
 const shortValueMax = 255
 
 // marshal encodes v as its start timestamp (8 bytes, big-endian), its kind and its inline value.
 func (v version) marshal() []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, 9+len(v.value)), v.startTS)
-	return append(append(b, v.kind), v.value...)
+	b := make([]byte, 0, versionHeaderLen+len(v.value))
+	b = binary.BigEndian.AppendUint64(b, v.startTS)
+	b = append(b, v.kind)
+	return append(b, v.value...)
 }
 
-// decodeVersion decodes a version. The returned value aliases b.
+// decodeVersion decodes a version. The returned value aliases b. It panics if b is malformed.
 func decodeVersion(b []byte) version {
-	if len(b) < 9 || !bytes.ContainsRune([]byte{versionPut, versionLongValue, versionDelete}, rune(b[8])) {
-		panic(fmt.Sprintf("mvcc: invalid version record %x", b[:min(len(b), 9)]))
+	if len(b) >= versionHeaderLen {
+		switch kind := b[timestampLen]; kind {
+		case versionPut, versionLongValue, versionDelete:
+			return version{startTS: binary.BigEndian.Uint64(b), kind: kind, value: b[versionHeaderLen:]}
+		}
 	}
-	return version{startTS: binary.BigEndian.Uint64(b), kind: b[8], value: b[9:]}
+	panic(fmt.Sprintf("mvcc: invalid version record %x", b[:min(len(b), versionHeaderLen)]))
 }
 
 // readValue returns the value of a version, or nil for a deletion.

@@ -64,10 +64,14 @@ func (m memSnapshot) apply(writes []*ordealpb.Op) {
 func commit(t *testing.T, data memSnapshot, start, at uint64, key, value string) {
 	t.Helper()
 	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
-		Mutations: []*kvrpcpb.Mutation{{Key: []byte(key), Value: []byte(value)}}, PrimaryLock: []byte(key), StartVersion: start,
+		Mutations:    []*kvrpcpb.Mutation{{Key: []byte(key), Value: []byte(value)}},
+		PrimaryLock:  []byte(key),
+		StartVersion: start,
 	}).GetErrors())
 	require.Nil(t, execute[*kvrpcpb.CommitResponse](t, data, &kvrpcpb.CommitRequest{
-		StartVersion: start, CommitVersion: at, Keys: [][]byte{[]byte(key)},
+		StartVersion:  start,
+		CommitVersion: at,
+		Keys:          [][]byte{[]byte(key)},
 	}).GetError())
 }
 
@@ -136,7 +140,12 @@ func (m *model) expectedValue(key string, ts uint64) string {
 func (m *model) begin() {
 	all := []string{"a", "b", "c", "longer-than-eight", "longer-than-eight2"}
 	m.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	x := &transaction{start: m.nextTS(), keys: all[:1+m.rng.IntN(3)], conflictTS: map[string]uint64{}, pessimistic: m.rng.IntN(3) == 0}
+	x := &transaction{
+		start:       m.nextTS(),
+		keys:        all[:1+m.rng.IntN(3)],
+		conflictTS:  map[string]uint64{},
+		pessimistic: m.rng.IntN(3) == 0,
+	}
 	if !x.pessimistic {
 		for _, key := range x.keys {
 			x.conflictTS[key] = x.start
@@ -153,8 +162,13 @@ func (m *model) lock(x *transaction, key string) bool {
 	}
 	x.forUpdate = m.nextTS()
 	resp := execute[*kvrpcpb.PessimisticLockResponse](m.t, m.data, &kvrpcpb.PessimisticLockRequest{
-		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte(key)}}, PrimaryLock: []byte(x.keys[0]),
-		StartVersion: x.start, ForUpdateTs: x.forUpdate, MinCommitTs: x.forUpdate + 1, LockTtl: modelTTL, ReturnValues: true,
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte(key)}},
+		PrimaryLock:  []byte(x.keys[0]),
+		StartVersion: x.start,
+		ForUpdateTs:  x.forUpdate,
+		MinCommitTs:  x.forUpdate + 1,
+		LockTtl:      modelTTL,
+		ReturnValues: true,
 	})
 	if errs := resp.GetErrors(); len(errs) > 0 {
 		return m.handleLockError(x, errs[0])
@@ -192,9 +206,12 @@ func (m *model) step(x *transaction) bool {
 		return true
 	}
 	resp := execute[*kvrpcpb.CommitResponse](m.t, m.data, &kvrpcpb.CommitRequest{
-		StartVersion: x.start, CommitVersion: x.commit, Keys: [][]byte{[]byte(x.keys[x.numCommitted])},
+		StartVersion:  x.start,
+		CommitVersion: x.commit,
+		Keys:          [][]byte{[]byte(x.keys[x.numCommitted])},
 	})
-	switch e := resp.GetError(); {
+	e := resp.GetError()
+	switch {
 	case e.GetCommitTsExpired() != nil && x.numCommitted == 0:
 		x.commit = 0
 		return true
@@ -219,11 +236,15 @@ func (m *model) prewrite(x *transaction, key string) []*kvrpcpb.KeyError {
 		return []*kvrpcpb.KeyError{safePointError(x.start, m.safePoint)}
 	}
 	return execute[*kvrpcpb.PrewriteResponse](m.t, m.data, &kvrpcpb.PrewriteRequest{
-		ForUpdateTs: x.forUpdate, PessimisticActions: []kvrpcpb.PrewriteRequest_PessimisticAction{
+		ForUpdateTs: x.forUpdate,
+		PessimisticActions: []kvrpcpb.PrewriteRequest_PessimisticAction{
 			kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK,
 		},
-		Mutations: []*kvrpcpb.Mutation{{Op: op, Key: []byte(key), Value: []byte(valueForTxn(x.start, key))}}, StartVersion: x.start,
-		PrimaryLock: []byte(x.keys[0]), LockTtl: modelTTL, MinCommitTs: x.start + 1,
+		Mutations:    []*kvrpcpb.Mutation{{Op: op, Key: []byte(key), Value: []byte(valueForTxn(x.start, key))}},
+		StartVersion: x.start,
+		PrimaryLock:  []byte(x.keys[0]),
+		LockTtl:      modelTTL,
+		MinCommitTs:  x.start + 1,
 	}).GetErrors()
 }
 
@@ -232,7 +253,10 @@ func (m *model) rollback(x *transaction) {
 	for _, k := range x.keys {
 		keys = append(keys, []byte(k))
 	}
-	resp := execute[*kvrpcpb.BatchRollbackResponse](m.t, m.data, &kvrpcpb.BatchRollbackRequest{StartVersion: x.start, Keys: keys})
+	resp := execute[*kvrpcpb.BatchRollbackResponse](m.t, m.data, &kvrpcpb.BatchRollbackRequest{
+		StartVersion: x.start,
+		Keys:         keys,
+	})
 	require.Nil(m.t, resp.GetError())
 }
 
@@ -240,7 +264,11 @@ func (m *model) rollback(x *transaction) {
 func (m *model) resolve(l *kvrpcpb.LockInfo, caller uint64) (out bool) {
 	pessimistic := l.GetLockType() == kvrpcpb.Op_PessimisticLock
 	status := execute[*kvrpcpb.CheckTxnStatusResponse](m.t, m.data, &kvrpcpb.CheckTxnStatusRequest{
-		PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: caller, CurrentTs: m.nextTS(), RollbackIfNotExist: true,
+		PrimaryKey:               l.GetPrimaryLock(),
+		LockTs:                   l.GetLockVersion(),
+		CallerStartTs:            caller,
+		CurrentTs:                m.nextTS(),
+		RollbackIfNotExist:       true,
 		ResolvingPessimisticLock: pessimistic,
 	})
 	require.Nil(m.t, status.GetError())
@@ -249,12 +277,16 @@ func (m *model) resolve(l *kvrpcpb.LockInfo, caller uint64) (out bool) {
 	}
 	if pessimistic {
 		execute[*kvrpcpb.PessimisticRollbackResponse](m.t, m.data, &kvrpcpb.PessimisticRollbackRequest{
-			StartVersion: l.GetLockVersion(), ForUpdateTs: l.GetLockForUpdateTs(), Keys: [][]byte{l.GetKey()},
+			StartVersion: l.GetLockVersion(),
+			ForUpdateTs:  l.GetLockForUpdateTs(),
+			Keys:         [][]byte{l.GetKey()},
 		})
 		return true
 	}
 	execute[*kvrpcpb.ResolveLockResponse](m.t, m.data, &kvrpcpb.ResolveLockRequest{
-		StartVersion: l.GetLockVersion(), CommitVersion: status.GetCommitVersion(), Keys: [][]byte{l.GetKey()},
+		StartVersion:  l.GetLockVersion(),
+		CommitVersion: status.GetCommitVersion(),
+		Keys:          [][]byte{l.GetKey()},
 	})
 	return true
 }
@@ -262,7 +294,12 @@ func (m *model) resolve(l *kvrpcpb.LockInfo, caller uint64) (out bool) {
 // read scans all keys at ts and compares the result with the model.
 func (m *model) read(ts uint64) {
 	region := Region{Snapshot: m.data, BytesMax: m.rng.IntN(200)}
-	scan := &kvrpcpb.ScanRequest{Version: ts, Limit: uint32(1 + m.rng.IntN(4)), Reverse: m.rng.IntN(2) == 0, Context: &kvrpcpb.Context{}}
+	scan := &kvrpcpb.ScanRequest{
+		Version: ts,
+		Limit:   uint32(1 + m.rng.IntN(4)),
+		Reverse: m.rng.IntN(2) == 0,
+		Context: &kvrpcpb.Context{},
+	}
 	got := map[string]string{}
 	for range 1000 {
 		result, next, err := Read(region, scan)
@@ -297,7 +334,11 @@ func (m *model) read(ts uint64) {
 func (m *model) compare(ts uint64, got map[string]string) {
 	for _, key := range []string{"a", "b", "c", "longer-than-eight", "longer-than-eight2"} {
 		require.Equal(m.t, m.expectedValue(key, ts), got[key], "%s at %d", key, ts)
-		result, _, err := Read(Region{Snapshot: m.data}, &kvrpcpb.GetRequest{Key: []byte(key), Version: ts, NeedCommitTs: true})
+		result, _, err := Read(Region{Snapshot: m.data}, &kvrpcpb.GetRequest{
+			Key:          []byte(key),
+			Version:      ts,
+			NeedCommitTs: true,
+		})
 		require.NoError(m.t, err)
 		if get := result.(*kvrpcpb.GetResponse); get.GetError() == nil {
 			require.Equal(m.t, m.expectedValue(key, ts), string(get.GetValue()))
@@ -347,9 +388,15 @@ func TestAgainstModel(t *testing.T) {
 	t.Parallel()
 	total := 0
 	for seed := range uint64(100) {
-		m := &model{t: t, rng: rand.New(rand.NewPCG(seed, 0)), data: memSnapshot{}, readResults: map[uint64]map[string]string{}}
+		m := &model{
+			t:           t,
+			rng:         rand.New(rand.NewPCG(seed, 0)),
+			data:        memSnapshot{},
+			readResults: map[uint64]map[string]string{},
+		}
 		for range 300 {
-			switch n := m.rng.IntN(10); {
+			n := m.rng.IntN(10)
+			switch {
 			case n == 0 || len(m.open) == 0:
 				m.begin()
 			case n == 1:
@@ -401,7 +448,9 @@ func TestCommandsAreAtomic(t *testing.T) {
 		commit(t, data, 10, 11, "bad", "")
 		if call, ok := call.(*kvrpcpb.CommitRequest); ok {
 			require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
-				StartVersion: call.GetStartVersion(), PrimaryLock: keys[0], Mutations: mutations[:1],
+				StartVersion: call.GetStartVersion(),
+				PrimaryLock:  keys[0],
+				Mutations:    mutations[:1],
 			}).GetErrors())
 		}
 		before := maps.Clone(data)
@@ -414,13 +463,19 @@ func TestCommandsAreAtomic(t *testing.T) {
 // TestDelayedCommit delivers a commit request after its retry at a later timestamp has succeeded.
 func TestDelayedCommit(t *testing.T) {
 	t.Parallel()
-	data, key := memSnapshot{}, []byte("a")
+	data := memSnapshot{}
+	key := []byte("a")
 	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
-		Mutations: []*kvrpcpb.Mutation{{Key: key}}, PrimaryLock: key, StartVersion: 5, MinCommitTs: 9,
+		Mutations:    []*kvrpcpb.Mutation{{Key: key}},
+		PrimaryLock:  key,
+		StartVersion: 5,
+		MinCommitTs:  9,
 	}).GetErrors())
 	commit := func(at uint64) *kvrpcpb.CommitResponse {
 		return execute[*kvrpcpb.CommitResponse](t, data, &kvrpcpb.CommitRequest{
-			StartVersion: 5, CommitVersion: at, Keys: [][]byte{key},
+			StartVersion:  5,
+			CommitVersion: at,
+			Keys:          [][]byte{key},
 		})
 	}
 	require.NotNil(t, commit(8).GetError().GetCommitTsExpired())

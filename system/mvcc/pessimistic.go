@@ -15,22 +15,21 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 	force := req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
 	for _, m := range req.GetMutations() {
 		r := c.load(m.GetKey())
-		if keyErr := c.checkPessimisticLock(r, req, m); keyErr != nil && (!force || keyErr.GetConflict() == nil) {
+		keyErr := c.checkPessimisticLock(r, req, m)
+		tolerated := force && keyErr.GetConflict() != nil
+		if keyErr != nil && !tolerated {
 			resp.Errors = append(resp.Errors, keyErr)
 			continue
 		}
-		var value []byte
+
 		// With force, a conflicting key is locked at its last commit timestamp and its current
 		// value is returned.
 		conflict := r.CommitTs > req.GetForUpdateTs()
 		forUpdate := max(r.CommitTs, req.GetForUpdateTs())
+		var value []byte
 		b, ok := c.read(timestampedKey(r.encoded, recordVersion, r.ValueTs))
 		if ok && (conflict || req.GetReturnValues()) {
-			var err error
-			value, err = readValue(c.data, r.encoded, decodeVersion(b))
-			if c.err == nil {
-				c.err = err
-			}
+			value = c.versionValue(r, decodeVersion(b))
 		}
 		size += len(value)
 		if size > region.BatchBytesMax {
@@ -40,31 +39,37 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 			}}
 			break
 		}
+
 		exists := r.ValueTs != 0
-		if conflict {
+		switch {
+		case conflict:
 			resp.Results = append(resp.Results, &kvrpcpb.PessimisticLockKeyResult{
 				Type:                 kvrpcpb.PessimisticLockKeyResultType_LockResultLockedWithConflict,
 				Value:                value,
 				Existence:            exists,
 				LockedWithConflictTs: forUpdate,
 			})
-		} else if force {
+		case force:
 			resp.Results = append(resp.Results, &kvrpcpb.PessimisticLockKeyResult{Value: value, Existence: exists})
-		} else if req.GetReturnValues() || req.GetCheckExistence() {
+		case req.GetReturnValues() || req.GetCheckExistence():
 			resp.Values = append(resp.Values, value)
 			resp.NotFounds = append(resp.NotFounds, !exists)
 		}
 		if !exists && req.GetLockOnlyIfExists() {
 			continue
 		}
+		// The transaction may already hold the lock, whose bounds must not decrease.
 		r.Lock = &kvrpcpb.LockInfo{
-			PrimaryLock: req.GetPrimaryLock(), LockVersion: req.GetStartVersion(), LockType: kvrpcpb.Op_PessimisticLock,
+			PrimaryLock:     req.GetPrimaryLock(),
+			LockVersion:     req.GetStartVersion(),
+			LockType:        kvrpcpb.Op_PessimisticLock,
 			LockTtl:         max(req.GetLockTtl(), r.Lock.GetLockTtl()),
 			LockForUpdateTs: max(forUpdate, r.Lock.GetLockForUpdateTs()),
 			MinCommitTs:     max(req.GetMinCommitTs(), r.Lock.GetMinCommitTs()),
 		}
 		c.save(r)
 	}
+
 	if len(resp.GetErrors()) > 0 {
 		c.writes = nil
 		resp = &kvrpcpb.PessimisticLockResponse{Errors: resp.GetErrors()}
@@ -77,13 +82,23 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 	return resp
 }
 
+// versionValue returns the value of a version of r's key. It saves a failure in c.err.
+func (c *command) versionValue(r record, v version) []byte {
+	value, err := readValue(c.data, r.encoded, v)
+	if c.err == nil {
+		c.err = err
+	}
+	return value
+}
+
 // checkPessimisticLock returns the error that prevents a transaction from taking a pessimistic
 // lock, or nil.
 func (c *command) checkPessimisticLock(
 	r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation,
 ) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
-	switch _, ended := c.loadRecentOutcome(r, start); {
+	_, ended := c.loadRecentOutcome(r, start)
+	switch {
 	case ended || r.isPrewrittenBy(start):
 		return &kvrpcpb.KeyError{
 			Abort: fmt.Sprintf("pessimistic lock: transaction %d is already prewritten or finished", start),
@@ -114,6 +129,8 @@ func (c *command) pessimisticRollback(req *kvrpcpb.PessimisticRollbackRequest) *
 
 // unlock removes a lock.
 func (c *command) unlock(r record) {
-	r.Lock, r.Value, r.ValueApart = nil, nil, false
+	r.Lock = nil
+	r.Value = nil
+	r.ValueApart = false
 	c.save(r)
 }

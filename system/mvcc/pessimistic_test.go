@@ -17,25 +17,41 @@ func TestLostPessimisticLock(t *testing.T) {
 	data := memSnapshot{}
 	lock := func(key string, at uint64) {
 		resp := execute[*kvrpcpb.PessimisticLockResponse](t, data, &kvrpcpb.PessimisticLockRequest{
-			Mutations: []*kvrpcpb.Mutation{{Key: []byte(key)}}, PrimaryLock: []byte("b"), StartVersion: 5, ForUpdateTs: at,
+			Mutations:    []*kvrpcpb.Mutation{{Key: []byte(key)}},
+			PrimaryLock:  []byte("b"),
+			StartVersion: 5,
+			ForUpdateTs:  at,
 		})
 		require.Empty(t, resp.GetErrors())
 	}
 	prewrite := func(start, forUpdate uint64, keys ...string) []*kvrpcpb.KeyError {
-		req := &kvrpcpb.PrewriteRequest{PrimaryLock: []byte(keys[0]), StartVersion: start, ForUpdateTs: forUpdate,
-			AssertionLevel: kvrpcpb.AssertionLevel_Strict}
+		req := &kvrpcpb.PrewriteRequest{
+			PrimaryLock:    []byte(keys[0]),
+			StartVersion:   start,
+			ForUpdateTs:    forUpdate,
+			AssertionLevel: kvrpcpb.AssertionLevel_Strict,
+		}
 		for _, k := range keys {
-			req.Mutations = append(req.Mutations, &kvrpcpb.Mutation{Key: []byte(k), Assertion: kvrpcpb.Assertion_NotExist})
+			req.Mutations = append(req.Mutations, &kvrpcpb.Mutation{
+				Key:       []byte(k),
+				Assertion: kvrpcpb.Assertion_NotExist,
+			})
 			req.PessimisticActions = append(req.PessimisticActions, kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK)
 		}
 		return execute[*kvrpcpb.PrewriteResponse](t, data, req).GetErrors()
 	}
 	lock("a", 10)
 	execute[*kvrpcpb.PessimisticRollbackResponse](t, data, &kvrpcpb.PessimisticRollbackRequest{
-		StartVersion: 5, ForUpdateTs: 10, Keys: [][]byte{[]byte("a")},
+		StartVersion: 5,
+		ForUpdateTs:  10,
+		Keys:         [][]byte{[]byte("a")},
 	})
 	require.Empty(t, prewrite(11, 0, "a"))
-	execute[*kvrpcpb.CommitResponse](t, data, &kvrpcpb.CommitRequest{StartVersion: 11, CommitVersion: 13, Keys: [][]byte{[]byte("a")}})
+	execute[*kvrpcpb.CommitResponse](t, data, &kvrpcpb.CommitRequest{
+		StartVersion:  11,
+		CommitVersion: 13,
+		Keys:          [][]byte{[]byte("a")},
+	})
 	lock("b", 20)
 	errs := prewrite(5, 20, "b", "a")
 	require.Len(t, errs, 1)
@@ -50,19 +66,28 @@ func TestFailedLockResponses(t *testing.T) {
 	data := memSnapshot{}
 	mutations := []*kvrpcpb.Mutation{{Key: []byte("a")}}
 	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
-		Mutations: mutations, PrimaryLock: []byte("a"), StartVersion: 5, LockTtl: 3000,
+		Mutations:    mutations,
+		PrimaryLock:  []byte("a"),
+		StartVersion: 5,
+		LockTtl:      3000,
 	}).GetErrors())
 	for forUpdate, ttl := range []uint64{3000, 0} {
 		locked := execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
-			Mutations: mutations, PrimaryLock: []byte("a"), StartVersion: 6, ForUpdateTs: uint64(forUpdate),
+			Mutations:          mutations,
+			PrimaryLock:        []byte("a"),
+			StartVersion:       6,
+			ForUpdateTs:        uint64(forUpdate),
 			PessimisticActions: make([]kvrpcpb.PrewriteRequest_PessimisticAction, 1),
 		}).GetErrors()[0].GetLocked()
 		require.EqualValues(t, 5, locked.GetLockVersion())
 		require.Equal(t, ttl, locked.GetLockTtl())
 	}
 	failed := execute[*kvrpcpb.PessimisticLockResponse](t, data, &kvrpcpb.PessimisticLockRequest{
-		Mutations: mutations, PrimaryLock: []byte("a"), StartVersion: 6, ForUpdateTs: 6,
-		WakeUpMode: kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
+		Mutations:    mutations,
+		PrimaryLock:  []byte("a"),
+		StartVersion: 6,
+		ForUpdateTs:  6,
+		WakeUpMode:   kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
 	})
 	require.Len(t, failed.GetErrors(), 1)
 	require.Len(t, failed.GetResults(), 1)
@@ -72,7 +97,12 @@ func TestFailedLockResponses(t *testing.T) {
 func TestPessimisticLockResponseLimit(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
-	lock := &kvrpcpb.PessimisticLockRequest{PrimaryLock: []byte("a"), StartVersion: 20, ForUpdateTs: 20, ReturnValues: true}
+	lock := &kvrpcpb.PessimisticLockRequest{
+		PrimaryLock:  []byte("a"),
+		StartVersion: 20,
+		ForUpdateTs:  20,
+		ReturnValues: true,
+	}
 	for i := range 5 {
 		key := []byte{'a' + byte(i)}
 		commit(t, data, 10, 11, string(key), string(make([]byte, region.BatchBytesMax/4)))
@@ -92,13 +122,21 @@ func TestPessimisticLockResponseLimit(t *testing.T) {
 // used to see the later one.
 func TestResolvingDelayedLockKeepsLatestCommit(t *testing.T) {
 	t.Parallel()
-	data, key := memSnapshot{}, []byte("a")
+	data := memSnapshot{}
+	key := []byte("a")
 	commit(t, data, 20, 30, "a", "later")
 	require.Empty(t, execute[*kvrpcpb.PessimisticLockResponse](t, data, &kvrpcpb.PessimisticLockRequest{
-		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key}}, PrimaryLock: []byte("b"), StartVersion: 5, ForUpdateTs: 6,
-		WakeUpMode: kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key}},
+		PrimaryLock:  []byte("b"),
+		StartVersion: 5,
+		ForUpdateTs:  6,
+		WakeUpMode:   kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
 	}).GetErrors())
-	execute[*kvrpcpb.ResolveLockResponse](t, data, &kvrpcpb.ResolveLockRequest{StartVersion: 5, CommitVersion: 10, Keys: [][]byte{key}})
+	execute[*kvrpcpb.ResolveLockResponse](t, data, &kvrpcpb.ResolveLockRequest{
+		StartVersion:  5,
+		CommitVersion: 10,
+		Keys:          [][]byte{key},
+	})
 	got, _, err := Read(Region{Snapshot: data}, &kvrpcpb.GetRequest{Key: key, Version: 15})
 	require.NoError(t, err)
 	require.True(t, got.(*kvrpcpb.GetResponse).GetNotFound())

@@ -16,12 +16,13 @@ import (
 func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteResponse {
 	start := req.GetStartVersion()
 	var errs, assertions []*kvrpcpb.KeyError
-	var fresh []record
+	var fresh []record // the keys that this request locks
 	// commit is the timestamp for the fresh locks.
 	commit := max(req.GetMinCommitTs(), start+1, req.GetForUpdateTs()+1)
 	// least is the bound that earlier locks have set.
 	least := start + 1
-	onePhase, async := req.GetTryOnePc(), req.GetUseAsyncCommit()
+	onePhase := req.GetTryOnePc()
+	async := req.GetUseAsyncCommit()
 	for i, m := range req.GetMutations() {
 		r := c.load(m.GetKey())
 		if r.isPrewrittenBy(start) { // duplicate request
@@ -32,13 +33,14 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 		}
 		committedAt, ended := c.loadRecentOutcome(r, start)
 		if committedAt != 0 { // duplicate request, whose client may not know that it has committed
-			return prewriteResponse(req, true, true, committedAt)
+			return prewriteResponse(req, true /* onePhase */, true /* async */, committedAt)
 		}
-		switch why := c.checkPrewrite(r, req, i, ended); {
-		case why.GetAssertionFailed() != nil:
-			assertions = append(assertions, why)
-		case why != nil:
-			errs = append(errs, why)
+		keyErr := c.checkPrewrite(r, req, i, ended)
+		switch {
+		case keyErr.GetAssertionFailed() != nil:
+			assertions = append(assertions, keyErr)
+		case keyErr != nil:
+			errs = append(errs, keyErr)
 		case m.GetOp() != kvrpcpb.Op_CheckNotExists:
 			r.Lock = newLock(req, m, r.Lock)
 			r.Value = m.GetValue()
@@ -46,6 +48,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 			commit = max(commit, r.Lock.MinCommitTs, r.CommitTs+1)
 		}
 	}
+
 	// An assertion on one key may fail only because the lock on another was lost, so other errors
 	// take precedence.
 	if errs == nil {
@@ -54,18 +57,29 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 	if errs != nil {
 		return &kvrpcpb.PrewriteResponse{Errors: errs}
 	}
+
+	// The store declines to choose a timestamp above the client's limit.
 	if len(fresh) > 0 {
 		allowed := req.GetMaxCommitTs() == 0 || commit <= req.GetMaxCommitTs()
 		onePhase = onePhase && allowed
 		async = async && allowed
 		least = max(least, commit)
 	}
+	c.writeLocks(req, fresh, onePhase, async, commit)
+	return prewriteResponse(req, onePhase, async, least)
+}
+
+// writeLocks writes the new locks of a prewrite. For a one-phase commit, it instead commits their
+// keys at the timestamp commit. For an async commit, that timestamp becomes the locks' lower bound.
+func (c *command) writeLocks(req *kvrpcpb.PrewriteRequest, fresh []record, onePhase, async bool, commit uint64) {
+	start := req.GetStartVersion()
 	written := map[string]bool{} // of two mutations of a key, the last counts
 	for _, r := range slices.Backward(fresh) {
 		if written[string(r.key)] {
 			continue
 		}
 		written[string(r.key)] = true
+
 		if onePhase {
 			c.finishTxn(r, start, commit) // a long value stays in the version, since nothing copies it
 			continue
@@ -85,7 +99,6 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 		}
 		c.save(r)
 	}
-	return prewriteResponse(req, onePhase, async, least)
 }
 
 // prewriteResponse returns the response to a successful prewrite. It grants a protocol only if the
@@ -104,7 +117,8 @@ func prewriteResponse(req *kvrpcpb.PrewriteRequest, onePhase, async bool, ts uin
 // exceeds maxTS. If maxTS is 0 or too high, the store declines to choose one. The client then
 // commits in two phases, possibly below maxTS, so the locks must not get that bound.
 func ChooseAbove(req *kvrpcpb.PrewriteRequest, maxTS uint64) {
-	if maxTS == 0 || req.GetMaxCommitTs() != 0 && maxTS >= req.GetMaxCommitTs() {
+	tooHigh := req.GetMaxCommitTs() != 0 && maxTS >= req.GetMaxCommitTs()
+	if maxTS == 0 || tooHigh {
 		// Every commit timestamp exceeds 1, so this bound makes prewrite decline.
 		req.MaxCommitTs = 1
 	} else {
@@ -119,9 +133,13 @@ func newLock(req *kvrpcpb.PrewriteRequest, m *kvrpcpb.Mutation, old *kvrpcpb.Loc
 		kind = kvrpcpb.Op_Put
 	}
 	return &kvrpcpb.LockInfo{
-		PrimaryLock: req.GetPrimaryLock(), LockVersion: req.GetStartVersion(),
-		LockTtl: max(req.GetLockTtl(), old.GetLockTtl()), MinCommitTs: max(req.GetMinCommitTs(), old.GetMinCommitTs()),
-		TxnSize: req.GetTxnSize(), LockType: kind, LockForUpdateTs: req.GetForUpdateTs(),
+		PrimaryLock:     req.GetPrimaryLock(),
+		LockVersion:     req.GetStartVersion(),
+		LockTtl:         max(req.GetLockTtl(), old.GetLockTtl()),
+		MinCommitTs:     max(req.GetMinCommitTs(), old.GetMinCommitTs()),
+		TxnSize:         req.GetTxnSize(),
+		LockType:        kind,
+		LockForUpdateTs: req.GetForUpdateTs(),
 	}
 }
 
@@ -134,7 +152,8 @@ func (r record) isPrewrittenBy(start uint64) bool {
 // is not prewritten, the transaction is rolled back there, so that a delayed prewrite cannot
 // complete it.
 func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *kvrpcpb.CheckSecondaryLocksResponse {
-	resp, start := &kvrpcpb.CheckSecondaryLocksResponse{}, req.GetStartVersion()
+	resp := &kvrpcpb.CheckSecondaryLocksResponse{}
+	start := req.GetStartVersion()
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
 		if !r.isPrewrittenBy(start) {
@@ -184,11 +203,11 @@ func (c *command) checkPrewrite(
 			return lockNotFoundError(start)
 		}
 		if r.Lock != nil {
-			why := r.lockedError()
+			keyErr := r.lockedError()
 			if req.GetForUpdateTs() != 0 {
-				why.Locked.LockTtl = 0 // as in TiKV: the client checks the primary without waiting
+				keyErr.Locked.LockTtl = 0 // as in TiKV: the client checks the primary without waiting
 			}
-			return why
+			return keyErr
 		}
 		if action == kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK && r.CommitTs > start {
 			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_Optimistic)
@@ -197,12 +216,13 @@ func (c *command) checkPrewrite(
 			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_SelfRolledBack)
 		}
 	}
+
 	exists := r.ValueTs != 0
 	if exists && (m.GetOp() == kvrpcpb.Op_Insert || m.GetOp() == kvrpcpb.Op_CheckNotExists) {
 		return &kvrpcpb.KeyError{AlreadyExist: &kvrpcpb.AlreadyExist{Key: m.GetKey()}}
 	}
-	violated := exists && m.GetAssertion() == kvrpcpb.Assertion_NotExist ||
-		!exists && m.GetAssertion() == kvrpcpb.Assertion_Exist
+	violated := (exists && m.GetAssertion() == kvrpcpb.Assertion_NotExist) ||
+		(!exists && m.GetAssertion() == kvrpcpb.Assertion_Exist)
 	if req.GetAssertionLevel() == kvrpcpb.AssertionLevel_Strict && violated {
 		return c.assertionFailed(r, start, m)
 	}
@@ -210,9 +230,16 @@ func (c *command) checkPrewrite(
 }
 
 // writeConflictError returns a write conflict error.
-func (r record) writeConflictError(start uint64, primary []byte, why kvrpcpb.WriteConflict_Reason) *kvrpcpb.KeyError {
+func (r record) writeConflictError(
+	start uint64, primary []byte, reason kvrpcpb.WriteConflict_Reason,
+) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
-		StartTs: start, ConflictTs: r.StartTs, ConflictCommitTs: r.CommitTs, Key: r.key, Primary: primary, Reason: why,
+		StartTs:          start,
+		ConflictTs:       r.StartTs,
+		ConflictCommitTs: r.CommitTs,
+		Key:              r.key,
+		Primary:          primary,
+		Reason:           reason,
 	}}
 }
 
@@ -220,7 +247,10 @@ func (r record) writeConflictError(start uint64, primary []byte, why kvrpcpb.Wri
 // false. It names the transaction that wrote the current value, if there is one.
 func (c *command) assertionFailed(r record, start uint64, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
 	failed := &kvrpcpb.AssertionFailed{
-		StartTs: start, Key: m.GetKey(), Assertion: m.GetAssertion(), ExistingCommitTs: r.ValueTs,
+		StartTs:          start,
+		Key:              m.GetKey(),
+		Assertion:        m.GetAssertion(),
+		ExistingCommitTs: r.ValueTs,
 	}
 	if b, ok := c.read(timestampedKey(r.encoded, recordVersion, r.ValueTs)); ok {
 		failed.ExistingStartTs = decodeVersion(b).startTS
@@ -228,14 +258,18 @@ func (c *command) assertionFailed(r record, start uint64, m *kvrpcpb.Mutation) *
 	return &kvrpcpb.KeyError{AssertionFailed: failed}
 }
 
+// logicalBits is the width of a timestamp's logical part.
+const logicalBits = 18
+
 // physicalMillis returns the physical part of a timestamp, in milliseconds.
-func physicalMillis(ts uint64) uint64 { return ts >> 18 }
+func physicalMillis(ts uint64) uint64 { return ts >> logicalBits }
 
 // checkTxnStatus returns a transaction's status from its primary key. If the lock has expired, it
 // rolls the transaction back to unblock waiters. Otherwise it pushes the transaction's minimum
 // commit timestamp past the caller's start timestamp, so that the caller need not wait.
 func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
-	r, start := c.load(req.GetPrimaryKey()), req.GetLockTs()
+	r := c.load(req.GetPrimaryKey())
+	start := req.GetLockTs()
 	if !r.isLockedBy(start) {
 		return c.checkUnlockedPrimary(r, req)
 	}
@@ -244,11 +278,13 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 			PrimaryMismatch: &kvrpcpb.PrimaryMismatch{LockInfo: r.lockInfo()},
 		}}
 	}
+
 	lock := r.lockInfo()
 	if lock.GetUseAsyncCommit() && !req.GetForceSyncCommit() {
 		// The transaction may be committed already, which only its other keys can show.
 		return &kvrpcpb.CheckTxnStatusResponse{LockTtl: lock.GetLockTtl(), LockInfo: lock}
 	}
+
 	if physicalMillis(start)+lock.GetLockTtl() < physicalMillis(req.GetCurrentTs()) {
 		if req.GetResolvingPessimisticLock() && lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
 			c.unlock(r)
@@ -257,15 +293,18 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 		c.finishTxn(r, start, 0)
 		return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_TTLExpireRollback, LockInfo: lock}
 	}
+
+	// The transaction is still running. A caller of 0 is a writer, which has to wait for the lock.
 	resp := &kvrpcpb.CheckTxnStatusResponse{LockTtl: lock.GetLockTtl(), LockInfo: lock}
 	caller := req.GetCallerStartTs()
 	minCommitTS := lock.GetMinCommitTs()
-	if minCommitTS != 0 && caller != 0 && caller != latestTS && caller >= minCommitTS {
+	readsSnapshot := caller != 0 && caller != latestTS
+	if readsSnapshot && minCommitTS != 0 && caller >= minCommitTS {
 		lock.MinCommitTs = max(caller+1, req.GetCurrentTs())
 		r.Lock.MinCommitTs = lock.MinCommitTs
 		c.save(r)
 	}
-	if caller == latestTS || caller != 0 && lock.GetMinCommitTs() > caller {
+	if caller == latestTS || (readsSnapshot && lock.GetMinCommitTs() > caller) {
 		resp.Action = kvrpcpb.Action_MinCommitTSPushed
 	}
 	return resp
@@ -284,6 +323,7 @@ func (c *command) checkUnlockedPrimary(r record, req *kvrpcpb.CheckTxnStatusRequ
 		return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}
 	}
 	return &kvrpcpb.CheckTxnStatusResponse{Error: &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{
-		StartTs: req.GetLockTs(), PrimaryKey: req.GetPrimaryKey(),
+		StartTs:    req.GetLockTs(),
+		PrimaryKey: req.GetPrimaryKey(),
 	}}}
 }

@@ -9,9 +9,17 @@ import (
 )
 
 // fastPrewrite prewrites keys for transaction 5, whose primary is a, on a leader that has read at maxTS.
-func fastPrewrite(t *testing.T, data memSnapshot, onePhase bool, maxTS uint64, keys ...string) *kvrpcpb.PrewriteResponse {
-	req := &kvrpcpb.PrewriteRequest{PrimaryLock: []byte("a"), StartVersion: 5, LockTtl: 1, TryOnePc: onePhase, UseAsyncCommit: true,
-		Secondaries: [][]byte{[]byte("b")}}
+func fastPrewrite(
+	t *testing.T, data memSnapshot, onePhase bool, maxTS uint64, keys ...string,
+) *kvrpcpb.PrewriteResponse {
+	req := &kvrpcpb.PrewriteRequest{
+		PrimaryLock:    []byte("a"),
+		StartVersion:   5,
+		LockTtl:        1,
+		TryOnePc:       onePhase,
+		UseAsyncCommit: true,
+		Secondaries:    [][]byte{[]byte("b")},
+	}
 	for _, k := range keys {
 		req.Mutations = append(req.Mutations, &kvrpcpb.Mutation{Key: []byte(k), Value: []byte("v")})
 	}
@@ -41,23 +49,34 @@ func TestAsyncCommitIsDecidedByAllKeys(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
 	require.EqualValues(t, 11, fastPrewrite(t, data, false, 10, "a").GetMinCommitTs())
-	require.EqualValues(t, 11, fastPrewrite(t, data, false, 0, "a").GetMinCommitTs(), "a new leader must not decline a retry")
+	require.EqualValues(t, 11, fastPrewrite(t, data, false, 0, "a").GetMinCommitTs(),
+		"a new leader must not decline a retry")
 
 	status := execute[*kvrpcpb.CheckTxnStatusResponse](t, data, &kvrpcpb.CheckTxnStatusRequest{
-		PrimaryKey: []byte("a"), LockTs: 5, CallerStartTs: 20, CurrentTs: latestTS,
+		PrimaryKey:    []byte("a"),
+		LockTs:        5,
+		CallerStartTs: 20,
+		CurrentTs:     latestTS,
 	})
 	require.Equal(t, kvrpcpb.Action_NoAction, status.GetAction(), "the expired lock is neither pushed nor rolled back")
 
 	check := &kvrpcpb.CheckSecondaryLocksRequest{StartVersion: 5, Keys: status.GetLockInfo().GetSecondaries()}
 	require.Empty(t, execute[*kvrpcpb.CheckSecondaryLocksResponse](t, data, check).GetLocks())
-	require.NotEmpty(t, fastPrewrite(t, data, false, 10, "b").GetErrors(), "a late prewrite must not complete the transaction")
+	require.NotEmpty(t, fastPrewrite(t, data, false, 10, "b").GetErrors(),
+		"a late prewrite must not complete the transaction")
 }
 
 func TestDeclinedLockKeepsTheClientsBound(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
-	req := &kvrpcpb.PrewriteRequest{PrimaryLock: []byte("p"), StartVersion: 5, MinCommitTs: 6, MaxCommitTs: 50, UseAsyncCommit: true,
-		Mutations: []*kvrpcpb.Mutation{{Key: []byte("a"), Value: []byte("v")}}}
+	req := &kvrpcpb.PrewriteRequest{
+		PrimaryLock:    []byte("p"),
+		StartVersion:   5,
+		MinCommitTs:    6,
+		MaxCommitTs:    50,
+		UseAsyncCommit: true,
+		Mutations:      []*kvrpcpb.Mutation{{Key: []byte("a"), Value: []byte("v")}},
+	}
 	ChooseAbove(req, 1000) // a client has read in the future
 	require.Zero(t, execute[*kvrpcpb.PrewriteResponse](t, data, req).GetMinCommitTs())
 	commit := &kvrpcpb.CommitRequest{StartVersion: 5, CommitVersion: 7, Keys: [][]byte{[]byte("a")}}
@@ -66,14 +85,24 @@ func TestDeclinedLockKeepsTheClientsBound(t *testing.T) {
 
 func TestOnePhaseCommitWritesARepeatedKeyOnce(t *testing.T) {
 	t.Parallel()
-	_, writes, err := Execute(memSnapshot{}, &kvrpcpb.PrewriteRequest{PrimaryLock: []byte("a"), StartVersion: 5, TryOnePc: true,
-		Mutations: []*kvrpcpb.Mutation{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("a"), Op: kvrpcpb.Op_Lock}}})
+	_, writes, err := Execute(memSnapshot{}, &kvrpcpb.PrewriteRequest{
+		PrimaryLock:  []byte("a"),
+		StartVersion: 5,
+		TryOnePc:     true,
+		Mutations: []*kvrpcpb.Mutation{
+			{Key: []byte("a"), Value: []byte("v")},
+			{Key: []byte("a"), Op: kvrpcpb.Op_Lock},
+		},
+	})
 	require.NoError(t, err)
 	require.Len(t, writes, 2, "a state and an outcome, but no version")
 }
 
 func TestSecondariesAreValidated(t *testing.T) {
 	t.Parallel()
-	require.ErrorContains(t, Check(&kvrpcpb.PrewriteRequest{PrimaryLock: []byte("a"), Secondaries: [][]byte{{}},
-		Mutations: []*kvrpcpb.Mutation{{Key: []byte("a")}}}), "secondaries: invalid key size")
+	require.ErrorContains(t, Check(&kvrpcpb.PrewriteRequest{
+		PrimaryLock: []byte("a"),
+		Secondaries: [][]byte{{}},
+		Mutations:   []*kvrpcpb.Mutation{{Key: []byte("a")}},
+	}), "secondaries: invalid key size")
 }

@@ -137,6 +137,7 @@ func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 		}
 		return s.decodePair(r, r.ValueTs, b)
 	}
+
 	var commit uint64
 	var stored []byte
 	// Seek to the newest version at or before the read's timestamp.
@@ -172,12 +173,20 @@ func (s *snapshotRead) decodePair(r record, commit uint64, stored []byte) (*kvrp
 func (s *snapshotRead) checkLock(r record) (pair *kvrpcpb.KvPair, done bool, err error) {
 	l := r.Lock
 	writes := l.GetLockType() == kvrpcpb.Op_Put || l.GetLockType() == kvrpcpb.Op_Del
-	switch start := l.GetLockVersion(); {
-	case l == nil, !writes, start > s.ts, l.GetMinCommitTs() > s.ts,
-		s.context.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC,
-		// the transaction commits after this read
-		s.ts == latestTS && bytes.Equal(l.GetPrimaryLock(), r.key) && !l.GetUseAsyncCommit(),
-		slices.Contains(s.context.GetResolvedLocks(), start):
+	start := l.GetLockVersion()
+	switch {
+	case l == nil || !writes:
+		return nil, false, nil
+	case start > s.ts || l.GetMinCommitTs() > s.ts:
+		// The transaction can only commit after the read's timestamp.
+		return nil, false, nil
+	case s.context.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC:
+		return nil, false, nil
+	case s.ts == latestTS && bytes.Equal(l.GetPrimaryLock(), r.key) && !l.GetUseAsyncCommit():
+		// The primary is still locked, so the transaction commits after this read.
+		return nil, false, nil
+	case slices.Contains(s.context.GetResolvedLocks(), start):
+		// The client has already determined that it may bypass the lock.
 		return nil, false, nil
 	case !slices.Contains(s.context.GetCommittedLocks(), start):
 		return &kvrpcpb.KvPair{Key: r.key, Error: r.lockedError()}, true, nil
@@ -258,8 +267,9 @@ func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 	if limit == 0 {
 		return next, nil
 	}
-	var last []byte
-	for accepted, size := 0, 0; ; {
+	var last []byte // the last key visited
+	var accepted, size int
+	for {
 		var encoded []byte
 		err := r.Scan(lo, hi, reverse, func(k, _ []byte) bool {
 			encoded = bytes.Clone(EncodedPrefix(k))
@@ -268,12 +278,14 @@ func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 		if err != nil || encoded == nil {
 			return next, err
 		}
+		// The limits are checked only after the seek, so that More is set only if a key remains.
 		if accepted >= limit || size > r.BytesMax {
 			if !reverse {
 				last = Decode(encoded)
 			}
 			return Next{More: true, Key: last}, nil
 		}
+
 		key, err := r.load(encoded)
 		if err != nil {
 			return next, err
