@@ -120,7 +120,8 @@ func (j *Job) beginPhase(phase Phase, total Total) {
 // retry calls f until it succeeds, fails with ErrInvalid, ctx is done, OnRetry returns an error, or
 // the retry timeout expires. f must be idempotent. The keys are Stall.From and Stall.To.
 func (j *Job) retry(ctx context.Context, from, to []byte, f func() error) error {
-	for began := j.Proc.Now(); ; {
+	began := j.Proc.Now()
+	for {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -129,7 +130,8 @@ func (j *Job) retry(ctx context.Context, from, to []byte, f func() error) error 
 			return err
 		}
 		if j.OnRetry != nil {
-			if err := j.OnRetry(Stall{From: from, To: to, Duration: j.Proc.Now().Sub(began), Err: err}); err != nil {
+			stall := Stall{From: from, To: to, Duration: j.Proc.Now().Sub(began), Err: err}
+			if err := j.OnRetry(stall); err != nil {
 				return err
 			}
 		}
@@ -158,17 +160,22 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 		return Manifest{}, err
 	}
 	m, err := j.begin(from, to)
-	if err == nil {
-		j.beginPhase(PhaseBackUp, Total{})
+	if err != nil {
+		return m, err
 	}
-	for err == nil && m.Unfinished {
+
+	j.beginPhase(PhaseBackUp, Total{})
+	for m.Unfinished {
 		// The manifest lists a file only once that file is durable, so a crash loses at most one
 		// file.
-		if err = j.writeNextFile(ctx, &m); err == nil {
-			err = m.write(j.Dir)
+		if err := j.writeNextFile(ctx, &m); err != nil {
+			return m, err
+		}
+		if err := m.write(j.Dir); err != nil {
+			return m, err
 		}
 	}
-	return m, err
+	return m, nil
 }
 
 // begin prepares the directory and returns the manifest from which to continue.
@@ -187,15 +194,17 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 	if err := os.MkdirAll(j.Dir, 0o755); err != nil {
 		return fresh, err
 	}
+
 	m, err := Read(j.Dir)
 	switch {
 	case errors.Is(err, ErrNotFound):
 		found, err := os.ReadDir(j.Dir)
-		if err == nil && len(found) > 0 {
-			err = fmt.Errorf("%s is not empty (it contains %s); use an empty or new directory", j.Dir, found[0].Name())
-		}
 		if err != nil {
 			return fresh, err
+		}
+		if len(found) > 0 {
+			return fresh, fmt.Errorf("%s is not empty (it contains %s); use an empty or new directory",
+				j.Dir, found[0].Name())
 		}
 		return fresh, fresh.write(j.Dir)
 	case err != nil:
@@ -250,11 +259,14 @@ func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
 			w.abort()
 		}
 	}()
+
 	limit := cmp.Or(j.FileBytesMax, fileBytesMax)
-	next, last := m.Next, false
+	next := m.Next
+	last := false
 	for !last && w.file.Bytes < limit {
 		var pairs []*kvrpcpb.KvPair
-		if pairs, next, last, err = j.readPage(ctx, next, m.To); err != nil {
+		pairs, next, last, err = j.readPage(ctx, next, m.To)
+		if err != nil {
 			return err
 		}
 		if err := w.write(pairs); err != nil {
@@ -264,6 +276,7 @@ func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
 		total.add(w.file.Total)
 		j.report(j.Progress, total, next)
 	}
+
 	f, err := w.finish()
 	if err != nil {
 		return err

@@ -35,7 +35,8 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clu
 	w := sim.New(sim.Config{Seed: seed, Net: net})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.SplitKeys = stores, splitKeys
+	cfg.Stores = stores
+	cfg.SplitKeys = splitKeys
 	c, err := clustersim.New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
@@ -48,12 +49,16 @@ func runJob(t *testing.T, c *clustersim.Sim, f func(*backup.Job)) {
 	done := false
 	c.World.Go(cluster.FirstClient, "client", func(p world.Proc) {
 		f(&backup.Job{
-			Proc: p, Client: c.Client(p), Dir: t.TempDir(), FileBytesMax: 3000,
-			Now: func() time.Time { return time.Unix(0, int64(p.Now())) },
+			Proc:         p,
+			Client:       c.Client(p),
+			Dir:          t.TempDir(),
+			FileBytesMax: 3000,
+			Now:          func() time.Time { return time.Unix(0, int64(p.Now())) },
 		})
 		done = true
 	})
-	require.True(t, c.World.RunWhile(func() bool { return !done }, c.World.Now().Add(time.Hour)), "the client did not finish")
+	require.True(t, c.World.RunWhile(func() bool { return !done }, c.World.Now().Add(time.Hour)),
+		"the client did not finish")
 }
 
 // withFaults calls f while a nemesis runs and the client's links are slow and lossy. It returns
@@ -62,10 +67,12 @@ func withFaults(t *testing.T, c *clustersim.Sim, p world.Proc, f func()) {
 	families, err := nemesis.ParseFamilies("split,merge,transfer-leader,replace,kill,pause")
 	require.NoError(t, err)
 	const duration = 5 * time.Second
-	stop, healed := false, false
+	stop := false
+	healed := false
 	c.World.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
 		for !stop {
-			nemesis.Run(p, c, nemesis.Generate(p.Rand(), families, duration, len(c.Stores()), nemesis.Options{}), duration, nil)
+			nemesis.Run(p, c, nemesis.Generate(p.Rand(), families, duration, len(c.Stores()), nemesis.Options{}),
+				duration, nil)
 			p.Sleep(100 * time.Millisecond)
 		}
 		healed = true
@@ -95,7 +102,8 @@ func fill(t *testing.T, j *backup.Job) map[string]string {
 	var rest []*kvrpcpb.KvPair
 	for i := range keys {
 		p := &kvrpcpb.KvPair{Key: key(i), Value: fmt.Append(nil, "v", i)}
-		rest, all[string(p.Key)] = append(rest, p), string(p.Value)
+		rest = append(rest, p)
+		all[string(p.Key)] = string(p.Value)
 	}
 	for len(rest) > 0 {
 		n, err := j.Client.BatchPutPart(rest[:min(len(rest), region.BatchKeysMax)])
@@ -159,7 +167,10 @@ func TestInterrupted(t *testing.T) {
 		interrupted := func() context.Context {
 			ctx, cancel := context.WithCancel(t.Context())
 			j.Proc.Sleep(5 * time.Second) // makes the first progress report immediate
-			j.Progress = func(backup.Total, []byte) { reports++; cancel() }
+			j.Progress = func(backup.Total, []byte) {
+				reports++
+				cancel()
+			}
 			return ctx
 		}
 		_, err := j.Backup(interrupted(), key(10), key(2400))
@@ -201,7 +212,8 @@ func TestSlowDeletion(t *testing.T) {
 	runJob(t, c, func(j *backup.Job) {
 		fill(t, j)
 		busy := *j
-		busy.Client = kvclient.NewCaller(busyCaller{kvclient.ProcCaller(j.Proc)}, []world.Addr{{Node: cluster.PDNode}}, kvclient.Options{})
+		busy.Client = kvclient.NewCaller(busyCaller{kvclient.ProcCaller(j.Proc)}, []world.Addr{{Node: cluster.PDNode}},
+			kvclient.Options{})
 		began := j.Proc.Now()
 		require.NoError(t, busy.Empty(t.Context()))
 		require.Greater(t, j.Proc.Now().Sub(began), 2*time.Minute)

@@ -20,7 +20,9 @@ func writeTestBackup(t testing.TB, value string) string {
 		w, err := newFileWriter(dir, i)
 		require.NoError(t, err)
 		for j := range 100 {
-			require.NoError(t, w.write([]*kvrpcpb.KvPair{{Key: fmt.Appendf(nil, "%d%02d", i, j), Value: []byte(value)}}))
+			require.NoError(t, w.write([]*kvrpcpb.KvPair{
+				{Key: fmt.Appendf(nil, "%d%02d", i, j), Value: []byte(value)},
+			}))
 		}
 		f, err := w.finish()
 		require.NoError(t, err)
@@ -49,32 +51,62 @@ func TestCorruptBackupIsRejected(t *testing.T) {
 		return func(text []byte) []byte { return bytes.Replace(text, []byte(old), []byte(by), 1) }
 	}
 	for name, c := range map[string]struct {
-		hurt func(t *testing.T, dir string)
-		want string
+		corrupt func(t *testing.T, dir string)
+		want    string
 	}{
-		"missing file":   {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, second))) }, "read backup file"},
-		"truncated file": {change(second, func(b []byte) []byte { return b[:len(b)-5] }), "is corrupt"},
-		"empty file":     {change(second, func([]byte) []byte { return nil }), "is corrupt"},
-		"trailing data":  {change(second, func(b []byte) []byte { return append(b, 0) }), "is corrupt"},
-		"flipped bit":    {change(second, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), "is corrupt"},
-		"file from another backup": {func(t *testing.T, dir string) {
-			other, err := os.ReadFile(filepath.Join(writeTestBackup(t, "y"), second))
-			require.NoError(t, err)
-			require.NoError(t, os.WriteFile(filepath.Join(dir, second), other, 0o644))
-		}, "belongs to another backup"},
-		"extra file": {func(t *testing.T, dir string) {
-			require.NoError(t, os.WriteFile(filepath.Join(dir, fileName(2)), nil, 0o644))
-		}, "unexpected file"},
-		"missing manifest":         {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, manifestFile))) }, "no backup found"},
-		"modified manifest":        {change(manifestFile, replace(`"to": "eg=="`, `"to": "eQ=="`)), "checksum mismatch"},
-		"truncated manifest":       {change(manifestFile, func(b []byte) []byte { return b[:len(b)/2] }), "is corrupt"},
-		"manifest of another kind": {change(manifestFile, replace(kind, "other")), "is not a backup manifest"},
-		"newer version":            {change(manifestFile, replace(`"version": 2`, `"version": 3`)), "unsupported version 3"},
+		"missing file": {
+			corrupt: func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, second))) },
+			want:    "read backup file",
+		},
+		"truncated file": {corrupt: change(second, func(b []byte) []byte { return b[:len(b)-5] }), want: "is corrupt"},
+		"empty file":     {corrupt: change(second, func([]byte) []byte { return nil }), want: "is corrupt"},
+		"trailing data":  {corrupt: change(second, func(b []byte) []byte { return append(b, 0) }), want: "is corrupt"},
+		"flipped bit": {
+			corrupt: change(second, func(b []byte) []byte {
+				b[len(b)/2] ^= 4
+				return b
+			}),
+			want: "is corrupt",
+		},
+		"file from another backup": {
+			corrupt: func(t *testing.T, dir string) {
+				other, err := os.ReadFile(filepath.Join(writeTestBackup(t, "y"), second))
+				require.NoError(t, err)
+				require.NoError(t, os.WriteFile(filepath.Join(dir, second), other, 0o644))
+			},
+			want: "belongs to another backup",
+		},
+		"extra file": {
+			corrupt: func(t *testing.T, dir string) {
+				require.NoError(t, os.WriteFile(filepath.Join(dir, fileName(2)), nil, 0o644))
+			},
+			want: "unexpected file",
+		},
+		"missing manifest": {
+			corrupt: func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, manifestFile))) },
+			want:    "no backup found",
+		},
+		"modified manifest": {
+			corrupt: change(manifestFile, replace(`"to": "eg=="`, `"to": "eQ=="`)),
+			want:    "checksum mismatch",
+		},
+		"truncated manifest": {
+			corrupt: change(manifestFile, func(b []byte) []byte { return b[:len(b)/2] }),
+			want:    "is corrupt",
+		},
+		"manifest of another kind": {
+			corrupt: change(manifestFile, replace(kind, "other")),
+			want:    "is not a backup manifest",
+		},
+		"newer version": {
+			corrupt: change(manifestFile, replace(`"version": 2`, `"version": 3`)),
+			want:    "unsupported version 3",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := writeTestBackup(t, "x")
-			c.hurt(t, dir)
+			c.corrupt(t, dir)
 			_, err := (&Job{Dir: dir}).Restore(t.Context(), true)
 			require.ErrorContains(t, err, c.want)
 		})

@@ -54,11 +54,14 @@ type fileWriter struct {
 func newFileWriter(dir string, number int) (*fileWriter, error) {
 	w := &fileWriter{dir: dir, file: File{Name: fileName(number)}, sum: sha256.New()}
 	var err error
-	if w.f, err = os.Create(filepath.Join(dir, w.file.Name+".new")); err != nil {
+	w.f, err = os.Create(filepath.Join(dir, w.file.Name+".new"))
+	if err != nil {
 		return nil, err
 	}
 	w.compressor, err = zstd.NewWriter(io.MultiWriter(w.f, w.sum),
-		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(windowBytesMax/2))
+		zstd.WithEncoderLevel(zstd.SpeedFastest),
+		zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(windowBytesMax/2))
 	return w, err
 }
 
@@ -97,31 +100,37 @@ func (w *fileWriter) abort() {
 
 // read calls f for each pair in the file. It returns f's error, or an error if the file does not
 // match the manifest.
-func (want File) read(dir string, f func(pair) error) error {
-	path := filepath.Join(dir, want.Name)
+func (entry File) read(dir string, f func(pair) error) error {
+	path := filepath.Join(dir, entry.Name)
 	file, err := os.Open(path)
 	if err != nil {
 		return fmt.Errorf("read backup file: %w; use another copy of the backup", err)
 	}
 	defer file.Close()
+
 	sum := sha256.New()
 	compressed := bufio.NewReaderSize(io.TeeReader(file, sum), fileBufferSize)
-	lines, err := zstd.NewReader(compressed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytesMax),
+	lines, err := zstd.NewReader(compressed,
+		zstd.WithDecoderConcurrency(1),
+		zstd.WithDecoderMaxWindow(windowBytesMax),
 		zstd.WithDecoderLowmem(true))
 	if err != nil {
 		return err
 	}
 	defer lines.Close()
+
 	got, err := readPairs(lines, f)
-	if err != nil && !errors.As(err, new(*corruptionError)) {
-		return err
+	var corruption *corruptionError
+	if err != nil && !errors.As(err, &corruption) {
+		return err // from f
 	}
 	// Read to the end, so that the checksum covers any trailing bytes.
-	if _, errRest := io.Copy(io.Discard, compressed); err == nil {
+	_, errRest := io.Copy(io.Discard, compressed)
+	if err == nil {
 		err = errRest
 	}
-	if err == nil && (got != want.Total || hex.EncodeToString(sum.Sum(nil)) != want.SHA256) {
-		err = fmt.Errorf("checksum or totals differ from the manifest (read %d of %d pairs)", got.Pairs, want.Pairs)
+	if err == nil && (got != entry.Total || hex.EncodeToString(sum.Sum(nil)) != entry.SHA256) {
+		err = fmt.Errorf("checksum or totals differ from the manifest (read %d of %d pairs)", got.Pairs, entry.Pairs)
 	}
 	if err != nil {
 		return fmt.Errorf("%s is corrupt or belongs to another backup: %w; use another copy of the backup", path, err)
@@ -146,7 +155,7 @@ func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
 			err = errors.Join(region.CheckKey(p.Key), region.CheckValue(p.Value))
 		}
 		if err != nil {
-			return got, &corruptionError{fmt.Sprintf("pair %d: %v", got.Pairs+1, err)}
+			return got, &corruptionError{text: fmt.Sprintf("pair %d: %v", got.Pairs+1, err)}
 		}
 		if err := f(p); err != nil {
 			return got, err
@@ -154,7 +163,7 @@ func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
 		got.add(Total{Pairs: 1, Bytes: p.bytes()})
 	}
 	if err := lines.Err(); err != nil {
-		return got, &corruptionError{err.Error()}
+		return got, &corruptionError{text: err.Error()}
 	}
 	return got, nil
 }

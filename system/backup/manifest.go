@@ -93,24 +93,30 @@ func (m Manifest) write(dir string) error {
 	}
 	enc := json.NewEncoder(f)
 	enc.SetIndent("", "  ")
-	return commitFile(f, filepath.Join(dir, manifestFile), enc.Encode(m))
+	err = enc.Encode(m)
+	return commitFile(f, filepath.Join(dir, manifestFile), err)
 }
 
 // commitFile syncs and closes f and renames it to path, so that both name and contents survive a
 // power loss. If err, an earlier write error, is not nil, commitFile skips the rename and returns
 // err.
 func commitFile(f *os.File, path string, err error) error {
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+	syncErr := f.Sync()
+	closeErr := f.Close()
+	if err := errors.Join(err, syncErr, closeErr); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
+
+	// The rename is durable only once the directory is synced.
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	syncErr = dir.Sync()
+	return errors.Join(syncErr, dir.Close())
 }
 
 // ErrNotFound indicates that a directory contains no backup.
@@ -131,6 +137,7 @@ func Read(dir string) (Manifest, error) {
 		return Manifest{}, fmt.Errorf("%s is not a backup manifest: its size of %d bytes exceeds the maximum of %d",
 			path, info.Size(), manifestBytesMax)
 	}
+
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return Manifest{}, err
@@ -145,20 +152,22 @@ func Read(dir string) (Manifest, error) {
 // parse decodes and validates a manifest. Its error messages are meant to follow the file name.
 func parse(text []byte) (m Manifest, err error) {
 	// Check the version first, so that a newer format is not reported as corruption.
-	var begin struct {
+	var header struct {
 		Kind    string `json:"kind"`
 		Version int    `json:"version"`
 	}
-	if err := json.Unmarshal(text, &begin); err != nil || begin.Kind != kind {
+	if err := json.Unmarshal(text, &header); err != nil || header.Kind != kind {
 		return m, errors.New("is not a backup manifest or is corrupt; use another directory or copy")
 	}
-	if begin.Version < 1 || begin.Version > version {
+	if header.Version < 1 || header.Version > version {
 		return m, fmt.Errorf("has unsupported version %d (latest supported: %d); "+
-			"use the program that wrote it or a newer one", begin.Version, version)
+			"use the program that wrote it or a newer one", header.Version, version)
 	}
+
 	if err := json.Unmarshal(text, &m); err != nil || m.Sum != m.sum() {
 		return m, errors.New("is corrupt: checksum mismatch; use another copy of the backup")
 	}
+
 	// Accept only the expected names, so that a manifest cannot refer to files outside its
 	// directory.
 	for i, f := range m.Files {

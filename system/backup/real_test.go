@@ -85,7 +85,8 @@ func TestRealCluster(t *testing.T) {
 		})
 	}()
 	for range backups {
-		dir, before := t.TempDir(), written.Load()
+		dir := t.TempDir()
+		before := written.Load()
 		changed := changes.Load()
 		require.Eventually(t, func() bool { return changes.Load() > changed+3 }, time.Minute, time.Millisecond)
 		var m backup.Manifest

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,19 +36,21 @@ func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 	if err := m.checkUnlistedFiles(dir); err != nil {
 		return m, err
 	}
+
 	var last []byte
 	var total, seen Total
 	for _, f := range m.Files {
-		if err := f.read(dir, func(p pair) error {
+		err := f.read(dir, func(p pair) error {
 			if bytes.Compare(p.Key, last) <= 0 || !region.InRange(p.Key, m.From, m.To) {
 				return &corruptionError{
-					fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key)),
+					text: fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key)),
 				}
 			}
 			last = p.Key
 			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
 			return visit(seen, p.Key)
-		}); err != nil {
+		})
+		if err != nil {
 			return m, err
 		}
 		total.add(f.Total)
@@ -97,24 +98,33 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 		j.report(j.CheckProgress, seen, at)
 		return ctx.Err()
 	})
-	if err == nil && replace && j.isOtherCluster(m) && !j.ClusterNamed {
-		err = fmt.Errorf("the backup is from cluster %d, and replace would delete data in cluster %d; "+
-			"to confirm, add -cluster=%[2]d", m.Cluster, j.Cluster)
+	if err != nil {
+		return m, err
 	}
-	if err == nil && replace {
-		err = j.clearRange(ctx, m)
+
+	if replace {
+		if j.isOtherCluster(m) && !j.ClusterNamed {
+			return m, fmt.Errorf("the backup is from cluster %d, and replace would delete data in cluster %d; "+
+				"to confirm, add -cluster=%[2]d", m.Cluster, j.Cluster)
+		}
+		if err := j.clearRange(ctx, m); err != nil {
+			return m, err
+		}
 	}
-	for writes := 0; err == nil; writes++ {
-		var from int64
-		if from, err = j.restoredPrefix(ctx, m); err != nil || from == m.Pairs {
+
+	// Every write is followed by a comparison, so success means that the cluster had all pairs.
+	for writes := 0; ; writes++ {
+		restored, err := j.restoredPrefix(ctx, m)
+		if err != nil || restored == m.Pairs {
 			return m, err
 		}
 		if writes == restoreRoundsMax {
 			return m, errors.New("restored keys keep disappearing; stop the client that deletes keys in this range")
 		}
-		err = j.write(ctx, m, from)
+		if err := j.write(ctx, m, restored); err != nil {
+			return m, err
+		}
 	}
-	return m, err
 }
 
 // batchBytesMax keeps batches small, so that other clients' requests can run between them.
@@ -133,18 +143,23 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 			seen.add(f.Total)
 			continue
 		}
-		if err := f.read(j.Dir, func(p pair) (err error) {
-			if len(batch) == region.BatchKeysMax || len(batch) > 0 && batchBytes+p.bytes() > batchBytesMax {
-				err = j.writeBatch(ctx, batch, m.To, seen)
-				batch, batchBytes = batch[:0], 0
+		err := f.read(j.Dir, func(p pair) error {
+			tooLarge := len(batch) > 0 && batchBytes+p.bytes() > batchBytesMax
+			if len(batch) == region.BatchKeysMax || tooLarge {
+				if err := j.writeBatch(ctx, batch, m.To, seen); err != nil {
+					return err
+				}
+				batch = batch[:0]
+				batchBytes = 0
 			}
 			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
 			if seen.Pairs > from {
 				batch = append(batch, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
 				batchBytes += p.bytes()
 			}
-			return err
-		}); err != nil {
+			return nil
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -173,6 +188,7 @@ func (j *Job) clearRange(ctx context.Context, m Manifest) (err error) {
 	for next, progressed := m.From, true; progressed && err == nil; {
 		err = j.retry(ctx, next, m.To, func() error {
 			done, _, err := j.Client.DeleteRange(next, m.To)
+			// After a partial deletion, start a new retry loop for the rest of the range.
 			progressed = err != nil && bytes.Compare(done, next) > 0
 			if progressed {
 				next = done
@@ -191,7 +207,8 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 	j.beginPhase(PhaseCompare, m.Total)
 	var seen Total
 	var page []*kvrpcpb.KvPair // the cluster's next pairs
-	next, last := m.From, false
+	next := m.From
+	last := false
 	// gap is set once a pair of the backup is missing. The comparison still continues, to find
 	// foreign data.
 	gap := false
@@ -204,9 +221,12 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 	}
 	for _, f := range m.Files {
 		err := f.read(j.Dir, func(p pair) error {
-			switch err := fill(); {
-			case err != nil || len(page) == 0:
-				return cmp.Or(err, errStopIteration)
+			if err := fill(); err != nil {
+				return err
+			}
+			switch {
+			case len(page) == 0:
+				return errStopIteration // all remaining pairs are missing
 			case bytes.Compare(page[0].GetKey(), p.Key) > 0:
 				gap = true
 			case !bytes.Equal(page[0].GetKey(), p.Key) || !bytes.Equal(page[0].GetValue(), p.Value):
@@ -228,10 +248,15 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 			return 0, err
 		}
 	}
-	if err = fill(); err == nil && len(page) > 0 {
-		err = rangeNotEmptyError(m, page[0].GetKey())
+
+	// Any key that remains sorts after the backup's last key.
+	if err := fill(); err != nil {
+		return prefix, err
 	}
-	return prefix, err
+	if len(page) > 0 {
+		return prefix, rangeNotEmptyError(m, page[0].GetKey())
+	}
+	return prefix, nil
 }
 
 func rangeNotEmptyError(m Manifest, key []byte) error {

@@ -120,7 +120,8 @@ func New(pdMembers []string, o Options) (*Client, error) {
 // Close closes all connections, which aborts the calls in progress. It first waits up to a second
 // for committed transactions to release their locks.
 func (c *Client) Close() error {
-	for begin := time.Now(); c.isReleasing() && time.Since(begin) < releaseTimeout; {
+	begin := time.Now()
+	for c.isReleasing() && time.Since(begin) < releaseTimeout {
 		time.Sleep(time.Millisecond)
 	}
 	return c.net.Close()
@@ -128,7 +129,7 @@ func (c *Client) Close() error {
 
 // do runs f as one call, once fewer than Options.CallsMax are in progress.
 func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
-	if _, own := ctx.Deadline(); !own {
+	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
 		defer cancel()
@@ -144,9 +145,10 @@ func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
 
 // withSession runs f with exclusive use of a session. ctx must have a deadline.
 func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error) error {
-	var s *session
 	c.net.RefreshMembers()
 	pdMembers, version := c.net.PDMembers()
+
+	var s *session
 	select {
 	case s = <-c.idle:
 	default:
@@ -159,7 +161,9 @@ func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error
 		s.kv.UsePD(pdMembers)
 		s.pdMembers = version
 	}
+
 	err := s.run(ctx, f)
+	// Keep the session for reuse, unless the pool is full.
 	select {
 	case c.idle <- s:
 	default:

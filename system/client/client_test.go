@@ -50,7 +50,10 @@ func TestCalls(t *testing.T) {
 	require.NoError(t, c.Put(ctx, []byte("b"), []byte("2")))
 	pairs, err := c.Scan(ctx, nil, nil, 10)
 	require.NoError(t, err)
-	require.Equal(t, []client.Pair{{Key: []byte("a"), Value: []byte("1")}, {Key: []byte("b"), Value: []byte("2")}}, pairs)
+	require.Equal(t, []client.Pair{
+		{Key: []byte("a"), Value: []byte("1")},
+		{Key: []byte("b"), Value: []byte("2")},
+	}, pairs)
 	require.NoError(t, c.Delete(ctx, []byte("b")))
 	require.NoError(t, c.DeleteRange(ctx, nil, nil))
 	pairs, err = c.Scan(ctx, nil, nil, 10)
@@ -158,7 +161,10 @@ func TestTransactions(t *testing.T) {
 			for done := 0; done < moves; {
 				err := c.Transact(t.Context(), keys, func(v []client.Value) []client.Write {
 					return []client.Write{
-						{Key: keys[0], Value: fmt.Append(nil, number(v[0])-1)}, {Key: keys[1], Value: fmt.Append(nil, number(v[1])+1)},
+						{
+							Key:   keys[0],
+							Value: fmt.Append(nil, number(v[0])-1),
+						}, {Key: keys[1], Value: fmt.Append(nil, number(v[1])+1)},
 					}
 				})
 				if err == nil {

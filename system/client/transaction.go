@@ -32,12 +32,14 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 		if err != nil {
 			return err
 		}
+
 		var writes []*kvrpcpb.Mutation
 		for _, w := range change(read) {
 			// The key is copied because its lock is released after the call has returned.
 			m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: bytes.Clone(w.Key), Value: w.Value}
 			if w.Delete {
-				m.Op, m.Value = kvrpcpb.Op_Del, nil
+				m.Op = kvrpcpb.Op_Del
+				m.Value = nil
 			}
 			writes = append(writes, m)
 		}

@@ -80,7 +80,8 @@ func start(data string, args ...string) (*cluster, error) {
 		return nil, err
 	}
 	defer output.Close() // the child process has its own descriptor
-	c.up.Stdout, c.up.Stderr = output, os.Stderr
+	c.up.Stdout = output
+	c.up.Stderr = os.Stderr
 	if err := c.up.Start(); err != nil {
 		return nil, err
 	}
@@ -98,7 +99,8 @@ func (c *cluster) find(file string) error {
 	if err := json.Unmarshal(text, &all); err != nil {
 		return err
 	}
-	c.pdMembers, c.stores = nil, nil
+	c.pdMembers = nil
+	c.stores = nil
 	for _, p := range all.PD {
 		c.pdMembers = append(c.pdMembers, p.Clients)
 	}
@@ -178,7 +180,8 @@ func (c *cluster) http(method, path string, body, result any) error {
 			return err
 		}
 		resp, httpErr := http.DefaultClient.Do(req)
-		if err = httpErr; err != nil {
+		err = httpErr
+		if err != nil {
 			continue
 		}
 		defer resp.Body.Close()

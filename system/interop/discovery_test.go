@@ -31,7 +31,9 @@ func TestQueryRegion(t *testing.T) {
 	last := all[len(all)-1].ID
 	for range 2 {
 		require.NoError(t, stream.Send(&pdpb.QueryRegionRequest{
-			Keys: [][]byte{[]byte("~"), nil, []byte("~~")}, PrevKeys: [][]byte{nil}, Ids: []uint64{last, 1 << 50},
+			Keys:     [][]byte{[]byte("~"), nil, []byte("~~")},
+			PrevKeys: [][]byte{nil},
+			Ids:      []uint64{last, 1 << 50},
 		}))
 		got, err := stream.Recv()
 		require.NoError(t, err)
@@ -57,7 +59,8 @@ func TestEmbeddedEtcdServices(t *testing.T) {
 	require.NoError(t, etcd.Sync(t.Context()), "Sync must return the member addresses")
 	require.ElementsMatch(t, urls(running.pdMembers), etcd.Endpoints())
 
-	got, err := meta_storagepb.NewMetaStorageClient(dial(t)).Get(t.Context(), &meta_storagepb.GetRequest{Key: []byte("a")})
+	got, err := meta_storagepb.NewMetaStorageClient(dial(t)).Get(t.Context(),
+		&meta_storagepb.GetRequest{Key: []byte("a")})
 	require.NoError(t, err)
 	require.Empty(t, got.GetKvs())
 }

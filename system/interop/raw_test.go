@@ -161,11 +161,15 @@ func changeRegions(ctx context.Context, prefix string) map[string]int {
 		switch rand.IntN(3) {
 		case 0:
 			key := fmt.Sprintf("%s%d/%d/%d", prefix, rand.IntN(8), rand.IntN(6), rand.IntN(40))
-			what["name"], what["policy"], what["keys"] = "split-region", "usekey", []string{hex.EncodeToString([]byte(key))}
+			what["name"] = "split-region"
+			what["policy"] = "usekey"
+			what["keys"] = []string{hex.EncodeToString([]byte(key))}
 		case 1:
-			what["name"], what["to_store_id"] = "transfer-leader", 1+rand.IntN(stores)
+			what["name"] = "transfer-leader"
+			what["to_store_id"] = 1 + rand.IntN(stores)
 		case 2:
-			what["name"], what["source_region_id"] = "merge-region", r.ID
+			what["name"] = "merge-region"
+			what["source_region_id"] = r.ID
 			what["target_region_id"] = regions[max(at-1, 0)].ID
 		}
 		if running.addOperator(what) != nil {

@@ -31,24 +31,54 @@ func TestStoresReturnTiKVRegionErrors(t *testing.T) {
 		toFollower bool
 		want       func(*errorpb.Error) bool
 	}{
-		{"not leader", func(*kvrpcpb.RawPutRequest) {}, true, func(e *errorpb.Error) bool {
-			return e.GetNotLeader().GetLeader().GetStoreId() > 0
-		}},
-		{"stale epoch", func(r *kvrpcpb.RawPutRequest) { r.Context.RegionEpoch.Version-- }, false, func(e *errorpb.Error) bool {
-			return len(e.GetEpochNotMatch().GetCurrentRegions()) > 0
-		}},
-		{"unknown region", func(r *kvrpcpb.RawPutRequest) { r.Context.RegionId = 1 << 40 }, false, func(e *errorpb.Error) bool {
-			return e.GetRegionNotFound().GetRegionId() == 1<<40
-		}},
-		{"key of another region", func(r *kvrpcpb.RawPutRequest) { r.Key = border }, false, func(e *errorpb.Error) bool {
-			return string(e.GetKeyNotInRegion().GetKey()) == string(border)
-		}},
-		{"different store", func(r *kvrpcpb.RawPutRequest) { r.Context.Peer.StoreId = 77 }, false, func(e *errorpb.Error) bool {
-			return e.GetStoreNotMatch().GetRequestStoreId() == 77
-		}},
-		{"peer mismatch", func(r *kvrpcpb.RawPutRequest) { r.Context.Peer.Id = 1 << 40 }, false, func(e *errorpb.Error) bool {
-			return e.GetMismatchPeerId().GetRequestPeerId() == 1<<40
-		}},
+		{
+			name:       "not leader",
+			change:     func(*kvrpcpb.RawPutRequest) {},
+			toFollower: true,
+			want: func(e *errorpb.Error) bool {
+				return e.GetNotLeader().GetLeader().GetStoreId() > 0
+			},
+		},
+		{
+			name:       "stale epoch",
+			change:     func(r *kvrpcpb.RawPutRequest) { r.Context.RegionEpoch.Version-- },
+			toFollower: false,
+			want: func(e *errorpb.Error) bool {
+				return len(e.GetEpochNotMatch().GetCurrentRegions()) > 0
+			},
+		},
+		{
+			name:       "unknown region",
+			change:     func(r *kvrpcpb.RawPutRequest) { r.Context.RegionId = 1 << 40 },
+			toFollower: false,
+			want: func(e *errorpb.Error) bool {
+				return e.GetRegionNotFound().GetRegionId() == 1<<40
+			},
+		},
+		{
+			name:       "key of another region",
+			change:     func(r *kvrpcpb.RawPutRequest) { r.Key = border },
+			toFollower: false,
+			want: func(e *errorpb.Error) bool {
+				return string(e.GetKeyNotInRegion().GetKey()) == string(border)
+			},
+		},
+		{
+			name:       "different store",
+			change:     func(r *kvrpcpb.RawPutRequest) { r.Context.Peer.StoreId = 77 },
+			toFollower: false,
+			want: func(e *errorpb.Error) bool {
+				return e.GetStoreNotMatch().GetRequestStoreId() == 77
+			},
+		},
+		{
+			name:       "peer mismatch",
+			change:     func(r *kvrpcpb.RawPutRequest) { r.Context.Peer.Id = 1 << 40 },
+			toFollower: false,
+			want: func(e *errorpb.Error) bool {
+				return e.GetMismatchPeerId().GetRequestPeerId() == 1<<40
+			},
+		},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -68,7 +98,8 @@ func TestStoresReturnTiKVRegionErrors(t *testing.T) {
 func badPut(t *testing.T, change func(*kvrpcpb.RawPutRequest), toFollower bool) (*kvrpcpb.RawPutResponse, error) {
 	var r region
 	key := []byte("refused/a")
-	if err := running.http("GET", "region/key/"+hex.EncodeToString(key)+"?format=hex", nil, &r); err != nil || r.Leader == nil {
+	path := "region/key/" + hex.EncodeToString(key) + "?format=hex"
+	if err := running.http("GET", path, nil, &r); err != nil || r.Leader == nil {
 		return nil, err
 	}
 	to := *r.Leader
@@ -79,10 +110,15 @@ func badPut(t *testing.T, change func(*kvrpcpb.RawPutRequest), toFollower bool) 
 			}
 		}
 	}
-	req := &kvrpcpb.RawPutRequest{Key: key, Value: []byte("1"), Context: &kvrpcpb.Context{
-		RegionId: r.ID, RegionEpoch: &metapb.RegionEpoch{ConfVer: r.Epoch.ConfVer, Version: r.Epoch.Version},
-		Peer: &metapb.Peer{Id: to.ID, StoreId: to.StoreID},
-	}}
+	req := &kvrpcpb.RawPutRequest{
+		Key:   key,
+		Value: []byte("1"),
+		Context: &kvrpcpb.Context{
+			RegionId:    r.ID,
+			RegionEpoch: &metapb.RegionEpoch{ConfVer: r.Epoch.ConfVer, Version: r.Epoch.Version},
+			Peer:        &metapb.Peer{Id: to.ID, StoreId: to.StoreID},
+		},
+	}
 	change(req)
 	conn, err := grpc.NewClient(running.stores[to.StoreID-1], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
@@ -103,22 +139,97 @@ func TestClientHandlesEveryRegionError(t *testing.T) {
 		within  time.Duration
 		refused string
 	}{
-		{"not leader", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1}}, fastRetryLimit, ""},
-		{"not leader, unknown peer", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1, Leader: peer}}, fastRetryLimit, ""},
-		{"region not found", &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{RegionId: 1}}, fastRetryLimit, ""},
-		{"key not in region", &errorpb.Error{KeyNotInRegion: &errorpb.KeyNotInRegion{RegionId: 1}}, fastRetryLimit, ""},
-		{"epoch not match", &errorpb.Error{EpochNotMatch: &errorpb.EpochNotMatch{}}, fastRetryLimit, ""},
-		{"server is busy", &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "test"}}, slowRetryLimit, ""},
-		{"stale command", &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}, fastRetryLimit, ""},
-		{"store not match", &errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{RequestStoreId: 1}}, fastRetryLimit, ""},
-		{"entry too large", &errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{RegionId: 1}}, fastRetryLimit, "raft_entry_too_large"},
-		{"read index not ready", &errorpb.Error{ReadIndexNotReady: &errorpb.ReadIndexNotReady{RegionId: 1}}, fastRetryLimit, ""},
-		{"merging", &errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{RegionId: 1}}, fastRetryLimit, ""},
-		{"region not initialized", &errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{RegionId: 1}}, fastRetryLimit, ""},
-		{"disk full", &errorpb.Error{DiskFull: &errorpb.DiskFull{StoreId: []uint64{1}}}, slowRetryLimit, ""},
-		{"peer mismatch", &errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1}}, fastRetryLimit, ""},
-		{"undetermined result", &errorpb.Error{UndeterminedResult: &errorpb.UndeterminedResult{}}, fastRetryLimit, ""},
-		{"message only", &errorpb.Error{Message: "test"}, fastRetryLimit, ""},
+		{
+			name:    "not leader",
+			err:     &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "not leader, unknown peer",
+			err:     &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1, Leader: peer}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "region not found",
+			err:     &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{RegionId: 1}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "key not in region",
+			err:     &errorpb.Error{KeyNotInRegion: &errorpb.KeyNotInRegion{RegionId: 1}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "epoch not match",
+			err:     &errorpb.Error{EpochNotMatch: &errorpb.EpochNotMatch{}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "server is busy",
+			err:     &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "test"}},
+			within:  slowRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "stale command",
+			err:     &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "store not match",
+			err:     &errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{RequestStoreId: 1}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "entry too large",
+			err:     &errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{RegionId: 1}},
+			within:  fastRetryLimit,
+			refused: "raft_entry_too_large",
+		},
+		{
+			name:    "read index not ready",
+			err:     &errorpb.Error{ReadIndexNotReady: &errorpb.ReadIndexNotReady{RegionId: 1}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "merging",
+			err:     &errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{RegionId: 1}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "region not initialized",
+			err:     &errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{RegionId: 1}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "disk full",
+			err:     &errorpb.Error{DiskFull: &errorpb.DiskFull{StoreId: []uint64{1}}},
+			within:  slowRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "peer mismatch",
+			err:     &errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{
+			name:    "undetermined result",
+			err:     &errorpb.Error{UndeterminedResult: &errorpb.UndeterminedResult{}},
+			within:  fastRetryLimit,
+			refused: "",
+		},
+		{name: "message only", err: &errorpb.Error{Message: "test"}, within: fastRetryLimit, refused: ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -152,7 +263,10 @@ const fastRetryLimit, slowRetryLimit = 5 * time.Second, 15 * time.Second
 
 // injectRegionError returns an interceptor that replaces the next put response with the error in next.
 func injectRegionError(next *atomic.Pointer[errorpb.Error]) grpc.StreamClientInterceptor {
-	return func(ctx context.Context, d *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	return func(
+		ctx context.Context, d *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer,
+		opts ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
 		s, err := open(ctx, d, cc, method, opts...)
 		return &errorInjectingStream{ClientStream: s, next: next}, err
 	}

@@ -146,7 +146,8 @@ func (f *testDir) change(ctx context.Context) error {
 	after := maps.Clone(f.files)
 	after[lastChange] = strconv.Itoa(f.changes)
 	names := slices.Sorted(maps.Keys(f.files))
-	switch n := rand.IntN(10); {
+	n := rand.IntN(10)
+	switch {
 	case n == 0:
 		return f.compare(ctx)
 	case n < 3 && len(names) > 1:

@@ -29,9 +29,14 @@ func TestYCSB(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := properties.LoadMap(map[string]string{
-				"recordcount": fmt.Sprint(records), "operationcount": fmt.Sprint(operations), "threadcount": "16", "maxscanlength": "20",
-				"tikv.pd": strings.Join(running.pdMembers, ","), "tikv.conncount": "4", "table": "ycsb" + name,
-				"dataintegrity": "true",
+				"recordcount":    fmt.Sprint(records),
+				"operationcount": fmt.Sprint(operations),
+				"threadcount":    "16",
+				"maxscanlength":  "20",
+				"tikv.pd":        strings.Join(running.pdMembers, ","),
+				"tikv.conncount": "4",
+				"table":          "ycsb" + name,
+				"dataintegrity":  "true",
 			})
 			set := func(key, value string) {
 				_, _, err := p.Set(key, value)
@@ -52,7 +57,8 @@ func TestYCSB(t *testing.T) {
 			run(t, p, db)
 			require.EqualValues(t, operations, db.done.Load(), "number of completed operations")
 			db.inserted.Range(func(key, _ any) bool {
-				_, _ = db.Read(db.InitThread(t.Context(), 0, 1), "ycsb"+name, key.(string), nil) // db records any failure
+				threadCtx := db.InitThread(t.Context(), 0, 1)
+				_, _ = db.Read(threadCtx, "ycsb"+name, key.(string), nil) // db records any failure
 				return true
 			})
 			require.Nil(t, db.failure.Load(), "first failed operation")
@@ -105,7 +111,9 @@ func (c *countingDB) Read(ctx context.Context, table, key string, fields []strin
 	return row, err
 }
 
-func (c *countingDB) Scan(ctx context.Context, table, start string, n int, fields []string) ([]map[string][]byte, error) {
+func (c *countingDB) Scan(
+	ctx context.Context, table, start string, n int, fields []string,
+) ([]map[string][]byte, error) {
 	rows, err := c.DB.Scan(ctx, table, start, n, fields)
 	var first map[string][]byte // scans start at existing keys
 	if len(rows) > 0 {

@@ -29,6 +29,7 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 	if err := wrapInvalid(region.CheckBatchGet(keys)); err != nil {
 		return nil, nil, fmt.Errorf("batch get: %w", err)
 	}
+
 	var positions []*ordealpb.ServedAt
 	found := map[string][]byte{}
 	o := c.newOp(read, "batch get from", keys[0])
@@ -56,6 +57,7 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 		positions = append(positions, resp.GetServedAt())
 		rest = left
 	}
+
 	values := make([]Value, len(keys))
 	for i, k := range keys {
 		values[i].Value, values[i].Found = found[string(k)]
@@ -82,8 +84,9 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 			if region.Contains(e.region, p.GetKey()) {
 				continue
 			}
-			f := &failure{cause: keyNotInRegion, entry: e, err: fmt.Errorf("%w: %s is outside %s", ErrSpansRegions,
-				region.FormatKey(p.GetKey()), region.Format(e.region))}
+			err := fmt.Errorf("%w: %s is outside %s", ErrSpansRegions,
+				region.FormatKey(p.GetKey()), region.Format(e.region))
+			f := &failure{cause: keyNotInRegion, entry: e, err: err}
 			if refreshed {
 				f.cause = rejected
 			}
@@ -135,6 +138,7 @@ func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordea
 			to, last = clampEnd(end, e.region.GetEndKey())
 			return &kvrpcpb.RawDeleteRangeRequest{Context: e.context(), StartKey: cursor, EndKey: to}
 		})
+		// Earlier regions have deleted their keys, so the operation as a whole had an effect.
 		if errors.Is(err, ErrNotExecuted) && !bytes.Equal(cursor, start) {
 			return cursor, positions, fmt.Errorf("%w: only keys before %s were deleted: %v", ErrOutcomeUnknown,
 				region.FormatKey(cursor), err)
@@ -143,7 +147,8 @@ func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordea
 			return cursor, positions, err
 		}
 		positions = append(positions, resp.GetServedAt())
-		cursor, done = to, to
+		cursor = to
+		done = to
 	}
 	return done, positions, nil
 }

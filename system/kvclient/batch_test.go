@@ -57,7 +57,8 @@ func TestBatches(t *testing.T) {
 func TestInvalidArguments(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 3)
-	long, large := make([]byte, region.MaxKeySize+1), make([]byte, region.MaxValueSize+1)
+	long := make([]byte, region.MaxKeySize+1)
+	large := make([]byte, region.MaxValueSize+1)
 	c.run(kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
 		many := make([]*kvrpcpb.KvPair, region.BatchKeysMax+1)
 		var heavy []*kvrpcpb.KvPair
@@ -65,23 +66,74 @@ func TestInvalidArguments(t *testing.T) {
 			heavy = append(heavy, &kvrpcpb.KvPair{Key: key(i), Value: make([]byte, region.MaxValueSize)})
 		}
 		for what, do := range map[string]func() error{
-			"get":             func() error { _, _, _, err := cl.Get(nil); return err },
-			"get long":        func() error { _, _, _, err := cl.Get(long); return err },
-			"put":             func() error { _, err := cl.Put(nil, nil); return err },
-			"put large":       func() error { _, err := cl.Put(key(1), large); return err },
-			"delete":          func() error { _, err := cl.Delete(nil); return err },
-			"cas":             func() error { _, _, _, _, err := cl.CompareAndSwap(nil, nil, true, nil); return err },
-			"cas large":       func() error { _, _, _, _, err := cl.CompareAndSwap(key(1), large, false, nil); return err },
-			"cad":             func() error { _, _, _, _, err := cl.CompareAndDelete(nil, nil); return err },
-			"batch get":       func() error { _, _, err := cl.BatchGet([][]byte{key(1), {}}); return err },
-			"batch get none":  func() error { _, _, err := cl.BatchGet(nil); return err },
-			"batch put":       func() error { _, err := cl.BatchPut([]*kvrpcpb.KvPair{{}}); return err },
-			"batch put none":  func() error { _, err := cl.BatchPut(nil); return err },
-			"batch put many":  func() error { _, err := cl.BatchPut(many); return err },
-			"batch put heavy": func() error { _, err := cl.BatchPut(heavy); return err },
-			"delete range":    func() error { _, _, err := cl.DeleteRange(key(2), key(1)); return err },
-			"scan":            func() error { _, _, err := cl.Scan(key(1), nil, 0); return err },
-			"reverse scan":    func() error { _, _, err := cl.ReverseScan(long, nil, 1); return err },
+			"get": func() error {
+				_, _, _, err := cl.Get(nil)
+				return err
+			},
+			"get long": func() error {
+				_, _, _, err := cl.Get(long)
+				return err
+			},
+			"put": func() error {
+				_, err := cl.Put(nil, nil)
+				return err
+			},
+			"put large": func() error {
+				_, err := cl.Put(key(1), large)
+				return err
+			},
+			"delete": func() error {
+				_, err := cl.Delete(nil)
+				return err
+			},
+			"cas": func() error {
+				_, _, _, _, err := cl.CompareAndSwap(nil, nil, true, nil)
+				return err
+			},
+			"cas large": func() error {
+				_, _, _, _, err := cl.CompareAndSwap(key(1), large, false, nil)
+				return err
+			},
+			"cad": func() error {
+				_, _, _, _, err := cl.CompareAndDelete(nil, nil)
+				return err
+			},
+			"batch get": func() error {
+				_, _, err := cl.BatchGet([][]byte{key(1), {}})
+				return err
+			},
+			"batch get none": func() error {
+				_, _, err := cl.BatchGet(nil)
+				return err
+			},
+			"batch put": func() error {
+				_, err := cl.BatchPut([]*kvrpcpb.KvPair{{}})
+				return err
+			},
+			"batch put none": func() error {
+				_, err := cl.BatchPut(nil)
+				return err
+			},
+			"batch put many": func() error {
+				_, err := cl.BatchPut(many)
+				return err
+			},
+			"batch put heavy": func() error {
+				_, err := cl.BatchPut(heavy)
+				return err
+			},
+			"delete range": func() error {
+				_, _, err := cl.DeleteRange(key(2), key(1))
+				return err
+			},
+			"scan": func() error {
+				_, _, err := cl.Scan(key(1), nil, 0)
+				return err
+			},
+			"reverse scan": func() error {
+				_, _, err := cl.ReverseScan(long, nil, 1)
+				return err
+			},
 		} {
 			require.ErrorIs(t, do(), kvclient.ErrInvalid, what)
 		}

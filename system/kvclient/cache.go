@@ -70,6 +70,7 @@ func (c *cache) find(key []byte) *entry {
 // as e. It reports whether e was inserted.
 func (c *cache) insert(e *entry) bool {
 	start, end := e.region.GetStartKey(), e.region.GetEndKey()
+	// The entries in [from, to) overlap e. from is the first region that ends after e's start.
 	from := sort.Search(len(c.entries), func(i int) bool {
 		last := c.entries[i].region.GetEndKey()
 		return len(last) == 0 || bytes.Compare(last, start) > 0

@@ -30,19 +30,74 @@ func TestCacheReplacement(t *testing.T) {
 		taken  bool
 		after  []string
 	}{
-		{"first", nil, testRegion(1, "", "", 1, 1), true, []string{"r1 [,) v1 c1"}},
-		{"between others", []*metapb.Region{testRegion(1, "a", "c", 5, 1), testRegion(2, "m", "", 5, 1)}, testRegion(3, "c", "m", 1, 1), true,
-			[]string{"r1 [a,c) v5 c1", "r3 [c,m) v1 c1", "r2 [m,) v5 c1"}},
-		{"left half of a split", []*metapb.Region{testRegion(1, "", "", 1, 1)}, testRegion(1, "", "m", 2, 1), true, []string{"r1 [,m) v2 c1"}},
-		{"right half of a split", []*metapb.Region{testRegion(1, "", "", 1, 1)}, testRegion(2, "m", "", 2, 1), true, []string{"r2 [m,) v2 c1"}},
-		{"before the split", []*metapb.Region{testRegion(2, "m", "", 2, 1)}, testRegion(1, "", "", 1, 9), false, []string{"r2 [m,) v2 c1"}},
-		{"merged", []*metapb.Region{testRegion(1, "", "c", 3, 1), testRegion(2, "c", "m", 7, 1), testRegion(3, "m", "", 1, 1)}, testRegion(1, "", "m", 8, 1), true,
-			[]string{"r1 [,m) v8 c1", "r3 [m,) v1 c1"}},
-		{"one neighbor is newer", []*metapb.Region{testRegion(1, "", "c", 3, 1), testRegion(2, "c", "m", 9, 1)}, testRegion(4, "", "m", 8, 1), false,
-			[]string{"r1 [,c) v3 c1", "r2 [c,m) v9 c1"}},
-		{"newer conf_ver", []*metapb.Region{testRegion(1, "", "", 1, 1)}, testRegion(1, "", "", 1, 2), true, []string{"r1 [,) v1 c2"}},
-		{"older conf_ver", []*metapb.Region{testRegion(1, "", "", 1, 2)}, testRegion(1, "", "", 1, 1), false, []string{"r1 [,) v1 c2"}},
-		{"same epoch", []*metapb.Region{testRegion(1, "", "", 1, 1)}, testRegion(1, "", "", 1, 1), false, []string{"r1 [,) v1 c1"}},
+		{name: "first", before: nil, insert: testRegion(1, "", "", 1, 1), taken: true, after: []string{"r1 [,) v1 c1"}},
+		{
+			name:   "between others",
+			before: []*metapb.Region{testRegion(1, "a", "c", 5, 1), testRegion(2, "m", "", 5, 1)},
+			insert: testRegion(3, "c", "m", 1, 1),
+			taken:  true,
+			after:  []string{"r1 [a,c) v5 c1", "r3 [c,m) v1 c1", "r2 [m,) v5 c1"},
+		},
+		{
+			name:   "left half of a split",
+			before: []*metapb.Region{testRegion(1, "", "", 1, 1)},
+			insert: testRegion(1, "", "m", 2, 1),
+			taken:  true,
+			after:  []string{"r1 [,m) v2 c1"},
+		},
+		{
+			name:   "right half of a split",
+			before: []*metapb.Region{testRegion(1, "", "", 1, 1)},
+			insert: testRegion(2, "m", "", 2, 1),
+			taken:  true,
+			after:  []string{"r2 [m,) v2 c1"},
+		},
+		{
+			name:   "before the split",
+			before: []*metapb.Region{testRegion(2, "m", "", 2, 1)},
+			insert: testRegion(1, "", "", 1, 9),
+			taken:  false,
+			after:  []string{"r2 [m,) v2 c1"},
+		},
+		{
+			name: "merged",
+			before: []*metapb.Region{
+				testRegion(1, "", "c", 3, 1),
+				testRegion(2, "c", "m", 7, 1),
+				testRegion(3, "m", "", 1, 1),
+			},
+			insert: testRegion(1, "", "m", 8, 1),
+			taken:  true,
+			after:  []string{"r1 [,m) v8 c1", "r3 [m,) v1 c1"},
+		},
+		{
+			name:   "one neighbor is newer",
+			before: []*metapb.Region{testRegion(1, "", "c", 3, 1), testRegion(2, "c", "m", 9, 1)},
+			insert: testRegion(4, "", "m", 8, 1),
+			taken:  false,
+			after:  []string{"r1 [,c) v3 c1", "r2 [c,m) v9 c1"},
+		},
+		{
+			name:   "newer conf_ver",
+			before: []*metapb.Region{testRegion(1, "", "", 1, 1)},
+			insert: testRegion(1, "", "", 1, 2),
+			taken:  true,
+			after:  []string{"r1 [,) v1 c2"},
+		},
+		{
+			name:   "older conf_ver",
+			before: []*metapb.Region{testRegion(1, "", "", 1, 2)},
+			insert: testRegion(1, "", "", 1, 1),
+			taken:  false,
+			after:  []string{"r1 [,) v1 c2"},
+		},
+		{
+			name:   "same epoch",
+			before: []*metapb.Region{testRegion(1, "", "", 1, 1)},
+			insert: testRegion(1, "", "", 1, 1),
+			taken:  false,
+			after:  []string{"r1 [,) v1 c1"},
+		},
 	} {
 		var c cache
 		for _, r := range tc.before {

@@ -27,22 +27,25 @@ type Caller interface {
 }
 
 // ProcCaller returns a Caller that sends encoded messages through p.
-func ProcCaller(p world.Proc) Caller { return procCaller{p} }
+func ProcCaller(p world.Proc) Caller { return procCaller{Proc: p} }
 
 type procCaller struct{ world.Proc }
 
 func (c procCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	resp := &ordealpb.Response{}
-	return resp, c.roundTrip(to, wire.Wrap(&ordealpb.Request{}, call), resp, timeout)
+	err := c.roundTrip(to, wire.Wrap(&ordealpb.Request{}, call), resp, timeout)
+	return resp, err
 }
 
 func (c procCaller) CallPD(
 	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
 ) (*ordealpb.PDResponse, error) {
 	resp := &ordealpb.PDResponse{}
-	return resp, c.roundTrip(to, req, resp, timeout)
+	err := c.roundTrip(to, req, resp, timeout)
+	return resp, err
 }
 
+// roundTrip sends req and decodes the reply into resp.
 func (c procCaller) roundTrip(to world.Addr, req, resp proto.Message, timeout time.Duration) error {
 	reply, err := c.Call(to, wire.Marshal(req), timeout)
 	if err != nil {

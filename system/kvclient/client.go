@@ -89,22 +89,33 @@ const (
 // replicaTriesMax is the number of random peers that an AnyReplica read tries before the leader.
 const replicaTriesMax = 3
 
+// The defaults of Options.
+const (
+	callTimeoutDefault      = time.Second
+	opTimeoutDefault        = 5 * time.Second
+	backoffMinDefault       = 2 * time.Millisecond
+	backoffMaxDefault       = 200 * time.Millisecond
+	immediateRetriesDefault = 3
+	// attemptMinDivisor divides the smaller timeout to give the default AttemptMin.
+	attemptMinDivisor = 20
+)
+
 // withDefaults returns o with defaults in place of zero and negative values.
 func (o Options) withDefaults() Options {
-	or := func(d *time.Duration, def time.Duration) {
+	setDefault := func(d *time.Duration, def time.Duration) {
 		if *d <= 0 {
 			*d = def
 		}
 	}
-	or(&o.CallTimeout, time.Second)
-	or(&o.OpTimeout, 5*time.Second)
+	setDefault(&o.CallTimeout, callTimeoutDefault)
+	setDefault(&o.OpTimeout, opTimeoutDefault)
 	limit := min(o.CallTimeout, o.OpTimeout)
-	or(&o.AttemptMin, limit/20)
+	setDefault(&o.AttemptMin, limit/attemptMinDivisor)
 	o.AttemptMin = min(o.AttemptMin, limit)
-	or(&o.BackoffMin, 2*time.Millisecond)
-	or(&o.BackoffMax, 200*time.Millisecond)
+	setDefault(&o.BackoffMin, backoffMinDefault)
+	setDefault(&o.BackoffMax, backoffMaxDefault)
 	if o.ImmediateRetriesMax <= 0 {
-		o.ImmediateRetriesMax = 3
+		o.ImmediateRetriesMax = immediateRetriesDefault
 	}
 	return o
 }
@@ -115,7 +126,8 @@ type Client struct {
 	opts Options
 
 	// pd tracks PD's members and its presumed leader.
-	pd        pdleader.Finder
+	pd pdleader.Finder
+	// clusterID is the cluster ID in PD's last response.
 	clusterID uint64
 
 	cache cache
@@ -148,7 +160,7 @@ func (c *Client) ServedBy() uint64 { return c.servedBy }
 // positive.
 func (c *Client) SetOpTimeout(d time.Duration) {
 	c.opts.OpTimeout = d
-	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / 20
+	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / attemptMinDivisor
 }
 
 // Abandon makes the operation in progress time out now. It may be called only by the client's
@@ -207,7 +219,10 @@ func (c *Client) CompareAndSwap(key, expect []byte, expectAbsent bool, value []b
 		return false, nil, false, nil, fmt.Errorf("compare-and-swap: %w", err)
 	}
 	return c.compare("compare-and-swap", &kvrpcpb.RawCASRequest{
-		Key: key, Value: value, PreviousNotExist: expectAbsent, PreviousValue: expect,
+		Key:              key,
+		Value:            value,
+		PreviousNotExist: expectAbsent,
+		PreviousValue:    expect,
 	})
 }
 

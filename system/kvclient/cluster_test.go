@@ -25,7 +25,8 @@ var longTimeout = kvclient.Options{OpTimeout: time.Minute}
 func putEvery(c *testCluster, step int) (keys []string) {
 	var pairs []*kvrpcpb.KvPair
 	for i := 0; i < 1000; i += step {
-		keys, pairs = append(keys, string(key(i))), append(pairs, pairsAt("v", i)...)
+		keys = append(keys, string(key(i)))
+		pairs = append(pairs, pairsAt("v", i)...)
 	}
 	c.run(kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
 		for len(pairs) > 0 {
@@ -115,7 +116,9 @@ func TestAdmin(t *testing.T) {
 		p.Sleep(settle)
 		id, err := cl.AllocID()
 		require.NoError(t, err)
-		spare := stores[slices.IndexFunc(stores, func(s *metapb.Store) bool { return region.FindPeer(merged, s.GetId()) == nil })]
+		spare := stores[slices.IndexFunc(stores, func(s *metapb.Store) bool {
+			return region.FindPeer(merged, s.GetId()) == nil
+		})]
 		added := &metapb.Peer{Id: id, StoreId: spare.GetId()}
 		_, _, err = cl.Status(merged, added)
 		require.ErrorIs(t, err, kvclient.ErrNotExecuted, "the store has no such peer yet")
@@ -150,7 +153,8 @@ func TestScan(t *testing.T) {
 				limit := 1 + p.Rand().IntN(200)
 				pairs, positions, err := cl.Scan(key(from), key(to), limit)
 				require.NoError(t, err)
-				require.Equal(t, keysInRange(want, string(key(from)), string(key(to)), limit), keysOf(pairs), "seed %d", seed)
+				require.Equal(t, keysInRange(want, string(key(from)), string(key(to)), limit), keysOf(pairs),
+					"seed %d", seed)
 				require.NotEmpty(t, positions)
 			}
 			c.faults = faults{}

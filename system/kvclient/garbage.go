@@ -36,6 +36,7 @@ func (c *Client) CollectGarbage(keep time.Duration) error {
 		if err != nil {
 			return err
 		}
+		// Convert the retention period to a timestamp difference.
 		old := uint64(keep/time.Millisecond) << logicalBits
 		raise = &pdpb.GCState{TxnSafePoint: now - min(old, now)}
 	}
@@ -43,11 +44,15 @@ func (c *Client) CollectGarbage(keep time.Duration) error {
 	if err != nil {
 		return err
 	}
-	for next, more := []byte(nil), true; more; {
-		if next, more, err = c.collectPart(next, points, keep > 0); err != nil {
+
+	var next []byte
+	for more := true; more; {
+		next, more, err = c.collectPart(next, points, keep > 0)
+		if err != nil {
 			return err
 		}
 	}
+
 	// All locks before the transaction safe point are now resolved, so its versions may be
 	// collected.
 	if keep > 0 {
@@ -56,7 +61,9 @@ func (c *Client) CollectGarbage(keep time.Duration) error {
 	return err
 }
 
-// collectPart collects garbage in part of a region, starting at the encoded key from.
+// collectPart collects garbage in part of a region, starting at the encoded key from. If resolve is
+// set, it also resolves the locks up to the transaction safe point. next is the key at which to
+// continue if more is set.
 func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (next []byte, more bool, err error) {
 	req := &ordealpb.CollectGarbageRequest{SafePoint: points.GetGcSafePoint(), StartKey: from}
 	if resolve {
@@ -75,6 +82,8 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 	if err := c.resolveAll(got.GetLocks()); err != nil {
 		return nil, false, err
 	}
+
+	// Without a resume key, the region is done and the next part starts at its end.
 	next = got.GetNextKey()
 	if len(next) == 0 && len(got.GetRegions()) > 0 {
 		next = got.GetRegions()[0].GetEndKey()
@@ -88,6 +97,7 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 
 // resolveAll ends the transactions that own the given locks, and resolves the locks.
 func (c *Client) resolveAll(locks []*kvrpcpb.LockInfo) error {
+	// Group the keys by the start timestamp of their transaction.
 	keys := map[uint64][][]byte{}
 	for _, l := range locks {
 		keys[l.GetLockVersion()] = append(keys[l.GetLockVersion()], l.GetKey())

@@ -75,8 +75,13 @@ const notFoundMax = 3
 func (c *Client) newOp(cl opClass, what string, key []byte) *op {
 	now := c.p.Now()
 	c.last = &op{
-		c: c, class: cl, label: what, key: key,
-		start: now, deadline: now.Add(c.opts.OpTimeout), backoff: c.opts.BackoffMin,
+		c:        c,
+		class:    cl,
+		label:    what,
+		key:      key,
+		start:    now,
+		deadline: now.Add(c.opts.OpTimeout),
+		backoff:  c.opts.BackoffMin,
 	}
 	return c.last
 }
@@ -119,10 +124,12 @@ func (o *op) run(attempt func() *failure) error {
 			o.backoff = o.c.opts.BackoffMin
 			return nil
 		}
+
 		last = f
 		if f.cause == timedOut {
 			o.timeouts++
 		}
+
 		act := f.cause.actions[o.class]
 		if f.cause == regionNotFound {
 			o.notFound++
@@ -186,11 +193,13 @@ func (o *op) updateRoute(act retryAction, e *entry) {
 
 func (o *op) remaining() time.Duration { return o.deadline.Sub(o.c.p.Now()) }
 
-// sleepBackoff backs off before the next attempt.
+// sleepBackoff backs off before the next attempt, and doubles the next delay. It sleeps for at
+// least minDelay, but no longer than BackoffMax and not past the deadline.
 func (o *op) sleepBackoff(minDelay time.Duration) {
-	d := o.backoff - time.Duration(o.c.p.Rand().Int64N(int64(o.backoff/2)+1))
+	jitter := time.Duration(o.c.p.Rand().Int64N(int64(o.backoff/2) + 1))
+	delay := max(o.backoff-jitter, minDelay)
 	o.backoff = min(2*o.backoff, o.c.opts.BackoffMax)
-	o.c.p.Sleep(min(max(d, minDelay), o.c.opts.BackoffMax, max(o.remaining(), 0)))
+	o.c.p.Sleep(min(delay, o.c.opts.BackoffMax, max(o.remaining(), 0)))
 }
 
 // callTimeout returns the timeout for the next request, or a failure if earlier requests of the
@@ -235,12 +244,14 @@ func (o *op) context(e *entry) *kvrpcpb.Context {
 	ctx := e.context()
 	peers := e.region.GetPeers()
 	o.replica = nil
-	if o.class != read || o.c.opts.ReadFrom != AnyReplica || o.replicas >= replicaTriesMax || len(peers) == 0 {
+	anyReplica := o.class == read && o.c.opts.ReadFrom == AnyReplica
+	if !anyReplica || o.replicas >= replicaTriesMax || len(peers) == 0 {
 		return ctx
 	}
 	o.replicas++
 	o.replica = peers[o.c.p.Rand().IntN(len(peers))]
-	ctx.Peer, ctx.ReplicaRead = o.replica, true
+	ctx.Peer = o.replica
+	ctx.ReplicaRead = true
 	return ctx
 }
 
@@ -259,31 +270,38 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 		err = fmt.Errorf("store %d at %s, region %d: %w", storeID, addr, e.region.GetId(), err)
 		return nil, &failure{cause: c, err: err, entry: e}
 	}
+
 	timeout, f := o.callTimeout()
 	if f != nil {
 		return nil, f
 	}
 	if o.class != read {
+		// A write is not retried after a timeout, so it may wait longer for its response.
 		timeout = max(timeout, min(o.c.opts.WriteTimeout, o.remaining()))
 	}
+
 	resp, err := o.c.p.CallStore(addr, call, timeout)
 	o.c.recordResponse(storeID, err == nil)
 	if err != nil {
 		return fail(transportCause(err), err)
 	}
+
 	regionErr, reason, ok := wire.Errors(call, resp)
 	switch {
 	case !ok:
 		return fail(malformed, fmt.Errorf("unexpected response %T to request %T", wire.Inner(resp), call))
 	case regionErr != nil:
-		_, f := fail(regionCause(regionErr, o.c.applyRegionError(e, storeID, regionErr)), regionErrorToError(regionErr))
+		learned := o.c.applyRegionError(e, storeID, regionErr)
+		_, f := fail(regionCause(regionErr, learned), regionErrorToError(regionErr))
 		f.waitMin = time.Duration(regionErr.GetServerIsBusy().GetBackoffMs()) * time.Millisecond
 		return nil, f
 	case reason != "":
 		return fail(rejected, fmt.Errorf("rejected: %s", reason))
 	}
+
 	if o.replica == nil {
-		e.failedPeers, e.busyErrors = 0, 0
+		e.failedPeers = 0
+		e.busyErrors = 0
 	}
 	o.c.servedBy = storeID
 	return resp, nil
@@ -297,7 +315,8 @@ func (c *Client) applyRegionError(e *entry, storeID uint64, regionErr *errorpb.E
 		e.busyErrors = 0
 		return true
 	}
-	if n := regionErr.GetStoreNotMatch(); n != nil {
+	if regionErr.GetStoreNotMatch() != nil {
+		// Another store has taken over the cached address.
 		delete(c.stores, storeID)
 	}
 	return c.cacheRegions(regionErr.GetEpochNotMatch().GetCurrentRegions(), e.leader.GetStoreId())

@@ -30,10 +30,9 @@ func (c *Client) LastOpStats() OpStats {
 // half.
 func (o Options) TriesMax(parts int, took time.Duration) int {
 	o = o.withDefaults()
-	each := 1 + o.ImmediateRetriesMax
-	wait := o.BackoffMin
-	for ; wait < o.BackoffMax; wait *= 2 {
-		each++
+	perPart := 1 + o.ImmediateRetriesMax
+	for delay := o.BackoffMin; delay < o.BackoffMax; delay *= 2 {
+		perPart++
 	}
-	return parts*each + int(took/(o.BackoffMax/2)) + 1
+	return parts*perPart + int(took/(o.BackoffMax/2)) + 1
 }

@@ -30,7 +30,8 @@ func (c *Client) LocateRegion(key []byte) (*metapb.Region, *metapb.Peer, error) 
 // many.
 func (c *Client) Regions() ([]*pdpb.Region, error) {
 	var all []*pdpb.Region
-	for next := []byte(nil); ; {
+	var next []byte
+	for {
 		req := &pdpb.ScanRegionsRequest{StartKey: next}
 		resp, err := callPD[*pdpb.ScanRegionsResponse](c, "list regions", req)
 		if err != nil {
@@ -176,7 +177,7 @@ func (o *op) address(storeID uint64) (world.Addr, *failure) {
 	req := &pdpb.GetStoreRequest{StoreId: storeID}
 	got, f := pdCall[*pdpb.GetStoreResponse](o, req)
 	if f != nil {
-		if f.cause == pdRetryable || f.cause == pdRejected && f.notFound {
+		if f.cause == pdRetryable || (f.cause == pdRejected && f.notFound) {
 			f.cause = storeUnknown
 		}
 		return world.Addr{}, f
@@ -202,7 +203,10 @@ func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 	err := o.run(func() (f *failure) {
 		got, f = pdCall[B](o, body)
 		unanswered := f != nil && (f.cause == pdNoResponse || f.deposed)
-		o.indeterminate = o.indeterminate || unanswered && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body))
+		if unanswered && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body)) {
+			// The request is retried, but if no retry succeeds, its outcome is unknown.
+			o.indeterminate = true
+		}
 		return f
 	})
 	return got, err
@@ -210,8 +214,12 @@ func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 
 // changesPD reports whether req changes PD's state, other than by allocating IDs.
 func changesPD(req *ordealpb.PDRequest) bool {
-	return req.GetRemoveStore() != nil || req.GetPolicy().GetChange() != nil || req.GetTransferPdLeader() != nil ||
-		req.GetChangePdMember() != nil || req.GetVersions().GetChange() != nil || req.GetRecovery().GetCommit() != nil
+	return req.GetRemoveStore() != nil ||
+		req.GetPolicy().GetChange() != nil ||
+		req.GetTransferPdLeader() != nil ||
+		req.GetChangePdMember() != nil ||
+		req.GetVersions().GetChange() != nil ||
+		req.GetRecovery().GetCommit() != nil
 }
 
 // pdCall sends one request to the presumed PD leader. If that member does not respond or is not the
@@ -223,14 +231,15 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 		switch {
 		case f == nil || f.cause == pdRetryable || f.notFound:
 			c.pd.ResetSearch()
-		// the member may belong to another cluster
 		case f.cause == pdNoResponse || f.cause == pdNotLeader || f.cause == pdRejected:
+			// A member that rejects the request may belong to another cluster.
 			c.pd.Next(at)
 		}
 	}()
 	fail := func(as *failureCause, err error) *failure {
 		return &failure{cause: as, err: fmt.Errorf("placement driver at %s: %w", at, err)}
 	}
+
 	req := wire.Wrap(&ordealpb.PDRequest{MembersVersion: c.pd.LatestMembers().GetVersion()}, body)
 	timeout, f := o.callTimeout()
 	if f != nil {
@@ -240,20 +249,25 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	if err != nil {
 		return got, fail(pdNoResponse, err)
 	}
-	if c.pd.UpdateMembers(resp.GetPdMembers()) && c.opts.PDChanged != nil {
+	membersChanged := c.pd.UpdateMembers(resp.GetPdMembers())
+	if membersChanged && c.opts.PDChanged != nil {
 		c.opts.PDChanged(resp.GetPdMembers())
 	}
+
 	var none B
 	if notLeader := resp.GetNotLeader(); notLeader != nil {
 		f := fail(pdNotLeader, fmt.Errorf("not the leader (leader hint: %q)", notLeader.GetLeader()))
 		f.deposed = notLeader.GetDeposed()
-		if c.pd.Follow(notLeader.GetLeader()) && c.pd.Leader() != at {
+		known := c.pd.Follow(notLeader.GetLeader())
+		if known && c.pd.Leader() != at {
 			f.cause = pdRedirected
 		}
 		return none, f
 	}
+
 	got, _ = wire.Inner(resp).(B)
-	switch e := got.GetHeader().GetError(); {
+	e := got.GetHeader().GetError()
+	switch {
 	case got == none:
 		return none, fail(pdNoResponse, fmt.Errorf("unexpected response %T to request %T",
 			resp.GetBody(), req.GetBody()))

@@ -28,7 +28,12 @@ type fakePD struct {
 }
 
 func newFakePD(leader world.NodeID) *fakePD {
-	return &fakePD{rand: rand.New(rand.NewPCG(1, 2)), leader: leader, down: map[world.NodeID]bool{}, hints: map[world.NodeID]string{}}
+	return &fakePD{
+		rand:   rand.New(rand.NewPCG(1, 2)),
+		leader: leader,
+		down:   map[world.NodeID]bool{},
+		hints:  map[world.NodeID]string{},
+	}
 }
 
 func (m *fakePD) client(o Options) *Client {
@@ -50,9 +55,13 @@ func (m *fakePD) Call(to world.Addr, _ []byte, timeout time.Duration) ([]byte, e
 		if !ok {
 			hint = world.Addr{Node: m.leader}.String()
 		}
-		return proto.Marshal(&ordealpb.PDResponse{NotLeader: &ordealpb.NotPDLeader{Leader: hint, Deposed: m.deposed == to.Node}})
+		return proto.Marshal(&ordealpb.PDResponse{
+			NotLeader: &ordealpb.NotPDLeader{Leader: hint, Deposed: m.deposed == to.Node},
+		})
 	}
-	return proto.Marshal(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_AllocId{AllocId: &pdpb.AllocIDResponse{Id: 7, Count: 1}}})
+	return proto.Marshal(&ordealpb.PDResponse{
+		Body: &ordealpb.PDResponse_AllocId{AllocId: &pdpb.AllocIDResponse{Id: 7, Count: 1}},
+	})
 }
 
 func TestPDLeaderDiscovery(t *testing.T) {
@@ -68,7 +77,9 @@ func TestPDLeaderDiscovery(t *testing.T) {
 	require.Zero(t, m.now, "a redirect must not cause a backoff")
 
 	// The leader fails, and the next member does not know its successor.
-	m.down[102], m.leader, m.called = true, 101, nil
+	m.down[102] = true
+	m.leader = 101
+	m.called = nil
 	m.hints[100] = ""
 	_, err := c.AllocID()
 	require.NoError(t, err)
@@ -84,7 +95,9 @@ func TestPDLeaderDiscovery(t *testing.T) {
 func TestPDRedirectLoop(t *testing.T) {
 	t.Parallel()
 	m := newFakePD(0)
-	m.hints[100], m.hints[101], m.hints[102] = "101/0", "100/0", "77/0"
+	m.hints[100] = "101/0"
+	m.hints[101] = "100/0"
+	m.hints[102] = "77/0"
 	_, err := m.client(Options{OpTimeout: time.Second}).AllocID()
 	require.ErrorIs(t, err, ErrNotExecuted)
 	require.ErrorContains(t, err, "not the leader (leader hint:")
@@ -97,7 +110,9 @@ func TestPDRedirectLoop(t *testing.T) {
 func TestDeposedPDLeaderOutcomeUnknown(t *testing.T) {
 	t.Parallel()
 	m := newFakePD(0)
-	m.hints[100], m.hints[101], m.hints[102] = "", "", ""
+	m.hints[100] = ""
+	m.hints[101] = ""
+	m.hints[102] = ""
 	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrNotExecuted, "no member was ever the leader")
 	m.deposed = 101
 	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrOutcomeUnknown)
@@ -110,7 +125,9 @@ func TestDeposedPDLeaderOutcomeUnknown(t *testing.T) {
 func TestPDTimeoutOutcomeUnknown(t *testing.T) {
 	t.Parallel()
 	m := newFakePD(100)
-	m.down[100], m.down[101], m.down[102] = true, true, true
+	m.down[100] = true
+	m.down[101] = true
+	m.down[102] = true
 	c := m.client(Options{})
 	require.ErrorIs(t, c.RemoveStore(1, false), ErrOutcomeUnknown)
 	require.ErrorIs(t, c.TransferPDLeader(101), ErrOutcomeUnknown)
@@ -129,14 +146,19 @@ type reconfiguredPD struct{ *fakePD }
 
 func (m reconfiguredPD) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
 	reply, err := m.fakePD.Call(to, request, timeout)
-	resp, req := &ordealpb.PDResponse{}, &ordealpb.PDRequest{}
+	resp := &ordealpb.PDResponse{}
+	req := &ordealpb.PDRequest{}
 	if err := errors.Join(err, proto.Unmarshal(reply, resp), proto.Unmarshal(request, req)); err != nil {
 		return nil, err
 	}
 	if req.GetMembersVersion() < 4 {
-		resp.PdMembers = &ordealpb.PDMembers{Version: 4, LastId: 105, Members: []*ordealpb.PDMember{
-			{Id: 102}, {Id: 104}, {Id: 105, Learner: true},
-		}}
+		resp.PdMembers = &ordealpb.PDMembers{
+			Version: 4,
+			LastId:  105,
+			Members: []*ordealpb.PDMember{
+				{Id: 102}, {Id: 104}, {Id: 105, Learner: true},
+			},
+		}
 	}
 	return proto.Marshal(resp)
 }
@@ -151,7 +173,9 @@ func TestPDMemberListIsUpdated(t *testing.T) {
 	require.Equal(t, uint64(4), c.ChangedPD().GetVersion())
 
 	// The client tries the new members in order, skipping the learner.
-	m.called, m.down, m.leader = nil, map[world.NodeID]bool{104: true}, 102
+	m.called = nil
+	m.down = map[world.NodeID]bool{104: true}
+	m.leader = 102
 	_, err = c.AllocID()
 	require.NoError(t, err)
 	require.Equal(t, []world.NodeID{104, 102}, m.called)

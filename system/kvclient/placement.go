@@ -32,7 +32,8 @@ func (c *Client) AddOperator(req *ordealpb.OperatorRequest) (string, error) {
 			return resp.GetOperator(), nil
 		}
 		o.indeterminate = f.cause == pdNoResponse // a follower has not started anything
-		if (f.cause != pdNotLeader && f.cause != pdRedirected) || o.attempts > len(c.pd.Members()) {
+		wrongMember := f.cause == pdNotLeader || f.cause == pdRedirected
+		if !wrongMember || o.attempts > len(c.pd.Members()) {
 			return "", o.finalError(ErrNotExecuted, f)
 		}
 	}

@@ -20,6 +20,8 @@ const (
 	split
 	// admin is a change to one region at one epoch. It is not retried if the region has changed.
 	admin
+
+	numOpClasses
 )
 
 // retryAction is the reaction to a failure.
@@ -43,18 +45,21 @@ const (
 // failureCause is the reason why an attempt failed. Causes are compared by identity.
 type failureCause struct {
 	// actions holds the reaction for each opClass.
-	actions [4]retryAction
+	actions [numOpClasses]retryAction
 }
 
 // newCause returns a distinct cause, even if another one has the same actions.
 func newCause(onRead, onWrite, onSplit, onAdmin retryAction) *failureCause {
-	return &failureCause{[4]retryAction{read: onRead, write: onWrite, split: onSplit, admin: onAdmin}}
+	return &failureCause{
+		actions: [numOpClasses]retryAction{read: onRead, write: onWrite, split: onSplit, admin: onAdmin},
+	}
 }
 
 // The causes and their retry policy. If a cause does not guarantee that the request had no effect,
 // its last three actions must be unknown.
 var (
 	// Errors returned by the store; see errorpb.
+
 	// notLeaderHinted is a NotLeader with a leader hint.
 	notLeaderHinted = newCause(retryNow, retryNow, retryNow, retryNow)
 	notLeader       = newCause(nextPeer, nextPeer, nextPeer, nextPeer)

@@ -46,9 +46,15 @@ func newScript(handlers ...handler) *script {
 
 func testRegion(id uint64, start, end string, version, confVer uint64) *metapb.Region {
 	return &metapb.Region{
-		Id: id, StartKey: []byte(start), EndKey: []byte(end),
+		Id:          id,
+		StartKey:    []byte(start),
+		EndKey:      []byte(end),
 		RegionEpoch: &metapb.RegionEpoch{Version: version, ConfVer: confVer},
-		Peers:       []*metapb.Peer{{Id: id*10 + 1, StoreId: 1}, {Id: id*10 + 2, StoreId: 2}, {Id: id*10 + 3, StoreId: 3}},
+		Peers: []*metapb.Peer{
+			{Id: id*10 + 1, StoreId: 1},
+			{Id: id*10 + 2, StoreId: 2},
+			{Id: id*10 + 3, StoreId: 3},
+		},
 	}
 }
 
@@ -71,7 +77,8 @@ func (s *script) Call(to world.Addr, request []byte, timeout time.Duration) ([]b
 	}
 	do := handler(succeed)
 	if len(s.handlers) > 0 {
-		do, s.handlers = s.handlers[0], s.handlers[1:]
+		do = s.handlers[0]
+		s.handlers = s.handlers[1:]
 	}
 	resp, err := do(req)
 	if err != nil {
@@ -91,7 +98,8 @@ func (s *script) servePD(request []byte) ([]byte, error) {
 	resp := &ordealpb.PDResponse{}
 	if get := req.GetGetStore(); get != nil {
 		store := &metapb.Store{
-			Id: get.GetStoreId(), Address: world.Addr{Node: world.NodeID(get.GetStoreId()), Actor: s.actor}.String(),
+			Id:      get.GetStoreId(),
+			Address: world.Addr{Node: world.NodeID(get.GetStoreId()), Actor: s.actor}.String(),
 		}
 		resp.Body = &ordealpb.PDResponse_GetStore{GetStore: &pdpb.GetStoreResponse{Store: store}}
 	} else {
@@ -116,7 +124,9 @@ func errorHandler(e *errorpb.Error, reason string) handler {
 		case *ordealpb.Request_Put:
 			resp.Body = &ordealpb.Response_Put{Put: &kvrpcpb.RawPutResponse{RegionError: e, Error: reason}}
 		case *ordealpb.Request_Cas:
-			resp.Body = &ordealpb.Response_Cas{Cas: &kvrpcpb.RawCASResponse{RegionError: e, Error: reason, Succeed: true}}
+			resp.Body = &ordealpb.Response_Cas{
+				Cas: &kvrpcpb.RawCASResponse{RegionError: e, Error: reason, Succeed: true},
+			}
 		case *ordealpb.Request_Admin:
 			resp.Body = &ordealpb.Response_Admin{Admin: &ordealpb.AdminResponse{RegionError: e}}
 		}
@@ -130,12 +140,18 @@ func transportErrorHandler(err error) handler {
 
 // ops holds one operation of each class.
 var ops = [4]func(*Client) error{
-	read: func(c *Client) error { _, _, _, err := c.Get([]byte("k")); return err },
+	read: func(c *Client) error {
+		_, _, _, err := c.Get([]byte("k"))
+		return err
+	},
 	write: func(c *Client) error {
 		_, _, _, _, err := c.CompareAndSwap([]byte("k"), []byte("a"), false, []byte("b"))
 		return err
 	},
-	split: func(c *Client) error { _, err := c.Split([]byte("k")); return err },
+	split: func(c *Client) error {
+		_, err := c.Split([]byte("k"))
+		return err
+	},
 	admin: func(c *Client) error {
 		r := testRegion(1, "", "", 1, 1)
 		_, err := c.ChangePeer(r, pdpb.ConfChangeType_RemoveNode, r.GetPeers()[2])
@@ -159,32 +175,201 @@ func TestPolicy(t *testing.T) {
 		first                     handler
 		read, write, split, admin string
 	}{
-		{"NotLeader with a hint", errorHandler(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""), retried, retried, retried, retried},
-		{"NotLeader", errorHandler(region.NotLeader(1, nil), ""), retried, retried, retried, retried},
-		{"NotLeader with a hint to itself", errorHandler(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""), retried, retried, retried, retried},
-		{"EpochNotMatch with a newer region", errorHandler(region.EpochNotMatch(newer), ""), retried, retried, retried, notExecuted},
-		{"EpochNotMatch", errorHandler(region.EpochNotMatch(), ""), retried, retried, retried, notExecuted},
-		{"RegionNotFound", errorHandler(region.RegionNotFound(1), ""), retried, retried, retried, retried},
-		{"RegionNotInitialized", errorHandler(&errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{}}, ""), retried, retried, retried, retried},
-		{"KeyNotInRegion", errorHandler(region.KeyNotInRegion([]byte("k"), newer), ""), retried, retried, retried, notExecuted},
-		{"StoreNotMatch", errorHandler(region.StoreNotMatch(1, 2), ""), retried, retried, retried, retried},
-		{"MismatchPeerId", errorHandler(region.MismatchPeerID(1, 2), ""), retried, retried, retried, retried},
-		{"ServerIsBusy", errorHandler(region.ServerIsBusy("x"), ""), retried, retried, retried, retried},
-		{"StaleCommand", errorHandler(region.StaleCommand(), ""), retried, retried, retried, retried},
-		{"RaftEntryTooLarge", errorHandler(&errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}, ""), notExecuted, notExecuted, notExecuted, notExecuted},
-		{"ReadIndexNotReady", errorHandler(&errorpb.Error{ReadIndexNotReady: &errorpb.ReadIndexNotReady{}}, ""), retried, retried, retried, retried},
-		{"ProposalInMergingMode", errorHandler(&errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{}}, ""), retried, retried, retried, retried},
-		{"DiskFull", errorHandler(&errorpb.Error{DiskFull: &errorpb.DiskFull{}}, ""), retried, retried, retried, retried},
-		{"UndeterminedResult", errorHandler(region.UndeterminedResult("x"), ""), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
-		{"UndeterminedResult with another error", errorHandler(&errorpb.Error{
-			UndeterminedResult: &errorpb.UndeterminedResult{}, StaleCommand: &errorpb.StaleCommand{},
-		}, ""), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
-		{"unknown region error", errorHandler(&errorpb.Error{Message: "x"}, ""), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
-		{"refused", transportErrorHandler(world.ErrRefused), retried, retried, retried, retried},
-		{"timeout", transportErrorHandler(world.ErrTimeout), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
-		{"reset", transportErrorHandler(world.ErrReset), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
-		{"unknown transport error", transportErrorHandler(errors.New("network is unreachable")), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
-		{"response of the wrong kind", wrongKind, retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
+		{
+			name:  "NotLeader with a hint",
+			first: errorHandler(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "NotLeader",
+			first: errorHandler(region.NotLeader(1, nil), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "NotLeader with a hint to itself",
+			first: errorHandler(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "EpochNotMatch with a newer region",
+			first: errorHandler(region.EpochNotMatch(newer), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: notExecuted,
+		},
+		{
+			name:  "EpochNotMatch",
+			first: errorHandler(region.EpochNotMatch(), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: notExecuted,
+		},
+		{
+			name:  "RegionNotFound",
+			first: errorHandler(region.RegionNotFound(1), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "RegionNotInitialized",
+			first: errorHandler(&errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{}}, ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "KeyNotInRegion",
+			first: errorHandler(region.KeyNotInRegion([]byte("k"), newer), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: notExecuted,
+		},
+		{
+			name:  "StoreNotMatch",
+			first: errorHandler(region.StoreNotMatch(1, 2), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "MismatchPeerId",
+			first: errorHandler(region.MismatchPeerID(1, 2), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "ServerIsBusy",
+			first: errorHandler(region.ServerIsBusy("x"), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "StaleCommand",
+			first: errorHandler(region.StaleCommand(), ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "RaftEntryTooLarge",
+			first: errorHandler(&errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}, ""),
+			read:  notExecuted,
+			write: notExecuted,
+			split: notExecuted,
+			admin: notExecuted,
+		},
+		{
+			name:  "ReadIndexNotReady",
+			first: errorHandler(&errorpb.Error{ReadIndexNotReady: &errorpb.ReadIndexNotReady{}}, ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "ProposalInMergingMode",
+			first: errorHandler(&errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{}}, ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "DiskFull",
+			first: errorHandler(&errorpb.Error{DiskFull: &errorpb.DiskFull{}}, ""),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "UndeterminedResult",
+			first: errorHandler(region.UndeterminedResult("x"), ""),
+			read:  retried,
+			write: outcomeUnknown,
+			split: outcomeUnknown,
+			admin: outcomeUnknown,
+		},
+		{
+			name: "UndeterminedResult with another error",
+			first: errorHandler(&errorpb.Error{
+				UndeterminedResult: &errorpb.UndeterminedResult{},
+				StaleCommand:       &errorpb.StaleCommand{},
+			}, ""),
+			read:  retried,
+			write: outcomeUnknown,
+			split: outcomeUnknown,
+			admin: outcomeUnknown,
+		},
+		{
+			name:  "unknown region error",
+			first: errorHandler(&errorpb.Error{Message: "x"}, ""),
+			read:  retried,
+			write: outcomeUnknown,
+			split: outcomeUnknown,
+			admin: outcomeUnknown,
+		},
+		{
+			name:  "refused",
+			first: transportErrorHandler(world.ErrRefused),
+			read:  retried,
+			write: retried,
+			split: retried,
+			admin: retried,
+		},
+		{
+			name:  "timeout",
+			first: transportErrorHandler(world.ErrTimeout),
+			read:  retried,
+			write: outcomeUnknown,
+			split: outcomeUnknown,
+			admin: outcomeUnknown,
+		},
+		{
+			name:  "reset",
+			first: transportErrorHandler(world.ErrReset),
+			read:  retried,
+			write: outcomeUnknown,
+			split: outcomeUnknown,
+			admin: outcomeUnknown,
+		},
+		{
+			name:  "unknown transport error",
+			first: transportErrorHandler(errors.New("network is unreachable")),
+			read:  retried,
+			write: outcomeUnknown,
+			split: outcomeUnknown,
+			admin: outcomeUnknown,
+		},
+		{
+			name:  "response of the wrong kind",
+			first: wrongKind,
+			read:  retried,
+			write: outcomeUnknown,
+			split: outcomeUnknown,
+			admin: outcomeUnknown,
+		},
 	} {
 		want := [4]string{read: tc.read, write: tc.write, split: tc.split, admin: tc.admin}
 		for class, do := range ops {
@@ -254,7 +439,10 @@ func TestScanTimesOutBetweenPages(t *testing.T) {
 	s.handlers = []handler{func(*ordealpb.Request) (*ordealpb.Response, error) {
 		s.now = s.now.Add(3*time.Second - time.Millisecond)
 		full := &kvrpcpb.KvPair{Key: []byte("a"), Value: make([]byte, region.ScanBytesMax)}
-		return &ordealpb.Response{Body: &ordealpb.Response_Scan{Scan: &kvrpcpb.RawScanResponse{Kvs: []*kvrpcpb.KvPair{full}}}, More: true}, nil
+		return &ordealpb.Response{
+			Body: &ordealpb.Response_Scan{Scan: &kvrpcpb.RawScanResponse{Kvs: []*kvrpcpb.KvPair{full}}},
+			More: true,
+		}, nil
 	}}
 	_, _, err := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 3 * time.Second}).Scan(nil, nil, 10)
 	require.ErrorIs(t, err, ErrNotExecuted)
@@ -335,7 +523,10 @@ func TestRecoveredStoreAddressStaysCached(t *testing.T) {
 	t.Parallel()
 	s := &withoutPD{script: newScript(transportErrorHandler(world.ErrTimeout))}
 	c := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 5 * time.Second})
-	get := func(key string) error { _, _, _, err := c.Get([]byte(key)); return err }
+	get := func(key string) error {
+		_, _, _, err := c.Get([]byte(key))
+		return err
+	}
 	s.region = testRegion(1, "", "m", 1, 1)
 	require.NoError(t, get("a"))
 	s.region = testRegion(2, "m", "", 1, 1)
@@ -394,14 +585,17 @@ func TestBusyStoreSwitchesPeer(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Less(t, s.waited, time.Second)
-	require.Equal(t, []uint64{2, 2}, s.called[len(s.called)-2:], "the next operation must start at the store that responded")
+	require.Equal(t, []uint64{2, 2}, s.called[len(s.called)-2:],
+		"the next operation must start at the store that responded")
 }
 
 // TestBusyErrorsAccumulateAcrossOperations checks that busy errors accumulate across operations that are
 // each too short to switch peers.
 func TestBusyErrorsAccumulateAcrossOperations(t *testing.T) {
 	t.Parallel()
-	s := newScript(slices.Repeat([]handler{errorHandler(region.BusyWithBackoff("disk is stalled", 20*time.Millisecond), "")}, busyTriesMax)...)
+	s := newScript(slices.Repeat([]handler{
+		errorHandler(region.BusyWithBackoff("disk is stalled", 20*time.Millisecond), ""),
+	}, busyTriesMax)...)
 	c := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 50 * time.Millisecond})
 	for tries := 0; ; tries++ {
 		require.Less(t, tries, busyTriesMax)
@@ -424,23 +618,48 @@ func TestInvalidArguments(t *testing.T) {
 	t.Parallel()
 	s := newScript()
 	c := New(s, []world.Addr{pdAddr}, Options{})
-	long, large := make([]byte, region.MaxKeySize+1), make([]byte, region.MaxValueSize+1)
+	long := make([]byte, region.MaxKeySize+1)
+	large := make([]byte, region.MaxValueSize+1)
 	k, v := []byte("k"), []byte("v")
-	get := func(key []byte) error { _, _, _, err := c.Get(key); return err }
-	put := func(key, value []byte) error { _, err := c.Put(key, value); return err }
-	del := func(key []byte) error { _, err := c.Delete(key); return err }
+	get := func(key []byte) error {
+		_, _, _, err := c.Get(key)
+		return err
+	}
+	put := func(key, value []byte) error {
+		_, err := c.Put(key, value)
+		return err
+	}
+	del := func(key []byte) error {
+		_, err := c.Delete(key)
+		return err
+	}
 	cas := func(key, expect, value []byte) error {
 		_, _, _, _, err := c.CompareAndSwap(key, expect, false, value)
 		return err
 	}
-	cad := func(key, expect []byte) error { _, _, _, _, err := c.CompareAndDelete(key, expect); return err }
+	cad := func(key, expect []byte) error {
+		_, _, _, _, err := c.CompareAndDelete(key, expect)
+		return err
+	}
 	scan := func(start, end string, limit int) error {
 		_, _, err := c.Scan([]byte(start), []byte(end), limit)
 		return err
 	}
-	splitAt := func(key []byte) error { _, err := c.Split(key); return err }
+	splitAt := func(key []byte) error {
+		_, err := c.Split(key)
+		return err
+	}
 	for want, errs := range map[string][]error{
-		"empty": {get(nil), put(nil, v), del(nil), cas(nil, v, v), cad(nil, v), splitAt(nil), scan("b", "a", 1), scan("a", "a", 1)},
+		"empty": {
+			get(nil),
+			put(nil, v),
+			del(nil),
+			cas(nil, v, v),
+			cad(nil, v),
+			splitAt(nil),
+			scan("b", "a", 1),
+			scan("a", "a", 1),
+		},
 		"at most": {
 			get(long), put(long, v), put(k, large), del(long), cas(long, v, v), cas(k, large, v), cas(k, v, large),
 			cad(long, v), cad(k, large), splitAt(long),
@@ -463,7 +682,13 @@ func TestBatchSplitKeys(t *testing.T) {
 	t.Parallel()
 	s := newScript()
 	c := New(s, []world.Addr{pdAddr}, Options{})
-	for _, keys := range [][][]byte{nil, {[]byte("b"), []byte("a")}, {[]byte("a"), []byte("a")}, {nil}, make([][]byte, region.SplitKeysMax+1)} {
+	for _, keys := range [][][]byte{
+		nil,
+		{[]byte("b"), []byte("a")},
+		{[]byte("a"), []byte("a")},
+		{nil},
+		make([][]byte, region.SplitKeysMax+1),
+	} {
 		_, err := c.BatchSplit(keys, false)
 		require.ErrorIs(t, err, ErrInvalid, "%q", keys)
 	}

@@ -37,12 +37,15 @@ func (o *op) readReversePage(start, end []byte, limit int) (scanPage, error) {
 			Reverse:  true,
 		}
 	})
-	p.pairs, p.position = resp.GetScan().GetKvs(), resp.GetServedAt()
+	p.pairs = resp.GetScan().GetKvs()
+	p.position = resp.GetServedAt()
 	if resp.GetMore() && len(p.pairs) > 0 {
 		// Ignore a key that is not before end. That is a bug in the store, and would make the scan
 		// loop forever.
-		if least := p.pairs[len(p.pairs)-1].GetKey(); len(end) == 0 || bytes.Compare(least, end) < 0 {
-			p.next, p.last = least, bytes.Compare(least, start) <= 0
+		least := p.pairs[len(p.pairs)-1].GetKey()
+		if len(end) == 0 || bytes.Compare(least, end) < 0 {
+			p.next = least
+			p.last = bytes.Compare(least, start) <= 0
 		}
 	}
 	return p, err

@@ -102,13 +102,15 @@ func (o *op) readPage(start, end []byte, limit int) (scanPage, error) {
 	if err != nil {
 		return scanPage{}, err
 	}
-	p.pairs, p.position = resp.GetScan().GetKvs(), resp.GetServedAt()
+	p.pairs = resp.GetScan().GetKvs()
+	p.position = resp.GetServedAt()
 	if resp.GetMore() && len(p.pairs) > 0 {
 		// Ignore a key that precedes start. That is a bug in the store, and would make the scan
 		// loop forever.
 		after := append(bytes.Clone(p.pairs[len(p.pairs)-1].GetKey()), 0)
 		if bytes.Compare(after, start) > 0 {
-			p.next, p.last = after, len(end) > 0 && bytes.Compare(after, end) >= 0
+			p.next = after
+			p.last = len(end) > 0 && bytes.Compare(after, end) >= 0
 		}
 	}
 	return p, nil

@@ -62,7 +62,9 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *tes
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	c := &testCluster{t: t, applied: map[string]map[logPosition]bool{}}
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.SplitKeys, cfg.PD.Schedulers = stores, splitKeys, nil
+	cfg.Stores = stores
+	cfg.SplitKeys = splitKeys
+	cfg.PD.Schedulers = nil
 	cfg.Store.Events = &event.Bus{}
 	cfg.Store.Events.Wrote.On(func(e event.Wrote) {
 		if c.applied[string(e.Value)] == nil {
@@ -95,7 +97,9 @@ func (c *testCluster) run(opts kvclient.Options, clients ...func(world.Proc, *kv
 // changeTopology splits or merges a random region, moves its leader or a replica, or crashes its leader.
 // It ignores errors, because the cluster may reject any of these changes.
 func (c *testCluster) changeTopology(p world.Proc) {
-	rnd, regions, stores := p.Rand(), c.Regions(), c.Stores()
+	rnd := p.Rand()
+	regions := c.Regions()
+	stores := c.Stores()
 	i := rnd.IntN(len(regions))
 	r := regions[i]
 	switch rnd.IntN(10) {
@@ -122,7 +126,8 @@ type faultyCaller struct {
 }
 
 func (f faultyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
-	c, req := f.cluster, wire.Wrap(&ordealpb.Request{}, call)
+	c := f.cluster
+	req := wire.Wrap(&ordealpb.Request{}, call)
 	happens := func(p float64) bool { return f.Rand().Float64() < p }
 	maybeSend := func() {
 		if happens(0.5) {
@@ -132,7 +137,8 @@ func (f faultyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Dura
 	if happens(c.faults.topologyChange) {
 		c.changeTopology(f.proc)
 	}
-	switch ctx := call.GetContext(); {
+	ctx := call.GetContext()
+	switch {
 	case happens(c.faults.busy):
 		return wire.RejectRequest(req, region.ServerIsBusy("injected"), ""), nil
 	case ctx.GetReplicaRead() && happens(c.faults.notReady):
@@ -155,7 +161,9 @@ func (f faultyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Dura
 }
 
 // CallPD limits scans to two regions, so that the client has to request further pages.
-func (f faultyCaller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+func (f faultyCaller) CallPD(
+	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
+) (*ordealpb.PDResponse, error) {
 	if scan := req.GetScanRegions(); scan != nil {
 		scan.Limit = 2
 	}

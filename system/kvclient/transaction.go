@@ -97,7 +97,8 @@ func (c *Client) Begin(opts TxnOptions) (*Txn, error) {
 	}
 	t := &Txn{o: c.newOp(read, "transaction", nil), opts: opts}
 	start, err := t.timestamp()
-	t.startTS, t.readTS = start, start
+	t.startTS = start
+	t.readTS = start
 	return t, err
 }
 
@@ -134,7 +135,8 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 		if f != nil {
 			return f
 		}
-		p, rest = regionCall{ctx: t.o.context(e), region: e.region}, nil
+		p = regionCall{ctx: t.o.context(e), region: e.region}
+		rest = nil
 		for _, k := range keys {
 			if region.Contains(e.region, mvcc.Encode(k)) {
 				p.keys = append(p.keys, k)
@@ -147,7 +149,12 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 			p.ctx = e.context()
 		}
 		p.Response, f = t.o.send(e, build(p))
-		t.o.indeterminate = command && f != nil && (t.o.indeterminate || f.cause.actions[write] == unknown)
+		// Commands are idempotent, so a successful attempt settles the outcome of earlier ones.
+		if !command || f == nil {
+			t.o.indeterminate = false
+		} else if f.cause.actions[write] == unknown {
+			t.o.indeterminate = true
+		}
 		t.unanswered = t.unanswered || t.o.indeterminate
 		return f
 	})
@@ -199,7 +206,9 @@ var ErrConflict = errors.New("transaction conflict")
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	found := map[string][]byte{}
 	// The keys must be distinct, because a truncated response names the key at which to resume.
-	for rest := slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal); len(rest) > 0; {
+	rest := slices.SortedFunc(slices.Values(keys), bytes.Compare)
+	rest = slices.CompactFunc(rest, bytes.Equal)
+	for len(rest) > 0 {
 		p, others, err := t.send(rest, false, func(p regionCall) wire.Call {
 			p.ctx.ResolvedLocks = t.bypassed
 			if len(p.keys) == 1 {
@@ -210,6 +219,7 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		pairs := p.GetTxn().GetBatchGet().GetPairs()
 		if one := p.GetTxn().GetGet(); one != nil && !one.GetNotFound() {
 			pairs = []*kvrpcpb.KvPair{{Key: p.keys[0], Value: one.GetValue(), Error: one.GetError()}}
@@ -219,6 +229,7 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 			resume := slices.IndexFunc(p.keys, func(k []byte) bool { return string(k) == string(p.GetNextKey()) })
 			rest = append(rest, p.keys[resume:]...)
 		}
+
 		for _, pair := range pairs {
 			if pair.GetError() == nil {
 				found[string(pair.GetKey())] = pair.GetValue()
@@ -231,6 +242,7 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 			rest = append(rest, pair.GetError().GetLocked().GetKey())
 		}
 	}
+
 	values := make([]Value, len(keys))
 	for i, k := range keys {
 		values[i].Value, values[i].Found = found[string(k)]
@@ -242,7 +254,8 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err error) {
 	for last := false; !last && len(pairs) < limit; {
 		var page []*kvrpcpb.KvPair
-		if page, start, last, err = t.scanPart(start, end, limit-len(pairs)); err != nil {
+		page, start, last, err = t.scanPart(start, end, limit-len(pairs))
+		if err != nil {
 			return nil, err
 		}
 		pairs = append(pairs, page...)
@@ -256,20 +269,28 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 	p, _, err := t.send([][]byte{start}, false, func(p regionCall) wire.Call {
 		p.ctx.ResolvedLocks = t.bypassed
 		return &kvrpcpb.ScanRequest{
-			Context: p.ctx, StartKey: start, EndKey: end, Version: t.readTS, Limit: uint32(min(limit, math.MaxUint32)),
+			Context:  p.ctx,
+			StartKey: start,
+			EndKey:   end,
+			Version:  t.readTS,
+			Limit:    uint32(min(limit, math.MaxUint32)),
 		}
 	})
 	if err != nil {
 		return nil, nil, false, err
 	}
+
 	pairs = p.GetTxn().GetScan().GetPairs()
 	if i := slices.IndexFunc(pairs, func(pair *kvrpcpb.KvPair) bool { return pair.GetError() != nil }); i >= 0 {
+		// Return the pairs before the lock, and resume at the locked key.
 		keyErr := pairs[i].GetError()
-		return pairs[:i], keyErr.GetLocked().GetKey(), false, t.handleReadLock(keyErr)
+		err := t.handleReadLock(keyErr)
+		return pairs[:i], keyErr.GetLocked().GetKey(), false, err
 	}
 	if p.GetMore() {
 		return pairs, slices.Clone(p.GetNextKey()), false, nil
 	}
+	// The region has no more pairs. Its boundaries are encoded keys.
 	next = p.region.GetEndKey()
 	if len(next) == 0 {
 		return pairs, nil, true, nil
@@ -303,18 +324,26 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool,
 		return false, false, err
 	}
 	status, err := t.checkTxnStatus(l, reader, now)
-	running := status.GetLockTtl() > 0 || status.GetLockInfo() != nil && status.GetAction() == kvrpcpb.Action_NoAction
+	stillLocked := status.GetLockInfo() != nil && status.GetAction() == kvrpcpb.Action_NoAction
+	running := status.GetLockTtl() > 0 || stillLocked
 	if err != nil || running || status.GetError() != nil {
 		return false, status.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
 	}
+
 	if l.GetLockType() != kvrpcpb.Op_PessimisticLock {
-		return true, false, t.resolveLocks(l.GetLockVersion(), status.GetCommitVersion(), [][]byte{l.GetKey()})
+		err = t.resolveLocks(l.GetLockVersion(), status.GetCommitVersion(), [][]byte{l.GetKey()})
+		return true, false, err
 	}
-	return true, false, t.sendCommand([][]byte{l.GetKey()}, func(p regionCall) wire.Call {
+	// A pessimistic lock holds no value, so there is nothing to commit.
+	err = t.sendCommand([][]byte{l.GetKey()}, func(p regionCall) wire.Call {
 		return &kvrpcpb.PessimisticRollbackRequest{
-			Context: p.ctx, StartVersion: l.GetLockVersion(), ForUpdateTs: l.GetLockForUpdateTs(), Keys: p.keys,
+			Context:      p.ctx,
+			StartVersion: l.GetLockVersion(),
+			ForUpdateTs:  l.GetLockForUpdateTs(),
+			Keys:         p.keys,
 		}
 	}, nil)
+	return true, false, err
 }
 
 // checkTxnStatus checks the transaction's status at the lock's primary key, and rolls the
@@ -339,6 +368,7 @@ func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.
 				ResolvingPessimisticLock: l.GetLockType() == kvrpcpb.Op_PessimisticLock && now != latestTS,
 			}
 		})
+
 		status := p.GetTxn().GetCheckTxnStatus()
 		if e := status.GetError(); err == nil && e != nil && e.GetTxnNotFound() == nil {
 			err = txnError(e)
@@ -376,11 +406,14 @@ type lockState struct {
 // checkLocks decides a transaction that has locked all but the given keys. least is the lower bound
 // on its commit timestamp that those other locks have set.
 func (t *Txn) checkLocks(start uint64, keys [][]byte, least uint64) (found lockState, err error) {
-	for found.commit = least; len(keys) > 0; {
+	build := func(p regionCall) wire.Call {
+		return &kvrpcpb.CheckSecondaryLocksRequest{Context: p.ctx, StartVersion: start, Keys: p.keys}
+	}
+	found.commit = least
+	for len(keys) > 0 {
 		var p regionCall
-		if p, keys, err = t.send(keys, true, func(p regionCall) wire.Call {
-			return &kvrpcpb.CheckSecondaryLocksRequest{Context: p.ctx, StartVersion: start, Keys: p.keys}
-		}); err != nil {
+		p, keys, err = t.send(keys, true, build)
+		if err != nil {
 			return found, err
 		}
 		resp := p.GetTxn().GetCheckSecondaryLocks()

@@ -20,12 +20,15 @@ import (
 // Lock acquires pessimistic locks on keys, which must not be empty. It must precede any read. Reads
 // then see everything committed so far, and no other transaction can modify the locked keys.
 func (t *Txn) Lock(keys ...[]byte) error {
-	t.primary, t.locked = keys[0], keys
+	t.primary = keys[0]
+	t.locked = keys
 	var err error
-	if t.forUpdateTS, err = t.timestamp(); err != nil {
+	t.forUpdateTS, err = t.timestamp()
+	if err != nil {
 		return notCommitted(err)
 	}
-	_, err = t.write(keys, func(p regionCall) wire.Call {
+
+	build := func(p regionCall) wire.Call {
 		return &kvrpcpb.PessimisticLockRequest{
 			Context:      p.ctx,
 			Mutations:    mutations(kvrpcpb.Op_PessimisticLock, p.keys),
@@ -35,16 +38,20 @@ func (t *Txn) Lock(keys ...[]byte) error {
 			ForUpdateTs:  t.forUpdateTS,
 			MinCommitTs:  t.forUpdateTS + 1,
 		}
-	}, nil, func() (err error) {
+	}
+	// A write conflict means that a key was committed after forUpdateTS. A later one can succeed.
+	onConflict := func() (err error) {
 		t.forUpdateTS, err = t.timestamp()
 		return err
-	})
+	}
+	_, err = t.write(keys, build, nil, onConflict)
 	if err == nil {
 		t.readTS, err = t.timestamp()
 	}
 	return t.rollback(err, keys)
 }
 
+// mutations returns a mutation of the given type, without a value, for each key.
 func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
 	return xslices.Map(keys, func(k []byte) *kvrpcpb.Mutation { return &kvrpcpb.Mutation{Op: op, Key: k} })
 }
@@ -114,8 +121,9 @@ func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 // Lock is a lock that a committed transaction has left.
 type Lock struct {
 	// Region is the ID of the region that probably holds the lock, or 0.
-	Region        uint64
-	key           []byte
+	Region uint64
+	key    []byte
+	// start and commit are the timestamps of the lock's transaction.
 	start, commit uint64
 }
 
@@ -141,6 +149,7 @@ func (c *Client) Release(locks []Lock, limit time.Duration) error {
 	t := &Txn{o: c.newOp(read, "release locks", nil)}
 	t.o.deadline = t.o.start.Add(limit)
 	for part := range slices.Chunk(locks, ReleaseMax) {
+		// The request names the first lock's transaction directly, and the others in TxnInfos.
 		others := xslices.Map(part[1:], func(l Lock) *kvrpcpb.TxnInfo {
 			return &kvrpcpb.TxnInfo{Txn: l.start, Status: l.commit}
 		})
@@ -187,16 +196,18 @@ func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 	if len(keys) == 0 {
 		return nil
 	}
+
 	t.primary = keys[0]
-	// TiKV's clients lock in any order, so the protocol must work even if the primary is last
+	// TiKV's clients lock in any order, so the protocol must work even if the primary is last.
 	slices.Reverse(keys)
 	found, err := t.prewrite(keys, byKey)
-	if err == nil && found.twoPhase {
-		keys = keys[:len(keys)-1]
+	switch {
+	case err == nil && found.twoPhase:
+		keys = keys[:len(keys)-1] // all but the primary
 		t.commitTS, err = t.commitPrimary(found.commit)
-	} else if err == nil && t.commitTS != 0 {
+	case err == nil && t.commitTS != 0:
 		keys = nil // committed in one phase
-	} else {
+	default:
 		t.commitTS = found.commit
 	}
 	if err == nil {
@@ -224,7 +235,9 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 	// mayCommit is set if the prewrites alone can commit the transaction.
 	mayCommit := !found.twoPhase
 	t.unanswered = false
-	rest, err := t.write(keys, func(p regionCall) wire.Call {
+
+	build := func(p regionCall) wire.Call {
+		// One-phase commit needs all keys in one region.
 		onePhase = onePhase && len(p.keys) == len(keys)
 		req := &kvrpcpb.PrewriteRequest{
 			Context:        p.ctx,
@@ -241,6 +254,7 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 			ahead := max(elapsed+cmp.Or(t.opts.CommitAheadMax, commitAheadDefault), time.Millisecond)
 			req.MaxCommitTs = t.startTS + uint64(ahead/time.Millisecond)<<logicalBits
 		}
+		// The primary's lock lists the other keys, so that any client can decide the outcome.
 		if req.UseAsyncCommit && bytes.Equal(p.keys[len(p.keys)-1], t.primary) {
 			req.Secondaries = keys[:len(keys)-1]
 		}
@@ -251,15 +265,19 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 			}
 		}
 		return req
-	}, func(p regionCall) {
+	}
+	onLocked := func(p regionCall) {
 		resp := p.GetTxn().GetPrewrite()
 		t.commitTS = resp.GetOnePcCommitTs()
 		found.commit = max(found.commit, resp.GetMinCommitTs())
+		// A store declines by returning neither timestamp.
 		found.twoPhase = t.commitTS == 0 && (found.twoPhase || resp.GetMinCommitTs() == 0)
-	}, nil)
+	}
+	rest, err := t.write(keys, build, onLocked, nil)
 	if err == nil || !mayCommit || !t.unanswered || errors.Is(err, ErrConflict) {
 		return found, t.rollback(err, keys)
 	}
+
 	// An attempt without a response may have completed the transaction, or may still do so.
 	t.extendDeadline()
 	state, checkErr := t.checkLocks(t.startTS, rest, found.commit)
@@ -269,7 +287,7 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 	case state.ended && state.commit == 0:
 		return found, t.rollback(err, keys)
 	}
-	state.twoPhase = state.twoPhase || found.twoPhase && !state.ended
+	state.twoPhase = state.twoPhase || (found.twoPhase && !state.ended)
 	return state, nil
 }
 
@@ -283,7 +301,8 @@ func (t *Txn) extendDeadline() {
 // commit timestamp, which is no lower than least.
 func (t *Txn) commitPrimary(least uint64) (at uint64, err error) {
 	for {
-		if at, err = t.timestamp(); err != nil {
+		at, err = t.timestamp()
+		if err != nil {
 			return 0, notCommitted(err)
 		}
 		at = max(at, least)
@@ -304,7 +323,8 @@ func (t *Txn) commitAt(at uint64, keys [][]byte) error {
 	return t.sendCommand(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.CommitRequest{Context: p.ctx, StartVersion: t.startTS, Keys: p.keys, CommitVersion: at}
 	}, func(resp proto.Message) error {
-		switch e := resp.(*kvrpcpb.CommitResponse).GetError(); {
+		e := resp.(*kvrpcpb.CommitResponse).GetError()
+		switch {
 		case e.GetCommitTsExpired() != nil:
 			return errCommitTSExpired
 		case e != nil:

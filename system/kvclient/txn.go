@@ -62,11 +62,11 @@ func (c *Client) Latest() *Txn { return &Txn{o: c.newOp(read, "read", nil), read
 
 // Get returns the value of key. found is false if the key does not exist.
 func (t *TxnClient) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
-	x, err := t.c.Begin(TxnOptions{})
+	txn, err := t.c.Begin(TxnOptions{})
 	if err != nil {
 		return nil, false, nil, err
 	}
-	got, err := x.Get(key)
+	got, err := txn.Get(key)
 	if err != nil {
 		return nil, false, nil, err
 	}
@@ -96,15 +96,16 @@ func (t *TxnClient) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) 
 
 // write commits mutations, retrying on conflicts.
 func (t *TxnClient) write(all ...*kvrpcpb.Mutation) error {
-	return t.retryOnConflict(func(x *Txn) error { return x.Commit(all) })
+	return t.retryOnConflict(func(txn *Txn) error { return txn.Commit(all) })
 }
 
 // retryOnConflict runs a transaction, and retries it on conflicts until OpTimeout expires.
 func (t *TxnClient) retryOnConflict(do func(*Txn) error) error {
-	for end := t.c.p.Now().Add(t.c.opts.OpTimeout); ; {
-		x, err := t.c.Begin(TxnOptions{})
+	end := t.c.p.Now().Add(t.c.opts.OpTimeout)
+	for {
+		txn, err := t.c.Begin(TxnOptions{})
 		if err == nil {
-			err = do(x)
+			err = do(txn)
 		}
 		if !errors.Is(err, ErrConflict) || t.c.p.Now() >= end {
 			return err
@@ -118,37 +119,38 @@ func (t *TxnClient) retryOnConflict(do func(*Txn) error) error {
 func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {
-	err = t.retryOnConflict(func(x *Txn) error {
-		got, err := x.Get(key)
+	err = t.retryOnConflict(func(txn *Txn) error {
+		got, err := txn.Get(key)
 		if err != nil {
 			return err
 		}
-		seen, seenFound = got[0].Value, got[0].Found
+		seen = got[0].Value
+		seenFound = got[0].Found
 		swapped = seenFound != expectAbsent && (!seenFound || bytes.Equal(seen, expect))
 		if !swapped {
 			return nil
 		}
-		return x.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Put, Key: key, Value: value}})
+		return txn.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Put, Key: key, Value: value}})
 	})
 	return swapped && err == nil, seen, seenFound, nil, err
 }
 
 // beginScan starts a transaction that reads at the client's timestamp.
-func (t *TxnClient) beginScan(start []byte) (x *Txn, err error) {
-	x = &Txn{o: t.c.newOp(read, "scan from", start), readTS: t.readTS}
-	if x.readTS == 0 {
-		x.readTS, err = x.timestamp()
+func (t *TxnClient) beginScan(start []byte) (txn *Txn, err error) {
+	txn = &Txn{o: t.c.newOp(read, "scan from", start), readTS: t.readTS}
+	if txn.readTS == 0 {
+		txn.readTS, err = txn.timestamp()
 	}
-	return x, err
+	return txn, err
 }
 
 // Scan returns up to limit pairs in [start, end) from a single snapshot.
 func (t *TxnClient) Scan(
 	start, end []byte, limit int,
 ) (pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error) {
-	x, err := t.beginScan(start)
+	txn, err := t.beginScan(start)
 	if err == nil {
-		pairs, err = x.Scan(start, end, limit)
+		pairs, err = txn.Scan(start, end, limit)
 	}
 	return pairs, nil, err
 }
@@ -157,11 +159,12 @@ func (t *TxnClient) Scan(
 func (t *TxnClient) ScanPart(
 	start, end []byte, limit int,
 ) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
-	x, err := t.beginScan(start)
-	for next = start; err == nil && !last && len(pairs) == 0 && bytes.Equal(next, start); {
+	txn, err := t.beginScan(start)
+	next = start
+	for err == nil && !last && len(pairs) == 0 && bytes.Equal(next, start) {
 		// Retry here if there is a lock at start, since only this transaction knows whether it may
 		// bypass the lock.
-		pairs, next, last, err = x.scanPart(start, end, limit)
+		pairs, next, last, err = txn.scanPart(start, end, limit)
 	}
 	return pairs, next, last, err
 }
@@ -169,17 +172,18 @@ func (t *TxnClient) ScanPart(
 // DeleteRange deletes all versions of the keys in [start, end), one region at a time. All keys in
 // [start, done) were deleted.
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
-	x := &Txn{o: t.c.newOp(read, "delete range from", start)}
+	txn := &Txn{o: t.c.newOp(read, "delete range from", start)}
 	for last := false; !last; {
 		var to []byte
-		if err := x.sendCommand([][]byte{start}, func(p regionCall) wire.Call {
+		build := func(p regionCall) wire.Call {
 			to = nil
 			if len(p.region.GetEndKey()) > 0 {
 				to = mvcc.Decode(p.region.GetEndKey())
 			}
 			to, last = clampEnd(end, to)
 			return &kvrpcpb.DeleteRangeRequest{Context: p.ctx, StartKey: start, EndKey: to}
-		}, nil); err != nil {
+		}
+		if err := txn.sendCommand([][]byte{start}, build, nil); err != nil {
 			return start, nil, err
 		}
 		start = to

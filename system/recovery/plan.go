@@ -72,6 +72,7 @@ func (s *survey) lostComponents() []component {
 
 	var lost []component
 	for len(space) > 0 {
+		// The last segment is never linked, so the search always succeeds.
 		last := slices.IndexFunc(space, func(seg segment) bool { return !seg.linked })
 		segments := space[:last+1]
 		space = space[last+1:]
@@ -163,7 +164,9 @@ func (s *survey) linkSegments(space keySpace) {
 		atPD[r.GetId()] = r
 	}
 	for _, id := range s.regionIDs() {
-		first, last, newest := len(space), -1, uint64(0)
+		// The region's replicas span the segments from first to last, inclusive.
+		first, last := len(space), -1
+		var newest uint64 // the highest version among the replicas
 		for _, r := range s.replicas[id] {
 			if !r.holdsRange() {
 				continue
@@ -173,7 +176,9 @@ func (s *survey) linkSegments(space keySpace) {
 			if r.GetMerging() || space.supersedes(r) {
 				from, to = max(from-1, 0), min(to+1, len(space)-1)
 			}
-			first, last, newest = min(first, from), max(last, to), max(newest, r.version())
+			first = min(first, from)
+			last = max(last, to)
+			newest = max(newest, r.version())
 		}
 		if last < 0 {
 			s.markUninitialized(space, id)
@@ -215,6 +220,7 @@ func (s *survey) markUninitialized(space keySpace, id uint64) {
 func (s *survey) replace(segments keySpace, load map[uint64]int) component {
 	var c component
 	for i, seg := range segments {
+		// Consecutive segments with the same source replica form one range.
 		if i == 0 || seg.best != segments[i-1].best {
 			r := Range{Start: seg.start, Store: seg.best.store, SourceRegion: seg.best.GetRegion().GetId()}
 			if r.SourceRegion == 0 {
@@ -249,7 +255,10 @@ func (s *survey) countReplicas() map[uint64]int {
 // being decommissioned.
 func (s *survey) emptiestStore(load map[uint64]int) uint64 {
 	return slices.MinFunc(s.stores, func(a, b *metapb.Store) int {
-		return cmp.Or(cmp.Compare(a.GetState(), b.GetState()), cmp.Compare(load[a.GetId()], load[b.GetId()]))
+		return cmp.Or(
+			cmp.Compare(a.GetState(), b.GetState()),
+			cmp.Compare(load[a.GetId()], load[b.GetId()]),
+		)
 	}).GetId()
 }
 

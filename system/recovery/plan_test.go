@@ -13,7 +13,10 @@ import (
 // newRegion returns a region with a voter on each store. A peer's ID is 10 * region + store.
 func newRegion(id, version uint64, start, end string, stores ...uint64) *metapb.Region {
 	r := &metapb.Region{
-		Id: id, StartKey: []byte(start), EndKey: []byte(end), RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: version},
+		Id:          id,
+		StartKey:    []byte(start),
+		EndKey:      []byte(end),
+		RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: version},
 	}
 	for _, store := range stores {
 		r.Peers = append(r.Peers, &metapb.Peer{Id: 10*id + store, StoreId: store})
@@ -45,18 +48,24 @@ func withPending(next *metapb.Region) func(*ordealpb.ReplicaReport) {
 func merging(r *ordealpb.ReplicaReport) { r.Merging = true }
 
 func quarantined(r *ordealpb.ReplicaReport) {
-	r.DestroyedPeerId, r.PeerId, r.Quarantined = r.GetPeerId(), 0, true
+	r.DestroyedPeerId = r.GetPeerId()
+	r.PeerId = 0
+	r.Quarantined = true
 }
 
 func destroyed(r *ordealpb.ReplicaReport) {
-	r.DestroyedPeerId, r.PeerId, r.Region = r.GetPeerId(), 0, &metapb.Region{Id: r.GetRegion().GetId()}
+	r.DestroyedPeerId = r.GetPeerId()
+	r.PeerId = 0
+	r.Region = &metapb.Region{Id: r.GetRegion().GetId()}
 }
 
 // TestLostComponents uses the surviving stores 1 and 2. All higher stores have failed.
 func TestLostComponents(t *testing.T) {
 	t.Parallel()
-	healthy, lost := newRegion(1, 1, "", "", 1, 2, 3), newRegion(1, 1, "", "", 1, 2, 3, 4, 5)
-	healthyLeft, lostRight := newRegion(1, 2, "", "m", 1, 2, 3), newRegion(2, 2, "m", "", 2, 3, 4)
+	healthy := newRegion(1, 1, "", "", 1, 2, 3)
+	lost := newRegion(1, 1, "", "", 1, 2, 3, 4, 5)
+	healthyLeft := newRegion(1, 2, "", "m", 1, 2, 3)
+	lostRight := newRegion(2, 2, "m", "", 2, 3, 4)
 	for _, tc := range []struct {
 		name     string
 		replicas []replica

@@ -20,6 +20,8 @@ const (
 	rangeOverhead = 64
 	// rangesPerAllocation is the number of new regions whose IDs one request allocates.
 	rangesPerAllocation = 1000
+	// idsPerRegion is the number of IDs that a new region needs: its own and that of its peer.
+	idsPerRegion = 2
 	// awaitTimeout bounds each wait for the cluster to catch up with a commit.
 	awaitTimeout = 15 * time.Second
 	// pollInterval is the polling interval during such a wait.
@@ -70,6 +72,7 @@ func (r *Removal) Preview() (*Plan, error) {
 	if err := r.probe(plan.Stores); err != nil {
 		return nil, err
 	}
+
 	check := &ordealpb.RecoveryRequest_Check{Check: &ordealpb.StoreIDs{Ids: r.Failed}}
 	state, err := r.Client.Recovery(&ordealpb.RecoveryRequest{Step: check})
 	if err != nil {
@@ -139,10 +142,12 @@ func (r *Removal) attempt() (plan *ordealpb.RecoveryPlan, ranges []Range, more b
 			_, _ = r.Client.Recovery(&ordealpb.RecoveryRequest{Step: &ordealpb.RecoveryRequest_Abort{Abort: attempt}})
 		}
 	}()
+
 	s, err := r.survey(attempt, state)
 	if err != nil {
 		return nil, nil, false, err
 	}
+
 	lost := s.lostComponents()
 	fitting := r.countFitting(lost)
 	plan = &ordealpb.RecoveryPlan{Attempt: attempt}
@@ -155,7 +160,8 @@ func (r *Removal) attempt() (plan *ordealpb.RecoveryPlan, ranges []Range, more b
 	if err != nil {
 		return nil, nil, false, err
 	}
-	return plan, ranges, fitting < len(lost), r.commit(plan, s.stores)
+	err = r.commit(plan, s.stores)
+	return plan, ranges, fitting < len(lost), err
 }
 
 func (r *Removal) messageBytes() int {
@@ -181,7 +187,7 @@ func (r *Removal) countFitting(lost []component) int {
 func (r *Removal) newRegions(ranges []Range, version uint64) ([]*ordealpb.RecoveredRegion, error) {
 	var regions []*ordealpb.RecoveredRegion
 	for chunk := range slices.Chunk(ranges, rangesPerAllocation) {
-		count := uint64(2 * len(chunk))
+		count := uint64(idsPerRegion * len(chunk))
 		last, err := r.Client.AllocIDs(uint32(count))
 		if err != nil {
 			return nil, err
@@ -189,7 +195,7 @@ func (r *Removal) newRegions(ranges []Range, version uint64) ([]*ordealpb.Recove
 		id := last - count + 1
 		for _, lost := range chunk {
 			regions = append(regions, lost.newRegion(id, version))
-			id += 2
+			id += idsPerRegion
 		}
 	}
 	return regions, nil
@@ -232,6 +238,7 @@ func (r *Removal) survey(attempt uint64, state *ordealpb.RecoveryResponse) (*sur
 			s.replicas[regionID] = append(s.replicas[regionID], replica{ReplicaReport: report, store: id})
 		}
 	}
+
 	if state.GetRebuilding() {
 		return s, nil // PD has no regions yet
 	}
@@ -271,7 +278,8 @@ func (r *Removal) reportAll(store, attempt, generation uint64) ([]*ordealpb.Repl
 func (r *Removal) awaitRegions(plan *ordealpb.RecoveryPlan) error {
 	for _, recovered := range plan.GetRegions() {
 		want := recovered.GetRegion()
-		for deadline := r.Proc.Now().Add(awaitTimeout); ; r.Proc.Sleep(pollInterval) {
+		deadline := r.Proc.Now().Add(awaitTimeout)
+		for {
 			got, _, err := r.Client.LocateRegion(want.GetStartKey())
 			if err == nil && got.GetRegionEpoch().GetVersion() >= want.GetRegionEpoch().GetVersion() {
 				break
@@ -280,6 +288,7 @@ func (r *Removal) awaitRegions(plan *ordealpb.RecoveryPlan) error {
 				return fmt.Errorf("the stores are removed, but the new region %d on store %d "+
 					"has not reported to PD within %v", want.GetId(), want.GetPeers()[0].GetStoreId(), awaitTimeout)
 			}
+			r.Proc.Sleep(pollInterval)
 		}
 	}
 	return nil

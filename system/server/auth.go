@@ -72,6 +72,7 @@ func (c Config) withAccessControl(handler http.Handler) http.Handler {
 		if r.Method == http.MethodGet || r.Method == http.MethodHead {
 			needs = secure.Read
 		}
+		// With an identity, protocolMux passes on only TLS connections, so the state is present.
 		if state, ok := r.Context().Value(stateKey{}).(*tls.ConnectionState); ok {
 			if err := checkRole(secure.RoleOf(state), needs); err != nil {
 				writeJSON(w, http.StatusForbidden, status.Convert(err).Message())
@@ -117,7 +118,8 @@ func (handshakeDoneCreds) ServerHandshake(c net.Conn) (net.Conn, credentials.Aut
 		return nil, nil, errors.New("the connection is not encrypted")
 	}
 	return c, credentials.TLSInfo{
-		State: *own.state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
+		State:          *own.state,
+		CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
 	}, nil
 }
 

@@ -36,7 +36,8 @@ func BenchmarkBatchCommands(b *testing.B) {
 		},
 	} {
 		b.Run(name, func(b *testing.B) {
-			stream, err := conn.NewStream(b.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/tikvpb.Tikv/BatchCommands")
+			stream, err := conn.NewStream(b.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true},
+				"/tikvpb.Tikv/BatchCommands")
 			require.NoError(b, err)
 			slots := make(chan struct{}, perMessage*messages)
 			var receiver sync.WaitGroup
@@ -84,9 +85,12 @@ func dialLeader(b testing.TB, c *servertest.Cluster) (*grpc.ClientConn, *kvrpcpb
 		require.NoError(b, pd.Invoke(b.Context(), "/pdpb.PD/GetRegion", &pdpb.GetRegionRequest{}, got))
 	}
 	return dial(c.Stores[world.NodeID(got.GetLeader().GetStoreId())]), &kvrpcpb.Context{
-		RegionId: got.GetRegion().GetId(), Peer: got.GetLeader(), MaxExecutionDurationMs: 20_000,
+		RegionId:               got.GetRegion().GetId(),
+		Peer:                   got.GetLeader(),
+		MaxExecutionDurationMs: 20_000,
 		RegionEpoch: &metapb.RegionEpoch{
-			ConfVer: got.GetRegion().GetRegionEpoch().GetConfVer(), Version: got.GetRegion().GetRegionEpoch().GetVersion(),
+			ConfVer: got.GetRegion().GetRegionEpoch().GetConfVer(),
+			Version: got.GetRegion().GetRegionEpoch().GetVersion(),
 		},
 	}
 }

@@ -94,7 +94,8 @@ func TestUnsupportedMethods(t *testing.T) {
 		require.Equal(t, codes.Unimplemented, status.Code(err))
 		require.ErrorContains(t, err, "unsupported method "+method+": ")
 	}
-	stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/tikvpb.Tikv/BatchCommands")
+	stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true},
+		"/tikvpb.Tikv/BatchCommands")
 	require.NoError(t, err)
 	require.NoError(t, stream.SendMsg(&tikvpb.BatchCommandsRequest{RequestIds: []uint64{1}}))
 	require.Equal(t, codes.InvalidArgument, status.Code(stream.RecvMsg(&tikvpb.BatchCommandsResponse{})))

@@ -28,7 +28,7 @@ const addOperatorRoute = "POST /pd/api/v1/operators"
 // registerHTTP registers the HTTP API on mux. Any other request under /pd/ gets status 404 with a
 // JSON message.
 func (svc *pdService) registerHTTP(mux *http.ServeMux) {
-	for path, show := range map[string]func(*http.Request) (any, error){
+	routes := map[string]func(*http.Request) (any, error){
 		"GET /pd/api/v1/ping":                    func(*http.Request) (any, error) { return nil, nil },
 		"GET /pd/api/v1/cluster":                 svc.showCluster,
 		"GET /pd/api/v1/members":                 svc.showMembers,
@@ -48,7 +48,8 @@ func (svc *pdService) registerHTTP(mux *http.ServeMux) {
 		"DELETE /pd/api/v1/schedulers/{name}":    svc.removeScheduler,
 		"POST /pd/api/v1/schedulers/{name}":      svc.pauseScheduler,
 		"POST /pd/api/v1/leader/transfer/{name}": svc.transferLeader,
-	} {
+	}
+	for path, show := range routes {
 		mux.HandleFunc(path, svc.jsonHandler(show))
 	}
 	mux.HandleFunc("/pd/", func(w http.ResponseWriter, r *http.Request) {
@@ -66,7 +67,8 @@ func (svc *pdService) jsonHandler(show func(*http.Request) (any, error)) http.Ha
 		ctx, cancel := context.WithTimeout(r.Context(), tikvrpc.LeaderTimeout)
 		defer cancel()
 		result, err := show(r.WithContext(ctx))
-		switch httpErr, ok := errors.AsType[*httpError](err); {
+		httpErr, ok := errors.AsType[*httpError](err)
+		switch {
 		case ok:
 			writeJSON(w, httpErr.status, httpErr.text)
 		case err != nil:
@@ -144,10 +146,13 @@ func (svc *pdService) showHealth(r *http.Request) (any, error) {
 	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	all := []map[string]any{}
 	for _, m := range got.GetMembers() {
-		_, bad := svc.pd.callMember(r.Context(), world.NodeID(m.GetMemberId()),
-			&ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: &pdpb.GetMembersRequest{}}})
+		probe := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: &pdpb.GetMembersRequest{}}}
+		_, probeErr := svc.pd.callMember(r.Context(), world.NodeID(m.GetMemberId()), probe)
 		all = append(all, map[string]any{
-			"name": m.GetName(), "member_id": m.GetMemberId(), "client_urls": m.GetClientUrls(), "health": bad == nil,
+			"name":        m.GetName(),
+			"member_id":   m.GetMemberId(),
+			"client_urls": m.GetClientUrls(),
+			"health":      probeErr == nil,
 		})
 	}
 	return all, err
@@ -199,7 +204,7 @@ func (svc *pdService) store(ctx context.Context, id uint64) (*storeJSON, error) 
 	}
 	s := got.GetStats()
 	return &storeJSON{
-		Store:  storeMeta{got.GetStore(), got.GetStore().GetState().String()},
+		Store:  storeMeta{Store: got.GetStore(), StateName: got.GetStore().GetState().String()},
 		Status: storeStatus{Capacity: s.GetCapacity(), Available: s.GetAvailable(), RegionCount: s.GetRegionCount()},
 	}, nil
 }
@@ -218,8 +223,14 @@ type regionJSON struct {
 
 func newRegionJSON(r *metapb.Region, leader *metapb.Peer, down []*pdpb.PeerStats, pending []*metapb.Peer) *regionJSON {
 	return &regionJSON{
-		ID: r.GetId(), StartKey: hex.EncodeToString(r.GetStartKey()), EndKey: hex.EncodeToString(r.GetEndKey()),
-		Epoch: r.GetRegionEpoch(), Peers: r.GetPeers(), Leader: leader, DownPeers: down, PendingPeers: pending,
+		ID:           r.GetId(),
+		StartKey:     hex.EncodeToString(r.GetStartKey()),
+		EndKey:       hex.EncodeToString(r.GetEndKey()),
+		Epoch:        r.GetRegionEpoch(),
+		Peers:        r.GetPeers(),
+		Leader:       leader,
+		DownPeers:    down,
+		PendingPeers: pending,
 	}
 }
 
@@ -227,7 +238,8 @@ func newRegionJSON(r *metapb.Region, leader *metapb.Peer, down []*pdpb.PeerStats
 // split or merge.
 func (svc *pdService) showRegions(r *http.Request) (any, error) {
 	all := []*regionJSON{}
-	for next := []byte(nil); ; {
+	var next []byte
+	for {
 		got, err := svc.scanRegions(r.Context(), &pdpb.ScanRegionsRequest{StartKey: next})
 		if err := cmp.Or(err, headerError(got.GetHeader())); err != nil {
 			return nil, err
@@ -253,7 +265,8 @@ func (svc *pdService) showRegionByKey(r *http.Request) (any, error) {
 	key := []byte(r.PathValue("key"))
 	if r.URL.Query().Get("format") == "hex" {
 		var err error
-		if key, err = hex.DecodeString(string(key)); err != nil {
+		key, err = hex.DecodeString(string(key))
+		if err != nil {
 			return nil, &httpError{status: http.StatusBadRequest, text: "invalid hexadecimal key: " + err.Error()}
 		}
 	}

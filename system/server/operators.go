@@ -30,6 +30,7 @@ type operatorRequest struct {
 	// Source is the region that merge-region merges into Target.
 	Source uint64 `json:"source_region_id"`
 	Target uint64 `json:"target_region_id"`
+	// Policy is accepted for compatibility with TiKV's tools, and is ignored.
 	Policy string `json:"policy"`
 	// SplitKey holds the hexadecimal keys of split-region. Without keys, the region is split in
 	// half.

@@ -28,13 +28,13 @@ type pdClient struct {
 // newPDClient returns a client that looks for the leader at the local member first or, on a store,
 // at the member with the lowest ID.
 func newPDClient(cfg Config) *pdClient {
-	a := &pdClient{cfg: cfg, slots: make(chan struct{}, pdRequestsMax)}
+	c := &pdClient{cfg: cfg, slots: make(chan struct{}, pdRequestsMax)}
 	first := cfg.Node
 	if cfg.IsStore {
-		first = a.members()[0]
+		first = c.members()[0]
 	}
-	a.lastLeader.Store(uint64(first))
-	return a
+	c.lastLeader.Store(uint64(first))
+	return c
 }
 
 // members returns the node IDs of the current members, sorted.
@@ -68,7 +68,7 @@ var (
 func (c *pdClient) run(
 	ctx context.Context, f func(world.Proc) (*ordealpb.PDResponse, error),
 ) (*ordealpb.PDResponse, error) {
-	// f never runs if the world has stopped
+	// The wait needs its own timeout, because f never runs if the world has stopped.
 	ctx, cancel := context.WithTimeout(ctx, tikvrpc.LeaderTimeout+tikvrpc.MemberTimeout)
 	defer cancel()
 	select {
@@ -76,6 +76,7 @@ func (c *pdClient) run(
 	default:
 		return nil, errBusy
 	}
+
 	type result struct {
 		resp *ordealpb.PDResponse
 		err  error

@@ -94,15 +94,15 @@ func (svc *pdService) setClientURL(m *pdpb.Member) {
 
 // forward sends a request to the PD leader and returns the response, which has type R. Its errors
 // are gRPC statuses.
-func forward[R proto.Message](ctx context.Context, d *pdService, req proto.Message) (R, error) {
-	resp, err := d.pd.callLeader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
+func forward[R proto.Message](ctx context.Context, svc *pdService, req proto.Message) (R, error) {
+	resp, err := svc.pd.callLeader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
 	got, _ := wire.Inner(resp).(R)
 	return got, unavailable(err)
 }
 
 // forwardingHandler returns a handler that only forwards its request.
-func forwardingHandler[Q, R proto.Message](d *pdService) func(context.Context, Q) (R, error) {
-	return func(ctx context.Context, req Q) (R, error) { return forward[R](ctx, d, req) }
+func forwardingHandler[Q, R proto.Message](svc *pdService) func(context.Context, Q) (R, error) {
+	return func(ctx context.Context, req Q) (R, error) { return forward[R](ctx, svc, req) }
 }
 
 // getStore returns a store as clients see it; see toClientView. PD's own errors, such as an unknown
@@ -131,12 +131,14 @@ func toClientView(s *metapb.Store) {
 	if s == nil {
 		return
 	}
-	s.PeerAddress, s.Address = s.GetAddress(), ""
+	s.PeerAddress = s.GetAddress()
+	s.Address = ""
 	s.Labels = slices.DeleteFunc(s.GetLabels(), func(l *metapb.StoreLabel) bool {
 		if l.GetKey() == region.ClientsLabel {
-			s.Address, s.StatusAddress = l.GetValue(), l.GetValue()
+			s.Address = l.GetValue()
+			s.StatusAddress = l.GetValue()
 		}
-		return slices.Contains([]string{region.ClientsLabel, region.DiskLabel}, l.GetKey())
+		return l.GetKey() == region.ClientsLabel || l.GetKey() == region.DiskLabel
 	})
 }
 
@@ -175,9 +177,11 @@ func serveEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, *
 	}
 	for {
 		req := new(Q)
-		if err := stream.RecvMsg(req); errors.Is(err, io.EOF) {
+		err := stream.RecvMsg(req)
+		if errors.Is(err, io.EOF) {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		resp, err := serve(stream.Context(), req)
@@ -221,7 +225,10 @@ func (svc *pdService) memberList(ctx context.Context, _ *pdpb.MemberListRequest)
 	resp := &pdpb.MemberListResponse{Header: svc.etcdHeader(got.GetHeader())}
 	for _, m := range got.GetMembers() {
 		resp.Members = append(resp.Members, &pdpb.EtcdMember{
-			ID: m.GetMemberId(), Name: m.GetName(), PeerURLs: m.GetPeerUrls(), ClientURLs: m.GetClientUrls(),
+			ID:         m.GetMemberId(),
+			Name:       m.GetName(),
+			PeerURLs:   m.GetPeerUrls(),
+			ClientURLs: m.GetClientUrls(),
 		})
 	}
 	return resp, nil

@@ -33,9 +33,12 @@ type protocolMux struct {
 }
 
 func newProtocolMux(ln net.Listener, connsMax int) *protocolMux {
-	s := &protocolMux{ln: ln, limiter: real.NewConnLimiter(connsMax)}
-	s.rpc, s.web = newMuxListener(ln), newMuxListener(ln)
-	return s
+	return &protocolMux{
+		ln:      ln,
+		rpc:     newMuxListener(ln),
+		web:     newMuxListener(ln),
+		limiter: real.NewConnLimiter(connsMax),
+	}
 }
 
 // run accepts connections until the listener is closed.
@@ -51,13 +54,15 @@ func (m *protocolMux) run() error {
 			time.Sleep(acceptRetryDelay) // the process may be out of file descriptors
 			continue
 		}
-		if limited := m.limiter.Acquire(c); limited != nil {
-			accepted := &conn{Conn: c, limited: limited, nextScan: make(chan struct{}, 1)}
-			accepted.ctx, accepted.cancel = context.WithCancel(context.Background())
-			go m.dispatch(accepted)
-		} else {
+
+		limited := m.limiter.Acquire(c)
+		if limited == nil {
 			c.Close()
+			continue
 		}
+		accepted := &conn{Conn: c, limited: limited, nextScan: make(chan struct{}, 1)}
+		accepted.ctx, accepted.cancel = context.WithCancel(context.Background())
+		go m.dispatch(accepted)
 	}
 }
 
@@ -71,7 +76,8 @@ func (m *protocolMux) dispatch(c *conn) {
 		encrypted := tls.Server(c.Conn, m.tls)
 		err = encrypted.Handshake()
 		state := encrypted.ConnectionState()
-		c.Conn, c.state = encrypted, &state
+		c.Conn = encrypted
+		c.state = &state
 	}
 	if err == nil {
 		_, err = io.ReadFull(c.Conn, first)
@@ -83,6 +89,7 @@ func (m *protocolMux) dispatch(c *conn) {
 		c.Close()
 		return
 	}
+
 	c.limited.MarkActive()
 	c.peeked = first
 	to := m.web
@@ -123,7 +130,7 @@ type connAddr struct {
 }
 
 // RemoteAddr implements net.Conn. The result is always a connAddr.
-func (c *conn) RemoteAddr() net.Addr { return connAddr{c.Conn.RemoteAddr(), c} }
+func (c *conn) RemoteAddr() net.Addr { return connAddr{Addr: c.Conn.RemoteAddr(), conn: c} }
 
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.peeked) == 0 {

@@ -22,6 +22,7 @@ func (svc *pdService) queryRegion(
 	if n := len(req.GetIds()) + len(req.GetKeys()) + len(req.GetPrevKeys()); n > queryMax {
 		return nil, status.Errorf(codes.InvalidArgument, "too many region lookups: %d (maximum %d)", n, queryMax)
 	}
+
 	q := &regionQuery{resp: &pdpb.QueryRegionResponse{}, found: map[uint64]bool{}}
 	for _, key := range req.GetKeys() {
 		id := q.findRegionID(key)

@@ -62,9 +62,11 @@ func (svc *pdService) advanceTxnSafePoint(
 	if err != nil {
 		return nil, err
 	}
-	now, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: req.GetTarget()})
-	return &pdpb.AdvanceTxnSafePointResponse{Header: now.GetHeader(),
-		OldTxnSafePoint: old.GetGcState().GetTxnSafePoint(), NewTxnSafePoint: now.GetGcState().GetTxnSafePoint(),
+	state, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: req.GetTarget()})
+	return &pdpb.AdvanceTxnSafePointResponse{
+		Header:          state.GetHeader(),
+		OldTxnSafePoint: old.GetGcState().GetTxnSafePoint(),
+		NewTxnSafePoint: state.GetGcState().GetTxnSafePoint(),
 	}, err
 }
 
@@ -74,10 +76,10 @@ func (svc *pdService) updateGCSafePoint(
 	ctx context.Context, req *pdpb.UpdateGCSafePointRequest,
 ) (*pdpb.UpdateGCSafePointResponse, error) {
 	ts := req.GetSafePoint()
-	now, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
+	state, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
 	return &pdpb.UpdateGCSafePointResponse{
-		Header:       now.GetHeader(),
-		NewSafePoint: now.GetGcState().GetGcSafePoint(),
+		Header:       state.GetHeader(),
+		NewSafePoint: state.GetGcState().GetGcSafePoint(),
 	}, err
 }
 
@@ -91,8 +93,8 @@ func (svc *pdService) setGCBarrier(
 		BarrierTs:  req.GetBarrierTs(),
 		TtlSeconds: max(req.GetTtlSeconds(), 1),
 	}
-	now, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
-	return &pdpb.SetGCBarrierResponse{Header: now.GetHeader(), NewBarrierInfo: b}, err
+	state, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
+	return &pdpb.SetGCBarrierResponse{Header: state.GetHeader(), NewBarrierInfo: b}, err
 }
 
 // deleteGCBarrier deletes a barrier and returns it. A missing barrier is not an error.
@@ -106,10 +108,11 @@ func (svc *pdService) deleteGCBarrier(
 	deleted := xslices.Find(old.GetGcState().GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool {
 		return b.GetBarrierId() == req.GetBarrierId()
 	})
-	now, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{
-		Header: req.GetHeader(), Barrier: &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId()},
+	state, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{
+		Header:  req.GetHeader(),
+		Barrier: &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId()},
 	})
-	return &pdpb.DeleteGCBarrierResponse{Header: now.GetHeader(), DeletedBarrierInfo: deleted}, err
+	return &pdpb.DeleteGCBarrierResponse{Header: state.GetHeader(), DeletedBarrierInfo: deleted}, err
 }
 
 // gcWorker is the service ID whose service safe point advances the transaction safe point instead
@@ -124,7 +127,7 @@ func (svc *pdService) updateServiceGCSafePoint(
 ) (*pdpb.UpdateServiceGCSafePointResponse, error) {
 	id := string(req.GetServiceId())
 	update := &ordealpb.SafePointsRequest{Header: req.GetHeader()}
-	now, err := svc.updateSafePoints(ctx, update)
+	state, err := svc.updateSafePoints(ctx, update)
 	if err != nil {
 		return nil, err
 	}
@@ -133,23 +136,23 @@ func (svc *pdService) updateServiceGCSafePoint(
 		update.Raise = &pdpb.GCState{TxnSafePoint: req.GetSafePoint()}
 	case req.GetTTL() <= 0:
 		update.Barrier = &pdpb.GCBarrierInfo{BarrierId: id}
-	case req.GetSafePoint() >= now.GetGcState().GetTxnSafePoint():
+	case req.GetSafePoint() >= state.GetGcState().GetTxnSafePoint():
 		update.Barrier = &pdpb.GCBarrierInfo{BarrierId: id, BarrierTs: req.GetSafePoint(), TtlSeconds: req.GetTTL()}
 	}
-	now, err = svc.updateSafePoints(ctx, update)
+	state, err = svc.updateSafePoints(ctx, update)
 	return &pdpb.UpdateServiceGCSafePointResponse{
-		Header:       now.GetHeader(),
+		Header:       state.GetHeader(),
 		ServiceId:    []byte(gcWorker),
 		TTL:          math.MaxInt64,
-		MinSafePoint: now.GetGcState().GetTxnSafePoint(),
+		MinSafePoint: state.GetGcState().GetTxnSafePoint(),
 	}, err
 }
 
 // etcdRange serves the transaction safe point. No other key exists.
 func (svc *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (*pdpb.EtcdRangeResponse, error) {
-	now, err := svc.safePoints(ctx, nil, nil)
-	resp := &pdpb.EtcdRangeResponse{Header: svc.etcdHeader(now.GetHeader())}
-	if ts := now.GetGcState().GetTxnSafePoint(); ts != 0 && string(req.GetKey()) == savedSafePoint {
+	state, err := svc.safePoints(ctx, nil, nil)
+	resp := &pdpb.EtcdRangeResponse{Header: svc.etcdHeader(state.GetHeader())}
+	if ts := state.GetGcState().GetTxnSafePoint(); ts != 0 && string(req.GetKey()) == savedSafePoint {
 		resp.Kvs = []*pdpb.EtcdKeyValue{{Key: req.GetKey(), Value: strconv.AppendUint(nil, ts, 10)}}
 		resp.Count = 1
 	}
@@ -163,8 +166,8 @@ func (svc *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*p
 		return nil, status.Errorf(codes.InvalidArgument,
 			"unsupported put: the key must be %s and the value a timestamp", savedSafePoint)
 	}
-	now, err := svc.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
-	return &pdpb.EtcdPutResponse{Header: svc.etcdHeader(now.GetHeader())}, err
+	state, err := svc.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
+	return &pdpb.EtcdPutResponse{Header: svc.etcdHeader(state.GetHeader())}, err
 }
 
 func (svc *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
@@ -175,22 +178,22 @@ func (svc *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
 // cluster and, if scope is set, for each store. It uses the GC safe point, since the locks of all
 // earlier transactions are known to be resolved.
 func (svc *pdService) showMinResolvedTS(r *http.Request) (any, error) {
-	now, err := svc.pd.callLeader(r.Context(), wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{}))
+	state, err := svc.pd.callLeader(r.Context(), wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{}))
 	if err != nil {
 		return nil, err
 	}
-	ts := now.GetSafePoints().GetGcState().GetGcSafePoint()
+	ts := state.GetSafePoints().GetGcState().GetGcSafePoint()
 	result := map[string]any{"min_resolved_ts": ts, "is_real_time": true}
 	if r.URL.Query().Get("scope") != "" {
 		all, err := svc.getAllStores(r.Context(), &pdpb.GetAllStoresRequest{ExcludeTombstoneStores: true})
 		if err != nil {
 			return nil, err
 		}
-		of := map[uint64]uint64{}
+		byStore := map[uint64]uint64{}
 		for _, s := range all.GetStores() {
-			of[s.GetId()] = ts
+			byStore[s.GetId()] = ts
 		}
-		result["stores_min_resolved_ts"] = of
+		result["stores_min_resolved_ts"] = byStore
 	}
 	return result, nil
 }

@@ -51,24 +51,27 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto
 	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= smallBatchKeysMax {
 		return scan()
 	}
+
 	remote, _ := peer.FromContext(ctx)
 	c := remote.Addr.(connAddr).conn
 	if !s.admit(ctx, c) {
 		return wire.Reject(req, region.ServerIsBusy("too many pending scans or unread scan responses"), "")
 	}
 	defer func() { <-s.running }()
+
 	resp := scan()
 	size := int64(proto.Size(resp))
 	if size < heldBytesMin {
 		return resp
 	}
+
 	s.unread.Add(size)
 	c.unread.Add(size)
 	// The bytes are freed once, by whichever comes first: gRPC has sent the response, the
 	// connection closes, or the call ends before gRPC has taken the response.
-	late := time.AfterFunc(responseReadTimeout, func() { c.Close() })
+	closeTimer := time.AfterFunc(responseReadTimeout, func() { c.Close() })
 	free := sync.OnceFunc(func() {
-		late.Stop()
+		closeTimer.Stop()
 		s.unread.Add(-size)
 		c.unread.Add(-size)
 	})
@@ -94,6 +97,7 @@ func (s *scanLimiter) admit(ctx context.Context, c *conn) bool {
 	case <-ctx.Done():
 		return false
 	}
+
 	for ctx.Err() == nil {
 		if c.unread.Load() < connUnreadMax && s.unread.Load() < unreadMax {
 			select {
@@ -101,8 +105,8 @@ func (s *scanLimiter) admit(ctx context.Context, c *conn) bool {
 			case <-ctx.Done():
 				return false
 			}
+			// Check again, since other scans may have added responses in the meantime.
 			if s.unread.Load() < unreadMax {
-				// check again, since other scans may have finished in the meantime
 				return true
 			}
 			<-s.running

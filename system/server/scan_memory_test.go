@@ -63,6 +63,7 @@ func TestUnreadScansWait(t *testing.T) {
 		require.NoError(t, <-ended)
 	}
 	got := &kvrpcpb.RawScanResponse{}
-	require.NoError(t, conn.Invoke(t.Context(), "/tikvpb.Tikv/RawScan", &kvrpcpb.RawScanRequest{Context: reqCtx, Limit: values}, got))
+	scan := &kvrpcpb.RawScanRequest{Context: reqCtx, Limit: values}
+	require.NoError(t, conn.Invoke(t.Context(), "/tikvpb.Tikv/RawScan", scan, got))
 	require.Nil(t, got.GetRegionError().GetServerIsBusy(), "responses that were read must no longer count")
 }

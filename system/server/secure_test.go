@@ -33,10 +33,12 @@ func connect(t *testing.T, c *servertest.Cluster, secure *tls.Config) *client.Cl
 
 func TestCertificateRoles(t *testing.T) {
 	t.Parallel()
-	ours, otherCA := testutil.NewAuthority(t), testutil.NewAuthority(t)
+	ours := testutil.NewAuthority(t)
+	otherCA := testutil.NewAuthority(t)
 	servers := open(t, ours.Issue(t, "node"))
 	c := servertest.Start(t, func(s *server.Config) { s.Identity = servers })
-	ctx, key := t.Context(), []byte("a")
+	ctx := t.Context()
+	key := []byte("a")
 
 	writer := ours.Issue(t, "write")
 	require.NoError(t, connect(t, c, open(t, writer).Client()).Put(ctx, key, []byte("1")))
@@ -49,8 +51,10 @@ func TestCertificateRoles(t *testing.T) {
 	require.ErrorContains(t, err, "the client certificate has role read, but this call requires write")
 
 	for name, config := range map[string]*tls.Config{
-		"no role": open(t, ours.Issue(t, "")).Client(), "another authority": open(t, otherCA.Issue(t, "node")).Client(),
-		"no certificate": {InsecureSkipVerify: true}, "no encryption": nil,
+		"no role":           open(t, ours.Issue(t, "")).Client(),
+		"another authority": open(t, otherCA.Issue(t, "node")).Client(),
+		"no certificate":    {InsecureSkipVerify: true},
+		"no encryption":     nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -67,11 +71,16 @@ func TestCertificateRoles(t *testing.T) {
 		role, method string
 		want         int
 	}{
-		{"read", http.MethodGet, http.StatusOK},
-		{"write", http.MethodPost, http.StatusForbidden},
-		{"administer", http.MethodPost, http.StatusBadRequest}, // authorized, but the body is empty
+		{role: "read", method: http.MethodGet, want: http.StatusOK},
+		{role: "write", method: http.MethodPost, want: http.StatusForbidden},
+		{role: "administer", method: http.MethodPost, want: http.StatusBadRequest}, // authorized, but the body is empty
 	} {
-		web := &http.Client{Transport: &http.Transport{TLSClientConfig: open(t, ours.Issue(t, row.role)).Client(), ForceAttemptHTTP2: true}}
+		web := &http.Client{
+			Transport: &http.Transport{
+				TLSClientConfig:   open(t, ours.Issue(t, row.role)).Client(),
+				ForceAttemptHTTP2: true,
+			},
+		}
 		path := map[string]string{http.MethodGet: "regions", http.MethodPost: "operators"}[row.method]
 		req, err := http.NewRequest(row.method, "https://"+c.PDs[0]+"/pd/api/v1/"+path, nil)
 		require.NoError(t, err)
@@ -112,14 +121,16 @@ func TestCrossOriginRequestsAreRejected(t *testing.T) {
 			want               int
 		}{
 			// authorized, but the body is empty
-			{at, "http://" + at, "same-origin", http.StatusBadRequest},
-			{at, "http://other.example", "cross-site", http.StatusForbidden},
-			{at, "http://other.example", "", http.StatusForbidden},
-			{"other.example", "http://other.example", "same-origin", http.StatusForbidden},
+			{host: at, origin: "http://" + at, site: "same-origin", want: http.StatusBadRequest},
+			{host: at, origin: "http://other.example", site: "cross-site", want: http.StatusForbidden},
+			{host: at, origin: "http://other.example", site: "", want: http.StatusForbidden},
+			{host: "other.example", origin: "http://other.example", site: "same-origin", want: http.StatusForbidden},
 		} {
 			req, err := http.NewRequest(http.MethodPost, "http://"+at+"/pd/api/v1/operators", nil)
 			require.NoError(t, err)
-			req.Host, req.Close, req.Header = row.host, true, http.Header{"Origin": {row.origin}, "Sec-Fetch-Site": {row.site}}
+			req.Host = row.host
+			req.Close = true
+			req.Header = http.Header{"Origin": {row.origin}, "Sec-Fetch-Site": {row.site}}
 			resp, err := http.DefaultClient.Do(req)
 			require.NoError(t, err)
 			require.NoError(t, resp.Body.Close())

@@ -46,6 +46,8 @@ const (
 	httpReadTimeout = 10 * time.Second
 	// httpWriteTimeout limits the time to handle an HTTP request and write its response.
 	httpWriteTimeout = time.Minute
+	// httpIdleTimeout is how long an HTTP connection stays open between two requests.
+	httpIdleTimeout = time.Minute
 	// readBufferSize is the size of the buffer allocated for every connection, even an idle one.
 	// Longer messages bypass it.
 	readBufferSize = 4 << 10
@@ -119,15 +121,20 @@ func New(cfg Config) (*Server, error) {
 	cfg.ConnsMax = cmp.Or(cfg.ConnsMax, ConnsMaxDefault)
 	s := &Server{cfg: cfg, health: health.NewServer()}
 	s.stopping, s.stop = context.WithCancel(context.Background())
+
 	creds := insecure.NewCredentials()
 	if cfg.Identity != nil {
-		creds = handshakeDoneCreds{creds}
+		creds = handshakeDoneCreds{TransportCredentials: creds}
 	}
 	s.rpc = grpc.NewServer(
-		grpc.Creds(creds), grpc.ForceServerCodecV2(codec{encoding.GetCodecV2(proto.Name)}),
-		grpc.NumStreamWorkers(callWorkers), grpc.MaxConcurrentStreams(streamsMax),
-		grpc.MaxRecvMsgSize(messageBytesMax), grpc.MaxSendMsgSize(messageBytesMax),
-		grpc.MaxHeaderListSize(headerBytesMax), grpc.ConnectionTimeout(protocolDetectTimeout),
+		grpc.Creds(creds),
+		grpc.ForceServerCodecV2(codec{CodecV2: encoding.GetCodecV2(proto.Name)}),
+		grpc.NumStreamWorkers(callWorkers),
+		grpc.MaxConcurrentStreams(streamsMax),
+		grpc.MaxRecvMsgSize(messageBytesMax),
+		grpc.MaxSendMsgSize(messageBytesMax),
+		grpc.MaxHeaderListSize(headerBytesMax),
+		grpc.ConnectionTimeout(protocolDetectTimeout),
 		grpc.ReadBufferSize(readBufferSize),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
@@ -137,17 +144,19 @@ func New(cfg Config) (*Server, error) {
 		grpc.UnknownServiceHandler(handleUnknownMethod),
 	)
 	grpc_health_v1.RegisterHealthServer(s.rpc, s.health)
+
 	pages := http.NewServeMux()
 	if cfg.HTTP != nil {
 		pages.Handle("/", cfg.HTTP)
 	}
-	if d := newPDService(cfg); cfg.IsStore {
+	pd := newPDService(cfg)
+	if cfg.IsStore {
 		newStore(cfg, s.stopping.Done()).register(s.rpc)
-		// used by the buttons on the cluster page, which every node serves
-		pages.HandleFunc(addOperatorRoute, d.jsonHandler(d.addOperator))
+		// The buttons on the cluster page, which every node serves, add operators.
+		pages.HandleFunc(addOperatorRoute, pd.jsonHandler(pd.addOperator))
 	} else {
-		d.register(s.rpc)
-		d.registerHTTP(pages)
+		pd.register(s.rpc)
+		pd.registerHTTP(pages)
 	}
 	s.web = &http.Server{
 		Handler:           cfg.withAccessControl(pages),
@@ -155,7 +164,7 @@ func New(cfg Config) (*Server, error) {
 		ReadHeaderTimeout: protocolDetectTimeout,
 		ReadTimeout:       httpReadTimeout,
 		WriteTimeout:      httpWriteTimeout,
-		IdleTimeout:       time.Minute,
+		IdleTimeout:       httpIdleTimeout,
 		MaxHeaderBytes:    headerBytesMax,
 	}
 	return s, nil
@@ -171,6 +180,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	if s.cfg.Identity != nil {
 		mux.tls = s.cfg.Identity.Server()
 	}
+
 	ends := make(chan error, 2)
 	go func() { ends <- s.rpc.Serve(mux.rpc) }()
 	go func() { ends <- s.web.Serve(mux.web) }()
@@ -191,6 +201,7 @@ func (s *Server) Stop() {
 	s.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
+
 	stopped := make(chan struct{})
 	go func() {
 		s.rpc.GracefulStop()

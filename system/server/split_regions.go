@@ -33,6 +33,7 @@ func (svc *pdService) splitRegions(
 		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)",
 			len(keys), splitKeysMax)
 	}
+
 	resp := &pdpb.SplitRegionsResponse{Header: &pdpb.ResponseHeader{ClusterId: req.GetHeader().GetClusterId()}}
 	done := 0
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
@@ -77,6 +78,8 @@ func splitAtKey(p world.Proc, c *kvclient.Client, key []byte, end world.Time) (u
 	if _, err := c.Split(key); err != nil {
 		return 0, err
 	}
+
+	// Wait until PD has received the new region's first heartbeat.
 	for p.Now() < end {
 		at, _, err := c.LocateRegion(key)
 		if err != nil || bytes.Equal(at.GetStartKey(), key) {

@@ -54,15 +54,22 @@ func call[R interface{ GetRegionError() *errorpb.Error }](
 
 func (c *caller) batch(req proto.Message) *tikvpb.BatchCommandsResponse_Response {
 	c.Helper()
-	stream, err := c.conn.NewStream(c.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/tikvpb.Tikv/BatchCommands",
+	stream, err := c.conn.NewStream(c.Context(), &grpc.StreamDesc{
+		ClientStreams: true,
+		ServerStreams: true,
+	}, "/tikvpb.Tikv/BatchCommands",
 		grpc.MaxCallRecvMsgSize(64<<20))
 	require.NoError(c, err)
 	const coprocessor = 22
 	unknown := &tikvpb.BatchCommandsRequest_Request{}
-	unknown.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, coprocessor, protowire.BytesType), nil))
+	tag := protowire.AppendTag(nil, coprocessor, protowire.BytesType)
+	unknown.ProtoReflect().SetUnknown(protowire.AppendBytes(tag, nil))
 	require.NoError(c, stream.SendMsg(&tikvpb.BatchCommandsRequest{
 		RequestIds: []uint64{1, 2},
-		Requests:   []*tikvpb.BatchCommandsRequest_Request{unknown, wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, req)},
+		Requests: []*tikvpb.BatchCommandsRequest_Request{
+			unknown,
+			wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, req),
+		},
 	}))
 	all := map[uint64]*tikvpb.BatchCommandsResponse_Response{}
 	for len(all) < 2 {
@@ -73,7 +80,8 @@ func (c *caller) batch(req proto.Message) *tikvpb.BatchCommandsResponse_Response
 		}
 	}
 	// The unsupported call fails on its own. Field 4 of coprocessor.Response is other_error.
-	refusal := protowire.AppendString(protowire.AppendTag(nil, 4, protowire.BytesType), "Ordeal does not implement Coprocessor; see docs/wire.md")
+	refusal := protowire.AppendString(protowire.AppendTag(nil, 4, protowire.BytesType),
+		"Ordeal does not implement Coprocessor; see docs/wire.md")
 	require.EqualValues(c, protowire.AppendBytes(protowire.AppendTag(nil, coprocessor, protowire.BytesType), refusal),
 		all[1].ProtoReflect().GetUnknown())
 	return all[2]
@@ -81,7 +89,12 @@ func (c *caller) batch(req proto.Message) *tikvpb.BatchCommandsResponse_Response
 
 func (c *caller) commit(start, commit uint64, keys int, size int) {
 	c.Helper()
-	prewrite := &kvrpcpb.PrewriteRequest{PrimaryLock: key(0), StartVersion: start, LockTtl: 1000, MinCommitTs: start + 1}
+	prewrite := &kvrpcpb.PrewriteRequest{
+		PrimaryLock:  key(0),
+		StartVersion: start,
+		LockTtl:      1000,
+		MinCommitTs:  start + 1,
+	}
 	commits := &kvrpcpb.CommitRequest{StartVersion: start, CommitVersion: commit}
 	for i := range keys {
 		m := &kvrpcpb.Mutation{Key: key(i), Value: append(make([]byte, size), byte(i))}
@@ -143,7 +156,8 @@ func TestScanAndResolveRegionLocks(t *testing.T) {
 	scan.MaxVersion = 9
 	require.Empty(t, call(c, scan, (*tikvpb.BatchCommandsResponse_Response).GetScanLock).GetLocks())
 	get := &kvrpcpb.GetRequest{Version: 30, Key: key(6)}
-	require.EqualValues(t, 10, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetError().GetLocked().GetLockVersion())
+	blocked := call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet)
+	require.EqualValues(t, 10, blocked.GetError().GetLocked().GetLockVersion())
 	resolve := &kvrpcpb.ResolveLockRequest{TxnInfos: []*kvrpcpb.TxnInfo{{Txn: 5}, {Txn: 10, Status: 20}}}
 	require.Nil(t, call(c, resolve, (*tikvpb.BatchCommandsResponse_Response).GetResolveLock).GetRegionError())
 	require.NotEmpty(t, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetValue())
@@ -160,8 +174,11 @@ func TestDeadlock(t *testing.T) {
 	c := connectToLeader(t, servertest.StartTxn(t))
 	lock := func(c caller, start uint64, i int) *kvrpcpb.KeyError {
 		got := call(&c, &kvrpcpb.PessimisticLockRequest{
-			Mutations:   []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key(i)}},
-			PrimaryLock: key(int(start)), StartVersion: start, ForUpdateTs: start, LockTtl: 10_000,
+			Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key(i)}},
+			PrimaryLock:  key(int(start)),
+			StartVersion: start,
+			ForUpdateTs:  start,
+			LockTtl:      10_000,
 		}, (*tikvpb.BatchCommandsResponse_Response).GetPessimisticLock)
 		if len(got.GetErrors()) == 0 {
 			return nil
@@ -190,7 +207,9 @@ func TestDeadlock(t *testing.T) {
 	require.Equal(t, [2]uint64{3 - victim.start, victim.start}, [2]uint64{cycle[0].GetTxn(), cycle[1].GetTxn()})
 	require.Equal(t, key(int(victim.start)), victim.GetDeadlock().GetDeadlockKey())
 	call(c, &kvrpcpb.PessimisticRollbackRequest{
-		StartVersion: victim.start, ForUpdateTs: victim.start, Keys: [][]byte{key(int(victim.start))},
+		StartVersion: victim.start,
+		ForUpdateTs:  victim.start,
+		Keys:         [][]byte{key(int(victim.start))},
 	}, (*tikvpb.BatchCommandsResponse_Response).GetPessimisticRollback)
 	require.Nil(t, (<-ends).GetDeadlock())
 }
@@ -202,7 +221,9 @@ func TestTxnSplitKeysAreEncoded(t *testing.T) {
 		for {
 			got := &kvrpcpb.SplitRegionResponse{}
 			require.NoError(t, c.conn.Invoke(t.Context(), "/tikvpb.Tikv/SplitRegion", &kvrpcpb.SplitRegionRequest{
-				Context: c.reqContext, SplitKeys: [][]byte{key}, IsRawKv: raw,
+				Context:   c.reqContext,
+				SplitKeys: [][]byte{key},
+				IsRawKv:   raw,
 			}, got))
 			if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil {
 				return got
@@ -216,7 +237,8 @@ func TestTxnSplitKeysAreEncoded(t *testing.T) {
 	require.Equal(t, mvcc.Encode(key(1)), parts[0].GetEndKey())
 	require.Equal(t, parts[0].GetEndKey(), parts[1].GetStartKey())
 	get := &kvrpcpb.GetRequest{Version: 30, Key: key(1)}
-	require.NotNil(t, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetRegionError().GetKeyNotInRegion())
+	require.NotNil(t,
+		call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetRegionError().GetKeyNotInRegion())
 }
 
 func TestAPIMismatchIsRejected(t *testing.T) {

@@ -18,6 +18,8 @@ const (
 	// sizeHintMax limits the capacity that is preallocated for a message based on the previous
 	// one.
 	sizeHintMax = 64 << 10
+	// bestSlowScore is the health score of a store that is not slow.
+	bestSlowScore = 1
 )
 
 // BatchResponse is the response to the stream call with the given ID.
@@ -66,7 +68,9 @@ func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsReque
 // best score; a slow store rejects calls as busy or loses its leaders instead.
 func (s *Store) health() *kvrpcpb.GetHealthFeedbackResponse {
 	return &kvrpcpb.GetHealthFeedbackResponse{HealthFeedback: &kvrpcpb.HealthFeedback{
-		StoreId: uint64(s.Node), FeedbackSeqNo: uint64(s.Host.Now().UnixMicro()), SlowScore: 1,
+		StoreId:       uint64(s.Node),
+		FeedbackSeqNo: uint64(s.Host.Now().UnixMicro()),
+		SlowScore:     bestSlowScore,
 	}}
 }
 
@@ -83,8 +87,10 @@ type Encoder struct{ sizeHint int }
 // and returns their number.
 func (e *Encoder) Encode(responses []BatchResponse) (m *Encoded, n int) {
 	m = &Encoded{Bytes: make([]byte, 0, e.sizeHint)}
-	for ; n < min(len(responses), batchResponsesMax) && len(m.Bytes) < batchBytesMax; n++ {
+	limit := min(len(responses), batchResponsesMax)
+	for n < limit && len(m.Bytes) < batchBytesMax {
 		m.add(responses[n])
+		n++
 	}
 	clear(responses[:n])
 	e.sizeHint = min(len(m.Bytes), sizeHintMax)
@@ -98,7 +104,7 @@ func (m *Encoded) add(a BatchResponse) {
 		a.Response = held.Message
 		m.Holds = append(m.Holds, held.Hold)
 	}
-	// already wrapped if the call was unknown
+	// The response to an unknown call is already wrapped.
 	resp, wrapped := a.Response.(*tikvpb.BatchCommandsResponse_Response)
 	if !wrapped {
 		resp = wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, a.Response)

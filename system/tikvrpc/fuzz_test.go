@@ -14,12 +14,20 @@ import (
 // FuzzBatch checks that every call in an arbitrary message converts to a request that a store can
 // decode, and has a matching response type.
 func FuzzBatch(f *testing.F) {
-	put := &kvrpcpb.RawPutRequest{Context: &kvrpcpb.Context{RegionId: 1, MaxExecutionDurationMs: 7}, Key: []byte("a"), Value: []byte("1")}
+	put := &kvrpcpb.RawPutRequest{
+		Context: &kvrpcpb.Context{RegionId: 1, MaxExecutionDurationMs: 7},
+		Key:     []byte("a"),
+		Value:   []byte("1"),
+	}
 	seed, err := proto.Marshal(&tikvpb.BatchCommandsRequest{
 		RequestIds: []uint64{1, 2},
 		Requests: []*tikvpb.BatchCommandsRequest_Request{
 			{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: put}},
-			{Cmd: &tikvpb.BatchCommandsRequest_Request_RawScan{RawScan: &kvrpcpb.RawScanRequest{Limit: 1, Reverse: true}}},
+			{
+				Cmd: &tikvpb.BatchCommandsRequest_Request_RawScan{
+					RawScan: &kvrpcpb.RawScanRequest{Limit: 1, Reverse: true},
+				},
+			},
 		},
 	})
 	if err != nil {
@@ -37,14 +45,16 @@ func FuzzBatch(f *testing.F) {
 			if !ok || one.GetGetHealthFeedback() != nil {
 				continue
 			}
-			if m, _ := new(Encoder).Encode([]BatchResponse{{Response: wire.Reject(req, nil, "no")}}); len(m.Bytes) == 0 {
+			rejection := BatchResponse{Response: wire.Reject(req, nil, "no")}
+			if m, _ := new(Encoder).Encode([]BatchResponse{rejection}); len(m.Bytes) == 0 {
 				t.Fatalf("%T has no response type", req)
 			}
 			if _, parts := req.(*kvrpcpb.RawBatchDeleteRequest); parts {
 				continue
 			}
 			stripContext(req.GetContext())
-			sent, read := wire.Wrap(&ordealpb.Request{}, req), &ordealpb.Request{}
+			sent := wire.Wrap(&ordealpb.Request{}, req)
+			read := &ordealpb.Request{}
 			if err := proto.Unmarshal(wire.Marshal(sent), read); err != nil {
 				t.Fatalf("decode %v: %v", req, err)
 			}

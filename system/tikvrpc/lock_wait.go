@@ -32,16 +32,22 @@ func (s *Store) pessimisticLock(
 	if ms := req.GetWaitTimeout(); ms != 0 {
 		wait = min(wait, time.Duration(ms)*time.Millisecond)
 	}
-	for end := s.Host.Now().Add(wait); ; {
+	end := s.Host.Now().Add(wait)
+	for {
 		got := s.sendAndWait(ctx, req).GetTxn().GetPessimisticLock()
 		if len(got.GetErrors()) == 0 || got.GetErrors()[0].GetLocked() == nil {
 			return got
 		}
 		lock := got.GetErrors()[0].GetLocked()
+
+		// Poll briefly before involving PD's deadlock detector.
 		grace := s.Host.Now().Add(lockGrace)
-		if grace.Before(end) && s.waitForUnlock(ctx, grace, req, lock) {
-			continue
+		if grace.Before(end) {
+			if unlocked := s.waitForUnlock(ctx, grace, req, lock); unlocked {
+				continue
+			}
 		}
+
 		keyErr := s.awaitLock(ctx, end, req, lock, &kvrpcpb.WaitForEntry{
 			Txn:              req.GetStartVersion(),
 			WaitForTxn:       lock.GetLockVersion(),
@@ -52,7 +58,8 @@ func (s *Store) pessimisticLock(
 		if keyErr != nil {
 			got.Errors = []*kvrpcpb.KeyError{keyErr}
 			return got
-		} else if !s.Host.Now().Before(end) || ctx.Err() != nil {
+		}
+		if !s.Host.Now().Before(end) || ctx.Err() != nil {
 			return got
 		}
 	}
@@ -85,12 +92,17 @@ func (s *Store) awaitLock(
 			_, _ = s.Host.CallPD(context.WithoutCancel(ctx), newWaitForRequest(w, true), CallTimeout)
 		})
 	}
-	if !s.waitForUnlock(ctx, end, req, lock) || isForceLock(req) {
+
+	unlocked := s.waitForUnlock(ctx, end, req, lock)
+	if !unlocked || isForceLock(req) {
 		return nil
 	}
 	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
-		StartTs: req.GetStartVersion(), ConflictTs: w.GetWaitForTxn(), Key: w.GetKey(), Primary: req.GetPrimaryLock(),
-		Reason: kvrpcpb.WriteConflict_PessimisticRetry,
+		StartTs:    req.GetStartVersion(),
+		ConflictTs: w.GetWaitForTxn(),
+		Key:        w.GetKey(),
+		Primary:    req.GetPrimaryLock(),
+		Reason:     kvrpcpb.WriteConflict_PessimisticRetry,
 	}}
 }
 
@@ -115,11 +127,15 @@ func (s *Store) waitForUnlock(
 ) bool {
 	for s.Host.Now().Before(end) && ctx.Err() == nil {
 		s.Host.Sleep(lockPollInterval)
-		now := s.sendAndWait(ctx, &kvrpcpb.ScanLockRequest{
-			Context: req.GetContext(), StartKey: lock.GetKey(), MaxVersion: lock.GetLockVersion(), Limit: 1,
-			EndKey: append(bytes.Clone(lock.GetKey()), 0),
-		}).GetTxn().GetScanLock()
-		if len(now.GetLocks()) == 0 {
+		// Scan the range that holds only the locked key.
+		resp := s.sendAndWait(ctx, &kvrpcpb.ScanLockRequest{
+			Context:    req.GetContext(),
+			StartKey:   lock.GetKey(),
+			MaxVersion: lock.GetLockVersion(),
+			Limit:      1,
+			EndKey:     append(bytes.Clone(lock.GetKey()), 0),
+		})
+		if len(resp.GetTxn().GetScanLock().GetLocks()) == 0 {
 			return true // or the region has changed, which the next attempt detects
 		}
 	}

@@ -24,7 +24,8 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 	if start, end := scanBounds(req); len(end) > 0 && bytes.Compare(start, end) >= 0 {
 		return all // the range is empty
 	}
-	next := proto.Clone(req).(*kvrpcpb.RawScanRequest)
+
+	next := proto.CloneOf(req)
 	size := 0
 	for next.Limit > 0 {
 		resp := s.sendAndWait(ctx, next)
@@ -37,6 +38,7 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 		if got.GetRegionError() != nil {
 			return got
 		}
+
 		kvs := got.GetKvs()
 		all.Kvs = append(all.Kvs, kvs...)
 		if !resp.GetMore() || len(kvs) == 0 {
@@ -47,6 +49,7 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(),
 				"scan result exceeds 32 MiB; use a lower limit")}
 		}
+
 		last := kvs[len(kvs)-1].GetKey()
 		next.Limit -= min(next.Limit, uint32(len(kvs)))
 		// A forward scan resumes at the successor of the last key. The start of a reverse scan is
@@ -80,6 +83,8 @@ func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *
 	if resp.GetError() == "" {
 		return resp.GetBatchGet()
 	}
+
+	// If the batch itself is valid, the error means that the response was too large.
 	half := len(req.GetKeys()) / 2
 	if half == 0 || region.CheckBatchGet(req.GetKeys()) != nil {
 		return &kvrpcpb.RawBatchGetResponse{
@@ -133,7 +138,10 @@ func (s *Store) checksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) *
 	sum := &kvrpcpb.RawChecksumResponse{}
 	for _, r := range req.GetRanges() {
 		next := &kvrpcpb.RawScanRequest{
-			Context: req.GetContext(), StartKey: r.GetStartKey(), EndKey: r.GetEndKey(), Limit: checksumPairs,
+			Context:  req.GetContext(),
+			StartKey: r.GetStartKey(),
+			EndKey:   r.GetEndKey(),
+			Limit:    checksumPairs,
 		}
 		for more := true; more && ctx.Err() == nil; {
 			resp := s.sendAndWait(ctx, next)

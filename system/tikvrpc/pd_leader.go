@@ -41,8 +41,9 @@ func CallLeader(
 		if p.Now() >= end || ctx.Err() != nil {
 			return nil, 0, fmt.Errorf("no placement driver leader responded; last error: %w", err)
 		}
+
 		finder.SetMembers(members())
-		if !finder.Follow(notLeader.GetLeader()) {
+		if known := finder.Follow(notLeader.GetLeader()); !known {
 			finder.Next(world.Addr{Node: at})
 		}
 		tries++

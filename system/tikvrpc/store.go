@@ -57,7 +57,8 @@ type Store struct {
 // *HeldResponse, and must not block.
 func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Message)) {
 	if s.Observe != nil {
-		observe, respond := s.Observe(req), callback
+		observe := s.Observe(req)
+		respond := callback
 		callback = func(resp proto.Message) {
 			observe(resp)
 			respond(resp)
@@ -67,12 +68,11 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 	// passed on directly.
 	switch r := req.(type) {
 	case *kvrpcpb.RawScanRequest:
-		s.Host.Go(func() { callback(s.Host.Scan(ctx, r, func() proto.Message { return s.scan(ctx, r) })) })
+		s.startScan(ctx, r, callback, func() proto.Message { return s.scan(ctx, r) })
 	case *kvrpcpb.RawBatchGetRequest:
-		s.Host.Go(func() { callback(s.Host.Scan(ctx, r, func() proto.Message { return s.batchGet(ctx, r) })) })
+		s.startScan(ctx, r, callback, func() proto.Message { return s.batchGet(ctx, r) })
 	case *kvrpcpb.ScanRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanLockRequest:
-		execute := func() proto.Message { return s.executeInParts(ctx, req) }
-		s.Host.Go(func() { callback(s.Host.Scan(ctx, req, execute)) })
+		s.startScan(ctx, req, callback, func() proto.Message { return s.executeInParts(ctx, req) })
 	case *kvrpcpb.RawBatchDeleteRequest:
 		s.Host.Go(func() { callback(s.batchDelete(ctx, r)) })
 	case *kvrpcpb.RawChecksumRequest:
@@ -100,6 +100,15 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 	}
 }
 
+// startScan runs a read whose response may be large in the background, subject to the host's memory
+// limits, and passes the response to callback.
+func (s *Store) startScan(ctx context.Context, req wire.Call, callback func(proto.Message), scan func() proto.Message) {
+	s.Host.Go(func() {
+		resp := s.Host.Scan(ctx, req, scan)
+		callback(resp)
+	})
+}
+
 // send passes one call to the store's actor, by reference. The caller may modify the call again
 // only after it has received a response without a region error. The callback is called once, with a
 // response of the call's kind, and must not block. The response to a put is shared, and must not be
@@ -114,6 +123,7 @@ func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealp
 		callback(wire.RejectRequest(req, wrong, ""))
 		return
 	}
+
 	limit := CallTimeout
 	if ms := reqCtx.GetMaxExecutionDurationMs(); ms > 0 && ms < uint64(CallTimeout/time.Millisecond) {
 		limit = time.Duration(ms) * time.Millisecond
@@ -121,6 +131,7 @@ func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealp
 	if end, ok := ctx.Deadline(); ok {
 		limit = min(limit, end.Sub(s.Host.Now()))
 	}
+
 	stripContext(reqCtx)
 	s.Host.Start(world.Addr{Node: s.Node}, req, limit, func(reply any, err error) {
 		if err != nil {
@@ -134,8 +145,9 @@ func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealp
 // write to a context that is already stripped: the parts of a call share one context, and the store
 // may be reading it.
 func stripContext(c *kvrpcpb.Context) {
-	if c.GetMaxExecutionDurationMs()|c.GetTerm()|c.GetClusterId() != 0 || c.GetResourceGroupTag() != nil ||
-		len(c.ProtoReflect().GetUnknown()) > 0 {
+	hasNumbers := c.GetMaxExecutionDurationMs() != 0 || c.GetTerm() != 0 || c.GetClusterId() != 0
+	hasBytes := c.GetResourceGroupTag() != nil || len(c.ProtoReflect().GetUnknown()) > 0
+	if hasNumbers || hasBytes {
 		c.MaxExecutionDurationMs = 0
 		c.Term = 0
 		c.ResourceGroupTag = nil

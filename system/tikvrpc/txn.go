@@ -30,7 +30,8 @@ import (
 func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message {
 	switch r := req.(type) {
 	case *kvrpcpb.ScanRequest:
-		all, next := &kvrpcpb.ScanResponse{}, proto.CloneOf(r)
+		all := &kvrpcpb.ScanResponse{}
+		next := proto.CloneOf(r)
 		all.RegionError = s.eachPart(ctx, next, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
 			all.Pairs = append(all.Pairs, part.GetScan().GetPairs()...)
 			next.StartKey = from
@@ -39,9 +40,11 @@ func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message
 		})
 		return all
 	case *kvrpcpb.BatchGetRequest:
-		all, next := &kvrpcpb.BatchGetResponse{}, proto.CloneOf(r)
+		all := &kvrpcpb.BatchGetResponse{}
+		next := proto.CloneOf(r)
 		all.RegionError = s.eachPart(ctx, next, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
 			all.Pairs = append(all.Pairs, part.GetBatchGet().GetPairs()...)
+			// Skip to the resume key. done is 0 for the last part, which has no such key.
 			done := 1 + slices.IndexFunc(next.Keys[1:], func(k []byte) bool { return bytes.Equal(k, from) })
 			next.Keys = next.Keys[done:]
 			return done > 0
@@ -72,7 +75,8 @@ func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message
 // scanBytesMax bytes.
 func (s *Store) eachPart(ctx context.Context, req wire.Call,
 	fn func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
-	for size := 0; ; {
+	size := 0
+	for {
 		resp := s.sendAndWait(ctx, req)
 		if err := wire.Inner(resp).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(); err != nil {
 			return err
@@ -96,18 +100,19 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
 	fn func([]*kvrpcpb.LockInfo) *errorpb.Error) *errorpb.Error {
 	left := cmp.Or(req.GetLimit(), math.MaxUint32)
-	var refused *errorpb.Error
+	var fnErr *errorpb.Error
 	err := s.eachPart(ctx, req, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
 		locks := part.GetScanLock().GetLocks()
-		refused = fn(locks)
+		fnErr = fn(locks)
 		left -= uint32(len(locks))
-		req.StartKey, req.Limit = from, left
-		return refused == nil && left > 0
+		req.StartKey = from
+		req.Limit = left
+		return fnErr == nil && left > 0
 	})
 	if err != nil {
 		return err
 	}
-	return refused
+	return fnErr
 }
 
 // resolveLock resolves the locks of the given transactions, either on the request's keys or in the
@@ -117,13 +122,16 @@ func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest
 	if len(req.GetKeys()) > 0 {
 		return s.sendAndWait(ctx, req).GetTxn().GetResolveLock()
 	}
-	ends := append(req.GetTxnInfos(), &kvrpcpb.TxnInfo{Txn: req.GetStartVersion(), Status: req.GetCommitVersion()})
+	outcomes := append(req.GetTxnInfos(), &kvrpcpb.TxnInfo{Txn: req.GetStartVersion(), Status: req.GetCommitVersion()})
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: math.MaxUint64}
 	regionErr := s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
-		for _, end := range ends {
-			err := s.forEachKeyBatch(locks, end.GetTxn(), func(keys [][]byte) *errorpb.Error {
+		for _, outcome := range outcomes {
+			err := s.forEachKeyBatch(locks, outcome.GetTxn(), func(keys [][]byte) *errorpb.Error {
 				return s.sendAndWait(ctx, &kvrpcpb.ResolveLockRequest{
-					Context: req.GetContext(), StartVersion: end.GetTxn(), CommitVersion: end.GetStatus(), Keys: keys,
+					Context:       req.GetContext(),
+					StartVersion:  outcome.GetTxn(),
+					CommitVersion: outcome.GetStatus(),
+					Keys:          keys,
 				}).GetTxn().GetResolveLock().GetRegionError()
 			})
 			if err != nil {
@@ -145,7 +153,8 @@ func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest
 		split.SplitKeys = append(split.SplitKeys, key)
 	}
 	resp := s.sendAndWait(ctx, &ordealpb.AdminRequest{
-		Context: req.GetContext(), Body: &ordealpb.AdminRequest_Split{Split: split},
+		Context: req.GetContext(),
+		Body:    &ordealpb.AdminRequest_Split{Split: split},
 	}).GetAdmin()
 	result := &kvrpcpb.SplitRegionResponse{RegionError: resp.GetRegionError(), Regions: resp.GetRegions()}
 	if resp.GetError() != "" {
@@ -176,15 +185,15 @@ func (s *Store) pessimisticRollback(
 	return &kvrpcpb.PessimisticRollbackResponse{RegionError: regionErr}
 }
 
-// forEachKeyBatch calls the callback with each batch of the keys locked by the transaction with the
+// forEachKeyBatch calls fn with each batch of the keys locked by the transaction with the
 // given start timestamp. A batch has at most region.BatchKeysMax keys. It stops at the first error.
 func (s *Store) forEachKeyBatch(
-	locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error,
+	locks []*kvrpcpb.LockInfo, start uint64, fn func(keys [][]byte) *errorpb.Error,
 ) *errorpb.Error {
 	own := xslices.Filter(locks, func(l *kvrpcpb.LockInfo) bool { return l.GetLockVersion() == start })
 	keys := xslices.Map(own, (*kvrpcpb.LockInfo).GetKey)
 	for chunk := range slices.Chunk(keys, region.BatchKeysMax) {
-		if err := end(chunk); err != nil {
+		if err := fn(chunk); err != nil {
 			return err
 		}
 	}

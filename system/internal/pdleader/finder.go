@@ -37,7 +37,8 @@ func (f *Finder) LatestMembers() *ordealpb.PDMembers { return f.latest }
 
 // SetMembers replaces the members. The presumed leader is kept if it is still a member.
 func (f *Finder) SetMembers(members []world.Addr) {
-	f.leaderIndex, f.members = max(0, slices.Index(members, f.Leader())), members
+	f.leaderIndex = max(0, slices.Index(members, f.Leader()))
+	f.members = members
 }
 
 // UpdateMembers adopts the member list from a response if it is newer, and reports whether it was.
@@ -77,7 +78,9 @@ func (f *Finder) Next(failed world.Addr) {
 		}
 		f.leaderIndex = (f.leaderIndex + 1) % len(f.members)
 	}
-	f.leaderIndex, f.tried = (f.leaderIndex+1)%len(f.members), nil
+	// Every member has been tried. Start another pass.
+	f.leaderIndex = (f.leaderIndex + 1) % len(f.members)
+	f.tried = nil
 }
 
 func (f *Finder) markTried(member world.Addr) {

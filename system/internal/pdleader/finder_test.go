@@ -57,7 +57,10 @@ func TestFinderTriesEveryNewMember(t *testing.T) {
 	t.Parallel()
 	f := New(addrs(1, 2))
 	called := f.Leader()
-	require.True(t, f.UpdateMembers(&ordealpb.PDMembers{Version: 1, Members: []*ordealpb.PDMember{{Id: 5, Learner: true}, {Id: 3}, {Id: 4}}}))
+	require.True(t, f.UpdateMembers(&ordealpb.PDMembers{
+		Version: 1,
+		Members: []*ordealpb.PDMember{{Id: 5, Learner: true}, {Id: 3}, {Id: 4}},
+	}))
 	f.Next(called)
 	require.Equal(t, []world.NodeID{3, 4, 3}, search(&f, 3, nil))
 }

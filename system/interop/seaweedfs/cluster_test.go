@@ -48,7 +48,8 @@ func start(t *testing.T, api string) *cluster {
 	output, err := os.Create(filepath.Join(dir, "up.txt"))
 	require.NoError(t, err)
 	up := exec.Command(c.program, "up", "-api="+api, "-port=0", "-data="+c.data)
-	up.Stdout, up.Stderr = output, os.Stderr
+	up.Stdout = output
+	up.Stderr = os.Stderr
 	require.NoError(t, up.Start())
 	t.Cleanup(func() {
 		_ = up.Process.Signal(syscall.SIGTERM)

@@ -101,7 +101,8 @@ func (f *testDir) rename(ctx context.Context, from, to string) error {
 		if err != nil {
 			return err
 		}
-		if err = f.store.InsertEntry(txn, f.entry(to, size)); err == nil {
+		err = f.store.InsertEntry(txn, f.entry(to, size))
+		if err == nil {
 			err = f.store.DeleteEntry(txn, f.path.Child(from))
 		}
 		if err != nil {

@@ -16,7 +16,8 @@ import (
 // TestOldClientRaw checks the raw API of client-go v2.0.7 before and after each store is killed.
 func TestOldClientRaw(t *testing.T) {
 	t.Parallel()
-	c, ctx := start(t, "raw"), t.Context()
+	c := start(t, "raw")
+	ctx := t.Context()
 	raw, err := rawkv.NewClient(ctx, c.pdMembers, config.Security{})
 	require.NoError(t, err)
 	defer raw.Close()
@@ -44,7 +45,8 @@ func TestOldClientRaw(t *testing.T) {
 // TestOldClientTransactions checks each of the client's commit protocols, and write conflicts.
 func TestOldClientTransactions(t *testing.T) {
 	t.Parallel()
-	c, ctx := start(t, "txn"), t.Context()
+	c := start(t, "txn")
+	ctx := t.Context()
 	client, err := txnkv.NewClient(c.pdMembers)
 	require.NoError(t, err)
 	defer client.Close()
@@ -55,7 +57,8 @@ func TestOldClientTransactions(t *testing.T) {
 	}
 	a, b := []byte("a"), []byte("b")
 	for _, way := range []string{"optimistic", "pessimistic", "async commit", "one phase"} {
-		txn, late := begin(), begin()
+		txn := begin()
+		late := begin()
 		txn.SetEnableAsyncCommit(way == "async commit")
 		txn.SetEnable1PC(way == "one phase")
 		if way == "pessimistic" {

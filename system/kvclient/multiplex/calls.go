@@ -24,6 +24,7 @@ const (
 // waiting for responses. The zero value is ready to use. It is not safe for concurrent use, and
 // cannot be reused after End.
 type Calls struct {
+	// lastID is the ID of the most recent call.
 	lastID uint64
 	// unsent are the encoded messages. Calls are encoded when added, so that a caller that gives up
 	// may reuse its buffers.
@@ -31,9 +32,11 @@ type Calls struct {
 	// sizeHint is the size of the last message, capped at messageBytesTarget.
 	sizeHint int
 	// rounds counts the calls to Take.
-	rounds  uint64
+	rounds uint64
+	// waiting holds the pending calls by ID.
 	waiting map[uint64]waiter
-	err     error
+	// err is the error passed to End, or nil.
+	err error
 }
 
 // Caller receives the result of a call.
@@ -64,13 +67,16 @@ func (c *Calls) Add(call wire.Call, from Caller) (id uint64, err error) {
 	if c.waiting == nil {
 		c.waiting = map[uint64]waiter{}
 	}
+
+	// Concatenating encoded messages merges their repeated fields, so appending a batch of one call
+	// adds that call to the last message.
 	c.lastID++
 	last := &c.unsent[len(c.unsent)-1]
 	*last = wire.Append(*last, &tikvpb.BatchCommandsRequest{
 		Requests:   []*tikvpb.BatchCommandsRequest_Request{wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, call)},
 		RequestIds: []uint64{c.lastID},
 	})
-	c.waiting[c.lastID] = waiter{from, c.rounds}
+	c.waiting[c.lastID] = waiter{Caller: from, round: c.rounds}
 	return c.lastID, nil
 }
 
@@ -87,7 +93,8 @@ func (c *Calls) Take() [][]byte {
 
 // Receive delivers the responses in batch to their callers.
 func (c *Calls) Receive(batch *tikvpb.BatchCommandsResponse) {
-	ids, responses := batch.GetRequestIds(), batch.GetResponses()
+	ids := batch.GetRequestIds()
+	responses := batch.GetResponses()
 	for i := range min(len(ids), len(responses)) {
 		c.complete(ids[i], wire.Inner(responses[i]), nil)
 	}
@@ -100,13 +107,16 @@ func (c *Calls) Abandon(id uint64) { c.complete(id, nil, world.ErrTimeout) }
 // world.ErrRefused. If notStarted is set, the server started none of the pending calls, so all of
 // them fail with that error. Any other call fails with world.ErrReset.
 func (c *Calls) End(err error, notStarted bool) {
-	c.err, c.unsent = err, nil
+	c.err = err
+	c.unsent = nil
+	// Complete the calls in ID order, which keeps simulated runs deterministic.
 	for _, id := range slices.Sorted(maps.Keys(c.waiting)) {
-		as := world.ErrReset
-		if c.waiting[id].round == c.rounds || notStarted {
-			as = world.ErrRefused
+		outcome := world.ErrReset
+		unsent := c.waiting[id].round == c.rounds
+		if unsent || notStarted {
+			outcome = world.ErrRefused
 		}
-		c.complete(id, nil, fmt.Errorf("%w: %w", as, err))
+		c.complete(id, nil, fmt.Errorf("%w: %w", outcome, err))
 	}
 }
 

@@ -34,7 +34,10 @@ func TestEndOfStream(t *testing.T) {
 		require.Len(t, c.Take(), 1)
 		add(&unsent)
 		c.Abandon(ids[1])
-		c.Receive(&tikvpb.BatchCommandsResponse{RequestIds: ids, Responses: make([]*tikvpb.BatchCommandsResponse_Response, 2)})
+		c.Receive(&tikvpb.BatchCommandsResponse{
+			RequestIds: ids,
+			Responses:  make([]*tikvpb.BatchCommandsResponse_Response, 2),
+		})
 		c.End(io.EOF, notStarted)
 
 		require.Equal(t, results{nil}, completed)

@@ -14,7 +14,8 @@ type TsoRound[W any] struct {
 	Waiting W
 	Resp    pdpb.TsoResponse
 	Err     error
-	count   uint32
+	// count is the number of callers that have joined.
+	count uint32
 }
 
 // Join adds a caller to the next round. It returns the round and the number of callers that joined
@@ -38,12 +39,12 @@ func (t *Timestamps[W]) Begin(header *pdpb.RequestHeader) (*TsoRound[W], *pdpb.T
 	return r, &pdpb.TsoRequest{Header: header, Count: r.count}
 }
 
-// Share stores one caller's timestamp in the given response after the round has completed, and
-// returns r.Err. The first argument is the position returned by Join. PD's response holds the last
-// timestamp of the batch.
+// Share stores one caller's timestamp in into after the round has completed, and returns r.Err.
+// before is the position returned by Join. PD's response holds the last timestamp of the batch.
 func (r *TsoRound[W]) Share(before uint32, into *pdpb.TsoResponse) error {
 	last := r.Resp.GetTimestamp()
-	into.Header, into.Count = r.Resp.GetHeader(), 1
+	into.Header = r.Resp.GetHeader()
+	into.Count = 1
 	into.Timestamp = &pdpb.Timestamp{Physical: last.GetPhysical(), Logical: last.GetLogical() - int64(before)}
 	return r.Err
 }

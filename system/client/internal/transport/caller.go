@@ -45,8 +45,12 @@ var _ kvclient.Caller = (*Caller)(nil)
 
 // NewCaller returns a Caller that uses the connections of n.
 func (n *Network) NewCaller() *Caller {
-	return &Caller{net: n, rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), timer: time.NewTimer(Forever),
-		response: make(responseChan, 1)}
+	return &Caller{
+		net:      n,
+		rand:     rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		timer:    time.NewTimer(Forever),
+		response: make(responseChan, 1),
+	}
 }
 
 // Begin starts an operation that is limited by ctx, which must have a deadline.
@@ -66,10 +70,12 @@ const (
 // Now implements kvclient.Caller.
 func (c *Caller) Now() world.Time {
 	now := world.Time(time.Since(c.net.startTime))
-	switch end, _ := c.ctx.Deadline(); {
+	end, _ := c.ctx.Deadline()
+	switch {
 	case c.expired && errors.Is(c.ctx.Err(), context.DeadlineExceeded):
 		return max(now, world.Time(end.Sub(c.net.startTime)).Add(expiryMargin)).Add(c.skipped)
 	case c.expired:
+		// The context was canceled before its deadline. Jump past any deadline of the operation.
 		return now.Add(Forever + c.skipped)
 	}
 	return now
@@ -104,8 +110,8 @@ func (c *Caller) call(
 	switch {
 	case err == nil:
 		return nil
-		// Only ErrRefused promises that the call had no effect.
 	case !sent.Load() || isRejection(err):
+		// Only ErrRefused promises that the call had no effect.
 		return fmt.Errorf("%w: %w", world.ErrRefused, err)
 	case status.Code(err) == codes.DeadlineExceeded || status.Code(err) == codes.Canceled:
 		return fmt.Errorf("%w: %w", world.ErrTimeout, err)
@@ -135,6 +141,7 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 		end, _ := c.ctx.Deadline()
 		timeout = max(timeout, time.Until(end)/2)
 	}
+
 	kind := wire.KindOf(call)
 	body := kind.Response.New().Interface()
 	err := c.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
@@ -153,6 +160,7 @@ func (c *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	resp := &ordealpb.PDResponse{}
 	header := &pdpb.RequestHeader{ClusterId: c.net.clusterID.Load()}
 	err := c.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		// respHeader points to the header field of the response, whatever the response's type.
 		var respHeader **pdpb.ResponseHeader
 		switch b := req.GetBody().(type) {
 		case *ordealpb.PDRequest_GetRegion:
@@ -175,6 +183,7 @@ func (c *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 		default:
 			panic(fmt.Sprintf("client: unsupported placement driver request %T", b))
 		}
+
 		// Retrying cannot help, so turn the failure into an error that the client treats as final.
 		if isRejection(err) || isCertificateError(err) {
 			*respHeader = &pdpb.ResponseHeader{
@@ -182,6 +191,7 @@ func (c *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 			}
 			return nil
 		}
+		// Adopt the cluster ID of the first response, unless one was configured.
 		c.net.clusterID.CompareAndSwap(0, (*respHeader).GetClusterId())
 		return err
 	})

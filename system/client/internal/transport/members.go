@@ -53,6 +53,7 @@ func (n *Network) RefreshMembers() {
 // queryMembers queries the members in order until one responds.
 func (n *Network) queryMembers() {
 	n.mu.Lock()
+	// Work on a copy, so that the lock is not held during the requests.
 	finder := n.members.finder
 	n.mu.Unlock()
 	for range finder.Members() {
@@ -87,8 +88,11 @@ func (n *Network) updateMembers(responder world.Addr, got *pdpb.GetMembersRespon
 			next = append(next, n.pdMember(at))
 		}
 	}
+	next = append(next, n.members.configured...)
+
+	// Keep only the first occurrence of each member.
 	seen := map[world.Addr]bool{}
-	next = slices.DeleteFunc(append(next, n.members.configured...), func(a world.Addr) bool {
+	next = slices.DeleteFunc(next, func(a world.Addr) bool {
 		was := seen[a]
 		seen[a] = true
 		return was

@@ -64,11 +64,16 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 		creds = credentials.NewTLS(secure)
 	}
 	n := &Network{
-		startTime: time.Now(), addrs: map[world.NodeID]string{}, conns: map[string]*grpc.ClientConn{},
-		streams: map[*grpc.ClientConn]*stream{}, timestamps: map[world.NodeID]*timestampBatcher{},
+		startTime:  time.Now(),
+		addrs:      map[world.NodeID]string{},
+		conns:      map[string]*grpc.ClientConn{},
+		streams:    map[*grpc.ClientConn]*stream{},
+		timestamps: map[world.NodeID]*timestampBatcher{},
 		options: []grpc.DialOption{
 			// Only package kvclient may retry, since it knows which calls are safe to repeat.
-			grpc.WithTransportCredentials(creds), grpc.WithDisableRetry(), grpc.WithStatsHandler(sentHandler{}),
+			grpc.WithDisableRetry(),
+			grpc.WithTransportCredentials(creds),
+			grpc.WithStatsHandler(sentHandler{}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		},
@@ -120,6 +125,7 @@ func (n *Network) stream(id world.NodeID) (*stream, error) {
 	return s, nil
 }
 
+// timestampBatcherFor returns the batcher for a PD member, creating it on first use.
 func (n *Network) timestampBatcherFor(id world.NodeID) *timestampBatcher {
 	n.mu.Lock()
 	defer n.mu.Unlock()

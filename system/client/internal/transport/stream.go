@@ -35,7 +35,7 @@ type responseChan chan batchResponse
 
 // Complete implements multiplex.Caller.
 func (ch responseChan) Complete(resp proto.Message, err error) {
-	ch <- batchResponse{resp, err}
+	ch <- batchResponse{resp: resp, err: err}
 }
 
 // batchResponse is the outcome of one call, not of a whole batch.
@@ -57,6 +57,7 @@ func (c *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duratio
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", world.ErrRefused, err)
 	}
+
 	c.timer.Reset(timeout)
 	defer c.timer.Stop()
 	// Check for an open stream first, since a select chooses at random among the ready cases.
@@ -72,6 +73,7 @@ func (c *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duratio
 			return nil, fmt.Errorf("%w: no connection", world.ErrRefused)
 		}
 	}
+
 	id, err := s.add(call, c.response)
 	if err != nil {
 		return nil, err
@@ -125,6 +127,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 		return
 	}
 	close(s.opened)
+
 	go s.send(ctx, rpc)
 	for {
 		batch := &tikvpb.BatchCommandsResponse{}
@@ -146,7 +149,8 @@ func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
 		case <-ctx.Done():
 			return
 		}
-		// callers woken by the same response tend to call again together; let them share a message
+		// Callers woken by the same response tend to call again together. Yield, so that they can
+		// share a message.
 		runtime.Gosched()
 		s.mu.Lock()
 		messages := s.calls.Take()

@@ -27,6 +27,7 @@ func (t *timestampBatcher) take(
 	t.mu.Lock()
 	r, before := t.rounds.Join()
 	if before == 0 {
+		// The first caller of a round arranges for its request.
 		r.Waiting = make(chan struct{})
 		go t.request(conn, header)
 	}
