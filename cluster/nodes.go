@@ -38,7 +38,10 @@ func NewStoreNode[A world.Actor](
 }
 
 // bootActor returns the Boot function of a node that opens its disk and creates one actor on it.
-func bootActor[C any, A world.Actor](c Config, name string, disk engine.Disk, config func() C, create CreateFunc[C, A],
+// The name prefixes an error of the disk. Each boot calls config again, because an incarnation may
+// support other versions than its predecessor.
+func bootActor[C any, A world.Actor](
+	c Config, name string, disk engine.Disk, config func() C, create CreateFunc[C, A],
 ) func([]world.Env) ([]world.Actor, error) {
 	return func(envs []world.Env) ([]world.Actor, error) {
 		eng, err := disk.Open()

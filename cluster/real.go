@@ -55,6 +55,7 @@ func NewReal(cfg Config, dir string) (*Real, error) {
 	}
 	w := real.New(real.Config{})
 	c := &Real{Remote: newRemote(cfg, w, w.Up)}
+
 	var nodes []world.Node
 	for _, id := range cfg.PDIDs() {
 		disk := engine.NewDirDisk(filepath.Join(dir, PDName(id)))
@@ -64,9 +65,11 @@ func NewReal(cfg Config, dir string) (*Real, error) {
 		disk := engine.NewDirDisk(filepath.Join(dir, view.StoreName(id)))
 		nodes = append(nodes, NewStoreNode(cfg, id, disk, store.New))
 	}
+
 	for _, n := range nodes {
 		if err := c.World.AddNode(n); err != nil {
-			return nil, errors.Join(fmt.Errorf("cluster: %w", err), c.Close())
+			closeErr := c.Close() // stops the nodes that have started
+			return nil, errors.Join(fmt.Errorf("cluster: %w", err), closeErr)
 		}
 	}
 	return c, nil

@@ -48,7 +48,7 @@ func TestRealChurn(t *testing.T) {
 	for _, r := range <-nemesisDone {
 		t.Log(r)
 	}
-	require.Empty(t, c.WaitQuiescent(settleMax))
+	require.NoError(t, c.WaitQuiescent(settleMax))
 	h := checker.Merge(recs...)
 	require.Positive(t, h.Count().Ok)
 	got := checker.Check(h, checker.Options{})

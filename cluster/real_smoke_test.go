@@ -50,7 +50,7 @@ func TestRealSmoke(t *testing.T) {
 	writers.awaitMore(t)
 	acked := writers.stop(t)
 
-	require.Empty(t, c.WaitQuiescent(waitTimeout))
+	require.NoError(t, c.WaitQuiescent(waitTimeout))
 	runProc(t, c, "read", func(p world.Proc) error { return readAll(c.Client(p), acked) })
 	// The restarted store has caught up if it can become leader and serve all data.
 	runProc(t, c, "transfer", func(p world.Proc) error { return transferAllLeaders(p, c, victim) })

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,42 +32,63 @@ func (c *Remote) poll(p world.Proc) ([]view.Store, error) {
 	if err != nil {
 		return c.lastPoll(), err
 	}
-	all := xslices.Map(c.cfg.StoreIDs(), func(id world.NodeID) view.Store { return view.Store{ID: id, Up: c.isUp(id)} })
+
+	stores := xslices.Map(c.cfg.StoreIDs(), func(id world.NodeID) view.Store {
+		return view.Store{ID: id, Up: c.isUp(id)}
+	})
 	cl := kvclient.New(p, c.cfg.PDAddrs(), kvclient.Options{CallTimeout: statusTimeout, OpTimeout: statusTimeout})
 	// Locate the PD leader first, because Status tries each node only once.
 	if _, err := cl.Stores(); err != nil {
 		return c.lastPoll(), err
 	}
+	if err := queryPeers(p, cl, regions, stores); err != nil {
+		return nil, err
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastViews = stores
+	return stores, nil
+}
+
+// queryPeers requests the state of each peer of the regions, and adds it to the peer's element of
+// stores. A peer that does not respond is omitted. It returns an error if a peer is on none of the
+// stores.
+func queryPeers(p world.Proc, cl *kvclient.Client, regions []*pdpb.Region, stores []view.Store) error {
+	// After a timeout, the store's other peers are skipped, because a stalled store would time out
+	// once per region.
 	timedOut := map[uint64]bool{}
 	for _, info := range regions {
 		r := info.GetRegion()
-		for _, m := range r.GetPeers() {
-			i := slices.IndexFunc(all, func(k view.Store) bool { return uint64(k.ID) == m.GetStoreId() })
+		for _, peer := range r.GetPeers() {
+			storeID := peer.GetStoreId()
+			i := slices.IndexFunc(stores, func(s view.Store) bool { return uint64(s.ID) == storeID })
 			if i < 0 {
-				return nil, fmt.Errorf("%s has a peer on store %d, which is not part of this cluster", region.Format(r),
-					m.GetStoreId())
+				return fmt.Errorf("%s has a peer on store %d, which is not part of this cluster",
+					region.Format(r), storeID)
 			}
-			k := &all[i]
-			if !k.Up || timedOut[m.GetStoreId()] {
+			if !stores[i].Up || timedOut[storeID] {
 				continue
 			}
-			// A peer that does not respond is omitted. After a timeout, the store's other peers are
-			// skipped, because a stalled store would time out once per region.
+
 			began := p.Now()
-			status, desc, err := cl.Status(r, m)
-			if err == nil && desc != nil {
-				k.Peers = append(k.Peers, event.Peer{
-					Region: desc, Peer: m.GetId(), Initialized: true, Leader: status.GetLeader().GetId() == m.GetId(),
-					Term: status.GetTerm(), Truncated: status.GetTruncatedIndex(), Applied: status.GetAppliedIndex(),
-				})
+			status, desc, err := cl.Status(r, peer)
+			timedOut[storeID] = err != nil && p.Now().Sub(began) >= statusTimeout
+			if err != nil || desc == nil {
+				continue
 			}
-			timedOut[m.GetStoreId()] = err != nil && p.Now().Sub(began) >= statusTimeout
+			stores[i].Peers = append(stores[i].Peers, event.Peer{
+				Region:      desc,
+				Peer:        peer.GetId(),
+				Initialized: true,
+				Leader:      status.GetLeader().GetId() == peer.GetId(),
+				Term:        status.GetTerm(),
+				Truncated:   status.GetTruncatedIndex(),
+				Applied:     status.GetAppliedIndex(),
+			})
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.lastViews = all
-	return all, nil
+	return nil
 }
 
 // lastPoll returns the result of the last successful poll, or nil if there has been none.
@@ -83,19 +105,8 @@ func (c *Remote) checkQuiescent(p world.Proc) error {
 		return err
 	}
 	// PD may not know yet of a region that was just split off.
-	regions := view.Regions(all)
-	next := []byte{}
-	for i, r := range regions {
-		if string(r.Region.GetStartKey()) != string(next) {
-			return errors.New("no known region starts at key " + region.FormatKey(next))
-		}
-		next = r.Region.GetEndKey()
-		if len(next) == 0 && i < len(regions)-1 {
-			return errors.New(region.Format(r.Region) + " is unbounded but is not the last region")
-		}
-	}
-	if len(regions) == 0 || len(next) > 0 {
-		return errors.New("no known region starts at key " + region.FormatKey(next))
+	if err := checkKeySpace(view.Regions(all)); err != nil {
+		return err
 	}
 	if why := view.QuiescenceBlocker(all, c.cfg.Replicas); why != "" {
 		return errors.New(why)
@@ -103,9 +114,28 @@ func (c *Remote) checkQuiescent(p world.Proc) error {
 	return nil
 }
 
+// checkKeySpace returns an error unless each key belongs to exactly one of the regions, which are
+// sorted by start key.
+func checkKeySpace(regions []view.Region) error {
+	next := []byte{} // the first key that is not covered yet
+	for i, r := range regions {
+		if !bytes.Equal(r.Region.GetStartKey(), next) {
+			return fmt.Errorf("no known region starts at key %s", region.FormatKey(next))
+		}
+		next = r.Region.GetEndKey()
+		if len(next) == 0 && i < len(regions)-1 {
+			return fmt.Errorf("%s is unbounded but is not the last region", region.Format(r.Region))
+		}
+	}
+	if len(regions) == 0 || len(next) > 0 {
+		return fmt.Errorf("no known region starts at key %s", region.FormatKey(next))
+	}
+	return nil
+}
+
 // region returns the current descriptor of a region, or nil.
 func (c *Remote) region(p world.Proc, id uint64) *metapb.Region {
-	all, _ := c.poll(p)
+	all, _ := c.poll(p) // an earlier result will do
 	return view.Find(view.Regions(all), id)
 }
 
@@ -124,14 +154,16 @@ func (c *Remote) Regions() []nemesis.Region {
 }
 
 // PDLeader implements nemesis.PDMembers. It blocks while it queries the members in turn, until one
-// names a leader.
+// names a leader. It returns 0 if none does.
 func (c *Remote) PDLeader() world.NodeID {
+	opts := kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout}
 	var leader world.NodeID
+	// A closed cluster has no leader.
 	_ = c.Do(ProbeNode, "look", func(p world.Proc) error {
-		for _, n := range xslices.Filter(c.cfg.PDIDs(), c.isUp) {
-			cl := kvclient.New(p, []world.Addr{{Node: n}},
-				kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout})
-			if _, id, err := cl.PDMembers(); err == nil && id != 0 {
+		for _, member := range xslices.Filter(c.cfg.PDIDs(), c.isUp) {
+			cl := kvclient.New(p, []world.Addr{{Node: member}}, opts)
+			_, id, err := cl.PDMembers()
+			if err == nil && id != 0 {
 				leader = world.NodeID(id)
 				break
 			}

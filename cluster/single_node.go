@@ -37,11 +37,11 @@ type inspectableActor struct {
 }
 
 // Step implements world.Actor.
-func (w inspectableActor) Step(now world.Time, in []world.Event, out *world.Effects) {
-	w.Actor.Step(now, in, out)
-	w.node.World.SetClusterID(w.node.clusterID())
+func (a inspectableActor) Step(now world.Time, in []world.Event, out *world.Effects) {
+	a.Actor.Step(now, in, out)
+	a.node.World.SetClusterID(a.node.clusterID())
 	select {
-	case inspect := <-w.node.inspections:
+	case inspect := <-a.node.inspections:
 		inspect()
 	default:
 	}
@@ -50,17 +50,25 @@ func (w inspectableActor) Step(now world.Time, in []world.Event, out *world.Effe
 // StartSingleNode starts a store, or a PD member if id is in the range that begins at PDNode, with
 // its data in dir. The net argument holds the addresses of the cluster's nodes, including the one
 // that this node listens on. Use World.Reach to add more.
+//
+// If the node fails to start, the SingleNode is returned with the error, so that the caller can
+// shut down its World. It is nil only if cfg is invalid.
 func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (*SingleNode, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	disk := engine.NewDirDisk(filepath.Join(dir, EngineDir))
-	p := &SingleNode{World: real.New(net), Disk: disk, inspections: make(chan func())}
+	sn := &SingleNode{World: real.New(net), Disk: disk, inspections: make(chan func())}
+
+	var node world.Node
 	if id >= PDNode && id < FirstClient {
-		return p, p.World.AddNode(NewPDNode(cfg, id, disk, inspectable(p, &p.pd, pd.New)))
+		node = NewPDNode(cfg, id, disk, inspectable(sn, &sn.pd, pd.New))
+	} else {
+		disk.ReadsBeforeWrites = cfg.Store.Txn
+		node = NewStoreNode(cfg, id, disk, inspectable(sn, &sn.store, store.New))
 	}
-	disk.ReadsBeforeWrites = cfg.Store.Txn
-	return p, p.World.AddNode(NewStoreNode(cfg, id, disk, inspectable(p, &p.store, store.New)))
+	err := sn.World.AddNode(node)
+	return sn, err
 }
 
 // inspectable wraps create so that it saves the actor in a field of sn and makes it inspectable.
@@ -90,8 +98,13 @@ func (sn *SingleNode) clusterID() uint64 {
 // error if no step finishes before ctx is done.
 func (sn *SingleNode) Inspect(ctx context.Context, f func(*store.Store, *pd.Member)) error {
 	done := make(chan struct{})
+	inspect := func() {
+		f(sn.store, sn.pd)
+		close(done)
+	}
+	// The channel is unbuffered, so the node runs the function as soon as the send has completed.
 	select {
-	case sn.inspections <- func() { f(sn.store, sn.pd); close(done) }:
+	case sn.inspections <- inspect:
 		<-done
 		return nil
 	case <-ctx.Done():

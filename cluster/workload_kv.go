@@ -32,6 +32,7 @@ type KV struct {
 	// PageBytes, if not 0, is the size at which a store truncates a scan response.
 	PageBytes int
 
+	// c performs the operations.
 	c *kvclient.Client
 	// positions holds the log positions of the last response.
 	positions []workloads.LogPosition
@@ -54,12 +55,14 @@ func (k *KV) recordResponse(err error, positions ...*ordealpb.ServedAt) error {
 		k.onStats(k.c.LastOpStats())
 	}
 	k.positions = k.positions[:0]
-	for _, w := range positions {
-		// TiKV's protocol has no positions; each empty one stands for a separate point in time
-		e := w.GetRegionEpoch()
+	for _, at := range positions {
+		// TiKV's protocol has no positions. Each empty one stands for a separate point in time.
+		epoch := at.GetRegionEpoch()
 		k.positions = append(k.positions, workloads.LogPosition{
-			Region: w.GetRegionId(), Term: w.GetTerm(), Index: w.GetApplyIndex(),
-			Epoch: checker.Epoch{ConfVer: e.GetConfVer(), Version: e.GetVersion()},
+			Region: at.GetRegionId(),
+			Term:   at.GetTerm(),
+			Index:  at.GetApplyIndex(),
+			Epoch:  checker.Epoch{ConfVer: epoch.GetConfVer(), Version: epoch.GetVersion()},
 		})
 	}
 	if len(k.positions) == 1 {
@@ -82,32 +85,35 @@ func toBytes(keys []string) [][]byte {
 
 // Get implements workloads.KV.
 func (k *KV) Get(_ context.Context, key string) (workloads.Value, error) {
-	value, found, w, err := k.c.Get([]byte(key))
-	return workloads.Value{Found: found, Value: string(value)}, k.recordResponse(err, w)
+	value, found, at, err := k.c.Get([]byte(key))
+	err = k.recordResponse(err, at)
+	return workloads.Value{Found: found, Value: string(value)}, err
 }
 
 // Put implements workloads.KV.
 func (k *KV) Put(_ context.Context, key, value string) error {
-	w, err := k.c.Put([]byte(key), []byte(value))
-	return k.recordResponse(err, w)
+	at, err := k.c.Put([]byte(key), []byte(value))
+	return k.recordResponse(err, at)
 }
 
 // Delete implements workloads.KV.
 func (k *KV) Delete(_ context.Context, key string) error {
-	w, err := k.c.Delete([]byte(key))
-	return k.recordResponse(err, w)
+	at, err := k.c.Delete([]byte(key))
+	return k.recordResponse(err, at)
 }
 
 // CompareAndSwap implements workloads.KV.
 func (k *KV) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
-	swapped, seen, found, w, err := k.c.CompareAndSwap([]byte(key), []byte(old.Value), !old.Found, []byte(value))
-	return newSwapResult(swapped, seen, found), k.recordResponse(err, w)
+	swapped, seen, found, at, err := k.c.CompareAndSwap([]byte(key), []byte(old.Value), !old.Found, []byte(value))
+	err = k.recordResponse(err, at)
+	return newSwapResult(swapped, seen, found), err
 }
 
 // CompareAndDelete implements workloads.CompareAndDeleter.
 func (k *KV) CompareAndDelete(_ context.Context, key, old string) (workloads.Swap, error) {
-	swapped, seen, found, w, err := k.c.CompareAndDelete([]byte(key), []byte(old))
-	return newSwapResult(swapped, seen, found), k.recordResponse(err, w)
+	swapped, seen, found, at, err := k.c.CompareAndDelete([]byte(key), []byte(old))
+	err = k.recordResponse(err, at)
+	return newSwapResult(swapped, seen, found), err
 }
 
 func newSwapResult(swapped bool, seen []byte, found bool) workloads.Swap {
@@ -124,18 +130,24 @@ func (k *KV) Scan(_ context.Context, start, end string, limit int, reverse bool)
 	seen := xslices.Map(pairs, func(p *kvrpcpb.KvPair) checker.KV {
 		return checker.KV{Key: string(p.GetKey()), Value: string(p.GetValue())}
 	})
+
+	// Over TiKV's protocol, the server may have assembled a large response from several pages,
+	// which it has read at different times. A second empty position tells the checker so.
 	size := xslices.Sum(seen, func(p checker.KV) int { return len(p.Key) + len(p.Value) })
-	if len(positions) == 1 && positions[0] == nil && k.PageBytes > 0 && size >= k.PageBytes {
-		// the server may have assembled the response from several pages
+	lacksPosition := len(positions) == 1 && positions[0] == nil
+	fillsPage := k.PageBytes > 0 && size >= k.PageBytes
+	if lacksPosition && fillsPage {
 		positions = append(positions, nil)
 	}
-	return seen, k.recordResponse(err, positions...)
+	err = k.recordResponse(err, positions...)
+	return seen, err
 }
 
 // DeleteRange implements workloads.Ranges.
 func (k *KV) DeleteRange(_ context.Context, start, end string) (string, error) {
 	done, positions, err := k.c.DeleteRange([]byte(start), []byte(end))
-	return string(done), k.recordResponse(err, positions...)
+	err = k.recordResponse(err, positions...)
+	return string(done), err
 }
 
 // BatchGet implements workloads.Batches.
@@ -144,7 +156,8 @@ func (k *KV) BatchGet(_ context.Context, keys []string) ([]workloads.Value, erro
 	seen := xslices.Map(values, func(v kvclient.Value) workloads.Value {
 		return workloads.Value{Found: v.Found, Value: string(v.Value)}
 	})
-	return seen, k.recordResponse(err, positions...)
+	err = k.recordResponse(err, positions...)
+	return seen, err
 }
 
 // BatchPut implements workloads.Batches.
@@ -152,6 +165,6 @@ func (k *KV) BatchPut(_ context.Context, pairs []checker.KV) error {
 	raw := xslices.Map(pairs, func(p checker.KV) *kvrpcpb.KvPair {
 		return &kvrpcpb.KvPair{Key: []byte(p.Key), Value: []byte(p.Value)}
 	})
-	w, err := k.c.BatchPut(raw)
-	return k.recordResponse(err, w)
+	at, err := k.c.BatchPut(raw)
+	return k.recordResponse(err, at)
 }

@@ -20,6 +20,7 @@ import (
 // It randomizes how each transaction runs: whether it locks its keys first, and how it reads them.
 // After a simulated crash, it continues as a new client.
 type TxnKV struct {
+	// c performs the transactions.
 	c *kvclient.Client
 	// rand makes all random choices, so its seed determines them.
 	rand *rand.Rand
@@ -77,33 +78,43 @@ func (k *TxnKV) Transact(
 		defer func() { k.onStats(k.c.LastOpStats()) }()
 	}
 	t, err := k.begin()
+	if err != nil {
+		return nil, workloads.NoEffect(err)
+	}
 	raw := toBytes(keys)
-	if err == nil && change != nil && k.rand.IntN(pessimisticEvery) == 0 {
-		err = t.Lock(raw...)
+	if change != nil && k.oneIn(pessimisticEvery) {
+		if err := t.Lock(raw...); err != nil {
+			return nil, workloads.NoEffect(err)
+		}
 	}
-	if err == nil {
-		seen, err = k.read(t, raw)
-	}
+	seen, err = k.read(t, raw)
 	if err != nil || change == nil {
 		return seen, workloads.NoEffect(err)
 	}
+
 	writes := xslices.Map(change(seen), func(w checker.KV) *kvrpcpb.Mutation {
 		return &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: []byte(w.Key), Value: []byte(w.Value)}
 	})
 	err = t.Decide(writes)
-	if err == nil && k.mayCrash && len(writes) > 0 && k.rand.IntN(readBackEvery) == 0 {
-		k.readBack(writes[0], seen[slices.Index(keys, string(writes[0].Key))])
+	wrote := err == nil && len(writes) > 0
+	if wrote && k.mayCrash && k.oneIn(readBackEvery) {
+		old := seen[slices.Index(keys, string(writes[0].Key))]
+		k.readBack(writes[0], old)
 	}
 	k.release(t)
 	return seen, Classify(err)
 }
 
+// oneIn returns true with probability 1/n.
+func (k *TxnKV) oneIn(n int) bool { return k.rand.IntN(n) == 0 }
+
 // release releases the locks of a transaction. Sometimes it shares the calls with an earlier
 // transaction, as package client does, although other clients may have resolved those locks.
 func (k *TxnKV) release(t *kvclient.Txn) {
 	locks := t.Locks()
-	if len(locks) > 0 && k.rand.IntN(sharedReleaseEvery) == 0 {
-		if k.c.Release(slices.Concat(k.released, locks), releaseTimeout) == nil {
+	if len(locks) > 0 && k.oneIn(sharedReleaseEvery) {
+		err := k.c.Release(slices.Concat(k.released, locks), releaseTimeout)
+		if err == nil {
 			k.released = locks
 		}
 		return
@@ -116,7 +127,11 @@ func (k *TxnKV) release(t *kvclient.Txn) {
 // because it is ordered only with the writes of its own key.
 func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 	got, err := k.c.Latest().Get(write.Key)
-	if err == nil && old.Found && string(got[0].Value) == old.Value && old.Value != string(write.Value) {
+	if err != nil {
+		return
+	}
+	replaced := old.Found && old.Value != string(write.Value)
+	if replaced && string(got[0].Value) == old.Value {
 		panic(fmt.Sprintf("a read of %q at the maximum timestamp misses a committed write", write.Key))
 	}
 }
@@ -125,10 +140,11 @@ func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 func (k *TxnKV) begin() (*kvclient.Txn, error) {
 	odds := crashEvery
 	opts := kvclient.TxnOptions{
-		LockTTL: lockTTLs[k.rand.IntN(len(lockTTLs))], Protocol: protocols[k.rand.IntN(len(protocols))],
-		Crash: func() bool { return k.mayCrash && k.rand.IntN(odds) == 0 },
+		LockTTL:  lockTTLs[k.rand.IntN(len(lockTTLs))],
+		Protocol: protocols[k.rand.IntN(len(protocols))],
+		Crash:    func() bool { return k.mayCrash && k.oneIn(odds) },
 	}
-	if k.mayCrash && k.rand.IntN(fragileEvery) == 0 {
+	if k.mayCrash && k.oneIn(fragileEvery) {
 		odds = fragileCrashEvery
 		opts.LockTTL = time.Millisecond
 		if k.rand.IntN(2) == 1 {
@@ -142,9 +158,11 @@ func (k *TxnKV) begin() (*kvclient.Txn, error) {
 func (k *TxnKV) read(t *kvclient.Txn, keys [][]byte) ([]workloads.Value, error) {
 	found := map[string]workloads.Value{}
 	valueOf := func(key []byte) workloads.Value { return found[string(key)] }
-	if k.rand.IntN(scansEvery) == 0 {
-		end := append(bytes.Clone(slices.MaxFunc(keys, bytes.Compare)), 0)
-		pairs, err := t.Scan(slices.MinFunc(keys, bytes.Compare), end, scanLimit)
+	if k.oneIn(scansEvery) {
+		start := slices.MinFunc(keys, bytes.Compare)
+		last := slices.MaxFunc(keys, bytes.Compare)
+		end := append(bytes.Clone(last), 0) // the smallest key after last
+		pairs, err := t.Scan(start, end, scanLimit)
 		if err != nil {
 			return nil, err
 		}
@@ -187,7 +205,8 @@ func (k *TxnKV) Delete(_ context.Context, key string) error {
 	if err != nil {
 		return workloads.NoEffect(err)
 	}
-	return Classify(t.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: []byte(key)}}))
+	err = t.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: []byte(key)}})
+	return Classify(err)
 }
 
 // CompareAndSwap implements workloads.KV.

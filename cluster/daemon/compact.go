@@ -37,7 +37,8 @@ func (c *StatusClient) Compact(ctx context.Context, at string) (result Compactio
 	if err != nil {
 		return result, err
 	}
-	return result, json.Unmarshal(body, &result)
+	err = json.Unmarshal(body, &result)
+	return result, err
 }
 
 // serveCompact handles a request for compactPath.
@@ -58,7 +59,8 @@ func (n *node) serveCompact(w http.ResponseWriter, r *http.Request) {
 // compact compacts the store's disk.
 func (n *node) compact(ctx context.Context) (result Compaction, err error) {
 	disk := n.instance.Disk
-	if result.BeforeBytes, err = disk.FileBytes(); err != nil {
+	result.BeforeBytes, err = disk.FileBytes()
+	if err != nil {
 		return result, err
 	}
 	n.awaitShortLogs(ctx)
@@ -74,12 +76,13 @@ func (n *node) awaitShortLogs(ctx context.Context) {
 	ticks := logWaitElections * store.DefaultConfig().ElectionTicks
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(ticks)*n.Tick)
 	defer cancel()
-	for ; ctx.Err() == nil; time.Sleep(n.Tick) {
+	for ctx.Err() == nil {
 		long := true
 		// After an error, the logs count as long.
 		_ = n.inspect(ctx, func(s *store.Store, _ *pd.Member) { long = s.HasLongLogs() })
 		if !long {
 			return
 		}
+		time.Sleep(n.Tick)
 	}
 }

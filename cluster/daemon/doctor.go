@@ -23,11 +23,13 @@ func (c *StatusClient) Diagnose(
 ) ([]string, *View) {
 	v, err := c.View(ctx, nodes.PD, "")
 	if err != nil {
+		next := c.nextRebuild(ctx, nodes)
 		problem := "PD has no reachable leader, so clients cannot locate uncached regions. " +
 			"PD needs a majority of its members: start the members that are down, " +
 			"or correct -pd-clients if they run. " +
-			"If the data of half of them or more is lost, " + adviseRebuild(c.nextRebuild(ctx, nodes))
-		return append(c.checkNodes(ctx, nodes).down, problem), nil
+			"If the data of half of them or more is lost, " + adviseRebuild(next)
+		seen := c.checkNodes(ctx, nodes)
+		return append(seen.down, problem), nil
 	}
 	if problem := c.diagnoseLostPD(ctx, nodes, v); problem != "" {
 		return []string{problem}, v
@@ -79,60 +81,101 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 // examplesMax is the maximum number of region IDs listed in a finding.
 const examplesMax = 5
 
-// diagnose describes the problems of the regions and stores in v. Each region is reported under the
-// most severe problem of its availability, and separately if it lacks replicas. A region counts as
-// lost only if at least half of its voters have failed; an unreadable region with a healthy
-// majority points to another cause, which the removal of stores would not fix.
-func diagnose(v *View, seen findings) (found []string) {
-	var lost, stuck, unknown, few, lags, missing []uint64
-	// A store that has lost its data may be running, but PD accepts no heartbeats from it.
+// regionProblems holds the IDs of the regions that have each problem. A region is listed under the
+// most severe problem of its availability, and separately if it lacks replicas.
+type regionProblems struct {
+	// lost lists the unavailable regions of which at least half of the voters have failed.
+	lost []uint64
+	// unreadable lists the unavailable regions with a healthy majority. They point to another
+	// cause, which the removal of stores would not fix.
+	unreadable []uint64
+	// unprobed lists the regions that the probe has skipped.
+	unprobed []uint64
+	// degraded lists the available regions with a voter on an unreachable store.
+	degraded []uint64
+	// lagging lists the available regions with a replica that the leader reports as pending or
+	// down.
+	lagging []uint64
+	// underReplicated lists the regions with too few voters.
+	underReplicated []uint64
+}
+
+// failedStores returns the stores that are unreachable, or that PD does not consider alive. A store
+// that has lost its data may be running, but PD accepts no heartbeats from it.
+func failedStores(v *View, seen findings) []uint64 {
 	failed := slices.Clone(seen.downStores)
 	for _, s := range v.Stores {
 		if !s.Alive && !slices.Contains(failed, s.ID) {
 			failed = append(failed, s.ID)
 		}
 	}
+	return failed
+}
+
+// classifyRegions sorts the regions of v by their problems. failed is the result of failedStores.
+func classifyRegions(v *View, seen findings, failed []uint64) (p regionProblems) {
 	for _, r := range v.Regions {
-		alive := xslices.Count(r.Voters, func(id uint64) bool { return !slices.Contains(seen.downStores, id) })
+		reachableVoters := xslices.Count(r.Voters, func(id uint64) bool {
+			return !slices.Contains(seen.downStores, id)
+		})
 		failedVoters := xslices.Count(r.Voters, func(id uint64) bool { return slices.Contains(failed, id) })
-		switch err := seen.readErrors[r.ID]; {
-		case err != nil && 2*failedVoters >= len(r.Voters), seen.readErrors == nil && 2*alive <= len(r.Voters):
-			lost = append(lost, r.ID)
+		err := seen.readErrors[r.ID]
+		lost := err != nil && 2*failedVoters >= len(r.Voters)
+		if seen.readErrors == nil {
+			// Without a probe, the health checks of the stores are the only evidence.
+			lost = 2*reachableVoters <= len(r.Voters)
+		}
+
+		switch {
+		case lost:
+			p.lost = append(p.lost, r.ID)
 		case errors.Is(err, ErrNotProbed):
-			unknown = append(unknown, r.ID)
+			p.unprobed = append(p.unprobed, r.ID)
 		case err != nil:
-			stuck = append(stuck, r.ID)
-		case alive < len(r.Voters):
-			few = append(few, r.ID)
+			p.unreadable = append(p.unreadable, r.ID)
+		case reachableVoters < len(r.Voters):
+			p.degraded = append(p.degraded, r.ID)
 		case len(r.Pending)+len(r.Down) > 0:
-			lags = append(lags, r.ID)
+			p.lagging = append(p.lagging, r.ID)
 		}
 		if len(r.Voters) < v.Replicas {
-			missing = append(missing, r.ID)
+			p.underReplicated = append(p.underReplicated, r.ID)
 		}
 	}
+	return p
+}
+
+// diagnose describes the problems of the regions and stores in v, most severe first.
+func diagnose(v *View, seen findings) (found []string) {
+	failed := failedStores(v, seen)
+	p := classifyRegions(v, seen, failed)
 	add := func(regions []uint64, problem string) {
 		if len(regions) > 0 {
 			found = append(found, fmt.Sprintf("%s: %s", formatRegions(regions), problem))
 		}
 	}
-	add(lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores. "+
+
+	add(p.lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores. "+
 		"If they are lost permanently, "+adviseRemoval(failed))
-	if len(stuck) > 0 {
-		add(stuck, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. "+
-			"Check the stores' logs and the network between them. First error: %v", seen.readErrors[stuck[0]]))
+	if len(p.unreadable) > 0 {
+		firstErr := seen.readErrors[p.unreadable[0]]
+		add(p.unreadable, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. "+
+			"Check the stores' logs and the network between them. First error: %v", firstErr))
 	}
-	add(unknown, "not checked because too many other regions are unreadable.")
+	add(p.unprobed, "not checked because too many other regions are unreadable.")
 	if problem := diagnoseGaps(v, seen.downStores); problem != "" {
 		found = append(found, problem)
 	}
 	found = append(found, seen.down...)
 	found = append(found, v.Versions.problems()...)
-	add(few, "available, with a replica on a store that is down. If the store stays down, the replica is replaced.")
-	add(missing, fmt.Sprintf("fewer than %d replicas. Check that a store without a replica is available to host one.",
-		v.Replicas))
-	add(lags, "available, with a replica that lags far behind. If this persists, its store is too slow "+
+
+	add(p.degraded, "available, with a replica on a store that is down. "+
+		"If the store stays down, the replica is replaced.")
+	add(p.underReplicated, fmt.Sprintf("fewer than %d replicas. "+
+		"Check that a store without a replica is available to host one.", v.Replicas))
+	add(p.lagging, "available, with a replica that lags far behind. If this persists, its store is too slow "+
 		"or unreachable from the leader.")
+
 	for _, s := range v.Stores {
 		if !s.Alive && !slices.Contains(seen.downStores, s.ID) {
 			found = append(found, fmt.Sprintf("Store %d is up, but PD has received no recent heartbeat from it. "+

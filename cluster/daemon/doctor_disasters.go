@@ -12,18 +12,25 @@ import (
 	"ordeal/pd"
 )
 
+// isFullClusterID reports whether id is a whole cluster ID. A PD member without a leader knows only
+// the lower half.
+func isFullClusterID(id uint64) bool { return id>>32 != 0 }
+
 // diagnoseLostPD describes a PD that has a leader but lacks the cluster's state, or returns "". v
 // is that leader's view.
 func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *View) string {
-	if len(v.Regions) > 0 && nodes.Cluster>>32 != 0 && nodes.Cluster != v.Cluster {
+	otherCluster := isFullClusterID(nodes.Cluster) && nodes.Cluster != v.Cluster
+	if len(v.Regions) > 0 && otherCluster {
+		next := c.nextRebuild(ctx, nodes)
 		return fmt.Sprintf("PD belongs to cluster %d, not to cluster %d. Check -data, -at and the nodes' -pd. "+
 			"If nodes that lost their data have formed a new cluster, stop its stores, and %s",
-			v.Cluster, nodes.Cluster, adviseRebuild(c.nextRebuild(ctx, nodes)))
+			v.Cluster, nodes.Cluster, adviseRebuild(next))
 	}
 	if v.Outdated {
+		next := c.nextRebuild(ctx, nodes)
 		return "PD refuses requests, because the stores have seen data that it has lost. Members were started with " +
 			"empty or old data directories, or with a value of -rebuild that was used before. " +
-			"If the right directories are lost, " + adviseRebuild(c.nextRebuild(ctx, nodes))
+			"If the right directories are lost, " + adviseRebuild(next)
 	}
 	if len(v.Regions) > 0 {
 		return ""
@@ -89,17 +96,24 @@ func (c *StatusClient) nextRebuild(ctx context.Context, nodes Topology) pd.Rebui
 	var clusterID uint64
 	membersVersions := map[uint64]uint64{} // by cluster
 	for _, at := range nodes.Stores {
-		var reported Topology
-		if at.Clients != "" && c.GetJSON(ctx, at.Clients, TopologyPath, &reported) == nil {
-			clusterID = cmp.Or(clusterID, reported.Cluster)
-			membersVersions[reported.Cluster] = max(membersVersions[reported.Cluster], reported.Version)
+		if at.Clients == "" {
+			continue
 		}
+		var reported Topology
+		if err := c.GetJSON(ctx, at.Clients, TopologyPath, &reported); err != nil {
+			continue
+		}
+		clusterID = cmp.Or(clusterID, reported.Cluster)
+		membersVersions[reported.Cluster] = max(membersVersions[reported.Cluster], reported.Version)
 	}
-	if _, confirmed := membersVersions[nodes.Cluster]; clusterID == 0 || confirmed && nodes.Cluster != 0 {
+
+	_, reported := membersVersions[nodes.Cluster]
+	confirmed := reported && nodes.Cluster != 0
+	if clusterID == 0 || confirmed {
 		clusterID = nodes.Cluster
 	}
-	if clusterID>>32 == 0 {
-		return pd.Rebuild{} // a PD member without a leader knows only the lower half
+	if !isFullClusterID(clusterID) {
+		return pd.Rebuild{}
 	}
 	return pd.NextRebuild(clusterID, max(membersVersions[clusterID], nodes.Version))
 }
@@ -121,5 +135,6 @@ func adviseRemoval(stores []uint64) string {
 
 // formatIDs formats IDs in ascending order, separated by spaces.
 func formatIDs(ids []uint64) string {
-	return xslices.Join(slices.Sorted(slices.Values(ids)), " ", func(id uint64) string { return fmt.Sprint(id) })
+	sorted := slices.Sorted(slices.Values(ids))
+	return xslices.Join(sorted, " ", func(id uint64) string { return fmt.Sprint(id) })
 }

@@ -72,9 +72,12 @@ func (n *node) collectGarbage(p world.Proc) {
 
 // isTxnPDLeader reports whether this member is the PD leader of a transactional cluster.
 func (n *node) isTxnPDLeader() (leads bool) {
+	// A member that does not respond counts as a follower.
 	_ = n.inspect(context.Background(), func(_ *store.Store, m *pd.Member) {
-		leads = m != nil && m.Term() > 0 &&
-			slices.ContainsFunc(m.Stores(), func(s core.StoreInfo) bool { return ServesTxn(s.Meta) })
+		if m == nil || m.Term() == 0 {
+			return
+		}
+		leads = slices.ContainsFunc(m.Stores(), func(s core.StoreInfo) bool { return ServesTxn(s.Meta) })
 	})
 	return leads
 }

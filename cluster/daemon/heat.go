@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	"time"
 )
@@ -41,12 +42,16 @@ type heatRange struct {
 // adjacent regions share a range. The receiver may be nil.
 func (h *heatMap) withSample(at time.Time, regions []RegionView) *heatMap {
 	sample := heatSample{At: at, Ranges: []heatRange{}}
-	each := (len(regions) + heatRangesMax - 1) / heatRangesMax
+	regionsPerRange := (len(regions) + heatRangesMax - 1) / heatRangesMax
+	var rangeStart []byte // the start key of the current range
 	for i, r := range regions {
 		start := r.Start[:min(len(r.Start), heatKeyMax)]
 		// Truncation can make start keys equal. Such regions stay in the current range.
-		if i == 0 || i%each == 0 && string(start) != string(sample.Ranges[len(sample.Ranges)-1].Start) {
-			sample.Ranges = append(sample.Ranges, heatRange{Start: append([]byte{}, start...)})
+		beginsRange := i%regionsPerRange == 0 && !bytes.Equal(start, rangeStart)
+		if i == 0 || beginsRange {
+			// The copy is never nil, so that it is encoded as "" instead of null.
+			rangeStart = append([]byte{}, start...)
+			sample.Ranges = append(sample.Ranges, heatRange{Start: rangeStart})
 		}
 		sum := &sample.Ranges[len(sample.Ranges)-1]
 		sum.ReadBytes += r.ReadBytes
@@ -54,9 +59,11 @@ func (h *heatMap) withSample(at time.Time, regions []RegionView) *heatMap {
 		sum.ReadKeys += r.ReadKeys
 		sum.WriteKeys += r.WriteKeys
 	}
+
 	var kept []heatSample
 	if h != nil {
-		kept = append(kept, h.Samples[max(0, len(h.Samples)+1-heatSamplesMax):]...)
+		dropped := max(0, len(h.Samples)+1-heatSamplesMax)
+		kept = append(kept, h.Samples[dropped:]...)
 	}
 	return &heatMap{Samples: append(kept, sample)}
 }
@@ -64,31 +71,35 @@ func (h *heatMap) withSample(at time.Time, regions []RegionView) *heatMap {
 // sampleTraffic updates the heat map while this member is the PD leader. A new leader starts with
 // an empty map.
 func (n *node) sampleTraffic(ctx context.Context) {
-	for tick := time.Tick(heatInterval); ; {
+	tick := time.Tick(heatInterval)
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-tick:
-			if v, err := n.view(ctx, false); err == nil {
-				n.heat.Store(n.heat.Load().withSample(now, v.Regions))
-			} else {
+			v, err := n.view(ctx, false /* forward */)
+			if err != nil {
 				n.heat.Store(nil)
+				continue
 			}
+			next := n.heat.Load().withSample(now, v.Regions)
+			n.heat.Store(next)
 		}
 	}
 }
 
 // heatMap returns the PD leader's heat map, which is empty before the first sample. If this member
-// has no map and the last argument is true, it fetches the map from the other members.
-func (n *node) heatMap(ctx context.Context, others bool) (*heatMap, error) {
+// has no map and forward is true, it fetches the map from the other members.
+func (n *node) heatMap(ctx context.Context, forward bool) (*heatMap, error) {
 	if h := n.heat.Load(); h != nil {
 		return h, nil
 	}
-	if !others {
+	if !forward {
 		return nil, errNotLeader
 	}
-	if h, err := fetchFromAny[heatMap](ctx, n.status, n.topology.Load().PD, heatPath+noForwardQuery); err == nil {
-		return h, nil
+	h, err := fetchFromAny[heatMap](ctx, n.status, n.topology.Load().PD, heatPath+noForwardQuery)
+	if err != nil {
+		h = &heatMap{Samples: []heatSample{}} // the view reports a missing PD leader
 	}
-	return &heatMap{Samples: []heatSample{}}, nil // the view reports a missing PD leader
+	return h, nil
 }

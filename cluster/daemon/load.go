@@ -24,6 +24,7 @@ const envPrefix = "ORDEAL_"
 // array stands for a comma-separated list. An unknown key is an error. Load returns all errors, not
 // only the first.
 func Load(fs *flag.FlagSet, path string, env func(string) (string, bool)) error {
+	// set holds the flags that a source of higher precedence has set.
 	set := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { set[f.Name] = true })
 	var errs []error
@@ -39,7 +40,8 @@ func Load(fs *flag.FlagSet, path string, env func(string) (string, bool)) error 
 		}
 	})
 	if path != "" {
-		errs = append(errs, loadFile(fs, path, set))
+		err := loadFile(fs, path, set)
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
@@ -59,6 +61,7 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 		}
 		return fmt.Errorf("%s: %w", path, err)
 	}
+
 	var known []string
 	fs.VisitAll(func(f *flag.Flag) { known = append(known, f.Name) })
 	known = slices.DeleteFunc(known, func(name string) bool { return name == configFlag || name == checkFlag })

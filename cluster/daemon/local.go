@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -72,6 +71,9 @@ type LocalOptions struct {
 	Out io.Writer
 }
 
+// rebuilds reports whether PD is to be rebuilt.
+func (o LocalOptions) rebuilds() bool { return o.Rebuild != (pd.Rebuild{}) }
+
 // LocalCluster is a cluster on this machine with three PD members and three stores, each in its own
 // process. Processes that exit are not restarted, so users can kill one and watch the cluster
 // continue.
@@ -105,103 +107,69 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &LocalCluster{lock: lock, exits: make(chan *process, 2*localNodeCount)}
-	if c.Topology, err = choosePorts(o.Port); err != nil {
-		return nil, errors.Join(err, lock.Close())
+	if err := c.prepare(o); err != nil {
+		closeErr := lock.Close()
+		return nil, errors.Join(err, closeErr)
 	}
-	c.Topology.PD = slices.DeleteFunc(c.Topology.PD, func(p NodeAddrs) bool {
-		return o.Rebuild == (pd.Rebuild{}) && IsRemoved(filepath.Join(o.Dir, RolePD.nodeName(p.ID)))
-	})
-	if len(c.Topology.PD) == 0 {
-		return nil, errors.Join(fmt.Errorf("all PD members in %s were removed: start their "+
-			"replacements with `ordeal pd`, and the stores with `ordeal store`", o.Dir), lock.Close())
-	}
-	var settings struct{ Replicas int }
-	// Errors are ignored: a new cluster has no such file, and the file is about to be replaced.
-	text, _ := os.ReadFile(filepath.Join(o.Dir, RolePD.nodeName(c.Topology.PD[0].ID)+".toml"))
-	_ = toml.Unmarshal(text, &settings)
-	c.replicas = cmp.Or(o.Replicas, settings.Replicas, localNodeCount)
-	if err := c.resume(o); err != nil {
-		return nil, errors.Join(err, lock.Close())
-	}
-	if err := c.Topology.Write(filepath.Join(o.Dir, TopologyFile)); err != nil {
-		return nil, errors.Join(err, lock.Close())
-	}
-	for _, p := range c.Topology.PD {
-		err = errors.Join(err, c.start(o, RolePD, p))
-	}
-	for _, p := range c.Topology.Stores {
-		err = errors.Join(err, c.start(o, Store, p))
-	}
-	if err != nil {
-		return nil, errors.Join(err, c.Stop())
+	if err := c.startAll(o); err != nil {
+		stopErr := c.Stop()
+		return nil, errors.Join(err, stopErr)
 	}
 	return c, nil
 }
 
-// ReservePort returns a local address on which another process can listen, or an error if the port
-// is in use. Zero selects a free port.
-//
-// A port that was merely closed could be given to any program that asks for a free one. ReservePort
-// therefore leaves a connection to it in the TIME_WAIT state, during which (one minute) Linux
-// grants the port only to listeners that name it and set SO_REUSEADDR, as Go's do.
-func ReservePort(port int) (string, error) {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+// prepare determines the nodes, their ports and the number of replicas, and writes TopologyFile.
+func (c *LocalCluster) prepare(o LocalOptions) (err error) {
+	c.Topology, err = choosePorts(o.Port)
 	if err != nil {
-		return "", err
+		return err
 	}
-	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		return "", err
+	// A rebuild gives every member a new directory, so an earlier removal no longer counts.
+	if !o.rebuilds() {
+		c.Topology.PD = slices.DeleteFunc(c.Topology.PD, func(at NodeAddrs) bool {
+			return IsRemoved(filepath.Join(o.Dir, RolePD.nodeName(at.ID)))
+		})
 	}
-	defer client.Close()
-	server, err := l.Accept()
-	if err != nil {
-		return "", err
+	if len(c.Topology.PD) == 0 {
+		return fmt.Errorf("all PD members in %s were removed: start their "+
+			"replacements with `ordeal pd`, and the stores with `ordeal store`", o.Dir)
 	}
-	return l.Addr().String(), server.Close() // the side that closes first enters TIME_WAIT
+
+	var earlier struct{ Replicas int }
+	// Errors are ignored: a new cluster has no such file, and the file is about to be replaced.
+	text, _ := os.ReadFile(filepath.Join(o.Dir, RolePD.nodeName(c.Topology.PD[0].ID)+".toml"))
+	_ = toml.Unmarshal(text, &earlier)
+	c.replicas = cmp.Or(o.Replicas, earlier.Replicas, localNodeCount)
+
+	if err := c.resume(o); err != nil {
+		return err
+	}
+	return c.Topology.Write(filepath.Join(o.Dir, TopologyFile))
 }
 
-// choosePorts assigns each node a client port above the given first port, and a peer port that is
-// 50 higher than the client port. If any of these ports is in use, all nodes get free ports
-// instead. For example, a first port of 7400 gives the PD members the client ports 7401 to 7403,
-// and the stores 7411 to 7413.
-func choosePorts(first int) (Topology, error) {
-	var p Topology
-	for i := range 2 * localNodeCount {
-		clients, peers := 0, 0
-		if first > 0 {
-			clients = first + 1 + i%localNodeCount + i/localNodeCount*10
-			peers = clients + 50
-		}
-		one := NodeAddrs{ID: uint64(i%localNodeCount + 1)}
-		var err, err2 error
-		one.Clients, err = ReservePort(clients)
-		one.Peers, err2 = ReservePort(peers)
-		if err := errors.Join(err, err2); err != nil {
-			if first == 0 {
-				return p, fmt.Errorf("no free port: %w", err)
-			}
-			return choosePorts(0)
-		}
-		if i < localNodeCount {
-			p.PD = append(p.PD, one)
-		} else {
-			p.Stores = append(p.Stores, one)
-		}
+// startAll starts the PD members and then the stores. It tries all of them, and returns all errors.
+func (c *LocalCluster) startAll(o LocalOptions) error {
+	var errs []error
+	for _, at := range c.Topology.PD {
+		err := c.start(o, RolePD, at)
+		errs = append(errs, err)
 	}
-	return p, nil
+	for _, at := range c.Topology.Stores {
+		err := c.start(o, Store, at)
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
-// start writes the settings of one node, starts its process and adds the process to the cluster.
-func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
+// writeSettings writes the settings file of one node, and returns its path.
+func (c *LocalCluster) writeSettings(o LocalOptions, role Role, at NodeAddrs) (path string, err error) {
 	name := role.nodeName(at.ID)
 	peerAddr := func(p NodeAddrs) string { return fmt.Sprintf("%d=%s", p.ID, p.Peers) }
 	pdMembers := xslices.Map(c.Topology.PD, peerAddr)
 	stores := xslices.Map(c.Topology.Stores, peerAddr)
 	clients := xslices.Map(c.Topology.PD, func(p NodeAddrs) string { return p.Clients })
-	config := filepath.Join(o.Dir, name+".toml")
 	settings := map[string]any{
 		"id":         at.ID,
 		"data":       filepath.Join(o.Dir, name),
@@ -217,21 +185,33 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	}
 	if role == RolePD {
 		settings["replicas"] = c.replicas
+		if o.Merging != nil {
+			addMergeSettings(settings, *o.Merging)
+		}
+		if o.rebuilds() {
+			settings["rebuild"] = o.Rebuild.String()
+		}
+		if o.API == region.APITxn {
+			settings["gc-life-time"] = o.GCLifeTime.String()
+		}
 	}
-	if role == RolePD && o.Merging != nil {
-		addMergeSettings(settings, *o.Merging)
-	}
-	if role == RolePD && o.Rebuild != (pd.Rebuild{}) {
-		settings["rebuild"] = o.Rebuild.String()
-	}
-	if role == RolePD && o.API == region.APITxn {
-		settings["gc-life-time"] = o.GCLifeTime.String()
-	}
+
 	text, _ := toml.Marshal(settings) // numbers and strings always marshal
 	text = append([]byte("# Generated by `ordeal up`, which overwrites this file.\n"), text...)
-	if err := os.WriteFile(config, text, 0o644); err != nil {
-		return fmt.Errorf("write settings of %s: %w", name, err)
+	path = filepath.Join(o.Dir, name+".toml")
+	if err := os.WriteFile(path, text, 0o644); err != nil {
+		return "", fmt.Errorf("write settings of %s: %w", name, err)
 	}
+	return path, nil
+}
+
+// start writes the settings of one node, starts its process and adds the process to the cluster.
+func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
+	config, err := c.writeSettings(o, role, at)
+	if err != nil {
+		return err
+	}
+	name := role.nodeName(at.ID)
 	p := &process{
 		name:    name,
 		args:    []string{string(role), "-config=" + config},
@@ -244,18 +224,21 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 		return fmt.Errorf("open log of %s: %w", p.name, err)
 	}
 	defer log.Close() // the child has its own descriptor
+
 	p.cmd = exec.Command(o.Program, append(p.args, "-parent")...)
 	p.cmd.Stdout = log
 	p.cmd.Stderr = log
 	// Use a separate process group: Ctrl-C signals the terminal's whole group, but nodes must stop
 	// in order.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
+	p.stdin, err = p.cmd.StdinPipe()
+	if err != nil {
 		return err
 	}
 	if err := p.cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", p.name, err)
 	}
+
 	c.processes = append(c.processes, p)
 	go func() {
 		p.err = p.cmd.Wait()
@@ -282,32 +265,26 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	cfg.StoreNodes = xslices.Map(c.Topology.Stores, func(at NodeAddrs) world.NodeID { return StoreNode(at.ID) })
 	remote := cluster.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
 	defer remote.Close()
+
+	// Closing the handle interrupts the wait, so that the goroutine ends with this call.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { remote.Close() })()
-	settled := make(chan string, 1)
-	go func() {
-		why := ""
-		for end := time.Now().Add(readyTimeout); time.Now().Before(end); {
-			why = remote.WaitQuiescent(progressInterval)
-			if why == "" || ctx.Err() != nil {
-				break
-			}
-			fmt.Fprintf(o.Out, "still waiting: %s\n", why)
-		}
-		settled <- why
-	}()
+	stopClosing := context.AfterFunc(ctx, func() { remote.Close() })
+	defer stopClosing()
+	settled := make(chan error, 1)
+	go func() { settled <- awaitQuiescent(ctx, remote, o.Out) }()
+
 	for {
 		select {
-		case why := <-settled:
-			if ctx.Err() != nil {
+		case err := <-settled:
+			resumed := c.Topology.Cluster != 0
+			switch {
+			case ctx.Err() != nil:
 				return ctx.Err()
-			}
-			if why != "" && c.Topology.Cluster != 0 {
-				return fmt.Errorf("%w after %v: %s", ErrDegraded, readyTimeout, why)
-			}
-			if why != "" {
-				return fmt.Errorf("cluster not ready after %v: %s", readyTimeout, why)
+			case err != nil && resumed:
+				return fmt.Errorf("%w after %v: %w", ErrDegraded, readyTimeout, err)
+			case err != nil:
+				return fmt.Errorf("cluster not ready after %v: %w", readyTimeout, err)
 			}
 			return c.saveClusterID(ctx, o.Dir)
 		case p := <-c.exits:
@@ -321,12 +298,27 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	}
 }
 
+// awaitQuiescent waits up to readyTimeout for a cluster to become quiescent. Meanwhile, it writes
+// the reason for the delay to out, once per progressInterval.
+func awaitQuiescent(ctx context.Context, remote *cluster.Remote, out io.Writer) (err error) {
+	deadline := time.Now().Add(readyTimeout)
+	for time.Now().Before(deadline) {
+		err = remote.WaitQuiescent(progressInterval)
+		if err == nil || ctx.Err() != nil {
+			break
+		}
+		fmt.Fprintf(out, "still waiting: %v\n", err)
+	}
+	return err
+}
+
 // saveClusterID records the cluster ID in TopologyFile, because another cluster may reuse the ports
 // later.
 func (c *LocalCluster) saveClusterID(ctx context.Context, dir string) (err error) {
 	for _, at := range c.Topology.Stores {
 		var reported Topology
-		if err = NewStatusClient(nil).GetJSON(ctx, at.Clients, TopologyPath, &reported); err == nil {
+		err = NewStatusClient(nil).GetJSON(ctx, at.Clients, TopologyPath, &reported)
+		if err == nil {
 			c.Topology.Cluster = reported.Cluster
 			return c.Topology.Write(filepath.Join(dir, TopologyFile))
 		}

@@ -41,7 +41,10 @@ func (p *process) describeRemoval() string {
 }
 
 // isRemoved reports whether the process is a node that was removed.
-func (p *process) isRemoved() bool { return IsRemoved(filepath.Join(filepath.Dir(p.logPath), p.name)) }
+func (p *process) isRemoved() bool {
+	clusterDir := filepath.Dir(p.logPath)
+	return IsRemoved(filepath.Join(clusterDir, p.name))
+}
 
 // lastLogLine returns the last log line of a process that has exited.
 func (p *process) lastLogLine() string {

@@ -20,8 +20,10 @@ const replacementStep = 10
 func (c *LocalCluster) resume(o LocalOptions) error {
 	earlier, _ := ReadTopology(filepath.Join(o.Dir, TopologyFile)) // a new cluster has none
 	storesLeft := xslices.Count(earlier.Stores, func(at NodeAddrs) bool { return hasData(o.Dir, Store, at.ID) })
-	if earlier.Cluster == 0 || storesLeft == 0 && !c.hasPDMajority(o.Dir) {
-		if o.Rebuild != (pd.Rebuild{}) {
+	allLost := storesLeft == 0 && !c.hasPDMajority(o.Dir)
+	if earlier.Cluster == 0 || allLost {
+		// Nothing is left to resume, so a new cluster starts.
+		if o.rebuilds() {
 			return fmt.Errorf("-rebuild: %s has no stores of an earlier cluster", o.Dir)
 		}
 		return nil
@@ -61,9 +63,9 @@ func (c *LocalCluster) resumePD(o LocalOptions, earlier Topology) error {
 	}
 	next := pd.NextRebuild(earlier.Cluster, membersVersion)
 	switch {
-	case o.Rebuild == (pd.Rebuild{}) && c.hasPDMajority(o.Dir):
+	case !o.rebuilds() && c.hasPDMajority(o.Dir):
 		return nil
-	case o.Rebuild == (pd.Rebuild{}):
+	case !o.rebuilds():
 		return fmt.Errorf("PD has lost its data in %s: rebuild it from the stores by adding -rebuild=%s", o.Dir, next)
 	case o.Rebuild != next:
 		return fmt.Errorf("-rebuild=%s is finished or for another cluster: omit the flag, or use -rebuild=%s if PD's "+

@@ -24,7 +24,9 @@ func Lock(dir string, timeout time.Duration) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
-	for end := time.Now().Add(timeout); ; time.Sleep(lockRetryInterval) {
+
+	deadline := time.Now().Add(timeout)
+	for {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
 			break
@@ -33,15 +35,17 @@ func Lock(dir string, timeout time.Duration) (*os.File, error) {
 			f.Close()
 			return nil, fmt.Errorf("lock directory %s: %w", dir, err)
 		}
-		if time.Now().After(end) {
+		if time.Now().After(deadline) {
 			holder, _ := os.ReadFile(f.Name())
 			f.Close()
 			return nil, fmt.Errorf("directory %s is in use by process %s: stop that process, or use another directory",
 				dir, strings.TrimSpace(string(holder)))
 		}
+		time.Sleep(lockRetryInterval)
 	}
+
 	// The process ID is only used in error messages, so write errors are ignored.
-	if f.Truncate(0) == nil {
+	if err := f.Truncate(0); err == nil {
 		_, _ = f.WriteAt(fmt.Appendf(nil, "%d\n", os.Getpid()), 0)
 	}
 	return f, nil
@@ -50,7 +54,7 @@ func Lock(dir string, timeout time.Duration) (*os.File, error) {
 // diskSize returns the size in bytes of the file system that holds dir, or 0 if it is unknown.
 func diskSize(dir string) uint64 {
 	var st syscall.Statfs_t
-	if syscall.Statfs(dir, &st) != nil {
+	if err := syscall.Statfs(dir, &st); err != nil {
 		return 0
 	}
 	return st.Blocks * uint64(st.Bsize)

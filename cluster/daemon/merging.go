@@ -67,7 +67,8 @@ func (b *byteSize) String() string { return humanize.IBytes(uint64(*b)) }
 // Set rejects a nonzero number without a unit, which means MiB in TiKV but bytes in -capacity.
 func (b *byteSize) Set(text string) error {
 	n, err := humanize.ParseBytes(text)
-	if err != nil || n != 0 && !unicode.IsLetter(rune(text[len(text)-1])) {
+	endsInUnit := text != "" && unicode.IsLetter(rune(text[len(text)-1]))
+	if err != nil || (n != 0 && !endsInUnit) {
 		return errors.New("want a size with a unit, such as 20MiB, or 0")
 	}
 	*b = byteSize(n)

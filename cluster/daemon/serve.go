@@ -81,6 +81,7 @@ func (n *node) serve() (stop func(), err error) {
 		cfg.IsStore = true
 		cfg.OnResponse = n.counts.recordCall
 	}
+
 	s, err := server.New(cfg)
 	if err != nil {
 		return nil, err
@@ -97,27 +98,38 @@ func (n *node) serve() (stop func(), err error) {
 	if n.Monitor == "" {
 		return s.Stop, nil
 	}
-	plain, err := net.Listen("tcp", n.Monitor)
+
+	web, err := n.serveMonitoring(cfg.Hosts)
 	if err != nil {
 		s.Stop()
+		return nil, err
+	}
+	return func() {
+		s.Stop()
+		web.Close()
+	}, nil
+}
+
+// serveMonitoring starts the unencrypted listener of -monitor. It accepts requests for the given
+// host names, and runs until the returned server is closed.
+func (n *node) serveMonitoring(hosts []string) (*http.Server, error) {
+	l, err := net.Listen("tcp", n.Monitor)
+	if err != nil {
 		return nil, fmt.Errorf("listen for monitoring: %w", err)
 	}
 	mux := http.NewServeMux()
 	n.registerMonitoring(mux)
 	web := &http.Server{
-		Handler:           server.RequireHost(cfg.Hosts, mux),
+		Handler:           server.RequireHost(hosts, mux),
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       monitorTimeout,
 		WriteTimeout:      monitorTimeout,
 		MaxHeaderBytes:    headerBytesMax,
 		IdleTimeout:       time.Minute,
 	}
-	// returns when the server is closed
-	go func() { _ = web.Serve(real.LimitListener(plain, monitorConnsMax)) }()
-	return func() {
-		s.Stop()
-		web.Close()
-	}, nil
+	// Serve always returns an error, even if the server is closed in the regular way.
+	go func() { _ = web.Serve(real.LimitListener(l, monitorConnsMax)) }()
+	return web, nil
 }
 
 // clientsMax returns the maximum number of client connections, given the process's file descriptor
@@ -125,20 +137,23 @@ func (n *node) serve() (stop func(), err error) {
 // server.ConnsMaxDefault.
 func clientsMax() int {
 	var files syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return server.ConnsMaxDefault
 	}
-	most := max(files.Cur, reservedFiles) - reservedFiles
-	return int(min(max(most, files.Cur/2, 1), server.ConnsMaxDefault))
+	unreserved := max(files.Cur, reservedFiles) - reservedFiles
+	conns := max(unreserved, files.Cur/2, 1)
+	return int(min(conns, server.ConnsMaxDefault))
 }
 
 // registerMonitoring registers the endpoints that reveal no user data.
 func (n *node) registerMonitoring(mux *http.ServeMux) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
-		writeStatus(w, n.inspect(r.Context(), func(*store.Store, *pd.Member) {}))
+		err := n.inspect(r.Context(), func(*store.Store, *pd.Member) {})
+		writeStatus(w, err)
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		writeStatus(w, n.checkReady(r.Context()))
+		err := n.checkReady(r.Context())
+		writeStatus(w, err)
 	})
 	mux.Handle("GET /metrics", n.metrics())
 }
@@ -155,9 +170,9 @@ func (n *node) httpHandler() http.Handler {
 	mux.HandleFunc("GET "+ViewPath, leaderHandler(n.view))
 	mux.HandleFunc("GET "+heatPath, leaderHandler(n.heatMap))
 	mux.HandleFunc("GET "+doctorPath, func(w http.ResponseWriter, r *http.Request) {
-		// probe reads would prevent hibernation
+		// No region is probed, because the reads would prevent hibernation.
 		found, _ := n.status.Diagnose(r.Context(), *n.topology.Load(), nil)
-		writeJSON(w, append([]string{}, found...))
+		writeJSON(w, append([]string{}, found...)) // [] instead of null
 	})
 	if n.Role == Store {
 		mux.HandleFunc("POST "+compactPath, n.serveCompact)
@@ -168,9 +183,10 @@ func (n *node) httpHandler() http.Handler {
 
 // leaderHandler returns a handler that serves data from the PD leader. The get function may query
 // other nodes unless the request itself came from a node.
-func leaderHandler[T any](get func(ctx context.Context, others bool) (*T, error)) http.HandlerFunc {
+func leaderHandler[T any](get func(ctx context.Context, forward bool) (*T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		v, err := get(r.Context(), r.URL.RawQuery == "")
+		forward := r.URL.RawQuery == "" // a node adds noForwardQuery
+		v, err := get(r.Context(), forward)
 		if err != nil {
 			writeStatus(w, err)
 			return
@@ -198,7 +214,7 @@ func writeStatus(w http.ResponseWriter, err error) {
 func (n *node) inspect(ctx context.Context, f func(*store.Store, *pd.Member)) error {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	if n.instance.Inspect(ctx, f) != nil {
+	if err := n.instance.Inspect(ctx, f); err != nil {
 		return fmt.Errorf("no progress for %v: the disk may be stalled, or the machine overloaded", inspectTimeout)
 	}
 	return nil
@@ -220,7 +236,8 @@ func (n *node) checkReady(ctx context.Context) error {
 			return
 		}
 		for _, v := range s.Peers() {
-			if !v.Initialized || v.LeaderStore == 0 && !v.Leader {
+			knowsLeader := v.Leader || v.LeaderStore != 0
+			if !v.Initialized || !knowsLeader {
 				why = fmt.Errorf("region %d has no known leader", v.Region.GetId())
 				return
 			}
@@ -251,10 +268,11 @@ func (n *node) checkPDLeader(ctx context.Context) error {
 // errNotLeader is the response of a node that is not the PD leader to a forwarded request.
 var errNotLeader = errors.New("node is not the PD leader")
 
-// view returns the PD leader's view of the cluster. If another node is the leader and the last
-// argument is true, it fetches the view from that node.
-func (n *node) view(ctx context.Context, others bool) (*View, error) {
+// view returns the PD leader's view of the cluster. If another node is the leader and forward is
+// true, it fetches the view from that node.
+func (n *node) view(ctx context.Context, forward bool) (*View, error) {
 	var v *View
+	// A member that does not respond counts as a follower.
 	_ = n.inspect(ctx, func(_ *store.Store, m *pd.Member) {
 		if m != nil && m.Term() > 0 {
 			v = n.viewOf(m)
@@ -265,7 +283,7 @@ func (n *node) view(ctx context.Context, others bool) (*View, error) {
 		v.Replicas = n.Replicas
 		return v, nil
 	}
-	if !others {
+	if !forward {
 		return nil, errNotLeader
 	}
 	return n.status.View(ctx, n.topology.Load().PD, noForwardQuery)

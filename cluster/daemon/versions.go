@@ -58,7 +58,13 @@ func (v NodeVersions) Build() string {
 // that member.
 func (n *node) versionsOf(m *pd.Member) VersionsView {
 	reports := m.Versions()
-	v := VersionsView{Cluster: version.Version(reports.GetCluster().GetVersion()), Held: reports.GetCluster().GetHeld()}
+	v := VersionsView{
+		Cluster: version.Version(reports.GetCluster().GetVersion()),
+		Held:    reports.GetCluster().GetHeld(),
+	}
+
+	// nodes holds each node's report. The report is nil if the node has sent none, and empty if the
+	// node was refused for having version 0.
 	nodes := map[world.NodeID]*ordealpb.NodeVersions{}
 	for _, member := range m.Members().GetMembers() {
 		nodes[world.NodeID(member.GetId())] = nil
@@ -74,6 +80,7 @@ func (n *node) versionsOf(m *pd.Member) VersionsView {
 	for _, id := range n.unversioned.recent() {
 		nodes[id] = &ordealpb.NodeVersions{}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		supports := wire.SupportedVersions(nodes[id])
 		v.Nodes = append(v.Nodes, NodeVersions{
@@ -112,6 +119,7 @@ func (v VersionsView) problems() (found []string) {
 	})
 	switch {
 	case newest <= v.Cluster:
+		// No upgrade is in progress.
 	case len(behind) > 0:
 		names := xslices.Map(behind, func(node NodeVersions) string { return node.Name + ": " + node.Build() })
 		found = append(found, fmt.Sprintf("The builds are mixed. The cluster stays at version %d until all nodes "+
@@ -172,7 +180,8 @@ func (u *unversionedNodes) recent() []world.NodeID {
 // onVersionAdopted records a new cluster version in the data directory, before the node writes
 // anything that depends on it. It blocks the event loop for one sync, once for each version.
 func (n *node) onVersionAdopted(e event.VersionAdopted) {
-	wire.Must(n.recordVersion(e.New), "record cluster version %d", e.New)
+	err := n.recordVersion(e.New)
+	wire.Must(err, "record cluster version %d", e.New)
 }
 
 // checkClusterVersion returns an error unless this build supports the cluster version.

@@ -139,7 +139,12 @@ func (n *node) viewOf(m *pd.Member) *View {
 	zero := time.Now().Add(-n.instance.World.Now().Sub(0))
 	wall := func(t world.Time) time.Time { return zero.Add(t.Sub(0)).Round(time.Millisecond) }
 	// The slices are not nil, so that they are encoded as [] instead of null.
-	v := &View{Stores: []StoreView{}, Regions: []RegionView{}, Operators: []OperatorView{}, Ended: []OperatorView{}}
+	v := &View{
+		Stores:    []StoreView{},
+		Regions:   []RegionView{},
+		Operators: []OperatorView{},
+		Ended:     []OperatorView{},
+	}
 	for _, s := range m.Stores() {
 		if s.State == core.StoreTombstone {
 			continue
@@ -157,11 +162,13 @@ func (n *node) viewOf(m *pd.Member) *View {
 			LowSpace:  s.IsLowSpace(),
 		})
 	}
+
 	v.Versions = n.versionsOf(m)
 	v.Cluster = m.ClusterID()
 	v.Outdated = m.Outdated()
 	v.Rebuilding, v.AwaitedStores = m.Rebuilding()
 	v.Regions = append(v.Regions, xslices.Map(m.Regions(), regionView)...)
+
 	for _, o := range m.Operators() {
 		v.Operators = append(v.Operators, operatorView(o, wall(o.Start)))
 	}
@@ -181,7 +188,13 @@ func (n *node) viewOf(m *pd.Member) *View {
 
 // operatorView describes an operator as if it were still running.
 func operatorView(o *schedule.Operator, began time.Time) OperatorView {
-	return OperatorView{Region: o.Region, Kind: string(o.Kind), Reason: o.Reason, Steps: o.StepsText(), Began: began}
+	return OperatorView{
+		Region: o.Region,
+		Kind:   string(o.Kind),
+		Reason: o.Reason,
+		Steps:  o.StepsText(),
+		Began:  began,
+	}
 }
 
 // regionView describes a region. Its lists of replicas are never nil.

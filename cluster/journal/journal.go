@@ -7,6 +7,7 @@ package journal
 
 import (
 	"fmt"
+	"time"
 
 	"ordeal/world"
 	"ordeal/world/nodelog"
@@ -68,7 +69,13 @@ func New(now func() world.Time, log func(nodelog.Line)) *Journal {
 
 // write logs one line. The region is 0 if the event concerns the whole node.
 func (j *Journal) write(node string, region uint64, event, format string, args ...any) {
-	j.log(nodelog.Line{At: j.now(), Node: node, Region: region, Event: event, Text: fmt.Sprintf(format, args...)})
+	j.log(nodelog.Line{
+		At:     j.now(),
+		Node:   node,
+		Region: region,
+		Event:  event,
+		Text:   fmt.Sprintf(format, args...),
+	})
 }
 
 // mapSizeMax bounds the size of each map, because a long-running cluster sees an unbounded number
@@ -85,13 +92,15 @@ func putBounded[K comparable, V any](known map[K]V, key K, value V) {
 }
 
 // stateLogInterval is the minimum interval between lines for the same state and region.
-const stateLogInterval = world.Time(1e9)
+const stateLogInterval = world.Time(time.Second)
 
 // logState logs that a node reached a coverage state, with the state's description. It ignores a
 // state without a description.
 func (j *Journal) logState(node, name, about string, region, other uint64) {
 	key := stateKey{node: node, event: name, region: region, other: other}
-	if last, before := j.lastLogged[key]; about == "" || before && j.now() < last+stateLogInterval {
+	last, logged := j.lastLogged[key]
+	repeated := logged && j.now() < last+stateLogInterval
+	if about == "" || repeated {
 		return
 	}
 	putBounded(j.lastLogged, key, j.now())

@@ -35,6 +35,9 @@ const (
 	tick = 20 * time.Millisecond
 	// downAfter is short enough for stores to be replaced within a run.
 	downAfter = 10 * time.Second
+	// replicas is the number of replicas per region, and of PD members, if there are that many
+	// stores.
+	replicas = 3
 )
 
 // New returns the adapter.
@@ -60,8 +63,8 @@ type adapter struct {
 // Helpers implements process.Helpers.
 // PD has three members, or one if there are fewer than three stores.
 func (*adapter) Helpers(stores int) (all []process.Helper) {
-	members := 3
-	if stores < 3 {
+	members := replicas
+	if stores < replicas {
 		members = 1
 	}
 	for i := range members {
@@ -90,6 +93,7 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		role = daemon.RolePD
 		id = id - cluster.PDNode + 1
 	}
+
 	var pdMembers, clients, stores []string
 	for _, m := range n.All {
 		if m.Role == nemesis.RoleStore {
@@ -99,6 +103,7 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 			clients = append(clients, m.Addr(clientsPort))
 		}
 	}
+
 	args := []string{
 		string(role),
 		fmt.Sprintf("-id=%d", id),
@@ -114,14 +119,16 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		"-stores=" + strings.Join(stores, ","),
 	}
 	if role == daemon.RolePD {
-		args = append(args, fmt.Sprintf("-replicas=%d", min(len(stores), 3)), "-down-after="+downAfter.String())
+		args = append(args, fmt.Sprintf("-replicas=%d", min(len(stores), replicas)), "-down-after="+downAfter.String())
 	}
 	a.mu.Lock()
 	if a.txn && role == daemon.Store {
 		args = append(args, "-api=txn")
 	}
 	a.mu.Unlock()
-	return exec.Command(cmp.Or(n.Settings.Bin, self), append(args, n.Settings.Args...)...), nil
+	args = append(args, n.Settings.Args...)
+	program := cmp.Or(n.Settings.Bin, self)
+	return exec.Command(program, args...), nil
 }
 
 // Reach implements process.Native.
@@ -131,26 +138,28 @@ func (a *adapter) Reach(nodes []*process.Node, testbed *harness.Testbed) {
 	if a.remote != nil {
 		_ = a.remote.Close() // left over from the previous run
 	}
+
 	listen := map[world.NodeID]string{}
-	by := map[world.NodeID]*process.Node{}
+	byID := map[world.NodeID]*process.Node{}
 	a.pdMembers = nil
 	a.txn = testbed.Workload.Transactions
 	a.settled.Store(false)
 	for _, n := range nodes {
 		id := idOf(n)
 		listen[id] = n.Addr(port)
-		by[id] = n
+		byID[id] = n
 		testbed.Reach(id, n.Addr(port))
 		if n.Role != nemesis.RoleStore {
 			a.pdMembers = append(a.pdMembers, n)
 		}
 	}
+
 	cfg := cluster.DefaultRealConfig()
 	cfg.Stores = len(nodes) - len(a.pdMembers)
 	cfg.PDs = len(a.pdMembers)
-	cfg.Replicas = min(cfg.Stores, 3)
+	cfg.Replicas = min(cfg.Stores, replicas)
 	cfg.Store.Txn = a.txn
-	a.remote = cluster.NewRemote(cfg, listen, func(id world.NodeID) bool { return by[id].Up() })
+	a.remote = cluster.NewRemote(cfg, listen, func(id world.NodeID) bool { return byID[id].Up() })
 }
 
 // cluster returns the handle to the current run's cluster, or nil before Reach.
@@ -170,9 +179,9 @@ func (a *adapter) Client(p world.Proc, _ int) workloads.KV {
 	at := xslices.Map(a.pdMembers, func(n *process.Node) world.Addr { return world.Addr{Node: idOf(n)} })
 	c := kvclient.New(p, at, kvclient.Options{OpTimeout: opTimeout})
 	if a.txn {
-		return cluster.NewTxnKV(c, p.Rand(), true, nil)
+		return cluster.NewTxnKV(c, p.Rand(), true /* mayCrash */, nil /* onStats */)
 	}
-	return cluster.NewKV(c, nil)
+	return cluster.NewKV(c, nil /* onStats */)
 }
 
 // Isolation implements harness.Isolated.
@@ -194,8 +203,8 @@ func (a *adapter) Ready(ctx context.Context, n *process.Node) error {
 	if n.ID != 1 {
 		return nil // the check on node 1 covers the whole cluster
 	}
-	if why := a.cluster().WaitQuiescent(settleTimeout); why != "" {
-		return errors.New(why)
+	if err := a.cluster().WaitQuiescent(settleTimeout); err != nil {
+		return err
 	}
 	a.settled.Store(true)
 	return nil

@@ -10,6 +10,7 @@ import (
 // the faults that apply to any process.
 type adminCommands struct {
 	*cluster.Remote
+	// a supplies the PD members and the lock for joint configurations.
 	a *adapter
 }
 
@@ -27,7 +28,9 @@ var _ interface {
 } = adminCommands{}
 
 // Capabilities implements process.Native.
-func (a *adapter) Capabilities() []any { return []any{adminCommands{a.cluster(), a}} }
+func (a *adapter) Capabilities() []any {
+	return []any{adminCommands{Remote: a.cluster(), a: a}}
+}
 
 // Regions implements nemesis.RegionMap.
 func (c adminCommands) Regions() []nemesis.Region {
@@ -62,7 +65,8 @@ func (c adminCommands) PDLeader() world.NodeID {
 	return 0
 }
 
-// TransferPD implements nemesis.PDMembers.
+// TransferPD implements nemesis.PDMembers. It converts the harness's node ID to the cluster's.
 func (c adminCommands) TransferPD(p world.Proc, to world.NodeID) error {
-	return c.Remote.TransferPD(p, cluster.PDNode+to-world.NodeID(c.a.pdMembers[0].ID))
+	index := to - world.NodeID(c.a.pdMembers[0].ID)
+	return c.Remote.TransferPD(p, cluster.PDNode+index)
 }

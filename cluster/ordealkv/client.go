@@ -39,12 +39,14 @@ func (r rawClient) Get(ctx context.Context, key string) (workloads.Value, error)
 
 // Put implements workloads.KV.
 func (r rawClient) Put(ctx context.Context, key, value string) error {
-	return cluster.Classify(r.c.Put(ctx, []byte(key), []byte(value)))
+	err := r.c.Put(ctx, []byte(key), []byte(value))
+	return cluster.Classify(err)
 }
 
 // Delete implements workloads.KV.
 func (r rawClient) Delete(ctx context.Context, key string) error {
-	return cluster.Classify(r.c.Delete(ctx, []byte(key)))
+	err := r.c.Delete(ctx, []byte(key))
+	return cluster.Classify(err)
 }
 
 // CompareAndSwap implements workloads.KV.
@@ -56,7 +58,8 @@ func (r rawClient) CompareAndSwap(
 	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, cluster.Classify(err)
 }
 
-func (r rawClient) Close() { _ = r.c.Close() } // only closes connections
+// Close implements process.Client. It only closes connections, so an error is of no consequence.
+func (r rawClient) Close() { _ = r.c.Close() }
 
 // txnClient is the client for a transactional cluster, which rejects raw requests.
 type txnClient struct{ rawClient }

@@ -23,7 +23,13 @@ func (*adapter) Programs(revision string) (map[string]process.GoProgram, error) 
 	if err != nil {
 		return nil, fmt.Errorf("another version of the store requires Ordeal's source tree: %w", err)
 	}
-	server := process.GoProgram{Name: "ordeal", Dir: tree, Package: "./cmd/ordeal", Version: revision, Cgo: usesCgo()}
+	server := process.GoProgram{
+		Name:    "ordeal",
+		Dir:     tree,
+		Package: "./cmd/ordeal",
+		Version: revision,
+		Cgo:     usesCgo(),
+	}
 	return map[string]process.GoProgram{process.Server: server}, nil
 }
 

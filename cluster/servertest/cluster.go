@@ -4,6 +4,7 @@ package servertest
 
 import (
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,7 +59,7 @@ func start(
 	c := &Cluster{Stores: map[world.NodeID]string{}}
 	// Listen first, because the stores advertise their client addresses when they start.
 	listeners := map[world.NodeID]net.Listener{}
-	for _, id := range []world.NodeID{1, 2, 3, cluster.PDNode} {
+	for _, id := range slices.Concat(cfg.StoreIDs(), cfg.PDIDs()) {
 		ln, err := listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		listeners[id] = ln
@@ -71,10 +72,12 @@ func start(
 	cfg.Labels = func(id world.NodeID) []store.Label {
 		return []store.Label{{Key: region.ClientsLabel, Value: c.Stores[id]}}
 	}
+
 	var err error
 	c.Real, err = cluster.NewReal(cfg, t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
+
 	members := func() map[world.NodeID]string { return map[world.NodeID]string{cluster.PDNode: c.PDs[0]} }
 	for id, ln := range listeners {
 		sc := server.Config{World: c.World, Node: id, IsStore: id != cluster.PDNode, Members: members}
@@ -90,6 +93,6 @@ func start(
 			require.NoError(t, <-served)
 		})
 	}
-	require.Empty(t, c.WaitQuiescent(readyTimeout))
+	require.NoError(t, c.WaitQuiescent(readyTimeout))
 	return c
 }

@@ -22,10 +22,12 @@ func Unbalanced(m *pd.Member, tolerancePercent int64, labels []string) string {
 		heaviest = max(heaviest, core.Weight(r.ApproximateSize))
 	}
 	sum := xslices.Sum(stores, func(s core.StoreInfo) int64 { return s.Counts.Weight })
-	slack := sum / int64(max(len(stores), 1)) * tolerancePercent / 100
+	mean := sum / int64(max(len(stores), 1))
+	allowed := 2*heaviest + mean*tolerancePercent/100
+
 	for _, hi := range stores {
 		for _, lo := range stores {
-			if hi.Counts.Weight-lo.Counts.Weight > 2*heaviest+slack && canMovePeer(m, stores, &hi, &lo, labels) {
+			if hi.Counts.Weight-lo.Counts.Weight > allowed && canMovePeer(m, stores, &hi, &lo, labels) {
 				return fmt.Sprintf("%s and %s", &hi, &lo)
 			}
 		}
@@ -40,10 +42,14 @@ func PoorlyIsolated(m *pd.Member, labels []string) string {
 	for _, r := range m.Regions() {
 		for _, p := range r.Region.GetPeers() {
 			for _, s := range stores {
-				near := func(on uint64) string { return proximity(stores, r.Region, p, on, labels) }
-				if region.FindPeer(r.Region, s.ID()) == nil && near(s.ID()) < near(p.GetStoreId()) {
-					return fmt.Sprintf("%s has a peer on store %d that would be better isolated on store %d", r,
-						p.GetStoreId(), s.ID())
+				if region.FindPeer(r.Region, s.ID()) != nil {
+					continue
+				}
+				current := proximity(stores, r.Region, p, p.GetStoreId(), labels)
+				moved := proximity(stores, r.Region, p, s.ID(), labels)
+				if moved < current {
+					return fmt.Sprintf("%s has a peer on store %d that would be better isolated on store %d",
+						r, p.GetStoreId(), s.ID())
 				}
 			}
 		}
@@ -61,8 +67,12 @@ func activeStores(m *pd.Member) []core.StoreInfo {
 func canMovePeer(m *pd.Member, stores []core.StoreInfo, hi, lo *core.StoreInfo, labels []string) bool {
 	return slices.ContainsFunc(m.Regions(), func(r *core.RegionInfo) bool {
 		p := region.FindPeer(r.Region, hi.ID())
-		return p != nil && region.FindPeer(r.Region, lo.ID()) == nil &&
-			proximity(stores, r.Region, p, lo.ID(), labels) <= proximity(stores, r.Region, p, hi.ID(), labels)
+		if p == nil || region.FindPeer(r.Region, lo.ID()) != nil {
+			return false
+		}
+		current := proximity(stores, r.Region, p, hi.ID(), labels)
+		moved := proximity(stores, r.Region, p, lo.ID(), labels)
+		return moved <= current
 	})
 }
 
@@ -76,8 +86,9 @@ func proximity(stores []core.StoreInfo, r *metapb.Region, p *metapb.Peer, on uin
 			continue
 		}
 		for i, label := range labels {
-			a, b := storeInfo(stores, on).Label(label), storeInfo(stores, q.GetStoreId()).Label(label)
-			if a != "" && b != "" && a != b {
+			own := storeInfo(stores, on).Label(label)
+			other := storeInfo(stores, q.GetStoreId()).Label(label)
+			if own != "" && other != "" && own != other {
 				break
 			}
 			shared[i]++

@@ -20,9 +20,9 @@ func (c *Sim) KV(p world.Proc, from kvclient.ReadFrom) workloads.KV {
 	opts.ReadFrom = from
 	cl := kvclient.New(p, c.cfg.PDAddrs(), opts)
 	if c.cfg.Store.Txn {
-		return cluster.NewTxnKV(cl, p.Rand(), false, nil)
+		return cluster.NewTxnKV(cl, p.Rand(), false /* mayCrash */, nil /* onStats */)
 	}
-	return cluster.NewKV(cl, nil)
+	return cluster.NewKV(cl, nil /* onStats */)
 }
 
 // WorkloadKV is like KV for a client of the workload under test. In a transactional cluster, the
@@ -39,7 +39,7 @@ func (c *Sim) WorkloadKV(
 	}
 	cl := c.ClientWith(caller, opts, habits)
 	if c.cfg.Store.Txn {
-		return cluster.NewTxnKV(cl, p.Rand(), true, onStats)
+		return cluster.NewTxnKV(cl, p.Rand(), true /* mayCrash */, onStats)
 	}
 	kv := cluster.NewKV(cl, onStats)
 	kv.PageBytes = c.cfg.Store.ScanBytesMax
@@ -50,16 +50,20 @@ func (c *Sim) WorkloadKV(
 // until healed returns true.
 func (c *Sim) NewApp(node world.NodeID, seed uint64, faults simrpc.Faults, healed func() bool) *simrpc.App {
 	return simrpc.New(c.World, node, seed, simrpc.Config{
-		ClusterID: c.cfg.Store.ClusterID, Faults: faults, Healed: healed,
-		PD: func() []world.Addr { return c.cfg.PDAddrs() }, // members may be replaced
+		ClusterID: c.cfg.Store.ClusterID,
+		Faults:    faults,
+		Healed:    healed,
+		PD:        func() []world.Addr { return c.cfg.PDAddrs() }, // members may be replaced
 	})
 }
 
 // FirstKey returns the smallest key after the region's start key, or the start key if the region
 // has no other. No workload uses it.
 func (c *Sim) FirstKey(r nemesis.Region) string {
-	if key := string(c.UserKey(r.Start)) + "\x00"; key != string(c.UserKey(r.End)) {
-		return key
+	start := string(c.UserKey(r.Start))
+	next := start + "\x00"
+	if next == string(c.UserKey(r.End)) {
+		return start
 	}
-	return string(c.UserKey(r.Start))
+	return next
 }

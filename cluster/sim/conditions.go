@@ -59,6 +59,7 @@ func (cs *conditions) removeWaiter(w *conditionWaiter) {
 
 // notifyWaiters notifies the waiters of a condition that it holds.
 func (cs *conditions) notifyWaiters(cond nemesis.Condition, seen nemesis.Match) {
+	// The loop removes waiters, so it runs over a copy.
 	for _, w := range slices.Clone(cs.waiters) {
 		sameState := w.cond.AtFailpoint == cond.AtFailpoint && w.cond.State == cond.State
 		sameRegion := w.region == 0 || w.region == seen.Region

@@ -48,29 +48,32 @@ func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (
 	if s == nil {
 		return "", fmt.Errorf("store %d not found", n)
 	}
+	// Read the state before the crash, which changes it.
 	peers := dm.sim.peersOf(s)
 	all := dm.sim.Regions()
 	if _, err := dm.sim.Crash(n); err != nil {
 		return "", err
 	}
+
+	qualifies := func(b *engine.Block) bool {
+		hit := overlappingRegions(peers, b)
+		hitsOthers := slices.ContainsFunc(hit, func(id uint64) bool { return !slices.Contains(regions, id) })
+		return len(hit) > 0 && !hitsOthers && !overlapsFragileRegion(all, b)
+	}
 	var b *engine.Block
-	s.disk.WithoutFaults(func() {
-		b, err = s.disk.CorruptBlock(block, func(b *engine.Block) bool {
-			hit := overlappingRegions(peers, b)
-			hitsOthers := slices.ContainsFunc(hit, func(id uint64) bool { return !slices.Contains(regions, id) })
-			return len(hit) > 0 && !hitsOthers && !overlapsFragileRegion(all, b)
-		})
-	})
+	s.disk.WithoutFaults(func() { b, err = s.disk.CorruptBlock(block, qualifies) })
 	if b != nil {
-		what = fmt.Sprintf("corrupted %s at offset %d, keys %s to %s of regions %d", b.Table, b.From,
-			region.FormatKey(engine.UserKey(b.First)), region.FormatKey(engine.UserKey(b.Last)),
-			overlappingRegions(peers, b))
+		first := region.FormatKey(engine.UserKey(b.First))
+		last := region.FormatKey(engine.UserKey(b.Last))
+		what = fmt.Sprintf("corrupted %s at offset %d, keys %s to %s of regions %d",
+			b.Table, b.From, first, last, overlappingRegions(peers, b))
 		dm.corruptions = append(dm.corruptions, &corruption{storeID: n, block: b, description: what})
 	}
 	if err != nil {
 		return what, err
 	}
-	return what, dm.sim.Restart(n)
+	err = dm.sim.Restart(n)
+	return what, err
 }
 
 // overlapsFragileRegion reports whether a block overlaps a region with fewer than three voters. The
@@ -78,16 +81,17 @@ func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (
 // that loses one of two voters cannot recover.
 func overlapsFragileRegion(regions []nemesis.Region, b *engine.Block) bool {
 	return slices.ContainsFunc(regions, func(r nemesis.Region) bool {
-		voters := slices.DeleteFunc(slices.Clone(r.Peers), func(m nemesis.Peer) bool { return m.Learner })
-		return len(voters) < 3 && b.Overlaps(engine.DataRange(r.Start, r.End))
+		voters := xslices.Count(r.Peers, func(m nemesis.Peer) bool { return !m.Learner })
+		return voters < 3 && b.Overlaps(engine.DataRange(r.Start, r.End))
 	})
 }
 
 // overlappingRegions returns the IDs of the regions that overlap a block.
 func overlappingRegions(peers []event.Peer, b *engine.Block) []uint64 {
-	return xslices.Select(peers, func(v event.Peer) bool {
-		return v.Initialized && b.Overlaps(engine.DataRange(v.Region.GetStartKey(), v.Region.GetEndKey()))
-	}, func(v event.Peer) uint64 { return v.Region.GetId() })
+	overlaps := func(p event.Peer) bool {
+		return p.Initialized && b.Overlaps(engine.DataRange(p.Region.GetStartKey(), p.Region.GetEndKey()))
+	}
+	return xslices.Select(peers, overlaps, func(p event.Peer) uint64 { return p.Region.GetId() })
 }
 
 // Damages implements nemesis.Health. It lists the lost stores and then the corrupted blocks. Damage
@@ -103,6 +107,7 @@ func (dm *damage) Damages() []nemesis.Damage {
 			needsSnapshot := func(id uint64) bool { return dm.needsSnapshot(s, id) }
 			d.AwaitingSnapshot = slices.ContainsFunc(d.Undetected, needsSnapshot)
 			intact := len(d.Undetected) == 0 && len(s.store.Quarantined()) == 0
+			// No replica reads the block now, but one that moves here later might.
 			d.Hidden = intact && s.disk.HasBlock(r.block)
 			r.repaired = intact && !d.Hidden
 		}
@@ -124,7 +129,8 @@ func (dm *damage) needsSnapshot(s *simStore, id uint64) bool {
 // unreadableRegions returns the regions whose active replicas on the store have unreadable data.
 func (s *simStore) unreadableRegions() (ids []uint64) {
 	for _, v := range s.store.Peers() {
-		if _, _, err := s.hash(v.Region); v.Initialized && err != nil {
+		_, _, err := s.hash(v.Region)
+		if v.Initialized && err != nil {
 			ids = append(ids, v.Region.GetId())
 		}
 	}
@@ -141,9 +147,9 @@ func (dm *damage) MayReadCorruption(on world.NodeID, r *metapb.Region) bool {
 
 // countQuarantined attributes a quarantined replica to the store's latest corruption.
 func (dm *damage) countQuarantined(e event.Quarantined) {
-	for i := len(dm.corruptions) - 1; i >= 0; i-- {
-		if dm.corruptions[i].storeID == e.Store {
-			dm.corruptions[i].quarantined++
+	for _, r := range slices.Backward(dm.corruptions) {
+		if r.storeID == e.Store {
+			r.quarantined++
 			break
 		}
 	}

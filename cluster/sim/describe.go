@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
 )
 
@@ -16,25 +17,30 @@ func (c *Sim) Describe(id uint64) string {
 			if v.Region.GetId() != id {
 				continue
 			}
-			line := fmt.Sprintf("s%d: peer %d of %s, term %d, last index %d, committed %d, applied %d", s.id, v.Peer,
-				region.Format(v.Region), v.Term, v.Last, v.Commit, v.Applied)
-			if v.Leader {
-				line += ", leader"
-			}
-			if !v.Initialized {
-				line += ", uninitialized"
-			}
-			if v.Hibernating {
-				line += ", hibernating"
-			}
-			if v.Merging {
-				line += ", merging"
-			}
-			lines = append(lines, line)
+			lines = append(lines, fmt.Sprintf("s%d: %s", s.id, describePeer(v)))
 		}
 		if c.World.Up(s.id) && slices.Contains(s.store.Quarantined(), id) {
 			lines = append(lines, fmt.Sprintf("s%d: quarantined", s.id))
 		}
 	}
 	return strings.Join(lines, "; ")
+}
+
+// describePeer summarizes the descriptor, the Raft progress and the unusual states of a peer.
+func describePeer(p event.Peer) string {
+	text := fmt.Sprintf("peer %d of %s, term %d, last index %d, committed %d, applied %d",
+		p.Peer, region.Format(p.Region), p.Term, p.Last, p.Commit, p.Applied)
+	if p.Leader {
+		text += ", leader"
+	}
+	if !p.Initialized {
+		text += ", uninitialized"
+	}
+	if p.Hibernating {
+		text += ", hibernating"
+	}
+	if p.Merging {
+		text += ", merging"
+	}
+	return text
 }

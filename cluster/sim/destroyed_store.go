@@ -86,7 +86,7 @@ func (dm *damage) FailDisk(n world.NodeID) error {
 	if s == nil || s.lost {
 		return fmt.Errorf("store %d not found", n)
 	}
-	// fsyncs of earlier writes still complete; the store must stop by itself
+	// Syncs of earlier writes still complete, so the store must stop by itself.
 	s.disk.FailPermanently()
 	// The store may take a while to stop, but other faults must already treat its replicas as lost.
 	dm.destroyed = append(dm.destroyed, &destroyedStore{storeID: n, cause: causeDiskFailed})
@@ -103,6 +103,7 @@ func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 	if s == nil || s.lost {
 		return "", fmt.Errorf("store %d not found", n)
 	}
+	// A store that has not touched its disk since the failure had no reason to stop.
 	if dm.sim.World.Up(n) && s.disk.FailedOps() == 0 {
 		if _, err := dm.sim.Crash(n); err != nil {
 			return "", err
@@ -112,18 +113,21 @@ func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 		err = dm.sim.Restart(n)
 	}
 	if err == nil {
+		// The store runs on the failed disk. Damages reports its replicas as undetected damage.
 		i := slices.IndexFunc(dm.destroyed, func(l *destroyedStore) bool {
 			return l.storeID == n && l.cause == causeDiskFailed
 		})
 		dm.destroyed[i].startedOnBadDisk = true
 		return "", nil
 	}
-	var dead *engine.FailedError
-	if !errors.As(err, &dead) {
+
+	var failed *engine.FailedError
+	if !errors.As(err, &failed) {
 		return "", err
 	}
 	dm.markLost(s, causeDiskFailed)
-	return err.Error(), s.disk.Wipe()
+	wipeErr := s.disk.Wipe()
+	return err.Error(), wipeErr
 }
 
 // CorruptLog implements nemesis.DiskDamage. It crashes the store, corrupts its log and restarts it.
@@ -137,9 +141,11 @@ func (dm *damage) CorruptLog(n world.NodeID, record uint64) (what, refused strin
 	if _, err := dm.sim.Crash(n); err != nil {
 		return "", "", err
 	}
-	if what, err = s.disk.CorruptLog(record); err != nil {
+	what, err = s.disk.CorruptLog(record)
+	if err != nil {
 		return what, "", err
 	}
+
 	// Disable disk faults for the restart. A full disk would not be opened at all, so the store
 	// would detect the corruption only later.
 	s.disk.WithoutFaults(func() { err = dm.sim.Restart(n) })
@@ -154,7 +160,8 @@ func (dm *damage) CorruptLog(n world.NodeID, record uint64) (what, refused strin
 		return what, "", err
 	}
 	dm.markLost(s, what)
-	return what, err.Error(), s.disk.Wipe()
+	wipeErr := s.disk.Wipe()
+	return what, err.Error(), wipeErr
 }
 
 // lossDamages returns a Damage for each lost store.
@@ -171,7 +178,10 @@ func (dm *damage) lossDamages() (out []nemesis.Damage) {
 		if l.startedOnBadDisk {
 			d.Undetected = xslices.Map(held, func(r view.Region) uint64 { return r.Region.GetId() })
 		}
-		l.replaced = l.replaced || len(all) > 0 && len(held) == 0
+		// If no region is known at all, nothing shows that the replicas have been replaced.
+		if len(all) > 0 && len(held) == 0 {
+			l.replaced = true
+		}
 		d.Repaired = l.replaced && len(d.Undetected) == 0
 		out = append(out, d)
 	}

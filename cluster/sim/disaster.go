@@ -43,9 +43,14 @@ func (c *Sim) FindKey(n world.NodeID, key []byte) (holder event.Peer, found bool
 	if err != nil {
 		panic(fmt.Sprintf("cluster: read key %q on store %d: %v", key, n, err)) // disasters need intact disks
 	}
-	if !found || c.cfg.Store.Txn && wire.MustDecode[ordealpb.TxnKey](value).GetValueTs() == 0 {
+	if !found {
 		return event.Peer{}, false
 	}
+	// A key has a state record as soon as it is locked, but a value only after the commit.
+	if c.cfg.Store.Txn && wire.MustDecode[ordealpb.TxnKey](value).GetValueTs() == 0 {
+		return event.Peer{}, false
+	}
+
 	for _, p := range s.store.Peers() {
 		if p.Initialized && region.Contains(p.Region, record) {
 			return p, true

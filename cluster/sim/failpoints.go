@@ -37,12 +37,16 @@ type armedFailpoint struct {
 	act nemesis.Act
 }
 
+// affects reports whether the failpoint is armed for store n.
+func (a armedFailpoint) affects(n world.NodeID) bool { return a.node == nemesis.AnyNode || a.node == n }
+
 // Failpoints implements nemesis.FailpointControl.
 func (fp *failpoints) Failpoints() []string { return Failpoints() }
 
 // Failpoints returns the sorted names of the store's failpoints, which exclude planted bugs.
 func Failpoints() []string {
-	crashes, errs := nemesis.SplitPoints(slices.Sorted(slices.Values(gofail.List())))
+	sorted := slices.Sorted(slices.Values(gofail.List()))
+	crashes, errs := nemesis.SplitPoints(sorted)
 	return append(crashes, errs...)
 }
 
@@ -89,13 +93,16 @@ func (fp *failpoints) Disarm() []string {
 // operation should fail. It may also crash or stall the store.
 func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (fail bool) {
 	fp.sim.notifyWaiters(nemesis.Condition{State: point, AtFailpoint: true}, nemesis.Match{Store: n, Region: region})
-	i := slices.IndexFunc(fp.armed, func(a armedFailpoint) bool {
-		return a.point == point && (a.node == nemesis.AnyNode || a.node == n)
-	})
+	i := slices.IndexFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point && a.affects(n) })
 	if i < 0 {
-		return point == snapshotFailpoint && fp.refuseSnapshot != nil && fp.refuseSnapshot(n, region)
+		if point != snapshotFailpoint || fp.refuseSnapshot == nil {
+			return false
+		}
+		return fp.refuseSnapshot(n, region)
 	}
-	switch act := fp.armed[i].act; act.Kind {
+
+	act := fp.armed[i].act
+	switch act.Kind {
 	case nemesis.ActCrash:
 		panic(world.Crash{Node: n, Point: point}) // Sim.onCrash does the rest
 	case nemesis.ActDelay:
@@ -113,7 +120,7 @@ func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (
 // hasErrorFailpoint reports whether a failpoint is armed to return errors on store n.
 func (fp *failpoints) hasErrorFailpoint(n world.NodeID) bool {
 	return slices.ContainsFunc(fp.armed, func(a armedFailpoint) bool {
-		return a.act.Kind == nemesis.ActError && (a.node == nemesis.AnyNode || a.node == n)
+		return a.act.Kind == nemesis.ActError && a.affects(n)
 	})
 }
 

@@ -27,7 +27,8 @@ func (c *Sim) Unhealthy() map[uint64]string {
 
 // UnhealthyOn implements nemesis.Health.
 func (c *Sim) UnhealthyOn(n world.NodeID) string {
-	if !slices.ContainsFunc(c.PD().Stores(), func(s core.StoreInfo) bool { return s.ID() == uint64(n) }) {
+	registered := slices.ContainsFunc(c.PD().Stores(), func(s core.StoreInfo) bool { return s.ID() == uint64(n) })
+	if !registered {
 		return fmt.Sprintf("%s has not registered with PD yet, so its loss cannot be reported", view.StoreName(n))
 	}
 	// A peer that has applied its removal is kept while the last voter may still need its vote.
@@ -63,6 +64,7 @@ func (c *Sim) unhealthyReason(r view.Region) string {
 	if n := len(r.Region.GetPeers()); n != c.cfg.Replicas {
 		return fmt.Sprintf("%d replicas, want %d", n, c.cfg.Replicas)
 	}
+
 	for _, m := range r.Region.GetPeers() {
 		s := c.store(world.NodeID(m.GetStoreId()))
 		if s == nil || !c.World.Up(s.id) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -99,7 +98,11 @@ func (mf *machineFaults) Resume() uint64 {
 		mf.resumedAt = mf.sim.World.Now()
 	}
 	mf.endFault(faultPause)
-	return uint64(xslices.Sum(mf.machines(), mf.sim.World.ResumeNode))
+	var sum uint64
+	for _, n := range mf.machines() {
+		sum += uint64(mf.sim.World.ResumeNode(n))
+	}
+	return sum
 }
 
 // InjectDiskFault implements nemesis.Disks.
@@ -125,9 +128,12 @@ func (mf *machineFaults) HealDisks() uint64 {
 	for _, s := range mf.sim.allStores() {
 		s.diskFault = nemesis.DiskFault{}
 	}
-	return xslices.Sum(mf.machines(), func(n world.NodeID) uint64 {
-		return mf.sim.World.HealDisk(n) + mf.sim.disk(n).ClearFaults()
-	})
+	var sum uint64
+	for _, n := range mf.machines() {
+		sum += mf.sim.World.HealDisk(n)
+		sum += mf.sim.disk(n).ClearFaults()
+	}
+	return sum
 }
 
 // JumpClock implements nemesis.Clocks.
@@ -168,7 +174,8 @@ func (mf *machineFaults) Tamper(f nemesis.LinkFault) {
 // EndTamper implements nemesis.PDFaults.
 func (mf *machineFaults) EndTamper() (done nemesis.LinkEffects) {
 	for _, n := range mf.sim.PDs() {
-		done.Add(mf.sim.World.EndTamper(n))
+		effects := mf.sim.World.EndTamper(n)
+		done.Add(effects)
 	}
 	return done
 }

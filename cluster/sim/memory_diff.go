@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ordeal/internal/event"
@@ -56,10 +57,12 @@ func (cm *comparisons) CompareMemory(all bool) {
 		if !all && !dueAfterChange && !dueAfterCommit {
 			continue
 		}
+
 		cm.compared[n] = comparison{at: now, commits: commits}
 		cm.withTwin(n, func(t *restart.Twin, bus *event.Bus) {
 			e := event.MemoryCompared{Store: n, Diff: t.Diff()}
-			if all || int64(now)/int64(commitInterval) != int64(last.at)/int64(commitInterval) {
+			newInterval := int64(now)/int64(commitInterval) != int64(last.at)/int64(commitInterval)
+			if all || newInterval {
 				e.Stray = t.Stray()
 			}
 			bus.MemoryCompared.Publish(e)
@@ -71,7 +74,8 @@ func (cm *comparisons) CompareMemory(all bool) {
 func (cm *comparisons) FindLeak() (leak string) {
 	for _, n := range cm.runningNodes() {
 		cm.withTwin(n, func(t *restart.Twin, _ *event.Bus) {
-			if why := t.Leak(cm.sim.createdStores() + len(cm.sim.createdPDs())); why != "" {
+			nodes := cm.sim.createdStores() + len(cm.sim.createdPDs())
+			if why := t.Leak(nodes); why != "" {
 				leak = fmt.Sprintf("on node %d, %s", n, why)
 			}
 		})
@@ -81,7 +85,8 @@ func (cm *comparisons) FindLeak() (leak string) {
 
 // runningNodes returns the stores and PD members that are up.
 func (cm *comparisons) runningNodes() []world.NodeID {
-	return xslices.Filter(append(cm.sim.Stores(), cm.sim.createdPDs()...), cm.sim.World.Up)
+	nodes := slices.Concat(cm.sim.Stores(), cm.sim.createdPDs())
+	return xslices.Filter(nodes, cm.sim.World.Up)
 }
 
 // withTwin calls f with the twin and the event bus of a running node, while the faults of its disk
@@ -96,9 +101,12 @@ func (cm *comparisons) withTwin(n world.NodeID, f func(*restart.Twin, *event.Bus
 		bus = &cm.sim.cfg.PD.Events.Bus
 	}
 	cm.sim.disk(n).WithoutFaults(func() {
-		if t, err := load(); err != nil {
+		t, err := load()
+		if err != nil {
 			bus.MemoryCompared.Publish(event.MemoryCompared{Store: n, Diff: "a restart would fail: " + err.Error()})
-		} else if t != nil {
+			return
+		}
+		if t != nil {
 			f(t, bus)
 		}
 	})

@@ -71,8 +71,14 @@ func (mh *messageHolds) ReleaseMessages() {
 // CanDeliver implements event.View. It applies the rules that drop and hold real messages: those of
 // the network and those of filterPacket.
 func (mh *messageHolds) CanDeliver(from, to world.NodeID, m event.Message) bool {
+	if !mh.sim.World.Delivers(from, to) {
+		return false
+	}
+	if !mh.isFilteredLink(from, to) {
+		return true
+	}
 	blocks := func(h *messageHold) bool { return h.action(from, to, m) != store.FilterPass }
-	return mh.sim.World.Delivers(from, to) && !(mh.isFilteredLink(from, to) && slices.ContainsFunc(mh.holds, blocks))
+	return !slices.ContainsFunc(mh.holds, blocks)
 }
 
 // isFilteredLink reports whether holds apply to the link. They apply only between two different
@@ -108,7 +114,8 @@ func (h *messageHold) action(from, to world.NodeID, m event.Message) store.Filte
 	inRegion := m.Region == h.spec.Region
 	switch h.spec.Kind {
 	case nemesis.HeldLog:
-		if inRegion && (to == h.spec.Store || h.spec.Store == 0) && m.Kind == event.MessageLog {
+		toStore := h.spec.Store == 0 || to == h.spec.Store // 0 selects all stores
+		if inRegion && toStore && m.Kind == event.MessageLog {
 			return store.FilterHold
 		}
 	case nemesis.HeldVotes:
@@ -121,6 +128,7 @@ func (h *messageHold) action(from, to world.NodeID, m event.Message) store.Filte
 	case nemesis.HeldSnapshot:
 		switch {
 		case to != h.spec.Store || m.Kind != event.MessageSnapshot:
+			return store.FilterPass
 		case m.Stream == h.stream:
 			return store.FilterHold
 		default:

@@ -9,8 +9,11 @@ import (
 // hash depends on which top-level fields are set, and on which fields are set within the nested
 // Raft and PD messages.
 func KindOf(payload []byte) uint64 {
-	// covers StorePacket.raft and StorePacket.pd; other fields with these numbers only add kinds
+	// nestedMax is the highest field number whose content is classified too. It covers
+	// StorePacket.raft and StorePacket.pd. Other fields with these numbers only add kinds.
 	const nestedMax = 2
+	// Each element is a bit set of field numbers: element 0 for the message itself, and element n
+	// for the message in field n.
 	var fields [1 + nestedMax]uint64
 	eachField(payload, func(n protowire.Number, content []byte) {
 		fields[0] |= 1 << (n % 64)
@@ -18,6 +21,7 @@ func KindOf(payload []byte) uint64 {
 			eachField(content, func(m protowire.Number, _ []byte) { fields[n] |= 1 << (m % 64) })
 		}
 	})
+
 	b := make([]byte, 0, 8*len(fields)) // stays on the stack
 	for _, f := range fields {
 		b = protowire.AppendFixed64(b, f)

@@ -19,6 +19,8 @@ const otherClusterOffset = 1 << 20
 // SendAsOtherCluster implements nemesis.OtherClusters. If the messages came from this cluster, each
 // of them would destroy a replica or replace the region in PD.
 func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
+	// The other cluster has a region with the same ID and range, on stores with the same IDs. It is
+	// ahead in every respect, so only the cluster ID is a reason to ignore its messages.
 	id := c.cfg.Store.ClusterID + 1
 	ours := c.region(r.ID)
 	theirs := proto.CloneOf(ours)
@@ -32,6 +34,7 @@ func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 		c.World.Forward(world.Addr{Node: r.Leader}, world.Addr{Node: to}, wire.Marshal(m))
 		sent++
 	}
+
 	for i, p := range ours.GetPeers() {
 		// Half of the peers are told that they were removed. The others receive a message for a
 		// newer peer on their store.
@@ -47,6 +50,7 @@ func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 			send(to, &ordealpb.StorePacket{ClusterId: id, Raft: []*ordealpb.RaftMessage{m}})
 		}
 	}
+
 	if to := c.PDLeader(); to != 0 {
 		heartbeat := &pdpb.RegionHeartbeatRequest{
 			Header: &pdpb.RequestHeader{ClusterId: id},

@@ -39,36 +39,47 @@ type pdGroup struct {
 // addPD adds and starts a PD member, whose ID must follow that of the last member created. If join
 // is true, the member joins the running members. Otherwise it is one of the initial members.
 func (g *pdGroup) addPD(id world.NodeID, join bool) error {
-	i := len(g.pds)
-	g.pds = append(g.pds, nil)
-	g.pdDisks = append(g.pdDisks, engine.NewSimDisk())
+	disk := engine.NewSimDisk()
+	g.pds = append(g.pds, nil) // set by bootPD
+	g.pdDisks = append(g.pdDisks, disk)
 	boot := func(cfg pd.Config, env world.Env, eng *engine.Engine) (world.Actor, error) {
-		jitter := env.Rand.Uint64()
-		cfg.Jitter = func(member, term uint64) int { return int(raftjitter.Hash(jitter, member, term) >> 1) }
-		cfg.DiskReplaced = g.fencedPDs[id]
-		cfg.Join = join
-		rebuilt := slices.Contains(g.rebuiltPDs, id)
-		if rebuilt {
-			cfg.Rebuild = g.pdRebuild
-			cfg.Members = g.sim.cfg.PDAddrs()
-			cfg.Join = false
-		}
-		if g.sim.cfg.Store.Txn || rebuilt {
-			// Locks expire by timestamp, and timestamps would stall for hours if a previous
-			// leader's clock had been ahead. A rebuilt PD runs on new machines.
-			cfg.ClockOrigin -= g.sim.World.ClockAhead(id)
-		}
-		m, err := pd.New(cfg, env, eng)
-		if err != nil {
-			return nil, err
-		}
-		g.pds[i] = m
-		if !cfg.Events.LeaderReplied.HasSubscribers() {
-			return m, nil
-		}
-		return &watchedPD{Member: m, c: g.sim, id: id, pending: map[world.CallID]pendingRequest{}}, nil
+		return g.bootPD(id, join, cfg, env, eng)
 	}
-	return g.sim.World.AddNode(cluster.NewPDNode(g.sim.cfg, id, g.pdDisks[i], boot))
+	return g.sim.World.AddNode(cluster.NewPDNode(g.sim.cfg, id, disk, boot))
+}
+
+// bootPD creates the next incarnation of a member. If anything observes the responses of leaders,
+// the actor is a watchedPD.
+func (g *pdGroup) bootPD(
+	id world.NodeID, join bool, cfg pd.Config, env world.Env, eng *engine.Engine,
+) (world.Actor, error) {
+	// The Raft library's own election jitter does not depend on the run's seed. The shift keeps the
+	// result nonnegative.
+	jitter := env.Rand.Uint64()
+	cfg.Jitter = func(member, term uint64) int { return int(raftjitter.Hash(jitter, member, term) >> 1) }
+	cfg.DiskReplaced = g.fencedPDs[id]
+	cfg.Join = join
+	rebuilt := slices.Contains(g.rebuiltPDs, id)
+	if rebuilt {
+		cfg.Rebuild = g.pdRebuild
+		cfg.Members = g.sim.cfg.PDAddrs()
+		cfg.Join = false
+	}
+	if g.sim.cfg.Store.Txn || rebuilt {
+		// Locks expire by timestamp, and timestamps would stall for hours if a previous leader's
+		// clock had been ahead. A rebuilt PD runs on new machines.
+		cfg.ClockOrigin -= g.sim.World.ClockAhead(id)
+	}
+
+	m, err := pd.New(cfg, env, eng)
+	if err != nil {
+		return nil, err
+	}
+	g.pds[id-cluster.PDNode] = m
+	if !cfg.Events.LeaderReplied.HasSubscribers() {
+		return m, nil
+	}
+	return &watchedPD{Member: m, c: g.sim, id: id, pending: map[world.CallID]pendingRequest{}}, nil
 }
 
 // createdPDs returns the nodes of all members ever created, in ascending order.
@@ -101,7 +112,10 @@ func (g *pdGroup) PDs() []world.NodeID {
 }
 
 // PD returns the current PD leader, or the first member if there is no leader.
-func (g *pdGroup) PD() *pd.Member { return g.pds[cmp.Or(g.PDLeader(), cluster.PDNode)-cluster.PDNode] }
+func (g *pdGroup) PD() *pd.Member {
+	n := cmp.Or(g.PDLeader(), cluster.PDNode)
+	return g.pds[n-cluster.PDNode]
+}
 
 // IsFenced reports whether a PD member has lost its disk and no longer participates.
 func (g *pdGroup) IsFenced(n world.NodeID) bool { return g.fencedPDs[n] }
@@ -157,7 +171,8 @@ func (g *pdGroup) WipePD(n world.NodeID) (why string, err error) {
 		return "", err
 	}
 	g.fencedPDs[n] = true
-	return "", g.sim.Restart(n)
+	err = g.sim.Restart(n)
+	return "", err
 }
 
 // LosePD powers off all PD members and wipes their disks, except for the member spared, which may
@@ -165,7 +180,8 @@ func (g *pdGroup) WipePD(n world.NodeID) (why string, err error) {
 // settings.
 func (g *pdGroup) LosePD(spared world.NodeID) error {
 	g.pdRebuild = pd.NextRebuild(g.PD().ClusterID(), g.PD().Members().GetVersion())
-	g.rebuiltPDs = slices.DeleteFunc(slices.Clone(g.PDs()), func(n world.NodeID) bool { return n == spared })
+	members := slices.Clone(g.PDs())
+	g.rebuiltPDs = slices.DeleteFunc(members, func(n world.NodeID) bool { return n == spared })
 	for _, n := range g.rebuiltPDs {
 		delete(g.fencedPDs, n)
 		if err := g.sim.wipe(n); err != nil {

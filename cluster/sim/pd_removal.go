@@ -27,18 +27,22 @@ const (
 func (g *pdGroup) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, why string) {
 	before := len(g.PDs())
 	noWait := kvclient.Options{CallTimeout: noWaitTimeout, OpTimeout: noWaitTimeout}
-	for end := p.Now().Add(pdRemovalTimeout); p.Now() < end && left < len(members); p.Sleep(pdRetryInterval) {
+	end := p.Now().Add(pdRemovalTimeout)
+	for p.Now() < end && left < len(members) {
 		for i, n := range members {
 			if !slices.Contains(g.pendingPDRemovals, n) && slices.Contains(g.PDs(), n) {
 				g.pendingPDRemovals = append(g.pendingPDRemovals, n)
 			}
 			if i > 0 {
 				// The outcome is checked below.
-				_ = kvclient.New(p, g.pdMembersLeaderFirst(), noWait).RemovePDMember(uint64(n))
+				cl := kvclient.New(p, g.pdMembersLeaderFirst(), noWait)
+				_ = cl.RemovePDMember(uint64(n))
 			}
 		}
-		why = fmt.Sprint(g.sim.AdminClient(p).RemovePDMember(uint64(members[0])))
+		err := g.sim.AdminClient(p).RemovePDMember(uint64(members[0]))
+		why = fmt.Sprint(err)
 		left = before - len(g.PDs())
+		p.Sleep(pdRetryInterval)
 	}
 	return left, why
 }
@@ -51,7 +55,9 @@ func (g *pdGroup) recordCompletedRemovals() {
 	list := g.pdMembers()
 	for _, n := range g.pendingPDRemovals {
 		isMember := func(m *ordealpb.PDMember) bool { return m.GetId() == uint64(n) }
-		if uint64(n) <= list.GetLastId() && !slices.ContainsFunc(list.GetMembers(), isMember) {
+		// A member that has not been added yet is missing from the list too.
+		wasAdded := uint64(n) <= list.GetLastId()
+		if wasAdded && !slices.ContainsFunc(list.GetMembers(), isMember) {
 			g.markPDMemberRemoved(n)
 		}
 	}
@@ -92,7 +98,10 @@ func (g *pdGroup) markPDMemberRemoved(n world.NodeID) {
 // NeedsPDRepair reports whether PD's member count differs from the configured one, or a membership
 // change is pending.
 func (g *pdGroup) NeedsPDRepair() bool {
-	return g.pdReplacement != nil || len(g.pendingPDRemovals) > 0 || len(g.PDs()) != max(g.sim.cfg.PDs, 1)
+	if g.pdReplacement != nil || len(g.pendingPDRemovals) > 0 {
+		return true
+	}
+	return len(g.PDs()) != max(g.sim.cfg.PDs, 1)
 }
 
 // RestorePDMembership finishes pending PD membership changes and adds members until the configured
@@ -101,12 +110,17 @@ func (g *pdGroup) RestorePDMembership(p world.Proc, limit time.Duration) (why st
 	end := p.Now().Add(limit)
 	// Wait for a response from the leader, which shows that it has applied the entries left by
 	// earlier leaders.
-	for _, err := g.sim.AdminClient(p).AllocID(); err != nil; _, err = g.sim.AdminClient(p).AllocID() {
+	for {
+		_, err := g.sim.AdminClient(p).AllocID()
+		if err == nil {
+			break
+		}
 		if p.Now() >= end {
 			return err.Error()
 		}
 		p.Sleep(pdRetryInterval)
 	}
+
 	for why == "" && (g.pdReplacement != nil || len(g.PDs()) < g.sim.cfg.PDs) {
 		if g.pdReplacement == nil {
 			if err := g.joinPD(0); err != nil {

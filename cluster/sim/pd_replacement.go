@@ -33,7 +33,8 @@ type memberReplacement struct {
 // The old member keeps counting as one until its removal is confirmed. If PD has too few members,
 // the old member is not removed.
 func (g *pdGroup) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error) {
-	switch all := g.PDs(); {
+	all := g.PDs()
+	switch {
 	case g.pdReplacement != nil:
 		return 0, "another member is being replaced", nil
 	case len(all) >= cluster.PDsMax || len(g.pds) >= pdsCreatedMax:
@@ -47,23 +48,24 @@ func (g *pdGroup) ReplacePDMember(p world.Proc, old world.NodeID) (added world.N
 	if err := g.joinPD(old); err != nil {
 		return 0, "", err
 	}
-	next := g.pdReplacement.next
-	return next, g.FinishPDReplacement(p, pdReplaceTimeout), nil
+	added = g.pdReplacement.next
+	why = g.FinishPDReplacement(p, pdReplaceTimeout)
+	return added, why, nil
 }
 
-// joinPD starts a new member to replace the given member. If the argument is 0, no member is
-// replaced.
+// joinPD starts a new member to replace old. If old is 0, no member is replaced.
 func (g *pdGroup) joinPD(old world.NodeID) error {
 	next := cluster.PDNode + world.NodeID(len(g.pds))
 	g.sim.cfg.PDNodes = append(slices.Clone(g.PDs()), next)
 	g.pdReplacement = &memberReplacement{old: old, next: next}
-	return g.addPD(next, true)
+	return g.addPD(next, true /* join */)
 }
 
 // FinishPDReplacement continues the PD member replacement in progress, if any. It returns "" on
 // success, or the reason why it did not finish within limit.
 func (g *pdGroup) FinishPDReplacement(p world.Proc, limit time.Duration) (why string) {
-	for end := p.Now().Add(limit); g.pdReplacement != nil; p.Sleep(pdRetryInterval) {
+	end := p.Now().Add(limit)
+	for g.pdReplacement != nil {
 		if !slices.Contains(g.PDs(), g.pdReplacement.next) {
 			g.pdReplacement = nil // the new member was removed in the meantime
 			return ""
@@ -77,6 +79,7 @@ func (g *pdGroup) FinishPDReplacement(p world.Proc, limit time.Duration) (why st
 		if p.Now() >= end {
 			return err.Error()
 		}
+		p.Sleep(pdRetryInterval)
 	}
 	return ""
 }
@@ -101,7 +104,8 @@ func (g *pdGroup) advancePDReplacement(p world.Proc) error {
 
 // Retired returns the current incarnations of the removed PD members that are still running.
 func (g *pdGroup) Retired() []*pd.Member {
-	return xslices.Map(xslices.Filter(g.retired, g.sim.World.Up), g.PDMember)
+	running := xslices.Filter(g.retired, g.sim.World.Up)
+	return xslices.Map(running, g.PDMember)
 }
 
 // IsStranded reports whether the retired member m has no way to find PD. To find PD, m must know

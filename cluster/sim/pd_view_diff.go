@@ -20,22 +20,24 @@ func (c *Sim) PDViewDiff() string {
 	if len(actual) != len(inPD) {
 		return fmt.Sprintf("PD has %d regions, want %d", len(inPD), len(actual))
 	}
-	for i, t := range actual {
-		b := inPD[i]
-		e := b.Region.GetRegionEpoch()
-		sameRange := bytes.Equal(t.Start, b.Region.GetStartKey()) && bytes.Equal(t.End, b.Region.GetEndKey())
+	for i, want := range actual {
+		got := inPD[i]
+		epoch := got.Region.GetRegionEpoch()
+		sameStart := bytes.Equal(want.Start, got.Region.GetStartKey())
+		sameEnd := bytes.Equal(want.End, got.Region.GetEndKey())
 		switch {
-		case t.ID != b.ID() || !sameRange:
-			return fmt.Sprintf("PD has %s, want region %d [%s,%s)", b, t.ID,
-				region.FormatKey(t.Start), region.FormatKey(t.End))
-		case t.Version != e.GetVersion() || t.ConfVer != e.GetConfVer():
-			return fmt.Sprintf("PD has %s, want version %d and conf_ver %d", b, t.Version, t.ConfVer)
-		case uint64(t.Leader) != b.LeaderStore():
-			return fmt.Sprintf("PD has %s, want the leader on store %d", b, t.Leader)
+		case want.ID != got.ID() || !sameStart || !sameEnd:
+			return fmt.Sprintf("PD has %s, want region %d [%s,%s)",
+				got, want.ID, region.FormatKey(want.Start), region.FormatKey(want.End))
+		case want.Version != epoch.GetVersion() || want.ConfVer != epoch.GetConfVer():
+			return fmt.Sprintf("PD has %s, want version %d and conf_ver %d", got, want.Version, want.ConfVer)
+		case uint64(want.Leader) != got.LeaderStore():
+			return fmt.Sprintf("PD has %s, want the leader on store %d", got, want.Leader)
 		}
-		for _, p := range t.Peers {
-			if q := region.FindPeerByID(b.Region, p.ID); q == nil || q.GetStoreId() != uint64(p.Store) {
-				return fmt.Sprintf("PD has %s, want peer %d on store %d", b, p.ID, p.Store)
+		for _, p := range want.Peers {
+			known := region.FindPeerByID(got.Region, p.ID)
+			if known == nil || known.GetStoreId() != uint64(p.Store) {
+				return fmt.Sprintf("PD has %s, want peer %d on store %d", got, p.ID, p.Store)
 			}
 		}
 	}

@@ -39,9 +39,13 @@ func (w *watchedPD) Step(now world.Time, in []world.Event, out *world.Effects) {
 	}
 	w.Member.Step(now, in, out)
 	for _, r := range out.Replies {
-		if was := w.pending[r.Call]; isLeaderResponse(r.Payload) {
+		if isLeaderResponse(r.Payload) {
+			request := w.pending[r.Call]
 			w.c.cfg.PD.Events.LeaderReplied.Publish(event.LeaderReplied{
-				Store: w.id, Region: pd.GroupID, Term: was.term, ReceivedAt: was.at,
+				Store:      w.id,
+				Region:     pd.GroupID,
+				Term:       request.term,
+				ReceivedAt: request.at,
 			})
 		}
 		delete(w.pending, r.Call)
@@ -52,6 +56,8 @@ func (w *watchedPD) Step(now world.Time, in []world.Event, out *world.Effects) {
 // Any member may list the members, and the response to a leader transfer guarantees nothing.
 func isLeaderResponse(payload []byte) bool {
 	resp := &ordealpb.PDResponse{}
-	return proto.Unmarshal(payload, resp) == nil && resp.GetNotLeader() == nil && resp.GetGetMembers() == nil &&
-		resp.GetTransferPdLeader() == nil
+	if err := proto.Unmarshal(payload, resp); err != nil {
+		return false
+	}
+	return resp.GetNotLeader() == nil && resp.GetGetMembers() == nil && resp.GetTransferPdLeader() == nil
 }

@@ -28,8 +28,12 @@ func (s *simStore) publishData(
 ) {
 	for _, v := range s.store.Peers() {
 		if v.Initialized && region.FindPeerByID(v.Region, v.Peer) != nil {
-			to.Publish(event.Data{Store: s.id, Region: v.Region.GetId(), Index: v.Applied,
-				Pairs: engine.DataPairs(v.Region.GetStartKey(), v.Region.GetEndKey(), scan)})
+			to.Publish(event.Data{
+				Store:  s.id,
+				Region: v.Region.GetId(),
+				Index:  v.Applied,
+				Pairs:  engine.DataPairs(v.Region.GetStartKey(), v.Region.GetEndKey(), scan),
+			})
 		}
 	}
 }

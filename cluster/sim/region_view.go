@@ -20,11 +20,11 @@ func (c *Sim) storeViews() []view.Store {
 		if s.lost {
 			continue
 		}
-		k := view.Store{ID: s.id, Up: c.World.Up(s.id), Peers: c.peersOf(s)}
-		if k.Up {
-			k.Quarantined = s.store.Quarantined()
+		state := view.Store{ID: s.id, Up: c.World.Up(s.id), Peers: c.peersOf(s)}
+		if state.Up {
+			state.Quarantined = s.store.Quarantined()
 		}
-		all = append(all, k)
+		all = append(all, state)
 	}
 	return all
 }
@@ -46,12 +46,17 @@ func (c *Sim) Replicas() (all []invariants.ReplicaHash) {
 			if !v.Initialized {
 				continue
 			}
-			// An error is undetected corruption, which Damages reports.
-			if h, n, err := s.hash(v.Region); err == nil {
-				all = append(all, invariants.ReplicaHash{
-					Store: s.id, Region: v.Region.GetId(), Index: v.Applied, Hash: h, Pairs: n,
-				})
+			hash, pairs, err := s.hash(v.Region)
+			if err != nil {
+				continue // undetected corruption, which Damages reports
 			}
+			all = append(all, invariants.ReplicaHash{
+				Store:  s.id,
+				Region: v.Region.GetId(),
+				Index:  v.Applied,
+				Hash:   hash,
+				Pairs:  pairs,
+			})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b invariants.ReplicaHash) int { return cmp.Compare(a.Region, b.Region) })

@@ -35,7 +35,8 @@ func (rp *replacements) Decommission(p world.Proc, n world.NodeID) error {
 func (rp *replacements) Decommissioning() []world.NodeID {
 	out := slices.Clone(rp.decommissioned)
 	for _, s := range rp.sim.PD().Stores() {
-		if n := world.NodeID(s.ID()); s.State >= core.StoreOffline && !slices.Contains(out, n) {
+		n := world.NodeID(s.ID())
+		if s.State >= core.StoreOffline && !slices.Contains(out, n) {
 			out = append(out, n)
 		}
 	}
@@ -67,14 +68,16 @@ func (rp *replacements) DiscardOldStores() int {
 	for _, s := range pdStores {
 		// PD accepted the removal, but no client received the response. Stores that are merely
 		// offline are skipped, because the offline state may exist only in the PD leader's memory.
-		if n := world.NodeID(s.ID()); s.State == core.StoreTombstone && !slices.Contains(rp.decommissioned, n) {
+		n := world.NodeID(s.ID())
+		if s.State == core.StoreTombstone && !slices.Contains(rp.decommissioned, n) {
 			rp.decommissioned = append(rp.decommissioned, n)
 		}
 	}
 	tombstones := xslices.Filter(rp.decommissioned, func(n world.NodeID) bool {
 		return rp.sim.store(n) != nil && rp.removalBlocker(n, pdStores) == ""
 	})
-	for _, n := range tombstones[:max(len(tombstones)-keptTombstonesMax, 0)] {
+	surplus := max(len(tombstones)-keptTombstonesMax, 0)
+	for _, n := range tombstones[:surplus] {
 		rp.removeMachine(n)
 	}
 	return cluster.StoresMax - len(rp.sim.allStores())
@@ -116,8 +119,8 @@ func (rp *replacements) UnfinishedRemovals() string {
 	return ""
 }
 
-// removalBlocker returns the reason why the removal of store n is incomplete, or "". The last
-// argument is PD's list of stores.
+// removalBlocker returns the reason why the removal of store n is incomplete, or "". pdStores is
+// PD's list of stores.
 func (rp *replacements) removalBlocker(n world.NodeID, pdStores []core.StoreInfo) string {
 	state := storeInfo(pdStores, uint64(n)).State // up, if PD does not know the store
 	if s := rp.sim.store(n); s != nil && !s.lost {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,10 +17,19 @@ func (c *Sim) Start() error {
 	if len(c.cfg.SplitKeys) >= manyRegions {
 		return c.startManyRegions()
 	}
-	if err := c.splitAll("setup", false, c.cfg.SplitKeys); err != nil {
+	if err := c.splitAll("setup", false /* batched */, c.cfg.SplitKeys); err != nil {
 		return err
 	}
-	return setup.CheckReady(c.WaitQuiescent(setup.Timeout))
+	return c.awaitReady()
+}
+
+// awaitReady runs the simulation until a new cluster is quiescent, or returns an error after
+// setup.Timeout.
+func (c *Sim) awaitReady() error {
+	if why := c.WaitQuiescent(setup.Timeout); why != "" {
+		return setup.NotReady(errors.New(why))
+	}
+	return nil
 }
 
 // splitAll calls setup.SplitAt concurrently, in one proc of the given name per list of keys.
@@ -28,11 +38,13 @@ func (c *Sim) splitAll(name string, batched bool, lists ...[][]byte) (failed err
 	limit := setup.SplitLimit(len(c.cfg.SplitKeys), batched)
 	for _, keys := range lists {
 		c.World.Go(cluster.SetupNode, name, func(p world.Proc) {
-			failed = cmp.Or(setup.SplitAt(p, c.cfg.PDAddrs(), keys, batched, limit), failed)
+			err := setup.SplitAt(p, c.cfg.PDAddrs(), keys, batched, limit)
+			failed = cmp.Or(err, failed)
 			remaining--
 		})
 	}
-	if !c.World.RunWhile(func() bool { return remaining > 0 }, c.World.Now().Add(limit)) {
+	finished := c.World.RunWhile(func() bool { return remaining > 0 }, c.World.Now().Add(limit))
+	if !finished {
 		has := "no store has bootstrapped the first region"
 		if n := len(c.Regions()); n > 0 {
 			has = fmt.Sprintf("got %d regions", n)
@@ -51,7 +63,8 @@ func (c *Sim) WaitQuiescent(limit time.Duration) string {
 
 // runUntil runs the simulation for up to limit, until a poll finds the condition true.
 func (c *Sim) runUntil(limit time.Duration, done func() bool) {
-	for end := c.World.Now().Add(limit); c.World.Now() < end && !done(); {
+	end := c.World.Now().Add(limit)
+	for c.World.Now() < end && !done() {
 		c.World.Run(min(end, c.World.Now().Add(setup.PollInterval)))
 	}
 }

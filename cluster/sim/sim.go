@@ -56,6 +56,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	c := &Sim{base: base{World: w}, cfg: cfg}
 	c.storeSet = storeSet{sim: c}
 	c.pdGroup = pdGroup{sim: c, fencedPDs: map[world.NodeID]bool{}}
@@ -67,6 +68,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.messageHolds = messageHolds{sim: c}
 	c.confChanges = confChanges{sim: c, inFlight: map[uint64]int{}, expires: map[uint64]world.Time{}}
 	c.comparisons = comparisons{sim: c, compared: map[world.NodeID]comparison{}}
+
 	c.subscribe()
 	c.Admin = admin.New(admin.Config{
 		FindRegion: func(_ world.Proc, id uint64) *metapb.Region { return c.region(id) },
@@ -77,8 +79,9 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 		Txn:        cfg.Store.Txn,
 	})
 	w.OnCrash(c.onCrash)
+
 	for _, id := range cfg.PDIDs() {
-		if err := c.addPD(id, false); err != nil {
+		if err := c.addPD(id, false /* join */); err != nil {
 			return nil, err
 		}
 	}
@@ -100,6 +103,7 @@ func (c *Sim) subscribe() {
 		c.cfg.Journal.Listen(stores, pds, cluster.PDName)
 	}
 	stores.Quarantined.On(c.countQuarantined)
+
 	// A change of a peer's range or existence makes its store due for a comparison of memory and
 	// disk, and for an inspection of its data.
 	reshaped := func(n world.NodeID) {
@@ -111,6 +115,7 @@ func (c *Sim) subscribe() {
 	stores.SnapshotApplied.On(func(e event.SnapshotApplied) { c.store(e.Store).inspectIn = 0 })
 	stores.Quarantined.On(func(e event.Quarantined) { c.markChanged(e.Store) })
 	pds.Applied.On(func(e event.Applied) { c.markChanged(e.Store) })
+
 	stores.Load.On(c.recordDiskStall)
 	stores.RegistrationRefused.On(c.onRegistrationRefused)
 	stores.Reached.On(func(e event.Reached) {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/cluster/internal/setup"
 	"ordeal/cluster/internal/view"
 	"ordeal/internal/proto/region"
 )
@@ -31,20 +30,20 @@ const (
 
 // startManyRegions implements Start for a cluster with many regions.
 func (c *Sim) startManyRegions() error {
-	if err := setup.CheckReady(c.WaitQuiescent(setup.Timeout)); err != nil {
+	if err := c.awaitReady(); err != nil {
 		return err
 	}
 	first, rest := splitKeyGenerations(c.cfg.SplitKeys, len(c.allStores()))
-	if err := c.splitAll("cut", true, first); err != nil {
+	if err := c.splitAll("cut", true /* batched */, first); err != nil {
 		return err
 	}
 	c.runUntil(balanceTimeout, func() bool {
 		return c.QuiescenceBlocker() == "" && isBalanced(view.Regions(c.storeViews()), len(c.allStores()))
 	})
-	if err := c.splitAll("cut", true, rest...); err != nil {
+	if err := c.splitAll("cut", true /* batched */, rest...); err != nil {
 		return err
 	}
-	return setup.CheckReady(c.WaitQuiescent(setup.Timeout))
+	return c.awaitReady()
 }
 
 // splitKeyGenerations divides the split keys into two generations. The first result holds the keys
@@ -67,7 +66,9 @@ func splitKeyGenerations(keys [][]byte, stores int) (first [][]byte, rest [][][]
 
 // isBalanced reports whether leaders and replicas are balanced across the stores.
 func isBalanced(all []view.Region, stores int) bool {
-	leaders, replicas := make([]int, stores), make([]int, stores)
+	// The stores of a new cluster are numbered from 1.
+	leaders := make([]int, stores)
+	replicas := make([]int, stores)
 	for _, r := range all {
 		if r.Leader == 0 {
 			return false
@@ -77,6 +78,6 @@ func isBalanced(all []view.Region, stores int) bool {
 			replicas[m.GetStoreId()-1]++
 		}
 	}
-	differ := func(n []int) int { return slices.Max(n) - slices.Min(n) }
-	return differ(leaders) <= balanceTolerance && differ(replicas) <= balanceTolerance
+	spread := func(counts []int) int { return slices.Max(counts) - slices.Min(counts) }
+	return spread(leaders) <= balanceTolerance && spread(replicas) <= balanceTolerance
 }

@@ -69,7 +69,8 @@ func (ss *storeSet) AddEmptyStore() (world.NodeID, error) {
 	boot := func(cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {
 		return ss.bootStore(s, cfg, env, eng)
 	}
-	return s.id, ss.sim.World.AddNode(cluster.NewStoreNode(ss.sim.cfg, s.id, s.disk, boot))
+	err := ss.sim.World.AddNode(cluster.NewStoreNode(ss.sim.cfg, s.id, s.disk, boot))
+	return s.id, err
 }
 
 // bootStore creates the next incarnation of s.
@@ -80,15 +81,16 @@ func (ss *storeSet) bootStore(s *simStore, cfg store.Config, env world.Env, eng 
 	cfg.Jitter = func(peer, term uint64) int { return int(raftjitter.Hash(jitter, peer, term) % ticks) }
 	cfg.PD = ss.sim.cfg.PDAddrs() // members may have been replaced since the store was created
 	cfg.Failpoint = func(point string, region uint64) bool { return ss.sim.onFailpoint(s.id, point, region) }
-	n, err := store.New(cfg, env, eng)
+
+	started, err := store.New(cfg, env, eng)
 	if err != nil {
 		return nil, err
 	}
-	s.store = n
+	s.store = started
 	s.engine = eng
 	s.upSince = ss.sim.World.Now()
 	ss.sim.publishRecovered(s)
-	return n, nil
+	return started, nil
 }
 
 // allStores returns the existing stores, sorted by ID. The caller must not modify the slice.
@@ -159,7 +161,8 @@ func (ss *storeSet) storeIDs(lost bool) []world.NodeID {
 
 // recordDiskStall records whether a store ignores messages because its disk is stalled.
 func (ss *storeSet) recordDiskStall(e event.Load) {
-	switch s := ss.store(e.Store); {
+	s := ss.store(e.Store)
+	switch {
 	case e.DiskStalled:
 		s.diskStalled = true
 	case s.diskStalled:

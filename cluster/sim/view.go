@@ -88,15 +88,18 @@ func (c *Sim) PendingWrites(on world.NodeID, region uint64) int {
 // stores.
 func (c *Sim) CountHibernating() (hibernating, all int) {
 	peers := c.Peers(nil)
-	return xslices.Count(peers, func(p event.Peer) bool { return p.Hibernating }), len(peers)
+	hibernating = xslices.Count(peers, func(p event.Peer) bool { return p.Hibernating })
+	return hibernating, len(peers)
 }
 
 // UnfinishedSizeChecks describes a region that its leader still has to measure, split or merge
 // because of its size, or returns "". In an idle cluster, every region must eventually finish this
 // work.
 func (c *Sim) UnfinishedSizeChecks() string {
-	if p := xslices.Find(c.Peers(nil), func(p event.Peer) bool { return p.SizeCheckPending }); p.SizeCheckPending {
-		return fmt.Sprintf("region %d still has a pending size check, split or merge", p.Region.GetId())
+	for _, p := range c.Peers(nil) {
+		if p.SizeCheckPending {
+			return fmt.Sprintf("region %d still has a pending size check, split or merge", p.Region.GetId())
+		}
 	}
 	return ""
 }

@@ -79,12 +79,11 @@ func (a *Admin) AdminClient(p world.Proc) *kvclient.Client {
 	return kvclient.New(p, a.cfg.PDMembers(), kvclient.Options{CallTimeout: timeout, OpTimeout: timeout})
 }
 
-// publishRegion publishes the region of a successful response, if any, and returns err.
-func (a *Admin) publishRegion(r *metapb.Region, err error) error {
-	if err == nil && r != nil && a.cfg.Replies != nil {
+// publishRegion publishes the region of a successful response. It does nothing if r is nil.
+func (a *Admin) publishRegion(r *metapb.Region) {
+	if r != nil && a.cfg.Replies != nil {
 		a.cfg.Replies.Publish(event.AdminReplied{Region: r})
 	}
-	return err
 }
 
 // TransferPD implements nemesis.PDMembers.
@@ -114,7 +113,13 @@ func (a *Admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
 	if err != nil {
 		return err
 	}
-	return a.publishRegion(cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: peerID, StoreId: uint64(on)}))
+	peer := &metapb.Peer{Id: peerID, StoreId: uint64(on)}
+	changed, err := cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, peer)
+	if err != nil {
+		return err
+	}
+	a.publishRegion(changed)
+	return nil
 }
 
 // RemovePeer implements nemesis.Members.
@@ -124,7 +129,12 @@ func (a *Admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 	if m == nil {
 		return fmt.Errorf("region %d has no peer on store %d", id, from)
 	}
-	return a.publishRegion(a.AdminClient(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m))
+	changed, err := a.AdminClient(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m)
+	if err != nil {
+		return err
+	}
+	a.publishRegion(changed)
+	return nil
 }
 
 // ChangePeers implements nemesis.JointMembers. A change for a store without a peer gets a new peer
@@ -151,7 +161,12 @@ func (a *Admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChang
 	if explicitLeave {
 		a.explicitJoint[id] = true
 	}
-	return a.publishRegion(cl.ChangePeers(r, requests, explicitLeave))
+	changed, err := cl.ChangePeers(r, requests, explicitLeave)
+	if err != nil {
+		return err
+	}
+	a.publishRegion(changed)
+	return nil
 }
 
 // changeTypes maps each kind of peer change to its wire type.
@@ -167,16 +182,19 @@ func (a *Admin) LeaveJoint(p world.Proc, id uint64) error {
 	if r == nil {
 		return fmt.Errorf("region %d not found", id)
 	}
-	left, err := a.AdminClient(p).LeaveJoint(r)
-	if err == nil {
-		delete(a.explicitJoint, id)
+	changed, err := a.AdminClient(p).LeaveJoint(r)
+	if err != nil {
+		return err
 	}
-	return a.publishRegion(left, err)
+	delete(a.explicitJoint, id)
+	a.publishRegion(changed)
+	return nil
 }
 
 // Merge implements nemesis.Merges.
 func (a *Admin) Merge(p world.Proc, source, target uint64) error {
-	from, to := a.cfg.FindRegion(p, source), a.cfg.FindRegion(p, target)
+	from := a.cfg.FindRegion(p, source)
+	to := a.cfg.FindRegion(p, target)
 	if from == nil || to == nil {
 		return fmt.Errorf("region %d or region %d not found", source, target)
 	}
@@ -201,7 +219,7 @@ func (a *Admin) Split(p world.Proc, key []byte) error {
 func (a *Admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 	parts, err := a.AdminClient(p).BatchSplit(keys, right)
 	for _, r := range parts {
-		_ = a.publishRegion(r, nil)
+		a.publishRegion(r)
 	}
 	return err
 }
@@ -220,7 +238,8 @@ const (
 // SplitKey implements nemesis.Splits. It returns the median of the region's first pairs, or nil if
 // the region has too little data and Config.SplitEmpty is false.
 func (a *Admin) SplitKey(p world.Proc, id uint64) []byte {
-	keys := a.dataKeys(p, a.cfg.FindRegion(p, id), 1)
+	r := a.cfg.FindRegion(p, id)
+	keys := a.dataKeys(p, r, 1)
 	if len(keys) == 0 && a.cfg.SplitEmpty {
 		keys = a.SplitKeys(p, id, 1)
 	}
@@ -258,26 +277,33 @@ func (a *Admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 const emptySplitSuffix = "~cut"
 
 // scanHead returns the first pairs of a region, within the limits splitScanPairsMax and
-// splitScanTimeout.
+// splitScanTimeout. After an error, it returns the pairs that it has read so far.
 func (a *Admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
 	cl := a.AdminClient(p)
 	start := r.GetStartKey()
 	if a.cfg.Txn {
-		if t, err := cl.Begin(kvclient.TxnOptions{}); err == nil {
-			pairs, _ = t.Scan(append(bytes.Clone(a.UserKey(start)), 0), a.UserKey(r.GetEndKey()), splitScanPairsMax)
+		t, err := cl.Begin(kvclient.TxnOptions{})
+		if err != nil {
+			return nil
 		}
+		pairs, _ = t.Scan(successor(a.UserKey(start)), a.UserKey(r.GetEndKey()), splitScanPairsMax)
 		return pairs
 	}
-	for end := p.Now().Add(splitScanTimeout); len(pairs) < splitScanPairsMax && (len(pairs) == 0 || p.Now() < end); {
-		piece, _, err := cl.Scan(start, r.GetEndKey(), splitScanBatch)
-		pairs = append(pairs, piece...)
-		if err != nil || len(piece) < splitScanBatch {
-			break
+
+	deadline := p.Now().Add(splitScanTimeout)
+	for {
+		page, _, err := cl.Scan(start, r.GetEndKey(), splitScanBatch)
+		pairs = append(pairs, page...)
+		exhausted := err != nil || len(page) < splitScanBatch
+		if exhausted || len(pairs) >= splitScanPairsMax || p.Now() >= deadline {
+			return pairs
 		}
-		start = append(bytes.Clone(piece[len(piece)-1].GetKey()), 0)
+		start = successor(page[len(page)-1].GetKey())
 	}
-	return pairs
 }
+
+// successor returns the smallest key after key.
+func successor(key []byte) []byte { return append(bytes.Clone(key), 0) }
 
 // dataKeys returns up to n keys that divide the scanned pairs into parts of about equal size.
 func (a *Admin) dataKeys(p world.Proc, r *metapb.Region, n int) [][]byte {
@@ -289,7 +315,8 @@ func (a *Admin) dataKeys(p world.Proc, r *metapb.Region, n int) [][]byte {
 	n = min(n, len(pairs)-1)
 	var keys [][]byte
 	for i := range max(n, 0) {
-		keys = append(keys, a.Boundary(pairs[(i+1)*len(pairs)/(n+1)].GetKey()))
+		firstOfPart := pairs[(i+1)*len(pairs)/(n+1)]
+		keys = append(keys, a.Boundary(firstOfPart.GetKey()))
 	}
 	return keys
 }

@@ -51,7 +51,7 @@ func (a *Admin) AllowLeaders(p world.Proc) (stores []world.NodeID, err error) {
 		name := evictSchedulerName(n)
 		cl := a.AdminClient(p)
 		pause := &ordealpb.SchedulerPause{Name: name, Milliseconds: uint64(evictPause / time.Millisecond)}
-		// fails if the scheduler does not exist
+		// The pause fails if the scheduler does not exist, which is harmless.
 		_, _ = cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 		remove := &ordealpb.PolicyRequest_Remove{Remove: name}
 		if _, err := cl.Policy(&ordealpb.PolicyRequest{Change: remove}); err != nil {

@@ -30,12 +30,10 @@ func SplitLimit(n int, batched bool) time.Duration {
 	return Timeout + time.Duration(n)*timeoutPerSplit
 }
 
-// CheckReady converts the result of waiting for a new cluster to become quiescent into an error.
-func CheckReady(why string) error {
-	if why != "" {
-		return fmt.Errorf("cluster: not ready after %v: %s", Timeout, why)
-	}
-	return nil
+// NotReady returns the error for a new cluster that has not become quiescent within Timeout. It
+// wraps the given cause.
+func NotReady(cause error) error {
+	return fmt.Errorf("cluster: not ready after %v: %w", Timeout, cause)
 }
 
 // SplitAt splits regions at the sorted keys, within limit. If batched is true, the keys must be in
@@ -48,17 +46,17 @@ func SplitAt(p world.Proc, pds []world.Addr, keys [][]byte, batched bool, limit 
 		if err != nil {
 			return fmt.Errorf("cluster: split at %q: %w", keys[0], err)
 		}
-		some := keys[:1]
+		batch := keys[:1]
 		if batched {
-			some = keys[:min(len(keys), region.SplitKeysMax)]
+			batch = keys[:min(len(keys), region.SplitKeysMax)]
 		}
 		if string(r.GetStartKey()) == string(keys[0]) {
-			keys = keys[len(some):] // a batch split is atomic
+			keys = keys[len(batch):] // a batch split is atomic
 			continue
 		}
 		// After a batch, the original region is the last part, which contains the remaining keys.
 		// The next iteration checks the outcome.
-		_, err = cl.BatchSplit(some, batched)
+		_, err = cl.BatchSplit(batch, batched)
 		if p.Now() >= end {
 			return fmt.Errorf("cluster: split at %q timed out after %v (last error: %v)", keys[0], limit, err)
 		}

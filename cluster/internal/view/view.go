@@ -43,38 +43,42 @@ type Store struct {
 // region it takes the descriptor with the highest epoch and the leader with the highest term. It
 // omits regions that any peer knows to be merged.
 func Regions(all []Store) []Region {
-	byID := map[uint64]int{}
-	ended := map[uint64]bool{}
-	for _, k := range all {
-		for _, v := range k.Peers {
-			for _, id := range v.Merged {
-				ended[id] = true
+	merged := map[uint64]bool{}
+	for _, store := range all {
+		for _, peer := range store.Peers {
+			for _, id := range peer.Merged {
+				merged[id] = true
 			}
 		}
 	}
+
 	var out []Region
-	for _, k := range all {
-		for _, v := range k.Peers {
-			if !v.Initialized || ended[v.Region.GetId()] {
+	indexOf := map[uint64]int{} // the index in out, by region ID
+	for _, store := range all {
+		for _, peer := range store.Peers {
+			id := peer.Region.GetId()
+			if !peer.Initialized || merged[id] {
 				continue
 			}
-			i, ok := byID[v.Region.GetId()]
+			i, ok := indexOf[id]
 			if !ok {
 				i = len(out)
-				byID[v.Region.GetId()] = i
-				out = append(out, Region{Region: v.Region})
+				indexOf[id] = i
+				out = append(out, Region{Region: peer.Region})
 			}
 			r := &out[i]
-			if region.IsEpochStale(r.Region.GetRegionEpoch(), v.Region.GetRegionEpoch()) {
-				r.Region = v.Region
+			if region.IsEpochStale(r.Region.GetRegionEpoch(), peer.Region.GetRegionEpoch()) {
+				r.Region = peer.Region
 			}
-			if k.Up && v.Leader && v.Term > r.Term {
-				r.Leader = k.ID
-				r.Term = v.Term
-				r.Frozen = v.Merging
+			// The last known state of a store that is down may still claim leadership.
+			if store.Up && peer.Leader && peer.Term > r.Term {
+				r.Leader = store.ID
+				r.Term = peer.Term
+				r.Frozen = peer.Merging
 			}
 		}
 	}
+
 	slices.SortStableFunc(out, func(a, b Region) int {
 		return bytes.Compare(a.Region.GetStartKey(), b.Region.GetStartKey())
 	})
@@ -98,7 +102,9 @@ func ForNemesis(all []Region, staysJoint func(id uint64) bool) []nemesis.Region 
 		}
 		for _, m := range r.Region.GetPeers() {
 			n.Peers = append(n.Peers, nemesis.Peer{
-				ID: m.GetId(), Store: world.NodeID(m.GetStoreId()), Learner: m.GetRole() == metapb.PeerRole_Learner,
+				ID:       m.GetId(),
+				Store:    world.NodeID(m.GetStoreId()),
+				Learner:  m.GetRole() == metapb.PeerRole_Learner,
 				Demoting: m.GetRole() == metapb.PeerRole_DemotingVoter,
 			})
 		}
@@ -119,14 +125,12 @@ func Find(all []Region, id uint64) *metapb.Region {
 //   - The replicas of each region agree on the descriptor and the applied index.
 //   - No store has a surplus or quarantined peer.
 func QuiescenceBlocker(all []Store, replicas int) string {
-	count := map[uint64]int{}
-	applied := map[uint64]uint64{}
-	regions := map[uint64]*metapb.Region{}
-	now := Regions(all)
-	if len(now) == 0 {
+	current := Regions(all)
+	if len(current) == 0 {
 		return "no region is known yet"
 	}
-	for _, r := range now {
+	regions := map[uint64]*metapb.Region{}
+	for _, r := range current {
 		if r.Leader == 0 {
 			return region.Format(r.Region) + " has no leader"
 		}
@@ -139,34 +143,39 @@ func QuiescenceBlocker(all []Store, replicas int) string {
 		}
 		regions[r.Region.GetId()] = r.Region
 	}
-	for _, k := range all {
-		if !k.Up {
-			return StoreName(k.ID) + " is down"
+
+	// Compare each peer with its region's descriptor and with the region's other peers.
+	count := map[uint64]int{}      // the number of peers found, by region ID
+	applied := map[uint64]uint64{} // the applied index of those peers
+	for _, store := range all {
+		name := StoreName(store.ID)
+		if !store.Up {
+			return name + " is down"
 		}
-		if len(k.Quarantined) > 0 {
-			return fmt.Sprintf("%s has a quarantined peer of region %d", StoreName(k.ID), k.Quarantined[0])
+		if len(store.Quarantined) > 0 {
+			return fmt.Sprintf("%s has a quarantined peer of region %d", name, store.Quarantined[0])
 		}
-		for _, v := range k.Peers {
-			id := v.Region.GetId()
+		for _, peer := range store.Peers {
+			id := peer.Region.GetId()
 			r := regions[id]
 			switch {
-			case !v.Initialized:
+			case !peer.Initialized:
 				return fmt.Sprintf("%s has uninitialized peer %d of region %d, %s",
-					StoreName(k.ID), v.Peer, id, region.Format(r))
-			case region.FindPeerByID(r, v.Peer) == nil:
-				return fmt.Sprintf("%s has peer %d, which was removed from %s",
-					StoreName(k.ID), v.Peer, region.Format(r))
-			case !region.SameEpoch(v.Region.GetRegionEpoch(), r.GetRegionEpoch()):
-				return fmt.Sprintf("peer %d on %s lags behind %s", v.Peer, StoreName(k.ID), region.Format(r))
+					name, peer.Peer, id, region.Format(r))
+			case region.FindPeerByID(r, peer.Peer) == nil:
+				return fmt.Sprintf("%s has peer %d, which was removed from %s", name, peer.Peer, region.Format(r))
+			case !region.SameEpoch(peer.Region.GetRegionEpoch(), r.GetRegionEpoch()):
+				return fmt.Sprintf("peer %d on %s lags behind %s", peer.Peer, name, region.Format(r))
 			}
 			count[id]++
-			if count[id] > 1 && applied[id] != v.Applied {
+			if count[id] > 1 && applied[id] != peer.Applied {
 				return "peers have different applied indexes in " + region.Format(r)
 			}
-			applied[id] = v.Applied
+			applied[id] = peer.Applied
 		}
 	}
-	for _, r := range now {
+
+	for _, r := range current {
 		if count[r.Region.GetId()] != replicas {
 			return "a store is missing its peer of " + region.Format(r.Region)
 		}
