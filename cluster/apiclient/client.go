@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/cluster"
 	"ordeal/cluster/apigen"
@@ -38,11 +39,33 @@ const (
 	ownCall = 1
 )
 
-// frequentCalls lists the calls that the others depend on or that reveal the most, indexed like
-// Client.kinds.
-var frequentCalls = map[bool][]wire.Call{
-	false: {&kvrpcpb.RawBatchPutRequest{}, &kvrpcpb.RawScanRequest{}},
-	true:  {&kvrpcpb.PrewriteRequest{}, &kvrpcpb.CommitRequest{}},
+// The client makes each of these choices with probability 1/N, where N is the constant.
+const (
+	// libraryOdds applies to a generation whose calls use package kvclient.
+	libraryOdds = 3
+	// hostileOdds applies to a call that may get invalid values.
+	hostileOdds = 4
+	// refocusOdds applies to a change of the focus key before a call.
+	refocusOdds = 5
+	// otherAPIOdds applies to a call of the API that the cluster does not serve.
+	otherAPIOdds = 40
+	// frequentOdds applies to the choice of a call from frequentCalls.
+	frequentOdds = 3
+	// switchTxnOdds applies to a switch to another transaction before a call.
+	switchTxnOdds = 8
+	// timestampOdds applies to a new timestamp before a call that continues its transaction.
+	timestampOdds = 8
+	// misaddressOdds applies to each of the ways in which a hostile call may be misaddressed.
+	misaddressOdds = 12
+)
+
+// frequentCalls returns the calls of the transactional or the raw API that the others depend on or
+// that reveal the most.
+func frequentCalls(txn bool) []wire.Call {
+	if txn {
+		return []wire.Call{&kvrpcpb.PrewriteRequest{}, &kvrpcpb.CommitRequest{}}
+	}
+	return []wire.Call{&kvrpcpb.RawBatchPutRequest{}, &kvrpcpb.RawScanRequest{}}
 }
 
 // Client generates calls of the key-value API and checks their responses. It sends them to stores
@@ -62,8 +85,10 @@ type Client struct {
 	app *simrpc.App
 	// gen fills in the fields of calls; see pools.
 	gen *apigen.Generator
-	// kinds lists the raw and the transactional calls, indexed by whether they are transactional.
-	kinds map[bool][]wire.Kind
+	// rawKinds lists the calls of the raw API.
+	rawKinds []wire.Kind
+	// txnKinds lists the calls of the transactional API.
+	txnKinds []wire.Kind
 	// region is the region of the key focus, or nil if it must be looked up.
 	region *metapb.Region
 	// leader is the last known leader of region.
@@ -108,15 +133,18 @@ func New(p world.Proc, env Env, splits int) *Client {
 		p:      p,
 		cl:     env.Cluster.Client(p),
 		app:    env.Cluster.NewApp(cluster.ProbeNode, p.Rand().Uint64(), env.StreamFaults, env.Stopped),
-		kinds:  map[bool][]wire.Kind{},
 		splits: splits,
 	}
 	c.gen = apigen.New(p.Rand(), c.pools()...)
 	env.StoreEvents.TxnApplied.On(c.onTxnApplied)
 	for _, k := range wire.Kinds {
-		if k.Method != "" && k.Method != "SplitRegion" {
-			txn := !strings.HasPrefix(k.Method, "Raw")
-			c.kinds[txn] = append(c.kinds[txn], k)
+		switch {
+		case k.Method == "" || k.Method == "SplitRegion":
+		// These are not calls of the key-value API.
+		case strings.HasPrefix(k.Method, "Raw"):
+			c.rawKinds = append(c.rawKinds, k)
+		default:
+			c.txnKinds = append(c.txnKinds, k)
 		}
 	}
 	return c
@@ -128,7 +156,9 @@ func (c *Client) onTxnApplied(e event.TxnApplied) {
 		return
 	}
 	isOwn := func(key []byte) bool { return strings.HasPrefix(string(key), c.prefix) }
-	c.disturbed = c.disturbed || slices.ContainsFunc(mvcc.Keys(e.Request), isOwn)
+	if slices.ContainsFunc(mvcc.Keys(e.Request), isOwn) {
+		c.disturbed = true
+	}
 }
 
 // Run makes calls on keys that begin with base, as long as proceed returns true.
@@ -138,11 +168,19 @@ func (c *Client) onTxnApplied(e event.TxnApplied) {
 func (c *Client) Run(base string, proceed func() bool) {
 	base += apimodel.Marker
 	for n := 0; proceed() && !c.env.Violated(); n++ {
-		c.generation = generation{prefix: fmt.Sprintf("%s%04d/", base, n), library: c.oneIn(3)}
-		c.model = apimodel.New(c.prefix, c.env.Transactions && !c.library)
-		for calls := 1; c.step() && calls < generationCallsMax && proceed(); calls++ {
+		c.generation = generation{
+			prefix:  fmt.Sprintf("%s%04d/", base, n),
+			library: c.oneIn(libraryOdds),
 		}
-		// If this fails, the next generation tries again.
+		c.model = apimodel.New(c.prefix, c.env.Transactions && !c.library)
+		for calls := 1; ; calls++ {
+			accurate := c.step()
+			if !accurate || calls >= generationCallsMax || !proceed() {
+				break
+			}
+		}
+		// Delete the keys of all generations so far. If this fails, the next generation tries
+		// again.
 		_, _, _ = c.keyValues().DeleteRange([]byte(base), []byte(c.prefix+"\xff"))
 	}
 }
@@ -152,8 +190,8 @@ func (c *Client) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
 
 // step makes one call, and reports whether the model is still accurate.
 func (c *Client) step() bool {
-	c.hostile = c.oneIn(4)
-	if c.focus == "" || c.oneIn(5) {
+	c.hostile = c.oneIn(hostileOdds)
+	if c.focus == "" || c.oneIn(refocusOdds) {
 		c.focus = c.ownKey()
 	}
 	if c.env.Transactions && !c.advanceTime() {
@@ -169,17 +207,32 @@ func (c *Client) step() bool {
 	return c.callStore()
 }
 
+// chooseKind returns the type of the next call.
+func (c *Client) chooseKind() protoreflect.MessageType {
+	// The library takes only raw calls. A few direct calls are for the API that the cluster does
+	// not serve.
+	txn := false
+	if !c.library {
+		otherAPI := c.oneIn(otherAPIOdds)
+		txn = c.env.Transactions != otherAPI
+	}
+	kinds := c.rawKinds
+	if txn {
+		kinds = c.txnKinds
+	}
+	kind := apigen.OneOf(c.p.Rand(), kinds...).Call
+	if c.oneIn(frequentOdds) {
+		kind = apigen.OneOf(c.p.Rand(), frequentCalls(txn)...).ProtoReflect().Type()
+	}
+	return kind
+}
+
 // generate generates the next call. Most random calls do nothing, so it often picks the candidate
 // for which the model predicts the greatest effect.
 func (c *Client) generate() {
-	// A few calls are for the API that the cluster does not serve.
-	txn := !c.library && c.env.Transactions != c.oneIn(40)
-	kind := apigen.OneOf(c.p.Rand(), c.kinds[txn]...).Call
-	if c.oneIn(3) {
-		kind = apigen.OneOf(c.p.Rand(), frequentCalls[txn]...).ProtoReflect().Type()
-	}
+	kind := c.chooseKind()
 	var best wire.Call
-	most := math.MinInt
+	bestEffect := math.MinInt
 	for range candidatesMax {
 		c.call = kind.New().Interface().(wire.Call)
 		c.gen.Fill(c.call)
@@ -187,11 +240,13 @@ func (c *Client) generate() {
 		if r, ok := c.call.(*kvrpcpb.PrewriteRequest); ok && len(r.PessimisticActions) > 0 && !c.hostile {
 			r.PessimisticActions = slices.Repeat(r.PessimisticActions, len(r.Mutations))[:len(r.Mutations)]
 		}
-		if effect := c.model.Step(c.call, c.span(), false).Effect(); effect > most {
-			best, most = c.call, effect
+		effect := c.model.Step(c.call, c.span(), false /* misaddressed */).Effect()
+		if effect > bestEffect {
+			best = c.call
+			bestEffect = effect
 		}
 		// A hostile call is not meant to have an effect.
-		effective := most > 0 && !apimodel.IsRead(best)
+		effective := bestEffect > 0 && !apimodel.IsRead(best)
 		if c.oneIn(candidatesMax) || c.hostile || effective {
 			break
 		}
@@ -202,9 +257,9 @@ func (c *Client) generate() {
 // advanceTime occasionally obtains a timestamp and switches to another transaction. It reports
 // whether there is a transaction.
 func (c *Client) advanceTime() bool {
-	if c.startTS == 0 || c.oneIn(8) {
+	if c.startTS == 0 || c.oneIn(switchTxnOdds) {
 		c.startTS = c.recentTimestamp()
-	} else if !c.oneIn(8) {
+	} else if !c.oneIn(timestampOdds) {
 		return true
 	}
 	if ts, err := c.cl.Timestamp(); err == nil {
@@ -221,26 +276,34 @@ func (c *Client) locate() bool {
 	if c.env.Transactions {
 		key = mvcc.Encode(key)
 	}
-	if c.region != nil && region.Contains(c.region, key) && c.splits > 0 && c.oneIn(generationCallsMax) {
-		c.splits--
-		split := &kvrpcpb.SplitRegionRequest{
-			Context: &kvrpcpb.Context{
-				RegionId:    c.region.GetId(),
-				RegionEpoch: c.region.GetRegionEpoch(),
-				Peer:        c.leader,
-			},
-			SplitKeys: [][]byte{[]byte(c.focus)},
-			IsRawKv:   !c.env.Transactions,
-		}
-		_, _ = c.app.Invoke(world.NodeID(c.leader.GetStoreId()), split, apiCallTimeout)
+	cached := c.region != nil && region.Contains(c.region, key)
+	if cached && c.splits > 0 && c.oneIn(generationCallsMax) {
+		c.splitAtFocus()
 	}
-	if c.region == nil || !region.Contains(c.region, key) {
+	if !cached {
 		c.region, c.leader, _ = c.cl.LocateRegion(key) // the region is nil on error
 	}
 	if c.leader == nil {
 		c.region = nil
 	}
 	return c.region != nil
+}
+
+// splitAtFocus requests a split of the current region at the focus key. It keeps the cached region,
+// so that the following call may have a stale epoch.
+func (c *Client) splitAtFocus() {
+	c.splits--
+	split := &kvrpcpb.SplitRegionRequest{
+		Context: &kvrpcpb.Context{
+			RegionId:    c.region.GetId(),
+			RegionEpoch: c.region.GetRegionEpoch(),
+			Peer:        c.leader,
+		},
+		SplitKeys: [][]byte{[]byte(c.focus)},
+		IsRawKv:   !c.env.Transactions,
+	}
+	// Any outcome is allowed.
+	_, _ = c.app.Invoke(world.NodeID(c.leader.GetStoreId()), split, apiCallTimeout)
 }
 
 // span returns the range of the current region, or all keys for package kvclient.
@@ -268,7 +331,9 @@ func (c *Client) address(rpc bool) (wrong bool) {
 	ctx.Peer = proto.CloneOf(peer)
 	ctx.ClusterId = 0
 	ctx.ResolvedLocks = append(ctx.ResolvedLocks, ownCall)
-	switch n := c.p.Rand().IntN(12); {
+
+	n := c.p.Rand().IntN(misaddressOdds)
+	switch {
 	case !c.hostile:
 		return false
 	case n == 0:
@@ -292,24 +357,32 @@ func (c *Client) callStore() bool {
 	case *kvrpcpb.RawBatchDeleteRequest, *kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawChecksumRequest:
 		caller = nil // only TiKV's protocol has these calls
 	}
-	step := c.model.Step(c.call, c.span(), c.address(caller == nil))
+	misaddressed := c.address(caller == nil)
+	step := c.model.Step(c.call, c.span(), misaddressed)
 	if step.Forbidden {
 		return true
 	}
+
 	to := world.NodeID(c.call.GetContext().GetPeer().GetStoreId())
 	var got proto.Message // nil if no response arrives
 	var rejection string
 	var more bool
 	if caller == nil {
 		got, _ = c.app.Invoke(to, c.call, apiCallTimeout)
-	} else if resp, err := caller.CallStore(world.Addr{Node: to}, c.call, apiCallTimeout); err == nil {
-		got, rejection, more = wire.Inner(resp), resp.GetError(), resp.GetMore()
+	} else {
+		resp, err := caller.CallStore(world.Addr{Node: to}, c.call, apiCallTimeout)
+		if err == nil {
+			got = wire.Inner(resp)
+			rejection = resp.GetError()
+			more = resp.GetMore()
+		}
 	}
 	// Without a response, a write may still take effect at any time.
 	if got == nil {
 		c.region = nil
 		return apimodel.IsRead(c.call)
 	}
+
 	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
 	accurate := c.check(step, got, rejection, more)
 	if hint := regionErr.GetNotLeader().GetLeader(); hint != nil {
@@ -317,16 +390,15 @@ func (c *Client) callStore() bool {
 	} else if regionErr != nil {
 		c.region = nil
 	}
-	return accurate && (regionErr == nil || region.IsDefinite(regionErr) || apimodel.IsRead(c.call))
+	outcomeKnown := regionErr == nil || region.IsDefinite(regionErr)
+	return accurate && (outcomeKnown || apimodel.IsRead(c.call))
 }
 
 // check compares a response with the model, and reports whether the model is still accurate.
 func (c *Client) check(step *apimodel.Step, got proto.Message, rejection string, more bool) bool {
 	c.env.OnCheck()
 	executed, err := step.Check(got, rejection, more)
-	// A direct call cannot be predicted once another client or garbage collection has ended one of
-	// the generation's transactions. The generation then ends without a violation.
-	if err != nil && (c.library || !c.disturbed && !c.mayBeCollected()) {
+	if err != nil && c.isPredictable() {
 		to := "kvclient"
 		if !c.library {
 			to = region.Format(c.region)
@@ -337,6 +409,16 @@ func (c *Client) check(step *apimodel.Step, got proto.Message, rejection string,
 		c.model = step.Next
 	}
 	return err == nil && (executed || !step.InParts)
+}
+
+// isPredictable reports whether the model must predict the current call. A direct call cannot be
+// predicted once another client or garbage collection has ended one of the generation's
+// transactions. The generation then ends without a violation. isPredictable may call PD.
+func (c *Client) isPredictable() bool {
+	if c.library {
+		return true
+	}
+	return !c.disturbed && !c.mayBeCollected()
 }
 
 // mayBeCollected reports whether garbage collection may have ended one of the generation's

@@ -6,7 +6,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
-	"ordeal/cluster/apimodel"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/kvclient"
 )
@@ -27,21 +26,25 @@ func (c *Client) callLibrary() bool {
 	kv := c.keyValues()
 	model := c.model
 	// Garbage collection may abort the scan of an old snapshot, but must not change its result.
-	if _, scan := c.call.(*kvrpcpb.RawScanRequest); scan && c.env.Transactions && c.oneIn(2) {
-		defer func(now *apimodel.Model) { c.model = now }(c.model)
+	_, isScan := c.call.(*kvrpcpb.RawScanRequest)
+	if isScan && c.env.Transactions && c.oneIn(2) {
+		// The check advances the model to the snapshot's next state, which is not the current one.
+		current := c.model
+		defer func() { c.model = current }()
 		i := c.p.Rand().IntN(len(c.timestamps))
 		kv = c.cl.Txn().At(c.timestamps[i])
 		model = c.snapshots[i]
 	}
+
 	got, err := c.libraryResponse(kv)
-	step := model.Step(c.call, c.span(), false)
+	step := model.Step(c.call, c.span(), false /* misaddressed */)
 	switch {
 	case errors.Is(err, kvclient.ErrInvalid):
-		return c.check(step, got, err.Error(), false)
+		return c.check(step, got, err.Error(), false /* more */)
 	case err != nil || got == nil:
 		return !errors.Is(err, kvclient.ErrOutcomeUnknown)
 	}
-	return c.check(step, got, "", false)
+	return c.check(step, got, "", false /* more */)
 }
 
 // libraryResponse performs the call, and returns its result as a response. It returns nil if there
@@ -98,12 +101,16 @@ func (c *Client) libraryResponse(kv cluster.KeyValues) (resp proto.Message, err 
 // libraryBatchGet reads keys at once. Like a store, it omits absent keys from the response.
 func (c *Client) libraryBatchGet(keys [][]byte) (_ proto.Message, err error) {
 	var values []kvclient.Value
-	var txn *kvclient.Txn
-	if !c.env.Transactions {
+	if c.env.Transactions {
+		var txn *kvclient.Txn
+		txn, err = c.cl.Begin(kvclient.TxnOptions{})
+		if err == nil {
+			values, err = txn.Get(keys...)
+		}
+	} else {
 		values, _, err = c.cl.BatchGet(keys)
-	} else if txn, err = c.cl.Begin(kvclient.TxnOptions{}); err == nil {
-		values, err = txn.Get(keys...)
 	}
+
 	got := &kvrpcpb.RawBatchGetResponse{}
 	for i, v := range values {
 		if v.Found {
@@ -123,7 +130,8 @@ func (c *Client) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest) (_
 	case c.oneIn(2):
 		got.Kvs, _, err = kv.Scan(r.StartKey, r.EndKey, limit)
 	default:
-		from, last := r.StartKey, false
+		from := r.StartKey
+		last := false
 		for !last && err == nil && len(got.Kvs) < limit {
 			var page []*kvrpcpb.KvPair
 			page, from, last, err = kv.ScanPart(from, r.EndKey, limit-len(got.Kvs))

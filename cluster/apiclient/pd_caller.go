@@ -3,7 +3,6 @@ package apiclient
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -23,6 +22,11 @@ const (
 	pdCallEvery = 20 * time.Millisecond
 	// pdUndoAfter is the number of calls after which changes are undone.
 	pdUndoAfter = 32
+	// generateTries is the number of requests that are generated in search of one that changes the
+	// model.
+	generateTries = 3
+	// anyMemberOdds sends one request in this many to a random member instead of the leader.
+	anyMemberOdds = 8
 	// UnknownID exceeds the ID of every store and PD member.
 	UnknownID = 1<<62 - 1
 )
@@ -54,15 +58,21 @@ func (c *PDCaller) Run(p world.Proc) {
 		if served {
 			req = c.generate(gen)
 		}
-		served = c.send(p, req) && c.initial != nil
+		responded := c.send(p, req)
+		served = responded && c.initial != nil
 		if !served || n%pdUndoAfter != 0 {
 			continue
 		}
-		for undone < len(c.undo) && c.send(p, c.undo[undone]) {
-			undone++
+
+		for ; undone < len(c.undo); undone++ {
+			if responded := c.send(p, c.undo[undone]); !responded {
+				break
+			}
 		}
+
 		// Any node must drop a malformed message.
-		to := apigen.OneOf(p.Rand(), slices.Concat(c.env.Cluster.PDs(), c.env.Cluster.Stores())...)
+		nodes := slices.Concat(c.env.Cluster.PDs(), c.env.Cluster.Stores())
+		to := apigen.OneOf(p.Rand(), nodes...)
 		malformed := append(wire.Marshal(req), 0xff)
 		c.env.World.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: to}, malformed)
 	}
@@ -72,17 +82,20 @@ func (c *PDCaller) Run(p world.Proc) {
 func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 	rng := p.Rand()
 	pool := func(fields string, draw func() any) apigen.Pool {
-		return apigen.Pool{Fields: regexp.MustCompile(`\.(` + fields + `)$`), Always: true, Draw: draw}
+		return apigen.Pool{Fields: matchFields(fields), Always: true, Draw: draw}
 	}
+	// A value that is listed several times is more likely.
 	number := func(values ...uint64) uint64 { return apigen.OneOf(rng, values...) }
 	store := func() uint64 { return uint64(apigen.OneOf(rng, c.env.Cluster.Stores()...)) }
 	known := func() *metapb.Region { return apigen.OneOf(rng, append(c.regions, &metapb.Region{})...) }
 	return []apigen.Pool{
+		// These messages are always set, and are filled field by field.
 		pool(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|`+
 			`\w+Request\.(store|leader)|Region\.region_epoch`, nil),
 		pool(`RequestHeader\.cluster_id`, func() any {
 			return number(0, 0, 0, c.clusterID, c.clusterID, c.clusterID, UnknownID)
 		}),
+		// These IDs never name anything that exists, so PD must reject the request; see mustReject.
 		pool(`Region\.id|StoreStats\.store_id|RemoveStoreRequest\.store_id|`+
 			`StoreIDs\.ids|ChangePDMemberRequest\.remove`,
 			func() any { return number(0, UnknownID) }),
@@ -124,39 +137,60 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 func (c *PDCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
 	var req *ordealpb.PDRequest
 	// Favor the requests that change the state of the model.
-	for try := 0; try < 3 && req.GetPolicy() == nil && req.GetSafePoints() == nil; try++ {
+	for range generateTries {
 		req = &ordealpb.PDRequest{}
 		gen.Fill(req)
+		if req.GetPolicy() != nil || req.GetSafePoints() != nil {
+			break
+		}
 	}
 	req.PdPacket = nil
 	if hb := req.GetRegionHeartbeat(); hb.GetLeader() != nil {
 		hb.Leader = &metapb.Peer{Id: UnknownID, StoreId: UnknownID} // not a peer
 	}
-	var undo *ordealpb.PDRequest
-	switch policy, was := req.GetPolicy(), c.initial.GetRules(); {
-	case policy.GetRules() != nil:
+	if r := req.GetPolicy().GetRules(); r != nil {
 		// Other sizes would change the number of regions for the rest of the run.
-		r := policy.GetRules()
-		r.SplitBytes, r.SplitKeys = was.GetSplitBytes(), was.GetSplitKeys()
-		r.MergeBytes, r.MergeKeys = was.GetMergeBytes(), was.GetMergeKeys()
-		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: was}})
+		initial := c.initial.GetRules()
+		r.SplitBytes = initial.GetSplitBytes()
+		r.SplitKeys = initial.GetSplitKeys()
+		r.MergeBytes = initial.GetMergeBytes()
+		r.MergeKeys = initial.GetMergeKeys()
+	}
+
+	if undo := c.undoOf(req); undo != nil {
+		// Read first, or the undo would hide a wrong value. An empty request of the same kind is a
+		// read.
+		empty := wire.Inner(undo).ProtoReflect().New().Interface()
+		read := wire.Wrap(&ordealpb.PDRequest{}, empty)
+		c.undo = append(c.undo, read, undo)
+	}
+	return req
+}
+
+// undoOf returns the request that restores the initial state of whatever req changes, or nil if
+// none is needed.
+func (c *PDCaller) undoOf(req *ordealpb.PDRequest) *ordealpb.PDRequest {
+	policy := req.GetPolicy()
+	schedulers := c.initial.GetSchedulers()
+	undo := &ordealpb.PolicyRequest{}
+	switch {
+	case policy.GetRules() != nil:
+		undo.Change = &ordealpb.PolicyRequest_Rules{Rules: c.initial.GetRules()}
 	case policy.GetPause() != nil:
 		resume := &ordealpb.SchedulerPause{Name: policy.GetPause().GetName()}
-		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: resume}})
-	case slices.Contains(c.initial.GetSchedulers(), policy.GetRemove()):
-		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: policy.GetRemove()}})
-	case policy.GetAdd() != "" && !slices.Contains(c.initial.GetSchedulers(), policy.GetAdd()):
-		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: policy.GetAdd()}})
+		undo.Change = &ordealpb.PolicyRequest_Pause{Pause: resume}
+	case slices.Contains(schedulers, policy.GetRemove()):
+		undo.Change = &ordealpb.PolicyRequest_Add{Add: policy.GetRemove()}
+	case policy.GetAdd() != "" && !slices.Contains(schedulers, policy.GetAdd()):
+		undo.Change = &ordealpb.PolicyRequest_Remove{Remove: policy.GetAdd()}
 	case req.GetSafePoints().GetBarrier() != nil:
 		// A barrier without a TTL deletes the barrier with its ID.
 		barrier := &pdpb.GCBarrierInfo{BarrierId: req.GetSafePoints().GetBarrier().GetBarrierId()}
-		undo = wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{Barrier: barrier})
+		return wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{Barrier: barrier})
 	default:
-		return req
+		return nil
 	}
-	// Read first, or the undo would hide a wrong value.
-	c.undo = append(c.undo, wire.Wrap(&ordealpb.PDRequest{}, wire.Inner(undo).ProtoReflect().New().Interface()), undo)
-	return req
+	return policyRequest(undo)
 }
 
 // policyRequest wraps req for PD. A request without a change reads the policy.
@@ -167,7 +201,8 @@ func policyRequest(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
 // send sends a request and checks the response. It reports whether a leader responded.
 func (c *PDCaller) send(p world.Proc, req *ordealpb.PDRequest) bool {
 	to := c.env.Cluster.PDLeader()
-	if to == 0 || !c.env.Stopped() && p.Rand().IntN(8) == 0 { // a deposed leader must not serve stale state
+	// Some requests go to any member, because a deposed leader must not serve stale state.
+	if to == 0 || (!c.env.Stopped() && p.Rand().IntN(anyMemberOdds) == 0) {
 		to = apigen.OneOf(p.Rand(), c.env.Cluster.PDs()...)
 	}
 	// The response is empty if the outcome is unknown.
@@ -184,7 +219,7 @@ func (c *PDCaller) send(p world.Proc, req *ordealpb.PDRequest) bool {
 // a request; the next call then resumes with that request.
 func (c *PDCaller) Undo(p world.Proc) error {
 	for len(c.undo) > 0 {
-		if !c.send(p, c.undo[0]) {
+		if responded := c.send(p, c.undo[0]); !responded {
 			return errors.New("no response from a leader")
 		}
 		c.undo = c.undo[1:]

@@ -48,10 +48,15 @@ func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (prob
 	// it held the request.
 	if resp.GetBody() == nil {
 		unknown := resp.GetNotLeader() == nil || resp.GetNotLeader().GetDeposed()
-		m.policyUnknown = m.policyUnknown || unknown && req.GetPolicy().GetChange() != nil
-		m.barriersUnknown = m.barriersUnknown || unknown && req.GetSafePoints().GetBarrier() != nil
+		if unknown && req.GetPolicy().GetChange() != nil {
+			m.policyUnknown = true
+		}
+		if unknown && req.GetSafePoints().GetBarrier() != nil {
+			m.barriersUnknown = true
+		}
 		return ""
 	}
+
 	header := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }).GetHeader()
 	m.clusterID = header.GetClusterId()
 	if header.GetError() != nil {
@@ -84,9 +89,11 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 	evicts := func(name string) bool { return strings.HasPrefix(name, string(schedule.KindEvictLeader)) }
 	now.Schedulers = slices.DeleteFunc(now.Schedulers, evicts)
 	now.Pauses = slices.DeleteFunc(now.Pauses, func(p *ordealpb.SchedulerPause) bool { return evicts(p.GetName()) })
+
 	before := cmp.Or(m.policy, now)
 	m.initial = cmp.Or(m.initial, now)
 	m.policy = now
+
 	pause := xslices.Find(now.Pauses, func(p *ordealpb.SchedulerPause) bool {
 		return p.GetName() == req.GetPause().GetName()
 	})
@@ -109,6 +116,7 @@ func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState
 	before := m.points
 	txn := now.GetTxnSafePoint()
 	m.points = now
+
 	has := func(want *pdpb.GCBarrierInfo) bool {
 		return slices.ContainsFunc(now.GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool {
 			return b.GetBarrierId() == want.GetBarrierId() && b.GetBarrierTs() == want.GetBarrierTs()
@@ -128,7 +136,7 @@ func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState
 		return fmt.Sprintf("the safe points regressed from {%v}", before)
 	case now.GetGcSafePoint() > txn || slices.ContainsFunc(now.GetGcBarriers(), passed):
 		return "a safe point passed a barrier or the transaction safe point"
-	case ignored || !m.barriersUnknown && slices.ContainsFunc(before.GetGcBarriers(), lost):
+	case ignored, !m.barriersUnknown && slices.ContainsFunc(before.GetGcBarriers(), lost):
 		return fmt.Sprintf("the barriers do not follow from {%v}", before)
 	}
 	return ""
@@ -140,13 +148,17 @@ func (m *pdModel) checkLookup(req *ordealpb.PDRequest, resp *ordealpb.PDResponse
 	if all := req.GetGetAllStores(); all != nil && !all.GetExcludeTombstoneStores() {
 		before := m.stores
 		m.stores = xslices.Map(resp.GetGetAllStores().GetStores(), (*metapb.Store).GetId)
-		if slices.ContainsFunc(before, func(id uint64) bool { return !slices.Contains(m.stores, id) }) {
+		// PD never forgets a store. A removed one stays listed as a tombstone.
+		missing := func(id uint64) bool { return !slices.Contains(m.stores, id) }
+		if slices.ContainsFunc(before, missing) {
 			return fmt.Sprintf("one of the stores %v is missing", before)
 		}
 	}
+
 	if r := resp.GetGetRegion().GetRegion(); r != nil && !region.Contains(r, req.GetGetRegion().GetRegionKey()) {
 		return "the region does not contain the key"
 	}
+
 	scan := req.GetScanRegions()
 	found := resp.GetScanRegions().GetRegionMetas()
 	for i, r := range found {

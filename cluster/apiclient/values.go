@@ -22,55 +22,71 @@ var apiKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}
 
 // pools returns the values of the fields for which arbitrary values would rarely be meaningful.
 func (c *Client) pools() []apigen.Pool {
-	pool := func(names string, always bool, draw func() any) apigen.Pool {
-		return apigen.Pool{Fields: regexp.MustCompile(`\.(` + names + `)$`), Always: always, Draw: draw}
+	// always returns a pool for fields that every call sets.
+	always := func(names string, draw func() any) apigen.Pool {
+		return apigen.Pool{Fields: matchFields(names), Always: true, Draw: draw}
 	}
-	numbers := func(all ...uint64) func() any { return func() any { return apigen.OneOf(c.p.Rand(), all...) } }
+	// optional returns a pool for fields that may be left unset.
+	optional := func(names string, draw func() any) apigen.Pool {
+		return apigen.Pool{Fields: matchFields(names), Draw: draw}
+	}
+	// A number that is listed several times is more likely.
+	numbers := func(all ...uint64) func() any {
+		return func() any { return apigen.OneOf(c.p.Rand(), all...) }
+	}
 	// These values make a call invalid, and package kvclient cannot send them.
-	rarely := func(set, unset any) func() any {
+	rarely := func(invalid, valid any) func() any {
 		return func() any {
 			if !c.library && c.hostile && c.oneIn(2) {
-				return set
+				return invalid
 			}
-			return unset
+			return valid
 		}
 	}
+
 	return []apigen.Pool{
-		pool("context|mutations|pairs|ranges|pessimistic_actions", true, nil),
-		pool("key|keys|primary_key|primary_lock", true, c.key),
-		pool("start_key|end_key", true, c.bound),
-		pool("value|previous_value", true, c.value),
-		pool("start_version|lock_ts|txn", true, c.startTimestamp),
-		pool("resolved_locks|committed_locks", false, c.startTimestamp),
+		always("context|mutations|pairs|ranges|pessimistic_actions", nil),
+		always("key|keys|primary_key|primary_lock", c.key),
+		always("start_key|end_key", c.bound),
+		always("value|previous_value", c.value),
+		always("start_version|lock_ts|txn", c.startTimestamp),
+		optional("resolved_locks|committed_locks", c.startTimestamp),
 		// A read beyond PD's timestamps would push the commits of other clients into the future.
-		pool("version|max_version|current_ts|caller_start_ts", true, func() any {
+		always("version|max_version|current_ts|caller_start_ts", func() any {
 			return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
 		}),
 		// The model cannot predict a timestamp that the store chooses. Calls through kvclient use
 		// these.
-		pool("use_async_commit|try_one_pc", false, func() any { return false }),
-		pool("secondaries", false, func() any { return []byte(c.focus) }),
-		pool("commit_version|status", true, c.commitTimestamp),
-		pool(`\w+_ts`, false, c.anyTimestamp),
-		pool("op", true, c.op),
-		pool("limit", true, numbers(0, 1, 1, 2, 3, 5, 9, 9, 300)),
+		optional("use_async_commit|try_one_pc", func() any { return false }),
+		optional("secondaries", func() any { return []byte(c.focus) }),
+		always("commit_version|status", c.commitTimestamp),
+		optional(`\w+_ts`, c.anyTimestamp),
+		always("op", c.op),
+		always("limit", numbers(0, 1, 1, 2, 3, 5, 9, 9, 300)),
 		// Other clients may have to wait for the locks.
-		pool("lock_ttl|advise_lock_ttl", false, numbers(1, 20, 300)),
-		pool("wait_timeout", true, numbers(math.MaxUint64, math.MaxUint64, 5, 70)),
-		pool("max_execution_duration_ms", false, numbers(20, 1000, math.MaxUint64)),
-		pool("cf", false, rarely([]byte("lock"), []byte("default"))),
-		pool("ttl|ttls", false, rarely(uint64(1), uint64(0))),
-		pool("key_only", false, func() any { return !c.library }),
-		pool("error", false, func() any { return &kvrpcpb.KeyError{} }),
+		optional("lock_ttl|advise_lock_ttl", numbers(1, 20, 300)),
+		always("wait_timeout", numbers(math.MaxUint64, math.MaxUint64, 5, 70)),
+		optional("max_execution_duration_ms", numbers(20, 1000, math.MaxUint64)),
+		optional("cf", rarely([]byte("lock"), []byte("default"))),
+		optional("ttl|ttls", rarely(uint64(1), uint64(0))),
+		optional("key_only", func() any { return !c.library }),
+		optional("error", func() any { return &kvrpcpb.KeyError{} }),
 	}
 }
+
+// matchFields returns an expression that matches the full names of the fields that end in one of
+// the alternatives in names.
+func matchFields(names string) *regexp.Regexp { return regexp.MustCompile(`\.(` + names + `)$`) }
 
 // ownKey returns a random one of the generation's keys.
 func (c *Client) ownKey() string { return c.prefix + apigen.OneOf(c.p.Rand(), apiKeys...) }
 
 // key returns one of the generation's keys, or rarely an invalid key or one at the region's edge.
 func (c *Client) key() any {
-	switch n, other := c.p.Rand().IntN(20), c.ownKey(); {
+	// The first case that applies wins. At least 12 of the 20 numbers select the focus key.
+	n := c.p.Rand().IntN(20)
+	other := c.ownKey()
+	switch {
 	case c.hostile && n == 0:
 		return []byte{}
 	case c.hostile && n == 1:
@@ -86,7 +102,9 @@ func (c *Client) key() any {
 // edge returns a key at or next to a boundary of the region.
 func (c *Client) edge() []byte {
 	s := c.span()
-	return []byte(apigen.OneOf(c.p.Rand(), s.Start[:max(len(s.Start)-1, 0)], s.Start, s.End, s.End, s.End+"\x00"))
+	beforeStart := s.Start[:max(len(s.Start)-1, 0)]
+	afterEnd := s.End + "\x00"
+	return []byte(apigen.OneOf(c.p.Rand(), beforeStart, s.Start, s.End, s.End, afterEnd))
 }
 
 // bound returns one end of a range.
@@ -101,16 +119,25 @@ func (c *Client) bound() any {
 // be written are unique unless they are empty.
 func (c *Client) value() any {
 	c.values++
-	r, _ := c.call.(*kvrpcpb.RawCASRequest)
-	switch n := c.p.Rand().IntN(400); {
-	case n < 2 && c.hostile && !(c.library && c.env.Transactions): // TxnClient sends only some values
+	cas, _ := c.call.(*kvrpcpb.RawCASRequest)
+	// TxnClient sends only some values, so it might not reject an oversized one.
+	viaTxnClient := c.library && c.env.Transactions
+
+	// The first case that applies wins, so a case that does not apply leaves its share of the 400
+	// numbers to the next.
+	n := c.p.Rand().IntN(400)
+	switch {
+	case n < 2 && c.hostile && !viaTxnClient:
 		return make([]byte, region.MaxValueSize+1)
 	case n < 80:
 		return []byte{}
-	case n < 160 && c.env.Transactions: // long values are stored in separate records
-		return append(bytes.Repeat([]byte(" "), 250+n%10), fmt.Sprint(c.values)...)
-	case n < 300 && r.GetValue() != nil:
-		return c.model.Value(string(r.GetKey()))
+	case n < 160 && c.env.Transactions:
+		// Long values are stored in separate records.
+		padding := bytes.Repeat([]byte(" "), 250+n%10)
+		return append(padding, fmt.Sprint(c.values)...)
+	case n < 300 && cas.GetValue() != nil:
+		// The new value is already set, so this is the expected one.
+		return c.model.Value(string(cas.GetKey()))
 	}
 	return []byte(fmt.Sprint(c.values))
 }
@@ -129,10 +156,12 @@ func (c *Client) op() any {
 
 // recentTimestamp returns one of the last few timestamps, or 0 if there are none.
 func (c *Client) recentTimestamp() uint64 {
-	if n := len(c.timestamps); n > 0 {
-		return c.timestamps[max(0, n-1-apigen.OneOf(c.p.Rand(), 0, 0, 0, 0, 1, 2, 5))]
+	if len(c.timestamps) == 0 {
+		return 0
 	}
-	return 0
+	age := apigen.OneOf(c.p.Rand(), 0, 0, 0, 0, 1, 2, 5)
+	newest := len(c.timestamps) - 1
+	return c.timestamps[max(0, newest-age)]
 }
 
 // startTimestamp usually returns the current transaction's timestamp, and otherwise a recent one.

@@ -41,6 +41,10 @@ const (
 	listMax = 3
 	// depthMax is the maximum depth of nested messages.
 	depthMax = 6
+	// smallMax is the largest number that is not extreme.
+	smallMax = 4
+	// Bytes and strings that no pool supplies are prefixes of arbitraryBytes.
+	arbitraryBytes = "\x00a\xff"
 )
 
 // Generator fills messages with random values. Its output depends only on its source of randomness
@@ -67,27 +71,51 @@ func (g *Generator) Fill(m proto.Message) { g.fill(m.ProtoReflect(), depthMax) }
 
 // fill sets random fields of m. depth is the number of levels of messages that may still be filled.
 func (g *Generator) fill(m protoreflect.Message, depth int) {
+	if depth <= 0 {
+		return
+	}
 	fields := m.Descriptor().Fields()
-	for i := 0; i < fields.Len() && depth > 0; i++ {
+	for i := range fields.Len() {
 		f := fields.Get(i)
+		// The first member of a oneof stands for a random member, and the others are skipped.
 		if oneof := f.ContainingOneof(); oneof != nil {
-			if f != oneof.Fields().Get(0) {
+			members := oneof.Fields()
+			if f != members.Get(0) {
 				continue
 			}
-			f = oneof.Fields().Get(g.rand.IntN(oneof.Fields().Len()))
+			f = members.Get(g.rand.IntN(members.Len()))
 		}
-		pool := g.poolOf(f)
-		switch {
-		case pool == nil || !pool.Always && g.rand.IntN(unsetOdds) == 0:
-		case !f.IsList():
-			m.Set(f, g.value(f, pool, m.NewField(f), depth))
-		case g.rand.IntN(specialOdds) > 0:
-			for list, n := m.Mutable(f).List(), 1+g.rand.IntN(listMax); list.Len() < n; {
-				list.Append(g.value(f, pool, list.NewElement(), depth))
-			}
-		}
+		g.fillField(m, f, depth)
 	}
 }
+
+// fillField sets one field of m, or leaves it unset.
+func (g *Generator) fillField(m protoreflect.Message, f protoreflect.FieldDescriptor, depth int) {
+	pool := g.poolOf(f)
+	if pool == nil {
+		return
+	}
+	if !pool.Always && g.oneIn(unsetOdds) {
+		return
+	}
+	if !f.IsList() {
+		value := g.value(f, pool, m.NewField(f), depth)
+		m.Set(f, value)
+		return
+	}
+	if g.oneIn(specialOdds) {
+		return // an empty list
+	}
+	list := m.Mutable(f).List()
+	n := 1 + g.rand.IntN(listMax)
+	for list.Len() < n {
+		value := g.value(f, pool, list.NewElement(), depth)
+		list.Append(value)
+	}
+}
+
+// oneIn returns true with probability 1/n.
+func (g *Generator) oneIn(n int) bool { return g.rand.IntN(n) == 0 }
 
 // poolOf returns the pool of a field, or nil if the field is never set.
 func (g *Generator) poolOf(f protoreflect.FieldDescriptor) *Pool {
@@ -95,11 +123,14 @@ func (g *Generator) poolOf(f protoreflect.FieldDescriptor) *Pool {
 	if known {
 		return pool
 	}
+
+	// A field that matches no pool gets an empty one, and thus arbitrary values.
 	pool = &Pool{}
-	if i := slices.IndexFunc(g.pools, func(p Pool) bool { return p.Fields.MatchString(string(f.FullName())) }); i >= 0 {
+	matches := func(p Pool) bool { return p.Fields.MatchString(string(f.FullName())) }
+	if i := slices.IndexFunc(g.pools, matches); i >= 0 {
 		pool = &g.pools[i]
 	}
-	if f.IsMap() || !pool.Always && g.rand.IntN(disabledOdds) == 0 {
+	if f.IsMap() || (!pool.Always && g.oneIn(disabledOdds)) {
 		pool = nil
 	}
 	g.fields[f] = pool
@@ -115,24 +146,21 @@ func (g *Generator) value(
 		drawn = pool.Draw()
 	}
 	n, isNumber := drawn.(uint64)
-	switch {
-	case isNumber:
-	case g.rand.IntN(specialOdds) == 0:
-		n = OneOf[uint64](g.rand, math.MaxUint64, math.MaxInt64, math.MaxUint32, math.MaxInt32)
-	case f.Enum() != nil:
-		n = uint64(f.Enum().Values().Get(g.rand.IntN(f.Enum().Values().Len())).Number())
-	default:
-		n = g.rand.Uint64N(5)
+	if !isNumber {
+		n = g.number(f)
 	}
 	b, isBytes := drawn.([]byte)
 	if !isBytes {
-		b = []byte("\x00a\xff")[:n%4]
+		b = []byte(arbitraryBytes)[:n%uint64(len(arbitraryBytes)+1)]
 	}
+
 	switch v := zero.Interface().(type) {
 	case bool:
+		// Without a pool, a field that is set is true, since false is the same as unset.
 		return protoreflect.ValueOfBool(drawn != false)
 	case uint64, int64, uint32, int32, protoreflect.EnumNumber:
-		return protoreflect.ValueOf(reflect.ValueOf(n).Convert(reflect.TypeOf(v)).Interface())
+		converted := reflect.ValueOf(n).Convert(reflect.TypeOf(v))
+		return protoreflect.ValueOf(converted.Interface())
 	case []byte:
 		return protoreflect.ValueOfBytes(b)
 	case string:
@@ -144,4 +172,18 @@ func (g *Generator) value(
 		g.fill(v, depth-1)
 	}
 	return zero
+}
+
+// number returns a number for a field that no pool supplies: occasionally an extreme one, and
+// otherwise a small one or a declared value of the field's enum.
+func (g *Generator) number(f protoreflect.FieldDescriptor) uint64 {
+	if g.oneIn(specialOdds) {
+		return OneOf[uint64](g.rand, math.MaxUint64, math.MaxInt64, math.MaxUint32, math.MaxInt32)
+	}
+	if f.Enum() == nil {
+		return g.rand.Uint64N(smallMax + 1)
+	}
+	values := f.Enum().Values()
+	value := values.Get(g.rand.IntN(values.Len()))
+	return uint64(value.Number())
 }

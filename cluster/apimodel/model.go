@@ -80,7 +80,12 @@ func (k keyState) at(ts uint64) (found version) {
 
 // New returns a model without keys, for a cluster that serves the transactional or the raw API.
 func New(prefix string, txn bool) *Model {
-	return &Model{prefix: prefix, txn: txn, keys: map[string]keyState{}, commits: map[uint64]uint64{}}
+	return &Model{
+		prefix:  prefix,
+		txn:     txn,
+		keys:    map[string]keyState{},
+		commits: map[uint64]uint64{},
+	}
 }
 
 // Value returns the latest value of a key, or nil.
@@ -99,7 +104,7 @@ func (s Span) Has(key string) bool { return key >= s.Start && (s.End == "" || ke
 
 // clip returns the intersection of two spans. If they are disjoint, the result contains no key.
 func (s Span) clip(to Span) Span {
-	if s.End == "" || to.End != "" && to.End < s.End {
+	if s.End == "" || (to.End != "" && to.End < s.End) {
 		s.End = to.End
 	}
 	return Span{Start: max(s.Start, to.Start), End: s.End}
@@ -148,14 +153,21 @@ func (m *Model) Step(call wire.Call, region Span, misaddressed bool) *Step {
 		scanned: Span{Start: m.prefix, End: m.prefix},
 		invalid: misaddressed,
 	}
+
 	s.want = s.raw()
 	isTxnCall := s.want == nil
 	s.require(m.txn == isTxnCall) // a cluster serves only one API
 	if isTxnCall {
 		s.want = s.transactional()
 	}
-	s.invalid = s.invalid && s.touches
-	s.Forbidden = s.Forbidden && (!s.invalid || s.InParts) // a rejected call is harmless
+
+	if !s.touches {
+		s.invalid = false
+	}
+	// A call that is rejected as a whole is harmless.
+	if s.invalid && !s.InParts {
+		s.Forbidden = false
+	}
 	return s
 }
 
@@ -185,23 +197,30 @@ func (s *Step) Effect() int {
 // require marks the call as invalid unless ok is true.
 func (s *Step) require(ok bool) { s.invalid = s.invalid || !ok }
 
+// forbidIf marks the call as forbidden if cond is true.
+func (s *Step) forbidIf(cond bool) { s.Forbidden = s.Forbidden || cond }
+
 // key validates a key of the call, and returns its state before the call.
 func (s *Step) key(key []byte) keyState {
 	s.require(s.isValidKey(key) && s.region.Has(string(key)))
 	s.touches = true
-	s.Forbidden = s.Forbidden || !strings.HasPrefix(string(key), s.before.prefix)
+	s.forbidIf(!strings.HasPrefix(string(key), s.before.prefix))
 	return s.before.keys[string(key)]
 }
 
 // isValidKey reports whether the size of a key is within the limits of the cluster's API.
 func (s *Step) isValidKey(key []byte) bool {
-	return len(key) > 0 && len(key) <= region.MaxKeySize && (!s.before.txn || len(key) <= mvcc.KeySizeMax)
+	if s.before.txn && len(key) > mvcc.KeySizeMax {
+		return false
+	}
+	return len(key) > 0 && len(key) <= region.MaxKeySize
 }
 
 // keysIn returns the existing keys that lie in both span and the region, in order.
 func (s *Step) keysIn(span Span) []string {
 	outside := func(k string) bool { return !span.Has(k) || !s.region.Has(k) }
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.before.keys)), outside)
+	keys := slices.Sorted(maps.Keys(s.before.keys))
+	return slices.DeleteFunc(keys, outside)
 }
 
 // Check returns an error if a response differs from the prediction, and reports whether the call
@@ -216,7 +235,7 @@ func (s *Step) Check(got proto.Message, rejection string, more bool) (executed b
 		rejection += regionErr.GetMessage()
 	}
 	switch {
-	case rejection != "" && s.touches && !s.invalid && !s.optional:
+	case rejection != "" && s.mustBeAccepted():
 		return false, fmt.Errorf("a valid call was rejected: %.200s", rejection)
 	case rejection != "" || regionErr != nil:
 		return false, nil
@@ -229,6 +248,9 @@ func (s *Step) Check(got proto.Message, rejection string, more bool) (executed b
 	}
 	return true, nil
 }
+
+// mustBeAccepted reports whether the store has no reason to reject the call.
+func (s *Step) mustBeAccepted() bool { return s.touches && !s.invalid && !s.optional }
 
 // normalize removes the parts of a response that the model does not predict.
 func (s *Step) normalize(got proto.Message, more bool) {
@@ -246,7 +268,8 @@ func (s *Step) normalize(got proto.Message, more bool) {
 		// A call that waits for a lock reports only why the wait ended.
 		want := s.want.(*kv.PessimisticLockResponse).Errors
 		mayWait := len(want) > 0 && want[0].Locked != nil
-		if mayWait && len(g.Errors) == 1 && (g.Errors[0].Deadlock != nil || g.Errors[0].Conflict != nil) {
+		waitEnded := len(g.Errors) == 1 && (g.Errors[0].Deadlock != nil || g.Errors[0].Conflict != nil)
+		if mayWait && waitEnded {
 			g.Errors = want
 			return
 		}
@@ -289,9 +312,13 @@ func failure(field string) *kv.KeyError { return &kv.KeyError{Abort: field} }
 // The model thus predicts the kind of an error, but not its details.
 func summarize(errs ...*kv.KeyError) {
 	for _, e := range errs {
+		if e == nil || e.Locked != nil {
+			continue
+		}
 		m := e.ProtoReflect()
-		last := ""
-		for i, fields := 0, m.Descriptor().Fields(); e != nil && e.Locked == nil && i < fields.Len(); i++ {
+		fields := m.Descriptor().Fields()
+		last := "" // the name of the last field that is set
+		for i := range fields.Len() {
 			if f := fields.Get(i); m.Has(f) {
 				m.Clear(f)
 				last = string(f.Name())

@@ -29,8 +29,12 @@ func (s *Step) raw() proto.Message {
 		return &kv.RawPutResponse{}
 	case *kv.RawBatchPutRequest:
 		s.optional = len(r.Ttls) > 0
+		var longestTTL uint64
+		for _, ttl := range r.Ttls {
+			longestTTL = max(longestTTL, ttl)
+		}
 		for _, p := range r.Pairs {
-			s.put(p.Key, p.Value, slices.Max(append([]uint64{0}, r.Ttls...)))
+			s.put(p.Key, p.Value, longestTTL)
 		}
 		return &kv.RawBatchPutResponse{}
 	case *kv.RawDeleteRequest:
@@ -41,28 +45,35 @@ func (s *Step) raw() proto.Message {
 		s.remove(r.Keys...)
 		return &kv.RawBatchDeleteResponse{}
 	case *kv.RawDeleteRangeRequest:
-		s.remove(s.wholeRange(r.StartKey, r.EndKey)...)
+		keys := s.wholeRange(r.StartKey, r.EndKey)
+		s.remove(keys...)
 		return &kv.RawDeleteRangeResponse{}
 	case *kv.RawCASRequest:
-		was := s.key(r.Key).at(latest)
-		bothAbsent := !was.exists && r.PreviousNotExist
-		bothEqual := was.exists && !r.PreviousNotExist && bytes.Equal(was.value, r.PreviousValue)
-		matches := bothAbsent || bothEqual
-		s.require(len(r.PreviousValue) <= region.MaxValueSize)
-		// The new value must be valid even if the comparison fails.
-		s.put(r.Key, r.Value, r.Ttl)
-		if !matches {
-			s.Next = s.before
-		} else if r.Delete {
-			s.remove(r.Key)
-		}
-		return &kv.RawCASResponse{Succeed: matches, PreviousValue: was.value, PreviousNotExist: !was.exists}
+		return s.compareAndSwap(r)
 	case *kv.RawScanRequest:
 		return &kv.RawScanResponse{Kvs: s.scan(r, latest)}
 	case *kv.RawChecksumRequest:
 		return s.checksum(r)
 	}
 	return nil
+}
+
+// compareAndSwap writes or deletes a key if its value is the expected one. In any case, the
+// response has the previous value.
+func (s *Step) compareAndSwap(r *kv.RawCASRequest) *kv.RawCASResponse {
+	was := s.key(r.Key).at(latest)
+	bothAbsent := !was.exists && r.PreviousNotExist
+	bothEqual := was.exists && !r.PreviousNotExist && bytes.Equal(was.value, r.PreviousValue)
+	matches := bothAbsent || bothEqual
+	s.require(len(r.PreviousValue) <= region.MaxValueSize)
+
+	// The new value must be valid even if the comparison fails.
+	s.put(r.Key, r.Value, r.Ttl)
+	if matches && r.Delete {
+		s.remove(r.Key)
+	}
+	s.undoIf(!matches)
+	return &kv.RawCASResponse{Succeed: matches, PreviousValue: was.value, PreviousNotExist: !was.exists}
 }
 
 // put replaces the value of a raw key. The store does not support TTLs, so any but 0 is invalid.
@@ -85,13 +96,21 @@ func (s *Step) remove(keys ...[]byte) {
 func (s *Step) keyRange(start, end []byte, begins, ends bool) (keys [][]byte) {
 	s.scanned = Span{Start: string(start), End: string(end)}
 	empty := len(end) > 0 && bytes.Compare(start, end) >= 0
-	s.optional = s.optional || empty || max(len(start), len(end)) > region.MaxKeySize
+	if empty || max(len(start), len(end)) > region.MaxKeySize {
+		s.optional = true
+	}
 	if empty {
 		return nil
 	}
-	inside := s.scanned.clip(s.region)
-	s.require(!begins || s.region.Has(string(start)))
-	s.require(!ends || inside.End == string(end) && (len(end) == 0 || inside.Start < inside.End))
+
+	if begins {
+		s.require(s.region.Has(string(start)))
+	}
+	if ends {
+		inside := s.scanned.clip(s.region)
+		overlaps := len(end) == 0 || inside.Start < inside.End
+		s.require(inside.End == string(end) && overlaps)
+	}
 	s.touches = true
 	for _, k := range s.keysIn(s.scanned) {
 		keys = append(keys, []byte(k))
@@ -101,7 +120,7 @@ func (s *Step) keyRange(start, end []byte, begins, ends bool) (keys [][]byte) {
 
 // wholeRange returns the keys in a range that must lie in the region.
 func (s *Step) wholeRange(start, end []byte) [][]byte {
-	keys := s.keyRange(start, end, true, true)
+	keys := s.keyRange(start, end, true /* begins */, true /* ends */)
 	s.forbidOthersKeys()
 	return keys
 }
@@ -109,7 +128,7 @@ func (s *Step) wholeRange(start, end []byte) [][]byte {
 // forbidOthersKeys forbids the call if its last range extends beyond the model's prefix.
 func (s *Step) forbidOthersKeys() {
 	own := Span{Start: s.before.prefix, End: s.before.prefix + "\xff"}
-	s.Forbidden = s.Forbidden || s.scanned.clip(own) != s.scanned
+	s.forbidIf(s.scanned.clip(own) != s.scanned)
 }
 
 // scanRequest has the methods that raw and transactional scans share. The start key of a reverse
@@ -129,15 +148,19 @@ func (s *Step) scan(r scanRequest, ts uint64) []*kv.KvPair {
 	var keys [][]byte
 	switch {
 	case r.GetLimit() == 0:
+		// The scan reads nothing, so its range is not validated.
 	case r.GetReverse():
-		keys = s.keyRange(r.GetEndKey(), r.GetStartKey(), false, raw)
+		keys = s.keyRange(r.GetEndKey(), r.GetStartKey(), false /* begins */, raw /* ends */)
 		slices.Reverse(keys)
 	default:
-		keys = s.keyRange(r.GetStartKey(), r.GetEndKey(), raw, false)
+		keys = s.keyRange(r.GetStartKey(), r.GetEndKey(), raw /* begins */, false /* ends */)
 	}
-	pairs := s.read(keys, ts, r.GetContext(), false)
-	for i := 0; i < len(pairs) && r.GetKeyOnly(); i++ {
-		pairs[i].Value = nil
+
+	pairs := s.read(keys, ts, r.GetContext(), false /* needCommitTS */)
+	if r.GetKeyOnly() {
+		for _, p := range pairs {
+			p.Value = nil
+		}
 	}
 	return pairs[:min(len(pairs), int(r.GetLimit()))]
 }
@@ -147,7 +170,9 @@ func (s *Step) scan(r scanRequest, ts uint64) []*kv.KvPair {
 func (s *Step) checksum(r *kv.RawChecksumRequest) *kv.RawChecksumResponse {
 	sum := &kv.RawChecksumResponse{}
 	for _, each := range r.Ranges {
-		for _, p := range s.read(s.keyRange(each.StartKey, each.EndKey, true, false), latest, nil, false) {
+		keys := s.keyRange(each.StartKey, each.EndKey, true /* begins */, false /* ends */)
+		pairs := s.read(keys, latest, nil, false /* needCommitTS */)
+		for _, p := range pairs {
 			sum.Checksum ^= crc64.Checksum(slices.Concat(p.Key, p.Value), crc64.MakeTable(crc64.ECMA))
 			sum.TotalKvs++
 			sum.TotalBytes += uint64(len(p.Key) + len(p.Value))

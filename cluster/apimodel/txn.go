@@ -27,16 +27,17 @@ const latest = math.MaxUint64
 func (s *Step) transactional() proto.Message {
 	switch r := s.call.(type) {
 	case *kv.GetRequest:
-		p := append(s.read([][]byte{r.Key}, r.Version, r.Context, r.NeedCommitTs), nil)[0]
-		return &kv.GetResponse{NotFound: p == nil, Error: p.GetError(), Value: p.GetValue(), CommitTs: p.GetCommitTs()}
+		return s.get(r)
 	case *kv.BatchGetRequest:
-		return &kv.BatchGetResponse{Pairs: distinct(s.read(r.Keys, r.Version, r.Context, r.NeedCommitTs))}
+		pairs := s.read(r.Keys, r.Version, r.Context, r.NeedCommitTs)
+		return &kv.BatchGetResponse{Pairs: distinct(pairs)}
 	case *kv.ScanRequest:
 		return &kv.ScanResponse{Pairs: s.scan(r, r.Version)}
 	case *kv.ScanLockRequest:
 		return s.scanLock(r)
 	case *kv.DeleteRangeRequest:
-		if keys := s.wholeRange(r.StartKey, r.EndKey); !r.NotifyOnly {
+		keys := s.wholeRange(r.StartKey, r.EndKey)
+		if !r.NotifyOnly {
 			s.remove(keys...)
 		}
 		return &kv.DeleteRangeResponse{}
@@ -45,25 +46,11 @@ func (s *Step) transactional() proto.Message {
 	case *kv.PessimisticLockRequest:
 		return s.pessimisticLock(r)
 	case *kv.PessimisticRollbackRequest:
-		for _, key := range s.keysOrRegion(r.Keys) {
-			k := s.key(key)
-			if k.isLockedBy(r.StartVersion) && k.isPessimistic() && k.lock.LockForUpdateTs <= r.ForUpdateTs {
-				s.setLock(key, nil, nil)
-			}
-		}
-		return &kv.PessimisticRollbackResponse{}
+		return s.pessimisticRollback(r)
 	case *kv.CommitRequest:
 		return s.commit(r)
 	case *kv.BatchRollbackRequest:
-		resp := &kv.BatchRollbackResponse{}
-		for _, key := range r.Keys {
-			s.finish(key, r.StartVersion, 0)
-			if s.key(key).outcomes[r.StartVersion] != 0 { // already committed
-				resp.Error = failure("abort")
-			}
-		}
-		s.undoIf(resp.Error != nil)
-		return resp
+		return s.rollback(r)
 	case *kv.ResolveLockRequest:
 		return s.resolveLock(r)
 	case *kv.CheckTxnStatusRequest:
@@ -71,23 +58,67 @@ func (s *Step) transactional() proto.Message {
 	case *kv.CheckSecondaryLocksRequest:
 		return s.checkSecondaryLocks(r)
 	case *kv.TxnHeartBeatRequest:
-		k := s.key(r.PrimaryLock)
-		if !k.isLockedBy(r.StartVersion) {
-			return &kv.TxnHeartBeatResponse{Error: failure("txn_not_found")}
-		}
-		lock := proto.CloneOf(k.lock)
-		lock.LockTtl = max(lock.LockTtl, r.AdviseLockTtl)
-		s.setLock(r.PrimaryLock, lock, k.pending)
-		return &kv.TxnHeartBeatResponse{LockTtl: lock.LockTtl}
+		return s.heartbeat(r)
 	}
 	panic(fmt.Sprintf("apimodel: no model of %T", s.call))
+}
+
+// get returns the value of one key, or the lock that blocks the read.
+func (s *Step) get(r *kv.GetRequest) *kv.GetResponse {
+	pairs := s.read([][]byte{r.Key}, r.Version, r.Context, r.NeedCommitTs)
+	if len(pairs) == 0 {
+		return &kv.GetResponse{NotFound: true}
+	}
+	p := pairs[0]
+	return &kv.GetResponse{Error: p.Error, Value: p.Value, CommitTs: p.CommitTs}
+}
+
+// pessimisticRollback removes the transaction's pessimistic locks, unless they were taken after
+// r.ForUpdateTs. It records no outcome, so the transaction may lock the keys again.
+func (s *Step) pessimisticRollback(r *kv.PessimisticRollbackRequest) *kv.PessimisticRollbackResponse {
+	for _, key := range s.keysOrRegion(r.Keys) {
+		k := s.key(key)
+		held := k.isLockedBy(r.StartVersion) && k.isPessimistic()
+		if held && k.lock.LockForUpdateTs <= r.ForUpdateTs {
+			s.setLock(key, nil, nil)
+		}
+	}
+	return &kv.PessimisticRollbackResponse{}
+}
+
+// rollback rolls back all keys of the request, or none if the transaction has committed one of
+// them.
+func (s *Step) rollback(r *kv.BatchRollbackRequest) *kv.BatchRollbackResponse {
+	resp := &kv.BatchRollbackResponse{}
+	for _, key := range r.Keys {
+		s.finish(key, r.StartVersion, 0)
+		committed := s.key(key).outcomes[r.StartVersion] != 0
+		if committed {
+			resp.Error = failure("abort")
+		}
+	}
+	s.undoIf(resp.Error != nil)
+	return resp
+}
+
+// heartbeat extends the TTL of a transaction's primary lock. It never shortens the TTL.
+func (s *Step) heartbeat(r *kv.TxnHeartBeatRequest) *kv.TxnHeartBeatResponse {
+	k := s.key(r.PrimaryLock)
+	if !k.isLockedBy(r.StartVersion) {
+		return &kv.TxnHeartBeatResponse{Error: failure("txn_not_found")}
+	}
+	lock := proto.CloneOf(k.lock)
+	lock.LockTtl = max(lock.LockTtl, r.AdviseLockTtl)
+	s.setLock(r.PrimaryLock, lock, k.pending)
+	return &kv.TxnHeartBeatResponse{LockTtl: lock.LockTtl}
 }
 
 // scanLock returns the locks in a range whose transactions started at or before r.MaxVersion. A
 // limit of 0 means no limit.
 func (s *Step) scanLock(r *kv.ScanLockRequest) *kv.ScanLockResponse {
 	resp := &kv.ScanLockResponse{}
-	for _, key := range s.keyRange(r.StartKey, r.EndKey, false, false) {
+	keys := s.keyRange(r.StartKey, r.EndKey, false /* begins */, false /* ends */)
+	for _, key := range keys {
 		l := s.key(key).lock
 		belowLimit := r.Limit == 0 || len(resp.Locks) < int(r.Limit)
 		if l != nil && l.LockVersion <= r.MaxVersion && belowLimit {
@@ -123,7 +154,7 @@ func (s *Step) keysOrRegion(keys [][]byte) [][]byte {
 	}
 	s.optional = true
 	s.InParts = true
-	return s.keyRange(nil, nil, false, false)
+	return s.keyRange(nil, nil, false /* begins */, false /* ends */)
 }
 
 // read returns a pair for each key that exists at ts or whose lock blocks the read.
@@ -135,10 +166,12 @@ func (s *Step) read(keys [][]byte, ts uint64, c *kv.Context, needCommitTS bool) 
 		// A lock matters if its transaction may still commit at or before ts. A read of the latest
 		// version ignores the lock of a primary key, which shows that the transaction has not
 		// committed.
-		mayCommitFirst := k.writes() && max(start, k.lock.MinCommitTs) <= ts &&
-			!slices.Contains(c.GetResolvedLocks(), start) &&
-			(ts != latest || !bytes.Equal(k.lock.PrimaryLock, key))
-		if mayCommitFirst && c.GetIsolationLevel() != kv.IsolationLevel_RC {
+		mayCommitFirst := k.writes() && max(start, k.lock.MinCommitTs) <= ts
+		resolved := slices.Contains(c.GetResolvedLocks(), start)
+		latestOfPrimary := ts == latest && bytes.Equal(k.lock.GetPrimaryLock(), key)
+		readCommitted := c.GetIsolationLevel() == kv.IsolationLevel_RC
+		ignoresLock := resolved || latestOfPrimary || readCommitted
+		if mayCommitFirst && !ignoresLock {
 			if !slices.Contains(c.GetCommittedLocks(), start) {
 				pairs = append(pairs, &kv.KvPair{Key: key, Error: &kv.KeyError{Locked: k.lock}})
 				continue
@@ -175,7 +208,9 @@ func (s *Step) finish(key []byte, start, commit uint64) {
 	k.outcomes = outcomes
 	if commit != 0 {
 		// A client obtains its commit timestamp after it has locked all keys.
-		s.Forbidden = s.Forbidden || commit <= max(start, s.before.lastCommit) && commit != s.before.commits[start]
+		stale := commit <= max(start, s.before.lastCommit)
+		repeated := commit == s.before.commits[start]
+		s.forbidIf(stale && !repeated)
 		s.Next.commits[start] = commit
 		s.Next.lastCommit = max(commit, s.Next.lastCommit)
 	}
@@ -203,8 +238,10 @@ func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSe
 	resp := &kv.CheckSecondaryLocksResponse{}
 	ended := false
 	for _, key := range r.Keys {
-		switch k := s.key(key); {
+		k := s.key(key)
+		switch {
 		case ended:
+			// The remaining keys are only validated.
 		case k.isLockedBy(r.StartVersion) && !k.isPessimistic():
 			resp.Locks = append(resp.Locks, k.lock)
 		default:
@@ -225,9 +262,11 @@ func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSe
 func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 	s.require(r.CommitVersion > r.StartVersion)
 	var err *kv.KeyError
-	var now, earlier uint64
+	var now uint64     // the commit timestamp, if this call commits a key
+	var earlier uint64 // the commit timestamp of a key that was committed before
 	for _, key := range r.Keys {
-		switch k := s.key(key); {
+		k := s.key(key)
+		switch {
 		case k.isLockedBy(r.StartVersion) && r.CommitVersion < k.lock.MinCommitTs:
 			err = cmp.Or(err, failure("commit_ts_expired"))
 		case k.isLockedBy(r.StartVersion):
@@ -252,7 +291,8 @@ func (s *Step) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
 	ends := append(slices.Clone(r.TxnInfos), &kv.TxnInfo{Txn: r.StartVersion, Status: r.CommitVersion})
 	for _, key := range s.keysOrRegion(r.Keys) {
 		k := s.key(key)
-		if i := slices.IndexFunc(ends, func(e *kv.TxnInfo) bool { return k.isLockedBy(e.Txn) }); i >= 0 {
+		i := slices.IndexFunc(ends, func(e *kv.TxnInfo) bool { return k.isLockedBy(e.Txn) })
+		if i >= 0 {
 			s.finish(key, ends[i].Txn, ends[i].Status)
 		}
 	}
@@ -288,9 +328,12 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 		s.finish(r.PrimaryKey, r.LockTs, 0)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_TTLExpireRollback, LockInfo: k.lock}
 	}
+
+	// The transaction is alive.
 	resp := &kv.CheckTxnStatusResponse{LockTtl: k.lock.LockTtl, LockInfo: proto.CloneOf(k.lock)}
 	// A lock without a minimum commit timestamp belongs to a client that cannot be pushed.
-	if r.CallerStartTs == latest || r.CallerStartTs != 0 && k.lock.MinCommitTs != 0 {
+	pushable := r.CallerStartTs != 0 && k.lock.MinCommitTs != 0
+	if r.CallerStartTs == latest || pushable {
 		resp.Action = kv.Action_MinCommitTSPushed
 		if r.CallerStartTs != latest && r.CallerStartTs >= k.lock.MinCommitTs {
 			resp.LockInfo.MinCommitTs = max(r.CallerStartTs+1, r.CurrentTs)

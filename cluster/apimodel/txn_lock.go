@@ -13,18 +13,25 @@ import (
 // no other error. If the transaction has already committed one of the keys, the call succeeds
 // without an effect.
 func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
-	s.require(s.isValidKey(r.PrimaryLock) && (r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations)))
+	s.require(s.isValidKey(r.PrimaryLock))
+	// A pessimistic transaction has an action for each mutation.
+	s.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations))
+
 	var errs, assertions []*kv.KeyError
 	committed := false
 	for i, m := range r.Mutations {
 		k := s.key(m.Key)
 		op := m.Op
-		s.require(len(m.Value) <= region.MaxValueSize && op != kv.Op_PessimisticLock && kv.Op_name[int32(op)] != "")
+		s.require(len(m.Value) <= region.MaxValueSize)
+		_, knownOp := kv.Op_name[int32(op)]
+		s.require(knownOp && op != kv.Op_PessimisticLock)
 		if op == kv.Op_Insert {
 			op = kv.Op_Put
 		}
 		exists := k.at(latest).exists
-		switch err := checkPrewrite(r, i, k); {
+		err := checkPrewrite(r, i, k)
+
+		switch {
 		case k.isLockedBy(r.StartVersion) && !k.isPessimistic():
 			// The key was already prewritten.
 		case k.outcomes[r.StartVersion] != 0:
@@ -33,11 +40,11 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 			errs = append(errs, err)
 		case exists && (m.Op == kv.Op_Insert || m.Op == kv.Op_CheckNotExists):
 			errs = append(errs, failure("already_exist"))
-		case r.AssertionLevel == kv.AssertionLevel_Strict &&
-			(exists && m.Assertion == kv.Assertion_NotExist || !exists && m.Assertion == kv.Assertion_Exist):
+		case r.AssertionLevel == kv.AssertionLevel_Strict && !assertionHolds(m.Assertion, exists):
 			assertions = append(assertions, failure("assertion_failed"))
 		case op != kv.Op_CheckNotExists:
-			s.Forbidden = s.Forbidden || s.before.commits[r.StartVersion] != 0
+			// A client never locks further keys after it has committed one.
+			s.forbidIf(s.before.commits[r.StartVersion] != 0)
 			s.setLock(m.Key, &kv.LockInfo{
 				Key:             m.Key,
 				PrimaryLock:     r.PrimaryLock,
@@ -50,6 +57,7 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 			}, m.Value)
 		}
 	}
+
 	if errs == nil {
 		errs = assertions
 	}
@@ -58,6 +66,17 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 		errs = nil
 	}
 	return &kv.PrewriteResponse{Errors: errs}
+}
+
+// assertionHolds reports whether a mutation's assertion agrees with the existence of its key.
+func assertionHolds(a kv.Assertion, exists bool) bool {
+	switch a {
+	case kv.Assertion_Exist:
+		return exists
+	case kv.Assertion_NotExist:
+		return !exists
+	}
+	return true
 }
 
 // checkPrewrite returns the error that keeps a transaction from locking the key of a mutation, or
@@ -69,12 +88,17 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 		action = r.PessimisticActions[mutation]
 	}
 	_, finished := k.outcomes[r.StartVersion]
-	switch changed := k.committedAt > r.StartVersion; {
-	case slices.ContainsFunc(r.ForUpdateTsConstraints, func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool {
+	changed := k.committedAt > r.StartVersion
+	// A constraint demands that the transaction still holds the very lock that it has taken.
+	violated := func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool {
 		return int(c.Index) == mutation && (!held || k.lock.LockForUpdateTs != c.ExpectedForUpdateTs)
-	}):
+	}
+
+	switch {
+	case slices.ContainsFunc(r.ForUpdateTsConstraints, violated):
 		return failure("abort")
 	case held:
+		return nil
 	case action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK && (k.lock != nil || changed):
 		return failure("abort")
 	case k.lock != nil:
@@ -108,7 +132,7 @@ func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLock
 			result.Value = v.value
 		}
 		switch {
-		case finished || k.isLockedBy(r.StartVersion) && !k.isPessimistic():
+		case finished, k.isLockedBy(r.StartVersion) && !k.isPessimistic():
 			failed.Errors = append(failed.Errors, failure("abort"))
 		case k.lock != nil && !k.isLockedBy(r.StartVersion):
 			failed.Errors = append(failed.Errors, &kv.KeyError{Locked: k.lock})
@@ -120,6 +144,7 @@ func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLock
 		case v.exists && m.Assertion == kv.Assertion_NotExist:
 			failed.Errors = append(failed.Errors, failure("already_exist"))
 		}
+
 		if force {
 			resp.Results = append(resp.Results, result)
 			failed.Results = []*kv.PessimisticLockKeyResult{{Type: kv.PessimisticLockKeyResultType_LockResultFailed}}

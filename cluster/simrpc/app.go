@@ -76,8 +76,8 @@ func New(w *sim.World, node world.NodeID, seed uint64, cfg Config) *App {
 	}
 }
 
-// shouldInject reports whether to inject a fault now. The probability is one divided by the
-// argument.
+// shouldInject reports whether to inject a fault now, with probability 1/every. It is false if
+// every is 0, and once the faults have ended.
 func (a *App) shouldInject(every int) bool {
 	return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0
 }
@@ -103,7 +103,8 @@ type caller struct {
 // timeout if the node is unreachable. The error wraps world.ErrRefused, since nothing was sent.
 func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
 	if a.conns[to] == nil {
-		took := min(a.latency()+a.latency(), timeout)
+		roundTrip := a.latency() + a.latency()
+		took := min(roundTrip, timeout)
 		if !a.canReach(to) {
 			took = timeout
 		}
@@ -150,7 +151,7 @@ func (p *pendingCall) wait(timeout time.Duration) error {
 	if !p.done {
 		p.w.Park(timeout)
 	}
-	p.Complete(nil, world.ErrTimeout)
+	p.Complete(nil, world.ErrTimeout) // ignored if the call has completed
 	return p.err
 }
 
@@ -165,6 +166,7 @@ func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 		body, err := conn.invokeStore(call, timeout)
 		return multiplex.Result(call, body), err
 	}
+
 	p := c.app.newPending()
 	id, err := conn.calls.Add(call, p)
 	if err != nil {
@@ -172,6 +174,7 @@ func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	}
 	conn.up.notify()
 	c.app.w.Park(timeout)
+	// After a timeout, the call is still open, and a late response must not wake the proc.
 	conn.calls.Abandon(id)
 	return multiplex.Result(call, p.batched), p.err
 }

@@ -70,7 +70,7 @@ func newConn(a *App, node world.NodeID) *conn {
 	c.up = pipe{conn: c, fill: c.sendCalls}
 	c.down = pipe{conn: c, fill: c.sendResponses}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.store = tikvrpc.Store{Host: host{c}, Node: node}
+	c.store = tikvrpc.Store{Host: host{conn: c}, Node: node}
 	return c
 }
 
@@ -109,8 +109,8 @@ func (c *conn) sendResponses() {
 	}
 }
 
-// invoke makes a unary call. The last argument is the function that executes the call on the server
-// side.
+// invoke makes a unary call, and decodes the result into response. serve executes the call on the
+// server side, and passes the result to its second argument.
 func (c *conn) invoke(
 	call, response proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error)),
 ) error {

@@ -66,8 +66,8 @@ func (h host) Wait(n int, start func(done func())) {
 	}
 }
 
-// Start encodes the request, unlike a real server, because the trace hash covers the bytes of all
-// messages.
+// Start implements tikvrpc.Host. It encodes the request, unlike a real server, because the trace
+// hash covers the bytes of all messages.
 func (h host) Start(to world.Addr, request any, timeout time.Duration, then func(any, error)) {
 	payload := wire.Marshal(request.(proto.Message))
 	h.Go(func() {
@@ -107,9 +107,16 @@ func (c *conn) callPDLeader(ctx context.Context, req *ordealpb.PDRequest) (*orde
 	return resp, err
 }
 
-func (h host) Now() time.Time                { return time.Unix(0, int64(h.app.w.Now())) }
-func (h host) Sleep(d time.Duration)         { h.app.w.Current().Sleep(d) }
-func (h host) ClusterID() uint64             { return h.app.cfg.ClusterID }
+// Now implements tikvrpc.Host. The simulator's time counts from the Unix epoch.
+func (h host) Now() time.Time { return time.Unix(0, int64(h.app.w.Now())) }
+
+// Sleep implements tikvrpc.Host.
+func (h host) Sleep(d time.Duration) { h.app.w.Current().Sleep(d) }
+
+// ClusterID implements tikvrpc.Host.
+func (h host) ClusterID() uint64 { return h.app.cfg.ClusterID }
+
+// IsOtherCluster implements tikvrpc.Host. A call without a cluster ID is accepted.
 func (h host) IsOtherCluster(id uint64) bool { return id != 0 && id != h.ClusterID() }
 
 // Scan implements tikvrpc.Host. It runs the scan at once.

@@ -59,7 +59,9 @@ func (p *pipe) notify() {
 		return
 	}
 	p.fillScheduled = true
-	p.conn.app.w.After(p.conn.app.randDuration(lingerMax), func() {
+	a := p.conn.app
+	linger := a.randDuration(lingerMax)
+	a.w.After(linger, func() {
 		p.hasData = false
 		p.fillScheduled = false
 		p.fill()
@@ -91,11 +93,13 @@ func (p *pipe) deliver() {
 			w.After(resendInterval, p.deliver)
 			return
 		}
+		// Neither end can notify the other, so both give up on their own.
 		c.cancel()
 		c.endClient(errKeepalive)
 		p.unread = nil
 		return
 	}
+
 	p.unread = p.unread[1:]
 	if len(p.unread) > 0 {
 		w.After(p.unread[0].due.Sub(w.Now()), p.deliver)

@@ -31,19 +31,22 @@ func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	if a.timestamps[to.Node] == nil {
 		a.timestamps[to.Node] = &timestampBatcher{}
 	}
-	t := a.timestamps[to.Node]
+	batcher := a.timestamps[to.Node]
+
 	p := a.newPending()
-	r, before := t.Join()
-	r.Waiting = append(r.Waiting, p)
-	if !t.inFlight {
-		t.inFlight = true
-		a.spawn(a.node, func() { a.runRounds(to.Node, t) })
+	round, before := batcher.Join()
+	round.Waiting = append(round.Waiting, p)
+	if !batcher.inFlight {
+		batcher.inFlight = true
+		a.spawn(a.node, func() { a.runRounds(to.Node, batcher) })
 	}
 	if err := p.wait(timeout); err != nil {
 		return nil, err
 	}
+
 	got := &pdpb.TsoResponse{}
-	return &ordealpb.PDResponse{Body: &ordealpb.PDResponse_Tso{Tso: got}}, r.Share(before, got)
+	err := round.Share(before, got)
+	return &ordealpb.PDResponse{Body: &ordealpb.PDResponse_Tso{Tso: got}}, err
 }
 
 // runRounds sends one round after the other, until no client is waiting. Clients that arrive during
@@ -60,6 +63,7 @@ func (a *App) runRounds(member world.NodeID, t *timestampBatcher) {
 		if err == nil {
 			r.Err = conn.invoke(req, &r.Resp, timeout, conn.serveTso)
 		}
+		// Each client takes its result, or the error, from the round.
 		for _, p := range r.Waiting {
 			p.Complete(nil, nil)
 		}
