@@ -1,6 +1,7 @@
 package invariants
 
 import (
+	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/world/phrase"
 )
@@ -9,24 +10,32 @@ var checkAdminReply = newCheck("admin request acknowledged too early",
 	"A request to change a region is acknowledged only after the change has been applied.")
 
 // watchAdminReplies checks that the epoch in each response is one that some store has applied.
-func watchAdminReplies(v *Observer) {
+func watchAdminReplies(ob *Observer) {
 	// A change that is only proposed could be lost in a leader change.
-	v.AdminReplied.On(func(e event.AdminReplied) {
-		v.countCheck(checkAdminReply)
+	ob.AdminReplied.On(func(e event.AdminReplied) {
+		ob.countCheck(checkAdminReply)
 		id := e.Region.GetId()
-		at := epochOf(e.Region)
-		if r := v.regions[id]; r != nil {
-			_, rangeKnown := r.ranges.find(at.Version)
-			_, membersKnown := r.members.find(at.ConfVer)
-			if rangeKnown && membersKnown {
-				return // applied
-			}
-			if len(r.ranges.keys) == 0 || at.Version < r.ranges.keys[0] || at.ConfVer < r.members.keys[0] {
-				return // older than the recorded history
-			}
+		epoch := epochOf(e.Region)
+		if r := ob.regions[id]; r != nil && r.mayHaveApplied(epoch) {
+			return
 		}
-		v.fail(checkAdminReply,
-			v.eventNow("an admin request for %s was acknowledged with epoch (%s)", phrase.Region(id), at),
+		ob.fail(checkAdminReply,
+			ob.eventNow("an admin request for %s was acknowledged with epoch (%s)", phrase.Region(id), epoch),
 			untimedEvent("no store had applied the change yet"))
 	})
+}
+
+// mayHaveApplied reports whether some store has applied an epoch of the region, or the epoch is
+// older than the recorded history.
+func (r *regionModel) mayHaveApplied(epoch checker.Epoch) bool {
+	_, rangeKnown := r.ranges.find(epoch.Version)
+	_, membersKnown := r.members.find(epoch.ConfVer)
+	if rangeKnown && membersKnown {
+		return true
+	}
+	// Ranges and members are recorded together, so both are empty or neither is.
+	if len(r.ranges.keys) == 0 {
+		return true
+	}
+	return epoch.Version < r.ranges.keys[0] || epoch.ConfVer < r.members.keys[0]
 }

@@ -29,30 +29,34 @@ type writeLocation struct {
 
 // watchAppliedOnce checks that no two log entries write the same value to the same key. It checks
 // only clusters that serve the raw API.
-func watchAppliedOnce(v *Observer) {
+func watchAppliedOnce(ob *Observer) {
 	known := map[uint64]writeLocation{} // the most recent writes, by the hash of key and value
 	var order []uint64                  // the keys of known, oldest first
 	transactional := false              // transactional commands may be retried
-	v.TxnApplied.On(func(event.TxnApplied) { transactional = true })
-	v.Wrote.On(func(e event.Wrote) {
+	ob.TxnApplied.On(func(event.TxnApplied) { transactional = true })
+	ob.Wrote.On(func(e event.Wrote) {
 		if len(e.Value) == 0 || transactional {
 			return // such values can be written more than once
 		}
 		at := writeLocation{region: e.Region, index: e.Index}
-		v.countCheck(checkAppliedOnce)
+		ob.countCheck(checkAppliedOnce)
+		// The factor distinguishes a pair from one whose key and value are swapped.
 		hash := 31*xxhash.Sum64(e.Key) + xxhash.Sum64(e.Value)
-		if first, ok := known[hash]; !ok {
+		first, repeated := known[hash]
+		if !repeated {
 			known[hash] = at
 			order = append(order, hash)
 			if len(order) > writesMax {
 				delete(known, order[0])
 				order = order[1:]
 			}
-		} else if first != at {
-			v.fail(checkAppliedOnce,
+			return
+		}
+		if first != at {
+			ob.fail(checkAppliedOnce,
 				untimedEvent("entry %d of %s wrote %s",
 					first.index, phrase.Region(first.region), checker.KeyName(string(e.Key))),
-				v.eventNow("entry %d of %s wrote the same value again: a client or %s repeated a "+
+				ob.eventNow("entry %d of %s wrote the same value again: a client or %s repeated a "+
 					"write that had taken effect", e.Index, phrase.Region(e.Region), phrase.Store(e.Store)))
 		}
 	})

@@ -20,6 +20,14 @@ type boundedMap[T any] struct {
 // find returns the position of key n, or its insertion point, and whether it is present.
 func (m *boundedMap[T]) find(n uint64) (int, bool) { return slices.BinarySearch(m.keys, n) }
 
+// lastKey returns the highest key, or 0 if the map is empty.
+func (m *boundedMap[T]) lastKey() uint64 {
+	if len(m.keys) == 0 {
+		return 0
+	}
+	return m.keys[len(m.keys)-1]
+}
+
 // put returns the value of key n and its insertion time, inserting v if n is absent. The keep
 // argument is the maximum number of keys that the map retains.
 // An existing value is never replaced, so callers compare the result with v to detect a conflict.
@@ -44,5 +52,7 @@ func (m *boundedMap[T]) put(n uint64, v T, keep int, now world.Time) (T, world.T
 
 // appendBounded appends v to s, and drops the oldest element if s would exceed keep elements.
 func appendBounded[T any](s []T, v T, keep int) []T {
-	return append(slices.Delete(s, 0, max(0, len(s)+1-keep)), v)
+	surplus := max(0, len(s)+1-keep)
+	s = slices.Delete(s, 0, surplus)
+	return append(s, v)
 }

@@ -13,21 +13,24 @@ var checkChangePersisted = newCheck("membership change persisted with a stale co
 // membership changes lie beyond that index, the quorums of the old and the newest membership need
 // not overlap.
 
-func watchPersistedConfChanges(v *Observer) {
-	v.ConfChangePersisted.On(func(e event.ConfChangePersisted) {
-		p := v.peer(e.Store, e.Region)
-		v.countCheck(checkChangePersisted)
+// watchPersistedConfChanges checks that the commit index that a peer persists with a membership
+// change covers the previous change.
+func watchPersistedConfChanges(ob *Observer) {
+	ob.ConfChangePersisted.On(func(e event.ConfChangePersisted) {
+		p := ob.peer(e.Store, e.Region)
+		ob.countCheck(checkChangePersisted)
 		if p.confChangeIndex > e.Commit {
-			v.fail(checkChangePersisted,
+			ob.fail(checkChangePersisted,
 				untimedEvent("%s had a membership change of %s at log index %d",
 					phrase.Store(e.Store), phrase.Region(e.Region), p.confChangeIndex),
-				v.eventNow("the store persisted the next change, at index %d, with commit index %d", e.Index, e.Commit))
+				ob.eventNow("the store persisted the next change, at index %d, with commit index %d",
+					e.Index, e.Commit))
 		}
 		p.confChangeIndex = e.Index
 	})
 	// An entry that is appended at or before the change overwrites it.
-	v.Appended.On(func(e event.Appended) {
-		if p := v.peer(e.Store, e.Region); e.Index <= p.confChangeIndex {
+	ob.Appended.On(func(e event.Appended) {
+		if p := ob.peer(e.Store, e.Region); e.Index <= p.confChangeIndex {
 			p.confChangeIndex = 0
 		}
 	})

@@ -37,23 +37,30 @@ var lostDiskLog = storedLog{durableIndex: math.MaxUint64}
 // put records that the given engine commit writes the entry at index. The entry replaces all
 // entries from that index on.
 func (l *storedLog) put(index, commit uint64) {
-	l.durableIndex = min(l.durableIndex, index-1)
-	n := len(l.unsynced)
-	for n > 0 && l.unsynced[n-1].last >= index {
-		n--
-	}
-	if n < len(l.unsynced) { // a replaced run may start before index
-		part := logRun{last: index - 1, commit: l.unsynced[n].commit}
-		l.unsynced = l.unsynced[:n]
-		if part.last > l.lastIndex() {
-			l.unsynced = append(l.unsynced, part)
-		}
-	}
+	l.truncate(index)
 	if n := len(l.unsynced); n > 0 && l.unsynced[n-1].commit == commit {
 		l.unsynced[n-1].last = index
 		return
 	}
 	l.unsynced = append(l.unsynced, logRun{last: index, commit: commit})
+}
+
+// truncate removes the entries from index on.
+func (l *storedLog) truncate(index uint64) {
+	l.durableIndex = min(l.durableIndex, index-1)
+	n := len(l.unsynced) // the number of runs that end before index
+	for n > 0 && l.unsynced[n-1].last >= index {
+		n--
+	}
+	if n == len(l.unsynced) {
+		return
+	}
+	// The first of the other runs may start before index, and then keeps its beginning.
+	part := logRun{last: index - 1, commit: l.unsynced[n].commit}
+	l.unsynced = l.unsynced[:n]
+	if part.last > l.lastIndex() {
+		l.unsynced = append(l.unsynced, part)
+	}
 }
 
 // lastIndex returns the last index of the log.
@@ -76,36 +83,45 @@ func (l *storedLog) sync(durable uint64) {
 
 // watchDurableLogs tracks which entries of each peer would survive a crash, and checks each entry
 // when it is first known to be committed. It needs [Observer.WatchDisks], but no actual crash.
-func watchDurableLogs(v *Observer) {
-	v.Appended.On(func(e event.Appended) { v.recordLogWrite(1, e.Store, v.peer(e.Store, e.Region), e.Index) })
-	v.SnapshotApplied.On(func(e event.SnapshotApplied) {
-		v.recordLogWrite(0, e.Store, v.peer(e.Store, e.Region.GetId()), e.Index)
+func watchDurableLogs(ob *Observer) {
+	ob.Appended.On(func(e event.Appended) { ob.recordLogWrite(e.Store, e.Region, e.Index, nextCommit) })
+	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {
+		ob.recordLogWrite(e.Store, e.Region.GetId(), e.Index, latestCommit)
 	})
-	v.Started.On(func(e event.Started) {
-		if v.commits != nil { // entries that were not durable are lost
-			made, _ := v.commits(e.Store)
-			p := v.peer(e.Store, e.Region.GetId())
-			p.log.sync(made)
-			p.log.unsynced = nil
+	ob.Started.On(func(e event.Started) {
+		if ob.commits == nil {
+			return
 		}
+		// Only the commits that the disk still has have survived. All other entries are lost.
+		made, _ := ob.commits(e.Store)
+		p := ob.peer(e.Store, e.Region.GetId())
+		p.log.sync(made)
+		p.log.unsynced = nil
 	})
-	v.Recovered.On(func(e event.Data) { // the store may have crashed before reporting them
-		p := v.peer(e.Store, e.Region)
+	// A store may recover entries that it had not reported before it crashed.
+	ob.Recovered.On(func(e event.Data) {
+		p := ob.peer(e.Store, e.Region)
 		p.log.durableIndex = max(p.log.durableIndex, e.Index)
 	})
-	v.committed.On(v.checkDurableOnMajority)
+	ob.committed.On(ob.checkDurableOnMajority)
 }
 
-// recordLogWrite notes that an engine commit extends a peer's log to the given index. If the ahead
-// argument is 0, the commit is the store's latest one. If it is 1, the commit is the store's next
-// one.
-func (ob *Observer) recordLogWrite(ahead uint64, store world.NodeID, p *peerState, index uint64) {
+// These offsets identify an engine commit relative to the number of commits that a store has made.
+const (
+	latestCommit = 0
+	nextCommit   = 1
+)
+
+// recordLogWrite notes that an engine commit extends a peer's log to the given index. offset is
+// latestCommit or nextCommit.
+func (ob *Observer) recordLogWrite(store world.NodeID, region, index, offset uint64) {
+	p := ob.peer(store, region)
 	if ob.commits == nil {
 		return
 	}
 	made, durable := ob.commits(store)
 	p.log.sync(durable)
-	p.log.put(index, made+ahead)
+	p.log.put(index, made+offset)
 }
 
 // checkDurableOnMajority checks that an entry is durable on a majority when it is first applied. A
@@ -117,11 +133,15 @@ func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
 	}
 	ob.countCheck(checkMajorityDurable)
 	need := r.majority()
-	have := xslices.Count(r.peers, func(p storePeer) bool {
+	have := 0
+	for _, p := range r.peers {
 		made, durable := ob.commits(p.store)
 		p.state.log.sync(durable)
-		return made == 0 || p.state.log.durableIndex >= e.index
-	})
+		lostDisk := made == 0
+		if lostDisk || p.state.log.durableIndex >= e.index {
+			have++
+		}
+	}
 	if have >= need {
 		return
 	}
@@ -129,7 +149,7 @@ func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
 		return phrase.Format("%s up to %d", phrase.Store(p.store), p.state.log.durableIndex)
 	})
 	ob.fail(checkMajorityDurable,
-		untimedEvent("entry %d of %s was acknowledged before it was synced (synced: %s)", e.index,
-			phrase.Region(e.region), phrase.Join(kept, ", ")),
+		untimedEvent("entry %d of %s was acknowledged before it was synced (synced: %s)",
+			e.index, phrase.Region(e.region), phrase.Join(kept, ", ")),
 		ob.eventNow("the entry was applied when it was durable on only %d stores; a majority requires %d", have, need))
 }

@@ -43,12 +43,25 @@ const (
 	endSuffix = "\x04"
 )
 
+// The value of a version record holds its start timestamp, followed by one byte for its kind.
+const (
+	// timestampBytes is the size of an encoded timestamp.
+	timestampBytes = 8
+	// deletionKind marks a deletion.
+	deletionKind = 'd'
+	// referenceKind marks a reference to a long value.
+	referenceKind = 'r'
+)
+
 // encodedKey returns the encoded key to which a record belongs.
 func encodedKey(record string) string { return string(mvcc.EncodedPrefix([]byte(record))) }
 
+// encodedKeys returns the distinct encoded keys to which the sorted records belong.
+func encodedKeys(records []string) []string { return slices.Compact(xslices.Map(records, encodedKey)) }
+
 // timestampOf decodes the big-endian timestamp in the first 8 bytes of s. A timestamp from a
 // record's key must be inverted afterward.
-func timestampOf(s string) uint64 { return binary.BigEndian.Uint64([]byte(s[:8])) }
+func timestampOf(s string) uint64 { return binary.BigEndian.Uint64([]byte(s[:timestampBytes])) }
 
 // timestampSuffix encodes a timestamp for a record's key. It is inverted, so that newer records
 // sort first.
@@ -61,51 +74,84 @@ func decodeState(value string) *ordealpb.TxnKey {
 	return state
 }
 
-// divide divides the records of an encoded key at a safe point. The deleted pairs count as present.
-// Each garbage record comes with the record at which a scan must notice it. A deletion that hides
-// older versions is in neither result: a scan that stops inside the key may leave it.
-func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair) (live []string, garbage [][2]string) {
-	records, _ := ob.pairsIn(keyRange{start: key, end: key + endSuffix})
-	records = append(records, slices.Sorted(maps.Keys(deleted))...)
+// dueRecord is a record that a garbage scan must report.
+type dueRecord struct {
+	// record is the key of the record.
+	record string
+	// noticedAt is the record at which a scan must notice it. It differs from record only for a
+	// long value, which a scan finds through its lock or version.
+	noticedAt string
+}
+
+// recordsOf returns the sorted records of an encoded key, including those among the deleted pairs.
+func (ob *Observer) recordsOf(key string, deleted map[string]pair) []string {
+	keys := keyRange{start: key, end: key + endSuffix}
+	records, _ := ob.pairsIn(keys)
+	for _, record := range slices.Sorted(maps.Keys(deleted)) {
+		if keys.contains(record) {
+			records = append(records, record)
+		}
+	}
 	slices.Sort(records)
+	return records
+}
+
+// isStateNeeded reports whether the state of a key has a lock or a value, or shows activity that a
+// transaction at the safe point may conflict with.
+func isStateNeeded(s *ordealpb.TxnKey, safePoint uint64) bool {
+	inUse := s.GetLock() != nil || s.GetValueTs() != 0
+	committedLater := s.GetCommitTs() > safePoint
+	endedLater := s.GetEndedTs() != 0 && s.GetEndedTs() >= safePoint
+	return inUse || committedLater || endedLater
+}
+
+// divide divides the records of an encoded key at a safe point. The deleted pairs count as present.
+// A deletion that hides older versions is in neither result: a scan that stops inside the key may
+// leave it.
+func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair) (live []string, garbage []dueRecord) {
 	// Versions sort from newest to oldest. The first one at or before the safe point hides all that
 	// follow.
 	hidden := false
-	for _, record := range slices.DeleteFunc(records, func(r string) bool { return r < key || r >= key+endSuffix }) {
+	for _, record := range ob.recordsOf(key, deleted) {
 		p, _ := ob.pairs.Get(record)
 		value := cmp.Or(p.value, deleted[record].value)
 		suffix := record[len(key):]
 		needed := false
 		// owned holds the record and its long value, if any, which share the record's fate.
 		owned := []string{record}
+
 		switch suffix[:1] {
 		case stateSuffix:
 			s := decodeState(value)
-			needed = s.GetLock() != nil || s.GetValueTs() != 0 || s.GetCommitTs() > safePoint ||
-				s.GetEndedTs() >= max(safePoint, 1)
+			needed = isStateNeeded(s, safePoint)
 			if s.GetValueApart() {
 				owned = append(owned, key+valueSuffix+timestampSuffix(s.GetLock().GetLockVersion()))
 			}
 		case versionSuffix:
+			commitTS := ^timestampOf(suffix[1:])
+			kind := value[timestampBytes]
 			needed = !hidden
-			hidden = ^timestampOf(suffix[1:]) <= safePoint
-			// The kind of a version follows its start timestamp: 'd' for a deletion, and 'r' for a
-			// reference to a long value.
-			if needed && hidden && value[8] == 'd' {
+			hidden = commitTS <= safePoint
+			if needed && hidden && kind == deletionKind {
 				continue
-			} else if value[8] == 'r' {
+			}
+			if kind == referenceKind {
 				owned = append(owned, key+valueSuffix+timestampSuffix(timestampOf(value)))
 			}
 		case outcomeSuffix:
-			needed = ^timestampOf(suffix[1:]) >= safePoint || timestampOf(value) > safePoint
+			startTS := ^timestampOf(suffix[1:])
+			needed = startTS >= safePoint || timestampOf(value) > safePoint
 		default:
 			continue // a long value belongs to its lock or version
 		}
+
 		for _, r := range owned {
-			if _, exists := ob.pairs.Get(r); needed && (exists || deleted[r].hash != 0) {
+			_, exists := ob.pairs.Get(r)
+			wasDeleted := deleted[r].hash != 0
+			if needed && (exists || wasDeleted) {
 				live = append(live, r)
 			} else if exists {
-				garbage = append(garbage, [2]string{r, record})
+				garbage = append(garbage, dueRecord{record: r, noticedAt: record})
 			}
 		}
 	}
@@ -114,82 +160,116 @@ func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair
 
 // watchGarbage checks each removal of garbage and each scan for it, as long as the tracked data is
 // at the same index as the store's.
-func watchGarbage(v *Observer) {
-	// Whichever region holds a key after splits, merges, snapshots and restarts must still reject
-	// the transactions that need its collected records.
-	collectedAt := map[string]uint64{}
-	// A range deletion removes outcomes too, so a delayed prewrite may then lock a key again.
-	rangeDeleted := false
-	v.TxnApplied.On(func(e event.TxnApplied) {
-		r, ok := e.Request.(*kvrpcpb.DeleteRangeRequest)
-		if ok && !bytes.Contains(r.GetStartKey(), []byte(apimodel.Marker)) {
-			rangeDeleted = true
+func watchGarbage(ob *Observer) {
+	w := &garbageWatcher{Observer: ob, collectedAt: map[string]uint64{}}
+	ob.TxnApplied.On(w.onTxnApplied)
+	ob.GarbageRemoved.On(w.onGarbageRemoved)
+	ob.GarbageScanned.On(w.onGarbageScanned)
+}
+
+// garbageWatcher is the state of watchGarbage.
+type garbageWatcher struct {
+	*Observer
+	// collectedAt holds the safe point of the last collection of each encoded key.
+	collectedAt map[string]uint64
+	// rangeDeleted is set once a workload has deleted a range. That removes outcomes too, so a
+	// delayed prewrite may then lock a key again.
+	rangeDeleted bool
+}
+
+// onTxnApplied checks the safe point with which a command is applied. Whichever region holds a key
+// after splits, merges, snapshots and restarts must still reject the transactions that need its
+// collected records.
+func (w *garbageWatcher) onTxnApplied(e event.TxnApplied) {
+	r, ok := e.Request.(*kvrpcpb.DeleteRangeRequest)
+	if ok && !isGeneratedKey(r.GetStartKey()) {
+		w.rangeDeleted = true
+	}
+	for _, key := range mvcc.Keys(e.Request) {
+		at := w.collectedAt[string(mvcc.Encode(key))]
+		if e.SafePoint < at && e.Index == w.region(e.Region).data.applied {
+			w.fail(checkGarbageInvisible,
+				untimedEvent("records of key %q were collected at safe point %d", key, at),
+				w.eventNow("%s serves the key in %s with the earlier safe point %d",
+					phrase.Store(e.Store), phrase.Region(e.Region), e.SafePoint))
 		}
-		for _, key := range mvcc.Keys(e.Request) {
-			at := collectedAt[string(mvcc.Encode(key))]
-			if e.SafePoint < at && e.Index == v.region(e.Region).data.applied {
-				v.fail(checkGarbageInvisible,
-					untimedEvent("records of key %q were collected at safe point %d", key, at),
-					v.eventNow("%s serves the key in %s with the earlier safe point %d",
-						phrase.Store(e.Store), phrase.Region(e.Region), e.SafePoint))
-			}
+	}
+}
+
+// onGarbageRemoved checks that an entry has deleted nothing that a client can observe.
+func (w *garbageWatcher) onGarbageRemoved(e event.GarbageRemoved) {
+	data := &w.region(e.Region).data
+	if e.Index != data.applied || data.lost {
+		return
+	}
+	deleted := slices.Sorted(maps.Keys(data.deleted))
+	for _, key := range encodedKeys(deleted) {
+		w.collectedAt[key] = e.SafePoint
+		w.countCheck(checkGarbageInvisible)
+		before, _ := w.divide(key, e.SafePoint, data.deleted)
+		after, _ := w.divide(key, e.SafePoint, nil)
+		if !slices.Equal(before, after) {
+			w.fail(checkGarbageInvisible,
+				untimedEvent("at safe point %d, clients could observe the records %q", e.SafePoint, before),
+				w.eventNow("entry %d of %s collected garbage, and they now observe %q",
+					e.Index, phrase.Region(e.Region), after))
 		}
-	})
-	v.GarbageRemoved.On(func(e event.GarbageRemoved) {
-		h := &v.region(e.Region).data
-		if e.Index != h.applied || h.lost {
-			return
-		}
-		for _, key := range slices.Compact(xslices.Map(slices.Sorted(maps.Keys(h.deleted)), encodedKey)) {
-			collectedAt[key] = e.SafePoint
-			before, _ := v.divide(key, e.SafePoint, h.deleted)
-			v.countCheck(checkGarbageInvisible)
-			if after, _ := v.divide(key, e.SafePoint, nil); !slices.Equal(before, after) {
-				v.fail(checkGarbageInvisible,
-					untimedEvent("at safe point %d, clients could observe the records %q", e.SafePoint, before),
-					v.eventNow("entry %d of %s collected garbage, and they now observe %q",
-						e.Index, phrase.Region(e.Region), after))
-			}
-		}
-		if lock := v.orphanedLock(h.deleted); lock != "" && !rangeDeleted {
-			v.fail(checkGarbageInvisible, untimedEvent("the key %q is still locked by a committed transaction", lock),
-				v.eventNow("entry %d of %s collected a record of that commit, at safe point %d",
-					e.Index, phrase.Region(e.Region), e.SafePoint))
-		}
-		clear(h.deleted) // other stores apply the entry too
-	})
-	v.GarbageScanned.On(func(e event.GarbageScanned) {
-		keys := keysOf(e.Region)
-		keys = keyRange{max(keys.start, string(e.Request.GetStartKey())), cmp.Or(string(e.Next), keys.end)}
-		if missed := v.missedRecord(keys, e); missed != "" && v.tracksDataAt(e.Region, e.Index) {
-			v.fail(checkGarbageComplete,
-				untimedEvent("%s scanned %s at safe point %d, and for locks until %d",
-					phrase.Store(e.Store), keys, e.Request.GetSafePoint(), e.Request.GetLocksUntil()),
-				v.eventNow("it did not report the record %q", missed))
-		}
-	})
+	}
+
+	if lock := w.orphanedLock(data.deleted); lock != "" && !w.rangeDeleted {
+		w.fail(checkGarbageInvisible,
+			untimedEvent("the key %q is still locked by a committed transaction", lock),
+			w.eventNow("entry %d of %s collected a record of that commit, at safe point %d",
+				e.Index, phrase.Region(e.Region), e.SafePoint))
+	}
+	clear(data.deleted) // other stores apply the entry too
+}
+
+// onGarbageScanned checks that a scan has reported everything in the part of its region that it has
+// covered.
+func (w *garbageWatcher) onGarbageScanned(e event.GarbageScanned) {
+	whole := keysOf(e.Region)
+	scanned := keyRange{
+		start: max(whole.start, string(e.Request.GetStartKey())),
+		end:   cmp.Or(string(e.Next), whole.end),
+	}
+	missed := w.missedRecord(scanned, e)
+	if missed != "" && w.tracksDataAt(e.Region, e.Index) {
+		w.fail(checkGarbageComplete,
+			untimedEvent("%s scanned %s at safe point %d, and for locks until %d",
+				phrase.Store(e.Store), scanned, e.Request.GetSafePoint(), e.Request.GetLocksUntil()),
+			w.eventNow("it did not report the record %q", missed))
+	}
 }
 
 // orphanedLock returns a key that is prewritten by a transaction whose commit is among the deleted
 // records, or "". A client that finds such a lock may roll it back.
 func (ob *Observer) orphanedLock(deleted map[string]pair) (key string) {
-	committed := map[uint64]bool{}
+	committed := map[uint64]bool{} // by start timestamp
 	for _, record := range slices.Sorted(maps.Keys(deleted)) {
 		suffix := record[len(encodedKey(record)):]
-		if suffix[:1] == outcomeSuffix && timestampOf(deleted[record].value) != 0 && !isGenerated(record) {
+		isCommit := suffix[:1] == outcomeSuffix && timestampOf(deleted[record].value) != 0
+		if isCommit && !isGenerated(record) {
 			committed[^timestampOf(suffix[1:])] = true
 		}
 	}
+	if len(committed) == 0 {
+		return ""
+	}
+
 	ob.pairs.Scan(func(record string, p pair) bool {
-		if strings.HasSuffix(record, stateSuffix) && mvcc.IsEncodedKey([]byte(record[:len(record)-1])) {
-			lock := decodeState(p.value).GetLock()
-			prewritten := lock.GetLockType() != kvrpcpb.Op_PessimisticLock
-			if committed[lock.GetLockVersion()] && prewritten && !isGenerated(record) {
-				key = string(mvcc.Decode([]byte(record)))
-			}
+		encoded, hasSuffix := strings.CutSuffix(record, stateSuffix)
+		if !hasSuffix || !mvcc.IsEncodedKey([]byte(encoded)) {
+			return true
 		}
-		return key == "" && len(committed) > 0
+		lock := decodeState(p.value).GetLock()
+		prewritten := lock.GetLockType() != kvrpcpb.Op_PessimisticLock
+		if committed[lock.GetLockVersion()] && prewritten && !isGenerated(record) {
+			key = string(mvcc.Decode([]byte(record)))
+		}
+		return key == ""
 	})
+
 	isLost := func(id uint64) bool { return ob.regions[id].data.lost }
 	if key != "" && slices.ContainsFunc(slices.Sorted(maps.Keys(ob.regions)), isLost) {
 		return "" // the tracked lock may be out of date
@@ -199,9 +279,10 @@ func (ob *Observer) orphanedLock(deleted map[string]pair) (key string) {
 
 // isGenerated reports whether a record belongs to the generated calls, which need not follow the
 // protocol.
-func isGenerated(record string) bool {
-	return bytes.Contains(mvcc.Decode([]byte(record)), []byte(apimodel.Marker))
-}
+func isGenerated(record string) bool { return isGeneratedKey(mvcc.Decode([]byte(record))) }
+
+// isGeneratedKey is like isGenerated for a user key.
+func isGeneratedKey(key []byte) bool { return bytes.Contains(key, []byte(apimodel.Marker)) }
 
 // missedRecord returns an old lock or garbage in a range that a scan did not report, or "".
 func (ob *Observer) missedRecord(keys keyRange, e event.GarbageScanned) string {
@@ -213,17 +294,18 @@ func (ob *Observer) missedRecord(keys keyRange, e event.GarbageScanned) string {
 	for _, lock := range e.Locks {
 		reported[string(mvcc.Encode(lock.GetKey()))+stateSuffix] = true
 	}
+
 	records, _ := ob.pairsIn(keys)
-	for _, key := range slices.Compact(xslices.Map(records, encodedKey)) {
+	for _, key := range encodedKeys(records) {
 		_, due := ob.divide(key, e.Request.GetSafePoint(), nil)
 		state, _ := ob.pairs.Get(key + stateSuffix)
 		lock := decodeState(state.value).GetLock()
 		if lock != nil && lock.GetLockVersion() <= e.Request.GetLocksUntil() {
-			due = append(due, [2]string{key + stateSuffix, key + stateSuffix})
+			due = append(due, dueRecord{record: key + stateSuffix, noticedAt: key + stateSuffix})
 		}
 		for _, d := range due {
-			if d[1] >= keys.start && (keys.end == "" || d[1] < keys.end) && !reported[d[0]] {
-				return d[0]
+			if keys.contains(d.noticedAt) && !reported[d.record] {
+				return d.record
 			}
 		}
 	}
@@ -234,8 +316,11 @@ func (ob *Observer) missedRecord(keys keyRange, e event.GarbageScanned) string {
 // garbage at the safe point, in any region.
 func (ob *Observer) CheckCollected(safePoint uint64) {
 	request := &ordealpb.CollectGarbageRequest{SafePoint: safePoint, LocksUntil: safePoint}
-	if missed := ob.missedRecord(keyRange{}, event.GarbageScanned{Request: request}); missed != "" {
-		ob.fail(checkGarbageComplete, untimedEvent("garbage collection finished at safe point %d", safePoint),
+	// The whole key space must look like the result of a scan that reported nothing.
+	missed := ob.missedRecord(keyRange{}, event.GarbageScanned{Request: request})
+	if missed != "" {
+		ob.fail(checkGarbageComplete,
+			untimedEvent("garbage collection finished at safe point %d", safePoint),
 			ob.eventNow("it left the record %q", missed))
 	}
 }

@@ -28,26 +28,27 @@ func (h hardState) String() string {
 
 // watchHardStates checks the hard state in memory and the durable one separately. A crash may
 // revert the former, but only as far as the latter.
-func watchHardStates(v *Observer) {
-	v.HardState.On(func(e event.HardState) {
+func watchHardStates(ob *Observer) {
+	ob.HardState.On(func(e event.HardState) {
 		next := hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
-		v.checkHardStateOrder(e.Store, e.Region, "had", v.peer(e.Store, e.Region).hard, next)
+		ob.checkHardStateOrder(e.Store, e.Region, "had", ob.peer(e.Store, e.Region).hard, next)
 	})
-	v.HardStateDurable.On(func(e event.HardStateDurable) {
-		p := v.peer(e.Store, e.Region)
-		e.Commit = cmp.Or(e.Commit, p.durable.commit)
-		next := hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
-		v.checkHardStateOrder(e.Store, e.Region, "had persisted", p.durable, next)
+	ob.HardStateDurable.On(func(e event.HardStateDurable) {
+		p := ob.peer(e.Store, e.Region)
+		// A commit index of 0 leaves the durable one unchanged.
+		next := hardState{term: e.Term, vote: e.Vote, commit: cmp.Or(e.Commit, p.durable.commit)}
+		ob.checkHardStateOrder(e.Store, e.Region, "had persisted", p.durable, next)
 		p.durable = next
 	})
-	v.Started.On(func(e event.Started) { // state that was not durable may be lost
+	ob.Started.On(func(e event.Started) { // state that was not durable may be lost
 		id := e.Region.GetId()
-		v.checkHardStateOrder(e.Store, id, "restarted after persisting", v.peer(e.Store, id).durable,
-			hardState{term: e.Term, vote: e.Vote, commit: e.Commit})
+		loaded := hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
+		ob.checkHardStateOrder(e.Store, id, "restarted after persisting", ob.peer(e.Store, id).durable, loaded)
 	})
 }
 
-// checkHardStateOrder checks that the second hard state is a valid successor of the first.
+// checkHardStateOrder checks that the hard state to is a valid successor of from. In a violation,
+// had is the verb that links the store to the earlier state.
 func (ob *Observer) checkHardStateOrder(store world.NodeID, region uint64, had string, from, to hardState) {
 	if from != (hardState{}) {
 		ob.countCheck(checkHardState)

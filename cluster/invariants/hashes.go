@@ -34,22 +34,23 @@ type indexHash struct {
 
 // watchHashes compares the hashes that stores compute for consistency checks. It also fails if a
 // store finds a mismatch itself.
-func watchHashes(v *Observer) {
-	v.StateHash.On(func(e event.StateHash) {
+func watchHashes(ob *Observer) {
+	ob.StateHash.On(func(e event.StateHash) {
 		has := ReplicaHash(e)
-		known, _ := v.region(e.Region).hashes.put(e.Index, &indexHash{first: has}, statesMax, v.clock())
+		known, _ := ob.region(e.Region).hashes.put(e.Index, &indexHash{first: has}, statesMax, ob.clock())
 		if known.first.Hash != e.Hash || known.first.Pairs != e.Pairs {
-			v.CheckHashes([]ReplicaHash{known.first, has})
+			ob.CheckHashes([]ReplicaHash{known.first, has})
 		}
 		known.stores = append(known.stores, e.Store)
 	})
-	v.Inconsistent.On(func(e event.Inconsistent) {
-		v.countCheck(checkHashes)
-		v.fail(checkHashes, untimedEvent("all replicas of %s applied entry %d", phrase.Region(e.Region), e.Index),
-			v.eventNow("%s found that the majority's hash %016x differs from its own (%016x)",
+	ob.Inconsistent.On(func(e event.Inconsistent) {
+		ob.countCheck(checkHashes)
+		ob.fail(checkHashes,
+			untimedEvent("all replicas of %s applied entry %d", phrase.Region(e.Region), e.Index),
+			ob.eventNow("%s found that the majority's hash %016x differs from its own (%016x)",
 				phrase.Store(e.Store), e.Majority, e.Hash))
 	})
-	v.HashAgreed.On(v.checkHashMajority)
+	ob.HashAgreed.On(ob.checkHashMajority)
 }
 
 // checkHashMajority checks that a majority of voters computed the hash that a leader accepts. As
@@ -67,8 +68,7 @@ func (ob *Observer) checkHashMajority(e event.HashAgreed) {
 	if n <= len(voters)/2 {
 		ob.fail(checkMajority,
 			eventAt(hashed.insertedAt[i], "only stores %v had computed the hash of %s at index %d",
-				hashed.values[i].stores,
-				phrase.Region(e.Region.GetId()), e.Index),
+				hashed.values[i].stores, phrase.Region(e.Region.GetId()), e.Index),
 			ob.eventNow("%s treated their responses as a majority of stores %v", phrase.Store(e.Store), voters))
 	}
 }
@@ -80,7 +80,8 @@ func (ob *Observer) CheckHashes(hashes []ReplicaHash) {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Store, b.Store))
 	})
 	for i := 1; i < len(hashes); i++ {
-		a, b := &hashes[i-1], &hashes[i]
+		a := &hashes[i-1]
+		b := &hashes[i]
 		if a.Region != b.Region || a.Index != b.Index {
 			continue
 		}

@@ -33,23 +33,24 @@ func (o idOwner) describe() phrase.Text {
 
 // watchIDs records the ID of each region and peer that a store reports. Regions and peers share one
 // sequence of IDs.
-func watchIDs(v *Observer) {
-	v.RegionChanged.On(func(e event.RegionChanged) {
+func watchIDs(ob *Observer) {
+	ob.RegionChanged.On(func(e event.RegionChanged) {
 		for _, m := range e.Region.GetPeers() {
-			v.RecordID(m.GetId(), e.Region.GetId(), world.NodeID(m.GetStoreId()))
+			ob.RecordID(m.GetId(), e.Region.GetId(), world.NodeID(m.GetStoreId()))
 		}
-		v.RecordID(e.Region.GetId(), e.Region.GetId(), 0)
+		ob.RecordID(e.Region.GetId(), e.Region.GetId(), 0)
 	})
 }
 
 // RecordID records that id belongs to a region's peer on a store, or to the region itself if store
 // is zero. A zero region means that the ID was allocated but is unused.
 func (ob *Observer) RecordID(id, region uint64, store world.NodeID) {
-	is := idOwner{region: region, store: store}
+	owner := idOwner{region: region, store: store}
 	ob.countCheck(checkIDs)
-	if first, since := ob.ids.put(id, is, idsMax, ob.clock()); first != is {
+	first, since := ob.ids.put(id, owner, idsMax, ob.clock())
+	if first != owner {
 		ob.fail(checkIDs,
 			eventAt(since, "PD allocated ID %d, which is %s", id, first.describe()),
-			ob.eventNow("PD allocated the same ID again; the duplicate is %s", is.describe()))
+			ob.eventNow("PD allocated the same ID again; the duplicate is %s", owner.describe()))
 	}
 }

@@ -15,17 +15,22 @@ var checkIsolatedLeader = newCheck("leader without a quorum does not step down",
 
 // watchIsolatedLeaders checks that no leader is without a majority for more than Limits.Isolated
 // ticks. It counts the leader's own ticks, so that a paused store is not accused.
-func watchIsolatedLeaders(v *Observer) {
+func watchIsolatedLeaders(ob *Observer) {
 	// The key includes confVer because a membership change can form a new majority of previously
 	// silent peers.
 	type leadership struct {
-		store                 world.NodeID
-		region, confVer, term uint64
+		store   world.NodeID
+		region  uint64
+		confVer uint64
+		term    uint64
 	}
 	// silence holds the first and the last observed value of TicksSinceQuorum.
-	type silence struct{ first, last uint64 }
+	type silence struct {
+		first uint64
+		last  uint64
+	}
 	all := map[leadership]silence{}
-	v.polled.On(func(c *pollState) {
+	ob.polled.On(func(c *pollState) {
 		next := map[leadership]silence{}
 		for _, p := range c.peers {
 			if p.TicksSinceQuorum == 0 {
@@ -34,16 +39,17 @@ func watchIsolatedLeaders(v *Observer) {
 			confVer := p.Region.GetRegionEpoch().GetConfVer()
 			key := leadership{store: p.Store, region: p.Region.GetId(), confVer: confVer, term: p.Term}
 			was, known := all[key]
+			// A lower count shows that the leader has had contact since the last poll.
 			if !known || p.TicksSinceQuorum < was.last {
 				was.first = p.TicksSinceQuorum
 			}
 			next[key] = silence{first: was.first, last: p.TicksSinceQuorum}
-			v.countCheck(checkIsolatedLeader)
-			if ticks := p.TicksSinceQuorum - was.first; ticks > v.Limits.Isolated {
-				v.fail(checkIsolatedLeader,
+			ob.countCheck(checkIsolatedLeader)
+			if ticks := p.TicksSinceQuorum - was.first; ticks > ob.Limits.Isolated {
+				ob.fail(checkIsolatedLeader,
 					untimedEvent("%s, leader of %s in term %d, last had contact with a majority %d ticks ago",
 						phrase.Store(p.Store), phrase.Region(key.region), p.Term, ticks),
-					v.eventNow("the store is still leader; the limit is %d ticks", v.Limits.Isolated))
+					ob.eventNow("the store is still leader; the limit is %d ticks", ob.Limits.Isolated))
 			}
 		}
 		all = next

@@ -28,47 +28,57 @@ func (r regionKeys) describe() phrase.Text {
 // watchKeySpace tracks the newest range of each region that any store has applied, and checks the
 // whole key space after the first report of each split and merge. A single store may lag, so its
 // own ranges may well have gaps.
-func watchKeySpace(v *Observer) {
+func watchKeySpace(ob *Observer) {
 	regions := map[uint64]regionKeys{} // applied changes are committed, so they never revert
-	var starting *metapb.Region
+	// learn records the range of r, and reports whether it is news.
 	learn := func(r *metapb.Region) (updated bool) {
-		id, epoch := r.GetId(), epochOf(r)
-		if old, ok := regions[id]; v.MergeTarget(id) != 0 || ok && old.epoch.Version >= epoch.Version {
+		id := r.GetId()
+		epoch := epochOf(r)
+		old, known := regions[id]
+		stale := known && old.epoch.Version >= epoch.Version
+		if stale || ob.MergeTarget(id) != 0 {
 			return false
 		}
 		regions[id] = regionKeys{region: id, keys: keysOf(r), epoch: epoch}
 		return true
 	}
 	end := func(region, into uint64) {
-		v.mergeTargets[region] = into
+		ob.mergeTargets[region] = into
 		delete(regions, region)
 	}
-	v.Split.On(func(e event.Split) {
+
+	ob.Split.On(func(e event.Split) {
 		updated := false
 		for _, r := range e.Parts {
-			updated = learn(r) || updated
+			if isNew := learn(r); isNew {
+				updated = true
+			}
 		}
 		if updated { // otherwise this store is just catching up
-			v.compareKeys(regions)
+			ob.compareKeys(regions)
 		}
 	})
-	v.MergeCommitted.On(func(e event.MergeCommitted) {
-		updated := learn(e.Region) || v.MergeTarget(e.Source.GetId()) == 0
+	ob.MergeCommitted.On(func(e event.MergeCommitted) {
+		newTarget := learn(e.Region)
+		newEnd := ob.MergeTarget(e.Source.GetId()) == 0
 		end(e.Source.GetId(), e.Region.GetId())
-		if updated {
-			v.compareKeys(regions)
+		if newTarget || newEnd {
+			ob.compareKeys(regions)
 		}
 	})
+
 	// The first store to apply a split or merge may crash before publishing the event. In that
 	// case, the observer learns of the change from the state that the store loads at restart.
-	v.Started.On(func(e event.Started) { starting = e.Region })
-	v.MergeHistory.On(func(e event.MergeHistory) {
-		if e.Region == starting {
-			for _, m := range e.Merged.GetRegions() {
-				end(m.GetId(), m.GetInto())
-			}
-			learn(e.Region)
+	var starting *metapb.Region // the descriptor of the peer that has started last
+	ob.Started.On(func(e event.Started) { starting = e.Region })
+	ob.MergeHistory.On(func(e event.MergeHistory) {
+		if e.Region != starting {
+			return
 		}
+		for _, m := range e.Merged.GetRegions() {
+			end(m.GetId(), m.GetInto())
+		}
+		learn(e.Region)
 	})
 }
 
@@ -79,9 +89,9 @@ func (ob *Observer) MergeTarget(region uint64) uint64 { return ob.mergeTargets[r
 func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 	ob.countCheck(checkKeySpace)
 	changed := untimedEvent("a region was split or merged")
-	next := ""     // the keys before next are covered
-	ended := false // all keys are covered
-	var before regionKeys
+	next := ""            // the keys before next are covered
+	ended := false        // all keys are covered
+	var before regionKeys // the region that reaches furthest so far
 	byStart := func(a, b regionKeys) int {
 		return cmp.Or(cmp.Compare(a.keys.start, b.keys.start), cmp.Compare(a.region, b.region))
 	}
@@ -90,8 +100,8 @@ func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 		case ended || r.keys.start < next:
 			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", before.describe(), r.describe()))
 		case r.keys.start > next:
-			ob.fail(checkKeySpace,
-				changed, ob.eventNow("no region covers %s", keyRange{start: next, end: r.keys.start}))
+			gap := keyRange{start: next, end: r.keys.start}
+			ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", gap))
 		}
 		if r.keys.end == "" {
 			ended = true

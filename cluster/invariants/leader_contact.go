@@ -32,20 +32,20 @@ type leaderContact struct {
 
 // watchLeaderContact checks, for each response, that a majority has accepted a message of the
 // leader's term since the request arrived.
-func watchLeaderContact(v *Observer) {
-	v.LeaderMessage.On(func(e event.LeaderMessage) {
-		r := v.region(e.Region)
+func watchLeaderContact(ob *Observer) {
+	ob.LeaderMessage.On(func(e event.LeaderMessage) {
+		r := ob.region(e.Region)
 		i := slices.IndexFunc(r.contacts, func(f leaderContact) bool { return f.store == e.Store && f.term == e.Term })
 		if i >= 0 {
-			r.contacts[i].at = v.clock()
+			r.contacts[i].at = ob.clock()
 			return
 		}
-		contact := leaderContact{store: e.Store, term: e.Term, at: v.clock()}
+		contact := leaderContact{store: e.Store, term: e.Term, at: ob.clock()}
 		r.contacts = appendBounded(r.contacts, contact, leaderContactsMax)
 	})
-	v.LeaderReplied.On(func(e event.LeaderReplied) {
-		v.countCheck(checkConfirmed)
-		r := v.region(e.Region)
+	ob.LeaderReplied.On(func(e event.LeaderReplied) {
+		ob.countCheck(checkConfirmed)
+		r := ob.region(e.Region)
 		follow := xslices.Count(r.contacts, func(f leaderContact) bool {
 			return f.term == e.Term && f.store != e.Store && f.at >= e.ReceivedAt
 		})
@@ -53,10 +53,10 @@ func watchLeaderContact(v *Observer) {
 			follow++ // the leader counts itself
 		}
 		if need := r.majority(); follow < need {
-			v.fail(checkConfirmed,
+			ob.fail(checkConfirmed,
 				eventAt(e.ReceivedAt, "%s received a request as leader of %s in term %d",
 					phrase.Store(e.Store), phrase.Region(e.Region), e.Term),
-				v.eventNow("the store responded when only %d voters had confirmed its leadership "+
+				ob.eventNow("the store responded when only %d voters had confirmed its leadership "+
 					"since the request arrived; %d are required", follow, need))
 		}
 	})

@@ -19,9 +19,9 @@ const LeaderlessMax = 10
 
 // watchLeaderless checks that a region does not stay without a leader while the cluster is healthy
 // and one of its peers would win an election.
-func watchLeaderless(v *Observer) {
+func watchLeaderless(ob *Observer) {
 	since := durationTracker[uint64]{}
-	v.polled.On(func(c *pollState) {
+	ob.polled.On(func(c *pollState) {
 		if !c.Healthy() {
 			return
 		}
@@ -29,7 +29,8 @@ func watchLeaderless(v *Observer) {
 			if slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Leader }) {
 				continue
 			}
-			// a restart resets a peer's election timer
+			// A restart resets a peer's election timer, so the candidate with the longest uptime
+			// counts.
 			var candidate world.NodeID
 			var up time.Duration
 			for _, p := range g.peers {
@@ -41,12 +42,14 @@ func watchLeaderless(v *Observer) {
 			if candidate == 0 {
 				continue
 			}
-			v.countCheck(checkLeaderless)
-			if elapsed := min(since.observe(c, g.region), up); elapsed > v.Limits.Late+LeaderlessMax*v.Limits.Election {
-				v.fail(checkLeaderless,
-					eventAt(v.timeAgo(elapsed), "%s lost its leader, although a majority could elect another",
+			ob.countCheck(checkLeaderless)
+			leaderless := since.observe(c, g.region)
+			elapsed := min(leaderless, up)
+			if elapsed > ob.Limits.Late+LeaderlessMax*ob.Limits.Election {
+				ob.fail(checkLeaderless,
+					eventAt(ob.timeAgo(elapsed), "%s lost its leader, although a majority could elect another",
 						phrase.Region(g.region)),
-					v.eventNow("the region still has no leader after %v; %s could be elected",
+					ob.eventNow("the region still has no leader after %v; %s could be elected",
 						elapsed, phrase.Store(candidate)))
 			}
 		}

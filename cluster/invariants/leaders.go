@@ -12,14 +12,15 @@ var checkLeader = newCheck("two leaders in one term",
 const termsMax = 256
 
 // watchLeaders checks Raft's Election Safety property.
-func watchLeaders(v *Observer) {
-	v.Elected.On(func(e event.Elected) {
-		v.countCheck(checkLeader)
-		if first, since := v.region(e.Region).leaders.put(e.Term, e.Store, termsMax, v.clock()); first != e.Store {
-			v.fail(checkLeader,
+func watchLeaders(ob *Observer) {
+	ob.Elected.On(func(e event.Elected) {
+		ob.countCheck(checkLeader)
+		first, since := ob.region(e.Region).leaders.put(e.Term, e.Store, termsMax, ob.clock())
+		if first != e.Store {
+			ob.fail(checkLeader,
 				eventAt(since, "%s was elected leader of %s in term %d",
 					phrase.Store(first), phrase.Region(e.Region), e.Term),
-				v.eventNow("%s was also elected leader of %s in term %d",
+				ob.eventNow("%s was also elected leader of %s in term %d",
 					phrase.Store(e.Store), phrase.Region(e.Region), e.Term))
 		}
 	})

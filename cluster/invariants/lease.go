@@ -17,23 +17,25 @@ var checkPromise = newCheck("lease without a majority's promise",
 
 // watchLeases checks each read that is served under a lease. checkLease fails if the lease has
 // actually been superseded, and checkPromise as soon as it could have been.
-func watchLeases(v *Observer) {
+func watchLeases(ob *Observer) {
 	transferred := map[uint64]uint64{} // the latest term with a leader transfer, by region
-	v.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
+	ob.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
 		transferred[e.Region] = max(transferred[e.Region], e.Term)
 	})
-	v.LeaseRead.On(func(e event.LeaseRead) {
+	ob.LeaseRead.On(func(e event.LeaseRead) {
 		id := e.Region.GetId()
-		v.countCheck(checkPromise)
-		v.countCheck(checkLease)
+		ob.countCheck(checkPromise)
+		ob.countCheck(checkLease)
 		readEvent := func() step {
-			return v.eventNow("%s served reads of %s under its lease of term %d",
+			return ob.eventNow("%s served reads of %s under its lease of term %d",
 				phrase.Store(e.Store), phrase.Region(id), e.Term)
 		}
 		// The lease is unsafe if a majority would vote for another peer now, even if none has
 		// campaigned.
-		if free, voters := v.freeVoters(e), region.CountVoters(e.Region); free > voters/2 {
-			v.fail(checkPromise,
+		free := ob.freeVoters(e)
+		voters := region.CountVoters(e.Region)
+		if free > voters/2 {
+			ob.fail(checkPromise,
 				untimedEvent("%d of %d voters were not bound by the lease and could elect another leader",
 					free, voters),
 				readEvent())
@@ -41,17 +43,22 @@ func watchLeases(v *Observer) {
 		// Voters may elect the target of a leader transfer despite their promise to the old leader,
 		// and the transfer message may arrive late.
 		if transferred[id] == e.Term {
-			v.fail(checkPromise,
-				untimedEvent("%s began to transfer leadership in term %d", phrase.Store(e.Store), e.Term), readEvent())
+			ob.fail(checkPromise,
+				untimedEvent("%s began to transfer leadership in term %d", phrase.Store(e.Store), e.Term),
+				readEvent())
 		}
-		leaders := &v.region(id).leaders
-		merge := &v.region(id).merge
-		if n := len(leaders.keys); n > 0 && leaders.keys[n-1] > e.Term {
-			v.fail(checkLease, eventAt(leaders.insertedAt[n-1], "%s was elected leader of %s in term %d",
-				phrase.Store(leaders.values[n-1]), phrase.Region(id), leaders.keys[n-1]), readEvent())
+
+		leaders := &ob.region(id).leaders
+		merge := &ob.region(id).merge
+		if leaders.lastKey() > e.Term {
+			last := len(leaders.keys) - 1
+			ob.fail(checkLease,
+				eventAt(leaders.insertedAt[last], "%s was elected leader of %s in term %d",
+					phrase.Store(leaders.values[last]), phrase.Region(id), leaders.keys[last]),
+				readEvent())
 		}
 		if merge.into != 0 {
-			v.fail(checkLease, merge.mergedEvent(id), readEvent())
+			ob.fail(checkLease, merge.mergedEvent(id), readEvent())
 		}
 	})
 }

@@ -30,7 +30,7 @@ var registry = []struct {
 	{watch: watchKeySpace, checks: []*check{checkKeySpace}},
 	{watch: watchAppliedOnce, checks: []*check{checkAppliedOnce}},
 	{watch: watchTransactions, checks: []*check{checkOneOutcome}},
-	// before watchRegionData, which records the write
+	// This row must precede watchRegionData, which records the write.
 	{watch: watchReadTimestamps, checks: []*check{checkCommitAboveReads}},
 	{watch: watchNotExecuted, checks: []*check{checkNotExecuted}},
 	{watch: watchNothing, checks: []*check{checkMisdirected}},
@@ -72,8 +72,9 @@ var numChecks int
 
 // newCheck declares an invariant. title names a violation, and text states the guarantee.
 func newCheck(title, text string) *check {
+	c := &check{Property: checker.Property{Title: title, Text: text}, index: numChecks}
 	numChecks++
-	return &check{Property: checker.Property{Title: title, Text: text}, index: numChecks - 1}
+	return c
 }
 
 // markSecondary marks the invariant as secondary. A secondary invariant can also be violated as a

@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"ordeal/internal/event"
@@ -89,29 +90,34 @@ func (r *regionModel) prune() {
 	if len(l.slots) < max(l.pruneAt, 2*logKeep) {
 		return
 	}
-	lowest := ^uint64(0)
+	lowest := uint64(math.MaxUint64) // the lowest applied index of any peer
 	for _, p := range r.peers {
 		if p.state.appliedKnown && !p.state.destroyed {
 			lowest = min(lowest, p.state.applied)
 		}
 	}
 	end := l.first + uint64(len(l.slots))
-	keepFrom := max(l.first, min(lowest, end)-min(lowest, end, logKeep))
-	keepFrom = max(keepFrom, end-min(end, logMax))
+	// Keep logKeep entries below the slowest peer, but at most logMax entries in all.
+	slowest := min(lowest, end)
+	keepFrom := max(l.first, slowest-min(slowest, logKeep), end-min(end, logMax))
 	l.slots = slices.Delete(l.slots, 0, int(keepFrom-l.first))
 	l.first = keepFrom
 	l.pruneAt = len(l.slots) + logKeep
 }
 
 // entryCommitted is an entry that is known to be committed.
-type entryCommitted struct{ region, index, term uint64 }
+type entryCommitted struct {
+	region uint64
+	index  uint64
+	term   uint64
+}
 
 // watchLogs checks Raft's Log Matching and State Machine Safety properties. An entry counts as
 // committed once any store has applied it.
-func watchLogs(v *Observer) {
-	v.Appended.On(v.onAppended)
-	v.Applied.On(v.onApplied)
-	v.SnapshotApplied.On(v.onSnapshotApplied)
+func watchLogs(ob *Observer) {
+	ob.Appended.On(ob.onAppended)
+	ob.Applied.On(ob.onApplied)
+	ob.SnapshotApplied.On(ob.onSnapshotApplied)
 }
 
 // onAppended checks an entry that a store appended. The entry's index and term must identify a
@@ -123,21 +129,27 @@ func (ob *Observer) onAppended(e event.Appended) {
 	if s == nil {
 		return
 	}
-	put := entry{term: e.Term, hash: e.Hash}
+	appended := entry{term: e.Term, hash: e.Hash}
 	ob.countCheck(checkLogMatch)
-	if other, differs := s.observe(put); differs {
+	other, differs := s.observe(appended)
+	if differs {
 		ob.fail(checkLogMatch,
 			untimedEvent("the log of %s had %s at index %d", phrase.Region(e.Region), other, e.Index),
 			ob.eventNow("%s appended %s at that index, a different entry with the same term",
-				phrase.Store(e.Store), put))
+				phrase.Store(e.Store), appended))
 	}
-	if e.Index <= p.commit && s.known && s.committed != put {
+	if e.Index <= p.commit && s.known && s.committed != appended {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "%s had committed %s at index %d of %s",
-				phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(e.Region)),
-			ob.eventNow("%s replaced it with %s", phrase.Store(e.Store), put))
+			s.committedEvent(e.Region, e.Index),
+			ob.eventNow("%s replaced it with %s", phrase.Store(e.Store), appended))
 	}
 	r.prune()
+}
+
+// committedEvent returns the event at which the slot's entry was first observed as committed.
+func (s *logSlot) committedEvent(region, index uint64) step {
+	return eventAt(s.at, "%s had committed %s at index %d of %s",
+		phrase.Store(s.committedBy), s.committed, index, phrase.Region(region))
 }
 
 // observe records e. It returns the first entry that was seen with the same term, and reports
@@ -179,13 +191,13 @@ func (ob *Observer) onApplied(e event.Applied) {
 // checkSameCommitted checks that all stores commit the same entry at an index.
 func (ob *Observer) checkSameCommitted(e event.Applied) {
 	s := ob.region(e.Region).log.slot(e.Index)
-	one := entry{term: e.Term, hash: e.Hash}
 	if s == nil {
 		return
 	}
+	applied := entry{term: e.Term, hash: e.Hash}
 	if !s.known {
 		s.known = true
-		s.committed = one
+		s.committed = applied
 		s.committedBy = e.Store
 		s.at = ob.clock()
 		s.others = nil
@@ -193,11 +205,10 @@ func (ob *Observer) checkSameCommitted(e event.Applied) {
 		return
 	}
 	ob.countCheck(checkCommitted)
-	if s.committed != one {
+	if s.committed != applied {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "%s had committed %s at index %d of %s",
-				phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(e.Region)),
-			ob.eventNow("%s applied %s at that index", phrase.Store(e.Store), one))
+			s.committedEvent(e.Region, e.Index),
+			ob.eventNow("%s applied %s at that index", phrase.Store(e.Store), applied))
 	}
 }
 
@@ -212,10 +223,10 @@ func (ob *Observer) onSnapshotApplied(e event.SnapshotApplied) {
 			untimedEvent("%s had applied %s up to index %d", phrase.Store(e.Store), phrase.Region(region), p.applied),
 			ob.eventNow("the store replaced its data with an older snapshot at index %d", e.Index))
 	}
-	if s := r.log.peek(e.Index); s != nil && s.known && s.committed.term != e.Term {
+	s := r.log.peek(e.Index)
+	if s != nil && s.known && s.committed.term != e.Term {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "%s had committed %s at index %d of %s",
-				phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(region)),
+			s.committedEvent(region, e.Index),
 			ob.eventNow("%s applied a snapshot that ends at that index with term %d", phrase.Store(e.Store), e.Term))
 	}
 }

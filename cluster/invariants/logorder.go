@@ -44,12 +44,12 @@ type logOrder struct {
 // also reflect every entry that any store had applied when the operation was invoked, even if no
 // client had seen it yet.
 func CheckLogOrder(h *checker.History, observer *Observer) (checker.Result, checker.CheckCount) {
-	w := &logOrder{latest: map[uint64]*checker.Op{}, observer: observer}
+	lo := &logOrder{latest: map[uint64]*checker.Op{}, observer: observer}
 	for i := range h.Ops {
-		w.check(&h.Ops[i])
+		lo.check(&h.Ops[i])
 	}
-	count := checker.CheckCount{Property: checkLogOrder.Property, Times: w.checked}
-	return newResult(w.found, w.total, "stale responses"), count
+	count := checker.CheckCount{Property: checkLogOrder.Property, Times: lo.checked}
+	return newResult(lo.found, lo.total, "stale responses"), count
 }
 
 // check checks one operation. Operations must be passed in invocation order.
@@ -65,65 +65,76 @@ func (lo *logOrder) check(o *checker.Op) {
 		}
 	}
 	lo.open.Push(o.Return, 0, o)
-	early := lo.latest[o.Region]
-	if early != nil || lo.observer != nil {
+
+	earlier := lo.latest[o.Region]
+	if earlier != nil || lo.observer != nil {
 		lo.checked++
 	}
-	if early != nil && isStale(o, early.ApplyIndex) {
-		first := eventAt(early.Return, "%s served %s's %s (%s, term %d, index %d)",
-			serverName(early), early.ClientName(), early.Call(),
-			phrase.Region(early.Region), early.Term, early.ApplyIndex)
-		lo.fail(o, early.ApplyIndex, fmt.Sprintf("when %s's %s returned at %s, before", early.ClientName(), early.Kind,
-			checker.Clock(early.Return)), first, *early, *o)
-		return
+	switch {
+	case earlier != nil && isStale(o, earlier.ApplyIndex):
+		served := eventAt(earlier.Return, "%s served %s's %s (%s, term %d, index %d)",
+			serverName(earlier), earlier.ClientName(), earlier.Call(),
+			phrase.Region(earlier.Region), earlier.Term, earlier.ApplyIndex)
+		when := fmt.Sprintf("when %s's %s returned at %s, before",
+			earlier.ClientName(), earlier.Kind, checker.Clock(earlier.Return))
+		lo.fail(o, earlier.ApplyIndex, when, served, *earlier, *o)
+	case lo.observer != nil:
+		lo.checkAgainstStores(o)
 	}
-	if lo.observer == nil {
-		return
+}
+
+// checkAgainstStores compares the log position of an operation with what the stores had applied
+// before it was invoked, and with the end of its region.
+func (lo *logOrder) checkAgainstStores(o *checker.Op) {
+	r := lo.observer.appliedBefore(o.Region, o.Invoke)
+	if isStale(o, r.index) {
+		applied := eventAt(r.at, "%s had applied %s up to index %d",
+			phrase.Store(r.store), phrase.Region(o.Region), r.index)
+		lo.fail(o, r.index, "on some store before", applied, *o)
 	}
-	if r := lo.observer.appliedBefore(o.Region, o.Invoke); isStale(o, r.index) {
-		lo.fail(o, r.index, "on some store before",
-			eventAt(r.at, "%s had applied %s up to index %d", phrase.Store(r.store), phrase.Region(o.Region), r.index),
-			*o)
-	}
-	if m := lo.observer.region(o.Region).merge; m.into != 0 && o.ApplyIndex >= m.commit {
-		lo.add(o, m.mergedEvent(o.Region), fmt.Sprintf("it had been merged into region %d", m.into),
-			fmt.Sprintf("%s's %s was served at index %d of region %d, which had been frozen at index %d for "+
-				"a merge into region %d",
-				o.ClientName(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.into), *o)
+
+	m := lo.observer.region(o.Region).merge
+	if m.into != 0 && o.ApplyIndex >= m.commit {
+		summary := fmt.Sprintf("it had been merged into region %d", m.into)
+		message := fmt.Sprintf("%s's %s was served at index %d of region %d, which had been frozen at index %d for "+
+			"a merge into region %d", o.ClientName(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.into)
+		lo.add(o, m.mergedEvent(o.Region), summary, message, *o)
 	}
 }
 
 // isStale reports whether o was served at a log position below the given index. A write is also
 // stale if it was served at exactly that index.
 func isStale(o *checker.Op, index uint64) bool {
-	return o.ApplyIndex < index || o.ApplyIndex == index && o.Kind.Writes()
+	return o.ApplyIndex < index || (o.ApplyIndex == index && o.Kind.Writes())
 }
 
 // fail records that o was served from a state older than the given index, although the region had
-// already reached that index.
-func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first step, shown ...checker.Op) {
-	lo.add(o, first, fmt.Sprintf("index %d had been reached", index),
-		fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
-			"in that region %s the operation was invoked at %s",
-			o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
+// already reached that index. cause is the event at which it did, and when describes that moment in
+// the message. The violation shows the given operations.
+func (lo *logOrder) fail(o *checker.Op, index uint64, when string, cause step, shown ...checker.Op) {
+	summary := fmt.Sprintf("index %d had been reached", index)
+	message := fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
+		"in that region %s the operation was invoked at %s",
+		o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, when, checker.Clock(o.Invoke))
+	lo.add(o, cause, summary, message, shown...)
 }
 
-// add records that o was served from a superseded state. The argument named first is the event that
-// superseded the state. The argument named ended summarizes that event for the headline.
-func (lo *logOrder) add(o *checker.Op, first step, ended, message string, shown ...checker.Op) {
+// add records that o was served from a superseded state. cause is the event that superseded the
+// state, and summary describes that event for the headline.
+func (lo *logOrder) add(o *checker.Op, cause step, summary, message string, shown ...checker.Op) {
 	lo.total++
-	if len(lo.found) < repeatsMax {
-		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
-		found.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s", serverName(o),
-			o.ApplyIndex, o.Region, ended)
-		found.SetProperty(checkLogOrder.Property)
-		found.Anomaly = "stale read"
-		setEvents(&found, first, eventAt(o.Return,
-			"%s served %s's %s, which was invoked at %s (%s, term %d, index %d)",
-			serverName(o), o.ClientName(), o.Call(), checker.Clock(o.Invoke), phrase.Region(o.Region),
-			o.Term, o.ApplyIndex))
-		lo.found = append(lo.found, found)
+	if len(lo.found) >= repeatsMax {
+		return
 	}
+	v := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
+	v.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s",
+		serverName(o), o.ApplyIndex, o.Region, summary)
+	v.SetProperty(checkLogOrder.Property)
+	v.Anomaly = "stale read"
+	served := eventAt(o.Return, "%s served %s's %s, which was invoked at %s (%s, term %d, index %d)",
+		serverName(o), o.ClientName(), o.Call(), checker.Clock(o.Invoke), phrase.Region(o.Region), o.Term, o.ApplyIndex)
+	setEvents(&v, cause, served)
+	lo.found = append(lo.found, v)
 }
 
 // serverName returns the name of the store that served o.

@@ -14,11 +14,13 @@ const CompactMax = 6
 // A log that keeps growing beyond these limits without being compacted is considered unbounded.
 
 // watchLongLogs checks the logs of leaders. It accuses only a log that is still growing.
-func watchLongLogs(v *Observer) {
+func watchLongLogs(ob *Observer) {
 	// A compaction changes the truncated index, and so starts a new observation.
 	type log struct {
-		leader                  world.NodeID
-		region, term, truncated uint64
+		leader    world.NodeID
+		region    uint64
+		term      uint64
+		truncated uint64
 	}
 	type growth struct {
 		// since is when the log first exceeded the limit.
@@ -27,21 +29,21 @@ func watchLongLogs(v *Observer) {
 		entries uint64
 	}
 	all := map[log]growth{}
-	v.polled.On(func(c *pollState) {
+	ob.polled.On(func(c *pollState) {
 		next := map[log]growth{}
 		for _, p := range c.peers {
 			n := p.Applied - min(p.Truncated, p.Applied)
-			if !p.Leader || n <= LongLogFactor*v.Limits.LogEntries {
+			if !p.Leader || n <= LongLogFactor*ob.Limits.LogEntries {
 				continue
 			}
-			one := log{leader: p.Store, region: p.Region.GetId(), term: p.Term, truncated: p.Truncated}
-			was, known := all[one]
+			key := log{leader: p.Store, region: p.Region.GetId(), term: p.Term, truncated: p.Truncated}
+			was, known := all[key]
 			if !known {
 				was = growth{since: c.at, entries: n}
 			}
-			next[one] = was
-			if c.at.Sub(was.since) > CompactMax*v.Limits.Election && n > was.entries {
-				v.CheckQueue(p.Store, "uncompacted Raft log entries", n, was.entries)
+			next[key] = was
+			if c.at.Sub(was.since) > CompactMax*ob.Limits.Election && n > was.entries {
+				ob.CheckQueue(p.Store, "uncompacted Raft log entries", n, was.entries)
 			}
 		}
 		all = next

@@ -13,15 +13,15 @@ var checkLeftoverData = newCheck("leftover data on a store",
 
 // watchMemory reports the results of the comparisons between a node's memory and its disk. If the
 // two differ, stray keys are not reported as well.
-func watchMemory(v *Observer) {
-	v.MemoryCompared.On(func(e event.MemoryCompared) {
-		v.countCheck(checkMemoryMatchesDisk)
-		v.countCheck(checkLeftoverData)
+func watchMemory(ob *Observer) {
+	ob.MemoryCompared.On(func(e event.MemoryCompared) {
+		ob.countCheck(checkMemoryMatchesDisk)
+		ob.countCheck(checkLeftoverData)
 		loaded := untimedEvent("a copy of %s was loaded from its disk", phrase.Store(e.Store))
 		if e.Diff != "" {
-			v.fail(checkMemoryMatchesDisk, loaded, v.eventNow("%s: %s", phrase.Store(e.Store), e.Diff))
+			ob.fail(checkMemoryMatchesDisk, loaded, ob.eventNow("%s: %s", phrase.Store(e.Store), e.Diff))
 		} else if e.Stray != "" {
-			v.fail(checkLeftoverData, loaded, v.eventNow("nothing on %s owns %s", phrase.Store(e.Store), e.Stray))
+			ob.fail(checkLeftoverData, loaded, ob.eventNow("nothing on %s owns %s", phrase.Store(e.Store), e.Stray))
 		}
 	})
 }

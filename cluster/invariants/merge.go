@@ -25,10 +25,10 @@ func (m *mergeModel) mergedEvent(region uint64) step {
 }
 
 // trackMerges records each region's merge for the invariants that need it.
-func trackMerges(v *Observer) {
-	v.MergeCommitted.On(func(e event.MergeCommitted) {
-		if m := &v.region(e.Source.GetId()).merge; m.into == 0 {
-			*m = mergeModel{into: e.Region.GetId(), commit: e.Commit, by: e.Store, at: v.clock()}
+func trackMerges(ob *Observer) {
+	ob.MergeCommitted.On(func(e event.MergeCommitted) {
+		if m := &ob.region(e.Source.GetId()).merge; m.into == 0 {
+			*m = mergeModel{into: e.Region.GetId(), commit: e.Commit, by: e.Store, at: ob.clock()}
 		}
 	})
 }

@@ -15,18 +15,23 @@ const MergeMax = 15
 
 // watchMergeEnds checks that a region does not stay frozen while the cluster is healthy and the
 // leaders of the source and the target are available and can reach each other.
-func watchMergeEnds(v *Observer) {
-	type merge struct{ region, version, into uint64 } // the version distinguishes a region's merges
+func watchMergeEnds(ob *Observer) {
+	type merge struct {
+		region uint64
+		// version distinguishes the merges of a region.
+		version uint64
+		into    uint64
+	}
 	since := durationTracker[merge]{}
-	v.polled.On(func(c *pollState) {
+	ob.polled.On(func(c *pollState) {
 		if !c.Healthy() {
 			return
 		}
 		leaders := c.availableLeaders()
 		for _, g := range c.groups {
-			source, ok := leaders[g.region]
-			target, there := leaders[source.MergeTarget]
-			if !ok || !source.Merging || !there {
+			source, sourceAvailable := leaders[g.region]
+			target, targetAvailable := leaders[source.MergeTarget]
+			if !sourceAvailable || !source.Merging || !targetAvailable {
 				continue
 			}
 			connected := c.canRoundTrip(source.Store, target.Store, source.MergeTarget, event.MessageOther) &&
@@ -34,14 +39,14 @@ func watchMergeEnds(v *Observer) {
 			if !connected {
 				continue
 			}
-			v.countCheck(checkMergeEnds)
+			ob.countCheck(checkMergeEnds)
 			version := source.Region.GetRegionEpoch().GetVersion()
 			elapsed := since.observe(c, merge{region: g.region, version: version, into: source.MergeTarget})
-			if elapsed > MergeMax*v.Limits.Election {
-				v.fail(checkMergeEnds,
-					eventAt(v.timeAgo(elapsed), "%s was frozen for a merge into %s",
+			if elapsed > MergeMax*ob.Limits.Election {
+				ob.fail(checkMergeEnds,
+					eventAt(ob.timeAgo(elapsed), "%s was frozen for a merge into %s",
 						phrase.Region(g.region), phrase.Region(source.MergeTarget)),
-					v.eventNow("the region is still frozen, although both regions have a leader and a quorum; "+
+					ob.eventNow("the region is still frozen, although both regions have a leader and a quorum; "+
 						"its leader is on %s", phrase.Store(source.Store)))
 			}
 		}

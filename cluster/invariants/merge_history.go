@@ -33,32 +33,35 @@ type mergeRecord struct {
 
 // watchMergeHistory checks each history that a store publishes against the last mergesMax merges,
 // except those that the history declares to have forgotten.
-func watchMergeHistory(v *Observer) {
+func watchMergeHistory(ob *Observer) {
 	var merges []mergeRecord
-	v.MergeCommitted.On(func(e event.MergeCommitted) {
-		one := mergeRecord{
+	ob.MergeCommitted.On(func(e event.MergeCommitted) {
+		merge := mergeRecord{
 			source:  e.Source.GetId(),
 			into:    e.Region.GetId(),
 			version: e.Region.GetRegionEpoch().GetVersion(),
 			keys:    keysOf(e.Region),
 		}
-		if !slices.ContainsFunc(merges, func(s mergeRecord) bool { return s.source == one.source }) {
-			merges = appendBounded(merges, one, mergesMax)
+		// Every store of the target reports the merge.
+		if !slices.ContainsFunc(merges, func(m mergeRecord) bool { return m.source == merge.source }) {
+			merges = appendBounded(merges, merge, mergesMax)
 		}
 	})
-	v.MergeHistory.On(func(e event.MergeHistory) {
+	ob.MergeHistory.On(func(e event.MergeHistory) {
 		if len(merges) > 0 {
-			v.countCheck(checkMergeHistory)
+			ob.countCheck(checkMergeHistory)
 		}
-		version, keys := e.Region.GetRegionEpoch().GetVersion(), keysOf(e.Region)
+		version := e.Region.GetRegionEpoch().GetVersion()
+		keys := keysOf(e.Region)
 		for _, s := range merges {
-			knows := func(m *ordealpb.MergedRegion) bool { return m.GetId() == s.source }
-			if version >= s.version && e.Merged.GetForgotten() < s.version && keys.overlaps(s.keys) &&
-				!slices.ContainsFunc(e.Merged.GetRegions(), knows) {
-				v.fail(checkMergeHistory,
+			descends := version >= s.version && keys.overlaps(s.keys)
+			forgotten := e.Merged.GetForgotten() >= s.version
+			isSource := func(m *ordealpb.MergedRegion) bool { return m.GetId() == s.source }
+			if descends && !forgotten && !slices.ContainsFunc(e.Merged.GetRegions(), isSource) {
+				ob.fail(checkMergeHistory,
 					untimedEvent("%s was merged into %s at version %d, with range %s",
 						phrase.Region(s.source), phrase.Region(s.into), s.version, s.keys),
-					v.eventNow("%s has the descendant %s at version %d, which has no record of the merge",
+					ob.eventNow("%s has the descendant %s at version %d, which has no record of the merge",
 						phrase.Store(e.Store), phrase.Region(e.Region.GetId()), version))
 				return
 			}

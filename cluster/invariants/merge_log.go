@@ -18,16 +18,16 @@ const firstIndex = 5
 // which all source peers have the log, and CommitMerge carries the entries after that index.
 
 // watchMergeLogs checks both proposals of a merge. It needs [Observer.WatchDisks].
-func watchMergeLogs(v *Observer) {
-	v.Proposed.On(func(e event.Proposed) {
+func watchMergeLogs(ob *Observer) {
+	ob.Proposed.On(func(e event.Proposed) {
 		source := e.Region
 		required := e.Command.GetPrepareMerge().GetMinIndex()
 		if c := e.Command.GetCommitMerge(); c != nil {
 			source = c.GetSource()
 			required = c.GetCommitIndex() - uint64(len(c.GetEntries()))
 		}
-		if required > firstIndex && v.commits != nil {
-			v.checkMergeLog(e.Store, source, required)
+		if required > firstIndex && ob.commits != nil {
+			ob.checkMergeLog(e.Store, source, required)
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 var checkNotExecuted = newCheck("write reported as not executed may still commit",
 	"A store reports a write as not executed only if the write can no longer take effect.")
 
-func watchNotExecuted(v *Observer) { v.WriteNotExecuted.On(v.onNotExecuted) }
+func watchNotExecuted(ob *Observer) { ob.WriteNotExecuted.On(ob.onNotExecuted) }
 
 // onNotExecuted checks a store's "not executed" response for an entry that it had appended at the
 // given index and term. The response is valid when the store applies that index, or when the entry
@@ -29,10 +29,12 @@ func (ob *Observer) onNotExecuted(e event.WriteNotExecuted) {
 			phrase.Store(e.Store), phrase.Region(e.Region), e.Index, e.Term)
 	}
 	l := &ob.region(e.Region).log
-	switch there, known := l.committed(e.Index); {
-	case known && there.term == e.Term:
+	committed, known := l.committed(e.Index)
+	switch {
+	case known && committed.term == e.Term:
 		ob.fail(checkNotExecuted, untimedEvent("that entry was committed"), denied())
-	case known, p.applied > e.Index: // replaced, or older than the remembered log
+	case known, p.applied > e.Index:
+		// The entry was replaced, or is older than the remembered log.
 	default:
 		if last, known := l.committed(p.applied); known && last.term <= e.Term {
 			ob.fail(checkNotExecuted, denied(),

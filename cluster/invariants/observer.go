@@ -82,7 +82,7 @@ type Observer struct {
 // New returns an Observer that subscribes to the events of all stores. The now function timestamps
 // violations and may be nil.
 func New(now func() world.Time, stores *event.Bus) *Observer {
-	v := &Observer{
+	ob := &Observer{
 		Bus:            stores,
 		now:            now,
 		checkCounts:    make([]uint64, numChecks),
@@ -91,23 +91,23 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 		regionsByStore: map[world.NodeID][]uint64{},
 		mergeTargets:   map[uint64]uint64{},
 	}
-	for _, one := range registry {
-		one.watch(v)
+	for _, row := range registry {
+		row.watch(ob)
 	}
-	v.trackPeers()
-	return v
+	ob.trackPeers()
+	return ob
 }
 
 // NewChild returns an Observer for a separate set of Raft groups, such as PD's. The child keeps its
 // own state, but reports its violations and check counts to this Observer. Its messages call the
 // groups and their members by the given names, and its violations list no regions or stores.
 func (ob *Observer) NewChild(names phrase.Names, members *event.Bus) *Observer {
-	of := New(ob.now, members)
-	of.commits = ob.commits
-	of.checkCounts = ob.checkCounts
-	of.parent = ob
-	of.names = names
-	return of
+	child := New(ob.now, members)
+	child.commits = ob.commits
+	child.checkCounts = ob.checkCounts
+	child.parent = ob
+	child.names = names
+	return child
 }
 
 // WatchDisks sets the function that returns the number of commits on a store's disk, and how many
@@ -159,8 +159,8 @@ func newResult(kept []checker.Violation, total int, plural string) checker.Resul
 // CheckCounts returns how often each invariant was evaluated.
 func (ob *Observer) CheckCounts() []checker.CheckCount {
 	var counts []checker.CheckCount
-	for _, one := range registry {
-		for _, c := range one.checks {
+	for _, row := range registry {
+		for _, c := range row.checks {
 			counts = append(counts, checker.CheckCount{Property: c.Property, Times: ob.checkCounts[c.index]})
 		}
 	}
@@ -183,6 +183,7 @@ func (ob *Observer) fail(c *check, events ...step) {
 			events[i].text = events[i].text.Rename(ob.names)
 		}
 	}
+
 	to.count++
 	first := slices.IndexFunc(to.violations, func(v checker.Violation) bool { return v.Check == c.Title })
 	if first >= 0 {
@@ -191,6 +192,7 @@ func (ob *Observer) fail(c *check, events ...step) {
 			return
 		}
 	}
+
 	found := checker.Violation{At: ob.clock(), Count: 1}
 	found.SetProperty(c.Property)
 	setEvents(&found, events...)
@@ -217,7 +219,8 @@ func (ob *Observer) timeAgo(ago time.Duration) world.Time { return max(0, ob.clo
 // step is a [checker.Event] whose text still knows the regions and stores that it mentions.
 type step struct {
 	// at is the time of the event, or 0 if it is unknown.
-	at   world.Time
+	at world.Time
+	// text describes the event.
 	text phrase.Text
 }
 

@@ -19,12 +19,18 @@ var checkRequestID = newCheck("request ID reused after a restart",
 const incarnationsMax = 64
 
 // requestIDRange is the range of consecutive request IDs that one incarnation of a store used.
-type requestIDRange struct{ first, last uint64 }
+// Both ends are inclusive.
+type requestIDRange struct {
+	first uint64
+	last  uint64
+}
 
-func watchPDRequests(v *Observer) {
+// watchPDRequests checks that the first ID of each incarnation lies outside the ranges of the
+// earlier ones.
+func watchPDRequests(ob *Observer) {
 	all := map[world.NodeID][]requestIDRange{} // one range per incarnation
-	v.PDRequestSent.On(func(e event.PDRequestSent) {
-		v.countCheck(checkRequestID)
+	ob.PDRequestSent.On(func(e event.PDRequestSent) {
+		ob.countCheck(checkRequestID)
 		ranges := all[e.Store]
 		// An ID that does not follow the previous one starts the range of a new incarnation.
 		if n := len(ranges); n > 0 && ranges[n-1].last+1 == e.ID {
@@ -32,9 +38,9 @@ func watchPDRequests(v *Observer) {
 			return
 		}
 		if slices.ContainsFunc(ranges, func(q requestIDRange) bool { return q.first <= e.ID && e.ID <= q.last }) {
-			v.fail(checkRequestID,
+			ob.fail(checkRequestID,
 				untimedEvent("%s sent PD a request with ID %d and restarted", phrase.Store(e.Store), e.ID),
-				v.eventNow("the store reused the ID for a new request, "+
+				ob.eventNow("the store reused the ID for a new request, "+
 					"so it would accept a late response to the old request"))
 		}
 		all[e.Store] = appendBounded(ranges, requestIDRange{first: e.ID, last: e.ID}, incarnationsMax)

@@ -112,8 +112,8 @@ func (ob *Observer) peer(store world.NodeID, region uint64) *peerState {
 		ob.peers[k] = p
 		ob.regionsByStore[store] = append(ob.regionsByStore[store], region)
 		r := ob.region(region)
-		i, _ := slices.BinarySearchFunc(r.peers, store,
-			func(p storePeer, s world.NodeID) int { return cmp.Compare(p.store, s) })
+		byStore := func(p storePeer, s world.NodeID) int { return cmp.Compare(p.store, s) }
+		i, _ := slices.BinarySearchFunc(r.peers, store, byStore)
 		r.peers = slices.Insert(r.peers, i, storePeer{store: store, state: p})
 	}
 	ob.last = p
@@ -174,7 +174,7 @@ func (ob *Observer) trackPeers() {
 	})
 	ob.PeerDestroyed.On(func(e event.PeerDestroyed) {
 		p := ob.peer(e.Store, e.Region)
-		was := p.destroyed
+		wasDestroyed := p.destroyed
 		dead := max(p.tombstone, e.Peer)
 		// The log and the votes are kept, because they may have counted toward a majority.
 		*p = peerState{
@@ -185,11 +185,12 @@ func (ob *Observer) trackPeers() {
 			log:              p.log,
 			votes:            p.votes,
 		}
-		if !was {
+		if !wasDestroyed {
 			ob.onPeerGone(e.Region)
 		}
 	})
 	ob.Loaded.On(ob.onLoaded)
+	// A member that has lost its disk is like a store that has restarted without any peer.
 	ob.Fenced.On(func(e event.Fenced) { ob.onLoaded(event.Loaded{Store: e.Store}) })
 }
 
@@ -199,7 +200,8 @@ func (ob *Observer) onLoaded(e event.Loaded) {
 	for _, id := range ob.regionsByStore[e.Store] {
 		p := ob.peer(e.Store, id)
 		p.tombstone = p.durableTombstone
-		if _, there := slices.BinarySearch(e.Regions, id); !there && !p.destroyed {
+		_, loaded := slices.BinarySearch(e.Regions, id)
+		if !loaded && !p.destroyed {
 			*p = peerState{
 				tombstone:        p.durableTombstone,
 				durableTombstone: p.durableTombstone,
@@ -252,7 +254,8 @@ const recentMemberships = 3
 // majority returns the smallest majority among the region's recent memberships.
 func (r *regionModel) majority() int {
 	need := len(r.peers)
-	for _, members := range r.members.values[max(0, len(r.members.values)-recentMemberships):] {
+	oldest := max(0, len(r.members.values)-recentMemberships)
+	for _, members := range r.members.values[oldest:] {
 		need = min(need, countVoters(members)/2+1)
 	}
 	return need

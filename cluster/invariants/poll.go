@@ -55,8 +55,8 @@ type group struct {
 	peers  []event.Peer
 }
 
-// Poll polls the current state of the cluster. The argument is true if the cluster has so many
-// regions that a full poll would dominate the run time. Poll then checks only the cheap invariants.
+// Poll polls the current state of the cluster. many is true if the cluster has so many regions that
+// a full poll would dominate the run time. Poll then checks only the cheap invariants.
 func (ob *Observer) Poll(many bool) {
 	c := &ob.lastPoll
 	c.View = ob.View
@@ -71,7 +71,7 @@ func (ob *Observer) Poll(many bool) {
 }
 
 // groupsOf groups peers by region, sorted by ID, and omits regions that are known to be merged. It
-// reuses the memory of its second argument, the result of an earlier call.
+// reuses the memory of earlier, which is the result of a previous call.
 func groupsOf(peers []event.Peer, earlier []group) []group {
 	all := earlier[:0]
 	merged := map[uint64]bool{}
@@ -88,7 +88,11 @@ func groupsOf(peers []event.Peer, earlier []group) []group {
 		i, known := slices.BinarySearchFunc(all, id, func(g group, id uint64) int { return cmp.Compare(g.region, id) })
 		if !known {
 			// Take over the memory of the earlier group that lies just beyond the end of the slice.
-			spare := slices.Grow(all, 1)[:len(all)+1][len(all)].peers[:0]
+			var spare []event.Peer
+			if len(all) < cap(all) {
+				extended := all[:len(all)+1]
+				spare = extended[len(all)].peers[:0]
+			}
 			all = slices.Insert(all, i, group{region: id, peers: spare})
 		}
 		all[i].peers = append(all[i].peers, p)
@@ -100,13 +104,17 @@ func groupsOf(peers []event.Peer, earlier []group) []group {
 type durationTracker[K comparable] map[K]timeSpan
 
 // timeSpan holds the times of the first and the last poll in which a key was seen.
-type timeSpan struct{ first, last world.Time }
+type timeSpan struct {
+	first world.Time
+	last  world.Time
+}
 
 // observe records that k is present at this poll and returns how long it has been continuously
 // present.
 func (l durationTracker[K]) observe(c *pollState, k K) time.Duration {
 	s, known := l[k]
 	if !known || s.last < c.previousAt {
+		// The key starts a new span. Drop all spans that have ended, which bounds the map.
 		maps.DeleteFunc(l, func(_ K, s timeSpan) bool { return s.last < c.previousAt })
 		s.first = c.at
 	}
@@ -142,7 +150,9 @@ func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
 	}
 	reachable := xslices.Count(g.peers, func(p event.Peer) bool {
 		m := region.FindPeerByID(leader.Region, p.Peer)
-		if m == nil || !region.IsVoter(m) || !p.Initialized || p.Last < leader.Truncated {
+		isVoter := m != nil && region.IsVoter(m)
+		needsSnapshot := !p.Initialized || p.Last < leader.Truncated
+		if !isVoter || needsSnapshot {
 			return false
 		}
 		on := ps.Machine(p.Store)
@@ -156,7 +166,8 @@ func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
 // log.
 func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event.Peer, *metapb.Peer) bool) bool {
 	self := region.FindPeerByID(p.Region, p.Peer)
-	if self == nil || !region.IsVoter(self) || region.IsJoint(p.Region) || !canVote(p, self) {
+	isVoter := self != nil && region.IsVoter(self)
+	if !isVoter || region.IsJoint(p.Region) || !canVote(p, self) {
 		return false
 	}
 	votes := xslices.Count(all, func(q event.Peer) bool {
@@ -172,7 +183,8 @@ func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event
 
 // mayVote reports whether peer p, described by m, is awake and not bound by a promise to a leader.
 func (ps *pollState) mayVote(p event.Peer, m *metapb.Peer) bool {
-	return p.Initialized && !p.Hibernating && !ps.Machine(p.Store).Blocked && ps.CanVote(p.Region.GetId(), m)
+	awake := p.Initialized && !p.Hibernating
+	return awake && !ps.Machine(p.Store).Blocked && ps.CanVote(p.Region.GetId(), m)
 }
 
 // availableLeaders returns the available leader of each region that has one, by region ID.

@@ -16,21 +16,22 @@ var checkPromoted = newCheck("lagging learner promoted",
 
 // watchPromotions compares the end of a learner's log with the leader's applied index when the
 // promotion is proposed. It needs [Observer.WatchDisks].
-func watchPromotions(v *Observer) {
-	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+func watchPromotions(ob *Observer) {
+	ob.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
 		for _, m := range e.After.GetPeers() {
 			was := region.FindPeerByID(e.Before, m.GetId())
-			if v.commits == nil || !region.IsVoter(m) || was.GetRole() != metapb.PeerRole_Learner {
+			if ob.commits == nil || !region.IsVoter(m) || was.GetRole() != metapb.PeerRole_Learner {
 				continue
 			}
-			v.countCheck(checkPromoted)
+			ob.countCheck(checkPromoted)
 			id := e.Before.GetId()
 			on := world.NodeID(m.GetStoreId())
-			if end := v.peer(on, id).log.lastIndex(); end < e.Applied && e.Applied-end > e.PromoteLagMax {
-				v.fail(checkPromoted,
+			end := ob.peer(on, id).log.lastIndex()
+			if end < e.Applied && e.Applied-end > e.PromoteLagMax {
+				ob.fail(checkPromoted,
 					untimedEvent("the learner of %s on %s had the log up to index %d",
 						phrase.Region(id), phrase.Store(on), end),
-					v.eventNow("%s, at applied index %d, proposed to promote the learner",
+					ob.eventNow("%s, at applied index %d, proposed to promote the learner",
 						phrase.Store(e.Store), e.Applied))
 			}
 		}

@@ -14,21 +14,21 @@ var checkRepaired = newCheck("disk corruption not repaired",
 
 // watchQuarantines checks that a store quarantines a replica only if a fault has corrupted a block
 // in the replica's range. Otherwise a quarantine would hide a bug by replacing its traces.
-func watchQuarantines(v *Observer) {
-	v.Quarantined.On(func(e event.Quarantined) {
+func watchQuarantines(ob *Observer) {
+	ob.Quarantined.On(func(e event.Quarantined) {
 		id := e.Region.GetId()
-		v.countCheck(checkIntact)
-		if v.View != nil && !v.View.MayReadCorruption(e.Store, e.Region) {
-			v.fail(checkIntact,
+		ob.countCheck(checkIntact)
+		if ob.View != nil && !ob.View.MayReadCorruption(e.Store, e.Region) {
+			ob.fail(checkIntact,
 				untimedEvent("no fault had corrupted the data of %s in %s", phrase.Store(e.Store), phrase.Region(id)),
-				v.eventNow("the store quarantined its peer %d: %s", e.Peer, e.Reason))
+				ob.eventNow("the store quarantined its peer %d: %s", e.Peer, e.Reason))
 		}
 	})
 }
 
 // CheckRepaired checks that a store in a quiescent cluster has detected a corruption and replaced
-// the lost data. The second argument describes the corruption. The last argument lists the regions
-// whose active peers on the store cannot read their data.
+// the lost data. what describes the corruption, and unreadable lists the regions whose active peers
+// on the store cannot read their data.
 func (ob *Observer) CheckRepaired(store world.NodeID, what string, unreadable []uint64) {
 	ob.countCheck(checkRepaired)
 	if len(unreadable) > 0 {

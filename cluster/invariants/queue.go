@@ -11,18 +11,18 @@ var checkQueues = newCheck("queue exceeds its bound",
 
 // watchQueues checks the queue lengths that a store reports against the bounds that it reports with
 // them.
-func watchQueues(v *Observer) {
-	v.Load.On(func(e event.Load) {
-		v.CheckQueue(e.Store, "client requests", e.Requests, e.RequestsMax)
-		v.CheckQueue(e.Store, "bytes of client requests", e.Bytes, e.BytesMax)
-		v.CheckQueue(e.Store, "barriers", e.Barriers, e.BarriersMax)
-		v.CheckQueue(e.Store, "requests to PD", e.PDCalls, e.PDCallsMax)
-		v.CheckQueue(e.Store, "early vote requests", e.Votes, e.VotesMax)
+func watchQueues(ob *Observer) {
+	ob.Load.On(func(e event.Load) {
+		ob.CheckQueue(e.Store, "client requests", e.Requests, e.RequestsMax)
+		ob.CheckQueue(e.Store, "bytes of client requests", e.Bytes, e.BytesMax)
+		ob.CheckQueue(e.Store, "barriers", e.Barriers, e.BarriersMax)
+		ob.CheckQueue(e.Store, "requests to PD", e.PDCalls, e.PDCallsMax)
+		ob.CheckQueue(e.Store, "early vote requests", e.Votes, e.VotesMax)
 	})
 }
 
-// CheckQueue checks that the length n of a store's queue does not exceed the given bound. The
-// second argument names the queue.
+// CheckQueue checks that the length n of a store's queue does not exceed the given bound. what
+// names the queue.
 func (ob *Observer) CheckQueue(store world.NodeID, what string, n, bound uint64) {
 	ob.countCheck(checkQueues)
 	if n > bound {

@@ -29,8 +29,11 @@ type applyRecord struct {
 // recordApplied records that a store has applied the region's log up to index.
 func (ob *Observer) recordApplied(r *regionModel, store world.NodeID, index uint64) {
 	last := len(r.applyProgress) - 1
-	if ob.now == nil || last >= 0 && index <= r.applyProgress[last].index {
+	if ob.now == nil {
 		return
+	}
+	if last >= 0 && index <= r.applyProgress[last].index {
+		return // another store was first
 	}
 	next := applyRecord{at: ob.now(), index: index, store: store}
 	// Keep only the last record of each interval. That can only delay the time of an index, which

@@ -1,11 +1,9 @@
 package invariants
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 
-	"ordeal/cluster/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/xslices"
@@ -39,67 +37,101 @@ func keysRead(e event.TxnRead) [][]byte {
 	return nil
 }
 
+// servedRead is a read of one key.
+type servedRead struct {
+	// key is the encoded key.
+	key string
+	// ts is the timestamp of the read.
+	ts uint64
+	// store is the store that served it.
+	store world.NodeID
+	// at is when it did so.
+	at world.Time
+}
+
+// readWatcher is the state of watchReadTimestamps.
+type readWatcher struct {
+	*Observer
+	// recent is a ring buffer of the latest reads.
+	recent [recentReadsMax]servedRead
+	// reads counts all reads that were added to it.
+	reads int
+	// checked holds the index of the last checked prewrite, by region.
+	checked map[uint64]uint64
+}
+
 // watchReadTimestamps checks that no write commits at or below the timestamp of an earlier read of
 // its key. Repeating that read would return a different value, which breaks snapshot isolation.
-func watchReadTimestamps(v *Observer) {
-	type read struct {
-		key   string // encoded
-		ts    uint64
-		store world.NodeID
-		at    world.Time
+func watchReadTimestamps(ob *Observer) {
+	w := &readWatcher{Observer: ob, checked: map[uint64]uint64{}}
+	ob.TxnRead.On(w.onTxnRead)
+	ob.Wrote.On(w.onWrote)
+	ob.TxnApplied.On(w.onTxnApplied)
+}
+
+// onTxnRead remembers the keys of a read.
+func (w *readWatcher) onTxnRead(e event.TxnRead) {
+	for _, key := range keysRead(e) {
+		if isGeneratedKey(key) {
+			continue
+		}
+		w.recent[w.reads%recentReadsMax] = servedRead{
+			key:   string(mvcc.Encode(key)),
+			ts:    mvcc.ReadTimestamp(e.Request),
+			store: e.Store,
+			at:    w.clock(),
+		}
+		w.reads++
 	}
-	var recent [recentReadsMax]read // a ring buffer
-	reads := 0
-	checked := map[uint64]uint64{} // the index of the last checked prewrite, by region
-	check := func(region, index uint64, keys keyRange, ts uint64, did string) {
-		v.countCheck(checkCommitAboveReads)
-		conflicts := func(r read) bool {
-			return r.ts >= ts && r.key >= keys.start && (keys.end == "" || r.key < keys.end)
-		}
-		if i := slices.IndexFunc(recent[:], conflicts); i >= 0 {
-			r := recent[i]
-			v.fail(checkCommitAboveReads,
-				eventAt(r.at, "%s served a read of key %q at timestamp %d",
-					phrase.Store(r.store), mvcc.Decode([]byte(r.key)), r.ts),
-				v.eventNow("entry %d of %s %s at timestamp %d", index, phrase.Region(region), did, ts))
-		}
+}
+
+// onWrote checks the commit timestamp of each new version.
+func (w *readWatcher) onWrote(e event.Wrote) {
+	if w.reads == 0 || !mvcc.IsRecord(e.Key) {
+		return
 	}
-	v.TxnRead.On(func(e event.TxnRead) {
-		for _, key := range keysRead(e) {
-			if !bytes.Contains(key, []byte(apimodel.Marker)) {
-				recent[reads%recentReadsMax] = read{
-					key:   string(mvcc.Encode(key)),
-					ts:    mvcc.ReadTimestamp(e.Request),
-					store: e.Store,
-					at:    v.clock(),
-				}
-				reads++
-			}
-		}
-	})
-	v.Wrote.On(func(e event.Wrote) {
-		if reads == 0 || !mvcc.IsRecord(e.Key) || !v.shouldRecordEffects(e.Store, e.Region, e.Index) {
-			return
-		}
-		record := string(e.Key)
-		key := encodedKey(record)
-		suffix, isVersion := strings.CutPrefix(record[len(key):], versionSuffix)
-		if _, repeated := v.pairs.Get(record); isVersion && !repeated {
-			keys := keyRange{start: key, end: key + endSuffix}
-			check(e.Region, e.Index, keys, ^timestampOf(suffix), "committed a write of that key")
-		}
-	})
-	// A leader keeps one maximum for its whole region, so a timestamp that it chooses must exceed
-	// the reads of all keys. That exposes a lost maximum even if the transaction writes other keys.
-	v.TxnApplied.On(func(e event.TxnApplied) {
-		req, _ := e.Request.(*kvrpcpb.PrewriteRequest)
-		chosen := (req.GetTryOnePc() || req.GetUseAsyncCommit()) && req.GetMaxCommitTs() > 1 // 1 if declined
-		// Check only the first store to apply the entry. A later one may follow reads that have
-		// seen it.
-		if chosen && e.Index > checked[e.Region] {
-			checked[e.Region] = e.Index
-			keys := v.region(e.Region).data.keys
-			check(e.Region, e.Index, keys, req.GetMinCommitTs(), "was prepared to commit any of its keys")
-		}
-	})
+	if first := w.shouldRecordEffects(e.Store, e.Region, e.Index); !first {
+		return
+	}
+	record := string(e.Key)
+	key := encodedKey(record)
+	suffix, isVersion := strings.CutPrefix(record[len(key):], versionSuffix)
+	_, repeated := w.pairs.Get(record)
+	if isVersion && !repeated {
+		keys := keyRange{start: key, end: key + endSuffix}
+		w.checkAboveReads(e.Region, e.Index, keys, ^timestampOf(suffix), "committed a write of that key")
+	}
+}
+
+// onTxnApplied checks a commit timestamp that a leader has chosen. A leader keeps one maximum for
+// its whole region, so the timestamp must exceed the reads of all keys. That exposes a lost maximum
+// even if the transaction writes other keys.
+func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
+	req, _ := e.Request.(*kvrpcpb.PrewriteRequest)
+	requested := req.GetTryOnePc() || req.GetUseAsyncCommit()
+	chosen := requested && req.GetMaxCommitTs() > 1 // 1 if declined
+	// Check only the first store to apply the entry. A later one may follow reads that have seen
+	// it.
+	if !chosen || e.Index <= w.checked[e.Region] {
+		return
+	}
+	w.checked[e.Region] = e.Index
+	keys := w.region(e.Region).data.keys
+	w.checkAboveReads(e.Region, e.Index, keys, req.GetMinCommitTs(), "was prepared to commit any of its keys")
+}
+
+// checkAboveReads checks that ts exceeds the timestamps of all recent reads in a range. In a
+// violation, action describes what the entry at index has done at that timestamp.
+func (w *readWatcher) checkAboveReads(region, index uint64, keys keyRange, ts uint64, action string) {
+	w.countCheck(checkCommitAboveReads)
+	conflicts := func(r servedRead) bool { return r.ts >= ts && keys.contains(r.key) }
+	i := slices.IndexFunc(w.recent[:], conflicts)
+	if i < 0 {
+		return
+	}
+	r := w.recent[i]
+	w.fail(checkCommitAboveReads,
+		eventAt(r.at, "%s served a read of key %q at timestamp %d",
+			phrase.Store(r.store), mvcc.Decode([]byte(r.key)), r.ts),
+		w.eventNow("entry %d of %s %s at timestamp %d", index, phrase.Region(region), action, ts))
 }

@@ -32,43 +32,45 @@ type readBound struct {
 
 // watchReads notes the highest applied index of a region when a read arrives, and compares it with
 // the read index once that is confirmed.
-func watchReads(v *Observer) {
-	v.ReadReceived.On(func(e event.ReadReceived) {
-		r := v.region(e.Region)
-		p := v.peer(e.Store, e.Region)
-		last := len(r.applyProgress) - 1
-		n := len(p.reads)
-		if last < 0 || n > 0 && p.reads[n-1].index == r.applyProgress[last].index {
+func watchReads(ob *Observer) {
+	ob.ReadReceived.On(func(e event.ReadReceived) {
+		r := ob.region(e.Region)
+		p := ob.peer(e.Store, e.Region)
+		if len(r.applyProgress) == 0 {
 			return
 		}
-		p.reads = appendBounded(p.reads, readBound{token: e.Token, applyRecord: r.applyProgress[last]}, readBoundsMax)
+		latest := r.applyProgress[len(r.applyProgress)-1]
+		if n := len(p.reads); n > 0 && p.reads[n-1].index == latest.index {
+			return // the last record covers this read too
+		}
+		p.reads = appendBounded(p.reads, readBound{token: e.Token, applyRecord: latest}, readBoundsMax)
 	})
-	v.ReadConfirmed.On(func(e event.ReadConfirmed) {
-		p := v.peer(e.Store, e.Region)
+	ob.ReadConfirmed.On(func(e event.ReadConfirmed) {
+		p := ob.peer(e.Store, e.Region)
 		i := sort.Search(len(p.reads), func(i int) bool { return p.reads[i].token > e.Token })
 		if i == 0 {
 			return
 		}
-		v.countCheck(checkReadIndex)
+		ob.countCheck(checkReadIndex)
 		if was := p.reads[i-1]; e.Index < was.index {
-			v.fail(checkReadIndex,
+			ob.fail(checkReadIndex,
 				eventAt(was.at, "%s had applied %s up to index %d",
 					phrase.Store(was.store), phrase.Region(e.Region), was.index),
-				v.eventNow("%s served a later read with the lower read index %d", phrase.Store(e.Store), e.Index))
+				ob.eventNow("%s served a later read with the lower read index %d", phrase.Store(e.Store), e.Index))
 		}
 	})
 	// A leader's commit index is current only after it has committed an entry of its own term.
-	v.ReadIndexServed.On(func(e event.ReadIndexServed) {
-		s := v.region(e.Region).log.peek(e.Index)
+	ob.ReadIndexServed.On(func(e event.ReadIndexServed) {
+		s := ob.region(e.Region).log.peek(e.Index)
 		if s == nil {
 			return
 		}
-		v.countCheck(checkOwnTerm)
+		ob.countCheck(checkOwnTerm)
 		if !s.mayHaveTerm(e.Term) {
-			v.fail(checkOwnTerm,
+			ob.fail(checkOwnTerm,
 				untimedEvent("%s became leader of %s in term %d, and its first entry was not yet committed",
 					phrase.Store(e.Store), phrase.Region(e.Region), e.Term),
-				v.eventNow("the leader allowed reads at index %d, which belongs to an earlier term", e.Index))
+				ob.eventNow("the leader allowed reads at index %d, which belongs to an earlier term", e.Index))
 		}
 	})
 }

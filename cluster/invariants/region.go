@@ -27,8 +27,12 @@ const versionsMax = 256
 
 // keyRange is [start, end); an empty end is the end of the key space.
 type keyRange struct {
-	start, end string
+	start string
+	end   string
 }
+
+// contains reports whether key lies in the range.
+func (r keyRange) contains(key string) bool { return key >= r.start && (r.end == "" || key < r.end) }
 
 // overlaps reports whether two ranges overlap.
 func (r keyRange) overlaps(o keyRange) bool {
@@ -66,10 +70,10 @@ func (p RegionPeer) String() string {
 
 // watchRegions checks each descriptor that a store adopts. The version counts splits and merges,
 // and conf_ver counts membership changes, so each must identify one range or one set of peers.
-func watchRegions(v *Observer) {
-	v.RegionChanged.On(func(e event.RegionChanged) {
+func watchRegions(ob *Observer) {
+	ob.RegionChanged.On(func(e event.RegionChanged) {
 		if isInitialized(e.Region) {
-			v.compareRegion(e.Store, e.Region)
+			ob.compareRegion(e.Store, e.Region)
 		}
 	})
 }
@@ -82,23 +86,31 @@ func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	keys := keysOf(now)
 	r := ob.region(id)
 	p := ob.peer(store, id)
+
 	ob.countCheck(checkEpoch)
 	if next.Before(p.epoch) {
-		ob.fail(checkEpoch, untimedEvent("%s had %s at epoch (%s)", phrase.Store(store), phrase.Region(id), p.epoch),
+		ob.fail(checkEpoch,
+			untimedEvent("%s had %s at epoch (%s)", phrase.Store(store), phrase.Region(id), p.epoch),
 			ob.eventNow("the store now has the region at epoch (%s)", next))
 	}
+
 	ob.countCheck(checkRange)
-	if has, since := r.ranges.put(next.Version, keys, versionsMax, ob.clock()); has != keys {
-		ob.fail(checkRange, eventAt(since, "%s had range %s at version %d", phrase.Region(id), has, next.Version),
+	firstKeys, since := r.ranges.put(next.Version, keys, versionsMax, ob.clock())
+	if firstKeys != keys {
+		ob.fail(checkRange,
+			eventAt(since, "%s had range %s at version %d", phrase.Region(id), firstKeys, next.Version),
 			ob.eventNow("%s has range %s at the same version", phrase.Store(store), keys))
 	}
+
 	members := xslices.Map(now.GetPeers(), func(m *metapb.Peer) RegionPeer {
 		return RegionPeer{ID: m.GetId(), Votes: region.IsVoter(m)}
 	})
 	slices.SortFunc(members, func(a, b RegionPeer) int { return cmp.Compare(a.ID, b.ID) })
 	ob.countCheck(checkMembers)
-	if has, since := r.members.put(next.ConfVer, members, versionsMax, ob.clock()); !slices.Equal(has, members) {
-		ob.fail(checkMembers, eventAt(since, "%s had peers %v at conf_ver %d", phrase.Region(id), has, next.ConfVer),
+	firstMembers, since := r.members.put(next.ConfVer, members, versionsMax, ob.clock())
+	if !slices.Equal(firstMembers, members) {
+		ob.fail(checkMembers,
+			eventAt(since, "%s had peers %v at conf_ver %d", phrase.Region(id), firstMembers, next.ConfVer),
 			ob.eventNow("%s has peers %v at the same conf_ver", phrase.Store(store), members))
 	}
 }

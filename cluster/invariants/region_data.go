@@ -29,7 +29,8 @@ var checkLiveData = newCheck("data changed without a write",
 // pair is a tracked key-value pair. Its value is kept only if it is a record of package mvcc.
 type pair struct {
 	// hash is the result of hashPair.
-	hash  uint64
+	hash uint64
+	// value is empty unless the pair is such a record.
 	value string
 }
 
@@ -54,7 +55,10 @@ type regionData struct {
 }
 
 // checksumAtIndex is the checksum of a region's data at an index.
-type checksumAtIndex struct{ index, sum uint64 }
+type checksumAtIndex struct {
+	index uint64
+	sum   uint64
+}
 
 // hashPair hashes a key-value pair. Two different sets of pairs have different sums of hashes, even
 // if the sets differ only by values swapped between keys.
@@ -63,25 +67,16 @@ func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum
 // watchRegionData replays the writes and deletions of applied entries on Observer.pairs, and
 // compares the result with each copy of a region's data that a store publishes. All regions share
 // those pairs, so a split or merge moves nothing and only recomputes a checksum.
-func watchRegionData(v *Observer) {
-	v.Started.On(func(e event.Started) { v.recordKeyRange(e.Store, e.Region) })
-	v.RegionChanged.On(func(e event.RegionChanged) { v.recordKeyRange(e.Store, e.Region) })
-	v.Applied.On(func(e event.Applied) { v.region(e.Region).advanceData(v.peer(e.Store, e.Region), e.Index) })
-	v.Wrote.On(func(e event.Wrote) {
-		if v.shouldRecordEffects(e.Store, e.Region, e.Index) {
-			now := pair{hash: hashPair(e.Key, e.Value)}
-			if mvcc.IsRecord(e.Key) {
-				now.value = string(e.Value)
-			}
-			old, _ := v.pairs.Set(string(e.Key), now)
-			v.region(e.Region).data.sum += now.hash - old.hash
-		}
-	})
-	v.Deleted.On(v.onDeleted)
-	v.Recovered.On(v.compareData(checkRecovered, "%s restarted with %s at applied index %d"))
-	v.DataInspected.On(v.compareData(checkLiveData, "%s has %s at applied index %d"))
-	v.SnapshotBuilt.On(v.compareData(checkSnapshot, "%s built a snapshot of %s at index %d"))
-	v.SnapshotDataApplied.On(v.compareData(checkSnapshot, "%s applied a snapshot of %s at index %d"))
+func watchRegionData(ob *Observer) {
+	ob.Started.On(func(e event.Started) { ob.recordKeyRange(e.Store, e.Region) })
+	ob.RegionChanged.On(func(e event.RegionChanged) { ob.recordKeyRange(e.Store, e.Region) })
+	ob.Applied.On(func(e event.Applied) { ob.region(e.Region).advanceData(ob.peer(e.Store, e.Region), e.Index) })
+	ob.Wrote.On(ob.onWrote)
+	ob.Deleted.On(ob.onDeleted)
+	ob.Recovered.On(ob.compareData(checkRecovered, "%s restarted with %s at applied index %d"))
+	ob.DataInspected.On(ob.compareData(checkLiveData, "%s has %s at applied index %d"))
+	ob.SnapshotBuilt.On(ob.compareData(checkSnapshot, "%s built a snapshot of %s at index %d"))
+	ob.SnapshotDataApplied.On(ob.compareData(checkSnapshot, "%s applied a snapshot of %s at index %d"))
 }
 
 // compareData returns a subscriber that compares pairs with their region's data at the same index,
@@ -90,13 +85,18 @@ func watchRegionData(v *Observer) {
 func (ob *Observer) compareData(c *check, did string) func(event.Data) {
 	return func(e event.Data) {
 		want, known := ob.region(e.Region).checksumAt(e.Index)
+		if !known {
+			return
+		}
 		var sum uint64 // independent of the order of the pairs
-		if !known || e.Pairs(func(key, value []byte) { sum += hashPair(key, value) }) != nil {
+		err := e.Pairs(func(key, value []byte) { sum += hashPair(key, value) })
+		if err != nil {
 			return
 		}
 		ob.countCheck(c)
 		if sum != want {
-			ob.fail(c, untimedEvent(did, phrase.Store(e.Store), phrase.Region(e.Region), e.Index),
+			ob.fail(c,
+				untimedEvent(did, phrase.Store(e.Store), phrase.Region(e.Region), e.Index),
 				ob.eventNow("the data differs from the result of the log up to that index: "+
 					"its hash is %016x, want %016x", sum, want))
 		}
@@ -166,7 +166,7 @@ func (r *regionModel) advanceData(p *peerState, index uint64) {
 
 // shouldRecordEffects reports whether the next effect of a peer's entry at index must be recorded.
 // Each effect of the latest entry is recorded from the first store that reaches it, because any
-// store may crash halfway through the entry.
+// store may crash halfway through the entry. Each call counts as one effect of the peer.
 func (ob *Observer) shouldRecordEffects(store world.NodeID, region, index uint64) bool {
 	h := &ob.region(region).data
 	p := ob.peer(store, region)
@@ -178,10 +178,23 @@ func (ob *Observer) shouldRecordEffects(store world.NodeID, region, index uint64
 	return true
 }
 
+// onWrote records the write of a pair.
+func (ob *Observer) onWrote(e event.Wrote) {
+	if first := ob.shouldRecordEffects(e.Store, e.Region, e.Index); !first {
+		return
+	}
+	written := pair{hash: hashPair(e.Key, e.Value)}
+	if mvcc.IsRecord(e.Key) {
+		written.value = string(e.Value)
+	}
+	old, _ := ob.pairs.Set(string(e.Key), written) // the hash of an absent pair is 0
+	ob.region(e.Region).data.sum += written.hash - old.hash
+}
+
 // onDeleted records the deletion of the keys in [e.Start, e.End). An empty end means the end of the
 // key space.
 func (ob *Observer) onDeleted(e event.Deleted) {
-	if !ob.shouldRecordEffects(e.Store, e.Region, e.Index) {
+	if first := ob.shouldRecordEffects(e.Store, e.Region, e.Index); !first {
 		return
 	}
 	h := &ob.region(e.Region).data

@@ -13,12 +13,13 @@ var checkState = newCheck("region states differ at one applied index",
 
 // regionState is a region's state and the first store that reported it.
 type regionState struct {
+	// store is the store that reported the state.
 	store world.NodeID
 	// state is a text that is equal for equal states.
 	state string
 }
 
-func watchRegionStates(v *Observer) { v.RegionState.On(v.compareState) }
+func watchRegionStates(ob *Observer) { ob.RegionState.On(ob.compareState) }
 
 // compareState checks a peer's region state at e.Index. If e.Changed is set, that entry produced
 // the state. Otherwise the peer loaded the state from disk or a snapshot, and it must equal the
@@ -30,6 +31,7 @@ func (ob *Observer) compareState(e event.RegionState) {
 	}
 	i, found := known.find(e.Index)
 	if !found {
+		// Use the last change before the index.
 		i--
 	}
 	if i < 0 {

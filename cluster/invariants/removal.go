@@ -10,15 +10,15 @@ var checkRemoved = newCheck("peer destroyed because of a stale epoch",
 
 // watchRemovals checks that a delayed notice of an earlier removal does not destroy a peer that has
 // joined the region since.
-func watchRemovals(v *Observer) {
-	v.PeerRemoved.On(func(e event.PeerRemoved) {
-		v.countCheck(checkRemoved)
-		if p := v.peer(e.Store, e.Region); e.ConfVer < p.epoch.ConfVer {
-			v.fail(checkRemoved,
+func watchRemovals(ob *Observer) {
+	ob.PeerRemoved.On(func(e event.PeerRemoved) {
+		ob.countCheck(checkRemoved)
+		if p := ob.peer(e.Store, e.Region); e.ConfVer < p.epoch.ConfVer {
+			ob.fail(checkRemoved,
 				untimedEvent("%s had its peer of %s at epoch (%s)",
 					phrase.Store(e.Store), phrase.Region(e.Region), p.epoch),
 				untimedEvent("the store learned that the peer was not a member at the older conf_ver %d", e.ConfVer),
-				v.eventNow("the store destroyed the peer"))
+				ob.eventNow("the store destroyed the peer"))
 		}
 	})
 }

@@ -29,29 +29,30 @@ const writtenMax = 16
 
 // watchReportedEarly records which engine commit writes each new epoch, and checks that this commit
 // is durable when PD receives the epoch.
-func watchReportedEarly(v *Observer) {
-	v.RegionChanged.On(func(e event.RegionChanged) {
-		p := v.peer(e.Store, e.Region.GetId())
+func watchReportedEarly(ob *Observer) {
+	ob.RegionChanged.On(func(e event.RegionChanged) {
+		p := ob.peer(e.Store, e.Region.GetId())
 		epoch := epochOf(e.Region)
-		if v.commits == nil || epoch == p.epoch || !isInitialized(e.Region) {
+		if ob.commits == nil || epoch == p.epoch || !isInitialized(e.Region) {
 			return
 		}
-		made, _ := v.commits(e.Store)
-		p.epochWrites = appendBounded(p.epochWrites, epochWrite{epoch: epoch, commit: made + 1}, writtenMax)
+		made, _ := ob.commits(e.Store)
+		write := epochWrite{epoch: epoch, commit: made + nextCommit}
+		p.epochWrites = appendBounded(p.epochWrites, write, writtenMax)
 	})
-	v.RegionReported.On(func(e event.RegionReported) {
-		p := v.peers[peerKey{store: e.Store, region: e.Region.GetId()}]
+	ob.RegionReported.On(func(e event.RegionReported) {
+		p := ob.peers[peerKey{store: e.Store, region: e.Region.GetId()}]
 		epoch := epochOf(e.Region)
-		v.countCheck(checkReportedEarly)
+		ob.countCheck(checkReportedEarly)
 		isReported := func(has checker.Epoch) bool { return has == epoch }
-		if v.commits != nil && p != nil && !v.isDurable(e.Store, p, isReported) {
-			v.fail(checkReportedEarly,
+		if ob.commits != nil && p != nil && !ob.isDurable(e.Store, p, isReported) {
+			ob.fail(checkReportedEarly,
 				untimedEvent("%s reached epoch (%s) on %s, which had not synced it",
 					phrase.Region(e.Region.GetId()), epoch, phrase.Store(e.Store)),
-				v.eventNow("PD received a heartbeat with that epoch, which a crash can still undo"))
+				ob.eventNow("PD received a heartbeat with that epoch, which a crash can still undo"))
 		}
 	})
-	v.PeerDestroyed.On(func(e event.PeerDestroyed) { v.checkSecondVoterRemoval(e.Store, e.Region, e.Peer) })
+	ob.PeerDestroyed.On(func(e event.PeerDestroyed) { ob.checkSecondVoterRemoval(e.Store, e.Region, e.Peer) })
 }
 
 // isDurable finds the peer's first epoch that satisfies the predicate, and reports whether that
@@ -75,9 +76,10 @@ func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID u
 	if !removesSecondVoter(peerID, r.members.values[n-2], r.members.values[n-1]) {
 		return
 	}
-	alone := func(e checker.Epoch) bool { return e.ConfVer >= r.members.keys[n-1] }
-	for _, o := range r.peers {
-		if o.store != store && !o.state.destroyed && alone(o.state.epoch) && ob.isDurable(o.store, o.state, alone) {
+	hasRemoval := func(e checker.Epoch) bool { return e.ConfVer >= r.members.lastKey() }
+	for _, other := range r.peers {
+		remains := other.store != store && !other.state.destroyed
+		if remains && hasRemoval(other.state.epoch) && ob.isDurable(other.store, other.state, hasRemoval) {
 			return
 		}
 	}
@@ -91,9 +93,9 @@ func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID u
 // removesSecondVoter reports whether a change removed the peer and thereby reduced two voters to
 // one.
 func removesSecondVoter(peerID uint64, before, after []RegionPeer) bool {
-	is := func(p RegionPeer) bool { return p.ID == peerID }
-	i := slices.IndexFunc(before, is)
-	removedVoter := i >= 0 && before[i].Votes && !slices.ContainsFunc(after, is)
+	isPeer := func(p RegionPeer) bool { return p.ID == peerID }
+	i := slices.IndexFunc(before, isPeer)
+	removedVoter := i >= 0 && before[i].Votes && !slices.ContainsFunc(after, isPeer)
 	return removedVoter && countVoters(before) == 2 && countVoters(after) == 1
 }
 

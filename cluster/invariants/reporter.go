@@ -10,14 +10,14 @@ var checkReporter = newCheck("region reported by a non-member",
 	"Only a current member of a region reports it to PD.")
 
 // watchReporters checks that the descriptor in each heartbeat has a peer on the sending store.
-func watchReporters(v *Observer) {
-	v.RegionReported.On(func(e event.RegionReported) {
-		v.countCheck(checkReporter)
+func watchReporters(ob *Observer) {
+	ob.RegionReported.On(func(e event.RegionReported) {
+		ob.countCheck(checkReporter)
 		if region.FindPeer(e.Region, uint64(e.Store)) == nil {
-			v.fail(checkReporter,
+			ob.fail(checkReporter,
 				untimedEvent("%s was leader of %s and was removed from it",
 					phrase.Store(e.Store), phrase.Region(e.Region.GetId())),
-				v.eventNow("the store sent PD a heartbeat for that region"))
+				ob.eventNow("the store sent PD a heartbeat for that region"))
 		}
 	})
 }

@@ -13,9 +13,9 @@ var checkStaleHibernation = newCheck("peer hibernates although its leader is dow
 
 // watchStaleHibernation checks that a peer does not keep hibernating while a store on which it
 // depends is down. Only the time for which the peer's own store was responsive counts.
-func watchStaleHibernation(v *Observer) {
+func watchStaleHibernation(ob *Observer) {
 	var peers []event.Peer // reused
-	v.anyPolled.On(func(c *pollState) {
+	ob.anyPolled.On(func(c *pollState) {
 		down := c.Down()
 		if len(down) == 0 {
 			return
@@ -30,12 +30,13 @@ func watchStaleHibernation(v *Observer) {
 				if !isDown {
 					continue
 				}
-				v.countCheck(checkStaleHibernation)
-				if lasts := min(since, c.Machine(p.Store).ResponsiveFor); lasts > v.Limits.WakeUp {
-					v.fail(checkStaleHibernation,
-						eventAt(v.timeAgo(lasts), "%s, which hosts the leader or a follower of %s, went down",
+				ob.countCheck(checkStaleHibernation)
+				elapsed := min(since, c.Machine(p.Store).ResponsiveFor)
+				if elapsed > ob.Limits.WakeUp {
+					ob.fail(checkStaleHibernation,
+						eventAt(ob.timeAgo(elapsed), "%s, which hosts the leader or a follower of %s, went down",
 							phrase.Store(gone), phrase.Region(p.Region.GetId())),
-						v.eventNow("the peer on %s is still hibernating and has not started an election",
+						ob.eventNow("the peer on %s is still hibernating and has not started an election",
 							phrase.Store(p.Store)))
 				}
 			}
@@ -49,5 +50,6 @@ func requiredStores(p event.Peer) []world.NodeID {
 	if !p.Leader {
 		return []world.NodeID{p.LeaderStore}
 	}
-	return storesOf(xslices.Filter(p.Region.GetPeers(), func(m *metapb.Peer) bool { return m.GetId() != p.Peer }))
+	followers := xslices.Filter(p.Region.GetPeers(), func(m *metapb.Peer) bool { return m.GetId() != p.Peer })
+	return storesOf(followers)
 }

@@ -19,15 +19,16 @@ var checkStaleView = newCheck("store missed a merge or removal",
 // watchStaleViews checks that PD and the stores drop a merged region or a removed peer within
 // Limits.PDView and Limits.StalePeer. Time counts only while the links are healthy and the region
 // that holds the keys now has an available leader that can reach PD.
-func watchStaleViews(v *Observer) {
+func watchStaleViews(ob *Observer) {
 	// staleView identifies a node that still has a merged region or a removed peer. For a removed
 	// peer, the into and region fields are equal.
 	type staleView struct {
-		node         world.NodeID
-		region, into uint64
+		node   world.NodeID
+		region uint64
+		into   uint64
 	}
 	since := durationTracker[staleView]{}
-	v.polled.On(func(c *pollState) {
+	ob.polled.On(func(c *pollState) {
 		pd, known := c.PDRegions()
 		if pd == 0 || !c.LinksHealthy() {
 			return
@@ -37,7 +38,7 @@ func watchStaleViews(v *Observer) {
 			return !c.canRoundTrip(p.Store, pd, id, event.MessageOther)
 		})
 		check := func(s staleView, limit time.Duration) {
-			v.countCheck(checkStaleView)
+			ob.countCheck(checkStaleView)
 			elapsed := since.observe(c, s)
 			if elapsed <= limit {
 				return
@@ -50,26 +51,28 @@ func watchStaleViews(v *Observer) {
 			if s.region == s.into {
 				what = phrase.Format("the peer of %s on %s was removed", phrase.Region(s.region), node)
 			}
-			v.fail(checkStaleView, eventAt(v.timeAgo(elapsed), "%s", what),
-				v.eventNow("%s still has the stale region, although it can reach the region's leader", node))
+			ob.fail(checkStaleView,
+				eventAt(ob.timeAgo(elapsed), "%s", what),
+				ob.eventNow("%s still has the stale region, although it can reach the region's leader", node))
 		}
+
 		for _, id := range known {
-			if into := v.lastMergeTarget(id); into != id && leaders[into].Leader {
-				check(staleView{node: pd, region: id, into: into}, v.Limits.PDView)
+			if into := ob.lastMergeTarget(id); into != id && leaders[into].Leader {
+				check(staleView{node: pd, region: id, into: into}, ob.Limits.PDView)
 			}
 		}
 		for _, p := range c.peers {
 			id := p.Region.GetId()
-			into := v.lastMergeTarget(id)
+			into := ob.lastMergeTarget(id)
 			leader := leaders[into]
-			over := into != id || region.FindPeerByID(leader.Region, p.Peer) == nil
-			if !leader.Leader || !over || !c.Machine(p.Store).Healthy {
+			obsolete := into != id || region.FindPeerByID(leader.Region, p.Peer) == nil
+			if !leader.Leader || !obsolete || !c.Machine(p.Store).Healthy {
 				continue
 			}
 			// The store may need both PD and the leader to learn what it has missed.
-			if c.canRoundTrip(p.Store, pd, id, event.MessageOther) &&
-				c.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
-				check(staleView{node: p.Store, region: id, into: into}, v.Limits.StalePeer)
+			reachesPD := c.canRoundTrip(p.Store, pd, id, event.MessageOther)
+			if reachesPD && c.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
+				check(staleView{node: p.Store, region: id, into: into}, ob.Limits.StalePeer)
 			}
 		}
 	})

@@ -12,17 +12,18 @@ var checkStaleWaiters = newCheck("write still pending after a snapshot",
 // it does, and later log entries reveal nothing about those entries. PD members are exempt, because
 // they fail all waiters at the end of the step in which they lose leadership.
 
-func watchStaleWaiters(v *Observer) {
-	v.SnapshotApplied.On(func(e event.SnapshotApplied) {
-		if v.View == nil || v.parent != nil {
+// watchStaleWaiters checks that a peer has no pending writes once it has applied a snapshot.
+func watchStaleWaiters(ob *Observer) {
+	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {
+		if ob.View == nil || ob.parent != nil {
 			return
 		}
-		v.countCheck(checkStaleWaiters)
+		ob.countCheck(checkStaleWaiters)
 		id := e.Region.GetId()
-		if writes := v.View.PendingWrites(e.Store, id); writes > 0 {
-			v.fail(checkStaleWaiters,
+		if writes := ob.View.PendingWrites(e.Store, id); writes > 0 {
+			ob.fail(checkStaleWaiters,
 				untimedEvent("%s accepted writes as leader of %s", phrase.Store(e.Store), phrase.Region(id)),
-				v.eventNow("a snapshot replaced the region's log, but %d writes are still waiting for their entries",
+				ob.eventNow("a snapshot replaced the region's log, but %d writes are still waiting for their entries",
 					writes))
 		}
 	})

@@ -29,7 +29,7 @@ const (
 
 // watchStalledWrites checks that a writable region completes some write while clients want one:
 // that is, while its leader has pending writes or has recently rejected one as busy.
-func watchStalledWrites(v *Observer) {
+func watchStalledWrites(ob *Observer) {
 	// wanted describes the unserved writes of a region.
 	type wanted struct {
 		// since is when the region began to have unserved writes.
@@ -40,38 +40,40 @@ func watchStalledWrites(v *Observer) {
 		why string
 	}
 	all := map[uint64]wanted{}
-	v.WriteReplied.On(func(e event.WriteReplied) {
+	ob.WriteReplied.On(func(e event.WriteReplied) {
 		if e.RegionError == nil {
 			delete(all, e.Region)
 		} else if e.RegionError.GetServerIsBusy() != nil {
 			// Other errors mean that the client chose the wrong store.
 			w, known := all[e.Region]
 			if !known {
-				w.since = v.clock()
+				w.since = ob.clock()
 			}
-			w.refused = v.clock()
+			w.refused = ob.clock()
 			w.why = e.RegionError.GetMessage()
 			all[e.Region] = w
 		}
 	})
-	v.polled.On(func(c *pollState) {
+	ob.polled.On(func(c *pollState) {
 		next := map[uint64]wanted{}
 		for _, g := range c.groups {
-			leader, able := c.isWritable(g)
+			leader, writable := c.isWritable(g)
 			w, known := all[g.region]
-			if !able || leader.PendingWrites == 0 && (w.refused == 0 || c.at.Sub(w.refused) > retryWindow) {
-				continue // unavailable, or no writes are wanted
+			retrying := w.refused != 0 && c.at.Sub(w.refused) <= retryWindow
+			wantsWrites := leader.PendingWrites != 0 || retrying
+			if !writable || !wantsWrites {
+				continue
 			}
 			if !known {
 				w.since = c.at
 			}
 			next[g.region] = w
-			v.countCheck(checkStalledWrites)
-			if elapsed := c.at.Sub(w.since); elapsed > v.Limits.Late+stalledWritesMax*v.Limits.Election {
-				v.fail(checkStalledWrites,
-					eventAt(v.timeAgo(elapsed), "%s had pending writes and a connected majority",
+			ob.countCheck(checkStalledWrites)
+			if elapsed := c.at.Sub(w.since); elapsed > ob.Limits.Late+stalledWritesMax*ob.Limits.Election {
+				ob.fail(checkStalledWrites,
+					eventAt(ob.timeAgo(elapsed), "%s had pending writes and a connected majority",
 						phrase.Region(g.region)),
-					v.eventNow("no write has been committed since then: %s", stallReason(leader, w.why)))
+					ob.eventNow("no write has been committed since then: %s", stallReason(leader, w.why)))
 			}
 		}
 		all = next
@@ -100,11 +102,18 @@ func (ps *pollState) isWritable(g group) (leader event.Peer, able bool) {
 	if able {
 		return leader, !ps.Machine(leader.Store).DiskLow
 	}
-	return event.Peer{}, slices.ContainsFunc(g.peers, func(p event.Peer) bool {
-		return ps.wouldWin(p, g.peers, func(q event.Peer, m *metapb.Peer) bool {
-			// A peer that needs a snapshot can vote but cannot acknowledge entries yet.
-			return ps.Machine(q.Store).Healthy && ps.mayVote(q, m) && q.Last >= p.Truncated &&
-				ps.canRoundTrip(p.Store, q.Store, g.region, event.MessageLog)
-		})
+	mayLead := func(p event.Peer) bool { return ps.couldLeadAndCommit(p, g) }
+	return event.Peer{}, slices.ContainsFunc(g.peers, mayLead)
+}
+
+// couldLeadAndCommit reports whether p would win an election with the votes of peers that could
+// then acknowledge its entries.
+func (ps *pollState) couldLeadAndCommit(p event.Peer, g group) bool {
+	return ps.wouldWin(p, g.peers, func(q event.Peer, m *metapb.Peer) bool {
+		if !ps.Machine(q.Store).Healthy || !ps.mayVote(q, m) {
+			return false
+		}
+		// A peer that needs a snapshot can vote but cannot acknowledge entries yet.
+		return q.Last >= p.Truncated && ps.canRoundTrip(p.Store, q.Store, g.region, event.MessageLog)
 	})
 }

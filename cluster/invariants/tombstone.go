@@ -10,19 +10,20 @@ var checkTombstone = newCheck("destroyed peer recreated",
 
 // watchTombstones checks that each new peer has a higher ID than every peer of its region that the
 // store has destroyed.
-func watchTombstones(v *Observer) {
+func watchTombstones(ob *Observer) {
 	// Creating a peer implies that all peers with lower IDs are destroyed. The store publishes no
 	// event for a peer that was replaced in the same step.
-	v.PeerCreated.On(func(e event.PeerCreated) {
-		dead := v.peer(e.Store, e.Region).tombstone
+	ob.PeerCreated.On(func(e event.PeerCreated) {
+		dead := ob.peer(e.Store, e.Region).tombstone
 		if dead == 0 {
 			return
 		}
-		v.countCheck(checkTombstone)
+		ob.countCheck(checkTombstone)
 		if e.Peer <= dead {
-			v.fail(checkTombstone,
+			ob.fail(checkTombstone,
 				untimedEvent("%s destroyed peer %d of %s", phrase.Store(e.Store), dead, phrase.Region(e.Region)),
-				v.eventNow("the store created peer %d of the same region, although that peer ID is not higher", e.Peer))
+				ob.eventNow("the store created peer %d of the same region, although that peer ID is not higher",
+					e.Peer))
 		}
 	})
 }

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/cluster/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/mvcc"
@@ -30,7 +29,8 @@ func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool)
 		// A delayed request changes nothing. Its response carries the timestamp at which the
 		// transaction actually committed.
 		done := response.(*kvrpcpb.CommitResponse)
-		return r.GetStartVersion(), cmp.Or(done.GetCommitVersion(), r.GetCommitVersion()), done.GetError() == nil
+		commit = cmp.Or(done.GetCommitVersion(), r.GetCommitVersion())
+		return r.GetStartVersion(), commit, done.GetError() == nil
 	case *kvrpcpb.BatchRollbackRequest:
 		return r.GetStartVersion(), 0, response.(*kvrpcpb.BatchRollbackResponse).GetError() == nil
 	case *kvrpcpb.PrewriteRequest:
@@ -43,9 +43,10 @@ func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool)
 		return r.GetStartVersion(), r.GetCommitVersion(), true
 	case *kvrpcpb.CheckTxnStatusRequest:
 		status := response.(*kvrpcpb.CheckTxnStatusResponse)
-		open := status.GetError() != nil || status.GetLockTtl() > 0 ||
-			status.GetAction() == kvrpcpb.Action_LockNotExistDoNothing ||
+		// These two actions concern only a pessimistic lock, and leave the transaction undecided.
+		undecided := status.GetAction() == kvrpcpb.Action_LockNotExistDoNothing ||
 			status.GetAction() == kvrpcpb.Action_TTLExpirePessimisticRollback
+		open := status.GetError() != nil || status.GetLockTtl() > 0 || undecided
 		return r.GetLockTs(), status.GetCommitVersion(), !open
 	}
 	return 0, 0, false
@@ -63,60 +64,85 @@ func primaryPrewritten(call, response proto.Message) uint64 {
 	return r.GetStartVersion()
 }
 
+// txnEnd is a transaction's outcome, and the log entry that showed it.
+type txnEnd struct {
+	// commit is the commit timestamp, or 0 for a rollback.
+	commit uint64
+	// region is the region whose log holds the entry.
+	region uint64
+	// index is the entry's index.
+	index uint64
+	// by is the name of the entry's request type.
+	by string
+	// prewritten is the index of a later successful prewrite of the primary key, or 0. It only
+	// helps to explain a violation.
+	prewritten uint64
+}
+
+// describe describes the outcome for a violation.
+func (e txnEnd) describe() phrase.Text {
+	what := fmt.Sprintf("committed it at timestamp %d", e.commit)
+	if e.commit == 0 {
+		what = "rolled it back"
+	}
+	if e.prewritten != 0 {
+		what += fmt.Sprintf(", but entry %d prewrote its primary key again", e.prewritten)
+	}
+	return phrase.Format("entry %d of %s, %s, %s", e.index, phrase.Region(e.region), e.by, what)
+}
+
+// txnWatcher is the state of watchTransactions.
+type txnWatcher struct {
+	*Observer
+	// ends holds the first outcome of each recent transaction, by start timestamp.
+	ends boundedMap[txnEnd]
+	// safePoint is the maximum over all regions, since that of the primary key may be ahead.
+	safePoint uint64
+}
+
 // watchTransactions checks that all commands that end a transaction, or find it ended, agree on its
 // outcome, in whichever regions they are applied.
-func watchTransactions(v *Observer) {
-	// end is a transaction's outcome, and the log entry that showed it.
-	type end struct {
-		// commit is the commit timestamp, or 0 for a rollback.
-		commit uint64
-		// region and index locate the entry.
-		region, index uint64
-		// by is the name of the entry's request type.
-		by string
-		// prewritten is the index of a later successful prewrite of the primary key, or 0.
-		prewritten uint64
+func watchTransactions(ob *Observer) {
+	w := &txnWatcher{Observer: ob}
+	ob.TxnApplied.On(w.onTxnApplied)
+}
+
+// onTxnApplied checks each outcome that a command shows.
+func (w *txnWatcher) onTxnApplied(e event.TxnApplied) {
+	if keys := mvcc.Keys(e.Request); len(keys) > 0 && isGeneratedKey(keys[0]) {
+		return // generated calls need not follow the protocol
 	}
-	var ends boundedMap[end] // by start timestamp
-	var safePoint uint64     // the maximum over all regions, since the primary's may be ahead
-	describe := func(e end) phrase.Text {
-		what := fmt.Sprintf("committed it at timestamp %d", e.commit)
-		if e.commit == 0 {
-			what = "rolled it back"
-		}
-		if e.prewritten != 0 {
-			what += fmt.Sprintf(", but entry %d prewrote its primary key again", e.prewritten)
-		}
-		return phrase.Format("entry %d of %s, %s, %s", e.index, phrase.Region(e.region), e.by, what)
-	}
-	record := func(e event.TxnApplied, start, commit uint64) {
-		if commit == 0 && start < safePoint {
-			return // a transaction whose record was collected is rolled back with no effect
-		}
-		v.countCheck(checkOneOutcome)
-		by := strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*kvrpcpb.")
-		now := end{commit: commit, region: e.Region, index: e.Index, by: by}
-		if first, at := ends.put(start, now, txnOutcomesMax, v.clock()); first.commit != commit {
-			v.fail(checkOneOutcome,
-				eventAt(at, "transaction %d: %s", start, describe(first)), v.eventNow("%s", describe(now)))
+	if i, known := w.ends.find(primaryPrewritten(e.Request, e.Response)); known {
+		end := &w.ends.values[i]
+		rolledBackEarlier := end.commit == 0 && end.region == e.Region && end.index < e.Index
+		if rolledBackEarlier {
+			end.prewritten = e.Index
 		}
 	}
-	v.TxnApplied.On(func(e event.TxnApplied) {
-		if keys := mvcc.Keys(e.Request); len(keys) > 0 && bytes.Contains(keys[0], []byte(apimodel.Marker)) {
-			return // generated calls need not follow the protocol
-		}
-		if i, known := ends.find(primaryPrewritten(e.Request, e.Response)); known {
-			if was := &ends.values[i]; was.commit == 0 && was.region == e.Region && was.index < e.Index {
-				was.prewritten = e.Index
-			}
-		}
-		safePoint = max(safePoint, e.SafePoint)
-		if start, commit, ended := txnOutcome(e.Request, e.Response); ended {
-			record(e, start, commit)
-		}
-		resolve, _ := e.Request.(*kvrpcpb.ResolveLockRequest)
-		for _, txn := range resolve.GetTxnInfos() {
-			record(e, txn.GetTxn(), txn.GetStatus())
-		}
-	})
+
+	w.safePoint = max(w.safePoint, e.SafePoint)
+	if start, commit, ended := txnOutcome(e.Request, e.Response); ended {
+		w.recordOutcome(e, start, commit)
+	}
+	resolve, _ := e.Request.(*kvrpcpb.ResolveLockRequest)
+	for _, txn := range resolve.GetTxnInfos() {
+		w.recordOutcome(e, txn.GetTxn(), txn.GetStatus())
+	}
+}
+
+// recordOutcome records the outcome that the command of e shows, and compares it with the first one
+// of the transaction.
+func (w *txnWatcher) recordOutcome(e event.TxnApplied, start, commit uint64) {
+	if commit == 0 && start < w.safePoint {
+		return // a transaction whose record was collected is rolled back with no effect
+	}
+	w.countCheck(checkOneOutcome)
+	by := strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*kvrpcpb.")
+	end := txnEnd{commit: commit, region: e.Region, index: e.Index, by: by}
+	first, at := w.ends.put(start, end, txnOutcomesMax, w.clock())
+	if first.commit != commit {
+		w.fail(checkOneOutcome,
+			eventAt(at, "transaction %d: %s", start, first.describe()),
+			w.eventNow("%s", end.describe()))
+	}
 }

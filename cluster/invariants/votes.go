@@ -26,23 +26,25 @@ const votesMax = 16
 
 // watchVotes tracks which votes would survive a crash, and checks them at each election. It needs
 // [Observer.WatchDisks].
-func watchVotes(v *Observer) {
-	v.HardState.On(func(e event.HardState) {
-		p := v.peer(e.Store, e.Region)
-		if v.commits == nil || e.Term == p.hard.term && e.Vote == p.hard.vote {
+func watchVotes(ob *Observer) {
+	ob.HardState.On(func(e event.HardState) {
+		p := ob.peer(e.Store, e.Region)
+		unchanged := e.Term == p.hard.term && e.Vote == p.hard.vote
+		if ob.commits == nil || unchanged {
 			return
 		}
-		made, _ := v.commits(e.Store)
-		p.votes = appendBounded(p.votes, voteRecord{term: e.Term, vote: e.Vote, commit: made + 1}, votesMax)
+		made, _ := ob.commits(e.Store)
+		vote := voteRecord{term: e.Term, vote: e.Vote, commit: made + nextCommit}
+		p.votes = appendBounded(p.votes, vote, votesMax)
 	})
-	v.Started.On(func(e event.Started) {
-		if v.commits != nil { // votes that were not durable are lost
-			made, _ := v.commits(e.Store)
-			p := v.peer(e.Store, e.Region.GetId())
+	ob.Started.On(func(e event.Started) {
+		if ob.commits != nil { // votes that were not durable are lost
+			made, _ := ob.commits(e.Store)
+			p := ob.peer(e.Store, e.Region.GetId())
 			p.votes = slices.DeleteFunc(p.votes, func(b voteRecord) bool { return b.commit > made })
 		}
 	})
-	v.Elected.On(v.checkVotes)
+	ob.Elected.On(ob.checkVotes)
 }
 
 // checkVotes checks that the votes for a new leader are durable on a majority. A voter that loses
@@ -64,7 +66,8 @@ func (ob *Observer) checkVotes(e event.Elected) {
 	have := xslices.Count(r.peers, func(p storePeer) bool {
 		made, durable := ob.commits(p.store)
 		voted := func(b voteRecord) bool {
-			return b.commit <= durable && (b.term > e.Term || b.term == e.Term && b.vote == own)
+			supports := b.term > e.Term || (b.term == e.Term && b.vote == own)
+			return supports && b.commit <= durable
 		}
 		lostDisk := made == 0 || p.state.log.durableIndex == lostDiskLog.durableIndex
 		return lostDisk || slices.ContainsFunc(p.state.votes, voted)
