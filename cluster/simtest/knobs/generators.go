@@ -15,6 +15,12 @@ import (
 // This file holds the generators that serve a single knob. The order in which each one consumes
 // random numbers is part of the run of every seed.
 
+// randomBurst enables bursts in seven of eight runs.
+func randomBurst(rng *rand.Rand, _ bool) bool { return rng.IntN(8) > 0 }
+
+// randomStartLoss returns a loss rate of up to one half.
+func randomStartLoss(rng *rand.Rand, _ float64) float64 { return rng.Float64() / 2 }
+
 // randomMerging returns merge settings that the regions of a churn run reach.
 func randomMerging(rng *rand.Rand, _ pd.Merging) pd.Merging {
 	return pd.Merging{
@@ -40,28 +46,39 @@ func randomNet(rng *rand.Rand, _ sim.NetConfig) sim.NetConfig {
 
 // randomSlowDisk returns a disk whose syncs take up to 1 to 20 ms, and occasionally stall.
 func randomSlowDisk(rng *rand.Rand, d sim.DiskConfig) sim.DiskConfig {
-	d.SyncMax = multiple(ms, 20)(rng, 0)
+	d.SyncMax = ms * time.Duration(1+rng.IntN(20))
 	d.Stall = rng.Float64() * 0.01
 	return d
 }
 
 // randomTick returns a tick interval from a log-uniform distribution.
 func randomTick(rng *rand.Rand, _ time.Duration) time.Duration {
-	return time.Duration(float64(TickMin) * math.Pow(float64(TickMax)/float64(TickMin), rng.Float64()))
+	const ratio = float64(TickMax) / float64(TickMin)
+	factor := math.Pow(ratio, rng.Float64())
+	return time.Duration(float64(TickMin) * factor)
 }
 
 // randomOpTimeout returns a short timeout in half of the runs.
 func randomOpTimeout(rng *rand.Rand, usual time.Duration) time.Duration {
-	return when(rng.IntN(2) == 1, doubled(100*ms, 5))(rng, usual)
+	if rng.IntN(2) == 0 {
+		return usual
+	}
+	return 100 * ms << rng.IntN(5)
 }
 
 // randomReadFrom lets no client, every client, or a random half of the clients read from any
 // replica.
 func randomReadFrom(rng *rand.Rand, leaders []kvclient.ReadFrom) []kvclient.ReadFrom {
 	from := slices.Clone(leaders)
-	mode := rng.IntN(3)
+	const (
+		noClient = iota
+		everyClient
+		halfOfClients
+		modes
+	)
+	mode := rng.IntN(modes)
 	for i := range from {
-		if mode == 1 || mode == 2 && rng.IntN(2) == 0 {
+		if mode == everyClient || (mode == halfOfClients && rng.IntN(2) == 0) {
 			from[i] = kvclient.AnyReplica
 		}
 	}
@@ -80,7 +97,10 @@ func randomStreamFaults(rng *rand.Rand, _ simrpc.Faults) simrpc.Faults {
 // randomHighID returns an ID just below 2^16 or 2^32, so that an early split gets the last ID
 // before a carry.
 func randomHighID(rng *rand.Rand, _ uint64) uint64 {
-	return 1<<(16*(1+rng.IntN(2))) - 1 - uint64(rng.IntN(2)*rng.IntN(64))
+	bits := 16 * (1 + rng.IntN(2))
+	// The distance is 0 in more than half of the runs.
+	distance := rng.IntN(2) * rng.IntN(64)
+	return 1<<bits - 1 - uint64(distance)
 }
 
 // randomPause returns a pause that is long enough for all regions to hibernate.

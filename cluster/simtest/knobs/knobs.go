@@ -135,6 +135,14 @@ const (
 	capacityBytes = 1 << 30
 	// productionLeasePromise is the daemon's store.Config.LeasePromise.
 	productionLeasePromise = 180 * ms
+	// manyRegionsTickMin is the shortest tick interval with more than ManyRegions regions.
+	manyRegionsTickMin = 50 * ms
+)
+
+// These are the keys of the stores' location labels.
+const (
+	zoneLabel = "zone"
+	rackLabel = "rack"
 )
 
 // productionKnobs returns the settings of a production cluster, as set by `ordeal store` and
@@ -171,14 +179,18 @@ func Generate(cfg Params) Knobs {
 	k := productionKnobs(cfg)
 	production := pickProductionSets(cfg)
 	if cfg.Regions > ManyRegions {
+		// So many regions need buffers of the production size.
 		cfg.Defaults = append(slices.Clone(cfg.Defaults), "buffers")
 	}
 	for _, s := range k.table(cfg) {
 		rng := cfg.Rand(s.id)
 		for _, row := range s.rows {
-			row.apply(rng, slices.Contains(cfg.Defaults, row.group), slices.Contains(production, row.set))
+			useSimplest := slices.Contains(cfg.Defaults, row.group)
+			useProduction := slices.Contains(production, row.set)
+			row.apply(rng, useSimplest, useProduction)
 		}
 	}
+
 	k.resolve(cfg, production)
 	k.limitForSize(cfg)
 	k.resolvePD(cfg)
@@ -254,14 +266,15 @@ func (k *Knobs) limitForSize(cfg Params) {
 // tickFor returns the tick interval, raised to the minimum for the number of regions.
 func (k *Knobs) tickFor(cfg Params) time.Duration {
 	if cfg.Regions > ManyRegions {
-		return max(k.Store.TickInterval, 50*time.Millisecond)
+		return max(k.Store.TickInterval, manyRegionsTickMin)
 	}
 	return k.Store.TickInterval
 }
 
 // resolvePD enables the schedulers that PD's knobs need, and adapts the stores to them.
 func (k *Knobs) resolvePD(cfg Params) {
-	s, rules := &k.Store, &k.PD.Rules
+	s := &k.Store
+	rules := &k.PD.Rules
 	enable := func(kind schedule.Kind, on bool) {
 		if on {
 			k.PD.Schedulers = append(k.PD.Schedulers, string(kind))
@@ -272,11 +285,12 @@ func (k *Knobs) resolvePD(cfg Params) {
 	enable(schedule.KindIsolation, k.zones > 0)
 	enable(schedule.KindSplit, k.pdSplits)
 	enable(schedule.KindMerge, k.pdSplits)
+
 	if k.zones > 0 {
-		rules.LocationLabels = append(rules.LocationLabels, "zone")
+		rules.LocationLabels = append(rules.LocationLabels, zoneLabel)
 	}
 	if k.racks > 0 {
-		rules.LocationLabels = append(rules.LocationLabels, "rack")
+		rules.LocationLabels = append(rules.LocationLabels, rackLabel)
 	}
 	if k.pdSplits {
 		rules.SplitBytes = s.RegionSplitBytes
@@ -291,16 +305,22 @@ func (k *Knobs) resolvePD(cfg Params) {
 		s.SnapshotBytesPerTick = max(s.SnapshotBytesPerTick, 16<<10)
 		s.SnapshotChunkBytes = max(s.SnapshotChunkBytes, 4<<10)
 	}
+
 	if cfg.Join > 0 {
 		*rules = schedule.Rules{} // such runs count moves, and every rule causes more of them
 	}
 	if k.pdSplits || cfg.Join > 0 {
-		s.RegionSplitBytes, s.RegionSplitKeys, s.RegionMergeBytes = 0, 0, 0
+		// The stores neither split nor merge regions by themselves.
+		s.RegionSplitBytes = 0
+		s.RegionSplitKeys = 0
+		s.RegionMergeBytes = 0
 	}
 	if s.RegionMergeBytes == 0 {
 		s.MergeRestTicks = store.DefaultConfig().MergeRestTicks
 	}
-	if !k.pdSplits && s.RegionMergeBytes == 0 && cfg.Join == 0 && cfg.Regions <= ManyRegions {
+	mergesOtherwise := k.pdSplits || s.RegionMergeBytes > 0
+	keepsRegions := cfg.Join > 0 || cfg.Regions > ManyRegions
+	if !mergesOtherwise && !keepsRegions {
 		k.EnableMerging(k.merging)
 	}
 }
@@ -322,20 +342,30 @@ func (k *Knobs) SplitsSmall() bool {
 // ClusterConfig returns the configuration of the run's cluster.
 func (k Knobs) ClusterConfig(cfg Params) cluster.Config {
 	k.SplitKeys = workloads.SplitKeys(cfg.Regions)
-	// Stores are assigned to zones round-robin, and within each zone to racks.
-	k.Labels = func(id world.NodeID) (labels []store.Label) {
-		for i, key := range k.PD.Rules.LocationLabels {
-			values := []int{int(id-1) % k.zones, int(id-1) / k.zones % max(k.racks, 1)}
-			labels = append(labels, store.Label{Key: key, Value: fmt.Sprint(values[i])})
-		}
-		return labels
-	}
+	k.Labels = k.labelsOf
 	return k.Config
+}
+
+// labelsOf returns the location labels of a store. Stores are assigned to zones round-robin, and
+// within each zone to racks.
+func (k Knobs) labelsOf(id world.NodeID) (labels []store.Label) {
+	index := int(id - 1)
+	for _, key := range k.PD.Rules.LocationLabels {
+		value := index % k.zones
+		if key == rackLabel {
+			value = index / k.zones % max(k.racks, 1)
+		}
+		labels = append(labels, store.Label{Key: key, Value: fmt.Sprint(value)})
+	}
+	return labels
 }
 
 // QuietNet returns a network that neither loses nor reorders messages.
 func QuietNet() sim.NetConfig {
 	n := sim.DefaultNet()
-	n.Loss, n.Duplicate, n.Reorder, n.Late = 0, 0, 0, 0
+	n.Loss = 0
+	n.Duplicate = 0
+	n.Reorder = 0
+	n.Late = 0
 	return n
 }

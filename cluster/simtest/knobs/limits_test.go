@@ -57,7 +57,7 @@ func TestSeedsVaryEveryLimit(t *testing.T) {
 	}
 	for path := range varied {
 		if varied[path] != (fixedLimits[path] == "") {
-			t.Errorf("%s needs either a row in table.go or an entry in fixedLimits", path)
+			t.Errorf("%s needs either a row in the table or an entry in fixedLimits", path)
 		}
 	}
 	for path := range fixedLimits {

@@ -46,9 +46,11 @@ func (k *Knobs) LivenessLimits() invariants.Limits {
 		Late:       k.Net.Late,
 	}
 	report := d.RegionHeartbeatTicks
-	if asleep := d.HibernateTicks; asleep > 0 {
+	if d.HibernateTicks > 0 {
 		// A leader does not count ticks while it waits for its followers to agree to hibernate.
-		l.Isolated = l.Isolated*uint64(asleep+d.HeartbeatTicks)/uint64(asleep) + uint64(d.HeartbeatTicks)
+		counted := uint64(d.HibernateTicks)
+		uncounted := uint64(d.HeartbeatTicks)
+		l.Isolated = l.Isolated*(counted+uncounted)/counted + uncounted
 		report = max(report, d.HibernateReportTicks) // a hibernating region reports rarely
 	}
 	// PD learns of a change once the region has a leader again and that leader has reported.

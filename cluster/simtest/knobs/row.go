@@ -32,13 +32,24 @@ const (
 	ProductionEvery = 10
 )
 
+// productionStream is the random stream that selects the production sets.
+const productionStream = 0x960d
+
 // pickProductionSets returns the sets that have their production values in a run.
-func pickProductionSets(cfg Params) []string {
-	rng := cfg.Rand(0x960d)
-	all := cfg.Seed%ProductionEvery == ProductionEvery-1
-	return slices.DeleteFunc(slices.Clone(productionSets), func(string) bool {
-		return !cfg.AllowsProductionValues() || !all && rng.IntN(ProductionOdds) > 0
-	})
+func pickProductionSets(cfg Params) (picked []string) {
+	if !cfg.AllowsProductionValues() {
+		return nil
+	}
+	if cfg.Seed%ProductionEvery == ProductionEvery-1 {
+		return slices.Clone(productionSets)
+	}
+	rng := cfg.Rand(productionStream)
+	for _, set := range productionSets {
+		if rng.IntN(ProductionOdds) == 0 {
+			picked = append(picked, set)
+		}
+	}
+	return picked
 }
 
 // AllowsProductionValues reports whether the seed may select production values. It is false in the
@@ -62,33 +73,54 @@ type row struct {
 	group string
 	// set is one of productionSets, or "" if the knob is always generated.
 	set string
-	// apply generates the knob's value. It uses the simplest or the production value instead if
-	// requested.
-	apply func(rng *rand.Rand, simplest, production bool)
-	// value returns the knob's current value.
-	value func() any
+	// knob holds the field and the generator; see newKnob.
+	knob
 }
 
-// knob returns a row for the knob that is stored in *field. The current value of *field is taken as
-// the knob's production value. The simplest value defaults to the production value, and is also the
-// generator's fallback.
-func knob[T any](name, group, set string, field *T, d generator[T], simplest ...T) row {
-	production := *field
-	fallback := production
-	if len(simplest) > 0 {
-		fallback = simplest[0]
-	}
-	apply := func(rng *rand.Rand, useSimplest, useProduction bool) {
-		// Generate a value even if it is discarded, so that the following rows are not affected.
-		*field = d(rng, fallback)
-		if useSimplest {
-			*field = fallback
-		} else if useProduction {
-			*field = production
-		}
-	}
-	return row{name: name, group: group, set: set, apply: apply, value: func() any { return *field }}
+// knob is a typedKnob of any type.
+type knob interface {
+	// apply generates the knob's value. It uses the simplest or the production value instead if
+	// requested.
+	apply(rng *rand.Rand, useSimplest, useProduction bool)
+	// value returns the knob's current value.
+	value() any
 }
+
+// typedKnob is a knob whose values have the type T.
+type typedKnob[T any] struct {
+	// field holds the knob's current value.
+	field *T
+	// generate samples a value.
+	generate generator[T]
+	// production is the value that the daemon uses by default.
+	production T
+	// simplest is the value for Params.Defaults. It is also the generator's fallback.
+	simplest T
+}
+
+// newKnob returns the knob that is stored in *field. The current value of *field is taken as both
+// its production value and its simplest value.
+func newKnob[T any](field *T, generate generator[T]) typedKnob[T] {
+	return typedKnob[T]{field: field, generate: generate, production: *field, simplest: *field}
+}
+
+// withSimplest returns the knob with a simplest value that may differ from its production value.
+func (k typedKnob[T]) withSimplest(v T) typedKnob[T] {
+	k.simplest = v
+	return k
+}
+
+func (k typedKnob[T]) apply(rng *rand.Rand, useSimplest, useProduction bool) {
+	// Generate a value even if it is discarded, so that the following rows are not affected.
+	*k.field = k.generate(rng, k.simplest)
+	if useSimplest {
+		*k.field = k.simplest
+	} else if useProduction {
+		*k.field = k.production
+	}
+}
+
+func (k typedKnob[T]) value() any { return *k.field }
 
 // A generator returns either a random value for a knob or the fallback value.
 type generator[T any] func(rng *rand.Rand, fallback T) T
@@ -123,7 +155,12 @@ func fixed[T any](v T) generator[T] { return func(*rand.Rand, T) T { return v } 
 // oneIn returns a generator that uses d with probability 1/n.
 // Otherwise it yields the fallback.
 func oneIn[T any](n int, d generator[T]) generator[T] {
-	return func(rng *rand.Rand, fallback T) T { return when(rng.IntN(n) == 0, d)(rng, fallback) }
+	return func(rng *rand.Rand, fallback T) T {
+		if rng.IntN(n) != 0 {
+			return fallback
+		}
+		return d(rng, fallback)
+	}
 }
 
 // when returns d if cond is true, and otherwise a generator that yields the fallback without
@@ -138,5 +175,11 @@ func when[T any](cond bool, d generator[T]) generator[T] {
 // ifSet returns a generator that uses d if an earlier row has set its knob to a nonzero value.
 // It takes a pointer, because the table is built before any row is applied.
 func ifSet[K comparable, T any](earlier *K, d generator[T]) generator[T] {
-	return func(rng *rand.Rand, fallback T) T { return when(*earlier != *new(K), d)(rng, fallback) }
+	return func(rng *rand.Rand, fallback T) T {
+		var zero K
+		if *earlier == zero {
+			return fallback
+		}
+		return d(rng, fallback)
+	}
 }

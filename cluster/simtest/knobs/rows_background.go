@@ -1,0 +1,147 @@
+package knobs
+
+import (
+	"slices"
+	"time"
+)
+
+// backgroundStreams returns the knobs that cut background work into small parts, and those that
+// keep clients from repairing its mistakes.
+func (k *Knobs) backgroundStreams(cfg Params) []knobStream {
+	enabled := cfg.AllowsProductionValues() && cfg.Regions <= fewRegions && cfg.Join == 0
+	littleData := enabled && cfg.Workload != "churn"
+	rows := slices.Concat(
+		k.gcRows(enabled),
+		k.workLimitRows(cfg, enabled, littleData),
+		k.pdStorageRows(enabled, littleData),
+		k.habitRows(enabled && cfg.Faults),
+	)
+	return []knobStream{{id: 0xbac6, rows: rows}}
+}
+
+// gcRows returns the knobs of the garbage collector of a transactional cluster.
+func (k *Knobs) gcRows(enabled bool) []row {
+	return []row{
+		{
+			name: "gc.interval",
+			knob: newKnob(&k.GCInterval, when(enabled, doubled(50*ms, 3))),
+		},
+		{
+			name: "gc.life-time",
+			knob: newKnob(&k.GCLifeTime, oneOf(100*ms, 300*ms, 300*ms, 2*time.Second)),
+		},
+		{
+			name: "gc.finishes",
+			knob: newKnob(&k.GCFinishes, oneOf(true, true, false)),
+		},
+	}
+}
+
+// workLimitRows returns the limits on the work that a store does or holds at one time. Some require
+// that the regions hold little data.
+func (k *Knobs) workLimitRows(cfg Params, enabled, littleData bool) []row {
+	s := &k.Store
+	tinyRegions := littleData && cfg.Workload != "txn"
+	return []row{
+		{
+			name:  "buffers.garbage-bytes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.GarbageBytesMax, when(enabled, doubled(256, 8))),
+		},
+		{
+			name:  "buffers.merge-bytes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.MergeBytesMax, when(enabled, oneIn(4, doubled(256, 4)))),
+		},
+		// A repair restarts the hash of a region several times per second, so regions must be tiny.
+		{
+			name:  "buffers.hash-bytes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.HashBytesPerTick, when(tinyRegions, oneIn(2, doubled(128, 4)))),
+		},
+		{
+			name:  "buffers.split-candidates",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.SplitCandidatesMax, when(enabled, oneIn(2, doubled(8, 3)))),
+		},
+		{
+			name:  "buffers.messages",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.MessagesPerTurnMax, when(enabled, oneIn(4, doubled(16, 2)))),
+		},
+		{
+			name:  "buffers.votes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.PendingVotesMax, when(enabled, oneIn(4, between(1, 2)))),
+		},
+		{
+			name:  "buffers.inflight-bytes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.Append.InflightBytes, when(enabled, oneIn(4, doubled[uint64](512, 6)))),
+		},
+		{
+			name:  "buffers.uncommitted",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.Append.UncommittedBytes, when(enabled, oneIn(6, doubled[uint64](512, 6)))),
+		},
+		{
+			name:  "buffers.reads",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.Append.WaitingReads, when(enabled, oneIn(6, doubled(2, 3)))),
+		},
+		{
+			name:  "buffers.flush",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&k.DiskShrink, when(littleData, oneIn(4, between(1, 3)))),
+		},
+	}
+}
+
+// pdStorageRows returns the limits of PD's log, of its cache, and of its writes of regions.
+func (k *Knobs) pdStorageRows(enabled, littleData bool) []row {
+	p := &k.PD
+	return []row{
+		{
+			name:  "pd.log-bytes",
+			group: "pd",
+			set:   "pd",
+			knob:  newKnob(&p.LogBytesMax, when(enabled, oneIn(4, doubled[uint64](512, 4)))),
+		},
+		{
+			name:  "pd.cache-bytes",
+			group: "pd",
+			set:   "pd",
+			knob:  newKnob(&p.LogCacheBytes, when(enabled, oneIn(2, doubled[uint64](64, 4)))),
+		},
+		{
+			name:  "pd.region-flush",
+			group: "pd",
+			set:   "pd",
+			knob:  newKnob(&p.RegionFlushMax, when(littleData, oneIn(3, between(1, 4)))),
+		},
+	}
+}
+
+// habitRows returns the knobs that make clients leave work unfinished.
+func (k *Knobs) habitRows(enabled bool) []row {
+	return []row{
+		{
+			name: "traffic.impatience",
+			knob: newKnob(&k.Impatience, when(enabled, oneIn(2, doubled(4, 4)))),
+		},
+		{
+			name: "traffic.cold",
+			knob: newKnob(&k.Cold, when(enabled, oneIn(3, fixed(true)))),
+		},
+	}
+}

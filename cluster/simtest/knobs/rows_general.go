@@ -1,0 +1,171 @@
+package knobs
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// generalStreams returns the knobs of the environment and the read path.
+func (k *Knobs) generalStreams(cfg Params) []knobStream {
+	s := &k.Store
+	return []knobStream{
+		{id: 0x0b5e55ed, rows: slices.Concat(k.environmentRows(cfg), k.readRows(cfg))},
+		// With a short timeout, clients often have to report that an operation was not executed.
+		{id: 0x9a71e, rows: []row{
+			{
+				name:  "reads.op-timeout",
+				group: "reads",
+				set:   "op-timeout",
+				knob:  newKnob(&k.Client.OpTimeout, randomOpTimeout),
+			},
+		}},
+		// Without a fixed promise, a lease lasts almost an election timeout.
+		{id: 0x1ea5e, rows: []row{
+			{
+				name:  "reads.lease-promise",
+				group: "reads",
+				set:   "leases",
+				knob:  newKnob(&s.LeasePromise, fixed(time.Duration(0))).withSimplest(0),
+			},
+		}},
+	}
+}
+
+// environmentRows returns the knobs of the network, the disks and the pace of a run.
+func (k *Knobs) environmentRows(cfg Params) []row {
+	s := &k.Store
+	churn := cfg.Workload == "churn"
+	return []row{
+		{
+			name:  "net",
+			group: "net",
+			knob:  newKnob(&k.Net, randomNet).withSimplest(QuietNet()),
+		},
+		{
+			name:  "disk",
+			group: "disk",
+			knob:  newKnob(&k.Disk, oneIn(3, randomSlowDisk)),
+		},
+		{
+			name: "log-entries",
+			set:  "log",
+			knob: newKnob(&s.LogEntriesMax, doubled[uint64](16, 5)),
+		},
+		// Short timeouts cause more requests, and more writes with an unknown outcome.
+		{
+			name: "call-timeout",
+			set:  "call-timeout",
+			knob: newKnob(&k.Client.CallTimeout, doubled(60*ms, 5)),
+		},
+		// Short steps interleave more, and long ones batch more.
+		{
+			name: "turn",
+			knob: newKnob(&k.TurnDelay, doubled(50*time.Microsecond, 4)),
+		},
+		{
+			name: "split-bytes",
+			set:  "sizes",
+			knob: newKnob(&s.RegionSplitBytes, when(churn, doubled[uint64](16<<10, 3))).withSimplest(0),
+		},
+		// Fault durations do not scale with the tick, so one fault can span ten elections or
+		// none.
+		{
+			name: "tick",
+			set:  "tick",
+			knob: newKnob(&s.TickInterval, randomTick),
+		},
+	}
+}
+
+// readRows returns the knobs that decide whether a stale read can happen, and whether a client is
+// there to notice it.
+func (k *Knobs) readRows(cfg Params) []row {
+	s := &k.Store
+	t := &k.Traffic
+	// A run has 8 to 32 hot keys, and at least one per client.
+	hotKeys := func(rng *rand.Rand, _ int) int { return max(8+rng.IntN(25), cfg.Clients) }
+	return []row{
+		// The checker's running time is exponential in the number of clients per key, so runs
+		// with more clients get more keys.
+		{
+			name: "traffic.hot-keys",
+			knob: newKnob(&t.HotKeys, hotKeys),
+		},
+		{
+			name: "traffic.think-max",
+			knob: newKnob(&t.ThinkMax, oneIn(2, multiple(ms, 10))),
+		},
+		{
+			name:  "reads.leases",
+			group: "reads",
+			set:   "leases",
+			knob:  newKnob(&s.LeaseReads, coin).withSimplest(false),
+		},
+		// Real clocks drift much less, but a large drift exposes an incorrect lease sooner.
+		{
+			name:  "drift",
+			group: "clocks",
+			set:   "drift",
+			knob:  newKnob(&s.ClockDrift, oneOf(0, 0.05, 0.3, 1, 1, 1)).withSimplest(0),
+		},
+		{
+			name:  "reads.from",
+			group: "reads",
+			knob:  newKnob(&k.ReadFrom, randomReadFrom),
+		},
+		// Read-only clients notice a deposed leader that still responds.
+		{
+			name:  "reads.readers",
+			group: "reads",
+			knob:  newKnob(&t.Readers, oneIn(2, fixed(cfg.Clients/4))),
+		},
+	}
+}
+
+// clientStreams returns the knobs of the clients' load and protocol, and of the bootstrap.
+func (k *Knobs) clientStreams(cfg Params) []knobStream {
+	faults := cfg.Faults
+	small := cfg.Regions <= ManyRegions
+	mayContend := small && cfg.Clients <= contendedClientsMax
+	mayBurst := faults && small && cfg.Join == 0 && cfg.AllowsProductionValues()
+	// Both shares of the clients are rounded up.
+	half := cfg.Clients - cfg.Clients/2
+	threeQuarters := cfg.Clients - cfg.Clients/4
+	return []knobStream{
+		// Several operations in one step use the same key only if there are very few keys.
+		{id: 0xc20fd, rows: []row{
+			{
+				name: "traffic.crowd-keys",
+				knob: newKnob(&k.contendedKeys, when(mayContend, oneIn(contentionOdds, between(1, contendedKeysMax)))),
+			},
+		}},
+		{id: 0x2054, rows: []row{
+			{
+				name: "traffic.burst",
+				knob: newKnob(&k.Burst, when(mayBurst, randomBurst)),
+			},
+		}},
+		// The other clients call stores directly, and learn the log position of each response.
+		{id: 0xf207, rows: []row{
+			{
+				name:  "rpc.clients",
+				group: "rpc",
+				knob:  newKnob(&k.RPCClients, when(cfg.AllowsProductionValues(), oneIn(3, oneOf(half, threeQuarters)))),
+			},
+			{
+				name:  "rpc.faults",
+				group: "rpc",
+				knob:  newKnob(&k.RPCFaults, when(faults, ifSet(&k.RPCClients, randomStreamFaults))),
+			},
+		}},
+		// Faults start after the bootstrap, so without this knob the bootstrap would always have a
+		// reliable network.
+		{id: 0x20c6, rows: []row{
+			{
+				name: "start-loss",
+				knob: newKnob(&k.StartLoss, when(faults && small, oneIn(4, randomStartLoss))),
+			},
+		}},
+	}
+}

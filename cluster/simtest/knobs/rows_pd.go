@@ -1,0 +1,150 @@
+package knobs
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"ordeal/pd"
+)
+
+// PD's knobs depend on the stores' heartbeat intervals and split sizes, so they follow the stores'
+// rows in the table.
+
+// pdStreams returns the knobs of PD's own Raft group and of its API.
+func (k *Knobs) pdStreams(cfg Params) []knobStream {
+	p := &k.PD
+	callsAllowed := cfg.AllowsProductionValues() && cfg.Faults && cfg.Join == 0 && cfg.Regions <= ManyRegions
+	clusterID := when(cfg.AllowsProductionValues(), oneIn(2, fixed[uint64](0)))
+	return []knobStream{
+		// PD's log is short, so that a member needs a snapshot after a long outage.
+		{id: 0x3e3be75, rows: []row{
+			{
+				name:  "pd.members",
+				group: "pd",
+				set:   "pd",
+				knob:  newKnob(&k.PDs, oneOf(1, 3, 3, 3)).withSimplest(1),
+			},
+			{
+				name:  "pd.tick",
+				group: "pd",
+				set:   "pd",
+				knob:  newKnob(&p.Tick, doubled(10*ms, 4)).withSimplest(10 * ms),
+			},
+			{
+				name:  "pd.log-entries",
+				group: "pd",
+				set:   "pd",
+				knob:  newKnob(&p.LogEntriesMax, doubled[uint64](4, 7)),
+			},
+		}},
+		{id: 0x9dca11, rows: []row{
+			{
+				name:  "pd.calls",
+				group: "pd",
+				set:   "pd",
+				knob:  newKnob(&k.PDCalls, when(callsAllowed, oneOf(true, false, false))),
+			},
+		}},
+		// With ID 0, PD generates the cluster ID and the stores learn it, as in a real cluster.
+		{id: 0xc1d, rows: []row{
+			{
+				name:  "pd.cluster-id",
+				group: "pd",
+				set:   "pd",
+				knob:  newKnob(&k.Store.ClusterID, clusterID).withSimplest(1),
+			},
+		}},
+	}
+}
+
+// schedulingStreams returns the knobs of PD's timeouts and schedulers.
+func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
+	s := &k.Store
+	p := &k.PD
+	// A store is disconnected after 3 to 8 missed heartbeats, and down after up to 4 times as long.
+	disconnect := func(rng *rand.Rand, _ time.Duration) time.Duration {
+		missed := 3 + rng.IntN(6)
+		return max(500*ms, time.Duration(missed*s.StoreHeartbeatTicks)*k.tickFor(cfg))
+	}
+	down := func(rng *rand.Rand, _ time.Duration) time.Duration {
+		return p.StoreDisconnectAfter * time.Duration(1+rng.IntN(4))
+	}
+	// An operator has up to 4 steps of up to 2 heartbeats each. With less time, PD would repeat
+	// some moves forever.
+	timeout := func(rng *rand.Rand, _ time.Duration) time.Duration {
+		needed := time.Duration(4*2*s.RegionHeartbeatTicks) * k.tickFor(cfg)
+		return max(3*time.Second, needed) << rng.IntN(4)
+	}
+	return []knobStream{
+		// With long timeouts, PD waits until a fault is over. With short timeouts, PD replaces
+		// replicas during the fault.
+		{id: 0xd21fe2, rows: []row{
+			{
+				name: "scheduling.short-timeouts",
+				set:  "scheduling",
+				knob: newKnob(&k.shortPDTimeouts, coin),
+			},
+			{
+				name: "scheduling.disconnect",
+				set:  "scheduling",
+				knob: newKnob(&p.StoreDisconnectAfter, ifSet(&k.shortPDTimeouts, disconnect)),
+			},
+			{
+				name: "scheduling.down",
+				set:  "scheduling",
+				knob: newKnob(&p.StoreDownAfter, ifSet(&k.shortPDTimeouts, down)),
+			},
+			{
+				name: "scheduling.operator-timeout",
+				set:  "scheduling",
+				knob: newKnob(&p.OperatorTimeout, oneIn(2, timeout)),
+			},
+			{
+				name: "scheduling.hot-bytes",
+				set:  "scheduling",
+				knob: newKnob(&p.Rules.HotBytes, oneIn(2, doubled[uint64](256, 6))),
+			},
+			{
+				name: "scheduling.joint",
+				set:  "scheduling",
+				knob: newKnob(&k.jointChanges, coin),
+			},
+			{
+				name: "scheduling.zones",
+				set:  "scheduling",
+				knob: newKnob(&k.zones, oneIn(2, between(2, 4))),
+			},
+			{
+				name: "scheduling.racks",
+				set:  "scheduling",
+				knob: newKnob(&k.racks, ifSet(&k.zones, oneIn(2, between(1, 2)))),
+			},
+		}},
+	}
+}
+
+// mergeStreams returns the knobs that let PD decide on splits and merges.
+func (k *Knobs) mergeStreams(cfg Params) []knobStream {
+	s := &k.Store
+	mayMerge := cfg.AllowsProductionValues() && cfg.Workload == "churn"
+	return []knobStream{
+		// With this knob, PD decides when to split and merge regions, and the stores only measure
+		// the regions.
+		{id: 0x517e5, rows: []row{
+			{
+				name: "scheduling.splits",
+				set:  "scheduling",
+				knob: newKnob(&k.pdSplits, ifSet(&s.RegionSplitBytes, oneOf(false, true))),
+			},
+		}},
+		// This knob applies only if neither the stores nor the previous knob merge regions.
+		{id: 0x3e26e, rows: []row{
+			{
+				name:  "sizes.pd-merging",
+				group: "sizes",
+				set:   "sizes",
+				knob:  newKnob(&k.merging, when(mayMerge, randomMerging)).withSimplest(pd.Merging{}),
+			},
+		}},
+	}
+}

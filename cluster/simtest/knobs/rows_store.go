@@ -1,0 +1,285 @@
+package knobs
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/system/store"
+)
+
+// snapshotStreams returns the knobs of snapshots.
+func (k *Knobs) snapshotStreams(cfg Params) []knobStream {
+	s := &k.Store
+	plain := cfg.Join == 0 && cfg.Regions <= ManyRegions
+	mayBeSlow := plain && regionBytes[cfg.Workload] > 0
+	return []knobStream{
+		// Small chunks and low rates let other events happen while a snapshot is being sent.
+		{id: 0x54ea305, rows: []row{
+			{
+				name: "snapshots.chunk",
+				set:  "snapshots",
+				knob: newKnob(&s.SnapshotChunkBytes, doubled(64, 13)),
+			},
+			{
+				name: "snapshots.window",
+				set:  "snapshots",
+				knob: newKnob(&s.SnapshotWindow, doubled(1, 4)),
+			},
+			{
+				name: "snapshots.sending",
+				set:  "snapshots",
+				knob: newKnob(&s.SnapshotsSendingMax, between(1, 8)),
+			},
+			{
+				name: "snapshots.receiving",
+				set:  "snapshots",
+				knob: newKnob(&s.SnapshotsReceivingMax, between(1, 4)),
+			},
+			{
+				name: "snapshots.rate",
+				set:  "snapshots",
+				knob: newKnob(&s.SnapshotBytesPerTick, oneIn(2, doubled(1<<10, 5))),
+			},
+			{
+				name: "check-ticks",
+				set:  "snapshots",
+				knob: newKnob(&s.ConsistencyCheckTicks, oneIn(2, doubled(8, 5))).withSimplest(0),
+			},
+			{
+				name: "traffic-interval",
+				set:  "traffic",
+				knob: newKnob(&s.TrafficInterval, fixed(time.Second)),
+			},
+		}},
+		// This knob sets how long the snapshot of a typical region takes, and overrides the
+		// snapshot rate. A snapshot can take twice as long as a leader waits before it considers a
+		// snapshot lost.
+		{id: 0x510b5, rows: []row{
+			{
+				name: "snapshots.ticks",
+				set:  "snapshots",
+				knob: newKnob(&k.snapshotTicks, when(mayBeSlow, oneIn(3, between(30, 79)))),
+			},
+		}},
+		{id: 0x1a7e5, rows: []row{
+			{
+				name: "snapshots.late",
+				knob: newKnob(&k.LateSnapshots, when(plain, oneIn(3, fixed(true)))),
+			},
+		}},
+	}
+}
+
+// sizeStreams returns the knobs of the group "sizes" that configure the stores.
+func (k *Knobs) sizeStreams(cfg Params) []knobStream {
+	return []knobStream{
+		{id: 0x51ce5, rows: slices.Concat(k.peerSizeRows(), k.regionSizeRows(cfg))},
+	}
+}
+
+// peerSizeRows returns the side of a split that keeps the region's ID, and the limits of a peer's
+// log, queue and lag.
+func (k *Knobs) peerSizeRows() []row {
+	s := &k.Store
+	return []row{
+		{
+			name:  "sizes.right-derive",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.RightDerive, coin),
+		},
+		{
+			name:  "sizes.log-bytes",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.LogBytesMax, oneIn(3, doubled[uint64](1<<10, 5))),
+		},
+		{
+			name:  "sizes.cache-bytes",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.LogCacheBytes, oneIn(2, doubled[uint64](256, 6))),
+		},
+		{
+			name:  "sizes.waiting-max",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.WaitingMax, oneIn(4, multiple(store.RegionShare, 8))),
+		},
+		{
+			name:  "sizes.promote-lag",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.PromoteLagMax, oneIn(3, doubled[uint64](1, 6))),
+		},
+	}
+}
+
+// regionSizeRows returns the knobs with which stores measure, split, merge and scan regions. Only
+// the workload "churn" gets thresholds for splits and merges.
+func (k *Knobs) regionSizeRows(cfg Params) []row {
+	s := &k.Store
+	churn := cfg.Workload == "churn"
+	return []row{
+		{
+			name:  "sizes.check-bytes",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.SplitCheckBytesPerTick, doubled(1<<10, 11)),
+		},
+		{
+			name:  "sizes.split-keys",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.RegionSplitKeys, when(churn, oneIn(2, doubled[uint64](32, 3)))).withSimplest(0),
+		},
+		{
+			name:  "sizes.merge-bytes",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.RegionMergeBytes, when(churn, oneIn(2, doubled[uint64](1<<10, 3)))),
+		},
+		{
+			name:  "sizes.merge-rest",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.MergeRestTicks, ifSet(&s.RegionMergeBytes, between(10, 69))),
+		},
+		{
+			name:  "sizes.scan-bytes",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.ScanBytesMax, oneIn(3, doubled(1, 9))),
+		},
+		{
+			name:  "sizes.measure",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.MeasureSizes, fixed(false)).withSimplest(false),
+		},
+	}
+}
+
+// bufferStreams returns the knobs of buffers and batches.
+func (k *Knobs) bufferStreams() []knobStream {
+	s := &k.Store
+	return []knobStream{
+		{id: 0xb0ffe25, rows: k.bufferRows()},
+		// With short periods, stores reclaim space between the faults of a run.
+		{id: 0x59ace, rows: []row{
+			{
+				name:  "buffers.reclaim-ticks",
+				group: "buffers",
+				set:   "buffers",
+				knob:  newKnob(&s.ReclaimTicks, oneIn(2, doubled(5, 4))),
+			},
+			{
+				name:  "buffers.idle-log",
+				group: "buffers",
+				set:   "buffers",
+				knob:  newKnob(&s.LogIdleBytes, oneIn(2, doubled[uint64](256, 4))),
+			},
+		}},
+	}
+}
+
+// bufferRows returns limits whose production values a run would almost never reach.
+func (k *Knobs) bufferRows() []row {
+	s := &k.Store
+	return []row{
+		{
+			name:  "buffers.barriers",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.BarriersMax, oneIn(8, doubled(2, 4))),
+		},
+		{
+			name:  "buffers.ops",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.OpsPerEntryMax, oneIn(3, doubled(1, 4))),
+		},
+		{
+			name:  "buffers.ops-bytes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.OpsBytesPerEntryMax, oneIn(3, doubled(64, 6))),
+		},
+		{
+			name:  "buffers.message-bytes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.Append.MessageBytes, oneIn(3, doubled[uint64](64, 8))),
+		},
+		{
+			name:  "buffers.apply-bytes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.Append.ApplyBytes, oneIn(3, doubled[uint64](64, 8))),
+		},
+		{
+			name:  "buffers.inflight",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.Append.InflightMessages, oneIn(3, doubled(1, 4))),
+		},
+		{
+			name:  "buffers.ids",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&k.PD.IDBatch, oneIn(3, doubled[uint64](1, 6))),
+		},
+		{
+			name:  "buffers.regions-per-tick",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&k.PD.RegionsPerTick, oneIn(3, doubled(1, 4))),
+		},
+		{
+			name:  "buffers.entries",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.EntriesInFlightMax, doubled(1, 5)),
+		},
+		{
+			name:  "buffers.first-id",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&k.PD.FirstID, oneIn(5, randomHighID)),
+		},
+	}
+}
+
+// hibernationStreams returns the knobs of hibernation.
+func (k *Knobs) hibernationStreams() []knobStream {
+	s := &k.Store
+	t := &k.Traffic
+	return []knobStream{
+		// Small values find most bugs, because regions hibernate and wake all the time. A region in
+		// use never hibernates, so in some runs all clients pause periodically.
+		{id: 0x51ee9, rows: []row{
+			{
+				name:  "hibernate.ticks",
+				group: "hibernate",
+				set:   "hibernate",
+				knob:  newKnob(&s.HibernateTicks, oneOf(0, 1, 1, 2, 3, 5, 10, 20)).withSimplest(0),
+			},
+			{
+				name:  "hibernate.report-ticks",
+				group: "hibernate",
+				set:   "hibernate",
+				knob:  newKnob(&s.HibernateReportTicks, doubled(20, 4)).withSimplest(20),
+			},
+			{
+				name:  "hibernate.pause-for",
+				group: "hibernate",
+				knob:  newKnob(&t.PauseFor, ifSet(&s.HibernateTicks, oneIn(2, k.randomPause))),
+			},
+			{
+				name:  "hibernate.pause-every",
+				group: "hibernate",
+				knob:  newKnob(&t.PauseEvery, ifSet(&t.PauseFor, k.randomPauseInterval)),
+			},
+		}},
+	}
+}
