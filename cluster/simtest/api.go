@@ -26,6 +26,10 @@ const (
 	healedCallsTimeout = 30 * time.Second
 	// apiSplitsMax is the number of splits that the client may request during the faults.
 	apiSplitsMax = 2
+	// apiRandStream is the random stream that shapes the client during the faults.
+	apiRandStream = 0xa91
+	// One run in rawAPIOdds of a raw workload has such a client.
+	rawAPIOdds = 3
 )
 
 // apiEnv returns the environment of a generated client whose responses count as evaluations of c.
@@ -47,17 +51,21 @@ func (rs *runState) apiEnv(c *check) apiclient.Env {
 // them only in a transactional cluster, because raw workloads scan to the end of the key space. Raw
 // workloads check the common calls themselves, so most of their runs omit the client.
 func (cs *clients) callAPIDuringFaults() {
+	rng := cs.cfg.rand(apiRandStream)
 	// The workload's keys begin with "k", so "a" lies before them and "z" after them.
-	rng := cs.cfg.rand(0xa91)
 	base := "a"
 	pauseMax := 60 * time.Millisecond
 	if cs.Load.Transactions {
 		base = apigen.OneOf(rng, "a", "z")
 		pauseMax = 20 * time.Millisecond
 	}
-	if !cs.cfg.knobParams().AllowsProductionValues() || !cs.Load.Transactions && rng.IntN(3) > 0 {
+	if !cs.cfg.knobParams().AllowsProductionValues() {
 		return
 	}
+	if !cs.Load.Transactions && rng.IntN(rawAPIOdds) > 0 {
+		return
+	}
+
 	cs.GoTracked(cluster.ProbeNode, "api", func(p world.Proc) {
 		splits := 0
 		if slices.Contains(cs.cfg.Nemesis, "split") {
@@ -74,9 +82,10 @@ func (cs *clients) callAPIDuringFaults() {
 // callHealedAPI makes calls in the first, the last and a random one of regions.
 // The list must not be empty, and no other client may delete ranges in them meanwhile.
 func (pr *prober) callHealedAPI(p world.Proc, regions []nemesis.Region) {
-	c := apiclient.New(p, pr.apiEnv(checkAPI), 0)
+	c := apiclient.New(p, pr.apiEnv(checkAPI), 0 /* splits */)
 	deadline := p.Now().Add(healedCallsTimeout)
-	for i, g := range []nemesis.Region{regions[0], regions[len(regions)-1], apigen.OneOf(p.Rand(), regions...)} {
+	random := apigen.OneOf(p.Rand(), regions...)
+	for i, g := range []nemesis.Region{regions[0], regions[len(regions)-1], random} {
 		base := pr.cluster.FirstKey(g) + fmt.Sprint(i)
 		if strings.Contains(base, apimodel.Marker) {
 			continue // delayed deletions may still hit the keys that were used during the faults

@@ -42,7 +42,8 @@ func Bugs() (all []Bug) {
 	files, _ := fs.Glob(bugFiles, "bugs/*.txt") // the pattern is valid
 	for _, file := range files {
 		text, _ := bugFiles.ReadFile(file) // the file is embedded
-		all = append(all, parseBug(strings.TrimSuffix(path.Base(file), ".txt"), string(text)))
+		name := strings.TrimSuffix(path.Base(file), ".txt")
+		all = append(all, parseBug(name, string(text)))
 	}
 	return all
 }
@@ -63,8 +64,11 @@ func parseBug(name, text string) Bug {
 		key, value, _ := strings.Cut(line, ": ")
 		if field := fields[key]; field != nil {
 			*field = value
-		} else if line != "" && !strings.ContainsAny(line[:1], " \t+-") && !slices.Contains(b.Files, line) {
-			// The lines of a code change are indented or marked, so this line names a file.
+			continue
+		}
+		// The lines of a code change are indented or marked, so any other line names a file.
+		namesFile := line != "" && !strings.ContainsAny(line[:1], " \t+-")
+		if namesFile && !slices.Contains(b.Files, line) {
 			b.Files = append(b.Files, line)
 		}
 	}

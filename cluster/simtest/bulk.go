@@ -51,11 +51,13 @@ func (b *bulk) fillRegions(rng *rand.Rand) {
 	first := rng.IntN(len(regions))
 	var pairs []checker.KV
 	for i, n := range bulkValues[:min(len(bulkValues), len(regions))] {
+		prefix := b.cluster.FirstKey(regions[(first+i)%len(regions)])
 		for j := range n {
-			key := fmt.Sprintf("%sbulk/%02d", b.cluster.FirstKey(regions[(first+i)%len(regions)]), j)
+			key := fmt.Sprintf("%sbulk/%02d", prefix, j)
 			pairs = append(pairs, checker.KV{Key: key})
 		}
 	}
+
 	b.countChecks(checkBulk, 1)
 	b.untilViolated(
 		func() { b.eachPair("written", pairs, b.writeBulkValue) },
@@ -67,16 +69,16 @@ func (b *bulk) fillRegions(rng *rand.Rand) {
 	)
 }
 
-// eachPair calls the given function for each pair. It retries each call until the call succeeds or
-// returns an incorrect result.
-// what is the participle for a violation, as in "cannot be written".
+// eachPair calls do for each pair. It retries each call until the call succeeds or returns an
+// incorrect result. what is the participle for a violation, as in "cannot be written".
 func (b *bulk) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *checker.KV) error) {
 	b.do("bulk", settleTimeout+drainTimeout, func(p world.Proc) {
 		kv := b.cluster.KV(p, kvclient.Leader)
 		end := p.Now().Add(settleTimeout)
 		for i := range pairs {
 			pair := &pairs[i]
-			if err := retryUntil(p, end, func() error { return do(kv, pair) }); err != nil {
+			err := retryUntil(p, end, func() error { return do(kv, pair) })
+			if err != nil {
 				b.violate(checkBulk, "key %q with %d bytes cannot be %s: %v", pair.Key, len(pair.Value), what, err)
 				return
 			}

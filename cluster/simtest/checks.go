@@ -84,5 +84,6 @@ func (r *run) listChecks() []checker.CheckCount {
 	return append(all,
 		checker.CheckCount{Property: workloads.AtomicBatches, Times: r.Keys.Batches()},
 		checker.CheckCount{Property: workloads.AtomicRegionReads, Times: r.Keys.PartialReads()},
-		checker.CheckCount{Property: harness.NoPanic, Times: r.w.Events()})
+		checker.CheckCount{Property: harness.NoPanic, Times: r.w.Events()},
+	)
 }

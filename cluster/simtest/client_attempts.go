@@ -7,12 +7,13 @@ var checkAttempts = phaseCheck("client retries without backoff",
 
 // checkAttemptCount checks that a client operation made no more attempts than its backoff allows.
 // Only the first violation is reported.
-func (cs *clients) checkAttemptCount(t kvclient.OpStats) {
+func (cs *clients) checkAttemptCount(op kvclient.OpStats) {
 	cs.countChecks(checkAttempts, 1)
-	if limit := cs.knobs.Client.TriesMax(t.Parts, t.Took); t.Attempts > limit && !cs.tooManyAttempts {
-		cs.tooManyAttempts = true
-		cs.violate(checkAttempts, "a client operation made %d attempts in %v for %d regions; its backoff allows %d",
-			t.Attempts, t.Took,
-			t.Parts, limit)
+	limit := cs.knobs.Client.TriesMax(op.Parts, op.Took)
+	if op.Attempts <= limit || cs.tooManyAttempts {
+		return
 	}
+	cs.tooManyAttempts = true
+	cs.violate(checkAttempts, "a client operation made %d attempts in %v for %d regions; its backoff allows %d",
+		op.Attempts, op.Took, op.Parts, limit)
 }

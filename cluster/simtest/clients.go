@@ -12,8 +12,16 @@ import (
 	"ordeal/world"
 )
 
-// deadlineMin is the shortest deadline of a call. It expires before the request arrives.
-const deadlineMin = 50 * time.Microsecond
+const (
+	// deadlineMin is the shortest deadline of a call. It expires before the request arrives.
+	deadlineMin = 50 * time.Microsecond
+	// deadlineDoublings is the number of short deadlines, each of which is twice the previous one.
+	deadlineDoublings = 10
+	// coldRandStream is the random stream that selects the cold region and its moment.
+	coldRandStream = 0xc01d
+	// coldSlack is how long after the end of a fault a region may still become cold.
+	coldSlack = 20 * time.Millisecond
+)
 
 // clients applies the knobs that shape the workload's clients: their protocol, their deadlines, and
 // the keys that they avoid. Patient clients that touch every key would repair or hide many mistakes
@@ -35,8 +43,10 @@ func (cs *clients) appOf(i int) *simrpc.App {
 		return nil
 	}
 	if cs.app == nil {
-		cs.app = cs.cluster.NewApp(cluster.FirstClient+world.NodeID(cs.cfg.Clients-1),
-			harness.WorldSeed(cs.cfg.randSeed(), cs.cfg.SecondSeed), cs.knobs.RPCFaults, cs.Stopped)
+		// The application runs on the node of the last client.
+		node := cluster.FirstClient + world.NodeID(cs.cfg.Clients-1)
+		seed := harness.WorldSeed(cs.cfg.randSeed(), cs.cfg.SecondSeed)
+		cs.app = cs.cluster.NewApp(node, seed, cs.knobs.RPCFaults, cs.Stopped)
 	}
 	return cs.app
 }
@@ -56,7 +66,9 @@ func (cs *clients) habitsOf(p world.Proc) clustersim.Habits {
 			if odds == 0 || cs.Stopped() || p.Rand().IntN(odds) > 0 {
 				return asked, false
 			}
-			return min(asked, deadlineMin<<p.Rand().IntN(10)), p.Rand().IntN(2) == 0
+			short := deadlineMin << p.Rand().IntN(deadlineDoublings)
+			abandon := p.Rand().IntN(2) == 0
+			return min(asked, short), abandon
 		},
 	}
 }
@@ -67,9 +79,11 @@ func (cs *clients) coolRegion() {
 	if !cs.knobs.Cold || len(cs.Schedule) == 0 {
 		return
 	}
-	rng := cs.cfg.rand(0xc01d)
+	rng := cs.cfg.rand(coldRandStream)
 	fault := cs.Schedule[rng.IntN(len(cs.Schedule))]
-	cs.w.After(fault.At+time.Duration(rng.Int64N(int64(fault.For+20*ms))), func() {
+	delay := time.Duration(rng.Int64N(int64(fault.For + coldSlack)))
+	cs.w.After(fault.At+delay, func() {
+		// At least two regions must stay in use.
 		if all := cs.cluster.Regions(); len(all) > 2 {
 			cs.cold = &all[rng.IntN(len(all))]
 		}

@@ -88,6 +88,9 @@ const (
 	ClientsMax  = 256
 )
 
+// defaultRegions is the default of -regions.
+const defaultRegions = 4
+
 // CheckerUsage is the help text of the -checker flag.
 const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling back to frontier), " +
 	"porcupine, frontier or fast"
@@ -110,19 +113,20 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 		ReplicasMax, randomValue, defaultReplicas, defaultStores)
 	driver.DefineFlag(fs, "replicas", randomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
 
-	driver.DefineFlag(fs, "regions", 4, "initial `number` of regions",
+	driver.DefineFlag(fs, "regions", defaultRegions, "initial `number` of regions",
 		driver.Number(&c.Regions, 1, workloads.RegionsMax))
 	driver.DefineFlag(fs, "joining-stores", 0,
 		"`number` of empty stores that join during the run; also enables strict checks of PD's load balancing",
 		driver.Number(&c.Join, 0, StoresMax))
 	driver.DefineFlag(fs, "bug", "",
 		"`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
-	driver.DefineFlag(fs, "defaults", randomValue,
-		fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: %s; "+
-			"or all, or none; with %s, each remaining knob keeps its production value in 1 of %d runs, "+
-			"and all knobs do so for every %dth seed",
-			strings.Join(knobs.Groups(), ", "), randomValue, knobs.ProductionOdds, knobs.ProductionEvery),
-		c.setDefaults)
+
+	defaultsUsage := fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: "+
+		"%s; or all, or none; with %s, each remaining knob keeps its production value in 1 of %d runs, "+
+		"and all knobs do so for every %dth seed",
+		strings.Join(knobs.Groups(), ", "), randomValue, knobs.ProductionOdds, knobs.ProductionEvery)
+	driver.DefineFlag(fs, "defaults", randomValue, defaultsUsage, c.setDefaults)
+
 	driver.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)
 		return err
@@ -147,6 +151,8 @@ func Decode(h harness.Config) (Config, error) {
 		Schedule:   h.Schedule,
 		Nemesis:    xslices.Map(families, func(f nemesis.Family) string { return f.Name }),
 	}
+
+	// The options are parsed by the same code as the command line.
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	c.DefineOptions(fs)
 	for _, name := range slices.Sorted(maps.Keys(h.Options)) {
@@ -154,8 +160,11 @@ func Decode(h harness.Config) (Config, error) {
 			return c, harness.Usagef("-%s=%s: %w", name, h.Options[name], err)
 		}
 	}
+
 	// The stores that start the cluster must be able to hold all replicas.
-	joinMax := max(cmp.Or(c.Stores, defaultStores)-cmp.Or(c.Replicas, defaultReplicas), 0)
+	stores := cmp.Or(c.Stores, defaultStores)
+	replicas := cmp.Or(c.Replicas, defaultReplicas)
+	joinMax := max(stores-replicas, 0)
 	switch {
 	case !slices.Contains(workloads.ForStore(), c.Workload):
 		return c, harness.Usagef("-workload=%s: want all, or a list of %s",

@@ -17,60 +17,91 @@ type cost struct {
 	unit string
 	// bound is the highest value that passes.
 	bound float64
-	// check is violated by a value above bound.
+	// title names a violation.
+	title string
+	// check is violated by a value above bound. declareCost sets it.
 	check *check
 }
 
 var (
 	// A disk holds the data once. The WAL holds the Raft log with as much garbage again, and up to
 	// three times the flush size; see internal/engine/release.go.
-	costDisk = newCost("disk",
-		"bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB",
-		1+2+3, "store uses too much disk space")
+	costDisk = declareCost(cost{
+		name:  "disk",
+		unit:  "bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB",
+		bound: 1 + 2 + 3,
+		title: "store uses too much disk space",
+	})
 	// Once writes stop, leaders compact their logs to LogIdleBytes, the tables are merged, and the
 	// WAL shrinks to twice its live entries plus engine.SimIdleBytes; see
 	// internal/engine/reclaim.go. The tables get the same factor, for their indexes, filters and
 	// footers.
-	costIdleDisk = newCost("idle-disk",
-		"bytes in an idle store's files per byte of its data, idle Raft logs and 16 KiB",
-		2, "idle store does not free disk space")
+	costIdleDisk = declareCost(cost{
+		name:  "idle-disk",
+		unit:  "bytes in an idle store's files per byte of its data, idle Raft logs and 16 KiB",
+		bound: 2,
+		title: "idle store does not free disk space",
+	})
 	// Nothing is persisted periodically, so the quietest window has no commit.
-	costIdle = newCost("idle-commits",
-		"disk commits in ten idle ticks",
-		0, "idle node keeps writing")
+	costIdle = declareCost(cost{
+		name:  "idle-commits",
+		unit:  "disk commits in ten idle ticks",
+		bound: 0,
+		title: "idle node keeps writing",
+	})
 	// An entry is sent once, and again if the leader probes the follower. The rest is for headers.
-	costSent = newCost("bytes-sent",
-		"bytes sent per acknowledged byte and follower",
-		2.5, "replication sends too many bytes")
+	costSent = declareCost(cost{
+		name:  "bytes-sent",
+		unit:  "bytes sent per acknowledged byte and follower",
+		bound: 2.5,
+		title: "replication sends too many bytes",
+	})
 	// With a warm region cache, an operation is one request.
-	costCalls = newCost("calls",
-		"client requests per put or get",
-		1, "client sends unnecessary requests")
+	costCalls = declareCost(cost{
+		name:  "calls",
+		unit:  "client requests per put or get",
+		bound: 1,
+		title: "client sends unnecessary requests",
+	})
 	// PD reserves timestamps for seconds, so the measurement spans at most one reservation. That is
 	// one commit to append it and one to apply it.
-	costTSO = newCost("tso-commits",
-		"disk commits by a PD member per 20 timestamps",
-		2, "PD persists its timestamp limit too often")
+	costTSO = declareCost(cost{
+		name:  "tso-commits",
+		unit:  "disk commits by a PD member per 20 timestamps",
+		bound: 2,
+		title: "PD persists its timestamp limit too often",
+	})
 	// Each of the two clients may try the store once before and once after it has asked PD.
-	costTimeouts = newCost("silent-store",
-		"client requests that time out after the client has found the new leaders",
-		2*2, "client keeps calling an unresponsive store")
+	costTimeouts = declareCost(cost{
+		name:  "silent-store",
+		unit:  "client requests that time out after the client has found the new leaders",
+		bound: 2 * 2,
+		title: "client keeps calling an unresponsive store",
+	})
 	// A turn sends a store at most one packet at once and one after the sync. In each tick, a store
 	// has a turn for the tick, and one for each of the other store's messages and syncs that it
 	// responds to.
-	costPackets = newCost("packets",
-		"packets per tick from one store to another",
-		2*(1+4), "stores exchange too many messages")
+	costPackets = declareCost(cost{
+		name:  "packets",
+		unit:  "packets per tick from one store to another",
+		bound: 2 * (1 + 4),
+		title: "stores exchange too many messages",
+	})
 	// Heartbeats and queries are sent by timers, at most one per tick and peer.
-	costPDCalls = newCost("pd-calls",
-		"messages per tick and peer from a store to PD",
-		1, "store calls PD too often")
+	costPDCalls = declareCost(cost{
+		name:  "pd-calls",
+		unit:  "messages per tick and peer from a store to PD",
+		bound: 1,
+		title: "store calls PD too often",
+	})
 )
 
-// newCost declares a cost and the check of its bound. title names a violation.
-func newCost(name, unit string, bound float64, title string) *cost {
-	text := fmt.Sprintf("There are at most %g %s.", bound, unit)
-	return &cost{name: name, unit: unit, bound: bound, check: phaseCheck(title, text)}
+// declareCost declares a cost and the check of its bound. Like phaseCheck, it must be called only
+// to initialize a package variable.
+func declareCost(c cost) *cost {
+	text := fmt.Sprintf("There are at most %g %s.", c.bound, c.unit)
+	c.check = phaseCheck(c.title, text)
+	return &c
 }
 
 // The bounds assume a small cluster, whose Raft logs fit in diskSlack and whose regions stay in
@@ -96,17 +127,18 @@ type costMeter struct {
 	highest map[string]float64
 }
 
-// recordCost records a cost and fails the run if the cost exceeds its bound. The last argument
-// names the subject of the measurement.
+// recordCost records a cost and fails the run if the cost exceeds its bound. subject describes what
+// was measured.
 //
 // If the configuration is not bounded, the cost appears in the summary but is not checked.
-func (cm *costMeter) recordCost(c *cost, value float64, of string) {
-	cm.highest[c.name] = max(cm.highest[c.name], math.Round(value*100)/100)
+func (cm *costMeter) recordCost(c *cost, value float64, subject string) {
+	rounded := math.Round(value*100) / 100
+	cm.highest[c.name] = max(cm.highest[c.name], rounded)
 	if !cm.cfg.bounded() || cm.hasViolation() { // costs are meaningless after a violation
 		return
 	}
 	cm.countChecks(c.check, 1)
 	if value > c.bound {
-		cm.violate(c.check, "%s: %.3g %s; the bound is %g", of, value, c.unit, c.bound)
+		cm.violate(c.check, "%s: %.3g %s; the bound is %g", subject, value, c.unit, c.bound)
 	}
 }

@@ -35,17 +35,19 @@ func (cm *costMeter) measureWrites() {
 	}
 	for _, d := range cm.cluster.Disks() {
 		used, live := d.Usage()
-		cm.recordCost(costDisk, float64(used)/float64(live+diskSlack), fmt.Sprintf(
-			"%d bytes on disk for %d bytes of data", used, live))
+		subject := fmt.Sprintf("%d bytes on disk for %d bytes of data", used, live)
+		cm.recordCost(costDisk, float64(used)/float64(live+diskSlack), subject)
 	}
-	var sent []float64
+
+	var sent []float64 // the bytes that all nodes have sent during each write
 	cm.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
 		kv := cm.cluster.KV(p, kvclient.Leader)
 		key := cm.cluster.FirstKey(regions[0])
 		nodes := slices.Concat(cm.cluster.Stores(), cm.cluster.PDs())
 		for i := range measuredWrites {
 			_, before := cm.trafficFrom(nodes...)
-			if kv.Put(context.Background(), key, fmt.Sprintf("%*d", measuredBytes, i)) != nil {
+			value := fmt.Sprintf("%*d", measuredBytes, i)
+			if err := kv.Put(context.Background(), key, value); err != nil {
 				return
 			}
 			_, after := cm.trafficFrom(nodes...)
@@ -54,8 +56,9 @@ func (cm *costMeter) measureWrites() {
 	})
 	// A failed write voids the measurement. Availability is the subject of other checks.
 	if len(sent) == measuredWrites {
-		of := fmt.Sprintf("writes of %d bytes to region %d", measuredBytes, regions[0].ID)
-		cm.recordCost(costSent, median(sent)/measuredBytes/float64(cm.cfg.Replicas-1), of)
+		subject := fmt.Sprintf("writes of %d bytes to region %d", measuredBytes, regions[0].ID)
+		followers := float64(cm.cfg.Replicas - 1)
+		cm.recordCost(costSent, median(sent)/measuredBytes/followers, subject)
 	}
 }
 
@@ -69,30 +72,34 @@ func (cm *costMeter) measureIdleDisks() {
 	}
 	// The first period may still be busy. The logs are compacted within it, too.
 	round := cm.knobs.Elections(2) + cm.knobs.Ticks(2*cm.knobs.Store.ReclaimTicks)
-	least, of := math.Inf(1), ""
+	least := math.Inf(1)
+	subject := ""
 	for i := 0; i < reclaimRounds && least > costIdleDisk.bound; i++ {
 		cm.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
+			kv := cm.cluster.KV(p, kvclient.Leader)
 			// If the value stays, it counts as data.
-			_ = cm.cluster.KV(p, kvclient.Leader).Delete(context.Background(), cm.cluster.FirstKey(regions[0]))
+			_ = kv.Delete(context.Background(), cm.cluster.FirstKey(regions[0]))
 		})
 		cm.advance(round)
 		if ratio, disk := cm.largestIdleDisk(); ratio < least {
-			least, of = ratio, disk
+			least = ratio
+			subject = disk
 		}
 	}
-	cm.recordCost(costIdleDisk, least, of)
+	cm.recordCost(costIdleDisk, least, subject)
 }
 
 // largestIdleDisk returns the highest value of costIdleDisk among the stores, and a description.
-func (cm *costMeter) largestIdleDisk() (ratio float64, of string) {
+func (cm *costMeter) largestIdleDisk() (largest float64, subject string) {
 	// Allow each store an idle Raft log for every region.
 	logs := uint64(len(cm.cluster.Regions())) * cm.knobs.Store.LogIdleBytes * entryOverheadFactor
 	for _, d := range cm.cluster.Disks() {
 		files, pairs := d.Footprint()
-		if one := float64(files) / float64(pairs+logs+engine.SimIdleBytes); one > ratio {
-			ratio = one
-			of = fmt.Sprintf("%d bytes in files for %d bytes of data", files, pairs)
+		ratio := float64(files) / float64(pairs+logs+engine.SimIdleBytes)
+		if ratio > largest {
+			largest = ratio
+			subject = fmt.Sprintf("%d bytes in files for %d bytes of data", files, pairs)
 		}
 	}
-	return ratio, of
+	return largest, subject
 }

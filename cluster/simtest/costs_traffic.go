@@ -25,15 +25,25 @@ type trafficMeter struct {
 	began world.Time
 	// before holds each link's packet count at the start of the window.
 	before map[link]uint64
-	// minRates holds the rate of the busiest link in the quietest window so far: costPackets at
-	// index 0 and costPDCalls at index 1. The rates are infinite until a window has been measured.
-	minRates [2]float64
-	// links describes the links that had those rates.
-	links [2]string
+	// toStores is the busiest link between stores in their quietest window so far.
+	toStores linkRate
+	// toPD is the same for the links from stores to PD.
+	toPD linkRate
+}
+
+// linkRate is the traffic of one link in one window.
+type linkRate struct {
+	// rate is in packets per tick and sender. It is infinite until a window has been measured.
+	rate float64
+	// where describes the link.
+	where string
 }
 
 // link is one direction of the connection between two nodes.
-type link struct{ from, to world.NodeID }
+type link struct {
+	from world.NodeID
+	to   world.NodeID
+}
 
 // meterTraffic returns a meter whose first window starts now.
 func (cm *costMeter) meterTraffic() *trafficMeter {
@@ -41,9 +51,10 @@ func (cm *costMeter) meterTraffic() *trafficMeter {
 		costs:    cm,
 		began:    cm.w.Now(),
 		before:   map[link]uint64{},
-		minRates: [2]float64{math.Inf(1), math.Inf(1)},
+		toStores: linkRate{rate: math.Inf(1)},
+		toPD:     linkRate{rate: math.Inf(1)},
 	}
-	m.endWindow()
+	m.endWindow() // reads the initial packet counts
 	return m
 }
 
@@ -57,33 +68,49 @@ func (m *trafficMeter) endWindow() {
 	for _, p := range cm.cluster.Peers(nil) {
 		peers[p.Store]++
 	}
-	for toPD, targets := range [][]world.NodeID{cm.cluster.Stores(), cm.cluster.PDs()} {
-		most, where := 0.0, ""
-		for _, from := range cm.cluster.Stores() {
-			for _, to := range targets {
-				n, _ := cm.w.Sent(from, to)
-				// The traffic to PD may grow with the number of peers; that to stores is batched.
-				senders := 1 + float64(toPD)*peers[from]
-				rate := float64(n-m.before[link{from, to}]) / senders / ticks
-				if rate > most {
-					most, where = rate, fmt.Sprintf("from store %d to node %d", from, to)
-				}
-				m.before[link{from, to}] = n
-			}
-		}
-		if ticks >= 1 && most < m.minRates[toPD] {
-			m.minRates[toPD], m.links[toPD] = most, where
-		}
+
+	// The traffic to PD may grow with the number of peers, whereas that to stores is batched.
+	toStores := m.busiestLink(cm.cluster.Stores(), ticks, nil)
+	toPD := m.busiestLink(cm.cluster.PDs(), ticks, peers)
+	if ticks < 1 {
+		return
+	}
+	if toStores.rate < m.toStores.rate {
+		m.toStores = toStores
+	}
+	if toPD.rate < m.toPD.rate {
+		m.toPD = toPD
 	}
 }
 
-// record records the costs, if at least one window was measured. The argument describes the
-// situation.
-func (m *trafficMeter) record(while string) {
-	for i, c := range []*cost{costPackets, costPDCalls} {
-		if !math.IsInf(m.minRates[i], 1) {
-			m.costs.recordCost(c, m.minRates[i], while+", "+m.links[i])
+// busiestLink returns the busiest link from a store to one of the targets in the window that is
+// ending, and resets the packet counts of all those links. ticks is the length of the window. A
+// store counts as one sender, plus one for each of the peers that the map lists for it.
+func (m *trafficMeter) busiestLink(targets []world.NodeID, ticks float64, peers map[world.NodeID]float64) linkRate {
+	var busiest linkRate
+	for _, from := range m.costs.cluster.Stores() {
+		senders := 1 + peers[from]
+		for _, to := range targets {
+			l := link{from: from, to: to}
+			sent, _ := m.costs.w.Sent(from, to)
+			rate := float64(sent-m.before[l]) / senders / ticks
+			m.before[l] = sent
+			if rate > busiest.rate {
+				busiest = linkRate{rate: rate, where: fmt.Sprintf("from store %d to node %d", from, to)}
+			}
 		}
+	}
+	return busiest
+}
+
+// record records the costs, if at least one window was measured. situation describes the state of
+// the cluster, as in "without clients".
+func (m *trafficMeter) record(situation string) {
+	if !math.IsInf(m.toStores.rate, 1) {
+		m.costs.recordCost(costPackets, m.toStores.rate, situation+", "+m.toStores.where)
+	}
+	if !math.IsInf(m.toPD.rate, 1) {
+		m.costs.recordCost(costPDCalls, m.toPD.rate, situation+", "+m.toPD.where)
 	}
 }
 
@@ -101,14 +128,15 @@ func (cm *costMeter) measureSmallOps() {
 		for i := range len(regions) + smallOps {
 			key := cm.cluster.FirstKey(regions[i%len(regions)])
 			before, _ := cm.trafficFrom(cluster.SetupNode)
-			if kv.Put(context.Background(), key, uniqueValue(p)) != nil {
+			if err := kv.Put(context.Background(), key, uniqueValue(p)); err != nil {
 				return
 			}
 			if _, err := kv.Get(context.Background(), key); err != nil {
 				return
 			}
-			if after, _ := cm.trafficFrom(cluster.SetupNode); i >= len(regions) {
-				calls = append(calls, float64(after-before)/2)
+			after, _ := cm.trafficFrom(cluster.SetupNode)
+			if i >= len(regions) {
+				calls = append(calls, float64(after-before)/2) // the mean of the put and the get
 			}
 		}
 	})
@@ -120,21 +148,26 @@ func (cm *costMeter) measureSmallOps() {
 // measureTimestamps records how often PD commits while serving timestamps a few milliseconds apart.
 // It uses the cheaper of two rounds.
 func (cm *costMeter) measureTimestamps() {
-	const timestamps = 20
-	const apart = 5 * time.Millisecond
-	var rounds []uint64
+	const (
+		timestamps = 20
+		apart      = 5 * time.Millisecond
+		rounds     = 2
+	)
+	var commits []uint64 // the commits of all members in each round
 	cm.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
-		for cl := cm.cluster.Client(p); len(rounds) < 2; {
+		cl := cm.cluster.Client(p)
+		for range rounds {
 			before := cm.commits(cm.cluster.PDs())
 			for range timestamps {
 				_, _ = cl.Timestamp() // a failure adds no cost
 				p.Sleep(apart)
 			}
-			rounds = append(rounds, cm.commits(cm.cluster.PDs())-before)
+			commits = append(commits, cm.commits(cm.cluster.PDs())-before)
 		}
 	})
-	if len(rounds) == 2 {
-		cm.recordCost(costTSO, float64(slices.Min(rounds))/float64(len(cm.cluster.PDs())), "one client")
+	if len(commits) == rounds {
+		perMember := float64(slices.Min(commits)) / float64(len(cm.cluster.PDs()))
+		cm.recordCost(costTSO, perMember, "one client")
 	}
 }
 

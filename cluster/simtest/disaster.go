@@ -117,7 +117,9 @@ func (d *disaster) chooseStores() []world.NodeID {
 	d.rng.Shuffle(len(stores), func(i, j int) { stores[i], stores[j] = stores[j], stores[i] })
 	// The higher of two numbers favors the sets that hold a majority of some region.
 	count := 1 + max(d.rng.IntN(len(stores)-1), d.rng.IntN(len(stores)-1))
-	return slices.Sorted(slices.Values(stores[:count]))
+	chosen := stores[:count]
+	slices.Sort(chosen)
+	return chosen
 }
 
 // startLoad starts to write keys and to change regions. The returned function stops both.
@@ -152,13 +154,20 @@ func (d *disaster) reshape(p world.Proc) {
 	g := regions[index]
 	member := g.Peers[rng.IntN(len(g.Peers))].Store
 	store := stores[rng.IntN(len(stores))]
+
+	// Merges and splits are the most likely changes.
 	switch rng.IntN(8) {
 	case 0, 1:
 		key := d.cluster.Boundary([]byte(d.ledger.newKey(rng)))
-		_ = d.cluster.BatchSplit(p, [][]byte{key}, rng.IntN(2) == 0)
+		right := rng.IntN(2) == 0
+		_ = d.cluster.BatchSplit(p, [][]byte{key}, right)
 	case 2, 3, 4:
 		races := []nemesis.Race{nemesis.RaceNone, nemesis.RaceNone, nemesis.RaceSplit, nemesis.RaceTarget}
-		merge := nemesis.Merge{Region: uint64(index), Right: rng.IntN(2) == 0, Race: races[rng.IntN(len(races))]}
+		merge := nemesis.Merge{
+			Region: uint64(index),
+			Right:  rng.IntN(2) == 0,
+			Race:   races[rng.IntN(len(races))],
+		}
 		_, _ = nemesis.Apply(p, d.cluster, merge)
 	case 5:
 		move := nemesis.OperatorRequest{Kind: nemesis.OperatorMovePeer, Region: g.ID, From: member, To: store}
@@ -175,15 +184,17 @@ func (d *disaster) reshape(p world.Proc) {
 func (d *disaster) awaitMoment() {
 	randomDelay := func() time.Duration { return time.Duration(d.rng.Int64N(int64(disasterDelayMax))) }
 	for _, n := range d.storesInService() {
-		if d.rng.IntN(3) == 0 {
-			d.w.After(randomDelay(), func() {
-				if d.ledger.beforeDisaster {
-					d.partition(n, d.cluster.Stores()...)
-				}
-			})
+		if d.rng.IntN(3) != 0 {
+			continue
 		}
+		d.w.After(randomDelay(), func() {
+			if d.ledger.beforeDisaster {
+				d.partition(n, d.cluster.Stores()...)
+			}
+		})
 	}
 	d.advance(randomDelay())
+
 	reached := false
 	state := disasterStates[d.rng.IntN(len(disasterStates))]
 	cancel := d.onState(state, 0, func(world.Proc, nemesis.Match) { reached = true })
@@ -200,7 +211,8 @@ func (d *disaster) failStores() {
 		d.observer.placement.disabled = true
 	}
 	for _, n := range d.failed {
-		d.must(d.cluster.FailStore(n), "fail %s", phrase.Store(n))
+		err := d.cluster.FailStore(n)
+		d.must(err, "fail %s", phrase.Store(n))
 	}
 	for _, n := range d.storesInService() {
 		if d.rng.IntN(2) == 0 {
@@ -214,21 +226,24 @@ func (d *disaster) failStores() {
 // settleAfterDisaster adds stores in place of the lost ones, waits until the cluster is quiescent,
 // and checks its regions.
 func (d *disaster) settleAfterDisaster() {
-	for range d.cfg.Replicas - min(len(d.storesInService()), d.cfg.Replicas) {
+	missing := max(d.cfg.Replicas-len(d.storesInService()), 0)
+	for range missing {
 		_, err := d.cluster.AddEmptyStore()
 		d.must(err, "add a store")
 	}
+
 	limit := settleTimeout + 2*d.copyTime // regions may have moved since, and streams may restart
 	blocker := ""
 	d.poll(limit, idlePollInterval, func() bool {
 		blocker = cmp.Or(d.cluster.QuiescenceBlocker(), d.cluster.PDViewDiff())
 		return blocker == ""
 	})
+
 	d.verify(checkRecoveredKeySpace, gapOrOverlap(d.cluster.Regions()), "after the loss of %s", d.describe())
 	d.verify(checkRecovers, blocker, "the cluster is not quiescent %v after the loss of %s", limit, d.describe())
 	d.observer.inv.CheckHashes(d.cluster.Replicas())
 	d.observer.comparePDMembers(d.cluster)
-	d.cluster.CompareMemory(true)
+	d.cluster.CompareMemory(true /* all */)
 }
 
 // describe names what was lost.
@@ -248,8 +263,10 @@ func (d *disaster) describe() string {
 func gapOrOverlap(regions []nemesis.Region) string {
 	var next []byte // the first key that is not covered yet
 	for i, g := range regions {
-		switch order := bytes.Compare(g.Start, next); {
-		case i > 0 && (len(next) == 0 || order < 0):
+		order := bytes.Compare(g.Start, next)
+		followsUnbounded := i > 0 && len(next) == 0
+		switch {
+		case followsUnbounded || order < 0:
 			return "two regions contain the key " + region.FormatKey(g.Start)
 		case order > 0:
 			return "no region contains the key " + region.FormatKey(next)

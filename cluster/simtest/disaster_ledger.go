@@ -39,8 +39,10 @@ const (
 	// ledgerWritesMax bounds the writes of each client.
 	ledgerWritesMax = 60
 	// ledgerPauseMax bounds the pause between two writes of a client before the disaster. After it,
-	// pauses are ten times as long, so that writes continue during the recovery.
+	// pauses are longer by ledgerSlowdown, so that writes continue during the recovery.
 	ledgerPauseMax = 30 * ms
+	// ledgerSlowdown is that factor.
+	ledgerSlowdown = 10
 )
 
 // ledger writes keys during a disaster, and tracks which of them must remain. Each key is written
@@ -117,7 +119,7 @@ func (l *ledger) write(p world.Proc, _ int) {
 		e.rejected = errors.Is(err, workloads.ErrNoEffect)
 		pause := time.Duration(p.Rand().Int64N(int64(ledgerPauseMax)))
 		if !l.beforeDisaster {
-			pause *= 10
+			pause *= ledgerSlowdown
 		}
 		p.Sleep(pause)
 	}
@@ -139,9 +141,12 @@ func (l *ledger) recordPlan(store world.NodeID, plan *ordealpb.RecoveryPlan) {
 	// A replica that has lost applied writes in a power loss still has them in its log. They must
 	// be applied again, unless the replica is gone or has lost a split or merge too.
 	isUnchanged := func(was event.Peer) bool {
-		return was.Store == store && slices.ContainsFunc(peers, func(p event.Peer) bool {
-			return p.Peer == was.Peer &&
-				p.Region.GetRegionEpoch().GetVersion() == was.Region.GetRegionEpoch().GetVersion()
+		if was.Store != store {
+			return false
+		}
+		version := was.Region.GetRegionEpoch().GetVersion()
+		return slices.ContainsFunc(peers, func(p event.Peer) bool {
+			return p.Peer == was.Peer && p.Region.GetRegionEpoch().GetVersion() == version
 		})
 	}
 	for _, e := range l.entries {

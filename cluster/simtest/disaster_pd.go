@@ -59,7 +59,8 @@ func (l *pdLoss) prepare() {
 		var policyErr, storesErr error
 		l.policy, policyErr = cl.Policy(&ordealpb.PolicyRequest{})
 		l.stores, storesErr = cl.Stores()
-		return errors.Join(policyErr, storesErr, l.allocate(cl))
+		allocErr := l.allocate(cl)
+		return errors.Join(policyErr, storesErr, allocErr)
 	})
 	l.must(err, "read PD's state before a disaster")
 	l.advance(l.knobs.Ticks(checkpointHeartbeats * l.knobs.Store.StoreHeartbeatTicks))
@@ -74,8 +75,10 @@ func (l *pdLoss) prepare() {
 		return
 	}
 	l.w.Go(cluster.ProbeNode, disasterProc, func(p world.Proc) {
-		for cl := l.cluster.Client(p); l.ledger.beforeDisaster; p.Sleep(observeEvery) {
+		cl := l.cluster.Client(p)
+		for l.ledger.beforeDisaster {
 			_ = l.allocate(cl) // PD is about to be lost
+			p.Sleep(observeEvery)
 		}
 	})
 }
@@ -83,7 +86,8 @@ func (l *pdLoss) prepare() {
 // jumpClocks sets the clocks of all members ahead by pdClockJump.
 func (l *pdLoss) jumpClocks() {
 	for _, n := range l.cluster.PDs() {
-		l.must(l.w.JumpClock(n, pdClockJump), "set the clock of node %d", n)
+		err := l.w.JumpClock(n, pdClockJump)
+		l.must(err, "set the clock of node %d", n)
 	}
 }
 
@@ -103,13 +107,17 @@ func (l *pdLoss) strike() {
 	if !l.losesPD {
 		return
 	}
-	if members := l.cluster.PDs(); len(members) >= 3 && l.rng.IntN(2) == 0 {
-		if n := members[l.rng.IntN(len(members))]; !l.cluster.IsFenced(n) {
+	members := l.cluster.PDs()
+	if len(members) >= 3 && l.rng.IntN(2) == 0 {
+		n := members[l.rng.IntN(len(members))]
+		// A fenced member has no data to keep.
+		if !l.cluster.IsFenced(n) {
 			l.spared = n
 		}
 	}
 	l.observer.members.AllowRestartedGroups()
-	l.must(l.cluster.LosePD(l.spared), "lose PD's data")
+	err := l.cluster.LosePD(l.spared)
+	l.must(err, "lose PD's data")
 }
 
 // restartMembers starts the members at random intervals. The spared member starts at any position
@@ -120,7 +128,8 @@ func (l *pdLoss) restartMembers() {
 	}
 	members := l.cluster.PDs()
 	for _, i := range l.rng.Perm(len(members)) {
-		l.must(l.cluster.Restart(members[i]), "start PD member %d", members[i])
+		err := l.cluster.Restart(members[i])
+		l.must(err, "start PD member %d", members[i])
 		l.advance(time.Duration(l.rng.Int64N(int64(time.Second))))
 	}
 	if leader := l.cluster.PDLeader(); leader != 0 && l.rng.IntN(2) == 0 {
@@ -157,6 +166,7 @@ func (l *pdLoss) compare(cl *kvclient.Client) (problem string, err error) {
 	if err := errors.Join(idErr, timestampErr, policyErr, storesErr); err != nil {
 		return "", err
 	}
+
 	switch {
 	case id <= l.id:
 		return fmt.Sprintf("PD allocated ID %d after ID %d", id, l.id), nil

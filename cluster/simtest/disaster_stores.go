@@ -35,6 +35,10 @@ const (
 	interruptAfterMax = 60
 )
 
+// removalMessageSizes are the values of recovery.Removal.MessageBytes to choose from. Zero selects
+// the default. A tiny size yields one replica per page, and one attempt for each region.
+var removalMessageSizes = []int{0, 0, 1, 300}
+
 // removal returns a removal of the failed stores that runs on p.
 func (d *disaster) removal(p world.Proc) *recovery.Removal {
 	opts := kvclient.Options{
@@ -43,11 +47,10 @@ func (d *disaster) removal(p world.Proc) *recovery.Removal {
 	}
 	members := xslices.Map(d.cluster.PDs(), func(n world.NodeID) world.Addr { return world.Addr{Node: n} })
 	return &recovery.Removal{
-		Proc:   p,
-		Client: kvclient.New(p, members, opts),
-		Failed: xslices.Map(d.failed, func(n world.NodeID) uint64 { return uint64(n) }),
-		// A tiny size yields one replica per page, and one attempt for each region.
-		MessageBytes: []int{0, 0, 1, 300}[p.Rand().IntN(4)],
+		Proc:         p,
+		Client:       kvclient.New(p, members, opts),
+		Failed:       xslices.Map(d.failed, func(n world.NodeID) uint64 { return uint64(n) }),
+		MessageBytes: removalMessageSizes[p.Rand().IntN(len(removalMessageSizes))],
 	}
 }
 
@@ -67,7 +70,8 @@ func (d *disaster) checkRefusesLiveStores() {
 	}
 	d.countChecks(checkLiveStoreKept, 1)
 	d.do(disasterProc, removalTimeout, func(p world.Proc) {
-		if _, err := d.removal(p).Run(); err == nil {
+		_, err := d.removal(p).Run()
+		if err == nil {
 			d.violate(checkLiveStoreKept, "the stores %v were removed (cut off from PD: %t)", d.failed, hiddenFromPD)
 		}
 	})
@@ -99,11 +103,12 @@ func (d *disaster) removeFailedStores() {
 	stop := d.crashDuringRemoval()
 	if d.rng.IntN(2) == 0 {
 		calls := d.rng.IntN(interruptAfterMax)
-		d.spawn(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
+		wait := d.spawn(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
 			// If the proc is still giving up when the next try starts, the two must not disturb
 			// each other.
 			_, _ = d.removal(&interruptedProc{Proc: p, callsLeft: calls}).Run()
-		})(d.knobs.PD.StoreDisconnectAfter + time.Second)
+		})
+		wait(d.knobs.PD.StoreDisconnectAfter + time.Second)
 	}
 	err := d.retry(disasterProc, removalTimeout, func(p world.Proc) error {
 		_, err := d.removal(p).Run()
@@ -137,6 +142,7 @@ func (d *disaster) crashDuringRemoval() (stop func()) {
 			})
 		})
 	}
+
 	bus := d.observer.stores
 	bus.Suspended.On(func(e event.Suspended) { onStep(e.Store) })
 	bus.PlanPrepared.On(func(e event.PlanPrepared) { onStep(e.Store) })
@@ -153,22 +159,27 @@ func (d *disaster) reviveFailedStores() {
 	d.countChecks(checkStaysRemoved, len(d.failed))
 	for _, n := range d.failed {
 		d.partition(n, d.cluster.PDs()...)
-		d.must(d.cluster.ReviveStore(n), "start %s again", phrase.Store(n))
+		err := d.cluster.ReviveStore(n)
+		d.must(err, "start %s again", phrase.Store(n))
 	}
+
 	// A removed replica that follows a surviving leader has been let back into its region.
 	followsSurvivor := func(p event.Peer) bool {
 		return slices.Contains(d.failed, p.Store) && p.LeaderStore != 0 && !slices.Contains(d.failed, p.LeaderStore)
 	}
-	if d.poll(d.knobs.Elections(3), progressStep, func() bool {
+	rejoined := d.poll(d.knobs.Elections(3), progressStep, func() bool {
 		return slices.ContainsFunc(d.cluster.Peers(nil), followsSurvivor)
-	}) {
+	})
+	if rejoined {
 		p := xslices.Find(d.cluster.Peers(nil), followsSurvivor)
 		d.violate(checkStaysRemoved, "%s follows the leader of %s on %s",
 			phrase.Store(p.Store), phrase.Region(p.Region.GetId()), phrase.Store(p.LeaderStore))
 	}
+
 	d.cluster.HealNetwork()
 	for _, n := range d.failed {
-		if !d.poll(harness.RecoveryTimeout, progressStep, func() bool { return d.cluster.KnowsRemoval(n) }) {
+		learned := d.poll(harness.RecoveryTimeout, progressStep, func() bool { return d.cluster.KnowsRemoval(n) })
+		if !learned {
 			d.violate(checkStaysRemoved, "%s has not learned of its removal in %v",
 				phrase.Store(n), harness.RecoveryTimeout)
 			return
@@ -179,7 +190,8 @@ func (d *disaster) reviveFailedStores() {
 			return made == durable
 		})
 		d.crash(n)
-		if err := d.cluster.ReviveStore(n); !errors.Is(err, store.ErrRemoved) {
+		err := d.cluster.ReviveStore(n)
+		if !errors.Is(err, store.ErrRemoved) {
 			d.violate(checkStaysRemoved, "%s knew of its removal, but its next start returned %v", phrase.Store(n), err)
 		}
 	}

@@ -83,7 +83,7 @@ func (h *hibernation) awaitMostHibernate(when string) {
 			return hibernating*100 >= peers*hibernatePct
 		}
 		h.countChecks(checkHibernation, 1)
-		if !h.poll(hibernateTimeout, progressStep, enough) {
+		if ok := h.poll(hibernateTimeout, progressStep, enough); !ok {
 			h.violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)",
 				hibernating, peers, hibernateTimeout, when)
 		}
@@ -100,7 +100,7 @@ func (h *hibernation) awaitAllHibernate() {
 		return len(awake) == 0
 	}
 	h.countChecks(checkHibernation, 1)
-	if !h.poll(h.knobs.Ticks(idleTicksMax), progressStep, allHibernate) {
+	if ok := h.poll(h.knobs.Ticks(idleTicksMax), progressStep, allHibernate); !ok {
 		h.violate(checkHibernation, "%s is awake after %d idle ticks",
 			phrase.Region(awake[0].Region.GetId()), idleTicksMax)
 	}
@@ -118,7 +118,8 @@ func (cm *costMeter) measureIdle() {
 // stops scheduling, the windows with operators count anyway.
 func (cm *costMeter) measureIdleTraffic() {
 	meter := cm.meterTraffic()
-	for i, quiet := 0, 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
+	quiet := 0 // the windows without operators
+	for i := 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
 		started := cm.observer.placement.operators
 		running := len(cm.cluster.PD().Operators())
 		cm.advance(cm.knobs.Ticks(idleWindowTicks))
@@ -170,12 +171,13 @@ func (h *hibernation) awaitIdleReports() {
 	interval := h.knobs.Ticks(max(h.knobs.Store.HibernateReportTicks, h.knobs.Store.RegionHeartbeatTicks))
 	limit := knobs.ReportsMax * interval
 	h.countChecks(checkIdleReports, len(h.cluster.Regions()))
+
 	var silent []nemesis.Region
 	allReported := func() bool {
 		silent = slices.DeleteFunc(h.cluster.Regions(), func(g nemesis.Region) bool { return reported[g.ID] })
 		return len(silent) == 0
 	}
-	if !h.poll(limit, idlePollInterval, allReported) {
+	if ok := h.poll(limit, idlePollInterval, allReported); !ok {
 		id := silent[0].ID
 		h.violate(checkIdleReports, "PD has received no heartbeat from %s for %v (%s)",
 			phrase.Region(id), limit, h.cluster.Describe(id))

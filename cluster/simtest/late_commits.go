@@ -33,17 +33,24 @@ func (tx *transactions) startLateCommits() {
 	tx.observer.stores.TxnRead.On(func(e event.TxnRead) {
 		tx.lastRead = max(tx.lastRead, mvcc.ReadTimestamp(e.Request))
 	})
-	tx.observer.stores.Elected.On(func(e event.Elected) { due = append(due, peerKey{e.Store, e.Region}) })
-	tx.observer.stores.MergeCommitted.On(func(e event.MergeCommitted) {
-		due = append(due, peerKey{e.Store, e.Region.GetId()})
+	tx.observer.stores.Elected.On(func(e event.Elected) {
+		due = append(due, peerKey{store: e.Store, region: e.Region})
 	})
+	tx.observer.stores.MergeCommitted.On(func(e event.MergeCommitted) {
+		due = append(due, peerKey{store: e.Store, region: e.Region.GetId()})
+	})
+
 	tx.GoTracked(cluster.ProbeNode, "late-commit", func(p world.Proc) {
-		for ; !tx.Stopped(); p.Sleep(time.Millisecond) {
-			for ; len(due) > 0; due = due[1:] {
-				if g, _ := tx.findRegion(due[0].region); g.Leader == due[0].store {
+		for !tx.Stopped() {
+			// The queue may grow while a commit is being sent.
+			for len(due) > 0 {
+				leader := due[0]
+				due = due[1:]
+				if g, _ := tx.findRegion(leader.region); g.Leader == leader.store {
 					tx.commitLate(p, g)
 				}
 			}
+			p.Sleep(time.Millisecond)
 		}
 	})
 }
@@ -57,12 +64,13 @@ func (tx *transactions) commitLate(p world.Proc, g nemesis.Region) {
 		return
 	}
 	key := []byte(tx.cluster.FirstKey(g) + apimodel.Marker)
-	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, &kvrpcpb.PrewriteRequest{
+	req := &kvrpcpb.PrewriteRequest{
 		Context:      ctx,
 		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}},
 		PrimaryLock:  key,
 		StartVersion: tx.lastRead - lateCommitAge,
 		TryOnePc:     true,
 		MaxCommitTs:  math.MaxUint64,
-	}, time.Millisecond)
+	}
+	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, req, time.Millisecond)
 }

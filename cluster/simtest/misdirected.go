@@ -47,28 +47,31 @@ func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 	nonMember := contextOf(r, 0, 0).GetPeer()
 	nonMember.Id += farFuture
-	now := contextOf(r, 0, 0)
-	older := contextOf(r, 0, -1) // a stale version
-	fewer := contextOf(r, -1, 0) // a stale conf_ver
+	current := contextOf(r, 0, 0)
+	staleVersion := contextOf(r, 0, -1)
+	staleConfVer := contextOf(r, -1, 0)
 	add := func(ctx *kvrpcpb.Context, why string, body proto.Message) {
 		all = append(all, misdirected{why: why, call: wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, body)})
 	}
 	split := func(key []byte) proto.Message { return &ordealpb.SplitRequest{SplitKeys: [][]byte{key}} }
-	add(older, "to split the region with a stale version", split(successor(r.Start)))
-	add(fewer, "to split the region with a stale conf_ver", split(successor(r.Start)))
-	add(now, "to split the region at its first key", split(r.Start))
+
+	add(staleVersion, "to split the region with a stale version", split(successor(r.Start)))
+	add(staleConfVer, "to split the region with a stale conf_ver", split(successor(r.Start)))
+	add(current, "to split the region at its first key", split(r.Start))
 	if len(r.End) > 0 {
-		add(now, "to split the region at its end key", split(r.End))
+		add(current, "to split the region at its end key", split(r.End))
 	}
-	add(now, "to transfer leadership to a nonexistent peer", &ordealpb.TransferLeaderRequest{Peer: nonMember})
-	if i := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader }); i >= 0 {
-		peer := &metapb.Peer{Id: r.Peers[i].ID, StoreId: uint64(r.Peers[i].Store)}
-		remove := &ordealpb.ChangePeerRequest{ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: peer}
-		add(fewer, "to remove a peer with a stale conf_ver", remove)
-		add(fewer, "to remove a peer with a stale conf_ver", &ordealpb.ChangePeerV2Request{
-			Changes: []*ordealpb.ChangePeerRequest{remove},
-		})
+	add(current, "to transfer leadership to a nonexistent peer", &ordealpb.TransferLeaderRequest{Peer: nonMember})
+
+	follower := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader })
+	if follower < 0 {
+		return all
 	}
+	peer := &metapb.Peer{Id: r.Peers[follower].ID, StoreId: uint64(r.Peers[follower].Store)}
+	remove := &ordealpb.ChangePeerRequest{ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: peer}
+	removeV2 := &ordealpb.ChangePeerV2Request{Changes: []*ordealpb.ChangePeerRequest{remove}}
+	add(staleConfVer, "to remove a peer with a stale conf_ver", remove)
+	add(staleConfVer, "to remove a peer with a stale conf_ver", removeV2)
 	return all
 }
 
@@ -95,7 +98,8 @@ func sendMisdirected(p world.Proc, regions []nemesis.Region, inv *invariants.Obs
 			}
 			// A response of the wrong type does not count as a rejection.
 			regionErr, invalid, _ := wire.Errors(m.call, resp)
-			if wire.Inner(resp) != nil && regionErr == nil && invalid == "" && resp.GetError() == "" {
+			rejected := regionErr != nil || invalid != "" || resp.GetError() != ""
+			if wire.Inner(resp) != nil && !rejected {
 				inv.ReportMisdirected(r.Leader, r.ID, m.why)
 			}
 		}

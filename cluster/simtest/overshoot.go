@@ -34,20 +34,24 @@ func overshootReason(o *schedule.Operator, s *core.Snapshot, all []*schedule.Ope
 			from = step.Store
 		case schedule.TransferLeader:
 			if o.Kind == schedule.KindBalanceLeader {
-				from, to = step.From, step.To
+				from = step.From
+				to = step.To
 			}
 		}
 	}
-	source, target := s.Store(from), s.Store(to)
+	source := s.Store(from)
+	target := s.Store(to)
 	if source == nil || target == nil {
 		return ""
 	}
+
 	pending := map[uint64]plannedLoad{}
-	for _, x := range all {
-		if r := s.Region(x.Region); r != nil {
-			addPlanned(pending, x, r)
+	for _, running := range all {
+		if r := s.Region(running.Region); r != nil {
+			addPlanned(pending, running, r)
 		}
 	}
+
 	unit := "MiB"
 	sourceLoad := source.Counts.Weight + pending[from].weight
 	targetLoad := target.Counts.Weight + pending[to].weight
@@ -65,18 +69,25 @@ func overshootReason(o *schedule.Operator, s *core.Snapshot, all []*schedule.Ope
 
 // addPlanned adds to the map the effects of an operator that region r does not reflect yet.
 func addPlanned(pending map[uint64]plannedLoad, o *schedule.Operator, r *core.RegionInfo) {
-	add := func(store uint64, weight, leaders int64) {
-		w := pending[store]
-		pending[store] = plannedLoad{weight: w.weight + weight, leaders: w.leaders + leaders}
+	add := func(store uint64, change plannedLoad) {
+		load := pending[store]
+		load.weight += change.weight
+		load.leaders += change.leaders
+		pending[store] = load
 	}
+	weight := core.Weight(r.ApproximateSize)
 	for _, step := range o.Steps {
 		peer, store, delta := peerChange(step)
-		if exists := region.FindPeerByID(r.Region, peer) != nil; delta > 0 && !exists || delta < 0 && exists {
-			add(store, int64(delta)*core.Weight(r.ApproximateSize), 0)
+		exists := region.FindPeerByID(r.Region, peer) != nil
+		switch {
+		case delta > 0 && !exists:
+			add(store, plannedLoad{weight: weight})
+		case delta < 0 && exists:
+			add(store, plannedLoad{weight: -weight})
 		}
 		if t, ok := step.(schedule.TransferLeader); ok && r.LeaderStore() == t.From {
-			add(t.From, 0, -1)
-			add(t.To, 0, 1)
+			add(t.From, plannedLoad{leaders: -1})
+			add(t.To, plannedLoad{leaders: 1})
 		}
 	}
 }

@@ -139,8 +139,9 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 		if first <= po.id {
 			return checkIDs.newFinding("ID %d was allocated after ID %d", first, po.id)
 		}
-		if promised, _, known := po.reserved(member, incarnation); known && last > promised {
-			return checkIDs.newFinding("ID %d was allocated, but the log reserves IDs only up to %d", last, promised)
+		reserved, _, known := po.reserved(member, incarnation)
+		if known && last > reserved {
+			return checkIDs.newFinding("ID %d was allocated, but the log reserves IDs only up to %d", last, reserved)
 		}
 		for id := first; id <= last; id++ {
 			// The invariants check that no region or peer gets one of the observer's IDs.
@@ -159,21 +160,26 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 // follows the previous one and is reserved. A missing response is not a violation.
 func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, incarnation *pd.Member) finding {
 	tso := callMember(p, member, &pdpb.TsoRequest{Count: observeTimestamps}).GetTso()
-	if ts := tso.GetTimestamp(); ts != nil {
-		first := ts.GetLogical() - int64(tso.GetCount()) + 1
-		po.countChecks(checkTimestamps, int(tso.GetCount()))
-		if ts.GetPhysical() < po.physical || ts.GetPhysical() == po.physical && first <= po.logical {
-			return checkTimestamps.newFinding("timestamp %d.%d was allocated after %d.%d",
-				ts.GetPhysical(), first, po.physical,
-				po.logical)
-		}
-		if _, promised, known := po.reserved(member, incarnation); known && ts.GetPhysical() > promised {
-			return checkTimestamps.newFinding(
-				"timestamp %d.%d was allocated, but the log reserves timestamps only up to %d", ts.GetPhysical(),
-				first, promised)
-		}
-		po.physical, po.logical = ts.GetPhysical(), ts.GetLogical()
+	ts := tso.GetTimestamp()
+	if ts == nil {
+		return finding{}
 	}
+	po.countChecks(checkTimestamps, int(tso.GetCount()))
+
+	// A response holds the last timestamp of its batch, and the whole batch has one physical part.
+	physical := ts.GetPhysical()
+	first := ts.GetLogical() - int64(tso.GetCount()) + 1
+	if physical < po.physical || (physical == po.physical && first <= po.logical) {
+		return checkTimestamps.newFinding("timestamp %d.%d was allocated after %d.%d",
+			physical, first, po.physical, po.logical)
+	}
+	_, reserved, known := po.reserved(member, incarnation)
+	if known && physical > reserved {
+		return checkTimestamps.newFinding(
+			"timestamp %d.%d was allocated, but the log reserves timestamps only up to %d", physical, first, reserved)
+	}
+	po.physical = physical
+	po.logical = ts.GetLogical()
 	return finding{}
 }
 
@@ -202,10 +208,11 @@ func overdueOperator(m *pd.Member, usual time.Duration) finding {
 	if o, by := m.Overdue(); by > overdueMax {
 		return checkOperatorEnds.newFinding("an operator has exceeded its timeout by %v: %s", by, o)
 	}
+	limit := schedule.TimeoutFactorMax * usual
 	for _, o := range m.Operators() {
-		if most := schedule.TimeoutFactorMax * usual; o.Timeout > most {
+		if o.Timeout > limit {
 			return checkOperatorEnds.newFinding("an operator has a timeout of %v, above the limit of %v: %s",
-				o.Timeout, most, o)
+				o.Timeout, limit, o)
 		}
 	}
 	return finding{}
@@ -219,21 +226,30 @@ func (po *pdObserver) checkView(m *pd.Member) finding {
 		po.term = m.Term()
 		po.known = map[uint64]pdRegion{}
 	}
+
 	// The regions are sorted by start key, so only neighbors can overlap.
-	var before *metapb.Region
+	var left *metapb.Region
 	for _, r := range m.Regions() {
-		e := checker.Epoch{ConfVer: r.Region.GetRegionEpoch().GetConfVer(),
-			Version: r.Region.GetRegionEpoch().GetVersion()}
-		if last := po.known[r.ID()]; e.Before(last.epoch) || r.Term < last.term {
+		epoch := checker.Epoch{
+			ConfVer: r.Region.GetRegionEpoch().GetConfVer(),
+			Version: r.Region.GetRegionEpoch().GetVersion(),
+		}
+		last := po.known[r.ID()]
+		if epoch.Before(last.epoch) || r.Term < last.term {
 			return checkPDView.newFinding("PD's view of a region regressed to %s from %s of term %d",
 				r, last.epoch, last.term)
 		}
-		po.known[r.ID()] = pdRegion{epoch: e, term: r.Term}
-		if before != nil && (len(before.GetEndKey()) == 0 ||
-			string(before.GetEndKey()) > string(r.Region.GetStartKey())) {
-			return checkPDOverlap.newFinding("two regions overlap in PD's view: %s and %s", region.Format(before), r)
+		po.known[r.ID()] = pdRegion{epoch: epoch, term: r.Term}
+
+		if left != nil && extendsPast(left, r.Region.GetStartKey()) {
+			return checkPDOverlap.newFinding("two regions overlap in PD's view: %s and %s", region.Format(left), r)
 		}
-		before = r.Region
+		left = r.Region
 	}
 	return finding{}
+}
+
+// extendsPast reports whether r ends after key.
+func extendsPast(r *metapb.Region, key []byte) bool {
+	return len(r.GetEndKey()) == 0 || string(r.GetEndKey()) > string(key)
 }

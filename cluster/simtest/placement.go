@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -78,6 +77,7 @@ type placement struct {
 // times in the operator itself come from the clock of its PD member.
 type startedOperator struct {
 	*schedule.Operator
+	// at is the start time.
 	at world.Time
 }
 
@@ -152,23 +152,37 @@ func (p *placement) onOperatorStarted(o *schedule.Operator, in schedule.Input, a
 	if isBalanceOperator(o) {
 		p.open[o] = true
 	}
+	started := startedOperator{Operator: o, at: p.now()}
 	for _, step := range o.Steps {
-		if peer, _, delta := peerChange(step); delta > 0 {
-			p.adds[peer] = startedOperator{o, p.now()}
+		peer, _, delta := peerChange(step)
+		if delta > 0 {
+			p.adds[peer] = started
 		} else if delta < 0 {
-			p.removes[peer] = startedOperator{o, p.now()}
+			p.removes[peer] = started
 		}
 	}
-	why := cmp.Or(unsafeReason(o, in.Snapshot), leadsEvictedStore(o, in.Rules.EvictLeaderStores))
-	if why == "" { // implies that the region is known
-		why = underReplicates(o, len(in.Snapshot.Region(o.Region).Region.GetPeers()), in.Replicas)
-	}
-	if why == "" && (isBalanceOperator(o) || o.Kind == schedule.KindBalanceLeader) {
-		why = overshootReason(o, in.Snapshot, all)
-	}
-	if why != "" {
+	if why := operatorProblem(o, in, all); why != "" {
 		p.fail(checkSafeOperators.newFinding("operator %s: %s", o, why))
 	}
+}
+
+// operatorProblem returns the first reason why PD should not have started an operator, or "".
+func operatorProblem(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) string {
+	if why := unsafeReason(o, in.Snapshot); why != "" {
+		return why
+	}
+	if why := leadsEvictedStore(o, in.Rules.EvictLeaderStores); why != "" {
+		return why
+	}
+	// The region is known, because unsafeReason rejects an unknown one.
+	peers := len(in.Snapshot.Region(o.Region).Region.GetPeers())
+	if why := underReplicates(o, peers, in.Replicas); why != "" {
+		return why
+	}
+	if isBalanceOperator(o) || o.Kind == schedule.KindBalanceLeader {
+		return overshootReason(o, in.Snapshot, all)
+	}
+	return ""
 }
 
 // onOperatorEnded counts a balancing operator that ended without finishing.
@@ -234,23 +248,23 @@ func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
 		return
 	}
 	p.moves++
-	left, was := p.movedOffAt[peerKey{store: world.NodeID(m.GetStoreId()), region: region}]
-	if was && left > p.lastOtherChange.Add(reportDelayMax) {
+	leftAt, hasLeft := p.movedOffAt[peerKey{store: world.NodeID(m.GetStoreId()), region: region}]
+	if hasLeft && leftAt > p.lastOtherChange.Add(reportDelayMax) {
 		p.fail(checkMovesBack.newFinding("%s was moved off %s by an operator started at %v "+
 			"and moved back, although nothing else has changed since %v",
-			phrase.Region(region), phrase.Store(m.GetStoreId()), left, p.lastOtherChange))
+			phrase.Region(region), phrase.Store(m.GetStoreId()), leftAt, p.lastOtherChange))
 	}
 }
 
 // peerRemoved remembers that the balancer has moved a region off a store, for peerAdded.
 func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
-	left := p.removes[m.GetId()]
+	planned := p.removes[m.GetId()]
 	delete(p.removes, m.GetId())
-	if !isBalanceOperator(left.Operator) {
+	if !isBalanceOperator(planned.Operator) {
 		p.recordOtherChange()
 		return
 	}
-	p.movedOffAt[peerKey{store: world.NodeID(m.GetStoreId()), region: region}] = left.at
+	p.movedOffAt[peerKey{store: world.NodeID(m.GetStoreId()), region: region}] = planned.at
 }
 
 // peerChange returns the peer that a step adds or removes, and that peer's store. The delta is 1 if
@@ -291,35 +305,52 @@ func unsafeReason(o *schedule.Operator, s *core.Snapshot) string {
 		default:
 			continue
 		}
-		// at is nil if the step relies on a store that does not host the region yet.
-		at := region.FindPeer(r.Region, target)
-		store := s.Store(target)
-		if at == nil && (store == nil || store.State != core.StoreUp) {
-			return fmt.Sprintf("store %d is not up", target)
-		}
-		if at == nil && isBalanceOperator(o) && store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0 {
-			return fmt.Sprintf("store %d has reported a full disk", target)
-		}
-		if leads && at != nil && !isHealthyVoter(s, r, at) {
-			return fmt.Sprintf("it transfers leadership to peer %s, which is not healthy", region.FormatPeer(at))
+
+		existing := region.FindPeer(r.Region, target)
+		if existing == nil {
+			// The step relies on a store that does not host the region yet.
+			if why := unsafeTargetReason(o, s, target); why != "" {
+				return why
+			}
+		} else if leads && !isHealthyVoter(s, r, existing) {
+			return fmt.Sprintf("it transfers leadership to peer %s, which is not healthy", region.FormatPeer(existing))
 		}
 	}
+
 	// The peers that the operator adds count as healthy voters, since their stores are up.
-	voters, healthyVoters := added, added
+	voters := added
+	healthyVoters := added
 	for _, m := range r.Region.GetPeers() {
-		fine := isHealthyVoter(s, r, m)
-		if isBalanceOperator(o) && !fine && !gone[m.GetId()] {
+		if gone[m.GetId()] {
+			continue
+		}
+		healthy := isHealthyVoter(s, r, m)
+		if isBalanceOperator(o) && !healthy {
 			return fmt.Sprintf("peer %s is not healthy", region.FormatPeer(m))
 		}
-		if region.IsVoter(m) && !gone[m.GetId()] {
+		if region.IsVoter(m) {
 			voters++
-			if fine {
-				healthyVoters++
-			}
+		}
+		if healthy {
+			healthyVoters++
 		}
 	}
 	if len(gone) > 0 && healthyVoters < voters/2+1 {
 		return fmt.Sprintf("only %d of %d voters would be healthy", healthyVoters, voters)
+	}
+	return ""
+}
+
+// unsafeTargetReason returns the reason why an operator must not put a new peer on a store, or "".
+func unsafeTargetReason(o *schedule.Operator, s *core.Snapshot, id uint64) string {
+	store := s.Store(id)
+	if store == nil || store.State != core.StoreUp {
+		return fmt.Sprintf("store %d is not up", id)
+	}
+	// A capacity of 0 means that the store has not reported its disk.
+	full := store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0
+	if full && isBalanceOperator(o) {
+		return fmt.Sprintf("store %d has reported a full disk", id)
 	}
 	return ""
 }
@@ -364,5 +395,7 @@ func underReplicates(o *schedule.Operator, peers, wanted int) string {
 // isHealthyVoter reports whether a peer is a voter that is up and not lagging.
 func isHealthyVoter(s *core.Snapshot, r *core.RegionInfo, m *metapb.Peer) bool {
 	store := s.Store(m.GetStoreId())
-	return region.IsVoter(m) && store != nil && store.Alive && !r.IsPending(m.GetId()) && !r.IsDown(m.GetId())
+	alive := store != nil && store.Alive
+	current := !r.IsPending(m.GetId()) && !r.IsDown(m.GetId())
+	return region.IsVoter(m) && alive && current
 }

@@ -60,12 +60,14 @@ func (pr *prober) probe() bool {
 	}
 	limit := harness.RecoveryTimeout + time.Duration(pr.cfg.Regions)*recoverTimePerRegion + excused
 	deadline := pr.w.Now().Add(limit)
+
 	wait := pr.spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
 		share := shares[i]
 		kv := pr.cluster.KV(p, kvclient.Leader)
 		pr.countChecks(checkServes, len(share))
 		for _, g := range share {
-			if why := pr.probeRegion(p, kv, g, deadline); why.String() != "" {
+			why := pr.probeRegion(p, kv, g, deadline)
+			if why.String() != "" {
 				failed = finding{check: checkServes, why: why}
 				return
 			}
@@ -75,7 +77,8 @@ func (pr *prober) probe() bool {
 		}
 		sendMisdirected(p, share, pr.observer.inv)
 	})
-	if !wait(limit + healedCallsTimeout + drainTimeout) {
+	finished := wait(limit + healedCallsTimeout + drainTimeout)
+	if !finished {
 		failed = checkServes.newFinding("not every region served reads and writes")
 	}
 	pr.reportFinding(failed, "%v"+harness.AfterHealing, limit)
@@ -150,11 +153,11 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 	last := ""
 	return []probeStep{
 		{what: "scans from its first key", do: func() error {
-			kvs, err := kv.Scan(context.Background(), first, end, 1, false)
+			kvs, err := kv.Scan(context.Background(), first, end, 1, false /* reverse */)
 			return expectResult(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
 		}},
 		{what: "reverse scans from its end", do: func() error {
-			kvs, err := kv.Scan(context.Background(), first, end, 1, true)
+			kvs, err := kv.Scan(context.Background(), first, end, 1, true /* reverse */)
 			if err == nil && len(kvs) == 1 {
 				last = kvs[0].Key
 			}
@@ -177,11 +180,11 @@ type wrongResult struct{ text string }
 
 func (w *wrongResult) Error() string { return w.text }
 
-// expectResult returns err if it is not nil. Otherwise it returns nil if the given condition is
-// true, and a wrongResult if the condition is false.
-func expectResult(err error, right bool, format string, args ...any) error {
-	if err != nil || right {
+// expectResult returns err if it is not nil. Otherwise it returns a wrongResult with the formatted
+// text, unless correct is true.
+func expectResult(err error, correct bool, format string, args ...any) error {
+	if err != nil || correct {
 		return err
 	}
-	return &wrongResult{fmt.Sprintf(format, args...)}
+	return &wrongResult{text: fmt.Sprintf(format, args...)}
 }

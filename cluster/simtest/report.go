@@ -39,9 +39,10 @@ func (sys system) AddToReport(d *report.Data) {
 
 // leaders returns the leader history of all regions, sorted by region and time.
 func (r *run) leaders() []report.Leader {
-	return slices.SortedStableFunc(slices.Values(r.observer.leaders), func(a, b report.Leader) int {
-		return cmp.Compare(a.Region, b.Region)
-	})
+	// The observer lists them by time, which a stable sort preserves.
+	leaders := slices.Clone(r.observer.leaders)
+	slices.SortStableFunc(leaders, func(a, b report.Leader) int { return cmp.Compare(a.Region, b.Region) })
+	return leaders
 }
 
 // storesOf returns the stores of a region's peers.

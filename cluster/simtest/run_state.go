@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"slices"
 	"time"
 
 	clustersim "ordeal/cluster/sim"
@@ -78,9 +77,17 @@ func (rs *runState) busiestStore() (most world.NodeID) {
 // busiestLeaderRegions returns up to three regions that the busiest store leads, and that would
 // still have a quorum without that store.
 func (rs *runState) busiestLeaderRegions() []nemesis.Region {
-	on := rs.busiestStore()
-	led := slices.DeleteFunc(rs.cluster.Regions(), func(g nemesis.Region) bool {
-		return on == 0 || g.Leader != on || len(g.Peers) < 3
+	const (
+		regionsMax = 3
+		// peersMin is the size of the smallest region that keeps its quorum without one peer.
+		peersMin = 3
+	)
+	busiest := rs.busiestStore()
+	if busiest == 0 {
+		return nil
+	}
+	led := xslices.Filter(rs.cluster.Regions(), func(g nemesis.Region) bool {
+		return g.Leader == busiest && len(g.Peers) >= peersMin
 	})
-	return led[:min(len(led), 3)]
+	return led[:min(len(led), regionsMax)]
 }

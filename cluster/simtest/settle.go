@@ -49,38 +49,66 @@ type quiescence struct{ script }
 func (q *quiescence) settleAndCompare() {
 	q.ReportProgress()
 	limit := settleTimeout + q.snapshotTime()
-	// Let the replicas that were damaged receive their snapshots, and then repair the damage that
-	// no store has noticed.
-	behind := func(d nemesis.Damage) bool { return d.AwaitingSnapshot }
-	q.poll(limit, idlePollInterval, func() bool { return !slices.ContainsFunc(q.cluster.Damages(), behind) })
-	if slices.ContainsFunc(q.cluster.Damages(), func(d nemesis.Damage) bool { return len(d.Undetected) > 0 }) {
-		q.HealWith("repair", nemesis.Repair)
-	}
+	q.repairDamage(limit)
+
 	left := limit
-	if !q.awaitRemovedStores() || !q.awaitPDIdle() || !q.awaitSizes() {
+	if settled := q.awaitScheduling(); !settled {
 		left = 0 // the limit has already been exceeded
 	}
 	q.countChecks(checkSettles, len(q.cluster.Regions()))
-	if why := q.cluster.WaitQuiescent(left); why != "" {
+	why := q.cluster.WaitQuiescent(left)
+	if why != "" {
 		q.violate(checkSettles, "the cluster is not quiescent %v"+harness.AfterHealing+": %s", limit, why)
 	}
+
 	q.observer.inv.CheckHashes(q.cluster.Replicas())
 	q.observer.comparePDMembers(q.cluster)
-	q.cluster.CompareMemory(true)
+	q.cluster.CompareMemory(true /* all */)
 	for _, d := range q.cluster.Damages() {
 		q.observer.inv.CheckRepaired(d.Store, d.Description, d.Undetected)
 		if d.Lost {
 			delete(q.observer.waiting, d.Store) // its machine may have been removed from the cluster too
 		}
 	}
-	// All clients have finished, so their last requests must complete or be dropped.
+	q.checkNoPendingRequests()
+}
+
+// repairDamage waits up to limit for the damaged replicas to receive their snapshots, and then
+// repairs the damage that no store has noticed.
+func (q *quiescence) repairDamage(limit time.Duration) {
+	awaitsSnapshot := func(d nemesis.Damage) bool { return d.AwaitingSnapshot }
+	q.poll(limit, idlePollInterval, func() bool { return !slices.ContainsFunc(q.cluster.Damages(), awaitsSnapshot) })
+
+	undetected := func(d nemesis.Damage) bool { return len(d.Undetected) > 0 }
+	if slices.ContainsFunc(q.cluster.Damages(), undetected) {
+		q.HealWith("repair", nemesis.Repair)
+	}
+}
+
+// awaitScheduling waits until store removals, PD's operators, and splits and merges have ended, in
+// that order. It returns false as soon as one of them has exceeded its time limit.
+func (q *quiescence) awaitScheduling() bool {
+	if removed := q.awaitRemovedStores(); !removed {
+		return false
+	}
+	if idle := q.awaitPDIdle(); !idle {
+		return false
+	}
+	return q.awaitSizes()
+}
+
+// checkNoPendingRequests checks that the stores and PD complete or drop their last requests. All
+// clients must have finished.
+func (q *quiescence) checkNoPendingRequests() {
 	storeHasPending := func() bool {
-		return slices.ContainsFunc(slices.Sorted(maps.Values(q.observer.waiting)), func(n uint64) bool { return n > 0 })
+		counts := slices.Sorted(maps.Values(q.observer.waiting))
+		return slices.ContainsFunc(counts, func(n uint64) bool { return n > 0 })
 	}
 	pdHasPending := func() bool {
 		return slices.ContainsFunc(q.cluster.PDs(), func(n world.NodeID) bool { return q.w.PendingRequests(n) > 0 })
 	}
 	q.Await(func() bool { return storeHasPending() || pdHasPending() }, responseTimeout)
+
 	for _, n := range slices.Sorted(maps.Keys(q.observer.waiting)) {
 		q.observer.inv.CheckQueue(n, "client requests that never complete", q.observer.waiting[n], 0)
 	}
@@ -123,6 +151,7 @@ func (q *quiescence) awaitPDIdle() bool {
 	end := q.w.Now().Add(limit)
 	var idle time.Duration // how long PD has been idle
 	var started uint64     // the number of operators that are accounted for
+	// lastTicks is the number of PD's scheduling rounds when the idle period began.
 	lastTicks := q.cluster.PD().Counters().ScheduleTicks
 	for idle < idleFor {
 		m := q.cluster.PD()
@@ -134,6 +163,7 @@ func (q *quiescence) awaitPDIdle() bool {
 		if why == "" {
 			why = q.remainingPDWork(m)
 		}
+
 		idle += idlePollInterval
 		ticks := m.Counters().ScheduleTicks
 		// A PD that does nothing at all would look idle too.
@@ -144,6 +174,7 @@ func (q *quiescence) awaitPDIdle() bool {
 			idle = 0
 			lastTicks = ticks
 		}
+
 		if q.w.Now() >= end {
 			q.violate(checkPDIdle, "PD is not idle %v"+harness.AfterHealing+": %s", limit, why)
 			return false

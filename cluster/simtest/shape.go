@@ -21,6 +21,8 @@ const (
 	defaultStores = 5
 	// defaultReplicas is the number of replicas per region in such runs.
 	defaultReplicas = 3
+	// shapeRandStream is the random stream that generates the shape.
+	shapeRandStream = 0x5a9e
 )
 
 // randSeed returns the seed for all random choices of a run.
@@ -37,7 +39,7 @@ func (c *Config) generateShape() {
 	if c.Stores != 0 && c.Replicas != 0 {
 		return
 	}
-	rng := c.rand(0x5a9e)
+	rng := c.rand(shapeRandStream)
 	// Favor small clusters: a fault affects more of their regions, they have no spare store, and
 	// they are cheaper.
 	const choices = randomStoresMax - randomStoresMin + 1
@@ -50,8 +52,10 @@ func (c *Config) generateShape() {
 		replicas = defaultStores
 	}
 	if c.Join > 0 || c.Regions > knobs.ManyRegions {
-		stores, replicas = defaultStores, defaultReplicas
+		stores = defaultStores
+		replicas = defaultReplicas
 	}
+
 	if c.Replicas == 0 {
 		most := cmp.Or(c.Stores, stores)
 		c.Replicas = replicas

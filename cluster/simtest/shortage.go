@@ -62,35 +62,12 @@ type sustainedFault struct {
 
 // sustainedFaults lists the shortages. A seed selects one by its index.
 var sustainedFaults = []sustainedFault{
-	{description: "is partitioned", unresponsive: true, begin: func(sh *shortages, g nemesis.Region) {
-		sh.isolate(g.Leader)
-	}},
-	{description: "has a full disk", diskFull: true, begin: func(sh *shortages, g nemesis.Region) {
-		sh.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
-	}},
-	{description: "has a slow disk", begin: func(sh *shortages, g nemesis.Region) {
-		// A sync must be faster than the clients' timeouts, or no write would succeed.
-		c := sh.knobs.Client
-		timeout := min(sh.knobs.Elections(1), c.CallTimeout, cmp.Or(c.OpTimeout, c.CallTimeout))
-		sh.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
-	}},
-	{description: "is joined by a new store with a full disk", begin: func(sh *shortages, _ nemesis.Region) {
-		if n, err := sh.cluster.AddEmptyStore(); sh.must(err, "add a store") {
-			sh.breakDisks(nemesis.DiskFault{Low: true}, n)
-		}
-	}},
-	{description: "cannot reach its followers", losesQuorum: true, begin: func(sh *shortages, g nemesis.Region) {
-		for _, m := range g.Peers {
-			if m.Store != g.Leader {
-				sh.isolate(m.Store)
-			}
-		}
-	}},
-	{description: "and all other stores cannot reach PD", begin: func(sh *shortages, _ nemesis.Region) {
-		for _, n := range sh.cluster.PDs() {
-			sh.partition(n, sh.cluster.Stores()...)
-		}
-	}},
+	{description: "is partitioned", begin: (*shortages).isolateLeader, unresponsive: true},
+	{description: "has a full disk", begin: (*shortages).fillLeaderDisk, diskFull: true},
+	{description: "has a slow disk", begin: (*shortages).slowLeaderDisk},
+	{description: "is joined by a new store with a full disk", begin: (*shortages).addFullStore},
+	{description: "cannot reach its followers", begin: (*shortages).isolateFollowers, losesQuorum: true},
+	{description: "and all other stores cannot reach PD", begin: (*shortages).isolatePD},
 }
 
 // shortages runs the phase with a sustained fault.
@@ -102,6 +79,47 @@ type shortages struct {
 	quiescence *quiescence
 	// forced, if not nil, selects the phase and its fault regardless of the seed. Tests use it.
 	forced *sustainedFault
+}
+
+// isolateLeader partitions the store of g's leader.
+func (sh *shortages) isolateLeader(g nemesis.Region) { sh.isolate(g.Leader) }
+
+// fillLeaderDisk leaves the store of g's leader with only its reserve.
+func (sh *shortages) fillLeaderDisk(g nemesis.Region) {
+	sh.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
+}
+
+// slowLeaderDisk delays the syncs on the store of g's leader.
+func (sh *shortages) slowLeaderDisk(g nemesis.Region) {
+	// A sync must be faster than the clients' timeouts, or no write would succeed.
+	c := sh.knobs.Client
+	opTimeout := cmp.Or(c.OpTimeout, c.CallTimeout)
+	timeout := min(sh.knobs.Elections(1), c.CallTimeout, opTimeout)
+	sh.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
+}
+
+// addFullStore adds a store without replicas, which attracts the balancer, and fills its disk.
+func (sh *shortages) addFullStore(nemesis.Region) {
+	n, err := sh.cluster.AddEmptyStore()
+	if added := sh.must(err, "add a store"); added {
+		sh.breakDisks(nemesis.DiskFault{Low: true}, n)
+	}
+}
+
+// isolateFollowers partitions the stores of all peers of g except the leader.
+func (sh *shortages) isolateFollowers(g nemesis.Region) {
+	for _, m := range g.Peers {
+		if m.Store != g.Leader {
+			sh.isolate(m.Store)
+		}
+	}
+}
+
+// isolatePD partitions all PD members from all stores.
+func (sh *shortages) isolatePD(nemesis.Region) {
+	for _, n := range sh.cluster.PDs() {
+		sh.partition(n, sh.cluster.Stores()...)
+	}
 }
 
 // isolate partitions a store from all nodes and from the clients of a shortage.
@@ -124,6 +142,7 @@ func (sh *shortages) runSustainedFault(rng *rand.Rand) {
 	if len(led) == 0 || sh.cfg.Regions > knobs.ManyRegions || sh.hasViolation() {
 		return
 	}
+
 	stores := sh.cluster.Stores()
 	regions := len(sh.cluster.Regions())
 	about := phrase.Format("%s %s", phrase.Store(led[0].Leader), s.description)
@@ -135,12 +154,14 @@ func (sh *shortages) runSustainedFault(rng *rand.Rand) {
 	if s.unresponsive {
 		sh.costs.recordCost(costTimeouts, float64(timeouts), about.String())
 	}
+
 	sh.cluster.HealNetwork()
 	sh.cluster.HealDisks()
-	sh.untilViolated(func() {
+	checkWrites := func() {
 		problem := sh.write(1, harness.RecoveryTimeout+sh.snapshotTime(), led...)
 		sh.reportFinding(finding{check: checkAfterShortage, why: problem}, "after %v in which %s", duration, about)
-	}, sh.quiescence.settleAndCompare)
+	}
+	sh.untilViolated(checkWrites, sh.quiescence.settleAndCompare)
 }
 
 // checkUnchanged checks that a shortage caused no merges and moved no peer to a new store. The
@@ -165,7 +186,10 @@ func (sh *shortages) checkUnchanged(stores []world.NodeID, regions int, about ph
 func (sh *shortages) runClientsDuringFault(
 	s *sustainedFault, regions []nemesis.Region, duration time.Duration,
 ) (timeouts int, wrong finding) {
-	sh.do("shortage", duration+(shortageRounds+2)*(harness.RecoveryTimeout+drainTimeout), func(p world.Proc) {
+	// Each round, including the first and the one before the shortage, may use its whole time
+	// limit.
+	limit := duration + (shortageRounds+2)*(harness.RecoveryTimeout+drainTimeout)
+	sh.do("shortage", limit, func(p world.Proc) {
 		var began world.Time
 		round := -1 // precedes the shortage and warms the clients' caches
 		connect := func() workloads.KV {
@@ -178,57 +202,95 @@ func (sh *shortages) runClientsDuringFault(
 				}
 			})
 		}
-		writer, reader := connect(), connect()
+		c := &shortageClients{shortages: sh, fault: s, p: p, connect: connect}
+		c.writer = connect()
+		c.reader = connect()
 		meter := sh.costs.meterTraffic()
 		defer meter.record("during a prolonged fault")
+
 		for ; round <= shortageRounds && wrong.check == nil; round++ {
 			if round == 0 {
 				began = p.Now()
 				s.begin(sh, regions[0])
 			}
 			// The rounds are spread evenly over the shortage.
-			p.Sleep(max(0, began.Add(duration*time.Duration(round)/shortageRounds).Sub(p.Now())))
+			due := began.Add(duration * time.Duration(round) / shortageRounds)
+			p.Sleep(max(0, due.Sub(p.Now())))
 			if round > 0 {
 				meter.endWindow()
 			}
-			end := p.Now().Add(harness.RecoveryTimeout)
-			for i := 0; i < len(regions) && wrong.check == nil; i++ {
-				g := regions[i]
-				key := sh.cluster.FirstKey(regions[i])
-				if s.losesQuorum {
-					// meant to stay pending in the store
-					_ = writer.Put(context.Background(), key, uniqueValue(p))
-					break
-				}
-				if err := sh.exerciseRegion(p, writer, reader, s, key, end); err != nil {
-					wrong = checkShortage.newFinding("in round %d, %s is unavailable: %v (%s)",
-						round, phrase.Region(g.ID), err, sh.cluster.Describe(g.ID))
-					// If new clients succeed, the fault lies with the old clients and not with the
-					// region.
-					if sh.exerciseRegion(p, connect(), connect(), s, key, p.Now().Add(sh.knobs.Elections(1))) == nil {
-						wrong = costTimeouts.check.newFinding(
-							"%s serves new clients, but not a client that had cached the region: %v",
-							phrase.Region(g.ID), err)
-					}
-				} else if s.diskFull && round > 0 {
-					wrong = checkWritesRejected(p, writer, key, regions[0].Leader)
-				}
-			}
+			wrong = c.runRound(round, regions)
 		}
 	})
 	return timeouts, wrong
 }
 
+// shortageClients holds the clients that use the cluster during a shortage.
+type shortageClients struct {
+	*shortages
+	// fault is the shortage.
+	fault *sustainedFault
+	// p runs all clients.
+	p world.Proc
+	// connect returns a new client, whose region cache is empty.
+	connect func() workloads.KV
+	// writer makes the writes of all rounds.
+	writer workloads.KV
+	// reader makes the reads. It has its own cache, so it does not learn from the writer's retries.
+	reader workloads.KV
+}
+
+// runRound uses each of the regions, and returns the first violation. The leader of the first
+// region is the target of the fault.
+func (c *shortageClients) runRound(round int, regions []nemesis.Region) finding {
+	if c.fault.losesQuorum {
+		// This write is meant to stay pending in the store.
+		_ = c.writer.Put(context.Background(), c.cluster.FirstKey(regions[0]), uniqueValue(c.p))
+		return finding{}
+	}
+
+	end := c.p.Now().Add(harness.RecoveryTimeout)
+	for _, g := range regions {
+		key := c.cluster.FirstKey(g)
+		if err := c.exerciseRegion(c.writer, c.reader, key, end); err != nil {
+			return c.explainUnavailable(round, g, err)
+		}
+		if c.fault.diskFull && round > 0 {
+			wrong := checkWritesRejected(c.p, c.writer, key, regions[0].Leader)
+			if wrong.check != nil {
+				return wrong
+			}
+		}
+	}
+	return finding{}
+}
+
+// explainUnavailable returns the violation for a region that has not served the clients. It tries
+// the region again with new clients. If those succeed, the fault lies with the old clients and not
+// with the region.
+func (c *shortageClients) explainUnavailable(round int, g nemesis.Region, cause error) finding {
+	// Describe the region now, before the next attempt changes its state.
+	unavailable := checkShortage.newFinding("in round %d, %s is unavailable: %v (%s)",
+		round, phrase.Region(g.ID), cause, c.cluster.Describe(g.ID))
+
+	writer := c.connect()
+	reader := c.connect()
+	end := c.p.Now().Add(c.knobs.Elections(1))
+	if err := c.exerciseRegion(writer, reader, c.cluster.FirstKey(g), end); err != nil {
+		return unavailable
+	}
+	return costTimeouts.check.newFinding("%s serves new clients, but not a client that had cached the region: %v",
+		phrase.Region(g.ID), cause)
+}
+
 // exerciseRegion runs the operations that a region must serve during a shortage, retrying until
 // they succeed or the time is past end.
-func (sh *shortages) exerciseRegion(
-	p world.Proc, writer, reader workloads.KV, s *sustainedFault, key string, end world.Time,
-) error {
-	return retryUntil(p, end, func() (err error) {
+func (c *shortageClients) exerciseRegion(writer, reader workloads.KV, key string, end world.Time) error {
+	return retryUntil(c.p, end, func() (err error) {
 		switch {
-		case !s.diskFull:
-			err = writer.Put(context.Background(), key, uniqueValue(p))
-		case !sh.Load.Transactions: // a transactional delete also needs space
+		case !c.fault.diskFull:
+			err = writer.Put(context.Background(), key, uniqueValue(c.p))
+		case !c.Load.Transactions: // a transactional delete also needs space
 			err = writer.Delete(context.Background(), key)
 		}
 		if err == nil {
@@ -245,7 +307,7 @@ func checkWritesRejected(p world.Proc, kv workloads.KV, key string, full world.N
 	if !ok {
 		return finding{}
 	}
-	for _, write := range []probeStep{
+	writes := []probeStep{
 		{what: "compare-and-swap", do: func() error {
 			_, err := raw.CompareAndSwap(context.Background(), key, workloads.Value{}, uniqueValue(p))
 			return err
@@ -254,10 +316,12 @@ func checkWritesRejected(p world.Proc, kv workloads.KV, key string, full world.N
 		{what: "batch put", do: func() error {
 			return raw.BatchPut(context.Background(), []checker.KV{{Key: key, Value: uniqueValue(p)}})
 		}},
-	} {
-		// Leadership may have moved to a store that has space.
-		onFullStore := func(at workloads.LogPosition) bool { return at.Store == uint64(full) }
-		if write.do() == nil && slices.ContainsFunc(raw.Positions(), onFullStore) {
+	}
+	// Leadership may have moved to a store that has space.
+	onFullStore := func(at workloads.LogPosition) bool { return at.Store == uint64(full) }
+	for _, write := range writes {
+		err := write.do()
+		if err == nil && slices.ContainsFunc(raw.Positions(), onFullStore) {
 			return checkReserve.newFinding("the store accepted a %s", write.what)
 		}
 	}

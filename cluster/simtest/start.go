@@ -22,6 +22,8 @@ func (r *run) start() error {
 	if r.knobs.StartLoss == 0 {
 		return r.cluster.Start()
 	}
+
+	// The loss ends after startLossMax or with the bootstrap, whichever comes first.
 	started := false
 	lossy := r.knobs.Net
 	lossy.Loss = max(lossy.Loss, r.knobs.StartLoss)
@@ -54,11 +56,13 @@ func (r *run) delaySnapshots() error {
 		return nil
 	}
 	applied := map[peerKey]world.Time{} // time of the last apply, which identifies the step
-	r.observer.stores.Applied.On(func(e event.Applied) { applied[peerKey{e.Store, e.Region}] = r.w.Now() })
+	r.observer.stores.Applied.On(func(e event.Applied) {
+		applied[peerKey{store: e.Store, region: e.Region}] = r.w.Now()
+	})
 	// tries counts the consecutive refusals for each peer.
 	tries := map[peerKey]int{}
 	return r.cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {
-		p := peerKey{on, region}
+		p := peerKey{store: on, region: region}
 		if applied[p] == r.w.Now() || tries[p] >= snapshotRefusalsMax {
 			tries[p] = 0
 			return false

@@ -65,7 +65,7 @@ func (tl *timeline) recordRange(r *metapb.Region) {
 		if string(old.Start) == string(r.GetStartKey()) && string(old.End) == string(r.GetEndKey()) {
 			return
 		}
-		tl.ranges[i].To = tl.now()
+		old.To = tl.now()
 	}
 	tl.last[id] = len(tl.ranges)
 	tl.ranges = append(tl.ranges, report.Range{

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -44,11 +45,14 @@ func (tx *transactions) awaitLocks() {
 	tx.do("locks", timestampStallMax, func(p world.Proc) {
 		cl := tx.cluster.Client(p)
 		var first uint64
-		for end := p.Now().Add(timestampStallMax); passed <= lockTTLMax && p.Now() < end; p.Sleep(probePause) {
-			if now, err := cl.Timestamp(); err == nil {
+		end := p.Now().Add(timestampStallMax)
+		for passed <= lockTTLMax && p.Now() < end {
+			now, err := cl.Timestamp()
+			if err == nil {
 				first = cmp.Or(first, now)
 				passed = kvclient.Elapsed(first, now)
 			}
+			p.Sleep(probePause)
 		}
 	})
 	if passed <= lockTTLMax {
@@ -62,6 +66,10 @@ const (
 	// Their writer crashes before a call with probability 1/garbageCrashEvery. No client reads
 	// these keys, so most of its locks remain until a collection resolves them.
 	garbageCrashEvery = 6
+	// garbageLockTTL is the TTL of that writer's locks.
+	garbageLockTTL = 200 * ms
+	// garbageValueMax bounds the size of its values, in bytes.
+	garbageValueMax = 400
 )
 
 // collector returns a client for garbage collection, which is as impatient as those of the
@@ -69,13 +77,15 @@ const (
 // minutes.
 func (tx *transactions) collector(p world.Proc, stop func() bool) *kvclient.Client {
 	deadline := tx.clients.habitsOf(p).Deadline
-	return tx.cluster.ClientWith(kvclient.ProcCaller(p), tx.knobs.Client, clustersim.Habits{
+	habits := clustersim.Habits{
 		Deadline: func(asked time.Duration) (time.Duration, bool) {
 			if stop() {
 				return deadlineMin, true
 			}
 			return deadline(asked)
-		}})
+		},
+	}
+	return tx.cluster.ClientWith(kvclient.ProcCaller(p), tx.knobs.Client, habits)
 }
 
 // collectGarbage runs garbage collection during the workload, as PD's leader does in a real
@@ -89,26 +99,38 @@ func (tx *transactions) collectGarbage() {
 		rng := p.Rand()
 		bucket := rng.IntN(256)
 		took := ms // the duration of the last pass
-		for ; !tx.Stopped(); p.Sleep(max(tx.knobs.GCInterval, min(3*took, time.Second))) {
+		for !tx.Stopped() {
 			writes := garbageWrites(rng, bucket)
 			began := p.Now()
 			tx.GoTracked(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
 				// Start at a random moment of the pass, assuming that it takes as long as the last
 				// one.
 				p.Sleep(time.Duration(rng.Int64N(int64(min(took, time.Second)) + 1)))
-				opts := kvclient.TxnOptions{
-					LockTTL:  200 * ms,
-					Protocol: kvclient.Protocol(rng.IntN(int(kvclient.TwoPhase) + 1)),
-					Crash:    func() bool { return rng.IntN(garbageCrashEvery) == 0 },
-				}
-				if t, err := tx.cluster.Client(p).Begin(opts); err == nil {
-					_ = t.Commit(writes)
-				}
+				tx.commitGarbage(p, rng, writes)
 			})
 			_ = tx.collector(p, tx.Stopped).CollectGarbage(tx.knobs.GCLifeTime)
 			took = p.Now().Sub(began)
+
+			// A slow pass is followed by a longer pause.
+			backoff := min(3*took, time.Second)
+			p.Sleep(max(tx.knobs.GCInterval, backoff))
 		}
 	})
+}
+
+// commitGarbage attempts to commit the writes with a random protocol, as a client that often
+// crashes.
+func (tx *transactions) commitGarbage(p world.Proc, rng *rand.Rand, writes []*kvrpcpb.Mutation) {
+	opts := kvclient.TxnOptions{
+		LockTTL:  garbageLockTTL,
+		Protocol: kvclient.Protocol(rng.IntN(int(kvclient.TwoPhase) + 1)),
+		Crash:    func() bool { return rng.IntN(garbageCrashEvery) == 0 },
+	}
+	t, err := tx.cluster.Client(p).Begin(opts)
+	if err != nil {
+		return
+	}
+	_ = t.Commit(writes) // any outcome leaves garbage or nothing
 }
 
 // garbageWrites returns mutations for an eighth of the garbage keys. A third of them are puts, and
@@ -118,7 +140,7 @@ func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
 		m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: fmt.Appendf(nil, "k%02x/garbage/%d", bucket, n)}
 		if rng.IntN(3) == 0 {
 			m.Op = kvrpcpb.Op_Put
-			m.Value = make([]byte, 1+rng.IntN(400))
+			m.Value = make([]byte, 1+rng.IntN(garbageValueMax))
 		}
 		writes = append(writes, m)
 	}
@@ -135,10 +157,12 @@ func (tx *transactions) finishGarbage() {
 	tx.do("garbage", harness.RecoveryTimeout+drainTimeout, func(p world.Proc) {
 		end := p.Now().Add(harness.RecoveryTimeout)
 		cl := tx.collector(p, func() bool { return p.Now() >= end })
-		first := cl.CollectGarbage(ms)
-		points, err := cl.SafePoints(nil, nil)
+		firstErr := cl.CollectGarbage(ms)
+		points, pointsErr := cl.SafePoints(nil, nil)
+		secondErr := cl.CollectGarbage(ms)
+		thirdErr := cl.CollectGarbage(ms)
 		// A pass that failed may leave garbage, so the check needs all of them to succeed.
-		if cmp.Or(first, err, cl.CollectGarbage(ms), cl.CollectGarbage(ms)) == nil {
+		if errors.Join(firstErr, pointsErr, secondErr, thirdErr) == nil {
 			tx.observer.inv.CheckCollected(points.GetGcSafePoint())
 		}
 	})

@@ -59,7 +59,7 @@ var pdNames = phrase.Names{
 // newObserver returns an observer for a cluster that starts with the given number of regions. The
 // cluster must be configured to publish on the observer's buses.
 func newObserver(w *sim.World, regions int) *observer {
-	v := &observer{
+	ob := &observer{
 		w:          w,
 		stores:     &event.Bus{},
 		pds:        &pd.Events{},
@@ -69,11 +69,11 @@ func newObserver(w *sim.World, regions int) *observer {
 		waiting:    map[world.NodeID]uint64{},
 		leadersMax: leadersMax + leadersPerRegion*regions,
 	}
-	v.inv = invariants.New(w.Now, v.stores)
-	v.inv.WatchDisks(w.Commits)
-	v.members = v.inv.NewChild(pdNames, &v.pds.Bus)
-	v.subscribe()
-	return v
+	ob.inv = invariants.New(w.Now, ob.stores)
+	ob.inv.WatchDisks(w.Commits)
+	ob.members = ob.inv.NewChild(pdNames, &ob.pds.Bus)
+	ob.subscribe()
+	return ob
 }
 
 // subscribe subscribes to the events that the report and the phases need.
@@ -81,7 +81,7 @@ func newObserver(w *sim.World, regions int) *observer {
 func (ob *observer) subscribe() {
 	// The invariants listen on the stores' bus, so forward the heartbeats that PD receives.
 	ob.pds.RegionHeartbeat.On(func(e event.RegionReported) {
-		if e.Store != apiclient.UnknownID { // forged by the pdCaller
+		if e.Store != apiclient.UnknownID { // such a heartbeat is forged by apiclient.PDCaller
 			ob.stores.RegionReported.Publish(e)
 		}
 	})
@@ -96,6 +96,7 @@ func (ob *observer) subscribe() {
 		}
 	})
 	ob.stores.Load.On(func(e event.Load) { ob.waiting[e.Store] = e.Requests })
+
 	// A state that is never reached must appear in the summary too.
 	for _, s := range clustersim.States() {
 		ob.reached[s.Name] = 0
@@ -125,6 +126,7 @@ func (ob *observer) subscribe() {
 			ob.onMerged(m.GetId())
 		}
 	})
+
 	ob.pds.TookOver.On(func(s *core.Snapshot) {
 		ob.placement.onNewLeader(s)
 		ob.timeline.onNewLeader()
@@ -154,11 +156,18 @@ func (ob *observer) comparePDMembers(c *clustersim.Sim) {
 	}
 	var hashes []invariants.ReplicaHash
 	for _, n := range c.PDs() {
-		if m := c.PDMember(n); m != nil && !c.IsFenced(n) {
-			applied, hash, pairs := m.Data()
-			hashes = append(hashes, invariants.ReplicaHash{Store: n, Region: pd.GroupID, Index: applied, Hash: hash,
-				Pairs: pairs})
+		m := c.PDMember(n)
+		if m == nil || c.IsFenced(n) {
+			continue
 		}
+		applied, hash, pairs := m.Data()
+		hashes = append(hashes, invariants.ReplicaHash{
+			Store:  n,
+			Region: pd.GroupID,
+			Index:  applied,
+			Hash:   hash,
+			Pairs:  pairs,
+		})
 	}
 	ob.members.CheckHashes(hashes)
 }

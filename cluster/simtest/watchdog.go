@@ -8,10 +8,12 @@ func (r *run) pollInvariants() {
 	many := r.cfg.Regions > knobs.ManyRegions
 	if !many {
 		// Compare each node's memory with what it would load after a restart.
-		r.cluster.CompareMemory(false)
-	}
-	if !many && r.cfg.knobParams().AllowsProductionValues() { // reading fills the caches, which affects disk faults
-		r.cluster.InspectData()
+		r.cluster.CompareMemory(false /* all */)
+		// Reading the data fills the caches, which affects disk faults. It would therefore change
+		// the runs of the regression tests, which allow no production values.
+		if r.cfg.knobParams().AllowsProductionValues() {
+			r.cluster.InspectData()
+		}
 	}
 	r.observer.inv.Poll(many)
 }

@@ -3,6 +3,7 @@ package runner
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,7 +30,12 @@ const buildNoticeDelay = 3 * time.Second
 // the current directory, or else the tree in which this program was built.
 func SourceTree() (string, error) {
 	root, err := failpoint.ModuleRoot(".")
-	if _, file, _, _ := runtime.Caller(0); err != nil && filepath.IsAbs(file) {
+	if err == nil {
+		return root, nil
+	}
+	// The path is relative if the program was built with -trimpath.
+	_, file, _, _ := runtime.Caller(0)
+	if filepath.IsAbs(file) {
 		if built, builtErr := failpoint.ModuleRoot(filepath.Dir(file)); builtErr == nil {
 			return built, nil
 		}
@@ -62,7 +68,10 @@ func findTree(flag string) (*tree, error) {
 		cache = os.TempDir()
 	}
 	cache = filepath.Join(cache, "ordeal", fmt.Sprintf("%016x", xxhash.Sum64String(root)))
-	return &tree{root: root, goCommand: goCommand, cache: cache}, os.MkdirAll(cache, 0o755)
+	if err := os.MkdirAll(cache, 0o755); err != nil {
+		return nil, err
+	}
+	return &tree{root: root, goCommand: goCommand, cache: cache}, nil
 }
 
 // buildWithBugs builds the command with all planted bugs, and returns its path.
@@ -75,13 +84,15 @@ func buildWithBugs(ctx context.Context, console *driver.Console) (string, error)
 	}
 	// The bug files are embedded, so they count as source files.
 	o := toolchain.Options{Dir: t.root, Package: "./cmd/ordeal", Out: filepath.Join(t.cache, workerName)}
-	return o.Out, toolchain.IfChanged(o, "", func() error {
+	err = toolchain.IfChanged(o, "", func() error {
 		overlay, _, err := failpoint.Build(t.root, t.cache)
-		if err == nil {
-			_, err = t.build(ctx, console, "the planted bugs", "-overlay="+overlay)
+		if err != nil {
+			return err
 		}
+		_, err = t.build(ctx, console, "the planted bugs", "-overlay="+overlay)
 		return err
 	})
+	return o.Out, err
 }
 
 // workerName is the file name of a worker in the tree's cache.
@@ -96,10 +107,17 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 		return "", err
 	}
 	defer lock.Close()
-	// Closing the file releases the lock.
-	for syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) == syscall.EINTR {
+	// Closing the file releases the lock. If locking is not supported, the build proceeds without.
+	for {
+		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
+		if !errors.Is(err, syscall.EINTR) {
+			break
+		}
 	}
-	defer time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with %s", feature) }).Stop()
+
+	notice := time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with %s", feature) })
+	defer notice.Stop()
+
 	worker := filepath.Join(t.cache, workerName)
 	if slices.Contains(flags, "-cover") {
 		worker += "-cover"
@@ -109,7 +127,8 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 	args = append(args, "./cmd/ordeal")
 	cmd := exec.CommandContext(ctx, t.goCommand, args...)
 	cmd.Dir = t.root
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		return "", fmt.Errorf("build the worker (%s): %w\n%s", cmd, err, strings.TrimSpace(string(out)))
 	}
 	return worker, nil

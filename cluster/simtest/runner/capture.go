@@ -53,7 +53,9 @@ func (c *capture) trimTail() {
 func (c *capture) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.head, c.tail, c.skipped = nil, nil, 0
+	c.head = nil
+	c.tail = nil
+	c.skipped = 0
 }
 
 // String returns the captured text, with a line that marks any omission.
@@ -72,4 +74,5 @@ func panicLine(stderr string) string {
 	return strings.TrimSpace(panicPattern.FindString(stderr))
 }
 
+// panicPattern matches the first line that Go's runtime prints for a crash.
 var panicPattern = regexp.MustCompile(`(?m)^\s*(panic: |fatal error: |runtime: out of memory|SIGQUIT).*`)

@@ -45,8 +45,11 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	cover := fs.Bool("cover", false,
 		"measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
 	d.Prepare = func(ctx context.Context) error {
-		if err := checkLists(d, options.Bug); err != nil || d.Nemesis == driver.ListValue {
+		if err := checkLists(d, options.Bug); err != nil {
 			return err
+		}
+		if d.Nemesis == driver.ListValue {
+			return nil // nothing will run, so no pool is needed
 		}
 		if err := driver.RejectFlags(fs, *cover, "with -cover", "bug"); err != nil {
 			return err
@@ -60,6 +63,7 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 				return err
 			}
 		}
+
 		pool, err := NewPool(ctx, d.Console, options.Bug != "")
 		d.Executor = pool
 		if options.Bug != "" {

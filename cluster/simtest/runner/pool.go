@@ -32,8 +32,8 @@ type Pool struct {
 // NewPool returns a pool whose workers start on demand. If bugs is true, it first builds a worker
 // with the planted bugs, and returns a usage error if Go or the source tree is missing.
 func NewPool(ctx context.Context, console *driver.Console, bugs bool) (p *Pool, err error) {
-	// On Linux, this path refers to the running binary even after its file has been replaced.
 	p = &Pool{
+		// On Linux, this path refers to the running binary even after its file has been replaced.
 		path:          "/proc/self/exe",
 		stallTimeout:  defaultStallTimeout,
 		jobsPerWorker: recycleAfter,
@@ -54,7 +54,8 @@ func NewPool(ctx context.Context, console *driver.Console, bugs bool) (p *Pool, 
 // afterward.
 func (p *Pool) Close() error {
 	for range cap(p.idle) {
-		(<-p.idle).stop()
+		w := <-p.idle
+		w.stop()
 	}
 	return nil
 }
@@ -74,18 +75,22 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 	}
 	// The slot goes back to the pool in any case. It is nil if its worker has been stopped.
 	defer func() { p.idle <- w }()
-	var counters string
+
+	var counters string // the directory for the worker's coverage counters
 	if p.covered != nil {
-		if counters, err = os.MkdirTemp("", "ordeal-cover-"); err != nil {
+		counters, err = os.MkdirTemp("", "ordeal-cover-")
+		if err != nil {
 			return nil, err
 		}
 		defer os.RemoveAll(counters)
 	}
 	if w == nil {
-		if w, err = startProcess(p.path, counters); err != nil {
+		w, err = startProcess(p.path, counters)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	began := time.Now()
 	s, err = w.run(ctx, c, p.stallTimeout)
 	if err != nil || w.jobs >= p.jobsPerWorker {
@@ -99,13 +104,20 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 	if !crashed {
 		return s, err
 	}
-	s = harness.Unfinished(crash.verdict, crash.reason)
-	s.WallS = time.Since(began).Seconds()
+	return summarizeCrash(crash, time.Since(began), c.Out)
+}
+
+// summarizeCrash returns the summary of a run that ended without one after the given time. If the
+// run has a directory, it also writes the worker's output there.
+func summarizeCrash(crash *crashError, took time.Duration, dir string) (*harness.Summary, error) {
+	s := harness.Unfinished(crash.verdict, crash.reason)
+	s.WallS = took.Seconds()
 	if s.Verdict == checker.FAIL {
 		s.DetectedBy = harness.PanicSite(crash.stderr)
 	}
-	if c.Out == "" {
+	if dir == "" {
 		return s, nil
 	}
-	return s, os.WriteFile(filepath.Join(c.Out, harness.CrashFile), []byte(crash.stderr), 0o644)
+	err := os.WriteFile(filepath.Join(dir, harness.CrashFile), []byte(crash.stderr), 0o644)
+	return s, err
 }

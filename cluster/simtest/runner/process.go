@@ -67,6 +67,7 @@ func startProcess(path, counters string) (*process, error) {
 	p.cmd.Env = slices.Concat(workerSettings, os.Environ(), []string{workerVariable + "=1", "GOCOVERDIR=" + counters})
 	p.cmd.Stderr = p.stderr
 	p.cmd.WaitDelay = stopTimeout
+
 	stdin, inErr := p.cmd.StdinPipe()
 	stdout, outErr := p.cmd.StdoutPipe()
 	if err := cmp.Or(inErr, outErr); err != nil {
@@ -99,10 +100,18 @@ func (p *process) read(stdout io.Reader) {
 func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.Duration) (*harness.Summary, error) {
 	p.jobs++
 	p.stderr.reset()
-	j := job{ID: p.jobs, Config: c, Out: c.Out, Trace: c.Trace, Replay: c.Replay, FailedOnly: c.FailedOnly}
+	j := job{
+		ID:         p.jobs,
+		Config:     c,
+		Out:        c.Out,
+		Trace:      c.Trace,
+		Replay:     c.Replay,
+		FailedOnly: c.FailedOnly,
+	}
 	if err := json.NewEncoder(p.stdin).Encode(j); err != nil {
 		return nil, p.waitForCrash("before accepting the job")
 	}
+
 	stuck := time.NewTimer(stallTimeout)
 	defer stuck.Stop()
 	for {
@@ -142,7 +151,7 @@ func (p *process) waitForCrash(when string) error {
 	verdict := checker.FAIL
 	status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if status.Signaled() && status.Signal() == syscall.SIGKILL {
-		// killed by the user or the OOM killer, which says nothing about the store
+		// The user or the OOM killer has killed the worker, which is no evidence against the store.
 		verdict = checker.UNKNOWN
 	}
 	reason := fmt.Sprintf("the worker process died %s: %s", when, why)
@@ -155,16 +164,24 @@ func (p *process) killWithStacks(stallTimeout time.Duration) error {
 	_ = p.cmd.Process.Signal(syscall.SIGQUIT)
 	// Wait for the stacks first, because the stop method closes the worker's input, which makes the
 	// worker exit immediately.
-	printed := time.After(stopTimeout)
-	for open := true; open; {
-		select {
-		case _, open = <-p.reports:
-		case <-printed:
-			open = false
-		}
-	}
+	p.discardReports(stopTimeout)
 	p.stop()
 	return p.inconclusive(fmt.Sprintf("the run made no progress for %v and was killed", stallTimeout))
+}
+
+// discardReports discards the worker's reports until its output ends or the timeout expires.
+func (p *process) discardReports(timeout time.Duration) {
+	expired := time.After(timeout)
+	for {
+		select {
+		case _, ok := <-p.reports:
+			if !ok {
+				return
+			}
+		case <-expired:
+			return
+		}
+	}
 }
 
 // inconclusive returns the error for a job whose end is no evidence against the store.

@@ -82,7 +82,8 @@ func child(execute executeFunc) {
 	// Redirect standard output, so that a run cannot corrupt the stream of reports.
 	out := os.Stdout
 	os.Stdout = os.Stderr
-	fmt.Fprintln(os.Stderr, serve(os.Stdin, out, execute, func() { os.Exit(driver.ExitOK) }))
+	err := serve(os.Stdin, out, execute, func() { os.Exit(driver.ExitOK) })
+	fmt.Fprintln(os.Stderr, err)
 	os.Exit(driver.ExitUnknown)
 }
 
@@ -91,26 +92,30 @@ func child(execute executeFunc) {
 // driver has exited. serve then calls onEOF, which should exit the process.
 func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 	jobs := make(chan job)
-	var readErr error
+	var readErr error // may be read once jobs is closed
 	// A separate goroutine reads the jobs, so that it notices the driver's exit during a run.
 	go func() {
 		defer close(jobs)
-		for dec := json.NewDecoder(in); readErr == nil; {
+		dec := json.NewDecoder(in)
+		for {
 			var j job
 			readErr = dec.Decode(&j)
-			if readErr == nil {
-				jobs <- j
+			if readErr != nil {
+				break
 			}
+			jobs <- j
 		}
 		if errors.Is(readErr, io.EOF) {
 			onEOF()
 		}
 	}()
+
 	prepareHeap()
 	go watchSteps()
 	enc := json.NewEncoder(out)
 	for j := range jobs {
-		if err := enc.Encode(runJob(j, run, enc)); err != nil {
+		result := runJob(j, run, enc)
+		if err := enc.Encode(result); err != nil {
 			return fmt.Errorf("report job %d: %w", j.ID, err)
 		}
 	}
@@ -119,12 +124,12 @@ func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 
 // runJob runs one job and returns its last report.
 func runJob(j job, run executeFunc, enc *json.Encoder) report {
-	var last time.Time
 	c := j.Config
 	c.Out = j.Out
 	c.Trace = j.Trace
 	c.Replay = j.Replay
 	c.FailedOnly = j.FailedOnly
+	var last time.Time // the time of the last progress report
 	c.OnProgress = func(p harness.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressEvery {
 			last = now
@@ -132,6 +137,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 			_ = enc.Encode(report{ID: j.ID, Progress: &p})
 		}
 	}
+
 	summary, err := run(c)
 	if err == nil && summary == nil {
 		err = errors.New("no summary returned")

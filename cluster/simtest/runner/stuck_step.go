@@ -16,11 +16,14 @@ const stepSeconds = 30
 // simulation can interrupt an infinite loop. The run then fails, and the stack traces show the
 // loop.
 func watchSteps() {
-	for stuck := (stuckStep{}); ; time.Sleep(time.Second) {
-		if stuck.observe(sim.Turns()) {
+	var detector stuckStep
+	for {
+		stuck := detector.observe(sim.Turns())
+		if stuck {
 			debug.SetTraceback("all")
 			panic(fmt.Sprintf("infinite loop in a node: its step has not finished for %d s", stepSeconds))
 		}
+		time.Sleep(time.Second)
 	}
 }
 
@@ -36,7 +39,8 @@ type stuckStep struct {
 func (s *stuckStep) observe(turns uint64) bool {
 	// The counter is odd while a step is running.
 	if turns%2 == 0 || turns != s.last {
-		s.last, s.repeats = turns, 0
+		s.last = turns
+		s.repeats = 0
 		return false
 	}
 	s.repeats++
