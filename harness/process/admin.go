@@ -16,14 +16,14 @@ func (s *System) adapterCapabilities() (parts []any) {
 	if s.leaders != nil {
 		parts = append(parts, s.leaders)
 		if t, ok := As[Transfer](a); ok {
-			parts = append(parts, leaderTransferer{s, t})
+			parts = append(parts, leaderTransferer{sys: s, adapter: t})
 		}
 	}
 	if m, ok := As[Maintenance](a); ok {
-		parts = append(parts, adminCommander{s, m})
+		parts = append(parts, adminCommander{sys: s, Maintenance: m})
 	}
 	if _, ok := a.(Members); ok && len(s.stores()) >= replaceMinNodes {
-		parts = append(parts, memberReplacer{s})
+		parts = append(parts, memberReplacer{sys: s})
 	}
 	if n, ok := a.(Native); ok {
 		parts = append(parts, n.Capabilities()...)
@@ -45,7 +45,8 @@ func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID
 		return errors.New("no known leader")
 	}
 	timeout := commandTimeout
-	if s.sys.rollout != nil { // its many transfers would otherwise hold up the upgrades
+	if s.sys.rollout != nil {
+		// A rollout makes many transfers, whose timeouts would otherwise hold up the upgrades.
 		timeout = electionMax(s.sys.cfg.Adapter)
 	}
 	return withTimeout(timeout, func(ctx context.Context) error {
@@ -85,11 +86,15 @@ func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	m := s.sys.node(id)
 	m.repairMu.Lock()
 	defer m.repairMu.Unlock()
+
 	err := s.sys.replace(m)
-	if err != nil {
-		s.sys.data.watch(m)
+	if err == nil {
+		return nil
 	}
-	if err != nil && m.removed.Load() { // removing the leader leaves the cluster without one for a while
+	s.sys.data.watch(m)
+	if m.removed.Load() {
+		// Removing the leader leaves the cluster without one for a while, so the addition is
+		// expected to fail at first.
 		m.log.note(err.Error())
 		return nil
 	}
@@ -110,12 +115,15 @@ func (s *System) replace(m *machine) error {
 		}
 		m.removed.Store(true)
 	}
+
+	// The node stays down after the wipe, because m.removed prevents starts until it has rejoined.
 	if err := m.whileStopped(m.wipe); err != nil {
 		return err
 	}
 	if err := s.changeMembers(Members.Add, m); err != nil {
 		return fmt.Errorf("add %s again: %w", m.Name, err)
 	}
+
 	m.undo = nil // the damaged files are gone
 	m.attempts = 0
 	m.rejoined()

@@ -51,7 +51,13 @@ type assertion struct {
 // failed reports whether the assertion is violated. Sometimes and Reachable cannot be violated by a
 // single run.
 func (a *assertion) failed() bool {
-	return a.Hit && (a.Display == "Unreachable" || a.Type == "always" && !a.Condition)
+	if !a.Hit {
+		return false
+	}
+	if a.Display == "Unreachable" {
+		return true
+	}
+	return a.Type == "always" && !a.Condition
 }
 
 // assertionsFile is the SDK's output of one process. It is not the standard error, because some
@@ -80,6 +86,9 @@ func (m *machine) newAssertionsFile(c *exec.Cmd) *assertionsFile {
 
 // monitor follows the assertions of a process until ctx ends. It also notices when the node has
 // recovered from disk errors.
+//
+// The file is read once more after ctx ends, because a failed assertion is often the last output
+// of a process.
 func (m *machine) monitor(ctx context.Context, f *assertionsFile) {
 	for running := true; running; {
 		running = Sleep(ctx, assertionsInterval)
@@ -103,16 +112,20 @@ func (m *machine) readAssertions(f *assertionsFile) {
 	}
 	lines := bytes.Split(f.partial, []byte("\n"))
 	f.partial = lines[len(lines)-1]
+
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
 	for _, line := range lines[:len(lines)-1] {
 		var event struct {
 			Assertion assertion `json:"antithesis_assert"`
 		}
-		if err := json.Unmarshal(line, &event); err != nil { // a simulated disk fault can tear a line
+		if err := json.Unmarshal(line, &event); err != nil {
+			// A simulated disk fault can tear a line.
 			m.log.note("unreadable output of the Antithesis SDK: " + err.Error())
-		} else if event.Assertion.Location.File != "" {
-			// Other events and the SDK's own assertions have no location.
+			continue
+		}
+		// Other events and the SDK's own assertions have no location.
+		if event.Assertion.Location.File != "" {
 			m.recordAssertion(&event.Assertion)
 		}
 	}

@@ -1,7 +1,6 @@
 package process
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -100,15 +99,20 @@ func (p *localProgram) wait() string {
 		defer p.clock.Close()
 		p.clock.AwaitUntraced()
 	}
-	how := cmp.Or(p.Wait(), errExitedNormally).Error()
-	p.family.End()                                             // children would hold ports and write after a power loss
+	how := normalExitStatus
+	if err := p.Wait(); err != nil {
+		how = err.Error()
+	}
+
+	// Surviving children would hold the node's ports, and could write after a power loss.
+	p.family.End()
 	_ = p.output.SetReadDeadline(time.Now().Add(drainTimeout)) // fails if the output has ended
 	p.logged.Wait()
 	return how
 }
 
-// errExitedNormally provides the status of a process for which exec.Cmd.Wait returns no error.
-var errExitedNormally = errors.New("exit code 0")
+// normalExitStatus is the status of a process for which exec.Cmd.Wait returns no error.
+const normalExitStatus = "exit code 0"
 
 // start implements backend. It replaces the command's standard output and error.
 func (b *localBackend) start(c *exec.Cmd) (program, error) {
@@ -120,6 +124,7 @@ func (b *localBackend) start(c *exec.Cmd) (program, error) {
 		return nil, err
 	}
 	defer w.Close() // the process has its own descriptor
+
 	// One pipe for both streams keeps their lines in order.
 	c.Stdout = w
 	c.Stderr = w
@@ -134,7 +139,8 @@ func (b *localBackend) start(c *exec.Cmd) (program, error) {
 func ownTempDir(c *exec.Cmd, dir string) error {
 	c.Env = c.Environ()
 	inherited := "TMPDIR=" + os.Getenv("TMPDIR")
-	if slices.ContainsFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, "TMPDIR=") && v != inherited }) {
+	overrides := func(v string) bool { return strings.HasPrefix(v, "TMPDIR=") && v != inherited }
+	if slices.ContainsFunc(c.Env, overrides) {
 		return nil
 	}
 	c.Env = append(c.Env, "TMPDIR="+dir+".tmp")
@@ -144,16 +150,22 @@ func ownTempDir(c *exec.Cmd, dir string) error {
 // launch starts the process on the node's disk, in its network and with its clock.
 func (b *localBackend) launch(p *localProgram) (err error) {
 	sandbox.KillWithParent(p.SysProcAttr) // tests of adapters have no sandbox
-	wrappers := 0                         // programs that exec before the server
-	started := func() error { return nil }
+
+	// wrappers counts the programs that exec before the server. If the last of them cannot exec the
+	// server, the start itself succeeds, and only execError reports the reason.
+	wrappers := 0
+	execError := func() error { return nil }
 	if b.disk != nil {
-		if started, err = b.disk.Wrap(p.Cmd); err != nil {
+		execError, err = b.disk.Wrap(p.Cmd)
+		if err != nil {
 			return err
 		}
 		wrappers++
 	}
-	// started reports why the exec failed.
-	return b.net.Start(b.id, p.Cmd, func() error { return errors.Join(b.startWithClock(p, wrappers), started()) })
+	return b.net.Start(b.id, p.Cmd, func() error {
+		startErr := b.startWithClock(p, wrappers)
+		return errors.Join(startErr, execError())
+	})
 }
 
 // startWithClock starts the process, with an adjustable clock if possible.
@@ -161,16 +173,21 @@ func (b *localBackend) startWithClock(p *localProgram, wrappers int) (err error)
 	if !b.clocks {
 		return p.Start()
 	}
-	if p.clock, err = clock.Start(p.Cmd, wrappers); errors.Is(err, errors.ErrUnsupported) {
+	p.clock, err = clock.Start(p.Cmd, wrappers)
+	if errors.Is(err, errors.ErrUnsupported) {
+		// The process is running, but with the true time.
 		b.log.note(err.Error())
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
-	if err := p.clock.Set(b.clockOffset); !errors.Is(err, nemesis.ErrClockUnreachable) {
-		return err
+
+	err = p.clock.Set(b.clockOffset)
+	if errors.Is(err, nemesis.ErrClockUnreachable) {
+		return nil // a shell's server gets the offset when it starts
 	}
-	return nil // a shell's server gets the offset when it starts
+	return err
 }
 
 // Before a power cut, each sync of the node's disk is delayed by powerCutSyncDelay. The power is
@@ -188,10 +205,13 @@ const (
 func (b *localBackend) cutPower(p program, acked func() time.Time) {
 	if b.disk != nil && p != nil {
 		b.disk.Inject(world.DiskFault{Slow: powerCutSyncDelay})
-		for end := time.Now().Add(powerCutTimeout); time.Now().Before(end); time.Sleep(powerCutPollInterval) {
-			if waits := b.disk.Holds(); !waits.IsZero() && acked().After(waits) {
+		deadline := time.Now().Add(powerCutTimeout)
+		for time.Now().Before(deadline) {
+			pendingSince := b.disk.Holds()
+			if !pendingSince.IsZero() && acked().After(pendingSince) {
 				break
 			}
+			time.Sleep(powerCutPollInterval)
 		}
 	}
 	if p != nil {
@@ -205,7 +225,8 @@ func (b *localBackend) cutPower(p program, acked func() time.Time) {
 // awaitTrap supports only syncs and renames, and ignores the trap's Interval.
 func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where string) {
 	// A file's name cannot contain a slash, so it can separate the words while they are quoted.
-	words := strings.ReplaceAll(regexp.QuoteMeta(strings.Join(t.Words, "/")), "/", "|")
+	quoted := regexp.QuoteMeta(strings.Join(t.Words, "/"))
+	words := strings.ReplaceAll(quoted, "/", "|")
 	trap := disk.Trap{
 		Syncs:     t.Ops&simproc.Syncs != 0,
 		Renames:   t.Ops&simproc.Renames != 0,
@@ -213,10 +234,11 @@ func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where str
 		Odds:      t.Odds,
 		CutsPower: t.CutsPower,
 	}
-	if call := b.disk.Await(ctx, trap); call != "" {
-		return "at the " + call
+	call := b.disk.Await(ctx, trap)
+	if call == "" {
+		return ""
 	}
-	return ""
+	return "at the " + call
 }
 
 // settle implements backend. It counts lost pages, and logs the writes that the disk could not

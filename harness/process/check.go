@@ -34,6 +34,7 @@ const checkDir = "check"
 // system does not start or fails the check.
 func (c *command) runCheck(ctx context.Context, d *driver.Driver) error {
 	fmt.Fprintln(c.status, "checking the start of the nodes and the client")
+	// The check is a run that ends after its setup, so its workload and faults are only nominal.
 	run := harness.Config{
 		System:     d.System,
 		Wall:       d.Wall,
@@ -51,6 +52,7 @@ func (c *command) runCheck(ctx context.Context, d *driver.Driver) error {
 		run.Out = filepath.Join(d.Out, checkDir)
 		logs = "\nthe logs of the nodes are in " + run.Out
 	}
+
 	system, _ := d.System.(*System) // nil in simulated time, where waiting takes no time
 	stop := startBackground(ctx, func(ctx context.Context) {
 		if system != nil && Sleep(ctx, slowStart) {
@@ -62,13 +64,16 @@ func (c *command) runCheck(ctx context.Context, d *driver.Driver) error {
 	if err != nil {
 		return err
 	}
+
 	for _, warning := range s.Warnings {
 		fmt.Fprintln(c.status, "warning:", warning)
 	}
+	reasons := strings.Join(s.Reasons, "; ")
 	if s.Kind == harness.KindNotStarted {
-		return fmt.Errorf("the check failed: %s%s%s", strings.Join(s.Reasons, "; "), system.startAdvice(), logs)
-	} else if s.Err() != nil {
-		return fmt.Errorf("the check failed: %s; -check=false skips it%s", strings.Join(s.Reasons, "; "), logs)
+		return fmt.Errorf("the check failed: %s%s%s", reasons, system.startAdvice(), logs)
+	}
+	if s.Err() != nil {
+		return fmt.Errorf("the check failed: %s; -check=false skips it%s", reasons, logs)
 	}
 	return nil
 }
@@ -123,10 +128,12 @@ func (s *System) CheckSetup(kill bool) (warnings []string, err error) {
 	return slices.Sorted(maps.Values(c.warnings)), err
 }
 
-// run performs the steps of the check, up to the first error.
+// run performs the steps of the check, up to the first error. Unless kill is set, it omits the step
+// that kills the stores.
 func (c *setupCheck) run(kill bool) error {
 	s := c.sys
-	// Concurrent transactions could conflict even on different keys.
+	// The stores are checked one at a time, because concurrent transactions could conflict even on
+	// different keys.
 	for _, n := range s.Stores() {
 		err := c.retry(callsTimeout, n, func(ctx context.Context) error {
 			// A key's value is unknown after an error, so each attempt has its own.
@@ -141,8 +148,12 @@ func (c *setupCheck) run(kill bool) error {
 	if err := checkLeader(s.cfg.Adapter, s.Stores(), leaderCheckTimeout); err != nil {
 		return err
 	}
-	if err := c.checkFault("paused", c.pauseAll); err != nil || !kill {
+
+	if err := c.checkFault("paused", c.pauseAll); err != nil {
 		return err
+	}
+	if !kill {
+		return nil
 	}
 	return c.checkFault("killed", c.killStores)
 }
@@ -170,17 +181,22 @@ func (c *setupCheck) retry(timeout time.Duration, n *Node, f func(context.Contex
 			}
 		}
 		c.sys.Supervise()
-		err := cmp.Or(harness.Permanent(c.sys.Aborted()), callWithin(timeout, f))
+
+		aborted := c.sys.Aborted()
+		err := callWithin(timeout, f)
+		if aborted != nil {
+			err = harness.Permanent(aborted)
+		}
 		first = cmp.Or(first, err)
 		return err
 	})
-	if err != nil && err.Error() != first.Error() {
+	if err == nil {
+		return nil
+	}
+	if err.Error() != first.Error() {
 		err = fmt.Errorf("%w (the first attempt failed with: %v)", err, first)
 	}
-	if err != nil {
-		return fmt.Errorf("client of %s: %w", n.Name, err)
-	}
-	return nil
+	return fmt.Errorf("client of %s: %w", n.Name, err)
 }
 
 var (

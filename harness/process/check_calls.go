@@ -40,13 +40,15 @@ var errEmptyIsAbsent = errors.New("an empty value was read as no value; no workl
 // awaitValue reads a key until it has the given value, for at most staleMax. stale is set if the
 // first read had another value.
 func awaitValue(ctx context.Context, c Client, key string, want workloads.Value) (stale bool, err error) {
-	for end := time.Now().Add(staleMax); ; time.Sleep(errorPause) {
+	deadline := time.Now().Add(staleMax)
+	for {
 		got, err := c.Get(ctx, key)
 		if err != nil || got == want {
 			return stale, err
 		}
 		stale = true
-		if time.Now().Before(end) {
+		if time.Now().Before(deadline) {
+			time.Sleep(errorPause)
 			continue
 		}
 		if got == absent && want == empty {
@@ -79,7 +81,9 @@ func checkCalls(ctx context.Context, client Client, key string, warn func(string
 	for _, value := range TrickyValues() {
 		c.set(workloads.Some(value))
 	}
+	// A client that looks keys up by prefix would find the longer key here.
 	c.expect(key[:len(key)-2], absent)
+
 	for _, swap := range swaps {
 		c.conditionally("compare-and-swap", swap.actual, swap.expected, three, func() (workloads.Swap, error) {
 			return c.CompareAndSwap(ctx, c.key, swap.expected, three.Value)
@@ -87,6 +91,7 @@ func checkCalls(ctx context.Context, client Client, key string, warn func(string
 	}
 	swapEmpty := func() (workloads.Swap, error) { return c.CompareAndSwap(ctx, c.key, one, "") }
 	c.conditionally("compare-and-swap", one, one, empty, swapEmpty)
+
 	if d, ok := client.(workloads.CompareAndDeleter); ok {
 		for _, before := range []workloads.Value{two, one, absent} {
 			c.conditionally("compare-and-delete", before, one, absent, func() (workloads.Swap, error) {
@@ -126,14 +131,16 @@ const staleWarning = "a read returned a stale value, even without faults"
 
 // expect checks that a key has the given value.
 func (c *callCheck) expect(key string, want workloads.Value) {
-	stale := false
-	if c.err == nil {
-		stale, c.err = awaitValue(c.ctx, c, key, want)
+	if c.err != nil {
+		return
 	}
-	if errors.Is(c.err, errEmptyIsAbsent) {
-		c.warn("%v", c.err)
-		c.err = nil
-	} else if stale && c.err == nil {
+	stale, err := awaitValue(c.ctx, c, key, want)
+	switch {
+	case errors.Is(err, errEmptyIsAbsent):
+		c.warn("%v", err)
+	case err != nil:
+		c.err = err
+	case stale:
 		c.warn(staleWarning)
 	}
 }
@@ -147,13 +154,21 @@ func (c *callCheck) set(v workloads.Value) {
 		if err := c.Put(c.ctx, c.key, v.Value); err != nil {
 			c.err = fmt.Errorf("put %s: %w", describe(v), err)
 		}
-	} else if err := c.Delete(c.ctx, c.key); errors.Is(err, errors.ErrUnsupported) {
-		c.warn("deletes are not tested: %v", err)
-		c.key += "0" // a new key is absent
 	} else {
-		c.err = err
+		c.err = c.makeAbsent()
 	}
 	c.expect(c.key, v)
+}
+
+// makeAbsent deletes the key. If the client cannot delete, it moves on to a new key instead.
+func (c *callCheck) makeAbsent() error {
+	err := c.Delete(c.ctx, c.key)
+	if errors.Is(err, errors.ErrUnsupported) {
+		c.warn("deletes are not tested: %v", err)
+		c.key += "0"
+		return nil
+	}
+	return err
 }
 
 // conditionally sets the key to before, and checks a write that changes it from old to after.
@@ -164,17 +179,27 @@ func (c *callCheck) conditionally(
 	name string, before, old, after workloads.Value, write func() (workloads.Swap, error),
 ) {
 	matches := before == old
+	// A client may fail without effect if it cannot confirm that the key has another value, so only
+	// a write that should succeed is retried.
+	tries := 1
+	if matches {
+		tries = conditionalTries
+	}
 	var got workloads.Swap
-	err := workloads.ErrNoEffect
-	// A client may fail without effect if it cannot confirm that the key has another value. Each
-	// attempt follows a successful write, so that an outage is not taken for a missing operation.
-	for i := 0; errors.Is(err, workloads.ErrNoEffect) && (i == 0 || matches && i < conditionalTries); i++ {
+	var err error
+	for range tries {
+		// Each attempt follows a successful write, so that an outage is not taken for a missing
+		// operation.
 		c.set(before)
 		if c.err != nil {
 			return
 		}
 		got, err = write()
+		if !errors.Is(err, workloads.ErrNoEffect) {
+			break
+		}
 	}
+
 	call := fmt.Sprintf("a %s that expects %s, on a key with %s,", name, describe(old), describe(before))
 	switch {
 	case errors.Is(err, workloads.ErrNoEffect) && matches:
@@ -209,13 +234,19 @@ func describe(v workloads.Value) string {
 func (c *callCheck) checkTransactions(x workloads.Transactions) error {
 	keys := []string{c.key + "/a", c.key + "/b"}
 	change := func(old []workloads.Value) []checker.KV {
-		return []checker.KV{{Key: keys[0], Value: old[0].Value + "\x00"}, {Key: keys[1], Value: old[1].Value + "\x00"}}
+		return []checker.KV{
+			{Key: keys[0], Value: old[0].Value + "\x00"},
+			{Key: keys[1], Value: old[1].Value + "\x00"},
+		}
 	}
-	for i, want := range []workloads.Value{absent, workloads.Some("\x00"), workloads.Some("\x00\x00")} {
-		if i == 2 {
+	// Each transaction must read what the previous one has appended to both keys.
+	wants := []workloads.Value{absent, workloads.Some("\x00"), workloads.Some("\x00\x00")}
+	for i, want := range wants {
+		if i == len(wants)-1 {
 			change = nil
 		}
-		switch seen, err := x.Transact(c.ctx, keys, change); {
+		seen, err := x.Transact(c.ctx, keys, change)
+		switch {
 		case err != nil:
 			return err
 		case slices.Equal(seen, []workloads.Value{want, want}):

@@ -30,11 +30,14 @@ func (c *setupCheck) killStores() error {
 	if n.Listen(anyPort) != n.Addr(anyPort) {
 		return nil // a proxy accepts connections even if its node is down
 	}
-	return permanentOnly(callWithin(refusalTimeout, func(ctx context.Context) error {
+
+	err := callWithin(refusalTimeout, func(ctx context.Context) error {
 		return WithClient(ctx, c.sys.cfg.Adapter, n, func(client Client) error {
 			_ = client.Put(ctx, key, "x") // it may use a connection that was open before the kill
 			_, swapErr := client.CompareAndSwap(ctx, key, absent, "x")
-			for _, err := range []error{swapErr, client.Put(ctx, key, "x"), client.Delete(ctx, key)} {
+			putErr := client.Put(ctx, key, "x")
+			deleteErr := client.Delete(ctx, key)
+			for _, err := range []error{swapErr, putErr, deleteErr} {
 				if !errors.Is(err, workloads.ErrNoEffect) {
 					c.warn("a write whose connection was refused is not reported to have no effect, "+
 						`which weakens the verdicts: %v; a client program should respond with "outcome":"failed", `+
@@ -43,7 +46,9 @@ func (c *setupCheck) killStores() error {
 			}
 			return nil
 		})
-	}))
+	})
+	// A client that connects eagerly cannot even dial, which is no flaw.
+	return permanentOnly(err)
 }
 
 // permanentOnly returns err if it is permanent, and nil otherwise.
@@ -94,7 +99,8 @@ func (w *checkWriter) put(ctx context.Context) error {
 		w.acked = key
 	} else if errors.Is(err, workloads.ErrNoEffect) {
 		deadline, _ := ctx.Deadline() // every call of the check has one
-		w.rejected[key] = rejection{err: err, byClient: stopped || !time.Now().Before(deadline)}
+		timedOut := !time.Now().Before(deadline)
+		w.rejected[key] = rejection{err: err, byClient: stopped || timedOut}
 	}
 	return err
 }
@@ -115,17 +121,24 @@ func (c *setupCheck) checkFault(state string, inject func() error) error {
 	if err := eachConcurrently(writers, (*checkWriter).connect); err != nil {
 		return blameServer(err)
 	}
+
+	// The fault begins while writes are in flight. injected ends once inject has returned, and its
+	// cause is the error of inject, if any.
 	injected, done := context.WithCancelCause(context.Background())
-	time.AfterFunc(writeDuration, func() { done(inject()) })
+	time.AfterFunc(writeDuration, func() {
+		err := inject()
+		done(err)
+	})
 	err := eachConcurrently(writers, func(w *checkWriter) error { return w.writeThrough(injected, state) })
 	<-injected.Done()
-	if context.Cause(injected) != context.Canceled { // inject has failed
-		err = context.Cause(injected)
+	if cause := context.Cause(injected); cause != context.Canceled {
+		err = cause
 	}
 	processes{c.sys}.Resume()
 	if err != nil {
 		return fmt.Errorf("while the nodes were %s: %w", state, err)
 	}
+
 	err = c.awaitRecovery()
 	if err == nil {
 		err = eachConcurrently(writers, (*checkWriter).verify)
@@ -160,6 +173,7 @@ func (w *checkWriter) writeThrough(injected context.Context, state string) (err 
 		err = callWithin(shortDeadline, w.put)
 	}
 	<-injected.Done()
+
 	w.stopped.Store(true)
 	defer w.stopped.Store(false)
 	get := func(ctx context.Context) error { return ProbeRead(ctx, w) }
@@ -179,7 +193,9 @@ func (w *checkWriter) writeThrough(injected context.Context, state string) (err 
 // store. The error wraps errNoRecovery.
 func (c *setupCheck) awaitRecovery() error {
 	err := retry(harness.StartTimeout, watchInterval, func() error {
-		return cmp.Or(eachConcurrently(c.sys.nodes, (*machine).start), c.sys.Ready(nil))
+		startErr := eachConcurrently(c.sys.nodes, (*machine).start)
+		readyErr := c.sys.Ready(nil)
+		return cmp.Or(startErr, readyErr)
 	})
 	if err == nil {
 		err = eachConcurrently(c.sys.Stores(), func(n *Node) error {
@@ -201,20 +217,25 @@ func (c *setupCheck) awaitRecovery() error {
 // A rejected write that is visible proves the client wrong only if no server could have sent the
 // error. Otherwise the server may be at fault, which is for the runs to report.
 func (w *checkWriter) verify() error {
-	acked := w.acked
+	acked := w.acked // connect writes another key
 	if err := w.connect(); err != nil {
 		// The server may have failed again in the meantime.
-		return cmp.Or(w.awaitRecovery(),
-			fmt.Errorf("new clients can write, but an old one does not reconnect: %w", err))
+		if err := w.awaitRecovery(); err != nil {
+			return err
+		}
+		return fmt.Errorf("new clients can write, but an old one does not reconnect: %w", err)
 	}
-	return blameServer(w.retry(commandTimeout, w.node, func(ctx context.Context) error {
+
+	err := w.retry(commandTimeout, w.node, func(ctx context.Context) error {
 		for key, r := range w.rejected {
 			const applied = "a put took effect, but its error (%v) was reported to have no effect"
-			if got, err := w.Get(ctx, key); err != nil {
+			got, err := w.Get(ctx, key)
+			switch {
+			case err != nil:
 				return err
-			} else if got.Found && r.byClient {
+			case got.Found && r.byClient:
 				return wrongResult(applied, r.err)
-			} else if got.Found {
+			case got.Found:
 				w.warn(applied+"; unless the server promises that, fix the client, "+
 					"or the runs report false violations", r.err)
 			}
@@ -228,5 +249,6 @@ func (w *checkWriter) verify() error {
 			return nil
 		}
 		return err
-	}))
+	})
+	return blameServer(err)
 }

@@ -20,9 +20,11 @@ func checkLeader(a Adapter, stores []*Node, timeout time.Duration) error {
 	return retry(timeout, leaderPollInterval, func() error {
 		var reasons strings.Builder
 		for _, n := range stores {
-			if leads, err := queryNode(reporter.Leads, n); leads {
+			leads, err := queryNode(reporter.Leads, n)
+			if leads {
 				return nil
-			} else if err != nil {
+			}
+			if err != nil {
 				fmt.Fprintf(&reasons, "\n%s: %v", n.Name, err)
 			}
 		}

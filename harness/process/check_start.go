@@ -14,9 +14,11 @@ const slowStart = 10 * time.Second
 
 // explainWait prints the reason why the system has not become ready yet, if there is one.
 func (s *System) explainWait(w io.Writer) {
-	if err := s.notReady.Load(); err != nil && *err != nil && !s.ready.Load() {
-		fmt.Fprintf(w, "waiting at most %v for the nodes: %v\n", harness.StartTimeout, *err)
+	reason := s.notReady.Load()
+	if reason == nil || *reason == nil || s.ready.Load() {
+		return
 	}
+	fmt.Fprintf(w, "waiting at most %v for the nodes: %v\n", harness.StartTimeout, *reason)
 }
 
 // startAdvice returns lines that help to correct the setup of a system that has stopped without
@@ -26,7 +28,9 @@ func (s *System) startAdvice() string {
 		return ""
 	}
 	advice := fmt.Sprintf("\nthe command of n1 was %q", s.nodes[0].args)
-	if !slices.ContainsFunc(s.nodes, func(m *machine) bool { return m.exits().consecutive > 0 }) {
+	exited := func(m *machine) bool { return m.exits().consecutive > 0 }
+	if !slices.ContainsFunc(s.nodes, exited) {
+		// The nodes ran, so the readiness probe is what failed.
 		advice += "\nby default, each node, even a follower, must answer a read of an absent key without an error" +
 			"\nif the error comes from the server, check its configuration, " +
 			"and whether the client should report it as an absent key" +

@@ -50,7 +50,9 @@ func (c *mapClient) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-func (c *mapClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *mapClient) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	if c.flaw == "no swap" {
 		return workloads.Swap{}, workloads.NoEffect(errors.ErrUnsupported)
 	} else if c.data[key] != old && c.flaw != "always swaps" {

@@ -41,10 +41,12 @@ var _ workloads.Wrapper = (*client)(nil)
 func (c *client) Unwrap() workloads.KV { return c.Client }
 
 // Request implements workloads.Wrapper. It dials if necessary, and calls f with a deadline while
-// other procs run.
+// other procs run. A timeout of 0 selects Config.Timeout. f reports whether a write was
+// acknowledged, which decides the moment of a power cut; see powerCutSyncDelay.
 func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, error)) (err error) {
+	timeout = cmp.Or(timeout, c.sys.cfg.Timeout)
 	harness.Outside(c.proc, func() {
-		err = withTimeout(cmp.Or(timeout, c.sys.cfg.Timeout), func(ctx context.Context) error {
+		err = withTimeout(timeout, func(ctx context.Context) error {
 			if c.Client == nil {
 				conn, err := c.sys.cfg.Adapter.Dial(ctx, c.node)
 				if err != nil {
@@ -87,11 +89,13 @@ func (c *command) chooseWorkloads(cfg *harness.Config) error {
 	if _, native := c.Adapter.(Native); native || cfg.Workload == harness.DefaultWorkload {
 		return nil
 	}
-	conn, err := queryNode(c.Adapter.Dial, ExampleNodes(c.Adapter, 1, c.Settings)[0])
+	node := ExampleNodes(c.Adapter, 1, c.Settings)[0]
+	conn, err := queryNode(c.Adapter.Dial, node)
 	if err != nil {
 		return nil
 	}
 	defer conn.Close()
+
 	supported := workloads.Supported(conn)
 	if cfg.Workload == "all" {
 		cfg.Workload = strings.Join(supported, ",")

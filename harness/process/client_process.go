@@ -1,7 +1,6 @@
 package process
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -27,7 +26,8 @@ type ClientProcess struct {
 	// stderr may be read only after the process has exited.
 	stderr tailBuffer
 	// once guards the kill, which sets status.
-	once   sync.Once
+	once sync.Once
+	// status is the exit status.
 	status string
 }
 
@@ -50,7 +50,9 @@ type tailBuffer []byte
 
 func (t *tailBuffer) Write(b []byte) (int, error) {
 	*t = append(*t, b...)
-	*t = (*t)[max(0, len(*t)-stderrMax):]
+	if excess := len(*t) - stderrMax; excess > 0 {
+		*t = (*t)[excess:]
+	}
 	return len(b), nil
 }
 
@@ -100,7 +102,12 @@ func (n *Node) StartClient(cmd *exec.Cmd) (*ClientProcess, error) {
 func (n *Node) Abort(err error) { n.clients.aborted.CompareAndSwap(nil, &err) }
 
 // Aborted implements harness.SetupChecker.
-func (s *System) Aborted() error { return *cmp.Or(s.clients.aborted.Load(), new(error)) }
+func (s *System) Aborted() error {
+	if err := s.clients.aborted.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
 // stop stops all processes. The exits that it causes do not abort the run.
 //
@@ -118,10 +125,12 @@ func (c *clientProcesses) stop() {
 // startLocal starts the process on this machine. It shares the network of the harness, so its
 // connections count as those of the clients.
 func (p *ClientProcess) startLocal(cmd *exec.Cmd) (err error) {
-	if p.Stdin, err = cmd.StdinPipe(); err != nil {
+	p.Stdin, err = cmd.StdinPipe()
+	if err != nil {
 		return err
 	}
-	if p.Stdout, err = cmd.StdoutPipe(); err != nil {
+	p.Stdout, err = cmd.StdoutPipe()
+	if err != nil {
 		return err
 	}
 	cmd.Stderr = &p.stderr
@@ -144,6 +153,7 @@ func (p *ClientProcess) startSimulated(cmd *exec.Cmd, s *simulation, nodes int) 
 		return err
 	}
 	defer listener.Close()
+
 	id := nodes + 1
 	s.mu.Lock()
 	for s.running[id] != nil {
@@ -154,12 +164,14 @@ func (p *ClientProcess) startSimulated(cmd *exec.Cmd, s *simulation, nodes int) 
 		return fmt.Errorf("too many client processes for simulated time (limit %d): lower -clients",
 			simulatedClientsMax)
 	}
+
 	started := &simulatedProgram{simulation: s, node: id, output: &p.stderr}
 	p.program = started
 	if err := started.start(cmd, listener.Addr().String()); err != nil {
 		return err
 	}
 	conn, err := listener.Accept()
-	p.Stdin, p.Stdout = conn, conn
+	p.Stdin = conn
+	p.Stdout = conn
 	return err
 }

@@ -79,11 +79,16 @@ func (t Tolerances) eligibleFiles(dir string, f nemesis.DataFault, rng *rand.Ran
 		if err != nil || !e.Type().IsRegular() {
 			return err
 		}
-		if logs[name] != nil || !matchesAny(t.patterns(f), name) || matchesAny(t.Except, name) {
+		selected := matchesAny(t.patterns(f), name) && !matchesAny(t.Except, name)
+		if !selected || logs[name] != nil {
 			return nil
 		}
+
 		kind := numberPattern.ReplaceAllString(name, "")
-		kinds[kind] = cmp.Or(kinds[kind], float64(rng.Uint32()))
+		kindRank := float64(rng.Uint32())
+		if kinds[kind] == 0 {
+			kinds[kind] = kindRank
+		}
 		names = append(names, name)
 		rank[name] = kinds[kind] + rng.Float64()
 		info, err := e.Info()
@@ -106,6 +111,13 @@ const (
 	damagedBytesMax = 128 << 20
 	// diskBlock is the size of a block that is overwritten with zeros.
 	diskBlock = 4096
+	// One in nearEndOdds positions is near the end of the file, where damage resembles a torn
+	// write.
+	nearEndOdds = 2
+	// The distance of such a position from the end is halved fewer than nearEndShifts times.
+	nearEndShifts = 12
+	// readChunkBytes is the size of each read of readData.
+	readChunkBytes = 64 << 10
 )
 
 // readData returns the start of a file, without trailing zeros, which may be preallocated space.
@@ -115,11 +127,12 @@ func readData(name string) (data []byte, err error) {
 		return nil, err
 	}
 	defer f.Close()
-	chunk := make([]byte, 1<<16)
+	chunk := make([]byte, readChunkBytes)
 	for at := 0; err == nil && at < damagedBytesMax; {
 		var n int
 		n, err = f.Read(chunk)
-		if bytes.Count(chunk[:n], []byte{0}) < n {
+		zeros := bytes.Count(chunk[:n], []byte{0})
+		if zeros < n {
 			// Zeros are added only once data follows them.
 			data = append(data, make([]byte, at-len(data))...)
 			data = append(data, bytes.TrimRight(chunk[:n], "\x00")...)
@@ -142,6 +155,22 @@ func writeAt(name string, data []byte, at int) error {
 	return errors.Join(err, f.Close())
 }
 
+// chooseFile returns the relative path and the data of a random file in dir that may suffer a
+// fault. data is empty if no such file has any.
+func (t Tolerances) chooseFile(dir string, f nemesis.DataFault, rng *rand.Rand) (name string, data []byte, err error) {
+	names, err := t.eligibleFiles(dir, f, rng)
+	if err != nil {
+		return "", nil, err
+	}
+	for _, name := range names {
+		data, err := readData(path.Join(dir, name))
+		if err != nil || len(data) > 0 {
+			return name, data, err
+		}
+	}
+	return "", nil, nil
+}
+
 // damageFile damages the data of one eligible file in dir. It returns a description, which is "" if
 // no such file has data, and a function that undoes the damage. Unless the server refuses to start,
 // that function leaves a file that the server has shortened or removed.
@@ -151,22 +180,17 @@ func (t Tolerances) damageFile(
 	dir string, f nemesis.DataFault, choice uint64,
 ) (what string, undo func(refuses bool) error, err error) {
 	rng := rand.New(rand.NewPCG(choice, 0))
-	names, err := t.eligibleFiles(dir, f, rng)
-	var data []byte
-	var name string
-	for ; err == nil && len(data) == 0 && len(names) > 0; names = names[1:] {
-		name = names[0]
-		data, err = readData(path.Join(dir, name))
-	}
+	name, data, err := t.chooseFile(dir, f, rng)
 	if err != nil || len(data) == 0 {
 		return "", nil, err
 	}
-	// Half of the positions are near the end, where damage resembles a torn write.
-	from := rng.IntN(len(data))
-	if rng.IntN(2) == 0 {
-		from = len(data) - 1 - (from >> rng.IntN(12))
-	}
 	file := path.Join(dir, name)
+	from := rng.IntN(len(data))
+	if rng.IntN(nearEndOdds) == 0 {
+		distance := from >> rng.IntN(nearEndShifts)
+		from = len(data) - 1 - distance
+	}
+
 	// damaged is the content after the fault. Unless it is truncated, it differs from data only in
 	// [from, to).
 	damaged := slices.Clone(data)
@@ -177,7 +201,8 @@ func (t Tolerances) damageFile(
 		flips := 1 << rng.IntN(flipsBits)
 		at := from
 		for range flips {
-			damaged[at] = data[at] ^ 1<<rng.IntN(8)
+			mask := byte(1) << rng.IntN(8)
+			damaged[at] = data[at] ^ mask
 			to = max(to, at+1)
 			at = from + rng.IntN(len(data)-from)
 		}
@@ -194,11 +219,13 @@ func (t Tolerances) damageFile(
 		what = "truncated"
 		err = os.Truncate(file, int64(from))
 	}
+
 	// The undo must not discard data that the server has written since.
 	undo = func(refuses bool) error {
 		now, _ := readData(file) // the server may have removed the file
 		unchanged := bytes.Equal(now, bytes.TrimRight(damaged, "\x00"))
-		if unchanged || refuses && bytes.HasPrefix(damaged, now) {
+		shortened := bytes.HasPrefix(damaged, now)
+		if unchanged || (refuses && shortened) {
 			return writeAt(file, data, 0)
 		}
 		// The server has written to the file. Restore only the damaged range, if it is still there.

@@ -11,13 +11,22 @@ import (
 	"ordeal/nemesis"
 )
 
-// TestDamageFile checks that only the data of eligible files is damaged, that a small file is not hidden
-// by many large ones, and that the damage can be undone.
+// TestDamageFile checks that only the data of eligible files is damaged, that a small file is not
+// hidden by many large ones, and that the damage can be undone.
 func TestDamageFile(t *testing.T) {
 	t.Parallel()
 	dir, padded := t.TempDir(), strings.Repeat("\x00x", 2500)+strings.Repeat("\x00", 70000)
-	files := map[string]string{"db/1.log": padded, "db/2.log": padded, "db/3.log": padded, "db/meta": "m",
-		"db/empty": "", "db/zeros": "\x00\x00", "db/server.log": "text", "db/conf": "c", "other": "o"}
+	files := map[string]string{
+		"db/1.log":      padded,
+		"db/2.log":      padded,
+		"db/3.log":      padded,
+		"db/meta":       "m",
+		"db/empty":      "",
+		"db/zeros":      "\x00\x00",
+		"db/server.log": "text",
+		"db/conf":       "c",
+		"other":         "o",
+	}
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "db"), 0o755))
 	for name, text := range files {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))

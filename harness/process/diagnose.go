@@ -27,15 +27,15 @@ const watchInterval = 250 * time.Millisecond
 // watch follows a process until it serves or exits, so that a later exit is not mistaken for a
 // failed start. Until the system is ready, Ready does the probing, and watch restarts the node if
 // the process exits. After that, the nemesis and Supervise decide when to restart it.
-func (s *System) watch(m *machine, l *incarnation) {
+func (s *System) watch(m *machine, run *incarnation) {
 	for !s.ready.Load() || !m.served.Load() {
 		select {
 		case <-time.After(watchInterval):
 			if s.ready.Load() {
 				_ = s.checkServing(m) // success sets m.served
 			}
-		case <-l.exited:
-			if !l.killed.Load() && !s.ready.Load() {
+		case <-run.exited:
+			if !run.killed.Load() && !s.ready.Load() {
 				time.Sleep(watchInterval)
 				_ = m.start() // Ready reports a node that stays down
 			}
@@ -53,7 +53,10 @@ func (s *System) Supervise() (crashLoop bool) {
 		if m.unexpectedExit() != "" {
 			_ = m.start() // Diagnose reports a node that stays down
 		}
-		crashLoop = crashLoop || m.exits().inCrashLoop() && !m.suspect.Load() // a suspect node will be repaired
+		// A suspect node does not count, because it will be repaired.
+		if m.exits().inCrashLoop() && !m.suspect.Load() {
+			crashLoop = true
+		}
 	}
 	return crashLoop
 }
@@ -64,19 +67,29 @@ func (s *System) Diagnose() (cause string, events []checker.Event) {
 	var exiting, others []string
 	for _, m := range s.nodes {
 		err := s.checkServing(m)
-		switch e := m.exits(); {
-		case err == nil:
-		case e.consecutive > 0 && (time.Since(e.last) < crashLoopWindow || !m.isUp()):
-			text := m.title() + " " + e.String()
-			exiting = append(exiting, text)
-			// The events show the earliest failed start of any node.
-			if !e.crashed && (events == nil || e.failed < events[1].At) {
-				events = []checker.Event{{At: e.started, Text: m.Name + " started"}, {At: e.failed, Text: text}}
+		if err == nil {
+			continue
+		}
+		e := m.exits()
+		keepsExiting := e.consecutive > 0 && (e.isRecent() || !m.isUp())
+		if !keepsExiting {
+			text := fmt.Sprintf("%s is not serving (%v)%s", m.title(), err, logSuffix(m.likelyCause()))
+			others = append(others, text)
+			continue
+		}
+
+		text := m.title() + " " + e.String()
+		exiting = append(exiting, text)
+		// The events show the earliest failed start of any node.
+		earliest := events == nil || e.failed < events[1].At
+		if earliest && !e.crashed {
+			events = []checker.Event{
+				{At: e.started, Text: m.Name + " started"},
+				{At: e.failed, Text: text},
 			}
-		default:
-			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.title(), err, logSuffix(m.likelyCause())))
 		}
 	}
+
 	if len(exiting) == 0 {
 		exiting = others
 	}
@@ -92,7 +105,7 @@ func (s *System) Diagnose() (cause string, events []checker.Event) {
 func (s *System) failingServices() string {
 	var all []string
 	for _, m := range s.services() {
-		if e := m.exits(); e.recent > 1 && time.Since(e.last) < crashLoopWindow {
+		if e := m.exits(); e.recent > 1 && e.isRecent() {
 			all = append(all, fmt.Sprintf("%s keeps exiting, with %s%s", m.title(), e.status, logSuffix(e.line)))
 		}
 	}
@@ -136,9 +149,10 @@ type exitHistory struct {
 // recordExit records an unexpected exit of the process that was started at the given time.
 func (m *machine) recordExit(started world.Time, status string) {
 	e := m.exits()
-	if time.Since(e.last) >= crashLoopWindow {
+	if !e.isRecent() {
 		e.recent = 0
 	}
+	// The details are replaced until they are those of a failed start.
 	if e.consecutive == 0 || e.crashed {
 		e = exitHistory{
 			recent:  e.recent,
@@ -160,9 +174,12 @@ func (m *machine) recordExit(started world.Time, status string) {
 	m.lastExits.Store(&e)
 }
 
+// isRecent reports whether the latest exit was within crashLoopWindow.
+func (e exitHistory) isRecent() bool { return time.Since(e.last) < crashLoopWindow }
+
 // inCrashLoop reports whether further restarts are unlikely to help; see crashLoopExits.
 func (e exitHistory) inCrashLoop() bool {
-	return e.consecutive >= crashLoopExits && time.Since(e.last) < crashLoopWindow
+	return e.consecutive >= crashLoopExits && e.isRecent()
 }
 
 // String returns a phrase to follow the node's name, such as
@@ -200,17 +217,22 @@ func (m *machine) likelyCause() string {
 	if _, local := m.backend.(*localBackend); local {
 		logs := serverLogs(m.Dir, serverLogTailBytes)
 		for _, name := range slices.Sorted(maps.Keys(logs)) {
-			// the first line may be truncated
-			lines = append(lines, strings.Split(stripEscapes(logs[name]), "\n")[1:]...)
+			tail := strings.Split(stripEscapes(logs[name]), "\n")
+			lines = append(lines, tail[1:]...) // the first line may be truncated
 		}
 	}
+
 	var output []string
 	for _, l := range m.log.lastLines() {
 		output = append(output, l.Text)
 	}
 	output = withoutUsage(output)
-	return likelyCause(append(lines, output[max(0, len(output)-lastLinesMax):]...))
+	lines = append(lines, lastN(output, lastLinesMax)...)
+	return likelyCause(lines)
 }
+
+// lastN returns the last n lines, or all of them if there are fewer.
+func lastN(lines []string, n int) []string { return lines[max(0, len(lines)-n):] }
 
 // usagePattern matches the first line of a program's usage text.
 var usagePattern = regexp.MustCompile(`(?i)^usage( of \S+)?:`)

@@ -52,7 +52,8 @@ Usage:
 	} {
 		_, want, _ := strings.Cut(log, ">")
 		want, _, _ = strings.Cut(want, "\n")
-		require.Equal(t, want, likelyCause(withoutUsage(strings.Split(strings.ReplaceAll(log, ">", ""), "\n"))), name)
+		lines := strings.Split(strings.ReplaceAll(log, ">", ""), "\n")
+		require.Equal(t, want, likelyCause(withoutUsage(lines)), name)
 	}
 }
 
@@ -60,7 +61,11 @@ func TestServerLogsAreText(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "data"), 0o755))
-	for name, text := range map[string]string{"data/n1.err": "old\nnew\n", "data/000001.log": "\x00\x01", "server.conf": "x"} {
+	for name, text := range map[string]string{
+		"data/n1.err":     "old\nnew\n",
+		"data/000001.log": "\x00\x01",
+		"server.conf":     "x",
+	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	require.Equal(t, map[string][]byte{"data/n1.err": []byte("new\n")}, serverLogs(dir, 4))
@@ -78,8 +83,8 @@ func (a *scriptAdapter) Command(*Node) (*exec.Cmd, error) {
 
 func (*scriptAdapter) Ready(context.Context, *Node) error { return errors.New("no quorum") }
 
-// newScriptSystem returns a system with one node that is past its startup. Each reading of its clock
-// is later than the previous one.
+// newScriptSystem returns a system with one node that is past its startup. Each reading of its
+// clock is later than the previous one.
 //
 // The test must not be parallel: starting a node briefly marks this whole process, so the children
 // of other tests would join the node's family and be killed with it.
@@ -96,6 +101,15 @@ func newScriptSystem(t *testing.T, a *scriptAdapter) (*System, *machine) {
 	s.nodes = []*machine{m}
 	t.Cleanup(func() { require.NoError(t, s.Stop()) })
 	return s, m
+}
+
+// addService adds a service named s3 to a system from newScriptSystem.
+func addService(t *testing.T, s *System) *machine {
+	n := &Node{ID: 2, Name: "s3", Role: nemesis.RolePD, Dir: t.TempDir()}
+	service, err := s.newMachine(n, t.TempDir(), s.nodes[0].log.now)
+	require.NoError(t, err)
+	s.nodes = append(s.nodes, service)
+	return service
 }
 
 func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
@@ -118,23 +132,23 @@ func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
 	require.Equal(t, `n1 exited 2 times in a row, first with exit status 1, log: "Error: log is corrupt"`, cause)
 	line := m.log.Since(2)[0]
 	require.Equal(t, "Error: log is corrupt", line.Text)
-	require.Equal(t, []world.Time{line.At - 1, line.At}, []world.Time{events[0].At, events[1].At})
+	require.Equal(t, line.At-1, events[0].At, "time of the start")
+	require.Equal(t, line.At, events[1].At, "time of the failure")
 }
 
 // TestDiagnoseNamesService checks that a service that keeps exiting is named first, although it
 // counts as serving whenever it runs.
 func TestDiagnoseNamesService(t *testing.T) {
-	s, store := newScriptSystem(t, &scriptAdapter{script: "echo fatal: no bucket; exit 1"})
-	service, err := s.newMachine(&Node{ID: 2, Name: "s3", Role: nemesis.RolePD, Dir: t.TempDir()}, t.TempDir(), store.log.now)
-	require.NoError(t, err)
-	s.nodes = append(s.nodes, service)
+	s, _ := newScriptSystem(t, &scriptAdapter{script: "echo fatal: no bucket; exit 1"})
+	service := addService(t, s)
 	for range 2 {
 		require.NoError(t, service.start())
 		<-service.run.exited
 		service.lastExits.Load().consecutive = 0 // as after a successful probe
 	}
 	cause, _ := s.Diagnose()
-	require.Regexp(t, `^service s3 keeps exiting, with exit status 1, log: "fatal: no bucket"; n1 is not serving`, cause)
+	require.Regexp(t, `^service s3 keeps exiting, with exit status 1, log: "fatal: no bucket"; n1 is not serving`,
+		cause)
 }
 
 // powerCutBackend ends a process as soon as its power is cut, as the simulation does.
@@ -149,7 +163,8 @@ func TestKilledNodeHasNotExited(t *testing.T) {
 	m.cutPower(nil)
 	<-m.run.exited
 	_, err := m.settle()
-	require.NoError(t, errors.Join(err, m.start()))
+	require.NoError(t, err)
+	require.NoError(t, m.start())
 	cause, _ := s.Diagnose()
 	require.Equal(t, "n1 is not serving (no quorum)", cause)
 	require.NoError(t, m.retire())

@@ -49,8 +49,11 @@ func (f Failure) IsCrash() bool {
 // appears as various anomalies in lists and transactions. It cannot explain a value that was never
 // written, nor a crash.
 func (f Failure) IsLoss() bool {
-	return f.Name != harness.KindNoRecovery && !f.IsCrash() && f.Name != anomaly.FromNowhere &&
-		f.Name != anomaly.FromFuture && f.Name != anomaly.AbortedRead
+	switch f.Name {
+	case harness.KindNoRecovery, anomaly.FromNowhere, anomaly.FromFuture, anomaly.AbortedRead:
+		return false
+	}
+	return !f.IsCrash()
 }
 
 // Documented implements harness.Documenter.

@@ -52,23 +52,37 @@ func (c *command) fetch(forSimulation bool) error {
 	return c.fetchUpgrade(forSimulation)
 }
 
+// resolveVersion returns the version to pass to Builder.Programs. It makes the path of a checkout
+// absolute, also in s.
+//
+// s.version may be "" or "latest" for the adapter's default, a path, or anything else that
+// GoProgram.Version accepts. A release may omit its v, as in 3.5.4.
+func (s *source) resolveVersion() (string, error) {
+	if s.version == "" || s.version == "latest" {
+		return "", nil
+	}
+	if build.IsPath(s.version) {
+		path, err := filepath.Abs(s.version)
+		if err != nil {
+			return "", err
+		}
+		s.version = path
+		return path, nil
+	}
+	// A commit may start with a digit too, but has no dot.
+	startsWithDigit := '0' <= s.version[0] && s.version[0] <= '9'
+	if startsWithDigit && strings.Contains(s.version, ".") {
+		return "v" + s.version, nil
+	}
+	return s.version, nil
+}
+
 // fetchSource returns a copy of c.Settings with the executables and failpoints of a source. It
 // replaces a branch in from with its commit, and makes the path of a checkout absolute.
-//
-// The version may be "" or "latest" for the adapter's default, a path, or anything else that
-// GoProgram.Version accepts. A release may omit its v, as in 3.5.4.
 func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err error) {
-	version := from.version
-	switch {
-	case version == "latest":
-		version = ""
-	case build.IsPath(version):
-		if version, err = filepath.Abs(version); err != nil {
-			return s, err
-		}
-		from.version = version
-	case version != "" && '0' <= version[0] && version[0] <= '9' && strings.Contains(version, "."):
-		version = "v" + version // Go module versions start with v
+	version, err := from.resolveVersion()
+	if err != nil {
+		return s, err
 	}
 	var programs map[string]GoProgram
 	if b, ok := c.Adapter.(Builder); ok {
@@ -79,6 +93,7 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err
 	if err != nil {
 		return s, err
 	}
+
 	paths := map[string]string{}
 	if from.bin != "" {
 		if from.version != "" {
@@ -112,6 +127,7 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err
 			return s, err
 		}
 	}
+
 	s = c.Settings
 	s.Args = slices.Clone(s.Args)
 	s.Failpoints = build.Failpoints(paths[Server])

@@ -89,10 +89,14 @@ func (c *exitCauses) resetCauses() {
 
 // wipe deletes all data of the node. It must be called through whileStopped.
 func (m *machine) wipe() error {
-	for _, cause := range []*string{&m.untilWiped, &m.removal, &m.diskError, &m.failedSync} {
-		m.setCause(cause, "")
-	}
-	return errors.Join(os.RemoveAll(m.Dir), os.Mkdir(m.Dir, 0o755))
+	m.setCause(&m.untilWiped, "")
+	m.setCause(&m.removal, "")
+	m.setCause(&m.diskError, "")
+	m.setCause(&m.failedSync, "")
+
+	removeErr := os.RemoveAll(m.Dir)
+	mkdirErr := os.Mkdir(m.Dir, 0o755)
+	return errors.Join(removeErr, mkdirErr)
 }
 
 // diskCause returns the fault because of which the node cannot trust its disk, or "". m.causesMu
@@ -145,6 +149,7 @@ func (m *machine) classifyExit(status string, killed bool) {
 		}
 	}
 	in, crashed := describeExit(m.title(), status, output, recent)
+
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
 	in.At = now
@@ -200,13 +205,15 @@ var (
 func describeExit(node, status string, output, recent []string) (in harness.Incident, crashed bool) {
 	crashed = fatalSignalPattern.MatchString(status)
 	stack := panicLines(output)
-	if stack != nil && (crashed || status == goPanicStatus || status == rustPanicStatus) {
+	mayHavePanicked := crashed || status == goPanicStatus || status == rustPanicStatus
+	if stack != nil && mayHavePanicked {
 		in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
 		in.Kind = cmp.Or(harness.PanicSite(in.Stack), kindPanic+": "+plainWords(stack[0]))
 		message := strings.TrimPrefix(stack[0], "panic: ")
 		in.Headline = fmt.Sprintf("Panic on %s: %s", node, driver.Clip(message, headlineMax))
 		return in, true
 	}
+
 	line := likelyCause(withoutUsage(recent))
 	prefix := kindExit
 	if crashed {
@@ -215,7 +222,7 @@ func describeExit(node, status string, output, recent []string) (in harness.Inci
 	in.Kind = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, plainWords(line)))
 	quote := logSuffix(driver.Clip(line, headlineMax))
 	in.Headline = fmt.Sprintf("Unexpected exit of %s with %s%s", node, status, quote)
-	in.Stack = "last output:\n" + strings.Join(output[max(0, len(output)-stackLinesMax):], "\n") + "\n"
+	in.Stack = "last output:\n" + strings.Join(lastN(output, stackLinesMax), "\n") + "\n"
 	return in, crashed
 }
 
@@ -232,6 +239,7 @@ func panicLines(output []string) []string {
 	for start > 0 && panicPattern.MatchString(output[start-1]) { // a deferred call has panicked again
 		start--
 	}
+
 	lines := output[start:min(len(output), start+stackLinesMax)]
 	goroutines := 0
 	for i, l := range lines {
@@ -257,8 +265,12 @@ func plainWords(line string) string {
 	return strings.Join(words[:min(len(words), kindWordsMax)], " ")
 }
 
-// Incidents implements harness.Supervised. A node that depends on another kind of node may exit when
-// it loses contact, for example because its lease has expired. In a system with services, any
+// recentFaultElections is the number of election times for which a fault explains an orderly exit
+// in a system with services.
+const recentFaultElections = 2
+
+// Incidents implements harness.Supervised. A node that depends on another kind of node may exit
+// when it loses contact, for example because its lease has expired. In a system with services, any
 // recent fault therefore explains an orderly exit.
 func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, assertions []checker.CheckCount) {
 	reached := map[string]uint64{}
@@ -271,9 +283,11 @@ func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, asse
 		m.causesMu.Unlock()
 	}
 	all = append(all, s.alarms()...)
+
+	window := recentFaultElections * electionMax(s.cfg.Adapter)
 	for i, in := range all {
 		recent := func(f harness.Fault) bool {
-			return !isStoreRollout(f) && f.During(in.At.Add(-2*processes{s}.ElectionMax()), in.At)
+			return !isStoreRollout(f) && f.During(in.At.Add(-window), in.At)
 		}
 		unexplainedExit := in.Cause == "" && strings.HasPrefix(in.Kind, kindExit)
 		if unexplainedExit && len(s.services()) > 0 && slices.ContainsFunc(faults, recent) {
@@ -305,7 +319,10 @@ func (m *machine) restartAfterDiskErrors(touched bool) {
 	if !restart {
 		return
 	}
-	if err := cmp.Or(m.killLocked(), m.startLocked()); err != nil {
+
+	killErr := m.killLocked()
+	startErr := m.startLocked()
+	if err := cmp.Or(killErr, startErr); err != nil {
 		m.log.note(err.Error()) // healing restarts the node and reports any error
 	}
 }

@@ -9,13 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/nemesis"
 	"ordeal/world"
 )
 
-func TestKindsOfExits(t *testing.T) {
-	t.Parallel()
-	const trace = `panic: recovered long ago
+// panicOutput has a panic that was recovered, a repeated panic, and the stacks of two goroutines.
+const panicOutput = `panic: recovered long ago
 serving
 panic: index 7 is missing [recovered]
 panic: again
@@ -33,22 +31,64 @@ panic({0x1, 0x2})
 runtime/panic.go:1 +0x1
 main.main()
 db/main.go:5 +0x1`
+
+func TestKindsOfExits(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
-		status, output, kind, headline string
-		crashed                        bool
+		name     string
+		status   string
+		output   string
+		kind     string
+		headline string
+		crashed  bool
 	}{
-		{"exit status 2", trace, "panic in example.com/db/wal/log.go:truncate", "Panic on n1: index 7 is missing [recovered]", true},
-		{"exit status 2", "fatal error: out of 12 pages", "panic: fatal error: out of pages", "Panic on n1: fatal error", true},
-		{"signal: segmentation fault", "", "panic: signal: segmentation fault", "Unexpected exit of n1 with signal", true},
-		{"exit status 1", "fatal error: no peers", "exit: exit status 1 fatal error: no peers", `log: "fatal error: no peers"`, false},
-		{"exit status 1", `{"level":"fatal","msg":"lost log 8f3a","at":"x"}`, "exit: exit status 1 lost log", "lost log 8f3a", false},
+		{
+			name:     "panic with a stack",
+			status:   "exit status 2",
+			output:   panicOutput,
+			kind:     "panic in example.com/db/wal/log.go:truncate",
+			headline: "Panic on n1: index 7 is missing [recovered]",
+			crashed:  true,
+		},
+		{
+			name:     "fatal error of the runtime",
+			status:   "exit status 2",
+			output:   "fatal error: out of 12 pages",
+			kind:     "panic: fatal error: out of pages",
+			headline: "Panic on n1: fatal error",
+			crashed:  true,
+		},
+		{
+			name:     "fatal signal",
+			status:   "signal: segmentation fault",
+			kind:     "panic: signal: segmentation fault",
+			headline: "Unexpected exit of n1 with signal",
+			crashed:  true,
+		},
+		{
+			name:     "fatal error of the server",
+			status:   "exit status 1",
+			output:   "fatal error: no peers",
+			kind:     "exit: exit status 1 fatal error: no peers",
+			headline: `log: "fatal error: no peers"`,
+		},
+		{
+			name:     "structured log",
+			status:   "exit status 1",
+			output:   `{"level":"fatal","msg":"lost log 8f3a","at":"x"}`,
+			kind:     "exit: exit status 1 lost log",
+			headline: "lost log 8f3a",
+		},
 	} {
-		lines := strings.Split(c.output, "\n")
-		in, crashed := describeExit("n1", c.status, lines, lines)
-		require.Equal(t, []any{c.kind, c.crashed}, []any{in.Kind, crashed})
-		require.Contains(t, in.Headline, c.headline)
-		require.NotContains(t, in.Stack, "main.main")
-		require.False(t, Failure{Name: in.Kind}.IsLoss())
+		t.Run(c.name, func(t *testing.T) {
+			lines := strings.Split(c.output, "\n")
+			in, crashed := describeExit("n1", c.status, lines, lines)
+			require.Equal(t, c.kind, in.Kind)
+			require.Equal(t, c.crashed, crashed)
+			require.Contains(t, in.Headline, c.headline)
+			require.NotContains(t, in.Stack, "main.main")
+			require.False(t, Failure{Name: in.Kind}.IsLoss())
+		})
 	}
 }
 
@@ -58,49 +98,98 @@ type faultyBackend struct{ backend }
 func (faultyBackend) injectDiskFault(world.DiskFault) {}
 func (faultyBackend) heal(world.DiskFault) uint64     { return 1 }
 
-// TestCausesOfExits checks which faults explain an orderly exit and a panic of a node that has served.
+// exitScenario is a sequence of events before an exit, with the causes that must explain the exit.
+type exitScenario struct {
+	name  string
+	steps []exitStep
+	// orderly is the cause of an orderly exit, or "" if it must fail the run.
+	orderly string
+	// panic is the same for a panic.
+	panic string
+}
+
+// exitStep is one event of an exitScenario.
+type exitStep func(*testing.T, *machine)
+
+func failDisk(f world.DiskFault) exitStep {
+	return func(_ *testing.T, m *machine) { m.expectDiskFault(f) }
+}
+
+func startAgain(_ *testing.T, m *machine)         { m.resetCauses() }
+func serveOnHealthyDisk(_ *testing.T, m *machine) { m.diskError = "" }
+func losePower(_ *testing.T, m *machine)          { m.sys.powerLost.Store(true) }
+func stopGracefully(_ *testing.T, m *machine)     { m.expectOrderlyExit("stop") }
+func damageFiles(_ *testing.T, m *machine)        { m.expectExitsUntilWiped("damage") }
+func wipeFiles(t *testing.T, m *machine)          { require.NoError(t, m.wipe()) }
+func markNotServed(_ *testing.T, m *machine)      { m.served.Store(false) }
+func markNotReady(_ *testing.T, m *machine)       { m.sys.ready.Store(false) }
+
+func jumpClockWhileDown(t *testing.T, m *machine) {
+	err := m.jumpClock(time.Hour)
+	require.Error(t, err, "no process observes the jump")
+}
+
+var exitScenarios = []exitScenario{
+	{name: "no fault"},
+	{name: "slow disk", steps: []exitStep{failDisk(world.DiskFault{Slow: time.Second})}},
+	{name: "stalled disk", steps: []exitStep{failDisk(world.DiskFault{Stalls: true})}, orderly: "disk stall"},
+	{
+		name:    "full disk",
+		steps:   []exitStep{failDisk(world.DiskFault{Full: true})},
+		orderly: "disk error",
+		panic:   "disk error",
+	},
+	{
+		name:    "next start",
+		steps:   []exitStep{failDisk(world.DiskFault{Full: true}), startAgain},
+		orderly: "disk error",
+		panic:   "disk error",
+	},
+	{name: "recovered", steps: []exitStep{failDisk(world.DiskFault{Fails: true}), startAgain, serveOnHealthyDisk}},
+	{
+		name:    "lost sync",
+		steps:   []exitStep{failDisk(world.DiskFault{Fails: true}), startAgain, serveOnHealthyDisk, losePower},
+		orderly: "failed sync and power loss",
+		panic:   "failed sync and power loss",
+	},
+	{name: "graceful stop", steps: []exitStep{stopGracefully}, orderly: "stop"},
+	{name: "earlier stop", steps: []exitStep{stopGracefully, startAgain}},
+	{name: "wrong clock", steps: []exitStep{jumpClockWhileDown, startAgain}, orderly: "clock jump"},
+	{name: "damage", steps: []exitStep{damageFiles, startAgain}, orderly: "damage", panic: "damage"},
+	{name: "wiped", steps: []exitStep{damageFiles, wipeFiles}},
+	{name: "starting", steps: []exitStep{markNotServed}, orderly: "failed start"},
+	{name: "not ready", steps: []exitStep{markNotReady}, orderly: "first start", panic: "first start"},
+}
+
+// TestCausesOfExits checks which faults explain an orderly exit and a panic of a node that has
+// served.
 func TestCausesOfExits(t *testing.T) {
 	t.Parallel()
-	disk := func(f world.DiskFault) func(*machine) { return func(m *machine) { m.expectDiskFault(f) } }
-	recovered := func(m *machine) { m.expectDiskFault(world.DiskFault{Fails: true}); m.resetCauses(); m.diskError = "" }
-	for name, c := range map[string]struct {
-		fault          func(*machine)
-		orderly, panic string
-	}{
-		"no fault":      {func(*machine) {}, "", ""},
-		"slow disk":     {disk(world.DiskFault{Slow: time.Second}), "", ""},
-		"stalled disk":  {disk(world.DiskFault{Stalls: true}), "disk stall", ""},
-		"full disk":     {disk(world.DiskFault{Full: true}), "disk error", "disk error"},
-		"next start":    {func(m *machine) { disk(world.DiskFault{Full: true})(m); m.resetCauses() }, "disk error", "disk error"},
-		"recovered":     {recovered, "", ""},
-		"lost sync":     {func(m *machine) { recovered(m); m.sys.powerLost.Store(true) }, "failed sync and power loss", "failed sync and power loss"},
-		"graceful stop": {func(m *machine) { m.expectOrderlyExit("stop") }, "stop", ""},
-		"earlier stop":  {func(m *machine) { m.expectOrderlyExit("stop"); m.resetCauses() }, "", ""},
-		"wrong clock":   {func(m *machine) { require.Error(t, m.jumpClock(time.Hour)); m.resetCauses() }, "clock jump", ""}, // the node is down
-		"damage":        {func(m *machine) { m.expectExitsUntilWiped("damage"); m.resetCauses() }, "damage", "damage"},
-		"wiped":         {func(m *machine) { m.expectExitsUntilWiped("damage"); require.NoError(t, m.wipe()) }, "", ""},
-		"starting":      {func(m *machine) { m.served.Store(false) }, "failed start", ""},
-		"not ready":     {func(m *machine) { m.sys.ready.Store(false) }, "first start", "first start"},
-	} {
-		s, m := newScriptSystem(t, &scriptAdapter{}) // it starts no process
-		m.served.Store(true)
-		c.fault(m)
-		m.log.print("panic: boom")
-		m.classifyExit("exit status 1", false)
-		m.classifyExit("signal: killed", true)
-		m.classifyExit(goPanicStatus, true) // just before a kill
-		all, _ := s.Incidents(nil)
-		require.Len(t, all, 2, name)
-		require.Equal(t, []string{c.orderly, c.panic}, []string{all[0].Cause, all[1].Cause}, name)
+	for _, c := range exitScenarios {
+		t.Run(c.name, func(t *testing.T) {
+			s, m := newScriptSystem(t, &scriptAdapter{}) // it starts no process
+			m.served.Store(true)
+			for _, step := range c.steps {
+				step(t, m)
+			}
+
+			m.log.print("panic: boom")
+			m.classifyExit("exit status 1", false /* killed */)
+			m.classifyExit("signal: killed", true /* killed */)
+			m.classifyExit(goPanicStatus, true /* killed */) // just before a kill
+
+			all, _ := s.Incidents(nil)
+			require.Len(t, all, 2)
+			require.Equal(t, c.orderly, all[0].Cause, "orderly exit")
+			require.Equal(t, c.panic, all[1].Cause, "panic")
+		})
 	}
 }
 
 func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 	t.Parallel()
 	s, m := newScriptSystem(t, &scriptAdapter{})
-	service, err := s.newMachine(&Node{ID: 2, Name: "s3", Role: nemesis.RolePD, Dir: t.TempDir()}, t.TempDir(), m.log.now)
-	require.NoError(t, err)
-	s.nodes = append(s.nodes, service)
+	addService(t, s)
 	m.served.Store(true)
 	m.classifyExit("exit status 1", false)
 	m.classifyExit("signal: aborted", false)
@@ -130,31 +219,63 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 
 func TestAssertions(t *testing.T) {
 	a := &scriptAdapter{}
-	for _, fields := range [][]any{
-		{"held", "Always", "always", true, true, "a.go"}, {"broken", "Always", "always", true, false, "a.go"},
-		{"reached", "Unreachable", "reachability", true, false, "a.go"}, {"declared", "Unreachable", "reachability", false, false, "a.go"},
-		{"not yet", "Sometimes", "sometimes", true, false, "a.go"}, {"of the SDK", "Always", "always", true, false, ""},
+	for _, line := range []struct {
+		message   string
+		display   string
+		class     string
+		hit       bool
+		condition bool
+		file      string
+	}{
+		{message: "held", display: "Always", class: "always", hit: true, condition: true, file: "a.go"},
+		{message: "broken", display: "Always", class: "always", hit: true, file: "a.go"},
+		{message: "reached", display: "Unreachable", class: "reachability", hit: true, file: "a.go"},
+		{message: "declared", display: "Unreachable", class: "reachability", file: "a.go"},
+		{message: "not yet", display: "Sometimes", class: "sometimes", hit: true, file: "a.go"},
+		{message: "of the SDK", display: "Always", class: "always", hit: true},
 	} {
-		a.script += fmt.Sprintf(`echo '{"antithesis_assert":{"message":%q,"display_type":%q,"assert_type":%q,"hit":%v,"condition":%v,`+
-			`"location":{"file":%q}}}' >>$`+assertionsVariable+"\n", fields...)
+		const format = `{"antithesis_assert":{"message":%q,"display_type":%q,"assert_type":%q,` +
+			`"hit":%v,"condition":%v,"location":{"file":%q}}}`
+		text := fmt.Sprintf(format, line.message, line.display, line.class, line.hit, line.condition, line.file)
+		a.script += fmt.Sprintf("echo '%s' >>$%s\n", text, assertionsVariable)
 	}
+
+	// The script runs twice, the second time with damaged files.
 	s, m := newScriptSystem(t, a)
 	for _, damage := range []string{"", "damage"} {
 		m.expectExitsUntilWiped(damage)
 		require.NoError(t, m.start())
 		<-m.run.exited
 	}
+
 	incidents, checks := s.Incidents(nil)
-	var got []string
+	var got []harness.Incident
 	for _, in := range incidents {
-		got = append(got, in.Kind+"/"+in.Cause)
+		got = append(got, harness.Incident{Kind: in.Kind, Cause: in.Cause})
 	}
-	for _, c := range checks {
-		got = append(got, fmt.Sprint(c.Title, c.Times))
-	}
-	require.Equal(t, []string{
-		`assertion "broken"/`, `assertion "reached"/`, "exit/failed start", `assertion "broken"/damage`, `assertion "reached"/damage`, "exit/damage",
-		`assertion "broken"2`, `assertion "declared"0`, `assertion "held"2`, `assertion "not yet"0`, `assertion "reached"2`,
+	require.Equal(t, []harness.Incident{
+		{Kind: `assertion "broken"`},
+		{Kind: `assertion "reached"`},
+		{Kind: "exit", Cause: "failed start"},
+		{Kind: `assertion "broken"`, Cause: "damage"},
+		{Kind: `assertion "reached"`, Cause: "damage"},
+		{Kind: "exit", Cause: "damage"},
 	}, got)
 	require.False(t, Failure{Name: incidents[0].Kind}.IsLoss())
+
+	type count struct {
+		title string
+		times uint64
+	}
+	var counts []count
+	for _, c := range checks {
+		counts = append(counts, count{title: c.Title, times: c.Times})
+	}
+	require.Equal(t, []count{
+		{title: `assertion "broken"`, times: 2},
+		{title: `assertion "declared"`, times: 0},
+		{title: `assertion "held"`, times: 2},
+		{title: `assertion "not yet"`, times: 0},
+		{title: `assertion "reached"`, times: 2},
+	}, counts)
 }

@@ -81,10 +81,11 @@ func (f *failpoints) ArmAll(points []string, n world.NodeID, act nemesis.Act) er
 	f.serial++
 	a := &arming{Act: act, serial: f.serial}
 	for _, m := range f.sys.stores() {
+		if n != nemesis.AnyNode && int(n) != m.ID {
+			continue
+		}
 		for _, point := range points {
-			if n == nemesis.AnyNode || int(n) == m.ID {
-				f.armed[nodePoint{m, point}] = a
-			}
+			f.armed[nodePoint{node: m, point: point}] = a
 		}
 	}
 	return f.publish()
@@ -96,7 +97,7 @@ func (f *failpoints) Disarm() (fired []string) {
 	defer f.mu.Unlock()
 	if len(f.armed) > 0 {
 		clear(f.armed)
-		f.noteError(f.publish())
+		f.republish()
 	}
 	fired = sortedSet(f.fired)
 	f.fired = nil
@@ -117,13 +118,16 @@ func (f *failpoints) publish() error {
 	for _, m := range f.sys.stores() {
 		var text strings.Builder
 		for _, point := range f.Failpoints() {
-			if a := f.armed[nodePoint{m, point}]; a != nil {
-				nth := a.Skip + 1
-				if a.Rare > 0 && f.reached[nodePoint{m, point}] > 0 {
-					nth = 0 // only the hook knows whether it is rare
-				}
-				fmt.Fprintf(&text, "%s %d %d %d %d\n", point, a.serial, nth, a.Rare, a.By)
+			at := nodePoint{node: m, point: point}
+			a := f.armed[at]
+			if a == nil {
+				continue
 			}
+			nth := a.Skip + 1
+			if a.Rare > 0 && f.reached[at] > 0 {
+				nth = 0 // only the hook knows whether it is rare
+			}
+			fmt.Fprintf(&text, "%s %d %d %d %d\n", point, a.serial, nth, a.Rare, a.By)
 		}
 		if err := f.sys.cfg.simulation.replaceFile(m.Dir+failpointsSuffix, text.String()); err != nil {
 			return err
@@ -132,11 +136,16 @@ func (f *failpoints) publish() error {
 	return nil
 }
 
-// noteError logs an error that has no caller to return to.
-func (f *failpoints) noteError(err error) {
-	if err != nil {
-		f.sys.nodes[0].log.note("failpoints: " + err.Error())
+// republish is publish for a caller that cannot return the error. f.mu must be held.
+func (f *failpoints) republish() {
+	if err := f.publish(); err != nil {
+		f.noteError(err)
 	}
+}
+
+// noteError logs an error that has no caller to return to, in the log of the first node.
+func (f *failpoints) noteError(err error) {
+	f.sys.nodes[0].log.note("failpoints: " + err.Error())
 }
 
 // handleReport handles the text after hookPrefix in a node's output. It does not block, because a
@@ -146,7 +155,7 @@ func (f *failpoints) handleReport(m *machine, report string) {
 	if event != hookReached && event != hookCrash {
 		m.log.note("delay of " + event + " at failpoint " + point)
 	}
-	go f.handleEvent(nodePoint{m, point}, event, m.log.started.Load())
+	go f.handleEvent(nodePoint{node: m, point: point}, event, m.log.started.Load())
 }
 
 // handleEvent records an event and performs a crash. started identifies the process that reported
@@ -163,6 +172,7 @@ func (f *failpoints) handleEvent(at nodePoint, event string, started int64) {
 	if a == nil {
 		return // the fault has ended
 	}
+
 	crash := event == hookCrash
 	if crash {
 		replaced := a.Kind != nemesis.ActCrash
@@ -175,17 +185,22 @@ func (f *failpoints) handleEvent(at nodePoint, event string, started int64) {
 	if !crash && a.Rare > 0 {
 		return // such delays repeat
 	}
+
 	// The failpoint fires only once, even if the call has armed it on all nodes.
 	for _, other := range f.sys.stores() {
-		if same := (nodePoint{other, at.point}); f.armed[same] == a {
+		same := nodePoint{node: other, point: at.point}
+		if f.armed[same] == a {
 			delete(f.armed, same)
 		}
 	}
 	if crash {
 		m.log.note("crash at failpoint " + at.point)
-		f.noteError(m.crashAndRestart(!a.Process))
+		powerLoss := !a.Process
+		if err := m.crashAndRestart(powerLoss); err != nil {
+			f.noteError(err)
+		}
 	}
-	f.noteError(f.publish())
+	f.republish()
 }
 
 // countReached returns the number of processes that have hit each failpoint, for Summary.Reached.
@@ -195,7 +210,7 @@ func (f *failpoints) countReached() map[string]uint64 {
 	defer f.mu.Unlock()
 	for _, point := range f.Failpoints() {
 		for _, m := range f.sys.nodes {
-			counts[harness.FailpointPrefix+point] += f.reached[nodePoint{m, point}]
+			counts[harness.FailpointPrefix+point] += f.reached[nodePoint{node: m, point: point}]
 		}
 	}
 	return counts

@@ -69,8 +69,11 @@ func serveToyModules(t *testing.T) {
 	t.Helper()
 	proxy := t.TempDir()
 	for module, files := range map[string]map[string]string{
-		"toy.test/server": {"main.go": toyMain, "go.mod": "module toy.test/server\ngo 1.16\nrequire toy.test/lib v1.0.0\n" +
-			"replace toy.test/lib => ../lib\nreplace toy.test/unused => ./forbidden\n"},
+		"toy.test/server": {
+			"main.go": toyMain,
+			"go.mod": "module toy.test/server\ngo 1.16\nrequire toy.test/lib v1.0.0\n" +
+				"replace toy.test/lib => ../lib\nreplace toy.test/unused => ./forbidden\n",
+		},
 		"toy.test/lib": {"lib.go": toyLibrary, "go.mod": "module toy.test/lib\ngo 1.12\n"},
 	} {
 		var archive bytes.Buffer
@@ -82,16 +85,28 @@ func serveToyModules(t *testing.T) {
 		}
 		require.NoError(t, w.Close())
 		info := `{"Version": "` + toyVersion + `"}`
-		writeFiles(t, filepath.Join(proxy, module, "@v"), map[string]string{"list": "", "main.info": info, toyCommit + ".info": info,
-			toyVersion + ".info": info, toyVersion + ".mod": files["go.mod"], toyVersion + ".zip": archive.String()})
+		writeFiles(t, filepath.Join(proxy, module, "@v"), map[string]string{
+			"list":               "",
+			"main.info":          info,
+			toyCommit + ".info":  info,
+			toyVersion + ".info": info,
+			toyVersion + ".mod":  files["go.mod"],
+			toyVersion + ".zip":  archive.String(),
+		})
 	}
 	cache, err := exec.Command("go", "env", "GOCACHE").Output()
 	require.NoError(t, err)
-	for name, value := range map[string]string{"GOCACHE": strings.TrimSpace(string(cache)), "XDG_CACHE_HOME": t.TempDir(),
-		"GOMODCACHE": t.TempDir(), "GOPROXY": "file://" + proxy, "GOSUMDB": "off"} {
+	for name, value := range map[string]string{
+		"GOCACHE":        strings.TrimSpace(string(cache)),
+		"XDG_CACHE_HOME": t.TempDir(),
+		"GOMODCACHE":     t.TempDir(),
+		"GOPROXY":        "file://" + proxy,
+		"GOSUMDB":        "off",
+	} {
 		t.Setenv(name, value)
 	}
-	t.Cleanup(func() { require.NoError(t, exec.Command("go", "clean", "-modcache").Run()) }) // its files are read-only
+	// The files of the module cache are read-only.
+	t.Cleanup(func() { require.NoError(t, exec.Command("go", "clean", "-modcache").Run()) })
 }
 
 type toyAdapter struct{}
@@ -102,8 +117,8 @@ func (toyAdapter) Programs(version string) (map[string]GoProgram, error) {
 	return map[string]GoProgram{Server: {Name: "toy", Module: "toy.test/server", Version: version}}, nil
 }
 
-// TestFailpointsOfBranch builds a branch of a repository with two modules, and then delays and crashes
-// the result at a failpoint in its dependency.
+// TestFailpointsOfBranch builds a branch of a repository with two modules, and then delays and
+// crashes the result at a failpoint in its dependency.
 func TestFailpointsOfBranch(t *testing.T) {
 	serveToyModules(t)
 	c := &command{Config: Config{Adapter: toyAdapter{}, Nodes: 1}, source: source{version: "main"}, status: io.Discard}
@@ -111,7 +126,8 @@ func TestFailpointsOfBranch(t *testing.T) {
 	require.Equal(t, toyVersion, c.version)
 	require.Equal(t, []string{"atStart", "step"}, c.Settings.Failpoints)
 
-	s, dir := New(c.Config), t.TempDir()
+	s := New(c.Config)
+	dir := t.TempDir()
 	var err error
 	s.settings = c.Settings
 	s.net, err = network.NewPlain()
@@ -143,15 +159,19 @@ func TestFailpointsOfBranch(t *testing.T) {
 	require.Positive(t, s.points.countReached()["failpoint step"])
 }
 
-// TestFailpointsOfDirectory checks that a directory is compiled with the failpoints of its workspace and
-// its dependencies, and that none of its files change.
+// TestFailpointsOfDirectory checks that a directory is compiled with the failpoints of its
+// workspace and its dependencies, and that none of its files change.
 func TestFailpointsOfDirectory(t *testing.T) {
 	serveToyModules(t)
 	dir := t.TempDir()
-	files := map[string]string{"go.work": "go 1.21\nuse ./server\n", "server/main.go": toyMain,
-		"server/go.mod": "module mine\ngo 1.21\nrequire toy.test/lib " + toyVersion + "\n"}
+	files := map[string]string{
+		"go.work":        "go 1.21\nuse ./server\n",
+		"server/main.go": toyMain,
+		"server/go.mod":  "module mine\ngo 1.21\nrequire toy.test/lib " + toyVersion + "\n",
+	}
 	writeFiles(t, dir, files)
-	bin, err := GoProgram{Name: "toy", Dir: filepath.Join(dir, "server"), Package: "."}.Build(t.TempDir(), false, io.Discard)
+	toy := GoProgram{Name: "toy", Dir: filepath.Join(dir, "server"), Package: "."}
+	bin, err := toy.Build(t.TempDir(), false, io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, []string{"atStart", "step"}, build.Failpoints(bin))
 	program, err := os.ReadFile(bin)

@@ -33,10 +33,12 @@ const NodesMax = 15
 // one-line summary.
 //
 // A network type that the user has named is selected even if it is unavailable, so that the run
-// fails instead of silently testing less.
+// fails instead of silently testing less. Each field of a is the reason why a feature is
+// unavailable, or "".
 func (c *command) selectFeatures(a sandbox.Features) {
 	var lacks []string
 	missing := func(what, why string) { lacks = append(lacks, what+" ("+why+")") }
+
 	kind := c.net
 	if kind == netAuto {
 		kind = netNamespaces
@@ -47,6 +49,7 @@ func (c *command) selectFeatures(a sandbox.Features) {
 	}
 	c.Network = networks[kind]
 	has := []string{"network faults using " + kind}
+
 	switch {
 	case c.noDisk:
 		missing("disks", "-no-disk")
@@ -56,12 +59,14 @@ func (c *command) selectFeatures(a sandbox.Features) {
 		c.Disks = true
 		has = append(has, "disk faults")
 	}
+
 	c.Clocks = a.Ptrace == ""
 	if c.Clocks {
 		has = append(has, "clock jumps")
 	} else {
 		missing("clocks", a.Ptrace)
 	}
+
 	text := "available on this machine: " + strings.Join(has, ", ")
 	if len(lacks) > 0 {
 		text += "; unavailable: " + strings.Join(lacks, ", ")

@@ -32,6 +32,9 @@ const leaderPollInterval = 200 * time.Millisecond
 // leaderTimeout is how long a fault that targets the leader waits for one.
 const leaderTimeout = time.Second
 
+// leaderWaitInterval is the interval at which such a fault checks the result of the latest poll.
+const leaderWaitInterval = leaderPollInterval / 4
+
 // watchLeaders starts polling. It returns nil if the adapter does not implement Leads.
 func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaderTracker {
 	reporter, ok := As[LeaderReporter](a)
@@ -40,7 +43,8 @@ func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaderTra
 	}
 	l := &leaderTracker{adapter: reporter, nodes: nodes, now: now}
 	l.stop = startBackground(context.Background(), func(ctx context.Context) {
-		for l.poll(); Sleep(ctx, leaderPollInterval); {
+		l.poll()
+		for Sleep(ctx, leaderPollInterval) {
 			l.poll()
 		}
 	})
@@ -59,6 +63,7 @@ func (l *leaderTracker) poll() {
 		}
 		return err
 	})
+
 	last := int(l.current.Load())
 	leader := 0
 	for i, m := range l.nodes {
@@ -79,10 +84,13 @@ func (l *leaderTracker) poll() {
 
 // Leader implements nemesis.Leaders. It waits up to leaderTimeout for an election to finish.
 func (l *leaderTracker) Leader() world.NodeID {
-	for end := time.Now().Add(leaderTimeout); ; time.Sleep(leaderPollInterval / 4) {
-		if leader := l.current.Load(); leader != 0 || time.Now().After(end) {
+	deadline := time.Now().Add(leaderTimeout)
+	for {
+		leader := l.current.Load()
+		if leader != 0 || time.Now().After(deadline) {
 			return world.NodeID(leader)
 		}
+		time.Sleep(leaderWaitInterval)
 	}
 }
 

@@ -66,12 +66,14 @@ func (s *links) change(edit func()) (errs error) {
 	edit()
 	for _, from := range s.nodes {
 		for _, to := range s.nodes {
-			l := directedLink{from.ID, to.ID}
-			if link := s.combined(l); l.from != l.to && link != s.applied[l] {
-				s.applied[l] = link
-				if err := s.net.Set(int(l.from), int(l.to), link); err != nil {
-					errs = errors.Join(errs, fmt.Errorf("set link from node %d to %d: %w", l.from, l.to, err))
-				}
+			l := directedLink{from: from.ID, to: to.ID}
+			link := s.combined(l)
+			if l.from == l.to || link == s.applied[l] {
+				continue
+			}
+			s.applied[l] = link
+			if err := s.net.Set(int(l.from), int(l.to), link); err != nil {
+				errs = errors.Join(errs, fmt.Errorf("set link from node %d to %d: %w", l.from, l.to, err))
 			}
 		}
 	}
@@ -92,16 +94,18 @@ func (s *links) combined(l directedLink) world.Link {
 
 // Cut implements nemesis.Links.
 func (s *links) Cut(from, to world.NodeID) {
-	_ = s.change(func() { s.cut[directedLink{from, to}] = true })
+	_ = s.change(func() { s.cut[directedLink{from: from, to: to}] = true })
 }
 
 // Uncut implements nemesis.Links.
 func (s *links) Uncut(from, to world.NodeID) {
-	_ = s.change(func() { delete(s.cut, directedLink{from, to}) })
+	_ = s.change(func() { delete(s.cut, directedLink{from: from, to: to}) })
 }
 
 // HealNetwork implements nemesis.Links.
-func (s *links) HealNetwork() { _ = s.change(func() { clear(s.cut) }) }
+func (s *links) HealNetwork() {
+	_ = s.change(func() { clear(s.cut) })
+}
 
 // MessagesCut implements nemesis.Links. It counts packets, or segments of a stream.
 func (s *links) MessagesCut() uint64 { return s.net.Effects().Cut }
@@ -141,11 +145,12 @@ func (s *links) Delay(from, to world.NodeID, late time.Duration) {
 		if len(s.latency) == 0 {
 			s.lateSince = s.net.Effects().Late
 		}
-		s.latency[directedLink{from, to}] = late
+		s.latency[directedLink{from: from, to: to}] = late
 	})
 }
 
-// EndDelays implements nemesis.Latencies.
+// EndDelays implements nemesis.Latencies. It returns the network's Late count since the first
+// delay, or 0 if there was none.
 func (s *links) EndDelays() (late uint64) {
 	_ = s.change(func() {
 		if len(s.latency) > 0 {

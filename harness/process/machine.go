@@ -95,6 +95,7 @@ func (m *machine) startLocked() error {
 	m.resetCauses()
 	m.expectDiskFault(m.diskFault)
 	started := m.log.now()
+
 	c, err := m.sys.rollout.command(m)
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
@@ -107,31 +108,44 @@ func (m *machine) startLocked() error {
 	if err != nil {
 		return fmt.Errorf("start %s: %w", m.Name, err)
 	}
-	l := &incarnation{program: p, exited: make(chan struct{})}
-	// The exit is recorded before exited is closed, so a caller that sees it also sees its
-	// incident.
-	go func() {
-		stop := startBackground(context.Background(), func(ctx context.Context) { m.monitor(ctx, assertions) })
-		l.status = p.wait()
-		stop()
-		if strings.HasPrefix(l.status, simproc.TrapStatus) {
-			l.killed.Store(true)
-		}
-		killed := l.killed.Load()
-		if !killed {
-			m.log.note("process exited: " + l.status)
-			m.recordExit(started, l.status)
-		}
-		m.classifyExit(l.status, killed)
-		close(l.exited)
-	}()
-	m.run = l
-	m.sys.watchers.Go(func() { m.sys.watch(m, l) })
+
+	run := &incarnation{program: p, exited: make(chan struct{})}
+	go m.awaitExit(run, started, assertions)
+	m.run = run
+	m.sys.watchers.Go(func() { m.sys.watch(m, run) })
 	return nil
 }
 
+// awaitExit follows the assertions of a process until it exits, and then records the exit. It must
+// not acquire m.mu; see machine.
+//
+// The exit is recorded before run.exited is closed, so a caller that sees it also sees its
+// incident.
+func (m *machine) awaitExit(run *incarnation, started world.Time, assertions *assertionsFile) {
+	stop := startBackground(context.Background(), func(ctx context.Context) { m.monitor(ctx, assertions) })
+	run.status = run.wait()
+	stop()
+
+	// In simulated time, a trap ends the process itself, before the harness can kill it.
+	if strings.HasPrefix(run.status, simproc.TrapStatus) {
+		run.killed.Store(true)
+	}
+	killed := run.killed.Load()
+	if !killed {
+		m.log.note("process exited: " + run.status)
+		m.recordExit(started, run.status)
+	}
+	m.classifyExit(run.status, killed)
+	close(run.exited)
+}
+
 // exits returns the history of the unexpected exits.
-func (m *machine) exits() exitHistory { return *cmp.Or(m.lastExits.Load(), &exitHistory{}) }
+func (m *machine) exits() exitHistory {
+	if e := m.lastExits.Load(); e != nil {
+		return *e
+	}
+	return exitHistory{}
+}
 
 // isRunningLocked reports whether the process is running. m.mu must be held.
 func (m *machine) isRunningLocked() bool {
@@ -185,18 +199,20 @@ func (m *machine) signal(s syscall.Signal) {
 // limit.
 func (m *machine) terminate(limit time.Duration) (exited bool) {
 	m.mu.Lock()
-	l := m.run
+	run := m.run
 	if !m.isRunningLocked() {
 		m.mu.Unlock()
 		return true
 	}
 	m.expectOrderlyExit("graceful stop")
-	defer m.lastExits.Store(m.lastExits.Load()) // this exit is not part of a crash loop
+	// Restore the history afterward, because this exit is not part of a crash loop.
+	history := m.lastExits.Load()
+	defer m.lastExits.Store(history)
 	m.log.note("process stopped by a fault")
-	l.signal(syscall.SIGTERM)
+	run.signal(syscall.SIGTERM)
 	m.mu.Unlock()
 	select {
-	case <-l.exited:
+	case <-run.exited:
 		return true
 	case <-time.After(limit):
 		return false
@@ -213,19 +229,19 @@ func (m *machine) kill() error {
 // killLocked is kill for a caller that holds m.mu. It waits for the exit, for at most killTimeout.
 // It does nothing if the process has already been killed.
 func (m *machine) killLocked() error {
-	l := m.run
-	if l == nil {
+	run := m.run
+	if run == nil {
 		return nil
 	}
 	if m.isRunningLocked() {
-		l.killed.Store(true)
-		l.signal(syscall.SIGKILL)
+		run.killed.Store(true)
+		run.signal(syscall.SIGKILL)
 	}
-	if l.killed.Load() && !m.retired {
+	if run.killed.Load() && !m.retired {
 		m.log.note("process killed by a fault")
 	}
 	select {
-	case <-l.exited:
+	case <-run.exited:
 		m.run = nil
 		return nil
 	case <-time.After(killTimeout):
@@ -279,9 +295,10 @@ func (m *machine) rejoined() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.Joins = true
-	for _, flag := range []*atomic.Bool{&m.removed, &m.lost, &m.suspect, &m.impaired} {
-		flag.Store(false)
-	}
+	m.removed.Store(false)
+	m.lost.Store(false)
+	m.suspect.Store(false)
+	m.impaired.Store(false)
 }
 
 // jumpClock moves the node's clock.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -26,7 +25,8 @@ import (
 // for flags and exit codes. Main must be the first call in main.
 func Main(a Adapter) {
 	Child()
-	d, args := NewDriver(a, "", driver.ProgramName(), nil), os.Args[1:]
+	d := NewDriver(a, "", driver.ProgramName(), nil)
+	args := os.Args[1:]
 	if len(args) > 0 && args[0] == "nightly" {
 		os.Exit(Nightly(d, args[1:]))
 	}
@@ -48,6 +48,7 @@ func Child() {
 
 // Defaults for runs with real processes.
 const (
+	// nodesDefault is the smallest cluster that survives the loss of a node.
 	nodesDefault = 3
 	// durationDefault is the length of the fault phase in real time.
 	durationDefault = 60 * time.Second
@@ -56,7 +57,8 @@ const (
 	simulatedDuration = 10 * time.Second
 	// simulatedElections is the minimum length in election times, which matters for a slow system.
 	simulatedElections = 4
-	clientsDefault     = 12
+	// clientsDefault is the number of concurrent clients.
+	clientsDefault = 12
 	// timeoutDefault bounds each client request.
 	timeoutDefault = 2 * time.Second
 	// pausesDefault is the average number of allocations between two delays of a node's goroutines.
@@ -103,7 +105,9 @@ type command struct {
 // NewDriver does not return.
 func NewDriver(a Adapter, version, name string, typed []string) *driver.Driver {
 	if os.Getenv(simulatedVariable) != "" {
-		switch err := runSimulated(a); {
+		// The host reads the outcome from the standard output; see doneLine.
+		err := runSimulated(a)
+		switch {
 		case err == nil:
 			fmt.Print(doneLine)
 		case harness.IsUsage(err):
@@ -113,7 +117,8 @@ func NewDriver(a Adapter, version, name string, typed []string) *driver.Driver {
 		}
 		os.Exit(driver.ExitOK)
 	}
-	t := &command{
+
+	c := &command{
 		Config:   Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
 		source:   source{version: version},
 		flags:    flag.NewFlagSet(name, flag.ContinueOnError),
@@ -121,25 +126,25 @@ func NewDriver(a Adapter, version, name string, typed []string) *driver.Driver {
 		status:   os.Stderr,
 	}
 	if own, ok := a.(Flags); ok {
-		own.Flags(t.flags)
+		own.Flags(c.flags)
 	}
 	if own, ok := a.(Defaulter); ok {
-		t.defaults = own.Defaults()
-		t.Nodes = cmp.Or(t.defaults.Nodes, t.Nodes)
+		c.defaults = own.Defaults()
+		c.Nodes = cmp.Or(c.defaults.Nodes, c.Nodes)
 	}
-	t.adapterFlags = driver.FlagsExcept(t.flags) // no others are defined yet
-	t.defineFlags(t.flags)
-	d := driver.New(name, t.flags, harness.Config{
+	c.adapterFlags = driver.FlagsExcept(c.flags) // no others are defined yet
+	c.defineFlags(c.flags)
+	d := driver.New(name, c.flags, harness.Config{
 		Wall:     true,
 		Duration: durationDefault,
 		Clients:  clientsDefault,
-		Known:    t.defaults.Known,
+		Known:    c.defaults.Known,
 	})
-	if t.defaults.Check { // defined after the driver's flags, so that it is not recorded
-		t.flags.BoolVar(&t.checkSetup, "check", true,
+	if c.defaults.Check { // defined after the driver's flags, so that it is not recorded
+		c.flags.BoolVar(&c.checkSetup, "check", true,
 			"check the start of the nodes and the client before the first run")
 	}
-	d.Prepare = func(ctx context.Context) error { return t.prepare(ctx, d) }
+	d.Prepare = func(ctx context.Context) error { return c.prepare(ctx, d) }
 	return d
 }
 
@@ -174,7 +179,8 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 // simulated time. It falls back to real time if a flag, the build or the check rules that out.
 func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
-	automatic := c.defaults.Check && !c.simulated && !driver.IsSet(c.flags, "simulated") && d.ReplayPath == ""
+	chosen := c.simulated || driver.IsSet(c.flags, "simulated") || d.ReplayPath != ""
+	automatic := c.defaults.Check && !chosen
 	if automatic {
 		c.simulated = true
 		if reason := c.needsRealTime(); reason != "" {
@@ -183,9 +189,13 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 			}
 		}
 	}
-	if err := cmp.Or(c.check(), c.chooseWorkloads(&d.Config)); err != nil {
+	if err := c.check(); err != nil {
 		return harness.Usagef("%w", err)
 	}
+	if err := c.chooseWorkloads(&d.Config); err != nil {
+		return harness.Usagef("%w", err)
+	}
+
 	c.dryRun = d.Nemesis == driver.ListValue
 	requested := "@" + c.version
 	if err := c.build(automatic); err != nil {
@@ -193,41 +203,57 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	}
 	c.recordVersion(d, requested)
 	c.enableUpgrades(d)
+
 	box, code, err := sandbox.Enter()
 	if box == nil {
+		// This is the first call. The runs are over, or the sandbox could not be started.
 		return cmp.Or(err, error(driver.Exit(code)))
 	}
 	// The nodes' data is on the same disk as the report, and is removed with the sandbox.
-	if dir, err := box.MkdirTemp(d.Out); err != nil {
+	dir, err := box.MkdirTemp(d.Out)
+	if err != nil {
 		return fmt.Errorf("create data directory: %w", err)
-	} else if err := os.Setenv("TMPDIR", dir); err != nil {
+	}
+	if err := os.Setenv("TMPDIR", dir); err != nil {
 		return err
 	}
+
 	c.install(d, box)
-	if c.checkSetup && d.ReplayPath == "" && d.Nemesis != driver.ListValue {
-		err := c.runCheck(ctx, d)
-		if err != nil && automatic && c.simulated {
-			err = c.useRealTime("in simulated time, "+err.Error(), true)
-			if err == nil {
-				c.install(d, box)
-				err = c.runCheck(ctx, d)
-			}
-		}
-		if err != nil {
+	if c.checkSetup && d.ReplayPath == "" && !c.dryRun {
+		if err := c.checkOrFallBack(ctx, d, box, automatic); err != nil {
 			return harness.Usagef("%w", err)
 		}
 	}
 	if c.simulated {
 		d.Options["simulated"] = "true"
 		if d.ReplayPath == "" {
-			duration := max(simulatedDuration, simulatedElections*electionMax(c.Adapter))
-			if c.Upgrade != nil {
-				duration *= upgradeDurationFactor
-			}
-			d.SetDefault("duration", duration)
+			d.SetDefault("duration", c.defaultSimulatedDuration())
 		}
 	}
 	return nil
+}
+
+// checkOrFallBack checks the setup. With fallBack, a check that fails in simulated time is repeated
+// in real time, which the runs then use too.
+func (c *command) checkOrFallBack(ctx context.Context, d *driver.Driver, box *sandbox.Sandbox, fallBack bool) error {
+	checkErr := c.runCheck(ctx, d)
+	if checkErr == nil || !fallBack || !c.simulated {
+		return checkErr
+	}
+	if err := c.useRealTime("in simulated time, "+checkErr.Error(), true); err != nil {
+		return err
+	}
+	c.install(d, box)
+	return c.runCheck(ctx, d)
+}
+
+// defaultSimulatedDuration returns the default length of the fault phase in simulated time.
+func (c *command) defaultSimulatedDuration() time.Duration {
+	duration := max(simulatedDuration, simulatedElections*electionMax(c.Adapter))
+	if c.Upgrade != nil {
+		duration *= upgradeDurationFactor
+	}
+	return duration
 }
 
 // recordVersion replaces a branch in the recorded command with its commit, which a replay needs.
@@ -259,13 +285,20 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	default:
 		// The guest of each run creates its own System.
 		d.System = nil
-		d.Executor = &simulator{Config: c.Config, sandbox: box, program: c.self, args: c.selfArgs, pauses: c.pauses}
+		d.Executor = &simulator{
+			Config:  c.Config,
+			sandbox: box,
+			program: c.self,
+			args:    c.selfArgs,
+			pauses:  c.pauses,
+		}
 	}
 }
 
 // needsRealTime returns the reason why simulated time cannot be the default, or "".
 func (c *command) needsRealTime() string {
-	for _, name := range append([]string{"bin", "net", "no-disk", "repeat"}, c.adapterFlags...) {
+	realTimeFlags := append([]string{"bin", "net", "no-disk", "repeat"}, c.adapterFlags...)
+	for _, name := range realTimeFlags {
 		if driver.IsSet(c.flags, name) {
 			return "-" + name + " requires it"
 		}
@@ -302,6 +335,7 @@ func (c *command) build(fallBack bool) error {
 	if sandbox.Inside() {
 		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
 	}
+
 	err := c.fetch(c.simulated)
 	if err == nil && c.simulated && !c.dryRun {
 		c.self, err = build.Self(c.status)
@@ -313,17 +347,25 @@ func (c *command) build(fallBack bool) error {
 			err = c.useRealTime(reason.Error(), true)
 		}
 	}
-	if err == nil && !c.dryRun {
-		err = c.tune(&c.Settings)
-	}
-	if err == nil && !c.dryRun && c.Upgrade != nil {
-		err = c.tune(&c.Upgrade.Settings)
-	}
 	if err != nil {
 		return err
 	}
+
+	if !c.dryRun {
+		if err := c.tune(&c.Settings); err != nil {
+			return err
+		}
+		if c.Upgrade != nil {
+			if err := c.tune(&c.Upgrade.Settings); err != nil {
+				return err
+			}
+		}
+	}
 	text, err := json.Marshal(results)
-	return errors.Join(err, os.Setenv(builtVariable, string(text)))
+	if err != nil {
+		return err
+	}
+	return os.Setenv(builtVariable, string(text))
 }
 
 // check checks the flags. It returns a driver.Exit if they only request a list.
@@ -359,7 +401,7 @@ func (c *command) checkRead() error {
 	if r, ok := c.Adapter.(Reads); ok {
 		for _, read := range r.Reads() {
 			names = append(names, read.Name)
-			if c.Settings.Read == "list" {
+			if c.Settings.Read == driver.ListValue {
 				fmt.Fprintf(c.status, "%s: %s\n", read.Name, read.About)
 			}
 		}
@@ -367,7 +409,7 @@ func (c *command) checkRead() error {
 	switch {
 	case len(names) == 0:
 		return fmt.Errorf("-read=%s: this system has only one read mode", c.Settings.Read)
-	case c.Settings.Read == "list":
+	case c.Settings.Read == driver.ListValue:
 		return driver.Exit(driver.ExitOK)
 	case !slices.Contains(names, c.Settings.Read):
 		return fmt.Errorf("-read=%s: want %s", c.Settings.Read, strings.Join(names, ", "))

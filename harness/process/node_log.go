@@ -34,23 +34,26 @@ const (
 	lastLinesMax = 200
 	// usageLinesMax is how many lines of usage text may follow them.
 	usageLinesMax = 1000
+	// lineBytesMax is the length at which a line of output is split.
+	lineBytesMax = 64 << 10
 )
 
 // read logs lines until all writers have closed the pipe.
 //
 // It passes the reports of the failpoint hook to onHook, which must not block: the process would
 // stall on its next write.
-func (j *nodeLog) read(r io.ReadCloser) {
+func (l *nodeLog) read(r io.ReadCloser) {
 	defer r.Close()
-	in := bufio.NewReaderSize(r, 1<<16)
+	in := bufio.NewReaderSize(r, lineBytesMax)
 	for {
-		line, err := in.ReadSlice('\n') // longer lines are split
-		if before, report, ok := bytes.Cut(line, []byte(hookPrefix)); ok && j.onHook != nil {
-			j.onHook(string(bytes.TrimSpace(report)))
+		line, err := in.ReadSlice('\n')
+		before, report, hasReport := bytes.Cut(line, []byte(hookPrefix))
+		if hasReport && l.onHook != nil {
+			l.onHook(string(bytes.TrimSpace(report)))
 			line = before // the server's unfinished line
 		}
 		if len(line) > 0 {
-			j.print(stripEscapes(bytes.TrimRight(line, "\r\n")))
+			l.print(stripEscapes(bytes.TrimRight(line, "\r\n")))
 		}
 		if err != nil && err != bufio.ErrBufferFull {
 			return
@@ -70,18 +73,19 @@ func stripEscapes(text []byte) string { return string(escapePattern.ReplaceAll(t
 const notePrefix = "ordeal: "
 
 // note logs a message from Ordeal itself.
-func (j *nodeLog) note(text string) { j.print(notePrefix + text) }
+func (l *nodeLog) note(text string) { l.print(notePrefix + text) }
 
-func (j *nodeLog) print(text string) { j.Add(nodelog.Line{At: j.now(), Node: j.node, Text: text}) }
+func (l *nodeLog) print(text string) { l.Add(nodelog.Line{At: l.now(), Node: l.node, Text: text}) }
 
 // newIncarnation records that the following lines come from a new process.
-func (j *nodeLog) newIncarnation() { j.started.Store(int64(j.Count())) }
+func (l *nodeLog) newIncarnation() { l.started.Store(int64(l.Count())) }
 
 // lastLines returns the newest lines of the current or last process, without Ordeal's notes.
-func (j *nodeLog) lastLines() []nodelog.Line { return j.lines(lastLinesMax + usageLinesMax) }
+func (l *nodeLog) lastLines() []nodelog.Line { return l.lines(lastLinesMax + usageLinesMax) }
 
 // lines is like lastLines, with a limit of n lines.
-func (j *nodeLog) lines(n int) []nodelog.Line {
-	lines := j.Since(max(int(j.started.Load()), j.Count()-n))
-	return slices.DeleteFunc(lines, func(l nodelog.Line) bool { return strings.HasPrefix(l.Text, notePrefix) })
+func (l *nodeLog) lines(n int) []nodelog.Line {
+	first := max(int(l.started.Load()), l.Count()-n)
+	lines := l.Since(first)
+	return slices.DeleteFunc(lines, func(line nodelog.Line) bool { return strings.HasPrefix(line.Text, notePrefix) })
 }

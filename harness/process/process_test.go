@@ -105,7 +105,8 @@ func serve(mode, listen, path string) {
 				if in.Decode(&r) != nil {
 					return
 				}
-				if mode == "fragile" && r.Do == "cas" && strings.HasPrefix(r.Key, "check/") && os.Mkdir(path+".crashed", 0o755) == nil {
+				checksSwap := r.Do == "cas" && strings.HasPrefix(r.Key, "check/")
+				if mode == "fragile" && checksSwap && os.Mkdir(path+".crashed", 0o755) == nil {
 					os.Exit(3) // only once, and only during the check of the setup
 				}
 				if mode == "panicky" && r.Do == "put" && os.Mkdir(path+".crashed", 0o755) == nil {
@@ -248,7 +249,9 @@ func (c *client) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	a, err := c.call(ctx, request{Do: "cas", Key: key, Old: old, Value: value})
 	return workloads.Swap{Swapped: a.Swapped, Seen: &a.Value}, err
 }
@@ -266,8 +269,8 @@ func runCommand(t *testing.T, mode string, arguments ...string) (code int, outpu
 	return cmd.ProcessState.ExitCode(), string(text), out
 }
 
-// TestPowerLossDetectsMissingSync checks that a store that syncs before responding survives power losses, and
-// that one that does not sync fails.
+// TestPowerLossDetectsMissingSync checks that a store that syncs before responding survives power
+// losses, and that one that does not sync fails.
 func TestPowerLossDetectsMissingSync(t *testing.T) {
 	t.Parallel()
 	faults := filepath.Join(t.TempDir(), "faults")
@@ -311,9 +314,9 @@ func runFaultEvidence(t *testing.T, mode, fault, duration string, wantCode int) 
 	return s.Faults[0].Evidence
 }
 
-// TestAimedCrashes checks that an aimed crash loses only unacknowledged writes and that the node
-// restarts each time. The store renames files and takes snapshots only on an admin command.
-func TestAimedCrashes(t *testing.T) {
+// TestTargetedCrashes checks that a targeted crash loses only unacknowledged writes and that the
+// node restarts each time. The store renames files and takes snapshots only on an admin command.
+func TestTargetedCrashes(t *testing.T) {
 	t.Parallel()
 	for event, want := range map[string]string{
 		"sync": "sync of log", "rename": "rename to snapshot", "snapshot": "(sync of snapshot.tmp|rename to snapshot)",
@@ -326,15 +329,17 @@ func TestAimedCrashes(t *testing.T) {
 	}
 }
 
-// TestStopsAndDamage checks that a graceful stop and the panics of a damaged node do not fail a run,
-// and that the node gets its file back. The nodes do not replicate, so only the first has a client.
+// TestStopsAndDamage checks that a graceful stop and the panics of a damaged node do not fail a
+// run, and that the node gets its file back. The nodes do not replicate, so only the first has a
+// client.
 func TestStopsAndDamage(t *testing.T) {
 	t.Parallel()
 	faults := filepath.Join(t.TempDir(), "faults")
 	require.NoError(t, os.WriteFile(faults, []byte(`+0.010s for 0.100s bit-rot store(2) flip(1)
 +0.020s for 1.500s admin-command snapshot store(1) at restart
 +0.200s for 0.050s kill store(1) graceful`), 0o644))
-	code, text, out := runCommand(t, "checking", "-nodes=3", "-clients=1", "-duration=2s", "-rate=100", "-schedule="+faults)
+	code, text, out := runCommand(t, "checking",
+		"-nodes=3", "-clients=1", "-duration=2s", "-rate=100", "-schedule="+faults)
 	require.Equal(t, driver.ExitOK, code, "%s", text)
 	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
@@ -342,7 +347,8 @@ func TestStopsAndDamage(t *testing.T) {
 	require.Regexp(t, "^n1 stopped(; n.*)?$", s.Faults[2].Evidence)
 	log, err := os.ReadFile(filepath.Join(out, "register-1", "n2.log"))
 	require.NoError(t, err)
-	require.Regexp(t, `(?s)flipped up to \d+ bits? at byte \d of 6 in log.meta.*corrupt metadata.*repair: got its files back`, string(log))
+	require.Regexp(t, `(?s)flipped up to \d+ bits? at byte \d of 6 in log.meta`+
+		`.*corrupt metadata.*repair: got its files back`, string(log))
 }
 
 // TestClockJumpThroughShell checks that a jump takes effect only if the server observes it.
@@ -350,7 +356,8 @@ func TestClockJumpThroughShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
 	require.Contains(t, runFaultEvidence(t, "exec", jump, "1s", driver.ExitOK), "jumped by")
-	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", driver.ExitUnknown), "no server process observed the clock jump")
+	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", driver.ExitUnknown),
+		"no server process observed the clock jump")
 }
 
 // TestUsageErrors checks the messages for invalid flags.

@@ -86,10 +86,13 @@ func (d *dataFaults) InjectDataFault(id world.NodeID, f nemesis.DataFault, choic
 	case nemesis.LoseDisk:
 		m.lost.Store(true)
 		d.watch(m)
-		return "lost its disk", m.kill()
+		err = m.kill()
+		return "lost its disk", err
 	case nemesis.WipeInPlace:
-		return "restarted with an empty directory", d.wipeInPlace(m)
+		err = d.wipeInPlace(m)
+		return "restarted with an empty directory", err
 	}
+
 	err = m.whileStopped(func() (err error) {
 		var undo func(bool) error
 		choice += uint64(len(m.undo)) // a repeated fault hits other files
@@ -126,7 +129,11 @@ func (m *machine) whileStopped(change func() error) error {
 	}
 	m.backend.close() // otherwise a later power loss could revert the change
 	m.lastExits.Store(nil)
-	return cmp.Or(change(), m.startLocked())
+
+	// The node is restarted even if the change has failed.
+	changeErr := change()
+	startErr := m.startLocked()
+	return cmp.Or(changeErr, startErr)
 }
 
 // Impaired implements nemesis.DataFaults.
@@ -144,7 +151,8 @@ func (d *dataFaults) Impaired() (ids []world.NodeID) {
 // It describes the latest repair since the previous call, and the suspect nodes that keep exiting.
 func (d *dataFaults) RepairStatus() string {
 	var all []string
-	if d.count.Swap(0) > 0 {
+	repairs := d.count.Swap(0)
+	if repairs > 0 {
 		all = append(all, d.last.Load().(string))
 	}
 	for _, m := range d.sys.stores() {
@@ -169,9 +177,11 @@ const (
 func (d *dataFaults) watch(m *machine) {
 	m.impaired.Store(true)
 	m.suspect.Store(true)
-	if m.operated.Swap(true) {
+	hasOperator := m.operated.Swap(true)
+	if hasOperator {
 		return
 	}
+
 	s := d.sys
 	healthy := time.Now() // when the node last gave no reason for a repair
 	// A repair could otherwise remove the last copy of some data.
@@ -180,14 +190,18 @@ func (d *dataFaults) watch(m *machine) {
 		if !Sleep(ctx, repairInterval) {
 			return ""
 		}
-		if !m.suspect.Load() || !m.isUp() && m.unexpectedExit() == "" || s.checkServing(m) == nil {
-			healthy = time.Now() // or another fault has stopped the node
+		// The time that the node spends down because of another fault does not count.
+		killed := !m.isUp() && m.unexpectedExit() == ""
+		if !m.suspect.Load() || killed || s.checkServing(m) == nil {
+			healthy = time.Now()
 		}
-		stalled := time.Since(healthy) > repairElections*processes{s}.ElectionMax()
-		broken := m.lost.Load() || m.removed.Load() || stalled || m.exits().recent >= repairExits
+		stalled := time.Since(healthy) > repairElections*electionMax(s.cfg.Adapter)
+		awaitsReplacement := m.lost.Load() || m.removed.Load()
+		broken := awaitsReplacement || stalled || m.exits().recent >= repairExits
 		if !broken || !m.suspect.Load() || slices.ContainsFunc(s.stores(), intactButDown) {
 			return ""
 		}
+
 		how, err := d.repair(m)
 		if err != nil {
 			m.log.note("repair: " + err.Error())
@@ -206,25 +220,36 @@ const removalAttemptsMax = 3
 func (d *dataFaults) repair(m *machine) (how string, err error) {
 	m.repairMu.Lock()
 	defer m.repairMu.Unlock()
-	switch {
-	case !m.suspect.Load():
+	if !m.suspect.Load() {
 		return "was replaced meanwhile", nil
-	case d.Tolerates(nemesis.LoseDisk) && (m.attempts < removalAttemptsMax || m.removed.Load()):
+	}
+
+	// Once the member has been removed, only adding it again can bring the node back.
+	keepTrying := m.attempts < removalAttemptsMax || m.removed.Load()
+	if d.Tolerates(nemesis.LoseDisk) && keepTrying {
 		m.attempts++
 		m.lost.Store(true)
-		return "was replaced by a new member", cmp.Or(m.kill(), d.sys.replace(m))
+		killErr := m.kill()
+		replaceErr := d.sys.replace(m)
+		return "was replaced by a new member", cmp.Or(killErr, replaceErr)
 	}
+
 	m.attempts = 0
 	m.lost.Store(false) // its files are kept until the removal
 	if d.Tolerates(nemesis.WipeInPlace) {
-		return "was wiped", d.wipeInPlace(m)
+		err = d.wipeInPlace(m)
+		return "was wiped", err
 	}
+
 	m.suspect.Store(d.Tolerates(nemesis.LoseDisk)) // a removal may yet take effect
 	refuses := m.exits().consecutive > 0
-	return "got its files back", m.whileStopped(func() (err error) {
-		for ; len(m.undo) > 0; m.undo = m.undo[1:] {
-			err = cmp.Or(err, m.undo[0](refuses))
+	err = m.whileStopped(func() (first error) {
+		for _, undo := range m.undo {
+			err := undo(refuses)
+			first = cmp.Or(first, err)
 		}
-		return err
+		m.undo = nil
+		return first
 	})
+	return "got its files back", err
 }

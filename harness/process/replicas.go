@@ -41,14 +41,17 @@ func (s *System) CompareReplicas(world.Proc) (differ string, err error) {
 		return "", nil
 	}
 	began := time.Now()
-	for end := began.Add(convergenceTimeout); ; time.Sleep(leaderPollInterval) {
+	deadline := began.Add(convergenceTimeout)
+	for {
 		differ, err = compareDigests(d, s.Stores())
 		if errors.Is(err, harness.ErrCatchingUp) && time.Since(began) < catchUpTimeout {
-			end = time.Now().Add(convergenceTimeout)
+			deadline = time.Now().Add(convergenceTimeout)
 		}
-		if differ == "" && err == nil || time.Now().After(end) {
+		converged := differ == "" && err == nil
+		if converged || time.Now().After(deadline) {
 			return differ, err
 		}
+		time.Sleep(leaderPollInterval)
 	}
 }
 
@@ -56,9 +59,11 @@ func (s *System) CompareReplicas(world.Proc) (differ string, err error) {
 func compareDigests(d Digests, nodes []*Node) (differ string, err error) {
 	var digests, named []string
 	for _, n := range nodes {
-		if digest, err := queryNode(d.Digest, n); err != nil {
+		digest, err := queryNode(d.Digest, n)
+		if err != nil {
 			return "", fmt.Errorf("digest of %s: %w", n.Name, err)
-		} else if digest != "" {
+		}
+		if digest != "" {
 			digests = append(digests, digest)
 			named = append(named, n.Name+" has "+digest)
 		}

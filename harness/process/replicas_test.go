@@ -15,7 +15,10 @@ func (d fixedDigests) Digest(_ context.Context, n *Node) (string, error) { retur
 func TestOnlyNodesWithAReplicaAreCompared(t *testing.T) {
 	t.Parallel()
 	nodes := []*Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}
-	for want, digests := range map[string]fixedDigests{"": {"n1": "a", "n3": "a"}, "n1 has a, n3 has b": {"n1": "a", "n3": "b"}} {
+	for want, digests := range map[string]fixedDigests{
+		"":                   {"n1": "a", "n3": "a"},
+		"n1 has a, n3 has b": {"n1": "a", "n3": "b"},
+	} {
 		differ, err := compareDigests(digests, nodes)
 		require.NoError(t, err)
 		require.Equal(t, want, differ)

@@ -2,7 +2,6 @@ package process
 
 import (
 	"bytes"
-	"cmp"
 	"io"
 	"io/fs"
 	"os"
@@ -28,11 +27,17 @@ const (
 // counts as binary if its end contains a zero byte.
 func serverLogs(dir string, n int64) map[string][]byte {
 	logs := map[string][]byte{}
-	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // unreadable files are skipped
-		if err != nil || !e.Type().IsRegular() || !logName.MatchString(e.Name()) || len(logs) == serverLogsMax {
+	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return nil // skip unreadable files
+		}
+		isLog := e.Type().IsRegular() && logName.MatchString(e.Name())
+		if !isLog || len(logs) == serverLogsMax {
 			return nil
 		}
-		if text := readPart(path, -n, io.SeekEnd, n); len(text) > 0 && bytes.IndexByte(text, 0) < 0 {
+		text := readPart(path, -n, io.SeekEnd, n)
+		binary := bytes.IndexByte(text, 0) >= 0
+		if len(text) > 0 && !binary {
 			logs[strings.TrimPrefix(path, dir+"/")] = text
 		}
 		return nil
@@ -57,7 +62,10 @@ func readPart(path string, offset int64, whence int, n int64) []byte {
 func copyServerLogs(dir, to string) error {
 	for name, text := range serverLogs(dir, serverLogBytesMax) {
 		path := filepath.Join(to, name)
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o644)); err != nil {
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, text, 0o644); err != nil {
 			return err
 		}
 	}

@@ -37,7 +37,8 @@ func (a checkedAdapter) Helpers(int) []process.Helper {
 func (a checkedAdapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if a.flaw == "service exits" {
 		return exec.Command("/bin/sh", "-c", "echo fatal: $0 is unhappy; exit 1", n.Name), nil
-	} else if a.flaw == "server crashes" {
+	}
+	if a.flaw == "server crashes" {
 		return adapter{"fragile"}.Command(n)
 	}
 	return a.adapter.Command(n)
@@ -75,7 +76,9 @@ func (c *flawedClient) Put(ctx context.Context, key, value string) error {
 	return err
 }
 
-func (c *flawedClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *flawedClient) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	if c.flaw == "no swap" {
 		return workloads.Swap{}, workloads.NoEffect(errors.New("bad request"))
 	}
@@ -91,21 +94,46 @@ func TestSetupCheck(t *testing.T) {
 		code int
 		want string
 	}{
-		{"none", driver.ExitOK, "verdict: OK"},
-		{"no deadline", driver.ExitUsage, "while the nodes were paused: a call did not return within 2s after the deadline"},
-		{"timeouts have no effect", driver.ExitUsage, "after the nodes were paused: client of n1: wrong result: a put took effect"},
-		{"server rejects a write", driver.ExitOK, "warning: a put took effect, but its error (not the leader"},
-		{"server crashes", driver.ExitOK, "warning: during the check, n1 "},
-		{"always unknown", driver.ExitOK, "warning: a write whose connection was refused"},
-		{"always unknown", driver.ExitOK, `a client program should respond with "outcome":"failed"`},
-		{"no swap", driver.ExitOK, "always fails, so the runs cannot test it: bad request"},
-		{"no digest", driver.ExitOK, "warning in 1 run: the replicas were not compared: digest of n1: not implemented"},
-		{"service exits", driver.ExitUsage, `did not start: service s3 keeps exiting, with exit status 1, log: "fatal: s3 is unhappy"`},
-		{"service exits", driver.ExitUsage, `the command of n1 was ["/bin/sh" "-c" "echo fatal: $0 is unhappy; exit 1" "n1"]`},
+		{flaw: "none", code: driver.ExitOK, want: "verdict: OK"},
+		{
+			flaw: "no deadline",
+			code: driver.ExitUsage,
+			want: "while the nodes were paused: a call did not return within 2s after the deadline",
+		},
+		{
+			flaw: "timeouts have no effect",
+			code: driver.ExitUsage,
+			want: "after the nodes were paused: client of n1: wrong result: a put took effect",
+		},
+		{
+			flaw: "server rejects a write",
+			code: driver.ExitOK,
+			want: "warning: a put took effect, but its error (not the leader",
+		},
+		{flaw: "server crashes", code: driver.ExitOK, want: "warning: during the check, n1 "},
+		{flaw: "always unknown", code: driver.ExitOK, want: "warning: a write whose connection was refused"},
+		{flaw: "always unknown", code: driver.ExitOK, want: `a client program should respond with "outcome":"failed"`},
+		{flaw: "no swap", code: driver.ExitOK, want: "always fails, so the runs cannot test it: bad request"},
+		{
+			flaw: "no digest",
+			code: driver.ExitOK,
+			want: "warning in 1 run: the replicas were not compared: digest of n1: not implemented",
+		},
+		{
+			flaw: "service exits",
+			code: driver.ExitUsage,
+			want: `did not start: service s3 keeps exiting, with exit status 1, log: "fatal: s3 is unhappy"`,
+		},
+		{
+			flaw: "service exits",
+			code: driver.ExitUsage,
+			want: `the command of n1 was ["/bin/sh" "-c" "echo fatal: $0 is unhappy; exit 1" "n1"]`,
+		},
 	} {
 		t.Run(c.flaw, func(t *testing.T) {
 			t.Parallel()
-			code, text, _ := runCommand(t, "check:"+c.flaw, "-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
+			code, text, _ := runCommand(t, "check:"+c.flaw,
+				"-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
 			require.Equal(t, c.code, code, "%s", text)
 			require.Contains(t, text, c.want)
 			if c.flaw == "none" {

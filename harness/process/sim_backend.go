@@ -28,6 +28,7 @@ type simulatedBackend struct {
 // simulatedProgram is a process in the simulation, of either a node or a client.
 type simulatedProgram struct {
 	*simulation
+	// node is the ID of the simulated node that runs the process.
 	node int
 	// output receives the standard output and error, and is closed at the exit.
 	output io.WriteCloser
@@ -43,7 +44,8 @@ func (b *simulatedBackend) start(cmd *exec.Cmd) (program, error) {
 	r, w := io.Pipe()
 	p := &simulatedProgram{simulation: b.simulation, node: b.node.ID, output: w}
 	p.logged.Go(func() { b.log.read(r) })
-	return p, p.start(cmd, "")
+	err := p.start(cmd, "")
+	return p, err
 }
 
 // start starts a command on the program's node. stdio is simproc.Command.Stdio.
@@ -90,8 +92,8 @@ func (b *simulatedBackend) cutPower(p program, acked func() time.Time) {
 			time.Sleep(powerCutPollInterval)
 		}
 	}
-	a, _ := b.call(request{Do: doCutPower, Node: b.node.ID}) // cannot fail
-	b.lost = a.Lost
+	resp, _ := b.call(request{Do: doCutPower, Node: b.node.ID}) // cannot fail
+	b.lost = resp.Lost
 }
 
 // awaitTrap implements backend. The path in its result is relative to the node's directory.
@@ -104,8 +106,8 @@ func (b *simulatedBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where
 	select {
 	case where = <-fired:
 	case <-ctx.Done():
-		_, _ = b.call(request{Do: doTrap, Node: b.node.ID})
-		if len(fired) > 0 { // the trap has triggered meanwhile
+		_, _ = b.call(request{Do: doTrap, Node: b.node.ID}) // removes the trap
+		if len(fired) > 0 {                                 // the trap has triggered meanwhile
 			where = <-fired
 		}
 	}
@@ -160,8 +162,8 @@ func (n simulatedNetwork) Set(from, to int, l world.Link) error {
 }
 
 func (n simulatedNetwork) Effects() world.LinkEffects {
-	a, _ := n.call(request{Do: doCount}) // cannot fail
-	return a.Counts
+	resp, _ := n.call(request{Do: doCount}) // cannot fail
+	return resp.Counts
 }
 
 func (simulatedNetwork) Close() error { return nil }

@@ -76,7 +76,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 		return nil, err
 	}
 	defer end()
-	report := filepath.Join(dir, reportDir)
+
 	events, err := nodelog.Create(filepath.Join(dir, harness.EventsFile), 1) // only the file is used
 	if err != nil {
 		return nil, err
@@ -84,47 +84,53 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	defer events.Close()
 	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
 	slowness := min(max(1, electionMax(s.Adapter)/defaultElectionMax), slownessMax)
-	world, err := simproc.New(simproc.Config{
+	latency := latencies[p.seed()%uint64(len(latencies))]
+	w, err := simproc.New(simproc.Config{
 		Seed:      p.worldSeed(),
 		Dir:       filepath.Join(dir, "nodes"),
 		Events:    logEvent,
-		Latency:   latencies[p.seed()%uint64(len(latencies))] * slowness,
+		Latency:   latency * slowness,
 		CutsReset: p.seed()%2 == 1,
 	})
 	if err != nil {
 		return nil, err
 	}
-	defer world.Close()
-	console, err := s.simulate(ctx, world, p, dir)
+	defer w.Close()
+
+	console, err := s.simulate(ctx, w, p, dir)
 	if err != nil {
 		return nil, err
 	}
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok {
 		return nil, harness.Usagef("%s", usage)
-	} else if console != "" {
+	}
+	if console != "" {
 		return nil, errors.New(console)
 	}
-	r, err := harness.ReadSummary(report)
+
+	results := filepath.Join(dir, reportDir)
+	r, err := harness.ReadSummary(results)
 	if err != nil {
 		return nil, err
 	}
 	// The guest cannot know these values.
-	r.Events = world.Turns()
-	r.TraceHash = fmt.Sprintf("%016x", world.TraceHash())
+	r.Events = w.Turns()
+	r.TraceHash = fmt.Sprintf("%016x", w.TraceHash())
 	r.WallS = time.Since(began).Seconds()
-	if t.Out == "" || t.FailedOnly && r.Verdict == checker.OK {
+	if t.Out == "" || (t.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
 	}
-	err = os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile))
-	return r, errors.Join(err, s.copyResults(report, t, r))
+	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
+	copyErr := s.copyResults(results, t, r)
+	return r, errors.Join(renameErr, copyErr)
 }
 
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the
 // reason.
 func (s *simulator) simulate(
-	ctx context.Context, world *simproc.World, p runPlan, dir string,
+	ctx context.Context, w *simproc.World, p runPlan, dir string,
 ) (console string, err error) {
-	host := newSimulationHost(world, s)
+	host := newSimulationHost(w, s)
 	host.seed = p.worldSeed()
 	var out bytes.Buffer
 	err = host.harnessNode.Start(simproc.Command{
@@ -138,13 +144,14 @@ func (s *simulator) simulate(
 	if err != nil {
 		return "", err
 	}
+
 	running := func() bool { return host.harnessNode.Up() && ctx.Err() == nil && host.hung == nil }
-	ended, err := world.RunWhile(running, p.Duration+overheadMax)
+	ended, err := w.RunWhile(running, p.Duration+overheadMax)
 	if err := cmp.Or(ctx.Err(), host.hung); err != nil {
 		return "", err
 	}
 	if err == nil && !ended {
-		err = fmt.Errorf("simulated run did not finish within %v: %s", world.Now(), &out)
+		err = fmt.Errorf("simulated run did not finish within %v: %s", w.Now(), &out)
 	}
 	if console, ok := strings.CutSuffix(out.String(), doneLine); !ok {
 		exit := "simulated run exited without a result: " + host.harnessNode.ExitStatus()
@@ -172,16 +179,21 @@ func (s *simulator) createRunDir(ctx context.Context, plan []byte) (dir string, 
 	if err != nil {
 		return "", nil, err
 	}
+
 	end = func() {
-		if os.RemoveAll(dir) == nil { // otherwise the sandbox removes it
-			_ = s.sandbox.CancelRemoval(dir) // so that another sandbox can reuse the path
+		if err := os.RemoveAll(dir); err != nil {
+			return // the sandbox removes it
 		}
+		_ = s.sandbox.CancelRemoval(dir) // so that another sandbox can reuse the path
 	}
-	return dir, end, errors.Join(
-		s.sandbox.RemoveOnExit(dir),
-		os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
-		os.Mkdir(filepath.Join(dir, dataDir), 0o755),
-	)
+	if err := s.sandbox.RemoveOnExit(dir); err != nil {
+		return dir, end, err
+	}
+	if err := os.WriteFile(filepath.Join(dir, planFile), plan, 0o644); err != nil {
+		return dir, end, err
+	}
+	err = os.Mkdir(filepath.Join(dir, dataDir), 0o755)
+	return dir, end, err
 }
 
 // runDirPollInterval is the polling interval while an identical run is in progress.
@@ -195,7 +207,11 @@ func (s *simulator) copyResults(dir string, t harness.Config, r *harness.Summary
 		page.Events = r.Events
 		page.TraceHash = r.TraceHash
 	})
-	if err := cmp.Or(err, os.Remove(filepath.Join(dir, harness.SummaryFile))); err != nil { // the driver writes the summary
+	if err != nil {
+		return err
+	}
+	// The driver writes the summary, with the values that the guest could not know.
+	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil {
 		return err
 	}
 	return os.CopyFS(t.Out, os.DirFS(dir))
@@ -208,7 +224,9 @@ const steadyOdds = 3
 // plan returns the guest's configuration for a run.
 func (s *simulator) plan(t harness.Config) runPlan {
 	t.Options = nil // the other fields hold the parsed values
-	t.Bursts = harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds != 0 && t.Knobs.Rate == 0 && t.Nemesis != "none"
+	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
+	fixedRate := t.Knobs.Rate != 0
+	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"
 	return runPlan{
 		Config:   t,
 		Settings: s.Settings,

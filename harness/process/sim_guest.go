@@ -1,7 +1,6 @@
 package process
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,8 +19,11 @@ import (
 // runSimulated performs the run that this process was started for, in simulated time.
 func runSimulated(a Adapter) error {
 	b, err := os.ReadFile(planFile)
+	if err != nil {
+		return err
+	}
 	var p runPlan
-	if err := cmp.Or(err, json.Unmarshal(b, &p)); err != nil {
+	if err := json.Unmarshal(b, &p); err != nil {
 		return err
 	}
 	host, err := joinSimulation()
@@ -29,6 +31,7 @@ func runSimulated(a Adapter) error {
 		return err
 	}
 	host.reseed()
+
 	cfg := Config{
 		Adapter:    a,
 		Settings:   p.Settings,
@@ -99,6 +102,7 @@ func (s *simulation) receive() {
 		if err := json.Unmarshal(buf[:n], &r); err != nil {
 			panic(fmt.Sprintf("decode simulation response %q: %v", buf[:n], err))
 		}
+
 		s.mu.Lock()
 		waiter := s.waiting[r.ID]
 		p := s.running[r.Node]
@@ -110,6 +114,8 @@ func (s *simulation) receive() {
 			s.traps[r.Node] <- where
 		}
 		s.mu.Unlock()
+
+		// A write of output may block, so it happens without the lock.
 		switch {
 		case waiter != nil:
 			waiter <- r
@@ -134,18 +140,19 @@ func (s *simulation) call(r request) (response, error) {
 	r.ID = s.last
 	s.waiting[r.ID] = done
 	s.mu.Unlock()
+
 	b, _ := json.Marshal(r) // cannot fail
 	if _, err := s.conn.Write(b); err != nil {
 		return response{}, err
 	}
-	a := <-done
-	if a.Unsupported {
-		return a, fmt.Errorf("%s: %w", a.Err, errors.ErrUnsupported)
+	resp := <-done
+	if resp.Unsupported {
+		return resp, fmt.Errorf("%s: %w", resp.Err, errors.ErrUnsupported)
 	}
-	if a.Err != "" {
-		return a, errors.New(a.Err)
+	if resp.Err != "" {
+		return resp, errors.New(resp.Err)
 	}
-	return a, nil
+	return resp, nil
 }
 
 // reseed resets all randomness in this process from the seed. Runs that differ only in their
@@ -177,8 +184,8 @@ const readMax = 16 << 10
 // within a turn.
 func (s *simulation) readFileAt(path string, offset int64) []byte {
 	if s != nil {
-		a, _ := s.call(request{Do: doReadFile, Path: path, Offset: offset}) // cannot fail
-		return a.Output
+		resp, _ := s.call(request{Do: doReadFile, Path: path, Offset: offset}) // cannot fail
+		return resp.Output
 	}
 	return readPart(path, offset, io.SeekStart, readMax)
 }

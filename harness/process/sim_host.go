@@ -3,6 +3,7 @@ package process
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -17,7 +18,8 @@ import (
 type simulationHost struct {
 	*simulator
 	world *simproc.World
-	nodes []*simproc.Node // indexed by ID-1
+	// nodes is indexed by ID-1. The nodes of client processes follow those of the system.
+	nodes []*simproc.Node
 	// harnessNode runs the harness process, and thereby the clients.
 	harnessNode *simproc.Node
 	// port is the harness process's port for responses and notifications.
@@ -58,11 +60,11 @@ func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
 		if err := json.Unmarshal(b, &r); err != nil {
 			panic(fmt.Sprintf("decode simulation request %q: %v", b, err))
 		}
-		a := response{ID: r.ID}
-		if err := h.do(r, &a); err != nil {
-			a.Err = err.Error()
+		resp := response{ID: r.ID}
+		if err := h.do(r, &resp); err != nil {
+			resp.Err = err.Error()
 		}
-		h.send(a)
+		h.send(resp)
 	})
 	return h
 }
@@ -87,27 +89,29 @@ func (h *simulationHost) node(id int) *simproc.Node {
 	return h.nodes[id-1]
 }
 
-// do performs a request, and stores its results in a.
-func (h *simulationHost) do(r request, a *response) error {
+// do performs a request, and stores its results in resp.
+func (h *simulationHost) do(r request, resp *response) error {
 	switch r.Do {
 	case doCount:
-		a.Counts = h.world.PacketCounts()
+		resp.Counts = h.world.PacketCounts()
 		return nil
 	case doReplaceFile:
 		return os.WriteFile(r.Path, []byte(r.Args[0]), 0o644)
 	case doReadFile:
-		a.Output = (*simulation)(nil).readFileAt(r.Path, r.Offset)
+		resp.Output = readPart(r.Path, r.Offset, io.SeekStart, readMax)
 		return nil
 	case doReseed:
 		h.ready = h.started // the harness reseeds before the first start, and once the system is ready
 		h.harnessNode.Reseed(h.seed)
 		return nil
 	}
+
+	// The remaining requests apply to a node.
 	n := h.node(r.Node)
 	switch r.Do {
 	case doStart:
 		if err := toolchain.Check(r.Path); err != nil {
-			a.Unsupported = true
+			resp.Unsupported = true
 			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 		}
 		h.started = true
@@ -125,7 +129,7 @@ func (h *simulationHost) do(r request, a *response) error {
 			},
 		})
 	case doCutPower:
-		a.Lost = n.CutPower()
+		resp.Lost = n.CutPower()
 	case doTrap:
 		n.SetTrap(r.Trap)
 	case doDisk:

@@ -90,10 +90,13 @@ const (
 	doSignal = "signal"
 	// doCutPower ends the process of Node and reverts its unsynced writes.
 	doCutPower = "cut-power"
-	// doLink, doDisk, doTrap and doClock apply the fields Link, Disk, Trap and Ahead to Node.
-	doLink  = "link"
-	doDisk  = "disk"
-	doTrap  = "trap"
+	// doLink sets the link from Node to To.
+	doLink = "link"
+	// doDisk sets the fault of Node's disk to Disk.
+	doDisk = "disk"
+	// doTrap sets Trap on Node.
+	doTrap = "trap"
+	// doClock sets the offset of Node's clock to Ahead.
 	doClock = "clock"
 	// doReseed resets the randomness of the harness process.
 	doReseed = "draw-anew"

@@ -73,8 +73,8 @@ type System struct {
 	powerLost atomic.Bool
 	// blackout is set once a majority has lost power at the same time.
 	blackout atomic.Bool
-	// aimed repeats the crashes that wait for an event.
-	aimed *aimedCrashes
+	// crashes repeats the crashes that wait for an event.
+	crashes *targetedCrashes
 	// points arms the failpoints that are compiled into the server.
 	points *failpoints
 	// data damages files and repairs the affected nodes.
@@ -97,7 +97,13 @@ type System struct {
 
 // New returns a system that has not started.
 func New(cfg Config) *System {
-	s := &System{cfg: cfg, clients: new(clientProcesses), aimed: new(aimedCrashes), data: new(dataFaults)}
+	// Stop uses these fields even if Start has failed before setting them.
+	s := &System{
+		cfg:     cfg,
+		clients: new(clientProcesses),
+		crashes: new(targetedCrashes),
+		data:    new(dataFaults),
+	}
 	s.points = newFailpoints(s)
 	return s
 }
@@ -119,8 +125,14 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	if testbed.Dir == "" {
 		return fmt.Errorf("a system of processes requires Config.Wall: %w", errors.ErrUnsupported)
 	}
+
+	// Forget the previous run first, so that Stop does not close its resources again if this start
+	// fails.
 	s.clients = &clientProcesses{simulation: s.cfg.simulation}
-	s.net, s.nodes, s.leaders = nil, nil, nil // the previous run's nodes have exited
+	s.net = nil
+	s.nodes = nil
+	s.leaders = nil
+
 	net, err := s.cfg.Network()
 	if err != nil {
 		return fmt.Errorf("create network: %w", err)
@@ -132,9 +144,10 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.blackout.Store(false)
 	s.outDir = testbed.Out
 	s.isSetUp = false
-	s.aimed = &aimedCrashes{sys: s}
+	s.crashes = &targetedCrashes{sys: s}
 	s.points = newFailpoints(s)
 	s.data = &dataFaults{sys: s}
+
 	for _, n := range s.planNodes(testbed.Dir) {
 		n.Workload = testbed.Workload.Name
 		m, err := s.newMachine(n, cmp.Or(testbed.Out, testbed.Dir), testbed.Now)
@@ -149,6 +162,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	if n, ok := s.cfg.Adapter.(Native); ok {
 		n.Reach(s.nodes[0].All, testbed)
 	}
+
 	for _, m := range s.nodes {
 		m.retired = s.cfg.dryRun // a retired machine starts no process
 		if err := m.start(); err != nil {
@@ -213,8 +227,9 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	log := &nodeLog{Writer: w, node: n.Name, now: now}
 	m := &machine{Node: n, log: log, sys: s, assertions: map[string]uint64{}}
 	n.up = m.isUp
-	points := s.points
+	points := s.points // the next Start replaces the field
 	log.onHook = func(report string) { points.handleReport(m, report) }
+
 	if s.cfg.simulation != nil {
 		m.backend = &simulatedBackend{simulation: s.cfg.simulation, node: n, log: log}
 		return m, nil
@@ -235,10 +250,14 @@ func (s *System) Ready(world.Proc) error {
 	}
 	err := s.checkAllServing()
 	s.notReady.Store(&err)
-	if err == nil && !s.ready.Swap(true) {
-		s.cfg.simulation.reseed()
+	if err == nil {
+		wasReady := s.ready.Swap(true)
+		if !wasReady {
+			s.cfg.simulation.reseed()
+		}
+		return nil
 	}
-	if services := s.failingServices(); err != nil && services != "" {
+	if services := s.failingServices(); services != "" {
 		return fmt.Errorf("%s; %w", services, err)
 	}
 	return err
@@ -285,12 +304,17 @@ func (s *System) checkServing(m *machine) error {
 	after := m.exits()
 	after.consecutive = 0
 	err := withTimeout(queryTimeout, func(ctx context.Context) error { return s.probeReady(ctx, m.Node) })
-	// The node must be up, because the client may have used another node.
-	if err == nil && m.isUp() && m.lastExits.CompareAndSwap(before, &after) {
+	if err != nil {
+		return err
+	}
+	if !m.isUp() {
+		return nil // the client has used another node, which proves nothing about this one
+	}
+	if m.lastExits.CompareAndSwap(before, &after) {
 		m.served.Store(true)
 		s.rollout.noteServing(m)
 	}
-	return err
+	return nil
 }
 
 // probeReady calls the adapter's readiness check, or else the default one.
@@ -382,17 +406,21 @@ func (s *System) Stop() error {
 	}
 	// Background faults end first, so that they do not act on nodes that are being retired.
 	s.clients.stop()
-	s.aimed.end()
+	s.crashes.end()
 	s.commands.end()
 	s.data.end()
 	s.points.Disarm()
 	for _, m := range s.nodes {
-		errs = append(errs, m.retire())
+		if err := m.retire(); err != nil {
+			errs = append(errs, err)
+		}
 	}
 	s.watchers.Wait()
+
 	for _, m := range s.nodes {
 		if s.outDir != "" && s.cfg.simulation == nil {
-			errs = append(errs, copyServerLogs(m.Dir, filepath.Join(s.outDir, m.Name+harness.LogsSuffix)))
+			logsDir := filepath.Join(s.outDir, m.Name+harness.LogsSuffix)
+			errs = append(errs, copyServerLogs(m.Dir, logsDir))
 		}
 		errs = append(errs, m.log.Close())
 		m.backend.close()

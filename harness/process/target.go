@@ -51,7 +51,7 @@ func (s *System) Unwrap() []any {
 		parts = append(parts, s.links)
 	}
 	if s.cfg.Disks {
-		parts = append(parts, disks{s}, s.aimed)
+		parts = append(parts, disks{s}, s.crashes)
 	}
 	if s.cfg.simulation != nil {
 		parts = append(parts, manyRuns{})
@@ -81,9 +81,11 @@ type processes struct{ sys *System }
 // Blackout implements nemesis.Blackouts. All nodes are frozen before the first is killed.
 func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
 	s.sys.powerLost.Store(true)
-	if 2*len(ids) > s.sys.cfg.Nodes {
+	isMajority := 2*len(ids) > s.sys.cfg.Nodes
+	if isMajority {
 		s.sys.blackout.Store(true)
 	}
+
 	called := time.Now()
 	var all sync.WaitGroup
 	for _, id := range ids {
@@ -91,6 +93,7 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 	}
 	all.Wait()
 	sum.Delay = time.Since(called)
+
 	for _, id := range ids {
 		lost, err := s.sys.node(id).settle()
 		sum.Count += lost.Count
@@ -108,10 +111,14 @@ func (s processes) Kill(id world.NodeID) error { return s.sys.node(id).kill() }
 // It sends SIGTERM to all nodes at once, and kills those that are still running after an election
 // time.
 func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, err error) {
+	// late is indexed by ID, so that each goroutine writes its own element.
 	late := make([]bool, len(s.sys.nodes)+1)
 	err = eachConcurrently(ids, func(id world.NodeID) error {
-		late[id] = !s.sys.node(id).terminate(s.ElectionMax())
-		return s.sys.node(id).kill()
+		m := s.sys.node(id)
+		exited := m.terminate(s.ElectionMax())
+		late[id] = !exited
+		// After an exit, the kill only marks the node as stopped, so that Supervise leaves it down.
+		return m.kill()
 	})
 	return slices.DeleteFunc(slices.Clone(ids), func(id world.NodeID) bool { return !late[id] }), err
 }
@@ -149,8 +156,9 @@ const defaultElectionMax = 2 * time.Second
 
 // Pause implements nemesis.Pauses.
 func (s processes) Pause(id world.NodeID) error {
-	s.sys.node(id).paused.Store(true)
-	s.sys.node(id).signal(syscall.SIGSTOP)
+	m := s.sys.node(id)
+	m.paused.Store(true)
+	m.signal(syscall.SIGSTOP)
 	return nil
 }
 

@@ -11,9 +11,15 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// commandPollInterval is the interval at which an aimed command checks for its event, and is then
+// commandPollInterval is the interval at which a targeted command checks for its event, and is then
 // retried until the node accepts it.
 const commandPollInterval = 10 * time.Millisecond
+
+// An election time divided by these numbers bounds the delay of a command at nemesis.AtRandom.
+const (
+	randomDelayMinDivisor = 32
+	randomDelayMaxDivisor = 2
+)
 
 // eventPatterns holds the words with which servers commonly log an event.
 var eventPatterns = map[nemesis.CommandEvent]*regexp.Regexp{
@@ -57,7 +63,7 @@ func (s adminCommander) StartTargetedCommands(id world.NodeID, name string, at n
 func (s adminCommander) awaitEvent(ctx context.Context, m *machine, at nemesis.CommandEvent) bool {
 	if at == nemesis.AtRandom {
 		election := electionMax(s.sys.cfg.Adapter)
-		return Sleep(ctx, logUniform(election/32, election/2))
+		return Sleep(ctx, logUniform(election/randomDelayMinDivisor, election/randomDelayMaxDivisor))
 	}
 	pattern := eventPatterns[at]
 	matches := func(l nodelog.Line) bool { return pattern.MatchString(l.Text) }

@@ -15,14 +15,14 @@ import (
 	"ordeal/world"
 )
 
-// aimedCrashes implements nemesis.TargetedCrashes for processes whose system calls are intercepted
-// or simulated.
+// targetedCrashes implements nemesis.TargetedCrashes for processes whose system calls are
+// intercepted or simulated.
 //
 // A crash at a random time rarely hits the short windows in which recovery bugs hide, such as that
 // between a rename and the sync of its directory. A targeted crash instead sets a trap in the
 // node's backend, which stops the process at a chosen file operation. The node is then crashed and
 // restarted, and the trap is set again.
-type aimedCrashes struct {
+type targetedCrashes struct {
 	sys *System
 	repeater
 }
@@ -44,14 +44,15 @@ type repeater struct {
 func (r *repeater) repeat(inject func(context.Context) string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.stops = append(r.stops, startBackground(context.Background(), func(ctx context.Context) {
+	stop := startBackground(context.Background(), func(ctx context.Context) {
 		for ctx.Err() == nil {
 			if what := inject(ctx); what != "" {
 				r.last.Store(what)
 				r.count.Add(1)
 			}
 		}
-	}))
+	})
+	r.stops = append(r.stops, stop)
 }
 
 // end stops all repetitions. It returns the number of faults and the description of the last one.
@@ -69,8 +70,8 @@ func (r *repeater) end() (count uint64, last string) {
 const (
 	// In real time, the delay before a sync is trapped is sampled log-uniformly between these
 	// bounds.
-	aimAfterMin = 300 * time.Millisecond
-	aimAfterMax = 900 * time.Millisecond
+	trapDelayMin = 300 * time.Millisecond
+	trapDelayMax = 900 * time.Millisecond
 	// One crash in recoveryOdds does not wait until the node serves.
 	recoveryOdds = 4
 	// servingPollInterval is the polling interval while the other crashes wait for that.
@@ -119,10 +120,10 @@ var traps = map[nemesis.CrashEvent]simproc.Trap{
 }
 
 // StartTargetedCrashes implements nemesis.TargetedCrashes.
-func (a *aimedCrashes) StartTargetedCrashes(id world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
-	m := a.sys.node(id)
-	a.repeat(func(ctx context.Context) string {
-		where := a.awaitEvent(ctx, m, on, powerLoss)
+func (c *targetedCrashes) StartTargetedCrashes(id world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
+	m := c.sys.node(id)
+	c.repeat(func(ctx context.Context) string {
+		where := c.awaitEvent(ctx, m, on, powerLoss)
 		if where == "" {
 			return ""
 		}
@@ -136,32 +137,33 @@ func (a *aimedCrashes) StartTargetedCrashes(id world.NodeID, on nemesis.CrashEve
 
 // awaitEvent waits for an event and describes it, or returns "" if it has not occurred. It usually
 // waits until the node serves; the remaining crashes hit its recovery.
-func (a *aimedCrashes) awaitEvent(
+func (c *targetedCrashes) awaitEvent(
 	ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool,
 ) (where string) {
 	if on == nemesis.OnNewLeader {
-		return a.awaitLeader(ctx, m)
+		return c.awaitLeader(ctx, m)
 	}
 	frequent := on == nemesis.OnSync || on == nemesis.OnFileOp
 	trap := traps[on]
 	trap.CutsPower = powerLoss
 	serving := on == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
-	for serving && a.sys.checkServing(m) != nil && Sleep(ctx, servingPollInterval) {
+	if serving {
+		c.awaitServing(ctx, m)
 	}
-	switch admin, ok := As[Maintenance](a.sys.cfg.Adapter); {
+
+	admin, hasAdmin := As[Maintenance](c.sys.cfg.Adapter)
+	switch {
 	case on == nemesis.OnAdminCommand:
 		return m.awaitTrapInCommand(ctx, admin, trap)
-	case !frequent && ok && len(admin.AdminCommands()) > 0:
+	case !frequent && hasAdmin && len(admin.AdminCommands()) > 0:
 		// Without a request to compact, defragment or save, most servers rename files and take
 		// snapshots only every few minutes.
-		defer startBackground(ctx, func(ctx context.Context) {
-			for names, i := admin.AdminCommands(), rand.Uint(); Sleep(ctx, adminCommandInterval); i++ {
-				_ = m.runAdminCommand(ctx, admin, names[i%uint(len(names))]) // the crash makes the command fail
-			}
-		})()
+		stop := startBackground(ctx, func(ctx context.Context) { m.cycleAdminCommands(ctx, admin) })
+		defer stop()
 	}
+
 	switch {
-	case a.sys.cfg.simulation != nil:
+	case c.sys.cfg.simulation != nil:
 		trap.Odds = trapOdds
 		if frequent {
 			trap.Interval = logUniform(trapIntervalMin, trapIntervalMax)
@@ -172,15 +174,35 @@ func (a *aimedCrashes) awaitEvent(
 	case frequent:
 		// Skip some operations, and throttle a serving node. Rare events would then never occur.
 		if serving {
-			defer startBackground(ctx, m.throttle)()
+			stop := startBackground(ctx, m.throttle)
+			defer stop()
 			Sleep(ctx, initialThrottleStop)
 		}
-		Sleep(ctx, logUniform(aimAfterMin, aimAfterMax))
+		Sleep(ctx, logUniform(trapDelayMin, trapDelayMax))
 	}
+
 	if ctx.Err() != nil {
 		return ""
 	}
 	return m.backend.awaitTrap(ctx, trap)
+}
+
+// awaitServing waits until the node serves or ctx ends.
+func (c *targetedCrashes) awaitServing(ctx context.Context, m *machine) {
+	for c.sys.checkServing(m) != nil {
+		if !Sleep(ctx, servingPollInterval) {
+			return
+		}
+	}
+}
+
+// cycleAdminCommands runs the admin commands in turn, starting with a random one, until ctx ends.
+func (m *machine) cycleAdminCommands(ctx context.Context, admin Maintenance) {
+	names := admin.AdminCommands()
+	for i := rand.Uint(); Sleep(ctx, adminCommandInterval); i++ {
+		name := names[i%uint(len(names))]
+		_ = m.runAdminCommand(ctx, admin, name) // the crash makes the command fail
+	}
 }
 
 // awaitTrapInCommand runs a random admin command, and sets the trap only for its duration.
@@ -188,13 +210,18 @@ func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, tra
 	if !Sleep(ctx, adminCommandInterval) {
 		return ""
 	}
-	name := admin.AdminCommands()[rand.IntN(len(admin.AdminCommands()))]
+	names := admin.AdminCommands()
+	name := names[rand.IntN(len(names))]
+
+	// The end of the command cancels ctx, which removes the trap.
 	ctx, cancel := context.WithCancel(ctx)
-	defer startBackground(ctx, func(ctx context.Context) {
+	stop := startBackground(ctx, func(ctx context.Context) {
 		defer cancel()
 		_ = m.runAdminCommand(ctx, admin, name) // the crash makes the command fail
 		Sleep(ctx, commandLinger)
-	})()
+	})
+	defer stop()
+
 	trap.Odds = 2 << rand.IntN(commandOddsBits)
 	where = m.backend.awaitTrap(ctx, trap)
 	if where != "" {
@@ -236,9 +263,10 @@ func logUniform(low, high time.Duration) time.Duration {
 }
 
 // awaitLeader waits until the node is the leader. It returns "" if ctx ends first.
-func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
+func (c *targetedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
 	for Sleep(ctx, newLeaderPollInterval) {
-		if leads, err := queryNode(a.sys.leaders.adapter.Leads, m.Node); err == nil && leads {
+		leads, err := queryNode(c.sys.leaders.adapter.Leads, m.Node)
+		if err == nil && leads {
 			return "as the leader"
 		}
 	}
@@ -246,7 +274,7 @@ func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where strin
 }
 
 // EndTargetedCrashes implements nemesis.TargetedCrashes.
-func (a *aimedCrashes) EndTargetedCrashes() (crashes uint64, last string) { return a.end() }
+func (c *targetedCrashes) EndTargetedCrashes() (crashes uint64, last string) { return c.end() }
 
 // crashAndRestart crashes and restarts the node, atomically with respect to other faults.
 //

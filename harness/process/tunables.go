@@ -60,12 +60,16 @@ func Sample(choice string, position float64) (string, error) {
 	between := func(lo, hi int64) int64 {
 		return min(hi, int64(float64(lo)*math.Pow(float64(hi+1)/float64(lo), position)))
 	}
-	lo, _ := strconv.ParseInt(from, 10, 64) // 0 if invalid
-	if hi, _ := strconv.ParseInt(to, 10, 64); 0 < lo && lo <= hi && hi < math.MaxInt64 {
+
+	// A bound with invalid syntax is parsed as 0, which fails the tests below.
+	lo, _ := strconv.ParseInt(from, 10, 64)
+	hi, _ := strconv.ParseInt(to, 10, 64)
+	if 0 < lo && lo <= hi && hi < math.MaxInt64 {
 		return fmt.Sprint(between(lo, hi)), nil
 	}
 	shortest, _ := time.ParseDuration(from)
-	if longest, _ := time.ParseDuration(to); time.Millisecond <= shortest && shortest <= longest {
+	longest, _ := time.ParseDuration(to)
+	if time.Millisecond <= shortest && shortest <= longest {
 		return fmt.Sprint(between(shortest.Milliseconds(), longest.Milliseconds()), "ms"), nil
 	}
 	return "", fmt.Errorf("invalid range %s: want ascending positive integers or durations, "+
@@ -81,7 +85,8 @@ func (s Settings) choose(seed uint64, workload string) Settings {
 		hash := fnv.New64a()
 		fmt.Fprint(hash, workload, " ", t.Name)
 		r := rand.New(rand.NewPCG(seed, hash.Sum64()))
-		value, _ := Sample(t.Choices[r.IntN(len(t.Choices))], r.Float64()) // the choices have been validated
+		choice := t.Choices[r.IntN(len(t.Choices))]
+		value, _ := Sample(choice, r.Float64()) // the choices have been validated
 		s.Values[t.Name] = value
 		if t.Flag != "" && value != Default {
 			flags = append(flags, t.Flag+"="+value)
@@ -113,6 +118,7 @@ func (c *command) tune(s *Settings) error {
 			missing = append(missing, t.Name)
 		}
 	}
+
 	pins := strings.FieldsFunc(c.pins, func(r rune) bool { return r == ',' || r == ' ' })
 	// In -args, NAME=VALUE for one of the settings is equivalent to -set.
 	s.Args = slices.DeleteFunc(s.Args, func(arg string) bool {
@@ -123,17 +129,35 @@ func (c *command) tune(s *Settings) error {
 		}
 		return isPin
 	})
+	if err := applyPins(all, names, pins); err != nil {
+		return err
+	}
+
+	// Seeds do not choose a setting whose flag the user has passed in -args.
+	s.Tunables = slices.DeleteFunc(all, func(t Tunable) bool { return t.Flag != "" && hasFlag(s.Args, t.Flag) })
+	if len(missing) > 0 {
+		fmt.Fprintln(c.status, "settings that this executable lacks:", strings.Join(missing, ", "))
+	}
+	return nil
+}
+
+// applyPins restricts the choices of the settings in all, whose names are given in the same order.
+// A pin is NAME=VALUE, or Default to select the first choice of each setting that no pin names.
+func applyPins(all []Tunable, names, pins []string) error {
 	if slices.Contains(pins, Default) {
 		for i := range all {
 			all[i].Choices = all[i].Choices[:1]
 		}
 	}
-	for _, pin := range slices.DeleteFunc(pins, func(pin string) bool { return pin == Default }) {
+	for _, pin := range pins {
+		if pin == Default {
+			continue
+		}
 		name, value, _ := strings.Cut(pin, "=")
-		i := slices.Index(names, name)
 		if _, err := Sample(value, 0); err != nil {
 			return fmt.Errorf("-set=%s: %w", pin, err)
 		}
+		i := slices.Index(names, name)
 		if i < 0 || value == "" {
 			return fmt.Errorf("-set=%s: want NAME=VALUE for one of the system's settings (%s)",
 				pin, strings.Join(names, ", "))
@@ -143,16 +167,16 @@ func (c *command) tune(s *Settings) error {
 		}
 		all[i].Choices = []string{value}
 	}
-	// Seeds do not choose a setting whose flag the user has passed in -args.
-	s.Tunables = slices.DeleteFunc(all, func(t Tunable) bool {
-		return t.Flag != "" && slices.ContainsFunc(s.Args, func(arg string) bool {
-			return strings.HasPrefix(strings.TrimLeft(arg, "-")+"=", strings.TrimLeft(t.Flag, "-")+"=")
-		})
-	})
-	if len(missing) > 0 {
-		fmt.Fprintln(c.status, "settings that this executable lacks:", strings.Join(missing, ", "))
-	}
 	return nil
+}
+
+// hasFlag reports whether args contains a flag, with or without a value. Leading dashes are
+// ignored.
+func hasFlag(args []string, flag string) bool {
+	prefix := strings.TrimLeft(flag, "-") + "="
+	return slices.ContainsFunc(args, func(arg string) bool {
+		return strings.HasPrefix(strings.TrimLeft(arg, "-")+"=", prefix)
+	})
 }
 
 // AddToSummary implements harness.Reporter. It adds the run's settings, failpoints and
@@ -168,6 +192,7 @@ func (s *System) AddToSummary(sum *harness.Summary) {
 	if !ok || len(a.Milestones()) == 0 {
 		return
 	}
+
 	var texts []string
 	for _, m := range s.nodes {
 		for _, line := range m.log.Since(0) {

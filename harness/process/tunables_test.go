@@ -23,7 +23,11 @@ func (tunedAdapter) Tunables(Settings) []Tunable {
 func (tunedAdapter) Milestones() map[string]*regexp.Regexp { return nil }
 
 func tuned(pins, args string) (Settings, error) {
-	c := &command{Config: Config{Adapter: tunedAdapter{}, Settings: Settings{Args: strings.Fields(args)}}, pins: pins, status: io.Discard}
+	c := &command{
+		Config: Config{Adapter: tunedAdapter{}, Settings: Settings{Args: strings.Fields(args)}},
+		pins:   pins,
+		status: io.Discard,
+	}
 	err := c.tune(&c.Settings)
 	return c.Settings, err
 }
@@ -45,14 +49,20 @@ func TestSeedsChooseSettings(t *testing.T) {
 	require.NoError(t, err)
 	pinned, err := tuned("", "-v sync=always")
 	require.NoError(t, err)
-	defaults, small := 0, 0
+	var defaults, small int
 	for seed := range uint64(1000) {
 		s := free.choose(seed, "register")
-		require.Equal(t, map[string]string{"count": s.Values["count"], "sync": "always", "new": Default}, pinned.choose(seed, "register").Values)
-		if count, err := strconv.Atoi(s.Values["count"]); err != nil {
+		want := map[string]string{"count": s.Values["count"], "sync": "always", "new": Default}
+		require.Equal(t, want, pinned.choose(seed, "register").Values)
+
+		count, err := strconv.Atoi(s.Values["count"])
+		if err != nil {
 			defaults++
 			require.Equal(t, []string{"-v"}, s.Args)
-		} else if require.Equal(t, []string{"--count=" + s.Values["count"], "-v"}, s.Args); count <= 100 {
+			continue
+		}
+		require.Equal(t, []string{"--count=" + s.Values["count"], "-v"}, s.Args)
+		if count <= 100 {
 			small++
 		}
 	}
@@ -68,7 +78,12 @@ func TestCommandLineOverridesSettings(t *testing.T) {
 	s, err = tuned("count=7", "-count 8")
 	require.NoError(t, err)
 	require.Equal(t, []string{"-count", "8"}, s.choose(1, "").Args)
-	for pins, want := range map[string]string{"cuont=1": "(count, sync, new)", "count": "NAME=VALUE", "count=9..1": "invalid range", "new=1": "too old"} {
+	for pins, want := range map[string]string{
+		"cuont=1":    "(count, sync, new)",
+		"count":      "NAME=VALUE",
+		"count=9..1": "invalid range",
+		"new=1":      "too old",
+	} {
 		_, err := tuned(pins, "")
 		require.ErrorContains(t, err, want)
 	}

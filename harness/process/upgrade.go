@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"os/exec"
 	"slices"
 	"sync"
@@ -151,8 +150,11 @@ func (r *rollout) command(m *machine) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	command := fmt.Sprint(c.Path, c.Args, c.Env)
-	if v.New != v.startedNew && command == v.command && m.Settings.Bin != r.plan.Settings.Bin {
+	versionChanged := v.New != v.startedNew
+	executablesDiffer := m.Settings.Bin != r.plan.Settings.Bin
+	if versionChanged && executablesDiffer && command == v.command {
 		m.Abort(errSameCommand)
 	}
 	v.command = command
@@ -163,11 +165,17 @@ func (r *rollout) command(m *machine) (*exec.Cmd, error) {
 // mayBeFinalLocked reports whether the system may refuse the old version on nodes with the role. A
 // member that is replaced at such a time must return with the new version.
 func (r *rollout) mayBeFinalLocked(role nemesis.Role) bool {
-	peers := slices.Collect(maps.Values(r.nodes))
-	peers = slices.DeleteFunc(peers, func(v *nodeVersion) bool { return v.Role != role })
-	return r.Rollbacks() != nemesis.RollbackAlways &&
-		slices.ContainsFunc(peers, func(v *nodeVersion) bool { return v.New }) &&
-		!slices.ContainsFunc(peers, func(v *nodeVersion) bool { return v.Original })
+	if r.Rollbacks() == nemesis.RollbackAlways {
+		return false
+	}
+	var anyNew, anyOriginal bool
+	for _, v := range r.nodes {
+		if v.Role == role {
+			anyNew = anyNew || v.New
+			anyOriginal = anyOriginal || v.Original
+		}
+	}
+	return anyNew && !anyOriginal
 }
 
 // withSettings returns a copy of a node with other settings. The copy is in its own list of nodes,
@@ -223,9 +231,11 @@ func (r *rollout) addReached(reached map[string]uint64) {
 	}
 	const completed = "upgrade completed"
 	reached[completed] = 0
-	if !slices.ContainsFunc(r.Versions(), func(v nemesis.NodeVersion) bool { return !v.New || v.Unproven }) {
+	pending := func(v nemesis.NodeVersion) bool { return !v.New || v.Unproven }
+	if !slices.ContainsFunc(r.Versions(), pending) {
 		reached[completed] = 1
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	reached["upgrade begun"] = r.upgrades

@@ -47,7 +47,9 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 		next = source{bin: c.upgradeTo}
 	}
 	settings, err := c.fetchSource(&next, forSimulation)
-	if err == nil && next.bin != "" && forSimulation && !c.dryRun {
+	// An executable that Ordeal has not built may be unable to run in simulated time.
+	needsCheck := next.bin != "" && forSimulation && !c.dryRun
+	if err == nil && needsCheck {
 		err = toolchain.Check(settings.Bin)
 	}
 	if err != nil {
@@ -57,9 +59,11 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 		fmt.Fprintf(c.status, "warning: -%s=%s is also the old version; select another with SYSTEM@OLD or -bin\n",
 			upgradeFlag, c.upgradeTo)
 	}
+
 	c.upgradeTo = cmp.Or(next.version, settings.Bin)
+	from := build.VersionName(cmp.Or(c.version, c.bin))
 	c.Upgrade = &Upgrade{
-		From:     cmp.Or(build.VersionName(cmp.Or(c.version, c.bin)), "the old version"),
+		From:     cmp.Or(from, "the old version"),
 		To:       build.VersionName(c.upgradeTo),
 		Settings: settings,
 	}

@@ -21,10 +21,13 @@ func withTimeout(limit time.Duration, f func(context.Context) error) error {
 //
 // f is called at least once, and limit does not interrupt a call.
 func retry(limit, interval time.Duration, f func() error) error {
-	for end := time.Now().Add(limit); ; time.Sleep(interval) {
-		if err := f(); err == nil || harness.IsPermanent(err) || time.Now().After(end) {
+	deadline := time.Now().Add(limit)
+	for {
+		err := f()
+		if err == nil || harness.IsPermanent(err) || time.Now().After(deadline) {
 			return err
 		}
+		time.Sleep(interval)
 	}
 }
 
