@@ -22,26 +22,30 @@ func checkAdminOperations(t *testing.T, c cluster) {
 	nodes := c.Stores()
 	client := c.dial(nodes[0])
 	retry(t, func(ctx context.Context) error { return client.Put(ctx, "kept", "yes") })
+
 	if a, ok := c.adapter.(process.Reads); ok {
 		for _, mode := range a.Reads() {
 			require.NotEmpty(t, mode.About)
 			for _, n := range nodes {
-				as := *n
-				as.Settings.Read = mode.Name
-				c.awaitKept(&as)
+				withMode := *n
+				withMode.Settings.Read = mode.Name
+				c.awaitKept(&withMode)
 			}
 		}
 	}
+
 	if a, ok := process.As[process.Maintenance](c.adapter); ok {
 		for _, command := range a.AdminCommands() {
 			for _, n := range nodes {
 				ctx, cancel := context.WithTimeout(t.Context(), retryTimeout)
-				defer cancel()
-				require.NoError(t, a.Do(ctx, n, command), "%s on %s", command, n.Name)
+				err := a.Do(ctx, n, command)
+				cancel()
+				require.NoError(t, err, "%s on %s", command, n.Name)
 			}
 			c.awaitKept(nodes[0])
 		}
 	}
+
 	if _, ok := process.As[process.LeaderReporter](c.adapter); ok {
 		c.awaitLeader()
 	}
@@ -49,6 +53,7 @@ func checkAdminOperations(t *testing.T, c cluster) {
 		c.checkTransfers(a)
 		c.awaitKept(nodes[0])
 	}
+
 	if r, ok := nemesis.As[nemesis.MemberReplacements](c.System); ok {
 		last := nodes[len(nodes)-1]
 		// A system may reject the change until it considers its current members healthy.
@@ -61,6 +66,7 @@ func checkAdminOperations(t *testing.T, c cluster) {
 		c.awaitReady()
 		c.awaitKept(last)
 	}
+
 	_, err := c.CompareReplicas(nil)
 	require.NoError(t, err)
 }
@@ -85,7 +91,8 @@ func (c cluster) awaitLeader() (leader *process.Node) {
 	retry(c.t, func(ctx context.Context) error {
 		leaders := 0
 		for _, n := range c.Stores() {
-			if leads, err := adapter.Leads(ctx, n); err == nil && leads { // a failing node is not the leader
+			leads, err := adapter.Leads(ctx, n)
+			if err == nil && leads { // a failing node is not the leader
 				leader = n
 				leaders++
 			}
@@ -98,7 +105,8 @@ func (c cluster) awaitLeader() (leader *process.Node) {
 	return leader
 }
 
-// checkTransfers makes each node the leader once.
+// checkTransfers makes each node the leader once. Only the outcome counts, because a transfer may
+// take effect despite an error.
 func (c cluster) checkTransfers(a process.Transfer) {
 	for _, to := range c.Stores() {
 		retry(c.t, func(ctx context.Context) (err error) {

@@ -13,8 +13,8 @@ import (
 	"ordeal/workloads"
 )
 
-// checkOptionalInterfaces tests the optional workload interfaces, using clients of two different nodes. After an
-// error it retries, with a new name if any name is valid.
+// checkOptionalInterfaces tests the optional workload interfaces, using clients of two different
+// nodes. After an error it retries, with a new name if any name is valid.
 func checkOptionalInterfaces(t *testing.T, c, other process.Client) {
 	if r, ok := c.(workloads.Ranges); ok {
 		retryWithNewName(t, "ranges-%d", func(ctx context.Context, name string) error {
@@ -57,13 +57,18 @@ func checkScans(ctx context.Context, t *testing.T, c process.Client, r workloads
 	if _, err := r.DeleteRange(ctx, name+"/b", name+"/c"); err != nil {
 		return err
 	}
-	up, err := r.Scan(ctx, name+"/", name+"/d", 4, false)
-	down, errDown := r.Scan(ctx, name+"/", name+"/~", 2, true)
-	if err = errors.Join(err, errDown); err == nil {
-		require.Equal(t, []checker.KV{pairs[0], pairs[2]}, up)
-		require.Equal(t, []checker.KV{pairs[3], pairs[2]}, down)
+
+	forward, err := r.Scan(ctx, name+"/", name+"/d", len(pairs), false /* reverse */)
+	if err != nil {
+		return err
 	}
-	return err
+	backward, err := r.Scan(ctx, name+"/", name+"/~", 2, true /* reverse */)
+	if err != nil {
+		return err
+	}
+	require.Equal(t, []checker.KV{pairs[0], pairs[2]}, forward)
+	require.Equal(t, []checker.KV{pairs[3], pairs[2]}, backward)
+	return nil
 }
 
 // checkRedelivery checks that a message is delivered again if it is not acknowledged.
@@ -72,11 +77,13 @@ func checkRedelivery(ctx context.Context, t *testing.T, q workloads.Queues, name
 	var m workloads.Message
 	// Receive the message twice without acknowledging it.
 	for taken := 0; err == nil && taken < 2; time.Sleep(pollInterval) {
-		if m, err = q.Take(ctx, name, workloads.RedeliverAfter); m.Found {
+		m, err = q.Take(ctx, name, workloads.RedeliverAfter)
+		if m.Found {
 			require.Equal(t, "job", m.Value)
 			taken++
 		}
 	}
+
 	// Drain the queue, which shows that an acknowledgment removes a message.
 	for left := 1; err == nil && left > 0; time.Sleep(pollInterval) {
 		if m.Found {
@@ -93,8 +100,14 @@ func checkRedelivery(ctx context.Context, t *testing.T, q workloads.Queues, name
 }
 
 // checkDelivery sends records one at a time and checks that the reader receives each of them.
-func checkDelivery(ctx context.Context, t *testing.T, send func(context.Context, string, string) (int64, error),
-	poll func(context.Context, string, int64, int) ([]workloads.Record, error), name string) error {
+// Each poll has room for two records, so that a duplicate is noticed.
+func checkDelivery(
+	ctx context.Context,
+	t *testing.T,
+	send func(ctx context.Context, name, value string) (offset int64, err error),
+	poll func(ctx context.Context, name string, after int64, limit int) ([]workloads.Record, error),
+	name string,
+) error {
 	after := int64(0)
 	for _, value := range process.TrickyValues() {
 		offset, err := send(ctx, name, value)
@@ -121,13 +134,18 @@ func checkMutualExclusion(ctx context.Context, t *testing.T, first, second workl
 		return err
 	}
 	// If the machine stalled for a whole lease, the second client may rightly get the lock.
-	if _, err := second.Lock(ctx, name, ttl); time.Since(began) < ttl {
+	_, err = second.Lock(ctx, name, ttl)
+	if time.Since(began) < ttl {
 		require.Error(t, err, "the lock is held")
 	}
-	if err := errors.Join(first.Renew(ctx, name, ttl), first.Unlock(ctx, name)); err != nil {
+
+	renewErr := first.Renew(ctx, name, ttl)
+	unlockErr := first.Unlock(ctx, name)
+	if err := errors.Join(renewErr, unlockErr); err != nil {
 		return err
 	}
 	require.Error(t, first.Renew(ctx, name, ttl), "the lock was released")
+
 	next, err := second.Lock(ctx, name, ttl)
 	// A fence of 0 means that the system has no fencing tokens.
 	if err == nil && fence != 0 {

@@ -42,13 +42,16 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg.Adapter, cfg.Settings = a, s
+			cfg.Adapter = a
+			cfg.Settings = s
 			c := start(t, cfg)
 			if name == "calls" {
-				checkOptionalInterfaces(t, c.dial(c.Stores()[0]), c.dial(c.Stores()[1]))
+				first := c.dial(c.Stores()[0])
+				second := c.dial(c.Stores()[1])
+				checkOptionalInterfaces(t, first, second)
 				checkAdminOperations(t, c)
 			}
-			warnings, err := c.CheckSetup(true)
+			warnings, err := c.CheckSetup(true /* kill */)
 			require.NoError(t, err)
 			require.Empty(t, warnings)
 		})
@@ -88,9 +91,12 @@ func start(t *testing.T, cfg process.Config) cluster {
 	})
 	t.Cleanup(func() {
 		require.NoError(t, session.Close())
+		if !t.Failed() {
+			return
+		}
 		lines, _ := harness.ReadLogs(os.DirFS(out)) // the logs only help to explain a failure
-		for i := max(0, len(lines)-logLinesShown); t.Failed() && i < len(lines); i++ {
-			t.Log(lines[i])
+		for _, line := range lines[max(0, len(lines)-logLinesShown):] {
+			t.Log(line)
 		}
 	})
 	require.NoError(t, session.Prepare())
@@ -121,14 +127,16 @@ func (c cluster) dial(n *process.Node) (client process.Client) {
 // fail. It fails the test after a permanent error or after retryTimeout.
 func retry(t *testing.T, f func(context.Context) error) {
 	t.Helper()
-	for end := time.Now().Add(retryTimeout); ; time.Sleep(pollInterval) {
+	deadline := time.Now().Add(retryTimeout)
+	for {
 		ctx, cancel := context.WithTimeout(t.Context(), attemptTimeout)
 		err := f(ctx)
 		cancel()
-		if err == nil || harness.IsPermanent(err) || time.Now().After(end) {
+		if err == nil || harness.IsPermanent(err) || time.Now().After(deadline) {
 			require.NoError(t, err)
 			return
 		}
+		time.Sleep(pollInterval)
 	}
 }
 

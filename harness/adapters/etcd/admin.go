@@ -44,12 +44,14 @@ func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 			kv.Key, kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease)
 	}
 	digest := fmt.Sprintf("revision %d with hash %016x", c.revision, hash.Sum64())
+
 	// If no key is left, etcd's hash covers revisions that a running compaction has yet to remove.
 	history, historyErr := c.maintenance().HashKV(ctx, &pb.HashKVRequest{})
 	if len(all.Kvs) > 0 {
 		digest += fmt.Sprintf(", history %08x since revision %d",
 			history.GetHash(), max(0, history.GetCompactRevision()))
 	}
+
 	leases, leasesErr := c.leases().LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
 	members, membersErr := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	var leaseSum, memberSum uint64 // independent of the order
@@ -59,17 +61,22 @@ func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	for _, m := range members.GetMembers() {
 		memberSum += xxhash.Sum64String(fmt.Sprint(m.ID, m.PeerURLs, m.IsLearner))
 	}
+	digest += fmt.Sprintf(", %d leases (%04x)", len(leases.GetLeases()), uint16(leaseSum))
+	digest += fmt.Sprintf(" and %d members (%04x)", len(members.GetMembers()), uint16(memberSum))
+
 	failures := slices.DeleteFunc([]error{historyErr, leasesErr, membersErr}, func(err error) bool {
 		return errors.Is(err, errors.ErrUnsupported)
 	})
-	return fmt.Sprintf("%s, %d leases (%04x) and %d members (%04x)", digest, len(leases.GetLeases()), uint16(leaseSum),
-		len(members.GetMembers()), uint16(memberSum)), errors.Join(failures...)
+	return digest, errors.Join(failures...)
 }
 
 // Leads reports whether the member considers itself the leader.
 func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
-	return err == nil && s.Leader != 0 && s.Leader == s.GetHeader().GetMemberId(), err
+	if err != nil {
+		return false, err
+	}
+	return s.Leader != 0 && s.Leader == s.GetHeader().GetMemberId(), nil
 }
 
 // Transfer moves leadership from the member, which must be the leader, to another one.

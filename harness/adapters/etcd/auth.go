@@ -69,8 +69,8 @@ func (c *client) Setup(ctx context.Context, _ *process.Node) (err error) {
 	return err
 }
 
-// withToken calls f with the token for the method. If the member refuses the token, as it does after
-// a restart, the call has had no effect, and withToken logs in and calls f once more.
+// withToken calls f with the token for the method. If the member refuses the token, as it does
+// after a restart, the call has had no effect, and withToken logs in and calls f once more.
 func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func(context.Context) error) error {
 	name := root
 	if userMethods.MatchString(method) && ctx.Value(asRoot{}) == nil {
@@ -86,6 +86,7 @@ func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func
 	if !needsLogin.MatchString(status.Convert(err).Message()) {
 		return err
 	}
+
 	credentials := &pb.AuthenticateRequest{Name: name, Password: password}
 	login, loginErr := pb.NewAuthClient(conn).Authenticate(ctx, credentials, direct{})
 	if loginErr != nil {
@@ -110,19 +111,22 @@ func (c *client) dial(options ...grpc.DialOption) *grpc.ClientConn {
 			return invoke(ctx, method, in, out, conn, opts...)
 		})
 	}
+
 	// A stream reports an invalid token too late, so a local read tests the token first.
 	stream := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 		open grpc.Streamer, opts ...grpc.CallOption,
 	) (s grpc.ClientStream, err error) {
 		err = withToken(ctx, conn, method, func(ctx context.Context) (err error) {
-			probe := getOp(process.ReadyKey, true).GetRequestRange()
-			if _, err = pb.NewKVClient(conn).Range(ctx, probe, direct{}); err == nil {
-				s, err = open(ctx, desc, conn, method, opts...)
+			probe := getOp(process.ReadyKey, true /* serializable */).GetRequestRange()
+			if _, err := pb.NewKVClient(conn).Range(ctx, probe, direct{}); err != nil {
+				return err
 			}
+			s, err = open(ctx, desc, conn, method, opts...)
 			return err
 		})
 		return s, err
 	}
+
 	if c.auth {
 		options = append(options, grpc.WithChainUnaryInterceptor(unary), grpc.WithStreamInterceptor(stream))
 	}

@@ -147,23 +147,43 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, key, workloads.Some(old), deleteOp(key))
 }
 
-// swap runs an operation if the key holds old. If the last read returned old, the condition is on
-// the revision of that value instead, as in Kubernetes. The two are equivalent for registers, whose
-// values are unique; the other workloads retry.
-func (c *client) swap(ctx context.Context, key string, old workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
-	// Only an absent key has the create revision 0.
-	cond := &pb.Compare{Key: []byte(key), Target: pb.Compare_CREATE, TargetUnion: &pb.Compare_CreateRevision{}}
-	if last := c.lastRead; old.Found && last != nil && string(last.Key) == key && string(last.Value) == old.Value {
-		cond = modifiedAt(key, last.ModRevision)
-	} else if old.Found {
-		cond.Target, cond.TargetUnion = pb.Compare_VALUE, &pb.Compare_Value{Value: []byte(old.Value)}
+// holds returns the condition that the key holds old. If the last read returned old, the condition
+// is on the revision of that value instead, as in Kubernetes. The two are equivalent for registers,
+// whose values are unique; the other workloads retry.
+func (c *client) holds(key string, old workloads.Value) *pb.Compare {
+	if !old.Found {
+		// Only an absent key has the create revision 0.
+		return &pb.Compare{
+			Key:         []byte(key),
+			Target:      pb.Compare_CREATE,
+			TargetUnion: &pb.Compare_CreateRevision{},
+		}
 	}
+	last := c.lastRead
+	if last != nil && string(last.Key) == key && string(last.Value) == old.Value {
+		return modifiedAt(key, last.ModRevision)
+	}
+	return &pb.Compare{
+		Key:         []byte(key),
+		Target:      pb.Compare_VALUE,
+		TargetUnion: &pb.Compare_Value{Value: []byte(old.Value)},
+	}
+}
+
+// swap runs an operation if the key holds old. Otherwise, the same transaction reads the key.
+func (c *client) swap(ctx context.Context, key string, old workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
+	cond := c.holds(key, old)
 	c.lastRead = nil
 	r, err := c.kv().Txn(ctx, &pb.TxnRequest{
-		Compare: []*pb.Compare{cond}, Success: []*pb.RequestOp{do}, Failure: []*pb.RequestOp{getOp(key, false)},
+		Compare: []*pb.Compare{cond},
+		Success: []*pb.RequestOp{do},
+		Failure: []*pb.RequestOp{getOp(key, false /* serializable */)},
 	})
-	if err != nil || r.Succeeded {
-		return workloads.Swap{Swapped: err == nil}, err
+	if err != nil {
+		return workloads.Swap{}, err
+	}
+	if r.Succeeded {
+		return workloads.Swap{Swapped: true}, nil
 	}
 	if len(r.Responses) != 1 {
 		return workloads.Swap{}, fmt.Errorf("etcd: transaction with one read returned %d results", len(r.Responses))
@@ -189,6 +209,7 @@ func (c *client) Transact(
 		err := fmt.Errorf("etcd: transaction with %d reads returned %d results", len(keys), len(r.Responses))
 		return nil, workloads.NoEffect(err)
 	}
+
 	var seen []workloads.Value
 	for i, key := range keys {
 		v, revision := valueOf(r.Responses[i].GetResponseRange())
@@ -199,7 +220,8 @@ func (c *client) Transact(
 		return seen, nil
 	}
 	write.Success = putOps(change(seen))
-	return seen, c.commit(ctx, &write)
+	err = c.commit(ctx, &write)
+	return seen, err
 }
 
 // commit runs a transaction that writes nothing if its conditions fail, and reports that case as a

@@ -143,12 +143,17 @@ func TestResponses(t *testing.T) {
 	require.IsType(t, &pb.Compare_Value{}, cond.TargetUnion, "the empty string is a value")
 
 	for read, want := range map[string]int64{"linearizable": 7, serializable: 0} {
-		_, c = startMember(t, ClientOptions{Read: read}, map[string]any{putMethod: &pb.PutResponse{Header: &pb.ResponseHeader{Revision: 7}}})
+		_, c = startMember(t, ClientOptions{Read: read}, map[string]any{
+			putMethod: &pb.PutResponse{Header: &pb.ResponseHeader{Revision: 7}},
+		})
 		require.NoError(t, c.Put(ctx, "k", "v"))
 		require.Equal(t, want, c.(workloads.Revisions).Revision(), read)
 	}
 
-	m, c = startMember(t, ClientOptions{}, map[string]any{rangeMethod: found("a"), txnMethod: &pb.TxnResponse{Succeeded: true}})
+	m, c = startMember(t, ClientOptions{}, map[string]any{
+		rangeMethod: found("a"),
+		txnMethod:   &pb.TxnResponse{Succeeded: true},
+	})
 	got, err = c.(workloads.Revisions).GetAt(ctx, "k", 5)
 	require.NoError(t, err)
 	require.Equal(t, workloads.Some("a"), got)
@@ -161,7 +166,9 @@ func TestResponses(t *testing.T) {
 	_, err = c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
 	require.Error(t, err, "response has neither success nor a failure result")
 
-	_, c = startMember(t, ClientOptions{}, map[string]any{watchMethod: &pb.WatchResponse{CompactRevision: 3, Canceled: true}})
+	_, c = startMember(t, ClientOptions{}, map[string]any{
+		watchMethod: &pb.WatchResponse{CompactRevision: 3, Canceled: true},
+	})
 	require.NoError(t, c.(workloads.Feeds).StartWatch(ctx, checker.Watch{ID: 1, From: 2}))
 	var n *checker.Notification
 	for err = nil; err == nil && n == nil; {
@@ -220,7 +227,10 @@ func TestLogin(t *testing.T) {
 	require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect)
 	require.Len(t, received[*pb.PutRequest](m), 1)
 
-	m, c = startMember(t, ClientOptions{Auth: true}, map[string]any{putMethod: put, loginMethod: &pb.AuthenticateResponse{Token: "valid"}})
+	m, c = startMember(t, ClientOptions{Auth: true}, map[string]any{
+		putMethod:   put,
+		loginMethod: &pb.AuthenticateResponse{Token: "valid"},
+	})
 	for requests := 2; requests <= 3; requests++ {
 		err := c.Put(t.Context(), "k", "v")
 		require.ErrorContains(t, err, "timed out")
@@ -254,12 +264,16 @@ func TestDigest(t *testing.T) {
 	require.Len(t, digests, len(parts))
 }
 
-// TestWriteIsSentOnce closes the connection in place of the response to a write. It also checks that
-// the client distinguishes this from an unreachable member.
+// TestWriteIsSentOnce closes the connection in place of the response to a write. It also checks
+// that the client distinguishes this from an unreachable member.
 func TestWriteIsSentOnce(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []string{"", "kubernetes"} {
-		m, c := startMember(t, ClientOptions{Dialect: dialect}, map[string]any{rangeMethod: found("a"), putMethod: hangUp{}, txnMethod: hangUp{}})
+		m, c := startMember(t, ClientOptions{Dialect: dialect}, map[string]any{
+			rangeMethod: found("a"),
+			putMethod:   hangUp{},
+			txnMethod:   hangUp{},
+		})
 		for writes := 1; writes <= 2; writes++ {
 			err := c.Put(t.Context(), "k", "v")
 			require.Error(t, err)
@@ -313,16 +327,25 @@ func TestNoTransparentRetry(t *testing.T) {
 func TestKubernetesDialect(t *testing.T) {
 	t.Parallel()
 	const key = "/registry/k"
-	ctx, o := t.Context(), ClientOptions{Dialect: "kubernetes"}
+	ctx := t.Context()
+	o := ClientOptions{Dialect: "kubernetes"}
 	get := []*pb.RequestOp{getOp(key, false)}
 	txn := func(revision int64, do *pb.RequestOp, failure []*pb.RequestOp) *pb.TxnRequest {
-		return &pb.TxnRequest{Compare: []*pb.Compare{modifiedAt(key, revision)}, Success: []*pb.RequestOp{do}, Failure: failure}
+		return &pb.TxnRequest{
+			Compare: []*pb.Compare{modifiedAt(key, revision)},
+			Success: []*pb.RequestOp{do},
+			Failure: failure,
+		}
 	}
 
-	m, c := startMember(t, o, map[string]any{rangeMethod: &pb.RangeResponse{}, txnMethod: &pb.TxnResponse{Succeeded: true}})
+	m, c := startMember(t, o, map[string]any{
+		rangeMethod: &pb.RangeResponse{},
+		txnMethod:   &pb.TxnResponse{Succeeded: true},
+	})
 	require.NoError(t, c.Put(ctx, "k", "v"))
 	require.NoError(t, c.Delete(ctx, "k"))
-	require.Equal(t, []*pb.TxnRequest{txn(0, putOp(key, "v"), nil), txn(0, deleteOp(key), get)}, received[*pb.TxnRequest](m))
+	want := []*pb.TxnRequest{txn(0, putOp(key, "v"), nil), txn(0, deleteOp(key), get)}
+	require.Equal(t, want, received[*pb.TxnRequest](m))
 	require.NotContains(t, workloads.Supported(c), "watch")
 
 	m, c = startMember(t, o, map[string]any{rangeMethod: found("a"), txnMethod: &pb.TxnResponse{}})
@@ -332,7 +355,8 @@ func TestKubernetesDialect(t *testing.T) {
 	_, err = c.CompareAndSwap(ctx, "k", workloads.Some("a"), "v")
 	require.ErrorIs(t, err, workloads.ErrNoEffect, "a conflict is not a failed comparison")
 	require.ErrorIs(t, c.Delete(ctx, "k"), workloads.ErrNoEffect)
-	require.Equal(t, []*pb.TxnRequest{txn(4, putOp(key, "v"), get), txn(4, deleteOp(key), get)}, received[*pb.TxnRequest](m))
+	want = []*pb.TxnRequest{txn(4, putOp(key, "v"), get), txn(4, deleteOp(key), get)}
+	require.Equal(t, want, received[*pb.TxnRequest](m))
 }
 
 func FuzzResponseError(f *testing.F) {

@@ -21,14 +21,18 @@ import (
 
 // newConn returns a connection to addr that is established by its first call.
 //
-// WithDisableRetry leaves gRPC's transparent retries enabled, which resend a request that the server
-// claims not to have processed. That claim comes from the system under test, so the retry buffer is
-// disabled too: gRPC then keeps no copy of a request that it could send again.
+// WithDisableRetry leaves gRPC's transparent retries enabled, which resend a request that the
+// server claims not to have processed. That claim comes from the system under test, so the retry
+// buffer is disabled too: gRPC then keeps no copy of a request that it could send again.
 func newConn(addr string, options ...grpc.DialOption) *grpc.ClientConn {
 	target := url.URL{Scheme: "passthrough", Path: "/" + addr}
-	conn, err := grpc.NewClient(target.String(), append(options,
-		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(), grpc.WithDisableRetry(),
-		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0), grpc.MaxCallRecvMsgSize(math.MaxInt32)))...)
+	options = append(options,
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithNoProxy(),
+		grpc.WithDisableRetry(),
+		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0), grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+	)
+	conn, err := grpc.NewClient(target.String(), options...)
 	if err != nil {
 		panic(err) // the target is escaped, and the options are constant
 	}
@@ -61,24 +65,28 @@ func (c *client) intercept(ctx context.Context, method string, in, out any, conn
 	if slices.Contains(options, grpc.CallOption(direct{})) {
 		return invoke(ctx, method, in, out, conn, options...)
 	}
+
 	c.revision = 0
 	var server peer.Peer // set only if the call opened a stream
-	err := invoke(ctx, method, in, out, conn, append(options, grpc.Peer(&server))...)
-	if err != nil && server.Addr == nil {
-		return workloads.NoEffect(c.fail(ctx, err)) // never connected: refused or timed out
+	options = append(options, grpc.Peer(&server))
+	err := invoke(ctx, method, in, out, conn, options...)
+	if err == nil {
+		if r, ok := out.(interface{ GetHeader() *pb.ResponseHeader }); ok {
+			c.revision = r.GetHeader().GetRevision()
+		}
+		return nil
 	}
-	if message := status.Convert(err).Message(); refusals[message] != nil {
+
+	connected := server.Addr != nil
+	message := status.Convert(err).Message()
+	if connected && refusals[message] != nil {
 		return workloads.NoEffect(fmt.Errorf("etcd: %w", refusals[message]))
-	} else if strings.HasPrefix(message, loginFailed) {
-		return workloads.NoEffect(c.fail(ctx, err))
 	}
-	if err != nil {
-		return c.fail(ctx, err)
+	err = c.fail(ctx, err)
+	if !connected || strings.HasPrefix(message, loginFailed) {
+		return workloads.NoEffect(err)
 	}
-	if r, ok := out.(interface{ GetHeader() *pb.ResponseHeader }); ok {
-		c.revision = r.GetHeader().GetRevision()
-	}
-	return nil
+	return err
 }
 
 // fail converts the error of a call and discards the connection. The next call then waits neither

@@ -1,5 +1,5 @@
-// Package etcd is the adapter for etcd 3.5 and later, and a client for any server that offers etcd's
-// gRPC API. It uses the generated stubs and not clientv3, which retries requests.
+// Package etcd is the adapter for etcd 3.5 and later, and a client for any server that offers
+// etcd's gRPC API. It uses the generated stubs and not clientv3, which retries requests.
 package etcd
 
 import (

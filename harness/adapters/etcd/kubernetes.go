@@ -43,8 +43,8 @@ func (c kubernetesClient) CompareAndDelete(ctx context.Context, key, old string)
 	return c.write(ctx, registry+key, new(workloads.Some(old)), deleteOp(registry+key))
 }
 
-// write runs an operation if old is nil or the key holds old. If the key changes after the read, the
-// result is a conflict and not a failed comparison, since the key may hold old again.
+// write runs an operation if old is nil or the key holds old. If the key changes after the read,
+// the result is a conflict and not a failed comparison, since the key may hold old again.
 func (c kubernetesClient) write(
 	ctx context.Context, key string, old *workloads.Value, do *pb.RequestOp,
 ) (workloads.Swap, error) {
@@ -56,10 +56,15 @@ func (c kubernetesClient) write(
 	if old != nil && seen != *old {
 		return workloads.Swap{Seen: &seen}, nil
 	}
-	txn := &pb.TxnRequest{Compare: []*pb.Compare{modifiedAt(key, revision)}, Success: []*pb.RequestOp{do}}
-	if create := !seen.Found && do.GetRequestPut() != nil; !create {
+
+	txn := &pb.TxnRequest{
+		Compare: []*pb.Compare{modifiedAt(key, revision)},
+		Success: []*pb.RequestOp{do},
+	}
+	creates := !seen.Found && do.GetRequestPut() != nil
+	if !creates {
 		// kine recognizes an update or a delete by this read.
-		txn.Failure = []*pb.RequestOp{getOp(key, false)}
+		txn.Failure = []*pb.RequestOp{getOp(key, false /* serializable */)}
 	}
 	err = c.full.commit(ctx, txn)
 	return workloads.Swap{Swapped: err == nil}, err

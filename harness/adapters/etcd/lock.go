@@ -36,11 +36,13 @@ const lockWait = 5 * process.ShortWait
 // queue.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	// etcd takes whole seconds. Rounding up keeps the lease at least as long as the client assumes.
-	granted, err := c.leases().LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64((ttl + time.Second - 1) / time.Second)})
+	seconds := int64((ttl + time.Second - 1) / time.Second)
+	granted, err := c.leases().LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: seconds})
 	if err != nil {
 		return 0, err
 	}
 	c.held = heldLock{lease: granted.ID}
+
 	wait, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()
 	var r lockResponse
@@ -80,7 +82,9 @@ func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
 	if renewed.TTL <= 0 {
 		return errors.New("etcd did not renew the lease")
 	}
-	switch now, err := c.kv().Range(ctx, &pb.RangeRequest{Key: c.held.key}); {
+
+	now, err := c.kv().Range(ctx, &pb.RangeRequest{Key: c.held.key})
+	switch {
 	case err != nil:
 		return err
 	case len(now.Kvs) == 0:

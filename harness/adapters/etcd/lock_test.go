@@ -9,8 +9,8 @@ import (
 	"ordeal/workloads"
 )
 
-// TestRenewVerifiesLockKey checks that a keep-alive counts only if the lock's key still exists in the
-// same term.
+// TestRenewVerifiesLockKey checks that a keep-alive counts only if the lock's key still exists in
+// the same term.
 func TestRenewVerifiesLockKey(t *testing.T) {
 	t.Parallel()
 	for want, read := range map[string]*pb.RangeResponse{

@@ -17,45 +17,56 @@ const lastingTTL = 1e9
 // single step, which is sent with the call for its kind, because the server handles those calls
 // separately.
 func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloads.Response, err error) {
+	if r.Txn {
+		return c.executeTxn(ctx, r)
+	}
 	var get *pb.RangeResponse
 	var put *pb.PutResponse
 	var del *pb.DeleteRangeResponse
-	s := r.Then[0]
-	op := requestOps(r.Then)
-	switch {
-	case r.Txn:
-		txn := &pb.TxnRequest{Success: op, Failure: requestOps(r.Else)}
-		for _, e := range r.If {
-			cond := modifiedAt(e.Key, e.Modified)
-			if e.Version > 0 {
-				cond.Target, cond.TargetUnion = pb.Compare_VERSION, &pb.Compare_Version{Version: e.Version}
-			}
-			txn.Compare = append(txn.Compare, cond)
-		}
-		var done *pb.TxnResponse
-		done, err = c.kv().Txn(ctx, txn)
-		resp.TookElse = err == nil && !done.Succeeded
-		resp.Revision = c.revision
-		for _, step := range done.GetResponses() {
-			result := resultOf(step.GetResponseRange(), step.GetResponsePut(), step.GetResponseDeleteRange())
-			resp.Results = append(resp.Results, result)
-		}
-		return resp, err
-	case s.Kind == checker.Get:
-		op[0].GetRequestRange().Serializable = s.Local || c.serializable
-		get, err = c.kv().Range(ctx, op[0].GetRequestRange())
-	case s.Kind == checker.Put:
-		put, err = c.kv().Put(ctx, op[0].GetRequestPut())
-	case s.Kind == checker.Delete:
-		del, err = c.kv().DeleteRange(ctx, op[0].GetRequestDeleteRange())
-	case s.Kind == checker.Compact:
-		_, err = c.kv().Compact(ctx, &pb.CompactionRequest{Revision: s.Revision, Physical: s.Physical})
-	case s.Kind == workloads.Grant:
-		_, err = c.leases().LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: s.Lease, TTL: lastingTTL})
-	case s.Kind == workloads.Revoke:
-		_, err = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: s.Lease})
+	step := r.Then[0]
+	ops := requestOps(r.Then)
+	switch step.Kind {
+	case checker.Get:
+		request := ops[0].GetRequestRange()
+		request.Serializable = step.Local || c.serializable
+		get, err = c.kv().Range(ctx, request)
+	case checker.Put:
+		put, err = c.kv().Put(ctx, ops[0].GetRequestPut())
+	case checker.Delete:
+		del, err = c.kv().DeleteRange(ctx, ops[0].GetRequestDeleteRange())
+	case checker.Compact:
+		_, err = c.kv().Compact(ctx, &pb.CompactionRequest{Revision: step.Revision, Physical: step.Physical})
+	case workloads.Grant:
+		_, err = c.leases().LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: step.Lease, TTL: lastingTTL})
+	case workloads.Revoke:
+		_, err = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: step.Lease})
 	}
-	return workloads.Response{Revision: c.revision, Results: []workloads.Result{resultOf(get, put, del)}}, err
+	resp.Revision = c.revision
+	resp.Results = []workloads.Result{resultOf(get, put, del)}
+	return resp, err
+}
+
+// executeTxn executes a request that is a transaction. Each condition compares the key's version if
+// it has one, and otherwise its mod revision.
+func (c *client) executeTxn(ctx context.Context, r workloads.Request) (resp workloads.Response, err error) {
+	txn := &pb.TxnRequest{Success: requestOps(r.Then), Failure: requestOps(r.Else)}
+	for _, e := range r.If {
+		cond := modifiedAt(e.Key, e.Modified)
+		if e.Version > 0 {
+			cond.Target = pb.Compare_VERSION
+			cond.TargetUnion = &pb.Compare_Version{Version: e.Version}
+		}
+		txn.Compare = append(txn.Compare, cond)
+	}
+
+	done, err := c.kv().Txn(ctx, txn)
+	resp.TookElse = err == nil && !done.Succeeded
+	resp.Revision = c.revision
+	for _, step := range done.GetResponses() {
+		result := resultOf(step.GetResponseRange(), step.GetResponsePut(), step.GetResponseDeleteRange())
+		resp.Results = append(resp.Results, result)
+	}
+	return resp, err
 }
 
 // requestOps converts gets, puts and deletes. It skips steps of other kinds, which cannot be part

@@ -51,19 +51,27 @@ func changeOf(kv *mvccpb.KeyValue) *checker.Change {
 	if kv == nil {
 		return nil
 	}
-	return &checker.Change{Span: checker.Span{Key: string(kv.Key)}, Value: string(kv.Value),
-		Revision: kv.ModRevision, Created: kv.CreateRevision, Version: kv.Version}
+	return &checker.Change{
+		Span:     checker.Span{Key: string(kv.Key)},
+		Value:    string(kv.Value),
+		Revision: kv.ModRevision,
+		Created:  kv.CreateRevision,
+		Version:  kv.Version,
+	}
 }
 
 // Commit implements workloads.Feeds. It derives the changes from the previous values.
 func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes []checker.Change, err error) {
 	var txn pb.TxnRequest
 	for _, w := range writes {
-		op := putOp(w.Key, w.Value)
-		op.GetRequestPut().PrevKv = true
+		var op *pb.RequestOp
 		if w.Deleted {
-			op.Request = &pb.RequestOp_RequestDeleteRange{
-				RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(w.Key), RangeEnd: []byte(w.End), PrevKv: true}}
+			op = deleteOp(w.Key)
+			op.GetRequestDeleteRange().RangeEnd = []byte(w.End)
+			op.GetRequestDeleteRange().PrevKv = true
+		} else {
+			op = putOp(w.Key, w.Value)
+			op.GetRequestPut().PrevKv = true
 		}
 		txn.Success = append(txn.Success, op)
 	}
@@ -74,6 +82,7 @@ func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes [
 	if len(r.Responses) != len(writes) {
 		return nil, fmt.Errorf("etcd: transaction with %d writes returned %d results", len(writes), len(r.Responses))
 	}
+
 	for i, w := range writes {
 		for _, kv := range r.Responses[i].GetResponseDeleteRange().GetPrevKvs() {
 			changes = append(changes, checker.Change{
@@ -82,6 +91,9 @@ func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes [
 				Revision: c.revision,
 				Prev:     changeOf(kv),
 			})
+		}
+		if w.Deleted {
+			continue
 		}
 		// A put creates the key unless there was a previous value.
 		w.Revision = c.revision
@@ -92,9 +104,7 @@ func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes [
 			w.Created = w.Prev.Created
 			w.Version = w.Prev.Version + 1
 		}
-		if !w.Deleted {
-			changes = append(changes, w)
-		}
+		changes = append(changes, w)
 	}
 	return changes, nil
 }
@@ -107,8 +117,15 @@ func (c *client) Compact(ctx context.Context, revision int64) error {
 
 // StartWatch implements workloads.Feeds.
 func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
-	create := &pb.WatchCreateRequest{WatchId: w.ID, Key: []byte(w.Key), RangeEnd: []byte(w.End), StartRevision: w.From,
-		PrevKv: w.Prev, ProgressNotify: w.Progress, Fragment: w.Fragment}
+	create := &pb.WatchCreateRequest{
+		WatchId:        w.ID,
+		Key:            []byte(w.Key),
+		RangeEnd:       []byte(w.End),
+		StartRevision:  w.From,
+		PrevKv:         w.Prev,
+		ProgressNotify: w.Progress,
+		Fragment:       w.Fragment,
+	}
 	if w.NoPuts {
 		create.Filters = append(create.Filters, pb.WatchCreateRequest_NOPUT)
 	}
@@ -158,6 +175,7 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 	if r == nil {
 		return 0, nil, fmt.Errorf("watch ended: %w", responseError(c.watch.err))
 	}
+
 	n := &checker.Notification{
 		Started:   r.Created,
 		Canceled:  r.Canceled,
@@ -167,7 +185,8 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 	if r.WatchId == workloads.AllWatches && !n.IsProgress() {
 		return 0, nil, fmt.Errorf("etcd: watch refused: %s", r.CancelReason)
 	}
-	if s := c.watch; r.Created && len(s.pending) > 0 {
+	s := c.watch
+	if r.Created && len(s.pending) > 0 {
 		s.ours[r.WatchId] = s.pending[0]
 		s.theirs[s.pending[0]] = r.WatchId
 		s.pending = s.pending[1:]
@@ -181,7 +200,7 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 		change.Prev = changeOf(e.PrevKv)
 		n.Events = append(n.Events, *change)
 	}
-	return cmp.Or(c.watch.ours[r.WatchId], r.WatchId), n, nil
+	return cmp.Or(s.ours[r.WatchId], r.WatchId), n, nil
 }
 
 // CloseWatches implements workloads.Feeds.
@@ -205,7 +224,8 @@ func (c *client) watchStream() *watchStream {
 		}
 		go func() {
 			defer close(s.responses)
-			s.err = s.run(ctx, c.dial(grpc.WithStaticStreamWindowSize(watchWindow)))
+			conn := c.dial(grpc.WithStaticStreamWindowSize(watchWindow))
+			s.err = s.run(ctx, conn)
 		}()
 		c.watch = s
 	}
@@ -229,6 +249,7 @@ func (s *watchStream) run(ctx context.Context, conn *grpc.ClientConn) error {
 			}
 		}
 	}()
+
 	var events []*mvccpb.Event // of the fragments so far
 	for {
 		r, err := stream.Recv()
@@ -239,7 +260,8 @@ func (s *watchStream) run(ctx context.Context, conn *grpc.ClientConn) error {
 		if r.Fragment {
 			continue
 		}
-		r.Events, events = events, nil
+		r.Events = events
+		events = nil
 		// responses has no buffer, so a slow watcher holds back the server through flow control.
 		select {
 		case s.responses <- r:

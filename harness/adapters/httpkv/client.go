@@ -29,8 +29,14 @@ type client struct {
 	addrs []string
 	// headers are sent with every request.
 	headers map[string]string
+
 	// These are the compiled templates. One that was omitted has an empty Path.
-	get, put, delete, swap, create operation
+	get    operation
+	put    operation
+	delete operation
+	swap   operation
+	create operation
+
 	// conns holds a connection for each host. Unlike http.Transport, which repeats some requests if
 	// a reused connection breaks, http.ClientConn never sends a request twice.
 	conns map[string]*http.ClientConn
@@ -55,19 +61,21 @@ func NewClient(addr string, t Templates) (process.Client, error) {
 	addrs := strings.FieldsFunc(addr, func(r rune) bool { return r == ',' })
 	if len(addrs) == 0 {
 		return nil, errors.New("want an address, such as $HOST:8080")
-	} else if strings.Contains(addr, ",") && t.NoEffect == "" {
+	}
+	if strings.Contains(addr, ",") && t.NoEffect == "" {
 		return nil, errors.New("a list of addresses needs no_effect, the pattern of a follower's response")
 	}
+
 	c := &client{addrs: addrs, headers: t.Headers, conns: map[string]*http.ClientConn{}}
 	absent := cmp.Or(t.Absent, "404")
 	notSwapped := cmp.Or(t.NotSwapped, "412")
-	var errs [5]error
-	c.get, errs[0] = t.compile("get", t.Get, http.MethodGet, absent, "KEY")
-	c.put, errs[1] = t.compile("put", t.Put, http.MethodPut, never, "KEY", "VALUE")
-	c.delete, errs[2] = t.compile("delete", t.Delete, http.MethodDelete, absent, "KEY")
-	c.swap, errs[3] = t.compile("swap", t.Swap, http.MethodPut, notSwapped, "KEY", "VALUE", "OLD")
-	c.create, errs[4] = t.compile("create", t.Create, http.MethodPut, notSwapped, "KEY", "VALUE")
-	if err := cmp.Or(errs[:]...); err != nil {
+	var getErr, putErr, deleteErr, swapErr, createErr error
+	c.get, getErr = t.compile("get", t.Get, http.MethodGet, absent, "KEY")
+	c.put, putErr = t.compile("put", t.Put, http.MethodPut, never, "KEY", "VALUE")
+	c.delete, deleteErr = t.compile("delete", t.Delete, http.MethodDelete, absent, "KEY")
+	c.swap, swapErr = t.compile("swap", t.Swap, http.MethodPut, notSwapped, "KEY", "VALUE", "OLD")
+	c.create, createErr = t.compile("create", t.Create, http.MethodPut, notSwapped, "KEY", "VALUE")
+	if err := cmp.Or(getErr, putErr, deleteErr, swapErr, createErr); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -121,13 +129,16 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 	}
 	values := map[string]string{"KEY": encode(key), "VALUE": encode(value), "OLD": encode(old), "$": "$"}
 	lookup := func(name string) string { return values[name] }
-	path, body := os.Expand(op.Path, lookup), os.Expand(op.Body, lookup)
+	path := os.Expand(op.Path, lookup)
+	body := os.Expand(op.Body, lookup)
+
 	match, err := c.follow(ctx, op, "http://"+c.addrs[0]+path, body)
 	if !errors.Is(err, errRejected) {
 		return match, err // other nodes must not hide that this one is down
 	}
 	for _, addr := range c.addrs[1:] {
-		if match, err := c.follow(ctx, op, "http://"+addr+path, body); !errors.Is(err, workloads.ErrNoEffect) {
+		match, err := c.follow(ctx, op, "http://"+addr+path, body)
+		if !errors.Is(err, workloads.ErrNoEffect) {
 			return match, err
 		}
 	}
@@ -147,14 +158,15 @@ func (c *client) follow(ctx context.Context, op operation, target, body string) 
 			c.Close() // a late response must not be taken for that of the next request
 			return nil, err
 		}
-		// Following a redirect sends the request again, which is safe only if it was not executed.
-		rejected := op.name == "get" || r.StatusCode == http.StatusTemporaryRedirect ||
-			r.StatusCode == http.StatusPermanentRedirect || op.noEffect.MatchString(text)
-		if next, err := r.Location(); err == nil && r.StatusCode/100 == 3 && rejected {
+		isRedirect := r.StatusCode >= http.StatusMultipleChoices && r.StatusCode < http.StatusBadRequest
+		next, err := r.Location()
+		if err == nil && isRedirect && op.mayResend(r.StatusCode, text) {
 			target = next.String()
 			continue
 		}
-		switch unexpected := fmt.Errorf("%s: response %.200q", op.name, text); {
+
+		unexpected := fmt.Errorf("%s: response %.200q", op.name, text)
+		switch {
 		case op.noEffect.MatchString(text):
 			return nil, workloads.NoEffect(fmt.Errorf("%w: %w", errRejected, unexpected))
 		case op.negative.MatchString(text):
@@ -165,6 +177,15 @@ func (c *client) follow(ctx context.Context, op operation, target, body string) 
 		return op.ok.FindStringSubmatch(text), nil
 	}
 	return nil, workloads.NoEffect(fmt.Errorf("%s: more than %d redirects", op.name, redirectsMax))
+}
+
+// mayResend reports whether the operation can be sent again after a redirect with the given status
+// and text. That is safe for a read, and for a write that was not executed.
+func (op operation) mayResend(status int, text string) bool {
+	if status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect {
+		return true
+	}
+	return op.name == "get" || op.noEffect.MatchString(text)
 }
 
 // send sends one request. It returns the response and the text against which patterns are matched.
@@ -179,14 +200,17 @@ func (c *client) send(ctx context.Context, method, target, body string) (*http.R
 	}
 	// Package http ignores a Host header and uses this field.
 	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
+
 	host := net.JoinHostPort(request.URL.Hostname(), cmp.Or(request.URL.Port(), "80"))
 	conn := c.conns[host]
 	if conn == nil || conn.Err() != nil {
-		if conn, err = new(http.Transport).NewClientConn(ctx, request.URL.Scheme, host); err != nil {
+		conn, err = new(http.Transport).NewClientConn(ctx, request.URL.Scheme, host)
+		if err != nil {
 			return nil, "", workloads.NoEffect(err)
 		}
 		c.conns[host] = conn
 	}
+
 	r, err := conn.RoundTrip(request)
 	if err != nil {
 		return nil, "", err

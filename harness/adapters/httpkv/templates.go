@@ -19,16 +19,19 @@ import (
 // Templates describes the requests of an API and the meaning of its responses.
 //
 // A pattern is a regular expression that is matched against the start of a response's status code,
-// a space and its body. Examples are `404`, `409|412` and `200 false`. NoEffect is tried first, then
-// Absent or NotSwapped, then the request's OK. After any other response, the outcome of a write is
-// unknown.
+// a space and its body. Examples are `404`, `409|412` and `200 false`. NoEffect is tried first,
+// then Absent or NotSwapped, then the request's OK. After any other response, the outcome of a
+// write is unknown.
 type Templates struct {
-	// Get and Put are required. The other operations fail without effect if they are omitted.
-	Get    Request `yaml:"get"`
-	Put    Request `yaml:"put"`
+	// Get reads $KEY. It is required.
+	Get Request `yaml:"get"`
+	// Put writes $VALUE. It is required.
+	Put Request `yaml:"put"`
+	// Delete deletes $KEY. Like Swap and Create, it fails without effect if it is omitted.
 	Delete Request `yaml:"delete"`
-	// Swap writes $VALUE if the key holds $OLD, and Create writes $VALUE if the key is absent.
-	Swap   Request `yaml:"swap"`
+	// Swap writes $VALUE if the key holds $OLD.
+	Swap Request `yaml:"swap"`
+	// Create writes $VALUE if the key is absent.
 	Create Request `yaml:"create"`
 	// Headers are sent with every request.
 	Headers map[string]string `yaml:"headers"`
@@ -49,6 +52,7 @@ type Request struct {
 	Method string `yaml:"method"`
 	// Path starts with a slash and may include a query.
 	Path string `yaml:"path"`
+	// Body is sent as it is, after the replacement of its variables.
 	Body string `yaml:"body"`
 	// OK is the pattern of a successful response. For Get, its only group is the value. The default
 	// accepts any 2xx status and takes the body, without trailing white space, as the value.
@@ -71,6 +75,9 @@ type operation struct {
 // never is a pattern that matches no response.
 const never = `$`
 
+// defaultOK is the default of Request.OK.
+const defaultOK = `2.. (.*?)\s*$`
+
 // compile validates a request, which must use exactly the given variables. method is the default
 // method, and negative is the pattern of an absent key or a failed condition. It returns only the
 // first error.
@@ -90,19 +97,23 @@ func (t Templates) compile(
 		check(invalid == nil, "invalid pattern %q: %v", text, invalid)
 		return re
 	}
+
 	r.Method = cmp.Or(r.Method, method)
 	op = operation{
-		r,
-		name,
-		pattern(cmp.Or(r.OK, `2.. (.*?)\s*$`)),
-		pattern(negative),
-		pattern(cmp.Or(t.NoEffect, never)),
+		Request:  r,
+		name:     name,
+		ok:       pattern(cmp.Or(r.OK, defaultOK)),
+		negative: pattern(negative),
+		noEffect: pattern(cmp.Or(t.NoEffect, never)),
 	}
-	check(name != "get" || op.ok == nil || op.ok.NumSubexp() == 1,
-		"ok needs exactly one group, which matches the value")
+	if name == "get" && op.ok != nil {
+		check(op.ok.NumSubexp() == 1, "ok needs exactly one group, which matches the value")
+	}
 	check(strings.HasPrefix(r.Path, "/"), "want a path that starts with a slash, such as /keys/$KEY")
 	_, invalid := http.NewRequest(r.Method, r.Path, nil)
 	check(invalid == nil, "%v", invalid)
+
+	// The expansion serves only to visit each variable.
 	used := map[string]bool{}
 	os.Expand(r.Path+" "+r.Body, func(v string) string {
 		used[v] = true
@@ -122,14 +133,21 @@ var escaped = regexp.MustCompile(`[^A-Za-z0-9-]`)
 // encode converts a key or value to the alphabet that the package comment describes. For example,
 // "a/b" becomes "a_2fb".
 func encode(s string) string {
-	return cmp.Or(escaped.ReplaceAllStringFunc(s, func(r string) string {
+	if s == "" {
+		return "_"
+	}
+	return escaped.ReplaceAllStringFunc(s, func(r string) string {
+		// The format puts a space before each byte of the character.
 		return strings.ReplaceAll(fmt.Sprintf(" % x", r), " ", "_")
-	}), "_")
+	})
 }
 
-// decode reverses encode. It returns other text unchanged, so that the checker sees a corrupt value.
+// decode reverses encode. It returns other text unchanged, so that the checker sees a corrupt
+// value.
 func decode(s string) string {
-	if plain, _ := url.PathUnescape(strings.ReplaceAll(s, "_", "%")); encode(plain) == s {
+	// After an error, plain is "". That is also the right result for "_", which is no valid escape.
+	plain, _ := url.PathUnescape(strings.ReplaceAll(s, "_", "%"))
+	if encode(plain) == s {
 		return plain
 	}
 	return s

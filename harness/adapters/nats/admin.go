@@ -30,7 +30,9 @@ func (c *client) Setup(ctx context.Context, n *process.Node) (err error) {
 		}
 	}
 	for _, s := range []store{bucket, logs, watched, queues} {
-		if s != bucket && s != storeOf(n) && n.Workload != "" {
+		// Without a workload, clients may use any store.
+		needed := s == bucket || s == storeOf(n) || n.Workload == ""
+		if !needed {
 			continue
 		}
 		create("STREAM.CREATE."+s.name, c.config(s))
@@ -94,9 +96,11 @@ func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 	s, err := c.info(ctx, "STREAM.INFO."+name, nil)
 	if err != nil {
 		return err
-	} else if s.member(to) == "" {
+	}
+	if s.member(to) == "" {
 		return fmt.Errorf("nats: %s has no replica of %s", to.Name, name)
 	}
+
 	request := map[string]any{"placement": map[string]string{"preferred": s.member(to)}}
 	err = c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+name, request, nil)
 	if hasCode(err, badRequest) {
@@ -123,7 +127,8 @@ func (c *client) Do(ctx context.Context, n *process.Node, command string) error 
 	case "step-down":
 		var errs error
 		for _, to := range groupsOf(s, "LEADER.STEPDOWN") {
-			errs = errors.Join(errs, c.callJSON(ctx, to, nil, nil))
+			err := c.callJSON(ctx, to, nil, nil)
+			errs = errors.Join(errs, err)
 		}
 		return errs
 	case "meta-step-down":
@@ -133,8 +138,10 @@ func (c *client) Do(ctx context.Context, n *process.Node, command string) error 
 		return c.callJSON(ctx, "STREAM.SNAPSHOT."+s.name, request, nil)
 	case "scratch-stream": // adds entries to the log of the cluster's metadata
 		scratch := store{name: "SCRATCH", prefix: "scratch."}
-		return errors.Join(c.callJSON(ctx, "STREAM.CREATE."+scratch.name, c.config(scratch), nil),
-			c.callJSON(ctx, "STREAM.DELETE."+scratch.name, nil, nil))
+		createErr := c.callJSON(ctx, "STREAM.CREATE."+scratch.name, c.config(scratch), nil)
+		// A creation that has failed may still have taken effect.
+		deleteErr := c.callJSON(ctx, "STREAM.DELETE."+scratch.name, nil, nil)
+		return errors.Join(createErr, deleteErr)
 	}
 	return fmt.Errorf("nats: unknown admin command %q", command)
 }
@@ -150,13 +157,14 @@ func (c *client) awaitCurrent(ctx context.Context, s store) ([]info, error) {
 		// Replicas omits the leader.
 		return len(g.Cluster.Replicas) != c.replicas-1 || slices.ContainsFunc(g.Cluster.Replicas, isBehind)
 	}
-	for ; ctx.Err() == nil; time.Sleep(pollInterval) {
+	for ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, metaTimeout)
 		groups, err := c.groups(attempt, s)
 		cancel()
 		if err == nil && !slices.ContainsFunc(groups, isIncomplete) {
 			return groups, nil
 		}
+		time.Sleep(pollInterval)
 	}
 	return nil, fmt.Errorf("nats: %s does not have %d current replicas: %w", s.name, c.replicas, ctx.Err())
 }

@@ -52,7 +52,8 @@ type ClientOptions struct {
 	Nodes int `yaml:"nodes"`
 	// Read is "leader", the default, or "direct" to let any replica serve reads.
 	Read string `yaml:"read"`
-	// Retention is the policy of the queues' stream: "workqueue", the default, "interest" or "limits".
+	// Retention is the policy of the queues' stream: "workqueue", the default, "interest" or
+	// "limits".
 	Retention string `yaml:"retention"`
 	// System is the login of the system account, as "user" or "user:password". Without it, servers
 	// are not asked for their health, and replicas are not compared.
@@ -65,7 +66,10 @@ var Protocol = spec.NewProtocol("nats", newClient,
 		Name:  "leader",
 		About: "default; reads from the stream's leader, which may have been deposed without noticing",
 	},
-	process.Read{Name: direct, About: "reads from any replica, as the official clients do by default; may be stale"})
+	process.Read{
+		Name:  direct,
+		About: "reads from any replica, as the official clients do by default; may be stale",
+	})
 
 // direct is the read mode in which any replica may respond.
 const direct = "direct"
@@ -114,17 +118,18 @@ func (c *conn) call(ctx context.Context, to string, header nats.Header, data str
 	if err != nil {
 		return err
 	}
-	var a struct{ Error *nats.APIError }
-	if err := json.Unmarshal(m.Data, &a); err != nil {
+	var resp struct{ Error *nats.APIError }
+	if err := json.Unmarshal(m.Data, &resp); err != nil {
 		return fmt.Errorf("nats: decode response %q: %w", m.Data, err)
 	}
-	if a.Error != nil {
-		if noEffectCodes[a.Error.ErrorCode] {
-			return workloads.NoEffect(a.Error)
-		} else if hasCode(a.Error, unavailable, nats.JSErrCodeStreamNotFound) {
+	if resp.Error != nil {
+		if noEffectCodes[resp.Error.ErrorCode] {
+			return workloads.NoEffect(resp.Error)
+		}
+		if hasCode(resp.Error, unavailable, nats.JSErrCodeStreamNotFound) {
 			process.Sleep(ctx, leaderlessPause)
 		}
-		return a.Error
+		return resp.Error
 	}
 	if out == nil {
 		return nil
@@ -141,6 +146,7 @@ func escapeKey(key string) string {
 	})
 }
 
+// escaped matches the characters that escapeKey replaces.
 var escaped = regexp.MustCompile(`[^\w/-]`)
 
 // The last message of a deleted key has the header operationHeader with the value deleted.
@@ -160,23 +166,25 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 // read gets a key from the stream's leader. It also returns the sequence of the key's last write,
 // or 0.
 func (c *client) read(ctx context.Context, key string) (v workloads.Value, sequence uint64, err error) {
-	var a struct {
+	var resp struct {
 		Message struct {
-			Seq        uint64
-			Hdrs, Data []byte
+			Seq  uint64
+			Hdrs []byte
+			Data []byte
 		}
 	}
-	err = c.callJSON(ctx, "STREAM.MSG.GET."+stream, map[string]string{"last_by_subj": subject + escapeKey(key)}, &a)
+	request := map[string]string{"last_by_subj": subject + escapeKey(key)}
+	err = c.callJSON(ctx, "STREAM.MSG.GET."+stream, request, &resp)
 	if hasCode(err, nats.JSErrCodeMessageNotFound) {
 		return v, 0, nil
 	}
 	if err != nil {
 		return v, 0, err
 	}
-	if !strings.Contains(string(a.Message.Hdrs), operationHeader+": "+deleted) {
-		v = workloads.Some(string(a.Message.Data))
+	if !strings.Contains(string(resp.Message.Hdrs), operationHeader+": "+deleted) {
+		v = workloads.Some(string(resp.Message.Data))
 	}
-	return v, a.Message.Seq, nil
+	return v, resp.Message.Seq, nil
 }
 
 // getDirect gets a key from whichever replica responds, which may be behind the leader.
@@ -185,7 +193,7 @@ func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, er
 	switch {
 	case err != nil:
 		return workloads.Value{}, err
-	case m.Header.Get(statusHeader) == "404", m.Header.Get(operationHeader) == deleted:
+	case m.Header.Get(statusHeader) == statusNoMessages, m.Header.Get(operationHeader) == deleted:
 		return workloads.Value{}, nil
 	case m.Header.Get(nats.JSSequence) == "":
 		return workloads.Value{}, fmt.Errorf("nats: unexpected response to read: %q", m.Header)
@@ -213,8 +221,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, key, workloads.Some(old), nats.Header{operationHeader: {deleted}}, "")
 }
 
-// errMismatch is returned if the key did not have the expected value. Reporting "not swapped" would be
-// a claim about the current state, but a deposed leader may have served a stale read.
+// errMismatch is returned if the key did not have the expected value. Reporting "not swapped" would
+// be a claim about the current state, but a deposed leader may have served a stale read.
 var errMismatch = workloads.NoEffect(errors.New("nats: comparison failed on a possibly stale value"))
 
 // swap publishes a message for key if the key holds old. The message carries the sequence that the

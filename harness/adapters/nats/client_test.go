@@ -34,7 +34,11 @@ func TestWriteIsSentOnce(t *testing.T) {
 	c, err := newClient(server.Addr, ClientOptions{})
 	require.NoError(t, err)
 	defer c.Close()
-	for _, err := range []error{c.Put(t.Context(), "a", "v"), c.Delete(t.Context(), "b"), c.Put(t.Context(), "c", "v")} {
+	for _, err := range []error{
+		c.Put(t.Context(), "a", "v"),
+		c.Delete(t.Context(), "b"),
+		c.Put(t.Context(), "c", "v"),
+	} {
 		require.Error(t, err)
 		require.NotErrorIs(t, err, workloads.ErrNoEffect)
 	}

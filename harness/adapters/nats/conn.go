@@ -29,6 +29,12 @@ type conn struct {
 // statusHeader is the header in which the library stores the code of a status message.
 const statusHeader = "Status"
 
+// Values of statusHeader.
+const (
+	statusNoMessages     = "404"
+	statusRequestExpired = "408"
+)
+
 // Dial implements nats.CustomDialer. It returns the socket that do has opened.
 func (c *conn) Dial(_, _ string) (net.Conn, error) { return c.socket, nil }
 
@@ -37,7 +43,8 @@ func (c *conn) Close() {
 	if c.socket != nil {
 		_ = c.socket.Close() // first, because the library's Close sends what it has buffered
 		c.nc.Close()         // accepts nil
-		c.socket, c.nc = nil, nil
+		c.socket = nil
+		c.nc = nil
 	}
 }
 
@@ -46,38 +53,55 @@ func (c *conn) Close() {
 func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 	if c.nc == nil || c.nc.IsClosed() {
 		c.Close()
-		if c.socket, err = new(net.Dialer).DialContext(ctx, "tcp", c.addr); err != nil {
+		c.socket, err = new(net.Dialer).DialContext(ctx, "tcp", c.addr)
+		if err != nil {
 			return workloads.NoEffect(err)
 		}
 	}
+
 	// The library's handshake and writes ignore contexts, so closing the socket enforces ctx.
 	socket := c.socket
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	if c.nc == nil {
-		user, password, _ := strings.Cut(c.login, ":")
-		c.nc, err = nats.Connect(c.addr, nats.SetCustomDialer(c), nats.SkipHostLookup(), nats.NoReconnect(),
-			nats.ReconnectBufSize(-1), nats.UserInfo(user, password))
+		err = workloads.NoEffect(c.handshake()) // nothing is sent before the handshake
 	}
-	err = workloads.NoEffect(err) // nothing is sent before the handshake
 	if err == nil {
 		err = exchange()
 	}
-	if errors.Is(err, nats.ErrNoResponders) || errors.Is(err, nats.ErrMaxPayload) {
+
+	noResponders := errors.Is(err, nats.ErrNoResponders)
+	if noResponders || errors.Is(err, nats.ErrMaxPayload) {
 		err = workloads.NoEffect(err)
 	}
-	if errors.Is(err, nats.ErrNoResponders) {
+	if noResponders {
 		process.Sleep(ctx, leaderlessPause)
 	}
+
 	// Keep the connection only if it is known to work: ctx has not closed it, and the server has
 	// responded.
-	if !stop() || err != nil && !errors.Is(err, nats.ErrNoResponders) {
+	stillOpen := stop()
+	responded := err == nil || noResponders
+	if !stillOpen || !responded {
 		c.Close()
 	}
 	return err
 }
 
-// leaderlessPause delays the error of a request that found no leader. An election takes seconds, and
-// requests that fail at once would meanwhile use most of a run's processor time.
+// handshake creates the library's connection on c.socket.
+func (c *conn) handshake() (err error) {
+	user, password, _ := strings.Cut(c.login, ":")
+	c.nc, err = nats.Connect(c.addr,
+		nats.SetCustomDialer(c),
+		nats.SkipHostLookup(),
+		nats.NoReconnect(),
+		nats.ReconnectBufSize(-1), // no buffer
+		nats.UserInfo(user, password),
+	)
+	return err
+}
+
+// leaderlessPause delays the error of a request that found no leader. An election takes seconds,
+// and requests that fail at once would meanwhile use most of a run's processor time.
 const leaderlessPause = 100 * time.Millisecond
 
 // request sends one message without retrying and returns the reply.

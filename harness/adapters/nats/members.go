@@ -13,8 +13,8 @@ import (
 	"ordeal/harness/process"
 )
 
-// NATS replaces a server in three steps: the operator removes it from the JetStream
-// cluster, the server stops, and an empty server starts under a new name. The cluster admits that server and
+// NATS replaces a server in three steps: the operator removes it from the JetStream cluster, the
+// server stops, and an empty server starts under a new name. The cluster admits that server and
 // assigns it the missing replicas. A removed name cannot return for at least five minutes.
 
 // generationSeparator is between a node's name and the number of its replacement, as in "n2-1".
@@ -34,7 +34,8 @@ func (a *adapter) names(n *process.Node) (before, after string) {
 // Command overrides the file's server name for a replacement.
 func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	cmd, err := a.Adapter.Command(n)
-	if _, name := a.names(n); err == nil && n.Joins {
+	if err == nil && n.Joins {
+		_, name := a.names(n)
 		cmd.Args = append(cmd.Args, "--name", name)
 	}
 	return cmd, err
@@ -45,16 +46,19 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 // completes the removal.
 func (a *adapter) Remove(ctx context.Context, via, n *process.Node) error {
 	if n.Up() {
-		if err := process.WithClient(ctx, a, n, func(c *client) error { return c.handOver(ctx, n) }); err != nil {
+		err := process.WithClient(ctx, a, n, func(c *client) error { return c.handOver(ctx, n) })
+		if err != nil {
 			return err
 		}
 	}
+
 	a.mu.Lock()
 	if !n.Joins {
 		a.replaced[n.ID] = 0 // the count is from an earlier run
 	}
 	a.replaced[n.ID]++
 	a.mu.Unlock()
+
 	_ = a.Add(ctx, via, n)
 	time.Sleep(pollInterval) // lets the server take part in its removal from the other groups
 	return nil
@@ -67,22 +71,29 @@ func (c *client) handOver(ctx context.Context, n *process.Node) error {
 		Meta nats.ClusterInfo `json:"meta_cluster"`
 	}
 	s := storeOf(n)
-	groups, err := c.awaitCurrent(ctx, s)
+	groups, groupsErr := c.awaitCurrent(ctx, s)
 	// JSZ is the monitoring endpoint for JetStream. It names the leader of the metadata group.
-	if err = errors.Join(err, c.monitor(ctx, "JSZ", "", &own)); err != nil {
+	monitorErr := c.monitor(ctx, "JSZ", "", &own)
+	if err := errors.Join(groupsErr, monitorErr); err != nil {
 		return err
 	}
+
+	var errs []error
 	name := c.system.nc.ConnectedServerName()
+	stepDowns := groupsOf(s, "LEADER.STEPDOWN") // in the order of groups
 	for i, g := range groups {
 		if g.Cluster.Leader == name {
-			err = errors.Join(err, c.callJSON(ctx, groupsOf(s, "LEADER.STEPDOWN")[i], nil, nil))
+			err := c.callJSON(ctx, stepDowns[i], nil, nil)
+			errs = append(errs, err)
 		}
 	}
 	if own.Meta.Leader == name {
-		err = errors.Join(err, c.Do(ctx, n, "meta-step-down"))
+		err := c.Do(ctx, n, "meta-step-down")
+		errs = append(errs, err)
 	}
-	_, after := c.awaitCurrent(ctx, s)
-	return errors.Join(err, after)
+	_, err := c.awaitCurrent(ctx, s)
+	errs = append(errs, err)
+	return errors.Join(errs...)
 }
 
 // notMember is the error code for the removal of a server that is not in the cluster.
@@ -106,7 +117,8 @@ func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
 // peerID returns the ID that NATS derives from a server's name. A leader that has restarted knows a
 // stopped server only by its ID.
 func peerID(name string) string {
-	const digits, length = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz", 8
+	const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	const length = 8
 	sum := sha256.Sum256([]byte(name))
 	for i := range length {
 		sum[i] = digits[int(sum[i])%len(digits)]

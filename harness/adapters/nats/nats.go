@@ -49,6 +49,9 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 // Documented implements process.Documenter.
 func (*adapter) Documented(f process.Failure) string {
 	unsynced := f.Settings.Values["sync_interval"] != "always"
+	// If a majority has lost entries at once, Raft guarantees nothing. Power losses of single nodes
+	// may lose writes too, but the replicas must still agree and recover.
+	lostByPowerLoss := f.PowerLoss && f.IsLoss() && f.Name != harness.KindDiverged
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:
 		return "any replica may serve a direct get (https://docs.nats.io/nats-concepts/jetstream/key-value-store); " +
@@ -56,9 +59,7 @@ func (*adapter) Documented(f process.Failure) string {
 	case f.Name == anomaly.StaleRead:
 		return "NATS does not guarantee that reads see earlier writes, and a deposed leader serves them for some " +
 			"seconds (https://docs.nats.io/nats-concepts/jetstream/key-value-store)"
-		// If a majority has lost entries at once, Raft guarantees nothing. Power losses of single nodes
-		// may lose writes too, but the replicas must still agree and recover.
-	case unsynced && (f.Blackout || f.PowerLoss && f.IsLoss() && f.Name != harness.KindDiverged):
+	case unsynced && (f.Blackout || lostByPowerLoss):
 		return "NATS acknowledges writes at once and syncs them every two minutes " +
 			"(https://github.com/nats-io/nats-server/issues/7564); -set=sync_interval=always syncs each"
 	}

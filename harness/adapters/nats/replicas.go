@@ -47,7 +47,8 @@ func (c *client) info(ctx context.Context, to string, request any) (i info, err 
 
 // peers returns the servers that are full members of the Raft group, including the leader.
 func (i info) peers() []*nats.PeerInfo {
-	all := append(slices.Clone(i.Cluster.Replicas), &nats.PeerInfo{Name: i.Cluster.Leader, Current: true})
+	all := slices.Clone(i.Cluster.Replicas)
+	all = append(all, &nats.PeerInfo{Name: i.Cluster.Leader, Current: true})
 	return slices.DeleteFunc(all, func(p *nats.PeerInfo) bool { return p.Pending })
 }
 
@@ -91,12 +92,12 @@ func (c *client) monitor(ctx context.Context, endpoint, options string, out any)
 		return err
 	}
 	to := "$SYS.REQ.SERVER." + c.system.nc.ConnectedServerId() + "." + endpoint
-	return c.system.call(ctx, to, nil, options, &struct{ Data any }{out})
+	return c.system.call(ctx, to, nil, options, &struct{ Data any }{Data: out})
 }
 
-// Ready returns nil if the stream and the consumers of the workload have leaders, none of them lacks
-// a replica that this server could hold, and the server has caught up. So if all nodes are ready,
-// replication is complete, on which the faults that destroy a replica rely.
+// Ready returns nil if the stream and the consumers of the workload have leaders, none of them
+// lacks a replica that this server could hold, and the server has caught up. So if all nodes are
+// ready, replication is complete, on which the faults that destroy a replica rely.
 func (c *client) Ready(ctx context.Context, n *process.Node) error {
 	_, err := c.checkReplica(ctx, n)
 	return err
@@ -115,16 +116,21 @@ func (c *client) checkReplica(ctx context.Context, n *process.Node) (assigned bo
 				harness.ErrCatchingUp, g.Config.Name, len(g.peers()), c.replicas)
 		}
 	}
+
 	var health struct{ Error string }
 	err = c.monitor(ctx, "HEALTHZ", "", &health)
 	if health.Error != "" && !isAboutReader(health.Error, s) {
 		err = fmt.Errorf("%w: %s", harness.ErrCatchingUp, health.Error)
 	}
-	return err == nil && (c.nodes == 1 || groups[0].member(n) != ""), err
+	if err != nil {
+		return false, err
+	}
+	// The first group is that of the stream. A single server has no groups, and holds every stream.
+	return c.nodes == 1 || groups[0].member(n) != "", nil
 }
 
-// isAboutReader reports whether a failed health check names one of the temporary consumers through which
-// clients read a store. Those have one replica, and may be lost.
+// isAboutReader reports whether a failed health check names one of the temporary consumers through
+// which clients read a store. Those have one replica, and may be lost.
 func isAboutReader(text string, s store) bool {
 	return len(consumersOf(s)) == 0 && strings.HasPrefix(text, "JetStream consumer ")
 }
@@ -136,9 +142,11 @@ func (c *client) Digest(ctx context.Context, n *process.Node) (string, error) {
 	assigned, err := c.checkReplica(ctx, n)
 	if err == nil && c.system.login == "" {
 		return "", errors.New("nats: the client needs the key system")
-	} else if !assigned {
+	}
+	if !assigned {
 		return "", err
 	}
+
 	var own struct {
 		Accounts []struct {
 			Streams []info `json:"stream_detail"`
@@ -150,12 +158,14 @@ func (c *client) Digest(ctx context.Context, n *process.Node) (string, error) {
 	s := storeOf(n)
 	for _, account := range own.Accounts {
 		for _, i := range account.Streams {
-			if i.Name == s.name && s == queues && c.retention != "limits" {
-				return fmt.Sprintf("%s up to sequence %d", s.name, i.State.LastSeq), nil
-			} else if i.Name == s.name {
-				return fmt.Sprintf("%s with %d messages of %d bytes at sequences %d to %d",
-					s.name, i.State.Msgs, i.State.Bytes, i.State.FirstSeq, i.State.LastSeq), nil
+			if i.Name != s.name {
+				continue
 			}
+			if s == queues && c.retention != "limits" {
+				return fmt.Sprintf("%s up to sequence %d", s.name, i.State.LastSeq), nil
+			}
+			return fmt.Sprintf("%s with %d messages of %d bytes at sequences %d to %d",
+				s.name, i.State.Msgs, i.State.Bytes, i.State.FirstSeq, i.State.LastSeq), nil
 		}
 	}
 	return "", fmt.Errorf("%w: the server has no copy of %s", harness.ErrCatchingUp, s.name)

@@ -1,7 +1,6 @@
 package nats
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,14 +37,23 @@ var (
 
 // storeOf returns the store that the run's workload uses.
 func storeOf(n *process.Node) store {
-	return cmp.Or(map[string]store{"stream": logs, "queue": queues, "watch": watched}[n.Workload], bucket)
+	switch n.Workload {
+	case "stream":
+		return logs
+	case "queue":
+		return queues
+	case "watch":
+		return watched
+	}
+	return bucket
 }
 
 // callJSON sends a JSON-encoded request to the JetStream API, or an empty one if in is nil.
 func (c *conn) callJSON(ctx context.Context, to string, in, out any) (err error) {
 	var data []byte
 	if in != nil {
-		if data, err = json.Marshal(in); err != nil {
+		data, err = json.Marshal(in)
+		if err != nil {
 			return workloads.NoEffect(err)
 		}
 	}
@@ -54,9 +62,9 @@ func (c *conn) callJSON(ctx context.Context, to string, in, out any) (err error)
 
 // add publishes a message and returns its sequence.
 func (c *client) add(ctx context.Context, s store, key, value string) (int64, error) {
-	var a nats.PubAck
-	err := c.call(ctx, s.prefix+escapeKey(key), nil, value, &a)
-	return int64(a.Sequence), err
+	var ack nats.PubAck
+	err := c.call(ctx, s.prefix+escapeKey(key), nil, value, &ack)
+	return int64(ack.Sequence), err
 }
 
 // Append implements workloads.Streams.
@@ -79,9 +87,9 @@ func (c *client) Watch(ctx context.Context, key string, after int64, limit int) 
 	return c.consume(ctx, watched, key, after, limit)
 }
 
-// orderedConsumer is an ordered consumer, which the official clients use to read streams and watch keys. It
-// is held in the memory of one server, needs no acknowledgments, and is replaced after an error or
-// a gap in its delivery sequence.
+// orderedConsumer is an ordered consumer, which the official clients use to read streams and watch
+// keys. It is held in the memory of one server, needs no acknowledgments, and is replaced after an
+// error or a gap in its delivery sequence.
 type orderedConsumer struct {
 	// name is random, so that a new consumer never resumes an abandoned one.
 	name string
@@ -104,7 +112,8 @@ func (c *client) consume(
 ) (records []workloads.Record, err error) {
 	o := c.consumer
 	c.consumer = orderedConsumer{} // restored on success
-	if subject := s.prefix + escapeKey(key); o.subject != subject || o.after != after {
+	subject := s.prefix + escapeKey(key)
+	if o.subject != subject || o.after != after {
 		o = orderedConsumer{name: strconv.FormatUint(rand.Uint64(), 36), subject: subject, after: after}
 		config := map[string]any{
 			"name":               o.name,
@@ -121,6 +130,7 @@ func (c *client) consume(
 			return nil, err
 		}
 	}
+
 	messages, err := c.pull(ctx, s, o.name, limit)
 	if err != nil {
 		return nil, err
@@ -150,6 +160,7 @@ func (c *client) pull(ctx context.Context, s store, consumer string, limit int) 
 			return workloads.NoEffect(err)
 		}
 		defer func() { _ = inbox.Unsubscribe() }() // fails only if the connection is closed
+
 		request := fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
 		to := api + "CONSUMER.MSG.NEXT." + s.name + "." + consumer
 		if err := c.nc.PublishRequest(to, inbox.Subject, request); err != nil {
@@ -157,9 +168,11 @@ func (c *client) pull(ctx context.Context, s store, consumer string, limit int) 
 		}
 		for len(messages) < limit {
 			m, err := inbox.NextMsgWithContext(ctx)
-			// Status 404 means that there are no messages, and 408 that the request has expired.
-			if err != nil || m.Header.Get(statusHeader) == "404" || m.Header.Get(statusHeader) == "408" {
+			if err != nil {
 				return err
+			}
+			if status := m.Header.Get(statusHeader); status == statusNoMessages || status == statusRequestExpired {
+				return nil
 			}
 			if m.Reply == "" {
 				return fmt.Errorf("nats: unexpected response to pull: %q", m.Header)
@@ -189,7 +202,8 @@ func (c *client) Take(ctx context.Context, queue string, _ time.Duration) (workl
 // reply sends one of the given acknowledgments for a message, and waits for the server's
 // confirmation. The choice is random, and a repeated one is more likely.
 func (c *client) reply(ctx context.Context, m workloads.Message, choices ...string) error {
-	_, err := c.request(ctx, m.Receipt, nil, choices[rand.IntN(len(choices))])
+	choice := choices[rand.IntN(len(choices))]
+	_, err := c.request(ctx, m.Receipt, nil, choice)
 	return err
 }
 

@@ -13,7 +13,8 @@ func TestPoolForgetsEndedRuns(t *testing.T) {
 	t.Parallel()
 	var pool Pool
 	for range 3 {
-		c := pool.Client(process.NodeFor(process.Node{}, nil), func() *exec.Cmd { return exec.Command("cat") }).(*client)
+		n := process.NodeFor(process.Node{}, nil)
+		c := pool.Client(n, func() *exec.Cmd { return exec.Command("cat") }).(*client)
 		require.Empty(t, pool.idle)
 		require.NoError(t, c.prepare(t.Context()))
 		w := c.worker

@@ -27,8 +27,9 @@ import (
 
 const (
 	// lateMax is how long after an operation's deadline a process may still respond. After that, it
-	// is replaced, or aborts the run if it has never responded. It is below harness.RecoveryTimeout,
-	// so that a program that is too slow to start is not taken for a system that does not recover.
+	// is replaced, or aborts the run if it has never responded. It is below
+	// harness.RecoveryTimeout, so that a program that is too slow to start is not taken for a
+	// system that does not recover.
 	lateMax = 20 * time.Second
 	// lineMax is the maximum length of a response, in bytes.
 	lineMax = 16 << 20
@@ -69,10 +70,16 @@ type response struct {
 func parse(line []byte, to request) (r response, err error) {
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.DisallowUnknownFields()
-	switch err := dec.Decode(&r); {
-	case err != nil || !json.Valid(line):
-		return r, fmt.Errorf("want one JSON object per line, and logs on stderr: %w",
-			cmp.Or(err, errors.New("trailing data")))
+	err = dec.Decode(&r)
+	if err == nil && !json.Valid(line) {
+		err = errors.New("trailing data")
+	}
+	if err != nil {
+		return r, fmt.Errorf("want one JSON object per line, and logs on stderr: %w", err)
+	}
+
+	found := r.Found != nil && *r.Found
+	switch {
 	case r.ID != to.ID:
 		return r, fmt.Errorf(`want "id":%d`, to.ID)
 	case r.Outcome == "failed" || r.Outcome == "unknown": // needs no other field
@@ -84,9 +91,9 @@ func parse(line []byte, to request) (r response, err error) {
 		return r, errors.New(`missing "found"`)
 	case to.Kind == "cas" && r.Swapped == nil:
 		return r, errors.New(`missing "swapped"`)
-	case r.Found != nil && *r.Found && r.Read == nil:
+	case found && r.Read == nil:
 		return r, errors.New(`missing "read"`)
-	case r.Read != nil && *r.Read != "" && (r.Found == nil || !*r.Found):
+	case !found && r.Read != nil && *r.Read != "":
 		return r, errors.New(`"read" requires "found":true`)
 	}
 	return r, nil
@@ -97,7 +104,11 @@ func (r response) seen() *workloads.Value {
 	if r.Found == nil {
 		return nil
 	}
-	return &workloads.Value{Found: *r.Found, Value: string(*cmp.Or(r.Read, new(checker.Text)))}
+	v := &workloads.Value{Found: *r.Found}
+	if r.Read != nil {
+		v.Value = string(*r.Read)
+	}
+	return v
 }
 
 // worker is one process of the program. It has at most one operation in progress.
@@ -128,12 +139,15 @@ func (w *worker) read(name string) {
 	defer w.ended.Store(true)
 	err := w.deliver()
 	status, stderr := w.Stop()
-	if !w.replaced.Load() {
-		w.err = fmt.Errorf("client program %s %w\nits stderr: %s", name,
-			cmp.Or(err, fmt.Errorf("exited or closed its stdout (%s)", status)),
-			cmp.Or(strings.TrimSpace(stderr), "(empty)"))
-		w.node.Abort(w.err)
+	if w.replaced.Load() {
+		return
 	}
+	if err == nil {
+		err = fmt.Errorf("exited or closed its stdout (%s)", status)
+	}
+	stderr = cmp.Or(strings.TrimSpace(stderr), "(empty)")
+	w.err = fmt.Errorf("client program %s %w\nits stderr: %s", name, err, stderr)
+	w.node.Abort(w.err)
 }
 
 // deliver returns nil at the end of the output, and an error for the first invalid line.
@@ -141,9 +155,13 @@ func (w *worker) deliver() error {
 	lines := bufio.NewScanner(w.Stdout)
 	lines.Buffer(nil, lineMax)
 	for lines.Scan() {
-		r, err := response{}, errors.New("no operation is in progress; write logs to stderr")
-		if len(w.pending) > 0 {
-			r, err = parse(lines.Bytes(), <-w.pending)
+		var r response
+		var err error
+		if len(w.pending) == 0 {
+			err = errors.New("no operation is in progress; write logs to stderr")
+		} else {
+			op := <-w.pending
+			r, err = parse(lines.Bytes(), op)
 		}
 		if err != nil {
 			return fmt.Errorf("wrote an invalid line: %w\nthe line: %.1000s", err, lines.Bytes())
@@ -223,13 +241,17 @@ func (c *client) prepare(ctx context.Context) error {
 		if w.due.IsZero() {
 			return nil
 		}
-		if _, err := w.await(ctx); ctx.Err() == nil || w.due.IsZero() || time.Since(w.due) < lateMax {
+		_, err := w.await(ctx)
+		stillWaiting := ctx.Err() != nil && !w.due.IsZero()
+		if !stillWaiting || time.Since(w.due) < lateMax {
 			return err
 		}
+
 		w.replaced.Store(true)
 		_, stderr := w.Stop()
 		c.worker = nil
 		if w.lastID == 1 {
+			// The program has never responded, so a new process would not either.
 			err := fmt.Errorf("client program did not respond to its first operation within %v after the timeout: "+
 				"it must start in that time, respect timeout_ms and flush stdout\nits stderr: %s",
 				lateMax, cmp.Or(stderr, "(empty)"))
@@ -237,6 +259,11 @@ func (c *client) prepare(ctx context.Context) error {
 			return err
 		}
 	}
+	return c.startWorker()
+}
+
+// startWorker starts a process of the program and sets c.worker. An error aborts the run.
+func (c *client) startWorker() error {
 	cmd := c.command()
 	p, err := c.node.StartClient(cmd)
 	if err != nil {
@@ -256,16 +283,23 @@ func (c *client) prepare(ctx context.Context) error {
 
 // do performs one operation. The context must have a deadline.
 func (c *client) do(ctx context.Context, op request) (response, error) {
-	if err := cmp.Or(c.prepare(ctx), ctx.Err()); err != nil {
+	err := c.prepare(ctx)
+	if err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
 		return response{}, workloads.NoEffect(err) // the operation was not sent
 	}
+
 	w := c.worker
 	w.lastID++
 	w.due, _ = ctx.Deadline()
-	op.ID, op.TimeoutMS = w.lastID, max(1, time.Until(w.due).Milliseconds())
+	op.ID = w.lastID
+	op.TimeoutMS = max(1, time.Until(w.due).Milliseconds())
 	w.pending <- op
 	// The write blocks if the program does not read. If it fails, read reports the exit.
 	go func() { _ = json.NewEncoder(w.Stdin).Encode(op) }()
+
 	r, err := w.await(ctx)
 	if err != nil || r.Outcome == "ok" {
 		return r, err
@@ -279,7 +313,11 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	r, err := c.do(ctx, request{Kind: "get", Key: checker.Text(key)})
-	return *cmp.Or(r.seen(), new(workloads.Value)), err
+	if err != nil {
+		return workloads.Value{}, err
+	}
+	// parse has checked that the response to a successful get has a result.
+	return *r.seen(), nil
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {

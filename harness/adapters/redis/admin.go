@@ -7,16 +7,24 @@ import (
 	"ordeal/harness/process"
 )
 
+// Indexes in the reply to ROLE.
+const (
+	roleName = 0
+	// roleLinkState is the state of a replica's link to its master.
+	roleLinkState = 3
+)
+
 // Ready returns nil if the server has synced and its sentinel, if any, has a quorum for failover.
 // An unsynced replica serves reads from an empty data set and could be promoted in that state.
 func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	role, err := callOnce(ctx, c.addr, "ROLE")
-	// The reply starts with the role. For a replica, element 3 is the state of its link to the
-	// master.
-	if err == nil && stringElem(role, 0) != "master" && stringElem(role, 3) != "connected" {
+	if err != nil {
+		return err
+	}
+	if stringElem(role, roleName) != "master" && stringElem(role, roleLinkState) != "connected" {
 		return fmt.Errorf("replica %s has not synced", c.addr)
 	}
-	if err == nil && c.master.master != "" {
+	if c.master.master != "" {
 		_, err = callOnce(ctx, c.master.addr, "SENTINEL", "CKQUORUM", c.master.master)
 	}
 	return err
@@ -25,7 +33,7 @@ func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 // Leads reports whether the server is a master. After a partition there may be two.
 func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	role, err := callOnce(ctx, c.addr, "ROLE")
-	return stringElem(role, 0) == "master", err
+	return stringElem(role, roleName) == "master", err
 }
 
 // AdminCommands returns the supported maintenance commands. Both fork the server and rewrite all

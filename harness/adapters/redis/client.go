@@ -19,8 +19,8 @@ type ClientOptions struct {
 	Master string `yaml:"master"`
 	// Read is "master", the default, or "replica" to read from the client's own server.
 	Read string `yaml:"read"`
-	// Commands, unless it is zero, replaces the commands of Redis. The client then supports only the
-	// key-value workloads, and a node is ready once a get succeeds.
+	// Commands, unless it is zero, replaces the commands of Redis. The client then supports only
+	// the key-value workloads, and a node is ready once a get succeeds.
 	Commands `yaml:",inline"`
 }
 
@@ -97,7 +97,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 // swap runs a script that starts with compare. The script returns {1} after a write, and {0, value}
 // if the comparison failed.
 func (c *client) swap(ctx context.Context, script, key string, args ...any) (workloads.Swap, error) {
-	resp, err := result(c.master, c.master.open(ctx).Eval(ctx, script, []string{key}, args...))
+	cmd := c.master.open(ctx).Eval(ctx, script, []string{key}, args...)
+	resp, err := result(c.master, cmd)
 	if err != nil {
 		return workloads.Swap{}, err
 	}

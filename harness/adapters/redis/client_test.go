@@ -69,7 +69,11 @@ func mustClient(t *testing.T, addr string, o ClientOptions) *client {
 
 func TestOutcomeOfErrorReply(t *testing.T) {
 	t.Parallel()
-	for reply, noEffect := range map[string]bool{"-READONLY replica": true, "-ERR unknown command": true, "-ERR leadership lost": false} {
+	for reply, noEffect := range map[string]bool{
+		"-READONLY replica":    true,
+		"-ERR unknown command": true,
+		"-ERR leadership lost": false,
+	} {
 		c := mustClient(t, startServer(t, map[string]string{"SET": reply}).Addr, ClientOptions{})
 		err := c.Put(t.Context(), "k", "v")
 		c.Close()
@@ -80,8 +84,19 @@ func TestOutcomeOfErrorReply(t *testing.T) {
 
 func TestOutcomeOfExec(t *testing.T) {
 	t.Parallel()
-	for reply, noEffect := range map[string]bool{"": false, "*1\r\n-ERR failed": false, "*-1": true, "-EXECABORT discarded": true} {
-		server := startServer(t, map[string]string{"WATCH": "+OK", "MGET": "*1\r\n$-1", "MULTI": "+OK", "SET": "+QUEUED", "EXEC": reply})
+	for reply, noEffect := range map[string]bool{
+		"":                     false,
+		"*1\r\n-ERR failed":    false,
+		"*-1":                  true,
+		"-EXECABORT discarded": true,
+	} {
+		server := startServer(t, map[string]string{
+			"WATCH": "+OK",
+			"MGET":  "*1\r\n$-1",
+			"MULTI": "+OK",
+			"SET":   "+QUEUED",
+			"EXEC":  reply,
+		})
 		c := mustClient(t, server.Addr, ClientOptions{})
 		_, err := c.Transact(t.Context(), []string{"k"}, setKey)
 		c.Close()

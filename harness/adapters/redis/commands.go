@@ -16,14 +16,16 @@ import (
 // commands. A template is split at white space, and then $KEY, $VALUE and $OLD are replaced. After
 // an unexpected reply or any other error, the outcome of a sent write is unknown.
 type Commands struct {
-	// Get and Put are required. The other operations fail without effect if they are omitted. The
-	// reply to Put must be OK or an integer.
-	Get    string `yaml:"get"`
-	Put    string `yaml:"put"`
+	// Get reads $KEY. It is required, and its reply must be a string or nil.
+	Get string `yaml:"get"`
+	// Put writes $VALUE. It is required, and its reply must be OK or an integer.
+	Put string `yaml:"put"`
+	// Delete deletes $KEY. Like Swap and Create, it fails without effect if it is omitted.
 	Delete string `yaml:"delete"`
-	// Swap writes $VALUE if the key holds $OLD, and Create writes $VALUE if the key is absent. Their
-	// reply must be OK or 1 after a write, and nil or 0 otherwise.
-	Swap   string `yaml:"swap"`
+	// Swap writes $VALUE if the key holds $OLD. Its reply must be OK or 1 after a write, and nil or
+	// 0 otherwise.
+	Swap string `yaml:"swap"`
+	// Create writes $VALUE if the key is absent. Its reply is as for Swap.
 	Create string `yaml:"create"`
 	// Absent is the prefix of the error reply for an absent key. It is equivalent to a nil reply.
 	Absent string `yaml:"absent"`
@@ -49,9 +51,11 @@ func newProtocolClient(addr string, o ClientOptions) (process.Client, error) {
 	}
 	// check adds an error unless the template uses exactly the variables want, which are sorted.
 	check := func(name, template string, want ...string) {
-		used := slices.Sorted(slices.Values(variable.FindAllString(template, -1)))
+		used := variable.FindAllString(template, -1)
+		slices.Sort(used)
+		used = slices.Compact(used)
 		omitted := template == "" && name != "get" && name != "put"
-		if !omitted && !slices.Equal(slices.Compact(used), want) {
+		if !omitted && !slices.Equal(used, want) {
 			err = errors.Join(err,
 				fmt.Errorf("%s: want a command with %s and no other variable", name, strings.Join(want, ", ")))
 		}
@@ -93,7 +97,8 @@ func (c commandClient) Get(ctx context.Context, key string) (workloads.Value, er
 
 func (c commandClient) Put(ctx context.Context, key, value string) error {
 	reply, err := c.do(ctx, c.master, c.commands.Put, key, value, "")
-	if _, isCount := reply.(int64); err == nil && reply != "OK" && !isCount {
+	_, isCount := reply.(int64)
+	if err == nil && reply != "OK" && !isCount {
 		c.master.close()
 		return fmt.Errorf("redis: put returned %v, want OK or an integer", reply)
 	}

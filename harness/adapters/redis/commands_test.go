@@ -36,7 +36,11 @@ func TestCommandReplies(t *testing.T) {
 		swap, swapErr := c.CompareAndSwap(t.Context(), "k", workloads.Some("a"), "b")
 		c.Close()
 		got := want
-		got.found, got.getErr, got.putErr, got.swapped, got.swapErr = value.Found, getErr != nil, putErr != nil, swap.Swapped, swapErr != nil
+		got.found = value.Found
+		got.getErr = getErr != nil
+		got.putErr = putErr != nil
+		got.swapped = swap.Swapped
+		got.swapErr = swapErr != nil
 		require.Equal(t, want, got, "%q", reply)
 		require.NotErrorIs(t, putErr, workloads.ErrNoEffect, "%q", reply)
 		require.NotErrorIs(t, swapErr, workloads.ErrNoEffect, "%q", reply)

@@ -44,10 +44,14 @@ func (l *link) open(ctx context.Context) *redis.Conn {
 			Dialer:    func(context.Context, string, string) (net.Conn, error) { return l.dial(ctx) },
 			OnConnect: l.handshake,
 			// Send each command once, and dial once.
-			MaxRetries: -1, DialerRetries: 1,
+			MaxRetries:    -1,
+			DialerRetries: 1,
 			// Apply the caller's deadline and no other.
-			ContextTimeoutEnabled: true, ReadTimeout: -1,
-			Protocol: 2, DisableIdentity: true,
+			ContextTimeoutEnabled: true,
+			ReadTimeout:           -1,
+			// Use RESP2, and do not announce the library.
+			Protocol:        2,
+			DisableIdentity: true,
 		})
 		l.conn = l.pool.Conn()
 	}
@@ -109,10 +113,13 @@ func isRejection(err error) bool {
 func result[T any](l *link, cmd interface{ Result() (T, error) }) (T, error) {
 	reply, err := cmd.Result()
 	absent := strings.TrimPrefix(l.commands.Absent, "ERR ") // HasErrorPrefix trims the reply likewise
-	if err == nil || errors.Is(err, redis.Nil) || absent != "" && redis.HasErrorPrefix(err, absent) {
+	isAbsent := errors.Is(err, redis.Nil) || (absent != "" && redis.HasErrorPrefix(err, absent))
+	if err == nil || isAbsent {
 		return reply, nil
 	}
-	if !l.connected || l.commands == (Commands{}) && isRejection(err) {
+
+	isRedis := l.commands == (Commands{})
+	if !l.connected || (isRedis && isRejection(err)) {
 		err = workloads.NoEffect(err)
 	}
 	// Close after a rejection too: a demoted master rejects writes, and the sentinel may have the
@@ -123,7 +130,8 @@ func result[T any](l *link, cmd interface{ Result() (T, error) }) (T, error) {
 
 // do sends a command and returns its untyped reply, as [result] does.
 func (l *link) do(ctx context.Context, args ...any) (any, error) {
-	return result(l, l.open(ctx).Do(ctx, args...))
+	cmd := l.open(ctx).Do(ctx, args...)
+	return result(l, cmd)
 }
 
 // expect sends a command and returns an error unless the reply is want.

@@ -16,6 +16,7 @@ var file string
 // New returns the adapter.
 func New() process.Adapter { return adapter{spec.Embedded(file, Protocol)} }
 
+// adapter extends the file with documented failures.
 type adapter struct{ *spec.Adapter }
 
 // Documented implements process.Documenter.
@@ -24,7 +25,7 @@ func (adapter) Documented(f process.Failure) string {
 		return ""
 	}
 	return "Redis replicates asynchronously, so a failover loses acknowledged writes, " +
-		"and a former master or a replica returns " +
-		"stale values (https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/); no setting prevents " +
-		"it, but -nodes=1 has no failover"
+		"and a former master or a replica returns stale values " +
+		"(https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/); " +
+		"no setting prevents it, but -nodes=1 has no failover"
 }

@@ -24,10 +24,17 @@ func parseOffset(id string) (int64, error) {
 	return ms*sequenceMax + sequence, nil
 }
 
+// valueField is the name of the only field of an entry.
+const valueField = "value"
+
+// valueOf returns the value of an entry, or "" if it has none.
+func valueOf(entry redis.XMessage) string { return decodeValue(entry.Values[valueField]).Value }
+
 // Append implements workloads.Streams.
 func (c *client) Append(ctx context.Context, stream, value string) (int64, error) {
-	args := &redis.XAddArgs{Stream: stream, Values: []string{"value", value}}
-	id, err := result(c.master, c.master.open(ctx).XAdd(ctx, args))
+	args := &redis.XAddArgs{Stream: stream, Values: []string{valueField, value}}
+	cmd := c.master.open(ctx).XAdd(ctx, args)
+	id, err := result(c.master, cmd)
 	if err != nil {
 		return 0, err
 	}
@@ -40,13 +47,14 @@ func (c *client) Read(
 ) (records []workloads.Record, err error) {
 	// The parenthesis excludes the start of the range.
 	from := fmt.Sprintf("(%d-%d", after/sequenceMax, after%sequenceMax)
-	entries, err := result(c.reads, c.reads.open(ctx).XRangeN(ctx, stream, from, "+", int64(limit)))
+	cmd := c.reads.open(ctx).XRangeN(ctx, stream, from, "+", int64(limit))
+	entries, err := result(c.reads, cmd)
 	for _, entry := range entries {
 		offset, err := parseOffset(entry.ID)
 		if err != nil {
 			return nil, err
 		}
-		records = append(records, workloads.Record{Offset: offset, Value: decodeValue(entry.Values["value"]).Value})
+		records = append(records, workloads.Record{Offset: offset, Value: valueOf(entry)})
 	}
 	return records, err
 }
@@ -56,7 +64,7 @@ func firstMessage(entries []redis.XMessage) workloads.Message {
 	if len(entries) == 0 {
 		return workloads.Message{}
 	}
-	return workloads.Message{Found: true, Receipt: entries[0].ID, Value: decodeValue(entries[0].Values["value"]).Value}
+	return workloads.Message{Found: true, Receipt: entries[0].ID, Value: valueOf(entries[0])}
 }
 
 // A queue is a stream with one consumer group. An acknowledged entry is deleted, so the stream's
@@ -77,42 +85,44 @@ func (c *client) Enqueue(ctx context.Context, queue, value string) error {
 func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
 	const consumer = "worker"
 	conn := c.master.open(ctx)
-	pending, err := result(c.master, conn.XPendingExt(ctx,
-		&redis.XPendingExtArgs{
-			Stream: queue,
-			Group:  consumerGroup,
-			Idle:   redeliverAfter,
-			Start:  "-",
-			End:    "+",
-			Count:  1,
-		}))
+	list := conn.XPendingExt(ctx, &redis.XPendingExtArgs{
+		Stream: queue,
+		Group:  consumerGroup,
+		Idle:   redeliverAfter,
+		Start:  "-",
+		End:    "+",
+		Count:  1,
+	})
+	pending, err := result(c.master, list)
 	// The first call for a queue creates its group, and a later call takes a message.
 	if redis.HasErrorPrefix(err, "NOGROUP") {
-		return workloads.Message{}, c.master.expect(ctx, "OK",
-			"XGROUP", "CREATE", queue, consumerGroup, "0", "MKSTREAM")
+		err = c.master.expect(ctx, "OK", "XGROUP", "CREATE", queue, consumerGroup, "0", "MKSTREAM")
+		return workloads.Message{}, err
 	}
 	if err != nil {
 		return workloads.Message{}, err
 	}
+
 	if len(pending) > 0 {
-		claimed, err := result(c.master, conn.XClaim(ctx, &redis.XClaimArgs{
+		claim := conn.XClaim(ctx, &redis.XClaimArgs{
 			Stream:   queue,
 			Group:    consumerGroup,
 			Consumer: consumer,
 			MinIdle:  redeliverAfter,
 			Messages: []string{pending[0].ID},
-		}))
+		})
+		claimed, err := result(c.master, claim)
 		return firstMessage(claimed), err
 	}
-	// A Block of 0 would wait forever.
-	streams, err := result(c.master, conn.XReadGroup(ctx,
-		&redis.XReadGroupArgs{
-			Group:    consumerGroup,
-			Consumer: consumer,
-			Streams:  []string{queue, ">"},
-			Count:    1,
-			Block:    -1,
-		}))
+
+	read := conn.XReadGroup(ctx, &redis.XReadGroupArgs{
+		Group:    consumerGroup,
+		Consumer: consumer,
+		Streams:  []string{queue, ">"},
+		Count:    1,
+		Block:    -1, // 0 would wait forever
+	})
+	streams, err := result(c.master, read)
 	if err != nil || len(streams) == 0 {
 		return workloads.Message{}, err
 	}
@@ -127,6 +137,7 @@ func (c *client) Acknowledge(ctx context.Context, queue string, m workloads.Mess
 
 // Backlog implements workloads.Queues.
 func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
-	n, err := result(c.master, c.master.open(ctx).XLen(ctx, queue))
+	cmd := c.master.open(ctx).XLen(ctx, queue)
+	n, err := result(c.master, cmd)
 	return int(n), err
 }

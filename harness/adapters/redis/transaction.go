@@ -19,6 +19,8 @@ func (c *client) Transact(
 	if change == nil {
 		return getAll(ctx, c.reads, keys)
 	}
+
+	// Nothing is written before EXEC, so all errors until then have no effect.
 	watch := []any{"WATCH"}
 	for _, key := range keys {
 		watch = append(watch, key)
@@ -38,9 +40,11 @@ func (c *client) Transact(
 			return nil, workloads.NoEffect(err)
 		}
 	}
+
 	exec := redis.NewSliceCmd(ctx, "EXEC")
+	err = c.master.open(ctx).Process(ctx, exec)
 	// EXEC returns nil, and executes nothing, if a watched key has changed.
-	if errors.Is(c.master.open(ctx).Process(ctx, exec), redis.Nil) {
+	if errors.Is(err, redis.Nil) {
 		return nil, workloads.NoEffect(errors.New("redis: transaction conflict"))
 	}
 	replies, err := result(c.master, exec)
@@ -54,7 +58,8 @@ func (c *client) Transact(
 
 // getAll reads the keys atomically with one MGET.
 func getAll(ctx context.Context, l *link, keys []string) (seen []workloads.Value, err error) {
-	values, err := result(l, l.open(ctx).MGet(ctx, keys...))
+	cmd := l.open(ctx).MGet(ctx, keys...)
+	values, err := result(l, cmd)
 	for _, v := range values {
 		seen = append(seen, decodeValue(v))
 	}

@@ -72,7 +72,8 @@ func (a *Adapter) Defaults() process.Defaults {
 // Tolerances implements process.Tolerant. The files that Command writes are never damaged.
 func (a *Adapter) Tolerances() process.Tolerances {
 	t := a.file.Tolerates
-	t.Except = slices.AppendSeq(slices.Clip(t.Except), maps.Keys(a.file.Server.Files))
+	written := slices.Collect(maps.Keys(a.file.Server.Files))
+	t.Except = slices.Concat(t.Except, written)
 	return t
 }
 
@@ -83,12 +84,15 @@ func (a *Adapter) Rollbacks() nemesis.Rollbacks { return a.file.Rollback }
 // file builds it.
 func (a *Adapter) Programs(version string) (map[string]process.GoProgram, error) {
 	programs := maps.Clone(a.programs)
-	if server, built := programs[process.Server]; version != "" && !built {
-		return nil, process.ErrNoVersions
-	} else if version != "" {
-		server.Version = version
-		programs[process.Server] = server
+	if version == "" {
+		return programs, nil
 	}
+	server, built := programs[process.Server]
+	if !built {
+		return nil, process.ErrNoVersions
+	}
+	server.Version = version
+	programs[process.Server] = server
 	return programs, nil
 }
 
@@ -102,7 +106,7 @@ var binPattern = regexp.MustCompile(`\$\{?BIN\b`)
 func (a *Adapter) Helpers(int) (all []process.Helper) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Services)) {
 		s := a.file.Services[name]
-		runsServer := s.Build == nil && s.Bin == "" && binPattern.MatchString(s.Start.text)
+		runsServer := !s.hasExecutable() && binPattern.MatchString(s.Start.text)
 		all = append(all, process.Helper{Name: name, Role: roles[s.Faults], RunsServer: runsServer})
 	}
 	return all
@@ -118,7 +122,7 @@ func (a *Adapter) serviceOf(n *process.Node) service {
 
 // programOf returns the name of the service whose executable a node uses.
 func (a *Adapter) programOf(n *process.Node) string {
-	if s := a.serviceOf(n); n.Role != nemesis.RoleStore && (s.Build != nil || s.Bin != "") {
+	if n.Role != nemesis.RoleStore && a.serviceOf(n).hasExecutable() {
 		return n.Name
 	}
 	return process.Server
@@ -126,16 +130,18 @@ func (a *Adapter) programOf(n *process.Node) string {
 
 // bin returns the value of $BIN. In order of precedence, that is the executable that was built or
 // given with -bin, the key bin, and the name of a program that is yet to be built.
-func (in scope) bin() (string, error) {
-	a, n := in.Adapter, in.node
-	s, built := a.file.Server, n.Settings.Bin
-	if name := a.programOf(n); name != process.Server {
-		s, built = a.file.Services[name], n.Settings.Programs[name]
+func (s scope) bin() (string, error) {
+	name := s.programOf(s.node)
+	owner := s.file.Server
+	built := s.node.Settings.Bin
+	if name != process.Server {
+		owner = s.file.Services[name]
+		built = s.node.Settings.Programs[name]
 	}
-	if s.Build == nil && s.Bin == "" {
+	if !owner.hasExecutable() {
 		return "", errors.New("the file needs build or bin")
 	}
-	return cmp.Or(built, a.executable(s.Bin), a.programs[a.programOf(n)].Name), nil
+	return cmp.Or(built, s.executable(owner.Bin), s.programs[name].Name), nil
 }
 
 // Command implements process.Adapter. It writes only the files that are missing, because some
@@ -146,20 +152,27 @@ func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bin, err := a.newScope(n).bin(); err != nil && n.Settings.Bin != "" {
+
+	// A file need not name an executable, unless the user wants to replace it.
+	bin, err := a.newScope(n).bin()
+	if err != nil && n.Settings.Bin != "" {
 		return nil, fmt.Errorf("-bin replaces $BIN: %w", err)
-	} else if err == nil && !n.Settings.Simulated { // a shell may start it, so cmd.Err is not enough
+	}
+	if err == nil && !n.Settings.Simulated {
+		// A shell may start the executable, so cmd.Err is not enough.
 		if _, err := exec.LookPath(bin); err != nil {
 			return nil, fmt.Errorf("%w; install it, or set -bin", err)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		path := filepath.Join(n.Dir, name)
 		if _, err := os.Stat(path); err == nil {
 			continue
 		}
 		dirErr := os.MkdirAll(filepath.Dir(path), 0o755)
-		if err := errors.Join(dirErr, os.WriteFile(path, []byte(files[name]), 0o644)); err != nil {
+		writeErr := os.WriteFile(path, []byte(files[name]), 0o644)
+		if err := errors.Join(dirErr, writeErr); err != nil {
 			return nil, err
 		}
 	}
@@ -180,6 +193,7 @@ func (a *Adapter) render(n *process.Node) (*exec.Cmd, map[string]string, error) 
 	if n.Role == nemesis.RoleStore {
 		cmd.Args = append(cmd.Args, n.Settings.Args...)
 	}
+
 	cmd.Env = in.constants()
 	if len(cmd.Env)+len(s.Env) > 0 && !n.Settings.Simulated { // a simulated process inherits nothing
 		cmd.Env = append(os.Environ(), cmd.Env...)
@@ -187,6 +201,7 @@ func (a *Adapter) render(n *process.Node) (*exec.Cmd, map[string]string, error) 
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		cmd.Env = append(cmd.Env, name+"="+in.expand(s.Env[name]))
 	}
+
 	files := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(s.Files)) {
 		files[name] = in.expand(s.Files[name])
@@ -211,7 +226,7 @@ func (a *Adapter) exampleNodes() []*process.Node {
 
 // checkTemplates expands the templates of all nodes, to find their mistakes.
 func (a *Adapter) checkTemplates() (errs error) {
-	nodes := a.exampleNodes()[1:]
+	nodes := a.exampleNodes()[1:] // the second store and the services
 	for _, n := range nodes {
 		_, _, commandErr := a.render(n)
 		_, _, readyErr := a.serviceOf(n).Ready.expand(a.newScope(n))
@@ -224,7 +239,8 @@ func (a *Adapter) checkTemplates() (errs error) {
 // expand returns the URL and the expected text for a node. Both are "" if p is nil.
 func (p *probe) expand(s scope) (url, contains string, err error) {
 	if p != nil {
-		url, contains = s.expand(p.Get), s.expand(p.Contains)
+		url = s.expand(p.Get)
+		contains = s.expand(p.Contains)
 	}
 	return url, contains, *s.errs
 }
@@ -237,9 +253,12 @@ const responseMax = 16 << 20
 
 // run returns nil if the probe succeeds.
 func (p *probe) run(ctx context.Context, s scope) error {
-	url, contains, expandErr := p.expand(s)
+	url, contains, err := p.expand(s)
+	if err != nil {
+		return err
+	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err := cmp.Or(expandErr, err); err != nil {
+	if err != nil {
 		return err
 	}
 	response, err := probeClient.Do(request)
@@ -247,13 +266,18 @@ func (p *probe) run(ctx context.Context, s scope) error {
 		return err
 	}
 	defer response.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(response.Body, responseMax))
-	if err == nil && response.StatusCode/100 != 2 {
+	if err != nil {
+		return err
+	}
+	if response.StatusCode < http.StatusOK || response.StatusCode >= http.StatusMultipleChoices {
 		return fmt.Errorf("get %s: %s", url, response.Status)
-	} else if err == nil && !strings.Contains(string(body), contains) {
+	}
+	if !strings.Contains(string(body), contains) {
 		return fmt.Errorf("get %s: the response does not contain %q", url, contains)
 	}
-	return err
+	return nil
 }
 
 // leaderProbe implements process.LeaderReporter for the leader key. On other nodes, its error

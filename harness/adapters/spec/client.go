@@ -75,34 +75,63 @@ type client struct {
 }
 
 // parseClient validates the client, and adds the optional interfaces that the file enables.
-func (a *Adapter) parseClient(protocols []Protocol) (err error) {
-	c, node := &a.client, &a.file.Client
+func (a *Adapter) parseClient(protocols []Protocol) error {
+	node := &a.file.Client
 	if node.Kind != yaml.MappingNode {
 		return errorAt(node.Line, "want keys and values, such as {protocol: etcd, port: 2379}")
-	} else if child(node, "protocol") == node {
+	}
+	if !hasKey(node, "protocol") {
 		return a.parseClientProgram(node)
-	} else if err := node.Decode(c); err != nil {
+	}
+	if err := node.Decode(&a.client); err != nil {
 		return err
 	}
-	a.protocol, err = choose(child(node, "protocol"), "protocol", protocols, func(p Protocol) string { return p.name })
+	if err := a.parseProtocol(node, protocols); err != nil {
+		return err
+	}
+	if err := a.parseAddress(node); err != nil {
+		return err
+	}
+	return a.addClientInterfaces(node)
+}
+
+// parseProtocol sets a.protocol, and validates the keys and the read mode of the client's mapping
+// against it.
+func (a *Adapter) parseProtocol(node *yaml.Node, protocols []Protocol) (err error) {
+	protocolName := func(p Protocol) string { return p.name }
+	a.protocol, err = choose(child(node, "protocol"), "protocol", protocols, protocolName)
 	if err != nil {
 		return err
-	} else if err := checkKeys(node, a.protocol.keys); err != nil {
-		return err
-	} else if read := child(node, "read"); read != node {
-		nameOf := func(r process.Read) string { return r.Name }
-		if _, err := choose(read, "read mode", a.protocol.reads, nameOf); err != nil {
-			return err
-		}
 	}
+	if err := checkKeys(node, a.protocol.keys); err != nil {
+		return err
+	}
+	if hasKey(node, "read") {
+		readName := func(r process.Read) string { return r.Name }
+		_, err = choose(child(node, "read"), "read mode", a.protocol.reads, readName)
+	}
+	return err
+}
+
+// parseAddress validates the keys port and address, and converts a port to an address.
+func (a *Adapter) parseAddress(node *yaml.Node) error {
+	c := &a.client
 	if (c.Port == "") == (c.Address.text == "") {
 		return errorAt(node.Line, "the client needs either port or address")
-	} else if line := child(node, "port").Line; c.Port != "" {
-		if _, err := parsePort(c.Port); err != nil {
-			return errorAt(line, "%v", err)
-		}
-		c.Address = template{"$HOST:" + c.Port, line}
 	}
+	if c.Port == "" {
+		return nil
+	}
+	line := child(node, "port").Line
+	if _, err := parsePort(c.Port); err != nil {
+		return errorAt(line, "%v", err)
+	}
+	c.Address = template{text: "$HOST:" + c.Port, line: line}
+	return nil
+}
+
+// addClientInterfaces adds the optional interfaces that the stock client provides.
+func (a *Adapter) addClientInterfaces(node *yaml.Node) error {
 	// Constructors perform no I/O, so a client of a node that never starts validates the options
 	// and shows which optional interfaces the client has.
 	example, err := a.Dial(context.Background(), a.exampleNodes()[0])
@@ -110,20 +139,24 @@ func (a *Adapter) parseClient(protocols []Protocol) (err error) {
 		return err
 	}
 	defer example.Close()
+
 	if isolated, ok := example.(harness.Isolated); ok {
+		// The wrapper hides the client's other methods from process.As.
 		a.parts = append(a.parts, struct{ harness.Isolated }{isolated})
 	}
 	forward[process.Setup](a, example, setup{a})
-	if c.Admin {
-		before := len(a.parts)
-		forward[process.LeaderReporter](a, example, leader{a})
-		forward[process.Transfer](a, example, transfer{a})
-		forward[process.Digests](a, example, digests{a})
-		forward[process.Maintenance](a, example, maintenance{a, example})
-		if len(a.parts) == before {
-			return errorAt(child(node, "admin").Line,
-				"this client has no administrative calls: remove admin, and use the key leader")
-		}
+	if !a.client.Admin {
+		return nil
+	}
+
+	before := len(a.parts)
+	forward[process.LeaderReporter](a, example, leader{a})
+	forward[process.Transfer](a, example, transfer{a})
+	forward[process.Digests](a, example, digests{a})
+	forward[process.Maintenance](a, example, maintenance{a: a, example: example})
+	if len(a.parts) == before {
+		return errorAt(child(node, "admin").Line,
+			"this client has no administrative calls: remove admin, and use the key leader")
 	}
 	return nil
 }
@@ -153,7 +186,9 @@ func (a *Adapter) Reads() []process.Read {
 	n := a.exampleNodes()[0]
 	return slices.DeleteFunc(slices.Clone(a.protocol.reads), func(r process.Read) bool {
 		n.Settings.Read = r.Name
-		return process.WithClient(context.Background(), a, n, func(process.Client) error { return nil }) != nil
+		// The protocol's constructor rejects a mode that is ruled out.
+		err := process.WithClient(context.Background(), a, n, func(process.Client) error { return nil })
+		return err != nil
 	})
 }
 
@@ -173,9 +208,10 @@ const clientName = "client"
 // parseClientProgram validates a client that has no key protocol.
 func (a *Adapter) parseClientProgram(node *yaml.Node) error {
 	p := new(clientProgram)
-	if (child(node, "run") == node) == (child(node, "build") == node) {
+	if hasKey(node, "run") == hasKey(node, "build") {
 		return errorAt(node.Line, "the client needs either protocol, or one of run and build for a client program")
-	} else if err := decode(node, p); err != nil {
+	}
+	if err := decode(node, p); err != nil {
 		return err
 	}
 	a.clientProgram = p
@@ -190,11 +226,15 @@ func (a *Adapter) parseClientProgram(node *yaml.Node) error {
 
 // clientCommand returns the command of the client program, which runs in the file's directory.
 func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
-	in, p := a.newScope(n), a.clientProgram
+	in := a.newScope(n)
+	p := a.clientProgram
 	if p.Build != nil {
 		cmd = exec.Command(n.Settings.Programs[clientName])
-	} else if cmd, err = in.newCommand(p.Run); err != nil {
-		return nil, err
+	} else {
+		cmd, err = in.newCommand(p.Run)
+		if err != nil {
+			return nil, err
+		}
 	}
 	for _, arg := range p.Args {
 		cmd.Args = append(cmd.Args, in.expand(arg))
@@ -207,19 +247,24 @@ func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
 // and replaces the key read if -read is set.
 func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	if a.clientProgram != nil {
-		return a.pool.Client(n, func() *exec.Cmd {
+		command := func() *exec.Cmd {
 			cmd, _ := a.clientCommand(n) // Load has checked the template
 			return cmd
-		}), nil
+		}
+		return a.pool.Client(n, command), nil
 	}
+
 	in := a.newScope(n)
 	keys := yaml.Node{Kind: yaml.MappingNode, Line: a.file.Client.Line}
 	address := in.expand(a.client.Address)
+	// The content of a mapping alternates between keys and values.
 	for pair := range slices.Chunk(a.file.Client.Content, 2) {
 		key, value := pair[0], pair[1]
-		if value.Kind == yaml.ScalarNode && (a.protocol.verbatim == nil || !a.protocol.verbatim(key.Value)) {
+		verbatim := a.protocol.verbatim != nil && a.protocol.verbatim(key.Value)
+		if value.Kind == yaml.ScalarNode && !verbatim {
 			// The new node has no tag, so that a value such as $NODES can be decoded as a number.
-			if text := in.expand(template{value.Value, value.Line}); text != value.Value {
+			text := in.expand(template{text: value.Value, line: value.Line})
+			if text != value.Value {
 				value = &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: value.Line}
 			}
 		}

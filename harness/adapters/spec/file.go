@@ -71,6 +71,9 @@ type service struct {
 	Faults string `yaml:"faults"`
 }
 
+// hasExecutable reports whether the service names its own executable, for which $BIN stands.
+func (s service) hasExecutable() bool { return s.Build != nil || s.Bin != "" }
+
 // build describes how to build a Go program.
 type build struct {
 	// Dir is a local source directory, relative to the file. It excludes Module.
@@ -87,7 +90,7 @@ type build struct {
 
 // UnmarshalYAML implements yaml.Unmarshaler. A string is short for a build with only a package.
 func (b *build) UnmarshalYAML(node *yaml.Node) error {
-	type keys build
+	type keys build // without this method, which would otherwise recurse
 	if node.Kind == yaml.ScalarNode {
 		return node.Decode(&b.Package)
 	}
@@ -96,7 +99,9 @@ func (b *build) UnmarshalYAML(node *yaml.Node) error {
 
 // probe is an HTTP request that succeeds if the response has a 2xx status and contains the text.
 type probe struct {
-	Get      template `yaml:"get"`
+	// Get is the URL.
+	Get template `yaml:"get"`
+	// Contains is the text. If it is empty, only the status counts.
 	Contains template `yaml:"contains"`
 }
 
@@ -104,17 +109,27 @@ type probe struct {
 //
 // An error about the content has one line for each mistake, in the form PATH:LINE: MESSAGE.
 func Load(path string, protocols ...Protocol) (*Adapter, error) {
-	text, readErr := os.ReadFile(path)
-	dir, dirErr := filepath.Abs(filepath.Dir(path))
-	if err := cmp.Or(readErr, dirErr); err != nil {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(filepath.Dir(path))
+	if err != nil {
 		return nil, err
 	}
 	a := &Adapter{dir: dir}
 	if err := a.parse(string(text), protocols); err != nil {
-		text := strings.NewReplacer("yaml: unmarshal errors:\n", "", "yaml: ", "").Replace(err.Error())
-		return nil, errors.New(linePrefix.ReplaceAllString(text, strings.ReplaceAll(path, "$", "$$")+":$1:"))
+		return nil, withPath(path, err)
 	}
 	return a, nil
+}
+
+// withPath rewrites each "line N:" in an error as "PATH:N:", and drops the prefixes that package
+// yaml adds.
+func withPath(path string, err error) error {
+	text := strings.NewReplacer("yaml: unmarshal errors:\n", "", "yaml: ", "").Replace(err.Error())
+	replacement := strings.ReplaceAll(path, "$", "$$") + ":$1:"
+	return errors.New(linePrefix.ReplaceAllString(text, replacement))
 }
 
 // Embedded returns the adapter for a file that is part of a Go package and uses one protocol. Such
@@ -137,14 +152,24 @@ func errorAt(line int, format string, args ...any) error {
 	return fmt.Errorf("line %d: %s", max(line, 1), fmt.Sprintf(format, args...))
 }
 
-// parse decodes and validates a file. It collects the mistakes in the keys, so that one attempt
-// reports them all. The templates and the client are checked only if the keys are valid, because
-// expansion relies on them.
+// mistakes collects the errors in a file, so that one attempt reports them all.
+type mistakes []error
+
+// require records a mistake at the line of node, unless ok is set.
+func (m *mistakes) require(ok bool, node *yaml.Node, format string, args ...any) {
+	if !ok {
+		*m = append(*m, errorAt(node.Line, format, args...))
+	}
+}
+
+// parse decodes and validates a file. The templates and the client are checked only if the keys are
+// valid, because expansion relies on them.
 func (a *Adapter) parse(text string, protocols []Protocol) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
 		return err
-	} else if len(document.Content) == 0 {
+	}
+	if len(document.Content) == 0 {
 		return errorAt(1, "the file is empty; `ordeal init` writes a template")
 	}
 	a.lines = strings.Split(text, "\n")
@@ -152,65 +177,87 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 	if err := decode(root, &a.file); err != nil {
 		return err
 	}
-	var errs []error
-	require := func(ok bool, node *yaml.Node, format string, args ...any) {
-		if !ok {
-			errs = append(errs, errorAt(node.Line, format, args...))
-		}
-	}
-	f := &a.file
-	require(f.Nodes >= 1 && f.Nodes <= process.NodesMax || child(root, "nodes") == root, child(root, "nodes"),
-		"nodes: want 1 to %d", process.NodesMax)
-	require(f.Election > 0 || child(root, "election") == root, child(root, "election"),
-		"election: want a positive duration, such as 5s")
-	require(f.Server.Faults == "", child(root, "faults"),
-		"faults applies only to services; use -nemesis for the server")
-	require(f.Leader == nil || f.Leader.Get.isURL(), child(root, "leader"), wantURL)
-	rules := []nemesis.Rollbacks{"", nemesis.RollbackNever, nemesis.RollbackMixed, nemesis.RollbackAlways}
-	require(slices.Contains(rules, f.Rollback), child(root, "rollback"),
-		"rollback: want never, mixed (until the last node is upgraded) or always")
-	require(!f.Client.IsZero(), root, "missing key client")
-	for _, pattern := range slices.Concat(f.Tolerates.Corruption, f.Tolerates.Truncation, f.Tolerates.Except) {
-		_, err := path.Match(pattern, "")
-		valid := err == nil && filepath.IsLocal(pattern) && path.Clean(pattern) == pattern
-		require(valid && !strings.Contains(pattern, "$"), child(root, "tolerates"),
-			"tolerates: invalid pattern %q: want a name or a path relative to $DIR, such as *.wal", pattern)
-	}
-	a.programs = map[string]process.GoProgram{}
-	for _, name := range append([]string{process.Server}, slices.Sorted(maps.Keys(f.Services))...) {
-		s, node := f.Server, root
-		if name != process.Server {
-			s, node = f.Services[name], child(child(root, "services"), name)
-			require(isValidName(name), node, "invalid service name %q: "+
-				"want lower-case letters and digits, other than the name of a node or variable", name)
-			_, known := roles[s.Faults]
-			require(known, child(node, "faults"), "service %s needs faults: all, or faults: network", name)
-		}
-		require(strings.TrimSpace(s.Start.text) != "", child(node, "start"), "missing start command")
-		require(s.Build == nil && s.Bin == "" || strings.Contains(s.Start.text, "BIN"), child(node, "start"),
-			"start does not use $BIN")
-		require(s.Ready == nil || s.Ready.Get.isURL(), child(node, "ready"), wantURL)
-		for _, file := range slices.Sorted(maps.Keys(s.Files)) {
-			require(filepath.IsLocal(file), child(child(node, "files"), file),
-				"file name %q must be relative to the data directory", file)
-		}
-		if s.Build != nil {
-			errs = append(errs, a.addProgram(name, s.Bin, *s.Build, child(node, "build").Line))
-		}
-	}
-	a.parseSettings(root, require)
-	if err := errors.Join(errs...); err != nil {
+
+	var m mistakes
+	a.file.checkTopLevel(root, &m)
+	a.parseServices(root, &m)
+	a.parseSettings(root, &m) // adds constants to the server's program, so it must come second
+	if err := errors.Join(m...); err != nil {
 		return err
 	}
-	if f.Election != 0 {
-		a.parts = append(a.parts, election(f.Election))
+
+	if a.file.Election != 0 {
+		a.parts = append(a.parts, election(a.file.Election))
 	}
-	if f.Leader != nil {
+	if a.file.Leader != nil {
 		a.parts = append(a.parts, leaderProbe{a})
 	}
-	return errors.Join(a.checkTemplates(), a.parseClient(protocols))
+	templatesErr := a.checkTemplates()
+	clientErr := a.parseClient(protocols)
+	return errors.Join(templatesErr, clientErr)
 }
 
+// checkTopLevel validates the keys that describe the whole system.
+func (f *file) checkTopLevel(root *yaml.Node, m *mistakes) {
+	if hasKey(root, "nodes") {
+		m.require(f.Nodes >= 1 && f.Nodes <= process.NodesMax, child(root, "nodes"),
+			"nodes: want 1 to %d", process.NodesMax)
+	}
+	if hasKey(root, "election") {
+		m.require(f.Election > 0, child(root, "election"), "election: want a positive duration, such as 5s")
+	}
+	m.require(f.Server.Faults == "", child(root, "faults"),
+		"faults applies only to services; use -nemesis for the server")
+	m.require(f.Leader == nil || f.Leader.Get.isURL(), child(root, "leader"), wantURL)
+	rules := []nemesis.Rollbacks{"", nemesis.RollbackNever, nemesis.RollbackMixed, nemesis.RollbackAlways}
+	m.require(slices.Contains(rules, f.Rollback), child(root, "rollback"),
+		"rollback: want never, mixed (until the last node is upgraded) or always")
+	m.require(!f.Client.IsZero(), root, "missing key client")
+
+	for _, pattern := range slices.Concat(f.Tolerates.Corruption, f.Tolerates.Truncation, f.Tolerates.Except) {
+		_, err := path.Match(pattern, "")
+		relative := filepath.IsLocal(pattern) && path.Clean(pattern) == pattern
+		hasVariable := strings.Contains(pattern, "$") // patterns are not expanded
+		m.require(err == nil && relative && !hasVariable, child(root, "tolerates"),
+			"tolerates: invalid pattern %q: want a name or a path relative to $DIR, such as *.wal", pattern)
+	}
+}
+
+// parseServices validates the server and the services, and sets a.programs.
+func (a *Adapter) parseServices(root *yaml.Node, m *mistakes) {
+	a.programs = map[string]process.GoProgram{}
+	a.parseService(process.Server, a.file.Server, root, m)
+	for _, name := range slices.Sorted(maps.Keys(a.file.Services)) {
+		s := a.file.Services[name]
+		node := child(child(root, "services"), name)
+		m.require(isValidName(name), node, "invalid service name %q: "+
+			"want lower-case letters and digits, other than the name of a node or variable", name)
+		_, known := roles[s.Faults]
+		m.require(known, child(node, "faults"), "service %s needs faults: all, or faults: network", name)
+		a.parseService(name, s, node, m)
+	}
+}
+
+// parseService validates the keys that the server and the services share, and records the build if
+// there is one. node is the mapping from which s was decoded.
+func (a *Adapter) parseService(name string, s service, node *yaml.Node, m *mistakes) {
+	m.require(strings.TrimSpace(s.Start.text) != "", child(node, "start"), "missing start command")
+	if s.hasExecutable() {
+		m.require(strings.Contains(s.Start.text, "BIN"), child(node, "start"), "start does not use $BIN")
+	}
+	m.require(s.Ready == nil || s.Ready.Get.isURL(), child(node, "ready"), wantURL)
+	for _, file := range slices.Sorted(maps.Keys(s.Files)) {
+		m.require(filepath.IsLocal(file), child(child(node, "files"), file),
+			"file name %q must be relative to the data directory", file)
+	}
+	if s.Build != nil {
+		if err := a.addProgram(name, s.Bin, *s.Build, child(node, "build").Line); err != nil {
+			*m = append(*m, err)
+		}
+	}
+}
+
+// wantURL is the message for a probe without a valid URL.
 const wantURL = "want get: with a URL, such as http://$HOST:8080/health"
 
 var (
@@ -232,27 +279,36 @@ func isValidName(name string) bool {
 // names the executable.
 func (a *Adapter) addProgram(name, bin string, b build, line int) error {
 	p := process.GoProgram{Package: cmp.Or(b.Package, "."), Tags: b.Tags, Cgo: b.Cgo}
-	switch m := moduleVersion.FindStringSubmatch(b.Module); {
+	m := moduleVersion.FindStringSubmatch(b.Module)
+	switch {
 	case b.Module == "":
 		p.Dir = a.path(b.Dir)
 		p.Name = filepath.Base(filepath.Join(p.Dir, p.Package))
 		if _, err := os.Stat(p.Dir); err != nil {
 			return errorAt(line, "build: %v", err)
-		} else if !strings.HasPrefix(p.Package, ".") {
+		}
+		if !strings.HasPrefix(p.Package, ".") {
 			break // an import path
 		}
-		if info, err := os.Stat(filepath.Join(p.Dir, p.Package)); err != nil {
+		packagePath := filepath.Join(p.Dir, p.Package)
+		info, err := os.Stat(packagePath)
+		if err != nil {
 			return errorAt(line, "build: %v", err)
-		} else if info.IsDir() { // it may belong to a nested module
-			p.Dir, p.Package = filepath.Join(p.Dir, p.Package), "."
+		}
+		if info.IsDir() {
+			// Build in the package's own directory, because it may belong to a nested module.
+			p.Dir = packagePath
+			p.Package = "."
 		}
 	case b.Dir != "":
 		return errorAt(line, "build: want dir or module, not both")
 	case m == nil:
 		return errorAt(line, "build: want a module with a version, commit or branch, such as example.com/db@v1.2.3")
 	default:
-		p.Module, p.Version = m[1], m[2]
-		p.Name = path.Base(majorVersion.ReplaceAllString(path.Join(p.Module, p.Package), ""))
+		p.Module = m[1]
+		p.Version = m[2]
+		importPath := path.Join(p.Module, p.Package)
+		p.Name = path.Base(majorVersion.ReplaceAllString(importPath, ""))
 	}
 	p.Name = filepath.Base(cmp.Or(bin, p.Name))
 	a.programs[name] = p
@@ -289,6 +345,9 @@ func child(mapping *yaml.Node, key string) *yaml.Node {
 	return mapping
 }
 
+// hasKey reports whether a mapping has the key.
+func hasKey(mapping *yaml.Node, key string) bool { return child(mapping, key) != mapping }
+
 // decode is like node.Decode, but rejects unknown keys.
 func decode(node *yaml.Node, to any) error {
 	if err := checkKeys(node, reflect.TypeOf(to)); err != nil {
@@ -305,11 +364,14 @@ func checkKeys(node *yaml.Node, t reflect.Type) (err error) {
 	}
 	node = cmp.Or(node.Alias, node)
 	_, custom := reflect.New(t).Interface().(yaml.Unmarshaler)
-	if custom || t == reflect.TypeFor[yaml.Node]() || t.Kind() != reflect.Struct && t.Kind() != reflect.Map {
+	hasKeys := t.Kind() == reflect.Struct || t.Kind() == reflect.Map
+	if custom || t == reflect.TypeFor[yaml.Node]() || !hasKeys {
 		return nil
-	} else if node.Kind != yaml.MappingNode {
+	}
+	if node.Kind != yaml.MappingNode {
 		return errorAt(node.Line, "want keys and values, such as {key: value}")
 	}
+
 	for i := 0; i < len(node.Content); i += 2 {
 		key, value := node.Content[i], node.Content[i+1]
 		if t.Kind() == reflect.Map {
@@ -328,7 +390,8 @@ func checkKeys(node *yaml.Node, t reflect.Type) (err error) {
 func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	fields := map[string]reflect.Type{}
 	for f := range t.Fields() {
-		if key, option, _ := strings.Cut(f.Tag.Get("yaml"), ","); option == "inline" {
+		key, option, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+		if option == "inline" {
 			maps.Copy(fields, fieldsOf(f.Type))
 		} else if key != "" && key != "-" {
 			fields[key] = f.Type

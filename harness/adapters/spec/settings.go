@@ -28,8 +28,8 @@ type setting struct {
 	// Flag holds the names that the setting's flag has had. The first that the executable's help
 	// mentions is used.
 	Flag list `yaml:"flag"`
-	// Constant, if not "", names a constant or variable in the server's Go source, and its type, as in
-	// "wal.segmentSize int64". It is used if the executable has none of the flags.
+	// Constant, if not "", names a constant or variable in the server's Go source, and its type, as
+	// in "wal.segmentSize int64". It is used if the executable has none of the flags.
 	Constant string `yaml:"constant"`
 	// Needs, if not "", is a text that the executable contains only if it has the setting.
 	Needs string `yaml:"needs"`
@@ -37,7 +37,7 @@ type setting struct {
 
 // UnmarshalYAML implements yaml.Unmarshaler. A list or a string is short for only the values.
 func (s *setting) UnmarshalYAML(node *yaml.Node) error {
-	type keys setting
+	type keys setting // without this method, which would otherwise recurse
 	if node.Kind != yaml.MappingNode {
 		return node.Decode(&s.Values)
 	}
@@ -47,8 +47,8 @@ func (s *setting) UnmarshalYAML(node *yaml.Node) error {
 // constantPattern matches setting.Constant.
 var constantPattern = regexp.MustCompile(`^(\w+)\.(\w+) +([\w.]+)$`)
 
-// constantVariable returns the environment variable that holds the value of a setting's constant. The
-// executable contains this name only if the build has found the constant.
+// constantVariable returns the environment variable that holds the value of a setting's constant.
+// The executable contains this name only if the build has found the constant.
 func constantVariable(setting string) string {
 	return "ORDEAL_" + strings.ToUpper(setting) + "_SETTING"
 }
@@ -64,52 +64,66 @@ func (l *list) UnmarshalYAML(node *yaml.Node) error {
 	return node.Decode((*[]string)(l))
 }
 
-// parseSettings validates the keys settings, known and reached. require records a mistake unless
-// ok is set.
-func (a *Adapter) parseSettings(root *yaml.Node, require func(ok bool, node *yaml.Node, format string, args ...any)) {
+// parseSettings validates the keys settings, known and reached.
+func (a *Adapter) parseSettings(root *yaml.Node, m *mistakes) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
-		s := a.file.Settings[name]
-		variable := strings.ToUpper(name)
-		var err error
-		for _, choice := range s.Values {
-			_, invalid := process.Sample(choice, 0)
-			err = errors.Join(err, invalid)
-		}
-		constant := constantPattern.FindStringSubmatch(s.Constant)
-		server := a.programs[process.Server]
-		switch _, isService := a.file.Services[name]; {
-		case !isValidName(name) || isService:
-			err = errors.New("want lower-case letters, digits and _, " +
-				"other than the name of a node, service or variable")
-		case len(s.Values) == 0:
-			err = errors.New("want values, such as [default, 5..5000]")
-		case (s.Flag != nil || s.Needs != "") && a.file.Server.Build == nil && a.file.Server.Bin == "":
-			err = errors.New("flag and needs require build or bin")
-		case s.Constant != "" && (constant == nil || a.file.Server.Build == nil):
-			err = errors.New("constant requires build, and the form PACKAGE.NAME TYPE, such as wal.segmentSize int64")
-		case constant != nil:
-			server.Constants = append(server.Constants, process.Constant{
-				Package: constant[1],
-				Name:    constant[2],
-				Type:    constant[3],
-				Env:     constantVariable(name),
-			})
-			a.programs[process.Server] = server
-		case s.Flag == nil && !regexp.MustCompile(`\$\{?`+variable+`\b`).MatchString(strings.Join(a.lines, "\n")):
-			err = errors.New("unused: add a flag, or use $" + variable)
-		}
-		require(err == nil, child(child(root, "settings"), name), "setting %s: %v", name, err)
+		err := a.parseSetting(name, a.file.Settings[name])
+		m.require(err == nil, child(child(root, "settings"), name), "setting %s: %v", name, err)
 	}
 	for _, entry := range a.file.Known {
 		_, err := harness.CompileKnown(entry)
-		require(err == nil, child(root, "known"), "%v", err)
+		m.require(err == nil, child(root, "known"), "%v", err)
 	}
 	a.milestones = map[string]*regexp.Regexp{}
 	for _, name := range slices.Sorted(maps.Keys(a.file.Reached)) {
 		pattern, err := regexp.Compile(a.file.Reached[name])
-		require(err == nil, child(child(root, "reached"), name), "%v", err)
+		m.require(err == nil, child(child(root, "reached"), name), "%v", err)
 		a.milestones[name] = pattern
 	}
+}
+
+// parseSetting validates a setting, and adds its constant, if any, to the server's program.
+func (a *Adapter) parseSetting(name string, s setting) error {
+	variable := strings.ToUpper(name)
+	_, isService := a.file.Services[name]
+	inspectsExecutable := s.Flag != nil || s.Needs != ""
+	constant := constantPattern.FindStringSubmatch(s.Constant)
+	switch {
+	case !isValidName(name) || isService:
+		return errors.New("want lower-case letters, digits and _, " +
+			"other than the name of a node, service or variable")
+	case len(s.Values) == 0:
+		return errors.New("want values, such as [default, 5..5000]")
+	case inspectsExecutable && !a.file.Server.hasExecutable():
+		return errors.New("flag and needs require build or bin")
+	case s.Constant != "" && (constant == nil || a.file.Server.Build == nil):
+		return errors.New("constant requires build, and the form PACKAGE.NAME TYPE, such as wal.segmentSize int64")
+	case constant != nil:
+		server := a.programs[process.Server]
+		server.Constants = append(server.Constants, process.Constant{
+			Package: constant[1],
+			Name:    constant[2],
+			Type:    constant[3],
+			Env:     constantVariable(name),
+		})
+		a.programs[process.Server] = server
+	case s.Flag == nil && !a.usesVariable(variable):
+		return errors.New("unused: add a flag, or use $" + variable)
+	}
+
+	var errs []error
+	for _, choice := range s.Values {
+		_, err := process.Sample(choice, 0)
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// usesVariable reports whether the text of the file refers to a variable, even if only in a
+// comment.
+func (a *Adapter) usesVariable(variable string) bool {
+	use := regexp.MustCompile(`\$\{?` + variable + `\b`)
+	return slices.ContainsFunc(a.lines, use.MatchString)
 }
 
 // Milestones implements process.Tuner.
@@ -133,6 +147,7 @@ func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
 	})
 	content := mapExecutable(bin)
 	defer func() { _ = syscall.Munmap(content) }() // fails if nothing is mapped
+
 	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
 		s := a.file.Settings[name]
 		t := process.Tunable{Name: name, Choices: s.Values}
@@ -140,11 +155,13 @@ func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
 			word := regexp.QuoteMeta(strings.TrimLeft(flag, "-"))
 			return regexp.MustCompile(`(^|[^\w-])--?` + word + `([^\w-]|$)`).Match(help())
 		}
-		if i := slices.IndexFunc(s.Flag, isMentioned); i >= 0 {
+		i := slices.IndexFunc(s.Flag, isMentioned)
+		switch {
+		case i >= 0:
 			t.Flag = s.Flag[i]
-		} else if s.Constant != "" && !bytes.Contains(content, []byte(constantVariable(name))) {
+		case s.Constant != "" && !bytes.Contains(content, []byte(constantVariable(name))):
 			t.Missing = bin + " was not built by Ordeal from source that declares " + s.Constant
-		} else if s.Constant == "" && s.Flag != nil {
+		case s.Constant == "" && s.Flag != nil:
 			t.Missing = "the output of " + bin + " --help does not mention " + strings.Join(s.Flag, " or ")
 		}
 		if s.Needs != "" && !bytes.Contains(content, []byte(s.Needs)) {

@@ -25,7 +25,10 @@ settings:
 	require.Contains(t, all[0].Missing, "does not contain no such text")
 	require.Contains(t, all[1].Missing, "does not mention --no-such-flag")
 	require.Equal(t, process.Tunable{Name: "renamed", Choices: []string{"1"}, Flag: "--all"}, all[2])
-	for value, want := range map[string][]string{process.Default: {"ls", "--wait=1000ms"}, "always": {"ls", "--sync=always", "--wait=1000ms"}} {
+	for value, want := range map[string][]string{
+		process.Default: {"ls", "--wait=1000ms"},
+		"always":        {"ls", "--sync=always", "--wait=1000ms"},
+	} {
 		cmd, err := a.Command(proxiedNodes(t, a, process.Settings{Values: map[string]string{"sync": value}})[0])
 		require.NoError(t, err)
 		require.Equal(t, want, cmd.Args)

@@ -66,16 +66,19 @@ func TestMistakesHaveLines(t *testing.T) {
 		start + "election: 5":         ":2: cannot unmarshal",
 		start + "rollback: sometimes": ":2: rollback: want never, mixed",
 
-		start + "build:\n  tag: [a]\n":                     `:3: unknown key "tag"`,
-		start + "build: {}\n":                              ":1: start does not use $BIN",
-		start + "build: {module: a.b/c}\n":                 ":2: build: want a module with a version",
-		start + "build: {package: ./gone}\n":               ":2: build: stat ",
-		start + "leader: {contains: x}\n":                  ":2: want get:",
-		start + "files:\n  ../x: y\n":                      `:3: file name "../x"`,
-		start + "services:\n  s3: {start: x}\n":            ":3: service s3 needs faults",
-		start + "services:\n  dir: {faults: all}\n":        `:3: invalid service name "dir"`,
-		validClient + "start: $BIN\n":                      ":2: $BIN: the file needs build or bin",
-		validClient + "start: >\n  a $DIR\n  $HOTS:1\n":    ":4: $HOTS:1: unknown variable (valid: ADDR, FIRST, HOST, BIN,",
+		start + "build:\n  tag: [a]\n":              `:3: unknown key "tag"`,
+		start + "build: {}\n":                       ":1: start does not use $BIN",
+		start + "build: {module: a.b/c}\n":          ":2: build: want a module with a version",
+		start + "build: {package: ./gone}\n":        ":2: build: stat ",
+		start + "leader: {contains: x}\n":           ":2: want get:",
+		start + "files:\n  ../x: y\n":               `:3: file name "../x"`,
+		start + "services:\n  s3: {start: x}\n":     ":3: service s3 needs faults",
+		start + "services:\n  dir: {faults: all}\n": `:3: invalid service name "dir"`,
+		validClient + "start: $BIN\n":               ":2: $BIN: the file needs build or bin",
+
+		validClient + "start: >\n  a $DIR\n  $HOTS:1\n": ":4: $HOTS:1: unknown variable " +
+			"(valid: ADDR, FIRST, HOST, BIN,",
+
 		validClient + "start: a $HOST:70000\n":             ":2: $HOST:70000: want a port",
 		validClient + "start: a ${every $ID}\n":            ":2: ${every: unknown function",
 		validClient + "start: a ${each $ID\n":              ":2: ${each: missing }",
@@ -87,18 +90,20 @@ func TestMistakesHaveLines(t *testing.T) {
 		validClient + start + "files:\n a: |\n  b\n  $C\n": ":6: $C: unknown variable",
 		validClient + start + "ready: {get: 'http://$X'}":  ":3: $X: unknown variable",
 
-		start + "client: {port: 1}\n":                                  ":2: the client needs either protocol",
-		start + "client: {protocol: x}\n":                              `:2: unknown protocol "x" (valid: fake)`,
-		start + "client: {protocol: fake}\n":                           ":2: the client needs either port or address",
-		start + "client:\n protocol: fake\n port: 1\n x: 1\n":          `:5: unknown key "x" (valid: address, admin, nodes, peer, port,`,
+		start + "client: {port: 1}\n":        ":2: the client needs either protocol",
+		start + "client: {protocol: x}\n":    `:2: unknown protocol "x" (valid: fake)`,
+		start + "client: {protocol: fake}\n": ":2: the client needs either port or address",
+		start + "client:\n protocol: fake\n port: 1\n x: 1\n": `:5: unknown key "x" ` +
+			`(valid: address, admin, nodes, peer, port,`,
 		start + "client: {protocol: fake, port: 1, read: bad}\n":       `:2: unknown read mode "bad" (valid: a, b)`,
 		start + "client: {protocol: fake, port: 1, nodes: 1, read: b}": ":2: client: one node has no mode b",
 		start + "client: {protocol: fake, port: 1, peer: $X}\n":        ":2: $X: unknown variable",
 		start + "client: {protocol: fake, port: 1, nodes: $DIR}\n":     ":2: cannot unmarshal",
-		start + "client: {run: a, build: .}\n":                         ":2: the client needs either protocol, or one of",
 		start + "client: {build: ./gone}\n":                            ":2: build: stat ",
 		start + "client: {build: ., args: [$X]}\n":                     ":2: $X: unknown variable",
 		start + "client: {run: a $X}\n":                                ":2: $X: unknown variable",
+
+		start + "client: {run: a, build: .}\n": ":2: the client needs either protocol, or one of",
 	} {
 		_, err := load(t, text)
 		require.ErrorContains(t, err, "ordeal.yaml"+want, text)
@@ -113,7 +118,8 @@ func (proxiedNetwork) Addr(node, port int) string   { return fmt.Sprintf("out%d:
 
 func proxiedNodes(t *testing.T, a *Adapter, s process.Settings) (all []*process.Node) {
 	for _, n := range a.exampleNodes() {
-		n.Dir, n.Settings = filepath.Join(t.TempDir(), `it's "here"`), s
+		n.Dir = filepath.Join(t.TempDir(), `it's "here"`)
+		n.Settings = s
 		all = append(all, process.NodeFor(*n, proxiedNetwork{}))
 	}
 	for _, n := range all {
@@ -141,8 +147,13 @@ client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
 	n := nodes[1]
 	cmd, err := a.Command(n)
 	require.NoError(t, err)
-	require.Equal(t, []string{"/bin/db", "--dir=" + n.Dir, n.Dir + "/a b", "in2:12", "out2:12", "in2", "12", "out1:11", "out3:13", "$5", "n2x", "",
-		"n1=out1:11,n2=out2:12", "--peer", "1", "--join", "n1", "-v"}, cmd.Args)
+	require.Equal(t, []string{
+		"/bin/db", "--dir=" + n.Dir, n.Dir + "/a b",
+		"in2:12", "out2:12", "in2", "12", "out1:11", "out3:13", // addresses
+		"$5", "n2x", "",
+		"n1=out1:11,n2=out2:12", "--peer", "1", "--join", "n1", // functions
+		"-v",
+	}, cmd.Args)
 	require.Equal(t, []string{"A=2 of 2"}, cmd.Env)
 
 	conf := filepath.Join(n.Dir, "conf/a")
@@ -167,13 +178,15 @@ client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
 	programs, err := a.Programs("v2.1.0")
 	require.NoError(t, err)
 	require.Equal(t, map[string]process.GoProgram{
-		process.Server: {Name: "db", Module: "example.com/db/v2", Version: "v2.1.0", Package: ".", Tags: []string{"x"}}}, programs)
+		process.Server: {Name: "db", Module: "example.com/db/v2", Version: "v2.1.0", Package: ".", Tags: []string{"x"}},
+	}, programs)
 	require.Equal(t, process.Defaults{Check: true}, a.Defaults())
 }
 
 func TestLists(t *testing.T) {
 	t.Parallel()
-	a, err := load(t, "start: db ${each $INDEX,$NAME;} ${each $ID|} ${each $ID,} ${others $ID;} ${each $ID/}\n"+validClient)
+	const start = "start: db ${each $INDEX,$NAME;} ${each $ID|} ${each $ID,} ${others $ID;} ${each $ID/}\n"
+	a, err := load(t, start+validClient)
 	require.NoError(t, err)
 	cmd, _, err := a.render(a.exampleNodes()[0])
 	require.NoError(t, err)
@@ -196,7 +209,8 @@ func TestOptionalInterfaces(t *testing.T) {
 	a, err := load(t, "start: db\n"+validClient)
 	require.NoError(t, err)
 	require.Empty(t, a.Unwrap())
-	require.Equal(t, "only Go servers can be simulated, and n1 is not built from Go source and started as $BIN", a.Defaults().RealTime)
+	require.Equal(t, "only Go servers can be simulated, and n1 is not built from Go source and started as $BIN",
+		a.Defaults().RealTime)
 
 	a, err = load(t, "start: db\nelection: 7s\nclient: {protocol: fake, port: 1, admin: true}\n")
 	require.NoError(t, err)
@@ -211,7 +225,11 @@ func TestOptionalInterfaces(t *testing.T) {
 
 func TestReads(t *testing.T) {
 	t.Parallel()
-	for client, want := range map[string]int{validClient: 2, "client: {protocol: fake, port: 1, nodes: 1}": 1, "client: {run: a}": 0} {
+	for client, want := range map[string]int{
+		validClient: 2,
+		"client: {protocol: fake, port: 1, nodes: 1}": 1,
+		"client: {run: a}":                            0,
+	} {
 		a, err := load(t, "start: db\n"+client)
 		require.NoError(t, err)
 		require.Len(t, a.Reads(), want, client)
@@ -227,12 +245,14 @@ func TestProbes(t *testing.T) {
 		fmt.Fprint(w, "leader n2")
 	}))
 	defer server.Close()
-	a, err := load(t, strings.ReplaceAll("start: db\nready: {get: URL/$NAME}\nleader: {get: URL, contains: leader $NAME}\n", "URL", server.URL)+validClient)
+	const text = "start: db\nready: {get: URL/$NAME}\nleader: {get: URL, contains: leader $NAME}\n"
+	a, err := load(t, strings.ReplaceAll(text, "URL", server.URL)+validClient)
 	require.NoError(t, err)
 	reporter, _ := process.As[process.LeaderReporter](a)
 	for i, n := range a.exampleNodes() {
 		leads, err := reporter.Leads(t.Context(), n)
-		if require.Equal(t, i == 1, leads); !leads {
+		require.Equal(t, i == 1, leads)
+		if !leads {
 			require.ErrorContains(t, err, `does not contain "leader n1"`)
 		}
 		require.Equal(t, i == 0, a.Ready(t.Context(), n) == nil)

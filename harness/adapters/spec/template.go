@@ -31,9 +31,13 @@ func (t *template) UnmarshalYAML(node *yaml.Node) error {
 	if node.Kind != yaml.ScalarNode {
 		return errorAt(node.Line, "want a string")
 	}
-	*t = template{node.Value, node.Line}
+	*t = template{text: node.Value, line: node.Line}
 	return nil
 }
+
+// withText returns the template for a part of t. It has the line of t, from which scope.fail
+// searches for a mistake.
+func (t template) withText(text string) template { return template{text: text, line: t.line} }
 
 func (t template) isURL() bool { return strings.HasPrefix(t.text, "http://") }
 
@@ -90,32 +94,43 @@ var reference = regexp.MustCompile(`^(?:(\w+)|\{(\w+)\})(?::(\d+))?|^\{(\w+)\s`)
 // expand returns the text of a template, which is incomplete after a mistake.
 func (s scope) expand(t template) string {
 	var out strings.Builder
-	for rest := t.text; ; {
+	rest := t.text
+	for {
 		before, after, found := strings.Cut(rest, "$")
 		out.WriteString(before)
 		if !found {
 			return out.String()
 		}
-		var value string
-		var err error
-		switch m := reference.FindStringSubmatch(after); {
-		case strings.HasPrefix(after, "$"):
-			value, rest = "$", after[1:]
-		case m == nil:
-			return s.fail(t, "$", errors.New("want a variable after $; write $$ for a dollar sign"))
-		case m[4] == "":
-			if value, err = s.variable(m[1]+m[2], m[3]); err != nil {
-				return s.fail(t, "$"+m[0], err)
-			}
-			rest = after[len(m[0]):]
-		default:
-			end := closingBrace(after)
-			if end < 0 {
-				return s.fail(t, "${"+m[4], errors.New("missing }"))
-			}
-			value, rest = s.call(m[4], template{after[len(m[0]):end], t.line}), after[end+1:]
+		if strings.HasPrefix(after, "$") {
+			out.WriteString("$")
+			rest = after[1:]
+			continue
 		}
+		m := reference.FindStringSubmatch(after)
+		if m == nil {
+			return s.fail(t, "$", errors.New("want a variable after $; write $$ for a dollar sign"))
+		}
+		matched := m[0]
+		function := m[4]
+
+		if function == "" {
+			name := cmp.Or(m[1], m[2])
+			value, err := s.variable(name, m[3])
+			if err != nil {
+				return s.fail(t, "$"+matched, err)
+			}
+			out.WriteString(value)
+			rest = after[len(matched):]
+			continue
+		}
+
+		end := closingBrace(after)
+		if end < 0 {
+			return s.fail(t, "${"+function, errors.New("missing }"))
+		}
+		value := s.call(function, t.withText(after[len(matched):end]))
 		out.WriteString(value)
+		rest = after[end+1:]
 	}
 }
 
@@ -152,26 +167,33 @@ const anyPort = 19999
 // variable returns the value of a variable, followed by the port unless that is "". An address and
 // its port are replaced together, because a network of proxies changes both.
 func (s scope) variable(name, port string) (string, error) {
-	if address := s.addresses()[name]; address != nil && port == "" {
-		host, _ := process.HostPort(address(anyPort))
-		return host, nil
-	} else if address != nil {
+	if address := s.addresses()[name]; address != nil {
+		if port == "" {
+			host, _ := process.HostPort(address(anyPort))
+			return host, nil
+		}
 		number, err := parsePort(port)
 		return address(number), err
 	}
+
 	var err error
 	value, isSetting := s.setting(name)
-	if variables[name] != nil {
-		value, err = variables[name](s)
+	if builtIn := variables[name]; builtIn != nil {
+		value, err = builtIn(s)
 	} else if !isSetting {
-		valid := strings.TrimSuffix(names(variables)+", "+strings.ToUpper(names(s.file.Settings)), ", ")
-		return "", fmt.Errorf("unknown variable (valid: %s, %s); write $$ for a dollar sign",
-			names(s.addresses()), valid)
+		valid := names(s.addresses()) + ", " + names(variables)
+		if len(s.file.Settings) > 0 {
+			valid += ", " + strings.ToUpper(names(s.file.Settings))
+		}
+		return "", fmt.Errorf("unknown variable (valid: %s); write $$ for a dollar sign", valid)
 	}
 	if s.command {
 		value = special.ReplaceAllString(value, string(escape)+"$0")
 	}
-	return value + strings.TrimSuffix(":"+port, ":"), err
+	if port != "" {
+		value += ":" + port // after any other variable, the port is plain text
+	}
+	return value, err
 }
 
 // parsePort parses a port from 1 to 65535. With an error it returns anyPort, so that the caller can
@@ -207,18 +229,7 @@ func (s scope) call(function string, argument template) string {
 		_, actual := process.HostPort(s.node.Listen(port))
 		return actual
 	case "if", "unless":
-		end := strings.IndexFunc(argument.text, unicode.IsSpace)
-		condition := s.expand(template{argument.text[:max(end, 0)], argument.line})
-		if _, isSetting := s.setting(strings.Trim(argument.text[:max(end, 0)], "${}")); isSetting {
-			condition = strconv.FormatBool(condition != "" && condition != "false")
-		} else if condition != "true" && condition != "false" {
-			return fail(errors.New("want $IS_FIRST, $IS_SINGLE or a setting, and then the text"))
-		}
-		text := s.expand(template{argument.text[end+1:], argument.line}) // also if unused, to find mistakes
-		if (condition == "true") != (function == "if") {
-			return ""
-		}
-		return text
+		return s.conditional(function, argument)
 	case "first":
 		stores = stores[:1]
 	case "others":
@@ -227,14 +238,43 @@ func (s scope) call(function string, argument template) string {
 	default:
 		return fail(errors.New("unknown function (valid: each, first, if, others, port, unless)"))
 	}
-	var texts []string
-	for _, n := range stores {
-		s.node, s.listen = n, false
-		texts = append(texts, s.expand(argument))
+	return s.list(stores, argument)
+}
+
+// conditional evaluates the function if or unless. The first word of its argument is the condition.
+func (s scope) conditional(function string, argument template) string {
+	end := strings.IndexFunc(argument.text, unicode.IsSpace)
+	firstWord := argument.text[:max(end, 0)]
+	condition := s.expand(argument.withText(firstWord))
+	_, isSetting := s.setting(strings.Trim(firstWord, "${}"))
+	if !isSetting && condition != "true" && condition != "false" {
+		err := errors.New("want $IS_FIRST, $IS_SINGLE or a setting, and then the text")
+		return s.fail(argument, "${"+function, err)
 	}
-	if strings.TrimRightFunc(argument.text, unicode.IsSpace) != argument.text {
+	holds := condition != "" && condition != "false" // a setting is "" for its default
+
+	// The text is expanded even if it is unused, to find its mistakes.
+	text := s.expand(argument.withText(argument.text[end+1:]))
+	if holds != (function == "if") {
+		return ""
+	}
+	return text
+}
+
+// list expands item for each of the nodes, and joins the results as described for call.
+func (s scope) list(nodes []*process.Node, item template) string {
+	s.listen = false // the addresses are those that peers dial
+	var texts []string
+	for _, n := range nodes {
+		s.node = n
+		texts = append(texts, s.expand(item))
+	}
+
+	endsWithSpace := strings.TrimRightFunc(item.text, unicode.IsSpace) != item.text
+	if endsWithSpace {
 		return strings.Join(texts, "")
-	} else if separator := trailingSeparator.FindString(argument.text); separator != "" {
+	}
+	if separator := trailingSeparator.FindString(item.text); separator != "" {
 		return strings.TrimSuffix(strings.Join(texts, ""), separator)
 	}
 	return strings.Join(texts, ",")
@@ -249,8 +289,9 @@ const escape = '\x00'
 var (
 	// special matches the characters that would split a word or start a quote.
 	special = regexp.MustCompile(`[\s'"]`)
-	// word matches a word of a command, and part matches its quoted or escaped parts.
+	// word matches a word of a command, or an unclosed quote.
 	word = regexp.MustCompile(`(?s)(?:\x00.|"(?:\x00.|[^"])*"|'(?:\x00.|[^'])*'|[^\s'"])+|['"]`)
+	// part matches a quoted or escaped part of a word.
 	part = regexp.MustCompile(`(?s)\x00.|"(?:\x00.|[^"])*"|'(?:\x00.|[^'])*'`)
 	// shellSyntax matches words that only a shell understands.
 	shellSyntax = regexp.MustCompile(`^(&&?|\|\|?|;|\d?>.*|<)$`)
@@ -264,18 +305,22 @@ func (s scope) words(t template) ([]string, error) {
 	for i, w := range words {
 		if w == `"` || w == "'" {
 			return nil, errorAt(t.line, "unclosed quote in command")
-		} else if shellSyntax.MatchString(w) {
+		}
+		if shellSyntax.MatchString(w) {
 			return nil, errorAt(t.line, "%s needs a shell: use a script, or sh -c '...'", w)
 		}
 		words[i] = part.ReplaceAllStringFunc(w, func(p string) string {
 			if p[0] != escape {
-				p = p[1 : len(p)-1]
+				p = p[1 : len(p)-1] // drop the quotes
 			}
 			return strings.ReplaceAll(p, string(escape), "")
 		})
 	}
-	if len(words) == 0 || *s.errs != nil {
-		return nil, cmp.Or(*s.errs, errorAt(t.line, "the command is empty"))
+	if *s.errs != nil {
+		return nil, *s.errs
+	}
+	if len(words) == 0 {
+		return nil, errorAt(t.line, "the command is empty")
 	}
 	return words, nil
 }

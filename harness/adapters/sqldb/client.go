@@ -36,6 +36,7 @@ type ClientOptions struct {
 // Protocol is the client of a database whose address is a connection string. It connects on demand.
 var Protocol = spec.NewProtocol("sql", newClient, reads...)
 
+// standby is the read mode in which read-only transactions go to the client's own server.
 const standby = "standby"
 
 var reads = []process.Read{
@@ -64,7 +65,8 @@ func newClient(dsn string, o ClientOptions) (*client, error) {
 	if err := new(isolation).Set(o.Isolation); err != nil {
 		return nil, fmt.Errorf("sql: unknown isolation level %q (%w)", o.Isolation, err)
 	}
-	level := isolations[o.Isolation].asked
+
+	level := isolations[o.Isolation].requested
 	s := &session{driver: o.Driver, dsn: cmp.Or(o.Primary, dsn), options: sql.TxOptions{Isolation: level}}
 	c := &client{local: s, writes: s, reads: s, options: o}
 	if s.dsn != dsn {
@@ -133,7 +135,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 func (c *client) Transact(
 	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
 ) ([]workloads.Value, error) {
-	s, lock := c.writes, ""
+	s := c.writes
+	lock := ""
 	if change == nil {
 		s = c.reads
 	} else if s.options.Isolation == sql.LevelReadCommitted {
@@ -169,7 +172,8 @@ func (c *client) Transact(
 func get(ctx context.Context, tx *sql.Tx, key, lock string) (workloads.Value, error) {
 	var text string
 	query := fmt.Sprintf("SELECT v FROM ordeal WHERE k = '%x'%s", key, lock)
-	switch err := tx.QueryRowContext(ctx, query).Scan(&text); {
+	err := tx.QueryRowContext(ctx, query).Scan(&text)
+	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return workloads.Value{}, nil
 	case err != nil:
@@ -198,7 +202,8 @@ func update(ctx context.Context, tx *sql.Tx, key, value, condition string) (bool
 
 // upsert updates a row, or inserts it if it is missing.
 func upsert(ctx context.Context, tx *sql.Tx, key, value string) (bool, error) {
-	if found, err := update(ctx, tx, key, value, ""); found || err != nil {
+	found, err := update(ctx, tx, key, value, "")
+	if found || err != nil {
 		return found, err
 	}
 	return insert(ctx, tx, key, value)

@@ -21,11 +21,12 @@ var file string
 // promoted, because PostgreSQL leaves failover to other tools.
 func NewPostgres() process.Adapter {
 	p := &postgres{isolation: serializable}
-	p.Adapter = spec.Embedded(file, spec.NewProtocol("sql", func(dsn string, o ClientOptions) (postgresClient, error) {
+	newPostgresClient := func(dsn string, o ClientOptions) (postgresClient, error) {
 		o.Isolation = p.isolation
 		c, err := newClient(dsn, o)
 		return postgresClient{c}, err
-	}, reads...))
+	}
+	p.Adapter = spec.Embedded(file, spec.NewProtocol("sql", newPostgresClient, reads...))
 	return p
 }
 
@@ -43,13 +44,14 @@ func (p *postgres) Flags(fs *flag.FlagSet) {
 }
 
 // Isolation implements harness.Isolated.
-func (p *postgres) Isolation() txn.Level { return isolations[p.isolation].judged }
+func (p *postgres) Isolation() txn.Level { return isolations[p.isolation].checked }
 
 // Command also finds the server where Debian installs it, and runs it without root.
 func (p *postgres) Command(n *process.Node) (*exec.Cmd, error) {
 	node := *n
 	debian, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres") // the pattern is valid
-	if _, err := exec.LookPath("postgres"); err != nil && n.Settings.Bin == "" && len(debian) > 0 {
+	_, err := exec.LookPath("postgres")
+	if err != nil && n.Settings.Bin == "" && len(debian) > 0 {
 		node.Settings.Bin = slices.Max(debian)
 	}
 	cmd, err := p.Adapter.Command(&node)
@@ -64,7 +66,11 @@ type postgresClient struct{ *client }
 
 // Leads reports whether n is the primary and is serving.
 func (c postgresClient) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	return c.local == c.writes && c.Ready(ctx, n) == nil, nil
+	if c.local != c.writes {
+		return false, nil // a standby is never promoted
+	}
+	err := c.Ready(ctx, n)
+	return err == nil, nil
 }
 
 // AdminCommands returns the supported maintenance commands.

@@ -15,8 +15,10 @@ import (
 // session is one connection to a server. It uses sql.Conn because the methods of sql.DB retry a
 // statement after some errors.
 type session struct {
-	// driver and dsn are the arguments of sql.Open.
-	driver, dsn string
+	// driver is the name of the database/sql driver.
+	driver string
+	// dsn is the connection string.
+	dsn string
 	// options apply to every transaction of the session.
 	options sql.TxOptions
 	// link is nil before the first call, and after one that may have left the connection in an
@@ -33,12 +35,14 @@ type link struct {
 
 // connect opens the link if it is new. After an error, the link must be closed and discarded.
 func (l *link) connect(ctx context.Context, driver, dsn string) (err error) {
-	if l.db == nil {
-		if l.db, err = sql.Open(driver, dsn); err != nil {
-			return err
-		}
-		l.conn, err = l.db.Conn(ctx)
+	if l.db != nil {
+		return nil
 	}
+	l.db, err = sql.Open(driver, dsn)
+	if err != nil {
+		return err
+	}
+	l.conn, err = l.db.Conn(ctx)
 	return err
 }
 
@@ -83,6 +87,7 @@ func call[T any](ctx context.Context, s *session, f func(*sql.Conn) (T, error)) 
 			l.close()
 		}
 	}()
+
 	select {
 	case o := <-done:
 		s.link = l
@@ -105,20 +110,37 @@ func transact[T any](ctx context.Context, s *session, f func(*sql.Tx) (T, error)
 		if err != nil {
 			return result, err
 		}
-		if result, err = f(tx); err == nil && decided.CompareAndSwap(false, true) {
-			return result, tx.Commit()
+		result, err = f(tx)
+		if err == nil && decided.CompareAndSwap(false, true) {
+			err = tx.Commit()
+			return result, err
 		}
-		if failed := tx.Rollback(); failed != nil {
+		if rollbackErr := tx.Rollback(); rollbackErr != nil {
 			// Hide the conflict so that the connection is closed. Otherwise the next transaction
 			// would begin inside this one.
-			return result, errors.New(errors.Join(err, failed).Error())
+			return result, errors.New(errors.Join(err, rollbackErr).Error())
 		}
 		return result, err
 	})
-	if decided.CompareAndSwap(false, true) || isConflict(err) {
+
+	// If the caller decides first, the commit has not been sent and never will be.
+	neverCommits := decided.CompareAndSwap(false, true)
+	if neverCommits || isConflict(err) {
 		err = workloads.NoEffect(err)
 	}
 	return result, err
+}
+
+// The SQLSTATE codes of a transaction that the server has rolled back.
+const (
+	serializationFailure = "40001"
+	deadlockDetected     = "40P01"
+)
+
+// stateError is an error of a driver that reports its SQLSTATE code, as that of PostgreSQL does.
+type stateError interface {
+	error
+	SQLState() string
 }
 
 // isConflict reports whether the server rolled back a transaction, based on the standard and
@@ -127,9 +149,8 @@ func isConflict(err error) bool {
 	state := ""
 	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		state = string(e.SQLState[:])
-	} else if e := (interface{ SQLState() string })(nil); errors.As(err, &e) {
+	} else if e, ok := errors.AsType[stateError](err); ok {
 		state = e.SQLState()
 	}
-	// These are serialization_failure and deadlock_detected.
-	return state == "40001" || state == "40P01"
+	return state == serializationFailure || state == deadlockDetected
 }

@@ -35,14 +35,14 @@ const createTable = "CREATE TABLE IF NOT EXISTS ordeal (k VARCHAR(700) PRIMARY K
 // Repeatable read is checked as snapshot isolation, as most databases document it. Adya's
 // definition would also forbid write skew.
 var isolations = map[string]struct {
-	// asked is the level that transactions request from the server.
-	asked sql.IsolationLevel
-	// judged is the level against which their history is checked.
-	judged txn.Level
+	// requested is the level that transactions request from the server.
+	requested sql.IsolationLevel
+	// checked is the level against which their history is checked.
+	checked txn.Level
 }{
-	serializable:      {asked: sql.LevelSerializable, judged: txn.Serializable},
-	"repeatable-read": {asked: sql.LevelRepeatableRead, judged: txn.SnapshotIsolation},
-	"read-committed":  {asked: sql.LevelReadCommitted, judged: txn.ReadCommitted},
+	serializable:      {requested: sql.LevelSerializable, checked: txn.Serializable},
+	"repeatable-read": {requested: sql.LevelRepeatableRead, checked: txn.SnapshotIsolation},
+	"read-committed":  {requested: sql.LevelReadCommitted, checked: txn.ReadCommitted},
 }
 
 // serializable is the default isolation level.
@@ -62,7 +62,7 @@ func (i *isolation) Set(name string) error {
 }
 
 // Isolation returns the level at which the client's transactions are checked.
-func (c *client) Isolation() txn.Level { return isolations[c.options.Isolation].judged }
+func (c *client) Isolation() txn.Level { return isolations[c.options.Isolation].checked }
 
 // Setup creates the table.
 func (c *client) Setup(ctx context.Context, _ *process.Node) error {
@@ -77,7 +77,8 @@ func (s *session) execute(ctx context.Context, statement string) error {
 
 // Ready queries the table on the client's own server.
 func (c *client) Ready(ctx context.Context, _ *process.Node) error {
-	_, err := (&client{reads: c.local}).Get(ctx, "ready")
+	local := &client{reads: c.local}
+	_, err := local.Get(ctx, "ready")
 	return err
 }
 
@@ -91,11 +92,12 @@ func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 		}
 		defer rows.Close()
 		var count, sum uint64
-		for ; rows.Next(); count++ {
+		for rows.Next() {
 			var k, v string
 			if err := rows.Scan(&k, &v); err != nil {
 				return "", err
 			}
+			count++
 			sum += xxhash.Sum64String(k + "=" + v)
 		}
 		return fmt.Sprintf("%d rows with hash %016x", count, sum), rows.Err()

@@ -26,6 +26,7 @@ var Protocol = spec.NewProtocol("zookeeper", newClient,
 	process.Read{Name: "local", About: "default; reads the node's local state, which may be stale"},
 	process.Read{Name: syncFirst, About: "syncs with the leader before each read"})
 
+// syncFirst is the read mode in which the server catches up with the leader before each read.
 const syncFirst = "sync"
 
 // client sends requests to one server. Its session holds no state, so a new session replaces it
@@ -54,13 +55,15 @@ func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	defer c.close()
 	if err := c.dial(ctx); err != nil {
 		return false, err
-	} else if _, err := io.WriteString(c.conn, "srvr"); err != nil {
+	}
+	if _, err := io.WriteString(c.conn, "srvr"); err != nil {
 		return false, err
 	}
 	response, err := io.ReadAll(c.conn)
 	return leaderMode.Match(response), err
 }
 
+// leaderMode matches the response of a leader or a single server to srvr.
 var leaderMode = regexp.MustCompile(`Mode: (leader|standalone)`)
 
 // A znode is created once and never deleted, and its data starts with one of these prefixes. A
@@ -75,7 +78,8 @@ const (
 func decodeValue(data string) (workloads.Value, error) {
 	if value, found := strings.CutPrefix(data, presentPrefix); found {
 		return workloads.Some(value), nil
-	} else if data == absent {
+	}
+	if data == absent {
 		return workloads.Value{}, nil
 	}
 	return workloads.Value{}, fmt.Errorf("znode has unexpected data %q", data)
@@ -100,22 +104,26 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, versi
 			return v, 0, err
 		}
 	}
-	const watch = 0
-	p, err := c.call(ctx, opGetData, append(frame(nil).bytes(znodePath(key)), watch))
+	resp, err := c.call(ctx, opGetData, readRequest(znodePath(key), false /* watch */))
 	if err == noNode {
 		return v, noVersion, nil
 	}
 	if err != nil {
 		return v, 0, err
 	}
-	v, err = decodeValue(p.bytes())
-	version = p.version()
-	return v, version, cmp.Or(err, p.err)
+	v, err = decodeValue(resp.bytes())
+	version = resp.version()
+	return v, version, cmp.Or(err, resp.err)
 }
+
+// readRequest returns the body of opGetData or opExists. With watch, the server notifies the
+// session once of the znode's next change.
+func readRequest(path string, watch bool) frame { return frame(nil).bytes(path).bool(watch) }
 
 // version reads the version from a Stat, skipping the creation and modification zxids and times.
 func (d *decoder) version() int32 {
-	d.take(4 * 8)
+	const skipped = 4 * 8 // four int64 fields
+	d.take(skipped)
 	return d.int32()
 }
 
@@ -144,8 +152,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, key, workloads.Some(old), absent)
 }
 
-// errMismatch is returned if the key did not have the expected value. Reporting "not swapped" would be
-// a claim about the current state, but reads are local and may be stale.
+// errMismatch is returned if the key did not have the expected value. Reporting "not swapped" would
+// be a claim about the current state, but reads are local and may be stale.
 var errMismatch = workloads.NoEffect(errors.New("zookeeper: comparison failed on a possibly stale value"))
 
 // swap writes data, which includes its prefix, if the key holds old. The write is conditional on
@@ -174,12 +182,12 @@ const anyVersion = -1
 
 // set writes a znode and returns its new version.
 func (s *session) set(ctx context.Context, key, data string, version int32) (int32, error) {
-	p, err := s.call(ctx, opSetData, frame(nil).bytes(znodePath(key)).bytes(data).int32(version))
+	resp, err := s.call(ctx, opSetData, frame(nil).bytes(znodePath(key)).bytes(data).int32(version))
 	if err != nil {
 		return 0, err
 	}
-	version = p.version()
-	return version, p.err
+	version = resp.version()
+	return version, resp.err
 }
 
 // Znode creation modes.
@@ -191,7 +199,10 @@ const (
 // create creates a znode and returns the response, which holds its path and Stat.
 func (s *session) create(ctx context.Context, key, data string, kind int32) (*decoder, error) {
 	// The access control list has one entry, which grants all five permissions to anyone.
-	const all = 31
-	everybody := frame(nil).int32(1).int32(all).bytes("world").bytes("anyone")
-	return s.call(ctx, opCreate, append(frame(nil).bytes(znodePath(key)).bytes(data), everybody...).int32(kind))
+	const aclEntries = 1
+	const allPermissions = 0b11111
+	body := frame(nil).bytes(znodePath(key)).bytes(data)
+	body = body.int32(aclEntries).int32(allPermissions).bytes("world").bytes("anyone")
+	body = body.int32(kind)
+	return s.call(ctx, opCreate, body)
 }

@@ -12,19 +12,29 @@ type frame []byte
 
 func (f frame) int32(v int32) frame { return binary.BigEndian.AppendUint32(f, uint32(v)) }
 func (f frame) int64(v int64) frame { return binary.BigEndian.AppendUint64(f, uint64(v)) }
+
+// bytes appends a length-prefixed byte string.
 func (f frame) bytes(v string) frame {
 	return append(f.int32(int32(len(v))), v...)
 }
 
-// maxFrameSize is the maximum frame size in bytes: the server's default limit plus slack for response
-// headers.
+// bool appends a boolean, which takes one byte.
+func (f frame) bool(v bool) frame {
+	if v {
+		return append(f, 1)
+	}
+	return append(f, 0)
+}
+
+// maxFrameSize is the maximum frame size in bytes: the server's default limit plus slack for
+// response headers.
 const maxFrameSize = 1<<20 + 1<<16
 
 var errProtocol = errors.New("invalid ZooKeeper protocol response")
 
 // send writes f with its length prefix.
 func (f frame) send(w io.Writer) error {
-	_, err := w.Write(append(frame(nil).int32(int32(len(f))), f...))
+	_, err := w.Write(frame(nil).bytes(string(f)))
 	return err
 }
 
@@ -39,9 +49,9 @@ func receive(r io.Reader) (*decoder, error) {
 	if n > maxFrameSize {
 		return nil, errProtocol
 	}
-	p := &decoder{rest: make([]byte, n)}
-	_, err := io.ReadFull(r, p.rest)
-	return p, err
+	d := &decoder{rest: make([]byte, n)}
+	_, err := io.ReadFull(r, d.rest)
+	return d, err
 }
 
 // decoder decodes a message. After the first error, all methods return zero values.
@@ -57,7 +67,8 @@ type decoder struct {
 // take consumes n bytes. If there are fewer, it records an error and returns nil.
 func (d *decoder) take(n int) []byte {
 	if n < 0 || n > len(d.rest) {
-		d.rest, d.err = nil, errProtocol
+		d.rest = nil
+		d.err = errProtocol
 	}
 	if d.err != nil {
 		return nil

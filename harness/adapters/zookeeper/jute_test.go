@@ -11,7 +11,8 @@ func TestFrames(t *testing.T) {
 	t.Parallel()
 	var wire bytes.Buffer
 	require.NoError(t, frame(nil).int32(-2).int64(1<<40).bytes("ab").bytes("").send(&wire))
-	require.Equal(t, "\x00\x00\x00\x16\xff\xff\xff\xfe\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x02ab\x00\x00\x00\x00",
+	require.Equal(t, "\x00\x00\x00\x16\xff\xff\xff\xfe"+
+		"\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x02ab\x00\x00\x00\x00",
 		wire.String())
 	p, err := receive(&wire)
 	require.NoError(t, err)

@@ -16,14 +16,14 @@ const sessionPerTTL = 3
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	c.lock.close()
 	c.lock = session{addr: c.addr, timeout: sessionPerTTL * ttl}
-	p, err := c.lock.create(ctx, name, absent, ephemeral)
+	resp, err := c.lock.create(ctx, name, absent, ephemeral)
 	if err != nil {
 		_ = c.Unlock(ctx, name) // otherwise the session expires eventually
 		return 0, err
 	}
-	p.bytes() // the path
-	fence = p.int64()
-	return fence, p.err
+	resp.bytes() // the path
+	fence = resp.int64()
+	return fence, resp.err
 }
 
 var errSessionLost = errors.New("lock session was lost")

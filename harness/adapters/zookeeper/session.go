@@ -24,18 +24,22 @@ const (
 // errorCode is an error code returned by the server.
 type errorCode int32
 
+// The error codes that the client distinguishes.
 const (
-	noNode     errorCode = -101
-	badVersion errorCode = -103
-	nodeExists errorCode = -110
+	noNode         errorCode = -101
+	noAuth         errorCode = -102
+	badVersion     errorCode = -103
+	nodeExists     errorCode = -110
+	sessionExpired errorCode = -112
+	sessionMoved   errorCode = -118
+	throttled      errorCode = -127
 )
 
 func (e errorCode) Error() string { return fmt.Sprintf("zookeeper: error code %d", int32(e)) }
 
-// noEffectCodes is the set of error codes for requests that were not executed: no auth, session
-// expired, session moved and throttled. The same is true of the three codes above, but callers
-// handle those themselves.
-var noEffectCodes = map[errorCode]bool{-102: true, -112: true, -118: true, -127: true}
+// noEffectCodes is the set of error codes for requests that were not executed. The same is true of
+// noNode, badVersion and nodeExists, but callers handle those themselves.
+var noEffectCodes = map[errorCode]bool{noAuth: true, sessionExpired: true, sessionMoved: true, throttled: true}
 
 // session is a connection with its ZooKeeper session. It is opened on demand and closed after any
 // failure, because a late response would be mistaken for that of the next request.
@@ -65,7 +69,8 @@ func (s *session) close() {
 
 // dial opens the connection, with the deadline of ctx.
 func (s *session) dial(ctx context.Context) (err error) {
-	if s.conn, err = new(net.Dialer).DialContext(ctx, "tcp", s.addr); err != nil {
+	s.conn, err = new(net.Dialer).DialContext(ctx, "tcp", s.addr)
+	if err != nil {
 		return err
 	}
 	return s.begin(ctx)
@@ -80,22 +85,22 @@ func (s *session) begin(ctx context.Context) error {
 
 // call sends one request and returns the response body. It opens a session if necessary. An error
 // code that is not in noEffectCodes is returned as a bare errorCode, and leaves the session open.
-func (s *session) call(ctx context.Context, request int32, body frame) (p *decoder, err error) {
+func (s *session) call(ctx context.Context, request int32, body frame) (resp *decoder, err error) {
 	if s.conn == nil || time.Since(s.last) > s.idleMax {
 		err = workloads.NoEffect(s.connect(ctx))
 	}
 	if err == nil {
-		p, err = s.exchange(ctx, request, body)
+		resp, err = s.exchange(ctx, request, body)
 	}
-	if err == nil && noEffectCodes[p.status] {
-		err = workloads.NoEffect(p.status)
+	if err == nil && noEffectCodes[resp.status] {
+		err = workloads.NoEffect(resp.status)
 	}
 	if err != nil {
 		s.close()
-	} else if p.status != 0 {
-		err = p.status
+	} else if resp.status != 0 {
+		err = resp.status
 	}
-	return p, err
+	return resp, err
 }
 
 // sessionTimeout is the default requested session timeout. A server grants between 2 and 20 ticks.
@@ -110,21 +115,29 @@ func (s *session) connect(ctx context.Context) error {
 	if err := s.dial(ctx); err != nil {
 		return err
 	}
-	const version, seen, id, password = 0, 0, 0, ""
-	hello := frame(nil).int32(version).int64(seen).int32(int32(s.timeout.Milliseconds())).int64(id).bytes(password)
+
+	hello := frame(nil).
+		int32(0). // protocol version
+		int64(0). // last zxid seen
+		int32(int32(s.timeout.Milliseconds())).
+		int64(0). // session ID, which requests a new session
+		bytes("") // password
 	if err := hello.send(s.conn); err != nil {
 		return err
 	}
-	p, err := receive(s.conn)
+	resp, err := receive(s.conn)
 	if err != nil {
 		return fmt.Errorf("%s refused a session (it may have no leader): %w", s.addr, err)
 	}
-	// Skip the protocol version.
-	p.int32()
+	resp.int32() // the protocol version
+	granted := time.Duration(resp.int32()) * time.Millisecond
 	// After a longer idle time the server may have expired the session and would not respond.
-	s.idleMax = time.Duration(p.int32()) * time.Millisecond / 2
-	return p.err
+	s.idleMax = granted / 2
+	return resp.err
 }
+
+// notificationXID takes the place of a request's ID in the notification of a watch.
+const notificationXID = -1
 
 // exchange sends a request on the open session and reads its response, whose error code is left in
 // the decoder's status. A notification that arrives first clears s.watch.
@@ -133,24 +146,27 @@ func (s *session) exchange(ctx context.Context, request int32, body frame) (*dec
 		return nil, err
 	}
 	s.xid++
-	if err := append(frame(nil).int32(s.xid).int32(request), body...).send(s.conn); err != nil {
+	message := frame(nil).int32(s.xid).int32(request)
+	message = append(message, body...)
+	if err := message.send(s.conn); err != nil {
 		return nil, err
 	}
+
 	for {
-		p, err := receive(s.conn)
+		resp, err := receive(s.conn)
 		if err != nil {
 			return nil, err
 		}
-		const notification = -1
-		switch xid := p.int32(); {
-		case xid == notification:
+		xid := resp.int32()
+		switch {
+		case xid == notificationXID:
 			s.watch = activeWatch{}
 			continue
-		case p.err == nil && xid != s.xid:
+		case resp.err == nil && xid != s.xid:
 			return nil, errProtocol
 		}
-		p.int64() // the server's last zxid
-		p.status = errorCode(p.int32())
-		return p, p.err
+		resp.int64() // the server's last zxid
+		resp.status = errorCode(resp.int32())
+		return resp, resp.err
 	}
 }

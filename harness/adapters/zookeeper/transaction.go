@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"ordeal/checker"
 	"ordeal/workloads"
@@ -16,9 +15,6 @@ func (c *client) Transact(
 	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
 ) ([]workloads.Value, error) {
 	var body frame
-	// Each operation of a multi has a header with its opcode, a done flag and an error code. A
-	// header with the flag set ends the list.
-	add := func(request int32, f frame) { body = slices.Concat(body.int32(request), frame{0}.int32(none), f) }
 	seen := make([]workloads.Value, len(keys))
 	for i, key := range keys {
 		v, version, err := c.readExisting(ctx, key)
@@ -26,23 +22,37 @@ func (c *client) Transact(
 			return nil, workloads.NoEffect(err)
 		}
 		seen[i] = v
-		add(opCheck, frame(nil).bytes(znodePath(key)).int32(version))
+		body = body.multiHeader(opCheck, false /* done */)
+		body = body.bytes(znodePath(key)).int32(version)
 	}
 	if change != nil {
 		for _, w := range change(seen) {
-			add(opSetData, frame(nil).bytes(znodePath(w.Key)).bytes(presentPrefix+w.Value).int32(anyVersion))
+			body = body.multiHeader(opSetData, false /* done */)
+			body = body.bytes(znodePath(w.Key)).bytes(presentPrefix + w.Value).int32(anyVersion)
 		}
 	}
-	const done = 1
-	p, err := c.call(ctx, opMulti, append(body.int32(none), frame{done}.int32(none)...))
-	// If any operation fails, every result has the error type.
-	if err == badVersion || err == nil && p.int32() == none {
+	body = body.multiHeader(none, true /* done */)
+
+	resp, err := c.call(ctx, opMulti, body)
+	conflict := err == badVersion
+	if err == nil {
+		// If any operation fails, every result has the error type, so the first one suffices.
+		firstType := resp.int32()
+		conflict = firstType == none
+	}
+	if conflict {
 		return nil, workloads.NoEffect(errors.New("zookeeper: transaction conflict"))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return seen, p.err
+	return seen, resp.err
+}
+
+// multiHeader appends the header that precedes each operation of a multi: its opcode, a done flag
+// and an error code. A header with the flag set ends the list.
+func (f frame) multiHeader(opcode int32, done bool) frame {
+	return f.int32(opcode).bool(done).int32(none)
 }
 
 // readExisting is like read but first creates a missing znode, because a multi cannot check for
@@ -53,7 +63,8 @@ func (c *client) readExisting(ctx context.Context, key string) (workloads.Value,
 		if err != nil || version != noVersion {
 			return v, version, err
 		}
-		if _, err := c.create(ctx, key, absent, persistent); err != nil && err != nodeExists {
+		_, err = c.create(ctx, key, absent, persistent)
+		if err != nil && err != nodeExists {
 			return v, 0, err
 		}
 	}

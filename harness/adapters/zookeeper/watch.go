@@ -20,11 +20,15 @@ func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 		if err != noNode {
 			return int64(version), err
 		}
-		if _, err := c.create(ctx, key, absent, persistent); err != nil && err != nodeExists {
+		_, err = c.create(ctx, key, absent, persistent)
+		if err != nil && err != nodeExists {
 			return 0, workloads.NoEffect(err)
 		}
 	}
 }
+
+// watchPollInterval is the pause before each check for the notification of a watch that is set.
+const watchPollInterval = process.ShortWait / 10
 
 // activeWatch is a watch that is set and has not fired.
 type activeWatch struct {
@@ -36,17 +40,22 @@ type activeWatch struct {
 // Watch implements workloads.Watches. It does not read the znode while a watch is set, so that a
 // lost notification is detected.
 func (c *client) Watch(ctx context.Context, key string, after int64, _ int) ([]workloads.Record, error) {
-	const watch = 1
-	want := activeWatch{key, after}
+	want := activeWatch{key: key, after: after}
 	if c.watch == want {
-		time.Sleep(process.ShortWait / 10)
+		time.Sleep(watchPollInterval)
 		// A notification precedes the response to any later request.
-		if _, err := c.call(ctx, opExists, append(frame(nil).bytes("/"), 0)); err != nil || c.watch == want {
+		if _, err := c.call(ctx, opExists, readRequest("/", false /* watch */)); err != nil {
 			return nil, err
 		}
+		if c.watch == want {
+			return nil, nil // the watch has not fired
+		}
 	}
+
+	// The watch is set before the read, so that no change can fall between the two.
 	c.watch = want // a notification or the end of the session clears it
-	if _, err := c.call(ctx, opExists, append(frame(nil).bytes(znodePath(key)), watch)); err != nil && err != noNode {
+	_, err := c.call(ctx, opExists, readRequest(znodePath(key), true /* watch */))
+	if err != nil && err != noNode {
 		c.watch = activeWatch{}
 		return nil, err
 	}

@@ -31,11 +31,14 @@ func (a adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		return nil, err
 	}
 	node := *n
-	node.Settings.Bin, node.Settings.Args = "", nil
+	// Hide -bin and -args from the file's command, because they are applied below.
+	node.Settings.Bin = ""
+	node.Settings.Args = nil
 	cmd, err := a.Adapter.Command(&node)
 	if err != nil {
 		return nil, err
-	} else if script != "" {
+	}
+	if script != "" {
 		cmd = exec.Command(script, "start-foreground", filepath.Join(n.Dir, "zoo.cfg"))
 	}
 	cmd.Env = append(cmd.Environ(),
@@ -95,7 +98,6 @@ func (adapter) Documented(f process.Failure) string {
 	if f.PowerLoss && strings.Contains(f.Message, "No snapshot found, but there are log entries") {
 		return "a server refuses to start with a log and no snapshot " +
 			"(https://issues.apache.org/jira/browse/ZOOKEEPER-3056), " +
-
 			"and its first snapshot is not synced; -args=-Dzookeeper.snapshot.trust.empty=true skips that check"
 	}
 	return ""

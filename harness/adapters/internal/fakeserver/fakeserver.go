@@ -23,10 +23,15 @@ func Start(t *testing.T, handle func(conn net.Conn, record func(string))) Server
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = listener.Close() })
+
 	var records []string
 	var serving sync.WaitGroup
 	serving.Go(func() {
-		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
 			handle(conn, func(s string) { records = append(records, s) })
 			_ = conn.Close()
 		}
