@@ -29,13 +29,19 @@ func TestBalance(t *testing.T) {
 		c := storeDriver.ConfigFor(names[seed%uint64(len(names))], seed)
 		c.Out, c.Options = filepath.Join(storeDriver.Out, "balance", filepath.Base(c.Out)), maps.Clone(c.Options)
 		regions := balanceRegionsMin + seed*balanceRegionsStep%(balanceRegionsMax-balanceRegionsMin+1)
-		maps.Copy(c.Options, map[string]string{"stores": "6", "joining-stores": "3", "replicas": "3", "regions": fmt.Sprint(regions)})
+		maps.Copy(c.Options, map[string]string{
+			"stores":         "6",
+			"joining-stores": "3",
+			"replicas":       "3",
+			"regions":        fmt.Sprint(regions),
+		})
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			var details simtest.Details
 			require.NoError(t, json.Unmarshal(runOne(t, c).Details, &details))
 			if b := details.Balance; b != nil {
-				t.Logf("%d moves of at most %d (%d necessary, %d operators unfinished, %d changes by others), peers %v, leaders %v",
+				t.Logf("%d moves of at most %d (%d necessary, %d operators unfinished, %d changes by others), "+
+					"peers %v, leaders %v",
 					b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others, b.Peers, b.Leaders)
 			}
 		})

@@ -44,10 +44,13 @@ func groupOf(key string) group { return group{key + "/"} }
 func (g group) key(i int) string  { return fmt.Sprint(g.prefix, i) }
 func (g group) companion() string { return g.prefix + "n" }
 
-// end returns the exclusive upper bound of the group's keys. endOfAll also covers the companion.
-func (g group) end() string      { return g.prefix + "a" }
+// end returns the exclusive upper bound of the group's keys.
+func (g group) end() string { return g.prefix + "a" }
+
+// endOfAll is like end, but also covers the companion.
 func (g group) endOfAll() string { return g.prefix + "~" }
 
+// keys returns the group's keys in ascending order, without the companion.
 func (g group) keys() []string {
 	var keys []string
 	for i := range groupKeys {
@@ -73,9 +76,11 @@ const (
 	batchLimitMax = 2 * groupKeys
 )
 
+// step performs one operation on a random group.
 func (b *batchClient) step() {
-	key, last := b.use(b.Rand.IntN(len(b.slots)))
-	g, d := groupOf(key), b.roll()
+	key, last := b.useRandom()
+	g := groupOf(key)
+	d := b.roll()
 	switch {
 	case d.selects(batchRetiredPct) && len(b.Keys.retired) > 0:
 		b.getRetired()
@@ -89,11 +94,11 @@ func (b *batchClient) step() {
 		b.getGroup(g)
 	case d.selects(batchScanPct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
-		pairs, isAtomic := b.scan(g.prefix, g.end(), limit, false)
+		pairs, isAtomic := b.scan(g.prefix, g.end(), limit, false /* reverse */)
 		b.checkAtomic(g, "scan", pairs, limit, isAtomic)
 	case d.selects(batchReversePct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
-		pairs, isAtomic := b.scan(g.prefix, g.end(), limit, true)
+		pairs, isAtomic := b.scan(g.prefix, g.end(), limit, true /* reverse */)
 		b.checkAtomic(g, "reverse scan", pairs, limit, isAtomic)
 	case b.Rand.IntN(2) == 0:
 		*last = b.get(g.companion())
@@ -110,17 +115,20 @@ const companionRecreatePct = 10
 
 // writeCompanion writes a group's companion key, and stores the key's resulting state in *last.
 func (b *batchClient) writeCompanion(g group, last *keyState) {
-	switch d := b.roll(); {
-	case b.tryWrite(d, companionWrites, g.companion(), last):
-	case d.selects(companionRecreatePct):
+	d := b.roll()
+	if b.tryWrite(d, companionWrites, g.companion(), last) {
+		return
+	}
+	if d.selects(companionRecreatePct) {
 		*last = b.recreateCompanion(g)
-	default:
+	} else {
 		*last = b.put(g.companion(), b.value())
 	}
 }
 
-// recreateCompanion writes a group's companion, deletes a range that contains only that key, and writes it
-// again if it is absent. The result must be the same if a store applies all three in one batch.
+// recreateCompanion writes a group's companion, deletes a range that contains only that key, and
+// writes it again if it is absent. The result must be the same if a store applies all three in one
+// batch.
 func (b *batchClient) recreateCompanion(g group) keyState {
 	key := g.companion()
 	b.put(key, b.value())
@@ -139,20 +147,24 @@ func (b *batchClient) putGroup(g group) {
 	var pairs []checker.KV
 	var ops []*checker.Op
 	for i, k := range g.all() {
-		pairs = append(pairs, checker.KV{Key: k, Value: fmt.Sprintf("%s.%d", tag, i)})
-		ops = append(ops, b.begin(checker.Op{Kind: checker.Put, Key: k, Value: pairs[i].Value}))
+		value := fmt.Sprintf("%s.%d", tag, i)
+		pairs = append(pairs, checker.KV{Key: k, Value: value})
+		op := b.begin(checker.Op{Kind: checker.Put, Key: k, Value: value})
+		ops = append(ops, op)
 	}
-	b.endAll(ops, write(b.Ctx, func(ctx context.Context, kv Batches) error { return kv.BatchPut(ctx, pairs) }))
+	err := write(b.Ctx, func(ctx context.Context, kv Batches) error { return kv.BatchPut(ctx, pairs) })
+	b.endAll(ops, err)
 }
 
 // deleteGroup deletes the range that contains exactly the group's keys and its companion.
 func (b *batchClient) deleteGroup(g group) {
 	ops := b.beginAll(g.all(), checker.Op{Kind: checker.Delete})
-	w := b.Keys.atomicityOf(g)
-	w.deleting++
+	tracker := b.Keys.atomicityOf(g)
+	tracker.deleting++
 	_, err := b.deleteRange(g.prefix, g.endOfAll())
 	b.endAll(ops, err)
-	b.report(w.finishDeletion(b.wasAtomic(err)))
+	violations := tracker.finishDeletion(b.wasAtomic(err))
+	b.report(violations)
 }
 
 // getGroup reads the group without its companion in one BatchGet, and checks that it is not torn.
@@ -163,7 +175,8 @@ func (b *batchClient) getGroup(g group) {
 	})
 	var pairs []checker.KV
 	for i, v := range values {
-		ops[i].Found, ops[i].Read = v.Found, v.Value
+		ops[i].Found = v.Found
+		ops[i].Read = v.Value
 		if v.Found {
 			pairs = append(pairs, checker.KV{Key: g.key(i), Value: v.Value})
 		}
@@ -173,8 +186,8 @@ func (b *batchClient) getGroup(g group) {
 	b.checkAtomic(g, "batch get", pairs, groupKeys, b.wasAtomic(err))
 }
 
-// checkAtomic reports a violation if an atomic read of a group observed parts of several batches, or
-// only part of one. pairs must be in ascending order.
+// checkAtomic reports a violation if an atomic read of a group observed parts of several batches,
+// or only part of one. pairs must be in ascending order.
 func (b *batchClient) checkAtomic(g group, what string, pairs []checker.KV, limit int, isAtomic bool) {
 	if !isAtomic || len(pairs) == 0 || b.torn {
 		return // the read failed, was not atomic, or returned nothing
@@ -184,13 +197,16 @@ func (b *batchClient) checkAtomic(g group, what string, pairs []checker.KV, limi
 	for _, p := range pairs {
 		whole = whole && batchOf(p) == batchOf(pairs[0])
 	}
-	b.torn = !whole
-	if b.torn {
-		b.report(b.Keys.atomicityOf(g).recordTornRead(fmt.Sprintf(
-			"%s by client %d observed a torn batch at %s: "+
-				"the %d keys of %s are always written together, but it read %v",
-			what, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)))
+	if whole {
+		return
 	}
+
+	b.torn = true
+	message := fmt.Sprintf("%s by client %d observed a torn batch at %s: "+
+		"the %d keys of %s are always written together, but it read %v",
+		what, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)
+	violations := b.Keys.atomicityOf(g).recordTornRead(message)
+	b.report(violations)
 }
 
 // report fails the run for each torn read.

@@ -46,9 +46,9 @@ func TestTornBatchesAreReported(t *testing.T) {
 	}
 }
 
-// TestMultiPartDeletions checks that a group may appear torn only if a deletion had two parts. It is
-// a regression test for batch seed 70181, in which the regions merged between the two parts and a
-// batch was written.
+// TestMultiPartDeletions checks that a group may appear torn only if a deletion had two parts. It
+// is a regression test for batch seed 70181, in which the regions merged between the two parts and
+// a batch was written.
 func TestMultiPartDeletions(t *testing.T) {
 	t.Parallel()
 	g := groupOf(coarseGrid.hotKey("/b", 3, 8, 2))

@@ -57,7 +57,9 @@ func (c *Ctx) waitForBurst() {
 	if c.Burst == nil {
 		return
 	}
-	if pause := c.Burst.untilNext(c.Proc.Now(), c.randomDuration(c.Burst.PauseMax)); pause > 0 {
+	limit := c.randomDuration(c.Burst.PauseMax)
+	pause := c.Burst.untilNext(c.Proc.Now(), limit)
+	if pause > 0 {
 		c.Proc.Sleep(pause)
 	}
 }

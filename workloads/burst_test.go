@@ -16,7 +16,8 @@ func TestClientsBurstAroundFaults(t *testing.T) {
 	r := Burst{Before: burstBefore, After: burstAfter, PauseMax: burstPauseMax}
 	r.Expect([]world.Time{at(2000), at(1000)})
 	require.Equal(t, burstPauseMax, r.untilNext(at(0), burstPauseMax))
-	require.Equal(t, 10*time.Millisecond-burstBefore, r.untilNext(at(990), burstPauseMax), "the pause must end before the fault")
+	require.Equal(t, 10*time.Millisecond-burstBefore, r.untilNext(at(990), burstPauseMax),
+		"the pause must end before the fault")
 	require.Zero(t, r.untilNext(at(1001), burstPauseMax))
 	require.Equal(t, burstPauseMax, r.untilNext(at(1000).Add(burstAfter), burstPauseMax))
 	r.Begin(at(1500)) // a delayed fault

@@ -60,9 +60,9 @@ func implements[A any](kv KV) bool {
 
 // MissingFeature returns the reason why kv cannot run the workload, or "" if it can.
 func (w Workload) MissingFeature(kv KV) string {
-	for _, a := range w.needs {
-		if !a.has(kv) {
-			return fmt.Sprintf("workload %s needs a client %s", w.Name, a.description)
+	for _, need := range w.needs {
+		if !need.has(kv) {
+			return fmt.Sprintf("workload %s needs a client %s", w.Name, need.description)
 		}
 	}
 	return ""
@@ -78,6 +78,7 @@ func Supported(kv KV) []string {
 
 // Queues is required by the queue workload. Each message is delivered at least once, in any order.
 type Queues interface {
+	// Enqueue adds a message.
 	Enqueue(ctx context.Context, queue, value string) error
 	// Take returns a message, or none after a short wait. A message that is not acknowledged within
 	// redeliverAfter is delivered again.
@@ -90,13 +91,16 @@ type Queues interface {
 
 // Releases is implemented by a client of Queues that has negative acknowledgments.
 type Releases interface {
-	// Release returns a message to the queue, which delivers it again within the redelivery timeout.
+	// Release returns a message to the queue, which delivers it again within the redelivery
+	// timeout.
 	Release(ctx context.Context, queue string, m Message) error
 }
 
 // Message is the result of Take. The zero value means that there was no message.
 type Message struct {
+	// Found is set if there was a message.
 	Found bool
+	// Value is the value that was enqueued.
 	Value string
 	// Receipt is the system's handle for acknowledging the message.
 	Receipt string
@@ -137,13 +141,15 @@ type Feeds interface {
 	Commit(ctx context.Context, writes []checker.Change) ([]checker.Change, error)
 	// Compact allows the system to discard the changes before a revision.
 	Compact(ctx context.Context, revision int64) error
-	// StartWatch, CancelWatch and RequestProgress send a request, and do not wait for its response.
-	// The system may ignore a request for progress.
+	// StartWatch requests a watch, and does not wait for the response.
 	StartWatch(ctx context.Context, w checker.Watch) error
+	// CancelWatch requests the end of a watch, and does not wait for the response.
 	CancelWatch(ctx context.Context, id int64) error
+	// RequestProgress requests a progress notification for all watches, and does not wait for it.
+	// The system may ignore the request.
 	RequestProgress(ctx context.Context) error
-	// NextNotification returns the next response and the ID of its watch, or nil after a short wait.
-	// The client must not read far ahead, so that the server notices a slow watcher.
+	// NextNotification returns the next response and the ID of its watch, or nil after a short
+	// wait. The client must not read far ahead, so that the server notices a slow watcher.
 	NextNotification(ctx context.Context) (id int64, n *checker.Notification, err error)
 	// CloseWatches closes the stream, if there is one.
 	CloseWatches()
@@ -166,5 +172,6 @@ type Locks interface {
 	// Renew extends the lease. It succeeds only if the client has held the lock continuously since
 	// Lock.
 	Renew(ctx context.Context, name string, ttl time.Duration) error
+	// Unlock releases the lock. After an error, the lock is freed when its lease expires.
 	Unlock(ctx context.Context, name string) error
 }

@@ -7,7 +7,8 @@ import "fmt"
 func churn(c *Ctx) {
 	c.Knobs = c.Knobs.withDefaults()
 	if c.Knobs.ValueMax <= 0 {
-		c.Knobs.ValueMin, c.Knobs.ValueMax = churnValueMin, churnValueMax
+		c.Knobs.ValueMin = churnValueMin
+		c.Knobs.ValueMax = churnValueMax
 	}
 	ch := &churnClient{Ctx: c, grid: gridFor(c.Knobs.Regions)}
 	c.loop(ch.step)
@@ -56,6 +57,7 @@ const (
 
 // churnKey returns the n-th key of a client. Clients of similar speed share a hot range.
 func (g grid) churnKey(id, n int) string {
+	// The low bits of the hash select the bucket, and the others whether it is in the hot range.
 	h := splitMix64(uint64(id)<<32 | uint64(n))
 	bucket := int(h % uint64(g))
 	if (h>>16)%100 < churnHotPct {
@@ -78,31 +80,37 @@ func churnBuckets(k Knobs) []int {
 	return buckets
 }
 
+// step creates a key, writes one of the client's own keys, or reads a key of any client.
 func (c *churnClient) step() {
 	d := c.roll()
 	if c.isReadOnly() && len(c.Keys.Used()) > 0 {
 		c.getRecent()
 		return
 	}
-	if insert := d.selects(churnInsertPct); len(c.ownKeys) == 0 || (insert && len(c.ownKeys) < c.Knobs.KeysMax) {
+
+	insert := d.selects(churnInsertPct) && len(c.ownKeys) < c.Knobs.KeysMax
+	if insert || len(c.ownKeys) == 0 {
 		o := ownKey{key: c.grid.churnKey(c.ID, len(c.ownKeys))}
 		o.last = c.put(o.key, c.value())
 		c.ownKeys = append(c.ownKeys, o)
 		return
 	}
+
 	o := &c.ownKeys[c.Rand.IntN(len(c.ownKeys))]
-	switch {
-	case c.tryWrite(d, churnWrites, o.key, &o.last):
-	case d.selects(churnRecentPct):
-		c.getRecent()
-	default:
-		used := c.Keys.Used()
-		c.get(used[c.Rand.IntN(len(used))])
+	if c.tryWrite(d, churnWrites, o.key, &o.last) {
+		return
 	}
+	if d.selects(churnRecentPct) {
+		c.getRecent()
+		return
+	}
+	key := oneOf(c.Ctx, c.Keys.Used()...)
+	c.get(key)
 }
 
 // getRecent reads one of the newest keys of all clients.
 func (c *churnClient) getRecent() {
 	used := c.Keys.Used()
-	c.get(used[len(used)-1-c.Rand.IntN(min(churnRecent, len(used)))])
+	age := c.Rand.IntN(min(churnRecent, len(used)))
+	c.get(used[len(used)-1-age])
 }

@@ -48,7 +48,11 @@ func (h *Hold) End() (reads uint64) {
 
 // recordWrite records an acknowledged operation if it is the first tracked write.
 func (h *Hold) recordWrite(client int, op *checker.Op) {
-	if h == nil || h.isHeld == nil || h.since == 0 || h.written != "" || op.Invoke < h.since || h.isHeld(client) {
+	if h == nil || h.isHeld == nil {
+		return
+	}
+	tracked := h.since != 0 && op.Invoke >= h.since
+	if !tracked || h.written != "" || h.isHeld(client) {
 		return
 	}
 	if op.Kind.Writes() && !op.Refused() {
@@ -60,7 +64,7 @@ func (h *Hold) recordWrite(client int, op *checker.Op) {
 func (c *Ctx) stepIfHeld() bool {
 	h := c.Hold
 	if h == nil || c.Final != nil {
-		// a held client reads keys, which only workloads without a Final do
+		// A held client reads keys, which only workloads without a Final do.
 		return false
 	}
 	switch {

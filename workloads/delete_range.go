@@ -16,8 +16,8 @@ func (c *Ctx) deleteRange(start, end string) (done string, err error) {
 	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.reportedRejectedDelete {
 		c.Keys.reportedRejectedDelete = true
 		c.Fail(rejectedDeletions,
-			"range deletion by client %d at %s was reported as not executed, but deleted the keys before %q: %v", c.ID,
-			c.Proc.Now(), done, err)
+			"range deletion by client %d at %s was reported as not executed, but deleted the keys before %q: %v",
+			c.ID, c.Proc.Now(), done, err)
 	}
 	return done, err
 }

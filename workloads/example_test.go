@@ -23,7 +23,9 @@ func (m mapKV) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-func (m mapKV) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (m mapKV) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	if current := m[key]; current != old {
 		return workloads.Swap{Seen: &current}, nil
 	}

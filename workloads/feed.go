@@ -22,10 +22,13 @@ const (
 	// feedWatchesCrowded is the number of watches of some streams in runs with slow watchers. They
 	// fill the server's buffers even if faults allow few commits.
 	feedWatchesCrowded = 20
-	// feedStep is the mean time between two decisions of a fast watcher, and its pause after an error.
+	// feedCrowdedPct is the percentage of such streams.
+	feedCrowdedPct = 30
+	// feedStep is the mean time between two decisions of a fast watcher, and its pause after an
+	// error.
 	feedStep = 150 * time.Millisecond
-	// feedPhaseMax bounds a fast phase of a watcher. Slow phases are longer, but must end often: the
-	// backlog is lost unchecked if the stream breaks.
+	// feedPhaseMax bounds a fast phase of a watcher. Slow phases are longer, but must end often:
+	// the backlog is lost unchecked if the stream breaks.
 	feedPhaseMax = 1500 * time.Millisecond
 	// feedDistanceLog is the base 2 logarithm of the longest distance to a recent or near revision.
 	feedDistanceLog = 8
@@ -76,12 +79,6 @@ type feedRun struct {
 	lastID int64
 }
 
-// oneOf returns a random option. Repeating an option makes it more likely.
-func oneOf[T any](c *Ctx, options ...T) T { return options[c.Rand.IntN(len(options))] }
-
-// percent returns true in pct percent of its calls. It draws a number even if pct is 0 or 100.
-func (c *Ctx) percent(pct int) bool { return c.Rand.IntN(100) < pct }
-
 // watchSetup chooses the mix of a run.
 func watchSetup(c *Ctx) {
 	run := &feedRun{
@@ -112,7 +109,8 @@ type feedClient struct {
 	// watches is nil for a client that only writes.
 	watches []*feedWatch
 	// requested has, for each progress request without a response, the ID of the latest watch at
-	// that time. A response may overtake the creation of later watches, so it does not apply to them.
+	// that time. A response may overtake the creation of later watches, so it does not apply to
+	// them.
 	requested []int64
 	// slow is set during a phase in which the client receives one response per streamSlowEvery.
 	slow bool
@@ -125,8 +123,10 @@ type feedWatch struct {
 	checker.Watch
 	// next is the revision at which to resume.
 	next int64
-	// started and delivered are set once the open watch has had its first response and event.
-	started, delivered bool
+	// started is set once the open watch has had its first response.
+	started bool
+	// delivered is set once it has had its first event.
+	delivered bool
 	// expiry is the time at which the watch is canceled, to be resumed or replaced.
 	expiry world.Time
 }
@@ -136,15 +136,18 @@ type feedWatch struct {
 func feeds(c *Ctx) {
 	f := &feedClient{Ctx: c, feedRun: c.Keys.feed}
 	writers := (c.Clients + 1) / 2
-	n := 1 + c.Rand.IntN(feedWatchesMax)
+	watchCount := 1 + c.Rand.IntN(feedWatchesMax)
 	lifetime := oneOf(c, time.Second/2, 4*time.Second, forever)
-	if f.slowPct > 0 && c.percent(30) {
-		n = feedWatchesCrowded
+	if f.slowPct > 0 && c.percent(feedCrowdedPct) {
+		watchCount = feedWatchesCrowded
 		lifetime = forever
 	}
-	for c.ID >= c.Clients/2 && len(f.watches) < n {
-		f.watches = append(f.watches, &feedWatch{})
+	if c.ID >= c.Clients/2 {
+		for range watchCount {
+			f.watches = append(f.watches, &feedWatch{})
+		}
 	}
+
 	c.loop(func() {
 		if c.ID < writers {
 			f.write(time.Second * time.Duration(writers) / time.Duration(f.rate))
@@ -161,7 +164,11 @@ func feeds(c *Ctx) {
 // finalFeed makes one more commit, and watches all changes that the client's node retains.
 func finalFeed(c *Ctx) bool {
 	f := &feedClient{Ctx: c, feedRun: c.Keys.feed}
-	return f.commit([]checker.Change{{Span: f.span(0, 1), Value: c.newValue(0, 0)}}) && f.catchUp(1)
+	put := checker.Change{Span: f.span(0, 1), Value: c.newValue(0, 0)}
+	if !f.commit([]checker.Change{put}) {
+		return false
+	}
+	return f.catchUp(1)
 }
 
 // span returns the span of n keys, starting at the key with index i.
@@ -174,7 +181,10 @@ func (f *feedClient) span(i, n int) checker.Span {
 }
 
 // distance returns a random number that is usually small, and often 0.
-func (f *feedClient) distance() int { return f.Rand.IntN(1 << f.Rand.IntN(feedDistanceLog+1)) }
+func (f *feedClient) distance() int {
+	bits := f.Rand.IntN(feedDistanceLog + 1)
+	return f.Rand.IntN(1 << bits)
+}
 
 // distanceToDelete returns the distance to the latest delete, or 0 if there is none.
 func (f *feedClient) distanceToDelete() int {
@@ -197,11 +207,20 @@ func (f *feedClient) recent(distance int) int64 {
 // write pauses for a mean time of interval, makes a random commit, and sometimes compacts.
 func (f *feedClient) write(interval time.Duration) {
 	f.Proc.Sleep(f.randomDuration(2 * interval))
-	if time.Duration(f.Proc.Now())/f.idlePeriod%2 == 1 {
+	period := time.Duration(f.Proc.Now()) / f.idlePeriod
+	if period%2 == 1 {
 		return
 	}
-	var writes []checker.Change
-	// The writes of a commit must not overlap, so walk the keys in ascending order and then shuffle.
+	writes := f.randomWrites()
+	if f.commit(writes) {
+		f.maybeCompact()
+	}
+}
+
+// randomWrites returns the writes of one commit.
+func (f *feedClient) randomWrites() (writes []checker.Change) {
+	// The writes of a commit must not overlap, so walk the keys in ascending order and then
+	// shuffle.
 	first := f.Rand.IntN(f.keys)
 	n := 1 + f.Rand.IntN(f.commitWritesMax)
 	for i := first; i < f.keys && len(writes) < n; i += 1 + f.Rand.IntN(2) {
@@ -214,27 +233,44 @@ func (f *feedClient) write(interval time.Duration) {
 		writes = append(writes, w)
 	}
 	f.Rand.Shuffle(len(writes), func(i, j int) { writes[i], writes[j] = writes[j], writes[i] })
-	if !f.commit(writes) || f.randomDuration(f.compactEvery) > time.Second/time.Duration(f.rate) {
+	return writes
+}
+
+// maybeCompact is called after each commit, and compacts about once per compactEvery. It compacts
+// at the latest change, at a recent one, or at the latest delete.
+func (f *feedClient) maybeCompact() {
+	commitInterval := time.Second / time.Duration(f.rate)
+	if f.randomDuration(f.compactEvery) > commitInterval {
 		return
 	}
-	if revision := f.recent(oneOf(f.Ctx, 0, f.distance(), f.distanceToDelete())); revision > f.compacted {
-		f.compacted = revision
-		op := f.begin(checker.Op{Kind: checker.Compact, Value: fmt.Sprint(revision)})
-		f.endAs(op, write(f.Ctx, func(ctx context.Context, to Feeds) error { return to.Compact(ctx, revision) }))
+	distance := oneOf(f.Ctx, 0, f.distance(), f.distanceToDelete())
+	revision := f.recent(distance)
+	if revision <= f.compacted {
+		return
 	}
+
+	f.compacted = revision
+	op := f.begin(checker.Op{Kind: checker.Compact, Value: fmt.Sprint(revision)})
+	err := write(f.Ctx, func(ctx context.Context, to Feeds) error { return to.Compact(ctx, revision) })
+	f.endAs(op, err)
 }
 
 // shortChanges returns a copy of changes with the values that the history records.
 func shortChanges(changes []checker.Change) []checker.Change {
 	changes = slices.Clone(changes)
 	for i := range changes {
-		c := &changes[i]
-		c.Value = short(c.Value)
-		if c.Prev != nil {
-			c.Prev = &shortChanges([]checker.Change{*c.Prev})[0]
-		}
+		changes[i] = shortChange(changes[i])
 	}
 	return changes
+}
+
+// shortChange is shortChanges for one change. It leaves the original of c.Prev unchanged.
+func shortChange(c checker.Change) checker.Change {
+	c.Value = short(c.Value)
+	if c.Prev != nil {
+		c.Prev = new(shortChange(*c.Prev))
+	}
+	return c
 }
 
 // commit performs and records one commit, and reports whether it was acknowledged.
@@ -244,7 +280,7 @@ func (f *feedClient) commit(writes []checker.Change) bool {
 		return to.Commit(ctx, writes)
 	})
 	if err == nil {
-		// The journal may be reading the first Feed.
+		// The Feed is replaced and not modified, because the journal may be reading it.
 		op.Feed = &checker.Feed{
 			Writes:       op.Feed.Writes,
 			Notification: checker.Notification{Events: shortChanges(changes)},

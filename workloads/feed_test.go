@@ -59,7 +59,12 @@ func (c *feedServiceClient) Commit(_ context.Context, writes []checker.Change) (
 			}
 			for _, key := range slices.Sorted(maps.Keys(s.keys)) {
 				if w.Contains(key) {
-					changes = append(changes, checker.Change{Span: checker.Span{Key: key}, Deleted: true, Revision: revision, Prev: s.keys[key]})
+					changes = append(changes, checker.Change{
+						Span:     checker.Span{Key: key},
+						Deleted:  true,
+						Revision: revision,
+						Prev:     s.keys[key],
+					})
 					delete(s.keys, key)
 				}
 			}
@@ -91,8 +96,10 @@ func (c *feedServiceClient) CancelWatch(_ context.Context, id int64) error {
 }
 
 func (c *feedServiceClient) RequestProgress(context.Context) error {
-	if c.bug == "early progress" || !slices.ContainsFunc(c.watches, func(w checker.Watch) bool { return w.From != c.revision()+1 }) {
-		c.queue = append(c.queue, queuedNotification{workloads.AllWatches, checker.Notification{Revision: c.revision()}})
+	behind := func(w checker.Watch) bool { return w.From != c.revision()+1 }
+	if c.bug == "early progress" || !slices.ContainsFunc(c.watches, behind) {
+		progress := checker.Notification{Revision: c.revision()}
+		c.queue = append(c.queue, queuedNotification{workloads.AllWatches, progress})
 	}
 	return nil
 }
@@ -135,7 +142,14 @@ func (c *feedServiceClient) advance(w *checker.Watch) {
 
 func runFeeds(t *testing.T, bug string, seed uint64, out string) *harness.Summary {
 	system := &feedService{service: service{bug: bug}, keys: map[string]*checker.Change{}}
-	r, err := harness.Run(harness.Config{System: system, Workload: "watch", Nemesis: "none", Seed: seed, Duration: 8 * time.Second, Out: out})
+	r, err := harness.Run(harness.Config{
+		System:   system,
+		Workload: "watch",
+		Nemesis:  "none",
+		Seed:     seed,
+		Duration: 8 * time.Second,
+		Out:      out,
+	})
 	require.NoError(t, err)
 	return r
 }

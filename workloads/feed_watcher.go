@@ -12,24 +12,50 @@ import (
 // This file is the watching half of a feedClient. A watcher records each response as an operation,
 // and remembers the revision at which to resume each watch, as a client library would.
 
+// The choices of a watcher that are the same in all runs.
+const (
+	// One in watchFilterOdds watches omits puts, and another omits deletes.
+	watchFilterOdds = 8
+	// watchPrevPct is the percentage of watches that request previous values.
+	watchPrevPct = 40
+	// watchFragmentPct is the percentage of watches that allow fragmented responses.
+	watchFragmentPct = 20
+	// watchAtCompactionPct is the percentage of watches of the past that start next to the
+	// compacted revision, once there is one.
+	watchAtCompactionPct = 50
+	// watchDisconnectPct is the percentage of expired watches that close the whole stream.
+	watchDisconnectPct = 5
+	// watchReplacePct is the percentage of expired watches that are replaced instead of resumed.
+	watchReplacePct = 70
+)
+
 // randomWatch returns a watch that is not open yet.
 func (f *feedClient) randomWatch() feedWatch {
-	i := f.Rand.IntN(f.keys)
-	filter := f.Rand.IntN(8)
+	first := f.Rand.IntN(f.keys)
+	filter := f.Rand.IntN(watchFilterOdds)
+	width := 1 + f.Rand.IntN(f.keys)
+	span := oneOf(f.Ctx,
+		f.span(first, 1),
+		f.span(first, width),
+		f.span(0, f.keys),
+		checker.Span{Key: feedPrefix, End: checker.Unbounded},
+	)
 	w := feedWatch{Watch: checker.Watch{
-		Span: oneOf(f.Ctx, f.span(i, 1), f.span(i, 1+f.Rand.IntN(f.keys)), f.span(0, f.keys),
-			checker.Span{Key: feedPrefix, End: checker.Unbounded}),
+		Span:      span,
 		NoPuts:    filter == 0,
 		NoDeletes: filter == 1,
-		Prev:      f.percent(40),
+		Prev:      f.percent(watchPrevPct),
 		Progress:  f.percent(f.periodicPct),
-		Fragment:  f.percent(20),
+		Fragment:  f.percent(watchFragmentPct),
 	}}
+
 	switch {
 	case f.percent(f.futurePct):
-		w.next = f.recent(0) + oneOf(f.Ctx, 1+int64(f.distance()), 1+f.Rand.Int64N(1<<feedDistanceLog), farFuture)
+		soon := 1 + int64(f.distance())
+		later := 1 + f.Rand.Int64N(1<<feedDistanceLog)
+		w.next = f.recent(0) + oneOf(f.Ctx, soon, later, farFuture)
 	case !f.percent(f.pastPct): // revision 0 watches from now on
-	case f.compacted > 1 && f.percent(50):
+	case f.compacted > 1 && f.percent(watchAtCompactionPct):
 		// Start at or next to the compacted revision, where a watch is either just valid or just
 		// too old.
 		w.next = f.compacted + oneOf[int64](f.Ctx, -1, 0, 0, 0, 1)
@@ -47,22 +73,26 @@ func (f *feedClient) watch(lifetime time.Duration) {
 		f.slow = !f.slow && f.percent(f.slowPct)
 		f.phaseEnd = now.Add(f.randomDuration(feedPhaseMax))
 		if f.slow {
-			f.phaseEnd = f.phaseEnd.Add(f.randomDuration(oneOf(f.Ctx, feedPhaseMax, 2*feedPhaseMax, streamPhaseMax/2)))
+			extraMax := oneOf(f.Ctx, feedPhaseMax, 2*feedPhaseMax, streamPhaseMax/2)
+			f.phaseEnd = f.phaseEnd.Add(f.randomDuration(extraMax))
 		}
 	}
+
+	// A watch that has never been chosen has no key, and has always expired.
 	for _, w := range f.watches {
 		if now < w.expiry {
 			continue
 		}
-		if f.percent(5) {
+		if f.percent(watchDisconnectPct) {
 			f.disconnect()
 		}
 		f.cancel(w)
-		if w.Key == "" || f.percent(70) {
+		if w.Key == "" || f.percent(watchReplacePct) {
 			*w = f.randomWatch()
 		}
 		w.expiry = now.Add(f.randomDuration(lifetime))
 	}
+
 	ok := f.open()
 	if ok && f.percent(f.requestPct) {
 		f.requested = append(f.requested, f.lastID)
@@ -73,7 +103,8 @@ func (f *feedClient) watch(lifetime time.Duration) {
 		f.receive()
 		return
 	}
-	for n, end := 0, now.Add(f.randomDuration(2*feedStep)); ok && n < streamPollMax && f.Proc.Now() <= end; n++ {
+	end := now.Add(f.randomDuration(2 * feedStep))
+	for n := 0; ok && n < streamPollMax && f.Proc.Now() <= end; n++ {
 		ok = f.receive()
 	}
 }
@@ -106,15 +137,17 @@ func (f *feedClient) disconnect() {
 // open starts the watches that are not open, and reports whether it succeeded.
 func (f *feedClient) open() bool {
 	for _, w := range f.watches {
-		if w.ID == 0 {
-			f.lastID++
-			w.ID = f.lastID
-			w.From = w.next
-			w.started = false
-			w.delivered = false
-			if !f.call(func(to Feeds, ctx context.Context) error { return to.StartWatch(ctx, w.Watch) }) {
-				return false
-			}
+		if w.ID != 0 {
+			continue
+		}
+		f.lastID++
+		w.ID = f.lastID
+		w.From = w.next
+		w.started = false
+		w.delivered = false
+		ok := f.call(func(to Feeds, ctx context.Context) error { return to.StartWatch(ctx, w.Watch) })
+		if !ok {
+			return false
 		}
 	}
 	return true
@@ -130,7 +163,7 @@ func (f *feedClient) cancel(w *feedWatch) {
 
 // receive waits briefly for one response and records it. It returns false after an error.
 func (f *feedClient) receive() bool {
-	var id, covered int64
+	var id int64
 	var n *checker.Notification
 	ok := f.call(func(to Feeds, ctx context.Context) (err error) {
 		id, n, err = to.NextNotification(ctx)
@@ -139,15 +172,21 @@ func (f *feedClient) receive() bool {
 	if !ok || n == nil {
 		return ok
 	}
+
+	// covered is the ID of the latest watch to which a response to a progress request applies.
+	var covered int64
 	if id == AllWatches && len(f.requested) > 0 {
 		// If the server ignored a request, this is an earlier one, which covers fewer watches.
-		covered, f.requested = f.requested[0], f.requested[1:]
+		covered = f.requested[0]
+		f.requested = f.requested[1:]
 	}
 	n.Events = shortChanges(n.Events)
 	for _, w := range f.watches {
 		// A notification for all watches applies only to those that the server must have known when
 		// it was sent.
-		if w.ID != 0 && (w.ID == id || id == AllWatches && w.started && (w.ID <= covered || w.delivered)) {
+		known := w.started && (w.ID <= covered || w.delivered)
+		applies := w.ID == id || (id == AllWatches && known)
+		if w.ID != 0 && applies {
 			f.record(w, n)
 		}
 	}
@@ -160,14 +199,17 @@ func (f *feedClient) record(w *feedWatch, n *checker.Notification) {
 	f.end(op, nil)
 	op.Revision = n.Revision
 	w.started = true
-	if n.IsProgress() || n.Started && w.From == 0 {
+
+	// The first response to a watch from now on gives the revision at which it has started.
+	if n.IsProgress() || (n.Started && w.From == 0) {
 		w.next = max(w.next, n.Revision+1)
 	}
 	var lacksPrev *checker.Change
 	for _, e := range n.Events {
 		w.next = max(w.next, e.Revision+1)
 		w.delivered = true
-		if w.Prev && e.Prev == nil && (e.Deleted || e.Version > 1) && e.Revision > f.compacted {
+		hadValue := e.Deleted || e.Version > 1
+		if w.Prev && hadValue && e.Prev == nil && e.Revision > f.compacted {
 			lacksPrev = &e
 		}
 	}
@@ -177,7 +219,8 @@ func (f *feedClient) record(w *feedWatch, n *checker.Notification) {
 		v, err := request(f.Ctx, reading, func(ctx context.Context, kv Revisions) (Value, error) {
 			return kv.GetAt(ctx, lacksPrev.Key, lacksPrev.Revision-1)
 		})
-		read.Found, read.Read = v.Found, short(v.Value)
+		read.Found = v.Found
+		read.Read = short(v.Value)
 		f.end(read, err)
 	}
 	if n.Canceled {
@@ -192,7 +235,9 @@ func (f *feedClient) record(w *feedWatch, n *checker.Notification) {
 func (f *feedClient) catchUp(from int64) bool {
 	defer f.disconnect()
 	probe := &feedWatch{Watch: checker.Watch{Span: f.span(0, f.keys), Prev: true}, next: from}
-	f.watches = append(slices.DeleteFunc(f.watches, func(w *feedWatch) bool { return w.Key == "" }), probe)
+	f.watches = slices.DeleteFunc(f.watches, func(w *feedWatch) bool { return w.Key == "" })
+	f.watches = append(f.watches, probe)
+
 	// goals holds the last acknowledged revision that each watch must deliver.
 	goals := make([]int64, len(f.watches))
 	for i, w := range f.watches {
@@ -202,20 +247,29 @@ func (f *feedClient) catchUp(from int64) bool {
 			}
 		}
 	}
-	for since, reached := f.Proc.Now(), int64(0); f.open() && f.receive(); {
+
+	lastProgress := f.Proc.Now()
+	var reached int64 // the highest sum so far
+	for {
+		if !f.open() || !f.receive() {
+			return false
+		}
 		// sum grows whenever any watch advances, which restarts the timeouts.
-		behind, sum := -1, int64(0)
+		var sum int64
+		behind := -1 // the index of a watch that has not reached its goal
 		for i, w := range f.watches {
 			sum += w.next
 			if w.next <= goals[i] {
 				behind = i
 			}
 		}
-		switch silence := f.Proc.Now().Sub(since); {
+		silence := f.Proc.Now().Sub(lastProgress)
+		switch {
 		case behind < 0:
 			return true
 		case sum > reached:
-			since, reached = f.Proc.Now(), sum
+			lastProgress = f.Proc.Now()
+			reached = sum
 		case !probe.started && silence > feedProbeTimeout:
 			return false
 		case silence > catchUpTimeout:
@@ -224,5 +278,4 @@ func (f *feedClient) catchUp(from int64) bool {
 			return true
 		}
 	}
-	return false
 }

@@ -10,7 +10,8 @@ type hotSet struct {
 	// dir is the part of the keys that names the workload, such as "/r".
 	dir string
 	// slots has one element for each of Knobs.HotKeys.
-	slots       []hotSlot
+	slots []hotSlot
+	// rotateAfter is the number of operations in one generation of a slot.
 	rotateAfter int
 	// members returns the keys that are retired with a slot's key. If it is nil, only the key
 	// itself is retired.
@@ -27,8 +28,11 @@ type hotSlot struct {
 func (c *Ctx) newHotSet(dir string) hotSet {
 	k := c.Knobs.withDefaults()
 	return hotSet{
-		Ctx: c, grid: gridFor(k.Regions), dir: dir,
-		slots: make([]hotSlot, k.HotKeys), rotateAfter: k.RotateAfter,
+		Ctx:         c,
+		grid:        gridFor(k.Regions),
+		dir:         dir,
+		slots:       make([]hotSlot, k.HotKeys),
+		rotateAfter: k.RotateAfter,
 	}
 }
 
@@ -57,12 +61,25 @@ func (h *hotSet) use(i int) (key string, last *keyState) {
 	return h.grid.hotKey(h.dir, i, len(h.slots), generation), &h.slots[i].last
 }
 
+// useRandom calls use for a random slot.
+func (h *hotSet) useRandom() (key string, last *keyState) {
+	i := h.Rand.IntN(len(h.slots))
+	return h.use(i)
+}
+
 // getRetired reads a random retired key. There must be one.
-func (c *Ctx) getRetired() { c.get(c.Keys.retired[c.Rand.IntN(len(c.Keys.retired))]) }
+func (c *Ctx) getRetired() {
+	key := oneOf(c, c.Keys.retired...)
+	c.get(key)
+}
 
 // writeMix holds the shares of single-key writes, in percent of all operations.
 type writeMix struct {
-	put, cas, compareAndDelete, delete int
+	put              int
+	cas              int
+	compareAndDelete int
+	// delete is the share of unconditional deletes, which should be low; see CompareAndDeleter.
+	delete int
 	// mismatchPct is the percentage of compare-and-swaps that expect a value that is believed to be
 	// wrong.
 	mismatchPct int
@@ -76,7 +93,8 @@ func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
 	case d.selects(m.put):
 		*last = c.put(key, c.value())
 	case d.selects(m.cas):
-		*last = c.cas(key, c.chooseExpected(*last, m.mismatchPct), c.value())
+		expect := c.chooseExpected(*last, m.mismatchPct)
+		*last = c.cas(key, expect, c.value())
 	case d.selects(m.compareAndDelete) && last.found && implements[CompareAndDeleter](c.Client):
 		*last = c.compareAndDelete(key, last.value)
 	case d.selects(m.delete):
@@ -85,4 +103,12 @@ func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
 		return false
 	}
 	return true
+}
+
+// writeOrGet is like tryWrite, but reads the key if the client is read-only or performs no write.
+func (c *Ctx) writeOrGet(d *opMix, m writeMix, key string, last *keyState) {
+	if !c.isReadOnly() && c.tryWrite(d, m, key, last) {
+		return
+	}
+	*last = c.get(key)
 }

@@ -36,10 +36,12 @@ func (g grid) key(bucket int, rest string) string {
 // stride returns the distance in buckets between two generations of a key. It is about a seventh of
 // the buckets and coprime to their number, so that generations visit every bucket.
 func (g grid) stride() int {
+	const coarseStride = 37
 	if g == coarseGrid {
-		return 37
+		return coarseStride
 	}
-	return 37*int(fineGrid/coarseGrid) + 1
+	// The number of buckets is a power of two, so any odd stride is coprime to it.
+	return coarseStride*int(fineGrid/coarseGrid) + 1
 }
 
 // slotBucket returns the bucket of a slot's generation. The slots stay evenly spread.
@@ -96,11 +98,12 @@ type KeySet struct {
 	slots []slot
 	// retired holds the keys that no client chooses for new writes, oldest first.
 	retired []string
-	// used holds the result of Used, and seen holds the same keys as a set.
+	// used holds the result of Used.
 	used []string
-	// seen and groups are used only for lookups. Iterating over them would expose Go's random map
-	// order and make runs nondeterministic.
-	seen   map[string]struct{}
+	// seen holds the same keys as a set. Like all maps below, it is used only for lookups.
+	// Iterating over it would expose Go's random map order and make runs nondeterministic.
+	seen map[string]struct{}
+	// groups holds the tracker of each group of the batch workload, by prefix.
 	groups map[string]*atomicityTracker
 	// acked has the highest acknowledged offset of each stream, or revision of each watched key.
 	acked map[string]int64
@@ -118,7 +121,8 @@ type KeySet struct {
 	partialReads uint64
 	// reportedReadSkew is set once such a read was reported for observing two states of one region.
 	reportedReadSkew bool
-	// reportedRejectedDelete is set once a deletion was reported for taking effect despite being rejected.
+	// reportedRejectedDelete is set once a deletion was reported for taking effect despite being
+	// rejected.
 	reportedRejectedDelete bool
 }
 
@@ -149,6 +153,7 @@ func NewKeySet() *KeySet {
 // result.
 func (s *KeySet) Used() []string { return s.used }
 
+// use adds a key to the result of Used, unless it is there already.
 func (s *KeySet) use(key string) {
 	if _, ok := s.seen[key]; !ok {
 		s.seen[key] = struct{}{}
@@ -173,4 +178,5 @@ func (s *KeySet) advance(i, slots, rotateAfter int) (generation int, rotated boo
 	return sl.generation, rotated
 }
 
+// retire makes keys available to Ctx.getRetired.
 func (s *KeySet) retire(keys ...string) { s.retired = append(s.retired, keys...) }

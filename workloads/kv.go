@@ -25,8 +25,11 @@ var ErrNoEffect = errors.New("no effect")
 // A client must not retry an indeterminate write. An error from a read means only that nothing was
 // read.
 type KV interface {
+	// Get returns the key's value. An absent key is not an error.
 	Get(ctx context.Context, key string) (Value, error)
+	// Put writes value unconditionally.
 	Put(ctx context.Context, key, value string) error
+	// Delete removes the key. An absent key is not an error.
 	Delete(ctx context.Context, key string) error
 	// CompareAndSwap writes value if the key's current state, which may be absent, equals old. A
 	// system without this operation returns an error that wraps ErrNoEffect, and workloads continue
@@ -43,11 +46,13 @@ type Value struct {
 // Some returns the Value of a key that holds value.
 func Some(value string) Value { return Value{Found: true, Value: value} }
 
-// Swap is the result of a conditional write: whether it took effect and, if not, the value that the
-// key held. Seen is nil if the system does not report that value.
+// Swap is the result of a conditional write.
 type Swap struct {
+	// Swapped reports whether the write took effect.
 	Swapped bool
-	Seen    *Value
+	// Seen is the value that the key held if the write did not take effect. It is nil if the system
+	// does not report that value.
+	Seen *Value
 }
 
 // A client may implement the following interfaces in addition to KV. capabilities.go defines
@@ -101,8 +106,14 @@ type LogPositions interface {
 
 // LogPosition is a position in the log of a region, or Raft group.
 type LogPosition struct {
-	Region, Term, Index uint64
-	Epoch               checker.Epoch
+	// Region is the ID of the region, or 0 if the system has none.
+	Region uint64
+	// Term is the Raft term in which the request was served.
+	Term uint64
+	// Index is the applied index at which the request was served.
+	Index uint64
+	// Epoch is the region's epoch, whose version changes with its range.
+	Epoch checker.Epoch
 	// Store is the node that served the request, or 0 if the client does not know.
 	Store uint64
 	// Revision is the revision of the store in the response, or 0.
@@ -127,6 +138,7 @@ func NoEffect(err error) error {
 	return noEffect{err}
 }
 
+// noEffect is the result of NoEffect.
 type noEffect struct{ error }
 
 // Unwrap lets errors.Is and errors.As find the cause.

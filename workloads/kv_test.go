@@ -13,8 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// minimalKV is a client that implements only KV, and whose CompareAndSwap does not report the observed
-// value.
+// minimalKV is a client that implements only KV, and whose CompareAndSwap does not report the
+// observed value.
 type minimalKV struct {
 	data map[string]string
 	err  error // returned by writes, which take effect regardless
@@ -94,8 +94,16 @@ func TestNoEffect(t *testing.T) {
 // report a missing feature.
 func TestMinimalClient(t *testing.T) {
 	t.Parallel()
-	lacking := map[string]bool{"scan": true, "batch": true, "txn": true, "queue": true, "stream": true, "watch": true, "lock": true,
-		"revisions": true}
+	lacking := map[string]bool{
+		"scan":      true,
+		"batch":     true,
+		"txn":       true,
+		"queue":     true,
+		"stream":    true,
+		"watch":     true,
+		"lock":      true,
+		"revisions": true,
+	}
 	for _, w := range All() {
 		kv := &minimalKV{data: map[string]string{}}
 		why := w.MissingFeature(kv)

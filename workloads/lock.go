@@ -31,25 +31,30 @@ const (
 	lockRetryMax = 200 * time.Millisecond
 	// lockClients is the number of clients per lock.
 	lockClients = 2
+	// locksMin ensures that there is a lock of either kind.
+	locksMin = 2
 )
 
 // locks repeatedly acquires one of a few locks, renews its lease for a while, and releases it.
 func locks(c *Ctx) {
 	c.loop(func() {
-		lock := c.Rand.IntN(max(2, c.Clients/lockClients))
-		hold := lockLongMax
+		lock := c.Rand.IntN(max(locksMin, c.Clients/lockClients))
+		holdMax := lockLongMax
 		if lock == 0 {
-			hold = lockShortMax
+			holdMax = lockShortMax
 		}
 		name := fmt.Sprint("lock-", lock)
-		if !c.holdLock(name, c.randomDuration(hold), c.Rand.IntN(100) < lockAbandonPct) {
+		hold := c.randomDuration(holdMax)
+		abandon := c.percent(lockAbandonPct)
+		acquired := c.holdLock(name, hold, abandon)
+		if !acquired {
 			c.Proc.Sleep(c.randomDuration(lockRetryMax))
 		}
 	})
 }
 
 // finalLock checks that a lock can be taken after all faults.
-func finalLock(c *Ctx, name string) bool { return c.holdLock(name, 0, false) }
+func finalLock(c *Ctx, name string) bool { return c.holdLock(name, 0, false /* abandon */) }
 
 // holdLock holds a lock for some time. It returns false if it did not get the lock. If abandon is
 // set, it lets the lease expire instead of unlocking.
@@ -59,24 +64,32 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 		return l.Lock(ctx, name, lockTTL)
 	})
 	if err == nil && fence != 0 {
-		op.Found, op.Read = true, fmt.Sprint(fence)
+		op.Found = true
+		op.Read = fmt.Sprint(fence)
 	}
 	// After an error the client does not rely on the lock, even if the system granted it.
 	if !c.end(op, NoEffect(err)) {
 		return false
 	}
+
 	renew := func(ctx context.Context, l Locks) error { return l.Renew(ctx, name, lockTTL) }
 	// The system starts a lease at some time during the request, so count from the request's start.
 	trusted := op.Invoke.Add(lockValidity)
-	for end := c.Proc.Now().Add(hold); c.Proc.Now() < end && !c.Stop(); {
+	end := c.Proc.Now().Add(hold)
+	for c.Proc.Now() < end && !c.Stop() {
 		c.Proc.Sleep(min(lockRenewEvery, end.Sub(c.Proc.Now())))
-		if began := c.Proc.Now(); began < end && write(c, renew) == nil {
+		began := c.Proc.Now()
+		if began >= end {
+			break
+		}
+		if err := write(c, renew); err == nil {
 			trusted = began.Add(lockValidity)
 		}
 	}
 	if abandon {
 		c.Proc.Sleep(max(0, trusted.Sub(c.Proc.Now())))
 	}
+
 	// The release is backdated if the lease ran out before it, since the lock may have had another
 	// holder since then.
 	release := c.Rec.Begin(checker.Op{Kind: checker.Release, Key: name}, min(trusted, c.Proc.Now()))

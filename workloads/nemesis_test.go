@@ -84,8 +84,10 @@ func TestNemesis(t *testing.T) {
 func runOne(t *testing.T, c harness.Config) *harness.Summary {
 	s, err := storeDriver.Run(context.WithoutCancel(t.Context()), c)
 	require.NoError(t, err)
-	if t.Log(s); s.Verdict != checker.OK {
-		t.Errorf("%s: %s\nreport: %s\nreplay: %s", s.Verdict, s.Reason(), strings.TrimPrefix(filepath.Join(s.RunDir, harness.ReportFile), "../"), s.Replay)
+	t.Log(s)
+	if s.Verdict != checker.OK {
+		report := strings.TrimPrefix(filepath.Join(s.RunDir, harness.ReportFile), "../")
+		t.Errorf("%s: %s\nreport: %s\nreplay: %s", s.Verdict, s.Reason(), report, s.Replay)
 	}
 	return s
 }

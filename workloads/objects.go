@@ -45,6 +45,7 @@ func lists(c *Ctx) {
 	c.runObjectClient("/a", checker.Append, appendElement)
 }
 
+// appendElement returns the list old with one more element. "" is the empty list.
 func appendElement(old, element string) string {
 	if old == "" {
 		return element
@@ -80,13 +81,14 @@ func (c *Ctx) newObjectSet(dir string) hotSet {
 	return h
 }
 
-// runObjectClient runs a client on a few hot objects under dir. Its updates have the given kind, and
-// apply returns the value of an object after an update.
+// runObjectClient runs a client on a few hot objects under dir. Its updates have the given kind,
+// and apply returns the value of an object after an update.
 func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, apply func(old, element string) string) {
 	h := c.newObjectSet(dir)
 	c.loop(func() {
-		key, _ := h.use(c.Rand.IntN(len(h.slots)))
-		switch d := c.roll(); {
+		key, _ := h.useRandom()
+		d := c.roll()
+		switch {
 		case d.selects(objectRetiredPct) && len(c.Keys.retired) > 0:
 			c.getRetired()
 		case d.selects(objectWritePct) && !c.isReadOnly():
@@ -95,7 +97,8 @@ func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, apply func(old, e
 				element = "1"
 			}
 			op := c.begin(checker.Op{Kind: kind, Key: key, Value: element})
-			c.end(op, c.swapUntilApplied(key, element, apply))
+			err := c.swapUntilApplied(key, element, apply)
+			c.end(op, err)
 		default:
 			c.get(key)
 		}
@@ -111,9 +114,12 @@ func (c *Ctx) swapUntilApplied(key, element string, apply func(old, element stri
 		if swaps == objectSwapsMax {
 			return errContended
 		}
-		if swap, swapErr := c.requestSwap(key, old, apply(old.Value, element)); swapErr != nil || swap.Swapped {
+		swap, swapErr := c.requestSwap(key, old, apply(old.Value, element))
+		if swapErr != nil || swap.Swapped {
 			return swapErr
-		} else if swap.Seen != nil {
+		}
+		// Another update came first. Continue from its value.
+		if swap.Seen != nil {
 			old = *swap.Seen
 		} else {
 			old, err = c.requestGet(key)

@@ -23,8 +23,8 @@ const (
 	// queueLengthMax is the number of outstanding messages at which clients stop enqueuing, so that
 	// the final drain ends within the time limit of the final reads.
 	queueLengthMax = 60
-	// Each client chooses, up to queueHabitPctMax, the percentages of messages that it abandons as a
-	// crashed worker would, releases, and holds to acknowledge later.
+	// Each client chooses, up to queueHabitPctMax, the percentages of messages that it abandons as
+	// a crashed worker would, releases, and holds to acknowledge later.
 	queueHabitPctMax = 20
 	// queueHoldMax is the longest delay of a late acknowledgment, or of the retry of a failed one.
 	queueHoldMax = 5 * RedeliverAfter
@@ -57,6 +57,7 @@ func queues(c *Ctx) {
 		due := time.Duration(c.Proc.Now()) + c.randomDuration(queueHoldMax)
 		held = append(held, heldMessage{Message: m, queue: queue, due: due})
 	}
+
 	c.loop(func() {
 		now := time.Duration(c.Proc.Now())
 		if i := slices.IndexFunc(held, func(h heldMessage) bool { return h.due <= now }); i >= 0 {
@@ -67,19 +68,27 @@ func queues(c *Ctx) {
 			}
 			return
 		}
-		queue := names[c.Rand.IntN(len(names))]
-		if !c.isReadOnly() && c.Rand.IntN(100) < enqueuePct && len(c.outstanding(queue)) < queueLengthMax {
+
+		queue := oneOf(c, names...)
+		if !c.isReadOnly() && c.percent(enqueuePct) && len(c.outstanding(queue)) < queueLengthMax {
 			c.enqueue(queue)
 			return
 		}
+
 		m, _ := c.take(queue)
-		switch mix := c.roll(); {
-		case !m.Found, mix.selects(abandonPct):
+		mix := c.roll()
+		switch {
+		case !m.Found:
+		case mix.selects(abandonPct): // the message must be redelivered after its timeout
 		case mix.selects(releasePct) && releases:
 			// The error is ignored: the message must be redelivered in either case.
 			_ = write(c, func(ctx context.Context, q Releases) error { return q.Release(ctx, queue, m) })
-		case mix.selects(holdPct), !c.acknowledge(queue, m):
+		case mix.selects(holdPct):
 			hold(queue, m)
+		default:
+			if !c.acknowledge(queue, m) {
+				hold(queue, m)
+			}
 		}
 	})
 }
@@ -99,7 +108,9 @@ func (c *Ctx) enqueue(queue string) {
 	value := c.newValue(0, 0)
 	c.outstanding(queue)[value] = true
 	op := c.begin(checker.Op{Kind: checker.Enqueue, Key: queue, Value: value})
-	if !c.end(op, write(c, func(ctx context.Context, q Queues) error { return q.Enqueue(ctx, queue, value) })) {
+	err := write(c, func(ctx context.Context, q Queues) error { return q.Enqueue(ctx, queue, value) })
+	c.end(op, err)
+	if err != nil {
 		delete(c.outstanding(queue), value)
 	}
 }
@@ -113,9 +124,11 @@ func (c *Ctx) take(queue string) (_ Message, responded bool) {
 	if err != nil {
 		m = Message{}
 	}
-	op.Found, op.Read = m.Found, m.Value
+	op.Found = m.Found
+	op.Read = m.Value
 	// A take removes nothing, so one without a response has no effect on the model.
-	return m, c.end(op, NoEffect(err))
+	c.end(op, NoEffect(err))
+	return m, err == nil
 }
 
 // acknowledge reports whether the queue has confirmed the acknowledgment.
@@ -136,13 +149,18 @@ func (c *Ctx) acknowledge(queue string, m Message) bool {
 // If a backlog remains after a clock fault, the drain is recorded as failed, which is not a
 // violation: a wall clock that has jumped can delay a redelivery for hours.
 func finalQueue(c *Ctx, queue string) bool {
-	for polls, before := 0, 0; ; {
+	// polls counts the empty polls since the last progress of any client. An error takes some of
+	// them back, and ends the attempt if too few are left.
+	polls := 0
+	lastOutstanding := 0
+	for {
 		m, responded := c.take(queue)
 		if m.Found {
 			c.acknowledge(queue, m)
 			polls = 0
 			continue
-		} else if !responded {
+		}
+		if !responded {
 			// The lost response may have held a message, which is now due a timeout later.
 			polls -= drainPollsPerTimeout
 			if polls < 0 {
@@ -150,9 +168,11 @@ func finalQueue(c *Ctx, queue string) bool {
 			}
 			continue
 		}
+
 		outstanding := len(c.outstanding(queue))
-		if outstanding != before {
-			polls, before = 0, outstanding
+		if outstanding != lastOutstanding {
+			polls = 0
+			lastOutstanding = outstanding
 		}
 		op := c.begin(checker.Op{Kind: checker.Drain, Key: queue})
 		left, err := request(c, reading, func(ctx context.Context, q Queues) (int, error) {
@@ -166,12 +186,16 @@ func finalQueue(c *Ctx, queue string) bool {
 			polls--
 			continue
 		}
+
 		polls++
-		done := polls >= drainPollsMax || left == 0 && outstanding == 0
-		if !done || left > 0 && outstanding > 0 && c.ClockFault() {
+		empty := left == 0 && outstanding == 0
+		done := empty || polls >= drainPollsMax
+		awaitsRedelivery := left > 0 && outstanding > 0
+		if !done || (awaitsRedelivery && c.ClockFault()) {
 			err = fmt.Errorf("%d messages remain in the queue, and %d were never acknowledged", left, outstanding)
 		} else if left > 0 {
-			op.Found, op.Read = true, fmt.Sprint("a backlog of ", left)
+			op.Found = true
+			op.Read = fmt.Sprint("a backlog of ", left)
 		}
 		c.end(op, NoEffect(err))
 		if done {

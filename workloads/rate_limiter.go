@@ -42,8 +42,8 @@ func NewRateLimiter(rate int) *RateLimiter {
 }
 
 const (
-	// backlogMax bounds the backlog of late operations, so that a system is not flooded after a long
-	// stall.
+	// backlogMax bounds the backlog of late operations, so that a system is not flooded after a
+	// long stall.
 	backlogMax = 200 * time.Millisecond
 	// stopPollInterval is the interval at which a waiting client checks whether to stop.
 	stopPollInterval = 50 * time.Millisecond
@@ -56,14 +56,18 @@ func (l *RateLimiter) reserve(now world.Time) world.Time {
 	return due
 }
 
-// waitForRateLimit waits until this client's next operation is due. It returns early if the client should
-// stop.
+// waitForRateLimit waits until this client's next operation is due. It returns early if the client
+// should stop.
 func (c *Ctx) waitForRateLimit() {
 	if c.Pace == nil {
 		return
 	}
 	due := c.Pace.reserve(c.Proc.Now())
-	for wait := due.Sub(c.Proc.Now()); wait > 0; wait = due.Sub(c.Proc.Now()) {
+	for {
+		wait := due.Sub(c.Proc.Now())
+		if wait <= 0 {
+			return
+		}
 		c.Proc.Sleep(min(wait, stopPollInterval))
 		if c.Stop() {
 			return
@@ -80,20 +84,24 @@ const (
 	hotMax        = 64
 	retireSeconds = 10
 	retireMin     = 20
+	// retireMax is the operation limit, and the default without a rate.
+	retireMax = 500
+	// hotDefault is the number of hot keys without a rate.
+	hotDefault = 16
 )
 
-// hotKeys and rotateAfter return the defaults of the knobs for a rate.
+// hotKeys returns the default of Knobs.HotKeys for a rate.
 func hotKeys(rate int) int {
 	if rate == 0 {
-		return 16
+		return hotDefault
 	}
 	return min(hotMax, max(hotMin, rate/hotRate))
 }
 
+// rotateAfter returns the default of Knobs.RotateAfter for a rate and a number of hot keys.
 func rotateAfter(rate, keys int) int {
-	const most = 500
 	if rate == 0 {
-		return most
+		return retireMax
 	}
-	return min(most, max(retireMin, rate/keys*retireSeconds))
+	return min(retireMax, max(retireMin, rate/keys*retireSeconds))
 }

@@ -1,8 +1,6 @@
 package workloads
 
 import (
-	"slices"
-
 	"ordeal/checker"
 	"ordeal/world/phrase"
 )
@@ -19,9 +17,12 @@ func (p LogPosition) sameRange(q LogPosition) bool {
 
 // sameSnapshot reports whether all parts of a response come from one snapshot.
 func sameSnapshot(at []LogPosition) bool {
-	return len(at) == 0 || !slices.ContainsFunc(at[1:], func(p LogPosition) bool {
-		return !p.sameRange(at[0]) || p.Index != at[0].Index
-	})
+	for i := 1; i < len(at); i++ {
+		if !at[i].sameRange(at[0]) || at[i].Index != at[0].Index {
+			return false
+		}
+	}
+	return true
 }
 
 // checkSnapshot reports a read that observed two states of one region. At most one violation is
@@ -45,8 +46,8 @@ func (c *Ctx) checkSnapshot(what string, err error) {
 	}
 }
 
-// checkScanSnapshot calls checkSnapshot for a scan, unless the response is large enough to have been
-// paginated.
+// checkScanSnapshot calls checkSnapshot for a scan, unless the response is large enough to have
+// been paginated.
 func (c *Ctx) checkScanSnapshot(what string, pairs []checker.KV, err error) {
 	size := 0
 	for _, p := range pairs {

@@ -20,11 +20,14 @@ type keyState struct {
 // absent is the state of a key that is known not to exist. The zero keyState is the unknown state.
 var absent = keyState{known: true}
 
+// present returns the state of a key that is known to hold value.
 func present(value string) keyState { return keyState{known: true, found: true, value: value} }
 
+// stateOf returns the state of a key that was read as v.
 func stateOf(v Value) keyState { return keyState{known: true, found: v.Found, value: v.Value} }
 
-// positions returns the log positions of the last response, or nil if the client does not report them.
+// positions returns the log positions of the last response, or nil if the client does not report
+// them.
 func (c *Ctx) positions() []LogPosition {
 	if p, ok := c.Client.(LogPositions); ok {
 		return p.Positions()
@@ -77,12 +80,13 @@ func (c *Ctx) endIn(after keyState, op *checker.Op, err error) keyState {
 // endAs records the outcome of an operation: ok, failed or, for writes only, indeterminate. It
 // reports whether the operation succeeded.
 func (c *Ctx) endAs(op *checker.Op, err error) bool {
+	mutates := op.Kind.Writes() || op.Kind == checker.Compact
 	switch {
 	case err == nil:
 		c.Rec.End(op, checker.Ok, c.Proc.Now())
 		c.Hold.recordWrite(c.ID, op)
 		return true
-	case (op.Kind.Writes() || op.Kind == checker.Compact) && !errors.Is(err, ErrNoEffect):
+	case mutates && !errors.Is(err, ErrNoEffect):
 		c.Rec.End(op, checker.Unknown, c.Proc.Now())
 	default:
 		c.Rec.End(op, checker.Failed, c.Proc.Now())
@@ -91,14 +95,16 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	return false
 }
 
-// beginAll and endAll record one multi-key call as a separate operation on each key.
+// beginAll records the invocation of a multi-key call, as a copy of op for each key.
 func (c *Ctx) beginAll(keys []string, op checker.Op) (ops []*checker.Op) {
-	for _, op.Key = range keys {
+	for _, key := range keys {
+		op.Key = key
 		ops = append(ops, c.begin(op))
 	}
 	return ops
 }
 
+// endAll records the same outcome for all operations of a multi-key call.
 func (c *Ctx) endAll(ops []*checker.Op, err error) {
 	for _, op := range ops {
 		c.end(op, err)
@@ -125,7 +131,8 @@ func (c *Ctx) put(key, value string) keyState {
 
 func (c *Ctx) delete(key string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Delete, Key: key})
-	return c.endIn(absent, op, write(c, func(ctx context.Context, kv KV) error { return kv.Delete(ctx, key) }))
+	err := write(c, func(ctx context.Context, kv KV) error { return kv.Delete(ctx, key) })
+	return c.endIn(absent, op, err)
 }
 
 // cas writes value if the key is as expected.
@@ -174,11 +181,13 @@ func (c *Ctx) finishSwap(op *checker.Op, swap Swap, err error, after keyState) k
 // reverse scan is recorded as a forward scan without a limit. If the limit truncated it, the
 // recorded range starts at the lowest key returned.
 func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.KV, isAtomic bool) {
-	what, recorded := "scan", limit
+	what := "scan"
+	recordedLimit := limit
 	if reverse {
-		what, recorded = "reverse scan", 0
+		what = "reverse scan"
+		recordedLimit = 0
 	}
-	op := c.begin(checker.Op{Kind: checker.Scan, Start: start, End: end, Limit: recorded})
+	op := c.begin(checker.Op{Kind: checker.Scan, Start: start, End: end, Limit: recordedLimit})
 	pairs, err := request(c, reading, func(ctx context.Context, kv Ranges) ([]checker.KV, error) {
 		return kv.Scan(ctx, start, end, limit, reverse)
 	})

@@ -33,17 +33,22 @@ const (
 	registerColdPct = 20
 )
 
+// step performs one operation on a hot key or, with many regions, sometimes on a cold one.
 func (r *registerClient) step() {
-	if r.grid == fineGrid && r.Rand.IntN(100) < registerColdPct {
-		r.doOperation(r.grid.coldKey(r.Rand.IntN(int(r.grid))), new(absent))
+	if r.grid == fineGrid && r.percent(registerColdPct) {
+		bucket := r.Rand.IntN(int(r.grid))
+		// The client does not track cold keys, and assumes that they are absent.
+		r.doOperation(r.grid.coldKey(bucket), new(absent))
 		return
 	}
-	r.doOperation(r.use(r.chooseSlot(len(r.slots))))
+	slot := r.chooseSlot(len(r.slots))
+	key, last := r.use(slot)
+	r.doOperation(key, last)
 }
 
-// chooseSlot chooses the next key. A reader stays on one key for a while. If it switched constantly, it
-// would soon block on an unavailable part of the cluster and miss the stale reads of a deposed
-// leader.
+// chooseSlot chooses the next key. A reader stays on one key for a while. If it switched
+// constantly, it would soon block on an unavailable part of the cluster and miss the stale reads of
+// a deposed leader.
 func (r *registerClient) chooseSlot(slots int) int {
 	if !r.isReadOnly() {
 		return r.Rand.IntN(slots)
@@ -61,20 +66,20 @@ func (r *registerClient) doOperation(key string, last *keyState) {
 	d := r.roll()
 	if d.selects(registerRetiredPct) && !r.isReadOnly() && len(r.Keys.retired) > 0 {
 		r.getRetired()
-	} else if r.isReadOnly() || !r.tryWrite(d, registerWrites, key, last) {
-		*last = r.get(key)
+		return
 	}
+	r.writeOrGet(d, registerWrites, key, last)
 }
 
 // neverWritten is a value that no client writes.
 const neverWritten = "none"
 
-// chooseExpected returns the expected state for a conditional write: the last known state or, in wrongPct
-// percent of the cases, a different one. An unknown key is expected to be absent, since most
-// unknown keys are new.
+// chooseExpected returns the expected state for a conditional write: the last known state or, in
+// wrongPct percent of the cases, a different one. An unknown key is expected to be absent, since
+// most unknown keys are new.
 func (c *Ctx) chooseExpected(last keyState, wrongPct int) keyState {
 	switch {
-	case c.Rand.IntN(100) >= wrongPct:
+	case !c.percent(wrongPct):
 		return last
 	case last.found && c.Rand.IntN(2) == 0:
 		return absent

@@ -45,7 +45,8 @@ func request[A, R any](c *Ctx, a access, f func(context.Context, A) (R, error)) 
 		result, err = f(ctx, w.Unwrap().(A))
 		// A conditional write whose comparison failed has changed nothing.
 		swap, compared := any(result).(Swap)
-		return a == writing && err == nil && (!compared || swap.Swapped), err
+		refused := compared && !swap.Swapped
+		return a == writing && err == nil && !refused, err
 	})
 	return result, err
 }
@@ -56,11 +57,12 @@ func write[A any](c *Ctx, f func(context.Context, A) error) error {
 	return err
 }
 
-// requestGet and requestSwap make a request without recording it.
+// requestGet reads a key without recording the operation.
 func (c *Ctx) requestGet(key string) (Value, error) {
 	return request(c, reading, func(ctx context.Context, kv KV) (Value, error) { return kv.Get(ctx, key) })
 }
 
+// requestSwap performs a compare-and-swap without recording the operation.
 func (c *Ctx) requestSwap(key string, old Value, value string) (Swap, error) {
 	return request(c, writing, func(ctx context.Context, kv KV) (Swap, error) {
 		return kv.CompareAndSwap(ctx, key, old, value)

@@ -26,9 +26,14 @@ var ErrFutureRevision = errors.New("the revision is in the future")
 // all conditions in If hold, and Else otherwise. Each branch consists of reads, then writes of
 // disjoint keys, and then more reads.
 type Request struct {
-	Txn        bool
-	If         []Entry
-	Then, Else []Step
+	// Txn is set for a transaction.
+	Txn bool
+	// If holds the conditions of a transaction.
+	If []Entry
+	// Then is never empty.
+	Then []Step
+	// Else is empty unless Txn is set.
+	Else []Step
 }
 
 // Kinds of steps in addition to checker.Get, Put, Delete and Compact. Grant creates Step.Lease,
@@ -40,9 +45,12 @@ const (
 
 // Step is one operation of a request. Transactions contain only gets, puts and deletes.
 type Step struct {
+	// Kind decides which of the other fields apply.
 	Kind checker.OpKind
 	// Key is the target or, if End is set, the start of the range [Key, End).
-	Key, End string
+	Key string
+	// End is the exclusive end of the range, or "" for a single key.
+	End string
 	// Value is the value of a put.
 	Value string
 	// Revision is the revision to compact or to read; 0 reads the current state.
@@ -72,24 +80,32 @@ type Entry struct {
 	checker.Condition
 }
 
-// Response is the response to a Request. Results has an element for each step of the branch taken.
+// Response is the response to a Request.
 type Response struct {
 	// Revision is the revision of the store after the request.
 	Revision int64
 	// TookElse reports whether a condition of a transaction failed.
 	TookElse bool
-	Results  []Result
+	// Results has an element for each step of the branch taken.
+	Results []Result
 }
 
-// Result is the result of a step. Count is the number of keys in the range of a read, ignoring its
-// limit, or the number of keys deleted.
+// Result is the result of a step.
 type Result struct {
+	// Entries holds the entries that were read or, with Step.Previous, replaced.
 	Entries []Entry
-	Count   int64
+	// Count is the number of keys in the range of a read, ignoring its limit, or the number of keys
+	// deleted.
+	Count int64
 }
 
 // end returns the end of the step's range, which may hold a single key.
 func (s Step) end() string { return max(s.End, s.Key+"\x00") }
+
+// hasChanged reports whether a put or a delete with the given result has changed a key.
+func (s Step) hasChanged(result Result) bool {
+	return s.Kind == checker.Put || (s.Kind == checker.Delete && result.Count > 0)
+}
 
 // A requestRecord records a request as operations on single keys and scans, which is the form that
 // package checker/revision checks.
@@ -108,6 +124,7 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 	steps := r.Then
 	writes := rec.beginWrites(r.Then, keys)
 	others := rec.beginWrites(r.Else, keys)
+
 	changes := slices.ContainsFunc(slices.Concat(r.Then, r.Else), func(s Step) bool { return s.Kind.Writes() })
 	resp, err := request(c, access(changes), func(ctx context.Context, kv Requests) (Response, error) {
 		return kv.Execute(ctx, r)
@@ -121,54 +138,74 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 		c.Fail(completeResponses, "%v", err)
 	}
 	if err != nil {
-		rec.endFailure(r, slices.Concat(slices.Concat(writes, others)...), err)
+		bothBranches := slices.Concat(writes, others)
+		rec.endFailure(r, slices.Concat(bothBranches...), err)
 		return Response{}, err
 	}
+
 	if at := c.position(); at != nil {
 		rec.base.Store = at.Store
 	}
 	for _, op := range slices.Concat(others...) {
 		c.endAs(op, NoEffect(errors.New("the transaction took the other branch")))
 	}
+
 	// Conditions, the first reads and the previous entries of writes show the revision before.
 	before := resp.Revision
 	for i, s := range steps {
-		if s.Kind == checker.Put || s.Kind == checker.Delete && resp.Results[i].Count > 0 {
+		if s.hasChanged(resp.Results[i]) {
 			before = resp.Revision - 1
 		}
 	}
-	for _, e := range r.If {
-		if !resp.TookElse || len(r.If) == 1 { // otherwise any of the conditions may be false
-			rec.add(checker.Op{
-				Kind:     checker.Compare,
-				Key:      e.Key,
-				Swapped:  !resp.TookElse,
-				Revision: before,
-				Detail:   &checker.Detail{If: &e.Condition},
-			})
-		}
+	rec.addConditions(r.If, !resp.TookElse, before)
+	rec.endSteps(steps, writes, resp, before)
+	return resp, nil
+}
+
+// addConditions records the conditions of a transaction, which were evaluated at the given
+// revision. held reports whether all of them were true.
+func (r requestRecord) addConditions(conditions []Entry, held bool, revision int64) {
+	if !held && len(conditions) != 1 {
+		return // any of the conditions may be false
 	}
-	at := before
+	for _, e := range conditions {
+		r.add(checker.Op{
+			Kind:     checker.Compare,
+			Key:      e.Key,
+			Swapped:  held,
+			Revision: revision,
+			Detail:   &checker.Detail{If: &e.Condition},
+		})
+	}
+}
+
+// endSteps records the results of the branch that was taken. writes is the result of beginWrites
+// for its steps, and before is the revision of the store before the request.
+func (r requestRecord) endSteps(steps []Step, writes [][]*checker.Op, resp Response, before int64) {
+	// Reads that follow a write see the new revision.
+	revision := before
 	for i, s := range steps {
 		result := resp.Results[i]
-		switch {
-		case s.Kind == checker.Get:
-			rec.addRead(s, result, at)
+		if s.Kind == checker.Get {
+			r.addRead(s, result, revision)
 			continue
-		case s.Kind == checker.Delete || s.Kind == checker.Put && s.Previous:
-			rec.addRead(Step{Key: s.Key, End: s.End, CountOnly: !s.Previous}, result, before)
 		}
-		at = resp.Revision
+		// The count of a delete and the previous entries of a write amount to a read.
+		if s.Kind == checker.Delete || (s.Kind == checker.Put && s.Previous) {
+			r.addRead(Step{Key: s.Key, End: s.End, CountOnly: !s.Previous}, result, before)
+		}
+
+		revision = resp.Revision
+		deletedAll := result.Count == int64(len(writes[i]))
 		for _, op := range writes[i] {
-			op.Revision = at
-			op.Store = rec.base.Store
+			op.Revision = revision
+			op.Store = r.base.Store
 			// A delete found the key if it deleted every candidate, or if it returned the key.
-			op.Found = s.Kind == checker.Delete && (result.Count == int64(len(writes[i])) ||
-				slices.ContainsFunc(result.Entries, func(e Entry) bool { return e.Key == op.Key }))
-			c.endAs(op, nil)
+			returned := slices.ContainsFunc(result.Entries, func(e Entry) bool { return e.Key == op.Key })
+			op.Found = s.Kind == checker.Delete && (deletedAll || returned)
+			r.endAs(op, nil)
 		}
 	}
-	return resp, nil
 }
 
 // beginWrites records the invocation of the changes of each step. A range deletion or a revocation
@@ -187,9 +224,10 @@ func (r requestRecord) beginWrites(steps []Step, keys []string) [][]*checker.Op 
 			all[i] = append(all[i], r.Rec.Begin(op, r.base.Invoke))
 		case checker.Delete, Revoke:
 			for _, key := range keys {
-				op.Kind = checker.Delete
-				op.Key = key
-				if s.Kind == Revoke || s.Key <= key && key < s.end() {
+				inRange := s.Key <= key && key < s.end()
+				if s.Kind == Revoke || inRange {
+					op.Kind = checker.Delete
+					op.Key = key
 					all[i] = append(all[i], r.begin(op))
 				}
 			}
@@ -207,12 +245,13 @@ func (r requestRecord) endFailure(req Request, writes []*checker.Op, err error) 
 		op.Detail.Future = future && op.Kind == checker.Compact
 		r.endAs(op, err)
 	}
+
 	reads := slices.DeleteFunc(slices.Concat(req.Then, req.Else), func(s Step) bool { return s.Kind != checker.Get })
 	if len(reads) > 0 {
 		s := slices.MaxFunc(reads, func(a, b Step) int { return int(a.Revision - b.Revision) })
 		detail := &checker.Detail{AsOf: s.Revision, Future: future && s.Revision > 0 && !s.Local}
-		op := checker.Op{Kind: checker.Get, Key: s.Key, Detail: detail}
-		r.endAs(r.Rec.Begin(op, r.base.Invoke), err)
+		op := r.Rec.Begin(checker.Op{Kind: checker.Get, Key: s.Key, Detail: detail}, r.base.Invoke)
+		r.endAs(op, err)
 	}
 }
 
@@ -225,12 +264,20 @@ func (r requestRecord) addRead(s Step, result Result, revision int64) {
 		CountOnly: s.CountOnly,
 		Count:     &result.Count,
 	}
-	op := checker.Op{Kind: checker.Scan, Start: s.Key, End: s.end(), Limit: int(s.Limit), Revision: revision, Detail: d}
+	op := checker.Op{
+		Kind:     checker.Scan,
+		Start:    s.Key,
+		End:      s.end(),
+		Limit:    int(s.Limit),
+		Revision: revision,
+		Detail:   d,
+	}
 	if s.Local {
 		// A local read may be stale, so its revision says what it saw but not when it took effect.
 		d.AsOf = cmp.Or(s.Revision, revision)
 		op.Revision = 0
 	}
+
 	entries := slices.Clone(result.Entries)
 	if s.Descend && !s.CountOnly {
 		// As in Ctx.scan, a truncated result is recorded as a complete scan of a smaller range.
@@ -245,6 +292,7 @@ func (r requestRecord) addRead(s Step, result Result, revision int64) {
 		op.Pairs = append(op.Pairs, checker.KV{Key: e.Key, Value: short(e.Value)})
 		d.Seen = append(d.Seen, e.Condition)
 	}
+
 	// A read of one key is recorded as a get, unless its result is malformed, which only a scan can
 	// show.
 	if s.End == "" && !s.CountOnly && checker.ScanFormViolation(&op) == "" {
@@ -262,5 +310,6 @@ func (r requestRecord) addRead(s Step, result Result, revision int64) {
 // add records a successful operation that changed nothing.
 func (r requestRecord) add(op checker.Op) {
 	op.Store = r.base.Store
-	r.endAs(r.Rec.Begin(op, r.base.Invoke), nil)
+	recorded := r.Rec.Begin(op, r.base.Invoke)
+	r.endAs(recorded, nil)
 }

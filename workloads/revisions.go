@@ -25,6 +25,26 @@ const (
 	revisionIdleThink = 40 * time.Millisecond
 )
 
+// The choices that are the same in all runs. The names that end in Pct are percentages.
+const (
+	// revisionWritePct applies to the single steps of a client that may write. In a branch of a
+	// transaction, it is the chance of each further write.
+	revisionWritePct = 60
+	// revisionBranchReadPct is the chance of each further read in a branch.
+	revisionBranchReadPct = 40
+	// revisionRevokePct applies to the requests of a client whose lease has keys.
+	revisionRevokePct = 10
+	// revisionConditionsMax is the maximum number of conditions of a transaction.
+	revisionConditionsMax = 2
+
+	// These are the chances of the fields of Step with the same names.
+	revisionPhysicalPct  = 50
+	revisionPreviousPct  = 30
+	revisionKeysOnlyPct  = 10
+	revisionCountOnlyPct = 10
+	revisionDescendPct   = 20
+)
+
 // revisionRun is the state that the clients of the revisions workload share.
 type revisionRun struct {
 	// The mix of the run. Any feature may be absent, so that a frequent bug does not fail every run
@@ -80,25 +100,32 @@ type revisionClient struct {
 // revisions sends requests whose fields are all chosen at random.
 func revisions(c *Ctx) {
 	if c.Keys.revisions == nil {
-		// share returns 0 in one of four runs, and otherwise a percentage from 1 to limit.
-		share := func(limit int) int { return min(1, c.Rand.IntN(4)) * (1 + c.Rand.IntN(limit)) }
-		c.Keys.revisions = &revisionRun{
-			deletePct:  share(70),
-			rangePct:   share(60),
-			txnPct:     share(50),
-			pastPct:    share(50),
-			txnPastPct: min(1, c.Rand.IntN(4)) * share(50),
-			compactPct: share(6),
-			leasePct:   c.Rand.IntN(2) * share(40),
-			localPct:   share(30),
-			groupSize:  1 + c.Rand.IntN(revisionKeysMax),
-			idleMax:    time.Duration(c.Rand.IntN(2)) * c.randomDuration(revisionIdleMax),
-			latest:     1,
-			seen:       map[string]checker.Condition{},
-		}
+		c.Keys.revisions = newRevisionRun(c)
 	}
 	r := &revisionClient{Ctx: c, revisionRun: c.Keys.revisions}
 	c.loop(r.step)
+}
+
+// newRevisionRun chooses the mix of a run.
+func newRevisionRun(c *Ctx) *revisionRun {
+	// enabled returns 0 in one of odds runs, and otherwise 1. It is a factor that omits a feature.
+	enabled := func(odds int) int { return min(1, c.Rand.IntN(odds)) }
+	// share returns 0 in one of four runs, and otherwise a percentage from 1 to limit.
+	share := func(limit int) int { return enabled(4) * (1 + c.Rand.IntN(limit)) }
+	return &revisionRun{
+		deletePct:  share(70),
+		rangePct:   share(60),
+		txnPct:     share(50),
+		pastPct:    share(50),
+		txnPastPct: enabled(4) * share(50),
+		compactPct: share(6),
+		leasePct:   enabled(2) * share(40),
+		localPct:   share(30),
+		groupSize:  1 + c.Rand.IntN(revisionKeysMax),
+		idleMax:    time.Duration(enabled(2)) * c.randomDuration(revisionIdleMax),
+		latest:     1,
+		seen:       map[string]checker.Condition{},
+	}
 }
 
 // finalRevision reads a key with its revision and version.
@@ -119,12 +146,14 @@ func (r *revisionClient) step() {
 	if r.idle {
 		r.Proc.Sleep(r.randomDuration(revisionIdleThink))
 	}
+
 	generation, _ := r.Keys.advance(0, 1, revisionRotateAfter)
 	r.keys = r.keys[:0]
 	for i := range r.groupSize {
 		r.keys = append(r.keys, fmt.Sprintf("m/%d/%d", generation, i))
 	}
-	req := r.generate(!r.idle && !r.isReadOnly())
+	mayWrite := !r.idle && !r.isReadOnly()
+	req := r.generate(mayWrite)
 	keys := r.keys
 	if req.Then[0].Kind == Revoke {
 		keys = r.leased
@@ -132,9 +161,13 @@ func (r *revisionClient) step() {
 		r.leased = nil
 	}
 	resp, err := r.execute(req, keys)
-	if err != nil {
-		return
+	if err == nil {
+		r.observe(req, resp)
 	}
+}
+
+// observe updates the shared state and the client's lease from a successful request.
+func (r *revisionClient) observe(req Request, resp Response) {
 	r.latest = max(r.latest, resp.Revision)
 	steps := req.Then
 	if resp.TookElse {
@@ -143,7 +176,7 @@ func (r *revisionClient) step() {
 	for i, s := range steps {
 		if s.Kind == Grant {
 			r.lease = s.Lease
-		} else if s.Kind == Revoke || s.Kind == checker.Delete && resp.Results[i].Count > 0 {
+		} else if s.Kind == Revoke || (s.Kind == checker.Delete && resp.Results[i].Count > 0) {
 			r.deleted = resp.Revision
 		}
 		for _, e := range resp.Results[i].Entries {
@@ -157,21 +190,15 @@ func (r *revisionClient) generate(mayWrite bool) Request {
 	var s Step
 	switch {
 	case !r.isReadOnly() && r.percent(r.compactPct):
-		s = Step{Kind: checker.Compact, Revision: r.revision(), Physical: r.percent(50)}
+		s = Step{Kind: checker.Compact, Revision: r.revision(), Physical: r.percent(revisionPhysicalPct)}
 	case mayWrite && r.leasePct > 0 && r.lease == 0:
+		// The high bits keep the leases of different clients apart, and the ID from being 0.
 		s = Step{Kind: Grant, Lease: int64(r.ID+1)<<32 + r.Rand.Int64N(1<<32)}
-	case mayWrite && len(r.leased) > 0 && r.percent(10):
+	case mayWrite && len(r.leased) > 0 && r.percent(revisionRevokePct):
 		s = Step{Kind: Revoke, Lease: r.lease}
 	case r.percent(r.txnPct):
-		txn := Request{Txn: true, Then: r.branch(mayWrite), Else: r.branch(mayWrite)}
-		for range r.Rand.IntN(3) {
-			// The condition is on the last known revision or version, or that the key is absent.
-			key := r.keys[r.Rand.IntN(len(r.keys))]
-			conditions := []checker.Condition{{Modified: r.seen[key].Modified}, {Version: r.seen[key].Version}, {}}
-			txn.If = append(txn.If, Entry{checker.KV{Key: key}, conditions[r.Rand.IntN(len(conditions))]})
-		}
-		return txn
-	case mayWrite && r.percent(60):
+		return r.transaction(mayWrite)
+	case mayWrite && r.percent(revisionWritePct):
 		s = r.write(r.keys)
 	default:
 		s = r.read(r.pastPct)
@@ -180,18 +207,40 @@ func (r *revisionClient) generate(mayWrite bool) Request {
 	return Request{Then: []Step{s}}
 }
 
+// transaction returns a random transaction, which changes keys only if mayWrite is set.
+func (r *revisionClient) transaction(mayWrite bool) Request {
+	txn := Request{Txn: true}
+	txn.Then = r.branch(mayWrite)
+	txn.Else = r.branch(mayWrite)
+	for range r.Rand.IntN(revisionConditionsMax + 1) {
+		key := oneOf(r.Ctx, r.keys...)
+		last := r.seen[key]
+		condition := oneOf(r.Ctx,
+			checker.Condition{Modified: last.Modified},
+			checker.Condition{Version: last.Version},
+			checker.Condition{}, // the key is absent
+		)
+		txn.If = append(txn.If, Entry{KV: checker.KV{Key: key}, Condition: condition})
+	}
+	return txn
+}
+
 // branch returns the steps of one branch of a transaction. It is never empty, since etcd evaluates
 // a transaction without steps locally.
 func (r *revisionClient) branch(mayWrite bool) (steps []Step) {
 	for len(steps) == 0 {
-		for rest := r.keys; mayWrite && len(rest) > 0 && r.percent(60); {
+		// Each write gets its own part of the keys, so that the writes are disjoint.
+		rest := r.keys
+		for mayWrite && len(rest) > 0 && r.percent(revisionWritePct) {
 			n := 1 + r.Rand.IntN(len(rest))
 			steps = append(steps, r.write(rest[:n]))
 			rest = rest[n:]
 		}
-		for r.percent(40) {
+		for r.percent(revisionBranchReadPct) {
 			// A read goes before or after all writes.
-			steps = slices.Insert(steps, r.Rand.IntN(2)*len(steps), r.read(r.txnPastPct))
+			at := oneOf(r.Ctx, 0, len(steps))
+			read := r.read(r.txnPastPct)
+			steps = slices.Insert(steps, at, read)
 		}
 	}
 	return steps
@@ -202,7 +251,7 @@ func (r *revisionClient) target(kind checker.OpKind, keys []string) Step {
 	keys = keys[r.Rand.IntN(len(keys)):]
 	s := Step{Kind: kind, Key: keys[0]}
 	if kind != checker.Put && r.percent(r.rangePct) {
-		s.End = keys[r.Rand.IntN(len(keys))] + "~"
+		s.End = oneOf(r.Ctx, keys...) + "~" // includes that key
 	}
 	return s
 }
@@ -223,18 +272,22 @@ func (r *revisionClient) write(keys []string) (s Step) {
 			}
 		}
 	}
-	s.Previous = r.percent(30)
+	s.Previous = r.percent(revisionPreviousPct)
 	return s
 }
 
 // read returns a read, which requests a revision in pastPct percent of the cases.
 func (r *revisionClient) read(pastPct int) Step {
 	s := r.target(checker.Get, r.keys)
-	s.KeysOnly = r.percent(10)
-	s.CountOnly = r.percent(10)
+	s.KeysOnly = r.percent(revisionKeysOnlyPct)
+	s.CountOnly = r.percent(revisionCountOnlyPct)
 	if s.End != "" {
-		s.Limit = int64(r.Rand.IntN(2) * r.Rand.IntN(len(r.keys)+1))
-		s.Descend = r.percent(20)
+		limited := r.Rand.IntN(2) == 1
+		limit := r.Rand.IntN(len(r.keys) + 1)
+		if limited {
+			s.Limit = int64(limit)
+		}
+		s.Descend = r.percent(revisionDescendPct)
 	}
 	if r.percent(pastPct) {
 		s.Revision = r.revision()
@@ -245,7 +298,10 @@ func (r *revisionClient) read(pastPct int) Step {
 // revision returns the latest revision, that of the last delete, or one that is near them, and
 // which may be compacted or in the future.
 func (r *revisionClient) revision() int64 {
-	distance := r.Rand.Int64N(1 << r.Rand.IntN(revisionPastLog+1))
-	return max(1, oneOf(r.Ctx, r.latest, r.latest, r.deleted, r.deleted-1,
-		r.latest-distance, r.latest-distance, r.latest+1+distance))
+	bits := r.Rand.IntN(revisionPastLog + 1)
+	distance := r.Rand.Int64N(1 << bits)
+	past := r.latest - distance
+	future := r.latest + 1 + distance
+	revision := oneOf(r.Ctx, r.latest, r.latest, r.deleted, r.deleted-1, past, past, future)
+	return max(1, revision)
 }

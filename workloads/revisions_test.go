@@ -78,8 +78,10 @@ func (c versionedClient) apply(r workloads.Request) (resp workloads.Response, er
 	state := maps.Clone(s.states[now-1])
 	for _, e := range r.If {
 		has := state[e.Key]
-		if (e.Version > 0 && e.Version != has.Version || e.Version == 0 && e.Modified != has.Modified) && !c.triggers("ignores conditions") {
-			resp.TookElse, steps = true, r.Else
+		fails := (e.Version > 0 && e.Version != has.Version) || (e.Version == 0 && e.Modified != has.Modified)
+		if fails && !c.triggers("ignores conditions") {
+			resp.TookElse = true
+			steps = r.Else
 		}
 	}
 	for _, step := range steps {
@@ -136,8 +138,11 @@ func (c versionedClient) applyStep(step workloads.Step, state map[string]leasedE
 	}
 	switch step.Kind {
 	case checker.Put:
-		state[step.Key] = leasedEntry{workloads.Entry{KV: checker.KV{Key: step.Key, Value: step.Value},
-			Condition: checker.Condition{Modified: int64(len(s.states)) + 1, Version: state[step.Key].Version + 1}}, step.Lease}
+		entry := workloads.Entry{
+			KV:        checker.KV{Key: step.Key, Value: step.Value},
+			Condition: checker.Condition{Modified: int64(len(s.states)) + 1, Version: state[step.Key].Version + 1},
+		}
+		state[step.Key] = leasedEntry{entry, step.Lease}
 	case checker.Compact:
 		if c.bug != "ignores compactions" {
 			s.compacted = step.Revision
@@ -149,8 +154,14 @@ func (c versionedClient) applyStep(step workloads.Step, state map[string]leasedE
 }
 
 func runRevisions(t *testing.T, bug string, seed uint64, out string) *harness.Summary {
-	r, err := harness.Run(harness.Config{System: newVersionedStore(bug), Workload: "revisions", Nemesis: "none",
-		Seed: seed, Duration: 2 * time.Second, Out: out})
+	r, err := harness.Run(harness.Config{
+		System:   newVersionedStore(bug),
+		Workload: "revisions",
+		Nemesis:  "none",
+		Seed:     seed,
+		Duration: 2 * time.Second,
+		Out:      out,
+	})
 	require.NoError(t, err)
 	return r
 }

@@ -85,6 +85,7 @@ func (w *window) key(side int, name string) string {
 	return w.grid.key(w.bucket, fmt.Sprintf("/s/%06d/%s", generationsMax-1-w.generation, name))
 }
 
+// sharedKey returns the n-th of the keys on one side that all clients write.
 func (w *window) sharedKey(side, n int) string { return w.key(side, fmt.Sprint(n)) }
 
 // privateKey returns the key that only one client writes.
@@ -117,7 +118,9 @@ func (w *window) rotate(generation, clients int) (retired []string) {
 // their generations in the KeySet.
 type scanClient struct {
 	*Ctx
-	windows     []window
+	// windows is in key order, and indexed like KeySet.slots.
+	windows []window
+	// rotateAfter is the number of operations in one generation of a window.
 	rotateAfter int
 }
 
@@ -134,6 +137,8 @@ const (
 	boundaryDeletePct = 30
 	// scanReversePct is the percentage of window scans that are reversed.
 	scanReversePct = 25
+	// One in scanOneSideOdds window scans stays before the boundary, and another stays after it.
+	scanOneSideOdds = 10
 	// scanOwnPct is the percentage of single-key operations on the client's private key.
 	scanOwnPct = 40
 	// scanLimitMax bounds the limits of window scans.
@@ -144,44 +149,53 @@ const (
 	scanWideBuckets = 512
 )
 
+// step performs one operation on a random window.
 func (s *scanClient) step() {
 	i := s.Rand.IntN(len(s.windows))
 	w := &s.windows[i]
 	generation, rotated := s.Keys.advance(i, len(s.windows), s.rotateAfter)
 	if w.generation != generation {
 		retired := w.rotate(generation, s.Clients)
+		// Every client follows a rotation, but only the one that has caused it retires the keys.
 		if rotated {
 			s.Keys.retire(retired...)
 		}
 	}
+
 	d := s.roll()
 	switch {
 	case d.selects(scanWindowPct):
 		s.scanWindow(w)
 	case d.selects(scanWidePct):
-		next := &s.windows[(i+1)%len(s.windows)]
-		end := ""
-		if next.bucket > w.bucket && next.bucket-w.bucket <= scanWideBuckets {
-			end = next.key(0, "")
-		} else if far := w.bucket + scanWideBuckets; far < int(w.grid) {
-			end = w.grid.key(far, "")
-		}
-		s.scan(w.key(0, ""), end, scanWideLimit, false)
+		s.scanWide(w, &s.windows[(i+1)%len(s.windows)])
 	case d.selects(scanRetiredPct) && len(s.Keys.retired) > 0:
 		s.getRetired()
 	case !s.isReadOnly() && d.selects(scanBoundaryPct):
 		s.mutateBoundaryKeys(w)
 	default:
-		key := w.sharedKey(s.Rand.IntN(sides), s.Rand.IntN(windowShared))
-		if s.Rand.IntN(100) < scanOwnPct {
+		side := s.Rand.IntN(sides)
+		key := w.sharedKey(side, s.Rand.IntN(windowShared))
+		if s.percent(scanOwnPct) {
 			key = w.privateKey(s.ID)
 		}
 		last := w.seen[key]
-		if s.isReadOnly() || !s.tryWrite(d, scanWrites, key, &last) {
-			last = s.get(key)
-		}
+		s.writeOrGet(d, scanWrites, key, &last)
 		w.seen[key] = last
 	}
+}
+
+// scanWide scans from the start of w to the start of next, but across at most scanWideBuckets. next
+// precedes w if w is the last window.
+func (s *scanClient) scanWide(w, next *window) {
+	far := w.bucket + scanWideBuckets
+	end := "" // the end of the key space
+	switch {
+	case w.bucket < next.bucket && next.bucket <= far:
+		end = next.key(0, "")
+	case far < int(w.grid):
+		end = w.grid.key(far, "")
+	}
+	s.scan(w.key(0, ""), end, scanWideLimit, false /* reverse */)
 }
 
 // scanWindow scans part of a window, usually across its boundary.
@@ -195,8 +209,7 @@ func (s *scanClient) scanWindow(w *window) {
 	}
 	from := w.key(0, name(""))
 	to := w.key(1, name("~"))
-	// One scan in five stays on one side of the boundary.
-	switch s.Rand.IntN(10) {
+	switch s.Rand.IntN(scanOneSideOdds) {
 	case 0:
 		to = w.key(0, "~")
 	case 1:
@@ -204,7 +217,8 @@ func (s *scanClient) scanWindow(w *window) {
 	}
 	if from < to {
 		limit := 1 + s.Rand.IntN(scanLimitMax)
-		pairs, _ := s.scan(from, to, limit, s.Rand.IntN(100) < scanReversePct)
+		reverse := s.percent(scanReversePct)
+		pairs, _ := s.scan(from, to, limit, reverse)
 		// Other keys are left unchanged, since they may lie beyond the limit.
 		for _, p := range pairs {
 			w.seen[p.Key] = present(p.Value)
@@ -212,18 +226,21 @@ func (s *scanClient) scanWindow(w *window) {
 	}
 }
 
-// mutateBoundaryKeys writes or deletes the keys next to the boundary. No other keys lie between them, so
-// they can be deleted as one range, which may succeed in one region and fail in the other.
+// mutateBoundaryKeys writes or deletes the keys next to the boundary. No other keys lie between
+// them, so they can be deleted as one range, which may succeed in one region and fail in the other.
 func (s *scanClient) mutateBoundaryKeys(w *window) {
 	keys := w.boundaryKeys()
-	if s.Rand.IntN(100) >= boundaryDeletePct {
-		s.put(keys[s.Rand.IntN(len(keys))], s.value())
+	if !s.percent(boundaryDeletePct) {
+		key := oneOf(s.Ctx, keys...)
+		s.put(key, s.value())
 		return
 	}
+
 	ops := s.beginAll(keys, checker.Op{Kind: checker.Delete})
 	done, err := s.deleteRange(keys[0], keys[len(keys)-1]+"\x00")
+	indeterminate := err != nil && !errors.Is(err, ErrNoEffect)
 	for _, op := range ops {
-		if err != nil && !errors.Is(err, ErrNoEffect) && op.Key < done {
+		if indeterminate && op.Key < done {
 			s.endAs(op, nil) // this part was deleted
 			continue
 		}

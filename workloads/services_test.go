@@ -93,7 +93,9 @@ func (c serviceClient) Enqueue(_ context.Context, queue, value string) error {
 	})
 }
 
-func (c serviceClient) Take(_ context.Context, queue string, redeliverAfter time.Duration) (m workloads.Message, err error) {
+func (c serviceClient) Take(
+	_ context.Context, queue string, redeliverAfter time.Duration,
+) (m workloads.Message, err error) {
 	err = c.do(func() error {
 		if i := slices.IndexFunc(c.queues[queue], func(q *queuedMessage) bool { return q.due <= c.p.Now() }); i >= 0 {
 			q := c.queues[queue][i]
@@ -110,7 +112,8 @@ func (c serviceClient) Take(_ context.Context, queue string, redeliverAfter time
 func (c serviceClient) Acknowledge(_ context.Context, queue string, m workloads.Message) error {
 	return c.do(func() error {
 		if !c.triggers("forgets acks") {
-			c.queues[queue] = slices.DeleteFunc(c.queues[queue], func(q *queuedMessage) bool { return q.value == m.Value })
+			acked := func(q *queuedMessage) bool { return q.value == m.Value }
+			c.queues[queue] = slices.DeleteFunc(c.queues[queue], acked)
 		}
 		return nil
 	})
@@ -146,7 +149,9 @@ func (c serviceClient) Append(_ context.Context, stream, value string) (offset i
 	return offset, err
 }
 
-func (c serviceClient) Read(_ context.Context, stream string, after int64, limit int) (records []workloads.Record, err error) {
+func (c serviceClient) Read(
+	_ context.Context, stream string, after int64, limit int,
+) (records []workloads.Record, err error) {
 	err = c.do(func() error {
 		if after < c.compacted-1 && c.bug != "hides compaction" {
 			return workloads.ErrCompacted
@@ -239,8 +244,13 @@ func TestServices(t *testing.T) {
 		t.Run(c.workload+" "+c.bug, func(t *testing.T) {
 			t.Parallel()
 			for seed := uint64(1); seed <= 3; seed++ {
-				r, err := harness.Run(harness.Config{System: &service{bug: c.bug}, Workload: c.workload, Nemesis: "none",
-					Seed: seed, Duration: 40 * time.Second})
+				r, err := harness.Run(harness.Config{
+					System:   &service{bug: c.bug},
+					Workload: c.workload,
+					Nemesis:  "none",
+					Seed:     seed,
+					Duration: 40 * time.Second,
+				})
 				require.NoError(t, err)
 				require.Equal(t, c.verdict, r.Verdict, "seed %d: %v", seed, r.Reasons)
 				require.Contains(t, strings.Join(r.Reasons, "\n"), c.reason, "seed %d", seed)
@@ -256,7 +266,10 @@ func (*service) JumpWallClock(world.NodeID, time.Duration) error { return nil }
 // the queue, but not one that is lost.
 func TestClockFaultExplainsAStuckMessage(t *testing.T) {
 	t.Parallel()
-	for bug, want := range map[string]checker.Verdict{"never redelivers": checker.INCONCLUSIVE, "loses messages": checker.FAIL} {
+	for bug, want := range map[string]checker.Verdict{
+		"never redelivers": checker.INCONCLUSIVE,
+		"loses messages":   checker.FAIL,
+	} {
 		r, err := harness.Run(harness.Config{System: &service{bug: bug}, Workload: "queue", Duration: 5 * time.Second,
 			Schedule: "+1s clock all back(60s)"})
 		require.NoError(t, err)
@@ -275,8 +288,17 @@ func (s *comparedService) CompareReplicas(world.Proc) (string, error) { return "
 // TestErrorsOfTheComparison checks which errors of the final comparison of replicas fail a run.
 func TestErrorsOfTheComparison(t *testing.T) {
 	t.Parallel()
-	for err, want := range map[error]string{harness.ErrVanished: harness.KindVanished, harness.ErrCatchingUp: harness.KindNoRecovery, errTimeout: ""} {
-		r, runErr := harness.Run(harness.Config{System: &comparedService{err: err}, Workload: "stream", Nemesis: "none", Duration: time.Second})
+	for err, want := range map[error]string{
+		harness.ErrVanished:   harness.KindVanished,
+		harness.ErrCatchingUp: harness.KindNoRecovery,
+		errTimeout:            "",
+	} {
+		r, runErr := harness.Run(harness.Config{
+			System:   &comparedService{err: err},
+			Workload: "stream",
+			Nemesis:  "none",
+			Duration: time.Second,
+		})
 		require.NoError(t, runErr)
 		require.Equal(t, want, r.Kind, err)
 	}
@@ -297,7 +319,9 @@ type backloggedClient struct {
 	until world.Time
 }
 
-func (c backloggedClient) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
+func (c backloggedClient) Take(
+	ctx context.Context, queue string, redeliverAfter time.Duration,
+) (workloads.Message, error) {
 	if c.p.Now() < c.until {
 		return workloads.Message{}, c.do(func() error { return nil })
 	}
@@ -310,7 +334,13 @@ func TestFinalDrainEmptiesALongQueue(t *testing.T) {
 	t.Parallel()
 	const duration = 8 * time.Second
 	system := &backloggedService{until: world.Time(0).Add(duration)}
-	r, err := harness.Run(harness.Config{System: system, Workload: "queue", Nemesis: "none", Duration: duration, Clients: 3})
+	r, err := harness.Run(harness.Config{
+		System:   system,
+		Workload: "queue",
+		Nemesis:  "none",
+		Duration: duration,
+		Clients:  3,
+	})
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, r.Verdict, r.Reasons)
 	for name, left := range system.queues {

@@ -31,8 +31,8 @@ const (
 	// watchValueBytes makes changes large enough to fill the buffers between a server and a slow
 	// watcher.
 	watchValueBytes = 4200
-	// catchUpTimeout is how long a consumer may receive nothing after the faults have healed, while an
-	// acknowledged record is outstanding.
+	// catchUpTimeout is how long a consumer may receive nothing after the faults have healed, while
+	// an acknowledged record is outstanding.
 	catchUpTimeout = 20 * time.Second
 )
 
@@ -43,8 +43,9 @@ type streamClient[A any] struct {
 	prefix string
 	// valueBytes is the size to which records are padded, or 0.
 	valueBytes int
-	// send and poll are the methods of the client's interface.
+	// send is the method of A that appends a record.
 	send func(to A, ctx context.Context, key, value string) (int64, error)
+	// poll is the method of A that reads records.
 	poll func(to A, ctx context.Context, key string, after int64, limit int) ([]Record, error)
 	// after is the offset of the last consumed record.
 	after int64
@@ -54,8 +55,10 @@ type streamClient[A any] struct {
 	slow bool
 	// phaseEnd is the end of the current phase.
 	phaseEnd world.Time
-	// nextSend and nextPoll are when the next operation of each kind is due.
-	nextSend, nextPoll world.Time
+	// nextSend is the time at which the next record is due.
+	nextSend world.Time
+	// nextPoll is the time at which the next poll is due.
+	nextPoll world.Time
 }
 
 func newStreamClient(c *Ctx) *streamClient[Streams] {
@@ -72,8 +75,10 @@ func newWatchClient(c *Ctx) *streamClient[Watches] {
 	}
 }
 
+// streams runs a client of the stream workload.
 func streams(c *Ctx) { newStreamClient(c).run() }
 
+// watches runs a client of the watch workload.
 func watches(c *Ctx) {
 	if implements[Feeds](c.Client) {
 		feeds(c)
@@ -108,7 +113,8 @@ func (s *streamClient[A]) run() {
 	sendEvery := time.Second * time.Duration(s.Clients) / streamRate
 	s.slow = s.Rand.IntN(2) == 0
 	s.loop(func() {
-		s.Proc.Sleep(max(0, min(s.nextSend, s.nextPoll).Sub(s.Proc.Now())))
+		due := min(s.nextSend, s.nextPoll)
+		s.Proc.Sleep(max(0, due.Sub(s.Proc.Now())))
 		now := s.Proc.Now()
 		if now >= s.phaseEnd {
 			s.slow = !s.slow
@@ -117,13 +123,15 @@ func (s *streamClient[A]) run() {
 		switch {
 		case s.nextSend <= s.nextPoll:
 			s.nextSend = now.Add(s.randomDuration(2 * sendEvery))
-			s.produce(s.key(s.Rand.IntN(streamCount)))
+			key := s.key(s.Rand.IntN(streamCount))
+			s.produce(key)
 		case s.slow:
 			s.nextPoll = now.Add(streamSlowEvery)
 			s.consume(mine, 1)
 		default:
 			s.nextPoll = now.Add(s.randomDuration(2 * sendEvery))
-			if s.Rand.IntN(100) < streamRewindPct {
+			if s.percent(streamRewindPct) {
+				// The next rewind returns to the current offset.
 				s.after, s.rewindOffset = s.rewindOffset, s.after
 			}
 			s.consume(mine, streamPollMax)
@@ -140,7 +148,8 @@ func (s *streamClient[A]) produce(key string) bool {
 		return s.send(to, ctx, key, value)
 	})
 	if err == nil {
-		op.Found, op.Read = true, fmt.Sprint(offset)
+		op.Found = true
+		op.Read = fmt.Sprint(offset)
 		s.Keys.acked[key] = max(s.Keys.acked[key], offset)
 	}
 	return s.end(op, err)
@@ -170,17 +179,20 @@ func (s *streamClient[A]) consume(key string, limit int) bool {
 // neither the record nor an error is a violation.
 func (s *streamClient[A]) catchUp(key string) bool {
 	last := s.Keys.acked[key]
-	for since := s.Proc.Now(); s.after < last; s.Proc.Sleep(instantPause) {
+	lastProgress := s.Proc.Now()
+	for s.after < last {
 		before := s.after
+		ok := s.consume(key, streamPollMax)
 		switch {
-		case !s.consume(key, streamPollMax):
-			return s.after >= last
+		case !ok:
+			return s.after >= last // a compacted watch has skipped ahead
 		case s.after > before:
-			since = s.Proc.Now()
-		case s.Proc.Now().Sub(since) > catchUpTimeout:
+			lastProgress = s.Proc.Now()
+		case s.Proc.Now().Sub(lastProgress) > catchUpTimeout:
 			s.reportStall(key, s.after, last)
 			return true
 		}
+		s.Proc.Sleep(instantPause)
 	}
 	return true
 }

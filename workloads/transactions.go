@@ -10,7 +10,7 @@ import (
 // appends an entry to two accounts, a booking appends to one, and an audit reads several. The
 // list-append checker can detect every isolation anomaly in them.
 func accounts(c *Ctx) {
-	a := &accountClient{c.newObjectSet("/b")}
+	a := &accountClient{hotSet: c.newObjectSet("/b")}
 	c.loop(a.step)
 }
 
@@ -18,14 +18,18 @@ const (
 	// accountsMax is the maximum number of accounts that a transaction reads. The transaction
 	// appends to the first few accounts that it reads.
 	accountsMax = 4
+	// accountAppendsMax is the maximum number of accounts that a transaction appends to.
+	accountAppendsMax = 2
 	// accountAuditPct is the percentage of transactions that are read-only.
 	accountAuditPct = 40
 	// accountRetiredPct is the percentage that read a single retired account.
 	accountRetiredPct = 3
 )
 
+// accountClient is a client of the txn workload. Each hot slot holds one account.
 type accountClient struct{ hotSet }
 
+// step runs one transaction, or reads a retired account.
 func (a *accountClient) step() {
 	slots := len(a.slots)
 	first := a.Rand.IntN(slots)
@@ -35,13 +39,14 @@ func (a *accountClient) step() {
 		a.getRetired()
 		return
 	}
+
 	var keys []string
 	// The slots are evenly spaced, so that no account occurs twice.
 	for i := range n {
 		key, _ := a.use((first + i*slots/n) % slots)
 		keys = append(keys, key)
 	}
-	appends := 1 + a.Rand.IntN(min(2, len(keys)))
+	appends := 1 + a.Rand.IntN(min(accountAppendsMax, len(keys)))
 	if a.isReadOnly() || d.selects(accountAuditPct) {
 		appends = 0
 	}
@@ -53,10 +58,13 @@ func (a *accountClient) step() {
 func (c *Ctx) transact(keys []string, appends int) {
 	element := c.newValue(0, 0)
 	number := c.Rec.Len() + 1 // ties the transaction's operations together
-	ops := c.beginAll(keys, checker.Op{Kind: checker.Get, Txn: number})
-	ops = append(ops, c.beginAll(keys[:appends], checker.Op{Kind: checker.Append, Value: element, Txn: number})...)
+	readOps := c.beginAll(keys, checker.Op{Kind: checker.Get, Txn: number})
+	appendOps := c.beginAll(keys[:appends], checker.Op{Kind: checker.Append, Value: element, Txn: number})
+
+	mode := reading
 	var change func([]Value) []checker.KV
 	if appends > 0 {
+		mode = writing
 		change = func(old []Value) (writes []checker.KV) {
 			for i, key := range keys[:appends] {
 				writes = append(writes, checker.KV{Key: key, Value: appendElement(old[i].Value, element)})
@@ -64,15 +72,19 @@ func (c *Ctx) transact(keys []string, appends int) {
 			return writes
 		}
 	}
-	seen, err := request(c, change != nil, func(ctx context.Context, kv Transactions) ([]Value, error) {
+	seen, err := request(c, mode, func(ctx context.Context, kv Transactions) ([]Value, error) {
 		return kv.Transact(ctx, keys, change)
 	})
 	if err == nil && len(seen) != len(keys) {
 		c.Fail(completeResponses, "a transaction on %d keys returned %d values", len(keys), len(seen))
 		return
 	}
-	for i := 0; err == nil && i < len(keys); i++ {
-		c.recordRead(ops[i], seen[i])
+
+	if err == nil {
+		for i, op := range readOps {
+			c.recordRead(op, seen[i])
+		}
 	}
-	c.endAll(ops, err)
+	c.endAll(readOps, err)
+	c.endAll(appendOps, err)
 }

@@ -59,8 +59,10 @@ func (w Workload) Busy(k Knobs) []uint64 {
 	k = k.withDefaults()
 	var indexes []uint64
 	for _, bucket := range w.initialBuckets(k) {
-		index, _ := slices.BinarySearch(boundaries(k.Regions),
-			bucket%int(gridFor(k.Regions))+1) // a boundary belongs to the region after it
+		bucket %= int(gridFor(k.Regions))
+		// Count the boundaries up to and including the bucket, because a boundary belongs to the
+		// region after it.
+		index, _ := slices.BinarySearch(boundaries(k.Regions), bucket+1)
 		indexes = append(indexes, uint64(index))
 	}
 	return indexes
@@ -144,6 +146,7 @@ func Select(flag string) []string {
 	return strings.Split(flag, ",")
 }
 
+// namesOf returns the names of the workloads that satisfy which, in the order of All.
 func namesOf(which func(Workload) bool) []string {
 	var names []string
 	for _, w := range All() {
@@ -173,10 +176,11 @@ type Knobs struct {
 	// ThinkMax is the longest pause between two operations of a client. Pauses are uniformly
 	// distributed from 0 to ThinkMax.
 	ThinkMax time.Duration
-	// PauseEvery and PauseFor make all clients pause periodically. Each period has the length
-	// PauseEvery, and ends with a pause of the length PauseFor. A zero PauseEvery disables the
+	// PauseEvery is the length of the periods that end with a pause of all clients, or 0 for no
 	// pauses.
-	PauseEvery, PauseFor time.Duration
+	PauseEvery time.Duration
+	// PauseFor is the length of that pause.
+	PauseFor time.Duration
 	// Regions is the initial number of regions, split at SplitKeys(Regions). The scan workload
 	// targets their boundaries. The default is 1.
 	Regions int
@@ -186,9 +190,11 @@ type Knobs struct {
 	// or derived from Rate. If clients do not share a KeySet, each counts only its own operations,
 	// so divide it by the number of clients.
 	RotateAfter int
-	// ValueMin and ValueMax bound the size of values in bytes. Unpadded values take about 8 bytes.
-	// The defaults are 100 and 1000 for churn, and 0 otherwise.
-	ValueMin, ValueMax int
+	// ValueMin is the minimum size of values in bytes. Unpadded values take about 8 bytes. The
+	// default is 100 for churn, and 0 otherwise.
+	ValueMin int
+	// ValueMax is the maximum size. The default is 1000 for churn, and 0 otherwise.
+	ValueMax int
 	// Readers is the number of read-only clients, which have the lowest IDs. A writer soon blocks
 	// on a partitioned leader, whereas a reader keeps querying that leader. In callers that replace
 	// 0 with a default, a negative value means no readers.
@@ -203,37 +209,52 @@ type Knobs struct {
 	PageBytes int
 }
 
+// Defaults of Knobs that do not depend on the rate.
+const (
+	keysMaxDefault     = 4000
+	finalWithinDefault = time.Minute
+)
+
+// withDefaults returns k with the defaults of the fields that are zero or negative.
 func (k Knobs) withDefaults() Knobs {
 	k.Regions = cmp.Or(max(k.Regions, 0), 1)
 	k.HotKeys = cmp.Or(max(k.HotKeys, 0), hotKeys(k.Rate))
 	k.RotateAfter = cmp.Or(max(k.RotateAfter, 0), rotateAfter(k.Rate, k.HotKeys))
-	k.KeysMax = cmp.Or(max(k.KeysMax, 0), 4000)
-	k.FinalWithin = cmp.Or(max(k.FinalWithin, 0), time.Minute)
+	k.KeysMax = cmp.Or(max(k.KeysMax, 0), keysMaxDefault)
+	k.FinalWithin = cmp.Or(max(k.FinalWithin, 0), finalWithinDefault)
 	return k
 }
 
 // Ctx holds the state of one client of a workload.
 type Ctx struct {
-	Proc   world.Proc
+	// Proc is the proc in which the client runs, and its source of time.
+	Proc world.Proc
+	// Client is the client of the system, or a Wrapper around it.
 	Client KV
 	// Rec records this client's operations. Each client ID must have exactly one recorder, because
 	// unique values are built from the ID and the recorder's operation count.
 	Rec *checker.Recorder
-	// ID is the client's zero-based index, and Clients is the number of clients.
-	ID, Clients int
+	// ID is the client's zero-based index.
+	ID int
+	// Clients is the number of clients.
+	Clients int
 	// Rand is the client's only source of randomness, so that a seed determines its operations.
 	Rand *rand.Rand
 	// Stop reports whether the client should return after its current operation.
 	Stop func() bool
 	// Keys holds what the workload knows about its keys, such as those used and those retired.
-	Keys  *KeySet
+	Keys *KeySet
+	// Knobs may have zero fields, for which each workload applies the defaults.
 	Knobs Knobs
-	// Pace, Burst and Hold are shared by all clients. Each may be nil.
-	Pace  *RateLimiter
+	// Pace, if not nil, limits the rate of all clients together.
+	Pace *RateLimiter
+	// Burst, if not nil, concentrates the operations of all clients around the faults.
 	Burst *Burst
-	Hold  *Hold
-	// Model and Final are copied from the workload.
+	// Hold, if not nil, lets a fault pause some of the clients.
+	Hold *Hold
+	// Model is Workload.Model.
 	Model string
+	// Final is Workload.Final.
 	Final func(c *Ctx, key string) bool
 	// Fail reports a violation that the history cannot show.
 	Fail func(p checker.Property, format string, args ...any)
@@ -263,6 +284,7 @@ func (c *Ctx) loop(step func()) {
 		if c.Pace != nil && c.Stop() {
 			return
 		}
+
 		began := c.Proc.Now()
 		step()
 		if c.Knobs.ThinkMax > 0 {
@@ -279,6 +301,12 @@ func (c *Ctx) randomDuration(limit time.Duration) time.Duration {
 	return time.Duration(c.Rand.Int64N(int64(limit) + 1))
 }
 
+// oneOf returns a random option. Repeating an option makes it more likely.
+func oneOf[T any](c *Ctx, options ...T) T { return options[c.Rand.IntN(len(options))] }
+
+// percent returns true in pct percent of its calls. It draws a number even if pct is 0 or 100.
+func (c *Ctx) percent(pct int) bool { return c.Rand.IntN(100) < pct }
+
 // sharedPause sleeps until the end of the current shared pause, if there is one.
 func (c *Ctx) sharedPause() {
 	if c.Knobs.PauseEvery <= 0 {
@@ -293,6 +321,7 @@ func (c *Ctx) sharedPause() {
 // opMix is a random roll that selects one of several operations by their percentages.
 type opMix int
 
+// roll returns a new roll, on which selects has not been called.
 func (c *Ctx) roll() *opMix {
 	return new(opMix(c.Rand.IntN(100)))
 }
@@ -316,7 +345,11 @@ func FinalReads(c *Ctx, keys []string) (unread []string) {
 		final = func(c *Ctx, key string) bool { return c.get(key).known }
 	}
 	for i, key := range keys {
-		for began := c.Proc.Now(); !final(c, key); began = c.Proc.Now() {
+		for {
+			began := c.Proc.Now()
+			if final(c, key) {
+				break
+			}
 			if c.Proc.Now() >= deadline {
 				return keys[i:]
 			}

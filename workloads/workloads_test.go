@@ -136,7 +136,9 @@ var kindsOf = map[string][]checker.OpKind{
 // withoutTransactions returns the workloads that the test cluster supports. TestNemesis covers the
 // others.
 func withoutTransactions() []Workload {
-	return slices.DeleteFunc(All(), func(w Workload) bool { return w.Transactions || !slices.Contains(ForStore(), w.Name) })
+	return slices.DeleteFunc(All(), func(w Workload) bool {
+		return w.Transactions || !slices.Contains(ForStore(), w.Name)
+	})
 }
 
 func TestHistoriesAreValid(t *testing.T) {
@@ -341,7 +343,8 @@ func TestKeysAreSpread(t *testing.T) {
 			for _, n := range quarters {
 				require.Greater(t, n, len(all)/10, "%d regions, %s: %v", regions, name, quarters)
 			}
-			require.GreaterOrEqual(t, len(met), min(regions, len(all)*3/10), "%d regions, %s: %d regions used", regions, name, len(met))
+			require.GreaterOrEqual(t, len(met), min(regions, len(all)*3/10),
+				"%d regions, %s: %d regions used", regions, name, len(met))
 		}
 	}
 }
@@ -379,7 +382,10 @@ func TestBusyRegions(t *testing.T) {
 		"counter":  {g.hotKey("/n", 3, 16, 0)},
 		"batch":    {groupOf(g.hotKey("/b", 15, 16, 0)).key(1), groupOf(g.hotKey("/b", 15, 16, 0)).companion()},
 		"scan":     {newWindows(n)[1].key(0, "x"), newWindows(n)[1].key(1, "x")},
-		"churn":    {g.key(g.hotRangeStart(0), "/c/1/0"), g.key(g.hotRangeStart(churnHotKeys)+churnHotBuckets-1, "/c/1/200")},
+		"churn": {
+			g.key(g.hotRangeStart(0), "/c/1/0"),
+			g.key(g.hotRangeStart(churnHotKeys)+churnHotBuckets-1, "/c/1/200"),
+		},
 	} {
 		w, err := ByName(name)
 		require.NoError(t, err)
@@ -404,7 +410,8 @@ func TestByName(t *testing.T) {
 		require.Equal(t, name, w.Name)
 	}
 	_, err := ByName("banking")
-	require.EqualError(t, err, `unknown workload "banking" (valid: register, scan, churn, batch, append, set, counter, txn, queue, stream, watch, lock, revisions)`)
+	require.EqualError(t, err, `unknown workload "banking" (valid: register, scan, churn, batch, `+
+		`append, set, counter, txn, queue, stream, watch, lock, revisions)`)
 }
 
 func TestShort(t *testing.T) {
