@@ -66,40 +66,46 @@ func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) 
 	if n.Settings.Read == "local" {
 		read = "peek"
 	}
-	return client{"http://" + n.Addr(clientPort), &http.Client{Transport: &http.Transport{}}, read}, nil
+	return client{
+		url:  "http://" + n.Addr(clientPort),
+		http: &http.Client{Transport: &http.Transport{}},
+		read: read,
+	}, nil
 }
 
 // do sends a request once. It marks an error with workloads.NoEffect only if the request cannot
 // have been executed; a wrong claim would make a correct server fail the test.
-func (c client) do(ctx context.Context, r request) (a response, err error) {
+func (c client) do(ctx context.Context, r request) (result response, err error) {
 	body, err := json.Marshal(r)
 	if err != nil {
-		return a, err
+		return result, err
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
 	if err != nil {
-		return a, err
+		return result, err
 	}
+
 	resp, err := c.http.Do(req)
-	if dial := (*net.OpError)(nil); errors.As(err, &dial) && dial.Op == "dial" {
-		return a, workloads.NoEffect(err) // the request was not sent
+	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
+		return result, workloads.NoEffect(err) // the request was not sent
 	}
 	if err != nil {
-		return a, err // the outcome is unknown
+		return result, err // the outcome is unknown
 	}
 	defer resp.Body.Close()
 	switch resp.StatusCode {
 	case http.StatusOK:
-		return a, json.NewDecoder(resp.Body).Decode(&a)
+		err := json.NewDecoder(resp.Body).Decode(&result)
+		return result, err
 	case http.StatusServiceUnavailable:
-		return a, workloads.NoEffect(errors.New("no leader")) // the server proposed nothing
+		return result, workloads.NoEffect(errors.New("no leader")) // the server proposed nothing
 	}
-	return a, fmt.Errorf("unexpected HTTP status %s", resp.Status)
+	return result, fmt.Errorf("unexpected HTTP status %s", resp.Status)
 }
 
 func (c client) Get(ctx context.Context, key string) (workloads.Value, error) {
-	a, err := c.do(ctx, request{Kind: c.read, Key: key})
-	return workloads.Value{Found: a.Found, Value: string(a.Value)}, err
+	result, err := c.do(ctx, request{Kind: c.read, Key: key})
+	return workloads.Value{Found: result.Found, Value: string(result.Value)}, err
 }
 
 func (c client) Put(ctx context.Context, key, value string) error {
@@ -115,8 +121,15 @@ func (c client) Delete(ctx context.Context, key string) error {
 func (c client) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
-	a, err := c.do(ctx, request{Kind: "cas", Key: key, Expect: old.Found, Old: []byte(old.Value), Value: []byte(value)})
-	return workloads.Swap{Swapped: a.Swapped, Seen: &workloads.Value{Found: a.Found, Value: string(a.Value)}}, err
+	result, err := c.do(ctx, request{
+		Kind:   "cas",
+		Key:    key,
+		Expect: old.Found,
+		Old:    []byte(old.Value),
+		Value:  []byte(value),
+	})
+	seen := workloads.Value{Found: result.Found, Value: string(result.Value)}
+	return workloads.Swap{Swapped: result.Swapped, Seen: &seen}, err
 }
 
 func (c client) Close() { c.http.CloseIdleConnections() }

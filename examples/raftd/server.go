@@ -22,17 +22,24 @@ import (
 type request struct {
 	// Kind is "get", "put", "delete" or "cas", which go through the log, or "peek" or "leads",
 	// which the server answers itself.
-	Kind, Key string
-	Value     []byte
-	// A cas writes Value if the key holds Old. If Expect is false, the key must be absent instead.
+	Kind string
+	Key  string
+	// Value is the value that a put or a cas writes.
+	Value []byte
+	// Expect is false if a cas requires that the key is absent.
 	Expect bool
-	Old    []byte
+	// Old is the value that a cas requires otherwise.
+	Old []byte
 }
 
-// response contains the key's previous value and, for a cas, whether it succeeded.
+// response is the result of a request.
 type response struct {
-	Found, Swapped bool
-	Value          []byte
+	// Found reports whether the key existed or, for "leads", whether the server is the leader.
+	Found bool
+	// Swapped reports whether a cas wrote its value.
+	Swapped bool
+	// Value is the key's previous value.
+	Value []byte
 }
 
 // store is the replicated state machine.
@@ -58,19 +65,19 @@ func (s *store) do(r request) response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	value, found := s.data[r.Key]
-	a := response{Found: found, Value: value}
+	result := response{Found: found, Value: value}
 	switch r.Kind {
 	case "put":
 		s.data[r.Key] = r.Value
 	case "delete":
 		delete(s.data, r.Key)
 	case "cas":
-		a.Swapped = found == r.Expect && string(value) == string(r.Old)
-		if a.Swapped {
+		result.Swapped = found == r.Expect && string(value) == string(r.Old)
+		if result.Swapped {
 			s.data[r.Key] = r.Value
 		}
 	}
-	return a
+	return result
 }
 
 // Snapshot implements raft.FSM. It encodes the data at once, so that later writes cannot change the
@@ -129,20 +136,23 @@ func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	var a any
+
+	var result any
 	switch r.Kind {
 	case "leads":
-		a = response{Found: s.raft.State() == raft.Leader}
+		result = response{Found: s.raft.State() == raft.Leader}
 	case "peek":
-		a = s.store.do(r)
+		result = s.store.do(r)
 	default:
 		done := s.raft.Apply(body, applyTimeout)
-		err, a = done.Error(), done.Response()
+		err = done.Error() // waits for the entry to be applied
+		result = done.Response()
 	}
+
 	_, leader := s.raft.LeaderWithID()
 	switch {
 	case err == nil:
-		_ = json.NewEncoder(w).Encode(a) // fails only if the client has disconnected
+		_ = json.NewEncoder(w).Encode(result) // fails only if the client has disconnected
 	case !errors.Is(err, raft.ErrNotLeader):
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	case leader == "":
@@ -151,6 +161,15 @@ func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Redirect(w, req, "http://"+s.clients[leader], http.StatusTemporaryRedirect)
 	}
 }
+
+const (
+	// snapshotsKept is the number of snapshots that stay on disk.
+	snapshotsKept = 2
+	// connectionsPerPeer is the number of idle connections to each peer that are kept.
+	connectionsPerPeer = 3
+	// transportTimeout bounds the I/O of one exchange with a peer.
+	transportTimeout = time.Second
+)
 
 // serve runs one server until it fails.
 func serve(args []string) {
@@ -166,19 +185,21 @@ func serve(args []string) {
 	var all raft.Configuration
 	var advertise net.Addr
 	for _, p := range strings.Split(*peers, ",") {
-		part := strings.Split(p, "=")
-		id := raft.ServerID(part[0])
-		all.Servers = append(all.Servers, raft.Server{ID: id, Address: raft.ServerAddress(part[1])})
-		s.clients[id] = part[2]
-		if part[0] == *name {
-			advertise = must(net.ResolveTCPAddr("tcp", part[1]))
+		peerName, addrs, _ := strings.Cut(p, "=")
+		raftAddr, clientAddr, _ := strings.Cut(addrs, "=")
+		id := raft.ServerID(peerName)
+		all.Servers = append(all.Servers, raft.Server{ID: id, Address: raft.ServerAddress(raftAddr)})
+		s.clients[id] = clientAddr
+		if peerName == *name {
+			advertise = must(net.ResolveTCPAddr("tcp", raftAddr))
 		}
 	}
+
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(*name)
 	disk := must(raftboltdb.NewBoltStore(filepath.Join(*dir, "raft.db")))
-	snapshots := must(raft.NewFileSnapshotStore(*dir, 2, os.Stderr))
-	transport := must(raft.NewTCPTransport(*peer, advertise, 3, time.Second, os.Stderr))
+	snapshots := must(raft.NewFileSnapshotStore(*dir, snapshotsKept, os.Stderr))
+	transport := must(raft.NewTCPTransport(*peer, advertise, connectionsPerPeer, transportTimeout, os.Stderr))
 	s.raft = must(raft.NewRaft(conf, s.store, disk, disk, snapshots, transport))
 	if err := s.raft.BootstrapCluster(all).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		log.Fatal(err) // ErrCantBootstrap is expected after a restart

@@ -14,19 +14,26 @@ import (
 
 // operation is a line of the standard input.
 type operation struct {
-	ID               int
-	Kind, Key, Value string
+	// ID must be repeated in the response.
+	ID int
+	// Kind is "get", "put", "delete" or "cas".
+	Kind string
+	Key  string
+	// Value is the value that a put or a cas writes.
+	Value string
 	// Expect is the value that a cas expects, or nil if the key must be absent.
-	Expect    *string
+	Expect *string
+	// TimeoutMS is the time until the operation's deadline, in milliseconds.
 	TimeoutMS time.Duration `json:"timeout_ms"`
 }
 
 func main() {
-	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	in := json.NewDecoder(os.Stdin)
+	out := json.NewEncoder(os.Stdout)
 	for {
 		var op operation
-		if in.Decode(&op) != nil {
-			return
+		if err := in.Decode(&op); err != nil {
+			return // the test has ended
 		}
 		result := perform("http://"+os.Args[1], op)
 		result["id"] = op.ID
@@ -38,24 +45,31 @@ func main() {
 func perform(url string, op operation) map[string]any {
 	request := map[string]any{"Kind": op.Kind, "Key": op.Key, "Value": []byte(op.Value)}
 	if op.Expect != nil {
-		request["Expect"], request["Old"] = true, []byte(*op.Expect)
+		request["Expect"] = true
+		request["Old"] = []byte(*op.Expect)
 	}
 	body, _ := json.Marshal(request) // these types cannot fail
+
 	client := http.Client{Timeout: op.TimeoutMS * time.Millisecond}
 	resp, err := client.Post(url, "application/json", bytes.NewReader(body))
-	if dial := (*net.OpError)(nil); errors.As(err, &dial) && dial.Op == "dial" {
+	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
 		return map[string]any{"outcome": "failed", "err": err.Error()} // the request was not sent
-	} else if err != nil {
+	}
+	if err != nil {
 		return map[string]any{"outcome": "unknown", "err": err.Error()}
 	}
 	defer resp.Body.Close()
-	var r struct {
-		Found, Swapped bool
-		Value          []byte
-	}
+
 	if resp.StatusCode == http.StatusServiceUnavailable {
 		return map[string]any{"outcome": "failed", "err": "no leader"} // the server proposed nothing
-	} else if resp.StatusCode != http.StatusOK || json.NewDecoder(resp.Body).Decode(&r) != nil {
+	}
+	var r struct {
+		Found   bool
+		Swapped bool
+		Value   []byte
+	}
+	err = json.NewDecoder(resp.Body).Decode(&r)
+	if resp.StatusCode != http.StatusOK || err != nil {
 		return map[string]any{"outcome": "unknown", "err": "unusable response with status " + resp.Status}
 	}
 	return map[string]any{"outcome": "ok", "found": r.Found, "read": string(r.Value), "swapped": r.Swapped}
