@@ -78,11 +78,14 @@ func (c *LocalCluster) resumePD(o LocalOptions, earlier Topology) error {
 		if _, err := os.Stat(filepath.Join(o.Dir, name)); err != nil {
 			continue
 		}
-		var err error
 		if aside == "" {
-			aside, err = os.MkdirTemp(o.Dir, "before-rebuild-")
+			dir, err := os.MkdirTemp(o.Dir, "before-rebuild-")
+			if err != nil {
+				return fmt.Errorf("move the data of %s away: %w", name, err)
+			}
+			aside = dir
 		}
-		if err := errors.Join(err, os.Rename(filepath.Join(o.Dir, name), filepath.Join(aside, name))); err != nil {
+		if err := os.Rename(filepath.Join(o.Dir, name), filepath.Join(aside, name)); err != nil {
 			return fmt.Errorf("move the data of %s away: %w", name, err)
 		}
 		fmt.Fprintf(o.Out, "moved the data of %s to %s\n", name, aside)
