@@ -13,8 +13,8 @@ import (
 	"ordeal/world/real"
 )
 
-// clusterMismatchTimeout bounds the time for nodes to detect that they belong to different clusters, and to
-// recover.
+// clusterMismatchTimeout bounds the time for nodes to detect that they belong to different
+// clusters, and to recover.
 const clusterMismatchTimeout = time.Minute
 
 // testCluster is a cluster in which each node has its own world, like a separate process.
@@ -29,7 +29,11 @@ type testCluster struct {
 
 func startTestCluster(t *testing.T, name string, idsBefore int) *testCluster {
 	c := &testCluster{
-		t: t, name: name, dirs: map[world.NodeID]string{}, nodes: map[world.NodeID]*cluster.SingleNode{}, refused: make(chan error, 1),
+		t:       t,
+		name:    name,
+		dirs:    map[world.NodeID]string{},
+		nodes:   map[world.NodeID]*cluster.SingleNode{},
+		refused: make(chan error, 1),
 	}
 	for _, id := range []world.NodeID{cluster.PDNode, cluster.PDNode + 1, cluster.PDNode + 2, 1} {
 		c.start(id, "")
@@ -63,7 +67,9 @@ func (c *testCluster) start(id world.NodeID, at string) {
 	cfg := cluster.DefaultRealConfig()
 	cfg.Store.ClusterID = 0
 	cfg.PD.InitialCluster = uint32(c.name[0])
-	cfg.Stores, cfg.Replicas, cfg.PDs = 2, 2, 3
+	cfg.Stores = 2
+	cfg.Replicas = 2
+	cfg.PDs = 3
 	n, err := cluster.StartSingleNode(cfg, c.dirs[id], id, net)
 	require.NoError(c.t, err)
 	c.t.Cleanup(func() { require.NoError(c.t, n.World.Shutdown()) })
@@ -139,14 +145,21 @@ func TestClustersDoNotMix(t *testing.T) {
 	t.Parallel()
 	// Both clusters use the same region IDs, and a store destroys its peer when it learns that a
 	// newer peer has replaced it.
-	older, newer := startTestCluster(t, "older", 0), startTestCluster(t, "newer", 50)
-	fresh := &testCluster{t: t, name: "fresh", dirs: map[world.NodeID]string{}, nodes: map[world.NodeID]*cluster.SingleNode{}}
+	older := startTestCluster(t, "older", 0)
+	newer := startTestCluster(t, "newer", 50)
+	fresh := &testCluster{
+		t:     t,
+		name:  "fresh",
+		dirs:  map[world.NodeID]string{},
+		nodes: map[world.NodeID]*cluster.SingleNode{},
+	}
 	before := older.check()
 	refused := func(by *testCluster, how string) {
 		t.Helper()
 		select {
 		case err := <-by.refused:
-			require.ErrorContains(t, err, "correct the address in the configuration, or start this node with the data of that cluster")
+			require.ErrorContains(t, err,
+				"correct the address in the configuration, or start this node with the data of that cluster")
 		case <-time.After(clusterMismatchTimeout):
 			require.Fail(t, "connection not refused: "+how)
 		}

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// waitTimeout bounds every wait for a healthy or recovering cluster. Only a failing test waits that
-	// long.
+	// waitTimeout bounds every wait for a healthy or recovering cluster. Only a failing test waits
+	// that long.
 	waitTimeout = 20 * time.Second
 	// pollPause is the polling interval.
 	pollPause = 5 * time.Millisecond
@@ -77,7 +77,8 @@ func runProc(t *testing.T, c *cluster.Real, name string, f func(world.Proc) erro
 
 // runBasicOps runs each basic client operation once.
 func runBasicOps(cl *kvclient.Client) error {
-	key, value := []byte("basic"), []byte("one")
+	key := []byte("basic")
+	value := []byte("one")
 	if _, err := cl.Put(key, value); err != nil {
 		return err
 	}
@@ -133,8 +134,8 @@ func splitAt(p world.Proc, c *cluster.Real, border string) error {
 	return nil
 }
 
-// awaitLeaders waits until both regions have a leader that is not on the excluded store, and returns the
-// leaders' stores.
+// awaitLeaders waits until both regions have a leader that is not on the excluded store, and
+// returns the leaders' stores.
 func awaitLeaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
 	t.Helper()
 	var stores []world.NodeID
@@ -227,7 +228,8 @@ func startWriters(t *testing.T, c *cluster.Real, prefixes ...string) *writers {
 func (w *writers) write(cl *kvclient.Client, prefix string, count *atomic.Int64) (map[string]string, error) {
 	acked := map[string]string{}
 	for i := 0; !w.stopped.Load(); i++ {
-		key, value := fmt.Sprintf("%s%06d", prefix, i), fmt.Sprint("value ", i)
+		key := fmt.Sprintf("%s%06d", prefix, i)
+		value := fmt.Sprint("value ", i)
 		_, err := cl.Put([]byte(key), []byte(value))
 		switch {
 		case err == nil:

@@ -20,7 +20,8 @@ func TestEveryFieldIsSetInSomeRuns(t *testing.T) {
 		setIn := map[protoreflect.FieldDescriptor]int{}
 		fields := kind.Call.Descriptor().Fields()
 		for seed := range uint64(runs) {
-			g, all := New(rand.New(rand.NewPCG(seed, 0))), kind.Call.New()
+			g := New(rand.New(rand.NewPCG(seed, 0)))
+			all := kind.Call.New()
 			for range 20 {
 				m := kind.Call.New().Interface()
 				g.Fill(m)

@@ -12,27 +12,77 @@ import (
 
 func TestCheck(t *testing.T) {
 	t.Parallel()
-	a, b, outside := []byte("p/a"), []byte("p/b"), []byte("z")
+	a := []byte("p/a")
+	b := []byte("p/b")
+	outside := []byte("z")
 	region := Span{End: "q"}
-	m := New("p/", false).Step(&kv.RawBatchPutRequest{Pairs: []*kv.KvPair{{Key: a, Value: a}, {Key: b}}}, region, false).Next
+	m := New("p/", false).Step(&kv.RawBatchPutRequest{
+		Pairs: []*kv.KvPair{{Key: a, Value: a}, {Key: b}},
+	}, region, false).Next
 	pairs := func(all ...*kv.KvPair) proto.Message { return &kv.RawScanResponse{Kvs: all} }
-	first, second := &kv.KvPair{Key: a, Value: a}, &kv.KvPair{Key: b}
+	first := &kv.KvPair{Key: a, Value: a}
+	second := &kv.KvPair{Key: b}
 	for name, c := range map[string]struct {
 		call     wire.Call
 		got      proto.Message
 		more, ok bool
 	}{
-		"correct value":           {&kv.RawGetRequest{Key: a}, &kv.RawGetResponse{Value: a}, false, true},
-		"empty value not found":   {&kv.RawGetRequest{Key: b}, &kv.RawGetResponse{NotFound: true}, false, false},
-		"valid call rejected":     {&kv.RawGetRequest{Key: a}, &kv.RawGetResponse{Error: "no"}, false, false},
-		"invalid call rejected":   {&kv.RawPutRequest{Key: a, Ttl: 1}, &kv.RawPutResponse{Error: "no"}, false, true},
-		"key outside executed":    {&kv.RawDeleteRequest{Key: outside}, &kv.RawDeleteResponse{}, false, false},
-		"other API executed":      {&kv.GetRequest{Key: a}, &kv.GetResponse{Value: a}, false, false},
-		"page":                    {&kv.RawScanRequest{Limit: 5}, pairs(first), true, true},
-		"scan ends early":         {&kv.RawScanRequest{Limit: 5}, pairs(first), false, false},
-		"another client's key":    {&kv.RawScanRequest{Limit: 2}, pairs(&kv.KvPair{Key: []byte("a")}, first), false, true},
-		"scan leaves the region":  {&kv.RawScanRequest{Limit: 5}, pairs(first, second, &kv.KvPair{Key: outside}), false, false},
-		"reverse scan, ascending": {&kv.RawScanRequest{StartKey: []byte("q"), Limit: 5, Reverse: true}, pairs(first, second), false, false},
+		"correct value": {
+			call: &kv.RawGetRequest{Key: a},
+			got:  &kv.RawGetResponse{Value: a},
+			more: false,
+			ok:   true,
+		},
+		"empty value not found": {
+			call: &kv.RawGetRequest{Key: b},
+			got:  &kv.RawGetResponse{NotFound: true},
+			more: false,
+			ok:   false,
+		},
+		"valid call rejected": {
+			call: &kv.RawGetRequest{Key: a},
+			got:  &kv.RawGetResponse{Error: "no"},
+			more: false,
+			ok:   false,
+		},
+		"invalid call rejected": {
+			call: &kv.RawPutRequest{Key: a, Ttl: 1},
+			got:  &kv.RawPutResponse{Error: "no"},
+			more: false,
+			ok:   true,
+		},
+		"key outside executed": {
+			call: &kv.RawDeleteRequest{Key: outside},
+			got:  &kv.RawDeleteResponse{},
+			more: false,
+			ok:   false,
+		},
+		"other API executed": {
+			call: &kv.GetRequest{Key: a},
+			got:  &kv.GetResponse{Value: a},
+			more: false,
+			ok:   false,
+		},
+		"page":            {call: &kv.RawScanRequest{Limit: 5}, got: pairs(first), more: true, ok: true},
+		"scan ends early": {call: &kv.RawScanRequest{Limit: 5}, got: pairs(first), more: false, ok: false},
+		"another client's key": {
+			call: &kv.RawScanRequest{Limit: 2},
+			got:  pairs(&kv.KvPair{Key: []byte("a")}, first),
+			more: false,
+			ok:   true,
+		},
+		"scan leaves the region": {
+			call: &kv.RawScanRequest{Limit: 5},
+			got:  pairs(first, second, &kv.KvPair{Key: outside}),
+			more: false,
+			ok:   false,
+		},
+		"reverse scan, ascending": {
+			call: &kv.RawScanRequest{StartKey: []byte("q"), Limit: 5, Reverse: true},
+			got:  pairs(first, second),
+			more: false,
+			ok:   false,
+		},
 	} {
 		_, err := m.Step(c.call, region, false).Check(c.got, "", c.more)
 		require.Equal(t, c.ok, err == nil, "%s: %v", name, err)
@@ -55,7 +105,9 @@ func TestForbidden(t *testing.T) {
 	}
 	require.True(t, forbidden(prewrite(5, []byte("other"))))
 	require.True(t, forbidden(&kv.DeleteRangeRequest{StartKey: key}))
-	require.True(t, forbidden(&kv.RawBatchDeleteRequest{Keys: [][]byte{[]byte("other"), nil}}), "invalid, but not atomic")
+	require.True(t, forbidden(&kv.RawBatchDeleteRequest{
+		Keys: [][]byte{[]byte("other"), nil},
+	}), "invalid, but not atomic")
 	require.False(t, forbidden(prewrite(5, key)))
 	require.True(t, forbidden(&kv.ResolveLockRequest{StartVersion: 5, CommitVersion: 4}))
 	require.False(t, forbidden(&kv.ResolveLockRequest{StartVersion: 5, CommitVersion: 6}))

@@ -19,35 +19,73 @@ func TestDiagnose(t *testing.T) {
 		view View
 		want []string
 	}{
-		{"healthy", View{
-			Stores: []StoreView{store(1, true), store(2, true), store(3, true)}, Regions: []RegionView{region(1, 1, 2, 3)},
-		}, nil},
-		{"one store down", View{
-			Stores:  []StoreView{store(1, true), store(2, true), store(3, false), store(4, true)},
-			Regions: []RegionView{region(1, 1, 2, 3), region(2, 1, 2, 4)},
-		}, []string{"1 region (1): available, with a replica on a store that is down"}},
-		{"two stores down", View{
-			Stores:  []StoreView{store(1, true), store(2, false), store(3, false), store(4, true)},
-			Regions: []RegionView{region(1, 1, 2, 4), region(2, 1, 2, 3), region(3, 4, 2, 3)},
-		}, []string{"2 regions (2 3): unavailable", "1 region (1): available"}},
-		{"too few stores", View{
-			Stores: []StoreView{store(1, true)}, Regions: []RegionView{region(1, 1)},
-		}, []string{"1 region (1): fewer than 3 replicas"}},
-		{"no leader", View{
-			Stores: []StoreView{store(1, true), store(2, true), store(3, true)}, Regions: []RegionView{region(1, 1, 2, 3)},
-		}, []string{"1 region (1): unreadable although"}},
-		{"no heartbeats", View{
-			Stores: []StoreView{store(1, true), store(2, false), store(3, false)}, Regions: []RegionView{region(1, 1, 2, 3)},
-		}, []string{"Store 2 is up, but", "Store 3 is up, but"}},
-		{"a rebuilt PD that no leader reports to", View{
-			Stores: []StoreView{store(1, true), store(2, false), store(3, false)},
-		}, []string{"PD knows no region for the first keys. Start the stores that are down"}},
-		{"a rebuilt PD that lacks a region", View{
-			Stores:  []StoreView{store(1, true), store(2, true), store(3, true), store(4, false)},
-			Regions: []RegionView{{ID: 1, End: []byte("m"), Voters: []uint64{1, 2, 3}}},
-		}, []string{"PD knows no region for the keys from m."}},
-		{"a full store", View{Stores: []StoreView{{ID: 1, Alive: true, LowSpace: true}}},
-			[]string{"PD has no regions", "Store 1 is low on space"}},
+		{
+			name: "healthy",
+			view: View{
+				Stores:  []StoreView{store(1, true), store(2, true), store(3, true)},
+				Regions: []RegionView{region(1, 1, 2, 3)},
+			},
+			want: nil,
+		},
+		{
+			name: "one store down",
+			view: View{
+				Stores:  []StoreView{store(1, true), store(2, true), store(3, false), store(4, true)},
+				Regions: []RegionView{region(1, 1, 2, 3), region(2, 1, 2, 4)},
+			},
+			want: []string{"1 region (1): available, with a replica on a store that is down"},
+		},
+		{
+			name: "two stores down",
+			view: View{
+				Stores:  []StoreView{store(1, true), store(2, false), store(3, false), store(4, true)},
+				Regions: []RegionView{region(1, 1, 2, 4), region(2, 1, 2, 3), region(3, 4, 2, 3)},
+			},
+			want: []string{"2 regions (2 3): unavailable", "1 region (1): available"},
+		},
+		{
+			name: "too few stores",
+			view: View{
+				Stores: []StoreView{store(1, true)}, Regions: []RegionView{region(1, 1)},
+			},
+			want: []string{"1 region (1): fewer than 3 replicas"},
+		},
+		{
+			name: "no leader",
+			view: View{
+				Stores:  []StoreView{store(1, true), store(2, true), store(3, true)},
+				Regions: []RegionView{region(1, 1, 2, 3)},
+			},
+			want: []string{"1 region (1): unreadable although"},
+		},
+		{
+			name: "no heartbeats",
+			view: View{
+				Stores:  []StoreView{store(1, true), store(2, false), store(3, false)},
+				Regions: []RegionView{region(1, 1, 2, 3)},
+			},
+			want: []string{"Store 2 is up, but", "Store 3 is up, but"},
+		},
+		{
+			name: "a rebuilt PD that no leader reports to",
+			view: View{
+				Stores: []StoreView{store(1, true), store(2, false), store(3, false)},
+			},
+			want: []string{"PD knows no region for the first keys. Start the stores that are down"},
+		},
+		{
+			name: "a rebuilt PD that lacks a region",
+			view: View{
+				Stores:  []StoreView{store(1, true), store(2, true), store(3, true), store(4, false)},
+				Regions: []RegionView{{ID: 1, End: []byte("m"), Voters: []uint64{1, 2, 3}}},
+			},
+			want: []string{"PD knows no region for the keys from m."},
+		},
+		{
+			name: "a full store",
+			view: View{Stores: []StoreView{{ID: 1, Alive: true, LowSpace: true}}},
+			want: []string{"PD has no regions", "Store 1 is low on space"},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

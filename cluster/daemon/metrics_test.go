@@ -45,7 +45,8 @@ func TestDashboard(t *testing.T) {
 // TestCounts checks the exported form of the counters that a node maintains itself.
 func TestCounts(t *testing.T) {
 	t.Parallel()
-	c, r := newCounts(), prometheus.NewRegistry()
+	c := newCounts()
+	r := prometheus.NewRegistry()
 	r.MustRegister(c.requests, c.errors, c.latency)
 	c.recordCall("get", time.Millisecond, "")
 	c.recordCall("get", time.Minute, "busy")

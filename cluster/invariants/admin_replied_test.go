@@ -9,17 +9,29 @@ import (
 func TestAdminReplied(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"split acknowledged but not applied", checkAdminReply, func(v *Observer) {
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 1, 1, peers)})
-			v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
-		}},
-		{"acknowledged child region does not exist", checkAdminReply, func(v *Observer) {
-			v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(8, nil, nil, 1, 2, nil)})
-		}},
-		{"split acknowledged after one store applied it", nil, func(v *Observer) {
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, keyB, 1, 2, peers)})
-			v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
-			v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 1, nil)})
-		}},
+		{
+			name:  "split acknowledged but not applied",
+			check: checkAdminReply,
+			do: func(v *Observer) {
+				v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 1, 1, peers)})
+				v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
+			},
+		},
+		{
+			name:  "acknowledged child region does not exist",
+			check: checkAdminReply,
+			do: func(v *Observer) {
+				v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(8, nil, nil, 1, 2, nil)})
+			},
+		},
+		{
+			name:  "split acknowledged after one store applied it",
+			check: nil,
+			do: func(v *Observer) {
+				v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, keyB, 1, 2, peers)})
+				v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
+				v.AdminReplied.Publish(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 1, nil)})
+			},
+		},
 	})
 }

@@ -9,14 +9,52 @@ import (
 func TestConfchange(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"transfer with a pending change", checkTransferDuringChange, func(v *Observer) {
-			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
-			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 11, Peer: 2})
-		}},
-		{"transfer after the change is applied or in a later term", nil, func(v *Observer) {
-			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
-			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 12, Peer: 2})
-			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 3, Region: 7, Term: 6, Applied: 11, Peer: 2})
-		}},
+		{
+			name:  "transfer with a pending change",
+			check: checkTransferDuringChange,
+			do: func(v *Observer) {
+				v.ConfChangeProposed.Publish(event.ConfChangeProposed{
+					Store:   1,
+					Before:  regionOf(7),
+					Index:   12,
+					Term:    5,
+					Applied: 11,
+				})
+				v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
+					Store:   1,
+					Region:  7,
+					Term:    5,
+					Applied: 11,
+					Peer:    2,
+				})
+			},
+		},
+		{
+			name:  "transfer after the change is applied or in a later term",
+			check: nil,
+			do: func(v *Observer) {
+				v.ConfChangeProposed.Publish(event.ConfChangeProposed{
+					Store:   1,
+					Before:  regionOf(7),
+					Index:   12,
+					Term:    5,
+					Applied: 11,
+				})
+				v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
+					Store:   1,
+					Region:  7,
+					Term:    5,
+					Applied: 12,
+					Peer:    2,
+				})
+				v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
+					Store:   3,
+					Region:  7,
+					Term:    6,
+					Applied: 11,
+					Peer:    2,
+				})
+			},
+		},
 	})
 }

@@ -10,66 +10,113 @@ import (
 func TestDurable(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"entry durable on one of three stores", checkMajorityDurable, func(v *Observer) {
-			durable := map[world.NodeID]uint64{1: 4, 2: 5, 3: 4}
-			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3))})
-			for s := world.NodeID(1); s <= 3; s++ {
-				v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-			}
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-		}},
-		{"entry lost in a restart", checkMajorityDurable, func(v *Observer) {
-			made, durable := uint64(4), uint64(4)
-			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1))})
-			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-			v.Started.Publish(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
-			made, durable = 9, 9
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-		}},
-		{"entries durable on a majority, counting a lost disk", nil, func(v *Observer) {
-			made, durable := map[world.NodeID]uint64{1: 4, 2: 4, 3: 4}, map[world.NodeID]uint64{1: 5, 2: 5, 3: 4}
-			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return made[s], durable[s] })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3))})
-			for s := world.NodeID(1); s <= 3; s++ {
-				v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-				v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 11, Term: 5, Hash: 0xb})
-			}
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-			made[1] = 0
-			v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 11, Term: 5, Hash: 0xb})
-			v.Applied.Publish(event.Applied{Store: 3, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-		}},
-		{"entry was on a store that restarted with an empty disk", nil, func(v *Observer) {
-			made, durable := uint64(4), uint64(5)
-			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1))})
-			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-			made, durable = 1, 1
-			v.Loaded.Publish(event.Loaded{Store: 1})
-			v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-		}},
-		{"entry was on peers destroyed by a merge", nil, func(v *Observer) {
-			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, 5 })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2))})
-			v.Appended.Publish(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-			v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
-			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
-		}},
-		{"unsynced suffix is replaced and the prefix is kept", checkMajorityDurable, func(v *Observer) {
-			durable := uint64(4)
-			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1))})
-			for i := uint64(10); i < 20; i++ {
-				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
-			}
-			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 15, Term: 6, Hash: 0xa})
-			durable = 5
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 14, Term: 5, Hash: 14})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 15, Term: 6, Hash: 0xa})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 16, Term: 6, Hash: 0xb})
-		}},
+		{
+			name:  "entry durable on one of three stores",
+			check: checkMajorityDurable,
+			do: func(v *Observer) {
+				durable := map[world.NodeID]uint64{1: 4, 2: 5, 3: 4}
+				v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
+				v.RegionChanged.Publish(event.RegionChanged{
+					Store:  1,
+					Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3)),
+				})
+				for s := world.NodeID(1); s <= 3; s++ {
+					v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				}
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			},
+		},
+		{
+			name:  "entry lost in a restart",
+			check: checkMajorityDurable,
+			do: func(v *Observer) {
+				made := uint64(4)
+				durable := uint64(4)
+				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
+				v.RegionChanged.Publish(event.RegionChanged{
+					Store:  1,
+					Region: regionAt(7, nil, nil, 1, 1, newVoters(1)),
+				})
+				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				v.Started.Publish(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
+				made = 9
+				durable = 9
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			},
+		},
+		{
+			name:  "entries durable on a majority, counting a lost disk",
+			check: nil,
+			do: func(v *Observer) {
+				made := map[world.NodeID]uint64{1: 4, 2: 4, 3: 4}
+				durable := map[world.NodeID]uint64{1: 5, 2: 5, 3: 4}
+				v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return made[s], durable[s] })
+				v.RegionChanged.Publish(event.RegionChanged{
+					Store:  1,
+					Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3)),
+				})
+				for s := world.NodeID(1); s <= 3; s++ {
+					v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+					v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 11, Term: 5, Hash: 0xb})
+				}
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				made[1] = 0
+				v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 11, Term: 5, Hash: 0xb})
+				v.Applied.Publish(event.Applied{Store: 3, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			},
+		},
+		{
+			name:  "entry was on a store that restarted with an empty disk",
+			check: nil,
+			do: func(v *Observer) {
+				made := uint64(4)
+				durable := uint64(5)
+				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
+				v.RegionChanged.Publish(event.RegionChanged{
+					Store:  1,
+					Region: regionAt(7, nil, nil, 1, 1, newVoters(1)),
+				})
+				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				made = 1
+				durable = 1
+				v.Loaded.Publish(event.Loaded{Store: 1})
+				v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			},
+		},
+		{
+			name:  "entry was on peers destroyed by a merge",
+			check: nil,
+			do: func(v *Observer) {
+				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, 5 })
+				v.RegionChanged.Publish(event.RegionChanged{
+					Store:  1,
+					Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2)),
+				})
+				v.Appended.Publish(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			},
+		},
+		{
+			name:  "unsynced suffix is replaced and the prefix is kept",
+			check: checkMajorityDurable,
+			do: func(v *Observer) {
+				durable := uint64(4)
+				v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
+				v.RegionChanged.Publish(event.RegionChanged{
+					Store:  1,
+					Region: regionAt(7, nil, nil, 1, 1, newVoters(1)),
+				})
+				for i := uint64(10); i < 20; i++ {
+					v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
+				}
+				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 15, Term: 6, Hash: 0xa})
+				durable = 5
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 14, Term: 5, Hash: 14})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 15, Term: 6, Hash: 0xa})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 16, Term: 6, Hash: 0xb})
+			},
+		},
 	})
 }

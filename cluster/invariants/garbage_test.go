@@ -16,7 +16,8 @@ import (
 // The records of newGarbageTest. Key a has three versions, key b was deleted, and key c is locked.
 var (
 	stateA, stateB, stateC = recordOf("a", stateSuffix), recordOf("b", stateSuffix), recordOf("c", stateSuffix)
-	newA, visibleA, oldA   = recordOf("a", versionSuffix, 30), recordOf("a", versionSuffix, 12), recordOf("a", versionSuffix, 6)
+	newA, visibleA, oldA   = recordOf("a", versionSuffix,
+		30), recordOf("a", versionSuffix, 12), recordOf("a", versionSuffix, 6)
 	lateOutcome            = recordOf("a", outcomeSuffix, 19)
 	oldOutcome             = recordOf("a", outcomeSuffix, 11)
 	visibleValue, oldValue = recordOf("a", valueSuffix, 11), recordOf("a", valueSuffix, 5)
@@ -76,7 +77,11 @@ func TestGarbageScanIsComplete(t *testing.T) {
 	accepts := func(from string, next []byte, locksUntil uint64, records ...string) bool {
 		v := newGarbageTest(t)
 		e := event.GarbageScanned{Store: 1, Region: regionOf(7), Index: 6, Next: next,
-			Request: &ordealpb.CollectGarbageRequest{SafePoint: testSafePoint, LocksUntil: locksUntil, StartKey: []byte(from)}}
+			Request: &ordealpb.CollectGarbageRequest{
+				SafePoint:  testSafePoint,
+				LocksUntil: locksUntil,
+				StartKey:   []byte(from),
+			}}
 		for _, r := range records {
 			e.Ops = append(e.Ops, &ordealpb.Op{Key: []byte(r)})
 		}

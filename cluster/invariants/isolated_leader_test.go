@@ -16,9 +16,17 @@ func TestIsolatedLeaders(t *testing.T) {
 		}
 	}
 	runScenarios(t, []scenario{
-		{"isolated leader does not step down", checkIsolatedLeader, silent(func(s int) uint64 { return uint64(5 * s) })},
-		{"isolation within the limit", nil, silent(func(s int) uint64 { return uint64(2 * s) })},
-		{"long silence after hibernation", nil, silent(func(s int) uint64 { return 100 })},
-		{"intermittent contact with a majority", nil, silent(func(s int) uint64 { return uint64(5 * (s % 3)) })},
+		{
+			name:  "isolated leader does not step down",
+			check: checkIsolatedLeader,
+			do:    silent(func(s int) uint64 { return uint64(5 * s) }),
+		},
+		{name: "isolation within the limit", check: nil, do: silent(func(s int) uint64 { return uint64(2 * s) })},
+		{name: "long silence after hibernation", check: nil, do: silent(func(s int) uint64 { return 100 })},
+		{
+			name:  "intermittent contact with a majority",
+			check: nil,
+			do:    silent(func(s int) uint64 { return uint64(5 * (s % 3)) }),
+		},
 	})
 }

@@ -19,14 +19,30 @@ func TestKeySpace(t *testing.T) {
 		regions []*metapb.Region
 		want    string
 	}{
-		{"one region", []*metapb.Region{r(1, "", "", 1)}, ""},
-		{"three regions", []*metapb.Region{r(3, "m", "", 2), r(1, "", "f", 2), r(2, "f", "m", 2)}, ""},
-		{"store has not applied the split", []*metapb.Region{r(2, "", "m", 2), r(1, "m", "", 2), r(1, "", "", 1)}, ""},
-		{"gap at the start", []*metapb.Region{r(1, "b", "", 1)}, `no region covers ["", b)`},
-		{"gap in the middle", []*metapb.Region{r(1, "", "b", 1), r(2, "c", "", 1)}, "no region covers [b, c)"},
-		{"gap at the end", []*metapb.Region{r(1, "", "b", 1)}, "no region covers [b, end)"},
-		{"overlap", []*metapb.Region{r(1, "", "c", 1), r(2, "b", "", 1)}, "overlap"},
-		{"overlap with an unbounded region", []*metapb.Region{r(1, "", "", 1), r(2, "b", "c", 1)}, "overlap"},
+		{name: "one region", regions: []*metapb.Region{r(1, "", "", 1)}, want: ""},
+		{
+			name:    "three regions",
+			regions: []*metapb.Region{r(3, "m", "", 2), r(1, "", "f", 2), r(2, "f", "m", 2)},
+			want:    "",
+		},
+		{
+			name:    "store has not applied the split",
+			regions: []*metapb.Region{r(2, "", "m", 2), r(1, "m", "", 2), r(1, "", "", 1)},
+			want:    "",
+		},
+		{name: "gap at the start", regions: []*metapb.Region{r(1, "b", "", 1)}, want: `no region covers ["", b)`},
+		{
+			name:    "gap in the middle",
+			regions: []*metapb.Region{r(1, "", "b", 1), r(2, "c", "", 1)},
+			want:    "no region covers [b, c)",
+		},
+		{name: "gap at the end", regions: []*metapb.Region{r(1, "", "b", 1)}, want: "no region covers [b, end)"},
+		{name: "overlap", regions: []*metapb.Region{r(1, "", "c", 1), r(2, "b", "", 1)}, want: "overlap"},
+		{
+			name:    "overlap with an unbounded region",
+			regions: []*metapb.Region{r(1, "", "", 1), r(2, "b", "c", 1)},
+			want:    "overlap",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

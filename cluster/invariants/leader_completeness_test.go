@@ -9,20 +9,52 @@ import (
 func TestLeaderCompleteness(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"leader has a longer log from an earlier term", checkLeaderCompleteness, func(v *Observer) {
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-			v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
-			v.LastEntryAtElection.Publish(event.LastEntryAtElection{Store: 2, Region: 7, Term: 6, LastIndex: 15, LastTerm: 4})
-		}},
-		{"leaders with up-to-date logs and a superseded election", nil, func(v *Observer) {
-			v.LastEntryAtElection.Publish(event.LastEntryAtElection{Store: 2, Region: 7, Term: 4})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-			v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
-			v.LastEntryAtElection.Publish(event.LastEntryAtElection{Store: 2, Region: 7, Term: 6, LastIndex: 12, LastTerm: 5})
-			v.Elected.Publish(event.Elected{Store: 3, Region: 7, Term: 8})
-			v.LastEntryAtElection.Publish(event.LastEntryAtElection{Store: 3, Region: 7, Term: 8, LastIndex: 11, LastTerm: 6})
-			v.Elected.Publish(event.Elected{Store: 4, Region: 7, Term: 7})
-			v.LastEntryAtElection.Publish(event.LastEntryAtElection{Store: 4, Region: 7, Term: 7, LastIndex: 11, LastTerm: 5})
-		}},
+		{
+			name:  "leader has a longer log from an earlier term",
+			check: checkLeaderCompleteness,
+			do: func(v *Observer) {
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
+				v.LastEntryAtElection.Publish(event.LastEntryAtElection{
+					Store:     2,
+					Region:    7,
+					Term:      6,
+					LastIndex: 15,
+					LastTerm:  4,
+				})
+			},
+		},
+		{
+			name:  "leaders with up-to-date logs and a superseded election",
+			check: nil,
+			do: func(v *Observer) {
+				v.LastEntryAtElection.Publish(event.LastEntryAtElection{Store: 2, Region: 7, Term: 4})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
+				v.LastEntryAtElection.Publish(event.LastEntryAtElection{
+					Store:     2,
+					Region:    7,
+					Term:      6,
+					LastIndex: 12,
+					LastTerm:  5,
+				})
+				v.Elected.Publish(event.Elected{Store: 3, Region: 7, Term: 8})
+				v.LastEntryAtElection.Publish(event.LastEntryAtElection{
+					Store:     3,
+					Region:    7,
+					Term:      8,
+					LastIndex: 11,
+					LastTerm:  6,
+				})
+				v.Elected.Publish(event.Elected{Store: 4, Region: 7, Term: 7})
+				v.LastEntryAtElection.Publish(event.LastEntryAtElection{
+					Store:     4,
+					Region:    7,
+					Term:      7,
+					LastIndex: 11,
+					LastTerm:  5,
+				})
+			},
+		},
 	})
 }

@@ -9,15 +9,23 @@ import (
 func TestLeaders(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"two leaders in a term", checkLeader, func(v *Observer) {
-			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-			v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 5})
-		}},
-		{"leaders of different terms and regions", nil, func(v *Observer) {
-			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-			v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
-			v.Elected.Publish(event.Elected{Store: 2, Region: 8, Term: 5})
-		}},
+		{
+			name:  "two leaders in a term",
+			check: checkLeader,
+			do: func(v *Observer) {
+				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 5})
+			},
+		},
+		{
+			name:  "leaders of different terms and regions",
+			check: nil,
+			do: func(v *Observer) {
+				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
+				v.Elected.Publish(event.Elected{Store: 2, Region: 8, Term: 5})
+			},
+		},
 	})
 }

@@ -14,35 +14,59 @@ func TestLeases(t *testing.T) {
 		v.LeaseRead.Publish(event.LeaseRead{Store: store, Region: regionOf(region, peers...), Term: term})
 	}
 	runScenarios(t, []scenario{
-		{"lease read after another leader was elected", checkLease, func(v *Observer) {
-			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-			v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
-			read(v, 1, 7, 5, 2)
-		}},
-		{"lease read by the latest leader", nil, func(v *Observer) {
-			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-			read(v, 1, 7, 5, 2)
-			v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
-			read(v, 2, 7, 6, 3)
-			read(v, 1, 8, 5, 2)
-		}},
-		{"lease read without promises", checkPromise, func(v *Observer) {
-			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-			read(v, 1, 7, 5, 2, 3)
-		}},
-		{"lease read with just enough promises", nil, func(v *Observer) {
-			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-			v.View = fakeView{mayElect: []uint64{2, 3}}
-			v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, newVoters(1, 2, 3, 4)...), Term: 5})
-			v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, newVoters(1)...), Term: 5})
-		}},
-		{"lease read during a leader transfer", checkPromise, func(v *Observer) {
-			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})
-			read(v, 1, 7, 5)
-		}},
-		{"lease read in the next term", nil, func(v *Observer) {
-			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})
-			read(v, 1, 7, 6)
-		}},
+		{
+			name:  "lease read after another leader was elected",
+			check: checkLease,
+			do: func(v *Observer) {
+				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
+				read(v, 1, 7, 5, 2)
+			},
+		},
+		{
+			name:  "lease read by the latest leader",
+			check: nil,
+			do: func(v *Observer) {
+				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+				read(v, 1, 7, 5, 2)
+				v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
+				read(v, 2, 7, 6, 3)
+				read(v, 1, 8, 5, 2)
+			},
+		},
+		{
+			name:  "lease read without promises",
+			check: checkPromise,
+			do: func(v *Observer) {
+				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+				read(v, 1, 7, 5, 2, 3)
+			},
+		},
+		{
+			name:  "lease read with just enough promises",
+			check: nil,
+			do: func(v *Observer) {
+				v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+				v.View = fakeView{mayElect: []uint64{2, 3}}
+				v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, newVoters(1, 2, 3, 4)...), Term: 5})
+				v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, newVoters(1)...), Term: 5})
+			},
+		},
+		{
+			name:  "lease read during a leader transfer",
+			check: checkPromise,
+			do: func(v *Observer) {
+				v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})
+				read(v, 1, 7, 5)
+			},
+		},
+		{
+			name:  "lease read in the next term",
+			check: nil,
+			do: func(v *Observer) {
+				v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})
+				read(v, 1, 7, 6)
+			},
+		},
 	})
 }

@@ -75,12 +75,20 @@ func (v fakeView) Machine(on world.NodeID) event.Machine {
 	return event.Machine{Uptime: time.Hour, ResponsiveFor: time.Hour, Healthy: true}
 }
 
-// threePeers returns the peers of a region on stores 1 to 3. A leader of 0 means that there is none.
+// threePeers returns the peers of a region on stores 1 to 3. A leader of 0 means that there is
+// none.
 func threePeers(region uint64, leader world.NodeID) (all []event.Peer) {
 	for on := world.NodeID(1); on <= 3; on++ {
 		r := regionAt(region, nil, nil, 1, 1, peers)
-		all = append(all, event.Peer{Store: on, Region: r, Peer: uint64(on), Initialized: true, Leader: on == leader, Term: 5,
-			LeaderStore: leader})
+		all = append(all, event.Peer{
+			Store:       on,
+			Region:      r,
+			Peer:        uint64(on),
+			Initialized: true,
+			Leader:      on == leader,
+			Term:        5,
+			LeaderStore: leader,
+		})
 	}
 	return all
 }
@@ -144,7 +152,8 @@ func TestProperties(t *testing.T) {
 		require.False(t, seen[p.Title], p.Title)
 		seen[p.Title] = true
 		require.NotEmpty(t, p.Text, p.Title)
-		require.True(t, unicode.IsUpper([]rune(p.Text)[0]) && p.Text[len(p.Text)-1] == '.', "not a sentence: %q", p.Text)
+		require.True(t, unicode.IsUpper([]rune(p.Text)[0]) && p.Text[len(p.Text)-1] == '.', "not a sentence: %q",
+			p.Text)
 	}
 }
 

@@ -15,7 +15,15 @@ import (
 func TestServedAtOrder(t *testing.T) {
 	t.Parallel()
 	op := func(kind checker.OpKind, invoke, ret world.Time, region, index uint64) checker.Op {
-		return checker.Op{Kind: kind, Key: "k", Invoke: invoke, Return: ret, Outcome: checker.Ok, Region: region, ApplyIndex: index}
+		return checker.Op{
+			Kind:       kind,
+			Key:        "k",
+			Invoke:     invoke,
+			Return:     ret,
+			Outcome:    checker.Ok,
+			Region:     region,
+			ApplyIndex: index,
+		}
 	}
 	failed := op(checker.Get, 3, 4, 1, 6)
 	failed.Outcome = checker.Failed
@@ -24,18 +32,62 @@ func TestServedAtOrder(t *testing.T) {
 		ops  []checker.Op
 		bad  int
 	}{
-		{"read at the index of an earlier write", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 7)}, 0},
-		{"read at an older index", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 6)}, 1},
-		{"read at an older index than a write of another key", []checker.Op{{Kind: checker.Put, Key: "l", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 7}, op(checker.Get, 3, 4, 1, 6)}, 1},
-		{"write at the index of an earlier read", []checker.Op{op(checker.Get, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 7)}, 1},
-		{"write at a later index", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 8)}, 0},
-		{"another region", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 2, 6)}, 0},
-		{"no position", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 0, 0)}, 0},
-		{"concurrent operations", []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Get, 3, 4, 1, 6)}, 0},
-		{"two writes in one entry", []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Put, 2, 3, 1, 7)}, 0},
-		{"failed operation", []checker.Op{op(checker.Put, 1, 2, 1, 7), failed}, 0},
-		{"long operation does not hide short ones", []checker.Op{op(checker.Get, 1, 9, 1, 5), op(checker.Put, 2, 3, 1, 7), op(checker.Get, 4, 5, 1, 5), op(checker.Get, 6, 7, 1, 5)}, 2},
-		{"highest earlier index counts", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 2, 4, 1, 6), op(checker.Get, 5, 6, 1, 6)}, 1},
+		{
+			what: "read at the index of an earlier write",
+			ops:  []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 7)},
+			bad:  0,
+		},
+		{
+			what: "read at an older index",
+			ops:  []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 6)},
+			bad:  1,
+		},
+		{
+			what: "read at an older index than a write of another key",
+			ops: []checker.Op{
+				{Kind: checker.Put, Key: "l", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 7},
+				op(checker.Get, 3, 4, 1, 6),
+			},
+			bad: 1,
+		},
+		{
+			what: "write at the index of an earlier read",
+			ops:  []checker.Op{op(checker.Get, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 7)},
+			bad:  1,
+		},
+		{
+			what: "write at a later index",
+			ops:  []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 8)},
+			bad:  0,
+		},
+		{what: "another region", ops: []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 2, 6)}, bad: 0},
+		{what: "no position", ops: []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 0, 0)}, bad: 0},
+		{
+			what: "concurrent operations",
+			ops:  []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Get, 3, 4, 1, 6)},
+			bad:  0,
+		},
+		{
+			what: "two writes in one entry",
+			ops:  []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Put, 2, 3, 1, 7)},
+			bad:  0,
+		},
+		{what: "failed operation", ops: []checker.Op{op(checker.Put, 1, 2, 1, 7), failed}, bad: 0},
+		{
+			what: "long operation does not hide short ones",
+			ops: []checker.Op{
+				op(checker.Get, 1, 9, 1, 5),
+				op(checker.Put, 2, 3, 1, 7),
+				op(checker.Get, 4, 5, 1, 5),
+				op(checker.Get, 6, 7, 1, 5),
+			},
+			bad: 2,
+		},
+		{
+			what: "highest earlier index counts",
+			ops:  []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 2, 4, 1, 6), op(checker.Get, 5, 6, 1, 6)},
+			bad:  1,
+		},
 	} {
 		r, _ := CheckLogOrder(&checker.History{Ops: c.ops}, nil)
 		require.Len(t, r.Violations, c.bad, c.what)
@@ -47,8 +99,8 @@ func TestServedAtOrder(t *testing.T) {
 	}
 }
 
-// TestLogOrderWithObserver checks that a response must reflect all entries that a store had applied at
-// invocation, even if no client had seen them.
+// TestLogOrderWithObserver checks that a response must reflect all entries that a store had applied
+// at invocation, even if no client had seen them.
 func TestLogOrderWithObserver(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
@@ -67,32 +119,66 @@ func TestLogOrderWithObserver(t *testing.T) {
 		index uint64
 		bad   bool
 	}{
-		{checker.Get, 4, 11, false}, {checker.Get, 4, 10, true}, {checker.Get, 5, 11, false}, {checker.Get, 6, 11, true}, {checker.Get, 6, 13, false}, {checker.Put, 6, 13, false}, {checker.Put, 6, 12, true},
+		{kind: checker.Get, at: 4, index: 11, bad: false},
+		{kind: checker.Get, at: 4, index: 10, bad: true},
+		{kind: checker.Get, at: 5, index: 11, bad: false},
+		{kind: checker.Get, at: 6, index: 11, bad: true},
+		{kind: checker.Get, at: 6, index: 13, bad: false},
+		{kind: checker.Put, at: 6, index: 13, bad: false},
+		{kind: checker.Put, at: 6, index: 12, bad: true},
 	} {
-		o := checker.Op{Kind: c.kind, Key: "k", Invoke: world.Time(c.at * time.Millisecond), Return: now, Outcome: checker.Ok, Region: 7, ApplyIndex: c.index}
+		o := checker.Op{
+			Kind:       c.kind,
+			Key:        "k",
+			Invoke:     world.Time(c.at * time.Millisecond),
+			Return:     now,
+			Outcome:    checker.Ok,
+			Region:     7,
+			ApplyIndex: c.index,
+		}
 		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, observer)
 		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
 		if c.bad {
-			require.Contains(t, r.Violations[0].Message, "had been reached in that region on some store before the operation was invoked at")
+			require.Contains(t, r.Violations[0].Message,
+				"had been reached in that region on some store before the operation was invoked at")
 		}
 	}
 }
 
-// TestLogOrderAfterMerge checks that no response may come from a merged region at or after its freeze
-// index.
+// TestLogOrderAfterMerge checks that no response may come from a merged region at or after its
+// freeze index.
 func TestLogOrderAfterMerge(t *testing.T) {
 	t.Parallel()
 	observer := New(nil, &event.Bus{})
-	observer.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 20})
+	observer.MergeCommitted.Publish(event.MergeCommitted{
+		Store:  1,
+		Region: regionOf(8),
+		Source: regionOf(7),
+		Commit: 20,
+	})
 	for _, c := range []struct {
 		region, index uint64
 		bad           bool
-	}{{7, 19, false}, {7, 20, true}, {7, 21, true}, {8, 21, false}} {
-		o := checker.Op{Kind: checker.Get, Key: "k", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: c.region, ApplyIndex: c.index}
+	}{
+		{region: 7, index: 19, bad: false},
+		{region: 7, index: 20, bad: true},
+		{region: 7, index: 21, bad: true},
+		{region: 8, index: 21, bad: false},
+	} {
+		o := checker.Op{
+			Kind:       checker.Get,
+			Key:        "k",
+			Invoke:     1,
+			Return:     2,
+			Outcome:    checker.Ok,
+			Region:     c.region,
+			ApplyIndex: c.index,
+		}
 		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, observer)
 		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
 		if c.bad {
-			require.Contains(t, r.Violations[0].Message, "of region 7, which had been frozen at index 20 for a merge into region 8")
+			require.Contains(t, r.Violations[0].Message,
+				"of region 7, which had been frozen at index 20 for a merge into region 8")
 		}
 	}
 }
@@ -118,7 +204,14 @@ func TestServedAtOrderBounds(t *testing.T) {
 	w := &logOrder{latest: map[uint64]*checker.Op{}}
 	w.check(&checker.Op{Kind: checker.Put, Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 10})
 	for at := world.Time(3); at < 3_000; at += 2 {
-		w.check(&checker.Op{Kind: checker.Get, Invoke: at, Return: at + 1, Outcome: checker.Ok, Region: 1, ApplyIndex: 9})
+		w.check(&checker.Op{
+			Kind:       checker.Get,
+			Invoke:     at,
+			Return:     at + 1,
+			Outcome:    checker.Ok,
+			Region:     1,
+			ApplyIndex: 9,
+		})
 	}
 	require.Len(t, w.found, repeatsMax)
 	require.Len(t, w.open, 1)

@@ -17,8 +17,12 @@ func TestLongLogs(t *testing.T) {
 	}
 	fast := func(s int) uint64 { return uint64(100 * (s + 1)) }
 	runScenarios(t, []scenario{
-		{"a log grows and is not compacted", checkQueues, grow(fast, func(int) uint64 { return 5 })},
-		{"a log grows and is compacted", nil, grow(fast, func(s int) uint64 { return fast(s) - 90 })},
-		{"a long log does not grow", nil, grow(func(int) uint64 { return 1000 }, func(int) uint64 { return 5 })},
+		{name: "a log grows and is not compacted", check: checkQueues, do: grow(fast, func(int) uint64 { return 5 })},
+		{name: "a log grows and is compacted", check: nil, do: grow(fast, func(s int) uint64 { return fast(s) - 90 })},
+		{
+			name:  "a long log does not grow",
+			check: nil,
+			do:    grow(func(int) uint64 { return 1000 }, func(int) uint64 { return 5 }),
+		},
 	})
 }

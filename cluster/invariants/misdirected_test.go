@@ -7,6 +7,10 @@ import (
 func TestMisdirected(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"request for another region's key is executed", checkMisdirected, func(v *Observer) { v.ReportMisdirected(1, 7, "for a key of region 8") }},
+		{
+			name:  "request for another region's key is executed",
+			check: checkMisdirected,
+			do:    func(v *Observer) { v.ReportMisdirected(1, 7, "for a key of region 8") },
+		},
 	})
 }

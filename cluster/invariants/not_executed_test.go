@@ -9,23 +9,35 @@ import (
 func TestNotExecuted(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"rejected write may still commit", checkNotExecuted, func(v *Observer) {
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 3, Hash: 1})
-			v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 14, Term: 3})
-		}},
-		{"rejected write is part of a snapshot", checkNotExecuted, func(v *Observer) {
-			v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 14, Term: 3, Hash: 1})
-			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7), Index: 20, Term: 4})
-			v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 14, Term: 3})
-		}},
-		{"writes rejected on apply, when replaced, and after a later term", nil, func(v *Observer) {
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 3, Hash: 1})
-			v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 12, Term: 3})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 13, Term: 4, Hash: 1})
-			v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 13, Term: 3})
-			v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 14, Term: 3})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 14, Term: 4, Hash: 1})
-			v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 13, Term: 3})
-		}},
+		{
+			name:  "rejected write may still commit",
+			check: checkNotExecuted,
+			do: func(v *Observer) {
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 3, Hash: 1})
+				v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 14, Term: 3})
+			},
+		},
+		{
+			name:  "rejected write is part of a snapshot",
+			check: checkNotExecuted,
+			do: func(v *Observer) {
+				v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 14, Term: 3, Hash: 1})
+				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7), Index: 20, Term: 4})
+				v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 14, Term: 3})
+			},
+		},
+		{
+			name:  "writes rejected on apply, when replaced, and after a later term",
+			check: nil,
+			do: func(v *Observer) {
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 3, Hash: 1})
+				v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 12, Term: 3})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 13, Term: 4, Hash: 1})
+				v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 13, Term: 3})
+				v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 14, Term: 3})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 14, Term: 4, Hash: 1})
+				v.WriteNotExecuted.Publish(event.WriteNotExecuted{Store: 1, Region: 7, Index: 13, Term: 3})
+			},
+		},
 	})
 }

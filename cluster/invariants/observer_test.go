@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// TestObserverMemoryIsBounded checks that the observer's memory does not grow with the run, and that
-// entries that peers may apply again are kept.
+// TestObserverMemoryIsBounded checks that the observer's memory does not grow with the run, and
+// that entries that peers may apply again are kept.
 func TestObserverMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	v := New(func() world.Time { return 4_210_000_000 }, &event.Bus{})
@@ -22,7 +22,10 @@ func TestObserverMemoryIsBounded(t *testing.T) {
 		}
 		v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: i})
 		if i%100 == 0 {
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, i, i, newVoters(entries+i))})
+			v.RegionChanged.Publish(event.RegionChanged{
+				Store:  1,
+				Region: regionAt(7, nil, nil, i, i, newVoters(entries+i)),
+			})
 		}
 	}
 	require.Empty(t, v.Violations())
@@ -31,7 +34,13 @@ func TestObserverMemoryIsBounded(t *testing.T) {
 	require.LessOrEqual(t, len(r.leaders.keys), termsMax)
 	require.LessOrEqual(t, len(r.ranges.keys), versionsMax)
 
-	v.Started.Publish(event.Started{Store: 2, Region: regionOf(7), Applied: entries - logKeep, Term: 5, Commit: entries - logKeep})
+	v.Started.Publish(event.Started{
+		Store:   2,
+		Region:  regionOf(7),
+		Applied: entries - logKeep,
+		Term:    5,
+		Commit:  entries - logKeep,
+	})
 	v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: entries - logKeep + 1, Term: 5, Hash: 666})
 	require.Equal(t, checkCommitted.Title, v.Violations()[0].Check, "a recent entry is still compared")
 	require.Contains(t, v.Violations()[0].Message, "at 4.210 s: store 1 had committed (term 5")

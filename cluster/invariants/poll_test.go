@@ -13,7 +13,8 @@ import (
 // it reappears.
 func TestDurationTracker(t *testing.T) {
 	t.Parallel()
-	l, c := durationTracker[int]{}, &pollState{}
+	l := durationTracker[int]{}
+	c := &pollState{}
 	for i := range 1000 {
 		c.previousAt, c.at = c.at, world.Time(0).Add(time.Duration(i)*time.Second)
 		require.Zero(t, l.observe(c, i))

@@ -17,20 +17,32 @@ func TestPromotions(t *testing.T) {
 	}
 	disks := func(world.NodeID) (made, durable uint64) { return 4, 4 }
 	runScenarios(t, []scenario{
-		{"learner without data is promoted", checkPromoted, func(v *Observer) {
-			v.WatchDisks(disks)
-			promote(v, 100)
-		}},
-		{"promoted learner lags slightly or is ahead", nil, func(v *Observer) {
-			v.WatchDisks(disks)
-			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 36, Term: 5})
-			promote(v, 100)
-			promote(v, 20)
-		}},
-		{"promoted learner crashed before reporting its first snapshot", nil, func(v *Observer) {
-			v.WatchDisks(disks)
-			v.Recovered.Publish(event.Data{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
-			promote(v, 100)
-		}},
+		{
+			name:  "learner without data is promoted",
+			check: checkPromoted,
+			do: func(v *Observer) {
+				v.WatchDisks(disks)
+				promote(v, 100)
+			},
+		},
+		{
+			name:  "promoted learner lags slightly or is ahead",
+			check: nil,
+			do: func(v *Observer) {
+				v.WatchDisks(disks)
+				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 36, Term: 5})
+				promote(v, 100)
+				promote(v, 20)
+			},
+		},
+		{
+			name:  "promoted learner crashed before reporting its first snapshot",
+			check: nil,
+			do: func(v *Observer) {
+				v.WatchDisks(disks)
+				v.Recovered.Publish(event.Data{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
+				promote(v, 100)
+			},
+		},
 	})
 }

@@ -7,7 +7,7 @@ import (
 func TestQueue(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"queue over its bound", checkQueues, func(v *Observer) { v.CheckQueue(1, "requests", 5, 4) }},
-		{"a full queue", nil, func(v *Observer) { v.CheckQueue(1, "requests", 4, 4) }},
+		{name: "queue over its bound", check: checkQueues, do: func(v *Observer) { v.CheckQueue(1, "requests", 5, 4) }},
+		{name: "a full queue", check: nil, do: func(v *Observer) { v.CheckQueue(1, "requests", 4, 4) }},
 	})
 }

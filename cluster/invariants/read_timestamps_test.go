@@ -12,29 +12,48 @@ func TestCommitAboveReads(t *testing.T) {
 	t.Parallel()
 	key := []byte("k")
 	read := func(v *Observer, ts uint64, err *kvrpcpb.KeyError) {
-		v.TxnRead.Publish(event.TxnRead{Request: &kvrpcpb.GetRequest{Key: key, Version: ts}, Response: &kvrpcpb.GetResponse{Error: err}})
+		v.TxnRead.Publish(event.TxnRead{
+			Request:  &kvrpcpb.GetRequest{Key: key, Version: ts},
+			Response: &kvrpcpb.GetResponse{Error: err},
+		})
 	}
 	commit := func(v *Observer, ts uint64) {
-		v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Key: append(mvcc.Encode(key), versionSuffix+timestampSuffix(ts)...)})
+		v.Wrote.Publish(event.Wrote{
+			Store:  1,
+			Region: 7,
+			Key:    append(mvcc.Encode(key), versionSuffix+timestampSuffix(ts)...),
+		})
 	}
 	runScenarios(t, []scenario{
-		{"commit at the timestamp of a read", checkCommitAboveReads, func(v *Observer) {
-			read(v, 8, nil)
-			read(v, 7, nil)
-			commit(v, 8)
-		}},
-		{"timestamp chosen below a read of another key", checkCommitAboveReads, func(v *Observer) {
-			read(v, 8, nil)
-			v.TxnApplied.Publish(event.TxnApplied{Region: 7, Index: 6, Response: &kvrpcpb.PrewriteResponse{},
-				Request: &kvrpcpb.PrewriteRequest{UseAsyncCommit: true, MinCommitTs: 8, MaxCommitTs: 20}})
-		}},
-		{"reads that are earlier, blocked, at the maximum, or before a replica's copy", nil, func(v *Observer) {
-			read(v, 8, nil)
-			read(v, 20, &kvrpcpb.KeyError{})
-			read(v, 1<<64-1, nil)
-			commit(v, 9)
-			read(v, 10, nil)
-			commit(v, 9)
-		}},
+		{
+			name:  "commit at the timestamp of a read",
+			check: checkCommitAboveReads,
+			do: func(v *Observer) {
+				read(v, 8, nil)
+				read(v, 7, nil)
+				commit(v, 8)
+			},
+		},
+		{
+			name:  "timestamp chosen below a read of another key",
+			check: checkCommitAboveReads,
+			do: func(v *Observer) {
+				read(v, 8, nil)
+				v.TxnApplied.Publish(event.TxnApplied{Region: 7, Index: 6, Response: &kvrpcpb.PrewriteResponse{},
+					Request: &kvrpcpb.PrewriteRequest{UseAsyncCommit: true, MinCommitTs: 8, MaxCommitTs: 20}})
+			},
+		},
+		{
+			name:  "reads that are earlier, blocked, at the maximum, or before a replica's copy",
+			check: nil,
+			do: func(v *Observer) {
+				read(v, 8, nil)
+				read(v, 20, &kvrpcpb.KeyError{})
+				read(v, 1<<64-1, nil)
+				commit(v, 9)
+				read(v, 10, nil)
+				commit(v, 9)
+			},
+		},
 	})
 }

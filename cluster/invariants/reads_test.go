@@ -12,21 +12,29 @@ import (
 func TestReads(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"reads served before the leader's first entry commits", checkOwnTerm, func(v *Observer) {
-			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-			v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 12})
-		}},
-		{"reads served after the leader's first entry commits", nil, func(v *Observer) {
-			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
-			v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
-			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
-			v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
-			v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 1000})
-		}},
+		{
+			name:  "reads served before the leader's first entry commits",
+			check: checkOwnTerm,
+			do: func(v *Observer) {
+				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 12})
+			},
+		},
+		{
+			name:  "reads served after the leader's first entry commits",
+			check: nil,
+			do: func(v *Observer) {
+				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+				v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+				v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+				v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
+				v.ReadIndexServed.Publish(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 1000})
+			},
+		},
 	})
 }
 

@@ -10,8 +10,8 @@ import (
 	"ordeal/world"
 )
 
-// dataTest feeds an observer the events of region 7 on two stores, and checks the data that the second
-// store recovers.
+// dataTest feeds an observer the events of region 7 on two stores, and checks the data that the
+// second store recovers.
 type dataTest struct {
 	t *testing.T
 	v *Observer
@@ -27,7 +27,10 @@ func newDataTest(t *testing.T) dataTest {
 // publishRange publishes the key range of a store's peer.
 func (s dataTest) publishRange(store world.NodeID, region uint64, start, end []byte, version uint64) {
 	peers := []*metapb.Peer{peerOn(1, 10*region+1), peerOn(2, 10*region+2)}
-	s.v.RegionChanged.Publish(event.RegionChanged{Store: store, Region: regionAt(region, start, end, 1, version, peers)})
+	s.v.RegionChanged.Publish(event.RegionChanged{
+		Store:  store,
+		Region: regionAt(region, start, end, 1, version, peers),
+	})
 }
 
 // pairsOf returns an iterator over the given keys and values, in reverse order.
@@ -46,8 +49,8 @@ func (s dataTest) put(store world.NodeID, region, index uint64, key, value strin
 	s.v.Wrote.Publish(event.Wrote{Store: store, Region: region, Index: index, Key: []byte(key), Value: []byte(value)})
 }
 
-// acceptsRecovered publishes that store 2 recovered the given keys and values, and reports whether the
-// observer accepts them.
+// acceptsRecovered publishes that store 2 recovered the given keys and values, and reports whether
+// the observer accepts them.
 func (s dataTest) acceptsRecovered(region, applied uint64, pairs ...string) bool {
 	before := s.v.Count()
 	s.v.Recovered.Publish(event.Data{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
@@ -98,8 +101,8 @@ func TestRecoveredData(t *testing.T) {
 	requireWellFormed(t, s.v.Violations()[0])
 }
 
-// TestRecoveredDataAfterPartialApply covers a crash of the first store to apply an entry, in the middle of
-// that entry.
+// TestRecoveredDataAfterPartialApply covers a crash of the first store to apply an entry, in the
+// middle of that entry.
 func TestRecoveredDataAfterPartialApply(t *testing.T) {
 	t.Parallel()
 	s := newDataTest(t)
@@ -110,7 +113,8 @@ func TestRecoveredDataAfterPartialApply(t *testing.T) {
 	require.True(t, s.acceptsRecovered(7, 6, "a", "1", "b", "1"))
 }
 
-// TestRecoveredDataAfterSplitsAndMerges checks that pairs move between regions with splits and merges.
+// TestRecoveredDataAfterSplitsAndMerges checks that pairs move between regions with splits and
+// merges.
 func TestRecoveredDataAfterSplitsAndMerges(t *testing.T) {
 	t.Parallel()
 	s := newDataTest(t)
@@ -141,7 +145,10 @@ func TestRecoveredDataOfRemovedPeer(t *testing.T) {
 	t.Parallel()
 	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
-	s.v.RegionChanged.Publish(event.RegionChanged{Store: 2, Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{peerOn(1, 71)})})
+	s.v.RegionChanged.Publish(event.RegionChanged{
+		Store:  2,
+		Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{peerOn(1, 71)}),
+	})
 	s.v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 7, Term: 5, Hash: 7})
 	s.v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 8, Term: 5, Hash: 8})
 	s.put(1, 7, 7, "a", "2")

@@ -9,28 +9,62 @@ import (
 func TestRegionState(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"one entry yields different states", checkState, func(v *Observer) {
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
-			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 10, Changed: true, State: "unfrozen"})
-		}},
-		{"snapshot omits the merge state", checkState, func(v *Observer) {
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: false, State: "frozen"})
-			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 12, Changed: false, State: "unfrozen"})
-		}},
-		{"state on disk is older than the applied index", checkState, func(v *Observer) {
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: false, State: "v2"})
-		}},
-		{"states match their entries", nil, func(v *Observer) {
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 9, Changed: false, State: "v1"})
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
-			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
-			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 19, Changed: false, State: "v2"})
-			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 20, Changed: true, State: "v3"})
-			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 8, Changed: false, State: "v1"})
-			v.RegionState.Publish(event.RegionState{Store: 2, Region: 8, Index: 20, Changed: false, State: "v8"})
-		}},
+		{
+			name:  "one entry yields different states",
+			check: checkState,
+			do: func(v *Observer) {
+				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
+				v.RegionState.Publish(event.RegionState{
+					Store:   2,
+					Region:  7,
+					Index:   10,
+					Changed: true,
+					State:   "unfrozen",
+				})
+			},
+		},
+		{
+			name:  "snapshot omits the merge state",
+			check: checkState,
+			do: func(v *Observer) {
+				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
+				v.RegionState.Publish(event.RegionState{
+					Store:   1,
+					Region:  7,
+					Index:   12,
+					Changed: false,
+					State:   "frozen",
+				})
+				v.RegionState.Publish(event.RegionState{
+					Store:   2,
+					Region:  7,
+					Index:   12,
+					Changed: false,
+					State:   "unfrozen",
+				})
+			},
+		},
+		{
+			name:  "state on disk is older than the applied index",
+			check: checkState,
+			do: func(v *Observer) {
+				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
+				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
+				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: false, State: "v2"})
+			},
+		},
+		{
+			name:  "states match their entries",
+			check: nil,
+			do: func(v *Observer) {
+				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 9, Changed: false, State: "v1"})
+				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
+				v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
+				v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 19, Changed: false, State: "v2"})
+				v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 20, Changed: true, State: "v3"})
+				v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 8, Changed: false, State: "v1"})
+				v.RegionState.Publish(event.RegionState{Store: 2, Region: 8, Index: 20, Changed: false, State: "v8"})
+			},
+		},
 	})
 }

@@ -9,14 +9,22 @@ import (
 func TestRemoval(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"peer destroyed based on an older epoch", checkRemoved, func(v *Observer) {
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
-			v.PeerRemoved.Publish(event.PeerRemoved{Store: 1, Region: 7, ConfVer: 1})
-		}},
-		{"peer destroyed based on a current epoch", nil, func(v *Observer) {
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
-			v.PeerRemoved.Publish(event.PeerRemoved{Store: 1, Region: 7, ConfVer: 3})
-			v.PeerRemoved.Publish(event.PeerRemoved{Store: 2, Region: 7, ConfVer: 3})
-		}},
+		{
+			name:  "peer destroyed based on an older epoch",
+			check: checkRemoved,
+			do: func(v *Observer) {
+				v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
+				v.PeerRemoved.Publish(event.PeerRemoved{Store: 1, Region: 7, ConfVer: 1})
+			},
+		},
+		{
+			name:  "peer destroyed based on a current epoch",
+			check: nil,
+			do: func(v *Observer) {
+				v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
+				v.PeerRemoved.Publish(event.PeerRemoved{Store: 1, Region: 7, ConfVer: 3})
+				v.PeerRemoved.Publish(event.PeerRemoved{Store: 2, Region: 7, ConfVer: 3})
+			},
+		},
 	})
 }

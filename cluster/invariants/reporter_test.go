@@ -9,9 +9,17 @@ import (
 func TestReporter(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"region reported by a removed peer", checkReporter, func(v *Observer) { v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7)}) }},
-		{"a region is reported by a member", nil, func(v *Observer) {
-			v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7, newVoters(1)...)})
-		}},
+		{
+			name:  "region reported by a removed peer",
+			check: checkReporter,
+			do:    func(v *Observer) { v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7)}) },
+		},
+		{
+			name:  "a region is reported by a member",
+			check: nil,
+			do: func(v *Observer) {
+				v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7, newVoters(1)...)})
+			},
+		},
 	})
 }

@@ -18,13 +18,17 @@ func TestStaleHibernation(t *testing.T) {
 		return func(v *Observer) {
 			pollView(v, func(s int) fakeView {
 				m := map[world.NodeID]event.Machine{3: {}, 2: {ResponsiveFor: responsive}}
-				return fakeView{peers: hibernating, machines: m, down: map[world.NodeID]time.Duration{gone: time.Duration(s) * time.Second}}
+				return fakeView{
+					peers:    hibernating,
+					machines: m,
+					down:     map[world.NodeID]time.Duration{gone: time.Duration(s) * time.Second},
+				}
 			})
 		}
 	}
 	runScenarios(t, []scenario{
-		{"peer keeps hibernating", checkStaleHibernation, pollWith(1, time.Hour)},
-		{"peer has only just become reachable", nil, pollWith(1, time.Second)},
-		{"another store is down", nil, pollWith(4, time.Hour)},
+		{name: "peer keeps hibernating", check: checkStaleHibernation, do: pollWith(1, time.Hour)},
+		{name: "peer has only just become reachable", check: nil, do: pollWith(1, time.Second)},
+		{name: "another store is down", check: nil, do: pollWith(4, time.Hour)},
 	})
 }

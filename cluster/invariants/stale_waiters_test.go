@@ -12,14 +12,22 @@ import (
 func TestStaleWaiters(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"writes wait for entries that a snapshot has replaced", checkStaleWaiters, func(v *Observer) {
-			v.View = fakeView{waiting: 2}
-			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
-		}},
-		{"no pending writes", nil, func(v *Observer) {
-			v.View = fakeView{}
-			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
-		}},
+		{
+			name:  "writes wait for entries that a snapshot has replaced",
+			check: checkStaleWaiters,
+			do: func(v *Observer) {
+				v.View = fakeView{waiting: 2}
+				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+			},
+		},
+		{
+			name:  "no pending writes",
+			check: nil,
+			do: func(v *Observer) {
+				v.View = fakeView{}
+				v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+			},
+		},
 	})
 }
 

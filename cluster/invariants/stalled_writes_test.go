@@ -12,7 +12,8 @@ import (
 
 func TestStalledWrites(t *testing.T) {
 	t.Parallel()
-	busy, elsewhere := region.ServerIsBusy("not now"), region.RegionNotFound(7)
+	busy := region.ServerIsBusy("not now")
+	elsewhere := region.RegionNotFound(7)
 	waiting := func(leader world.NodeID, writes int) func(int) fakeView {
 		all := threePeers(7, leader)
 		for i := range all {
@@ -35,26 +36,40 @@ func TestStalledWrites(t *testing.T) {
 		}
 	}
 	runScenarios(t, []scenario{
-		{"leader rejects writes", checkStalledWrites, pollWith(busy, false, waiting(1, 0))},
-		{"leader leaves writes pending", checkStalledWrites, pollWith(nil, false, waiting(1, 1))},
-		{"no leader after a recent start", checkStalledWrites, pollWith(busy, false, func(s int) fakeView {
-			now, up := waiting(0, 0)(s), event.Machine{Uptime: time.Second, Healthy: true}
-			now.machines = map[world.NodeID]event.Machine{1: up, 2: up, 3: up}
-			return now
-		})},
-		{"one follower is down, and the other needs a snapshot", nil, pollWith(busy, false, func(s int) fakeView {
-			now := waiting(1, 1)(s)
-			now.peers = now.peers[:2]
-			now.peers[0].Last, now.peers[0].Truncated = 20, 10
-			return now
-		})},
-		{"some writes succeed", nil, pollWith(busy, true, waiting(1, 1))},
-		{"no writes requested", nil, pollWith(nil, false, waiting(1, 0))},
-		{"writes sent to the wrong region", nil, pollWith(elsewhere, false, waiting(1, 0))},
-		{"intermittent message loss", nil, pollWith(busy, false, func(s int) fakeView {
-			now := waiting(1, 1)(s)
-			now.faulty = s%2 == 1
-			return now
-		})},
+		{name: "leader rejects writes", check: checkStalledWrites, do: pollWith(busy, false, waiting(1, 0))},
+		{name: "leader leaves writes pending", check: checkStalledWrites, do: pollWith(nil, false, waiting(1, 1))},
+		{
+			name:  "no leader after a recent start",
+			check: checkStalledWrites,
+			do: pollWith(busy, false, func(s int) fakeView {
+				now := waiting(0, 0)(s)
+				up := event.Machine{Uptime: time.Second, Healthy: true}
+				now.machines = map[world.NodeID]event.Machine{1: up, 2: up, 3: up}
+				return now
+			}),
+		},
+		{
+			name:  "one follower is down, and the other needs a snapshot",
+			check: nil,
+			do: pollWith(busy, false, func(s int) fakeView {
+				now := waiting(1, 1)(s)
+				now.peers = now.peers[:2]
+				now.peers[0].Last = 20
+				now.peers[0].Truncated = 10
+				return now
+			}),
+		},
+		{name: "some writes succeed", check: nil, do: pollWith(busy, true, waiting(1, 1))},
+		{name: "no writes requested", check: nil, do: pollWith(nil, false, waiting(1, 0))},
+		{name: "writes sent to the wrong region", check: nil, do: pollWith(elsewhere, false, waiting(1, 0))},
+		{
+			name:  "intermittent message loss",
+			check: nil,
+			do: pollWith(busy, false, func(s int) fakeView {
+				now := waiting(1, 1)(s)
+				now.faulty = s%2 == 1
+				return now
+			}),
+		},
 	})
 }

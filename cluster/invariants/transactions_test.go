@@ -13,38 +13,123 @@ func TestTransactions(t *testing.T) {
 	t.Parallel()
 	commit := func(at uint64) proto.Message { return &kvrpcpb.CommitRequest{StartVersion: 5, CommitVersion: at} }
 	runScenarios(t, []scenario{
-		{"a key of a committed transaction is rolled back", checkOneOutcome, func(v *Observer) {
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: &kvrpcpb.CommitResponse{}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 2, Index: 8, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
-				Response: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_TTLExpireRollback}})
-		}},
-		{"two keys are committed at two timestamps", checkOneOutcome, func(v *Observer) {
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: &kvrpcpb.CommitResponse{}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 2, Index: 8, Request: commit(10), Response: &kvrpcpb.CommitResponse{}})
-		}},
-		{"a transaction is rolled back after the record of its commit was removed", nil, func(v *Observer) {
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: &kvrpcpb.CommitResponse{}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 8, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5}, SafePoint: 10,
-				Response: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}})
-		}},
-		{"rollback reaches a region with an older safe point", nil, func(v *Observer) {
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: &kvrpcpb.CommitResponse{}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 8, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5}, SafePoint: 10,
-				Response: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 2, Index: 3, Request: &kvrpcpb.ResolveLockRequest{StartVersion: 5}})
-		}},
-		{"a delayed commit finds the transaction committed", nil, func(v *Observer) {
-			done := &kvrpcpb.CommitResponse{CommitVersion: 9}
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: done})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 8, Request: commit(8), Response: done})
-		}},
-		{"commit is rejected, retried and then observed", nil, func(v *Observer) {
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 6, Request: commit(8), Response: &kvrpcpb.CommitResponse{Error: &kvrpcpb.KeyError{}}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: &kvrpcpb.CommitResponse{}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 9, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
-				Response: &kvrpcpb.CheckTxnStatusResponse{CommitVersion: 9}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 2, Index: 8, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
-				Response: &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20}})
-		}},
+		{
+			name:  "a key of a committed transaction is rolled back",
+			check: checkOneOutcome,
+			do: func(v *Observer) {
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   1,
+					Index:    7,
+					Request:  commit(9),
+					Response: &kvrpcpb.CommitResponse{},
+				})
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   2,
+					Index:    8,
+					Request:  &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
+					Response: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_TTLExpireRollback},
+				})
+			},
+		},
+		{
+			name:  "two keys are committed at two timestamps",
+			check: checkOneOutcome,
+			do: func(v *Observer) {
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   1,
+					Index:    7,
+					Request:  commit(9),
+					Response: &kvrpcpb.CommitResponse{},
+				})
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   2,
+					Index:    8,
+					Request:  commit(10),
+					Response: &kvrpcpb.CommitResponse{},
+				})
+			},
+		},
+		{
+			name:  "a transaction is rolled back after the record of its commit was removed",
+			check: nil,
+			do: func(v *Observer) {
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   1,
+					Index:    7,
+					Request:  commit(9),
+					Response: &kvrpcpb.CommitResponse{},
+				})
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:    1,
+					Index:     8,
+					Request:   &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
+					SafePoint: 10,
+					Response:  &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback},
+				})
+			},
+		},
+		{
+			name:  "rollback reaches a region with an older safe point",
+			check: nil,
+			do: func(v *Observer) {
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   1,
+					Index:    7,
+					Request:  commit(9),
+					Response: &kvrpcpb.CommitResponse{},
+				})
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:    1,
+					Index:     8,
+					Request:   &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
+					SafePoint: 10,
+					Response:  &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback},
+				})
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:  2,
+					Index:   3,
+					Request: &kvrpcpb.ResolveLockRequest{StartVersion: 5},
+				})
+			},
+		},
+		{
+			name:  "a delayed commit finds the transaction committed",
+			check: nil,
+			do: func(v *Observer) {
+				done := &kvrpcpb.CommitResponse{CommitVersion: 9}
+				v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: done})
+				v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 8, Request: commit(8), Response: done})
+			},
+		},
+		{
+			name:  "commit is rejected, retried and then observed",
+			check: nil,
+			do: func(v *Observer) {
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   1,
+					Index:    6,
+					Request:  commit(8),
+					Response: &kvrpcpb.CommitResponse{Error: &kvrpcpb.KeyError{}},
+				})
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   1,
+					Index:    7,
+					Request:  commit(9),
+					Response: &kvrpcpb.CommitResponse{},
+				})
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   1,
+					Index:    9,
+					Request:  &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
+					Response: &kvrpcpb.CheckTxnStatusResponse{CommitVersion: 9},
+				})
+				v.TxnApplied.Publish(event.TxnApplied{
+					Region:   2,
+					Index:    8,
+					Request:  &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
+					Response: &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20},
+				})
+			},
+		},
 	})
 }

@@ -16,7 +16,8 @@ import (
 
 // listen subscribes a journal to new event buses and returns them.
 func listen(j *Journal) (*event.Bus, *pd.Events) {
-	stores, pds := &event.Bus{}, &pd.Events{}
+	stores := &event.Bus{}
+	pds := &pd.Events{}
 	j.Listen(stores, pds, func(world.NodeID) string { return "pd" })
 	return stores, pds
 }
@@ -87,7 +88,10 @@ func TestJournalForgetsRegions(t *testing.T) {
 	for id := range uint64(mapSizeMax + 10) {
 		s.Reached.Publish(event.Reached{Store: 1, State: "joint", Region: id})
 		s.Campaigned.Publish(event.Campaigned{Store: 1, Region: id, Term: 5})
-		d.RegionHeartbeat.Publish(event.RegionReported{Store: 1, Region: &metapb.Region{Id: id, RegionEpoch: &metapb.RegionEpoch{Version: 1}}})
+		d.RegionHeartbeat.Publish(event.RegionReported{
+			Store:  1,
+			Region: &metapb.Region{Id: id, RegionEpoch: &metapb.RegionEpoch{Version: 1}},
+		})
 	}
 	require.Len(t, j.lastLogged, 10)
 	require.Len(t, j.campaigns, 10)

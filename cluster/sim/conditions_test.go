@@ -58,7 +58,8 @@ func TestConditionalFaultDuringMerge(t *testing.T) {
 	t.Parallel()
 	_, records := runSchedule(t, "+0.5s for 2s when merging within 5s: kill other-leader\n+1s merge region(0) right\n")
 	require.Len(t, records, 2)
-	killed, merged := records[0], records[1]
+	killed := records[0]
+	merged := records[1]
 	require.True(t, killed.TookEffect, killed.String())
 	require.Contains(t, killed.Text, "merging of region")
 	require.Equal(t, killed.AppliedAt.Add(2*time.Second), killed.HealedAt)
@@ -72,12 +73,14 @@ func TestConditionalFaultTimeout(t *testing.T) {
 	require.Equal(t, "waited 3.000s for quarantined, which did not occur", records[0].Skipped)
 }
 
-// TestConditionalFaultHealedOnce checks that a conditional fault is ended by the heal of an unconditional
-// fault of the same kind, and is not healed twice.
+// TestConditionalFaultHealedOnce checks that a conditional fault is ended by the heal of an
+// unconditional fault of the same kind, and is not healed twice.
 func TestConditionalFaultHealedOnce(t *testing.T) {
 	t.Parallel()
-	_, records := runSchedule(t, "+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n+2s for 1s kill any(1)\n")
-	waited, other := records[0], records[2]
+	_, records := runSchedule(t,
+		"+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n+2s for 1s kill any(1)\n")
+	waited := records[0]
+	other := records[2]
 	require.True(t, waited.TookEffect, waited.String())
 	require.Contains(t, waited.Text, "ended early when kill any(1) was healed")
 	require.Equal(t, other.HealedAt, waited.HealedAt)

@@ -19,7 +19,10 @@ func TestAbandonedConfChange(t *testing.T) {
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.DefaultNet(), CheckPayloads: true})
 	defer w.Close()
 	cfg := cluster.DefaultConfig()
-	cfg.Clients, cfg.Stores, cfg.Replicas, cfg.SplitKeys = 1, 5, 3, nil
+	cfg.Clients = 1
+	cfg.Stores = 5
+	cfg.Replicas = 3
+	cfg.SplitKeys = nil
 	c, err := New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())

@@ -131,8 +131,8 @@ func TestCorruptLogPreventsRestart(t *testing.T) {
 	replaceLostStore(t, c, 3)
 }
 
-// TestFailedDiskCountsAsLost checks that other faults do not rely on the replicas of a store whose disk
-// has failed, even while the store still appears healthy.
+// TestFailedDiskCountsAsLost checks that other faults do not rely on the replicas of a store whose
+// disk has failed, even while the store still appears healthy.
 func TestFailedDiskCountsAsLost(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)
@@ -141,7 +141,9 @@ func TestFailedDiskCountsAsLost(t *testing.T) {
 	require.Empty(t, c.UnhealthyOn(1))
 	do(t, c, func(p world.Proc) {
 		for _, other := range []nemesis.Fault{
-			nemesis.Wipe{Nodes: nemesis.Store(1)}, nemesis.ConfChange{Kind: nemesis.RemoveReplica}, nemesis.ConfChange{Kind: nemesis.ShrinkRegion},
+			nemesis.Wipe{Nodes: nemesis.Store(1)},
+			nemesis.ConfChange{Kind: nemesis.RemoveReplica},
+			nemesis.ConfChange{Kind: nemesis.ShrinkRegion},
 		} {
 			r, err := nemesis.Apply(p, c, other)
 			require.NoError(t, err)
@@ -224,8 +226,8 @@ func TestDiskNearlyFull(t *testing.T) {
 	})
 }
 
-// TestUnregisteredStoreIsUnhealthy checks that a store's disk cannot be destroyed before the store has
-// registered with PD, because PD could not remove it.
+// TestUnregisteredStoreIsUnhealthy checks that a store's disk cannot be destroyed before the store
+// has registered with PD, because PD could not remove it.
 func TestUnregisteredStoreIsUnhealthy(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)

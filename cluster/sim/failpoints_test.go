@@ -10,8 +10,8 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
-// TestCrashDuringFirstStart checks that a failpoint can crash a new store before its first start has
-// completed.
+// TestCrashDuringFirstStart checks that a failpoint can crash a new store before its first start
+// has completed.
 func TestCrashDuringFirstStart(t *testing.T) {
 	t.Parallel()
 	w := worldsim.New(worldsim.Config{Seed: 1})

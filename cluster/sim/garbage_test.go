@@ -23,7 +23,9 @@ func TestOldVersionsAreCollected(t *testing.T) {
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.DefaultNet(), CheckPayloads: true})
 	defer w.Close()
 	cfg := cluster.DefaultConfig()
-	cfg.Clients, cfg.Stores, cfg.Store.Txn = 1, 3, true
+	cfg.Clients = 1
+	cfg.Stores = 3
+	cfg.Store.Txn = true
 	cfg.SplitKeys = [][]byte{mvcc.Encode([]byte("k3"))}
 	records := map[world.NodeID]map[string]bool{1: {}, 2: {}, 3: {}}
 	cfg.Store.Events = &event.Bus{}

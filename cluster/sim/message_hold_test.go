@@ -18,7 +18,8 @@ func TestDelivers(t *testing.T) {
 	defer w.Close()
 	c, err := New(w, cluster.DefaultConfig())
 	require.NoError(t, err)
-	vote, entries := event.Message{Region: 7, Kind: event.MessageVote}, event.Message{Region: 7, Kind: event.MessageLog}
+	vote := event.Message{Region: 7, Kind: event.MessageVote}
+	entries := event.Message{Region: 7, Kind: event.MessageLog}
 
 	c.Cut(1, 2)
 	require.False(t, c.CanDeliver(1, 2, vote))

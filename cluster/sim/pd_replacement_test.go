@@ -17,7 +17,8 @@ import (
 func TestEveryPDMemberIsReplaced(t *testing.T) {
 	t.Parallel()
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.PDs = 3, 3
+	cfg.Stores = 3
+	cfg.PDs = 3
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.DefaultNet(), Disk: worldsim.DefaultDisk()})
 	c, err := New(w, cfg)
 	require.NoError(t, err)
@@ -58,7 +59,8 @@ func TestEveryPDMemberIsReplaced(t *testing.T) {
 func TestStrandedPDMember(t *testing.T) {
 	t.Parallel()
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.PDs = 3, 3
+	cfg.Stores = 3
+	cfg.PDs = 3
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.DefaultNet(), Disk: worldsim.DefaultDisk()})
 	c, err := New(w, cfg)
 	require.NoError(t, err)

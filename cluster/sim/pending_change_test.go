@@ -9,9 +9,9 @@ import (
 	"ordeal/world"
 )
 
-// TestInFlightConfChange checks that a region is unhealthy, so that no other replica may be damaged,
-// while a command to remove a replica is in flight. It stays unhealthy for a while after the
-// command fails, because the command may reach the leader late.
+// TestInFlightConfChange checks that a region is unhealthy, so that no other replica may be
+// damaged, while a command to remove a replica is in flight. It stays unhealthy for a while after
+// the command fails, because the command may reach the leader late.
 func TestInFlightConfChange(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)

@@ -30,7 +30,8 @@ func TestRareStates(t *testing.T) {
 			t.Parallel()
 			times := 0
 			cfg := cluster.DefaultConfig()
-			cfg.Stores, cfg.Clients = 4, 4
+			cfg.Stores = 4
+			cfg.Clients = 4
 			cfg.Store.Events = &event.Bus{}
 			cfg.Store.Events.Reached.On(func(e event.Reached) {
 				if e.State == state {

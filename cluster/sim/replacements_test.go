@@ -23,18 +23,21 @@ func do(t *testing.T, c *Sim, f func(world.Proc)) {
 	require.True(t, c.World.RunWhile(func() bool { return !done }, c.World.Now().Add(time.Minute)))
 }
 
-// TestAdminCommandsSurvivePDCrash checks that PD's scheduling policy and a store's decommissioning survive a crash of all
-// three members, and that operator requests are executed.
+// TestAdminCommandsSurvivePDCrash checks that PD's scheduling policy and a store's decommissioning
+// survive a crash of all three members, and that operator requests are executed.
 func TestAdminCommandsSurvivePDCrash(t *testing.T) {
 	t.Parallel()
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.PDs = 4, 3
+	cfg.Stores = 4
+	cfg.PDs = 3
 	w := worldsim.New(worldsim.Config{Seed: 1})
 	c, err := New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	do(t, c, func(p world.Proc) {
-		_, err := c.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: "evict-leader-2"}})
+		_, err := c.Client(p).Policy(&ordealpb.PolicyRequest{
+			Change: &ordealpb.PolicyRequest_Add{Add: "evict-leader-2"},
+		})
 		require.NoError(t, err)
 		require.NoError(t, c.Decommission(p, 1))
 		_, err = c.Join(p)
@@ -60,7 +63,10 @@ func TestAdminCommandsSurvivePDCrash(t *testing.T) {
 		require.Contains(t, policy.GetSchedulers(), "evict-leader-2")
 		for _, m := range r.Peers {
 			if m.Store != r.Leader && m.Store != 2 {
-				_, err = c.Client(p).AddOperator(&ordealpb.OperatorRequest{RegionId: r.ID, What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: uint64(m.Store)}})
+				_, err = c.Client(p).AddOperator(&ordealpb.OperatorRequest{
+					RegionId: r.ID,
+					What:     &ordealpb.OperatorRequest_LeadFrom{LeadFrom: uint64(m.Store)},
+				})
 				require.NoError(t, err)
 				return
 			}
@@ -110,8 +116,8 @@ func TestDiscardOldStores(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
-// TestMoveLeaderReplica checks that an operator that moves the leader's replica finishes. It transfers
-// leadership midway, and the new leader does not yet know the other peers' progress.
+// TestMoveLeaderReplica checks that an operator that moves the leader's replica finishes. It
+// transfers leadership midway, and the new leader does not yet know the other peers' progress.
 func TestMoveLeaderReplica(t *testing.T) {
 	t.Parallel()
 	cfg := cluster.DefaultConfig()
@@ -130,7 +136,12 @@ func TestMoveLeaderReplica(t *testing.T) {
 		return slices.ContainsFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store == n })
 	})
 	do(t, c, func(p world.Proc) {
-		_, err := c.Order(p, nemesis.OperatorRequest{Region: r.ID, Kind: nemesis.OperatorMovePeer, From: r.Leader, To: free[0]})
+		_, err := c.Order(p, nemesis.OperatorRequest{
+			Region: r.ID,
+			Kind:   nemesis.OperatorMovePeer,
+			From:   r.Leader,
+			To:     free[0],
+		})
 		require.NoError(t, err)
 	})
 	w.Run(w.Now().Add(15 * time.Second))

@@ -54,8 +54,8 @@ func TestSimStartsAndServes(t *testing.T) {
 	}
 }
 
-// TestStartWaitsForReplication checks that Start waits for full replication even if there is nothing to
-// split.
+// TestStartWaitsForReplication checks that Start waits for full replication even if there is
+// nothing to split.
 func TestStartWaitsForReplication(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(5) {

@@ -11,14 +11,18 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
-// TestHibernationOnStalledStore checks that a store whose disk is stalled does not notice a lost leader,
-// and is not expected to until it processes messages again.
+// TestHibernationOnStalledStore checks that a store whose disk is stalled does not notice a lost
+// leader, and is not expected to until it processes messages again.
 func TestHibernationOnStalledStore(t *testing.T) {
 	t.Parallel()
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.SplitKeys = 3, [][]byte{[]byte("m")}
-	cfg.Store.HibernateTicks, cfg.Store.BarriersMax = 2, 1
-	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.NetConfig{LatencyMin: time.Millisecond, LatencyMax: time.Millisecond}})
+	cfg.Store.HibernateTicks = 2
+	cfg.Store.BarriersMax = 1
+	w := worldsim.New(worldsim.Config{
+		Seed: 1,
+		Net:  worldsim.NetConfig{LatencyMin: time.Millisecond, LatencyMax: time.Millisecond},
+	})
 	c, err := New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())

@@ -14,8 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// TestSplitKeyGenerations checks that the two generations contain every split key once, and that all parts
-// get about the same number of regions.
+// TestSplitKeyGenerations checks that the two generations contain every split key once, and that
+// all parts get about the same number of regions.
 func TestSplitKeyGenerations(t *testing.T) {
 	for _, stores := range []int{1, 3, 5, 25, 99} {
 		for _, n := range []int{manyRegions, 1000, 9999, 16383} {
@@ -27,7 +27,8 @@ func TestSplitKeyGenerations(t *testing.T) {
 			require.LessOrEqual(t, len(first), region.SplitKeysMax)
 			require.Len(t, rest, len(first)+1)
 			var all [][]byte
-			least, most := n, 0
+			least := n
+			most := 0
 			for i, part := range rest {
 				least, most = min(least, len(part)), max(most, len(part))
 				all = append(all, part...)

@@ -66,7 +66,8 @@ func TestTransactions(t *testing.T) {
 			require.NoError(t, err)
 			return x
 		}
-		early, late := begin(), begin()
+		early := begin()
+		late := begin()
 		require.NoError(t, late.Commit(putMutations("1", "a", "z")))
 		got, err := early.Get([]byte("a"))
 		require.NoError(t, err)
@@ -94,7 +95,10 @@ func TestLockOfCrashedClient(t *testing.T) {
 	t.Parallel()
 	withTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
 		left := 2 // allow the calls that begin the transaction and lock the key
-		x, err := c.Begin(kvclient.TxnOptions{Protocol: kvclient.TwoPhase, Crash: func() bool { left--; return left < 0 }})
+		x, err := c.Begin(kvclient.TxnOptions{
+			Protocol: kvclient.TwoPhase,
+			Crash:    func() bool { left--; return left < 0 },
+		})
 		require.NoError(t, err)
 		require.ErrorIs(t, x.Commit(putMutations("1", "a")), kvclient.ErrClientCrashed)
 		began := p.Now()
@@ -108,8 +112,8 @@ func TestLockOfCrashedClient(t *testing.T) {
 	})
 }
 
-// TestClientCrashAtomicity crashes a client at each of its calls and checks that readers see all of its
-// transaction or none of it.
+// TestClientCrashAtomicity crashes a client at each of its calls and checks that readers see all of
+// its transaction or none of it.
 func TestClientCrashAtomicity(t *testing.T) {
 	t.Parallel()
 	testClientCrashAtomicity(t, kvclient.TwoPhase, 1) // before it commits the secondary
@@ -122,8 +126,13 @@ func testClientCrashAtomicity(t *testing.T, protocol kvclient.Protocol, crashedL
 		for _, locks := range []bool{false, true} {
 			committed := 0
 			for calls, alive := 0, false; !alive; calls++ {
-				left, a, z := calls, fmt.Sprint("a", locks, calls), fmt.Sprint("z", locks, calls)
-				x, err := c.Begin(kvclient.TxnOptions{Protocol: protocol, Crash: func() bool { left--; return left < 0 }})
+				left := calls
+				a := fmt.Sprint("a", locks, calls)
+				z := fmt.Sprint("z", locks, calls)
+				x, err := c.Begin(kvclient.TxnOptions{
+					Protocol: protocol,
+					Crash:    func() bool { left--; return left < 0 },
+				})
 				if err == nil && locks {
 					err = x.Lock([]byte(a), []byte(z))
 				}

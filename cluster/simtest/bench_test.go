@@ -19,7 +19,15 @@ import (
 //	go test ./cluster/simtest -run='^$' -bench=. -cpu=1
 
 func benchConfig(seed uint64) Config {
-	cfg := Config{Workload: "register", Seed: seed, Duration: 6 * time.Second, Stores: 5, Replicas: 3, Regions: 16, Clients: 256}
+	cfg := Config{
+		Workload: "register",
+		Seed:     seed,
+		Duration: 6 * time.Second,
+		Stores:   5,
+		Replicas: 3,
+		Regions:  16,
+		Clients:  256,
+	}
 	for _, f := range nemesis.Families() {
 		cfg.Nemesis = append(cfg.Nemesis, f.Name)
 	}
@@ -27,7 +35,8 @@ func benchConfig(seed uint64) Config {
 }
 
 func BenchmarkLoad(b *testing.B) {
-	ops, virtual := 0, 0.0
+	ops := 0
+	virtual := 0.0
 	for i := range b.N {
 		r := newRun(benchConfig(uint64(i + 1)))
 		r.tune = func(k *knobs.Knobs) { k.TurnDelay, k.Traffic.ThinkMax = 400*time.Microsecond, 0 }
@@ -48,7 +57,9 @@ func BenchmarkIdle(b *testing.B) {
 	virtual := 0.0
 	for i := range b.N {
 		cfg := benchConfig(uint64(i + 1))
-		cfg.Nemesis, cfg.Clients, cfg.Duration = nil, 8, 500*time.Second
+		cfg.Nemesis = nil
+		cfg.Clients = 8
+		cfg.Duration = 500 * time.Second
 		r := newRun(cfg)
 		r.tune = func(k *knobs.Knobs) {
 			// The clients send less than one request per second in total.

@@ -35,7 +35,8 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	}
 }
 
-// TestFormerBugNames checks that the options of a stored run may name a bug as an earlier build did.
+// TestFormerBugNames checks that the options of a stored run may name a bug as an earlier build
+// did.
 func TestFormerBugNames(t *testing.T) {
 	t.Parallel()
 	bugs := Bugs()
@@ -75,8 +76,8 @@ func TestBugsPage(t *testing.T) {
 
 var issueRef = regexp.MustCompile(`([\w.-]+/([\w.-]+))#(\d+)`)
 
-// linkifyIssues converts references such as etcd-io/etcd#741 to Markdown links. GitHub redirects them to
-// pull requests as needed.
+// linkifyIssues converts references such as etcd-io/etcd#741 to Markdown links. GitHub redirects
+// them to pull requests as needed.
 func linkifyIssues(origin string) string {
 	return issueRef.ReplaceAllString(origin, "[$2#$3](https://github.com/$1/issues/$3)")
 }

@@ -13,7 +13,8 @@ func TestChecksAreComplete(t *testing.T) {
 	for _, c := range checks {
 		require.False(t, titles[c.Title], "duplicate check title %q", c.Title)
 		titles[c.Title] = true
-		require.Same(t, c.counter, c.counter.counter, "%s shares the count of a check that has no count of its own", c.Title)
+		require.Same(t, c.counter, c.counter.counter, "%s shares the count of a check that has no count of its own",
+			c.Title)
 		require.NotEmpty(t, c.Text, c.Title)
 	}
 }

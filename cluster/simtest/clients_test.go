@@ -20,10 +20,19 @@ func TestStreamsBreak(t *testing.T) {
 	for _, workload := range []string{"batch", "txn"} {
 		var hashes []string
 		for range 2 {
-			r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4})
+			r := newRun(Config{
+				Workload: workload,
+				Seed:     1,
+				Duration: time.Second,
+				Stores:   3,
+				Replicas: 3,
+				Regions:  2,
+				Clients:  4,
+			})
 			defer r.Close()
 			r.tune = func(k *knobs.Knobs) {
-				k.RPCClients, k.RPCFaults = 4, simrpc.Faults{BreakEvery: 40, SlowEvery: 50, SlowMax: 4 * time.Millisecond}
+				k.RPCClients = 4
+				k.RPCFaults = simrpc.Faults{BreakEvery: 40, SlowEvery: 50, SlowMax: 4 * time.Millisecond}
 			}
 			require.NoError(t, r.Prepare())
 			r.Play()

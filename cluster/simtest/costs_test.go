@@ -11,8 +11,15 @@ import (
 )
 
 func shortRun(t *testing.T, stores int) *run {
-	r := newRun(Config{Workload: "register", Seed: 2, Duration: 200 * time.Millisecond, Stores: stores, Replicas: 3, Regions: 3,
-		Clients: 2})
+	r := newRun(Config{
+		Workload: "register",
+		Seed:     2,
+		Duration: 200 * time.Millisecond,
+		Stores:   stores,
+		Replicas: 3,
+		Regions:  3,
+		Clients:  2,
+	})
 	r.tune = func(k *knobs.Knobs) { k.Store.TickInterval = knobs.TickMin }
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
@@ -20,7 +27,17 @@ func shortRun(t *testing.T, stores int) *run {
 }
 
 func TestCostsBeyondTheirBoundsFail(t *testing.T) {
-	for _, c := range []*cost{costDisk, costIdleDisk, costIdle, costSent, costCalls, costTSO, costTimeouts, costPackets, costPDCalls} {
+	for _, c := range []*cost{
+		costDisk,
+		costIdleDisk,
+		costIdle,
+		costSent,
+		costCalls,
+		costTSO,
+		costTimeouts,
+		costPackets,
+		costPDCalls,
+	} {
 		r, bound := shortRun(t, 3), c.bound
 		r.costs.recordCost(c, bound, "it")
 		require.Equal(t, checker.OK, r.Verdict(), c.name)
@@ -34,9 +51,18 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 }
 
 func TestRegionsOfSeveralMiB(t *testing.T) {
-	r := newRun(Config{Workload: "register", Seed: 9, Duration: 200 * time.Millisecond, Stores: 4, Replicas: 3, Regions: 3,
+	r := newRun(Config{
+		Workload: "register",
+		Seed:     9,
+		Duration: 200 * time.Millisecond,
+		Stores:   4,
+		Replicas: 3,
+		Regions:  3,
 		// seed 9 has all production values
-		Clients: 2, Nemesis: []string{"split"}, Defaults: []string{randomValue}})
+		Clients:  2,
+		Nemesis:  []string{"split"},
+		Defaults: []string{randomValue},
+	})
 	r.bulk.forced = true
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
@@ -47,14 +73,16 @@ func TestRegionsOfSeveralMiB(t *testing.T) {
 
 func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	r := shortRun(t, 3)
-	r.cfg.Duration, r.Duration = time.Minute, time.Minute
+	r.cfg.Duration = time.Minute
+	r.Duration = time.Minute
 	r.w.After(time.Second, func() { r.violate(checkServes, "injected violation") })
 	r.Play()
 	require.True(t, r.canEndEarly())
 	require.Less(t, r.w.Now().Sub(r.firstViolationAt), 2*postViolationPeriod)
 }
 
-// TestSustainedFaults runs each shortage with as many stores as replicas, so that PD has no spare store.
+// TestSustainedFaults runs each shortage with as many stores as replicas, so that PD has no spare
+// store.
 func TestSustainedFaults(t *testing.T) {
 	for _, s := range sustainedFaults {
 		r := shortRun(t, 3)

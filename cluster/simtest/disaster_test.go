@@ -17,7 +17,13 @@ func TestDisasters(t *testing.T) {
 	for seed := uint64(1); len(unreached) > 0; seed++ {
 		require.Less(t, seed, uint64(40), "some checks are never evaluated")
 		r := newRun(Config{
-			Workload: "register", Seed: seed, Duration: 200 * time.Millisecond, Stores: 5, Replicas: 3, Regions: 3, Clients: 2,
+			Workload: "register",
+			Seed:     seed,
+			Duration: 200 * time.Millisecond,
+			Stores:   5,
+			Replicas: 3,
+			Regions:  3,
+			Clients:  2,
 		})
 		r.forcedDisaster = true
 		require.NoError(t, r.Prepare())
@@ -41,8 +47,16 @@ func TestGapOrOverlap(t *testing.T) {
 		{name: "complete", regions: []nemesis.Region{span("", "m"), span("m", "")}},
 		{name: "gap", regions: []nemesis.Region{span("", "m"), span("n", "")}, want: "no region contains the key m"},
 		{name: "no end", regions: []nemesis.Region{span("", "m")}, want: "no region contains the key m"},
-		{name: "overlap", regions: []nemesis.Region{span("", "n"), span("m", "")}, want: "two regions contain the key m"},
-		{name: "after the end", regions: []nemesis.Region{span("", ""), span("m", "")}, want: "two regions contain the key m"},
+		{
+			name:    "overlap",
+			regions: []nemesis.Region{span("", "n"), span("m", "")},
+			want:    "two regions contain the key m",
+		},
+		{
+			name:    "after the end",
+			regions: []nemesis.Region{span("", ""), span("m", "")},
+			want:    "two regions contain the key m",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) { require.Equal(t, tc.want, gapOrOverlap(tc.regions)) })
 	}

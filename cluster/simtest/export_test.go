@@ -6,7 +6,8 @@ func (c Config) RandSeed() uint64 { return c.randSeed() }
 
 // For returns the configuration of a run, with its shape generated from the seed.
 func (c Config) For(workload string, seed uint64) Config {
-	c.Workload, c.Seed = workload, seed
+	c.Workload = workload
+	c.Seed = seed
 	c.generateShape()
 	return c
 }

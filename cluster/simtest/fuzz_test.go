@@ -30,7 +30,10 @@ func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 		Stores: 5, Replicas: 3, Regions: 3, Clients: 4,
 	}
 	members := knobs.Generate(cfg.knobParams()).PDs
-	schedule := nemesis.FromBytes(faults, nemesis.Families(), cfg.Duration, cfg.Stores, nemesis.Options{Clients: cfg.Clients, PDs: members})
+	schedule := nemesis.FromBytes(faults, nemesis.Families(), cfg.Duration, cfg.Stores, nemesis.Options{
+		Clients: cfg.Clients,
+		PDs:     members,
+	})
 	if cfg.Schedule = schedule.String(); cfg.Schedule != "" {
 		cfg.Nemesis = nemesisNames()
 	}
@@ -63,9 +66,9 @@ func FuzzSchedule(f *testing.F) {
 	})
 }
 
-// saveFuzzFailure writes the output directory of a failed run, for `ordeal replay` and `ordeal replay
-// -shrink`, and returns instructions. It writes nothing while fuzzing, because minimizing an input
-// produces many failing runs.
+// saveFuzzFailure writes the output directory of a failed run, for `ordeal replay` and `ordeal
+// replay -shrink`, and returns instructions. It writes nothing while fuzzing, because minimizing an
+// input produces many failing runs.
 func saveFuzzFailure(t *testing.T, cfg Config) string {
 	if f := flag.Lookup("test.fuzz"); f == nil || f.Value.String() != "" {
 		return "rerun this test with the input that the fuzzer wrote to get a directory for replay and shrinking"

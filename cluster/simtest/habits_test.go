@@ -16,8 +16,16 @@ import (
 func TestHabits(t *testing.T) {
 	t.Parallel()
 	for _, workload := range []string{"batch", "txn"} {
-		r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 4, Clients: 4,
-			Schedule: "+0.5s transfer-leader region(0) to(0)\n"})
+		r := newRun(Config{
+			Workload: workload,
+			Seed:     1,
+			Duration: time.Second,
+			Stores:   3,
+			Replicas: 3,
+			Regions:  4,
+			Clients:  4,
+			Schedule: "+0.5s transfer-leader region(0) to(0)\n",
+		})
 		defer r.Close()
 		r.tune = func(k *knobs.Knobs) {
 			k.Impatience, k.Cold, k.RPCClients, k.Net, k.Traffic.HotKeys = 4, true, 2, knobs.QuietNet(), 16
@@ -27,7 +35,8 @@ func TestHabits(t *testing.T) {
 		s, err := r.Finish()
 		require.NoError(t, err)
 		require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
-		unknown, cold := 0, 0
+		unknown := 0
+		cold := 0
 		for _, op := range r.History().Ops {
 			if op.Outcome == checker.Unknown {
 				unknown++

@@ -15,9 +15,19 @@ import (
 // PD must have the new region soon after it is back, not only with the next report of a hibernating
 // leader, which comes once a minute.
 func TestHibernatingRegionReachesPD(t *testing.T) {
-	r := newRun(Config{Workload: "register", Seed: 1, Stores: 3, Replicas: 3, Regions: 2, Clients: 1, Defaults: knobs.Groups()})
+	r := newRun(Config{
+		Workload: "register",
+		Seed:     1,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  2,
+		Clients:  1,
+		Defaults: knobs.Groups(),
+	})
 	r.tune = func(k *knobs.Knobs) {
-		k.Store.TickInterval, k.Store.HibernateTicks, k.Store.HibernateReportTicks = 100*time.Millisecond, 2, 6000
+		k.Store.TickInterval = 100 * time.Millisecond
+		k.Store.HibernateTicks = 2
+		k.Store.HibernateReportTicks = 6000
 	}
 	defer r.Close()
 	require.NoError(t, r.Prepare())

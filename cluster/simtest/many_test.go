@@ -46,7 +46,14 @@ func TestTenThousandRegions(t *testing.T) {
 // up again.
 func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	cfg := Config{
-		Workload: load, Seed: 1, Nemesis: nemesisNames(), Duration: d, Stores: 3, Replicas: 3, Regions: regions, Clients: 8,
+		Workload: load,
+		Seed:     1,
+		Nemesis:  nemesisNames(),
+		Duration: d,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  regions,
+		Clients:  8,
 	}
 	r := newRun(cfg)
 	require.NoError(t, r.Prepare())
@@ -60,13 +67,15 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	r.Play()
 	s, err := r.Finish()
 	require.NoError(t, err)
-	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, hibernating: %+v", s.Ops.OK, s.Ops.Failed, s.Ops.Unknown,
+	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, hibernating: %+v", s.Ops.OK,
+		s.Ops.Failed, s.Ops.Unknown,
 		len(s.Faults), s.VirtualS, s.WallS, r.hibernation.samples)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Positive(t, s.Ops.OK)
 	require.Len(t, r.hibernation.samples, 3)
 	for _, rest := range r.hibernation.samples {
-		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some peers", rest.When)
+		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some peers",
+			rest.When)
 		if rest.When != SampleChaos {
 			require.Greater(t, rest.Hibernating*100, rest.Peers*hibernatePct, rest.When)
 		}

@@ -22,10 +22,12 @@ import (
 func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 	var down *pd.Member
 	for name, plant := range map[string]func(r *run){
-		"in a phase":          func(r *run) { r.Hooks.OnPoll = func() { panic("boom") } },
-		"in an accessor":      func(r *run) { r.Hooks.OnPoll = func() { down.Counters() } },
-		"in a proc":           func(r *run) { r.w.Go(r.NodeIDs.Nemesis, "bug", func(world.Proc) { down.Counters() }) },
-		"in an event handler": func(r *run) { r.observer.stores.WriteReplied.On(func(event.WriteReplied) { panic("boom") }) },
+		"in a phase":     func(r *run) { r.Hooks.OnPoll = func() { panic("boom") } },
+		"in an accessor": func(r *run) { r.Hooks.OnPoll = func() { down.Counters() } },
+		"in a proc":      func(r *run) { r.w.Go(r.NodeIDs.Nemesis, "bug", func(world.Proc) { down.Counters() }) },
+		"in an event handler": func(r *run) {
+			r.observer.stores.WriteReplied.On(func(event.WriteReplied) { panic("boom") })
+		},
 	} {
 		r := shortRun(t, 3)
 		plant(r)
@@ -39,7 +41,15 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 }
 
 func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
-	r := newRun(Config{Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1})
+	r := newRun(Config{
+		Workload: "register",
+		Seed:     1,
+		Duration: time.Second,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  1,
+		Clients:  1,
+	})
 	r.tune = func(k *knobs.Knobs) { k.PDs = 1 }
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())

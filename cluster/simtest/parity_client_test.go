@@ -79,7 +79,8 @@ func (c *parityClient) put(p world.Proc) {
 
 // scan reads all of this client's keys, retrying on errors, and compares them with its writes.
 func (c *parityClient) scan(p world.Proc, r *parityRun) {
-	start, end := c.key(0), fmt.Sprintf("%d 99999999", c.id)
+	start := c.key(0)
+	end := fmt.Sprintf("%d 99999999", c.id)
 	for {
 		op := c.rec.Begin(checker.Op{Kind: checker.Scan, Start: start, End: end}, p.Now())
 		pairs, _, err := c.cl.Scan([]byte(start), []byte(end), parityScanLimit)

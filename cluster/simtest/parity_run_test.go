@@ -76,7 +76,8 @@ func (r *parityRun) round() {
 		r.crashAll()
 	}
 	for _, c := range r.clients {
-		r.start(cluster.FirstClient+world.NodeID(c.id), fmt.Sprintf("c%d", c.id), func(p world.Proc) { c.readBack(p, r) })
+		r.start(cluster.FirstClient+world.NodeID(c.id), fmt.Sprintf("c%d", c.id),
+			func(p world.Proc) { c.readBack(p, r) })
 	}
 	r.await("the final read")
 	r.checkLogs()
@@ -113,7 +114,8 @@ func (r *parityRun) pause(p world.Proc, d time.Duration) {
 func (r *parityRun) changePeers(p world.Proc) {
 	const pauseMax = 200 * time.Millisecond
 	for !r.stop {
-		regions, stores := r.c.Regions(), r.c.Stores()
+		regions := r.c.Regions()
+		stores := r.c.Stores()
 		region := regions[p.Rand().IntN(len(regions))]
 		store := stores[p.Rand().IntN(len(stores))]
 		holds := false
@@ -148,7 +150,8 @@ func (r *parityRun) checkLogs() {
 		return
 	}
 	for _, l := range r.c.Peers(nil) {
-		require.LessOrEqual(r.t, l.Applied-l.Truncated, 2*r.row.maxLog, "the log of region %d on s%d is too long", l.Region.GetId(), l.Store)
+		require.LessOrEqual(r.t, l.Applied-l.Truncated, 2*r.row.maxLog, "the log of region %d on s%d is too long",
+			l.Region.GetId(), l.Store)
 	}
 }
 

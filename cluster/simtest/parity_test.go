@@ -69,10 +69,23 @@ func parityScenarios() []parityScenario {
 		{name: "ConfChangeRecoverManyClients3B", clients: parityMany, crash: true, confChange: true},
 		{name: "ConfChangeUnreliable3B", clients: parityFew, unreliable: true, confChange: true},
 		{name: "ConfChangeUnreliableRecover3B", clients: parityFew, unreliable: true, crash: true, confChange: true},
-		{name: "ConfChangeSnapshotUnreliableRecover3B", clients: parityFew, unreliable: true, crash: true, maxLog: parityLog,
-			confChange: true},
-		{name: "ConfChangeSnapshotUnreliableRecoverConcurrentPartition3B", clients: parityFew, unreliable: true, crash: true,
-			partitions: true, maxLog: parityLog, confChange: true},
+		{
+			name:       "ConfChangeSnapshotUnreliableRecover3B",
+			clients:    parityFew,
+			unreliable: true,
+			crash:      true,
+			maxLog:     parityLog,
+			confChange: true,
+		},
+		{
+			name:       "ConfChangeSnapshotUnreliableRecoverConcurrentPartition3B",
+			clients:    parityFew,
+			unreliable: true,
+			crash:      true,
+			partitions: true,
+			maxLog:     parityLog,
+			confChange: true,
+		},
 
 		{name: "SplitRecover3B", clients: 1, crash: true, split: true},
 		{name: "SplitRecoverManyClients3B", clients: parityMany, crash: true, split: true},
@@ -121,8 +134,11 @@ const (
 // config returns the cluster configuration for a scenario.
 func (row parityScenario) config() cluster.Config {
 	c := cluster.DefaultConfig()
-	c.Stores, c.Replicas, c.Clients = parityStores, parityStores, row.clients
-	c.Store.TickInterval, c.Store.ElectionTicks = parityTick, parityElection
+	c.Stores = parityStores
+	c.Replicas = parityStores
+	c.Clients = row.clients
+	c.Store.TickInterval = parityTick
+	c.Store.ElectionTicks = parityElection
 	c.Store.RegionSplitBytes = 0
 	if row.split {
 		c.Store.RegionSplitBytes = paritySplitBytes

@@ -21,7 +21,10 @@ type placementFixture struct {
 }
 
 func newPlacementFixture() *placementFixture {
-	p := &placementFixture{at: world.Time(time.Hour), region: &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1}}}
+	p := &placementFixture{
+		at:     world.Time(time.Hour),
+		region: &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1}},
+	}
 	p.placement = newPlacement(func() world.Time { return p.at })
 	for i := range uint64(3) {
 		p.region.Peers = append(p.region.Peers, &metapb.Peer{Id: 11 + i, StoreId: 1 + i})
@@ -34,12 +37,17 @@ func newPlacementFixture() *placementFixture {
 // move adds one peer and removes another a second later.
 func (p *placementFixture) move(kind schedule.Kind, from *metapb.Peer, to *metapb.Peer) {
 	p.onOperatorStarted(&schedule.Operator{Region: 7, Kind: kind, Start: p.at, Steps: []schedule.Step{
-		schedule.AddPeer{Store: to.GetStoreId(), PeerID: to.GetId()}, schedule.RemovePeer{Store: from.GetStoreId(), PeerID: from.GetId()},
+		schedule.AddPeer{Store: to.GetStoreId(), PeerID: to.GetId()},
+		schedule.RemovePeer{Store: from.GetStoreId(), PeerID: from.GetId()},
 	}}, schedule.Input{Snapshot: p.snapshot(nil, nil)}, nil)
 	next := func(peers []*metapb.Peer) {
 		p.at = p.at.Add(time.Second)
 		e := p.region.GetRegionEpoch()
-		p.region = &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{ConfVer: e.GetConfVer() + 1, Version: e.GetVersion()}, Peers: peers}
+		p.region = &metapb.Region{
+			Id:          7,
+			RegionEpoch: &metapb.RegionEpoch{ConfVer: e.GetConfVer() + 1, Version: e.GetVersion()},
+			Peers:       peers,
+		}
 		p.onRegionChanged(p.region)
 	}
 	next(append(p.region.GetPeers(), to))
@@ -78,7 +86,12 @@ func (p *placementFixture) snapshot(down []uint64, pending []*metapb.Peer) *core
 			panic(err)
 		}
 	}
-	if _, err := c.ProcessHeartbeat(&core.RegionInfo{Region: p.region, Leader: p.region.GetPeers()[0], Term: 1, Pending: pending}); err != nil {
+	if _, err := c.ProcessHeartbeat(&core.RegionInfo{
+		Region:  p.region,
+		Leader:  p.region.GetPeers()[0],
+		Term:    1,
+		Pending: pending,
+	}); err != nil {
 		panic(err)
 	}
 	return c.View(later)
@@ -98,8 +111,8 @@ func TestPlacementFindsMovesBackAndForth(t *testing.T) {
 	require.Contains(t, p.violations[0].why.String(), "region 7 was moved off store 3")
 }
 
-// TestPlacementIgnoresOtherMoves checks that a region may move back after an unrelated change, and that
-// only balancing moves are counted.
+// TestPlacementIgnoresOtherMoves checks that a region may move back after an unrelated change, and
+// that only balancing moves are counted.
 func TestPlacementIgnoresOtherMoves(t *testing.T) {
 	t.Parallel()
 	p := newPlacementFixture()
@@ -133,7 +146,11 @@ func TestPlacementFindsUnsafeOperators(t *testing.T) {
 		{plan: plan(schedule.KindReplica, add, remove), pending: peers[1:2]},
 		{plan: plan(schedule.KindReplica, add, remove), down: []uint64{4}, want: "store 4 is not up"},
 		{plan: plan(schedule.KindReplica, remove), down: []uint64{2}, want: "only 1 of 2 voters would be healthy"},
-		{plan: plan(schedule.KindBalanceLeader, schedule.TransferLeader{From: 1, To: 2}), down: []uint64{2}, want: "it transfers leadership to peer s2:12, which is not healthy"},
+		{
+			plan: plan(schedule.KindBalanceLeader, schedule.TransferLeader{From: 1, To: 2}),
+			down: []uint64{2},
+			want: "it transfers leadership to peer s2:12, which is not healthy",
+		},
 		{plan: &schedule.Operator{Region: 8, Steps: []schedule.Step{add}}, want: "unknown region"},
 	} {
 		require.Equal(t, c.want, unsafeReason(c.plan, p.snapshot(c.down, c.pending)))
@@ -150,18 +167,29 @@ func TestPlacementCountsRunningOperators(t *testing.T) {
 		schedule.AddPeer{Store: 4, PeerID: 21}, schedule.RemovePeer{Store: 3, PeerID: 13},
 	}}
 	require.Empty(t, overshootReason(move, s, nil))
-	require.Equal(t, "after all running operators finish, store 3 would have 0 MiB and store 4 would have 1", overshootReason(move, s, []*schedule.Operator{move}))
-	back := &schedule.Operator{Region: 7, Kind: schedule.KindReplica, Steps: []schedule.Step{schedule.AddPeer{Store: 3, PeerID: 22}}}
+	require.Equal(t, "after all running operators finish, store 3 would have 0 MiB and store 4 would have 1",
+		overshootReason(move, s, []*schedule.Operator{move}))
+	back := &schedule.Operator{
+		Region: 7,
+		Kind:   schedule.KindReplica,
+		Steps:  []schedule.Step{schedule.AddPeer{Store: 3, PeerID: 22}},
+	}
 	require.Empty(t, overshootReason(move, s, []*schedule.Operator{move, back}))
-	lead := &schedule.Operator{Region: 7, Kind: schedule.KindBalanceLeader, Steps: []schedule.Step{schedule.TransferLeader{From: 1, To: 2}}}
-	require.Equal(t, "after all running operators finish, store 1 would have 0 leaders and store 2 would have 1", overshootReason(lead, s, []*schedule.Operator{lead}))
+	lead := &schedule.Operator{
+		Region: 7,
+		Kind:   schedule.KindBalanceLeader,
+		Steps:  []schedule.Step{schedule.TransferLeader{From: 1, To: 2}},
+	}
+	require.Equal(t, "after all running operators finish, store 1 would have 0 leaders and store 2 would have 1",
+		overshootReason(lead, s, []*schedule.Operator{lead}))
 	require.Empty(t, overshootReason(lead, s, nil))
 }
 
 func TestUnevenStores(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, describeImbalance([]int{45, 45, 49, 41, 45, 45}, nil))
-	require.Equal(t, "store 3 has 50 of 270; counts of all 6 stores: [45 45 50 40 45 45]", describeImbalance([]int{45, 45, 50, 40, 45, 45}, nil))
+	require.Equal(t, "store 3 has 50 of 270; counts of all 6 stores: [45 45 50 40 45 45]",
+		describeImbalance([]int{45, 45, 50, 40, 45, 45}, nil))
 	require.Empty(t, describeImbalance([]int{2, 1, 1, 0, 1, 1}, nil), "a difference of one is allowed")
 	require.Empty(t, describeImbalance([]int{45, 0, 45, 45}, []world.NodeID{2}))
 	require.NotEmpty(t, describeImbalance([]int{3, 1, 1, 0, 0, 1}, nil))
@@ -195,12 +223,15 @@ func TestOperatorsForEvictedStores(t *testing.T) {
 	require.Equal(t, "leaders are being evicted from store 2", plan(schedule.KindBalanceLeader, hand))
 	require.Empty(t, plan(schedule.KindBalanceLeader, schedule.TransferLeader{From: 2, To: 1}))
 	require.Empty(t, plan(schedule.KindReplica, hand), "a replica operator may have no other candidate")
-	require.Empty(t, plan(schedule.KindHotRegion, schedule.AddPeer{Store: 4, PeerID: 21}, hand, schedule.RemovePeer{Store: 1, PeerID: 11}))
+	require.Empty(t,
+		plan(schedule.KindHotRegion, schedule.AddPeer{Store: 4, PeerID: 21}, hand,
+			schedule.RemovePeer{Store: 1, PeerID: 11}))
 }
 
 func TestOperatorsThatRemoveFirst(t *testing.T) {
 	t.Parallel()
-	add, remove := schedule.AddPeer{Store: 4, PeerID: 21}, schedule.RemovePeer{Store: 1, PeerID: 11}
+	add := schedule.AddPeer{Store: 4, PeerID: 21}
+	remove := schedule.RemovePeer{Store: 1, PeerID: 11}
 	plan := func(peers int, steps ...schedule.Step) string {
 		return underReplicates(&schedule.Operator{Region: 7, Steps: steps}, peers, 3)
 	}

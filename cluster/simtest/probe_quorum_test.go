@@ -16,9 +16,18 @@ func TestQuorumNeedsSnapshot(t *testing.T) {
 		for id := range uint64(voters) {
 			r.Peers = append(r.Peers, &metapb.Peer{Id: id + 1})
 		}
-		return quorumNeedsSnapshot(append(others, event.Peer{Region: r, Peer: 1, Leader: true, Initialized: true, Last: 90, Truncated: 50}))
+		return quorumNeedsSnapshot(append(others, event.Peer{
+			Region:      r,
+			Peer:        1,
+			Leader:      true,
+			Initialized: true,
+			Last:        90,
+			Truncated:   50,
+		}))
 	}
-	current, behind, empty := event.Peer{Peer: 2, Initialized: true, Last: 50}, event.Peer{Peer: 2, Initialized: true, Last: 49}, event.Peer{Peer: 2}
+	current := event.Peer{Peer: 2, Initialized: true, Last: 50}
+	behind := event.Peer{Peer: 2, Initialized: true, Last: 49}
+	empty := event.Peer{Peer: 2}
 	require.False(t, needs(1))
 	require.False(t, needs(2, current))
 	require.True(t, needs(2, behind))

@@ -13,13 +13,28 @@ import (
 // The run splits, merges and moves regions, and corrupts nothing.
 func TestRunsCountStates(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Workload: "churn", Seed: 1, Nemesis: []string{"split"}, Duration: 4 * time.Second,
-		Stores: 4, Replicas: 3, Regions: 2, Clients: 4, Schedule: "+1s split region(0)\n+1.5s conf-change add region(0) on(0)\n" +
-			"+1s for 0.5s when split within 3s: kill its-leader\n+2.5s merge region(0) right\n"}
+	cfg := Config{
+		Workload: "churn",
+		Seed:     1,
+		Nemesis:  []string{"split"},
+		Duration: 4 * time.Second,
+		Stores:   4,
+		Replicas: 3,
+		Regions:  2,
+		Clients:  4,
+		Schedule: "+1s split region(0)\n+1.5s conf-change add region(0) on(0)\n" +
+			"+1s for 0.5s when split within 3s: kill its-leader\n+2.5s merge region(0) right\n",
+	}
 	s, err := Execute(cfg.Encode())
 	require.NoError(t, err)
 	require.Len(t, s.Reached, len(clustersim.States()))
-	for _, state := range []string{"split", "peer-by-message", "snapshot-sending", "snapshot-receiving", "leader-deposed"} {
+	for _, state := range []string{
+		"split",
+		"peer-by-message",
+		"snapshot-sending",
+		"snapshot-receiving",
+		"leader-deposed",
+	} {
 		require.Positive(t, s.Reached[state], state)
 	}
 	require.Zero(t, s.Reached["quarantined"])

@@ -13,7 +13,8 @@ import (
 
 func TestRandomShape(t *testing.T) {
 	t.Parallel()
-	stores, replicas := map[int]int{}, map[int]int{}
+	stores := map[int]int{}
+	replicas := map[int]int{}
 	for seed := range uint64(500) {
 		c := Config{Seed: seed}
 		c.generateShape()
@@ -33,7 +34,8 @@ func TestRandomShape(t *testing.T) {
 		require.GreaterOrEqual(t, given.Stores, 7)
 		many := Config{Seed: seed, Regions: 1000}
 		many.generateShape()
-		require.Equal(t, [2]int{defaultStores, defaultReplicas}, [2]int{many.Stores, many.Replicas})
+		require.Equal(t, defaultStores, many.Stores)
+		require.Equal(t, defaultReplicas, many.Replicas)
 	}
 	for n := randomStoresMin; n <= randomStoresMax; n++ {
 		require.Greater(t, stores[n], 25, n)
@@ -51,14 +53,26 @@ func TestExplain(t *testing.T) {
 		require.NoError(t, Explain(cfg.Encode(), &out))
 		return out.String()
 	}
-	cfg := Config{Workload: "churn", Seed: 7, Nemesis: []string{"kill", "split", "snapshot-crash"}, Duration: 10 * time.Second,
-		Stores: 5, Replicas: 3, Regions: 4, Clients: 8}
+	cfg := Config{
+		Workload: "churn",
+		Seed:     7,
+		Nemesis:  []string{"kill", "split", "snapshot-crash"},
+		Duration: 10 * time.Second,
+		Stores:   5,
+		Replicas: 3,
+		Regions:  4,
+		Clients:  8,
+	}
 	text := explain(cfg)
 	require.Equal(t, text, explain(cfg))
-	require.True(t, strings.HasPrefix(text, "churn seed 7: 5 stores, 3 replicas, 4 regions, 8 clients, 10s under faults\n"), text)
-	require.Regexp(t, `\nfaults, one every [0-9.]+m?s on average:\n  (kill|split) +[0-9]+ %  one every [0-9.]+m?s\n`, text)
+	require.True(t,
+		strings.HasPrefix(text, "churn seed 7: 5 stores, 3 replicas, 4 regions, 8 clients, 10s under faults\n"), text)
+	require.Regexp(t, `\nfaults, one every [0-9.]+m?s on average:\n  (kill|split) +[0-9]+ %  one every [0-9.]+m?s\n`,
+		text)
 	alone := cfg
-	alone.Stores, alone.Replicas, alone.Nemesis = 1, 1, []string{"kill", "transfer-leader"}
+	alone.Stores = 1
+	alone.Replicas = 1
+	alone.Nemesis = []string{"kill", "transfer-leader"}
 	require.Contains(t, explain(alone), "transfer-leader needs 2 stores, but the cluster has 1")
 	require.Regexp(t, `\n  buffers.inflight +[0-9]+\n`, text)
 	require.Regexp(t, `\n  tick +[0-9.]+ms\n`, text)
@@ -75,8 +89,17 @@ func TestExplain(t *testing.T) {
 // rejected.
 func TestScheduleWithUnknownState(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Workload: "register", Seed: 1, Nemesis: []string{"when"}, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1,
-		Schedule: "+0.1s when frozen within 1s: split region(0)\n"}
+	cfg := Config{
+		Workload: "register",
+		Seed:     1,
+		Nemesis:  []string{"when"},
+		Duration: time.Second,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  1,
+		Clients:  1,
+		Schedule: "+0.1s when frozen within 1s: split region(0)\n",
+	}
 	_, err := Execute(cfg.Encode())
 	require.True(t, harness.IsUsage(err))
 	require.ErrorContains(t, err, "unknown state frozen (valid: merging, ")
@@ -84,8 +107,17 @@ func TestScheduleWithUnknownState(t *testing.T) {
 
 func TestDefaultsFlagRoundTrip(t *testing.T) {
 	t.Parallel()
-	for list, want := range map[string][]string{"random": {"random"}, "none": nil, "pd": {"pd"}, "random,pd": {"random", "pd"}} {
-		cfg, err := Decode(harness.Config{Workload: "register", Nemesis: "all", Options: map[string]string{"defaults": list}})
+	for list, want := range map[string][]string{
+		"random":    {"random"},
+		"none":      nil,
+		"pd":        {"pd"},
+		"random,pd": {"random", "pd"},
+	} {
+		cfg, err := Decode(harness.Config{
+			Workload: "register",
+			Nemesis:  "all",
+			Options:  map[string]string{"defaults": list},
+		})
 		require.NoError(t, err)
 		require.Equal(t, want, cfg.Defaults, list)
 		again, err := Decode(cfg.Encode())

@@ -12,14 +12,20 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// TestContinuousStoreReplacement replaces stores continuously, until the store IDs below PD's are exhausted,
-// and checks that the run passes and the number of live stores stays small. In short mode it only
-// replaces every store twice.
+// TestContinuousStoreReplacement replaces stores continuously, until the store IDs below PD's are
+// exhausted, and checks that the run passes and the number of live stores stays small. In short
+// mode it only replaces every store twice.
 func TestContinuousStoreReplacement(t *testing.T) {
 	t.Parallel()
 	cfg := Config{
-		Workload: "register", Seed: 3, Duration: testutil.Size(30*time.Second, 3*time.Minute), Stores: 5, Replicas: 3, Regions: 4, Clients: 2,
-		Nemesis: []string{"decommission"},
+		Workload: "register",
+		Seed:     3,
+		Duration: testutil.Size(30*time.Second, 3*time.Minute),
+		Stores:   5,
+		Replicas: 3,
+		Regions:  4,
+		Clients:  2,
+		Nemesis:  []string{"decommission"},
 	}
 	most := 0
 	r := newRun(cfg)

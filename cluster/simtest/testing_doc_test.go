@@ -20,7 +20,8 @@ func TestTestingPages(t *testing.T) {
 		text, err := os.ReadFile("../../docs/" + page)
 		require.NoError(t, err)
 		for _, row := range parityScenarios() {
-			require.True(t, page != "TESTING.md" || strings.Contains(string(text), row.name), "%s: no scenario %s", page, row.name)
+			require.True(t, page != "TESTING.md" || strings.Contains(string(text), row.name), "%s: no scenario %s",
+				page, row.name)
 		}
 		named := regexp.MustCompile("`(Test[A-Za-z0-9]+)[`/]").FindAllStringSubmatch(string(text), -1)
 		require.NotEmpty(t, named, page)

@@ -28,7 +28,15 @@ func traceOf(t *testing.T, cfg Config) (*harness.Summary, []byte) {
 // TestTraceIsComplete checks that the trace file has one line for every event.
 func TestTraceIsComplete(t *testing.T) {
 	t.Parallel()
-	s, trace := traceOf(t, Config{Workload: "register", Seed: 3, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 2})
+	s, trace := traceOf(t, Config{
+		Workload: "register",
+		Seed:     3,
+		Duration: time.Second,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  2,
+		Clients:  2,
+	})
 	require.EqualValues(t, s.Events, bytes.Count(trace, []byte("\n")))
 }
 
@@ -37,7 +45,14 @@ func TestTraceIsComplete(t *testing.T) {
 func TestUnhealedTraceIsPrefix(t *testing.T) {
 	t.Parallel()
 	cfg := Config{
-		Workload: "register", Seed: 3, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 2, Nemesis: []string{"kill", "split"},
+		Workload: "register",
+		Seed:     3,
+		Duration: time.Second,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  2,
+		Clients:  2,
+		Nemesis:  []string{"kill", "split"},
 	}
 	_, whole := traceOf(t, cfg)
 	cfg.Unhealed = true

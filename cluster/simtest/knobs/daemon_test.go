@@ -17,7 +17,8 @@ import (
 
 const downAfterReason = "a run must replace the replicas of a lost store within its time limits, not after minutes"
 
-// differentKnobs lists the knobs whose production value is not the daemon's default, with the reason.
+// differentKnobs lists the knobs whose production value is not the daemon's default, with the
+// reason.
 var differentKnobs = map[string]string{
 	"scheduling.down": downAfterReason,
 	"gc.life-time":    "a run lasts seconds, so it would never collect garbage",
@@ -78,8 +79,8 @@ func TestProductionKnobsAreDaemonDefaults(t *testing.T) {
 	require.Empty(t, testutil.CompareSettings(shipped.knobValues(cfg), simulated.knobValues(cfg), differentKnobs))
 }
 
-// TestProductionRunsUseDaemonDefaults checks, field by field, the configuration of the runs in which
-// all knobs have their production values. It also covers fields that have no knob, and the
+// TestProductionRunsUseDaemonDefaults checks, field by field, the configuration of the runs in
+// which all knobs have their production values. It also covers fields that have no knob, and the
 // constraints between knobs.
 func TestProductionRunsUseDaemonDefaults(t *testing.T) {
 	t.Parallel()

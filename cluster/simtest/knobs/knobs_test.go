@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestBufferLimitDistribution checks that every buffer limit is tiny in some runs and has its default
-// value in others.
+// TestBufferLimitDistribution checks that every buffer limit is tiny in some runs and has its
+// default value in others.
 func TestBufferLimitDistribution(t *testing.T) {
 	t.Parallel()
 	plain := productionKnobs(Params{})
@@ -16,7 +16,8 @@ func TestBufferLimitDistribution(t *testing.T) {
 	const seeds = 400
 	for seed := range uint64(seeds) {
 		k := Generate(Params{Seed: seed, Regions: 4})
-		s, def := k.Store, plain.Store
+		s := k.Store
+		def := plain.Store
 		for i, small := range [8]bool{
 			s.BarriersMax < def.BarriersMax, s.OpsPerEntryMax < def.OpsPerEntryMax,
 			s.OpsBytesPerEntryMax < def.OpsBytesPerEntryMax, s.Append.MessageBytes < def.Append.MessageBytes,
@@ -36,45 +37,52 @@ func TestBufferLimitDistribution(t *testing.T) {
 	require.Equal(t, knobValues(&plain, "buffers"), knobValues(&k, "buffers"))
 }
 
-// TestContendedKeys checks that a minority of runs concentrate all clients on a few keys, and that runs
-// with many clients or regions never do.
+// TestContendedKeys checks that a minority of runs concentrate all clients on a few keys, and that
+// runs with many clients or regions never do.
 func TestContendedKeys(t *testing.T) {
 	t.Parallel()
-	few, many := Params{Clients: 8, Regions: 4}, Params{Clients: 8, Regions: 4}
+	few := Params{Clients: 8, Regions: 4}
+	many := Params{Clients: 8, Regions: 4}
 	crowds := 0
 	const seeds = 200
 	for seed := range uint64(seeds) {
-		few.Seed, many.Seed = seed, seed
+		few.Seed = seed
+		many.Seed = seed
 		n := Generate(few).contendedKeys
 		require.LessOrEqual(t, n, contendedKeysMax)
 		if n > 0 {
 			crowds++
 			require.Equal(t, n, Generate(few).Traffic.HotKeys)
 		}
-		many.Clients, many.Regions = contendedClientsMax+1, 4
+		many.Clients = contendedClientsMax + 1
+		many.Regions = 4
 		require.Zero(t, Generate(many).contendedKeys)
-		many.Clients, many.Regions = 8, ManyRegions+1
+		many.Clients = 8
+		many.Regions = ManyRegions + 1
 		require.Zero(t, Generate(many).contendedKeys)
 	}
 	require.InDelta(t, seeds/contentionOdds, crowds, seeds/10)
 }
 
-// TestProductionValueFrequency checks that each knob has its production value in at least a quarter of the
-// runs, and that all do in every tenth.
+// TestProductionValueFrequency checks that each knob has its production value in at least a quarter
+// of the runs, and that all do in every tenth.
 func TestProductionValueFrequency(t *testing.T) {
 	t.Parallel()
 	const seeds = 1000
-	def, kept := productionKnobs(Params{}), map[string]int{}
+	def := productionKnobs(Params{})
+	kept := map[string]int{}
 	def.EnableMerging(def.merging)
 	def.PD.ClockOrigin = productionClockOrigin
 	for seed := range uint64(seeds) {
 		cfg := Params{Clients: 8, Regions: 4, Defaults: []string{Random}}.with("churn", seed)
 		c := Generate(cfg).ClusterConfig(cfg)
 		for _, of := range [][2]any{{c.Store, def.Store}, {c.PD, def.PD}} {
-			got, want := reflect.ValueOf(of[0]), reflect.ValueOf(of[1])
+			got := reflect.ValueOf(of[0])
+			want := reflect.ValueOf(of[1])
 			for i := range got.NumField() {
 				name := got.Type().String() + "." + got.Type().Field(i).Name
-				if got.Field(i).Kind() == reflect.Func || reflect.DeepEqual(got.Field(i).Interface(), want.Field(i).Interface()) {
+				if got.Field(i).Kind() == reflect.Func || reflect.DeepEqual(got.Field(i).Interface(),
+					want.Field(i).Interface()) {
 					kept[name]++
 					continue
 				}
@@ -103,6 +111,7 @@ func TestFrontKnobs(t *testing.T) {
 
 // with returns p for the given workload and seed.
 func (p Params) with(workload string, seed uint64) Params {
-	p.Workload, p.Seed = workload, seed
+	p.Workload = workload
+	p.Seed = seed
 	return p
 }

@@ -41,7 +41,8 @@ func visitLimits(path string, v reflect.Value, visit func(path string, value any
 // TestSeedsVaryEveryLimit verifies that each limit of stores and PD takes several values.
 func TestSeedsVaryEveryLimit(t *testing.T) {
 	t.Parallel()
-	first, varied := map[string]any{}, map[string]bool{}
+	first := map[string]any{}
+	varied := map[string]bool{}
 	visit := func(path string, value any) {
 		if first[path] == nil {
 			first[path] = value

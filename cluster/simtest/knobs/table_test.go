@@ -25,14 +25,18 @@ func knobValues(k *Knobs, group string) map[string]any {
 // declared groups and production sets.
 func TestKnobTable(t *testing.T) {
 	t.Parallel()
-	streams, names := map[uint64]bool{}, map[string]bool{}
-	groups, sets := map[string]bool{}, map[string]bool{}
+	streams := map[uint64]bool{}
+	names := map[string]bool{}
+	groups := map[string]bool{}
+	sets := map[string]bool{}
 	for _, stream := range new(Knobs).table(Params{}) {
 		require.NotContains(t, streams, stream.id)
 		streams[stream.id] = true
 		for _, row := range stream.rows {
 			require.NotContains(t, names, row.name)
-			names[row.name], groups[row.group], sets[row.set] = true, true, true
+			names[row.name] = true
+			groups[row.group] = true
+			sets[row.set] = true
 		}
 	}
 	require.ElementsMatch(t, append(Groups(), ""), slices.Collect(maps.Keys(groups)))

@@ -53,7 +53,8 @@ func TestFlagsDefault(t *testing.T) {
 func TestSingleAndDoubleDashFlags(t *testing.T) {
 	t.Parallel()
 	want := decodeArgs(t, "-seed=7", "-seeds=2", "-workload=register,scan", "-nemesis=split,kill", "-duration=1m")
-	got := decodeArgs(t, "--seed", "7", "--seeds=2", "-workload", "register, scan", "--nemesis=kill,split,kill", "-duration=60s")
+	got := decodeArgs(t, "--seed", "7", "--seeds=2", "-workload", "register, scan", "--nemesis=kill,split,kill",
+		"-duration=60s")
 	require.Equal(t, want, got)
 	var names []string
 	for _, c := range got {
@@ -69,38 +70,41 @@ func TestInvalidFlags(t *testing.T) {
 	for _, c := range []struct {
 		args, want string
 	}{
-		{"-workload=foo", `-workload=foo: unknown workload "foo" (valid: `},
-		{"-workload=", `unknown workload ""`},
-		{"-workload=register,all", `unknown workload "all"`},
-		{"-nemesis=partition,foo", `unknown nemesis "foo": want all, none, or a list of partition,kill,`},
-		{"-nemesis=none,kill", "-nemesis=none,kill: "},
-		{"-seed=-1", "-seed=-1: want an integer from 0 to 18446744073709551615"},
-		{"-seed=x", "-seed=x: want an integer"},
-		{"-seeds=0", "-seeds=0: want an integer from 1 to 1000000"},
-		{"-seeds=1e3", "-seeds=1e3: want an integer"},
-		{"-seed=18446744073709551615 -seeds=2", "the last seed would be larger"},
-		{"-duration=60", "-duration=60: want a duration from 20ms to 24h0m0s, such as 30s or 2m"},
-		{"-duration=-5s", "-duration=-5s: want"},
-		{"-duration=1ms", "-duration=1ms: want"},
-		{"-duration=25h", "-duration=25h: want"},
-		{"-stores=0", "-stores=0: want an integer from 1 to 25"},
-		{"-stores=99999999999999999999", "want an integer from 1 to 25"},
-		{"-replicas=8 -stores=9", "-replicas=8: want an integer from 1 to 7"},
-		{"-replicas=5 -stores=3", "-replicas=5: want at most the number of stores (3)"},
-		{"-regions=0", "-regions=0: want"},
-		{"-clients=0", "-clients=0: want"},
-		{"-joining-stores=3", "-joining-stores=3: want an integer from 0 to 2"},
-		{"-bug=foo", `-bug=foo: unknown bug "foo": -bug=list prints`},
-		{"-checker=knossos", `-checker=knossos: unknown checker "knossos" (valid: auto, porcupine, frontier, fast)`},
-		{"-out= -keep=1", "-keep does not apply with an empty -out"},
-		{"-readers=9", "-readers=9: want -1 to 8"},
-		{"-junit=flags_test.go/junit.xml", "not a directory"},
-		{"-workload=lock", "want all, or a list of register,"},
-		{"-workload=set,set", "set is listed twice"},
-		{"-defaults=foo", `unknown group "foo"`},
-		{"-no-heal=perhaps", `invalid boolean value "perhaps" for -no-heal`},
-		{"-foo", "unknown flag -foo (valid: -bug -checker -clients"},
-		{"-seed", "flag needs an argument"},
+		{args: "-workload=foo", want: `-workload=foo: unknown workload "foo" (valid: `},
+		{args: "-workload=", want: `unknown workload ""`},
+		{args: "-workload=register,all", want: `unknown workload "all"`},
+		{args: "-nemesis=partition,foo", want: `unknown nemesis "foo": want all, none, or a list of partition,kill,`},
+		{args: "-nemesis=none,kill", want: "-nemesis=none,kill: "},
+		{args: "-seed=-1", want: "-seed=-1: want an integer from 0 to 18446744073709551615"},
+		{args: "-seed=x", want: "-seed=x: want an integer"},
+		{args: "-seeds=0", want: "-seeds=0: want an integer from 1 to 1000000"},
+		{args: "-seeds=1e3", want: "-seeds=1e3: want an integer"},
+		{args: "-seed=18446744073709551615 -seeds=2", want: "the last seed would be larger"},
+		{args: "-duration=60", want: "-duration=60: want a duration from 20ms to 24h0m0s, such as 30s or 2m"},
+		{args: "-duration=-5s", want: "-duration=-5s: want"},
+		{args: "-duration=1ms", want: "-duration=1ms: want"},
+		{args: "-duration=25h", want: "-duration=25h: want"},
+		{args: "-stores=0", want: "-stores=0: want an integer from 1 to 25"},
+		{args: "-stores=99999999999999999999", want: "want an integer from 1 to 25"},
+		{args: "-replicas=8 -stores=9", want: "-replicas=8: want an integer from 1 to 7"},
+		{args: "-replicas=5 -stores=3", want: "-replicas=5: want at most the number of stores (3)"},
+		{args: "-regions=0", want: "-regions=0: want"},
+		{args: "-clients=0", want: "-clients=0: want"},
+		{args: "-joining-stores=3", want: "-joining-stores=3: want an integer from 0 to 2"},
+		{args: "-bug=foo", want: `-bug=foo: unknown bug "foo": -bug=list prints`},
+		{
+			args: "-checker=knossos",
+			want: `-checker=knossos: unknown checker "knossos" (valid: auto, porcupine, frontier, fast)`,
+		},
+		{args: "-out= -keep=1", want: "-keep does not apply with an empty -out"},
+		{args: "-readers=9", want: "-readers=9: want -1 to 8"},
+		{args: "-junit=flags_test.go/junit.xml", want: "not a directory"},
+		{args: "-workload=lock", want: "want all, or a list of register,"},
+		{args: "-workload=set,set", want: "set is listed twice"},
+		{args: "-defaults=foo", want: `unknown group "foo"`},
+		{args: "-no-heal=perhaps", want: `invalid boolean value "perhaps" for -no-heal`},
+		{args: "-foo", want: "unknown flag -foo (valid: -bug -checker -clients"},
+		{args: "-seed", want: "flag needs an argument"},
 	} {
 		_, err := parse(t, strings.Fields(c.args)...)
 		require.ErrorContains(t, err, c.want, c.args)
@@ -116,7 +120,10 @@ func TestSearchAndScheduleFlags(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(schedule), 0o644))
 	require.Equal(t, schedule, decodeArgs(t, "-schedule="+file)[0].Schedule)
 	for args, seeds := range map[string]int{
-		"-until-fail": driver.SeedsMax, "-for=1m": driver.SeedsMax, "-until-fail -seeds=3": 3, "-until-fail -seed=18446744073709551614": 2,
+		"-until-fail":                            driver.SeedsMax,
+		"-for=1m":                                driver.SeedsMax,
+		"-until-fail -seeds=3":                   3,
+		"-until-fail -seed=18446744073709551614": 2,
 	} {
 		d, err := parse(t, strings.Fields(args)...)
 		require.NoError(t, err)
@@ -135,7 +142,11 @@ func TestConfigurationRoundTrips(t *testing.T) {
 		want := decodeArgs(t, strings.Fields(args)...)[0]
 		require.Equal(t, []simtest.Config{want}, decodeArgs(t, want.Encode().Args()...), args)
 		dir := t.TempDir()
-		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Program: Program, Verdict: checker.FAIL, Config: want.Encode()}))
+		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{
+			Program: Program,
+			Verdict: checker.FAIL,
+			Config:  want.Encode(),
+		}))
 		require.Equal(t, want, decodeArgs(t, "-replay="+dir)[0], args)
 	}
 }
@@ -143,9 +154,14 @@ func TestConfigurationRoundTrips(t *testing.T) {
 func TestReplayChecksRecordedOptions(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{"stores": "-stores=500: want", "nodes": "unknown option -nodes"} {
-		dir, c := t.TempDir(), decodeArgs(t)[0].Encode()
+		dir := t.TempDir()
+		c := decodeArgs(t)[0].Encode()
 		c.Options[name] = "500"
-		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Program: Program, Verdict: checker.OK, Config: c}))
+		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{
+			Program: Program,
+			Verdict: checker.OK,
+			Config:  c,
+		}))
 		_, err := parse(t, "-replay="+dir)
 		require.ErrorContains(t, err, want)
 		require.True(t, harness.IsUsage(err))

@@ -82,14 +82,29 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 		verdict       checker.Verdict
 		reason, crash string
 	}{
-		{seedOK, checker.OK, "", ""},
-		{seedPanic, checker.FAIL, "the worker process died during the run: panic: the store broke", "(?s)printed before.*fakeRun"},
-		{seedViolation, checker.FAIL, "a stale read of k1", ""},
-		{seedExit, checker.FAIL, "the worker process died during the run: exit status 7", "^$"},
-		{seedError, checker.UNKNOWN, "execute run: no space left", "^$"},
-		{seedNothing, checker.UNKNOWN, "execute run: no summary returned", "^$"},
-		{seedKilled, checker.UNKNOWN, "the worker process died during the run: signal: killed", "^$"},
-		{seedOK + 50, checker.OK, "", ""},
+		{seed: seedOK, verdict: checker.OK, reason: "", crash: ""},
+		{
+			seed:    seedPanic,
+			verdict: checker.FAIL,
+			reason:  "the worker process died during the run: panic: the store broke",
+			crash:   "(?s)printed before.*fakeRun",
+		},
+		{seed: seedViolation, verdict: checker.FAIL, reason: "a stale read of k1", crash: ""},
+		{
+			seed:    seedExit,
+			verdict: checker.FAIL,
+			reason:  "the worker process died during the run: exit status 7",
+			crash:   "^$",
+		},
+		{seed: seedError, verdict: checker.UNKNOWN, reason: "execute run: no space left", crash: "^$"},
+		{seed: seedNothing, verdict: checker.UNKNOWN, reason: "execute run: no summary returned", crash: "^$"},
+		{
+			seed:    seedKilled,
+			verdict: checker.UNKNOWN,
+			reason:  "the worker process died during the run: signal: killed",
+			crash:   "^$",
+		},
+		{seed: seedOK + 50, verdict: checker.OK, reason: "", crash: ""},
 	} {
 		c := d.ConfigFor("register", want.seed)
 		s, err := d.Run(t.Context(), c)

@@ -87,7 +87,16 @@ func TestShrinkToMinimalConfig(t *testing.T) {
 	require.Equal(t, 1, c.Regions)
 	require.Equal(t, 3, c.Stores)
 	require.Less(t, c.Duration, 4*time.Second)
-	require.ElementsMatch(t, []string{"net", "clocks", "hibernate", "reads", "rpc", "buffers", "sizes", "pd"}, c.Defaults)
+	require.ElementsMatch(t, []string{
+		"net",
+		"clocks",
+		"hibernate",
+		"reads",
+		"rpc",
+		"buffers",
+		"sizes",
+		"pd",
+	}, c.Defaults)
 	require.Zero(t, c.SecondSeed, "no other second seed was needed")
 }
 
@@ -119,7 +128,10 @@ func TestShrinkUsesFailureTime(t *testing.T) {
 	from := failingSummary()
 	from.FailedS = 2.0005
 	from.Faults = []harness.Fault{
-		{Fault: "partition isolate(store(1))"}, {Fault: "kill store(2)", TookEffect: true}, {Fault: "split region(0)", Skipped: "no leader"}, {Fault: "kill all", TookEffect: true},
+		{Fault: "partition isolate(store(1))"},
+		{Fault: "kill store(2)", TookEffect: true},
+		{Fault: "split region(0)", Skipped: "no leader"},
+		{Fault: "kill all", TookEffect: true},
 	}
 	var steps []int // the sequence numbers of the failing runs
 	tried := 0
