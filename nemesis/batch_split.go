@@ -41,10 +41,11 @@ func (f BatchSplit) apply(p world.Proc, t Target) (Evidence, error) {
 	for i := range min(splitTries, len(regions)) {
 		before := pick(regions, f.Region+uint64(i))
 		keys := capability[BatchSplits](t).SplitKeys(p, before.ID, int(f.Keys))
-		if len(keys) >= batchSplitMin {
-			err := capability[BatchSplits](t).BatchSplit(p, keys, f.Right)
-			return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
+		if len(keys) < batchSplitMin {
+			continue
 		}
+		err := capability[BatchSplits](t).BatchSplit(p, keys, f.Right)
+		return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
 	}
 	why := fmt.Sprintf("no region at index %d or later has enough keys for a batch split", f.Region)
 	return Evidence{Skipped: why}, nil
@@ -53,7 +54,8 @@ func (f BatchSplit) apply(p world.Proc, t Target) (Evidence, error) {
 // batchKeysMax is the maximum number of keys in a generated batch split.
 const batchKeysMax = 5
 
-func randomBatchSplit(d *generator) Fault {
-	keys := batchSplitMin + d.rng.Uint64N(batchKeysMax-batchSplitMin+1)
-	return BatchSplit{Region: d.region(), Keys: keys, Right: d.rng.IntN(2) == 0}
+// randomBatchSplit chooses the number of keys, and the side that keeps the ID, uniformly.
+func randomBatchSplit(g *generator) Fault {
+	keys := batchSplitMin + g.rng.Uint64N(batchKeysMax-batchSplitMin+1)
+	return BatchSplit{Region: g.region(), Keys: keys, Right: g.rng.IntN(2) == 0}
 }

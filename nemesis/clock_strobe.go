@@ -25,6 +25,7 @@ var clockStrobes = Family{
 // or timeout measured with such a clock expires immediately or never, and timestamps are not
 // monotonic. The clocks end up with their original offsets.
 type ClockStrobe struct {
+	// Nodes selects the nodes. They are resolved once, before the first jump.
 	Nodes NodeSelector
 	// By is the size of each jump.
 	By time.Duration
@@ -32,21 +33,21 @@ type ClockStrobe struct {
 	Times uint64
 }
 
-// strobeInterval is the time that a clock stays at each of the two offsets. Together with
-// strobesMax, it bounds the delay of the next fault.
 const (
+	// strobeInterval is the time that a clock stays at each of the two offsets.
 	strobeInterval = 10 * time.Millisecond
-	strobesMax     = 50
+	// strobesMax bounds the number of round trips, and thus the delay of the next fault.
+	strobesMax = 50
 )
 
 // apply strobes the clocks of the selected nodes that are up.
 func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
-	var reached []world.NodeID
+	var reached []world.NodeID // the nodes that observed the latest jump
 	for range f.Times {
 		for _, by := range []time.Duration{f.By, -f.By} {
-			var err error
 			jump := func(n world.NodeID) error { return capability[WallClocks](t).JumpWallClock(n, by) }
+			var err error
 			reached, err = moveClocks(t, nodes, jump)
 			if err != nil {
 				return Evidence{}, err
@@ -54,6 +55,7 @@ func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 			p.Sleep(strobeInterval)
 		}
 	}
+
 	if len(reached) == 0 {
 		return withoutEffect("%v", ErrClockUnreachable), nil
 	}
@@ -61,10 +63,10 @@ func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 		f.Nodes.names(t, reached), formatSeconds(f.By), f.Times), nil
 }
 
-func randomClockStrobe(d *generator) Fault {
+func randomClockStrobe(g *generator) Fault {
 	return ClockStrobe{
-		Nodes: d.randomNodeSelector(4),
-		By:    d.logUniform(jumpMin, jumpMax),
-		Times: 1 + d.rng.Uint64N(strobesMax),
+		Nodes: g.randomNodeSelector(clockPDOdds),
+		By:    g.logUniform(jumpMin, jumpMax),
+		Times: 1 + g.rng.Uint64N(strobesMax),
 	}
 }

@@ -45,7 +45,13 @@ const (
 
 // needs returns the capabilities required to observe or provoke the event. needsOf calls it.
 func (e CrashEvent) needs() []Capability {
-	return map[CrashEvent][]Capability{OnNewLeader: {needLeader}, OnAdminCommand: {needAdminCommands}}[e]
+	switch e {
+	case OnNewLeader:
+		return []Capability{needLeader}
+	case OnAdminCommand:
+		return []Capability{needAdminCommands}
+	}
+	return nil
 }
 
 // TargetedCrashes is implemented by targets that can crash an unmodified process at a chosen event.
@@ -88,15 +94,27 @@ func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return withEffect("crashed %s, most recently %s", Plural(crashes, "time"), last), nil
 }
 
-// randomCrashOn favors the events that occur in every server and every run.
-func randomCrashOn(d *generator) Fault {
-	event := OnSync + CrashEvent(d.weightedIndex([]float64{4, 1, 2, 1, 4, 3}))
-	f := CrashOn{Event: event, Process: d.rng.IntN(2) == 0}
-	f.Nodes = d.store()
+// crashEventWeights holds the relative frequency of each event in generated faults. It favors the
+// events that occur in every server and every run.
+var crashEventWeights = []float64{
+	OnSync:         4,
+	OnRename:       1,
+	OnSnapshot:     2,
+	OnNewLeader:    1,
+	OnFileOp:       4,
+	OnAdminCommand: 3,
+}
+
+// randomCrashOn kills only the process in half of the faults. Unless the event is an election, it
+// aims a third of them at a leader.
+func randomCrashOn(g *generator) Fault {
+	event := OnSync + CrashEvent(g.weightedIndex(crashEventWeights[OnSync:]))
+	f := CrashOn{Event: event, Process: g.rng.IntN(2) == 0}
+	f.Nodes = g.store()
 	if f.Event == OnNewLeader {
 		f.Nodes = everyStore // any store may win the next election
 	} else {
-		f.Nodes = d.maybeLeader(3, f.Nodes)
+		f.Nodes = g.maybeLeader(3, f.Nodes)
 	}
 	return f
 }

@@ -41,8 +41,8 @@ type DataFaults interface {
 // needTolerance returns the capability of a system that tolerates any of the faults.
 func needTolerance(description string, faults ...DataFault) Capability {
 	return processOnly(Capability{description: description, supportedBy: func(t Target) bool {
-		d, ok := As[DataFaults](t)
-		return ok && slices.ContainsFunc(faults, d.Tolerates)
+		system, ok := As[DataFaults](t)
+		return ok && slices.ContainsFunc(faults, system.Tolerates)
 	}})
 }
 
@@ -109,6 +109,7 @@ type WipeNode struct {
 	How DataFault
 }
 
+// apply delegates to DamageFile, because the target injects all kinds of DataFault alike.
 func (f WipeNode) apply(p world.Proc, t Target) (Evidence, error) {
 	return DamageFile{Nodes: f.Nodes, How: f.How}.apply(p, t)
 }
@@ -137,7 +138,9 @@ func selectNodeToImpair(p world.Proc, t Target, sel Selector) world.NodeID {
 	if other := firstNotServing(p, t); other != 0 {
 		skipf("cannot risk the data of %s: %s is not serving", nameOf(t, n), nameOf(t, other))
 	}
-	if impaired := callOptional(t, DataFaults.Impaired); len(impaired) > 0 && !slices.Contains(impaired, n) {
+
+	impaired := callOptional(t, DataFaults.Impaired)
+	if len(impaired) > 0 && !slices.Contains(impaired, n) {
 		return impaired[0]
 	}
 	return n
@@ -152,10 +155,14 @@ func reportRepairs(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 // choiceLimit is the exclusive upper bound on generated values of DamageFile.Choice.
 const choiceLimit = 1 << 20
 
-func randomFileDamage(d *generator) Fault {
+// fileDamageWeights holds the relative frequency of each kind of damage in generated faults.
+var fileDamageWeights = []float64{FlipBit: 3, TruncateFile: 2, ZeroBlock: 1}
+
+// randomFileDamage aims half of the faults at a leader.
+func randomFileDamage(g *generator) Fault {
 	return DamageFile{
-		Nodes:  d.leaderOrStore(2),
-		How:    FlipBit + DataFault(d.weightedIndex([]float64{3, 2, 1})),
-		Choice: d.rng.Uint64N(choiceLimit),
+		Nodes:  g.leaderOrStore(2),
+		How:    FlipBit + DataFault(g.weightedIndex(fileDamageWeights[FlipBit:])),
+		Choice: g.rng.Uint64N(choiceLimit),
 	}
 }

@@ -77,36 +77,43 @@ func (f DelayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	_, why := awaitHealthy(p, t)
 	skipFor(why)
 	markBegin(p)
+
+	// Break the connections now, rather than during the first round; see idleLinkDelay.
 	links := capability[Latencies](t)
 	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { links.Delay(a, b, idleLinkDelay) })
 	p.Sleep(reconnectTime)
-	all := Evidence{}
+
+	var evidence Evidence
 	for i := range f.Times {
 		r, why := awaitHealthy(p, t)
 		if why != "" {
-			return all.merge(withoutEffect("%s", why)), nil
+			return evidence.merge(withoutEffect("%s", why)), nil
 		}
-		all = all.merge(withoutEffect("%s delayed", nameOf(t, r.Leader)))
+		evidence = evidence.merge(withoutEffect("%s delayed", nameOf(t, r.Leader)))
 		f.delay(p, t, r, i)
 		if i+1 < f.Times {
 			p.Sleep(delayRoundDuration)
 			flushDelayed(p, t, r)
-			all = all.merge(resumeClients(t))
+			resumed := resumeClients(t)
+			evidence = evidence.merge(resumed)
 		}
 	}
-	return all, nil
+	return evidence, nil
 }
 
 // flushDelayed immediately delivers all delayed messages to and from the leader, without breaking
 // connections.
 func flushDelayed(p world.Proc, t Target, r Region) {
 	links := capability[Latencies](t)
-	leader, followers := []world.NodeID{r.Leader}, r.followers()
-	for _, way := range [][2][]world.NodeID{{leader, followers}, {followers, leader}} {
-		forEachPair(way[0], way[1], func(a, b world.NodeID) { links.Delay(a, b, 0) })
+	flush := func(from, to []world.NodeID) {
+		forEachPair(from, to, func(a, b world.NodeID) { links.Delay(a, b, 0) })
 		p.Sleep(delayOnsetGap)
-		forEachPair(way[0], way[1], func(a, b world.NodeID) { links.Delay(a, b, idleLinkDelay) })
+		forEachPair(from, to, func(a, b world.NodeID) { links.Delay(a, b, idleLinkDelay) })
 	}
+	leader := []world.NodeID{r.Leader}
+	followers := r.followers()
+	flush(leader, followers)
+	flush(followers, leader)
 }
 
 // awaitHealthy waits until the region has a leader and all stores are serving, and returns the
@@ -116,15 +123,17 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 	for end := p.Now().Add(recoveryTimeout); ; p.Sleep(servingPoll) {
 		r, led := regionWithLeader(t, 0)
 		down := firstNotServing(p, t)
+		hasTwoFollowers := len(r.Peers) > 2
 		switch {
-		case led && down == 0 && len(r.Peers) > 2:
+		case led && down == 0 && hasTwoFollowers:
 			return r, ""
 		case p.Now() < end:
+			// Keep waiting. The remaining cases apply after the timeout.
 		case !led:
 			return r, "no known leader"
 		case down != 0 && !t.Up(down):
 			return r, nameOf(t, down) + " is down"
-		case len(r.Peers) > 2:
+		case hasTwoFollowers:
 			return r, "" // a store is responding slowly; proceed anyway
 		default:
 			return r, "the leader has fewer than two followers"
@@ -135,11 +144,13 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 // delay delays the leader's messages, applying First to the k-th follower.
 func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	followers := r.followers()
-	holds, held := As[ClientControl](t)
-	if held {
-		holds.Hold(r.Leader)
+	clients, controlsClients := As[ClientControl](t)
+	if controlsClients {
+		clients.Hold(r.Leader)
 		p.Sleep(clientDrainTime)
 	}
+
+	// The responses are delayed before the requests; see delayOnsetGap.
 	links := capability[Latencies](t)
 	for _, n := range followers {
 		late := f.Others
@@ -150,8 +161,9 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	}
 	p.Sleep(delayOnsetGap)
 	forEachPair([]world.NodeID{r.Leader}, followers, func(a, b world.NodeID) { links.Delay(a, b, f.Heard) })
-	if held {
-		holds.Follow()
+
+	if controlsClients {
+		clients.Follow()
 	}
 }
 
@@ -159,7 +171,9 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 // messages.
 func endDelays(t Target) Evidence {
 	late := callOptional(t, Latencies.EndDelays)
-	return withEffect("%s delayed", Plural(late, "message")).onlyIf(late > 0).merge(resumeClients(t))
+	delayed := withEffect("%s delayed", Plural(late, "message")).onlyIf(late > 0)
+	resumed := resumeClients(t)
+	return delayed.merge(resumed)
 }
 
 // resumeClients resumes all clients.
@@ -187,22 +201,32 @@ func (f DelayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
 // responses of the other followers must arrive after the leader's retry, which follows half a
 // second later.
 const (
-	firstDelayMin, firstDelayMax       = 850 * time.Millisecond, 980 * time.Millisecond
-	extraDelayMin, extraDelayMax       = 540 * time.Millisecond, 700 * time.Millisecond
-	outboundDelayMin, outboundDelayMax = 3600 * time.Millisecond, 4400 * time.Millisecond
+	// firstDelayMin and firstDelayMax bound DelayedLeader.First.
+	firstDelayMin = 850 * time.Millisecond
+	firstDelayMax = 980 * time.Millisecond
+	// extraDelayMin and extraDelayMax bound the time by which Others exceeds First.
+	extraDelayMin = 540 * time.Millisecond
+	extraDelayMax = 700 * time.Millisecond
+	// outboundDelayMin and outboundDelayMax bound DelayedLeader.Heard.
+	outboundDelayMin = 3600 * time.Millisecond
+	outboundDelayMax = 4400 * time.Millisecond
 	// delayRoundsMixed is the maximum number of rounds if other families participate.
 	delayRoundsMixed = 4
 	// delayRoundsAlone is the number of rounds otherwise.
 	delayRoundsAlone = 10
 )
 
-func randomDelayedLeader(d *generator) Fault {
-	first := d.logUniform(firstDelayMin, firstDelayMax)
-	times := 1 + d.rng.Uint64N(delayRoundsMixed)
-	if d.singleFamily {
-		// no other fault is waiting, so avoid the gaps between separate faults
+func randomDelayedLeader(g *generator) Fault {
+	first := g.logUniform(firstDelayMin, firstDelayMax)
+	times := 1 + g.rng.Uint64N(delayRoundsMixed)
+	if g.singleFamily {
+		// No other fault is waiting, so avoid the gaps between separate faults.
 		times = delayRoundsAlone
 	}
-	return DelayedLeader{First: first, Others: first + d.logUniform(extraDelayMin, extraDelayMax),
-		Heard: d.logUniform(outboundDelayMin, outboundDelayMax), Times: times}
+	return DelayedLeader{
+		First:  first,
+		Others: first + g.logUniform(extraDelayMin, extraDelayMax),
+		Heard:  g.logUniform(outboundDelayMin, outboundDelayMax),
+		Times:  times,
+	}
 }

@@ -35,7 +35,8 @@ type EvictLeader struct {
 func (f EvictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	store := f.Nodes.resolveInService(t)
 	led := countRegions(t, func(r Region) bool { return r.Leader == store })
-	if err := retryChange(p, func() error { return capability[PDOperators](t).EvictLeaders(p, store) }); err != nil {
+	err := retryChange(p, func() error { return capability[PDOperators](t).EvictLeaders(p, store) })
+	if err != nil {
 		return Evidence{}, fmt.Errorf("evict leaders from s%d: %w", store, err)
 	}
 	return withEffect("evicting leaders from s%d, which led %s", store, Plural(led, "region")), nil
@@ -43,24 +44,28 @@ func (f EvictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 
 // allowLeaders ends all evictions. HealAll also calls it, so the target may lack the capability.
 func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error) {
-	evictions, ok := As[PDOperators](t)
+	operators, ok := As[PDOperators](t)
 	if !ok {
 		return Evidence{}, nil
 	}
+
+	// PD may have no leader yet, so the request is repeated until it succeeds or time runs out.
 	var stores []world.NodeID
 	var err error
 	waitUntil(p, within, healPause, func() bool {
-		stores, err = evictions.AllowLeaders(p)
+		stores, err = operators.AllowLeaders(p)
 		return err == nil
 	})
-	r := withoutEffect("%s can host leaders again", formatNodes(t, stores))
-	return r.onlyIf(err == nil && len(stores) > 0), wrapf(err, "stop evicting leaders")
+	if err != nil {
+		return Evidence{}, fmt.Errorf("stop evicting leaders: %w", err)
+	}
+	return withoutEffect("%s can host leaders again", formatNodes(t, stores)).onlyIf(len(stores) > 0), nil
 }
 
 // randomEvictLeader usually selects a store that leads a region.
-func randomEvictLeader(d *generator) Fault {
-	if d.rng.IntN(3) == 0 {
-		return EvictLeader{d.store()}
+func randomEvictLeader(g *generator) Fault {
+	if g.rng.IntN(3) == 0 {
+		return EvictLeader{Nodes: g.store()}
 	}
-	return EvictLeader{d.leader()}
+	return EvictLeader{Nodes: g.leader()}
 }

@@ -39,7 +39,8 @@ const (
 // OperatorRequest is a request for a PD operator on a region. Which other fields are used depends
 // on Kind.
 type OperatorRequest struct {
-	Kind   OperatorKind
+	Kind OperatorKind
+	// Region is the ID of the region, not an index.
 	Region uint64
 	// From is the store whose peer should move.
 	From world.NodeID
@@ -68,22 +69,25 @@ const (
 // apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
 // takes effect if PD starts any operator.
 func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
-	if d := unrepairedDamages(t); len(d) > 0 {
-		skipf("the corruption on s%d has not been repaired yet", d[0].Store)
+	if damages := unrepairedDamages(t); len(damages) > 0 {
+		skipf("the corruption on s%d has not been repaired yet", damages[0].Store)
 	}
-	begun, timeouts := uint64(0), 0
-	first := ""
-	var last error
+
+	var started uint64
+	var timeouts int
+	var first string // the description of the first operator that started
+	var lastErr error
 	for i := range f.Orders {
-		o := f.requestAt(t, i)
+		req := f.requestAt(t, i)
 		sentAt := p.Now()
-		what, err := capability[PDOperators](t).Order(p, o)
+		what, err := capability[PDOperators](t).Order(p, req)
 		switch {
 		case err == nil && what != "":
-			begun++
+			started++
 			first = cmp.Or(first, what)
 		case err != nil:
-			last = err
+			lastErr = err
+			// A failure that took this long counts as a timeout rather than as a rejection.
 			if p.Now().Sub(sentAt) >= settleInterval*settlePolls {
 				timeouts++
 			}
@@ -92,10 +96,11 @@ func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 			break
 		}
 	}
-	if begun == 0 {
-		return Evidence{Text: "no operator was started"}, last
+
+	if started == 0 {
+		return Evidence{Text: "no operator was started"}, lastErr
 	}
-	return withEffect("%d of %s started (first: %s)", begun, Plural(f.Orders, "operator"), first), nil
+	return withEffect("%d of %s started (first: %s)", started, Plural(f.Orders, "operator"), first), nil
 }
 
 // requestAt returns the i-th request of the burst. It skips the fault if there can be none.
@@ -105,42 +110,53 @@ func (f PDOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
 	if len(regions) == 0 || len(stores) == 0 {
 		skipf("the cluster has no regions or no stores")
 	}
-	n := f.Pick<<8 + i
-	randN := func(below int) int { // SplitMix64, so that the choices depend only on Pick and i
-		n += 0x9e3779b97f4a7c15
-		z := n
-		z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-		z = (z ^ z>>27) * 0x94d049bb133111eb
-		return int((z ^ z>>31) % uint64(below))
-	}
-	at := randN(len(regions))
+
+	// The choices depend only on Pick and i. The seed's low byte has room for any i below burstMax.
+	rng := splitMix64{state: f.Pick<<8 + i}
+	at := rng.intN(len(regions))
 	r := regions[at]
-	o := OperatorRequest{
-		Kind:   OperatorKind(randN(int(operatorKindCount))),
+	req := OperatorRequest{
+		Kind:   OperatorKind(rng.intN(int(operatorKindCount))),
 		Region: r.ID,
-		To:     stores[randN(len(stores))],
+		To:     stores[rng.intN(len(stores))],
 	}
-	switch o.Kind {
+
+	// Make the request plausible for its kind, so that PD has fewer reasons to reject it.
+	switch req.Kind {
 	case OperatorTransferLeader:
 		if len(r.Peers) > 0 {
-			o.To = r.Peers[randN(len(r.Peers))].Store
+			req.To = r.Peers[rng.intN(len(r.Peers))].Store
 		}
 	case OperatorMovePeer:
 		if len(r.Peers) > 0 {
-			o.From = r.Peers[randN(len(r.Peers))].Store
+			req.From = r.Peers[rng.intN(len(r.Peers))].Store
 		}
 		if free := without(stores, r.stores()); len(free) > 0 {
-			o.To = free[randN(len(free))]
+			req.To = free[rng.intN(len(free))]
 		}
 	case OperatorMerge:
-		o.Into = regions[(at+1)%len(regions)].ID
+		req.Into = regions[(at+1)%len(regions)].ID
 	}
-	return o
+	return req
+}
+
+// splitMix64 is the SplitMix64 generator of Steele, Lea and Flood. It yields well-mixed numbers
+// even from consecutive seeds.
+type splitMix64 struct{ state uint64 }
+
+// intN returns the next number, reduced to [0, n).
+func (s *splitMix64) intN(n int) int {
+	s.state += 0x9e3779b97f4a7c15
+	z := s.state
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	z ^= z >> 31
+	return int(z % uint64(n))
 }
 
 // generatedBurstMax is the maximum number of requests in a generated burst.
 const generatedBurstMax = 32
 
-func randomPDOperatorBurst(d *generator) Fault {
-	return PDOperatorBurst{Orders: 1 + d.rng.Uint64N(generatedBurstMax), Pick: uint64(d.rng.Uint32())}
+func randomPDOperatorBurst(g *generator) Fault {
+	return PDOperatorBurst{Orders: 1 + g.rng.Uint64N(generatedBurstMax), Pick: uint64(g.rng.Uint32())}
 }

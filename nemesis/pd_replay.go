@@ -41,23 +41,30 @@ func endTamper(t Target) Evidence {
 		done.Replayed, done.Reordered, done.Duplicated).onlyIf(done != LinkEffects{})
 }
 
-// replayMin and replayMax bound the generated message delay.
-const replayMin, replayMax = 10 * time.Millisecond, 3 * time.Second
+const (
+	// replayMin and replayMax bound the generated message delay.
+	replayMin = 10 * time.Millisecond
+	replayMax = 3 * time.Second
+	// tamperPercentMax bounds each of the generated percentages.
+	tamperPercentMax = 50
+)
 
-func randomPDReplay(d *generator) Fault {
-	percent := func() uint64 { return d.rng.Uint64N(51) }
-	t := LinkFault{Reorder: percent(), Duplicate: percent(), Replay: percent()}
-	t.Delay = d.logUniform(replayMin, replayMax)
-	if t.Reorder+t.Duplicate+t.Replay == 0 {
-		t.Duplicate = 50
+// randomPDReplay chooses the three percentages independently. If all are zero, it duplicates
+// messages, so that the fault can have an effect.
+func randomPDReplay(g *generator) Fault {
+	percent := func() uint64 { return g.rng.Uint64N(tamperPercentMax + 1) }
+	f := LinkFault{Reorder: percent(), Duplicate: percent(), Replay: percent()}
+	f.Delay = g.logUniform(replayMin, replayMax)
+	if f.Reorder+f.Duplicate+f.Replay == 0 {
+		f.Duplicate = tamperPercentMax
 	}
-	return PDReplay{t}
+	return PDReplay{LinkFault: f}
 }
 
 // maybeRestartFamily adds a restart half of the time, because a store that has just started may
 // mistake an old message for a response.
-func maybeRestartFamily(d *generator, _ Fault) string {
-	if d.rng.IntN(2) == 0 {
+func maybeRestartFamily(g *generator, _ Fault) string {
+	if g.rng.IntN(2) == 0 {
 		return "restart"
 	}
 	return ""

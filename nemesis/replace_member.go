@@ -38,11 +38,15 @@ func (f ReplaceMember) apply(p world.Proc, t Target) (Evidence, error) {
 	if err := capability[MemberReplacements](t).ReplaceMember(p, n); err != nil {
 		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, n), err)
 	}
-	r := withEffect("%s was wiped and added back as a new member", nameOf(t, n))
-	if !awaitServing(p, t, n) {
-		r.Text += fmt.Sprintf(", but is not serving after %v", servingTimeout)
+	evidence := withEffect("%s was wiped and added back as a new member", nameOf(t, n))
+	serving := awaitServing(p, t, n)
+	if !serving {
+		evidence.Text += fmt.Sprintf(", but is not serving after %v", servingTimeout)
 	}
-	return r, nil
+	return evidence, nil
 }
 
-func randomReplaceMember(d *generator) Fault { return ReplaceMember{d.leaderOrStore(2)} }
+// randomReplaceMember aims half of the faults at a leader.
+func randomReplaceMember(g *generator) Fault {
+	return ReplaceMember{Nodes: g.leaderOrStore(2)}
+}

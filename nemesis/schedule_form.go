@@ -19,6 +19,7 @@ import (
 // mask), 1ns..1h, or a list of words such as left|right. A group in brackets is omitted if its
 // fields equal those of the prototype. A lone word in brackets names a boolean field.
 type form struct {
+	// text is the template. It starts with the literal word that names the fault.
 	text string
 	// prototype supplies the fields that text does not mention.
 	prototype Fault
@@ -56,14 +57,17 @@ var tokenPattern = regexp.MustCompile(`\{([\w.]+):?([^}]*)\}|\[([^\]]+)\]|\w+(?:
 // tokenizeForm tokenizes a form's text for faults of the given type.
 func tokenizeForm(text string, of reflect.Type) (parts []formToken) {
 	for _, m := range tokenPattern.FindAllStringSubmatch(text, -1) {
+		fieldName := m[1]
+		group := m[3]
 		p := formToken{text: m[0], valid: m[2]}
 		switch {
-		case m[1] != "":
-			p.field = fieldIndex(of, m[1])
-		case m[3] != "":
-			p.group = tokenizeForm(m[3], of)
-			if !strings.Contains(m[3], "{") {
-				p.field = fieldIndex(of, m[3])
+		case fieldName != "":
+			p.field = fieldIndex(of, fieldName)
+		case group != "":
+			p.group = tokenizeForm(group, of)
+			if !strings.Contains(group, "{") {
+				// A group without fields is a lone word, which names a boolean.
+				p.field = fieldIndex(of, group)
 			}
 		}
 		parts = append(parts, p)
@@ -85,6 +89,13 @@ func fieldIndex(of reflect.Type, path string) (index []int) {
 	return index
 }
 
+// newFault returns a copy of the form's prototype whose fields can be set.
+func (m *form) newFault() reflect.Value {
+	f := reflect.New(reflect.TypeOf(m.prototype)).Elem()
+	f.Set(reflect.ValueOf(m.prototype))
+	return f
+}
+
 // formOf returns the first form whose prototype equals f in all fields that its text does not
 // mention. An incomplete fault, such as one whose duration is chosen later, may have fields outside
 // their valid range.
@@ -92,10 +103,10 @@ func formOf(f Fault) *form {
 	v := reflect.ValueOf(f)
 	var unfinished *form
 	for _, m := range formsOf[v.Type()] {
-		like := reflect.New(v.Type()).Elem()
-		like.Set(reflect.ValueOf(m.prototype))
-		complete := setFields(like, v, m.parts)
-		if like.Interface() != v.Interface() {
+		// The form matches if copying the fields that it mentions turns its prototype into f.
+		candidate := m.newFault()
+		complete := setFields(candidate, v, m.parts)
+		if candidate.Interface() != v.Interface() {
 			continue
 		}
 		if complete {
@@ -131,12 +142,14 @@ func setFields(to, from reflect.Value, parts []formToken) bool {
 	for _, p := range parts {
 		if p.field != nil {
 			v := from.FieldByIndex(p.field)
-			if strings.Contains(p.valid, "..") && !inRange(v.Convert(reflect.TypeFor[uint64]()).Uint(), p.valid) {
-				complete = false
+			if strings.Contains(p.valid, "..") {
+				n := v.Convert(reflect.TypeFor[uint64]()).Uint() // a number, or a duration
+				complete = complete && inRange(n, p.valid)
 			}
 			to.FieldByIndex(p.field).Set(v)
 		}
-		complete = setFields(to, from, p.group) && complete
+		groupComplete := setFields(to, from, p.group)
+		complete = complete && groupComplete
 	}
 	return complete
 }
@@ -161,7 +174,7 @@ func formatTokens(f, prototype reflect.Value, parts []formToken) (text string) {
 				omitted = part == formatTokens(prototype, prototype, p.group)
 			}
 			if omitted {
-				text = strings.TrimSuffix(text, " ")
+				text = strings.TrimSuffix(text, " ") // the space before the group goes with it
 				continue
 			}
 			text += part
@@ -189,10 +202,12 @@ func fieldText(v reflect.Value, valid string) string {
 		}
 		return words[0]
 	}
+
+	isOrdinal := v.CanUint() && cmp.Or(valid, ordinalRange) == ordinalRange
 	switch {
 	case len(words) > 1:
 		return words[v.Uint()-1]
-	case v.CanUint() && v.Uint() == lastOrdinal && cmp.Or(valid, ordinalRange) == ordinalRange:
+	case isOrdinal && v.Uint() == lastOrdinal:
 		return lastWord
 	case strings.HasPrefix(valid, "0x"):
 		return fmt.Sprintf("%#x", v.Uint())
@@ -208,13 +223,12 @@ func (s *scanner) fault() (Fault, bool) {
 	body := s.pos
 	for _, family := range allFamilies {
 		for _, m := range family.forms {
-			s.pos = body
+			s.pos = body // backtrack
 			if m.parts[0].text != verb {
 				s.recordExpected(start, m.parts[0].text)
 				continue
 			}
-			f := reflect.New(reflect.TypeOf(m.prototype)).Elem()
-			f.Set(reflect.ValueOf(m.prototype))
+			f := m.newFault()
 			if s.read(f, m.parts[1:]) && s.atEnd() {
 				return f.Interface().(Fault), true
 			}
@@ -262,12 +276,17 @@ func (s *scanner) field(v reflect.Value, valid string) bool {
 		return s.time(to, valid)
 	case *string:
 		*to = s.word()
-		return *to != "" || s.recordExpected(s.pos, "a name")
+		if *to == "" {
+			return s.recordExpected(s.pos, "a name")
+		}
+		return true
 	case interface{ read(*scanner) bool }:
 		return to.read(s)
 	case *Fault:
 		return s.nestedFault(to, valid)
 	}
+
+	// The field is a boolean or an enumeration; see fieldText.
 	i := s.oneOf(strings.Split(valid, "|"))
 	switch {
 	case i < 0:
@@ -284,14 +303,15 @@ func (s *scanner) field(v reflect.Value, valid string) bool {
 // restricts the field, must be instantaneous.
 func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
 	start := s.pos
-	was := s.nested
+	wasNested := s.nested
 	s.nested = true
 	*to, ok = s.fault()
-	s.nested = was
+	s.nested = wasNested
 	if !ok {
 		return false
 	}
-	if _, waits := (*to).(When); waits {
+
+	if _, isWhen := (*to).(When); isWhen {
 		s.nestedErr = s.errorAt(start, "\"when\" faults cannot be nested")
 	} else if valid != "" && hasDuration(*to) {
 		s.nestedErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", FamilyOf(*to))

@@ -29,13 +29,18 @@ type scanner struct {
 	nestedErr error
 }
 
-// recordExpected records the tokens that were expected at a position, and returns false.
+// recordExpected records the tokens that were expected at a position. It always returns false, so
+// that a method can record its failure and report it in one statement.
 func (s *scanner) recordExpected(at int, wants ...string) bool {
+	if at < s.furthest {
+		return false // another attempt got further
+	}
 	if at > s.furthest {
-		s.furthest, s.expected = at, nil
+		s.furthest = at
+		s.expected = nil
 	}
 	for _, w := range wants {
-		if at == s.furthest && !slices.Contains(s.expected, w) {
+		if !slices.Contains(s.expected, w) {
 			s.expected = append(s.expected, w)
 		}
 	}
@@ -85,7 +90,10 @@ func (s *scanner) skipSpace() { s.take(spacePattern) }
 // atEnd reports whether only whitespace remains.
 func (s *scanner) atEnd() bool {
 	s.skipSpace()
-	return s.pos == len(s.text) || s.recordExpected(s.pos, "the end of the line")
+	if s.pos < len(s.text) {
+		return s.recordExpected(s.pos, "the end of the line")
+	}
+	return true
 }
 
 // literal consumes the given word or punctuation, and reports whether it was present.
@@ -98,7 +106,10 @@ func (s *scanner) literal(text string) bool {
 		}
 		return s.recordExpected(start, strconv.Quote(text))
 	}
-	if s.word() == text {
+
+	// A word must match as a whole: "kill" is not present in "kill-all".
+	word := s.word()
+	if word == text {
 		return true
 	}
 	s.pos = start
@@ -111,7 +122,8 @@ func (s *scanner) word() string { return s.take(wordPattern) }
 // oneOf consumes one of words and returns its index, or -1.
 func (s *scanner) oneOf(words []string) int {
 	start := s.pos
-	i := slices.Index(words, s.word())
+	word := s.word()
+	i := slices.Index(words, word)
 	if i < 0 {
 		s.pos = start
 		s.recordExpected(start, words...)
@@ -125,19 +137,23 @@ const ordinalRange = "0..4294967295"
 // number parses a number within limits. It expects hexadecimal if limits is hexadecimal.
 func (s *scanner) number(to *uint64, limits string) bool {
 	start := s.pos
-	base, want := 10, "a number in "+limits
 	text := s.take(numberPattern)
 	if limits == ordinalRange && text == lastWord {
 		*to = lastOrdinal
 		return true
 	}
-	digits, isMask := strings.CutPrefix(text, "0x")
-	if strings.HasPrefix(limits, "0x") {
-		base, want = 16, "a mask of up to 64 nodes such as 0x15"
+
+	base := 10
+	want := "a number in " + limits
+	wantMask := strings.HasPrefix(limits, "0x")
+	if wantMask {
+		base = 16
+		want = "a mask of up to 64 nodes such as 0x15"
 	}
+	digits, isMask := strings.CutPrefix(text, "0x")
 	n, err := strconv.ParseUint(digits, base, 64)
 	*to = n
-	if err == nil && isMask == (base == 16) && inRange(n, limits) {
+	if err == nil && isMask == wantMask && inRange(n, limits) {
 		return true
 	}
 	s.pos = start
@@ -156,10 +172,13 @@ func (s *scanner) time(to *time.Duration, limits string) bool {
 	if limits != "" {
 		want = "a time in " + limits
 	}
+
 	text := s.take(timePattern)
 	d, err := time.ParseDuration(text)
 	*to = d
-	if err == nil && d >= 0 && text[0] != '+' && (limits == "" || inRange(uint64(d), limits)) {
+	// ParseDuration accepts a sign, which is not part of a time in a schedule.
+	wellFormed := err == nil && d >= 0 && text[0] != '+'
+	if wellFormed && (limits == "" || inRange(uint64(d), limits)) {
 		return true
 	}
 	s.pos = start

@@ -37,12 +37,12 @@ type SnapshotCrash struct {
 	Point string
 }
 
-// While the store catches up, it is polled for the crash up to snapshotCrashPollsMax times at
-// intervals of snapshotCrashPoll, which bounds the delay of the next fault. It then stays down for
-// snapshotCrashDowntime.
 const (
-	snapshotCrashPoll     = 20 * time.Millisecond
+	// snapshotCrashPoll is the interval at which a store that catches up is polled for the crash.
+	snapshotCrashPoll = 20 * time.Millisecond
+	// snapshotCrashPollsMax bounds the number of polls, and thus the delay of the next fault.
 	snapshotCrashPollsMax = 75
+	// snapshotCrashDowntime is how long the store then stays down.
 	snapshotCrashDowntime = 100 * time.Millisecond
 )
 
@@ -59,22 +59,29 @@ func (f SnapshotCrash) apply(_ world.Proc, t Target) (Evidence, error) {
 // failpoint is the one receiving snapshots.
 func healSnapshotCrash(fault Fault, p world.Proc, t Target) (Evidence, error) {
 	f := fault.(SnapshotCrash)
-	defer healNetwork(t)
+	defer healNetwork(t) // even if arming fails
+	// The failpoint is armed before the store is reconnected, so that no snapshot gets past it.
 	if err := capability[FailpointControl](t).Arm(f.Point, AnyNode, Act{Kind: ActCrash}); err != nil {
 		return Evidence{}, fmt.Errorf("arm %s: %w", f.Point, err)
 	}
-	upBefore := len(upOnly(t, storesOf(t)))
+	countUp := func() int { return len(upOnly(t, storesOf(t))) }
+	upBefore := countUp()
 	healNetwork(t)
-	for poll := 0; poll < snapshotCrashPollsMax && len(upOnly(t, storesOf(t))) >= upBefore; poll++ {
+
+	for range snapshotCrashPollsMax {
+		if countUp() < upBefore {
+			break // a store has crashed
+		}
 		p.Sleep(snapshotCrashPoll)
 	}
 	p.Sleep(snapshotCrashDowntime)
 	return disarm(CrashAt{Point: f.Point}, p, t)
 }
 
-func randomSnapshotCrash(d *generator) Fault {
-	points := snapshotPoints(d.opts.CrashPoints)
-	return SnapshotCrash{Nodes: d.store(), Point: points[d.rng.IntN(len(points))]}
+// randomSnapshotCrash relies on the family's precondition that there is a point to choose.
+func randomSnapshotCrash(g *generator) Fault {
+	points := snapshotPoints(g.opts.CrashPoints)
+	return SnapshotCrash{Nodes: g.store(), Point: points[g.rng.IntN(len(points))]}
 }
 
 // snapshotPoints returns the failpoints in the snapshot path.

@@ -54,11 +54,13 @@ func (r Region) followers() []world.NodeID { return without(r.stores(), []world.
 // spareStores returns the stores that can take a new replica of r: those that are up, are not being
 // decommissioned, and have none.
 func spareStores(t Target, r Region) []world.NodeID {
-	return upOnly(t, without(without(storesOf(t), decommissionedStores(t)), r.stores()))
+	inService := without(storesOf(t), decommissionedStores(t))
+	return upOnly(t, without(inService, r.stores()))
 }
 
 // selectSpareStore returns the k-th spare store, wrapping around. It skips the fault if there is
 // none.
 func selectSpareStore(t Target, r Region, k uint64) world.NodeID {
-	return pick(nonEmpty(spareStores(t, r), "every running store already has a replica of region %d", r.ID), k)
+	spare := nonEmpty(spareStores(t, r), "every running store already has a replica of region %d", r.ID)
+	return pick(spare, k)
 }

@@ -144,6 +144,7 @@ const upgradeWait = 2 * SimElectionTime
 // apply does not wait for the new process, so that other faults can hit its first start.
 func (f Upgrade) apply(p world.Proc, t Target) (Evidence, error) {
 	u := capability[Upgrades](t)
+	// The wait only gives the nodes time to settle. The loop below decides whether they have.
 	unsettled := func(v NodeVersion) bool { return (v.Unproven || v.Failing) && !u.Serves(p, v.ID) }
 	waitUntil(p, timeScaleOf(t).scale(upgradeWait), servingPoll, func() bool {
 		return !slices.ContainsFunc(u.Versions(), unsettled)
@@ -156,6 +157,7 @@ func (f Upgrade) apply(p world.Proc, t Target) (Evidence, error) {
 			skipf("%s has not served since its version was changed", nameOf(t, v.ID))
 		}
 	}
+
 	n := f.selectNode(t, u)
 	markBegin(p)
 	return f.replace(t, u, n)
@@ -171,12 +173,16 @@ func (f Upgrade) selectNode(t Target, u Upgrades) world.NodeID {
 	}
 	all := u.Versions()
 	i := slices.IndexFunc(all, func(v NodeVersion) bool {
-		return v.New == f.Rollback && slices.Contains(selected, v.ID)
+		hasOtherVersion := v.New == f.Rollback
+		return hasOtherVersion && slices.Contains(selected, v.ID)
 	})
 	if i < 0 {
 		skipf("%s cannot be upgraded or already has that version", formatNodes(t, selected))
 	}
 	n := all[i]
+
+	// The change is harmless if the system can always go back, or another node keeps it from
+	// enabling new formats.
 	if u.Rollbacks() == RollbackAlways {
 		return n.ID
 	}
@@ -188,7 +194,8 @@ func (f Upgrade) selectNode(t Target, u Upgrades) world.NodeID {
 		skipf("no other node has only ever run the old version, so the upgrade may be final")
 	}
 	// The upgrade of the last original node may be final, so other old nodes must precede it.
-	if old := filter(others, func(v NodeVersion) bool { return !v.New }); n.Original && len(old) > 0 {
+	old := filter(others, func(v NodeVersion) bool { return !v.New })
+	if n.Original && len(old) > 0 {
 		return old[0].ID
 	}
 	return n.ID
@@ -200,11 +207,13 @@ func (f Upgrade) replace(t Target, u Upgrades, n world.NodeID) (Evidence, error)
 	if f.Rollback {
 		verb = "rolled back"
 	}
-	r := withEffect("%s %s to %s", nameOf(t, n), verb, u.Install(n, !f.Rollback))
+	version := u.Install(n, !f.Rollback)
+	evidence := withEffect("%s %s to %s", nameOf(t, n), verb, version)
 	if !t.Up(n) {
-		r.Text += " while down"
-		return r, nil
+		evidence.Text += " while down"
+		return evidence, nil
 	}
+
 	var err error
 	switch f.How {
 	case EndGracefully:
@@ -214,10 +223,10 @@ func (f Upgrade) replace(t Target, u Upgrades, n world.NodeID) (Evidence, error)
 	case EndPower:
 		var lost LostWrites
 		lost, err = t.Crash(n)
-		r.Text += lost.evidence()
+		evidence.Text += lost.evidence()
 	}
 	_, restartErr := restart(t, []world.NodeID{n})
-	return r, joinErrors(wrapf(err, "stop %s", nameOf(t, n)), restartErr)
+	return evidence, joinErrors(wrapf(err, "stop %s", nameOf(t, n)), restartErr)
 }
 
 // HasUpgrade reports whether the schedule upgrades a node.
@@ -257,6 +266,7 @@ func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Recor
 		r.HealedAt = p.Now()
 		log(r)
 	}
+
 	// A node needs a second attempt only if another one has exited in the meantime.
 	for attempt := range 2*len(u.Versions()) + 1 {
 		if err := awaitUpgradable(p, t, timeout); err != nil {
@@ -266,8 +276,11 @@ func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Recor
 		if len(old) == 0 {
 			return nil
 		}
+
+		// Leaders are switched only while some nodes are new.
 		for i := 0; i < finishSwitches && len(old) < len(u.Versions()); i++ {
-			if f := (SwitchLeaders{To: uint64(attempt)}); Missing(f, t) == "" {
+			f := SwitchLeaders{To: uint64(attempt)}
+			if Missing(f, t) == "" {
 				inject(f)
 			}
 			p.Sleep(timeScaleOf(t).scale(finishPause))
@@ -293,11 +306,12 @@ func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) 
 	waitUntil(p, timeout, servingPoll, func() bool {
 		err = nil
 		for _, v := range u.Versions() {
-			if err == nil && (!t.Up(v.ID) || !u.Serves(p, v.ID)) {
+			if !t.Up(v.ID) || !u.Serves(p, v.ID) {
 				err = fmt.Errorf("%s is not serving after %v", nameOf(t, v.ID), timeout)
+				return false
 			}
 		}
-		return err == nil
+		return true
 	})
 	return err
 }
@@ -305,91 +319,8 @@ func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) 
 // selectorFor returns a selector for exactly the given store or PD member.
 func selectorFor(t Target, n Node) NodeSelector {
 	if n.Role == RolePD {
-		return NodeSelector{PD: true, Members: PDSelector{Kind: PDAny, N: uint64(slices.Index(pdsOf(t), n.ID))}}
+		index := slices.Index(pdsOf(t), n.ID)
+		return NodeSelector{PD: true, Members: PDSelector{Kind: PDAny, N: uint64(index)}}
 	}
 	return NodeSelector{Stores: Store(n.ID)}
-}
-
-// SwitchLeaders moves leaders to nodes that run the other version. Each version then has to apply
-// entries that the other one has proposed, and serves reads of the result before clients overwrite
-// it.
-type SwitchLeaders struct {
-	// To is an index into the serving replicas with the other version, and into the list of regions
-	// for the first one to move. It wraps around.
-	To uint64
-}
-
-// switchedRegionsMax bounds the regions whose leaders one fault moves.
-const switchedRegionsMax = 4
-
-// apply moves the leaders of up to switchedRegionsMax regions, and then PD's leader. It stops at
-// the first error.
-func (f SwitchLeaders) apply(p world.Proc, t Target) (r Evidence, err error) {
-	u := capability[Upgrades](t)
-	var newNodes, oldNodes []world.NodeID
-	for _, v := range u.Versions() {
-		if v.New {
-			newNodes = append(newNodes, v.ID)
-		} else {
-			oldNodes = append(oldNodes, v.ID)
-		}
-	}
-	if len(newNodes) == 0 || len(oldNodes) == 0 {
-		skipf("all nodes have the same version")
-	}
-	// A transfer to a node that cannot take over would stall the clients.
-	serving := filter(slices.Concat(newNodes, oldNodes), func(n world.NodeID) bool { return t.Up(n) && u.Serves(p, n) })
-	// successors returns the serving candidates whose version differs from that of the leader.
-	successors := func(leader world.NodeID, candidates []world.NodeID) []world.NodeID {
-		return filter(candidates, func(n world.NodeID) bool {
-			return slices.Contains(serving, n) && slices.Contains(newNodes, n) != slices.Contains(newNodes, leader)
-		})
-	}
-	regions := filter(regionsOf(t), func(g Region) bool {
-		return slices.Contains(serving, g.Leader) && len(successors(g.Leader, g.voters())) > 0
-	})
-	for i := range uint64(min(len(regions), switchedRegionsMax)) {
-		g := pick(regions, f.To+i)
-		moved, err := switchLeader(p, t, g, pick(successors(g.Leader, g.voters()), f.To))
-		r = r.merge(moved)
-		if err != nil {
-			return r, err
-		}
-	}
-	if leader := pdLeader(t); leader != 0 {
-		if to := successors(leader, pdsOf(t)); len(to) > 0 {
-			err = wrapf(capability[PDMembers](t).TransferPD(p, pick(to, f.To)), "transfer PD's leadership")
-			r = r.merge(withEffect("PD's leadership is moving to %s", nameOf(t, pick(to, f.To))).onlyIf(err == nil))
-		}
-	}
-	if r.Text == "" && err == nil {
-		skipf("no known leader has a serving follower with the other version")
-	}
-	return r, err
-}
-
-// switchLeader moves a region's leadership to a follower. If the target cannot transfer leadership,
-// it stops the leader until any other node has taken over, for at most one election time.
-func switchLeader(p world.Proc, t Target, g Region, to world.NodeID) (Evidence, error) {
-	if c, ok := As[ConsistencyChecks](t); ok {
-		if err := c.Check(p, g.ID); err != nil {
-			return Evidence{}, fmt.Errorf("check region %d: %w", g.ID, err)
-		}
-	}
-	if has[Transfers](t) {
-		return transferLeader(p, t, g, to)
-	}
-	if !canLoseStore(t) {
-		skipf("cannot stop %s without losing a quorum", nameOf(t, g.Leader))
-	}
-	_, err := capability[Upgrades](t).StopGracefully([]world.NodeID{g.Leader})
-	r := withoutEffect("%s was restarted, but no other leader was elected meanwhile", nameOf(t, g.Leader))
-	waitUntil(p, timeScaleOf(t).scale(SimElectionTime), servingPoll, func() bool {
-		if now, _ := regionByID(t, g.ID); now.Leader != 0 && now.Leader != g.Leader {
-			r = withEffect("%s was restarted, and %s took over", nameOf(t, g.Leader), nameOf(t, now.Leader))
-		}
-		return r.TookEffect
-	})
-	_, restartErr := restart(t, []world.NodeID{g.Leader})
-	return r, joinErrors(err, restartErr)
 }
