@@ -45,7 +45,9 @@ var protocols = []spec.Protocol{
 func main() {
 	// The harness starts helper processes from this executable. In those, Child does not return.
 	process.Child()
-	os.Exit(driver.NewConsole(os.Stderr).Report(run(os.Args[1:])))
+	err := run(os.Args[1:])
+	code := driver.NewConsole(os.Stderr).Report(err)
+	os.Exit(code)
 }
 
 // run tests the system that args[0] names. The error is a driver.Exit unless the arguments are
@@ -62,24 +64,30 @@ func run(args []string) error {
 	d.ReplayCommand = func(dir string) string {
 		return cmp.Or(os.Getenv(usage.CommandVariable), "ordeal") + " replay " + harness.ShellQuote(dir)
 	}
-	return driver.Exit(usage.Main(d, args[1:]))
+	code := usage.Main(d, args[1:])
+	return driver.Exit(code)
 }
 
 // newDriver returns the driver of a built-in system or of a file.
 func newDriver(system string) (*driver.Driver, error) {
 	name, version := usage.SplitVersion(system)
 	if file := usage.SystemFile(name); file != "" {
-		a, err := spec.Load(file, protocols...)
+		adapter, err := spec.Load(file, protocols...)
 		if err != nil {
 			return nil, err
 		}
 		path, err := filepath.Abs(file) // a simulated run has another working directory
-		return process.NewDriver(a, version, usage.TestPrefix+system, []string{path}), err
+		if err != nil {
+			return nil, err
+		}
+		return process.NewDriver(adapter, version, usage.TestPrefix+system, []string{path}), nil
 	}
-	if systems[name] == nil {
+
+	newAdapter, ok := systems[name]
+	if !ok {
+		builtIn := strings.Join(slices.Sorted(maps.Keys(systems)), ", ")
 		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file (see `ordeal init`), or a "+
-			"directory, such as ./mine",
-			name, strings.Join(slices.Sorted(maps.Keys(systems)), ", "))
+			"directory, such as ./mine", name, builtIn)
 	}
-	return process.NewDriver(systems[name](), version, usage.TestPrefix+system, []string{system}), nil
+	return process.NewDriver(newAdapter(), version, usage.TestPrefix+system, []string{system}), nil
 }

@@ -42,8 +42,8 @@ type benchOptions struct {
 	reads float64
 }
 
-// register adds the flags to those of `ordeal ctl`. A new flag must also be listed in ctlCommand,
-// which rejects these flags for other subcommands.
+// register adds the flags to those of `ordeal ctl`. A new flag must also be listed in
+// ctlArgs.rejectUnusedFlags, which rejects these flags for other subcommands.
 func (o *benchOptions) register(fs *flag.FlagSet) {
 	fs.DurationVar(&o.duration, "for", 10*time.Second, "bench: duration of the benchmark")
 	fs.IntVar(&o.clients, "clients", 32,
@@ -76,34 +76,40 @@ func (o benchOptions) run(ctx context.Context, topology daemon.Topology, id *sec
 	if err := o.validate(); err != nil {
 		return err
 	}
+
 	options := client.Options{ClusterID: topology.Cluster}
 	if id != nil {
 		options.TLS = id.Client()
 	}
-	at := xslices.Map(topology.PD, func(p daemon.NodeAddrs) string { return p.Clients })
-	c, err := client.New(at, options)
+	pdAddrs := xslices.Map(topology.PD, func(p daemon.NodeAddrs) string { return p.Clients })
+	c, err := client.New(pdAddrs, options)
 	if err != nil {
 		return err
 	}
-	return errors.Join(bench(ctx, c, o, out), c.Close())
+	benchErr := bench(ctx, c, o, out)
+	closeErr := c.Close()
+	return errors.Join(benchErr, closeErr)
 }
 
 // histogram is a latency histogram in microseconds. Its buckets have a relative error of at most
 // 3%, so memory use does not grow with the duration of the benchmark.
 type histogram map[uint64]int
 
-// add counts a latency in the bucket of its six most significant bits.
+// significantBits is the number of leading bits of a latency that select its bucket.
+const significantBits = 6
+
+// add counts a latency in the bucket whose lower bound has the same significant bits.
 func (h histogram) add(d time.Duration) {
 	us := uint64(max(d.Microseconds(), 1))
-	const digits = 6 // significant bits
-	rest := max(bits.Len64(us)-digits, 0)
-	h[us>>rest<<rest]++
+	droppedBits := max(bits.Len64(us)-significantBits, 0)
+	bucket := us >> droppedBits << droppedBits
+	h[bucket]++
 }
 
 // count returns the number of latencies.
 func (h histogram) count() (n int) {
-	for _, some := range h {
-		n += some
+	for _, inBucket := range h {
+		n += inBucket
 	}
 	return n
 }
@@ -111,7 +117,7 @@ func (h histogram) count() (n int) {
 // quantile returns the latency at the given quantile, from 0 to 1, in milliseconds. It is the lower
 // bound of a bucket, or 0 if h is empty.
 func (h histogram) quantile(share float64) (ms float64) {
-	left := int(share * float64(h.count()))
+	left := int(share * float64(h.count())) // latencies below the quantile that remain to be passed
 	var last uint64
 	for _, us := range slices.Sorted(maps.Keys(h)) {
 		last = us
@@ -142,6 +148,7 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	if _, _, err := c.Get(ctx, []byte(benchPrefix)); err != nil { // establish the connection
 		return err
 	}
+
 	all := &benchResult{took: map[string]histogram{"get": {}, "put": {}}}
 	var work sync.WaitGroup
 	began := time.Now()
@@ -150,6 +157,7 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	}
 	work.Wait()
 	lasted := time.Since(began)
+
 	rate := func(n int) float64 { return float64(n) / lasted.Seconds() }
 	total := all.took["get"].count() + all.took["put"].count()
 	fmt.Fprintf(out, "%.0f requests/s with %d clients in %v\n", rate(total), o.clients, lasted.Round(time.Millisecond))
@@ -162,33 +170,36 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	if all.failures > 0 {
 		fmt.Fprintf(out, "  %d failed; last error: %v\n", all.failures, all.lastErr)
 	}
+
+	// The keys are deleted even after an interrupt.
 	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
 }
 
-// runBenchClient runs one client until end and adds its measurements to m. The load is a closed
+// runBenchClient runs one client until end and adds its measurements to all. The load is a closed
 // loop: a slow response delays the next request, so the quantiles understate what clients with a
 // fixed rate would see.
-func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end time.Time, m *benchResult) {
+func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end time.Time, all *benchResult) {
 	value := make([]byte, o.bytes)
 	for began := time.Now(); ctx.Err() == nil && began.Before(end); began = time.Now() {
 		key := fmt.Appendf(nil, "%s%08d", benchPrefix, rand.IntN(o.keys))
 		var err error
-		to := m.took["get"]
+		latencies := all.took["get"]
 		if rand.Float64() < o.reads {
 			_, _, err = c.Get(ctx, key)
 		} else {
-			to = m.took["put"]
+			latencies = all.took["put"]
 			err = c.Put(ctx, key, value)
 		}
 		took := time.Since(began)
-		m.mu.Lock()
+
+		all.mu.Lock()
 		switch {
 		case err == nil:
-			to.add(took)
+			latencies.add(took)
 		case ctx.Err() == nil:
-			m.failures++
-			m.lastErr = err
+			all.failures++
+			all.lastErr = err
 		}
-		m.mu.Unlock()
+		all.mu.Unlock()
 	}
 }

@@ -22,42 +22,46 @@ const linearizationOpsMax = 60
 // export writes the history to the new file that -out names, if any. It encodes the history first,
 // so that an error in the conversion leaves no file behind.
 func (c *checkArgs) export(f *formats.File) error {
-	var text bytes.Buffer
 	if c.out == "" {
 		return nil
-	} else if err := c.encode(&text, f); err != nil {
+	}
+	var text bytes.Buffer
+	if err := c.encode(&text, f); err != nil {
 		return harness.Usagef("-out=%s: %v", c.out, err)
 	}
 	file, err := os.OpenFile(c.out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return harness.Usagef("-out=%s: %v; want a new file", c.out, err)
 	}
-	_, err = text.WriteTo(file)
-	return asFailure(errors.Join(err, file.Close()))
+	_, writeErr := text.WriteTo(file)
+	closeErr := file.Close()
+	return asFailure(errors.Join(writeErr, closeErr))
 }
 
 // encode writes the history in the format that the extension of -out selects.
 func (c *checkArgs) encode(w io.Writer, f *formats.File) error {
 	if c.model == nil {
 		h, err := f.Transactions()
-		if err != nil || h.Untimed || filepath.Ext(c.out) != ".edn" {
-			return cmp.Or(err, errors.New("writing transactions requires a file name ending in .edn and a "+
-				"history with timestamps"))
+		if err != nil {
+			return err
+		}
+		if h.Untimed || filepath.Ext(c.out) != ".edn" {
+			return errors.New("writing transactions requires a file name ending in .edn and a history with timestamps")
 		}
 		return formats.WriteTransactions(w, h)
 	}
-	var write func(io.Writer, checker.Operations) error
+
+	h, err := f.History(c.model)
+	if err != nil {
+		return err
+	}
 	switch filepath.Ext(c.out) {
 	case ".edn":
-		write = formats.WriteEDN
+		return formats.WriteEDN(w, h)
 	case ".jsonl":
-		write = checker.WriteJSONL
+		return checker.WriteJSONL(w, h)
 	}
-	h, err := f.History(c.model)
-	if err != nil || write == nil {
-		return cmp.Or(err, errors.New("want a file name ending in .edn or .jsonl"))
-	}
-	return write(w, h)
+	return errors.New("want a file name ending in .edn or .jsonl")
 }
 
 // timeline returns the operations of a history that has been checked.
@@ -83,6 +87,7 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 	if filepath.Ext(c.report) != ".html" {
 		return harness.Usagef("-report=%s: want a file name ending in .html", c.report)
 	}
+
 	d := report.Data{
 		Workload:   cmp.Or(r.Consistency, r.Model),
 		Source:     strings.Join(c.files, ", "),
@@ -98,12 +103,17 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 		d.OrderLost = max(0, len(d.Order)-linearizationOpsMax)
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]
 	}
-	dirErr := os.MkdirAll(filepath.Dir(c.report), 0o755)
+
+	if err := os.MkdirAll(filepath.Dir(c.report), 0o755); err != nil {
+		return harness.Usagef("-report=%s: %v", c.report, err)
+	}
 	file, err := os.Create(c.report)
 	if err != nil {
-		return harness.Usagef("-report=%s: %v", c.report, cmp.Or(dirErr, err))
+		return harness.Usagef("-report=%s: %v", c.report, err)
 	}
-	return asFailure(errors.Join(report.Write(file, d), file.Close()))
+	writeErr := report.Write(file, d)
+	closeErr := file.Close()
+	return asFailure(errors.Join(writeErr, closeErr))
 }
 
 // verdictFlags returns the flags that determine the verdict. The report shows them in the command

@@ -36,7 +36,12 @@ func TestCheckWeakerReads(t *testing.T) {
 	code, stdout, stderr = ordeal(t, dir, "check", "-reads=own-writes", "-report=pages/good/report.html", "h.edn")
 	require.Equal(t, 0, code, "%s%s", stdout, stderr)
 	for page, words := range map[string][]string{
-		"bad":  {"<title>FAIL · register · h.edn · Ordeal</title>", "Lost write or stale read: ", "ordeal check h.edn", `id="timeline"`},
+		"bad": {
+			"<title>FAIL · register · h.edn · Ordeal</title>",
+			"Lost write or stale read: ",
+			"ordeal check h.edn",
+			`id="timeline"`,
+		},
 		"good": {"<title>OK · register · h.edn · Ordeal</title>", "ordeal check -reads=own-writes h.edn"},
 	} {
 		html, err := os.ReadFile(filepath.Join(dir, "pages", page, "report.html"))
@@ -73,7 +78,8 @@ func TestCheckReportsTransactions(t *testing.T) {
 func TestCheckUsesRunConsistency(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Consistency: "strong-snapshot-isolation", Reads: checker.StaleReads}))
+	summary := &harness.Summary{Consistency: "strong-snapshot-isolation", Reads: checker.StaleReads}
+	require.NoError(t, harness.WriteSummary(dir, summary))
 	flags := flag.NewFlagSet("check", flag.ContinueOnError)
 	flags.String("reads", "", "")
 	c := checkArgs{flags: flags, files: []string{dir}}

@@ -24,15 +24,17 @@ func TestCheckStandardInput(t *testing.T) {
 	t.Parallel()
 	const last = `{"client":1,"kind":"put","key":"k","value":"v2","invoke_ns":5,"return_ns":6,"outcome":"ok"}` + "\n"
 	for _, c := range []struct {
-		name, read string
-		code       int
+		name string
+		read string
+		code int
 	}{
-		{"linearizable", "v1", driver.ExitOK},
-		{"stale read", "", driver.ExitFail},
+		{name: "linearizable", read: "v1", code: driver.ExitOK},
+		{name: "stale read", read: "", code: driver.ExitFail},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			dir, first := t.TempDir(), putGetHistory(t, c.read)
+			dir := t.TempDir()
+			first := putGetHistory(t, c.read)
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "h.jsonl"), []byte(first+last), 0o644))
 			code, want, _ := ordeal(t, dir, "check", "h.jsonl")
 			require.Equal(t, c.code, code)
@@ -88,7 +90,8 @@ func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
 		"-order=time":     {`"put","value":1`, `"get","value":1`, `"get","value":1`, `"get`}, // truncated
 		"-reads=eventual": {`"add","value":1`, `"read","value":[]`, `"add","value":2`, `"read","value":[1,2]`},
 	} {
-		dir, text := t.TempDir(), ""
+		dir := t.TempDir()
+		text := ""
 		for i, op := range ops {
 			text += fmt.Sprintf("\n"+`{"client":%d,"call":%d,"return":%d,"op":%s}`, i, 10*i+1, 10*i+5, op)
 		}
@@ -98,7 +101,8 @@ func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
 		var r checkJSON
 		require.NoError(t, json.Unmarshal([]byte(stdout), &r))
 		for _, u := range r.Unchecked {
-			if require.NotEmpty(t, u.Reason); u.What != "the rest of the file" {
+			require.NotEmpty(t, u.Reason)
+			if u.What != "the rest of the file" {
 				r.Checked += u.Count
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -34,13 +33,17 @@ func docker(t *testing.T, args ...string) (int, string) {
 
 // buildImage builds the image of examples/deploy/Containerfile, or skips the test without Docker.
 func buildImage(t *testing.T) (name string) {
-	if out, err := exec.Command("docker", "info", "--format={{.OSType}}").Output(); err != nil || runtime.GOOS != "linux" {
-		t.Skipf("this test needs Linux and a Docker daemon: %v %s", err, out)
+	info, err := exec.Command("docker", "info", "--format={{.OSType}}").Output()
+	if err != nil || runtime.GOOS != "linux" {
+		t.Skipf("this test needs Linux and a Docker daemon: %v %s", err, info)
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS(deploy)))
 	build := func(env []string, flags ...string) error {
-		cmd := exec.Command("go", slices.Concat([]string{"build", "-buildvcs=false", "-o", filepath.Join(dir, "ordeal")}, flags, []string{"."})...)
+		args := []string{"build", "-buildvcs=false", "-o", filepath.Join(dir, "ordeal")}
+		args = append(args, flags...)
+		args = append(args, ".")
+		cmd := exec.Command("go", args...)
 		cmd.Env = append(os.Environ(), env...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
@@ -62,12 +65,13 @@ func buildImage(t *testing.T) (name string) {
 // deployment runs containers of the image on a shared volume, with the same restrictions as the
 // manifests.
 type deployment struct {
-	t             *testing.T
-	image, volume string
+	t      *testing.T
+	image  string
+	volume string
 }
 
 func newDeployment(t *testing.T, image string) deployment {
-	d := deployment{t, image, image + "-" + rand.Text()}
+	d := deployment{t: t, image: image, volume: image + "-" + rand.Text()}
 	t.Cleanup(func() { docker(t, "volume", "rm", "-f", d.volume) })
 	return d
 }
@@ -76,8 +80,11 @@ func newDeployment(t *testing.T, image string) deployment {
 func (d deployment) start(args string) string {
 	name := d.image + "-" + rand.Text()
 	d.t.Cleanup(func() { docker(d.t, "rm", "-f", name) })
-	code, out := docker(d.t, append([]string{"run", "-d", "--name", name, "--network=none", "--read-only", "--cap-drop=ALL",
-		"-e", "GOMAXPROCS=1", "-v", d.volume + ":/data", d.image}, strings.Fields(args)...)...)
+	run := []string{
+		"run", "-d", "--name", name, "--network=none", "--read-only", "--cap-drop=ALL",
+		"-e", "GOMAXPROCS=1", "-v", d.volume + ":/data", d.image,
+	}
+	code, out := docker(d.t, append(run, strings.Fields(args)...)...)
 	require.Zero(d.t, code, out)
 	return name
 }
@@ -109,28 +116,35 @@ func TestImage(t *testing.T) {
 		out := d.wait(d.start("run -v -workload=register -seeds=1 -nemesis=crash-at"), driver.ExitOK)
 		require.Regexp(t, `(?m)^crash-at +[1-9]`, out, "a failpoint has fired")
 		require.Contains(t, d.wait(d.start("replay out/register-1"), driver.ExitOK), "the traces agree")
-		require.Contains(t, d.wait(d.start("run -bug=stale-read"), driver.ExitUsage), "requires Go and Ordeal's source tree")
+		out = d.wait(d.start("run -bug=stale-read"), driver.ExitUsage)
+		require.Contains(t, out, "requires Go and Ordeal's source tree")
 	})
 	t.Run("three shards give one result", func(t *testing.T) {
 		t.Parallel()
 		d := newDeployment(t, image)
 		shard := func(i int, more string) string {
-			return d.start(fmt.Sprintf("nightly -out=nightly -shard=%d/3 -seed=1 -workload=register -nemesis=none -duration=100ms %s", i, more))
+			const flags = "-seed=1 -workload=register -nemesis=none -duration=100ms"
+			return d.start(fmt.Sprintf("nightly -out=nightly -shard=%d/3 %s %s", i, flags, more))
 		}
-		victim, first, last := shard(1, ""), shard(0, "-runs=1"), shard(2, "-runs=1")
+		victim := shard(1, "")
+		first := shard(0, "-runs=1")
+		last := shard(2, "-runs=1")
 		d.wait(first, driver.ExitOK)
 		d.wait(last, driver.ExitOK)
-		require.Eventually(t, func() bool { return d.read(victim, "nightly/shard-1/nightly.json") != "" }, containerTimeout, 100*time.Millisecond)
+		started := func() bool { return d.read(victim, "nightly/shard-1/nightly.json") != "" }
+		require.Eventually(t, started, containerTimeout, 100*time.Millisecond)
 		require.Contains(t, d.wait(shard(1, ""), driver.ExitUsage), "shard 1 is already running")
 
 		code, out := docker(t, "kill", victim)
 		require.Zero(t, code, out)
-		d.wait(victim, 128+9)
-		require.Contains(t, d.wait(d.start("nightly -merge -out=nightly"), driver.ExitUnknown), "2 of 3 shards finished; shard 1: died")
+		d.wait(victim, 128+9) // the exit code after SIGKILL
+		out = d.wait(d.start("nightly -merge -out=nightly"), driver.ExitUnknown)
+		require.Contains(t, out, "2 of 3 shards finished; shard 1: died")
 		require.Contains(t, d.read(victim, "nightly/index.html"), "Incomplete: shard 1 (died).")
 
 		d.wait(shard(1, "-runs=1"), driver.ExitOK)
-		require.Regexp(t, `nightly run 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), driver.ExitOK))
+		out = d.wait(d.start("nightly -merge -out=nightly"), driver.ExitOK)
+		require.Regexp(t, `nightly run 1: \d+ runs; 3 of 3 shards finished`, out)
 		page := d.read(victim, "nightly/index.html")
 		require.Contains(t, page, `<span class="badge ok">OK</span> Nightly run 1`)
 		require.Equal(t, 3, strings.Count(page, "<td>finished</td>"))

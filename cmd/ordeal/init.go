@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	_ "embed"
-	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -35,7 +34,8 @@ var goClient string
 
 // initCommand is `ordeal init`. It writes to the current directory and never overwrites a file.
 var initCommand = command{
-	name: "init", short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
+	name:  "init",
+	short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
 	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
 		language := fs.String("client", "", "also write a client program to fill in, in this `language`: python or go")
 		return func(ctx context.Context, _ []string) error { return writeTemplates(ctx, *language) }
@@ -45,7 +45,7 @@ var initCommand = command{
 // writeTemplates writes ordeal.yaml, and a client program unless language is "". It writes nothing
 // if one of the files exists.
 func writeTemplates(ctx context.Context, language string) error {
-	files := map[string]string{}
+	files := map[string]string{} // contents by path
 	client := "{protocol: etcd, port: 7000}"
 	switch language {
 	case "":
@@ -63,7 +63,9 @@ func writeTemplates(ctx context.Context, language string) error {
 	default:
 		return fmt.Errorf("unknown client language %q (valid: go, python)", language)
 	}
-	files[usage.FileName] = strings.NewReplacer("PROGRAM\n", programKey(ctx), "CLIENT", client).Replace(initTemplate)
+	placeholders := strings.NewReplacer("PROGRAM\n", programKey(ctx), "CLIENT", client)
+	files[usage.FileName] = placeholders.Replace(initTemplate)
+
 	names := slices.Sorted(maps.Keys(files))
 	for _, name := range names {
 		if _, err := os.Lstat(name); err == nil {
@@ -71,8 +73,10 @@ func writeTemplates(ctx context.Context, language string) error {
 		}
 	}
 	for _, name := range names {
-		err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(files[name]), 0o644))
-		if err != nil {
+		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+			return asFailure(err)
+		}
+		if err := os.WriteFile(name, []byte(files[name]), 0o644); err != nil {
 			return asFailure(err)
 		}
 	}
@@ -87,13 +91,15 @@ func programKey(ctx context.Context) string {
 	here, _ := os.Getwd() // on failure, no package is found
 	dirs := mainDirs(ctx, here)
 	for _, pattern := range []string{"*/go.mod", "*/*/go.mod"} {
-		if dirs == "" {
-			modules, _ := filepath.Glob(pattern) // the pattern is valid
-			for _, module := range modules {
-				dirs += mainDirs(ctx, filepath.Join(here, filepath.Dir(module)))
-			}
+		if dirs != "" {
+			break
+		}
+		modules, _ := filepath.Glob(pattern) // the pattern is valid
+		for _, module := range modules {
+			dirs += mainDirs(ctx, filepath.Join(here, filepath.Dir(module)))
 		}
 	}
+
 	var packages []string
 	for dir := range strings.Lines(dirs) {
 		if below, ok := strings.CutPrefix(strings.TrimSpace(dir), here); ok {
@@ -103,11 +109,14 @@ func programKey(ctx context.Context) string {
 	if len(packages) == 0 {
 		return "bin: myserver # no Go program was found; name the executable, in PATH or relative to this file\n"
 	}
+
 	slices.SortStableFunc(packages, func(a, b string) int { return len(a) - len(b) })
 	namedAfterDir := func(p string) bool { return p == "." || filepath.Base(p) == filepath.Base(here) }
-	i := max(0, slices.IndexFunc(packages, namedAfterDir))
-	key := "build: {package: " + packages[i] + "} # also: tags: [x], cgo: true, dir: PATH, or module: PATH@VERSION\n"
-	for _, other := range slices.Delete(packages, i, i+1) {
+	best := max(0, slices.IndexFunc(packages, namedAfterDir))
+	key := "build: {package: " + packages[best] + "} " +
+		"# also: tags: [x], cgo: true, dir: PATH, or module: PATH@VERSION\n"
+	// The other candidates follow as comments, in case the guess is wrong.
+	for _, other := range slices.Delete(packages, best, best+1) {
 		key += "# build: {package: " + other + "}\n"
 	}
 	return key

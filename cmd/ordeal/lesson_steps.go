@@ -17,23 +17,21 @@ var steps = map[string]step{
 	journal.SplitRequested: {
 		file:     "system/store/split.go",
 		function: "requestSplit",
-		explanation: "The region's leader starts a split. The new region and its peers need unique IDs, so " +
-			"the leader " +
-			"requests them from the placement driver.",
+		explanation: "The region's leader starts a split. The new region and its peers need unique IDs, " +
+			"so the leader requests them from the placement driver.",
 	},
 	journal.SplitProposed: {
 		file:     "system/store/split.go",
 		function: "onSplitIDs",
 		explanation: "The leader proposes the split like any write, as an entry in the region's Raft log. " +
-			"All replicas " +
-			"will therefore split at the same key and at the same log index.",
+			"All replicas will therefore split at the same key and at the same log index.",
 	},
 	journal.RegionChanged: {
 		file:     "system/store/store.go",
 		function: "setRegion",
 		explanation: "Once the entry is committed, each store applies it. The epoch's version increases " +
-			"with every range " +
-			"change, and conf_ver with every membership change, so requests with a stale epoch are rejected.",
+			"with every range change, and conf_ver with every membership change, so requests with a stale " +
+			"epoch are rejected.",
 	},
 	journal.PeerCreated: {
 		file:        "system/store/store.go",
@@ -43,15 +41,15 @@ var steps = map[string]step{
 	journal.Split: {
 		file:     "system/store/split_apply.go",
 		function: "applySplit",
-		explanation: "The split is complete on this store. Both regions were written in one batch, so the split is " +
-			"atomic.",
+		explanation: "The split is complete on this store. Both regions were written in one batch, so the " +
+			"split is atomic.",
 	},
 	journal.Campaigned: {
 		file:     "raft/group.go",
 		function: "Campaign",
-		explanation: "A peer starts an election in a new term. After a split, the peer on the old leader's " +
-			"store campaigns " +
-			"immediately. Otherwise a follower campaigns after an election timeout without contact with a leader.",
+		explanation: "A peer starts an election in a new term. After a split, the peer on the old " +
+			"leader's store campaigns immediately. Otherwise a follower campaigns after an election " +
+			"timeout without contact with a leader.",
 	},
 	journal.Elected: {
 		file:        "system/store/peer.go",
@@ -68,29 +66,25 @@ var steps = map[string]step{
 		file:     "system/store/merge.go",
 		function: "prepareMerge",
 		explanation: "The source region's leader proposes to freeze it. Both regions must have their " +
-			"replicas on the same " +
-			"stores.",
+			"replicas on the same stores.",
 	},
 	journal.MergeFrozen: {
 		file:     "system/store/merge.go",
 		function: "applyPrepareMerge",
-		explanation: "From this log entry on, the source is frozen. It serves neither reads nor writes, so " +
-			"no update can be " +
-			"lost.",
+		explanation: "From this log entry on, the source is frozen. It serves neither reads nor writes, " +
+			"so no update can be lost.",
 	},
 	journal.CommitProposed: {
 		file:     "system/store/merge_commit.go",
 		function: "proposeCommit",
 		explanation: "The target region's leader proposes to absorb the source. The command carries the " +
-			"entries of the " +
-			"source's log that some replicas may still lack.",
+			"entries of the source's log that some replicas may still lack.",
 	},
 	journal.Merged: {
 		file:     "system/store/merge_commit.go",
 		function: "mergeSource",
 		explanation: "On each store, the target's peer takes over the source's data, which is already " +
-			"local. The source " +
-			"region no longer exists.",
+			"local. The source region no longer exists.",
 	},
 	journal.PeerDestroyed: {
 		file:        "system/store/merge_commit.go",
@@ -107,8 +101,7 @@ var steps = map[string]step{
 		file:     "system/store/confchange_propose.go",
 		function: "proposeConfChange",
 		explanation: "The leader proposes a membership change. A new replica starts as a learner, which " +
-			"does not vote, " +
-			"until it has caught up.",
+			"does not vote, until it has caught up.",
 	},
 	journal.SnapshotApplied: {
 		file:        "system/store/snapshot.go",

@@ -89,11 +89,22 @@ var lessonNames = xslices.Map(lessons, func(l lesson) string { return l.Name })
 // the first region is fully replicated.
 const faultsStart = 400 * time.Millisecond
 
+// lessonMargin is how much longer a lesson's run is than its excerpt, which starts only some time
+// after the fault.
+const lessonMargin = 2 * time.Second
+
 // config returns the lesson's run: four stores, three replicas, one client and no randomized knobs.
 func (l *lesson) config() simtest.Config {
 	return simtest.Config{
-		Workload: "register", Seed: 1, Duration: l.duration + 2*time.Second, Stores: 4, Replicas: 3, Regions: l.regions,
-		Clients: 1, Defaults: knobs.Groups(), Schedule: l.schedule,
+		Workload: "register",
+		Seed:     1,
+		Duration: l.duration + lessonMargin,
+		Stores:   4,
+		Replicas: 3,
+		Regions:  l.regions,
+		Clients:  1,
+		Defaults: knobs.Groups(),
+		Schedule: l.schedule,
 	}
 }
 
@@ -113,9 +124,9 @@ func showLesson(name string, w io.Writer) error {
 	if len(shown) == 0 {
 		return fmt.Errorf("explain %s: the run logged no %q event; the walkthrough is out of date", l.Name, l.from)
 	}
-	fmt.Fprintf(w, "%s: %s.\n"+
-		"The cluster has four simulated stores, s1 to s4, and the placement driver, pd. Times are virtual.\n", l.Name,
-		l.About)
+
+	fmt.Fprintf(w, "%s: %s.\n", l.Name, l.About)
+	fmt.Fprintln(w, "The cluster has four simulated stores, s1 to s4, and the placement driver, pd. Times are virtual.")
 	explained := map[string]bool{}
 	for _, line := range shown {
 		if s, known := steps[line.Event]; known && !explained[line.Event] {
@@ -130,15 +141,15 @@ func showLesson(name string, w io.Writer) error {
 // excerpt returns the excerpt of lines that the lesson shows. It is empty if the run has not logged
 // the event l.from.
 func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
-	first := slices.IndexFunc(lines, func(x nodelog.Line) bool {
-		return x.Event == l.from && time.Duration(x.At) > faultsStart
+	first := slices.IndexFunc(lines, func(line nodelog.Line) bool {
+		return line.Event == l.from && time.Duration(line.At) > faultsStart
 	})
 	if first < 0 {
 		return nil
 	}
 	last := first
-	for i, x := range lines[first:] {
-		if x.Event == l.to && x.At.Sub(lines[first].At) <= l.duration {
+	for i, line := range lines[first:] {
+		if line.Event == l.to && line.At.Sub(lines[first].At) <= l.duration {
 			last = first + i
 		}
 	}
@@ -148,7 +159,8 @@ func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 // explainCommand is `ordeal explain`. It takes exactly one of lessonNames and needs no running
 // cluster. It is unrelated to `ordeal run -explain`, which prints fault schedules.
 var explainCommand = command{
-	name: "explain", args: strings.Join(lessonNames, "|"),
+	name:  "explain",
+	args:  strings.Join(lessonNames, "|"),
 	short: "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
 	examples: `  ordeal explain split
   ordeal explain merge`,
@@ -158,7 +170,8 @@ var explainCommand = command{
 			if err != nil {
 				return err
 			}
-			return asFailure(showLesson(topic, os.Stdout))
+			err = showLesson(topic, os.Stdout)
+			return asFailure(err)
 		}
 	},
 }

@@ -29,7 +29,8 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	binary = filepath.Join(dir, "ordeal")
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", dir, ".", "../"+tester).CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", dir, ".", "../"+tester)
+	if out, err := build.CombinedOutput(); err != nil {
 		panic(string(out))
 	}
 	code := m.Run()
@@ -45,7 +46,8 @@ func ordeal(t *testing.T, dir string, args ...string) (code int, stdout, stderr 
 	cmd := exec.Command(binary, args...)
 	cmd.Dir = dir
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
@@ -79,60 +81,79 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 	write("txn.edn", "{:process 0 :type :invoke :f :txn :value [[:r 1 nil] [:append 1 2]]}\n")
 	write("cut/summary.json", `{"workload":"regi`)
 	write("empty/nothing", "")
-	write("bad/summary.json", `{"verdict":"OK","program":"ordeal run","config":{"workload":"register","seed":1,"nemesis":"kill","duration_ns":5000000000,"clients":8}}`)
+	write("bad/summary.json", `{"verdict":"OK","program":"ordeal run",`+
+		`"config":{"workload":"register","seed":1,"nemesis":"kill","duration_ns":5000000000,"clients":8}}`)
 	write("bad/schedule.txt", "+1.000s for 1.000s kill all\n+2.000s dance\n")
 	write("out/register-1/thesis.txt", "years of work")
 	for _, c := range []struct {
 		args string
 		want []string
 	}{
-		{"fly", []string{`unknown command "fly"`, "(valid: check, ctl, explain, init, nightly, replay, run, serve, test, up)"}},
-		{"-fly", []string{"fly", "(valid: check, ctl, explain, init, nightly, replay, run"}},
-		{"run fly", []string{`"fly"`, "only flags are accepted"}},
-		{"run -fly", []string{"unknown flag -fly", "-workload"}},
-		{"run -nemesis=fly", []string{`unknown nemesis "fly"`, "partition"}},
-		{"run --seeds=many", []string{"-seeds=many", "1 to 1000000"}},
-		{"run -workload=register -seeds=1", []string{"out/register-1", "refusing to replace"}},
-		{"run -trace=x -seeds=2 -out=traces", []string{"-trace=x", "requires a single run"}},
-		{"run -out=cut.jsonl/deep -seeds=1", []string{"cut.jsonl/deep", "not a directory"}},
-		{"nightly -merge -out=empty", []string{"no nightly.json found under empty"}},
-		{"nightly -system=fly", []string{`unknown system "fly"`, "etcd"}},
-		{"nightly -system etcd -stores=3", []string{"unknown flag -stores", "-nodes"}},
-		{"nightly -for=0s", []string{"-for=0s"}},
-		{"nightly -shard=3/3", []string{"-shard=3/3", "i/n"}},
-		{"nightly -shard=3", []string{"-shard=3", "i/n"}},
-		{"nightly -out=out/register-1", []string{"out/register-1", "nightly.json", "refusing to use"}},
-		{"hashes -stores=0", []string{"-stores=0", "1 to"}},
-		{"replay", []string{"replay takes one argument"}},
-		{"replay a b", []string{"replay takes one argument"}},
-		{"replay gone", []string{"gone is not a run directory", "out/register-1"}},
-		{"replay cut", []string{"cut/summary.json is corrupt: unexpected end"}},
-		{"replay empty", []string{"empty is not a run directory", "summary.json"}},
-		{"replay bad", []string{"bad/schedule.txt", "line 2, column 9"}},
-		{"serve gone", []string{"directory gone", "out"}},
-		{"serve a b", []string{"serve takes one argument"}},
-		{"serve -addr=nowhere:1:2 out", []string{"-addr=nowhere:1:2", "127.0.0.1:7474"}},
-		{"serve -allowed-hosts=runs.example:7474 out", []string{"allowed-hosts", "without a scheme or port"}},
-		{"check", []string{"want the files of one history", "missing argument"}},
-		{"check gone.jsonl", []string{"gone.jsonl", "want the files of one history"}},
-		{"check bad", []string{"no history in directory bad", "history.jsonl"}},
-		{"check first.jsonl", []string{"first.jsonl", "invalid json history", "line 1", "truncated"}},
-		{"check thesis.txt", []string{"thesis.txt", "unrecognized history format", "years of", "-format="}},
-		{"check -format=fly cut.jsonl", []string{"-format=fly", "auto, jsonl, edn, json, records, log"}},
-		{"check -format=edn cut.jsonl", []string{"cut.jsonl", "invalid edn history", "line 1"}},
-		{"check -model=fly cut.jsonl", []string{"-model=fly", "register, kv"}},
-		{"check -consistency=linearizable txn.edn", []string{"-consistency=linearizable", "strict-serializable", "read-committed"}},
-		{"check -consistency=serializable -model=kv txn.edn", []string{"-model=kv", "cannot be combined with -consistency"}},
-		{"check -out=copy.jsonl txn.edn", []string{"-out=copy.jsonl", "writing transactions requires"}},
-		{"check -model=register txn.edn", []string{"txn.edn", ":txn of line 1", "unsupported by single-object models"}},
-		{"check -out=x.txt cut.jsonl", []string{"-out=x.txt", ".edn or .jsonl"}},
-		{"check -out=cut.jsonl cut.jsonl", []string{"-out=cut.jsonl", "exists", "new file"}},
-		{"check -reads=fresh cut.jsonl", []string{`"fresh"`, "own-writes, monotonic, stale, eventual"}},
-		{"check -reads=stale txn.edn", []string{"-reads=stale", "-consistency="}},
-		{"check -reads=stale -model=set cut.jsonl", []string{"-reads=stale applies only to registers", "set"}},
-		{"check -report=page.txt cut.jsonl", []string{"-report=page.txt", ".html"}},
-		{"check -timeout=-1s cut.jsonl", []string{"-timeout=-1s"}},
-		{"run -schedule=empty/nothing", []string{"the file is empty", "-nemesis=none"}},
+		{
+			args: "fly",
+			want: []string{`unknown command "fly"`, "(valid: check, ctl, explain, init, nightly, replay, run, serve, test, up)"},
+		},
+		{args: "-fly", want: []string{"fly", "(valid: check, ctl, explain, init, nightly, replay, run"}},
+		{args: "run fly", want: []string{`"fly"`, "only flags are accepted"}},
+		{args: "run -fly", want: []string{"unknown flag -fly", "-workload"}},
+		{args: "run -nemesis=fly", want: []string{`unknown nemesis "fly"`, "partition"}},
+		{args: "run --seeds=many", want: []string{"-seeds=many", "1 to 1000000"}},
+		{args: "run -workload=register -seeds=1", want: []string{"out/register-1", "refusing to replace"}},
+		{args: "run -trace=x -seeds=2 -out=traces", want: []string{"-trace=x", "requires a single run"}},
+		{args: "run -out=cut.jsonl/deep -seeds=1", want: []string{"cut.jsonl/deep", "not a directory"}},
+		{args: "nightly -merge -out=empty", want: []string{"no nightly.json found under empty"}},
+		{args: "nightly -system=fly", want: []string{`unknown system "fly"`, "etcd"}},
+		{args: "nightly -system etcd -stores=3", want: []string{"unknown flag -stores", "-nodes"}},
+		{args: "nightly -for=0s", want: []string{"-for=0s"}},
+		{args: "nightly -shard=3/3", want: []string{"-shard=3/3", "i/n"}},
+		{args: "nightly -shard=3", want: []string{"-shard=3", "i/n"}},
+		{args: "nightly -out=out/register-1", want: []string{"out/register-1", "nightly.json", "refusing to use"}},
+		{args: "hashes -stores=0", want: []string{"-stores=0", "1 to"}},
+		{args: "replay", want: []string{"replay takes one argument"}},
+		{args: "replay a b", want: []string{"replay takes one argument"}},
+		{args: "replay gone", want: []string{"gone is not a run directory", "out/register-1"}},
+		{args: "replay cut", want: []string{"cut/summary.json is corrupt: unexpected end"}},
+		{args: "replay empty", want: []string{"empty is not a run directory", "summary.json"}},
+		{args: "replay bad", want: []string{"bad/schedule.txt", "line 2, column 9"}},
+		{args: "serve gone", want: []string{"directory gone", "out"}},
+		{args: "serve a b", want: []string{"serve takes one argument"}},
+		{args: "serve -addr=nowhere:1:2 out", want: []string{"-addr=nowhere:1:2", "127.0.0.1:7474"}},
+		{
+			args: "serve -allowed-hosts=runs.example:7474 out",
+			want: []string{"allowed-hosts", "without a scheme or port"},
+		},
+		{args: "check", want: []string{"want the files of one history", "missing argument"}},
+		{args: "check gone.jsonl", want: []string{"gone.jsonl", "want the files of one history"}},
+		{args: "check bad", want: []string{"no history in directory bad", "history.jsonl"}},
+		{args: "check first.jsonl", want: []string{"first.jsonl", "invalid json history", "line 1", "truncated"}},
+		{args: "check thesis.txt", want: []string{"thesis.txt", "unrecognized history format", "years of", "-format="}},
+		{args: "check -format=fly cut.jsonl", want: []string{"-format=fly", "auto, jsonl, edn, json, records, log"}},
+		{args: "check -format=edn cut.jsonl", want: []string{"cut.jsonl", "invalid edn history", "line 1"}},
+		{args: "check -model=fly cut.jsonl", want: []string{"-model=fly", "register, kv"}},
+		{
+			args: "check -consistency=linearizable txn.edn",
+			want: []string{"-consistency=linearizable", "strict-serializable", "read-committed"},
+		},
+		{
+			args: "check -consistency=serializable -model=kv txn.edn",
+			want: []string{"-model=kv", "cannot be combined with -consistency"},
+		},
+		{args: "check -out=copy.jsonl txn.edn", want: []string{"-out=copy.jsonl", "writing transactions requires"}},
+		{
+			args: "check -model=register txn.edn",
+			want: []string{"txn.edn", ":txn of line 1", "unsupported by single-object models"},
+		},
+		{args: "check -out=x.txt cut.jsonl", want: []string{"-out=x.txt", ".edn or .jsonl"}},
+		{args: "check -out=cut.jsonl cut.jsonl", want: []string{"-out=cut.jsonl", "exists", "new file"}},
+		{args: "check -reads=fresh cut.jsonl", want: []string{`"fresh"`, "own-writes, monotonic, stale, eventual"}},
+		{args: "check -reads=stale txn.edn", want: []string{"-reads=stale", "-consistency="}},
+		{
+			args: "check -reads=stale -model=set cut.jsonl",
+			want: []string{"-reads=stale applies only to registers", "set"},
+		},
+		{args: "check -report=page.txt cut.jsonl", want: []string{"-report=page.txt", ".html"}},
+		{args: "check -timeout=-1s cut.jsonl", want: []string{"-timeout=-1s"}},
+		{args: "run -schedule=empty/nothing", want: []string{"the file is empty", "-nemesis=none"}},
 	} {
 		code, stdout, stderr := ordeal(t, dir, strings.Fields(c.args)...)
 		require.Equal(t, driver.ExitUsage, code, "%s: %s", c.args, stderr)
@@ -164,15 +185,34 @@ func TestInapplicableFlags(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
 	}
 	for _, line := range []string{
-		"test etcd -simulated -no-disk", "test etcd -simulated -net=plain", "test etcd -pauses=3",
-		"test etcd -replay=x -seed=3", "test etcd -read=list -nodes=1", "test etcd -nemesis=list -seeds=3",
-		"test etcd -consistency=serializable", "test etcd -workload=lock -readers=1",
-		"test etcd -schedule=faults.txt -nemesis=kill", "test postgres -simulated -isolation=serializable",
-		"run -schedule=faults.txt -nemesis=kill", "run -explain -junit=x.xml", "run -json -v", "run -json -shrink=1m",
-		"run -bug=list -seed=3", "run -bug=list -json", "run -nemesis=list -stores=3",
-		"hashes -out=x", "nightly -repeat=3", "nightly -merge -seed=3",
-		"up -gc-life-time=1m", "ctl get a -keys=3", "ctl bench -json", "ctl -at=127.0.0.1:1 stores -data=x", "ctl verify x -at=y",
-		"check txn.edn -checker=porcupine", "check set.log -checker=porcupine", "check h.jsonl -order=time",
+		"test etcd -simulated -no-disk",
+		"test etcd -simulated -net=plain",
+		"test etcd -pauses=3",
+		"test etcd -replay=x -seed=3",
+		"test etcd -read=list -nodes=1",
+		"test etcd -nemesis=list -seeds=3",
+		"test etcd -consistency=serializable",
+		"test etcd -workload=lock -readers=1",
+		"test etcd -schedule=faults.txt -nemesis=kill",
+		"test postgres -simulated -isolation=serializable",
+		"run -schedule=faults.txt -nemesis=kill",
+		"run -explain -junit=x.xml",
+		"run -json -v",
+		"run -json -shrink=1m",
+		"run -bug=list -seed=3",
+		"run -bug=list -json",
+		"run -nemesis=list -stores=3",
+		"hashes -out=x",
+		"nightly -repeat=3",
+		"nightly -merge -seed=3",
+		"up -gc-life-time=1m",
+		"ctl get a -keys=3",
+		"ctl bench -json",
+		"ctl -at=127.0.0.1:1 stores -data=x",
+		"ctl verify x -at=y",
+		"check txn.edn -checker=porcupine",
+		"check set.log -checker=porcupine",
+		"check h.jsonl -order=time",
 		"check h.jsonl -reads=stale -checker=fast",
 	} {
 		args := strings.Fields(line)
@@ -218,7 +258,8 @@ func TestCheckRegisters(t *testing.T) {
 func TestCheckObjects(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	log := "INFO - 0\t:invoke\t:add\t7\nINFO - 0\t:ok\t:add\t7\nINFO - 0\t:invoke\t:read\tnil\nINFO - 0\t:ok\t:read\t#{}\n"
+	log := "INFO - 0\t:invoke\t:add\t7\nINFO - 0\t:ok\t:add\t7\n" +
+		"INFO - 0\t:invoke\t:read\tnil\nINFO - 0\t:ok\t:read\t#{}\n"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "jepsen.log"), []byte(log), 0o644))
 	from := "jepsen.log"
 	for _, to := range []string{"ours.jsonl", "theirs.edn", "again.jsonl"} {
@@ -248,7 +289,8 @@ func TestCheckTransactions(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "history.edn"), []byte(text.String()), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "history.edn")
 	require.Equal(t, driver.ExitFail, code, stderr)
-	require.Contains(t, stdout, "verdict: FAIL (2 transactions recorded, 4 operations checked, on 2 keys; edn, checked as strict-serializable)")
+	require.Contains(t, stdout,
+		"verdict: FAIL (2 transactions recorded, 4 operations checked, on 2 keys; edn, checked as strict-serializable)")
 	require.Contains(t, stdout, "the strongest level satisfied is strong-snapshot-isolation")
 	require.Contains(t, stdout, "\nwrite skew (G2-item): c1 at ")
 	code, _, stderr = ordeal(t, dir, "check", "-consistency=snapshot-isolation", "history.edn")
@@ -268,22 +310,51 @@ func TestCheckTruncatedHistory(t *testing.T) {
 	dir := t.TempDir()
 	good := putGetHistory(t, "v1")
 	third := `{"id":3,"client":1,"kind":"get","key":"j","invoke_ns":9,"return_ns":10,"outcome":"ok"}` + "\n"
-	for text, want := range map[string]struct {
-		code  int
-		lines []string
+	stale := putGetHistory(t, "")
+	truncated := third[:20]
+	for _, c := range []struct {
+		name    string
+		history string
+		code    int
+		lines   []string
 	}{
-		good + third + third[:20]: {driver.ExitOK, []string{"verdict: OK (3 operations recorded, 2 checked",
-			"line 4: the file is truncated in the middle of a value; the 3 operations before it were checked, treating incomplete ones as indeterminate"}},
-		good + third + "{}\n":                                    {driver.ExitUnknown, []string{"verdict: UNKNOWN", "line 4: ", "only the 3 operations before it were checked"}},
-		putGetHistory(t, "") + third + third[:20]:                {driver.ExitFail, []string{"verdict: FAIL", "line 4: "}},
-		putGetHistory(t, "") + third + third[:20] + "\n" + third: {driver.ExitFail, []string{"verdict: FAIL", "line 4: ", "only the 3"}},
+		{
+			name:    "truncated",
+			history: good + third + truncated,
+			code:    driver.ExitOK,
+			lines: []string{
+				"verdict: OK (3 operations recorded, 2 checked",
+				"line 4: the file is truncated in the middle of a value; the 3 operations before it were " +
+					"checked, treating incomplete ones as indeterminate",
+			},
+		},
+		{
+			name:    "malformed",
+			history: good + third + "{}\n",
+			code:    driver.ExitUnknown,
+			lines:   []string{"verdict: UNKNOWN", "line 4: ", "only the 3 operations before it were checked"},
+		},
+		{
+			name:    "truncated after a violation",
+			history: stale + third + truncated,
+			code:    driver.ExitFail,
+			lines:   []string{"verdict: FAIL", "line 4: "},
+		},
+		{
+			name:    "malformed after a violation",
+			history: stale + third + truncated + "\n" + third,
+			code:    driver.ExitFail,
+			lines:   []string{"verdict: FAIL", "line 4: ", "only the 3"},
+		},
 	} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "history.jsonl"), []byte(text), 0o644))
-		code, stdout, stderr := ordeal(t, dir, "check", "history.jsonl")
-		require.Equal(t, want.code, code, "%s%s", stdout, stderr)
-		for _, line := range want.lines {
-			require.Contains(t, stdout, line, text)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "history.jsonl"), []byte(c.history), 0o644))
+			code, stdout, stderr := ordeal(t, dir, "check", "history.jsonl")
+			require.Equal(t, c.code, code, "%s%s", stdout, stderr)
+			for _, line := range c.lines {
+				require.Contains(t, stdout, line)
+			}
+		})
 	}
 }
 
@@ -359,7 +430,9 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 func TestNightly(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	flags := []string{"nightly", "-workload=register", "-seed=1", "-runs=3", "-nemesis=none", "-duration=1s", "-out=night"}
+	flags := []string{
+		"nightly", "-workload=register", "-seed=1", "-runs=3", "-nemesis=none", "-duration=1s", "-out=night",
+	}
 	for runs := 3; runs <= 6; runs += 3 {
 		code, stdout, stderr := ordeal(t, dir, flags...)
 		require.Equal(t, driver.ExitOK, code, "%s%s", stdout, stderr)

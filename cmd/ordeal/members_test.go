@@ -40,12 +40,15 @@ func TestPDMembershipChange(t *testing.T) {
 
 	var peers, clients []string
 	for _, at := range topology.PD {
-		peers, clients = append(peers, at.Peers), append(clients, at.Clients)
+		peers = append(peers, at.Peers)
+		clients = append(clients, at.Clients)
 	}
 	joined := &cluster{cmd: exec.Command(binary, "pd", "-id=4", "-join", "-data=pd4", "-tick=50ms", "-parent",
 		"-pd="+strings.Join(peers, ","), "-pd-clients="+strings.Join(clients, ","),
 		"-listen="+freeAddr(t), "-clients="+freeAddr(t))}
-	joined.cmd.Dir, joined.cmd.Stdout, joined.cmd.Stderr = dir, joined, joined
+	joined.cmd.Dir = dir
+	joined.cmd.Stdout = joined
+	joined.cmd.Stderr = joined
 	_, err = joined.cmd.StdinPipe() // closing stdin stops the node when this process exits
 	require.NoError(t, err)
 	require.NoError(t, joined.cmd.Start())

@@ -13,15 +13,19 @@ import (
 func nightlyMain(args []string) int {
 	// -system determines which other flags exist, so it is extracted before they are parsed.
 	for i, arg := range args {
-		if name, system, joined := strings.Cut(arg, "="); name == "-system" || name == "--system" {
-			rest := args[i+1:]
-			if !joined && len(rest) > 0 {
-				system = rest[0]
-				rest = rest[1:]
-			}
-			return testSystem(system, slices.Concat([]string{"nightly"}, args[:i], rest))
+		name, system, hasValue := strings.Cut(arg, "=")
+		if name != "-system" && name != "--system" {
+			continue
 		}
+		rest := args[i+1:]
+		if !hasValue && len(rest) > 0 {
+			// The value is the next argument, as in "-system etcd".
+			system = rest[0]
+			rest = rest[1:]
+		}
+		return testSystem(system, slices.Concat([]string{"nightly"}, args[:i], rest))
 	}
+
 	d := storeDriver()
 	d.Usage = usage.Nightly
 	return nightly.Main(d, args, false)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"strings"
@@ -15,8 +14,10 @@ import (
 // replayCommand is `ordeal replay`. It finds out which command recorded the run, and calls that
 // command with -replay. Its own flags are only passed on.
 var replayCommand = command{
-	name: "replay", args: "DIR", ownSignals: true,
-	short: "Replay a recorded run of any system and compare the traces; the new run is written to DIR/replay",
+	name:       "replay",
+	args:       "DIR",
+	ownSignals: true,
+	short:      "Replay a recorded run of any system and compare the traces; the new run is written to DIR/replay",
 	examples: `  ordeal replay out/register-7
   ordeal replay -shrink=5m out/register-7
 
@@ -39,24 +40,37 @@ that failed is retried up to 5 times to reproduce the failure.`,
 			if err != nil {
 				return err
 			}
-			s, err := harness.ReadSummary(dir)
-			if err != nil {
-				return err
-			}
-			args = []string{"-replay=" + dir}
-			fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
-			system, isTest := strings.CutPrefix(s.Program, usage.TestPrefix)
-			if err := cmp.Or(driver.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
-				driver.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin", "upgrade-to")); err != nil {
-				return err
-			}
-			if isTest {
-				return driver.Exit(testMain(append([]string{system}, args...)))
-			}
-			if s.Program == runner.Program {
-				return driver.Exit(runMain(args))
-			}
-			return harness.Usagef("%s was recorded by another program; replay it with: %s", dir, s.Replay)
+			return replayRun(dir, fs)
 		}
 	},
+}
+
+// replayRun replays the run in dir, and passes on the flags that are set in fs.
+func replayRun(dir string, fs *flag.FlagSet) error {
+	summary, err := harness.ReadSummary(dir)
+	if err != nil {
+		return err
+	}
+	system, isTest := strings.CutPrefix(summary.Program, usage.TestPrefix)
+	if isTest {
+		err = driver.RejectFlags(fs, true, "to runs recorded by ordeal test", "trace")
+	} else {
+		err = driver.RejectFlags(fs, true, "to runs recorded by ordeal run", "bin", "upgrade-to")
+	}
+	if err != nil {
+		return err
+	}
+
+	args := []string{"-replay=" + dir}
+	fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
+	var code int
+	switch {
+	case isTest:
+		code = testMain(append([]string{system}, args...))
+	case summary.Program == runner.Program:
+		code = runMain(args)
+	default:
+		return harness.Usagef("%s was recorded by another program; replay it with: %s", dir, summary.Replay)
+	}
+	return driver.Exit(code)
 }

@@ -28,7 +28,8 @@ const (
 // serveCommand is `ordeal serve`. The server has neither TLS nor authentication, so any client that
 // can reach -addr can read the runs.
 var serveCommand = command{
-	name: "serve", args: "[DIR]",
+	name:  "serve",
+	args:  "[DIR]",
 	short: "Browse the runs in a directory (default out)",
 	examples: `  ordeal serve
   ordeal serve -addr=127.0.0.1:0 nightly/out`,
@@ -40,7 +41,8 @@ var serveCommand = command{
 			dir := "out"
 			if len(args) > 0 {
 				var err error
-				if dir, err = oneArgument("serve", "a directory containing runs", args); err != nil {
+				dir, err = oneArgument("serve", "a directory containing runs", args)
+				if err != nil {
 					return err
 				}
 			}
@@ -80,20 +82,21 @@ func serveRuns(ctx context.Context, dir, addr string, hostNames []string) error 
 		return harness.Usagef("open directory %s: %v; want a directory of runs, such as out", dir, err)
 	}
 	defer root.Close()
-	l, err := net.Listen("tcp", addr)
+	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return harness.Usagef("-addr=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
 	}
-	fmt.Printf("serving runs in %s at http://%s\n", dir, l.Addr())
+	fmt.Printf("serving runs in %s at http://%s\n", dir, listener.Addr())
+
 	server := &http.Server{Handler: serve.Handler(root, hostNames), ReadHeaderTimeout: readHeaderTimeout}
 	stopped := make(chan struct{})
 	context.AfterFunc(ctx, func() {
 		defer close(stopped)
-		end, cancel := context.WithTimeout(context.Background(), shutdownGrace)
+		graceCtx, cancel := context.WithTimeout(context.Background(), shutdownGrace)
 		defer cancel()
-		_ = server.Shutdown(end) // responses still in flight after the grace period are dropped
+		_ = server.Shutdown(graceCtx) // responses still in flight after the grace period are dropped
 	})
-	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return asFailure(err)
 	}
 	<-stopped // Serve returns as soon as the shutdown begins

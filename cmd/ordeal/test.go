@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -30,7 +29,7 @@ func testMain(args []string) int {
 		return testSystem(args[0], args[1:])
 	case usage.SystemFile(".") != "":
 		return testSystem(".", args)
-	case len(args) == 1 && slices.Contains([]string{"-h", "-help", "--help"}, args[0]):
+	case len(args) == 1 && isHelpFlag(args[0]):
 		fmt.Print(usage.Test)
 		return driver.ExitOK
 	}
@@ -48,60 +47,77 @@ func testSystem(system string, args []string) int {
 		return usage.Main(d, args)
 	}
 	if !usage.IsDirectory(name) || usage.SystemFile(name) != "" {
-		return exitCode(execTester(append([]string{system}, args...)))
+		// The system is built in, or described by a YAML file.
+		err := execTester(append([]string{system}, args...))
+		return exitCode(err)
 	}
+
+	// The system is a directory with an adapter in Go.
 	if version != "" {
 		return exitCode(fmt.Errorf("%s: a version requires an %s; for an adapter in Go, use -bin",
 			system, usage.FileName))
 	}
 	bin, err := buildProgram(system)
-	if err == nil {
-		// The program takes its name, which it records and prints, from the first argument.
-		err = syscall.Exec(bin, append([]string{usage.TestPrefix + system}, args...), os.Environ())
+	if err != nil {
+		return exitCode(err)
 	}
+	// The program takes its name, which it records and prints, from the first argument.
+	argv := append([]string{usage.TestPrefix + system}, args...)
+	err = syscall.Exec(bin, argv, os.Environ())
 	return exitCode(err)
 }
 
 // tester is the program that contains the clients of other systems.
 const tester = "ordeal-test"
 
-// execTester replaces this process with ordeal-test. It returns only if that fails. It prefers the
-// copy next to this executable, which must have the same revision, and otherwise builds one from
-// the source tree.
+// execTester replaces this process with ordeal-test. It returns only if that fails.
 func execTester(args []string) error {
-	self, err := os.Executable()
+	bin, err := findTester()
 	if err != nil {
 		return err
 	}
-	bin := filepath.Join(filepath.Dir(self), tester)
-	if _, err := os.Stat(bin); err != nil {
-		tree, err := runner.SourceTree()
-		if err != nil {
-			return fmt.Errorf("%s is missing; install it with `go install ./cmd/...` in Ordeal's source tree: %w",
-				bin, err)
-		}
-		if bin, err = buildProgram(filepath.Join(tree, "cmd", tester)); err != nil {
-			return err
-		}
-	} else if err := checkRevision(bin, harness.Revision()); err != nil {
-		return err
-	}
+	// ordeal-test prints replay commands, which must start the way the user started this program.
 	if err := os.Setenv(usage.CommandVariable, runner.Command()); err != nil {
 		return err
 	}
 	return syscall.Exec(bin, append([]string{bin}, args...), os.Environ())
 }
 
+// findTester returns the path of ordeal-test. It prefers the copy next to this executable, which
+// must have the same revision, and otherwise builds one from the source tree.
+func findTester() (string, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	installed := filepath.Join(filepath.Dir(self), tester)
+	if _, err := os.Stat(installed); err == nil {
+		if err := checkRevision(installed, harness.Revision()); err != nil {
+			return "", err
+		}
+		return installed, nil
+	}
+
+	tree, err := runner.SourceTree()
+	if err != nil {
+		return "", fmt.Errorf("%s is missing; install it with `go install ./cmd/...` in Ordeal's source tree: %w",
+			installed, err)
+	}
+	return buildProgram(filepath.Join(tree, "cmd", tester))
+}
+
 // checkRevision returns an error unless the executable was built from the given revision. It cannot
 // distinguish builds without version control information, or with different uncommitted changes.
 func checkRevision(bin, revision string) error {
 	info, err := buildinfo.ReadFile(bin)
-	if err == nil && info.Main.Version != revision {
-		return fmt.Errorf("%s has revision %s, but ordeal has %s: remove it, or run `go install ./cmd/...` "+
-			"in Ordeal's source tree",
-			bin, info.Main.Version, revision)
+	if err != nil {
+		return err
 	}
-	return err
+	if info.Main.Version != revision {
+		return fmt.Errorf("%s has revision %s, but ordeal has %s: remove it, or run `go install ./cmd/...` "+
+			"in Ordeal's source tree", bin, info.Main.Version, revision)
+	}
+	return nil
 }
 
 // buildProgram builds the main package in dir and returns the path of the executable, which is in
@@ -118,11 +134,13 @@ func buildProgram(dir string) (string, error) {
 	// The hash keeps directories of the same name apart.
 	name := fmt.Sprintf("%s-%x", filepath.Base(path), xxhash.Sum64String(path))
 	bin := filepath.Join(cache, "ordeal", "adapters", name)
+
 	build := exec.Command("go", "build", "-o", bin, ".")
 	build.Dir = path
 	build.Stdout = os.Stderr
 	build.Stderr = os.Stderr
-	if err := toolchain.IfChanged(toolchain.Options{Dir: path, Package: ".", Out: bin}, "", build.Run); err != nil {
+	options := toolchain.Options{Dir: path, Package: ".", Out: bin}
+	if err := toolchain.IfChanged(options, "", build.Run); err != nil {
 		return "", fmt.Errorf("build the program in %s: %w", dir, err)
 	}
 	return bin, nil

@@ -45,14 +45,17 @@ func (c *cluster) String() string {
 func startCluster(t *testing.T, dir string, flags ...string) *cluster {
 	t.Helper()
 	c := &cluster{cmd: exec.Command(binary, append([]string{"up", "-port=0"}, flags...)...)}
-	c.cmd.Dir, c.cmd.Stdout, c.cmd.Stderr = dir, c, c
+	c.cmd.Dir = dir
+	c.cmd.Stdout = c
+	c.cmd.Stderr = c
 	require.NoError(t, c.cmd.Start())
 	t.Cleanup(func() {
 		if c.cmd.ProcessState == nil {
 			c.stop(t, syscall.SIGINT)
 		}
 	})
-	require.Eventually(t, func() bool { return strings.Contains(c.String(), "Ctrl-C") }, upTimeout, 20*time.Millisecond, "%s", c)
+	ready := func() bool { return strings.Contains(c.String(), "Ctrl-C") }
+	require.Eventually(t, ready, upTimeout, 20*time.Millisecond, "%s", c)
 	return c
 }
 

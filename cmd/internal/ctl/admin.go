@@ -13,9 +13,9 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// parseID parses the ID of a region, store or member.
-// It returns a usage error unless text is a positive decimal number. what plus "s" must be the
-// subcommand that lists such IDs, because the error refers to it.
+// parseID parses the ID of a region, store or member. It returns a usage error unless text is a
+// positive decimal number. what plus "s" must be the subcommand that lists such IDs, because the
+// error refers to it.
 func parseID(what, text string) (uint64, error) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || id == 0 {
@@ -25,9 +25,8 @@ func parseID(what, text string) (uint64, error) {
 }
 
 // withRegionAndStore adapts run to a subcommand whose first two arguments are a region, which it
-// looks up, and the ID of a store.
-// The result is negative if PD does not list the region. The store is not looked up. rest holds the
-// arguments after those two.
+// looks up, and the ID of a store. The result is negative if PD does not list the region. The store
+// is not looked up. rest holds the arguments after those two.
 func withRegionAndStore(
 	run func(inv *invocation, r *metapb.Region, store uint64, rest []string) error,
 ) func(*invocation, []string) error {
@@ -41,10 +40,11 @@ func withRegionAndStore(
 		if err != nil {
 			return err
 		}
-		if r := xslices.Find(all, func(r *pdpb.Region) bool { return r.GetRegion().GetId() == id }); r != nil {
-			return run(inv, r.GetRegion(), store, args[2:])
+		r := xslices.Find(all, func(r *pdpb.Region) bool { return r.GetRegion().GetId() == id })
+		if r == nil {
+			return fmt.Errorf("%w: region %d not found", ErrNegative, id)
 		}
-		return fmt.Errorf("%w: region %d not found", ErrNegative, id)
+		return run(inv, r.GetRegion(), store, args[2:])
 	}
 }
 
@@ -58,6 +58,8 @@ func split(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
+
+	// The result of a split names no leaders, so each part is looked up.
 	views := make([]regionView, len(parts))
 	for i, r := range parts {
 		_, leader, err := inv.c.LocateRegion(r.GetStartKey())
@@ -76,7 +78,8 @@ func transferLeader(inv *invocation, r *metapb.Region, store uint64, _ []string)
 	if to == nil {
 		return fmt.Errorf("%w: region %d has no replica on store %d", ErrNegative, r.GetId(), store)
 	}
-	return inv.confirm(inv.c.TransferLeader(r, to))
+	err := inv.c.TransferLeader(r, to)
+	return inv.confirm(err)
 }
 
 // addPeer adds a voter on the store, with a new peer ID from PD.
@@ -90,16 +93,16 @@ func addPeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error 
 
 // removePeer removes the replica of r on the store. The result is negative if there is none.
 func removePeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error {
-	m := region.FindPeer(r, store)
-	if m == nil {
+	peer := region.FindPeer(r, store)
+	if peer == nil {
 		return fmt.Errorf("%w: region %d has no replica on store %d", ErrNegative, r.GetId(), store)
 	}
-	return inv.changePeer(r, pdpb.ConfChangeType_RemoveNode, m)
+	return inv.changePeer(r, pdpb.ConfChangeType_RemoveNode, peer)
 }
 
 // changePeer sends a membership change directly to the region, without an operator of PD.
-func (inv *invocation) changePeer(r *metapb.Region, how pdpb.ConfChangeType, m *metapb.Peer) error {
-	_, err := inv.c.ChangePeer(r, how, m)
+func (inv *invocation) changePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *metapb.Peer) error {
+	_, err := inv.c.ChangePeer(r, change, peer)
 	return inv.confirm(err)
 }
 
@@ -132,9 +135,10 @@ func movePeer(inv *invocation, r *metapb.Region, from uint64, rest []string) err
 	if err != nil {
 		return err
 	}
-	return inv.startOperator(&ordealpb.OperatorRequest{RegionId: r.GetId(), What: &ordealpb.OperatorRequest_Move{
-		Move: &ordealpb.PeerMove{FromStore: from, ToStore: to},
-	}})
+	return inv.startOperator(&ordealpb.OperatorRequest{
+		RegionId: r.GetId(),
+		What:     &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: from, ToStore: to}},
+	})
 }
 
 // schedulers optionally adds or removes a scheduler of PD, and prints the resulting list.
@@ -142,6 +146,7 @@ func schedulers(inv *invocation, args []string) error {
 	req := &ordealpb.PolicyRequest{}
 	switch {
 	case len(args) == 0:
+		// A request without a change only reads the policy.
 	case len(args) == 2 && args[0] == "add":
 		req.Change = &ordealpb.PolicyRequest_Add{Add: args[1]}
 	case len(args) == 2 && args[0] == "remove":

@@ -41,12 +41,18 @@ func (inv *invocation) newJob(dir string, report *progress) (*backup.Job, error)
 	}
 	c := inv.client(kvclient.Options{CallTimeout: pageTimeout, OpTimeout: pageTries * pageTimeout})
 	j := &backup.Job{
-		Proc: inv.p, Client: c, Dir: dir, Now: time.Now, Cluster: inv.c.ClusterID(), ClusterNamed: inv.Cluster != 0,
+		Proc:         inv.p,
+		Client:       c,
+		Dir:          dir,
+		Now:          time.Now,
+		Cluster:      inv.c.ClusterID(),
+		ClusterNamed: inv.Cluster != 0,
 	}
 	if txn {
 		j.Client = c.Txn()
 	}
-	var phaseTotal backup.Total
+
+	var phaseTotal backup.Total // the size of the current phase, or zero if it is unknown
 	j.OnPhase = func(phase backup.Phase, total backup.Total) {
 		phaseTotal = total
 		report.note(string(phase))
@@ -76,6 +82,7 @@ func (inv *invocation) explainStall(stall backup.Stall, txn bool) string {
 	if err != nil {
 		return "" // the client may not need PD, and its own error tells whether it does
 	}
+	// An empty key stands for an unbounded end, and must stay empty.
 	boundary := func(key []byte) []byte {
 		if txn && len(key) > 0 {
 			return mvcc.Encode(key)
@@ -97,22 +104,28 @@ func (inv *invocation) pinSnapshot(j *backup.Job) (release func(), err error) {
 		return nil, err
 	}
 	barrier := &pdpb.GCBarrierInfo{
-		BarrierId: fmt.Sprintf("backup %d", now), BarrierTs: now, TtlSeconds: int64(barrierTTL.Seconds()),
+		BarrierId:  fmt.Sprintf("backup %d", now),
+		BarrierTs:  now,
+		TtlSeconds: int64(barrierTTL.Seconds()),
 	}
 	if _, err := inv.c.SafePoints(nil, barrier); err != nil {
 		return nil, err
 	}
-	progress := j.Progress
-	last := time.Now()
 	j.Client = c.At(now)
+
+	// The barrier is renewed only while the backup makes progress.
+	reportProgress := j.Progress
+	renewed := time.Now()
 	j.Progress = func(t backup.Total, at []byte) {
-		progress(t, at)
-		if time.Since(last) > barrierRenewInterval {
-			last = time.Now()
-			// retried later; reads fail if versions were collected
+		reportProgress(t, at)
+		if time.Since(renewed) > barrierRenewInterval {
+			renewed = time.Now()
+			// A failure is retried at the next renewal. If the barrier expires and versions are
+			// collected meanwhile, the reads of the backup fail.
 			_, _ = inv.c.SafePoints(nil, barrier)
 		}
 	}
+
 	release = func() {
 		// If this fails, the barrier expires.
 		_, _ = inv.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()})
@@ -150,6 +163,7 @@ func backUp(inv *invocation, args []string) error {
 		return err
 	}
 	defer release()
+
 	from, to := keyRange(args[1:])
 	m, err := j.Backup(inv.ctx, from, to)
 	report.erase()

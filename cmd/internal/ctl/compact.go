@@ -26,7 +26,8 @@ func compact(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	views := []compactionView{}
+
+	views := []compactionView{} // JSON shows [] rather than null
 	var failures []error
 	for _, st := range chosen {
 		at := daemon.StoreAddrs(st)
@@ -38,6 +39,7 @@ func compact(inv *invocation, args []string) error {
 		}
 		views = append(views, compactionView{Store: at.ID, Compaction: result})
 	}
+
 	err = printTable(inv, views, []any{"store", "before", "after"}, func(v compactionView) []any {
 		return []any{v.Store, humanize.IBytes(v.BeforeBytes), humanize.IBytes(v.AfterBytes)}
 	})
@@ -55,6 +57,7 @@ func (inv *invocation) selectStores(ids []string) ([]*metapb.Store, error) {
 	if len(ids) == 0 {
 		return all, nil
 	}
+
 	var chosen []*metapb.Store
 	for _, text := range ids {
 		id, err := parseID("store", text)

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 	"text/tabwriter"
 	"time"
@@ -76,7 +75,7 @@ type invocation struct {
 // of package kvclient requires one. Run returns when it ends, when all members of PD have refused
 // the connection, or shortly after ctx ends.
 func Run(ctx context.Context, o Options, args []string) error {
-	v, err := findSubcommand(args)
+	sub, err := findSubcommand(args)
 	if err != nil {
 		return err
 	}
@@ -84,21 +83,30 @@ func Run(ctx context.Context, o Options, args []string) error {
 		return fmt.Errorf("certificate has role %s, but ctl requires the organizational unit (OU) to be \"administer\"",
 			o.Identity.Role())
 	}
+
 	net := daemon.World(o.Identity)
 	refused := make(chan error, 1)
 	net.Listen = o.Topology.Listen()
 	// A PD that has lost its data refuses the cluster's ID, which doctor explains better.
-	if v.name != doctorCommand || o.Cluster != 0 {
+	if sub.name != doctorCommand || o.Cluster != 0 {
 		net.Refused = reportAllRefused(o.Topology.PDs(), refused)
 	}
 	w := real.New(net)
 	w.SetClusterID(cmp.Or(o.Cluster, o.Topology.Cluster))
+
+	// Both channels are buffered, so that their senders do not block once Run has returned.
 	ended := make(chan error, 1)
 	if !IsOffline(args) {
 		w.Go(cluster.ProbeNode, "reach", o.discoverStores(w))
 	}
 	w.Go(cluster.FirstClient, "ctl", func(p world.Proc) {
-		inv := &invocation{Options: o, ctx: ctx, w: w, p: p, status: daemon.NewStatusClient(o.Identity)}
+		inv := &invocation{
+			Options: o,
+			ctx:     ctx,
+			w:       w,
+			p:       p,
+			status:  daemon.NewStatusClient(o.Identity),
+		}
 		if !IsOffline(args) {
 			inv.c = inv.client(kvclient.Options{
 				CallTimeout:  min(callTimeout, o.Timeout),
@@ -106,8 +114,9 @@ func Run(ctx context.Context, o Options, args []string) error {
 				OpTimeout:    o.Timeout,
 			})
 		}
-		ended <- v.run(inv, args[1:])
+		ended <- sub.run(inv, args[1:])
 	})
+
 	select {
 	case err = <-ended:
 	case err = <-refused:
@@ -120,18 +129,19 @@ func Run(ctx context.Context, o Options, args []string) error {
 			err = errors.New("interrupted: requests already sent may still take effect")
 		}
 	}
-	return errors.Join(err, w.Shutdown())
+	shutdownErr := w.Shutdown()
+	return errors.Join(err, shutdownErr)
 }
 
 // reportAllRefused returns a real.Config.Refused callback that sends an error to report once all PD
 // members have refused the connection, at which point retrying is pointless.
 func reportAllRefused(members []world.Addr, report chan<- error) func(world.NodeID, error) {
-	var mu sync.Mutex
+	var mu sync.Mutex // guards members, which shrinks to those that have not refused
 	return func(to world.NodeID, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if len(members) == 0 {
-			return
+			return // already reported
 		}
 		members = slices.DeleteFunc(members, func(a world.Addr) bool { return a.Node == to })
 		if len(members) == 0 {
@@ -160,9 +170,14 @@ func (inv *invocation) print(v any, plain func()) error {
 // views should not be nil, which JSON shows as null.
 func printTable[V any](inv *invocation, views []V, header []any, row func(V) []any) error {
 	return inv.print(views, func() {
-		w := tabwriter.NewWriter(inv.Out, 0, 0, 2, ' ', 0)
-		for _, cells := range slices.Insert(xslices.Map(views, row), 0, header) {
-			fmt.Fprintf(w, strings.Repeat("%v\t", len(cells)-1)+"%v\n", cells...)
+		const padding = 2 // spaces between columns
+		w := tabwriter.NewWriter(inv.Out, 0, 0, padding, ' ', 0)
+		printRow := func(cells []any) {
+			fmt.Fprintln(w, xslices.Join(cells, "\t", func(cell any) string { return fmt.Sprint(cell) }))
+		}
+		printRow(header)
+		for _, v := range views {
+			printRow(row(v))
 		}
 		w.Flush()
 	})

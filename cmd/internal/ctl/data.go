@@ -21,9 +21,11 @@ type pair struct {
 	Value []byte `json:"value"`
 }
 
-// formatBytes returns b unchanged if it is printable, and quoted otherwise.
+// formatBytes returns b unchanged if it is printable and not empty, and quoted otherwise.
 func formatBytes(b []byte) string {
-	if len(b) > 0 && utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return !unicode.IsPrint(r) }) {
+	isUnprintable := func(r rune) bool { return !unicode.IsPrint(r) }
+	printable := utf8.Valid(b) && !bytes.ContainsFunc(b, isUnprintable)
+	if len(b) > 0 && printable {
 		return string(b)
 	}
 	return fmt.Sprintf("%q", b)
@@ -72,11 +74,13 @@ func get(inv *invocation, c cluster.KeyValues, args []string) error {
 	return inv.print(pair{Key: []byte(args[0]), Value: value}, func() { fmt.Fprintln(inv.Out, string(value)) })
 }
 
+// put writes the value args[1] to the key args[0].
 func put(inv *invocation, c cluster.KeyValues, args []string) error {
 	_, err := c.Put([]byte(args[0]), []byte(args[1]))
 	return inv.confirm(err)
 }
 
+// remove deletes the key args[0].
 func remove(inv *invocation, c cluster.KeyValues, args []string) error {
 	_, err := c.Delete([]byte(args[0]))
 	return inv.confirm(err)
@@ -93,11 +97,13 @@ func (inv *invocation) confirm(err error) error {
 // keyRange returns the range that the optional arguments FROM and TO select. A missing bound is
 // nil, which means unbounded.
 func keyRange(args []string) (from, to []byte) {
-	var bounds [2][]byte
-	for i, key := range args {
-		bounds[i] = []byte(key)
+	if len(args) > 0 {
+		from = []byte(args[0])
 	}
-	return bounds[0], bounds[1]
+	if len(args) > 1 {
+		to = []byte(args[1])
+	}
+	return from, to
 }
 
 // scan prints at most scanMax pairs of a range, with unprintable keys and values quoted.
@@ -124,13 +130,16 @@ func scan(inv *invocation, c cluster.KeyValues, args []string) error {
 // cas performs a compare-and-swap, in which "-" as the old value stands for an absent key. If it
 // does not swap, the result is negative and shows the current value.
 func cas(inv *invocation, c cluster.KeyValues, args []string) error {
-	absent := args[1] == "-"
-	swapped, seen, found, _, err := c.CompareAndSwap([]byte(args[0]), []byte(args[1]), absent, []byte(args[2]))
+	key := []byte(args[0])
+	oldValue := []byte(args[1])
+	newValue := []byte(args[2])
+	wantAbsent := args[1] == "-"
+	swapped, seen, found, _, err := c.CompareAndSwap(key, oldValue, wantAbsent, newValue)
 	if err != nil || swapped {
 		return inv.confirm(err)
 	}
 	if !found {
-		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes([]byte(args[0])))
+		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes(key))
 	}
 	return fmt.Errorf("%w: current value is %s", ErrNegative, formatBytes(seen))
 }

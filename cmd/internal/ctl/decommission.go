@@ -32,8 +32,10 @@ func decommission(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
+
+	// A repeated command finds the store offline or a tombstone, and skips the steps that are done.
 	if state == metapb.StoreState_Up {
-		if err := inv.c.RemoveStore(id, false); err != nil {
+		if err := inv.c.RemoveStore(id, false /* cancel */); err != nil {
 			return inv.withLostQuorum(err)
 		}
 	}
@@ -51,7 +53,8 @@ func recommission(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	return inv.confirm(inv.c.RemoveStore(id, true))
+	err = inv.c.RemoveStore(id, true /* cancel */)
+	return inv.confirm(err)
 }
 
 // storeState returns the state that PD has persisted for a store.
@@ -86,6 +89,7 @@ func (inv *invocation) awaitTombstone(id uint64) error {
 	hint := fmt.Sprintf("PD continues to drain the store: repeat this command to wait, or cancel with "+
 		"`ordeal ctl recommission %d`", id)
 	d := drain{store: id, lastProgress: time.Now(), lastUnblocked: time.Now()}
+
 	for ; ; inv.p.Sleep(drainPollInterval) {
 		v, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
 		if inv.ctx.Err() != nil {
@@ -104,6 +108,7 @@ func (inv *invocation) awaitTombstone(id uint64) error {
 			}
 			d.observe(v, time.Now())
 		}
+
 		if err := d.checkTimeouts(time.Now()); err != nil {
 			return fmt.Errorf("%w\n%s", err, hint)
 		}
@@ -145,15 +150,20 @@ func (d *drain) observe(v *daemon.View, now time.Time) {
 		d.lastProgress = now
 		d.lastUnblocked = now
 	}
+
 	// PD makes a store a tombstone only after all regions have reported, even those on other
 	// stores.
 	d.obstacle = explainLostQuorum(v, nil, nil)
-	for i := 0; i < len(held) && d.obstacle == ""; i++ {
-		d.obstacle = explainNoTarget(v, held[i])
+	if d.obstacle != "" {
+		return
 	}
-	if d.obstacle == "" {
-		d.lastUnblocked = now
+	for _, r := range held {
+		d.obstacle = explainNoTarget(v, r)
+		if d.obstacle != "" {
+			return
+		}
 	}
+	d.lastUnblocked = now
 }
 
 // checkTimeouts returns an error if the drain has been without progress for too long.
@@ -185,6 +195,7 @@ func explainNoTarget(v *daemon.View, r daemon.RegionView) string {
 	for _, s := range v.Stores {
 		switch {
 		case hasReplica(r, s.ID):
+			// The first reason covers this store.
 		case s.State != core.StoreUp.String():
 			reasons = append(reasons, fmt.Sprintf("store %d is %s", s.ID, s.State))
 		case s.LowSpace:

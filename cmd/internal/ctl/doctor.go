@@ -39,20 +39,24 @@ const doctorCommand = "doctor"
 // doctor prints the cluster's problems, most severe first. The result is negative if there are any.
 func doctor(inv *invocation, _ []string) error {
 	found, v := inv.status.Diagnose(inv.ctx, inv.Topology, inv.probe)
+	// Without a view, the diagnosis blames PD. If PD answers at its peer addresses, only its client
+	// addresses are wrong.
 	if v == nil && inv.hasPDLeader() {
 		found = []string{fmt.Sprintf("PD has a leader, but it does not respond at the members' client addresses (%s), "+
 			"so the cluster was not checked. Start each node with the right addresses in -pd-clients.",
 			xslices.Join(inv.Topology.PD, ", ", func(at daemon.NodeAddrs) string { return at.Clients }))}
 	}
-	if err := inv.print(map[string][]string{"wrong": found}, func() {
-		for _, one := range found {
-			fmt.Fprintln(inv.Out, "-", one)
+
+	printPlain := func() {
+		for _, problem := range found {
+			fmt.Fprintln(inv.Out, "-", problem)
 		}
 		if len(found) == 0 {
 			fmt.Fprintf(inv.Out, "healthy: %d regions on %d stores, in cluster %d, at %s\n",
 				len(v.Regions), len(v.Stores), inv.c.ClusterID(), formatVersion(v.Versions))
 		}
-	}); err != nil {
+	}
+	if err := inv.print(map[string][]string{"wrong": found}, printPlain); err != nil {
 		return err
 	}
 	if len(found) > 0 {
@@ -89,7 +93,11 @@ func (inv *invocation) probe(regions []daemon.RegionView) map[uint64]error {
 			defer probes.Done()
 			options := kvclient.Options{CallTimeout: min(callTimeout, inv.Timeout), OpTimeout: inv.Timeout}
 			c := kvclient.New(p, inv.Topology.PDs(), options)
-			for i := next.Add(1) - 1; i < int64(len(regions)); i = next.Add(1) - 1 {
+			for {
+				i := int(next.Add(1)) - 1
+				if i >= len(regions) {
+					return
+				}
 				errs[i] = c.Probe(regions[i].Start, txn)
 				if errs[i] != nil {
 					return
@@ -98,6 +106,7 @@ func (inv *invocation) probe(regions []daemon.RegionView) map[uint64]error {
 		})
 	}
 	probes.Wait()
+
 	unread := map[uint64]error{}
 	for i, err := range errs {
 		if err != nil {

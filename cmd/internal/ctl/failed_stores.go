@@ -3,7 +3,6 @@ package ctl
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"ordeal/internal/xslices"
@@ -39,22 +38,27 @@ func removeFailedStores(inv *invocation, args []string) error {
 		}
 		removal.Failed = append(removal.Failed, id)
 	}
+
 	run := removal.Preview
 	if inv.Yes {
 		run = removal.Run
 	}
 	plan, err := run()
+	// After an error, a plan that is not empty is still printed.
 	if err != nil && (plan == nil || plan.IsEmpty()) {
 		return err
 	}
+
 	// The plan's bounds are region boundaries, which a transactional cluster encodes.
-	if txn, _ := inv.isTransactional(); txn { // without PD, the encoded keys are printed
+	txn, _ := inv.isTransactional() // without PD, the encoded keys are printed
+	if txn {
 		for i, r := range plan.Ranges {
 			plan.Ranges[i].Start = userKey(r.Start)
 			plan.Ranges[i].End = userKey(r.End)
 		}
 	}
-	return errors.Join(inv.print(removalResult{Plan: plan, Executed: inv.Yes}, func() { inv.printRemoval(plan) }), err)
+	printErr := inv.print(removalResult{Plan: plan, Executed: inv.Yes}, func() { inv.printRemoval(plan) })
+	return errors.Join(printErr, err)
 }
 
 // userKey decodes a region boundary of a transactional cluster.
@@ -71,13 +75,15 @@ func (inv *invocation) printRemoval(plan *recovery.Plan) {
 		fmt.Fprintln(inv.Out, "nothing to do: the stores are already removed, and every region has a quorum")
 		return
 	}
-	hasReplica := func(r recovery.Range) bool { return r.SourceRegion != 0 }
-	inv.printRanges("These ranges may lose recent writes:", xslices.Filter(plan.Ranges, hasReplica))
-	inv.printRanges("These ranges have no replica left, and lose all their keys:",
-		slices.DeleteFunc(slices.Clone(plan.Ranges), hasReplica))
+
+	surviving := xslices.Filter(plan.Ranges, func(r recovery.Range) bool { return r.SourceRegion != 0 })
+	lost := xslices.Filter(plan.Ranges, func(r recovery.Range) bool { return r.SourceRegion == 0 })
+	inv.printRanges("These ranges may lose recent writes:", surviving)
+	inv.printRanges("These ranges have no replica left, and lose all their keys:", lost)
 	if len(plan.Ranges) == 0 {
 		fmt.Fprintln(inv.Out, "Every region has a quorum, so no write is lost.")
 	}
+
 	switch {
 	case !inv.Yes:
 		fmt.Fprintln(inv.Out, "Nothing was changed. Add -yes to do this; the stores can then never rejoin.")

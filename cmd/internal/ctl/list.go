@@ -98,7 +98,11 @@ func regions(inv *invocation, _ []string) error {
 	if err != nil {
 		return err
 	}
-	return inv.showRegions(append([]regionView{}, xslices.Map(all, viewOf)...))
+	views := make([]regionView, len(all))
+	for i, r := range all {
+		views[i] = viewOf(r)
+	}
+	return inv.showRegions(views)
 }
 
 // regionOf prints the region that holds a key.
@@ -135,7 +139,7 @@ func stores(inv *invocation, _ []string) error {
 	if err != nil {
 		return err
 	}
-	held, err := inv.c.Regions()
+	allRegions, err := inv.c.Regions()
 	if err != nil {
 		return err
 	}
@@ -143,6 +147,7 @@ func stores(inv *invocation, _ []string) error {
 	if err != nil {
 		return err
 	}
+
 	views := make([]storeView, len(all))
 	for i, st := range all {
 		leads := func(r *pdpb.Region) bool { return r.GetLeader().GetStoreId() == st.GetId() }
@@ -150,8 +155,8 @@ func stores(inv *invocation, _ []string) error {
 		views[i] = storeView{
 			ID:       st.GetId(),
 			State:    strings.ToLower(st.GetState().String()),
-			Leaders:  xslices.Count(held, leads),
-			Replicas: xslices.Count(held, hosts),
+			Leaders:  xslices.Count(allRegions, leads),
+			Replicas: xslices.Count(allRegions, hosts),
 			Versions: wire.ReportedVersions(versions.GetStores(), st.GetId()),
 		}
 	}

@@ -54,6 +54,7 @@ func members(inv *invocation, _ []string) error {
 		// Only the leader knows the versions, but the list is most needed when PD has no quorum.
 		versions, _ = inv.c.Versions()
 	}
+
 	views := make([]memberView, len(all))
 	for i, node := range all {
 		id := daemon.PDMemberID(node)
@@ -90,16 +91,17 @@ func removeMember(inv *invocation, args []string) error {
 	if !slices.Contains(all, node) {
 		return fmt.Errorf("%w: member %s not found", ErrNegative, memberName(id))
 	}
-	return inv.confirm(inv.c.RemovePDMember(node))
+	err = inv.c.RemovePDMember(node)
+	return inv.confirm(err)
 }
 
 // registerMembers registers the addresses of new members with w and returns the updated topology.
 func (o Options) registerMembers(w *real.World, list *ordealpb.PDMembers) daemon.Topology {
-	p := o.Topology.WithMembers(list, o.Topology.PD)
-	for _, at := range p.PD {
+	topology := o.Topology.WithMembers(list, o.Topology.PD)
+	for _, at := range topology.PD {
 		w.SetAddr(daemon.PDNode(at.ID), at.Peers)
 	}
-	return p
+	return topology
 }
 
 // discoverInterval is the interval at which ctl refreshes store addresses.
@@ -111,7 +113,8 @@ const discoverInterval = 200 * time.Millisecond
 func (o Options) discoverStores(w *real.World) func(world.Proc) {
 	return func(p world.Proc) {
 		c := kvclient.New(p, o.Topology.PDs(), kvclient.Options{
-			CallTimeout: callTimeout, PDChanged: func(list *ordealpb.PDMembers) { o.registerMembers(w, list) },
+			CallTimeout: callTimeout,
+			PDChanged:   func(list *ordealpb.PDMembers) { o.registerMembers(w, list) },
 		})
 		for ; ; p.Sleep(discoverInterval) {
 			all, err := c.Stores()
@@ -120,7 +123,8 @@ func (o Options) discoverStores(w *real.World) func(world.Proc) {
 			}
 			for _, s := range all {
 				at := daemon.StoreAddrs(s)
-				if node := daemon.StoreNode(at.ID); at.Peers != "" && w.Addr(node) != at.Peers {
+				node := daemon.StoreNode(at.ID)
+				if at.Peers != "" && w.Addr(node) != at.Peers {
 					w.SetAddr(node, at.Peers)
 				}
 			}

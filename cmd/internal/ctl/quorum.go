@@ -42,19 +42,21 @@ func explainLostQuorum(v *daemon.View, from, to []byte) string {
 	lost := xslices.Filter(v.Regions, func(r daemon.RegionView) bool {
 		startsBefore := len(to) == 0 || bytes.Compare(r.Start, to) < 0
 		endsAfter := len(r.End) == 0 || bytes.Compare(from, r.End) < 0
-		return startsBefore && endsAfter && 2*len(downVoters(v, r)) >= len(r.Voters)
+		noQuorum := 2*len(downVoters(v, r)) >= len(r.Voters)
+		return startsBefore && endsAfter && noQuorum
 	})
 	if len(lost) == 0 {
 		return ""
 	}
+
 	first := lost[0]
 	down := downVoters(v, first)
-	subject := "store %s is down"
+	cause := "store " + formatStoreList(down) + " is down"
 	if len(down) > 1 {
-		subject = "stores %s are down"
+		cause = "stores " + formatStoreList(down) + " are down"
 	}
-	text := fmt.Sprintf("%s has no quorum: "+subject+" (%d of %d voters)",
-		formatRegion(first), formatStoreList(down), len(down), len(first.Voters))
+	text := fmt.Sprintf("%s has no quorum: %s (%d of %d voters)",
+		formatRegion(first), cause, len(down), len(first.Voters))
 	if len(lost) > 1 {
 		text += fmt.Sprintf("; %d regions are affected", len(lost))
 	}
@@ -68,10 +70,11 @@ func formatRegion(r daemon.RegionView) string {
 
 // formatRange formats the bounds of a region for messages.
 func formatRange(start, end []byte) string {
-	from, to := "the beginning", "the end"
+	from := "the beginning"
 	if len(start) > 0 {
 		from = formatBytes(start)
 	}
+	to := "the end"
 	if len(end) > 0 {
 		to = formatBytes(end)
 	}

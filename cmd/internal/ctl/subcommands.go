@@ -6,9 +6,8 @@ import (
 	"strings"
 
 	"ordeal/cluster"
-	"ordeal/internal/xslices"
-
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 )
 
 // subcommand is a subcommand of ctl.
@@ -230,16 +229,16 @@ var subcommands = []subcommand{
 
 // SubcommandHelp returns the help text for the subcommands, one per line.
 func SubcommandHelp() string {
-	return xslices.Join(subcommands, "", func(v subcommand) string {
-		return fmt.Sprintf("  %-32s %s\n", strings.TrimSpace(v.name+" "+v.args), v.help)
+	return xslices.Join(subcommands, "", func(sub subcommand) string {
+		return fmt.Sprintf("  %-32s %s\n", strings.TrimSpace(sub.name+" "+sub.args), sub.help)
 	})
 }
 
 // verifyCommand is the only subcommand that needs no cluster.
 const verifyCommand = "verify"
 
-// IsOffline reports whether the subcommand in args runs without a cluster.
-// Such a subcommand must not use invocation.c, which is nil.
+// IsOffline reports whether the subcommand in args runs without a cluster. Such a subcommand must
+// not use invocation.c, which is nil.
 func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyCommand }
 
 // findSubcommand returns the subcommand that args[0] names. It returns a usage error if there is
@@ -248,13 +247,13 @@ func findSubcommand(args []string) (subcommand, error) {
 	if len(args) == 0 {
 		return subcommand{}, harness.Usagef("missing subcommand; valid subcommands:\n%s", SubcommandHelp())
 	}
-	i := slices.IndexFunc(subcommands, func(v subcommand) bool { return v.name == args[0] })
+	i := slices.IndexFunc(subcommands, func(sub subcommand) bool { return sub.name == args[0] })
 	if i < 0 {
 		return subcommand{}, harness.Usagef("unknown subcommand %q; valid subcommands:\n%s", args[0], SubcommandHelp())
 	}
-	v := subcommands[i]
-	if n := len(args) - 1; n < v.minArgs || n > v.maxArgs {
-		return v, harness.Usagef("usage: ordeal ctl %s %s", v.name, v.args)
+	sub := subcommands[i]
+	if n := len(args) - 1; n < sub.minArgs || n > sub.maxArgs {
+		return sub, harness.Usagef("usage: ordeal ctl %s %s", sub.name, sub.args)
 	}
-	return v, nil
+	return sub, nil
 }

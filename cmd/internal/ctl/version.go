@@ -18,6 +18,7 @@ func clusterVersion(inv *invocation, args []string) error {
 			return err
 		}
 	}
+
 	view, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
 	if err != nil {
 		return err
@@ -25,6 +26,7 @@ func clusterVersion(inv *invocation, args []string) error {
 	if inv.JSON {
 		return inv.print(view.Versions, nil)
 	}
+
 	fmt.Fprintln(inv.Out, "cluster", formatVersion(view.Versions))
 	header := []any{"node", "supports", "runs at"}
 	return printTable(inv, view.Versions.Nodes, header, func(v daemon.NodeVersions) []any {

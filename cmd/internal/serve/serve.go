@@ -20,6 +20,8 @@ import (
 	"ordeal/system/server"
 )
 
+// files holds the script with which an open index picks up new runs.
+//
 //go:embed update.js
 var files embed.FS
 
@@ -50,6 +52,7 @@ func Handler(root *os.Root, hostNames []string) http.Handler {
 	mux.HandleFunc("GET /update.js", func(w http.ResponseWriter, r *http.Request) {
 		http.ServeFileFS(w, r, files, "update.js")
 	})
+
 	guarded := server.RequireHost(hostNames, mux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -77,11 +80,12 @@ func (s *runServer) serveList(w http.ResponseWriter, r *http.Request) {
 // serveFile serves one artifact of a run.
 func (s *runServer) serveFile(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("path")
-	kind, allowed := contentTypes[path.Base(name)]
+	contentType, allowed := contentTypes[path.Base(name)]
 	if !allowed || !fs.ValidPath(name) {
 		http.NotFound(w, r)
 		return
 	}
+
 	f, err := s.root.Open(name)
 	if err != nil {
 		status := http.StatusNotFound // whether the path is inside or outside the directory
@@ -97,11 +101,13 @@ func (s *runServer) serveFile(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	w.Header().Set("Content-Type", kind)
+
+	w.Header().Set("Content-Type", contentType)
 	if path.Base(name) != harness.ReportFile {
 		http.ServeContent(w, r, "", info.ModTime(), f)
 		return
 	}
+
 	report, err := io.ReadAll(f)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

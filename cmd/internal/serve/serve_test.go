@@ -22,22 +22,44 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 	t.Helper()
 	above := t.TempDir()
 	dir = filepath.Join(above, "out")
-	require.NoError(t, os.WriteFile(filepath.Join(above, harness.SummaryFile), []byte(`{"verdict":"OK","workload":"secret"}`), 0o644))
-	for i, s := range []harness.Summary{
+	secret := []byte(`{"verdict":"OK","workload":"secret"}`)
+	require.NoError(t, os.WriteFile(filepath.Join(above, harness.SummaryFile), secret, 0o644))
+	// The runs are listed from the oldest to the newest.
+	for i, r := range []struct {
+		dir     string
+		summary harness.Summary
+	}{
 		{
-			Workload: "register", Seed: 7, Verdict: checker.FAIL, Reasons: []string{"<b>stale</b>"},
-			Faults: []harness.Fault{{Kind: "kill", Fault: "kill s1", TookEffect: true}}, Ops: harness.Ops{OK: 5}, TraceHash: "1", Revision: "4e91d27aa0b1",
-			Config: harness.Config{Options: map[string]string{"bug": "stale-read"}},
+			dir: "register-7",
+			summary: harness.Summary{
+				Workload:  "register",
+				Seed:      7,
+				Verdict:   checker.FAIL,
+				Reasons:   []string{"<b>stale</b>"},
+				Faults:    []harness.Fault{{Kind: "kill", Fault: "kill s1", TookEffect: true}},
+				Ops:       harness.Ops{OK: 5},
+				TraceHash: "1",
+				Revision:  "4e91d27aa0b1",
+				Config:    harness.Config{Options: map[string]string{"bug": "stale-read"}},
+			},
 		},
 		{
-			Workload: "scan", Seed: 8, Verdict: checker.OK,
-			Faults: []harness.Fault{{Kind: "split", TookEffect: true}, {Kind: "kill", Skipped: "nobody"}},
+			dir: "scan-8",
+			summary: harness.Summary{
+				Workload: "scan",
+				Seed:     8,
+				Verdict:  checker.OK,
+				Faults:   []harness.Fault{{Kind: "split", TookEffect: true}, {Kind: "kill", Skipped: "nobody"}},
+			},
 		},
-		{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: harness.Ops{OK: 2}},
+		{
+			dir:     "register-7/small",
+			summary: harness.Summary{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: harness.Ops{OK: 2}},
+		},
 	} {
-		run := filepath.Join(dir, []string{"register-7", "scan-8", "register-7/small"}[i])
+		run := filepath.Join(dir, r.dir)
 		require.NoError(t, os.MkdirAll(run, 0o755))
-		require.NoError(t, harness.WriteSummary(run, &s))
+		require.NoError(t, harness.WriteSummary(run, &r.summary))
 		at := time.Date(2026, 1, 1, 0, i, 0, 0, time.UTC)
 		require.NoError(t, os.Chtimes(filepath.Join(run, harness.SummaryFile), at, at))
 	}
@@ -82,8 +104,17 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 	require.Contains(t, all, "cut/summary.json cannot be read")
 	require.NotContains(t, all, "<b>stale")
 	require.NotContains(t, all, "secret")
-	for query, want := range map[string]string{"verdict=OK": "1 of 3", "workload=register": "2 of 3", "fault=kill": "1 of 3", "fault=split": "1 of 3",
-		"option=bug%3Dstale-read": "1 of 3", "q=STALE": "1 of 3", "q=register": "2 of 3", "verdict=FAIL&workload=scan": "0 of 3", "verdict=none": "0 of 3"} {
+	for query, want := range map[string]string{
+		"verdict=OK":                 "1 of 3",
+		"workload=register":          "2 of 3",
+		"fault=kill":                 "1 of 3",
+		"fault=split":                "1 of 3",
+		"option=bug%3Dstale-read":    "1 of 3",
+		"q=STALE":                    "1 of 3",
+		"q=register":                 "2 of 3",
+		"verdict=FAIL&workload=scan": "0 of 3",
+		"verdict=none":               "0 of 3",
+	} {
 		_, body := get(t, s, "/?"+query)
 		require.Contains(t, body, want, query)
 	}
@@ -115,7 +146,8 @@ func TestOnlyRunArtifactsAreServed(t *testing.T) {
 	t.Parallel()
 	s, dir := serveRuns(t)
 	require.NoError(t, os.Symlink("..", filepath.Join(dir, "up")))
-	require.NoError(t, os.Symlink(filepath.Join("..", harness.SummaryFile), filepath.Join(dir, "scan-8", harness.CrashFile)))
+	outside := filepath.Join("..", harness.SummaryFile)
+	require.NoError(t, os.Symlink(outside, filepath.Join(dir, "scan-8", harness.CrashFile)))
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "scan-8", harness.ReportFile), 0o755))
 	code, body := get(t, s, "/run/register-7/report.html")
 	require.Equal(t, http.StatusOK, code)
@@ -123,9 +155,21 @@ func TestOnlyRunArtifactsAreServed(t *testing.T) {
 	code, _ = get(t, s, "/run/register-7/small/summary.json")
 	require.Equal(t, http.StatusOK, code)
 	for _, path := range []string{
-		"/run/../summary.json", "/run/%2e%2e/summary.json", "/run/..%2fsummary.json", "/run/register-7/../../summary.json", "/run//etc/summary.json",
-		"/run/register-7/..%2f..%2fsummary.json", "/run/..%5csummary.json", "/run/up/summary.json", "/run/scan-8/crash.txt", "/run/scan-8/report.html",
-		"/run/register-7/notes.txt", "/run/register-7", "/run/", "/run/register-7/summary.json%00", "/elsewhere",
+		"/run/../summary.json",
+		"/run/%2e%2e/summary.json",
+		"/run/..%2fsummary.json",
+		"/run/register-7/../../summary.json",
+		"/run//etc/summary.json",
+		"/run/register-7/..%2f..%2fsummary.json",
+		"/run/..%5csummary.json",
+		"/run/up/summary.json",
+		"/run/scan-8/crash.txt",
+		"/run/scan-8/report.html",
+		"/run/register-7/notes.txt",
+		"/run/register-7",
+		"/run/",
+		"/run/register-7/summary.json%00",
+		"/elsewhere",
 	} {
 		code, body := get(t, s, path)
 		require.NotEqual(t, http.StatusOK, code, path)

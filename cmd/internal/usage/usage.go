@@ -47,10 +47,15 @@ func SplitVersion(argument string) (system, version string) {
 func SystemFile(system string) string {
 	if ext := filepath.Ext(system); ext == ".yaml" || ext == ".yml" {
 		return system
-	} else if _, err := os.Stat(filepath.Join(system, FileName)); err != nil || !IsDirectory(system) {
+	}
+	if !IsDirectory(system) {
 		return ""
 	}
-	return filepath.Join(system, FileName)
+	file := filepath.Join(system, FileName)
+	if _, err := os.Stat(file); err != nil {
+		return ""
+	}
+	return file
 }
 
 // Test is the help for `ordeal test`.

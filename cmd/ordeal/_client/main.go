@@ -1,7 +1,8 @@
 // This program is a client for `ordeal test`. Fill in connect, get, put and remove.
 //
 // Return any error as it is: main handles timeouts and reconnects. Disable your library's retries,
-// because each write must be sent once. Values may be empty or contain any character. Log to stderr.
+// because each write must be sent once. Values may be empty or contain any character. Log to
+// stderr.
 package main
 
 import (
@@ -36,36 +37,45 @@ func remove(ctx context.Context, c connection, key string) error {
 	panic("fill in remove in testclient/main.go")
 }
 
-// cas is optional. It writes value if the key holds *expect, or if expect is nil and the key is absent.
+// cas is optional. It writes value if the key holds *expect, or if expect is nil and the key is
+// absent.
 var cas func(ctx context.Context, c connection, key string, expect *string, value string) (swapped bool, err error)
 
 // The rest needs no changes. It implements docs/client-programs.md in Ordeal's source.
 
+// operation is one request from the harness.
 type operation struct {
-	ID               int
-	Kind, Key, Value string
-	Expect           *string
-	TimeoutMS        time.Duration `json:"timeout_ms"`
+	ID        int
+	Kind      string
+	Key       string
+	Value     string
+	Expect    *string
+	TimeoutMS time.Duration `json:"timeout_ms"`
 }
 
 // current is the open connection, or nil.
 var current *connection
 
-// perform returns the response to an operation. An error after connecting leaves the outcome unknown.
+// perform returns the response to an operation. An error after connecting leaves the outcome
+// unknown.
 func perform(op operation) map[string]any {
 	ctx, cancel := context.WithTimeout(context.Background(), op.TimeoutMS*time.Millisecond)
 	defer cancel()
 	if op.Kind == "cas" && cas == nil {
 		return map[string]any{"id": op.ID, "outcome": "failed", "err": "cas is not implemented"}
-	} else if current == nil {
+	}
+	if current == nil {
 		c, err := connect(ctx, os.Args[1])
 		if err != nil {
 			return map[string]any{"id": op.ID, "outcome": "failed", "err": err.Error()}
 		}
 		current = &c
 	}
-	c, response := *current, map[string]any{"id": op.ID, "outcome": "ok"}
-	// Closing interrupts a late call, and keeps its reply from being taken for that of the next one.
+
+	c := *current
+	response := map[string]any{"id": op.ID, "outcome": "ok"}
+	// Closing interrupts a late call, and keeps its reply from being taken for that of the next
+	// one.
 	keepOpen := context.AfterFunc(ctx, func() { c.Close() })
 	var err error
 	switch op.Kind {
@@ -86,11 +96,15 @@ func perform(op operation) map[string]any {
 }
 
 func main() {
-	for in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout); in.More(); {
+	in := json.NewDecoder(os.Stdin)
+	out := json.NewEncoder(os.Stdout)
+	for in.More() {
 		var op operation
 		if err := in.Decode(&op); err != nil {
 			panic(err)
-		} else if err := out.Encode(perform(op)); err != nil {
+		}
+		response := perform(op)
+		if err := out.Encode(response); err != nil {
 			panic(err)
 		}
 	}
