@@ -23,8 +23,8 @@ func newStoreConn(c *grpc.ClientConn, batched bool) (storeConn, error) {
 	if !batched {
 		return unaryConn(c), nil
 	}
-	stream, err := c.NewStream(context.Background(), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true},
-		"/tikvpb.Tikv/BatchCommands")
+	bidirectional := &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}
+	stream, err := c.NewStream(context.Background(), bidirectional, "/tikvpb.Tikv/BatchCommands")
 	if err != nil {
 		return nil, fmt.Errorf("BatchCommands: %w", err)
 	}
@@ -41,7 +41,8 @@ func unaryConn(c *grpc.ClientConn) storeConn {
 		defer cancel()
 		kind := wire.KindOf(req)
 		resp := kind.Response.New().Interface()
-		return resp, c.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, req, resp)
+		err := c.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, req, resp)
+		return resp, err
 	}
 }
 
@@ -78,11 +79,11 @@ func (b *batcher) send() {
 			RequestIds: []uint64{first.id},
 		}
 		for len(b.calls) > 0 && len(m.Requests) < batchMax {
-			one := <-b.calls
-			m.Requests = append(m.Requests, one.req)
-			m.RequestIds = append(m.RequestIds, one.id)
+			next := <-b.calls
+			m.Requests = append(m.Requests, next.req)
+			m.RequestIds = append(m.RequestIds, next.id)
 		}
-		if b.stream.SendMsg(m) != nil {
+		if err := b.stream.SendMsg(m); err != nil {
 			return // waiting callers time out
 		}
 	}
@@ -93,13 +94,16 @@ func (b *batcher) send() {
 func (b *batcher) receive() {
 	for {
 		m := &tikvpb.BatchCommandsResponse{}
-		if b.stream.RecvMsg(m) != nil {
+		if err := b.stream.RecvMsg(m); err != nil {
 			return
 		}
 		for i, id := range m.GetRequestIds() {
-			if to, ok := b.pending.LoadAndDelete(id); ok {
-				to.(chan *tikvpb.BatchCommandsResponse_Response) <- m.GetResponses()[i]
+			waiter, ok := b.pending.LoadAndDelete(id)
+			if !ok {
+				continue
 			}
+			respCh := waiter.(chan *tikvpb.BatchCommandsResponse_Response)
+			respCh <- m.GetResponses()[i]
 		}
 	}
 }
@@ -111,8 +115,10 @@ func (b *batcher) roundTrip(req wire.Call) (proto.Message, error) {
 	id := b.lastID.Add(1)
 	respCh := make(chan *tikvpb.BatchCommandsResponse_Response, 1) // a late response must not block receive
 	b.pending.Store(id, respCh)
+
+	wrapped := wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, req)
 	select {
-	case b.calls <- call{id, wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, req)}:
+	case b.calls <- call{id: id, req: wrapped}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

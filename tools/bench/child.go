@@ -51,7 +51,9 @@ func parallel(n int, f func(i int) error) error {
 
 // runClients runs f for n concurrent clients, each with its own connection.
 func runClients(s side, n int, f func(i int, c conn) error) error {
-	return parallel(n, func(i int) error { return s.RunClient(i, func(c conn) error { return f(i, c) }) })
+	return parallel(n, func(i int) error {
+		return s.RunClient(i, func(c conn) error { return f(i, c) })
+	})
 }
 
 // makeSide holds the constructor of each side by its name in -sides.
@@ -76,7 +78,10 @@ func defaultSides(sc scenario) []string {
 // result holds the measurements of one run of one side. The child process passes it to its parent
 // as JSON.
 type result struct {
-	Scenario, Side string
+	// Scenario is the name of the scenario.
+	Scenario string
+	// Side is the name of the side in -sides.
+	Side string
 	// Pair counts the pairs of a scenario from 1.
 	Pair int
 	// Figures are in display order.
@@ -95,9 +100,11 @@ type metric struct {
 	Value float64
 }
 
-// set appends a figure. All sides of a scenario must set the same figures in the same order,
-// because printMedians matches them by index.
-func (r *result) set(name string, v float64) { r.Figures = append(r.Figures, metric{name, v}) }
+// set appends a figure. printMedians matches the figures of the sides by name, and shows those of
+// the first side.
+func (r *result) set(name string, v float64) {
+	r.Figures = append(r.Figures, metric{Name: name, Value: v})
+}
 
 // runChild runs one scenario for one side in this process.
 func runChild(o options) (*result, error) {
@@ -111,8 +118,8 @@ func runChild(o options) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := makeSide[o.side]()
-	begin := time.Now()
 	lib, isLibrary := s.(library)
 	if sc.stopsStores() && !isLibrary {
 		return nil, fmt.Errorf("%s: server processes cannot be stopped or restarted", o.side)
@@ -121,10 +128,14 @@ func runChild(o options) (*result, error) {
 	if sc.Kind == kindRest && !isServed {
 		return nil, fmt.Errorf("%s: %s measures only the side \"served\"", o.side, sc.Name)
 	}
+
+	begin := time.Now()
 	if err := s.Start(o.dir, sc); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: start: %w", o.side, err), s.Close())
+		closeErr := s.Close()
+		return nil, errors.Join(fmt.Errorf("%s: start: %w", o.side, err), closeErr)
 	}
 	r.StartS = time.Since(begin).Seconds()
+
 	switch sc.Kind {
 	case kindLoad, kindServed:
 		err = runLoad(o, sc, s, r)
@@ -140,7 +151,8 @@ func runChild(o options) (*result, error) {
 	case kindRest:
 		err = measureRest(o, sc, servers, r)
 	}
-	if err := errors.Join(err, s.Close()); err != nil {
+	closeErr := s.Close()
+	if err := errors.Join(err, closeErr); err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", o.side, sc.Name, err)
 	}
 	return r, nil
@@ -164,14 +176,14 @@ func measureIdle(o options, sc scenario, before float64, r *result) error {
 	}
 	replicas := float64(sc.Regions * stores)
 	r.set("cores", used.cores())
-	r.set("CPU us/s/replica", used.cores()*1e6/replicas)
-	r.set("KiB/replica", (after-before)*1024/replicas)
+	r.set("CPU us/s/replica", used.cores()*microsPerSecond/replicas)
+	r.set("KiB/replica", (after-before)*kibPerMiB/replicas)
 	r.set("RSS MiB", after)
 	return nil
 }
 
-// measureFailover stops the store with the most leaders and times the first write to each region that it
-// led.
+// measureFailover stops the store with the most leaders and times the first write to each region
+// that it led.
 func measureFailover(sc scenario, s library, r *result) error {
 	// Index 0 collects the regions without a known leader.
 	var ledBy [stores + 1][]int
@@ -179,12 +191,15 @@ func measureFailover(sc scenario, s library, r *result) error {
 		leader := s.Leader(region)
 		ledBy[leader] = append(ledBy[leader], region)
 	}
-	victim, led := uint64(0), []int(nil)
+	var victim uint64
+	var led []int
 	for store := uint64(1); store <= stores; store++ {
 		if len(ledBy[store]) > len(led) {
-			victim, led = store, ledBy[store]
+			victim = store
+			led = ledBy[store]
 		}
 	}
+
 	latencies, used, err := timeFirstWrites(s, r, led, func() error { return s.Stop(victim) })
 	if err != nil {
 		return err
@@ -199,6 +214,7 @@ func measureFailover(sc scenario, s library, r *result) error {
 
 // measureRestart applies load, restarts all stores, and times the first write to each region.
 func measureRestart(o options, sc scenario, s library, r *result) error {
+	// The load only fills the logs and the state machines, so its figures are discarded.
 	if err := runLoad(o, sc, s, &result{}); err != nil {
 		return err
 	}
@@ -207,6 +223,7 @@ func measureRestart(o options, sc scenario, s library, r *result) error {
 			return err
 		}
 	}
+
 	all := make([]int, sc.Regions)
 	for i := range all {
 		all[i] = i
@@ -255,6 +272,9 @@ func timeFirstWrites(s side, r *result, regions []int, disrupt func() error) ([]
 	return latencies, used, err
 }
 
+// blockProfileRate is the time spent blocked per sample of the block profile.
+const blockProfileRate = 10 * time.Microsecond
+
 // withProfile calls f, and profiles the call if -profile is set. It writes the files
 // SCENARIO-SIDE.cpu, .allocs and .block. The last two cover the process's whole life up to the end
 // of the call.
@@ -266,19 +286,22 @@ func withProfile(o options, f func()) error {
 	if err := os.MkdirAll(o.profile, 0o755); err != nil {
 		return err
 	}
-	runtime.SetBlockProfileRate(10_000)
+
+	runtime.SetBlockProfileRate(int(blockProfileRate))
 	var cpu bytes.Buffer
 	if err := pprof.StartCPUProfile(&cpu); err != nil {
 		return err
 	}
 	f()
 	pprof.StopCPUProfile()
+
 	prefix := filepath.Join(o.profile, o.child+"-"+o.side)
 	err := os.WriteFile(prefix+".cpu", cpu.Bytes(), 0o644)
 	for _, kind := range []string{"allocs", "block"} {
 		var b bytes.Buffer
-		err = errors.Join(err, pprof.Lookup(kind).WriteTo(&b, 0))
-		err = errors.Join(err, os.WriteFile(prefix+"."+kind, b.Bytes(), 0o644))
+		encodeErr := pprof.Lookup(kind).WriteTo(&b, 0)
+		writeErr := os.WriteFile(prefix+"."+kind, b.Bytes(), 0o644)
+		err = errors.Join(err, encodeErr, writeErr)
 	}
 	return err
 }

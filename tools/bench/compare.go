@@ -20,10 +20,14 @@ import (
 // scenario does not stop the others.
 func compare(o options, chosen []scenario) (err error) {
 	if o.dir == "" {
-		if o.dir, err = os.MkdirTemp("", "ordeal-bench-"); err != nil {
+		o.dir, err = os.MkdirTemp("", "ordeal-bench-")
+		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+		defer func() {
+			removeErr := os.RemoveAll(o.dir)
+			err = errors.Join(err, removeErr)
+		}()
 	}
 	lines := json.NewEncoder(io.Discard)
 	if o.jsonPath != "" {
@@ -34,6 +38,7 @@ func compare(o options, chosen []scenario) (err error) {
 		defer f.Close()
 		lines = json.NewEncoder(f)
 	}
+
 	for _, sc := range chosen {
 		sides := defaultSides(sc)
 		switch {
@@ -45,10 +50,10 @@ func compare(o options, chosen []scenario) (err error) {
 		fmt.Printf("%s: %s\n", sc.Name, sc.description())
 		var runs []*result
 		for pair := 1; pair <= o.pairs; pair++ {
-			got, failed := runPairWithRetries(o, sc, sides, pair)
-			if failed != nil {
-				fmt.Printf("  pair %d has no result: %v\n", pair, failed)
-				err = errors.Join(err, failed)
+			got, pairErr := runPairWithRetries(o, sc, sides, pair)
+			if pairErr != nil {
+				fmt.Printf("  pair %d has no result: %v\n", pair, pairErr)
+				err = errors.Join(err, pairErr)
 			}
 			for _, r := range got {
 				if err := lines.Encode(r); err != nil {
@@ -126,8 +131,11 @@ func runSide(o options, sc scenario, name string) (*result, error) {
 	}
 	side := name
 	if name == sideBefore {
-		program, side = o.before, defaultSides(sc)[0]
+		// The earlier build does not know that it is "before", and runs its own store.
+		program = o.before
+		side = defaultSides(sc)[0]
 	}
+
 	syscall.Sync()
 	time.Sleep(diskSettle)
 	cmd := exec.Command(program, "-child="+sc.Name, "-side="+side, "-dir="+dir, "-warm="+o.warmUp.String(),
@@ -135,18 +143,24 @@ func runSide(o options, sc scenario, name string) (*result, error) {
 	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", o.procs), fmt.Sprintf("GOGC=%d", o.gogc),
 		profileDirEnv+"="+o.profile)
 	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("%s of %s: %w\n%s", name, sc.Name, err, stderr.String())
 	}
+
 	// Dragonboat logs to the standard output; the result is the last line.
 	lines := strings.Split(strings.TrimSpace(stdout.String()), "\n")
+	last := lines[len(lines)-1]
 	r := &result{}
-	if err := json.Unmarshal([]byte(lines[len(lines)-1]), r); err != nil {
-		return nil, fmt.Errorf("%s of %s: no result in %q: %w", name, sc.Name, lines[len(lines)-1], err)
+	if err := json.Unmarshal([]byte(last), r); err != nil {
+		return nil, fmt.Errorf("%s of %s: no result in %q: %w", name, sc.Name, last, err)
 	}
 	r.Side = name
-	return r, os.RemoveAll(dir)
+	if err := os.RemoveAll(dir); err != nil {
+		return nil, err
+	}
+	return r, nil
 }
 
 // line formats the result for the progress output.
@@ -174,23 +188,24 @@ func printMedians(runs []*result, sides []string) {
 		fmt.Printf(" %8s", "ratio")
 	}
 	fmt.Println()
+
 	for _, f := range runs[0].Figures {
 		fmt.Printf("  %-18s", f.Name)
-		var m []float64
-		for _, s := range sides {
-			m = append(m, medianOfFigure(runs, s, f.Name))
-			fmt.Printf(" %12s", format(m[len(m)-1]))
+		medians := make([]float64, len(sides))
+		for i, s := range sides {
+			medians[i] = medianOfFigure(runs, s, f.Name)
+			fmt.Printf(" %12s", format(medians[i]))
 		}
-		if len(m) == 2 {
-			fmt.Printf(" %8.3f", m[0]/m[1])
+		if len(medians) == 2 {
+			fmt.Printf(" %8.3f", medians[0]/medians[1])
 		}
 		fmt.Println()
 	}
 	fmt.Println()
 }
 
-// medianOfFigure returns the median of the named figure in the runs of one side, or NaN if that side
-// does not report it. Servers have figures that libraries lack.
+// medianOfFigure returns the median of the named figure in the runs of one side, or NaN if that
+// side does not report it. Servers have figures that libraries lack.
 func medianOfFigure(runs []*result, side, name string) float64 {
 	var all []float64
 	for _, r := range runs {
@@ -208,6 +223,7 @@ func medianOfFigure(runs []*result, side, name string) float64 {
 // median returns the median of v, which must not be empty. It sorts v.
 func median(v []float64) float64 {
 	slices.Sort(v)
+	// For an odd length, both indexes are that of the middle element.
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,7 +16,9 @@ import (
 // of a host share. It does not sync its writes, which Dragonboat allows: lost writes are replayed
 // from the log, starting at the index that Open returns.
 type diskMap struct {
-	db    *pebble.DB
+	// db belongs to the host, which closes it.
+	db *pebble.DB
+	// shard is the ID of the shard.
 	shard uint64
 }
 
@@ -24,6 +27,29 @@ var _ statemachine.IOnDiskStateMachine = (*diskMap)(nil)
 // errNoSnapshots is returned by the snapshot methods. The benchmarks never compact a log, so they
 // need no snapshots.
 var errNoSnapshots = errors.New("snapshots are not supported")
+
+// The first byte of a database key gives its kind.
+const (
+	indexPrefix = 0
+	dataPrefix  = 1
+)
+
+// keyLenBytes is the size of the key's length at the start of a command.
+const keyLenBytes = 4
+
+// encodePut returns the command for a put: the key's length, the key and the value.
+func encodePut(key, value []byte) []byte {
+	cmd := make([]byte, 0, keyLenBytes+len(key)+len(value))
+	cmd = binary.BigEndian.AppendUint32(cmd, uint32(len(key)))
+	cmd = append(cmd, key...)
+	return append(cmd, value...)
+}
+
+// decodePut is the inverse of encodePut. The results alias cmd.
+func decodePut(cmd []byte) (key, value []byte) {
+	keyEnd := keyLenBytes + binary.BigEndian.Uint32(cmd)
+	return cmd[keyLenBytes:keyEnd], cmd[keyEnd:]
+}
 
 // openDiskMap opens a database with the same settings as our store's engine.
 func openDiskMap(dir string) (*pebble.DB, error) {
@@ -36,8 +62,9 @@ func openDiskMap(dir string) (*pebble.DB, error) {
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
 		Logger:                      quietLogger{},
 	}
+	const bloomBitsPerKey = 10
 	for i := range o.Levels {
-		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
+		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	}
 	db, err := pebble.Open(dir, o)
 	if err != nil {
@@ -53,14 +80,17 @@ func (quietLogger) Infof(string, ...any)           {}
 func (quietLogger) Errorf(string, ...any)          {}
 func (quietLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
 
-// indexKey returns the key of the shard's applied index. Those keys have the prefix 0, and data
-// keys the prefix 1.
-func (m *diskMap) indexKey() []byte { return binary.BigEndian.AppendUint64([]byte{0}, m.shard) }
+// indexKey returns the key of the shard's applied index.
+func (m *diskMap) indexKey() []byte {
+	return binary.BigEndian.AppendUint64([]byte{indexPrefix}, m.shard)
+}
 
 // dataKey returns the database key for a client's key. It needs no shard ID, because the keys of
 // different regions are distinct; see regionKey.
 func (m *diskMap) dataKey(key []byte) []byte {
-	return append(append(make([]byte, 0, 1+len(key)), 1), key...)
+	prefixed := make([]byte, 0, 1+len(key))
+	prefixed = append(prefixed, dataPrefix)
+	return append(prefixed, key...)
 }
 
 // Open returns the index of the last applied entry, or 0 for a new shard.
@@ -77,14 +107,14 @@ func (m *diskMap) Open(<-chan struct{}) (uint64, error) {
 }
 
 // Update applies puts in one batch with the applied index, so that the two stay consistent after a
-// crash. A command is the key's length in 4 bytes, the key and the value.
+// crash.
 func (m *diskMap) Update(entries []statemachine.Entry) ([]statemachine.Entry, error) {
 	b := m.db.NewBatch()
 	defer b.Close()
 	for i := range entries {
 		cmd := entries[i].Cmd
-		n := binary.BigEndian.Uint32(cmd)
-		if err := b.Set(m.dataKey(cmd[4:4+n]), cmd[4+n:], nil); err != nil {
+		key, value := decodePut(cmd)
+		if err := b.Set(m.dataKey(key), value, nil); err != nil {
 			return nil, err
 		}
 		entries[i].Result = statemachine.Result{Value: uint64(len(cmd))}
@@ -93,7 +123,8 @@ func (m *diskMap) Update(entries []statemachine.Entry) ([]statemachine.Entry, er
 	if err := b.Set(m.indexKey(), last, nil); err != nil {
 		return nil, err
 	}
-	return entries, m.db.Apply(b, pebble.NoSync)
+	err := m.db.Apply(b, pebble.NoSync)
+	return entries, err
 }
 
 // Lookup returns a copy of the value of a key. An absent key is an error, since the benchmarks read
@@ -107,14 +138,18 @@ func (m *diskMap) Lookup(query any) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	value := append([]byte(nil), v...)
-	return value, closer.Close()
+	value := bytes.Clone(v) // v is valid only until closer is closed
+	err = closer.Close()
+	return value, err
 }
 
 // Sync makes all earlier updates durable by syncing an empty record of the write-ahead log.
-func (m *diskMap) Sync() error                   { return m.db.LogData(nil, pebble.Sync) }
+func (m *diskMap) Sync() error { return m.db.LogData(nil, pebble.Sync) }
+
+// Close does nothing, because other shards may still use the database.
+func (m *diskMap) Close() error { return nil }
+
 func (m *diskMap) PrepareSnapshot() (any, error) { return nil, errNoSnapshots }
-func (m *diskMap) Close() error                  { return nil }
 
 func (m *diskMap) SaveSnapshot(any, io.Writer, <-chan struct{}) error { return errNoSnapshots }
 

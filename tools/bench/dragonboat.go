@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -17,13 +16,16 @@ import (
 	"github.com/lni/dragonboat/v4/statemachine"
 )
 
-// Both sides use the same tick interval, send a heartbeat every tick, and start an election after
-// 10 to 20 ticks without one.
+// Timing that both sides share.
 const (
-	tick          = 100 * time.Millisecond
+	// tick is the interval of Raft's ticks, and of heartbeats.
+	tick = 100 * time.Millisecond
+	// electionTicks makes a follower start an election after 10 to 20 ticks without a heartbeat.
 	electionTicks = 10
 	// opTimeout bounds one operation, except in scenarios that stop stores; see retryTimeout.
 	opTimeout = 5 * time.Second
+	// retryTimeout bounds one attempt in scenarios that stop stores.
+	retryTimeout = 500 * time.Millisecond
 	// balanceMax bounds the time to spread the leaders.
 	balanceMax = 120 * time.Second
 	// balanceStep is the polling interval meanwhile.
@@ -32,6 +34,7 @@ const (
 
 // dragonboat runs three NodeHosts of Dragonboat v4 in this process.
 type dragonboat struct {
+	// dir has a subdirectory for each host.
 	dir string
 	sc  scenario
 	// addrs maps each replica ID to its host's Raft address. It is the membership of every shard.
@@ -56,6 +59,7 @@ func (d *dragonboat) Start(dir string, sc scenario) error {
 		"utils", "tests", "settings"} {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
+
 	d.dir = dir
 	d.sc = sc
 	d.addrs = map[uint64]string{}
@@ -67,6 +71,7 @@ func (d *dragonboat) Start(dir string, sc scenario) error {
 	for i, addr := range addrs {
 		d.addrs[uint64(i+1)] = addr
 	}
+
 	if err := startStores(d); err != nil {
 		return err
 	}
@@ -82,26 +87,38 @@ func (d *dragonboat) Restart(id uint64) error {
 	}
 	expert := config.GetDefaultExpertConfig()
 	// One log and one worker per host was the fastest setting on two cores.
-	expert.Engine.ExecShards, expert.LogDB.Shards = 1, 1
+	expert.Engine.ExecShards = 1
+	expert.LogDB.Shards = 1
 	host, err := db.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir: filepath.Join(dir, "log"), RTTMillisecond: uint64(tick / time.Millisecond),
-		RaftAddress: d.addrs[id], Expert: expert,
+		NodeHostDir:    filepath.Join(dir, "log"),
+		RTTMillisecond: uint64(tick / time.Millisecond),
+		RaftAddress:    d.addrs[id],
+		Expert:         expert,
 	})
 	if err != nil {
-		return errors.Join(fmt.Errorf("host %d: %w", id, err), data.Close())
+		closeErr := data.Close()
+		return errors.Join(fmt.Errorf("host %d: %w", id, err), closeErr)
 	}
 	h := &dragonHost{host: host, data: data, sessions: make([]*client.Session, d.sc.Regions)}
+	// The host is recorded before its shards start, so that Close stops it if one of them fails.
 	d.hosts[id].Store(h)
+
+	newStateMachine := func(shard, _ uint64) statemachine.IOnDiskStateMachine {
+		return &diskMap{db: data, shard: shard}
+	}
 	for region := range d.sc.Regions {
 		shard := shardID(region)
 		h.sessions[region] = host.GetNoOPSession(shard)
-		err := host.StartOnDiskReplica(d.addrs, false, func(shard, _ uint64) statemachine.IOnDiskStateMachine {
-			return &diskMap{db: data, shard: shard}
-		}, config.Config{
-			ReplicaID: id, ShardID: shard, ElectionRTT: electionTicks, HeartbeatRTT: 1,
-			CheckQuorum: true, PreVote: true, Quiesce: d.sc.Hibernate,
-		})
-		if err != nil {
+		cfg := config.Config{
+			ReplicaID:    id,
+			ShardID:      shard,
+			ElectionRTT:  electionTicks,
+			HeartbeatRTT: 1,
+			CheckQuorum:  true,
+			PreVote:      true,
+			Quiesce:      d.sc.Hibernate,
+		}
+		if err := host.StartOnDiskReplica(d.addrs, false /* join */, newStateMachine, cfg); err != nil {
 			return fmt.Errorf("host %d: start shard %d: %w", id, shard, err)
 		}
 	}
@@ -148,13 +165,21 @@ func (d *dragonboat) transferLeaders() (missing int, _ error) {
 // Leader queries the hosts for the leader of a region and caches it. It returns 0 if no host
 // reports a leader. If the hosts disagree, the highest term wins.
 func (d *dragonboat) Leader(region int) uint64 {
-	best, bestTerm := uint64(0), uint64(0)
+	var best, bestTerm uint64
 	for id := range d.hosts {
-		if h := d.hosts[id].Load(); h != nil {
-			leader, term, ok, err := h.host.GetLeaderID(shardID(region))
-			if err == nil && ok && term >= bestTerm && leader != 0 && d.hosts[leader].Load() != nil {
-				best, bestTerm = leader, term
-			}
+		h := d.hosts[id].Load()
+		if h == nil {
+			continue
+		}
+		leader, term, ok, err := h.host.GetLeaderID(shardID(region))
+		if err != nil || !ok || leader == 0 {
+			continue
+		}
+		// A follower keeps reporting a stopped leader until its election timeout.
+		running := d.hosts[leader].Load() != nil
+		if running && term >= bestTerm {
+			best = leader
+			bestTerm = term
 		}
 	}
 	d.leaders[region].Store(best)
@@ -164,6 +189,7 @@ func (d *dragonboat) Leader(region int) uint64 {
 // RunClient implements side. All clients share d, which calls the hosts directly.
 func (d *dragonboat) RunClient(_ int, f func(conn) error) error { return f(d) }
 
+// Servers implements side.
 func (*dragonboat) Servers() []int { return nil }
 
 // Stop implements library, and panics if the store is not running. It closes the host before the
@@ -174,11 +200,13 @@ func (d *dragonboat) Stop(store uint64) error {
 	return h.data.Close()
 }
 
+// Close implements side. It stops the hosts that are still running.
 func (d *dragonboat) Close() error {
 	var errs []error
 	for id := range d.hosts {
 		if d.hosts[id].Load() != nil {
-			errs = append(errs, d.Stop(uint64(id)))
+			err := d.Stop(uint64(id))
+			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
@@ -196,6 +224,7 @@ func (d *dragonboat) withLeader(region int, f func(context.Context, *dragonHost)
 		d.Leader(region)
 		return errors.New("no leader is known")
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), d.sc.timeout())
 	defer cancel()
 	err := f(ctx, h)
@@ -205,14 +234,9 @@ func (d *dragonboat) withLeader(region int, f func(context.Context, *dragonHost)
 	return err
 }
 
-// retryTimeout bounds one attempt in scenarios that stop stores.
-const retryTimeout = 500 * time.Millisecond
-
-// Put proposes a command in the format of diskMap.Update, and waits until it is applied.
+// Put implements conn. It proposes the write, and waits until it is applied.
 func (d *dragonboat) Put(region int, key, value []byte) error {
-	cmd := make([]byte, 0, 4+len(key)+len(value))
-	cmd = binary.BigEndian.AppendUint32(cmd, uint32(len(key)))
-	cmd = append(append(cmd, key...), value...)
+	cmd := encodePut(key, value)
 	return d.withLeader(region, func(ctx context.Context, h *dragonHost) error {
 		_, err := h.host.SyncPropose(ctx, h.sessions[region], cmd)
 		return err

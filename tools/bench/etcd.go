@@ -45,25 +45,28 @@ func (e *etcdSide) Start(dir string, sc scenario) error {
 	if err != nil {
 		return err
 	}
-	// The first half of addrs is for clients, and the second half for peers.
-	var all []string
+	clientAddrs := addrs[:stores]
+	peerAddrs := addrs[stores:]
+
+	var members []string
 	for i := range stores {
-		all = append(all, fmt.Sprintf("m%d=http://%s", i, addrs[stores+i]))
+		members = append(members, fmt.Sprintf("m%d=http://%s", i, peerAddrs[i]))
 	}
 	for i := range stores {
 		name := fmt.Sprintf("m%d", i)
-		client := "http://" + addrs[i]
-		peer := "http://" + addrs[stores+i]
-		err := e.start(filepath.Join(dir, name+".log"), exec.Command(bin,
+		client := "http://" + clientAddrs[i]
+		peer := "http://" + peerAddrs[i]
+		cmd := exec.Command(bin,
 			"--name", name, "--data-dir", filepath.Join(dir, name),
 			"--listen-client-urls", client, "--advertise-client-urls", client,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-			"--initial-cluster", strings.Join(all, ","), "--log-level", "error"))
-		if err != nil {
+			"--initial-cluster", strings.Join(members, ","), "--log-level", "error")
+		if err := e.start(filepath.Join(dir, name+".log"), cmd); err != nil {
 			return err
 		}
 	}
-	return retry(func() error { return e.connect(addrs[:stores]) })
+	// Connecting fails until the members have elected a leader.
+	return retry(func() error { return e.connect(clientAddrs) })
 }
 
 // build returns the path of etcd's executable. The first call builds it from source into the user's
@@ -74,11 +77,16 @@ func (e *etcdSide) build() (string, error) {
 		return "", err
 	}
 	cache = filepath.Join(cache, "ordeal", "bench", etcdVersion)
-	if found, _ := filepath.Glob(filepath.Join(cache, "etcd")); len(found) == 1 {
-		return found[0], nil
+	bin := filepath.Join(cache, "etcd")
+	if _, err := os.Stat(bin); err == nil {
+		return bin, nil
 	}
+
 	programs, err := etcd.New().(process.Builder).Programs(etcdVersion)
-	if err := errors.Join(err, os.MkdirAll(cache, 0o755)); err != nil {
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return "", err
 	}
 	return programs[process.Server].Build(cache, false, os.Stderr)
@@ -94,7 +102,8 @@ func (e *etcdSide) connect(addrs []string) error {
 		ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 		status, err := pb.NewMaintenanceClient(conns[0]).Status(ctx, &pb.StatusRequest{})
 		cancel()
-		if err == nil && status.Leader != 0 && status.Leader == status.Header.MemberId {
+		isLeader := err == nil && status.Leader != 0 && status.Leader == status.Header.MemberId
+		if isLeader {
 			e.conns = conns
 			return nil
 		}
@@ -111,7 +120,8 @@ func (e *etcdSide) start(logPath string, cmd *exec.Cmd) error {
 		return err
 	}
 	defer out.Close()
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Stdout = out
+	cmd.Stderr = out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		return err
@@ -120,13 +130,14 @@ func (e *etcdSide) start(logPath string, cmd *exec.Cmd) error {
 	return nil
 }
 
+// Servers implements side.
 func (e *etcdSide) Servers() []int {
 	return xslices.Map(e.processes, func(cmd *exec.Cmd) int { return cmd.Process.Pid })
 }
 
 // RunClient implements side. Clients are assigned to the connections round-robin.
 func (e *etcdSide) RunClient(i int, f func(conn) error) error {
-	return f(etcdConn{pb.NewKVClient(e.conns[i%len(e.conns)])})
+	return f(etcdConn{kv: pb.NewKVClient(e.conns[i%len(e.conns)])})
 }
 
 // Close kills all servers. In a graceful shutdown, the last servers to stop would wait for a
@@ -143,6 +154,7 @@ func (e *etcdSide) Close() error {
 // etcdConn is a conn and a transactor that uses etcd's gRPC API. It ignores regions.
 type etcdConn struct{ kv pb.KVClient }
 
+// Put implements conn.
 func (c etcdConn) Put(_ int, key, value []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
@@ -175,7 +187,7 @@ func (c etcdConn) Transact(keys [][]byte, value []byte) error {
 	return err
 }
 
-// dial returns n connections to addr.
+// dial returns n connections to addr. Each connects at its first call.
 func dial(addr string, n int) ([]*grpc.ClientConn, error) {
 	var conns []*grpc.ClientConn
 	for range n {

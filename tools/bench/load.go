@@ -36,6 +36,9 @@ const (
 // errorsMax is the number of failed operations after which a load is aborted.
 const errorsMax = 1000
 
+// latenciesPrealloc is the number of latencies for which a client allocates memory in advance.
+const latenciesPrealloc = 4096
+
 // load is a set of closed-loop clients that run until phaseEnd.
 type load struct {
 	sc scenario
@@ -47,8 +50,10 @@ type load struct {
 	// firstErr is set by the client that counts the first failure.
 	firstErr error
 
-	// mu guards latencies, to which each client adds its own when it ends.
-	mu        sync.Mutex
+	// mu guards latencies.
+	mu sync.Mutex
+	// latencies holds the measured operations. Each client adds its own when it ends, so clients
+	// do not contend for mu during the measurement.
 	latencies []time.Duration
 }
 
@@ -62,7 +67,7 @@ func (l *load) client(number int, c conn) error {
 
 	rnd := rand.New(rand.NewPCG(uint64(number), 1))
 	value := make([]byte, l.sc.valueSize())
-	took := make([]time.Duration, 0, 1<<12)
+	took := make([]time.Duration, 0, latenciesPrealloc)
 	for {
 		phase := l.phase.Load()
 		if phase == phaseEnd || l.failed.Load() > errorsMax {
@@ -71,26 +76,31 @@ func (l *load) client(number int, c conn) error {
 		region := rnd.IntN(l.sc.Regions)
 		key := regionKey(region, rnd.IntN(keysTotal/l.sc.Regions))
 		read := rnd.IntN(100) < l.sc.ReadPercent
+
 		begin := time.Now()
+		binary.LittleEndian.PutUint64(value, rnd.Uint64()) // each write has a new value
 		var err error
-		binary.LittleEndian.PutUint64(value, rnd.Uint64())
 		switch {
 		case read:
 			err = l.get(c, region, key)
 		case l.sc.TxnKeys > 0:
-			err = txnConn.Transact(l.txnKeys(rnd, number), value)
+			keys := l.txnKeys(rnd, number)
+			err = txnConn.Transact(keys, value)
 		default:
 			err = c.Put(region, key, value)
 		}
+
 		switch {
 		case err != nil:
-			if l.failed.Add(1) == 1 {
+			failures := l.failed.Add(1)
+			if failures == 1 {
 				l.firstErr = err
 			}
 		case phase == phaseMeasure && l.phase.Load() == phaseMeasure:
 			took = append(took, time.Since(begin))
 		}
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.latencies = append(l.latencies, took...)
@@ -100,10 +110,14 @@ func (l *load) client(number int, c conn) error {
 // txnKeys returns distinct random keys from any regions. Clients share no keys, because etcd's
 // writes never conflict either.
 func (l *load) txnKeys(rnd *rand.Rand, client int) (keys [][]byte) {
-	each := keysTotal / l.sc.Regions / l.sc.Clients
-	first := rnd.IntN(each)
+	// In each region, a client owns the keys whose index modulo Clients is its number. The keys of
+	// a transaction are evenly spaced among those, so they differ even within one region.
+	owned := keysTotal / l.sc.Regions / l.sc.Clients
+	first := rnd.IntN(owned)
 	for i := range l.sc.TxnKeys {
-		keys = append(keys, regionKey(rnd.IntN(l.sc.Regions), (first+i*each/l.sc.TxnKeys)%each*l.sc.Clients+client))
+		region := rnd.IntN(l.sc.Regions)
+		nth := (first + i*owned/l.sc.TxnKeys) % owned
+		keys = append(keys, regionKey(region, nth*l.sc.Clients+client))
 	}
 	return keys
 }
@@ -126,6 +140,7 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 			return fmt.Errorf("preload keys: %w", err)
 		}
 	}
+
 	ended := make(chan error, 1)
 	go func() { ended <- runClients(s, sc.Clients, l.client) }()
 	time.Sleep(o.warmUp)
@@ -140,6 +155,7 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 	if err := <-ended; err != nil {
 		return err
 	}
+
 	n := float64(len(l.latencies))
 	if n == 0 && l.firstErr == nil {
 		return errors.New("no operation completed within the measurement; increase -window")
@@ -151,13 +167,13 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 	r.set("ops/s", n/used.elapsed)
 	r.set("p50 ms", ms(percentile(l.latencies, 50)))
 	r.set("p99 ms", ms(percentile(l.latencies, 99)))
-	r.set("CPU us/op", used.own*1e6/n)
+	r.set("CPU us/op", used.own*microsPerSecond/n)
 	if servers := s.Servers(); servers != nil {
 		rss, pss, err := memoryMiB(servers...)
 		if err != nil {
 			return err
 		}
-		r.set("of it servers", used.servers*1e6/n)
+		r.set("of it servers", used.servers*microsPerSecond/n)
 		r.set("RSS MiB", rss)
 		r.set("PSS MiB", pss)
 	}
@@ -168,40 +184,46 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 	return nil
 }
 
-// preloadClients is the number of clients that preload the keys, and preloadTxnsMax bounds their
-// concurrent transactions.
 const (
+	// preloadClients is the number of clients that preload the keys.
 	preloadClients = 1024
+	// preloadTxnsMax bounds their concurrent transactions.
 	preloadTxnsMax = 8
 )
 
 // preloadKeys writes every key once.
 func preloadKeys(s side, sc scenario) error {
-	transacting := make(chan struct{}, preloadTxnsMax)
+	total := keysTotal / sc.Regions * sc.Regions // all regions have the same number of keys
+	txnSlots := make(chan struct{}, preloadTxnsMax)
 	return runClients(s, preloadClients, func(n int, c conn) error {
 		value := make([]byte, sc.valueSize())
+		toEtcd, isEtcd := c.(etcdConn)
 		var keys [][]byte
-		for i := n; i < keysTotal/sc.Regions*sc.Regions; i += preloadClients {
-			key := regionKey(i%sc.Regions, i/sc.Regions)
-			if _, ok := c.(etcdConn); ok {
+		for i := n; i < total; i += preloadClients {
+			region := i % sc.Regions
+			key := regionKey(region, i/sc.Regions)
+			if isEtcd {
 				keys = append(keys, key) // one transaction for all keys is much faster
-			} else if err := retry(func() error { return c.Put(i%sc.Regions, key, value) }); err != nil {
+				continue
+			}
+			if err := retry(func() error { return c.Put(region, key, value) }); err != nil {
 				return err
 			}
 		}
 		if keys == nil {
 			return nil
 		}
-		transacting <- struct{}{}
-		defer func() { <-transacting }()
-		return retry(func() error { return c.(transactor).Transact(keys, value) })
+
+		txnSlots <- struct{}{}
+		defer func() { <-txnSlots }()
+		return retry(func() error { return toEtcd.Transact(keys, value) })
 	})
 }
 
-// retryMax bounds the retries of an operation that must eventually succeed, and retryStep is
-// the delay between attempts.
 const (
-	retryMax  = 60 * time.Second
+	// retryMax bounds the retries of an operation that must eventually succeed.
+	retryMax = 60 * time.Second
+	// retryStep is the delay between attempts.
 	retryStep = 2 * time.Millisecond
 )
 

@@ -11,6 +11,13 @@ import (
 	"github.com/prometheus/procfs"
 )
 
+// Conversion factors for figures.
+const (
+	microsPerSecond = 1e6
+	bytesPerMiB     = 1 << 20
+	kibPerMiB       = 1 << 10
+)
+
 // usage holds elapsed time and CPU times, in seconds.
 type usage struct {
 	// elapsed is the wall time. It is 0 in the result of sampleCPU.
@@ -38,6 +45,7 @@ func (r *result) measure(servers []int, f func() error) (usage, error) {
 		servers: after.servers - before.servers,
 		machine: after.machine - before.machine,
 	}
+	// The times come from different counters, so their difference can be slightly negative.
 	r.Foreign = max(0, (u.machine-u.own)/u.elapsed)
 	return u, cmp.Or(err, beforeErr, afterErr)
 }
@@ -56,14 +64,18 @@ func sampleCPU(servers []int) (u usage, err error) {
 		u.servers += stat.CPUTime()
 	}
 	u.own = time.Duration(self.Utime.Nano()+self.Stime.Nano()).Seconds() + u.servers
+
 	fs, err := procfs.NewDefaultFS()
 	if err != nil {
 		return u, err
 	}
 	stat, err := fs.Stat()
+	if err != nil {
+		return u, err
+	}
 	c := stat.CPUTotal
 	u.machine = c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ + c.Steal
-	return u, err
+	return u, nil
 }
 
 // readProcess reads one file of a process in /proc.
@@ -90,14 +102,19 @@ func memoryMiB(pids ...int) (rss, pss float64, err error) {
 		if err != nil {
 			return 0, 0, fmt.Errorf("memory of process %d: %w", pid, err)
 		}
-		rss += float64(m.Rss) / (1 << 20)
-		pss += float64(m.Pss) / (1 << 20)
+		rss += float64(m.Rss) / bytesPerMiB
+		pss += float64(m.Pss) / bytesPerMiB
 	}
 	return rss, pss, nil
 }
 
 // measureWindow is like measure, but also profiles the call if -profile is set.
 func (r *result) measureWindow(o options, servers []int, f func()) (used usage, err error) {
-	profileErr := withProfile(o, func() { used, err = r.measure(servers, func() error { f(); return nil }) })
+	profileErr := withProfile(o, func() {
+		used, err = r.measure(servers, func() error {
+			f()
+			return nil
+		})
+	})
 	return used, cmp.Or(profileErr, err)
 }

@@ -25,19 +25,43 @@ import (
 	"ordeal/cluster/daemon"
 )
 
-// options holds the command-line flags. parseOptions describes each of them.
+// options holds the command-line flags.
 type options struct {
-	pairs, retries         int
-	procs, gogc            int
-	warmUp, window         time.Duration
-	otherCoresMax          float64
-	scenarios, sides       string
-	dir, jsonPath, profile string
-	before                 string
-	list                   bool
+	// scenarios is the comma-separated list of scenarios, or "" for all.
+	scenarios string
+	// sides is the comma-separated list of sides, or "" for each scenario's default.
+	sides string
+	// list prints the scenarios instead of running them.
+	list bool
+	// before is the path of an earlier build of this program; see sideBefore.
+	before string
 
-	// child and side are set in the child process that runs one side.
-	child, side string
+	// pairs is the number of paired runs per scenario.
+	pairs int
+	// retries is how often a pair is repeated if it fails or is disturbed.
+	retries int
+	// otherCoresMax is the load of other programs, in cores, above which a pair is disturbed.
+	otherCoresMax float64
+	// procs is the GOMAXPROCS of each side.
+	procs int
+	// gogc is the GOGC of each side.
+	gogc int
+	// warmUp is the duration of the load before the measurement.
+	warmUp time.Duration
+	// window is the duration of the measurement.
+	window time.Duration
+
+	// dir is the data directory. The parent gives each child a subdirectory of its own.
+	dir string
+	// jsonPath is the file that receives each result, or "" for none.
+	jsonPath string
+	// profile is the directory for profiles, or "" for none.
+	profile string
+
+	// child is the scenario that this process runs. It is "" in the parent.
+	child string
+	// side is the side on which the child runs the scenario.
+	side string
 }
 
 // parseOptions exits the process on -help or a malformed flag. It leaves the validation of values
@@ -53,12 +77,10 @@ func parseOptions() options {
 	flag.DurationVar(&o.warmUp, "warm", 2*time.Second, "duration of the warm-up")
 	flag.DurationVar(&o.window, "window", 4*time.Second, "duration of the measurement")
 	flag.StringVar(&o.scenarios, "scenarios", "",
-		"comma-separated scenarios to run; a trailing * matches any suffix "+
-			"(default all)")
+		"comma-separated scenarios to run; a trailing * matches any suffix (default all)")
 	flag.StringVar(&o.sides, "sides", "", "comma-separated systems (sides) to compare; "+
 		"the first is the numerator of the ratio (default depends on the scenario)")
-	flag.StringVar(&o.dir, "dir", "",
-		"data directory (default a new temporary directory)")
+	flag.StringVar(&o.dir, "dir", "", "data directory (default a new temporary directory)")
 	flag.StringVar(&o.jsonPath, "json", "", "file to write each run to, as JSON lines")
 	flag.StringVar(&o.before, "before", "",
 		"`program` built from this directory at an earlier commit, which runs as the side \"before\"")
@@ -67,9 +89,8 @@ func parseOptions() options {
 	flag.StringVar(&o.child, "child", "", "scenario to run in this process (internal)")
 	flag.StringVar(&o.side, "side", "", "side to run with -child (internal)")
 	flag.Usage = func() {
-		fmt.Fprintf(os.Stderr,
-			"bench compares this store with Dragonboat in paired runs.\n\n  go run . -scenarios='write-48-*' "+
-				"-pairs=5\n\n")
+		fmt.Fprint(os.Stderr, "bench compares this store with Dragonboat in paired runs.\n\n"+
+			"  go run . -scenarios='write-48-*' -pairs=5\n\n")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -79,11 +100,16 @@ func parseOptions() options {
 // main has three roles: the parent that compares, the child that runs one side (-child), and a
 // server of the side "served", whose first argument is its role.
 func main() {
+	var role daemon.Role
+	if len(os.Args) > 1 {
+		role = daemon.Role(os.Args[1])
+	}
 	var err error
-	if len(os.Args) > 1 && (os.Args[1] == string(daemon.Store) || os.Args[1] == string(daemon.RolePD)) {
-		err = serve(daemon.Role(os.Args[1]), os.Args[2:])
+	if role == daemon.Store || role == daemon.RolePD {
+		err = serve(role, os.Args[2:])
 	} else {
-		err = run(parseOptions())
+		o := parseOptions()
+		err = run(o)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -110,13 +136,15 @@ func run(o options) error {
 		}
 		return json.NewEncoder(os.Stdout).Encode(r)
 	}
+
 	chosen, err := selectScenarios(o.scenarios)
 	if err != nil {
 		return err
 	}
 	if o.sides != "" {
 		for s := range strings.SplitSeq(o.sides, ",") {
-			if _, ok := makeSide[s]; !ok && (s != sideBefore || o.before == "") {
+			isEarlierBuild := s == sideBefore && o.before != ""
+			if makeSide[s] == nil && !isEarlierBuild {
 				return fmt.Errorf("unknown side %q (valid: %q, or %q with -before)", s,
 					slices.Sorted(maps.Keys(makeSide)), sideBefore)
 			}
@@ -140,13 +168,18 @@ func serve(role daemon.Role, args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	if err := errors.Join(daemon.Load(fs, s.Config, os.LookupEnv), s.Complete()); err != nil {
+	if err := daemon.Load(fs, s.Config, os.LookupEnv); err != nil {
 		return err
 	}
+	if err := s.Complete(); err != nil {
+		return err
+	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+	// The profiles of a server are named ROLE-ID.
+	o := options{profile: os.Getenv(profileDirEnv), child: string(role), side: fmt.Sprint(s.ID)}
 	var runErr error
-	err := withProfile(options{profile: os.Getenv(profileDirEnv), child: string(role), side: fmt.Sprint(s.ID)},
-		func() { runErr = daemon.Run(ctx, s) })
+	err := withProfile(o, func() { runErr = daemon.Run(ctx, s) })
 	return errors.Join(runErr, err)
 }

@@ -57,7 +57,8 @@ const clientNode = cluster.FirstClient
 // size-based splits and PD's schedulers, so that regions and leaders stay where they are placed.
 func (o *ordeal) Start(dir string, sc scenario) error {
 	cfg := cluster.DefaultRealConfig()
-	cfg.Stores, cfg.Replicas = stores, stores
+	cfg.Stores = stores
+	cfg.Replicas = stores
 	cfg.Store.TickInterval = tick
 	cfg.Store.ElectionTicks = electionTicks
 	cfg.Store.HeartbeatTicks = 1
@@ -69,12 +70,16 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 	// The benchmark places the leaders itself, on both sides.
 	cfg.PD.Schedulers = nil
 	// Use the production intervals, not the short ones of tests.
-	cfg.PD.ScheduleEvery, cfg.PD.Tick = pd.DefaultConfig().ScheduleEvery, pd.DefaultConfig().Tick
+	production := pd.DefaultConfig()
+	cfg.PD.ScheduleEvery = production.ScheduleEvery
+	cfg.PD.Tick = production.Tick
+
 	c, err := cluster.NewReal(cfg, dir)
 	if err != nil {
 		return err
 	}
-	o.sc, o.remote = sc, c.Remote
+	o.sc = sc
+	o.remote = c.Remote
 	if err := c.Start(); err != nil {
 		return err
 	}
@@ -82,40 +87,40 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 }
 
 // createRegions splits the only region, spreads the leaders, and records the routes.
-func (o *routes) createRegions() error {
+func (rs *routes) createRegions() error {
 	var keys [][]byte
-	for i := 1; i < o.sc.Regions; i++ {
+	for i := 1; i < rs.sc.Regions; i++ {
 		key := regionStartKey(i)
 		// The boundaries of transactional regions are encoded keys.
-		if o.sc.TxnKeys > 0 {
+		if rs.sc.TxnKeys > 0 {
 			key = mvcc.Encode(key)
 		}
 		keys = append(keys, key)
 	}
-	if err := o.remote.SplitRegion(keys); err != nil {
+	if err := rs.remote.SplitRegion(keys); err != nil {
 		return err
 	}
-	return o.remote.Do(clientNode, "balance", func(p world.Proc) error {
-		cl := o.remote.Client(p)
-		return balance(func() (int, error) { return o.transferLeaders(cl) })
+	return rs.remote.Do(clientNode, "balance", func(p world.Proc) error {
+		cl := rs.remote.Client(p)
+		return balance(func() (int, error) { return rs.transferLeaders(cl) })
 	})
 }
 
 // transferLeaders updates the routes from PD and starts a transfer for each misplaced leader. It
-// returns the number of misplaced leaders.
-func (o *routes) transferLeaders(cl *kvclient.Client) (missing int, err error) {
+// returns the number of misplaced leaders. While PD's view is incomplete, all count as misplaced.
+func (rs *routes) transferLeaders(cl *kvclient.Client) (missing int, err error) {
 	regions, err := cl.Regions()
-	if err != nil || len(regions) != o.sc.Regions {
-		return o.sc.Regions, err
+	if err != nil || len(regions) != rs.sc.Regions {
+		return rs.sc.Regions, err
 	}
-	o.byRegion = make([]atomic.Pointer[route], len(regions))
+	rs.byRegion = make([]atomic.Pointer[route], len(regions))
 	for i, r := range regions {
 		leader := r.GetLeader()
 		want := region.FindPeer(r.GetRegion(), wantedLeader(i))
 		if want == nil || leader.GetStoreId() == 0 {
-			return o.sc.Regions, nil
+			return rs.sc.Regions, nil
 		}
-		o.byRegion[i].Store(newRoute(r.GetRegion(), leader))
+		rs.byRegion[i].Store(newRoute(r.GetRegion(), leader))
 		if leader.GetId() != want.GetId() {
 			missing++
 			// The next poll shows whether the transfer happened.
@@ -134,23 +139,26 @@ func (o *ordeal) Leader(region int) uint64 { return o.byRegion[region].Load().le
 func (o *ordeal) RunClient(i int, f func(conn) error) error {
 	return o.remote.Do(clientNode, fmt.Sprintf("client %d", i), func(p world.Proc) error {
 		c := procConn(p, o.sc.timeout())
-		return f(routedConn{&o.routes, func(*route) storeConn { return c }})
+		return f(routedConn{routes: &o.routes, connTo: func(*route) storeConn { return c }})
 	})
 }
 
+// Servers implements side.
 func (*ordeal) Servers() []int { return nil }
 
 // Stop implements library by crashing the store's node, whereas the Dragonboat side closes its
 // host.
 func (o *ordeal) Stop(store uint64) error { return o.remote.World.Crash(world.NodeID(store)) }
 
+// Restart implements library.
 func (o *ordeal) Restart(store uint64) error { return o.remote.World.Restart(world.NodeID(store)) }
 
-func (o *routes) Close() error {
-	if o.remote == nil {
+// Close implements side.
+func (rs *routes) Close() error {
+	if rs.remote == nil {
 		return nil
 	}
-	return o.remote.Close()
+	return rs.remote.Close()
 }
 
 // routedConn sends requests to the cached leader of a region. Errors update the cache.
@@ -173,16 +181,18 @@ func (c routedConn) Get(n int, key []byte) ([]byte, error) {
 	r := c.byRegion[n].Load()
 	body, err := c.connTo(r)(&kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})
 	resp, ok := body.(*kvrpcpb.RawGetResponse)
-	return resp.GetValue(), c.check(n, r, err, ok, resp.GetRegionError(), resp.GetError())
+	err = c.check(n, r, err, ok, resp.GetRegionError(), resp.GetError())
+	return resp.GetValue(), err
 }
 
 // check converts a rejection into an error, and updates the route from it. r is the route of region
 // n that the request used, and matches reports whether the response had the expected type. The
 // route is replaced only if it is still r, so that many clients that fail together advance it once.
 func (c routedConn) check(n int, r *route, err error, matches bool, regionErr *errorpb.Error, reason string) error {
-	switch hint := regionErr.GetNotLeader().GetLeader(); {
+	hint := regionErr.GetNotLeader().GetLeader()
+	switch {
 	case err != nil:
-		c.nextPeer(n, r)
+		c.nextPeer(n, r) // the store may be down
 		return err
 	case !matches:
 		return errors.New("response does not match the request")

@@ -25,9 +25,11 @@ const (
 )
 
 const (
+	// keyBytes is the size of keys; see regionKey.
 	keyBytes = 16
-	// valueBytes is the size of values for libraries, and servedValueBytes for server processes.
-	valueBytes       = 128
+	// valueBytes is the size of values for libraries.
+	valueBytes = 128
+	// servedValueBytes is the size of values for server processes.
 	servedValueBytes = 256
 	// keysTotal is the number of keys, which are spread evenly over the regions.
 	keysTotal = 96_000
@@ -38,9 +40,13 @@ const (
 // scenario is one row of the comparison.
 type scenario struct {
 	// Name selects the scenario in -scenarios.
-	Name             string
-	Kind             kind
-	Regions, Clients int
+	Name string
+	// Kind selects the measurement.
+	Kind kind
+	// Regions is the number of regions (shards, in Dragonboat).
+	Regions int
+	// Clients is the number of concurrent clients, or 0 for a scenario without load.
+	Clients int
 	// ReadPercent is the percentage of reads.
 	ReadPercent int
 	// Lease enables lease reads in this store. The other side has no such option.
@@ -139,6 +145,7 @@ func (s scenario) description() string {
 		}
 		return fmt.Sprintf("writes over gRPC, %s, %d clients: memory after %v", regions, s.Clients, restTime)
 	}
+
 	desc := "writes"
 	switch {
 	case s.TxnKeys > 0:
@@ -172,9 +179,9 @@ func selectScenarios(names string) ([]scenario, error) {
 	var chosen []scenario
 	for name := range strings.SplitSeq(names, ",") {
 		found := false
-		prefix, several := strings.CutSuffix(name, "*")
+		prefix, isPattern := strings.CutSuffix(name, "*")
 		for _, s := range scenarios {
-			if s.Name == name || several && strings.HasPrefix(s.Name, prefix) {
+			if s.Name == name || (isPattern && strings.HasPrefix(s.Name, prefix)) {
 				chosen = append(chosen, s)
 				found = true
 			}

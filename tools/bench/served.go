@@ -24,7 +24,8 @@ type serverSide struct {
 	routes
 	// cluster is nil until the processes have been started.
 	cluster *daemon.LocalCluster
-	// conns holds the connections to each store, which the clients share.
+	// conns holds the connections to each store, which the clients share. It is indexed by store
+	// ID.
 	conns [stores + 1][]storeConn
 	// open holds the gRPC connections under conns, for Close.
 	open []*grpc.ClientConn
@@ -42,24 +43,36 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	}
 	o := daemon.LocalOptions{Dir: dir, Program: self, Out: io.Discard}
 	if sc.TxnKeys > 0 {
-		o.API, o.GCLifeTime = region.APITxn, gcLifeTime
+		o.API = region.APITxn
+		o.GCLifeTime = gcLifeTime
 	}
-	if s.cluster, err = daemon.StartLocal(o); err != nil {
+	s.cluster, err = daemon.StartLocal(o)
+	if err != nil {
 		return err
 	}
 	if err := s.cluster.Ready(context.Background(), o); err != nil {
 		return err
 	}
+
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.PDs, cfg.Replicas = stores, stores, stores
+	cfg.Stores = stores
+	cfg.PDs = stores
+	cfg.Replicas = stores
 	s.remote = cluster.NewRemote(cfg, s.cluster.Topology.Listen(), func(world.NodeID) bool { return true })
 	if err := s.createRegions(); err != nil {
 		return err
 	}
+
 	if sc.Calls == "" {
 		s.client, err = client.New([]string{s.cluster.Topology.PD[0].Clients}, client.Options{})
 		return err
 	}
+	return s.dialStores()
+}
+
+// dialStores fills s.conns. It divides connsMax among the stores, so that this side has as many
+// connections as etcd's.
+func (s *serverSide) dialStores() error {
 	for _, at := range s.cluster.Topology.Stores {
 		conns, err := dial(at.Clients, connsMax/stores)
 		if err != nil {
@@ -67,11 +80,11 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 		}
 		s.open = append(s.open, conns...)
 		for _, c := range conns {
-			one, err := newStoreConn(c, sc.Calls == callsBatched)
+			toStore, err := newStoreConn(c, s.sc.Calls == callsBatched)
 			if err != nil {
 				return err
 			}
-			s.conns[at.ID] = append(s.conns[at.ID], one)
+			s.conns[at.ID] = append(s.conns[at.ID], toStore)
 		}
 	}
 	return nil
@@ -85,12 +98,13 @@ func (s *serverSide) Servers() []int { return s.cluster.PIDs() }
 // and the connection is not a transactor. Otherwise all clients share s.client.
 func (s *serverSide) RunClient(i int, f func(conn) error) error {
 	if s.client != nil {
-		return f(clientConn{s.client})
+		return f(clientConn{c: s.client})
 	}
-	return f(routedConn{&s.routes, func(r *route) storeConn {
+	connTo := func(r *route) storeConn {
 		conns := s.conns[r.leader.GetStoreId()]
 		return conns[i%len(conns)]
-	}})
+	}
+	return f(routedConn{routes: &s.routes, connTo: connTo})
 }
 
 // Close implements side. It reports only an error from stopping the processes.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -12,7 +11,8 @@ import (
 )
 
 const (
-	// A space scenario writes spaceKeys values of spaceValueBytes each (156 MiB), spaceRounds times.
+	// A space scenario writes spaceKeys values of spaceValueBytes each (156 MiB), spaceRounds
+	// times.
 	spaceKeys       = 40_000
 	spaceValueBytes = 4 << 10
 	spaceRounds     = 3
@@ -20,8 +20,8 @@ const (
 	restTime = 60 * time.Second
 )
 
-// measureRest applies load to our servers, and measures the memory of the stores before it, after it
-// and after restTime. A scenario that deletes also measures the disk usage.
+// measureRest applies load to our servers, and measures the memory of the stores before it, after
+// it and after restTime. A scenario that deletes also measures the disk usage.
 func measureRest(o options, sc scenario, s *serverSide, r *result) error {
 	if err := recordStoreMemory(s, r, "PSS MiB at start"); err != nil {
 		return err
@@ -30,13 +30,21 @@ func measureRest(o options, sc scenario, s *serverSide, r *result) error {
 	if sc.Deletes {
 		load = func() error { return overwriteKeys(sc, s) }
 	}
-	if err := errors.Join(load(), recordStoreMemory(s, r, "PSS MiB loaded")); err != nil {
+	if err := load(); err != nil {
 		return err
 	}
+	if err := recordStoreMemory(s, r, "PSS MiB loaded"); err != nil {
+		return err
+	}
+
 	time.Sleep(restTime)
-	if err := recordStoreMemory(s, r, "PSS MiB idle"); err != nil || !sc.Deletes {
+	if err := recordStoreMemory(s, r, "PSS MiB idle"); err != nil {
 		return err
 	}
+	if !sc.Deletes {
+		return nil
+	}
+
 	if err := recordStoreDisk(o.dir, r, "disk MiB written"); err != nil {
 		return err
 	}
@@ -64,7 +72,8 @@ func overwriteKeys(sc scenario, s *serverSide) error {
 	return nil
 }
 
-// forEachKey calls op for spaceKeys keys, from the scenario's number of clients, and retries failures.
+// forEachKey calls op for spaceKeys keys, from the scenario's number of clients, and retries
+// failures.
 func forEachKey(sc scenario, op func(ctx context.Context, key []byte) error) error {
 	return parallel(sc.Clients, func(client int) error {
 		for i := client; i < spaceKeys; i += sc.Clients {
@@ -83,14 +92,15 @@ func forEachKey(sc scenario, op func(ctx context.Context, key []byte) error) err
 
 // recordStoreMemory records the total PSS of the stores.
 func recordStoreMemory(s *serverSide, r *result, name string) error {
-	_, pss, err := memoryMiB(s.Servers()[len(s.cluster.Topology.PD):]...)
+	storePIDs := s.Servers()[len(s.cluster.Topology.PD):] // the PD members come first
+	_, pss, err := memoryMiB(storePIDs...)
 	r.set(name, pss)
 	return err
 }
 
 // recordStoreDisk records the mean size of the stores' directories.
 func recordStoreDisk(dir string, r *result, name string) error {
-	total := int64(0)
+	var total int64
 	add := func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -105,6 +115,6 @@ func recordStoreDisk(dir string, r *result, name string) error {
 			return err
 		}
 	}
-	r.set(name, float64(total)/stores/(1<<20))
+	r.set(name, float64(total)/stores/bytesPerMiB)
 	return nil
 }

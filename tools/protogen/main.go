@@ -73,6 +73,7 @@ func run(root string, check bool) error {
 	for i := range sources {
 		sources[i] = namespace + sources[i]
 	}
+
 	descriptors, err := compile(root, sources)
 	if err != nil {
 		return err
@@ -85,6 +86,7 @@ func run(root string, check bool) error {
 	if err != nil {
 		return err
 	}
+
 	if !check {
 		return apply(root, generated, changes)
 	}
@@ -126,6 +128,7 @@ func compile(root string, sources []string) ([]*descriptorpb.FileDescriptorProto
 	if err != nil {
 		return nil, fmt.Errorf("compile the .proto files under %s: %w", root, err)
 	}
+
 	// The plugin protocol requires that each file follows its imports, which a postorder walk
 	// ensures.
 	var ordered []*descriptorpb.FileDescriptorProto
@@ -150,7 +153,8 @@ func compile(root string, sources []string) ([]*descriptorpb.FileDescriptorProto
 // generate returns the content of each .pb.go by its path relative to the proto directory.
 func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto) (map[string][]byte, error) {
 	// The files have no go_package option, which would put the module's name into their
-	// descriptors.
+	// descriptors. An M parameter gives the import path of each file instead. This module is one
+	// directory below the main one.
 	build, _ := debug.ReadBuildInfo()
 	parameter := "paths=source_relative"
 	for _, source := range sources {
@@ -165,14 +169,17 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 	if err != nil {
 		return nil, fmt.Errorf("encode the request to protoc-gen-go: %w", err)
 	}
+
 	var output bytes.Buffer
 	plugin := exec.Command("go", "tool", "protoc-gen-go")
-	plugin.Stdin, plugin.Stdout, plugin.Stderr = bytes.NewReader(request), &output, os.Stderr
+	plugin.Stdin = bytes.NewReader(request)
+	plugin.Stdout = &output
+	plugin.Stderr = os.Stderr
 	if err := plugin.Run(); err != nil {
 		return nil, fmt.Errorf("`go tool protoc-gen-go`: %w: "+
 			"run protogen in the tools directory, whose go.mod pins that tool", err)
-
 	}
+
 	var response pluginpb.CodeGeneratorResponse
 	if err := proto.Unmarshal(output.Bytes(), &response); err != nil {
 		return nil, fmt.Errorf("decode the response of protoc-gen-go: %w", err)
@@ -199,6 +206,7 @@ func compare(root string, generated map[string][]byte) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Start with the files that are present but no longer generated.
 	changes := slices.DeleteFunc(present, func(path string) bool { return generated[path] != nil })
 	for path, content := range generated {
 		old, err := os.ReadFile(filepath.Join(root, path))
