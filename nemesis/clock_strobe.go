@@ -15,7 +15,7 @@ var clockStrobes = Family{
 	needs:     []Capability{needWallClock},
 	generate:  randomClockStrobe,
 	forms: []form{{
-		text:      fmt.Sprintf("clock-strobe {Nodes} by {By:1ns..} times({Times:1..%d})", strobesMax),
+		text:      fmt.Sprintf("clock-strobe {Nodes:nodes} by {By:1ns..} times({Times:1..%d})", strobesMax),
 		prototype: ClockStrobe{},
 		about:     "moves the nodes' wall clocks forward by TIME and back again, several times in quick succession",
 	}},
@@ -26,7 +26,7 @@ var clockStrobes = Family{
 // monotonic. The clocks end up with their original offsets.
 type ClockStrobe struct {
 	// Nodes selects the nodes. They are resolved once, before the first jump.
-	Nodes NodeSelector
+	Nodes Selector
 	// By is the size of each jump.
 	By time.Duration
 	// Times is the number of round trips, from 1 to strobesMax.
@@ -42,7 +42,7 @@ const (
 
 // apply strobes the clocks of the selected nodes that are up.
 func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
+	nodes := f.Nodes.resolveUp(t)
 	var reached []world.NodeID // the nodes that observed the latest jump
 	for range f.Times {
 		for _, by := range []time.Duration{f.By, -f.By} {

@@ -17,38 +17,38 @@ var diskFaults = Family{
 	generate:  randomDisk,
 	forms: []form{
 		{
-			text:      "disk {Nodes} slow({Slow})",
+			text:      "disk {Nodes:nodes} slow({Slow})",
 			prototype: Disk{},
 			about:     "adds TIME to each fsync",
 		},
 		{
-			text:      "disk {Nodes} stalls",
+			text:      "disk {Nodes:nodes} stalls",
 			prototype: Disk{DiskFault: DiskFault{Stalls: true}},
 			traits:    outlastsTimeouts,
 			about:     "blocks every fsync until the fault ends",
 		},
 		{
-			text:      "disk {Nodes} fails",
+			text:      "disk {Nodes:nodes} fails",
 			prototype: Disk{DiskFault: DiskFault{Fails: true}},
 			traits:    takesStore,
 			about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data " +
 				"stays readable until a power loss, and no later fsync writes it",
 		},
 		{
-			text:      "disk {Nodes} low",
+			text:      "disk {Nodes:nodes} low",
 			prototype: Disk{DiskFault: DiskFault{Low: true}},
 			needs:     []Capability{needStorage},
 			about:     "fills the disk up to its reserved space; stores must reject further writes",
 		},
 		{
-			text:      "disk {Nodes} full",
+			text:      "disk {Nodes:nodes} full",
 			prototype: Disk{DiskFault: DiskFault{Full: true}},
 			needs:     []Capability{needStorage},
 			traits:    takesStore,
 			about:     "all writes fail: the node exits, and cannot start until there is space",
 		},
 		{
-			text:      "disk {Nodes} unreadable",
+			text:      "disk {Nodes:nodes} unreadable",
 			prototype: Disk{DiskFault: DiskFault{Unreadable: true}},
 			needs:     []Capability{needStorage},
 			traits:    takesStore,
@@ -59,15 +59,16 @@ var diskFaults = Family{
 
 // Disk injects a fault into the disks of some nodes.
 type Disk struct {
-	Nodes NodeSelector
+	Nodes Selector
 	DiskFault
 }
 
 // apply injects the fault, which lasts until it is healed.
 func (f Disk) apply(_ world.Proc, t Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
+	nodes := f.Nodes.resolveUp(t)
 	for _, n := range nodes {
-		if f.Unreadable { // restart the node, so that it has nothing cached
+		if f.Unreadable {
+			// Restart the node, so that it has nothing cached.
 			if _, err := t.Crash(n); err != nil {
 				return Evidence{}, err
 			}
@@ -86,26 +87,39 @@ func (f Disk) apply(_ world.Proc, t Target) (Evidence, error) {
 // of affected disk operations.
 func healDisks(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	touched := capability[Disks](t).HealDisks()
-	r := Evidence{TookEffect: touched > 0, Text: Plural(touched, "disk operation") + " delayed, stalled or failed"}
-	up, err := restartStores(t)
-	pds, e := restartPDs(t)
-	return r.merge(up).merge(pds), joinErrors(err, e)
+	e := Evidence{TookEffect: touched > 0, Text: Plural(touched, "disk operation") + " delayed, stalled or failed"}
+	stores, storesErr := restartStores(t)
+	pds, pdsErr := restartPDs(t)
+	return e.merge(stores).merge(pds), joinErrors(storesErr, pdsErr)
 }
 
-// fsyncMin and fsyncMax bound the extra latency of a slow fsync.
-const fsyncMin, fsyncMax = time.Millisecond, 500 * time.Millisecond
+// Bounds on the extra latency of a slow fsync.
+const (
+	fsyncMin = time.Millisecond
+	fsyncMax = 500 * time.Millisecond
+)
 
-func randomDisk(d *generator) Fault {
-	f := Disk{Nodes: d.randomNodeSelector(4)}
-	// The zero value stands for a slow disk.
-	kinds := []DiskFault{{}, {Stalls: true}, {Low: true}, {Fails: true}, {Full: true}, {Unreadable: true}}
-	weights := []float64{3, 2, 2, 2, 1, 1}
-	if d.downMax() == 0 {
-		weights = weights[:3] // exclude the kinds that take the node down
+// randomDisk returns a random disk fault. It picks one that makes the node exit only if the cluster
+// has a store to spare.
+func randomDisk(g *generator) Fault {
+	f := Disk{Nodes: g.randomNodeSelector(4)}
+	weights := []float64{3, 2, 2} // slow, stalls, low
+	if g.downMax() != 0 {
+		weights = append(weights, 2, 1, 1) // fails, full, unreadable
 	}
-	f.DiskFault = kinds[d.weightedIndex(weights)]
-	if f.DiskFault == (DiskFault{}) {
-		f.Slow = d.logUniform(fsyncMin, d.pace.scale(fsyncMax))
+	switch g.weightedIndex(weights) {
+	case 0:
+		f.Slow = g.logUniform(fsyncMin, g.pace.scale(fsyncMax))
+	case 1:
+		f.Stalls = true
+	case 2:
+		f.Low = true
+	case 3:
+		f.Fails = true
+	case 4:
+		f.Full = true
+	case 5:
+		f.Unreadable = true
 	}
 	return f
 }

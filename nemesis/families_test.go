@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -50,7 +51,6 @@ func faultsList() string {
 // usage formats a form's syntax for the documentation.
 func usage(of reflect.Type, parts []formToken) (text string) {
 	names := map[reflect.Type]string{
-		reflect.TypeFor[Selector](): "STORES", reflect.TypeFor[PDSelector](): "MEMBERS", reflect.TypeFor[NodeSelector](): "NODES",
 		reflect.TypeFor[Side](): "SIDE", reflect.TypeFor[Condition](): "STATE", reflect.TypeFor[time.Duration](): "TIME",
 	}
 	for _, p := range parts {
@@ -61,6 +61,8 @@ func usage(of reflect.Type, parts []formToken) (text string) {
 			text += p.text
 		case strings.HasPrefix(p.valid, "0x"):
 			text += "MASK"
+		case of.FieldByIndex(p.field).Type == reflect.TypeFor[Selector]():
+			text += strings.ToUpper(cmp.Or(p.valid, "stores"))
 		case names[of.FieldByIndex(p.field).Type] != "":
 			text += names[of.FieldByIndex(p.field).Type]
 		case strings.ContainsAny(p.valid, ".|"):

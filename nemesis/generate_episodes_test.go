@@ -83,10 +83,10 @@ func TestChain(t *testing.T) {
 				var on Selector
 				switch f := e.Fault.(type) {
 				case Disk:
-					crashed = world.NodeID(f.Nodes.Stores.N)
+					crashed = world.NodeID(f.Nodes.N)
 					continue
 				case Pause:
-					on = f.Nodes.Stores
+					on = f.Nodes
 				case Partition:
 					if on = f.First; on == rest {
 						on = f.Second

@@ -25,7 +25,7 @@ const (
 )
 
 // randomUpgrade returns the upgrade of a random store. Generated schedules use rollout instead.
-func randomUpgrade(g *generator) Fault { return Upgrade{Nodes: NodeSelector{Stores: g.store()}} }
+func randomUpgrade(g *generator) Fault { return Upgrade{Nodes: g.store()} }
 
 // rollout returns a rolling upgrade. Its steps are spread evenly over the run, so that versions are
 // mixed for most of it, and leaders move between the versions after each step. families lists the
@@ -46,9 +46,9 @@ func (g *generator) rollout(families []Family) (s Schedule) {
 			step.How = EndProcess + Ending(g.rng.IntN(2))
 		}
 		s = append(s, Entry{At: at, Fault: step})
-		if crashes && !step.Nodes.PD && g.rng.IntN(firstStartCrashOdds) == 0 {
+		if crashes && !step.Nodes.selectsPD() && g.rng.IntN(firstStartCrashOdds) == 0 {
 			delay := g.logUniform(time.Millisecond, firstStartMax)
-			crash := Entry{At: at + delay, For: faultDurationMin, Fault: Kill{step.Nodes.Stores}}
+			crash := Entry{At: at + delay, For: faultDurationMin, Fault: Kill{step.Nodes}}
 			if crash.end() <= g.end && g.keepsMajority(crash) {
 				s = append(s, crash)
 			}
@@ -63,7 +63,7 @@ func (g *generator) rollout(families []Family) (s Schedule) {
 // withoutLastStore removes the last step that concerns a store.
 func withoutLastStore(steps []Upgrade) []Upgrade {
 	last := len(steps) - 1
-	for steps[last].Nodes.PD {
+	for steps[last].Nodes.selectsPD() {
 		last--
 	}
 	return slices.Delete(steps, last, last+1)

@@ -116,7 +116,7 @@ const scenarioWait = 1500 * time.Millisecond
 // slowDisks returns an entry that adds a delay to the fsyncs of all stores for at least as long as
 // a conditional fault waits, if time allows. That widens the window between a write and its sync.
 func (g *generator) slowDisks(at, delay time.Duration) Entry {
-	f := Disk{Nodes: NodeSelector{Stores: everyStore}, DiskFault: DiskFault{Slow: delay}}
+	f := Disk{Nodes: everyStore, DiskFault: DiskFault{Slow: delay}}
 	return g.timedEntry(at, scenarioWait, 2*scenarioWait, f)
 }
 
@@ -152,7 +152,7 @@ func longestLogScenario(d *generator, at time.Duration) Schedule {
 // crashAfterFailedSync cuts a store's power after it has restarted from a failed fsync.
 func crashAfterFailedSync(d *generator, at time.Duration) Schedule {
 	n := d.store()
-	disk := Disk{Nodes: NodeSelector{Stores: n}, DiskFault: DiskFault{Fails: true}}
+	disk := Disk{Nodes: n, DiskFault: DiskFault{Fails: true}}
 	fails := d.timedEntry(at, 50*time.Millisecond, 500*time.Millisecond, disk)
 	crashAt := fails.end() + d.logUniform(10*time.Millisecond, time.Second)
 	return Schedule{fails, d.timedEntry(crashAt, 20*time.Millisecond, 300*time.Millisecond, Kill{n})}
@@ -196,9 +196,9 @@ func pdLeaderChurn(d *generator, at time.Duration) (s Schedule) {
 		case 0:
 			e = Entry{At: at, Fault: TransferPD{To: d.ordinal(), DropRequest: d.rng.IntN(3) == 0}}
 		case 1:
-			e = d.timedEntry(at, 20*time.Millisecond, 500*time.Millisecond, KillPD{d.randomPDSelector(3, 1, 1)})
+			e = d.timedEntry(at, 20*time.Millisecond, 500*time.Millisecond, Kill{d.randomPDSelector(3, 1, 1)})
 		default:
-			f := PDPartition{Nodes: d.randomPDSelector(3, 1, 0), Members: d.opts.PDs > 1, Stores: d.mask(d.stores)}
+			f := pdPartition(d.randomPDSelector(3, 1, 0), d.opts.PDs > 1, d.mask(d.stores))
 			e = d.timedEntry(at, 200*time.Millisecond, time.Second, f)
 		}
 		if !d.fits(e) {

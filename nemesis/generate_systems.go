@@ -63,9 +63,9 @@ func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Sc
 	}
 	leader := g.leader()
 	faults := slices.DeleteFunc([]Fault{
-		Disk{Nodes: NodeSelector{Stores: leader}, DiskFault: DiskFault{Stalls: true}},
+		Disk{Nodes: leader, DiskFault: DiskFault{Stalls: true}},
 		Partition{First: leader, Second: Selector{Kind: SelectRest}, Clients: SideBoth},
-		Pause{Nodes: NodeSelector{Stores: leader}},
+		Pause{Nodes: leader},
 	}, func(f Fault) bool {
 		return g.opts.unsupportedReason(f) != "" || !includes(families, FamilyOf(f))
 	})

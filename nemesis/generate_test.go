@@ -41,7 +41,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 			in[FamilyOf(e.Fault)] = true
 			require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet")
 			require.Equal(t, hasDuration(e.Fault), e.For > 0)
-			if p, ok := e.Fault.(Partition); ok && !p.OneWay && p.First.Kind != SelectStores {
+			if p, ok := e.Fault.(Partition); ok && !p.OneWay && p.Second == rest && p.First.Kind != SelectStores {
 				isolated++
 				if p.First.Kind == SelectLeader {
 					leaders++
@@ -105,7 +105,7 @@ func TestGenerateForSmallClusters(t *testing.T) {
 		}
 		for _, e := range generateSeed(seed, 2, "crashA") {
 			require.NotEqual(t, "crash-at", FamilyOf(e.Fault))
-			if k, ok := e.Fault.(Kill); ok {
+			if k, ok := e.Fault.(Kill); ok && !k.Nodes.selectsPD() {
 				require.Equal(t, SelectAll, k.Nodes.Kind)
 			}
 		}
@@ -148,12 +148,12 @@ func TestGenerateForSinglePD(t *testing.T) {
 		for seed := range uint64(50) {
 			for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), families, 20*time.Second, 3, Options{PDs: pds}) {
 				seen[FamilyOf(e.Fault)] = true
-				if k, ok := e.Fault.(KillPD); ok {
+				if k, ok := e.Fault.(Kill); ok {
 					seen[Text(k)] = true
 				}
-				if p, ok := e.Fault.(PDPartition); ok {
-					seen["members"] = seen["members"] || p.Members
-					require.True(t, p.Members || p.Stores != 0)
+				if p, ok := e.Fault.(Partition); ok {
+					seen["members"] = seen["members"] || p.PD == SideOut
+					require.True(t, p.PD == SideOut || p.Second.N != 0)
 				}
 			}
 		}

@@ -30,13 +30,13 @@ var pdTransfers = Family{
 			about:     "drops the transfer request to the new leader, so that the transfer times out",
 		},
 		{
-			text:      "replace-member pd {Nodes}",
+			text:      "replace-member pd {Nodes:members}",
 			prototype: ReplacePDMember{},
 			needs:     []Capability{needPDFaults},
 			about:     "adds a new member, then permanently removes the first of MEMBERS",
 		},
 		{
-			text:      "decommission pd {Nodes} [twice]",
+			text:      "decommission pd {Nodes:members} [twice]",
 			prototype: RemovePDMembers{},
 			needs:     []Capability{needPDFaults},
 			about: "requests the removal of the first of MEMBERS even if others are down, and adds no " +
@@ -118,7 +118,7 @@ func randomTransferPD(d *generator) Fault {
 // ReplacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.
 type ReplacePDMember struct {
 	// Nodes selects the member to remove. If it selects several, the first is used.
-	Nodes PDSelector
+	Nodes Selector
 }
 
 // apply starts the replacement and waits briefly for it to finish. If other faults prevent
@@ -144,7 +144,7 @@ func (f ReplacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
 // member even if others are down, and adds no replacement. PD may reject the request.
 type RemovePDMembers struct {
 	// Nodes selects the member. If it selects several, the first is used.
-	Nodes PDSelector
+	Nodes Selector
 	// Twice also requests the removal of the next member, without waiting for the first response.
 	Twice bool
 }
@@ -200,10 +200,10 @@ func (g *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
 func (g *generator) pdRemovalEntries(at time.Duration) (s Schedule) {
 	n := g.ordinal()
 	// The member to remove differs from the unavailable one, so that the quorum is at risk.
-	removed := PDSelector{Kind: PDAny, N: n + 1 + g.rng.Uint64N(2)}
+	removed := PDMember(n + 1 + g.rng.Uint64N(2))
 	order := RemovePDMembers{Nodes: removed, Twice: g.rng.IntN(4) == 0}
-	one := PDSelector{Kind: PDAny, N: n}
-	outages := []Fault{nil, KillPD{one}, PDPartition{Nodes: one, Members: true}, WipePD{one}}
+	one := PDMember(n)
+	outages := []Fault{nil, Kill{one}, pdPartition(one, true, 0), WipePD{one}}
 	outage := outages[g.weightedIndex([]float64{1, 3, 1, 3})]
 	if outage == nil {
 		return Schedule{{At: at, Fault: order}}

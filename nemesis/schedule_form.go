@@ -16,8 +16,9 @@ import (
 //	joint region({Region}) {From}->{To} swaps({Swaps}) [explicit]
 //
 // {Field} refers to a field of the fault. A colon introduces its valid values: 1..8, 0x0.. (any
-// mask), 1ns..1h, or a list of words such as left|right. A group in brackets is omitted if its
-// fields equal those of the prototype. A lone word in brackets names a boolean field.
+// mask), 1ns..1h, a list of words such as left|right, or the selectorScope of a Selector. A group
+// in brackets is omitted if its fields equal those of the prototype. A lone word in brackets names
+// a boolean field.
 type form struct {
 	// text is the template. It starts with the literal word that names the fault.
 	text string
@@ -97,8 +98,8 @@ func (m *form) newFault() reflect.Value {
 }
 
 // formOf returns the first form whose prototype equals f in all fields that its text does not
-// mention. An incomplete fault, such as one whose duration is chosen later, may have fields outside
-// their valid range.
+// mention, and that accepts f's selectors. An incomplete fault, such as one whose duration is
+// chosen later, may have fields outside their valid range.
 func formOf(f Fault) *form {
 	v := reflect.ValueOf(f)
 	var unfinished *form
@@ -137,11 +138,15 @@ func needsOf(f Fault) (needs []Capability) {
 }
 
 // setFields copies the fields named in parts and reports whether all are within their valid ranges.
+// It does not copy a selector that is out of scope, so that the form does not match.
 func setFields(to, from reflect.Value, parts []formToken) bool {
 	complete := true
 	for _, p := range parts {
 		if p.field != nil {
 			v := from.FieldByIndex(p.field)
+			if sel, ok := v.Interface().(Selector); ok && !selectorScope(p.valid).accepts(sel) {
+				continue
+			}
 			if strings.Contains(p.valid, "..") {
 				n := v.Convert(reflect.TypeFor[uint64]()).Uint() // a number, or a duration
 				complete = complete && inRange(n, p.valid)
@@ -196,6 +201,8 @@ func fieldText(v reflect.Value, valid string) string {
 		return formatSeconds(x)
 	case Fault:
 		return Text(x)
+	case Selector:
+		return x.format(selectorScope(valid))
 	case bool:
 		if x {
 			return words[1]
@@ -280,6 +287,8 @@ func (s *scanner) field(v reflect.Value, valid string) bool {
 			return s.recordExpected(s.pos, "a name")
 		}
 		return true
+	case *Selector:
+		return s.selector(to, selectorScope(valid))
 	case interface{ read(*scanner) bool }:
 		return to.read(s)
 	case *Fault:

@@ -2,13 +2,13 @@ package nemesis
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
+	"strings"
 
 	"ordeal/world"
 )
 
-// SelectorKind is a way of selecting stores.
+// SelectorKind is a way of selecting stores or PD members.
 type SelectorKind uint8
 
 // The kinds of Selector. N is the number in parentheses in the schedule syntax.
@@ -34,30 +34,17 @@ const (
 	SelectItsLeader
 	// SelectOtherLeader selects the leader of the other region involved in the match.
 	SelectOtherLeader
+	// SelectAllPD selects every PD member.
+	SelectAllPD
+	// SelectPDLeader selects PD's leader.
+	SelectPDLeader
+	// SelectPDMember selects the N-th PD member, whether or not it is up.
+	SelectPDMember
 )
 
-// selectorWords maps each kind to its keyword and the valid range of its argument, which is "" if
-// it takes none.
-var selectorWords = [...]struct{ word, valid string }{
-	SelectStore:        {word: "store", valid: ordinalRange},
-	SelectAny:          {word: "any", valid: ordinalRange},
-	SelectLeader:       {word: "leader", valid: ordinalRange},
-	SelectMajority:     {word: "majority", valid: ordinalRange},
-	SelectStores:       {word: "stores", valid: "0x0.."},
-	SelectAll:          {word: "all"},
-	SelectRest:         {word: "rest"},
-	SelectMatchedStore: {word: "matched-store"},
-	SelectItsLeader:    {word: "its-leader"},
-	SelectOtherLeader:  {word: "other-leader"},
-}
-
-// The selectors that parse errors suggest, and the additional ones in a conditional fault.
-var (
-	selectorAllowed = []string{"store(ID)", "any(K)", "leader(K)", "majority(K)", "stores(MASK)", "all"}
-	selectorMatched = []string{"matched-store", "its-leader", "other-leader"}
-)
-
-// Selector selects the stores that a fault affects. It is resolved when the fault is injected.
+// Selector selects the nodes that a fault affects: either stores or PD members. It is resolved when
+// the fault is injected, so that a schedule can name a leader that is not known in advance. The
+// forms of a fault specify which of the two it accepts. Most accept only stores.
 type Selector struct {
 	Kind SelectorKind
 	// N is a node ID, an index or a mask, depending on Kind. Indexes wrap around.
@@ -65,8 +52,9 @@ type Selector struct {
 }
 
 var (
-	everyStore = Selector{Kind: SelectAll}
-	rest       = Selector{Kind: SelectRest} // the stores outside the other group of a partition
+	everyStore    = Selector{Kind: SelectAll}
+	everyPDMember = Selector{Kind: SelectAllPD}
+	rest          = Selector{Kind: SelectRest} // the stores outside the other group of a partition
 )
 
 // Store returns a selector for the store with the given node ID.
@@ -78,48 +66,24 @@ func Leader(k uint64) Selector { return Selector{Kind: SelectLeader, N: k} }
 // Stores returns a selector for the stores whose ordinals are set in mask.
 func Stores(mask uint64) Selector { return Selector{Kind: SelectStores, N: mask} }
 
-// String returns the selector in schedule syntax.
-func (sel Selector) String() string {
-	if sel.Kind == 0 || int(sel.Kind) >= len(selectorWords) {
-		return fmt.Sprintf("selector(%d)", sel.Kind)
-	}
-	k := selectorWords[sel.Kind]
-	if k.valid == "" {
-		return k.word
-	}
-	return fmt.Sprintf("%s(%s)", k.word, fieldText(reflect.ValueOf(sel.N), k.valid))
+// PDMember returns a selector for the k-th PD member.
+func PDMember(k uint64) Selector { return Selector{Kind: SelectPDMember, N: k} }
+
+// selectsPD reports whether the selector selects PD members rather than stores.
+func (sel Selector) selectsPD() bool {
+	return sel.Kind == SelectAllPD || sel.Kind == SelectPDLeader || sel.Kind == SelectPDMember
 }
 
-// read parses a selector. It does not accept SelectRest, which forms spell out as a literal.
-func (sel *Selector) read(s *scanner) bool {
-	start := s.pos
-	word := s.word()
-	for kind := SelectStore; kind <= SelectOtherLeader; kind++ {
-		k := selectorWords[kind]
-		// The kinds after SelectRest refer to a match, which only a nested fault has.
-		allowed := kind < SelectRest || kind > SelectRest && s.nested
-		if k.word == word && allowed {
-			*sel = Selector{Kind: kind}
-			return k.valid == "" || s.argument(&sel.N, k.valid)
-		}
+// needs returns the capabilities required to resolve the selector.
+func (sel Selector) needs() []Capability {
+	if sel.selectsPD() {
+		return []Capability{needPD}
 	}
-	s.pos = start
-	if s.nested {
-		s.recordExpected(start, selectorMatched...)
-	}
-	return s.recordExpected(start, selectorAllowed...)
+	return nil
 }
 
-// resolveInService returns the first selected store that is not being decommissioned. It skips the
-// fault if there is none.
-func (sel Selector) resolveInService(t Target) world.NodeID {
-	nodes := sel.resolve(t)
-	inService := without(nodes, decommissionedStores(t))
-	return nonEmpty(inService, "%s is already being decommissioned", formatNodes(t, nodes))[0]
-}
-
-// resolve returns the selected stores in ascending order. It skips the fault if there are none.
-func (sel Selector) resolve(t Target) (nodes []world.NodeID) {
+// resolve returns the selected nodes in ascending order. It skips the fault if there are none.
+func (sel Selector) resolve(t Target) []world.NodeID {
 	stores := storesOf(t)
 	switch sel.Kind {
 	case SelectStore:
@@ -136,17 +100,61 @@ func (sel Selector) resolve(t Target) (nodes []world.NodeID) {
 		return []world.NodeID{selectRegionWithLeader(t, sel.N).Leader}
 	case SelectMajority:
 		r := selectRegion(t, sel.N)
-		nodes = nonEmpty(r.followers(), "region %d has no replica besides its leader", r.ID)
-		return nodes[:min(len(nodes), len(r.Peers)/2+1)]
+		followers := nonEmpty(r.followers(), "region %d has no replica besides its leader", r.ID)
+		quorum := len(r.Peers)/2 + 1
+		return followers[:min(len(followers), quorum)]
 	case SelectStores:
-		nodes, _ = splitByMask(sel.N, stores)
+		nodes, _ := splitByMask(sel.N, stores)
 		return nonEmpty(nodes, "mask %#x selects no store", sel.N)
-	case SelectAll, SelectRest: // a partition removes its other group from the rest
+	case SelectAll, SelectRest:
+		// It is up to a partition to remove its other group from the rest.
 		return nonEmpty(stores, "there are no stores")
 	case SelectMatchedStore, SelectItsLeader, SelectOtherLeader:
-		nodes = []world.NodeID{sel.resolveMatch(t)}
+		return []world.NodeID{sel.resolveMatch(t)}
+	case SelectAllPD:
+		return pdsOf(t)
+	case SelectPDLeader:
+		return []world.NodeID{selectPDLeader(t)}
+	case SelectPDMember:
+		return []world.NodeID{pick(pdsOf(t), sel.N)}
 	}
-	return nonEmpty(nodes, "%v matches no store in this cluster", sel)
+	skipf("%v matches no store in this cluster", sel)
+	return nil
+}
+
+// resolveUp is like resolve, but returns only the nodes that are up.
+func (sel Selector) resolveUp(t Target) []world.NodeID {
+	nodes := sel.resolve(t)
+	return nonEmpty(upOnly(t, nodes), "%s already down", sel.names(t, nodes))
+}
+
+// resolveInService returns the first selected store that is not being decommissioned. It skips the
+// fault if there is none.
+func (sel Selector) resolveInService(t Target) world.NodeID {
+	nodes := sel.resolve(t)
+	inService := without(nodes, decommissionedStores(t))
+	return nonEmpty(inService, "%s is already being decommissioned", formatNodes(t, nodes))[0]
+}
+
+// names formats nodes that the selector resolved to, for use in evidence.
+func (sel Selector) names(t Target, nodes []world.NodeID) string {
+	if sel.selectsPD() {
+		return pdNames(t, nodes)
+	}
+	return formatNodes(t, nodes)
+}
+
+// pdNames formats members by position, as in "pd1 pd2", or returns "pd" for all of them.
+func pdNames(t Target, nodes []world.NodeID) string {
+	all := pdsOf(t)
+	if len(nodes) == len(all) {
+		return "pd"
+	}
+	var words []string
+	for _, n := range nodes {
+		words = append(words, fmt.Sprintf("pd%d", slices.Index(all, n)+1))
+	}
+	return strings.Join(words, " ")
 }
 
 // nonEmpty returns nodes, or skips the fault with the given reason if there are none.
@@ -155,6 +163,15 @@ func nonEmpty(nodes []world.NodeID, format string, args ...any) []world.NodeID {
 		skipf(format, args...)
 	}
 	return nodes
+}
+
+// selectPDLeader returns PD's leader. It skips the fault if the leader is unknown.
+func selectPDLeader(t Target) world.NodeID {
+	leader := pdLeader(t)
+	if leader == 0 {
+		skipf("the placement driver has no known leader")
+	}
+	return leader
 }
 
 // selectRegion is like regionAt, but skips the fault if the region or its replicas are unknown.
@@ -179,7 +196,8 @@ func selectRegionWithLeader(t Target, k uint64) Region {
 func regionWithLeader(t Target, k uint64) (Region, bool) {
 	regions := regionsOf(t)
 	for i := range regions {
-		if r := pick(regions, k+uint64(i)); r.Leader != 0 && t.Up(r.Leader) {
+		r := pick(regions, k+uint64(i))
+		if r.Leader != 0 && t.Up(r.Leader) {
 			return r, true
 		}
 	}
@@ -190,7 +208,8 @@ func regionWithLeader(t Target, k uint64) (Region, bool) {
 // the 64th share bits.
 func splitByMask[T any](mask uint64, nodes []T) (in, out []T) {
 	for i, n := range nodes {
-		if mask>>(uint(i)%64)&1 == 1 {
+		bit := uint64(1) << (i % 64)
+		if mask&bit != 0 {
 			in = append(in, n)
 		} else {
 			out = append(out, n)
@@ -199,74 +218,29 @@ func splitByMask[T any](mask uint64, nodes []T) (in, out []T) {
 	return in, out
 }
 
-// NodeSelector selects the nodes that a fault affects: either stores or PD members.
-type NodeSelector struct {
-	// Stores is used unless PD is set.
-	Stores Selector
-	// PD selects PD members instead of stores.
-	PD bool
-	// Members is used if PD is set.
-	Members PDSelector
-}
-
-// String returns the selector in schedule syntax.
-func (sel NodeSelector) String() string {
-	if sel.PD {
-		return "pd " + sel.Members.String()
+// randomNodeSelector selects PD members with a probability of one in pdOdds, and otherwise a
+// region's leader or any store.
+func (g *generator) randomNodeSelector(pdOdds int) Selector {
+	if g.rng.IntN(pdOdds) == 0 {
+		return g.randomPDSelector(3, 1, 0)
 	}
-	return sel.Stores.String()
+	return g.leaderOrStore(2)
 }
 
-// needs returns the capabilities required to resolve the selector.
-func (sel NodeSelector) needs() []Capability {
-	if sel.PD {
-		return []Capability{needPD}
+// randomPDSelector selects PD's leader, one member or all members, with the given weights. If PD
+// has a single member, it always selects all.
+func (g *generator) randomPDSelector(leader, one, all float64) Selector {
+	if g.opts.PDs < 2 {
+		return everyPDMember
 	}
-	return nil
-}
-
-// read parses a store selector, or "pd" followed by a member selector.
-func (sel *NodeSelector) read(s *scanner) bool {
-	*sel = NodeSelector{}
-	if s.literal("pd") {
-		s.skipSpace()
-		sel.PD = true
-		return sel.Members.read(s)
+	switch g.weightedIndex([]float64{leader, one, all}) {
+	case 0:
+		return Selector{Kind: SelectPDLeader}
+	case 1:
+		return PDMember(g.ordinal())
+	default:
+		return everyPDMember
 	}
-	return sel.Stores.read(s)
-}
-
-// resolve returns the selected nodes that are up, in ascending order. It skips the fault if there
-// are none.
-func (sel NodeSelector) resolve(t Target) []world.NodeID {
-	if !sel.PD {
-		return sel.Stores.resolveUp(t)
-	}
-	nodes := sel.Members.resolve(t)
-	return nonEmpty(upOnly(t, nodes), "%s already down", pdNames(t, nodes))
-}
-
-// resolveUp is like resolve, but returns only the stores that are up.
-func (sel Selector) resolveUp(t Target) []world.NodeID {
-	nodes := sel.resolve(t)
-	return nonEmpty(upOnly(t, nodes), "%s already down", formatNodes(t, nodes))
-}
-
-// names formats resolved nodes.
-func (sel NodeSelector) names(t Target, nodes []world.NodeID) string {
-	if sel.PD {
-		return pdNames(t, nodes)
-	}
-	return formatNodes(t, nodes)
-}
-
-// randomNodeSelector returns a selector for a region's leader, a store or a PD member. The argument
-// sets the odds: a PD member is selected with probability 1/pd.
-func (g *generator) randomNodeSelector(pd int) NodeSelector {
-	if g.rng.IntN(pd) == 0 {
-		return NodeSelector{PD: true, Members: g.randomPDSelector(3, 1, 0)}
-	}
-	return NodeSelector{Stores: g.leaderOrStore(2)}
 }
 
 // leaderOrStore selects a leader with a probability of one in odds, and otherwise any store.

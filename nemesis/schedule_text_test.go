@@ -30,19 +30,19 @@ func anySide(t *rapid.T, label string) Side {
 	return Side{In: rapid.SampledFrom([]uint64{0, 5, 1 << 63, ^uint64(0)}).Draw(t, label)}
 }
 
-func anyPDSelector(t *rapid.T) PDSelector {
-	w := PDSelector{Kind: PDKind(rapid.IntRange(int(PDAll), int(PDAny)).Draw(t, "nodes"))}
-	if w.Kind == PDAny {
-		w.N = uint64(rapid.Uint32().Draw(t, "number"))
+func anyPDSelector(t *rapid.T) Selector {
+	sel := Selector{Kind: rapid.SampledFrom(memberSelectors.kinds).Draw(t, "nodes")}
+	if sel.Kind == SelectPDMember {
+		sel.N = uint64(rapid.Uint32().Draw(t, "number"))
 	}
-	return w
+	return sel
 }
 
-func anyNodeSelector(t *rapid.T) NodeSelector {
+func anyNodeSelector(t *rapid.T) Selector {
 	if rapid.Bool().Draw(t, "PD nodes") {
-		return NodeSelector{PD: true, Members: anyPDSelector(t)}
+		return anyPDSelector(t)
 	}
-	return NodeSelector{Stores: anySelector(t, "nodes")}
+	return anySelector(t, "nodes")
 }
 
 func anyFault(t *rapid.T) Fault {
@@ -63,7 +63,7 @@ func anyFault(t *rapid.T) Fault {
 	case 1:
 		return Kill{anySelector(t, "nodes")}
 	case 2:
-		return KillPD{anyPDSelector(t)}
+		return Kill{anyPDSelector(t)}
 	case 18:
 		return Pause{anyNodeSelector(t)}
 	case 19:
@@ -149,9 +149,10 @@ func anyFault(t *rapid.T) Fault {
 	case 10:
 		return BatchSplit{Region: n("region"), Keys: n("keys"), Right: rapid.Bool().Draw(t, "right")}
 	case 11:
-		f := PDPartition{Nodes: anyPDSelector(t), Members: rapid.Bool().Draw(t, "members"), OneWay: rapid.Bool().Draw(t, "oneway")}
-		if !f.Members || rapid.Bool().Draw(t, "stores") {
-			f.Stores = rapid.Uint64Min(1).Draw(t, "mask")
+		f := pdPartition(anyPDSelector(t), rapid.Bool().Draw(t, "members"), 0)
+		f.OneWay = rapid.Bool().Draw(t, "oneway")
+		if f.PD == SideBoth || rapid.Bool().Draw(t, "stores") {
+			f.Second = Stores(rapid.Uint64Min(1).Draw(t, "mask"))
 		}
 		return f
 	case 12:
@@ -230,12 +231,12 @@ func TestFaultText(t *testing.T) {
 		"partition oneway(rest->any(1)) clients=0x5":                  Partition{First: rest, Second: Selector{SelectAny, 1}, OneWay: true, PD: SideBoth, Clients: Side{In: 5}},
 		"kill store(3)":                                               Kill{Store(3)},
 		"kill all":                                                    Kill{Selector{Kind: SelectAll}},
-		"kill pd":                                                     KillPD{},
-		"kill pd leader":                                              KillPD{PDSelector{Kind: PDLeader}},
-		"kill pd any(2)":                                              KillPD{PDSelector{PDAny, 2}},
-		"pd-partition leader members":                                 PDPartition{Nodes: PDSelector{Kind: PDLeader}, Members: true},
-		"pd-partition any(1) members stores=0x5 oneway":               PDPartition{Nodes: PDSelector{PDAny, 1}, Members: true, Stores: 5, OneWay: true},
-		"pd-partition all stores=0x3":                                 PDPartition{Stores: 3},
+		"kill pd":                                                     Kill{everyPDMember},
+		"kill pd leader":                                              Kill{Selector{Kind: SelectPDLeader}},
+		"kill pd any(2)":                                              Kill{PDMember(2)},
+		"pd-partition leader members":                                 pdPartition(Selector{Kind: SelectPDLeader}, true, 0),
+		"pd-partition any(1) members stores=0x5 oneway":               Partition{First: PDMember(1), Second: Stores(5), OneWay: true, PD: SideOut, Clients: SideBoth},
+		"pd-partition all stores=0x3":                                 pdPartition(everyPDMember, false, 3),
 		"pd-leader-transfer to(2)":                                    TransferPD{To: 2},
 		"crash-at crashAfterApply leader(4)":                          CrashAt{Point: "crashAfterApply", Nodes: Leader(4)},
 		"snapshot-crash store(2) crashInSnapshot":                     SnapshotCrash{Store(2), "crashInSnapshot"},
@@ -247,9 +248,9 @@ func TestFaultText(t *testing.T) {
 		"pd-replay late(5) duplicate(10) replay(100) within 1.200s":   PDReplay{LinkFault{Reorder: 5, Duplicate: 10, Replay: 100, Delay: 1200 * time.Millisecond}},
 		"pd-operator-burst orders(9) pick(4294967295)":                PDOperatorBurst{9, 4294967295},
 		"wipe store(2)":                                               Wipe{Nodes: Store(2)},
-		"wipe pd any(2)":                                              WipePD{PDSelector{PDAny, 2}},
-		"decommission pd leader":                                      RemovePDMembers{Nodes: PDSelector{Kind: PDLeader}},
-		"decommission pd any(2) twice":                                RemovePDMembers{PDSelector{PDAny, 2}, true},
+		"wipe pd any(2)":                                              WipePD{PDMember(2)},
+		"decommission pd leader":                                      RemovePDMembers{Nodes: Selector{Kind: SelectPDLeader}},
+		"decommission pd any(2) twice":                                RemovePDMembers{PDMember(2), true},
 		"wipe any(3) dead":                                            Wipe{Nodes: Selector{Kind: SelectAny, N: 3}, Dead: true},
 		"wipe leader(1) blank":                                        Wipe{Nodes: Leader(1), Blank: true},
 		"bit-rot store(2) block(9) merged":                            BitRot{Nodes: Store(2), Block: 9, Merged: true},
@@ -269,22 +270,22 @@ func TestFaultText(t *testing.T) {
 		"partition ring":                                                           Shape{Kind: ShapeRing},
 		"partition flap(leader(2)) times(3)":                                       Shape{Kind: ShapeFlap, Nodes: Leader(2), Times: 3},
 		"partition swizzle(0x1b)":                                                  Shape{Kind: ShapeSwizzle, Mask: 0x1b},
-		"pause leader(3)":                                                          Pause{NodeSelector{Stores: Leader(3)}},
-		"pause pd leader":                                                          Pause{NodeSelector{PD: true, Members: PDSelector{Kind: PDLeader}}},
+		"pause leader(3)":                                                          Pause{Leader(3)},
+		"pause pd leader":                                                          Pause{Selector{Kind: SelectPDLeader}},
 		"restart rolling all":                                                      Restart{Rolling: true, Nodes: Selector{Kind: SelectAll}},
 		"restart loop leader(1) times(4)":                                          Restart{Nodes: Leader(1), Times: 4},
 		"restart loop leader(1) times(4) late(0.250s)":                             Restart{Nodes: Leader(1), Times: 4, Late: 250 * time.Millisecond},
-		"net store(2) loss(5) duplicate(6) reorder(7) delay(0.080s)":               Net{NodeSelector{Stores: Store(2)}, LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Delay: 80 * time.Millisecond}},
-		"net store(2) loss(5) duplicate(6) reorder(7) replay(8) delay(0.000s)":     Net{NodeSelector{Stores: Store(2)}, LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Replay: 8}},
-		"disk store(2) slow(0.080s)":                                               Disk{NodeSelector{Stores: Store(2)}, DiskFault{Slow: 80 * time.Millisecond}},
-		"disk store(1) full":                                                       Disk{NodeSelector{Stores: Store(1)}, DiskFault{Full: true}},
-		"disk leader(1) low":                                                       Disk{NodeSelector{Stores: Leader(1)}, DiskFault{Low: true}},
-		"disk store(1) unreadable":                                                 Disk{NodeSelector{Stores: Store(1)}, DiskFault{Unreadable: true}},
-		"disk pd any(1) stalls":                                                    Disk{NodeSelector{PD: true, Members: PDSelector{PDAny, 1}}, DiskFault{Stalls: true}},
-		"disk leader(2) fails":                                                     Disk{NodeSelector{Stores: Leader(2)}, DiskFault{Fails: true}},
-		"clock store(2) jump(1.200s)":                                              Clock{Nodes: NodeSelector{Stores: Store(2)}, Jump: 1200 * time.Millisecond},
-		"clock pd all speed(50)":                                                   Clock{Nodes: NodeSelector{PD: true}, Speed: 50},
-		"clock all back(3600.000s)":                                                Clock{Nodes: NodeSelector{Stores: Selector{Kind: SelectAll}}, Back: time.Hour},
+		"net store(2) loss(5) duplicate(6) reorder(7) delay(0.080s)":               Net{Store(2), LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Delay: 80 * time.Millisecond}},
+		"net store(2) loss(5) duplicate(6) reorder(7) replay(8) delay(0.000s)":     Net{Store(2), LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Replay: 8}},
+		"disk store(2) slow(0.080s)":                                               Disk{Store(2), DiskFault{Slow: 80 * time.Millisecond}},
+		"disk store(1) full":                                                       Disk{Store(1), DiskFault{Full: true}},
+		"disk leader(1) low":                                                       Disk{Leader(1), DiskFault{Low: true}},
+		"disk store(1) unreadable":                                                 Disk{Store(1), DiskFault{Unreadable: true}},
+		"disk pd any(1) stalls":                                                    Disk{PDMember(1), DiskFault{Stalls: true}},
+		"disk leader(2) fails":                                                     Disk{Leader(2), DiskFault{Fails: true}},
+		"clock store(2) jump(1.200s)":                                              Clock{Nodes: Store(2), Jump: 1200 * time.Millisecond},
+		"clock pd all speed(50)":                                                   Clock{Nodes: everyPDMember, Speed: 50},
+		"clock all back(3600.000s)":                                                Clock{Nodes: Selector{Kind: SelectAll}, Back: time.Hour},
 		"kill majority(1) process":                                                 KillProcess{Selector{SelectMajority, 1}},
 		"admin-command compact leader(0)":                                          AdminCommand{"compact", Leader(0)},
 		"crash-on rename store(2) process":                                         CrashOn{OnRename, Store(2), true},
@@ -386,6 +387,9 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s snapshot-crash store(1)":                                   `column 35: want a name, found the end of the line`,
 		"+1s for 1s crash-at (1)":                                              `column 21: want a name or points, found "(1)"`,
 		"+1s for 1s kill pd store(1)":                                          `column 20: want all, leader, any(K) or the end of the line, found "store(1)"`,
+		"+1s for 1s crash-at crashAfterApply pd leader":                        `column 37: want store(ID), any(K), leader(K), majority(K), stores(MASK) or all, found "pd leader"`,
+		"+1s for 1s kill pd leader process":                                    `column 27: want the end of the line, found "process"`,
+		"+1s for 1s partition isolate(pd leader)":                              `column 30: want store(ID)`,
 		"+1s for 1s kill pd any":                                               `column 23: want "(", found the end of the line`,
 		"+1s for 1s pd-partition members":                                      `line 1, column 25: want all, leader or any(K), found "members"`,
 		"+1s for 1s pd-partition leader":                                       `column 31: want members or stores, found the end of the line`,

@@ -18,23 +18,23 @@ var upgrades = Family{
 	generate:  randomUpgrade,
 	forms: []form{
 		{
-			text:      "upgrade {Nodes}",
+			text:      "upgrade {Nodes:nodes}",
 			prototype: Upgrade{},
 			about:     "gracefully restarts the first old node",
 		},
 		{
-			text:      "upgrade {Nodes} {How:process|power-loss}",
+			text:      "upgrade {Nodes:nodes} {How:process|power-loss}",
 			prototype: Upgrade{},
 			about:     "kills it instead",
 		},
 		{
-			text:      "rollback {Nodes}",
+			text:      "rollback {Nodes:nodes}",
 			prototype: Upgrade{Rollback: true},
 			needs:     []Capability{needRollbacks},
 			about:     "undoes an upgrade, if ordeal.yaml allows that",
 		},
 		{
-			text:      "rollback {Nodes} {How:process|power-loss}",
+			text:      "rollback {Nodes:nodes} {How:process|power-loss}",
 			prototype: Upgrade{Rollback: true},
 			needs:     []Capability{needRollbacks},
 			about:     "likewise",
@@ -130,7 +130,7 @@ const (
 // cannot work together.
 type Upgrade struct {
 	// Nodes selects the node: the first selected one that does not have the version yet.
-	Nodes NodeSelector
+	Nodes Selector
 	// Rollback selects the old version instead of the new one.
 	Rollback bool
 	// How is the way in which the running process ends.
@@ -165,12 +165,7 @@ func (f Upgrade) apply(p world.Proc, t Target) (Evidence, error) {
 
 // selectNode returns the node whose version changes, or skips the fault.
 func (f Upgrade) selectNode(t Target, u Upgrades) world.NodeID {
-	var selected []world.NodeID
-	if f.Nodes.PD {
-		selected = f.Nodes.Members.resolve(t)
-	} else {
-		selected = f.Nodes.Stores.resolve(t)
-	}
+	selected := f.Nodes.resolve(t)
 	all := u.Versions()
 	i := slices.IndexFunc(all, func(v NodeVersion) bool {
 		hasOtherVersion := v.New == f.Rollback
@@ -317,10 +312,10 @@ func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) 
 }
 
 // selectorFor returns a selector for exactly the given store or PD member.
-func selectorFor(t Target, n Node) NodeSelector {
+func selectorFor(t Target, n Node) Selector {
 	if n.Role == RolePD {
 		index := slices.Index(pdsOf(t), n.ID)
-		return NodeSelector{PD: true, Members: PDSelector{Kind: PDAny, N: uint64(index)}}
+		return PDMember(uint64(index))
 	}
-	return NodeSelector{Stores: Store(n.ID)}
+	return Store(n.ID)
 }

@@ -210,7 +210,7 @@ func randomWhen(d *generator) Fault {
 	}
 	f.Cond = Condition{State: d.opts.States[d.rng.IntN(len(d.opts.States))].State}
 	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && d.rng.IntN(4) > 0 {
-		f.Fault = KillPD{d.randomPDSelector(3, 1, 2)}
+		f.Fault = Kill{d.randomPDSelector(3, 1, 2)}
 	}
 	return f
 }

@@ -1,0 +1,148 @@
+package nemesis
+
+import (
+	"time"
+
+	"ordeal/world"
+)
+
+// ShapeKind is a partition topology other than a split into two groups.
+type ShapeKind uint8
+
+// The partition topologies.
+const (
+	// ShapeBridge has two groups and one store that reaches both.
+	ShapeBridge ShapeKind = iota + 1
+	// ShapeRing connects each store only to its predecessor and successor in ID order.
+	ShapeRing
+	// ShapeFlap isolates and reconnects stores several times, and then leaves them isolated.
+	ShapeFlap
+	// ShapeSwizzle isolates stores one by one and reconnects all but the last in the same order,
+	// like FoundationDB's swizzle-clogging.
+	ShapeSwizzle
+)
+
+// Shape partitions the stores according to a ShapeKind. Clients and PD stay connected to all
+// stores.
+type Shape struct {
+	Kind ShapeKind
+	// Mask selects the first group of a bridge, or the stores to swizzle.
+	Mask uint64
+	// Over selects the bridge store. It is an index into the stores, modulo their number.
+	Over uint64
+	// Nodes selects the stores that flap.
+	Nodes Selector
+	// Times is the number of flaps, from 1 to flapsMax.
+	Times uint64
+}
+
+const (
+	// flapInterval is the duration of each phase of a flap, and the interval between the steps of a
+	// swizzle.
+	flapInterval = 60 * time.Millisecond
+	// flapsMax bounds Shape.Times, and thus the delay of the next fault.
+	flapsMax = 10
+)
+
+// apply cuts the links. The fault takes effect only if messages are dropped, which the runner
+// counts.
+func (f Shape) apply(p world.Proc, t Target) (Evidence, error) {
+	switch f.Kind {
+	case ShapeBridge:
+		return f.bridge(t)
+	case ShapeRing:
+		return partitionRing(t)
+	case ShapeFlap:
+		return f.flap(p, t)
+	default:
+		return f.swizzle(p, t)
+	}
+}
+
+// bridge separates two groups of stores, and leaves all links of the bridge store intact.
+func (f Shape) bridge(t Target) (Evidence, error) {
+	all := everyStore.resolve(t)
+	over := pick(all, f.Over)
+	first, second := splitByMask(f.Mask, all)
+	first = without(first, []world.NodeID{over})
+	second = without(second, []world.NodeID{over})
+	if len(first) == 0 || len(second) == 0 {
+		skipf("one side of the bridge is empty")
+	}
+	cutAll(t, first, second)
+	return withoutEffect("%s | %s, bridged by %s", formatNodes(t, first), formatNodes(t, second), nameOf(t, over)), nil
+}
+
+// ringMin is the smallest number of stores for which a ring differs from a full mesh.
+const ringMin = 4
+
+// partitionRing cuts all links between stores that are not neighbors in ID order.
+func partitionRing(t Target) (Evidence, error) {
+	all := storesOf(t)
+	n := len(all)
+	if n < ringMin {
+		skipf("a ring needs %d stores, but the cluster has %d", ringMin, n)
+	}
+
+	// Cut each store off from the later ones, except for its successor. The first store also keeps
+	// its link to the last.
+	cutAll(t, all[:1], all[2:n-1])
+	for i := 1; i+2 < n; i++ {
+		cutAll(t, all[i:i+1], all[i+2:])
+	}
+	return Evidence{Text: "each store is connected only to its two neighbors"}, nil
+}
+
+// flap returns with the stores isolated. They stay so until the fault is healed.
+func (f Shape) flap(p world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
+	others := without(storesOf(t), nodes)
+	interval := timeScaleOf(t).scale(flapInterval)
+	for i := range f.Times {
+		if i > 0 {
+			p.Sleep(interval)
+			uncutAll(t, nodes, others)
+			p.Sleep(interval)
+		}
+		cutAll(t, nodes, others)
+	}
+	return withoutEffect("%s isolated %d times", formatNodes(t, nodes), f.Times), nil
+}
+
+// swizzle returns with the last selected store still isolated.
+func (f Shape) swizzle(p world.Proc, t Target) (Evidence, error) {
+	nodes := Stores(f.Mask).resolve(t)
+	interval := timeScaleOf(t).scale(flapInterval)
+	for _, n := range nodes {
+		cutAll(t, []world.NodeID{n}, storesOf(t))
+		p.Sleep(interval)
+	}
+	for i, n := range nodes[:len(nodes)-1] {
+		// Stores that are reconnected later stay cut off from this one.
+		back := without(storesOf(t), nodes[i+1:])
+		uncutAll(t, []world.NodeID{n}, back)
+		p.Sleep(interval)
+	}
+	return withoutEffect("%s isolated one at a time", formatNodes(t, nodes)), nil
+}
+
+// randomShape returns a random partition that is not a split into two groups.
+func randomShape(g *generator) Fault {
+	weights := []float64{ShapeBridge - 1: 2, ShapeRing - 1: 1, ShapeFlap - 1: 2, ShapeSwizzle - 1: 1}
+	if g.stores < ringMin {
+		weights[ShapeRing-1] = 0
+	}
+	f := Shape{Kind: ShapeKind(1 + g.weightedIndex(weights))}
+	switch f.Kind {
+	case ShapeBridge:
+		f.Mask = g.mask(g.stores)
+		f.Over = g.rng.Uint64N(uint64(g.stores))
+	case ShapeFlap:
+		f.Nodes = g.store()
+		f.Times = 2 + g.rng.Uint64N(flapsMax-1)
+		f.Nodes = g.maybeLeader(2, f.Nodes)
+	case ShapeSwizzle:
+		f.Mask = g.mask(g.stores)
+	}
+	return f
+}
