@@ -25,6 +25,9 @@ var _ interface {
 	nemesis.Clocks
 } = (*sim.World)(nil)
 
+// ManyRuns implements nemesis.ManyRuns.
+func (*simTarget) ManyRuns() {}
+
 // add makes a node visible to faults.
 func (t *simTarget) add(n nemesis.Node) {
 	t.nodes = append(t.nodes, n)

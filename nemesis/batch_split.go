@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"fmt"
+	"time"
 
 	"ordeal/world"
 )
@@ -10,6 +11,7 @@ var batchSplits = Family{
 	Name:      "batch-split",
 	About:     "regions are split at several keys at once",
 	Weight:    2,
+	busy:      200 * time.Millisecond,
 	storesMin: 1,
 	needs:     []Capability{needRegions, needBatchSplits},
 	generate:  randomBatchSplit,

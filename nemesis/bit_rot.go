@@ -18,8 +18,9 @@ var bitRot = Family{
 	Name:      "bit-rot",
 	About:     "a data block or the write-ahead log of a store is corrupted",
 	Weight:    2,
+	busy:      900 * time.Millisecond,
 	storesMin: 3,
-	traits:    takesDisk | needsSpareStore,
+	traits:    takesDisk | needsSpareStore | losesReplicas,
 	heal:      healBitRot,
 	needs:     []Capability{needDiskDamage, needHealth},
 	generate:  randomBitRot,
@@ -259,25 +260,30 @@ func ordinalOrLast(n uint64, last bool) uint64 {
 // randomBitRot corrupts a log a quarter of the time, and a data block otherwise. Half of the block
 // corruptions target a leader, whose data is read most often. Half of all corruptions hit the first
 // or last record or block, where code has edge cases.
-func randomBitRot(d *generator) Fault {
-	if d.opts.supports(needDataFaults) {
-		return randomFileDamage(d)
+func randomBitRot(g *generator) Fault {
+	if g.opts.supports(needDataFaults) {
+		return randomFileDamage(g)
 	}
-	end := d.randomExtremity()
-	if d.rng.IntN(4) == 0 {
-		f := CorruptLog{Nodes: d.store(), Last: end == lastEnd}
+	end := g.randomExtremity()
+	if g.rng.IntN(4) == 0 {
+		f := CorruptLog{Nodes: g.store(), Last: end == lastEnd}
 		if end != firstEnd {
-			f.Record = d.rng.Uint64N(logRecordOrdinalLimit)
+			f.Record = g.rng.Uint64N(logRecordOrdinalLimit)
 		}
 		return f
 	}
-	f := BitRot{Nodes: d.leader(), Last: end == lastEnd}
-	f.Sent = !f.Last && d.rng.IntN(2) == 0
-	if end == noEnd {
-		f.Block = d.ordinal()
+	f := BitRot{Nodes: g.leader(), Last: end == lastEnd}
+	if !f.Last {
+		// A third of these faults each: plain, sent and merged.
+		use := g.rng.IntN(3)
+		f.Sent = use == 1
+		f.Merged = use == 2
 	}
-	if d.rng.IntN(2) == 0 {
-		f.Nodes = d.store()
+	if end == noEnd {
+		f.Block = g.ordinal()
+	}
+	if g.rng.IntN(2) == 0 {
+		f.Nodes = g.store()
 	}
 	return f
 }

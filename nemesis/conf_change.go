@@ -3,6 +3,7 @@ package nemesis
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"ordeal/world"
 )
@@ -11,6 +12,7 @@ var confChanges = Family{
 	Name:      "conf-change",
 	About:     "replicas are added, removed and replaced",
 	Weight:    4,
+	busy:      300 * time.Millisecond,
 	storesMin: 2,
 	needs:     []Capability{needRegions, needMembers},
 	generate:  randomConfChange,
@@ -132,13 +134,13 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 
 // randomConfChange sets only the indexes that the kind uses, because the text form omits the
 // others.
-func randomConfChange(d *generator) Fault {
-	f := ConfChange{Kind: AddReplica + ConfChangeKind(d.rng.IntN(4)), Region: d.region()}
+func randomConfChange(g *generator) Fault {
+	f := ConfChange{Kind: AddReplica + ConfChangeKind(g.rng.IntN(4)), Region: g.region()}
 	if f.Kind == RemoveReplica || f.Kind == ReplaceReplica {
-		f.From = d.ordinal()
+		f.From = g.ordinal()
 	}
 	if f.Kind == AddReplica || f.Kind == ReplaceReplica {
-		f.To = d.ordinal()
+		f.To = g.ordinal()
 	}
 	return f
 }

@@ -256,15 +256,15 @@ func (g *generator) randomServerPoints() Fault {
 
 // randomCrashAt arms a set of a real server's failpoints, or a single failpoint of a simulated
 // store.
-func randomCrashAt(d *generator) Fault {
-	if d.opts.supports(needServerFailpoints) {
-		return d.randomServerPoints()
+func randomCrashAt(g *generator) Fault {
+	if g.opts.supports(needServerFailpoints) {
+		return g.randomServerPoints()
 	}
-	f := CrashAt{Point: d.opts.CrashPoints[d.rng.IntN(len(d.opts.CrashPoints))], Nodes: d.store()}
-	d.chooseAct(&f)
-	switch d.rng.IntN(4) {
+	f := CrashAt{Point: g.opts.CrashPoints[g.rng.IntN(len(g.opts.CrashPoints))], Nodes: g.store()}
+	g.chooseAct(&f)
+	switch g.rng.IntN(4) {
 	case 0:
-		f.Nodes = d.leader()
+		f.Nodes = g.leader()
 	case 1, 2:
 		// Many failpoints are rarely reached, so arming all stores is more likely to hit.
 		f.Nodes = Selector{Kind: SelectAll}

@@ -12,6 +12,7 @@ var delayedMessages = Family{
 	Name:      "delay-messages",
 	About:     "some messages to a replica are delayed while its region changes",
 	Weight:    4,
+	busy:      time.Second,
 	storesMin: 3,
 	heal:      releaseMessages,
 	needs:     []Capability{needRegions, needHeldMessages, needJointMembers},
@@ -160,28 +161,29 @@ func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return Evidence{TookEffect: caught > 0, Text: Plural(caught, "packet") + " delayed"}, nil
 }
 
-// randomDelayMessages omits the variants that are only useful in combination with other faults.
-func randomDelayMessages(d *generator) Fault {
-	f := DelayMessages{What: HeldKind(1 + d.weightedIndex([]float64{2, 3, 1})), Region: d.region(), On: d.ordinal()}
+// randomDelayMessages delays one kind of message. A delayed log or snapshot gets a fault that
+// changes the region meanwhile, so that the messages are stale when they arrive.
+func randomDelayMessages(g *generator) Fault {
+	f := DelayMessages{What: HeldKind(1 + g.weightedIndex([]float64{2, 3, 1})), Region: g.region(), On: g.ordinal()}
 	switch f.What {
 	case HeldLog:
-		f.Fault = d.pickFault(
+		f.Fault = g.pickFault(
 			BatchSplit{Keys: 2},
 			Split{},
-			Merge{Right: d.rng.IntN(2) == 0},
+			Merge{Right: g.rng.IntN(2) == 0},
 			ConfChange{Kind: AddReplica},
 		)
 	case HeldSnapshot:
-		f.Renew = d.rng.IntN(2) == 0
+		f.Renew = g.rng.IntN(2) == 0
 		if f.Renew {
-			f.Fault = BatchSplit{Keys: 2, Right: d.rng.IntN(2) == 0}
+			f.Fault = BatchSplit{Keys: 2, Right: g.rng.IntN(2) == 0}
 			break
 		}
-		f.Fault = d.pickFault(
+		f.Fault = g.pickFault(
 			BatchSplit{Keys: 2},
-			ConfChange{Kind: AddReplica, To: d.ordinal()},
-			ConfChange{Kind: RemoveReplica, From: d.ordinal()},
-			ConfChange{Kind: ReplaceReplica, From: d.ordinal(), To: d.ordinal()},
+			ConfChange{Kind: AddReplica, To: g.ordinal()},
+			ConfChange{Kind: RemoveReplica, From: g.ordinal()},
+			ConfChange{Kind: ReplaceReplica, From: g.ordinal(), To: g.ordinal()},
 		)
 	}
 	return f

@@ -13,6 +13,7 @@ var deposedLeaders = Family{
 	Name:      "deposed-leader",
 	About:     "a region elects a new leader while the old leader still acts as leader",
 	Weight:    4,
+	busy:      1200 * time.Millisecond,
 	storesMin: 3,
 	traits:    takesLinks,
 	heal:      healCuts,
@@ -286,31 +287,35 @@ const (
 
 // randomDeposedLeader chooses among the variants. The one that restarts the followers is the
 // default, and also replaces IsolatedNewVoter if no store can take another replica.
-func randomDeposedLeader(d *generator) Fault {
-	switch d.rng.IntN(12) {
+func randomDeposedLeader(g *generator) Fault {
+	switch g.rng.IntN(12) {
 	case 0:
-		return DeposedLeader{Region: d.region(), Transfer: true}
+		return DeposedLeader{Region: g.region(), Transfer: true}
 	case 1:
-		return DeposedLeader{Region: d.region(), Merge: true, Right: d.rng.IntN(2) == 0}
+		return DeposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0}
 	case 2:
-		late := d.logUniform(d.scaleRange(deposedLateMin, deposedLateMax))
-		return DeposedLeader{Region: d.region(), Late: late, After: late, Clients: 1 + d.rng.Uint64N(3)}
+		late := g.logUniform(g.scaleRange(deposedLateMin, deposedLateMax))
+		return DeposedLeader{Region: g.region(), Late: late, After: late, Clients: 1 + g.rng.Uint64N(3)}
 	case 3, 4:
-		if !d.opts.FullyReplicated {
-			return IsolatedNewVoter{Region: d.region()}
+		if !g.opts.FullyReplicated {
+			return IsolatedNewVoter{Region: g.region()}
 		}
 	case 5, 6:
-		return DivergentLog{Region: d.region(), Clients: d.mask(d.opts.Clients),
-			After: d.logUniform(deposedTailMin, deposedTailMax)}
+		f := DivergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax}
+		f.Campaigns = g.opts.supports(needHeldMessages) && g.oneIn(2)
+		if !f.Campaigns {
+			f.After = g.logUniform(deposedTailMin, deposedTailMax)
+		}
+		return f
 	case 7, 8:
-		return DeposedLeader{Region: d.region(), Merge: true, Right: d.rng.IntN(2) == 0,
-			After: d.logUniform(d.scaleRange(followerIsolationMin, followerIsolationMax)), Long: d.rng.IntN(2) == 0}
+		return DeposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0,
+			After: g.logUniform(g.scaleRange(followerIsolationMin, followerIsolationMax)), Long: g.rng.IntN(2) == 0}
 	}
-	f := DeposedLeader{Region: d.region(), After: d.logUniform(d.scaleRange(deposedAfterMin, deposedAfterMax)),
-		Clients: d.mask(d.opts.Clients)}
-	if d.rng.IntN(4) != 0 {
+	f := DeposedLeader{Region: g.region(), After: g.logUniform(g.scaleRange(deposedAfterMin, deposedAfterMax)),
+		Clients: g.mask(g.opts.Clients)}
+	if g.rng.IntN(4) != 0 {
 		// In workloads with read-only clients, those are the first clients.
-		f.Clients = 1 + d.rng.Uint64N(3)
+		f.Clients = 1 + g.rng.Uint64N(3)
 	}
 	return f
 }

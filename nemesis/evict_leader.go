@@ -11,6 +11,7 @@ var evictions = Family{
 	Name:      "evict-leader",
 	About:     "all leaders are temporarily evicted from a store",
 	Weight:    1,
+	busy:      200 * time.Millisecond,
 	storesMin: 2,
 	needs:     []Capability{needPDOperators},
 	generate:  randomEvictLeader,

@@ -3,7 +3,6 @@ package nemesis
 import (
 	"math"
 	"math/rand/v2"
-	"slices"
 	"time"
 )
 
@@ -26,8 +25,6 @@ func FromBytes(data []byte, families []Family, duration time.Duration, stores in
 		// Families that simulated systems do not support must not use up byte values.
 		families = filter(families, func(f Family) bool { return opts.missingCapability(f.minCapabilities()) == "" })
 	}
-	// Omitting these families preserves the meaning of existing fuzz corpus entries.
-	families = slices.DeleteFunc(slices.Clone(families), isScenarioOnly)
 	d := newGenerator(nil, duration, stores, opts)
 	var s Schedule
 	at := time.Duration(0)

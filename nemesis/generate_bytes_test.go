@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"bytes"
-	"slices"
 	"testing"
 	"time"
 
@@ -23,7 +22,7 @@ func TestFromBytes(t *testing.T) {
 		require.Len(t, s, 1, "%d", b)
 		seen[FamilyOf(s[0].Fault)] = true
 	}
-	require.Len(t, seen, len(slices.DeleteFunc(simulatedFamilies(), isScenarioOnly)), "every family is reachable")
+	require.Len(t, seen, len(simulatedFamilies()), "every family is reachable")
 
 	one := []byte{20, 50, 0, 1, 2, 3, 4, 5}
 	first := FromBytes(one, families, time.Second, 5, opts)

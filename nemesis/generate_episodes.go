@@ -3,125 +3,114 @@ package nemesis
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
-
-	"ordeal/world"
 )
 
-// The schedule of a real system is a sequence of episodes, each several elections long. A short run
-// is one episode. An episode has independent faults, a chain or a repetition. Independent faults
-// come from a random subset of the families (swarm testing, Groce et al. 2012), and are sometimes
-// followed by crashes of the recovering stores. Chains, opening faults and ambient faults use all
-// families, but some runs omit all faults that end a process; see omitExits.
+// A schedule is a sequence of episodes, each several elections long. A short run is one episode.
+// An episode has up to four parts:
+//
+//   - ambient faults, which are mild and last for the whole episode;
+//   - an opening fault, which needs a healthy system;
+//   - the faults of one pattern; see generate_patterns.go;
+//   - independent faults from a subset of the families. Only these may outlast the episode.
+
 const (
-	// The range of the length of a run's episodes, in election times.
-	episodeElectionsMin, episodeElectionsMax = 4, 24
-	// In one of backgroundOdds episodes with a chain or a repetition, independent faults are added.
+	// episodeElectionsMin and episodeElectionsMax bound the length of a run's episodes, in election
+	// times.
+	episodeElectionsMin = 4
+	episodeElectionsMax = 24
+	// expectedEntriesMax bounds the entries of all episodes together. The rest of generatedMax is
+	// left for the faults that belong to no episode.
+	expectedEntriesMax = generatedMax * 3 / 4
+	// episodeEntriesMin is the number of entries that each episode may have at least. It makes the
+	// episodes of a very long run longer.
+	episodeEntriesMin = 40
+	// In one of backgroundOdds episodes with a pattern, independent faults are added. A sharded
+	// system always gets them.
 	backgroundOdds = 2
+	// In one of allFamiliesOdds episodes of a sharded system, the subset has all families.
+	allFamiliesOdds = 2
+	// fewFamilies is the largest number of families that are always used together. A user who names
+	// so few has already chosen a subset.
+	fewFamilies = 5
 	// One in openingOdds episodes opens with a fault that needs a healthy system.
 	openingOdds = 2
 	// In one of ambientOdds episodes, a family that has ambient faults contributes one.
 	ambientOdds = 3
+	// ambientDelayMax bounds the delay of each sync or message in an ambient fault.
+	ambientDelayMax = 50 * time.Millisecond
 )
 
-// episodes generates the schedule of a real system from the available families.
-func (g *generator) episodes(all []Family) (s Schedule) {
-	end := g.end
-	all = g.omitExits(all)
+// Episode describes a part of a generated schedule.
+type Episode struct {
+	// From and To are offsets from the start of the chaos phase.
+	From, To time.Duration
+	// Pattern is "independent", "chain", "repetition", "outage" or "race".
+	Pattern string
+	// Families names the families from which the episode's independent faults were chosen. It is
+	// empty if the episode has none.
+	Families []string
+}
+
+// episodes divides the run into episodes of equal length, and generates their faults.
+func (g *generator) episodes(all []Family) (plan Plan) {
 	length := g.logUniform(episodeElectionsMin*g.election(), episodeElectionsMax*g.election())
-	n := min(max(1, end/length), generatedMax/episodeEntriesMin)
+	n := min(max(1, g.end/length), generatedMax/episodeEntriesMin)
+	// All episodes get equal shares of the entries, so that faults continue to the end.
+	g.episodeEntriesMax = expectedEntriesMax / int(n)
 	for i := range n {
-		// The faults of an episode end within it.
-		from := (end * i / n).Truncate(time.Millisecond)
-		g.end = (end * (i + 1) / n).Truncate(time.Millisecond)
-		// All episodes get equal shares of the entries, so that faults continue to the end.
-		entries := g.episode(all, from)
-		s = append(s, entries[:min(len(entries), expectedEntriesMax/int(n))]...)
+		from := (g.end * i / n).Truncate(time.Millisecond)
+		g.episodeEnd = (g.end * (i + 1) / n).Truncate(time.Millisecond)
+		episode, s := g.episode(all, from)
+		plan.Episodes = append(plan.Episodes, episode)
+		plan.Schedule = append(plan.Schedule, s[:min(len(s), g.episodeEntriesMax)]...)
 	}
-	return s
+	return plan
 }
 
-// One in noExitOdds runs has no fault that ends a process.
-const noExitOdds = 4
-
-// omitExits makes some runs omit the faults that end a process, and returns the families that
-// remain. Those faults mask other bugs: a restart erases wrong state in memory and closes the
-// clients' streams.
-func (g *generator) omitExits(all []Family) []Family {
-	g.noExits = g.rng.IntN(noExitOdds) == 0
-	remaining := filter(all, func(f Family) bool { return !g.noExits || g.fault(f) != nil })
-	if len(remaining) > 0 {
-		return remaining
-	}
-	// Every requested fault ends a process, and the run must not be empty.
-	g.noExits = false
-	return all
-}
-
-// endsProcess reports whether a fault makes a store's process exit.
-func endsProcess(f Fault) bool {
-	switch f := unwrapWhen(f).(type) {
-	case CrashAt:
-		return f.Act.Kind == ActCrash
-	case DeposedLeader:
-		return !f.Transfer
-	case Restart, ReplaceMember:
-		return true
-	}
-	return traitsOf(f)&(takesStore|takesStores) != 0
-}
-
-// episodeEntriesMin is the number of entries that each episode may have at least. It makes the
-// episodes of a very long run longer.
-const episodeEntriesMin = 40
-
-// episode generates faults between from and g.end.
-func (g *generator) episode(all []Family, from time.Duration) Schedule {
-	var first Schedule
-	for _, family := range all {
-		if f := g.matchingFault([]Family{family}, isAmbient); f != nil && g.rng.IntN(ambientOdds) == 0 {
-			first = append(first, Entry{At: from, For: g.end - from, Fault: f})
+// episode generates faults between from and g.episodeEnd.
+func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule) {
+	episode := Episode{From: from, To: g.episodeEnd, Pattern: independentPattern}
+	var s Schedule
+	background := true
+	if !g.opts.Light {
+		s = g.ambientFaults(all, from)
+		if opening, ok := g.openingFault(all, from); ok {
+			// Other faults would make the system skip this one, so they follow it.
+			s = append(s, opening)
+			from = opening.end()
+		}
+		if p, faults := g.randomPattern(all, from); len(faults) > 0 {
+			episode.Pattern = p.name
+			s = append(s, faults...)
+			background = p.needsBackground || g.isSharded() || g.oneIn(backgroundOdds)
 		}
 	}
-	// Other faults would make the system skip such a fault, so they follow it.
-	if f := g.matchingFault(all, needsHealth); f != nil && g.rng.IntN(openingOdds) == 0 {
-		opening := Family{generate: func(*generator) Fault { return f }}
-		shortest := func(low, _, remaining time.Duration) time.Duration { return min(low, remaining) }
-		delay := min(g.logUniform(g.election()/4, g.election()), (g.end-from)/2)
-		if e, ok := g.entry(opening, from+delay, shortest); ok {
-			first = append(first, e)
-			from = e.end()
-		}
+	if !background {
+		return episode, s
 	}
-	return append(first, g.pattern(all, from)...)
-}
 
-// needsHealth reports whether a fault is injected only while all stores are serving.
-func needsHealth(f Fault) bool {
-	switch f.(type) {
-	case DamageFile, WipeNode, ReplaceMember, DelayedLeader:
-		return true
-	}
-	return false
-}
-
-// pattern generates a chain, a repetition or independent faults between from and g.end.
-func (g *generator) pattern(all []Family, from time.Duration) (s Schedule) {
 	families := g.subset(all)
-	switch g.rng.IntN(3) {
-	case 0:
-		s = g.chain(all, from)
-	case 1:
-		s = g.repetition(all, families, from)
+	for _, f := range families {
+		episode.Families = append(episode.Families, f.Name)
 	}
-	independent := len(s) == 0
-	if independent || g.rng.IntN(backgroundOdds) == 0 {
-		g.singleFamily = len(families) == 1
-		s = append(s, g.schedule(families, all, g.rates(families), from, g.meanGap())...)
+	faults := g.independent(families, from)
+	s = append(s, faults...)
+	if episode.Pattern == independentPattern && !g.opts.Light && includes(all, kills.Name) && g.oneIn(recoveryCrashOdds) {
+		s = append(s, g.recoveryCrashes(faults)...)
 	}
-	if independent && includes(all, kills.Name) && g.rng.IntN(2) == 0 {
-		s = append(s, g.recoveryCrashes(s)...)
+	return episode, s
+}
+
+// ambientFaults generates at most one ambient fault of each family.
+func (g *generator) ambientFaults(all []Family, from time.Duration) (s Schedule) {
+	for _, family := range all {
+		if !g.oneIn(ambientOdds) {
+			continue
+		}
+		if f := g.matchingFault([]Family{family}, isAmbient); f != nil {
+			s = append(s, Entry{At: from, For: g.episodeEnd - from, Fault: f})
+		}
 	}
 	return s
 }
@@ -142,155 +131,47 @@ func isAmbient(f Fault) bool {
 	return false
 }
 
-// ambientDelayMax bounds the delay of each sync or message in an ambient fault.
-const ambientDelayMax = 50 * time.Millisecond
+// openingFault may generate a short fault that needs a healthy system, soon after from.
+func (g *generator) openingFault(all []Family, from time.Duration) (e Entry, ok bool) {
+	if !g.oneIn(openingOdds) {
+		return Entry{}, false
+	}
+	f := g.matchingFault(all, needsHealth)
+	// The delay lets the system recover from the previous episode.
+	delay := min(g.logUniform(g.election()/4, g.election()), (g.episodeEnd-from)/2)
+	shortest := func(low, _, remaining time.Duration) time.Duration { return min(low, remaining) }
+	return g.entryOf(f, from+delay, shortest)
+}
+
+// needsHealth reports whether a fault is injected only while all stores are serving.
+func needsHealth(f Fault) bool {
+	switch f.(type) {
+	case DamageFile, WipeNode, ReplaceMember, DelayedLeader:
+		return true
+	}
+	return false
+}
 
 // election returns the time that the target needs to elect a leader.
 func (g *generator) election() time.Duration { return g.pace.scale(SimElectionTime) }
 
-// subset returns a random subset of the families. Its size is log-uniform, so small subsets, in
-// which no fault masks another, are common.
+// isSharded reports whether the target has regions. Most faults then affect only some of its Raft
+// groups, and the others keep serving. It therefore gets more independent faults, of more families.
+func (g *generator) isSharded() bool { return g.opts.supports(needRegions) }
+
+// subset returns a random subset of the families (swarm testing, Groce et al. 2012). A bug that
+// needs two particular faults to coincide is masked if ten others interfere, so the size is
+// log-uniform, which makes small subsets common. Families with a higher weight are more likely.
 func (g *generator) subset(all []Family) (in []Family) {
-	all = slices.Clone(all)
-	for range int(math.Pow(float64(len(all)+1), g.rng.Float64())) {
-		i := g.rng.IntN(len(all))
-		in = append(in, all[i])
-		all = slices.Delete(all, i, i+1)
+	if len(all) <= fewFamilies || g.isSharded() && g.oneIn(allFamiliesOdds) {
+		return all
+	}
+	size := int(math.Pow(float64(len(all)+1), g.rng.Float64()))
+	left := slices.Clone(all)
+	for range size {
+		i := g.weightedIndex(weightsOf(left))
+		in = append(in, left[i])
+		left = slices.Delete(left, i, i+1)
 	}
 	return in
-}
-
-// chain attacks the intersection of quorums. A minority of the stores is absent and falls behind.
-// Then it returns, and another minority leaves. The one store that belongs to both quorums must
-// carry all committed state across, and it crashes at about that moment. The roles then rotate.
-// With three stores, two steps look like this:
-//
-//	s1  absent--------|              crash
-//	s2              |absent----------|
-//	s3            crash            |absent--------
-func (g *generator) chain(all []Family, at time.Duration) (s Schedule) {
-	absent := g.downMax()
-	ring := g.rng.Perm(g.stores) // the order in which the stores are absent
-	election := g.election()
-	last := "" // the family of the previous absence
-	// Healing a fault ends all faults of its family, so the families of consecutive absences
-	// differ.
-	isNewAbsence := func(f Fault) bool { return isAbsence(f) && healingFamily(f) != last }
-	for i := 0; absent > 0 && at+election/2 < g.end; i += absent {
-		lasts := min(g.logUniform(election/2, 2*election), g.end-at)
-		family := ""
-		for k := range absent {
-			if f := g.faultOn(all, ring[(i+k)%g.stores], isNewAbsence); f != nil {
-				s = append(s, Entry{At: at, For: lasts, Fault: f})
-				family = healingFamily(f)
-			}
-		}
-		last = family
-		// The next minority leaves shortly before this one returns.
-		at += lasts - g.logUniform(time.Millisecond, lasts/4)
-		if f := g.faultOn(all, ring[(i+2*absent)%g.stores], stopsStore); f != nil && g.rng.IntN(chainCrashOdds) > 0 {
-			before := g.logUniform(time.Millisecond, lasts/2)
-			s = append(s, Entry{At: at - before, For: min(g.randomShortLength(f), g.end-at+before), Fault: f})
-		}
-	}
-	g.timedEntries = append(g.timedEntries, s...)
-	return s
-}
-
-// One in chainCrashOdds steps of a chain has no crash.
-const chainCrashOdds = 4
-
-// isAbsence reports whether a fault keeps a store from taking part for as long as it lasts.
-func isAbsence(f Fault) bool {
-	_, intermittent := f.(Shape)
-	return !intermittent && traitsOf(f)&(takesLinks|alwaysEffective) != 0
-}
-
-// stopsStore reports whether a fault may stop one store.
-func stopsStore(f Fault) bool { return traitsOf(f)&(takesStore|takesPoint) != 0 }
-
-// repetition injects one fault again and again, because a bug with a narrow window needs dozens of
-// attempts. Most repetitions stop one store, since recovery runs only once per crash. The
-// other stores then keep serving, so there is always something new to recover.
-func (g *generator) repetition(all, families []Family, at time.Duration) (s Schedule) {
-	f := g.faultOn(all, g.rng.IntN(g.stores), stopsStore)
-	if f == nil || g.rng.IntN(3) == 0 {
-		f = g.fault(families[g.weightedIndex(g.rates(families))])
-	}
-	if _, waits := f.(delayedFault); f == nil || waits {
-		return nil
-	}
-	return g.repeat(f, at, generatedMax)
-}
-
-// repeat returns up to n short injections of f after the given time, at regular intervals.
-func (g *generator) repeat(f Fault, at time.Duration, n int) (s Schedule) {
-	lasts := g.randomShortLength(f)
-	gap := g.logUniform(g.election()/12, g.election()/5)
-	if lasts == 0 { // the fault may take a while to inject
-		gap *= 4
-	}
-	for at += gap; at+lasts < g.end && len(s) < n; at += lasts + gap {
-		s = append(s, Entry{At: at, For: lasts, Fault: f})
-	}
-	g.timedEntries = append(g.timedEntries, s...)
-	return s
-}
-
-// recoveryCrashes crashes a store several times just after some of the given faults have ended. A
-// store that catches up is busier than at any other time, and runs code that rarely runs otherwise.
-func (g *generator) recoveryCrashes(faults Schedule) (s Schedule) {
-	for _, e := range faults {
-		if e.For == 0 || len(s) > 0 && e.end() < s[len(s)-1].end() {
-			continue
-		}
-		stores := storesOf(g.opts.Target)
-		i := slices.IndexFunc(stores, func(n world.NodeID) bool { return targets(e.Fault, Store(n)) })
-		if i < 0 {
-			i = g.rng.IntN(len(stores))
-		}
-		if f := g.faultOn([]Family{kills}, i, stopsStore); f != nil {
-			s = append(s, g.repeat(f, e.end()+time.Millisecond, 1+g.rng.IntN(recoveryCrashesMax))...)
-		}
-	}
-	return s
-}
-
-// recoveryCrashesMax bounds the crashes after one fault.
-const recoveryCrashesMax = 8
-
-// targets reports whether a fault names the given selector.
-func targets(f Fault, sel Selector) bool { return strings.Contains(Text(f), sel.String()) }
-
-// randomShortLength returns a duration from the low end of a fault's range, or 0 if the fault has
-// none.
-func (g *generator) randomShortLength(f Fault) time.Duration {
-	if !hasDuration(f) {
-		return 0
-	}
-	low, high := g.durationRange(f)
-	if FamilyOf(f) == kills.Name {
-		low = faultDurationMin // recovery does not depend on the downtime
-	}
-	return g.logUniform(low, min(high, 4*low))
-}
-
-// faultOn generates a fault with a duration that targets the i-th store, starts at once in any
-// state, and satisfies want. It returns nil if it finds none.
-func (g *generator) faultOn(families []Family, i int, want func(Fault) bool) Fault {
-	g.pinned = Store(storesOf(g.opts.Target)[i])
-	defer func() { g.pinned = Selector{} }()
-	return g.matchingFault(families, func(f Fault) bool {
-		return hasDuration(f) && startDelayOf(f) == 0 && !needsHealth(f) && want(f) && targets(f, g.pinned)
-	})
-}
-
-// matchingFault generates a fault that satisfies want, or returns nil if it finds none.
-func (g *generator) matchingFault(families []Family, want func(Fault) bool) Fault {
-	for range faultTries * len(families) {
-		if f := g.fault(families[g.weightedIndex(g.rates(families))]); f != nil && want(f) {
-			return f
-		}
-	}
-	return nil
 }

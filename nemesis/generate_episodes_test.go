@@ -14,7 +14,7 @@ import (
 // shortSchedules returns the schedules of 300 short runs of a real system.
 func shortSchedules(stores int) (all []Schedule) {
 	for seed := range uint64(300) {
-		target := slowTarget{newFake(stores), 2 * time.Second}
+		target := slowTarget{newProcessTarget(stores), 2 * time.Second}
 		all = append(all, GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), 10*time.Second, target))
 	}
 	return all
@@ -62,7 +62,8 @@ func TestOpeningFitsInRunShorterThanElection(t *testing.T) {
 	replacements := Family{Weight: 1, generate: randomReplaceMember}
 	for seed := range uint64(20) {
 		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), time.Second, 3, OptionsFor(slowTarget{newProcessTarget(3), time.Minute}))
-		require.LessOrEqual(t, g.episode([]Family{replacements}, 0).Duration(), time.Second)
+		opening, _ := g.openingFault([]Family{replacements}, 0)
+		require.LessOrEqual(t, opening.At+opening.For, time.Second)
 	}
 }
 

@@ -27,7 +27,8 @@ type Options struct {
 	// Lease is the duration of the leases that clients hold, or 0 if they hold none. Some faults
 	// then outlast it.
 	Lease time.Duration
-	// Light makes faults four times less frequent, for behavior that takes time to develop.
+	// Light selects only independent faults, four times less frequent than usual, for behavior that
+	// takes time to develop.
 	Light bool
 	// FullyReplicated is true if every store holds every region, so that no replica can be added.
 	FullyReplicated bool
@@ -44,7 +45,8 @@ type TriggerState struct {
 	// State is the state's name, as in StateWatch.States.
 	State string
 	// By is the name of the fault family that can cause the state, or "" if it occurs in normal
-	// operation.
+	// operation. If only one form of the family causes it, By continues as the text of that form does,
+	// as in "conf-change shrink".
 	By string
 }
 
@@ -80,8 +82,13 @@ func (o Options) missingCapability(needs []Capability) string {
 	return ""
 }
 
-// supports reports whether the target is known to have a capability.
-func (o Options) supports(p Capability) bool { return o.Target != nil && p.supportedBy(o.Target) }
+// supports reports whether the target has a capability.
+func (o Options) supports(p Capability) bool {
+	if o.Target == nil {
+		return !p.processOnly
+	}
+	return p.supportedBy(o.Target)
+}
 
 // hasRole reports whether the target has nodes of a role.
 func (o Options) hasRole(role Role) bool { return o.Target == nil || len(NodesOf(o.Target, role)) > 0 }

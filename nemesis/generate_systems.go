@@ -5,34 +5,18 @@ import (
 	"time"
 )
 
-// Schedules for real systems differ from those of Ordeal's own store: electing a leader takes
-// seconds, and runs in real time are few and long.
-
-// gapRange returns the range of the mean time between faults. A slow system often gets time to
-// elect a leader after a fault, because a system that never serves reveals nothing.
-func (g *generator) gapRange() (low, high time.Duration) {
-	if g.opts.Target == nil {
-		return builtinGapMin, builtinGapMax
-	}
-	low, high = g.scaleRange(gapMin, gapMax)
-	if !isPaced(g.opts.Target) {
-		return low, high
-	}
-	return g.election() / 2, max(g.election(), high)
-}
-
-// blackout returns the power losses that every run of a real system includes, because such runs are
-// few. All nodes lose power simultaneously, several times under load and once more after the system
-// has recovered from all other faults. The final reads then detect any write that was acknowledged
-// but not synced. A single blackout could miss it by luck. With many runs, half of them have only
-// the last blackout, and the others have none, because it can hide the effects of other faults.
+// blackout returns the power losses of all stores that a run includes whatever its episodes are. All
+// stores lose power simultaneously, several times under load and once more after the system has
+// recovered from all other faults. The final reads then detect any write that was acknowledged but not
+// synced. A single blackout could miss it by luck. If the target has ManyRuns, half of the runs have
+// only the last blackout, and the others have none, because it can hide the effects of other faults.
 func (g *generator) blackout(families []Family) Schedule {
-	_, many := As[ManyRuns](g.opts.Target)
-	if !includes(families, kills.Name) || many && g.rng.IntN(2) == 0 {
+	many := g.opts.supports(needManyRuns)
+	if !includes(families, kills.Name) || g.opts.Light || many && g.oneIn(2) {
 		return nil
 	}
 	all := Kill{Nodes: Selector{Kind: SelectAll}}
-	last := Entry{At: g.end + g.quiet/2, For: blackoutDuration, Fault: all}
+	last := Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: all}
 	if many || g.end < earlyBlackoutsPhaseMin {
 		return Schedule{last}
 	}

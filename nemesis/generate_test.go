@@ -32,27 +32,18 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 	t.Parallel()
 	const seeds = 200
 	runsWith := map[string]int{}
-	several, isolated, leaders, pdOut, clientsCut := 0, 0, 0, 0, 0
+	several := 0
 	for seed := range uint64(seeds) {
 		s := generateSeed(seed, 5, "crashA", "crashInSnapshot")
 		require.NotEmpty(t, s)
 		in := map[string]bool{}
 		for _, e := range s {
 			in[FamilyOf(e.Fault)] = true
-			require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet")
-			require.Equal(t, hasDuration(e.Fault), e.For > 0)
-			if p, ok := e.Fault.(Partition); ok && !p.OneWay && p.Second == rest && p.First.Kind != SelectStores {
-				isolated++
-				if p.First.Kind == SelectLeader {
-					leaders++
-				}
-				if p.PD == SideOut {
-					pdOut++
-				}
-				if p.Clients != SideBoth {
-					clientsCut++
-				}
+			require.LessOrEqual(t, e.end(), 20*time.Second)
+			if e.Fault != (Kill{everyStore}) {
+				require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet, except for a blackout")
 			}
+			require.Equal(t, hasDuration(e.Fault), e.For > 0)
 		}
 		for name := range in {
 			runsWith[name]++
@@ -62,22 +53,49 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 		}
 	}
 	for _, f := range simulatedFamilies() {
-		require.Greater(t, runsWith[f.Name], seeds/5, f.Name)
+		require.Greater(t, runsWith[f.Name], seeds/20*f.Weight, f.Name)
 		require.Less(t, runsWith[f.Name], seeds, "swarm: %s must be missing in some runs", f.Name)
 	}
 	require.Greater(t, several, seeds*3/4)
+}
+
+// TestIndependentIsolationsVary checks the shares of the kinds of isolation. Patterns choose their
+// own stores, so it examines only independent faults.
+func TestIndependentIsolationsVary(t *testing.T) {
+	t.Parallel()
+	var isolated, leaders, pdOut, clientsCut int
+	for seed := range uint64(200) {
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 20*time.Second, 5, storeOptions)
+		for _, e := range g.independent(mustParseFamilies(t, "partition"), 0) {
+			p, ok := e.Fault.(Partition)
+			if !ok || p.OneWay || p.Second != rest || p.First.Kind == SelectStores {
+				continue
+			}
+			isolated++
+			if p.First.Kind == SelectLeader {
+				leaders++
+			}
+			if p.PD == SideOut {
+				pdOut++
+			}
+			if p.Clients != SideBoth {
+				clientsCut++
+			}
+		}
+	}
 	require.InDelta(t, 0.5, float64(leaders)/float64(isolated), 0.1)
 	require.InDelta(t, 0.5, float64(pdOut)/float64(isolated), 0.1)
 	require.InDelta(t, 0.25, float64(clientsCut)/float64(isolated), 0.1)
 }
 
-// TestGenerateKeepsAMajorityUp checks, at the start of each fault, that the active faults cannot take
-// down a majority.
-func TestGenerateKeepsAMajorityUp(t *testing.T) {
+// TestIndependentFaultsKeepAMajorityUp checks, at the start of each fault, that the active faults
+// cannot take down a majority. Chains and blackouts do that on purpose.
+func TestIndependentFaultsKeepAMajorityUp(t *testing.T) {
 	t.Parallel()
 	for _, stores := range []int{3, 4, 5, 9} {
 		for seed := range testutil.Size[uint64](15, 300) {
-			s := generateSeed(seed, stores, "crashA", "crashInSnapshot")
+			g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 20*time.Second, stores, storeOptions)
+			s := g.independent(simulatedFamilies(), 0)
 			for _, e := range s {
 				down, armed := 0, 0
 				for _, o := range s {
@@ -230,7 +248,7 @@ func TestShortSchedulesTakeEffect(t *testing.T) {
 		}
 		few++
 		require.True(t, len(s) == fewFaults || slices.ContainsFunc(s, func(e Entry) bool { return traitsOf(e.Fault)&alwaysEffective != 0 }), "seed %d: %v", seed, s)
-		require.LessOrEqual(t, s[len(s)-1].At+s[len(s)-1].For, 4*time.Second)
+		require.LessOrEqual(t, s.Duration(), 5*time.Second)
 	}
 	require.Positive(t, few)
 	some := []Family{}

@@ -11,7 +11,7 @@ var otherClusters = Family{
 	Weight:    1,
 	storesMin: 1,
 	needs:     []Capability{needLeader, needOtherClusters},
-	generate:  func(d *generator) Fault { return OtherCluster{Region: d.region()} },
+	generate:  func(g *generator) Fault { return OtherCluster{Region: g.region()} },
 	forms: []form{{
 		text:      "other-cluster region({Region})",
 		prototype: OtherCluster{},

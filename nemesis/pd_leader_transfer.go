@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -12,7 +11,8 @@ import (
 var pdTransfers = Family{
 	Name:      "pd-leader-transfer",
 	About:     "PD's leadership is transferred, or its members are changed",
-	Weight:    1,
+	Weight:    3,
+	busy:      350 * time.Millisecond,
 	storesMin: 1,
 	needs:     []Capability{needPD},
 	generate:  randomTransferPD,
@@ -102,17 +102,18 @@ func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (
 			pdNames(t, []world.NodeID{to}), Plural(lost, "message"))}, err
 }
 
-// One in replacePDOdds faults of the family replaces a member.
-const replacePDOdds = 3
-
-// randomTransferPD returns a transfer of PD's leadership. With probability 1/replacePDOdds it
-// returns a member replacement instead, provided that the target supports replacements and the
-// other members can form a quorum.
-func randomTransferPD(d *generator) Fault {
-	if d.opts.PDs > 2 && d.opts.unsupportedReason(ReplacePDMember{}) == "" && d.rng.IntN(replacePDOdds) == 0 {
-		return ReplacePDMember{d.randomPDSelector(1, 2, 0)}
+// randomTransferPD returns a transfer of PD's leadership. If the target supports membership changes,
+// and the other members can form a quorum, half of the faults replace or remove a member instead.
+func randomTransferPD(g *generator) Fault {
+	if g.opts.PDs > 2 && g.opts.supports(needPDFaults) {
+		switch g.rng.IntN(4) {
+		case 0:
+			return ReplacePDMember{g.randomPDSelector(1, 2, 0)}
+		case 1:
+			return RemovePDMembers{Nodes: g.randomPDSelector(1, 4, 0), Twice: g.oneIn(4)}
+		}
 	}
-	return TransferPD{To: d.ordinal(), DropRequest: d.rng.IntN(3) == 0}
+	return TransferPD{To: g.ordinal(), DropRequest: g.oneIn(3)}
 }
 
 // ReplacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.
@@ -163,53 +164,4 @@ func (f RemovePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	return withEffect("requested the removal of %s from the placement driver; %s removed",
 		who, Plural(uint64(left), "member")), nil
-}
-
-const (
-	// pdRemovalGap is the mean time between removal requests. One run in pdRemovalOdds includes
-	// such requests.
-	pdRemovalGap  = 3 * time.Second
-	pdRemovalOdds = 2
-	// pdRemovalStream separates the random stream for removals from the stream for other faults.
-	pdRemovalStream = 0xca4e1e55
-	// Bounds on how long another member is unavailable. The request may come at any point in that
-	// time, even before the leader has noticed.
-	pdOutageMin, pdOutageMax = time.Second, 3 * time.Second
-)
-
-// pdRemovals generates removals of PD members, mostly while another member is unavailable. others
-// is the number of faults already in the schedule.
-func (g *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
-	supported := includes(enabled, pdKills.Name, pdTransfers.Name) && g.opts.unsupportedReason(RemovePDMembers{}) == ""
-	if !supported || g.opts.PDs < 3 || g.opts.Light {
-		return nil
-	}
-	g.rng = rand.New(rand.NewPCG(g.rng.Uint64(), pdRemovalStream))
-	if g.rng.IntN(pdRemovalOdds) > 0 {
-		return nil
-	}
-	gap := max(pdRemovalGap, g.end/expectedScenariosMax)
-	for at := g.gap(gap / 2); at < g.end && others+len(s)+entryBatchMax <= generatedMax; at += g.gap(gap) {
-		s = append(s, g.pdRemovalEntries(at)...)
-	}
-	return s
-}
-
-// pdRemovalEntries generates a removal request and, usually, a fault that makes it dangerous by
-// making another member unavailable.
-func (g *generator) pdRemovalEntries(at time.Duration) (s Schedule) {
-	n := g.ordinal()
-	// The member to remove differs from the unavailable one, so that the quorum is at risk.
-	removed := PDMember(n + 1 + g.rng.Uint64N(2))
-	order := RemovePDMembers{Nodes: removed, Twice: g.rng.IntN(4) == 0}
-	one := PDMember(n)
-	outages := []Fault{nil, Kill{one}, pdPartition(one, true, 0), WipePD{one}}
-	outage := outages[g.weightedIndex([]float64{1, 3, 1, 3})]
-	if outage == nil {
-		return Schedule{{At: at, Fault: order}}
-	}
-	missing := g.timedEntry(at, pdOutageMin, pdOutageMax, outage)
-	g.timedEntries = append(g.timedEntries, missing)
-	late := time.Duration(g.rng.Float64() * float64(missing.For)).Truncate(time.Millisecond)
-	return Schedule{missing, {At: at + late, Fault: order}}
 }

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"ordeal/world"
 )
@@ -11,6 +12,7 @@ var pdOperatorBursts = Family{
 	Name:      "pd-operator-burst",
 	About:     "many operators are requested from PD at once",
 	Weight:    1,
+	busy:      200 * time.Millisecond,
 	storesMin: 2,
 	needs:     []Capability{needPDOperators},
 	generate:  randomPDOperatorBurst,

@@ -6,16 +6,14 @@ import (
 )
 
 // selectorScope is the set of selectors that a field of a form accepts. It follows the colon, as in
-// {Nodes:members}.
+// {Nodes:members}. A field without a scope accepts selectors of stores, such as leader(3).
 type selectorScope string
 
 const (
-	// scopeStores accepts selectors of stores, such as leader(3). It is the default.
-	scopeStores selectorScope = ""
 	// scopeMembers accepts selectors of PD members. They are written without pdPrefix, because the
 	// form already mentions PD.
 	scopeMembers selectorScope = "members"
-	// scopeNodes accepts both, such as leader(3) and pd leader.
+	// scopeNodes accepts selectors of stores and of PD members, such as leader(3) and pd leader.
 	scopeNodes selectorScope = "nodes"
 )
 

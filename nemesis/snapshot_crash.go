@@ -12,6 +12,7 @@ var snapshotCrashes = Family{
 	Name:      "snapshot-crash",
 	About:     "a store falls behind, and loses power while receiving a snapshot",
 	Weight:    2,
+	busy:      time.Second,
 	storesMin: 3,
 	traits:    takesLinks | takesPoint | needsSpareStore,
 	heal:      healSnapshotCrash,

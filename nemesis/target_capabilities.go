@@ -53,6 +53,7 @@ var (
 	needPDFaults      = CapabilityOf[PDFaults]("faults of PD's disks, members and messages")
 	needPDOperators   = CapabilityOf[PDOperators]("PD operators and leader eviction")
 	needOtherClusters = CapabilityOf[OtherClusters]("messages from another cluster")
+	needManyRuns      = CapabilityOf[ManyRuns]("simulated time")
 
 	needProcesses          = processOnly(CapabilityOf[Processes]("killing and stopping processes"))
 	needTargetedCrashes    = processOnly(CapabilityOf[TargetedCrashes]("crashes triggered by syncs"))

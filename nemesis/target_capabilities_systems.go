@@ -9,9 +9,9 @@ import (
 // The capabilities in this file are for real systems, whose nodes are processes that share the wall
 // clock.
 
-// Pace is implemented by targets that can report their election time. Their schedules consist of
-// episodes and end with a power loss of all stores, whatever that time is. If it exceeds
-// SimElectionTime, gaps, downtimes and fault durations are scaled up to match.
+// Pace is implemented by targets that can report their election time. If it exceeds
+// SimElectionTime, gaps, downtimes and fault durations are scaled up to match. The time never
+// affects the choice of faults.
 type Pace interface {
 	// ElectionMax returns the usual upper bound on the time from losing a leader to serving again.
 	ElectionMax() time.Duration

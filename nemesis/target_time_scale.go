@@ -19,9 +19,8 @@ func timeScaleOf(t Target) timeScale {
 	return max(1, timeScale(callOptional(t, Pace.ElectionMax))/timeScale(SimElectionTime))
 }
 
-// isPaced reports whether t implements Pace, as every system of real processes does. The schedule
-// of such a target consists of episodes, and the runner allows for slow injections and restarts.
-// It returns false for a nil Target.
+// isPaced reports whether t implements Pace, as every system of real processes does. The runner then
+// allows for slow injections and restarts. It returns false for a nil Target.
 func isPaced(t Target) bool { return has[Pace](t) }
 
 // scale returns d multiplied by the time scale and truncated to milliseconds.

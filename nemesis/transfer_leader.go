@@ -1,6 +1,8 @@
 package nemesis
 
 import (
+	"time"
+
 	"ordeal/world"
 	"ordeal/world/phrase"
 )
@@ -9,6 +11,7 @@ var leaderTransfers = Family{
 	Name:      "transfer-leader",
 	About:     "leadership is transferred to another replica",
 	Weight:    4,
+	busy:      80 * time.Millisecond,
 	storesMin: 2,
 	needs:     []Capability{needLeader, needTransfers},
 	generate:  randomTransferLeader,
@@ -51,6 +54,6 @@ func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evi
 		phrase.Region(before.ID), nameOf(t, before.Leader), nameOf(t, now.Leader), before.Term, now.Term), err
 }
 
-func randomTransferLeader(d *generator) Fault {
-	return TransferLeader{Region: d.region(), To: d.ordinal()}
+func randomTransferLeader(g *generator) Fault {
+	return TransferLeader{Region: g.region(), To: g.ordinal()}
 }

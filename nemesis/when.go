@@ -201,16 +201,16 @@ const (
 
 // randomWhen returns a random conditional fault. It does not restrict the condition to one region,
 // because a particular region would rarely reach the state in time.
-func randomWhen(d *generator) Fault {
-	f := When{Fault: d.triggeredFault()}
-	points := len(d.opts.CrashPoints)
-	if points > 0 && d.rng.IntN(4) == 0 && !armsFailpoint(f.Fault) {
-		f.Cond = Condition{State: d.opts.CrashPoints[d.rng.IntN(points)], AtFailpoint: true}
+func randomWhen(g *generator) Fault {
+	f := When{Fault: g.triggeredFault()}
+	points := len(g.opts.CrashPoints)
+	if points > 0 && g.rng.IntN(4) == 0 && !armsFailpoint(f.Fault) {
+		f.Cond = Condition{State: g.opts.CrashPoints[g.rng.IntN(points)], AtFailpoint: true}
 		return f
 	}
-	f.Cond = Condition{State: d.opts.States[d.rng.IntN(len(d.opts.States))].State}
-	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && d.rng.IntN(4) > 0 {
-		f.Fault = Kill{d.randomPDSelector(3, 1, 2)}
+	f.Cond = Condition{State: g.opts.States[g.rng.IntN(len(g.opts.States))].State}
+	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
+		f.Fault = Kill{g.randomPDSelector(3, 1, 2)}
 	}
 	return f
 }
@@ -221,25 +221,25 @@ const pdStatePrefix = "pd-"
 
 // fit implements delayedFault. The wait takes at most half of the time, so that the inner fault has
 // the rest.
-func (f When) fit(d *generator, room time.Duration) (Fault, bool) {
+func (f When) fit(g *generator, room time.Duration) (Fault, bool) {
 	if room < 2*time.Millisecond {
 		return f, false
 	}
-	low, high := d.scaleRange(withinMin, withinMax)
-	f.Within = d.logUniform(min(low, room/2), min(high, room/2))
+	low, high := g.scaleRange(withinMin, withinMax)
+	f.Within = g.logUniform(min(low, room/2), min(high, room/2))
 	return f, true
 }
 
 func (f When) startDelay() time.Duration { return f.Within }
 
 // causeOfState returns the family that causes the condition a fault waits for.
-func causeOfState(d *generator, fault Fault) string {
+func causeOfState(g *generator, fault Fault) string {
 	f := fault.(When)
 	if f.Cond.AtFailpoint {
 		return familyForFailpoint(f.Cond.State)
 	}
-	i := slices.IndexFunc(d.opts.States, func(a TriggerState) bool { return a.State == f.Cond.State })
-	return d.opts.States[i].By
+	ways := filter(g.opts.States, func(s TriggerState) bool { return s.State == f.Cond.State })
+	return ways[g.rng.IntN(len(ways))].By
 }
 
 // triggeredFault generates the fault to inject when a condition becomes true, usually on a store

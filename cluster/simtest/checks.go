@@ -23,8 +23,8 @@ var checks []*check
 // It must be called only to initialize a package variable, because it adds the check to a list that
 // all runs share. For example:
 //
-//	var checkCompaction = phaseCheck("log grows without bound",
-//		"A log is compacted even while a store is down.")
+//	var checkPDServes = phaseCheck("PD is unreachable",
+//		"A client finds the PD leader.")
 func phaseCheck(title, text string) *check {
 	c := &check{Property: checker.Property{Title: title, Text: text}}
 	c.counter = c

@@ -1,79 +1,91 @@
 package simtest
 
 import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"ordeal/cluster"
 	"ordeal/cluster/invariants"
 	"ordeal/nemesis"
-	"ordeal/system/store"
-	"ordeal/world/phrase"
+	"ordeal/system/kvclient"
+	"ordeal/world"
 )
 
-// Random faults are short and overlap. These phases test the effect of a single long outage of the
-// store that leads the most regions.
+// The workload keeps most regions awake, and its faults end before the liveness limits have passed.
+// Some runs therefore continue with long outages on the healed cluster, where simulated time is
+// cheap. The faults come from the generator, as all others do, and the invariants check the outcome.
 
-var (
-	checkStallEnds = phaseCheck("store does not recover from a disk stall",
-		"A store resumes serving when its disk recovers.").countedAs(checkStalledDisk)
-	checkStalledDisk = phaseCheck("leader with a stalled disk is not replaced",
-		"Another peer takes over from a leader whose disk is stalled.")
-	checkCompaction = phaseCheck("log grows without bound",
-		"A log is compacted even while a store is down.")
+const (
+	// outageElections is the length of the phase in election timeouts. Its longest outage then
+	// exceeds the limits of all liveness invariants.
+	outageElections = 3*invariants.LeaderlessMax + 6
+	// outageWriters is the number of regions that are written to. The others hibernate.
+	outageWriters = 2
+	// outageWritesMin is the number of writes to each of those regions. If at most outageWritesMax
+	// writes suffice to outgrow the Raft log, there are that many instead.
+	outageWritesMin = 20
+	outageWritesMax = 512
 )
 
-// outages runs the phases that take a store, its disk or some replicas away; see also
-// single_voter.go. Each phase heals its fault before it returns.
-type outages struct{ script }
+// outages runs the phase with long outages.
+type outages struct {
+	script
+	// pd repairs PD's membership after the faults.
+	pd *pdChecks
+	// quiescence checks the cluster after the faults.
+	quiescence *quiescence
+}
 
-// crashWhileHibernating crashes the busiest store twice, each time while all regions hibernate. The
-// invariants check that its followers wake up both times.
-func (o *outages) crashWhileHibernating() {
-	on := o.busiestStore()
-	for i := 0; i < 2 && on != 0 && len(o.cluster.Stores()) > 1 && !o.hasViolation(); i++ {
+// generateOutages returns the schedule of the phase, from the families that the run has enabled.
+func (o *outages) generateOutages(rng *rand.Rand) nemesis.Schedule {
+	families, _ := nemesis.ParseFamilies(o.Nemesis) // Decode has reported the error
+	return nemesis.GenerateOutages(rng, families, o.length(), o.cfg.Stores, *o.FaultOptions)
+}
+
+// length returns the duration of the phase's faults.
+func (o *outages) length() time.Duration { return o.knobs.Elections(outageElections) }
+
+// runOutages injects the faults, heals them, and waits until the cluster is quiescent again.
+func (o *outages) runOutages(rng *rand.Rand) {
+	schedule := o.generateOutages(rng)
+	o.observer.inv.Limits.WakeUp += schedule.MessageDelayMax()
+	if o.knobs.Store.HibernateTicks > 0 {
 		o.awaitHibernation()
-		restart := o.crash(on)
-		// Keep the store down for longer than the invariant allows its followers to sleep.
-		o.advance(o.knobs.WakeUpMax() + o.Schedule.MessageDelayMax() + 2*progressStep)
-		restart()
 	}
-}
-
-// stallDisk stalls the busiest store's disk and checks that other stores take over its regions.
-func (o *outages) stallDisk() {
-	led := o.busiestLeaderRegions()
-	if len(led) == 0 {
+	wait := o.startWriters(rng)
+	if o.InjectLateFaults(schedule, o.length(), o.hasViolation) {
 		return
 	}
-	on := led[0].Leader
-	// The store must first notice the stall, and its regions must then elect other leaders.
-	limit := o.knobs.Net.Late + o.knobs.Elections(store.DiskStallTimeouts+2*invariants.LeaderlessMax)
-	o.countChecks(checkStalledDisk, len(led))
-	heal := o.breakDisks(nemesis.DiskFault{Stalls: true}, on)
-	o.reportFinding(finding{check: checkStalledDisk, why: o.write(1, limit, led...)},
-		"the disk of %s has been stalled for %v, and no other store has become leader", phrase.Store(on), limit)
-	heal()
-	o.settle(checkStallEnds, "after the disk of %s was stalled", phrase.Store(on))
+	o.Heal()
+	if o.cluster.NeedsPDRepair() {
+		o.pd.completePD()
+	}
+	wait(drainTimeout)
+	o.untilViolated(o.quiescence.settleAndCompare)
 }
 
-// compactWhileDown crashes the busiest store and checks that a region compacts its log without it.
-// The store must catch up after it restarts.
-func (o *outages) compactWhileDown() {
-	led := o.busiestLeaderRegions()
-	if len(led) == 0 {
-		return
+// startWriters writes to some random regions at a steady rate during the long outage. The returned
+// function waits for the last writes.
+func (o *outages) startWriters(rng *rand.Rand) (wait func(limit time.Duration) bool) {
+	// The log must exceed its limit early enough for the invariant to notice.
+	writes := 2 * invariants.LongLogFactor * int(o.knobs.Store.LogEntriesMax)
+	if writes > outageWritesMax {
+		writes = outageWritesMin
 	}
-	g := led[0]
-	entries := o.knobs.Store.LogEntriesMax
-	o.countChecks(checkCompaction, 1)
-	restart := o.crash(g.Leader)
-	problem := o.forceCompaction(g)
-	o.reportFinding(finding{why: problem}, "%s is down, and %s was written to",
-		phrase.Store(g.Leader), phrase.Region(g.ID))
-	for _, p := range o.cluster.Peers(nil) {
-		tooLong := p.Applied > p.Truncated+invariants.LongLogFactor*entries
-		if problem.String() == "" && p.Leader && p.Region.GetId() == g.ID && tooLong {
-			o.violate(checkCompaction, "%s is down, and the log of %s has %d entries instead of %d",
-				phrase.Store(g.Leader), phrase.Region(g.ID), p.Applied-p.Truncated, entries)
+	regions := o.cluster.Regions()
+	order := rng.Perm(len(regions))
+	end := o.w.Now().Add(o.length())
+	return o.spawn(cluster.ProbeNode, "writer", min(outageWriters, len(regions)), func(p world.Proc, i int) {
+		// The regions must still hibernate when the long outage begins, after a third of the phase.
+		p.Sleep(o.length()/3 + o.knobs.WakeUpMax())
+		pause := max(time.Microsecond, end.Sub(p.Now())/time.Duration(writes))
+		kv := o.cluster.KV(p, kvclient.Leader)
+		key := o.cluster.FirstKey(regions[order[i]])
+		for next := p.Now(); p.Now() < end; next = next.Add(pause) {
+			p.Sleep(max(0, next.Sub(p.Now())))
+			// A write may fail during faults. The invariants know when it must not.
+			_ = kv.Put(context.Background(), key, uniqueValue(p))
 		}
-	}
-	restart()
-	o.settle(nil, "after %s restarted", phrase.Store(g.Leader))
+	})
 }

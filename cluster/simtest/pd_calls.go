@@ -13,8 +13,6 @@ var checkPDCalls = phaseCheck("PD's response contradicts its API",
 // requests. After healing it runs the phases in pd_rotation.go.
 type pdChecks struct {
 	script
-	// merges performs a merge that a PD member must learn of from a snapshot.
-	merges *merges
 	// caller sends the generated requests. It is nil unless the knob PDCalls is set.
 	caller *apiclient.PDCaller
 }

@@ -9,7 +9,6 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"
@@ -18,8 +17,8 @@ import (
 )
 
 // This file holds the phases that test PD's own Raft group on the healed cluster. Only the leader
-// serves requests, so a follower whose state is wrong goes unnoticed until it is elected. These
-// phases bring followers into difficult situations, and then make each member the leader.
+// serves requests, so a follower whose state is wrong goes unnoticed until it is elected. After
+// the faults, each member is therefore made the leader.
 
 var (
 	checkStoreKept = phaseCheck("PD loses the cancellation of a store removal",
@@ -38,8 +37,6 @@ const (
 	pdProc = "office"
 	// pdLeaderTimeout is how long a member may take to become leader and to start scheduling.
 	pdLeaderTimeout = 20 * time.Second
-	// pdFaultTicks is the duration of a network fault of a PD member, in its ticks.
-	pdFaultTicks = 100
 )
 
 // rotatePDLeader makes each PD member the leader once, because followers do not expose their state.
@@ -107,45 +104,6 @@ func (pc *pdChecks) completePD() {
 		why = pc.cluster.RestorePDMembership(p, pdLeaderTimeout)
 	})
 	pc.verify(checkPDMembers, why, "PD does not return to its full size"+harness.AfterHealing)
-}
-
-// restorePDMember crashes a PD follower and makes it miss some entries: policy changes and, if
-// possible, a merge. The follower stays down until the log is compacted beyond those entries. It
-// then needs a snapshot, and loses half of its messages. The follower is compared with the other
-// members before it becomes leader, because a leader repairs its own state.
-func (pc *pdChecks) restorePDMember() {
-	followers := slices.DeleteFunc(slices.Clone(pc.cluster.PDs()), func(n world.NodeID) bool {
-		return n == pc.cluster.PDLeader()
-	})
-	if len(followers) == 0 || slices.ContainsFunc(pc.cluster.PDs(), pc.cluster.IsFenced) {
-		return
-	}
-	n := followers[0]
-	restart := pc.crash(n)
-	if source, target, _, ok := pc.merges.neighbors(false); ok {
-		pc.merges.merge(source, target)
-	}
-	for range 2 * pc.knobs.PD.LogEntriesMax {
-		pc.changePolicy()
-	}
-	restart()
-	pc.must(pc.cluster.DegradeLinks(pdProc, n, nemesis.LinkFault{Loss: 50}), "degrade the links of node %d", n)
-	pc.advance(pdFaultTicks * pc.knobs.PD.Tick)
-	pc.cluster.RestoreLinks(pdProc)
-	pc.advance(pdFaultTicks * pc.knobs.PD.Tick)
-	pc.observer.comparePDMembers(pc.cluster)
-}
-
-// isolatePDMember partitions one member from the others: the member that clients try first. The
-// partition lasts until that member is not the leader and does not know the leader. A new client
-// must then try the next member.
-func (pc *pdChecks) isolatePDMember() {
-	if all := pc.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, pc.cluster.IsFenced) {
-		heal := pc.partition(all[0], all...)
-		pc.advance(pdFaultTicks * pc.knobs.PD.Tick)
-		pc.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
-		heal()
-	}
 }
 
 // changePolicyWithLostResponses changes PD's rules three times while the responses are lost. A

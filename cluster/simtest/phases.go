@@ -14,9 +14,9 @@ import (
 // takes a replica away. If it makes random choices, give it a new random stream, so that the
 // choices of the other phases stay the same.
 
-// A phase is a scripted scenario that runs on the healed, quiescent cluster: it injects faults,
-// waits, checks a property and heals the faults, using the steps in script.go. Phases cover
-// situations that random faults rarely produce or quickly mask, such as one long outage.
+// A phase runs on the healed, quiescent cluster, using the steps in script.go. It measures a cost
+// or checks a property that needs its own load or an operator, such as recovery from a disaster.
+// An interleaving of faults is not a phase: it belongs to a pattern of the generator in nemesis.
 type phase struct {
 	// name is the phase's name in the output of -explain.
 	name string
@@ -25,17 +25,23 @@ type phase struct {
 	selected bool
 	// run performs the phase, and reports its violations to the run.
 	run func()
+	// faults returns the schedule that run would generate, for -explain. It is nil if the phase has
+	// no schedule. It consumes the phase's random stream, so run must not be called afterward.
+	faults func() nemesis.Schedule
 }
 
 // These random streams first decide whether a run has a phase, and then supply the phase's own
 // choices.
 const (
+	outageStream   = 0x07a6e
 	shortageStream = 0x5407
 	bulkStream     = 0xb01c
 	disasterStream = 0xd15a
 )
 
 const (
+	// One in outageOdds of the runs with faults has long outages.
+	outageOdds = 2
 	// One run in shortageOdds has a sustained fault.
 	shortageOdds = 5
 	// One in bulkOdds of the runs whose knobs allow large regions has them.
@@ -70,14 +76,9 @@ func (r *run) idlePhases() []phase {
 
 // pdPhases returns the phases that test PD's members.
 func (r *run) pdPhases() []phase {
-	hasFollowers := r.knobs.PDs > 1
-	// Compacting a longer log would take too many writes.
-	shortLog := r.knobs.PD.LogEntriesMax <= 16
 	clientsGiveUp := r.knobs.Client.OpTimeout > 0
 	return []phase{
 		{name: "pd-removed-members", selected: true, run: r.pd.checkRetired},
-		{name: "pd-snapshot", selected: hasFollowers && shortLog, run: r.pd.restorePDMember},
-		{name: "pd-isolated-member", selected: r.cfg.isEveryThirdSeed(), run: r.pd.isolatePDMember},
 		{name: "pd-lost-responses", selected: clientsGiveUp, run: r.pd.changePolicyWithLostResponses},
 		{name: "pd-rotation", selected: true, run: r.pd.rotatePDLeader},
 		{name: "pd-compare", selected: true, run: func() { r.observer.comparePDMembers(r.cluster) }},
@@ -87,30 +88,18 @@ func (r *run) pdPhases() []phase {
 // outagePhases returns the phases that inject faults into stores, and then compare the replicas.
 func (r *run) outagePhases() []phase {
 	small := r.cfg.Regions <= knobs.ManyRegions
-	raw := !r.Load.Transactions
-	hibernates := r.knobs.Store.HibernateTicks > 0
-	// Compacting a longer log would take too many writes.
-	shortLog := r.knobs.Store.LogEntriesMax <= 32
-	// A raw run tests either merges or a single voter. A transactional run always tests merges.
-	evenSeed := r.cfg.randSeed()%2 == 0
-	testsMerges := small && (evenSeed || !raw)
-	testsSingleVoter := small && !evenSeed
+	outageRand := r.cfg.rand(outageStream)
+	testsOutages := small && len(r.cfg.Nemesis) > 0 && outageRand.IntN(outageOdds) == 0
 	shortageRand := r.cfg.rand(shortageStream)
 	testsShortage := shortageRand.IntN(shortageOdds) == 0 || r.shortages.forced != nil
 	shortage := func() { r.shortages.runSustainedFault(shortageRand) }
 	return []phase{
 		{
-			name:     "crash-while-hibernating",
-			selected: small && hibernates,
-			run:      r.outage(r.outages.crashWhileHibernating),
+			name:     "outages",
+			selected: testsOutages,
+			run:      r.outage(func() { r.outages.runOutages(outageRand) }),
+			faults:   func() nemesis.Schedule { return r.outages.generateOutages(outageRand) },
 		},
-		{name: "stalled-disk", selected: small && r.cfg.isEveryThirdSeed(), run: r.outage(r.outages.stallDisk)},
-		{name: "merge-during-split", selected: testsMerges, run: r.merges.mergeDuringSplit},
-		{name: "merge-with-slow-disk", selected: testsMerges, run: r.outage(r.merges.mergeWithSlowDisk)},
-		{name: "merge-with-store-down", selected: testsMerges, run: r.outage(r.merges.mergeWithStoreDown)},
-		{name: "missed-merge-rollback", selected: testsMerges && shortLog, run: r.outage(r.merges.missMergeRollback)},
-		{name: "compact-while-down", selected: small && shortLog && raw, run: r.outage(r.outages.compactWhileDown)},
-		{name: "single-voter", selected: testsSingleVoter, run: r.outage(r.outages.reduceToOneVoter)},
 		{name: "shortage", selected: testsShortage, run: r.outage(shortage)},
 		{name: "restart", selected: small, run: func() { r.cluster.CompareMemory(true) }},
 		{name: "compare", selected: true, run: func() { r.observer.inv.CheckHashes(r.cluster.Replicas()) }},

@@ -46,16 +46,16 @@ func TestStepsReportProblems(t *testing.T) {
 	heal()
 	restart()
 	require.Empty(t, r.write(1, time.Minute, g).String())
-	r.settle(checkCompaction, "after a restart")
+	r.settle(checkSettles, "after a restart")
 	require.Empty(t, r.Failures())
 
 	began := r.w.Now()
 	require.False(t, r.poll(time.Second, progressStep, func() bool { return false }))
 	require.Equal(t, time.Second, r.w.Now().Sub(began))
 
-	r.verify(checkCompaction, "a problem", "store %d", 1)
+	r.verify(checkSettles, "a problem", "store %d", 1)
 	r.verify(nil, "a problem", "store %d", 2)
 	require.Len(t, r.Failures(), 2)
 	require.Equal(t, "store 2: a problem", r.Failures()[1].Message)
-	require.Equal(t, checkCompaction.Title, r.Failures()[0].Check)
+	require.Equal(t, checkSettles.Title, r.Failures()[0].Check)
 }

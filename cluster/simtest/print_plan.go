@@ -4,21 +4,20 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
 
-// Explain writes the plan of a run to w without executing it: the fault families that the seed
-// selects and their frequencies, all knobs, the phases, and the fault schedule.
+// Explain writes the plan of a run to w without executing it: the episodes that the seed selects,
+// all knobs, the phases, and the fault schedule.
 // It returns a usage error if h is invalid. The output looks like this:
 //
 //	register seed 1: 9 stores, 3 replicas, 4 regions, 8 clients, 10s under faults
 //
-//	faults, one every 187ms on average:
-//	  partition              4 %  one every 4.428s
+//	episodes, with their patterns and the families of their independent faults:
+//	    0.000s  chain        split, partition
 //
 //	knobs:
 //	  log-entries                  128
@@ -50,12 +49,7 @@ func Explain(h harness.Config, w io.Writer) error {
 	for name, value := range r.knobs.All() {
 		fmt.Fprintf(w, "  %-28s %+v\n", name, value)
 	}
-	fmt.Fprintln(w, "\nphases after healing:")
-	for _, p := range r.phases() {
-		if p.selected {
-			fmt.Fprintf(w, "  %s\n", p.name)
-		}
-	}
+	r.explainPhases(w)
 	fmt.Fprintf(w, "\nschedule, %d faults:\n", len(r.Schedule))
 	for _, e := range r.Schedule {
 		fmt.Fprintf(w, "  %v\n", e)
@@ -63,21 +57,37 @@ func Explain(h harness.Config, w io.Writer) error {
 	return nil
 }
 
-// explainFaults prints the fault families that the run includes and omits.
+// explainPhases prints the selected phases, each with its own faults if it has a schedule.
+func (r *run) explainPhases(w io.Writer) {
+	fmt.Fprintln(w, "\nphases after healing:")
+	for _, p := range r.phases() {
+		if !p.selected {
+			continue
+		}
+		fmt.Fprintf(w, "  %s\n", p.name)
+		if p.faults == nil {
+			continue
+		}
+		for _, e := range p.faults() {
+			fmt.Fprintf(w, "    %v\n", e)
+		}
+	}
+}
+
+// explainFaults prints the episodes of the run, and the requested families that it omits.
 func (r *run) explainFaults(w io.Writer) {
-	if len(r.Plan.Shares) == 0 {
+	if len(r.Plan.Episodes) == 0 {
 		fmt.Fprintln(w, "\nno random faults")
 		return
 	}
-	fmt.Fprintf(w, "\nfaults, one every %v on average:\n", r.Plan.Gap)
-	in := map[string]bool{}
-	for _, s := range r.Plan.Shares {
-		in[s.Family] = true
-		gap := time.Duration(float64(r.Plan.Gap) / s.Fraction)
-		fmt.Fprintf(w, "  %-20s %3.0f %%  one every %v\n", s.Family, 100*s.Fraction, gap.Round(ms))
+	fmt.Fprintln(w, "\nepisodes, with their patterns and the families of their independent faults:")
+	for _, e := range r.Plan.Episodes {
+		line := fmt.Sprintf("  %7.3fs  %-12s %s", e.From.Seconds(), e.Pattern, strings.Join(e.Families, ", "))
+		fmt.Fprintln(w, strings.TrimRight(line, " "))
 	}
+	in := map[string]bool{}
 	for _, e := range r.Schedule {
-		in[nemesis.FamilyOf(e.Fault)] = true // the schedule may include families without a share
+		in[nemesis.FamilyOf(e.Fault)] = true
 	}
 	out := xslices.Filter(r.cfg.Nemesis, func(name string) bool { return !in[name] })
 	if len(out) > 0 {

@@ -35,7 +35,7 @@ const (
 // the components at each stage of the run.
 //
 // A run has three layers. runState holds what every part needs: the configuration, the cluster and
-// the violations. script adds the steps from which scenarios are built. Each component embeds a
+// the violations. script adds the steps from which phases are built. Each component embeds a
 // script, owns its own state, and reaches another component only through an explicit field.
 type run struct {
 	script
@@ -56,10 +56,8 @@ type run struct {
 	hibernation *hibernation
 	// costs measures the use of disks, network and memory.
 	costs *costMeter
-	// outages runs the phases that take a store or some replicas away.
+	// outages runs the phase with long outages.
 	outages *outages
-	// merges runs the phases that obstruct merges.
-	merges *merges
 	// shortages runs the phase with a sustained fault.
 	shortages *shortages
 	// bulk runs the phase with large regions.
@@ -93,11 +91,10 @@ func assembleRun(cfg Config) *run {
 		quiescence:  &quiescence{script: sc},
 		hibernation: &hibernation{script: sc},
 		costs:       &costMeter{script: sc, highest: map[string]float64{}},
-		outages:     &outages{script: sc},
+		pd:          &pdChecks{script: sc},
 	}
 	r.txns = &transactions{script: sc, clients: r.clients}
-	r.merges = &merges{script: sc, txns: r.txns}
-	r.pd = &pdChecks{script: sc, merges: r.merges}
+	r.outages = &outages{script: sc, pd: r.pd, quiescence: r.quiescence}
 	r.shortages = &shortages{script: sc, costs: r.costs, quiescence: r.quiescence}
 	r.bulk = &bulk{script: sc, quiescence: r.quiescence}
 	return r

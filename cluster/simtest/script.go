@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/invariants"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
@@ -236,12 +235,4 @@ func (sc script) awaitHibernation() {
 		hibernating, peers := sc.cluster.CountHibernating()
 		return hibernating == peers
 	})
-}
-
-// forceCompaction writes to a region until its log must be compacted even if a follower lags, and
-// waits for the compaction. It returns a description of a write that failed, or "".
-func (sc script) forceCompaction(g nemesis.Region) phrase.Text {
-	problem := sc.write(invariants.LongLogFactor*int(sc.knobs.Store.LogEntriesMax)+1, harness.RecoveryTimeout, g)
-	sc.advance(sc.knobs.Elections(invariants.CompactMax))
-	return problem
 }

@@ -1,0 +1,166 @@
+package nemesis
+
+import (
+	"strings"
+	"time"
+)
+
+// This file generates single faults and their entries. The patterns combine them.
+
+// Durations are log-uniform, so that every order of magnitude is equally likely.
+const (
+	// faultDurationMin and faultDurationMax bound the duration of most faults.
+	faultDurationMin = 50 * time.Millisecond
+	faultDurationMax = 3 * time.Second
+	// longFaultMin and longFaultMax bound faults that must outlast timeouts, such as a disk stall
+	// or the loss of a leader.
+	longFaultMin = 500 * time.Millisecond
+	longFaultMax = 6 * time.Second
+)
+
+// A lengthFunc chooses the duration of a fault, given the fault's usual range and the time that
+// remains in the episode.
+type lengthFunc func(low, high, remaining time.Duration) time.Duration
+
+// entry generates a fault of family f that starts at the given time. ok is false if the fault does
+// not fit at that time.
+func (g *generator) entry(f Family, at time.Duration, length lengthFunc) (e Entry, ok bool) {
+	return g.entryOf(g.fault(f), at, length)
+}
+
+// entryOf is like entry for a fault that has already been generated. ok is false if f is nil.
+func (g *generator) entryOf(f Fault, at time.Duration, length lengthFunc) (e Entry, ok bool) {
+	e = Entry{At: at, Fault: f}
+	if e.Fault == nil {
+		return e, false
+	}
+	remaining := g.end - at
+	if w, waits := e.Fault.(delayedFault); waits {
+		e.Fault, ok = w.fit(g, remaining)
+		if !ok {
+			return e, false
+		}
+		remaining -= startDelayOf(e.Fault)
+	}
+	if !hasDuration(e.Fault) {
+		return e, true
+	}
+	if remaining < time.Millisecond {
+		return e, false
+	}
+	low, high := g.durationRange(e.Fault)
+	e.For = length(low, high, remaining)
+	if !g.fits(e) {
+		return e, false
+	}
+	g.timedEntries = append(g.timedEntries, e)
+	return e, true
+}
+
+// randomLength returns a log-uniform duration in [low, high], capped at the remaining time.
+func (g *generator) randomLength(low, high, remaining time.Duration) time.Duration {
+	return g.logUniform(min(low, remaining), min(high, remaining))
+}
+
+// faultTries is the number of attempts to generate a fault that the target supports.
+const faultTries = 32
+
+// fault generates a fault of a family that the target supports, or returns nil.
+func (g *generator) fault(f Family) Fault {
+	for range faultTries {
+		fault := f.generate(g)
+		if g.allows(fault) {
+			return fault
+		}
+	}
+	return nil
+}
+
+// allows reports whether the target supports f, and the run does not omit it.
+func (g *generator) allows(f Fault) bool {
+	omitted := g.noExits && endsProcess(f)
+	return !omitted && g.opts.unsupportedReason(f) == ""
+}
+
+// durationRange returns the range of durations for a fault.
+func (g *generator) durationRange(f Fault) (low, high time.Duration) {
+	switch takes := traitsOf(f); {
+	case takes&takesAll != 0:
+		return delayRoundDuration, delayRoundDuration
+	case takes&outlastsTimeouts != 0:
+		return g.scaleRange(longFaultMin, longFaultMax)
+	case takes&takesStores != 0:
+		// This range is not scaled. A short outage exercises recovery as well as a long one does,
+		// and clients are blocked during the outage.
+		return faultDurationMin, faultDurationMax
+	}
+	return g.scaleRange(faultDurationMin, faultDurationMax)
+}
+
+// randomShortLength returns a duration from the low end of a fault's range, or 0 if the fault has
+// none.
+func (g *generator) randomShortLength(f Fault) time.Duration {
+	if !hasDuration(f) {
+		return 0
+	}
+	low, high := g.durationRange(f)
+	if FamilyOf(f) == kills.Name {
+		low = faultDurationMin // recovery does not depend on the downtime
+	}
+	return g.logUniform(low, min(high, 4*low))
+}
+
+// faultOn generates a fault with a duration that targets the i-th store, starts at once in any
+// state, and satisfies want. It returns nil if it finds none.
+func (g *generator) faultOn(families []Family, i int, want func(Fault) bool) Fault {
+	g.pinned = g.storeAt(i)
+	defer func() { g.pinned = Selector{} }()
+	lasting := filter(families, func(f Family) bool { return f.heal != nil })
+	return g.matchingFault(lasting, func(f Fault) bool {
+		return want(f) && hasDuration(f) && isRepeatable(f) && targets(f, g.pinned)
+	})
+}
+
+// isRepeatable reports whether a fault starts at once, and can be injected again as soon as it has
+// ended.
+func isRepeatable(f Fault) bool {
+	_, waits := f.(delayedFault)
+	return !waits && !needsHealth(f) && traitsOf(f)&losesReplicas == 0
+}
+
+// targets reports whether a fault names the given selector.
+func targets(f Fault, sel Selector) bool { return strings.Contains(Text(f), sel.String()) }
+
+// matchingFault generates a fault that satisfies want, or returns nil if it finds none.
+func (g *generator) matchingFault(families []Family, want func(Fault) bool) Fault {
+	weights := weightsOf(families)
+	for range faultTries * len(families) {
+		f := families[g.weightedIndex(weights)].generate(g)
+		if want(f) && g.allows(f) {
+			return f
+		}
+	}
+	return nil
+}
+
+// withCause returns e, followed by a second fault if e's family names one. The second fault either
+// brings about the state or failpoint that e waits for, or creates a situation in which the stale
+// messages from e can do harm. Without it, the condition would rarely occur in time, especially in
+// schedules with few faults.
+func (g *generator) withCause(e Entry) Schedule {
+	s := Schedule{e}
+	causeOf := formOf(e.Fault).family.cause
+	if causeOf == nil {
+		return s
+	}
+	by := causeOf(g, e.Fault)
+	name, form, _ := strings.Cut(by, " ")
+	families := filter(allFamilies, func(f Family) bool {
+		return f.Name == name && f.Unavailable(g.stores, g.opts) == ""
+	})
+	f := g.matchingFault(families, func(f Fault) bool { return form == "" || strings.HasPrefix(Text(f), by) })
+	if cause, ok := g.entryOf(f, e.At+time.Millisecond, g.randomLength); ok {
+		s = append(s, cause)
+	}
+	return s
+}

@@ -1,0 +1,68 @@
+package nemesis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// One in overlapOdds faults may overlap another of its family.
+const overlapOdds = 4
+
+// fits reports whether e may overlap the faults generated so far.
+// It may draw a random number, so the caller must not ask twice about the same entry.
+func (g *generator) fits(e Entry) bool {
+	// Healing one failpoint disarms all of them.
+	if !g.keepsMajority(e) || armsFailpoint(e.Fault) && g.countOverlaps(e, armsFailpoint) > 0 {
+		return false
+	}
+	if g.countOverlaps(e, func(f Fault) bool { return healingFamily(f) == healingFamily(e.Fault) }) == 0 {
+		return true
+	}
+	// Healing a fault ends all faults of its family, so keep overlaps within a family rare.
+	// Otherwise few faults would last their full duration.
+	return traitsOf(e.Fault)&takesAll == 0 && g.oneIn(overlapOdds)
+}
+
+// countOverlaps returns the number of faults generated so far that overlap e and satisfy match.
+func (g *generator) countOverlaps(e Entry, match func(Fault) bool) (n int) {
+	end := e.end()
+	for _, o := range g.timedEntries {
+		if o.At <= end && e.At <= o.end() && match(o.Fault) {
+			n++
+		}
+	}
+	return n
+}
+
+// keepsMajority reports whether a majority of stores stays up if e is added to the schedule. Faults
+// that cut the power of all stores are ignored. Healing restarts every store, so a store may be up
+// earlier than scheduled, but never later.
+func (g *generator) keepsMajority(e Entry) bool {
+	mayStopStore := func(f Fault) bool { return stopsStore(f) || armsFailpoint(f) }
+	return !mayStopStore(e.Fault) || g.countOverlaps(e, mayStopStore) < g.downMax()
+}
+
+// downMax returns the number of stores that may be down at the same time.
+func (g *generator) downMax() int { return (g.stores - 1) / 2 }
+
+// dropLate returns the entries of s for which the runner will have time, ordered by their start.
+//
+// The runner injects one fault at a time, and many faults block it while the system executes their
+// commands. Unless some entries were dropped, the delays would add up: the patterns of later episodes
+// would lose their timing, and the last faults would be due after the end of the run. dropLate
+// estimates the delays from Family.busy, and drops the entries that would be over one election
+// time late.
+func (g *generator) dropLate(s Schedule) (kept Schedule) {
+	slices.SortStableFunc(s, func(a, b Entry) int { return cmp.Compare(a.At, b.At) })
+	// idleAt is when the runner will have dealt with all entries kept so far.
+	idleAt := time.Duration(0)
+	for _, e := range s {
+		if idleAt-e.At > g.election() {
+			continue
+		}
+		kept = append(kept, e)
+		idleAt = max(idleAt, e.At) + g.pace.scale(formOf(e.Fault).family.busy)
+	}
+	return kept
+}

@@ -1,0 +1,297 @@
+package nemesis
+
+import (
+	"cmp"
+	"time"
+)
+
+// A pattern arranges faults so that they produce a situation which independent faults rarely do.
+// Patterns name no particular fault: they ask the enabled families for any fault with certain
+// traits, so every new family and every new system takes part in them.
+type pattern struct {
+	// name appears in Episode.Pattern.
+	name string
+	// needs lists the families that must be enabled.
+	needs []string
+	// weight is the pattern's relative frequency.
+	weight float64
+	// needsBackground is set if the pattern is pointless without independent faults.
+	needsBackground bool
+	// generate returns the faults between from and g.episodeEnd. It returns none if the families or the
+	// target do not allow the pattern, and the episode then has independent faults.
+	generate func(g *generator, all []Family, from time.Duration) Schedule
+}
+
+// patterns returns all patterns. Seeds depend on their order.
+func patterns() []pattern {
+	return []pattern{
+		{name: "chain", weight: 2, generate: (*generator).chain},
+		{name: "repetition", weight: 2, generate: (*generator).repetition},
+		{name: "outage", weight: 1, needsBackground: true, generate: (*generator).outage},
+		{name: "race", needs: []string{conditionalFaults.Name}, weight: 2, generate: (*generator).race},
+	}
+}
+
+const (
+	// independentPattern is the name for an episode that has only independent faults.
+	independentPattern = "independent"
+	// independentWeight is the weight of such episodes, and shardedIndependentWeight replaces it for
+	// a sharded system.
+	independentWeight        = 2
+	shardedIndependentWeight = 9
+)
+
+// randomPattern chooses a pattern and generates its faults. It returns no faults for an episode of
+// independent faults.
+func (g *generator) randomPattern(all []Family, from time.Duration) (pattern, Schedule) {
+	var possible []pattern
+	var weights []float64
+	for _, p := range patterns() {
+		if includes(all, p.needs...) {
+			possible = append(possible, p)
+			weights = append(weights, p.weight)
+		}
+	}
+	if g.isSharded() {
+		weights = append(weights, shardedIndependentWeight)
+	} else {
+		weights = append(weights, independentWeight)
+	}
+	i := g.weightedIndex(weights)
+	if i == len(possible) {
+		return pattern{}, nil
+	}
+	return possible[i], possible[i].generate(g, all, from)
+}
+
+// independent generates faults of the given families as a Poisson process. The rate of each family
+// and the mean gap are random.
+func (g *generator) independent(families []Family, from time.Duration) (s Schedule) {
+	g.singleFamily = len(families) == 1
+	rates := g.rates(families)
+	gap := g.meanGap(from)
+	for at := from + g.gap(gap); at < g.episodeEnd; at += g.gap(gap) {
+		family := families[g.weightedIndex(rates)]
+		if e, ok := g.entry(family, at, g.randomLength); ok {
+			s = append(s, g.withCause(e)...)
+		}
+	}
+	// An episode that is too short for its rate still gets one fault.
+	for i := 0; len(s) == 0 && i < len(families); i++ {
+		if e, ok := g.entry(families[i], from, g.randomLength); ok {
+			s = g.withCause(e)
+		}
+	}
+	return s
+}
+
+const (
+	// gapMax bounds the mean time between independent faults, at the pace of a simulated system.
+	gapMax = 1500 * time.Millisecond
+	// shardedSpeedup divides the gaps of a sharded system.
+	shardedSpeedup = 3
+	// lightGap is the factor by which gaps are longer in a light schedule.
+	lightGap = 4
+)
+
+// meanGap returns a random mean time between the independent faults of an episode. The system often
+// gets time to elect a leader after a fault, because a system that never serves reveals nothing.
+func (g *generator) meanGap(from time.Duration) time.Duration {
+	_, high := g.scaleRange(0, gapMax)
+	gap := g.logUniform(g.election()/2, max(g.election(), high))
+	if g.isSharded() {
+		gap /= shardedSpeedup
+	}
+	if g.opts.Light {
+		gap *= lightGap
+	}
+	// Long episodes get larger gaps, so that their entries last until the end.
+	return max(gap, 2*(g.episodeEnd-from)/time.Duration(g.episodeEntriesMax))
+}
+
+const (
+	// In one of recoveryCrashOdds episodes of independent faults, stores crash while they recover.
+	recoveryCrashOdds = 2
+	// recoveryCrashesMax bounds the crashes after one fault.
+	recoveryCrashesMax = 8
+)
+
+// recoveryCrashes crashes a store several times just after some of the given faults have ended. A
+// store that catches up is busier than at any other time, and runs code that rarely runs otherwise.
+func (g *generator) recoveryCrashes(faults Schedule) (s Schedule) {
+	for _, e := range faults {
+		overlapsPrevious := len(s) > 0 && e.end() < s[len(s)-1].end()
+		if e.For == 0 || overlapsPrevious {
+			continue
+		}
+		if f := g.faultOn([]Family{kills}, g.affectedStore(e.Fault), stopsStore); f != nil {
+			times := 1 + g.rng.IntN(recoveryCrashesMax)
+			s = append(s, g.repeat(f, e.end()+time.Millisecond, times)...)
+		}
+	}
+	return s
+}
+
+// affectedStore returns the index of the store that f names, or of a random store if it names none.
+func (g *generator) affectedStore(f Fault) int {
+	for i := range g.stores {
+		if targets(f, g.storeAt(i)) {
+			return i
+		}
+	}
+	return g.rng.IntN(g.stores)
+}
+
+// chain attacks the intersection of quorums. A minority of the stores is absent and falls behind.
+// Then it returns, and another minority leaves. The one store that belongs to both quorums must
+// carry all committed state across, and it crashes at about that moment. The roles then rotate.
+// With three stores, two steps look like this:
+//
+//	s1  absent--------|              crash
+//	s2              |absent----------|
+//	s3            crash            |absent--------
+func (g *generator) chain(all []Family, at time.Duration) (s Schedule) {
+	absent := g.downMax()
+	ring := g.rng.Perm(g.stores) // the order in which the stores are absent
+	election := g.election()
+	last := "" // the family of the previous absence
+	// Healing a fault ends all faults of its family, so the families of consecutive absences
+	// differ.
+	isNewAbsence := func(f Fault) bool { return isAbsence(f) && healingFamily(f) != last }
+	for i := 0; absent > 0 && at+election/2 < g.episodeEnd && len(s) < g.episodeEntriesMax; i += absent {
+		lasts := min(g.logUniform(election/2, 2*election), g.episodeEnd-at)
+		family := ""
+		for k := range absent {
+			if f := g.faultOn(all, ring[(i+k)%g.stores], isNewAbsence); f != nil {
+				s = append(s, Entry{At: at, For: lasts, Fault: f})
+				family = healingFamily(f)
+			}
+		}
+		last = family
+		// The next minority leaves shortly before this one returns.
+		at += lasts - g.logUniform(time.Millisecond, lasts/4)
+		crash := g.faultOn(all, ring[(i+2*absent)%g.stores], stopsStore)
+		if crash != nil && !g.oneIn(chainCrashOdds) {
+			crashAt := at - g.logUniform(time.Millisecond, lasts/2)
+			s = append(s, Entry{At: crashAt, For: min(g.randomShortLength(crash), g.episodeEnd-crashAt), Fault: crash})
+		}
+	}
+	g.timedEntries = append(g.timedEntries, s...)
+	return s
+}
+
+// One in chainCrashOdds steps of a chain has no crash.
+const chainCrashOdds = 4
+
+// isAbsence reports whether a fault keeps a store from taking part for as long as it lasts.
+func isAbsence(f Fault) bool {
+	_, intermittent := f.(Shape)
+	return !intermittent && traitsOf(f)&(takesLinks|alwaysEffective) != 0 && !armsFailpoint(f)
+}
+
+// stopsStore reports whether a fault stops one store without waiting for a failpoint.
+func stopsStore(f Fault) bool { return traitsOf(f)&takesStore != 0 }
+
+// One in anyRepetitionOdds repetitions has an arbitrary fault instead of one that stops a store.
+const anyRepetitionOdds = 3
+
+// repetition injects one fault again and again, because a bug with a narrow window needs dozens of
+// attempts. Most repetitions stop one store, since recovery runs only once per crash. The
+// other stores then keep serving, so there is always something new to recover.
+func (g *generator) repetition(all []Family, from time.Duration) Schedule {
+	f := g.faultOn(all, g.rng.IntN(g.stores), stopsStore)
+	if f == nil || g.oneIn(anyRepetitionOdds) {
+		f = g.matchingFault(all, isRepeatable)
+	}
+	if f == nil {
+		return nil
+	}
+	return g.repeat(f, from, g.episodeEntriesMax)
+}
+
+// repeat returns up to n short injections of f after the given time, at regular intervals.
+func (g *generator) repeat(f Fault, at time.Duration, n int) (s Schedule) {
+	lasts := g.randomShortLength(f)
+	gap := g.logUniform(g.election()/12, g.election()/5)
+	if lasts == 0 { // the fault may take a while to inject
+		gap *= 4
+	}
+	for at += gap; at+lasts < g.episodeEnd && len(s) < n; at += lasts + gap {
+		s = append(s, Entry{At: at, For: lasts, Fault: f})
+	}
+	g.timedEntries = append(g.timedEntries, s...)
+	return s
+}
+
+// outage keeps one node absent for the rest of the episode, while independent faults continue. The
+// others must make progress without the node and compact their logs, and the node must then catch up
+// with everything that it has missed.
+func (g *generator) outage(all []Family, from time.Duration) Schedule {
+	whole := func(_, _, _ time.Duration) time.Duration { return g.episodeEnd - from }
+	if from >= g.episodeEnd {
+		return nil
+	}
+	if e, ok := g.entryOf(g.randomAbsence(all), from, whole); ok {
+		return Schedule{e}
+	}
+	return nil
+}
+
+// randomAbsence returns a fault that makes one store or one member of PD absent. It returns nil if
+// the families have none, or if the system cannot spare a node.
+func (g *generator) randomAbsence(all []Family) (f Fault) {
+	if g.downMax() > 0 {
+		f = g.faultOn(all, g.rng.IntN(g.stores), func(f Fault) bool { return isAbsence(f) || stallsDisk(f) })
+	}
+	if g.opts.PDs > 2 && (f == nil || g.oneIn(pdOutageOdds)) {
+		return cmp.Or(g.matchingFault(all, isPDAbsence), f)
+	}
+	return f
+}
+
+// stallsDisk reports whether a fault blocks all syncs. The node then still sends messages, but cannot
+// acknowledge anything.
+func stallsDisk(f Fault) bool {
+	d, ok := f.(Disk)
+	return ok && d.Stalls
+}
+
+// In one of pdOutageOdds outages, the absent node is a member of PD, if PD can spare one.
+const pdOutageOdds = 3
+
+// isPDAbsence reports whether a fault keeps one member of PD from taking part while it lasts.
+func isPDAbsence(f Fault) bool {
+	isOneMember := func(sel Selector) bool { return sel.selectsPD() && sel != everyPDMember }
+	switch f := f.(type) {
+	case Kill:
+		return isOneMember(f.Nodes)
+	case Partition:
+		return isOneMember(f.First) && f.PD == SideOut
+	case WipePD:
+		return true
+	}
+	return false
+}
+
+// Bounds on the delay of each sync during a race.
+const (
+	raceSyncMin = 10 * time.Millisecond
+	raceSyncMax = 100 * time.Millisecond
+)
+
+// race injects one conditional fault after another, each with the fault that causes its condition.
+// If disk faults are enabled, all disks are slow meanwhile. The conditional fault then strikes
+// between a write and its sync, when the store has promised more than it has persisted.
+func (g *generator) race(all []Family, from time.Duration) (s Schedule) {
+	for at := from; at < g.episodeEnd && len(s) < g.episodeEntriesMax; at += g.logUniform(g.election()/2, 2*g.election()) {
+		if e, ok := g.entry(conditionalFaults, at, g.randomLength); ok {
+			s = append(s, g.withCause(e)...)
+		}
+	}
+	if len(s) == 0 || !includes(all, diskFaults.Name) {
+		return s
+	}
+	slow := DiskFault{Slow: g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))}
+	disks := Entry{At: from, For: g.episodeEnd - from, Fault: Disk{Nodes: everyStore, DiskFault: slow}}
+	return append(Schedule{disks}, s...)
+}

@@ -1,0 +1,150 @@
+package nemesis
+
+import (
+	"math"
+	"time"
+
+	"ordeal/world"
+)
+
+// This file holds the random choices that patterns and families share: times, indexes, regions and
+// stores.
+
+const (
+	// ordinalLimit is the exclusive upper bound on generated indexes. Indexes wrap around, so any
+	// value is valid.
+	ordinalLimit = 64
+	// lastOrdinal is an index that selects the last item of any list with up to 22 items. This
+	// works because indexes wrap around, and lastOrdinal is one less than the least common multiple
+	// of the numbers 1 to 22.
+	lastOrdinal = 232792560 - 1
+	// In half of the runs of a system with regions, the faults focus on the first or the last
+	// region, and only one fault in unfocusedOdds targets a random region. The first and last regions
+	// keep their positions across splits and merges, so focused faults also interact more often.
+	unfocusedOdds = 4
+	// A seed scales each family's weight by up to 2^skew in either direction.
+	skew = 2
+)
+
+// oneIn returns true with probability 1/odds.
+func (g *generator) oneIn(odds int) bool { return g.rng.IntN(odds) == 0 }
+
+// rates returns the families' weights, each scaled by a random factor.
+func (g *generator) rates(families []Family) []float64 {
+	rates := weightsOf(families)
+	for i := range rates {
+		rates[i] *= math.Exp2((2*g.rng.Float64() - 1) * skew)
+	}
+	return rates
+}
+
+// weightsOf returns the families' weights.
+func weightsOf(families []Family) []float64 {
+	weights := make([]float64, len(families))
+	for i, f := range families {
+		weights[i] = float64(f.Weight)
+	}
+	return weights
+}
+
+// gap returns an exponentially distributed time to the next fault, truncated to milliseconds and at
+// least 1 ms.
+func (g *generator) gap(mean time.Duration) time.Duration {
+	return max(time.Millisecond, time.Duration(g.rng.ExpFloat64()*float64(mean)).Truncate(time.Millisecond))
+}
+
+// logUniform returns a log-uniform duration in [lo, hi], truncated to milliseconds.
+func (g *generator) logUniform(lo, hi time.Duration) time.Duration {
+	x := float64(lo) * math.Pow(float64(hi)/float64(lo), g.rng.Float64())
+	return max(time.Millisecond, time.Duration(x).Truncate(time.Millisecond))
+}
+
+// weightedIndex returns a random index with probability proportional to its rate.
+func (g *generator) weightedIndex(rates []float64) int {
+	sum := 0.0
+	for _, r := range rates {
+		sum += r
+	}
+	x := g.rng.Float64() * sum
+	for i, r := range rates {
+		x -= r
+		if x < 0 {
+			return i
+		}
+	}
+	return len(rates) - 1 // reached only through rounding
+}
+
+// ordinal returns a random index for a list whose length is unknown until the fault is injected.
+func (g *generator) ordinal() uint64 { return g.rng.Uint64N(ordinalLimit) }
+
+// extremity selects the first or last item of a sequence, or neither.
+type extremity uint8
+
+const (
+	noEnd extremity = iota
+	firstEnd
+	lastEnd
+)
+
+// randomExtremity returns firstEnd and lastEnd with probability 1/4 each.
+func (g *generator) randomExtremity() extremity {
+	return []extremity{noEnd, noEnd, firstEnd, lastEnd}[g.rng.IntN(4)]
+}
+
+// region returns a random region ordinal.
+func (g *generator) region() uint64 {
+	switch {
+	case g.focus == firstEnd && g.rng.IntN(unfocusedOdds) > 0:
+		return 0
+	case g.focus == lastEnd && g.rng.IntN(unfocusedOdds) > 0:
+		return lastOrdinal
+	case len(g.opts.BusyRegions) == 0:
+		return g.ordinal()
+	case g.rng.IntN(2) == 0:
+		return g.opts.BusyRegions[g.rng.IntN(len(g.opts.BusyRegions))]
+	default:
+		return g.rng.Uint64N(g.opts.Regions)
+	}
+}
+
+// store returns a selector for a random store.
+func (g *generator) store() Selector {
+	if g.pinned.Kind != 0 {
+		return g.pinned
+	}
+	return g.storeAt(g.rng.IntN(g.stores))
+}
+
+// storeAt returns a selector for the i-th store, counting from 0.
+func (g *generator) storeAt(i int) Selector {
+	if g.opts.Target == nil {
+		return Store(world.NodeID(1 + i))
+	}
+	return Store(storesOf(g.opts.Target)[i])
+}
+
+// leader returns a selector for a random region's leader, or for any store if the target cannot
+// identify leaders.
+func (g *generator) leader() Selector {
+	if g.pinned.Kind != 0 {
+		return g.pinned
+	}
+	k := g.region()
+	if !g.opts.supports(needLeader) {
+		return Selector{Kind: SelectAny, N: k}
+	}
+	return Leader(k)
+}
+
+// mask returns a random non-empty subset of n nodes, which is a proper subset if n > 1.
+func (g *generator) mask(n int) uint64 {
+	all := ^uint64(0) >> (64 - min(max(n, 1), 64))
+	for all > 1 {
+		// Only two of the 2^n values are rejected, so this terminates quickly.
+		if m := g.rng.Uint64() & all; m != 0 && m != all {
+			return m
+		}
+	}
+	return all
+}
