@@ -86,7 +86,8 @@ type visibility struct {
 	newer []inferredEdge
 }
 
-// addAppendOrder adds the order of the appends to each list to s.newer.
+// addAppendOrder adds the order of the appends to each list to s.newer. It does nothing for
+// registers.
 func (s *visibility) addAppendOrder() {
 	add := func(from, to, key int32) {
 		s.newer = append(s.newer, inferredEdge{arc: arc{from: from, to: to, key: key}, by: none})
@@ -120,7 +121,7 @@ type inferredEdge struct {
 const clockEntriesMax = 1 << 28
 
 // findMissedWrite returns a read that lacks a write that had to be visible to it. known is false if
-// the vector clocks would exceed clockEntriesMax.
+// the vector clocks would exceed clockEntriesMax. If there is no such read, missed.from is none.
 func (s *visibility) findMissedWrite() (missed arc, known bool) {
 	s.buildChains()
 	if int(s.nodes)*s.chains > clockEntriesMax {
@@ -155,6 +156,8 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 				n++
 			}
 			upTo := s.seen[u.txn][chain]
+			// The reader's clock includes the reader itself, which must not count as a visible
+			// writer.
 			if chain == s.chain[u.txn] {
 				upTo = s.position[u.txn] - 1
 			}
@@ -172,6 +175,9 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 
 // buildChains partitions the transactions into chains. A client needs another chain if it begins a
 // transaction while none of its chains has ended, as after a transaction of unknown outcome.
+//
+// Each chain is totally ordered by session order, so one position describes everything that is
+// visible in it. Positions count from 1.
 func (s *visibility) buildChains() {
 	s.chain = make([]int32, s.txns)
 	s.position = make([]int32, s.txns)
@@ -217,6 +223,8 @@ func (s *visibility) computeClocks() {
 
 // isNewer reports whether t's write is certainly newer than the version that u read. For registers,
 // it also records the inferred order of the two writes.
+//
+// t must be visible to the reader. Any write is newer than the initial, absent state.
 func (s *visibility) isNewer(t int32, u *use) bool {
 	if s.h.Lists {
 		v := s.versionOf(u.key, t)
@@ -230,7 +238,7 @@ func (s *visibility) isNewer(t int32, u *use) bool {
 	return read == none
 }
 
-// writtenKeys returns the distinct keys that a transaction wrote.
+// writtenKeys returns the distinct keys that a transaction wrote. Excluded keys are omitted.
 func (an *analysis) writtenKeys(t int32) []int32 {
 	var keys []int32
 	for _, o := range an.txnOps(t) {
@@ -253,7 +261,8 @@ func (an *analysis) versionOf(key, t int32) int32 {
 }
 
 // fracturedRegisters finds a fractured read: a transaction that observed one write of another
-// transaction but missed a second.
+// transaction but missed a second. It returns the anti-dependency from the reader to that writer,
+// or an arc whose from is none.
 func (s *visibility) fracturedRegisters() arc {
 	for t := range s.committed {
 		mine := s.usesBy(int32(t))
@@ -344,6 +353,8 @@ func (s *visibility) fracturedLists() arc {
 				if a.readVersion <= 0 || b.readVersion == none || len(of) == 0 {
 					continue
 				}
+				// of[:n] holds the writers that the read of a.key observed. The last of them knows
+				// the highest version of b.key that the transaction must then observe too.
 				n, _ := slices.BinarySearchFunc(of, a.readVersion, func(x pairWriter, v int32) int {
 					return cmp.Compare(x.version, v)
 				})

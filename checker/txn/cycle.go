@@ -15,7 +15,11 @@ import (
 const cycleSteps = 20_000_000
 
 // findCycle returns the nodes of a short cycle in a graph whose topological order is incomplete.
+// order is that incomplete order. The result is the shortest cycle that was found within
+// cycleSteps, except that a level with real time prefers a cycle from realTimeCycle.
 func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
+	// left marks the nodes that the topological sort could not order. Each lies on a cycle or after
+	// one.
 	left := slices.Repeat([]bool{true}, int(g.nodes))
 	for _, v := range order {
 		left[v] = false
@@ -74,6 +78,9 @@ func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
 
 // realTimeCycle returns a cycle for the first transaction that must precede one that ended before
 // it began, or nil. One time node represents the whole path between the two.
+//
+// left marks the nodes that can be on a cycle. Only direct dependencies, and those through one
+// auxiliary node, are considered.
 func (an *analysis) realTimeCycle(g *graph, left []bool) []int32 {
 	steps := 0
 	for _, t := range an.begins {
@@ -120,7 +127,8 @@ type cycleFinder struct {
 }
 
 // shortestCycleThrough returns the cycle through start with the fewest transactions, if it has
-// fewer than most.
+// fewer than most. It also returns their number, or nil and 0 if there is no such cycle. stamp must
+// be nonzero and differ from that of every earlier walk.
 func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, int32) {
 	// This is a breadth-first search with edge weights of 0 and 1. now holds the nodes at the
 	// current distance, and later holds those at the next.

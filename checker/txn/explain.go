@@ -12,7 +12,8 @@ import (
 // it to dependencies between transactions, labels each with its kind and key, and adds the
 // transactions that a reader needs in order to verify it. messages.go then words the result.
 
-// explain converts the proof of a violation of level l into an anomaly.
+// explain converts the proof of a violation of level l into an anomaly. The proof has one of three
+// forms: a conflict from the search, a missed write, or a cycle in the graph.
 func (an *analysis) explain(l Level, p *proof) anomaly {
 	if p.conflict != nil {
 		return an.explainConflict(l, p)
@@ -20,6 +21,7 @@ func (an *analysis) explain(l Level, p *proof) anomaly {
 	var arcs []arc
 	var seen []edge
 	if p.missed != nil {
+		// The write reaches the reader, and the reader's anti-dependency on it closes the cycle.
 		arcs = append(p.path(p.missed.to, p.missed.from), *p.missed)
 	} else {
 		arcs, seen = an.cycleArcs(l, p)
@@ -87,6 +89,7 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 	a.Txns = append(a.Txns, toInts(c.txns)...)
 	an.addWitnesses(&a)
 	d := describer{analysis: an}
+	// Neither alternative involves a read, so these are two concurrent writers of one key.
 	if !c.or.rw {
 		for _, e := range an.edges(p.graph, c.eitherPath) {
 			a.Keys = append(a.Keys, e.Key)
@@ -119,7 +122,8 @@ var conflictNames = [levels]struct {
 	SnapshotIsolation:              {name: "read skew", elle: "G-single-item"},
 }
 
-// explainCore minimizes a register history that violates level l, and describes the result.
+// explainCore minimizes a register history that violates level l, and describes the result. If
+// shrink fails, the anomaly has a generic message and lists at most coreShown transactions.
 func (an *analysis) explainCore(l Level, txns []int32) anomaly {
 	c := an.shrink(l, txns)
 	if c == nil {
@@ -133,6 +137,7 @@ func (an *analysis) explainCore(l Level, txns []int32) anomaly {
 	}
 	a := c.explain(l, c.proof)
 	a.Txns = toInts(c.from) // includes transactions that only witness a commit of unknown outcome
+	// Translate the indexes of the sub-history to those of the whole history.
 	for i := range a.Cycle {
 		e := &a.Cycle[i]
 		e.From = int(c.from[e.From])
@@ -143,6 +148,8 @@ func (an *analysis) explainCore(l Level, txns []int32) anomaly {
 
 // edges converts a path between nodes into edges between transactions. If the path is a cycle, the
 // last edge ends where the first starts.
+//
+// Auxiliary nodes and the arcs within one transaction are dropped. arcs must not be empty.
 func (an *analysis) edges(g *graph, arcs []arc) []edge {
 	// Rotate a cycle to start at a transaction boundary, so that no transaction is split.
 	if arcs[0].from == arcs[len(arcs)-1].to {
@@ -179,6 +186,9 @@ func (an *analysis) edges(g *graph, arcs []arc) []edge {
 
 // edge determines the kind and key of the dependency between two nodes. The last argument is set if
 // the path between the nodes passes through a time node.
+//
+// If several dependencies connect the transactions, edge prefers wr, then ww, then rw. If none
+// does, the edge is a real-time edge.
 func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	a, b := g.txnOf(from), g.txnOf(to)
 	// With snapshots, only anti-dependencies start at the begin of a transaction.
@@ -205,6 +215,8 @@ func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 
 // hasDependency reports whether there is a dependency of the given kind from a to b, two uses of
 // one key.
+//
+// For registers it recognizes only wr dependencies, since the others need the version order.
 func (an *analysis) hasDependency(kind edgeKind, a, b use) bool {
 	if !an.h.Lists {
 		return kind == writeRead && b.readVersion == a.txn+1
@@ -224,7 +236,8 @@ func (an *analysis) hasDependency(kind edgeKind, a, b use) bool {
 }
 
 // shortenCycle removes intermediate appenders from a cycle: a read that misses one append also
-// misses the next, and a read that observes the next observes both.
+// misses the next, and a read that observes the next observes both. It modifies cycle in place,
+// keeps at least two edges, and leaves a cycle of registers unchanged.
 func (an *analysis) shortenCycle(cycle []edge) []edge {
 	for i := 0; an.h.Lists && len(cycle) > 2 && i < len(cycle); i++ {
 		next := (i + 1) % len(cycle)
@@ -252,12 +265,16 @@ func (an *analysis) shortenCycle(cycle []edge) []edge {
 
 // witness returns the transaction and the key of a read that observed a write of t. Such a read
 // proves that t committed, although the outcome of t is unknown.
+//
+// It requires that t's outcome is unknown and that t counts as committed.
 func (an *analysis) witness(t int) (by int, key int32) {
 	op := an.seenBy[t]
+	// an.first holds the index of each transaction's first operation, in increasing order.
 	after, _ := slices.BinarySearch(an.first, op+1)
 	return after - 1, an.ops[op].key
 }
 
+// toInts converts transaction indexes to the type that an anomaly stores.
 func toInts(txns []int32) []int { return xslices.Map(txns, func(t int32) int { return int(t) }) }
 
 // addWitnesses adds a witness to the anomaly for each of its transactions of unknown outcome. The

@@ -25,6 +25,7 @@ const (
 	levels
 )
 
+// levelNames holds the name of each level, as used in flags and reports.
 var levelNames = [levels]string{
 	StrictSerializable:             "strict-serializable",
 	StrongSessionSerializable:      "strong-session-serializable",

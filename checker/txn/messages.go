@@ -15,8 +15,11 @@ import (
 // defectTemplates holds the names of each kind of defect and a template of its message, in which
 // describe replaces the words in capitals.
 var defectTemplates = [...]struct {
-	name     string
-	elle     string
+	// name is the common name of the anomaly.
+	name string
+	// elle is Elle's name for it, or "" if there is none.
+	elle string
+	// template continues the sentence "T read x = v, ".
 	template string
 }{
 	unwrittenValue: {name: "value from nowhere", template: "but VALUE was never written to it"},
@@ -56,7 +59,7 @@ var defectTemplates = [...]struct {
 // incompatibleOrder is Elle's name for a forked list.
 const incompatibleOrder = "incompatible-order"
 
-// describe returns the anomaly of a defect.
+// describe returns the anomaly of a defect. The caller must set the level that the anomaly breaks.
 func (an *analysis) describe(d defect) anomaly {
 	o := &an.h.Txns[d.txn].Ops[d.op]
 	words := defectTemplates[d.kind]
@@ -90,6 +93,8 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 		}
 	}
 
+	// If the expected append was observed at another position and a different transaction took its
+	// place, the writes are interleaved. Otherwise they are incomplete or out of order.
 	if other := an.writes[found].txn; other != writer && an.writes[own].at != 0 {
 		a.Name = "dirty write"
 		a.Elle = "G0"
@@ -125,7 +130,8 @@ func (d *describer) name(txn int) string {
 	return d.txnLabel(txn)
 }
 
-// describeEdge describes an edge.
+// describeEdge describes an edge. It must be called for the edges in the order in which they appear
+// in the message, since it records which transactions have been mentioned.
 func (d *describer) describeEdge(e edge) string {
 	key := checker.KeyName(e.Key)
 	from := d.name(e.From)
@@ -151,6 +157,7 @@ func (d *describer) describeEdge(e edge) string {
 		return text
 	}
 
+	// The remaining kind is an anti-dependency.
 	lacks := "without"
 	if !d.h.Lists {
 		lacks = "which predates"
@@ -183,6 +190,8 @@ func (d *describer) describeAnomaly(a *anomaly) string {
 	if i < 0 {
 		i = slices.IndexFunc(a.Cycle, func(e edge) bool { return e.Kind == readWrite })
 	}
+	// Rotate the cycle so that edge i comes last. If there is no such edge, i is -1 and the order
+	// is unchanged.
 	return d.describePath(slices.Concat(a.Cycle[i+1:], a.Cycle[:i+1]), "; but ")
 }
 
@@ -206,7 +215,8 @@ func (d *describer) describeConflict(p *proof) string {
 		both, d.clientName(a), notA, d.clientName(b), notB)
 }
 
-// formatFirstRead formats a transaction's first read of a key.
+// formatFirstRead formats a transaction's first read of a key. It returns only the name of the key
+// if t has no read of it with a known result.
 func (an *analysis) formatFirstRead(t int, key string) string {
 	readsKey := func(o Op) bool { return o.Kind == Read && o.Known && o.Key == key }
 	if o := xslices.Find(an.h.Txns[t].Ops, readsKey); o.Known {
@@ -225,7 +235,8 @@ func (an *analysis) lastWrittenValue(t int, key string) (value string) {
 	return value
 }
 
-// clientName returns the name of a transaction's client.
+// clientName returns the name of a transaction's client. A name that is a bare number gets the
+// prefix "c".
 func (an *analysis) clientName(t int) string {
 	name := an.h.Txns[t].Client
 	if _, err := strconv.Atoi(name); err == nil {
@@ -234,7 +245,8 @@ func (an *analysis) clientName(t int) string {
 	return name
 }
 
-// txnLabel identifies a transaction by its client and its interval.
+// txnLabel identifies a transaction by its client and its interval. If the outcome is unknown but
+// the transaction counts as committed, the label also names the client that observed it.
 func (an *analysis) txnLabel(t int) string {
 	x := &an.h.Txns[t]
 	end := ", " + checker.Clock(x.Return) + "]"
@@ -277,6 +289,9 @@ func (an *analysis) writeLabel(value string) string {
 
 // addOlder appends to the anomaly's message an explanation of why the version that was read is
 // older than the write that was missed.
+//
+// It also adds the transactions and keys of the explanation to a. It applies only to registers, and
+// requires that p.missed is set.
 func (d *describer) addOlder(a *anomaly, p *proof) {
 	for _, u := range d.usesBy(p.missed.from) {
 		if u.key == p.missed.key && u.readVersion > 0 {

@@ -8,12 +8,16 @@ import (
 
 // FromOperations groups list operations into transactions by their Client and Txn. An operation
 // whose Txn is 0 forms its own transaction.
+//
+// The history is always one of lists, so every operation other than an append counts as a read. A
+// transaction takes its times, outcome and error from its first operation.
 func FromOperations(h checker.Operations) *History {
 	all := &History{Lists: true}
 	type txnID struct {
 		client int
 		number int
 	}
+	// indexes maps each transaction to its position in all.Txns.
 	indexes := map[txnID]int{}
 	for i := range h.Len() {
 		o := h.At(i, nil)

@@ -14,7 +14,8 @@ import (
 // overlap.
 
 // checkRepeatedValues decides the isolation levels that are still undecided because some keys have
-// repeated values.
+// repeated values. It updates decisions in place. A violation on the other keys stands, but a level
+// that held there is restored only if a serial order of the whole history implies it.
 func (an *analysis) checkRepeatedValues(decisions *decisions) {
 	for l, a := range decisions {
 		if a == yes {
@@ -43,6 +44,7 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 			})
 		case yes:
 			decisions.settle(l, yes)
+			// The search covered all keys, so none remains unchecked for the required level.
 			if decisions[an.required] == yes {
 				an.ambiguousKeys = 0
 			}
@@ -53,9 +55,12 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 
 // searchSerialOrder searches for a serial order, which must respect real time if inTime is set. If
 // there is none, at is the transaction at whose return the search failed.
+//
+// The result is unknown if the search exceeds frontier.DefaultLimits.
 func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
 	p := serialModel{analysis: an, ids: map[content]uint32{}}
 	search := frontier.Search[string]{Start: string(make([]byte, contentIDSize*len(an.keys)))}
+	// txns maps the index of a span to its transaction. Failed transactions have no span.
 	var txns []int32
 	for t, txn := range an.h.Txns {
 		span := frontier.Span{Call: txn.Invoke, Ret: txn.Return}
@@ -100,7 +105,8 @@ type content struct {
 	value  string
 }
 
-// applyWrite returns the ID of a key's content after a write or append of value.
+// applyWrite returns the ID of a key's content after a write or append of value. held is the ID
+// before the write. A write to a register ignores it.
 func (p *serialModel) applyWrite(held uint32, value string) uint32 {
 	c := content{value: value}
 	if p.h.Lists {
@@ -113,6 +119,8 @@ func (p *serialModel) applyWrite(held uint32, value string) uint32 {
 }
 
 // step executes a transaction atomically. It returns false if a read has a different result.
+//
+// A state is a string so that the search can compare and hash it.
 func (p *serialModel) step(state string, t int32) (string, bool) {
 	now := []byte(state)
 	for i, o := range p.txnOps(t) {
@@ -124,6 +132,7 @@ func (p *serialModel) step(state string, t int32) (string, bool) {
 			written := p.applyWrite(was, op.Value)
 			binary.LittleEndian.PutUint32(held, written)
 		case op.Known:
+			// Build the result from an absent key, so that comparing two IDs compares two lists.
 			saw := uint32(0)
 			for _, value := range op.Saw {
 				saw = p.applyWrite(saw, value)

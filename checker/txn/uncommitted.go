@@ -9,7 +9,10 @@ import (
 // checkReadUncommitted decides read uncommitted, Adya's PL-1: the writes of committed transactions
 // have no cycle (G0). It checks read committed on a copy of the history that keeps only the reads,
 // or the parts of reads, that reveal the order of those writes or a value that was never written.
+//
+// It adds the anomalies that it finds to an.found, and never returns unknown.
 func (an *analysis) checkReadUncommitted() decision {
+	// keepWriteOrder edits the operations in place, so they are cloned first.
 	h := &History{Lists: an.h.Lists, Txns: slices.Clone(an.h.Txns)}
 	for t := range h.Txns {
 		h.Txns[t].Ops = slices.Clone(h.Txns[t].Ops)
@@ -32,6 +35,7 @@ func (an *analysis) checkReadUncommitted() decision {
 	sub := analyze(p, h.Lists)
 	found := slices.DeleteFunc(sub.found, func(a anomaly) bool { return a.Breaks != ReadCommitted })
 	a, proof := sub.decide(ReadCommitted)
+	// Without reads, the only dependencies are between writes, so any cycle is a G0.
 	if a == no && len(found) == 0 {
 		cycle := sub.explain(ReadCommitted, proof)
 		cycle.Name = "dirty write"
@@ -58,6 +62,8 @@ func (an *analysis) checkReadUncommitted() decision {
 	if len(found) > 0 {
 		return no
 	}
+	// The copy may have keys with repeated values even if the original has none, because its failed
+	// transactions count as unknown.
 	if an.ambiguousKeys == 0 {
 		an.ambiguousKeys = sub.ambiguousKeys
 		an.ambiguityReason = sub.ambiguityReason
@@ -76,6 +82,7 @@ func (p *packed) keepWriteOrder(t int32, i int) bool {
 	if !o.Known {
 		return false
 	}
+	// writesAfter reports whether transaction t writes the key after its operation op.
 	writesAfter := func(t, op int32) bool {
 		return slices.ContainsFunc(p.txnOps(t)[op+1:], func(o packedOp) bool { return o.key == key && o.write != none })
 	}
@@ -83,6 +90,7 @@ func (p *packed) keepWriteOrder(t int32, i int) bool {
 	o.Saw = slices.DeleteFunc(slices.Clone(o.Saw), func(value string) bool {
 		id := p.find(key, value)
 		if id == none {
+			// Keep a value that was never written: even read uncommitted forbids it.
 			return false
 		}
 		w := &p.writes[id]
@@ -90,12 +98,14 @@ func (p *packed) keepWriteOrder(t int32, i int) bool {
 			return true
 		}
 		if w.duplicate {
+			// Keep an ambiguous value, so that the analysis excludes the key.
 			return false
 		}
 		uncommitted := p.h.Txns[w.txn].Outcome != checker.Ok
 		ownOrIntermediate := !p.h.Lists && (w.txn == t || writesAfter(w.txn, w.op))
 		return uncommitted || ownOrIntermediate
 	})
+	// An empty result orders no writes, so it is treated as unknown.
 	o.Known = len(o.Saw) > 0
 	return p.h.Lists && len(o.Saw) < n
 }
