@@ -10,6 +10,8 @@ import (
 
 // Detailed reports whether ops have a [checker.Detail]. [checker.Check] cannot check such a
 // history, because its reads need not return current values.
+//
+// Such a history is checked with [Check] instead.
 func Detailed(ops []Op) bool {
 	return slices.ContainsFunc(ops, func(o Op) bool { return o.Detail != nil })
 }
@@ -33,6 +35,8 @@ func (o *Op) reached() int64 {
 // the outcome of such a put is unknown, its whole batch took effect at the revision that the read
 // reports, and is changed to a successful one. The search is then left with only the writes that no
 // read observed. The result is the first read that is malformed or that no put explains, or nil.
+//
+// resolveWrites modifies ops in place.
 func resolveWrites(ops []Op) (first *checker.Violation) {
 	type batch struct {
 		client int
@@ -65,6 +69,7 @@ func resolveWrites(ops []Op) (first *checker.Violation) {
 		for n, pair := range pairs[:min(len(pairs), len(o.Seen))] {
 			put := puts[pair]
 			switch {
+			// The read returned no values, so there is nothing to match.
 			case o.KeysOnly:
 			case put == nil || put.Outcome == checker.Failed || put.Invoke > o.Return:
 				if first == nil {

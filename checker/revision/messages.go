@@ -11,6 +11,8 @@ import (
 // This file words the violations, with the revisions of the operations involved.
 
 // fail records a violation. The arguments are those of newViolation.
+//
+// Only the first violation is described. Later ones increase its Count.
 func (c *clock) fail(name string, wrong, other *Op, format string, facts ...any) {
 	if c.violation == nil {
 		c.violation = c.newViolation(name, wrong, other, format, facts...)
@@ -19,7 +21,8 @@ func (c *clock) fail(name string, wrong, other *Op, format string, facts ...any)
 }
 
 // newViolation returns the violation that wrong contradicts other, which may be nil. It is like
-// checker.NewViolation, but also shows the revisions of both operations. name is the anomaly.
+// checker.NewViolation, but also shows the revisions of both operations. name is the anomaly. It is
+// a format with one verb, for the scope.
 func (c *clock) newViolation(name string, wrong, other *Op, format string, facts ...any) *checker.Violation {
 	var evidence []*checker.Op
 	if other != nil {
@@ -40,6 +43,8 @@ func (c *clock) newViolation(name string, wrong, other *Op, format string, facts
 
 // explain returns the violation for operation i, together with the last change of the key that
 // precedes the operation.
+//
+// The change is omitted if no write with a known revision precedes the operation.
 func (k *key) explain(i int) *checker.Violation {
 	wrong := k.ops[i]
 	text := " is inconsistent with the write history of " + checker.KeyName(k.name)

@@ -36,7 +36,8 @@ type state struct {
 }
 
 // constrainModified reports whether the key's last change can have happened at the given revision,
-// and records that revision as exact.
+// and records that revision as exact. It changes s even if it returns false, so the caller must
+// then discard the state.
 func (s *state) constrainModified(revision int64) bool {
 	ok := revision == s.modified || !s.exact && revision > s.modified
 	s.modified = revision
@@ -50,6 +51,7 @@ func (s *state) constrainModified(revision int64) bool {
 func (s *state) satisfies(o *Op, result bool) bool {
 	c := o.If
 	switch {
+	// An absent key has revision 0 and version 0, so it satisfies only the zero condition.
 	case !s.found:
 		return result == (*c == Condition{})
 	case c.Version > 0:
@@ -57,6 +59,7 @@ func (s *state) satisfies(o *Op, result bool) bool {
 	case result:
 		return s.constrainModified(o.base + c.Modified)
 	}
+	// The condition failed, which is impossible only if the revision is known to match.
 	return !s.exact || s.modified != o.base+c.Modified
 }
 
@@ -64,8 +67,10 @@ func (s *state) satisfies(o *Op, result bool) bool {
 // order in which they must take effect.
 type key struct {
 	*clock
+	// name is the key itself.
 	name string
-	ops  []*Op
+	// ops holds the operations. The search identifies them by their indexes.
+	ops []*Op
 	// writes is the subsequence of ops that may change the key.
 	writes []*Op
 	// tracksVersion is set if a condition depends on the number of puts.
@@ -73,6 +78,7 @@ type key struct {
 }
 
 // step is the sequential model: it applies operation i, and reports whether its result is possible.
+// The returned state is meaningless if it is not.
 func (k *key) step(s state, i int) (state, bool) {
 	o := k.ops[i]
 	s.minRevision = max(s.minRevision, o.floor)
@@ -192,6 +198,8 @@ func (k *key) stateAt(o *Op) (s state, certain bool) {
 // newKey returns a key for ops, in which the operations that have a revision are sorted by
 // revision. Within one revision, the write comes first, followed by the reads that requested a past
 // revision, and then the other operations in order of invocation.
+//
+// newKey reuses the memory of ops.
 func newKey(c *clock, name string, ops []*Op) *key {
 	rank := func(o *Op) int {
 		switch {
@@ -229,6 +237,7 @@ func (k *key) tryGreedyOrder() bool {
 	// used.
 	var open, puts []int
 	s := state{minRevision: -1}
+	// now is the earliest time at which the operations so far can all have taken effect.
 	now := checker.Beginning
 	for i, o := range k.ops {
 		switch {
@@ -290,7 +299,8 @@ func (k *key) tryGreedyOrder() bool {
 	return true
 }
 
-// check searches for a linearization.
+// check searches for a linearization. It tries the greedy order first, and gives up without a
+// violation if the full search exceeds limits.
 func (k *key) check(limits frontier.Limits) checker.Result {
 	r := checker.Result{Verdict: checker.OK}
 	if k.tryGreedyOrder() {
