@@ -17,7 +17,8 @@ func (cv *converter) parseElements(v *value) (_ []string, err error) {
 	return xslices.Map(v.items, func(item value) string { return cv.f.names.text(&item) }), err
 }
 
-// parseInteger parses an integer. A nil value means 1, the default increment.
+// parseInteger parses an integer. A nil value means 1, the default increment. The result is in
+// canonical decimal form, so that equal numbers compare equal as strings.
 func parseInteger(v *value) (string, error) {
 	if v.kind == kindNil {
 		return "1", nil
@@ -45,7 +46,8 @@ func (cv *converter) parseTransfer(v *value) ([]checker.KV, error) {
 	}, nil
 }
 
-// parseBalances parses {account n, account n}.
+// parseBalances parses {account n, account n}. The map must not be empty. The amounts are not
+// validated here.
 func (cv *converter) parseBalances(v *value) ([]checker.KV, error) {
 	if v.kind != kindMap || len(v.items) == 0 {
 		return nil, fmt.Errorf("invalid result %.60s: want the balances of all accounts, {account n, account n}", v)

@@ -10,7 +10,9 @@ import (
 // clientName identifies a client. Clients in different files are distinct even if they have the
 // same name.
 type clientName struct {
+	// file is the index of the file among those of the history.
 	file int32
+	// name is the text of the process field.
 	name string
 }
 
@@ -64,6 +66,9 @@ const renamedMax = 20
 
 // numberClients gives each client its number in the history. A client gets an unused number if it
 // has a name instead of a number, or if a client in an earlier file has the same number.
+//
+// The warning lists the new numbers, so that a reader can find the clients of a violation in the
+// file.
 func (r *reader) numberClients() {
 	var unnumbered []*client
 	taken := map[int]bool{}

@@ -38,7 +38,8 @@ func isEtcd(input *value) bool { return slices.Contains(etcdRequestTypes, input.
 // etcdLeases maps a lease ID to the puts attached to that lease.
 type etcdLeases map[string][]*value
 
-// addEtcd converts the requests to operations on single keys, with their revisions.
+// addEtcd converts the requests to operations on single keys, with their revisions. It returns the
+// position of the first request that it cannot convert, or nil.
 func (r *reader) addEtcd() *Broken {
 	if r.etcd == nil {
 		return nil
@@ -110,7 +111,8 @@ func (v *value) integer() int64 {
 	return n
 }
 
-// etcdValue returns the text of a value, or the hash that replaces a long value.
+// etcdValue returns the text of a value, or the hash that replaces a long value. If both are
+// missing, it returns the empty string.
 func etcdValue(v *value) *value {
 	if text := v.at("Value"); text.text != "" {
 		return text
@@ -121,7 +123,9 @@ func etcdValue(v *value) *value {
 	return &value{kind: kindString}
 }
 
-// isIndeterminate reports whether the outcome of the request is indeterminate.
+// isIndeterminate reports whether the outcome of the request is indeterminate. That is the case if
+// the request never returned, returned an error, or is marked as persisted instead of having a
+// response.
 func (r *etcdRecord) isIndeterminate() bool {
 	if r.call.returnPos.line == 0 {
 		return true
@@ -172,7 +176,8 @@ func (r *etcdRecord) newRevisionCall(kind checker.OpKind, key *value) *call {
 	return c
 }
 
-// calls returns the operations that make up the request.
+// calls returns the operations that make up the request. The result is empty for a request that
+// neither reads nor changes a key or a revision, such as a defragmentation or most refusals.
 func (r *etcdRecord) calls(leases etcdLeases) (all []*call, err error) {
 	typ := r.in.at("Type").text
 	refusal := r.response.at("ClientError").text
@@ -211,7 +216,9 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []*call, err error) {
 // noKey is the key of operations on the whole store.
 var noKey = &value{kind: kindString}
 
-// txnCalls returns the conditions, and the operations of the branch that was taken.
+// txnCalls returns the conditions, and the operations of the branch that was taken. The conditions
+// come first, because they are evaluated before the operations. The error is for an operation of an
+// unknown type.
 func (r *etcdRecord) txnCalls() (all []*call, err error) {
 	ops, failed := r.branch()
 	// A request without a response has no results, so the list is padded with nil values.
@@ -304,7 +311,8 @@ func backdateReads(all []*call) {
 	}
 }
 
-// newReadCall returns a read of one key or of a range, given the request and its result.
+// newReadCall returns a read of one key or of a range, given the request and its result. An empty
+// End selects a single key, as in etcd's API.
 func (r *etcdRecord) newReadCall(request, result *value) *call {
 	c := r.newCall(readWord, r.call.key, nil)
 	var pairs []value

@@ -56,6 +56,8 @@ func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
 }
 
 // findHistoryFiles returns name if it is a file, or the history files in it if it is a directory.
+// Only the first pattern that matches is used, so a directory with the same history in several
+// formats is read once.
 func findHistoryFiles(name string) ([]string, error) {
 	if info, err := os.Stat(name); err != nil || !info.IsDir() {
 		return []string{name}, err
@@ -93,6 +95,9 @@ var (
 
 // openAndDetect decompresses the input if it is compressed, and skips a byte order mark. If format
 // is Auto, it detects the format by matching the start of the input against the known signatures.
+//
+// Compression is recognized by content, not by file name, so it also works for standard input.
+// Empty input is not an error.
 func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	buf := bufio.NewReaderSize(r, peekBytes)
 	head, err := buf.Peek(len(zstdMagic))
@@ -129,6 +134,7 @@ func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 
 // signature identifies a format by the beginning of a file, after blanks.
 type signature struct {
+	// pattern is matched against at most peekBytes of the decompressed input.
 	pattern *regexp.Regexp
 	format  Format
 }

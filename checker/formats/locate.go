@@ -8,7 +8,8 @@ import (
 	"ordeal/checker"
 )
 
-// locate annotates violations with the positions of their operations in the file.
+// locate annotates violations with the positions of their operations in the file. It modifies r in
+// place. Initial values have no position and are left alone.
 func (f *File) locate(r *checker.Result) {
 	for i := range r.Violations {
 		v := &r.Violations[i]
@@ -40,7 +41,8 @@ func (f *File) locate(r *checker.Result) {
 	}
 }
 
-// position formats the line and the index of the last event of an operation.
+// position formats the line and the index of the last event of an operation. The ID of o must be
+// its 1-based index in f.calls, unless the file has Ordeal's own format.
 func (f *File) position(o *checker.Op) string {
 	if f.ops != nil {
 		return f.nativePosition(o)
@@ -52,7 +54,9 @@ func (f *File) position(o *checker.Op) string {
 	return fmt.Sprintf("line %d%s (:index %d)", last.line, f.ofFile(last.file), last.index)
 }
 
-// nativePosition formats the line of an operation in a file of Ordeal's own format.
+// nativePosition formats the line of an operation in a file of Ordeal's own format. The file
+// supplies the IDs, which need not be unique, so the client, the invocation time and the key must
+// match too.
 func (f *File) nativePosition(o *checker.Op) string {
 	var buf checker.OpBuffer
 	for i := range f.ops.Len() {
@@ -62,6 +66,7 @@ func (f *File) nativePosition(o *checker.Op) string {
 		if got.ID != o.ID || got.Client != o.Client || got.Invoke != o.Invoke || got.Key != o.Key {
 			continue
 		}
+		// next is the first run that starts after the operation.
 		next, _ := slices.BinarySearchFunc(f.lineRuns, at+1, func(run lineRun, index int) int {
 			return run.first - index
 		})

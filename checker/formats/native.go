@@ -14,7 +14,9 @@ import (
 // counts such fields as unchecked input instead, and remembers the line of each operation for
 // messages.
 
-// nativeFields maps the names in Ordeal's own format to the fields of o.
+// nativeFields maps the names in Ordeal's own format to the fields of o. The values are pointers of
+// the types that decode accepts. "feed" and "detail" are absent because readNativeOp parses them
+// separately.
 func nativeFields(o *checker.Op) map[string]any {
 	return map[string]any{
 		"id":             &o.ID,
@@ -47,12 +49,16 @@ func nativeFields(o *checker.Op) map[string]any {
 }
 
 // readNativeOp reads a line of Ordeal's own format, whose fields are those of checker.Op.
+//
+// v is the parsed line, and source is its text. A field that is null counts as absent. The
+// operation is validated and added to r.packed; r.op is reused for every line.
 func (r *reader) readNativeOp(v *value, source string, line int) error {
 	if v.kind != kindMap {
 		return fmt.Errorf("invalid operation: want a map, got %.60s", v)
 	}
 	o := &r.op
 	*o = checker.Op{ID: r.count + 1, Return: checker.Never} // a diagnosis tells operations apart by ID
+	// The items of a map alternate between keys and values.
 	for i := 0; i < len(v.items); i += 2 {
 		name := &v.items[i]
 		val := &v.items[i+1]
@@ -92,6 +98,7 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		return fmt.Errorf("missing invoke_ns in operation %s", quote(source))
 	}
 
+	// A new run starts only after a line without an operation, so most files have a single run.
 	offset := line - r.count
 	if n := len(r.lineRuns); n == 0 || r.lineRuns[n-1].offset != offset {
 		r.lineRuns = append(r.lineRuns, lineRun{first: r.count, offset: offset})
@@ -111,9 +118,11 @@ type lineRun struct {
 }
 
 // decode stores v in a field from nativeFields, and reports whether v has the type of the field.
+// The field may be changed even if the result is false.
 func decode(v *value, to any) (ok bool) {
 	switch to := to.(type) {
 	case *string:
+		// The text points into the input buffer, which is reused.
 		*to = strings.Clone(v.bytes())
 		ok = v.isName()
 	case **string:

@@ -21,7 +21,9 @@ import (
 
 // converter converts the calls of a file to operations of a model.
 type converter struct {
-	f     *File
+	// f is the file. The converter reports unchecked input to it.
+	f *File
+	// model determines which operations are valid, and how their values are parsed.
 	model *Model
 	// values is the shape of the arguments and results.
 	values Values
@@ -48,6 +50,9 @@ func (f *File) wrapCallError(c *call, err error) error {
 
 // history converts the file to operations of model m. The error identifies the first unsupported
 // operation.
+//
+// The operations of a file in Ordeal's own format are returned unchanged. Otherwise, the result for
+// the most recent model is cached.
 func (f *File) history(m *Model) (checker.Operations, error) {
 	if f.ops != nil {
 		return f.ops, nil
@@ -67,9 +72,11 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 	return h, err
 }
 
-// convertOps converts each call to one operation.
+// convertOps converts each call to one operation. The ID of an operation is the 1-based index of
+// its call, which File.position relies on.
 func (cv *converter) convertOps() (h checker.Operations, err error) {
 	f := cv.f
+	// The values of a bank have a fixed form, so there is no shape to infer.
 	if cv.model.Name != "bank" {
 		cv.values, err = f.shape()
 		if err != nil {
@@ -140,7 +147,8 @@ func (cv *converter) isAbsent(v *value) bool {
 	return !*cv.markersWritten
 }
 
-// convertOp fills in the kind, arguments and result of op from c.
+// convertOp fills in the kind, arguments and result of op from c. op must already have the outcome
+// of c, which a result of false may change to Failed.
 func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if len(c.ops) == 1 {
 		return cv.convertSingleOpTxn(c, op)
@@ -168,6 +176,7 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 		in, out = cv.splitVersion(c, in, out)
 	}
 
+	// A result that equals the argument is an echo, not a refusal.
 	returnedFalse := c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out)
 	if returnedFalse && slices.Contains(falseMeansFailKinds, op.Kind) {
 		op.Outcome = checker.Failed
@@ -229,7 +238,8 @@ func (cv *converter) parseValues(c *call, in, out *value, op *checker.Op) (err e
 	return err
 }
 
-// parseRead parses the result of a read.
+// parseRead parses the result of a read. It leaves op.Found unset if the result denotes an absent
+// key.
 func (cv *converter) parseRead(out *value, op *checker.Op) (err error) {
 	if cv.model.Name == "bank" {
 		op.Pairs, err = cv.parseBalances(out)
@@ -253,6 +263,9 @@ func (cv *converter) parseRead(out *value, op *checker.Op) (err error) {
 // splitKey splits the key from an operation's argument and result. The key comes from the key
 // field, from the name of a lock, or from a keyed value such as [key value]. It is "" if the
 // history has a single unnamed object.
+//
+// It returns an error if a keyed value has no key, or if the keys of the argument and the result
+// differ.
 func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 	in = c.in
 	out = c.out
@@ -296,6 +309,9 @@ var falseMeansFailKinds = []checker.OpKind{
 
 // parseCAS parses [expected new]. A failed cas had no effect, but the value that it observed is
 // checked if the file records it.
+//
+// An absent expected value leaves op.Expect nil, and an absent new value turns the operation into a
+// compare-and-delete.
 func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 	if !in.isPair() {
 		return fmt.Errorf("invalid value %.60s: want [expected new] or [key [expected new]]", in)
@@ -323,7 +339,8 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 	return nil
 }
 
-// parseScan parses a scan in the form that WriteEDN writes.
+// parseScan parses a scan in the form that WriteEDN writes. A missing limit is 0. The pairs of the
+// result are kept only if the scan succeeded.
 func (cv *converter) parseScan(c *call, op *checker.Op) error {
 	limit, ok := c.in.at("limit").number()
 	validLimit := (ok || c.in.at("limit").kind == kindNil) && limit >= 0 && limit <= math.MaxInt32
@@ -350,7 +367,8 @@ func (cv *converter) parseScan(c *call, op *checker.Op) error {
 	return nil
 }
 
-// convertSingleOpTxn converts a transaction with a single micro-operation.
+// convertSingleOpTxn converts a transaction with a single micro-operation. It returns an error if
+// the model does not support the operation, or if a successful read has no result.
 func (cv *converter) convertSingleOpTxn(c *call, op *checker.Op) error {
 	step := &c.ops[0]
 	op.Kind = microOpKinds[step.Kind]

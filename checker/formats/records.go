@@ -65,7 +65,8 @@ func (r *reader) parseOperation(w *row) error {
 }
 
 // parseTimes reads the times of the call and the return. It leaves returned unchanged if the
-// operation never returned.
+// operation never returned. It returns an error if a time is malformed, or if a positive return
+// time precedes the call.
 func (w *row) parseTimes(called, returned *eventPos) error {
 	if err := called.parseTime(w.values[fieldCall], w.fieldNames[fieldCall].unit); err != nil {
 		return fmt.Errorf("invalid call time %.60s: %w", w.values[fieldCall], err)
@@ -90,6 +91,9 @@ func (w *row) parseTimes(called, returned *eventPos) error {
 
 // completionType returns the type of the completion of a whole operation. An operation with an
 // error may have taken effect.
+//
+// It may also change the row and end to match the type. The error is for a status that is not in
+// the table of outcomes.
 func (r *reader) completionType(w *row, called eventPos, end *event) (string, error) {
 	typ := typeOK
 	status := w.values[fieldOutcome]
@@ -131,6 +135,7 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 			CouldHide: true,
 		})
 		return typeInfo, nil
+	// A read that failed, like an operation that never returned, has no result to check.
 	case !returned || typ == typeFail:
 		return typeInfo, nil
 	}

@@ -11,7 +11,8 @@ import (
 
 // This file turns a row (rows.go) into an event. records.go does the same for whole operations.
 
-// parseRow parses one map: an event, or a whole operation with call and return times.
+// parseRow parses one map: an event, or a whole operation with call and return times. source is the
+// text of the map and line is its position. Both are used only for messages.
 func (r *reader) parseRow(v *value, source string, line int) error {
 	if v.kind != kindMap {
 		return fmt.Errorf("invalid event: want a map, got %.60s", v)
@@ -42,7 +43,9 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 	return r.parseEvent(w, typ)
 }
 
-// parseEvent reads the invocation or the completion of an operation.
+// parseEvent reads the invocation or the completion of an operation. typ is the event type, or ""
+// if the row has none that is known. An event that does not belong to a client, such as one of the
+// nemesis, is dropped without an error.
 func (r *reader) parseEvent(w *row, typ string) error {
 	if w.values[fieldClient] == nil {
 		return r.missingFieldError(w, fieldClient, (*value).isName, "missing :process")
@@ -65,6 +68,7 @@ func (r *reader) parseEvent(w *row, typ string) error {
 	// Fields that belong to whole operations, or that contradict the type, are not understood.
 	w.markUnknown(fieldCall)
 	w.markUnknown(fieldReturn)
+	// For a cas or an acquire, "ok": false means that the operation was refused.
 	if typ == typeOK && w.hasText(fieldOk, "false") && (w.kind == checker.CAS || w.kind == checker.Acquire) {
 		typ = typeFail
 	} else if typ == typeOK && w.hasText(fieldOk, "false") {
@@ -116,6 +120,8 @@ func (w *row) hasError() bool {
 	return len(v.items) > 0 || !noError
 }
 
+// falseValue is the shared value false, which the reader substitutes for fields that it infers. It
+// must not be modified.
 var falseValue = &value{kind: kindAtom, text: "false"}
 
 // isNotFound reports whether a field reports that the key was absent.
@@ -125,6 +131,9 @@ func (w *row) isNotFound(f field) bool {
 
 // parseBody reads the name of the operation, and its argument or result, into an event whose type
 // is set.
+//
+// It normalizes the separate fields that some tools use to Jepsen's forms: [expected new] for a
+// cas, [offset value] for a record, and nil for a key that was not found.
 func (r *reader) parseBody(w *row, e *event) error {
 	e.word = w.word
 	if e.f == "" {
@@ -176,4 +185,5 @@ func (w *row) reportsMismatch() bool {
 	return w.hasText(fieldOk, "false") && !w.hasError() && hasOutcome
 }
 
+// pairOf returns the list [a b]. The items are shallow copies.
 func pairOf(a, b *value) *value { return &value{kind: kindList, items: []value{*a, *b}} }

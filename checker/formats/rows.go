@@ -33,18 +33,21 @@ type row struct {
 	inRequest bool
 	// source is the text that the row was parsed from.
 	source string
+	// eventPos has the file and the line. It has no time or index, which are parsed into the event.
 	eventPos
 }
 
 // extraField is a field that no model checks. Its meaning is fieldUnknown, fieldIgnored or
 // fieldExpiry.
 type extraField struct {
+	// name is the field's name in the file.
 	name    string
 	meaning field
 	*value
 }
 
-// markUnknown marks a field as unknown because it has no meaning for this operation.
+// markUnknown marks a field as unknown because it has no meaning for this operation. The field
+// moves to w.extra, unless it is missing or an empty string, in which case it is only cleared.
 func (w *row) markUnknown(f field) {
 	if v := w.values[f]; v != nil && (v.kind != kindString || v.text != "") {
 		w.extra = append(w.extra, extraField{name: w.fieldNames[f].name, meaning: fieldUnknown, value: v})
@@ -191,7 +194,8 @@ func (r *reader) addOutputFields(w *row, out *value) {
 	w.values[fieldOk] = cmp.Or(w.values[fieldOk], ok)
 }
 
-// addFields adds the fields of a map to the row.
+// addFields adds the fields of a map to the row. A nil field is skipped, except where nil is an
+// argument or a result.
 func (r *reader) addFields(w *row, fields *value) {
 	for i := 0; i+1 < len(fields.items); i += 2 {
 		as := r.lookupField(&fields.items[i])
@@ -254,7 +258,7 @@ func (r *reader) countRow(w *row) (doubtful bool) {
 	return doubtful
 }
 
-// quote returns the start of the text of a map, on one line.
+// quote returns the start of the text of a map, on one line. The result has at most 300 characters.
 func quote(source string) string {
 	oneLine := strings.Join(strings.Fields(source), " ")
 	return fmt.Sprintf("%.300s", strings.TrimLeft(oneLine, ", "))

@@ -20,7 +20,9 @@ import (
 // the transaction.
 var callLine = regexp.MustCompile(`^([rw])\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)$`)
 
-// readCalls reads lines of calls.
+// readCalls reads lines of calls. Lines with the same session and transaction number form one
+// transaction, even if they are not adjacent. It returns the position of the first invalid line, or
+// nil.
 func (r *reader) readCalls(buf io.Reader) *Broken {
 	type txnID struct {
 		session string
@@ -47,7 +49,8 @@ func (r *reader) readCalls(buf io.Reader) *Broken {
 	})
 }
 
-// addSessionTxn appends a transaction to the named session.
+// addSessionTxn appends a transaction to the named session. The transaction is empty and already
+// complete; the caller adds its micro-operations. The file is marked as untimed.
 func (r *reader) addSessionTxn(name string, line int, committed bool) *call {
 	client := r.clientOf(new(stringOf("c"+name)), typeInvoke, txnWord, line)
 	c := newCall(&event{
@@ -82,7 +85,8 @@ func (c *call) addMicroOp(wrote bool, key, val string) {
 }
 
 // readSessions reads dbcop's list of sessions, each of which is a list of transactions with their
-// events.
+// events. The sessions are named by their indexes. An event with "success": false had no effect and
+// is omitted.
 func (r *reader) readSessions(v *value, _ string, line int) error {
 	for s, session := range v.at("data").items {
 		for _, t := range session.items {

@@ -36,6 +36,8 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 	polled := map[int][]string{}
 	subscribed := false
 	h := &checker.History{}
+	// [1 2] may be one record with its offset, or two bare values. The sends decide which: if they
+	// return offsets, so do the polls.
 	cv.offsets = slices.ContainsFunc(cv.f.calls, func(c *call) bool {
 		returnsOffset := c.kind == checker.Send && !c.out.equal(c.in) && (c.out.isPair() || c.out.isNumber())
 		return returnsOffset || c.in.isStreamOps()
@@ -91,7 +93,8 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 	return h, nil
 }
 
-// convertStreamCall converts a call to stream operations.
+// convertStreamCall converts a call to stream operations. base supplies their ID, client, times and
+// outcome, so all operations of one call share an ID.
 func (cv *converter) convertStreamCall(c *call, base checker.Op) (ops []checker.Op, err error) {
 	if !c.in.isStreamOps() {
 		key := orNilValue(c.key)
@@ -106,6 +109,8 @@ func (cv *converter) convertStreamCall(c *call, base checker.Op) (ops []checker.
 	for i := range c.in.items {
 		in := &c.in.items[i]
 		out := nilValue
+		// The results are matched to the steps by position, so they are used only if every step has
+		// one.
 		if c.outcome == checker.Ok && len(c.out.items) == len(c.in.items) {
 			out = &c.out.items[i]
 		}
@@ -128,6 +133,9 @@ func (cv *converter) convertStreamCall(c *call, base checker.Op) (ops []checker.
 // convertRecords converts a send to one stream, or a poll of one or more streams. The result of a
 // poll is one record, a list of records, or a map from streams to such lists. A poll without
 // records yields no operation.
+//
+// In the operation, a send has its offset in Read if Found is set, and a poll has one pair of
+// offset and value per record.
 func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op checker.Op) ([]checker.Op, error) {
 	op.Kind = kind
 	op.Key = cv.f.names.key(key)
@@ -192,6 +200,9 @@ type record struct {
 
 // assignOffsets assigns offsets to the records of a history that has none, so that the stream model
 // can check it. If any order of the records is valid, the assigned order is valid too.
+//
+// It modifies h in place. Records are identified by their values, so it returns an error if two
+// sends that may have taken effect wrote the same value to one stream.
 func (cv *converter) assignOffsets(h *checker.History) error {
 	records := map[checker.KV]*record{}
 	sent := map[string][]*record{}
@@ -241,6 +252,9 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 
 // linkRecords links the records that a consumer received one after the other. records holds the
 // records by stream and value, and sent holds those of each stream in order of invocation.
+//
+// A link that conflicts with an earlier link or with the times of the sends is not made. The
+// records then get offsets that the stream model can reject.
 func linkRecords(h *checker.History, records map[checker.KV]*record, sent map[string][]*record) {
 	type consumer struct {
 		client int
@@ -282,6 +296,8 @@ func canBeAdjacent(all []*record, a, b *record) bool {
 
 // orderRecords numbers the records of a stream. Chains of adjacent records are ordered like the
 // zones of Gibbons and Korach ("Testing Shared Memories", 1997).
+//
+// Offsets count from 0. orderRecords overwrites the elements of all.
 func orderRecords(all []*record) {
 	// A zone summarizes a chain by its latest invocation and its earliest return.
 	var zones []record

@@ -10,6 +10,9 @@ import (
 
 // skipUncheckedParts counts the parts of an operation that its model does not check. in and out are
 // its argument and result, without key and version.
+//
+// Each part is reported with whether it could hide or explain a violation, which decides whether it
+// can change the verdict.
 func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *value) {
 	if c.lacksValue() {
 		u := skipMissing
@@ -51,12 +54,15 @@ func (cv *converter) hasUnusedArgument(c *call, kind checker.OpKind, in, out *va
 
 // Common reasons for skipPart.
 var (
+	// skipMissing is for an argument or result that the file does not record.
 	skipMissing = Unchecked{Reason: "missing, and treated as nil", CouldExplain: true}
-	skipUnused  = Unchecked{Reason: "no model checks it", CouldHide: true, CouldExplain: true}
+	// skipUnused is for a part that the file records and the check ignores.
+	skipUnused = Unchecked{Reason: "no model checks it", CouldHide: true, CouldExplain: true}
 )
 
 // skipPart counts an unchecked part of an operation. The user can declare it irrelevant by its
-// name, as in -fields=ignore=write.result.
+// name, as in -fields=ignore=write.result. skipPart overwrites the name and the flag of u, and
+// marks c if the part could explain a violation on its key.
 func (f *File) skipPart(c *call, part string, u Unchecked) {
 	name := c.f + "." + part
 	u.What = name
@@ -93,6 +99,8 @@ const fencedLock = "fencedlock"
 // A number that an acquire returns is a fencing token, unless it always equals the client's number.
 // A constant result is indistinguishable from a status code, so it counts as unchecked until a flag
 // declares its meaning.
+//
+// It sets cv.lockNames and cv.fenced, so it must run before any call is converted.
 func (cv *converter) inferLockValues() error {
 	var named, first *call
 	count := 0  // acquires that returned a number

@@ -126,6 +126,9 @@ var eventWords = []string{typeInvoke, "invocation", "call", typeOK, "response", 
 
 // completionType returns the event type for the outcome of a whole operation, which may be an HTTP
 // status. It returns "" for an unknown outcome.
+//
+// A status from 400 up counts as indeterminate, since an error from a server or a proxy does not
+// prove that the request had no effect.
 func (w *word) completionType() string {
 	switch {
 	case len(w.f) != 3 || w.f < "100" || w.f > "599":
@@ -152,6 +155,8 @@ type word struct {
 	eventType string
 }
 
+// newWord returns the word for a name, which must be in the form that the tables use. Unlike
+// reader.wordOf, it does not apply -ops.
 func newWord(name string) *word {
 	return &word{f: name, kind: opKindsByName[name], eventType: outcomeWords[name]}
 }
@@ -197,6 +202,8 @@ func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 		return ":" + cmp.Or(jepsenNames[k], string(k))
 	})
 	return notUnderstood("unsupported by model %s: want one of %s%s; valid for -model: %s\nto ignore it: %s",
+		// A compare-and-delete has no name of its own in a file: it is a cas whose new value is
+		// nil.
 		cv.model.Name, strings.Replace(supported, ", :cad", "", 1), also, modelNames(),
 		cv.f.command("-ops="+c.f+"=ignore"))
 }
@@ -206,6 +213,9 @@ const ignored = "ignore"
 
 // parseOps parses the value of -ops, which maps the operation names in a file to names in
 // opKindsByName or to "ignore", and nonstandard event types to invoke, ok, fail or info.
+//
+// The pairs are separated by commas. A leading colon of a name is ignored, and the last mapping of
+// a name wins.
 func parseOps(text string) (map[string]string, error) {
 	ops := map[string]string{}
 	for pair := range strings.FieldsFuncSeq(text, isComma) {
@@ -222,6 +232,7 @@ func parseOps(text string) (map[string]string, error) {
 	return ops, nil
 }
 
+// isComma reports whether r separates the pairs in the value of a flag.
 func isComma(r rune) bool { return r == ',' }
 
 // opNames lists the meanings of operations that -ops takes, for messages.
@@ -244,6 +255,7 @@ func (r *reader) wordOf(v *value) *word {
 		} else if opKindsByName[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
 			name = plain
 		}
+		// The text points into the input buffer, so the cache keeps copies.
 		w = newWord(strings.Clone(name))
 		r.wordCache[strings.Clone(v.text)] = w
 		r.hasRevisions = r.hasRevisions || w.kind == checker.Compact
@@ -251,7 +263,8 @@ func (r *reader) wordOf(v *value) *word {
 	return w
 }
 
-// rejectUnknownOps returns an error if the file has operations that are not in the table.
+// rejectUnknownOps returns an error if the file has operations that are not in the table. The error
+// describes the first such operation, and suggests flags for up to uncheckedMax distinct names.
 func (f *File) rejectUnknownOps() error {
 	var first *call
 	var mapped, dropped []string

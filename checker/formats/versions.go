@@ -21,7 +21,7 @@ import (
 var requestFields = [fieldCount]field{fieldRevision: fieldAsOf, fieldModified: fieldAsOf, fieldVersion: fieldIfVersion}
 
 // revisions returns the revisions and versions in a row, or nil. Negative numbers are treated as
-// absent.
+// absent. A value that is not an integer is marked as an unknown field.
 func (w *row) revisions() (all map[field]int64) {
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
 		if w.values[f] == nil {
@@ -45,6 +45,9 @@ func (w *row) revisions() (all map[field]int64) {
 
 // readRevisions sets the revisions of calls from their fields. If a file has only versions, they
 // are per key.
+//
+// It must run after all calls have been read, since the meaning of a field depends on which other
+// fields occur in the file.
 func (r *reader) readRevisions() {
 	// varies stays false if every line has the same version and no other revision field. Such a
 	// field is more likely the version of the file format.
@@ -67,6 +70,8 @@ func (r *reader) readRevisions() {
 	if len(reported) != 1 || compacts { // these fix the scope of the numbers
 		r.revisionField = ""
 	}
+	// Any revision in a response makes the numbers store-wide. Versions then only count the changes
+	// of their keys.
 	store := reported[fieldRevision] || reported[fieldModified]
 	for _, c := range r.calls {
 		if c.requestRevisions == nil && c.responseRevisions == nil && c.kind != checker.Compact {
@@ -93,6 +98,9 @@ func (r *reader) readRevisions() {
 // checkRevisions checks ops in the given scope. Unless -fields declares its meaning, a revision may
 // count per key, and a version may count across keys. A violation that disappears in the other
 // scope counts as unchecked input.
+//
+// Such a violation is still returned: File.adjustVerdict decides later whether it stands. The
+// versions in ops may be cleared.
 func (f *File) checkRevisions(ops []revision.Op, scope revision.Scope, opts checker.Options) checker.Result {
 	r := revision.Check(ops, scope, opts)
 	if r.Verdict != checker.FAIL || f.revisionField == "" {
@@ -130,6 +138,9 @@ func dropVersions(seen []revision.Condition) (dropped bool) {
 
 // setRevision sets c.revision from the fields of the call. store is set if the file has store-wide
 // revisions. Otherwise the version of a key serves as its revision.
+//
+// It may also change the kind of the call: a compaction becomes a scan, and a cas that is
+// conditional only on a number becomes a write.
 func (c *call) setRevision(store bool) {
 	numbers := c.mergeRevisions()
 	kind := c.kind
@@ -149,6 +160,8 @@ func (c *call) setRevision(store bool) {
 	o.HasRevision = o.HasRevision || o.Revision > 0
 	o.Seen = []revision.Condition{{Modified: numbers[fieldModified], Version: numbers[fieldVersion]}}
 
+	// A number in the request is the revision at which a read is served, or the condition of a
+	// write.
 	asOf := cmp.Or(numbers[fieldAsOf], numbers[fieldIfVersion])
 	_, onRevision := numbers[fieldAsOf]
 	_, onVersion := numbers[fieldIfVersion]
@@ -237,6 +250,9 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 
 // splitVersion removes the version from an argument and a result of the form [version value], and
 // stores it in c.revision.
+//
+// The version of the result takes precedence. It is stored only for a successful call that has no
+// revision yet. The results are the argument and the result without their versions.
 func (cv *converter) splitVersion(c *call, in, out *value) (_, _ *value) {
 	version := nilValue
 	if in.isPair() {
