@@ -22,7 +22,8 @@ import (
 // balanceMax bounds amounts, so that sums do not overflow.
 const balanceMax = 1 << 50
 
-// validateTransfer returns an error if o is a malformed transfer.
+// validateTransfer returns an error if o is a malformed transfer. Each amount must be an integer
+// within balanceMax, and the amounts must sum to 0.
 func validateTransfer(o *checker.Op) error {
 	sum := int64(0)
 	for _, kv := range o.Pairs {
@@ -42,6 +43,8 @@ func validateTransfer(o *checker.Op) error {
 
 // checkBank checks that every read has the same total, which takes linear time, and then searches
 // for a linearization.
+//
+// A negative balance is not a violation, and only yields a remark.
 func checkBank(k *keyed) *violation {
 	var overdrawn *checker.Op
 	reads := xslices.Filter(k.ops, isGet)
@@ -109,6 +112,8 @@ func bankModel(ops []*checker.Op) Model[string] {
 		clientIndependent: true,
 		revealsState:      learns,
 		Step: func(now string, o *checker.Op) (string, bool) {
+			// A transfer before the first read is already part of the balances that the read
+			// reveals.
 			if now == "" && o.Kind == checker.Transfer {
 				return now, true
 			}

@@ -24,6 +24,7 @@ import (
 // preceding one was invoked.
 type chain struct {
 	*keyed
+	// model is used only to confirm violations.
 	model Model[string]
 	// isList reports that a read returns the elements in insertion order. In a set, only a read
 	// with more elements is known to be later than a read with fewer.
@@ -90,7 +91,7 @@ func (c *chain) check() *violation {
 	return nil
 }
 
-// writers returns the writes of the elements.
+// writers returns the writes of the elements. An element that no operation wrote yields nil.
 func (c *chain) writers(elements ...string) []*checker.Op {
 	return xslices.Map(elements, func(e string) *checker.Op { return c.writer[e] })
 }
@@ -110,7 +111,8 @@ func (c *chain) firstDifference(a, b *checker.Op) int {
 	return -1
 }
 
-// opsByRank returns the operations that took effect, ordered by rank.
+// opsByRank returns the operations that took effect, ordered by rank. Operations of equal rank stay
+// in order of invocation.
 func (c *chain) opsByRank() []*checker.Op {
 	// A read of n elements has rank 2n. The odd ranks between the reads belong to the writes.
 	rank := map[string]int{} // of each observed element
@@ -172,6 +174,8 @@ func (c *chain) orderViolation(first, second *checker.Op) *violation {
 // confirm has porcupine confirm a violation that concerns only some elements. It checks the
 // projection of the counterexample to these elements: if that has no linearization, the whole
 // history has none.
+//
+// It also adds a note with the projected result to each read of v.
 func (c *chain) confirm(v *violation, elements ...string) *violation {
 	var projected []*checker.Op
 	v.Notes = make([]string, len(v.Ops))

@@ -12,10 +12,12 @@ import (
 // A collection is an object whose reads return its entire state: a list, a set or a counter.
 // Porcupine confirms its violations.
 
+// checkList checks a list, whose reads return all appended elements in order.
 func checkList(k *keyed) *violation { return k.checkElements(listModel(), true) }
 func checkSet(k *keyed) *violation  { return k.checkElements(setModel(), false) }
 
-// checkElements checks a list, whose reads return the elements in order, or a set.
+// checkElements checks a list, whose reads return the elements in order, or a set. It uses the
+// specialized check of a chain if newChain accepts the history, and otherwise a search.
 func (k *keyed) checkElements(m Model[string], isList bool) *violation {
 	if c := newChain(k, m, isList); c != nil {
 		return c.check()
@@ -75,6 +77,7 @@ func checkCounter(k *keyed) *violation {
 	least := prefixSums(acknowledged)
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		n, valid := counterValue(o)
+		// done increments must precede the read, and only the first tried can.
 		done := sort.Search(len(acknowledged), func(i int) bool { return acknowledged[i].Return >= o.Invoke })
 		tried := sort.Search(len(begun), func(i int) bool { return begun[i].Invoke > o.Return })
 		switch {
@@ -91,6 +94,7 @@ func checkCounter(k *keyed) *violation {
 }
 
 // counterValue returns the number that a read of a counter returned. An absent counter reads as 0.
+// valid is false if the value is not a 64-bit integer.
 func counterValue(get *checker.Op) (n int64, valid bool) {
 	if !get.Found {
 		return 0, true
@@ -99,7 +103,8 @@ func counterValue(get *checker.Op) (n int64, valid bool) {
 	return n, err == nil
 }
 
-// prefixSums returns the prefix sums of the increments.
+// prefixSums returns the prefix sums of the increments. The result has len(ops)+1 elements and
+// starts with 0.
 func prefixSums(ops []*checker.Op) []int64 {
 	all := make([]int64, len(ops)+1)
 	for i, o := range ops {

@@ -53,7 +53,8 @@ func listModel() Model[string] {
 }
 
 // setModel returns the model of a set: add and remove succeed whether or not the value is present,
-// and get returns all values.
+// and get returns all values. The state holds the codes in sorted order, so equal sets have equal
+// states.
 func setModel() Model[string] {
 	c := codes{}
 	// reads caches the state that each read requires.
@@ -105,7 +106,7 @@ func queueModel() Model[string] {
 
 // stackModel returns the model of a stack: push adds a value at the front, and pop removes the
 // first one. Values that no operation of ops pops share one code, because their order cannot be
-// observed.
+// observed. It assigns the codes of the popped values in c.
 func stackModel(ops []*checker.Op, c codes) Model[string] {
 	for _, o := range ops {
 		if o.Found {
@@ -120,7 +121,9 @@ func stackModel(ops []*checker.Op, c codes) Model[string] {
 	}}
 }
 
-// takeFirst removes the first element, and reports whether that matches the response of o.
+// takeFirst removes the first element, and reports whether that matches the response of o. An
+// operation of unknown outcome matches any element. An empty container matches only an operation
+// that found nothing.
 func (c codes) takeFirst(now string, o *checker.Op) (string, bool) {
 	if now == "" {
 		return now, !o.Found
@@ -157,6 +160,9 @@ func bagModel() Model[string] {
 
 // searchContainer checks a queue, a bag or a stack. A drain is modeled as one dequeue for each of
 // its items, plus one dequeue that finds the container empty.
+//
+// These dequeues all have the interval of the drain, so the search may order them freely. A drain
+// of unknown outcome lowers the verdict to UNKNOWN.
 func (k *keyed) searchContainer(m Model[string]) *violation {
 	var single []*checker.Op
 	for _, o := range k.ops {

@@ -36,7 +36,8 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 	})
 }
 
-// sumsMax bounds the number of distinct sums of the increments of unknown outcome.
+// sumsMax bounds the number of distinct sums of the increments of unknown outcome. Each such
+// increment can double that number. Beyond the bound, the verdict is UNKNOWN.
 const sumsMax = 1 << 20
 
 // checkFinalCounter checks the final reads of a counter. The result late is the first wrong read
@@ -73,6 +74,7 @@ func (k *keyed) checkFinalCounter() (never, late *violation) {
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		read, valid := counterValue(o)
 		if valid && sums[read-sure] {
+			// The read is the acknowledged sum plus some subset of the other increments.
 			continue
 		}
 		v := checker.NewViolation(o, nil, ": the acknowledged increments sum to %d", sure)

@@ -40,7 +40,8 @@ func checkMutex(k *keyed) *violation {
 }
 
 // checkFencingTokens checks the fencing tokens of a lock, if it returns any. They must increase
-// with each holder, so that a resource can reject a previous holder.
+// with each holder, so that a resource can reject a previous holder. Tokens are compared only
+// between acquisitions that did not overlap. If any token is not an integer, none is checked.
 func (k *keyed) checkFencingTokens() *violation {
 	fenced := xslices.Filter(k.ops, func(o *checker.Op) bool {
 		return isAcquire(o) && o.Outcome == checker.Ok && o.Found
@@ -60,6 +61,9 @@ func (k *keyed) checkFencingTokens() *violation {
 // firstNotIncreasing returns the first operation o whose fencing token is not greater than the
 // token of an operation that returned before o was invoked. That earlier operation is returned as
 // highest. Both results are nil if the tokens increase.
+//
+// ops must be sorted by invocation. The token of an operation is its Read field, so the function
+// also serves for the offsets of a stream.
 func firstNotIncreasing(ops []*checker.Op) (highest, o *checker.Op) {
 	byReturn := completed(ops)
 	for _, o := range ops {
@@ -75,7 +79,8 @@ func firstNotIncreasing(ops []*checker.Op) (highest, o *checker.Op) {
 	return nil, nil
 }
 
-// foreignRelease returns the first release by a client that cannot have held the lock, or nil.
+// foreignRelease returns the first release by a client that cannot have held the lock, or nil. The
+// model allows such a release, so it yields only a remark.
 func (k *keyed) foreignRelease() *checker.Op {
 	held := map[int]int{} // possible acquisitions that each client has not released
 	for _, o := range k.ops {
@@ -120,9 +125,11 @@ func (k *keyed) minPermits() int {
 	if !allows(len(k.ops)) || all.Verdict != checker.OK {
 		return 0
 	}
+	// More permits never make a valid history invalid, so a binary search finds the minimum.
 	return 1 + sort.Search(len(k.ops), allows)
 }
 
+// isAcquire reports whether o acquires a lock or a permit.
 func isAcquire(o *checker.Op) bool { return o.Kind == checker.Acquire }
 
 // semaphoreModel returns a model that counts the held permits. An operation of unknown outcome can

@@ -29,6 +29,7 @@ func checkQueue(k *keyed) *violation {
 	return v
 }
 
+// checkBag checks an unordered queue, and returns the violation of the shortest failing prefix.
 func checkBag(k *keyed) *violation { return k.firstViolation((*keyed).checkBagRules) }
 
 // checkQueueRules checks the order and the empty reads of a queue. Unlike checkQueue, it returns
@@ -57,7 +58,8 @@ func (k *keyed) checkContainer(m Model[string], rule func(*content) *violation) 
 	return rule(c)
 }
 
-// checkFIFO returns a violation if a value was dequeued ahead of an earlier one.
+// checkFIFO returns a violation if a value was dequeued ahead of an earlier one. It needs no
+// search, and takes O(n log n) time.
 func (c *content) checkFIFO() *violation {
 	removed := xslices.Filter(c.elements, (*element).wasRemoved)
 	earlier := sortedBy(removed, (*element).insertedBy)
@@ -93,7 +95,8 @@ func overtakeViolation(front, e *element) *violation {
 }
 
 // maxUnknownRemovals returns the maximum number of values removed by the operations of unknown
-// outcome that were invoked by the given time.
+// outcome that were invoked by the given time. A dequeue removes at most one value, but a drain may
+// remove all of them.
 func (c *content) maxUnknownRemovals(by world.Time) int {
 	if c.firstUnknownDrain <= by {
 		return len(c.elements)
@@ -104,6 +107,8 @@ func (c *content) maxUnknownRemovals(by world.Time) int {
 
 // checkEmptyReads returns a violation if an operation found the container empty although a value
 // was present at every instant.
+//
+// The instants that it tests are the operation's invocation and the removals during the operation.
 func (c *content) checkEmptyReads() *violation {
 	if len(c.emptyReads) == 0 {
 		return nil
@@ -149,7 +154,8 @@ func (c *content) checkEmptyReads() *violation {
 }
 
 // emptyReadViolation returns the violation for o, listing the values that were present while o
-// found the container empty.
+// found the container empty. It prefers a single value that was present throughout, which is the
+// simplest proof.
 func (c *content) emptyReadViolation(o *checker.Op) *violation {
 	there := xslices.Filter(c.elements, func(e *element) bool {
 		return e.wasCertainlyPresent() && e.in.to <= o.Return && e.out.from >= o.Invoke

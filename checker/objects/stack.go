@@ -11,6 +11,7 @@ import (
 	"ordeal/world"
 )
 
+// checkStack checks a LIFO stack, and returns the violation of the shortest failing prefix.
 func checkStack(k *keyed) *violation { return k.firstViolation((*keyed).checkStackRules) }
 
 // checkStackRules applies the rules of a bag, which scale to any size, and then checks the order.
@@ -51,6 +52,8 @@ func findLIFOViolation(elements []*element) []*element {
 		if len(part) < 2 {
 			continue
 		}
+		// part is sorted by the latest time of insertion, so some value was present by first. last
+		// grows to the latest time before which some value cannot have been popped.
 		first := part[0].in.to
 		last := part[0].out.from
 		from := 0
@@ -129,6 +132,8 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 
 // checkLIFO returns a violation of the order of a stack, or nil. It ignores the values that a pop
 // of unknown outcome may have taken.
+//
+// The violation is minimized, so it shows only the values that are needed to prove it.
 func (c *content) checkLIFO() *violation {
 	known := xslices.Filter(c.elements, func(e *element) bool { return e.wasRemoved() || len(c.unknownRemovals) == 0 })
 	bad := findLIFOViolation(known)

@@ -7,7 +7,8 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// checkIDs checks that no ID is generated twice.
+// checkIDs checks that no ID is generated twice. It does not require IDs to increase. Of two
+// operations with the same ID, it blames the one that returned later.
 func checkIDs(k *keyed) *violation {
 	first := map[string]*checker.Op{}
 	for _, o := range xslices.Filter(completed(k.ops), func(o *checker.Op) bool { return o.Found }) {
@@ -89,6 +90,9 @@ func (k *keyed) checkConsumers(known []record) *violation {
 }
 
 // collectRecords returns the observed records, sorted by offset, or a violation if they conflict.
+//
+// A record conflicts if it was never sent, if its offset holds another value, or if its value was
+// sent exactly once, successfully, but has two offsets.
 func (k *keyed) collectRecords() (known []record, v *violation) {
 	sends := map[string][]*checker.Op{}
 	atOffset := map[int64]record{} // the first record seen at each offset
@@ -129,7 +133,7 @@ func (k *keyed) collectRecords() (known []record, v *violation) {
 }
 
 // checkSuccessor returns a violation unless r is the known record that directly follows the
-// previous record, before.
+// previous record, before. known must be sorted by offset and contain r.
 func checkSuccessor(known []record, before, r record) *violation {
 	if r.offset <= before.offset {
 		return checker.NewViolation(r.observer, []*checker.Op{before.observer}, ": offset %d came after offset %d",

@@ -38,11 +38,13 @@ type changeID struct {
 	key      string
 }
 
+// idOf returns the ID of a change.
 func idOf(c checker.Change) changeID { return changeID{revision: c.Revision, key: c.Key} }
 
 // knownChange is a change, and the operation that revealed it.
 type knownChange struct {
 	checker.Change
+	// observer is shown as evidence in violations.
 	observer *checker.Op
 }
 
@@ -83,6 +85,7 @@ func checkWatches(k *keyed) *violation {
 
 	// watches holds the responses of each watch.
 	watches := map[watchID][]*checker.Op{}
+	// Failed commits are included, so that an event with one of their values can name its writer.
 	for _, o := range slices.Concat(k.failed, k.ops) {
 		switch {
 		case o.Kind == checker.Commit:
@@ -134,7 +137,7 @@ func (l *changeLog) report(name, guarantee string, wrong, other *checker.Op, for
 }
 
 // addCommit records the writes of a commit, whatever its outcome, and the changes that its response
-// lists.
+// lists. It reports a violation if another commit has already claimed the revision.
 func (l *changeLog) addCommit(o *checker.Op) {
 	for _, w := range o.Feed.Writes {
 		if !w.Deleted {
@@ -161,6 +164,8 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 	had, isKnown := l.changes[idOf(c)]
 	creator := l.commits[c.Revision]
 	writer := l.writers[checker.KV{Key: c.Key, Value: c.Value}]
+	// A delete has no value that identifies its commit, so any commit of unknown outcome that
+	// covers the key and was invoked in time may explain it.
 	mayHaveDeleted := func(w *checker.Op) bool {
 		deletesKey := func(d checker.Change) bool { return d.Deleted && d.Contains(c.Key) }
 		mayHaveCreated := (creator == nil || creator == w) && w.Invoke <= o.Return
@@ -204,6 +209,7 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 // may omit it after a compaction, which faults cause without a record. An omission therefore counts
 // only if a later read shows that the revision was still available.
 func (l *changeLog) checkPredecessors(responses []*checker.Op) {
+	// before maps each change to the previous known change of its key, or to the zero value.
 	before := map[changeID]knownChange{}
 	latest := map[string]knownChange{}
 	for _, c := range l.sorted {
@@ -238,10 +244,12 @@ func (l *changeLog) checkPredecessors(responses []*checker.Op) {
 // position is a revision that a watch has reached, and the response that reached it.
 type position struct {
 	revision int64
-	op       *checker.Op
+	// op is nil until the watch has reached a revision.
+	op *checker.Op
 }
 
-// checkWatch checks the responses of one watch, in the order of their arrival.
+// checkWatch checks the responses of one watch, in the order of their arrival. ops must not be
+// empty. Each event is reported for the first guarantee that it breaks.
 func (l *changeLog) checkWatch(ops []*checker.Op) {
 	w := ops[0].Feed.Watch
 	delivered := map[changeID]*checker.Op{}
@@ -303,6 +311,9 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 
 // checkGaps reports the first run of changes between the revisions from and to that a watch never
 // delivered. The anomaly is a missing delete if the run has only deletes.
+//
+// Both bounds are inclusive. ops holds the responses of the watch, and delivered maps each change
+// to a response that had it.
 func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker.Op, from, to int64) {
 	var gap []knownChange
 	what := "delete"

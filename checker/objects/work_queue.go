@@ -14,6 +14,9 @@ import (
 //   - a message is not delivered to a dequeue that was invoked after its ack had succeeded;
 //   - a message that was enqueued before a drain was invoked has an ack that was invoked before the
 //     drain returned, or at any time if the drain has found a backlog.
+//
+// It returns the first violation that it finds, or nil. Without a successful drain, the verdict is
+// at best INCONCLUSIVE.
 func checkWorkQueue(k *keyed) *violation {
 	enqueued := map[string]*checker.Op{}
 	acked := map[string]*checker.Op{} // the successful ack that returned first
@@ -55,6 +58,7 @@ func checkWorkQueue(k *keyed) *violation {
 		for _, o := range k.ops {
 			ack := tried[o.Value]
 			switch {
+			// Only an enqueue that was acknowledged before the drain began must be accounted for.
 			case o.Kind != checker.Enqueue || o.Outcome != checker.Ok || o.Return >= drain.Invoke:
 			case drain.Found && ack == nil:
 				return checker.NewViolation(drain, nil,
