@@ -16,13 +16,16 @@ import (
 	"ordeal/workloads"
 )
 
-// dial returns a client for administrative calls to n.
+// dial returns a client for administrative calls to n. It performs no I/O, and the caller must
+// close the client.
 func dial(n *process.Node) *client {
 	return &client{addr: n.Addr(clientPort), auth: n.Settings.Values["auth"] == "true"}
 }
 
+// maintenance returns a stub of the Maintenance service. Like that of kv, it must not be kept.
 func (c *client) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceClient(c.connection()) }
 
+// cluster returns a stub of the Cluster service. Like that of kv, it must not be kept.
 func (c *client) cluster() pb.ClusterClient { return pb.NewClusterClient(c.connection()) }
 
 // Digest describes the member's local copy of the replicated state: its revision, its key-value
@@ -34,6 +37,7 @@ func (c *client) cluster() pb.ClusterClient { return pb.NewClusterClient(c.conne
 //	revision 7 with hash 5f3a…, history 9c01… since revision 0, 1 leases (4be2) and 3 members (07d1)
 func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	ctx = context.WithValue(ctx, asRoot{}, true) // the member may have lost the user's permissions
+	// The read is serializable, so that it shows this member's own state and needs no quorum.
 	all, err := c.kv().Range(ctx, &pb.RangeRequest{Key: bound(""), RangeEnd: bound(""), Serializable: true})
 	if err != nil {
 		return "", err
@@ -70,7 +74,8 @@ func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	return digest, errors.Join(failures...)
 }
 
-// Leads reports whether the member considers itself the leader.
+// Leads reports whether the member considers itself the leader. A deposed leader may do so until it
+// learns of the new term.
 func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
 	if err != nil {
@@ -79,7 +84,8 @@ func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	return s.Leader != 0 && s.Leader == s.GetHeader().GetMemberId(), nil
 }
 
-// Transfer moves leadership from the member, which must be the leader, to another one.
+// Transfer moves leadership from the member, which must be the leader, to another one. The target
+// is found by name, so it must have started at least once.
 func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 	current, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
@@ -94,7 +100,8 @@ func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 	return fmt.Errorf("etcd: no member is named %s", to.Name)
 }
 
-// Remove removes the member with n's peer address.
+// Remove removes the member with n's peer address. It sends the request to via. It can be repeated:
+// if there is no such member, it succeeds.
 func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
 	c := dial(via)
 	defer c.Close()
@@ -111,7 +118,8 @@ func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
 	return nil // an earlier attempt has succeeded
 }
 
-// Add adds n as a member and records the cluster configuration that n needs at startup.
+// Add adds n as a member and records the cluster configuration that n needs at startup. It sends
+// the request to via, and can be repeated after an error.
 func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
 	c := dial(via)
 	defer c.Close()
@@ -154,6 +162,9 @@ func initialCluster(current []*pb.Member, n *process.Node) string {
 func (*client) AdminCommands() []string { return []string{"compact", "defragment", "snapshot"} }
 
 // Do runs a maintenance command on the member.
+//
+// "compact" discards the history up to the current revision, and waits until it is physically
+// removed. "defragment" rewrites the member's database file, and "snapshot" streams a copy of it.
 func (c *client) Do(ctx context.Context, _ *process.Node, command string) error {
 	switch command {
 	case "compact":

@@ -19,6 +19,7 @@ import (
 // The accounts that Setup creates. Each has a role of the same name. Workloads run as user, whose
 // role grants all keys, and administrative calls as root.
 const (
+	// root must exist, with the role of that name, before etcd enables authentication.
 	root = "root"
 	user = "ordeal"
 )
@@ -71,6 +72,9 @@ func (c *client) Setup(ctx context.Context, _ *process.Node) (err error) {
 
 // withToken calls f with the token for the method. If the member refuses the token, as it does
 // after a restart, the call has had no effect, and withToken logs in and calls f once more.
+//
+// The account is user for the methods in userMethods, unless ctx has asRoot, and otherwise root. If
+// the login fails, the message of the error starts with loginFailed.
 func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func(context.Context) error) error {
 	name := root
 	if userMethods.MatchString(method) && ctx.Value(asRoot{}) == nil {
@@ -96,7 +100,8 @@ func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func
 	return attempt()
 }
 
-// direct is the option of a call that the interceptors leave unchanged.
+// direct is the option of a call that the interceptors leave unchanged. It marks the login and the
+// token probe, which the interceptors make themselves and must not intercept again.
 type direct struct{ grpc.EmptyCallOption }
 
 // dial returns a new connection to the member, which logs in if necessary.

@@ -73,21 +73,26 @@ type client struct {
 	lastRead *mvccpb.KeyValue
 }
 
+// Close ends the watches and closes the connection. It does not release a lock, whose lease is left
+// to expire.
 func (c *client) Close() {
 	c.CloseWatches()
 	c.disconnect()
 }
 
+// putOp returns the transaction operation that sets key to value, without a lease.
 func putOp(key, value string) *pb.RequestOp {
 	put := &pb.PutRequest{Key: []byte(key), Value: []byte(value)}
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}}
 }
 
+// deleteOp returns the transaction operation that deletes a single key.
 func deleteOp(key string) *pb.RequestOp {
 	del := &pb.DeleteRangeRequest{Key: []byte(key)}
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: del}}
 }
 
+// getOp returns the transaction operation that reads a single key at the current revision.
 func getOp(key string, serializable bool) *pb.RequestOp {
 	get := &pb.RangeRequest{Key: []byte(key), Serializable: serializable}
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: get}}
@@ -112,11 +117,13 @@ func valueOf(r *pb.RangeResponse) (v workloads.Value, revision int64) {
 	return workloads.Some(string(r.Kvs[0].Value)), r.Kvs[0].ModRevision
 }
 
+// Get reads the current value of the key in the client's read mode.
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	return c.GetAt(ctx, key, 0)
 }
 
-// GetAt implements workloads.Revisions. Revision 0 is the current one.
+// GetAt implements workloads.Revisions. Revision 0 is the current one. It remembers a pair that it
+// finds, for use by holds.
 func (c *client) GetAt(ctx context.Context, key string, revision int64) (workloads.Value, error) {
 	r, err := c.kv().Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: c.serializable, Revision: revision})
 	v, _ := valueOf(r)
@@ -126,16 +133,21 @@ func (c *client) GetAt(ctx context.Context, key string, revision int64) (workloa
 	return v, err
 }
 
+// Put sets the value of the key. After an error, the outcome is unknown unless the error wraps
+// workloads.ErrNoEffect.
 func (c *client) Put(ctx context.Context, key, value string) error {
 	_, err := c.kv().Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
 	return err
 }
 
+// Delete deletes the key. An absent key is not an error.
 func (c *client) Delete(ctx context.Context, key string) error {
 	_, err := c.kv().DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(key)})
 	return err
 }
 
+// CompareAndSwap writes value if the key holds old, in one transaction. Otherwise it returns the
+// value that the key held.
 func (c *client) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
@@ -173,6 +185,7 @@ func (c *client) holds(key string, old workloads.Value) *pb.Compare {
 // swap runs an operation if the key holds old. Otherwise, the same transaction reads the key.
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
 	cond := c.holds(key, old)
+	// Each read serves at most one swap, which may make its revision obsolete.
 	c.lastRead = nil
 	r, err := c.kv().Txn(ctx, &pb.TxnRequest{
 		Compare: []*pb.Compare{cond},

@@ -47,6 +47,8 @@ func (c *client) connection() *grpc.ClientConn {
 	return c.conn
 }
 
+// kv returns a stub of the KV service. The stub must not be kept, because any failed call replaces
+// the connection.
 func (c *client) kv() pb.KVClient { return pb.NewKVClient(c.connection()) }
 
 // disconnect closes the connection, so that the next call opens a new one. Watches have their own
@@ -59,6 +61,10 @@ func (c *client) disconnect() {
 }
 
 // intercept wraps every unary call. It records the response's revision and classifies the error.
+//
+// The error wraps workloads.ErrNoEffect if the request never reached a connection, if the login
+// failed, or if the message is in refusals or noEffectErrors. Any other error leaves the outcome
+// unknown.
 func (c *client) intercept(ctx context.Context, method string, in, out any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {

@@ -16,22 +16,29 @@ type kubernetesClient struct{ full *client }
 // registry is the prefix of all keys, as in Kubernetes.
 const registry = "/registry/"
 
+// Close closes the underlying client.
 func (c kubernetesClient) Close() { c.full.Close() }
 
+// Get performs a linearizable read of the key below the registry prefix.
 func (c kubernetesClient) Get(ctx context.Context, key string) (workloads.Value, error) {
 	return c.full.Get(ctx, registry+key)
 }
 
+// Put sets the value of the key. Unlike a plain put, it fails without effect if another client
+// changes the key between the read and the write.
 func (c kubernetesClient) Put(ctx context.Context, key, value string) error {
 	_, err := c.write(ctx, registry+key, nil, putOp(registry+key, value))
 	return err
 }
 
+// Delete deletes the key. Like Put, it may fail with a conflict.
 func (c kubernetesClient) Delete(ctx context.Context, key string) error {
 	_, err := c.write(ctx, registry+key, nil, deleteOp(registry+key))
 	return err
 }
 
+// CompareAndSwap writes value if the key holds old. The client compares the value, and the server
+// compares only the mod revision.
 func (c kubernetesClient) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
@@ -45,6 +52,9 @@ func (c kubernetesClient) CompareAndDelete(ctx context.Context, key, old string)
 
 // write runs an operation if old is nil or the key holds old. If the key changes after the read,
 // the result is a conflict and not a failed comparison, since the key may hold old again.
+//
+// key must include the registry prefix. If the read fails, no write is sent, so the error wraps
+// workloads.ErrNoEffect.
 func (c kubernetesClient) write(
 	ctx context.Context, key string, old *workloads.Value, do *pb.RequestOp,
 ) (workloads.Swap, error) {

@@ -25,8 +25,10 @@ type (
 // heldLock is the lock that a client holds: its lease, and the key that exists as long as the lock
 // is held.
 type heldLock struct {
+	// lease is the ID of the lease. Each call of Lock is granted a new one.
 	lease int64
-	key   []byte
+	// key is nil until the lock has been acquired.
+	key []byte
 }
 
 // lockWait is how long a client stays in the queue of a lock. It includes a write and two reads.
@@ -34,6 +36,9 @@ const lockWait = 5 * process.ShortWait
 
 // Lock implements workloads.Locks. The fence is the revision at which the client was first in the
 // queue.
+//
+// Lock waits at most lockWait for its turn. If it fails, it tries to revoke the lease, which also
+// removes the client from the queue.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	// etcd takes whole seconds. Rounding up keeps the lease at least as long as the client assumes.
 	seconds := int64((ttl + time.Second - 1) / time.Second)
@@ -56,9 +61,11 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 	return r.GetHeader().GetRevision(), nil
 }
 
+// leases returns a stub of the Lease service. Like that of kv, it must not be kept.
 func (c *client) leases() pb.LeaseClient { return pb.NewLeaseClient(c.connection()) }
 
-// keepAlive renews the lease once.
+// keepAlive renews the lease once. The call is a stream, which intercept does not see, so the
+// caller must pass an error to fail.
 func (c *client) keepAlive(ctx context.Context) (*pb.LeaseKeepAliveResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -10,10 +10,12 @@ import (
 	"ordeal/workloads"
 )
 
-// bound encodes the start or the end of a range, where "" means unbounded.
+// bound encodes the start or the end of a range, where "" means unbounded. In etcd's API, the zero
+// byte is the lowest key and, as an end, stands for no upper bound.
 func bound(key string) []byte { return []byte(cmp.Or(key, "\x00")) }
 
-// Scan implements workloads.Ranges.
+// Scan implements workloads.Ranges. The range includes start and excludes end, and a limit of 0
+// means no limit. All pairs are read at one revision.
 func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse bool) (pairs []checker.KV, err error) {
 	request := &pb.RangeRequest{
 		Key:          bound(start),
@@ -38,12 +40,13 @@ func (c *client) DeleteRange(ctx context.Context, start, end string) (done strin
 	return "", err
 }
 
-// BatchGet implements workloads.Batches.
+// BatchGet implements workloads.Batches. It reads all keys at one revision.
 func (c *client) BatchGet(ctx context.Context, keys []string) ([]workloads.Value, error) {
 	return c.Transact(ctx, keys, nil)
 }
 
-// BatchPut implements workloads.Batches.
+// BatchPut implements workloads.Batches. It writes all pairs atomically. etcd rejects a transaction
+// that writes one key twice.
 func (c *client) BatchPut(ctx context.Context, pairs []checker.KV) error {
 	return c.commit(ctx, &pb.TxnRequest{Success: putOps(pairs)})
 }

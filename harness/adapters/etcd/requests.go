@@ -41,13 +41,15 @@ func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloa
 	case workloads.Revoke:
 		_, err = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: step.Lease})
 	}
+	// intercept has recorded the revision of the response, or 0 if the call failed.
 	resp.Revision = c.revision
 	resp.Results = []workloads.Result{resultOf(get, put, del)}
 	return resp, err
 }
 
 // executeTxn executes a request that is a transaction. Each condition compares the key's version if
-// it has one, and otherwise its mod revision.
+// it has one, and otherwise its mod revision. If a condition is false, the results are those of
+// r.Else.
 func (c *client) executeTxn(ctx context.Context, r workloads.Request) (resp workloads.Response, err error) {
 	txn := &pb.TxnRequest{Success: requestOps(r.Then), Failure: requestOps(r.Else)}
 	for _, e := range r.If {
@@ -102,6 +104,8 @@ func requestOps(steps []workloads.Step) (ops []*pb.RequestOp) {
 }
 
 // resultOf converts the response to a get, a put or a delete. At most one argument is not nil.
+// Count is the number of keys that a get matched or a delete removed. The entries of a write are
+// its previous values, if the request asked for them.
 func resultOf(get *pb.RangeResponse, put *pb.PutResponse, del *pb.DeleteRangeResponse) workloads.Result {
 	result := workloads.Result{Count: get.GetCount() + del.GetDeleted()}
 	kvs := slices.Concat(get.GetKvs(), del.GetPrevKvs())

@@ -61,6 +61,9 @@ func changeOf(kv *mvccpb.KeyValue) *checker.Change {
 }
 
 // Commit implements workloads.Feeds. It derives the changes from the previous values.
+//
+// All writes go into one transaction, so the changes share a revision. A delete yields one change
+// per key that it removed, which may be none.
 func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes []checker.Change, err error) {
 	var txn pb.TxnRequest
 	for _, w := range writes {
@@ -109,13 +112,15 @@ func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes [
 	return changes, nil
 }
 
-// Compact implements workloads.Feeds.
+// Compact implements workloads.Feeds. It does not wait for the physical removal of the old
+// revisions.
 func (c *client) Compact(ctx context.Context, revision int64) error {
 	_, err := c.kv().Compact(ctx, &pb.CompactionRequest{Revision: revision})
 	return err
 }
 
-// StartWatch implements workloads.Feeds.
+// StartWatch implements workloads.Feeds. It only queues the request; a notification with Started
+// set confirms the watch.
 func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
 	create := &pb.WatchCreateRequest{
 		WatchId:        w.ID,
@@ -139,14 +144,15 @@ func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
 	return err
 }
 
-// CancelWatch implements workloads.Feeds.
+// CancelWatch implements workloads.Feeds. If the server has not confirmed the watch yet, the
+// client's own ID is sent.
 func (c *client) CancelWatch(ctx context.Context, id int64) error {
 	id = cmp.Or(c.watchStream().theirs[id], id)
 	request := &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}
 	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: request})
 }
 
-// RequestProgress implements workloads.Feeds.
+// RequestProgress implements workloads.Feeds. The request applies to all watches of the stream.
 func (c *client) RequestProgress(ctx context.Context) error {
 	request := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
 	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: request})
@@ -173,6 +179,7 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 		return 0, nil, nil
 	}
 	if r == nil {
+		// The channel is closed, so the stream has ended and its error is set.
 		return 0, nil, fmt.Errorf("watch ended: %w", responseError(c.watch.err))
 	}
 
@@ -182,6 +189,7 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 		Compacted: r.CompactRevision,
 		Revision:  r.Header.GetRevision(),
 	}
+	// etcd also uses this ID in the response to a creation that it refuses.
 	if r.WatchId == workloads.AllWatches && !n.IsProgress() {
 		return 0, nil, fmt.Errorf("etcd: watch refused: %s", r.CancelReason)
 	}
@@ -203,7 +211,8 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 	return cmp.Or(s.ours[r.WatchId], r.WatchId), n, nil
 }
 
-// CloseWatches implements workloads.Feeds.
+// CloseWatches implements workloads.Feeds. It does not wait for the stream to end. The next watch
+// opens a new stream.
 func (c *client) CloseWatches() {
 	if c.watch != nil {
 		c.watch.cancel()
@@ -211,7 +220,8 @@ func (c *client) CloseWatches() {
 	}
 }
 
-// watchStream returns the client's stream, and opens one if there is none.
+// watchStream returns the client's stream, and opens one if there is none. The stream connects in
+// the background and outlives the call that opened it, so it has its own context.
 func (c *client) watchStream() *watchStream {
 	if c.watch == nil {
 		ctx, cancel := context.WithCancel(context.Background())
