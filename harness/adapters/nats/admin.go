@@ -49,7 +49,8 @@ func (c *client) Setup(ctx context.Context, n *process.Node) (err error) {
 	return err
 }
 
-// config returns the configuration of a store's stream.
+// config returns the configuration of a store's stream. The stream is stored in files and captures
+// all subjects below the store's prefix.
 func (c *client) config(s store) map[string]any {
 	config := map[string]any{
 		"name":         s.name,
@@ -72,7 +73,8 @@ func (c *client) config(s store) map[string]any {
 	return config
 }
 
-// consumersOf returns the names of a store's durable consumers.
+// consumersOf returns the names of a store's durable consumers. Only the work queues have any: one
+// for each queue.
 func consumersOf(s store) []string {
 	if s == queues {
 		return workloads.QueueNames()
@@ -90,7 +92,7 @@ func (c *client) Leads(ctx context.Context, n *process.Node) (bool, error) {
 const badRequest = 10003
 
 // Transfer moves the leadership of the workload's stream to another server. Versions before 2.11
-// choose the successor themselves.
+// choose the successor themselves. It returns an error if the target has no replica of the stream.
 func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 	name := storeOf(to).name
 	s, err := c.info(ctx, "STREAM.INFO."+name, nil)
@@ -121,6 +123,9 @@ func (*client) AdminCommands() []string {
 }
 
 // Do runs a command for the stream of the workload.
+//
+// "step-down" makes the leaders of the stream and its consumers step down, and "meta-step-down"
+// does so for the leader of the cluster's metadata.
 func (c *client) Do(ctx context.Context, n *process.Node, command string) error {
 	s := storeOf(n)
 	switch command {
@@ -150,7 +155,7 @@ func (c *client) Do(ctx context.Context, n *process.Node, command string) error 
 const pollInterval = 100 * time.Millisecond
 
 // awaitCurrent waits until a stream and its consumers have leaders and all their replicas are
-// current, and returns their states.
+// current, and returns their states. It retries after any error, so it fails only when ctx ends.
 func (c *client) awaitCurrent(ctx context.Context, s store) ([]info, error) {
 	isBehind := func(p *nats.PeerInfo) bool { return p.Pending || !p.Current }
 	isIncomplete := func(g info) bool {

@@ -74,6 +74,7 @@ var Protocol = spec.NewProtocol("nats", newClient,
 // direct is the read mode in which any replica may respond.
 const direct = "direct"
 
+// newClient returns a client of the server at addr. It performs no I/O.
 func newClient(addr string, o ClientOptions) (*client, error) {
 	if o.Nodes < 0 {
 		return nil, fmt.Errorf("nats: nodes is %d (want the number of servers)", o.Nodes)
@@ -155,6 +156,8 @@ const (
 	deleted         = "DEL"
 )
 
+// Get reads the key in the client's read mode. A key whose last message is a deletion marker is
+// absent.
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	if c.direct {
 		return c.getDirect(ctx, key)
@@ -164,7 +167,7 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 }
 
 // read gets a key from the stream's leader. It also returns the sequence of the key's last write,
-// or 0.
+// or 0. A deleted key is absent but has the sequence of its marker, which a swap must expect.
 func (c *client) read(ctx context.Context, key string) (v workloads.Value, sequence uint64, err error) {
 	var resp struct {
 		Message struct {
@@ -201,15 +204,18 @@ func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, er
 	return workloads.Some(string(m.Data)), nil
 }
 
+// Put publishes the value to the key's subject, and waits for the stream's acknowledgment.
 func (c *client) Put(ctx context.Context, key, value string) error {
 	return c.call(ctx, subject+escapeKey(key), nil, value, nil)
 }
 
+// Delete publishes a deletion marker, as the official clients do. The marker replaces the value.
 func (c *client) Delete(ctx context.Context, key string) error {
 	return c.call(ctx, subject+escapeKey(key), nats.Header{operationHeader: {deleted}}, "", nil)
 }
 
-// CompareAndSwap reads the key and then writes it, provided that no other write intervened.
+// CompareAndSwap reads the key and then writes it, provided that no other write intervened. A
+// mismatch is reported as an error without effect; see errMismatch.
 func (c *client) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {

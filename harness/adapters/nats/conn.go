@@ -17,6 +17,7 @@ import (
 // library's own reconnection is disabled: it would move to another server, and send buffered writes
 // after their calls have failed.
 type conn struct {
+	// addr is the server's client address, as host:port.
 	addr string
 	// login is "user" or "user:password", or "" for none.
 	login string
@@ -31,7 +32,9 @@ const statusHeader = "Status"
 
 // Values of statusHeader.
 const (
-	statusNoMessages     = "404"
+	// statusNoMessages means that a request for messages found none.
+	statusNoMessages = "404"
+	// statusRequestExpired means that a pull request reached its expiry.
 	statusRequestExpired = "408"
 )
 
@@ -49,7 +52,8 @@ func (c *conn) Close() {
 }
 
 // do connects if necessary and calls exchange once. The error wraps workloads.ErrNoEffect if no
-// subscriber received a message.
+// subscriber received a message. It also does so if the connection or the handshake failed, or if
+// the message was too large to send. Any other error leaves the outcome unknown.
 func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 	if c.nc == nil || c.nc.IsClosed() {
 		c.Close()

@@ -20,7 +20,8 @@ import (
 // generationSeparator is between a node's name and the number of its replacement, as in "n2-1".
 const generationSeparator = "-"
 
-// names returns the server names of a node before and after its latest removal.
+// names returns the server names of a node before and after its latest removal. The first server of
+// a node has the node's plain name, and its replacements are numbered from 1.
 func (a *adapter) names(n *process.Node) (before, after string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -101,6 +102,9 @@ const notMember = 10044
 
 // Add removes the node's previous server. It succeeds only once the cluster no longer knows that
 // server, because old versions respond before the removal is committed.
+//
+// A removal that this call has only just requested therefore yields an error, and the caller must
+// retry. The new server needs no request, since it joins when it starts.
 func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()

@@ -16,7 +16,8 @@ import (
 // info is the state of a stream or a consumer.
 type info struct {
 	// Name is set only by the monitoring endpoint and for consumers.
-	Name   string
+	Name string
+	// Config holds the name of a stream or a consumer, as it was configured.
 	Config struct {
 		Name string
 	}
@@ -34,6 +35,8 @@ type info struct {
 // info requests the state of a stream or a consumer from its leader. to is a subject such as
 // "STREAM.INFO.LOGS". The error wraps harness.ErrVanished if the server does not know the stream or
 // consumer.
+//
+// In a cluster, a response that names no leader is an error too.
 func (c *client) info(ctx context.Context, to string, request any) (i info, err error) {
 	_, name, _ := strings.Cut(to, ".INFO.")
 	err = c.callJSON(ctx, to, request, &i)
@@ -72,7 +75,8 @@ func groupsOf(s store, action string) []string {
 	return all
 }
 
-// groups returns the states of the Raft groups, in the order of groupsOf.
+// groups returns the states of the Raft groups, in the order of groupsOf. It stops at the first
+// error.
 func (c *client) groups(ctx context.Context, s store) (all []info, err error) {
 	for _, to := range groupsOf(s, "INFO") {
 		i, err := c.info(ctx, to, nil)
@@ -103,7 +107,9 @@ func (c *client) Ready(ctx context.Context, n *process.Node) error {
 	return err
 }
 
-// checkReplica implements Ready, and reports whether n is assigned a replica of the stream.
+// checkReplica implements Ready, and reports whether n is assigned a replica of the stream. Without
+// the system account, it checks only that the groups have leaders, and reports false. An error that
+// wraps harness.ErrCatchingUp means that replication is incomplete.
 func (c *client) checkReplica(ctx context.Context, n *process.Node) (assigned bool, err error) {
 	s := storeOf(n)
 	groups, err := c.groups(ctx, s)

@@ -48,7 +48,8 @@ func storeOf(n *process.Node) store {
 	return bucket
 }
 
-// callJSON sends a JSON-encoded request to the JetStream API, or an empty one if in is nil.
+// callJSON sends a JSON-encoded request to the JetStream API, or an empty one if in is nil. to is
+// the subject without the API's prefix. The response and the error are those of call.
 func (c *conn) callJSON(ctx context.Context, to string, in, out any) (err error) {
 	var data []byte
 	if in != nil {
@@ -60,7 +61,8 @@ func (c *conn) callJSON(ctx context.Context, to string, in, out any) (err error)
 	return c.call(ctx, api+to, nil, string(data), out)
 }
 
-// add publishes a message and returns its sequence.
+// add publishes a message and returns its sequence. The sequence counts all messages of the store,
+// so those of one key have gaps.
 func (c *client) add(ctx context.Context, s store, key, value string) (int64, error) {
 	var ack nats.PubAck
 	err := c.call(ctx, s.prefix+escapeKey(key), nil, value, &ack)
@@ -107,6 +109,9 @@ const orderedIdleMax = 5 * time.Second
 
 // consume returns up to limit messages of a key with sequences above after. It keeps using the
 // consumer of the previous call if it continues where that call ended, and otherwise creates one.
+//
+// After an error it returns no records and abandons the consumer, which the server removes after
+// orderedIdleMax.
 func (c *client) consume(
 	ctx context.Context, s store, key string, after int64, limit int,
 ) (records []workloads.Record, err error) {
@@ -153,6 +158,8 @@ func (c *client) consume(
 
 // pull requests up to limit messages from a consumer. The server ends a shorter batch with a
 // status. Each pull has its own reply subject, so it cannot receive a late response to another.
+//
+// An empty result is not an error. After an error, the result holds the messages received so far.
 func (c *client) pull(ctx context.Context, s store, consumer string, limit int) (messages []*nats.Msg, err error) {
 	err = c.do(ctx, func() error {
 		inbox, err := c.nc.SubscribeSync(c.nc.NewInbox())
@@ -191,6 +198,8 @@ func (c *client) Enqueue(ctx context.Context, queue, value string) error {
 }
 
 // Take implements workloads.Queues, with the durable consumer that Setup has created for the queue.
+// It ignores the duration, since the consumer's ack_wait determines redelivery. The receipt is the
+// message's reply subject.
 func (c *client) Take(ctx context.Context, queue string, _ time.Duration) (workloads.Message, error) {
 	messages, err := c.pull(ctx, queues, queue, 1)
 	if err != nil || len(messages) == 0 {
