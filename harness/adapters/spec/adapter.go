@@ -81,7 +81,7 @@ func (a *Adapter) Tolerances() process.Tolerances {
 func (a *Adapter) Rollbacks() nemesis.Rollbacks { return a.file.Rollback }
 
 // Programs implements process.Builder. A version applies only to the server, and requires that the
-// file builds it.
+// file builds it. Otherwise the error is process.ErrNoVersions. The result is a copy.
 func (a *Adapter) Programs(version string) (map[string]process.GoProgram, error) {
 	programs := maps.Clone(a.programs)
 	if version == "" {
@@ -102,7 +102,8 @@ var roles = map[string]nemesis.Role{"all": nemesis.RolePD, "network": nemesis.Ro
 // binPattern matches a use of $BIN.
 var binPattern = regexp.MustCompile(`\$\{?BIN\b`)
 
-// Helpers implements process.Helpers. Each service has one node.
+// Helpers implements process.Helpers. Each service has one node. The number of stores makes no
+// difference. The helpers are sorted by name.
 func (a *Adapter) Helpers(int) (all []process.Helper) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Services)) {
 		s := a.file.Services[name]
@@ -120,7 +121,8 @@ func (a *Adapter) serviceOf(n *process.Node) service {
 	return a.file.Services[n.Name]
 }
 
-// programOf returns the name of the service whose executable a node uses.
+// programOf returns the name of the service whose executable a node uses. A service without an
+// executable of its own uses the server's.
 func (a *Adapter) programOf(n *process.Node) string {
 	if n.Role != nemesis.RoleStore && a.serviceOf(n).hasExecutable() {
 		return n.Name
@@ -224,7 +226,8 @@ func (a *Adapter) exampleNodes() []*process.Node {
 	return process.ExampleNodes(a, 2, process.Settings{})
 }
 
-// checkTemplates expands the templates of all nodes, to find their mistakes.
+// checkTemplates expands the templates of all nodes, to find their mistakes. It returns all errors
+// joined, or nil.
 func (a *Adapter) checkTemplates() (errs error) {
 	nodes := a.exampleNodes()[1:] // the second store and the services
 	for _, n := range nodes {
@@ -251,7 +254,8 @@ var probeClient = http.Client{Transport: &http.Transport{DisableKeepAlives: true
 // responseMax is the number of bytes that a probe reads.
 const responseMax = 16 << 20
 
-// run returns nil if the probe succeeds.
+// run returns nil if the probe succeeds. That requires a 2xx status and the expected text within
+// the first responseMax bytes of the body. Only ctx bounds the request.
 func (p *probe) run(ctx context.Context, s scope) error {
 	url, contains, err := p.expand(s)
 	if err != nil {
@@ -284,6 +288,7 @@ func (p *probe) run(ctx context.Context, s scope) error {
 // describes the response, which reveals a probe that can never match.
 type leaderProbe struct{ a *Adapter }
 
+// Leads reports whether the probe succeeds on n. A service never leads and is not probed.
 func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	if n.Role != nemesis.RoleStore {
 		return false, nil
@@ -295,4 +300,5 @@ func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
 // election implements process.Pace for the election key.
 type election time.Duration
 
+// ElectionMax returns the duration that the file declares.
 func (e election) ElectionMax() time.Duration { return time.Duration(e) }

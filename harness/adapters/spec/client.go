@@ -74,7 +74,9 @@ type client struct {
 	Admin bool `yaml:"admin"`
 }
 
-// parseClient validates the client, and adds the optional interfaces that the file enables.
+// parseClient validates the client, and adds the optional interfaces that the file enables. A
+// client with the key protocol is one of the stock clients in protocols. Any other is a client
+// program.
 func (a *Adapter) parseClient(protocols []Protocol) error {
 	node := &a.file.Client
 	if node.Kind != yaml.MappingNode {
@@ -174,7 +176,8 @@ func choose[T any](node *yaml.Node, kind string, choices []T, name func(T) strin
 	return none, errorAt(node.Line, "unknown %s %q (valid: %s)", kind, node.Value, strings.Join(valid, ", "))
 }
 
-// forward adds an implementation of the optional interface I, provided that the client has one.
+// forward adds an implementation of the optional interface I, provided that the client has one. The
+// client is only inspected; part makes the calls.
 func forward[I any](a *Adapter, c process.Client, part I) {
 	if _, ok := c.(I); ok {
 		a.parts = append(a.parts, part)
@@ -205,7 +208,8 @@ type clientProgram struct {
 // clientName is the name of the client program among the programs to build.
 const clientName = "client"
 
-// parseClientProgram validates a client that has no key protocol.
+// parseClientProgram validates a client that has no key protocol. It sets a.clientProgram, and adds
+// the client to the programs to build if it has the key build.
 func (a *Adapter) parseClientProgram(node *yaml.Node) error {
 	p := new(clientProgram)
 	if hasKey(node, "run") == hasKey(node, "build") {
@@ -224,7 +228,8 @@ func (a *Adapter) parseClientProgram(node *yaml.Node) error {
 	return err
 }
 
-// clientCommand returns the command of the client program, which runs in the file's directory.
+// clientCommand returns the command of the client program, which runs in the file's directory. The
+// error is for a template that cannot be expanded.
 func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
 	in := a.newScope(n)
 	p := a.clientProgram
@@ -244,7 +249,7 @@ func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
 }
 
 // Dial implements process.Adapter. For a stock client, it expands the client's scalar keys for n,
-// and replaces the key read if -read is set.
+// and replaces the key read if -read is set. It does not connect to the node.
 func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	if a.clientProgram != nil {
 		command := func() *exec.Cmd {
@@ -304,14 +309,17 @@ type (
 	}
 )
 
+// Setup implements process.Setup with a new client of n.
 func (p setup) Setup(ctx context.Context, n *process.Node) error {
 	return process.WithClient(ctx, p.a, n, func(c process.Setup) error { return c.Setup(ctx, n) })
 }
 
+// Transfer implements process.Transfer with a new client of the current leader, from.
 func (p transfer) Transfer(ctx context.Context, from, to *process.Node) error {
 	return process.WithClient(ctx, p.a, from, func(c process.Transfer) error { return c.Transfer(ctx, from, to) })
 }
 
+// Leads implements process.LeaderReporter with a new client of n.
 func (p leader) Leads(ctx context.Context, n *process.Node) (leads bool, err error) {
 	err = process.WithClient(ctx, p.a, n, func(c process.LeaderReporter) (err error) {
 		leads, err = c.Leads(ctx, n)
@@ -320,6 +328,7 @@ func (p leader) Leads(ctx context.Context, n *process.Node) (leads bool, err err
 	return leads, err
 }
 
+// Digest implements process.Digests with a new client of n.
 func (p digests) Digest(ctx context.Context, n *process.Node) (digest string, err error) {
 	err = process.WithClient(ctx, p.a, n, func(c process.Digests) (err error) {
 		digest, err = c.Digest(ctx, n)
@@ -328,8 +337,10 @@ func (p digests) Digest(ctx context.Context, n *process.Node) (digest string, er
 	return digest, err
 }
 
+// AdminCommands implements process.Maintenance. It contacts no node.
 func (p maintenance) AdminCommands() []string { return p.example.(process.Maintenance).AdminCommands() }
 
+// Do implements process.Maintenance with a new client of n.
 func (p maintenance) Do(ctx context.Context, n *process.Node, command string) error {
 	return process.WithClient(ctx, p.a, n, func(c process.Maintenance) error { return c.Do(ctx, n, command) })
 }

@@ -64,7 +64,8 @@ func (l *list) UnmarshalYAML(node *yaml.Node) error {
 	return node.Decode((*[]string)(l))
 }
 
-// parseSettings validates the keys settings, known and reached.
+// parseSettings validates the keys settings, known and reached. It records each error in m and
+// continues, so that all of them are reported at once. It also compiles a.milestones.
 func (a *Adapter) parseSettings(root *yaml.Node, m *mistakes) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
 		err := a.parseSetting(name, a.file.Settings[name])
@@ -83,6 +84,9 @@ func (a *Adapter) parseSettings(root *yaml.Node, m *mistakes) {
 }
 
 // parseSetting validates a setting, and adds its constant, if any, to the server's program.
+//
+// A setting must be able to reach the server: through a flag, a constant, or a template that uses
+// its variable.
 func (a *Adapter) parseSetting(name string, s setting) error {
 	variable := strings.ToUpper(name)
 	_, isService := a.file.Services[name]
@@ -112,6 +116,7 @@ func (a *Adapter) parseSetting(name string, s setting) error {
 	}
 
 	var errs []error
+	// Sampling at an arbitrary position validates the syntax of each choice.
 	for _, choice := range s.Values {
 		_, err := process.Sample(choice, 0)
 		errs = append(errs, err)
@@ -134,6 +139,9 @@ const helpTimeout = 10 * time.Second
 
 // Tunables implements process.Tuner. It inspects the executable instead of comparing versions, so
 // it also works for a commit and for -bin. An executable that cannot be run has no settings.
+//
+// The result has an entry for every setting, sorted by name. Missing is set in those that the
+// executable lacks.
 func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
 	bin, _ := a.newScope(&process.Node{Settings: settings}).bin() // parseSettings has checked it
 	// The executable is run only if a setting has a flag, and at most once.
@@ -153,6 +161,7 @@ func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
 		t := process.Tunable{Name: name, Choices: s.Values}
 		isMentioned := func(flag string) bool {
 			word := regexp.QuoteMeta(strings.TrimLeft(flag, "-"))
+			// Match the flag as a whole word, with one dash or two.
 			return regexp.MustCompile(`(^|[^\w-])--?` + word + `([^\w-]|$)`).Match(help())
 		}
 		i := slices.IndexFunc(s.Flag, isMentioned)
@@ -173,7 +182,8 @@ func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
 }
 
 // mapExecutable maps a program into memory, because reading it would add 0.1 s to every command. It
-// returns nil on errors; the start of a node reports a missing executable.
+// returns nil on errors; the start of a node reports a missing executable. The caller must unmap
+// the result.
 func mapExecutable(bin string) (content []byte) {
 	path, _ := exec.LookPath(bin)
 	f, err := os.Open(path)
@@ -187,7 +197,8 @@ func mapExecutable(bin string) (content []byte) {
 	return content
 }
 
-// constants returns the environment variables that set the constants of a store.
+// constants returns the environment variables that set the constants of a store. A constant whose
+// value is the default gets no variable, and a service gets none at all.
 func (s scope) constants() (env []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.file.Settings)) {
 		value, _ := s.setting(strings.ToUpper(name))

@@ -22,11 +22,14 @@ import (
 //	${each TEXT}       a function, which may contain templates; see scope.call
 //	$$                 a dollar sign
 type template struct {
+	// text is not yet expanded.
 	text string
+	// line counts from 1 in the file. Errors refer to it.
 	line int
 }
 
-// UnmarshalYAML implements yaml.Unmarshaler.
+// UnmarshalYAML implements yaml.Unmarshaler. It accepts only a scalar, and does not check the
+// variables; see Adapter.checkTemplates.
 func (t *template) UnmarshalYAML(node *yaml.Node) error {
 	if node.Kind != yaml.ScalarNode {
 		return errorAt(node.Line, "want a string")
@@ -39,6 +42,8 @@ func (t *template) UnmarshalYAML(node *yaml.Node) error {
 // searches for a mistake.
 func (t template) withText(text string) template { return template{text: text, line: t.line} }
 
+// isURL reports whether the template starts with "http://". It inspects the unexpanded text, so the
+// scheme cannot come from a variable.
 func (t template) isURL() bool { return strings.HasPrefix(t.text, "http://") }
 
 // scope holds what is needed to expand a template for one node.
@@ -91,7 +96,8 @@ func (s scope) addresses() map[string]func(port int) string {
 // function call. Group 1 or 2 is the variable, group 3 the port, and group 4 the function.
 var reference = regexp.MustCompile(`^(?:(\w+)|\{(\w+)\})(?::(\d+))?|^\{(\w+)\s`)
 
-// expand returns the text of a template, which is incomplete after a mistake.
+// expand returns the text of a template, which is incomplete after a mistake. The mistake is
+// recorded in s.errs, which the caller must check. The values of variables are not expanded again.
 func (s scope) expand(t template) string {
 	var out strings.Builder
 	rest := t.text
@@ -166,6 +172,9 @@ const anyPort = 19999
 
 // variable returns the value of a variable, followed by the port unless that is "". An address and
 // its port are replaced together, because a network of proxies changes both.
+//
+// An address without a port yields only the host. In a command, white space and quotes in other
+// values are escaped, so a value stays within one word.
 func (s scope) variable(name, port string) (string, error) {
 	if address := s.addresses()[name]; address != nil {
 		if port == "" {
@@ -299,6 +308,11 @@ var (
 
 // words expands a command and splits it at white space outside of quotes. No shell is involved,
 // because a shell cannot run in simulated time.
+//
+// It returns an error for a mistake in the template, an unclosed quote, an empty command, or a word
+// such as
+//
+//	or > that only a shell would interpret.
 func (s scope) words(t template) ([]string, error) {
 	s.command = true
 	words := word.FindAllString(s.expand(t), -1)
