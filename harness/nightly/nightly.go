@@ -113,7 +113,7 @@ func (c *command) defineFlags(now time.Time) {
 	c.SetDefault("shrink", time.Duration(0))
 }
 
-// setShard parses the value of -shard.
+// setShard parses the value of -shard. Its form is i/n, where i counts from 0.
 func (c *command) setShard(text string) error {
 	first, second, _ := strings.Cut(text, "/")
 	var errIndex, errCount error
@@ -129,6 +129,9 @@ func (c *command) setShard(text string) error {
 // open checks the flags, and then merges or takes the shard's lock. The lock comes before the
 // driver's own Prepare, so that a second process for the same shard fails before it builds
 // anything.
+//
+// For -merge, the error is the driver.Exit of mergeShards, which ends the command before the system
+// is prepared.
 func (c *command) open(inner bool) error {
 	c.root = c.Out
 	c.name = fmt.Sprint("shard-", c.index)
@@ -225,13 +228,16 @@ func (c *command) replayCommand(dir string) string {
 	return c.ReplayCommand(filepath.Join(c.root, dir))
 }
 
-// page reads the saved states of all shards below the root.
+// page reads the saved states of all shards below the root. Unusable states are listed in the
+// page's Problems, and its Nightly may be nil.
 func (c *command) page() *results.Page {
 	return results.NewPage(os.DirFS(c.root), c.root, c.replayCommand)
 }
 
 // publish writes the page and the JUnit files. Each file is replaced atomically, so several shards
 // may do this at the same time.
+//
+// p.Nightly must not be nil. A file that cannot be written does not prevent the others.
 func (c *command) publish(p *results.Page) error {
 	junit := p.Nightly.JUnit(c.replayCommand)
 	pageErr := harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write)

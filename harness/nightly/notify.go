@@ -28,7 +28,9 @@ const (
 )
 
 // startNotifier runs the -notify command for each failure that appears in the shard's saved state,
-// unless another shard found it earlier. stop performs a final check and waits for it.
+// unless another shard found it earlier. stop performs a final check and waits for it. Failures
+// that were found before the call, as in a resumed run, are not announced. stop must be called
+// exactly once.
 func (c *command) startNotifier() (stop func()) {
 	if c.notify == "" {
 		return func() {}
@@ -54,7 +56,8 @@ func (c *command) startNotifier() (stop func()) {
 }
 
 // notifyAfter announces the failures that were found after since, and returns the time of the
-// latest.
+// latest. It returns since if there are none or the state cannot be read, so the next check covers
+// the same period.
 func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	latest = since
 	s, err := results.ReadShard(os.DirFS(c.root), c.name)
@@ -75,7 +78,9 @@ func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	return latest
 }
 
-// foundEarlier reports whether another visible shard found the same kind of failure before f.
+// foundEarlier reports whether another visible shard found the same kind of failure before f. It
+// returns false if there are no merged results, since a duplicate notification is better than a
+// lost one.
 func (c *command) foundEarlier(f *results.Failure) bool {
 	merged := c.page().Nightly
 	if merged == nil {
@@ -87,7 +92,8 @@ func (c *command) foundEarlier(f *results.Failure) bool {
 
 // announce runs the -notify command. A failure is printed and does not end the nightly run. The
 // command gets a JSON object on stdin with the keys verdict, kind, reason, workload, seed, replay
-// and report.
+// and report. The kind and the replay command are also in the environment variables ORDEAL_KIND and
+// ORDEAL_REPLAY. The command is killed after notifyTimeout.
 func (c *command) announce(f *results.Failure) {
 	dir := filepath.Join(c.name, f.Run.Dir)
 	input, _ := json.Marshal(map[string]any{ // cannot fail

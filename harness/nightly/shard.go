@@ -190,6 +190,9 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 
 // configs yields the unfinished runs until the nightly run is over, and records their numbers in
 // pending.
+//
+// Each call of yield gets the next position, from 0, which is the key in pending. The limits of
+// -runs, -seeds and -for include what the shard did before an interruption.
 func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) {
 	return func(yield func(harness.Config) bool) {
 		left := cmp.Or(s.c.runs, math.MaxInt)
@@ -232,7 +235,8 @@ func (s *shard) config(number uint64) harness.Config {
 // path returns the path of a file in the shard's directory.
 func (s *shard) path(name string) string { return filepath.Join(s.c.root, s.Dir, name) }
 
-// add records a finished run, and saves the state when it is due.
+// add records a finished run, and saves the state when it is due. number identifies the run within
+// the shard; see config. It also removes a directory that the run has made obsolete.
 func (s *shard) add(ctx context.Context, number uint64, sum *harness.Summary) (err error) {
 	obsolete := ""
 	if sum.Verdict != checker.OK {
@@ -284,6 +288,8 @@ func (s *shard) countRun(number uint64, sum *harness.Summary) {
 // addFailure counts a run that is not OK under its kind. It returns the directory of a run that is
 // no longer needed, or "". That is either sum's own directory, or that of the kept run that sum
 // replaces.
+//
+// It must be called before countRun counts the same run.
 func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete string) {
 	n := s.Latest()
 	runs := s.Tally.Count() + 1
@@ -324,6 +330,8 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		f.Fixed = ""
 	}
 	f.Count++
+	// Gap is the longest distance between two occurrences, in runs, which countRun uses to decide
+	// when the failure is fixed.
 	f.Gap = max(f.Gap, gapMin, runs-f.Last)
 	f.Last = runs
 	f.Confirmed = n.Number
@@ -353,7 +361,8 @@ func (s *shard) keepRun(ctx context.Context, sum *harness.Summary) results.KeptR
 }
 
 // rerunKnownFailures reruns the saved runs of known failures with the current code when a nightly
-// run starts. A failure whose simulated run now passes is marked as fixed.
+// run starts. A failure whose simulated run now passes is marked as fixed. At most retriesMax
+// failures are rerun, and these runs do not count toward the tally.
 func (s *shard) rerunKnownFailures(ctx context.Context) error {
 	// A shard that resumes has rerun them already, and a pass in real time proves nothing.
 	if s.Latest().Runs > 0 || s.c.Wall {
@@ -386,6 +395,8 @@ func (s *shard) rerunKnownFailures(ctx context.Context) error {
 
 // save replaces the state file, and refreshes the page if that is due or requested. The page is
 // left alone while any state is unusable, so that it never shows a partial result as complete.
+//
+// The state file is replaced atomically.
 func (s *shard) save(publish bool) error {
 	s.saved = time.Now()
 	s.Updated = s.saved
