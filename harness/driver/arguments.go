@@ -16,6 +16,8 @@ import (
 // ParseArgs parses flags with one or two dashes at any position and returns the positional
 // arguments. Negative numbers and everything after "--" are positional. The error is either
 // flag.ErrHelp or a single line that lists the valid flags or values.
+//
+// It discards the output of fs, so the caller must print errors and help.
 func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
 	fs.SetOutput(io.Discard)
 	for {
@@ -82,8 +84,10 @@ type checkedFlag struct {
 	set func(text string) error
 }
 
+// String implements flag.Value. It returns the text as it was given, not the parsed value.
 func (v *checkedFlag) String() string { return v.text }
 
+// Set implements flag.Value.
 func (v *checkedFlag) Set(text string) error {
 	v.text = text
 	return v.set(text)
@@ -97,7 +101,8 @@ func DefineFlag(fs *flag.FlagSet, name string, value any, usage string, set func
 	fs.Var(v, name, usage)
 }
 
-// Number returns a set function for DefineFlag that parses an integer in [lo, hi] into *to.
+// Number returns a set function for DefineFlag that parses an integer in [lo, hi] into *to. It
+// leaves *to unchanged after an error. hi must fit in T.
 func Number[T int | uint64](to *T, lo, hi uint64) func(string) error {
 	return func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 64)

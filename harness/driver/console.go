@@ -65,7 +65,8 @@ func Colored(w io.Writer, v checker.Verdict) string {
 	return ansiBoldRed + string(v) + ansiReset
 }
 
-// Line prints a permanent line.
+// Line prints a permanent line. It first erases the status line. Unlike Status and Done, it must
+// not be called on a nil Console.
 func (c *Console) Line(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,6 +75,9 @@ func (c *Console) Line(format string, args ...any) {
 }
 
 // Status displays the current status. It does nothing if c is nil.
+//
+// On a terminal, the text is clipped to statusWidth. Elsewhere, it is dropped unless statusInterval
+// has passed since the last one, which keeps logs short.
 func (c *Console) Status(text string) {
 	if c == nil {
 		return
@@ -93,7 +97,8 @@ func (c *Console) Status(text string) {
 	c.shown = len([]rune(text))
 }
 
-// Done removes the status line.
+// Done removes the status line. It does nothing if c is nil. Call it before writing to the same
+// terminal by other means.
 func (c *Console) Done() {
 	if c == nil {
 		return
@@ -111,7 +116,8 @@ func (c *Console) clear() {
 	}
 }
 
-// Clip shortens text to at most width characters, and marks the cut with an ellipsis.
+// Clip shortens text to at most width characters, and marks the cut with an ellipsis. Characters
+// are counted as runes, and width must be positive.
 func Clip(text string, width int) string {
 	if r := []rune(text); len(r) > width {
 		return string(r[:width-1]) + "…"
@@ -121,6 +127,8 @@ func Clip(text string, width int) string {
 
 // Wrap breaks text between words into lines of at most width characters, and indents all lines but
 // the first. The indentation does not count toward the width, and a longer word is not broken.
+//
+// All white space in text, including line breaks, counts as a single space.
 func Wrap(text string, width, indent int) string {
 	var lines []string
 	for word := range strings.FieldsSeq(text) {

@@ -32,6 +32,9 @@ func sortEvents(all []nodelog.Line) {
 }
 
 // readEvents returns the log lines, faults and operations in a run's directory, ordered by time.
+//
+// Only the first operationsMax operations are included. A missing history is not an error, but a
+// missing summary is.
 func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 	defer func() { sortEvents(all) }()
 	all, err = harness.ReadLogs(dir)
@@ -78,6 +81,9 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 
 // printDifference prints where a repeated run diverges from the recorded one. The arguments are
 // the directories of two runs in simulated time.
+//
+// Events are compared by time and text, so the first difference shown may be later than the true
+// divergence, which may have left no event.
 func printDifference(w io.Writer, recorded, repeated fs.FS) error {
 	a, errA := readEvents(recorded)
 	b, errB := readEvents(repeated)

@@ -26,7 +26,8 @@ type Failure struct {
 type Failures []Failure
 
 // Add counts a run unless it is OK. The first run of a kind represents the kind, and Add reports
-// whether s is that run.
+// whether s is that run. Runs belong to one group if they agree in verdict, kind and Known. Add
+// keeps the list sorted.
 func (all *Failures) Add(s *harness.Summary) (first bool) {
 	if s.Verdict == checker.OK {
 		return false
@@ -47,7 +48,8 @@ func (all *Failures) Add(s *harness.Summary) (first bool) {
 }
 
 // Print prints each kind of failure, and then the replay command and the report of the first. In
-// GitHub Actions, each kind also becomes an annotation.
+// GitHub Actions, each kind also becomes an annotation. It prints at most failuresPrinted kinds,
+// and nothing for an empty list.
 func (all Failures) Print(w io.Writer) {
 	for i, f := range all {
 		if i == failuresPrinted {

@@ -130,6 +130,7 @@ func (d *Driver) defineRunFlags(fs *flag.FlagSet) {
 	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, harness.ClientsMax))
 }
 
+// defineSearchFlags defines the flags for searching, shrinking and replaying.
 func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&d.UntilFail, "until-fail", false,
 		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
@@ -152,6 +153,7 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 		Number(&d.Repetitions, 1, repetitionsMax))
 }
 
+// defineOutputFlags defines the flags that determine what is printed and kept.
 func (d *Driver) defineOutputFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, harness.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep,
@@ -161,6 +163,7 @@ func (d *Driver) defineOutputFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.JUnit, "junit", "", "write a JUnit report to this `file`")
 }
 
+// defineAdvancedFlags defines the run options that most users do not need.
 func (d *Driver) defineAdvancedFlags(fs *flag.FlagSet) {
 	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule",
 		"read the fault schedule from this `file`, such as the schedule.txt of an earlier run")
@@ -180,7 +183,8 @@ func (d *Driver) defineAdvancedFlags(fs *flag.FlagSet) {
 		"isolation `level` to check instead of the level that the system declares: "+txn.LevelNames())
 }
 
-// SetDefault changes the default of a flag. It has no effect on a flag that the user has set.
+// SetDefault changes the default of a flag. It has no effect on a flag that the user has set. The
+// flag must exist. Its value changes too, but [IsSet] still reports false.
 func (d *Driver) SetDefault(name string, value any) {
 	if f := d.FlagSet.Lookup(name); !IsSet(d.FlagSet, name) {
 		f.DefValue = fmt.Sprint(value)
@@ -290,7 +294,7 @@ func (d *Driver) checkFlags() error {
 		RejectFlags(fs, !keyValue, "to -workload="+d.Workload, "readers"))
 }
 
-// setNemesis parses the value of -nemesis.
+// setNemesis parses the value of -nemesis. It only validates the list, and also accepts ListValue.
 func (d *Driver) setNemesis(list string) (err error) {
 	d.Nemesis = list
 	if list != ListValue {
@@ -331,7 +335,8 @@ func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
 // helpIndent is the column at which the description of each flag starts.
 const helpIndent = 25
 
-// printHelp prints the usage and the flags in groups, the common ones first.
+// printHelp prints the usage and the flags in groups, the common ones first. A default that is a
+// zero value is omitted.
 func (d *Driver) printHelp() {
 	fmt.Fprint(d.Stdout, d.Usage)
 	own := FlagsExcept(d.FlagSet, slices.Concat(commonExcept(), d.options)...)

@@ -14,6 +14,8 @@ type knownCounts map[string]int
 
 // add counts a run, and prints a line for the first occurrence of each known failure. To bound the
 // disk space, it removes the directory of a later occurrence as if the run had passed.
+//
+// It clears s.RunDir if it removes the directory. The error is that of the removal.
 func (counts knownCounts) add(d *Driver, s *harness.Summary) (err error) {
 	names := s.Matched
 	first := false
@@ -53,6 +55,7 @@ func (counts knownCounts) notes(d *Driver, failures Failures) (lines []string) {
 	if len(failures) > 0 && len(failures[0].Unlisted) > 0 {
 		line := "to pass over the first failure below:"
 		for _, name := range failures[0].Unlisted {
+			// The flag takes a pattern, so the name is quoted and anchored to match only itself.
 			line += " -known=" + harness.ShellQuote("^"+regexp.QuoteMeta(name)+"$")
 		}
 		lines = append(lines, line)

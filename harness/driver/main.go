@@ -31,7 +31,8 @@ const (
 // ExitCodesHelp describes the exit codes.
 const ExitCodesHelp = "Exit codes: 0 OK, 1 FAIL, 2 usage error, 3 UNKNOWN, INCONCLUSIVE or any other error\n"
 
-// ExitCode returns the exit code for a verdict.
+// ExitCode returns the exit code for a verdict. Any verdict other than OK and FAIL yields
+// ExitUnknown.
 func ExitCode(v checker.Verdict) int {
 	switch v {
 	case checker.OK:
@@ -46,9 +47,11 @@ func ExitCode(v checker.Verdict) int {
 // Exit is an error that ends the program with this code and without a message.
 type Exit int
 
+// Error implements error. [Console.Report] never prints this text.
 func (e Exit) Error() string { return fmt.Sprint("exit status ", int(e)) }
 
-// Report prints err, unless it is nil or an Exit, and returns the exit code for it.
+// Report prints err, unless it is nil or an Exit, and returns the exit code for it. That is the
+// code of an Exit, ExitUsage for a usage error, and otherwise ExitUnknown.
 func (c *Console) Report(err error) int {
 	if err == nil {
 		return ExitOK
@@ -72,6 +75,9 @@ func Main(c harness.Config) {
 }
 
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
+//
+// args excludes the name of the program. The first SIGINT or SIGTERM cancels the job's context, so
+// that the job can still report its results.
 func (d *Driver) Main(args []string) int {
 	err := d.main(args)
 	return d.Console.Report(err)
@@ -100,6 +106,7 @@ func (d *Driver) main(args []string) (err error) {
 	context.AfterFunc(ctx, stop) // a second signal kills the process
 	d.interrupted = ctx.Done()
 
+	// Listing and replaying take precedence over the program's own job.
 	job := d.search
 	switch {
 	case d.Nemesis == ListValue:
@@ -148,6 +155,7 @@ func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error
 	for _, f := range nemesis.Families() {
 		text := f.Name + ": " + f.About
 		for _, why := range s.Unavailable {
+			// Each reason starts with the name of its family.
 			if strings.HasPrefix(why, f.Name+" ") {
 				text = why
 			}

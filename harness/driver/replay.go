@@ -22,6 +22,9 @@ const replayTries = 5
 
 // loadRecorded replaces the configuration with that of the run that -replay names. An option that
 // the user has given, such as the path of a fixed server, overrides the recorded one.
+//
+// It returns a usage error if a different program recorded the run, or if the run has an option
+// that this program lacks or cannot parse.
 func (d *Driver) loadRecorded() (err error) {
 	d.recorded, err = harness.ReadSummary(d.ReplayPath)
 	if err != nil {
@@ -146,7 +149,8 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 }
 
 // repeatRecorded performs the recorded run until it fails or the attempts are used up, and returns
-// the summary of the last attempt.
+// the summary of the last attempt. The number of attempts is -repeat. If that flag is not set, a
+// failure in real time gets replayTries.
 func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
 	recorded := d.recorded
 	c := d.Config

@@ -40,6 +40,7 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	var reportErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
 		d.Configs(func(c harness.Config) bool {
+			// Save an earlier failure before the new run replaces its directory.
 			preserveErr = d.preserveFailure(c.Out)
 			return preserveErr == nil && yield(c)
 		})
@@ -80,6 +81,7 @@ type searchResults struct {
 }
 
 // addRun counts and prints a finished run, and replays it if it is the first failure of its kind.
+// An error does not stop the remaining steps; addRun returns the first one.
 func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summary) error {
 	r.tally.Add(s)
 	// Keep the intersection of the unavailable families of all runs.
@@ -117,6 +119,8 @@ func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summar
 
 // finishSearch prints and writes the results, and shrinks the first of the failures. err is the
 // error that ended the search, or nil; it takes precedence over later errors.
+//
+// If runs that were planned did not finish, the verdict is at best INCONCLUSIVE.
 func (d *Driver) finishSearch(ctx context.Context, r *searchResults, err error) (checker.Verdict, error) {
 	verdict := r.unlisted.Verdict()
 	notes := slices.Concat(d.describeUnavailable(r.unavailable), r.known.notes(d, r.failures))
@@ -176,7 +180,8 @@ func (d *Driver) favorWorkload(s *harness.Summary) {
 	}
 }
 
-// PrintRun prints a summary if -json or -v is set.
+// PrintRun prints a summary if -json or -v is set. It first clears the status line, which would
+// otherwise mix with the output.
 func (d *Driver) PrintRun(s *harness.Summary) (err error) {
 	if d.JSON {
 		d.Console.Done()
@@ -194,6 +199,7 @@ func (d *Driver) PrintRun(s *harness.Summary) (err error) {
 func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
 	share := float64(t.Count()) / float64(planned)
 	if d.For > 0 {
+		// The search ends with its runs or its time, whichever is used up first.
 		share = min(1, max(share, elapsed.Seconds()/d.For.Seconds()))
 	} else if d.UntilFail && !IsSet(d.FlagSet, "seeds") {
 		return t.Headline(elapsed)
@@ -204,6 +210,7 @@ func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
 }
 
 // describeUnavailable returns lines about the requested faults that the system does not support.
+// Unless -v is set, it may replace the reasons with a count.
 func (d *Driver) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
 	// The reasons are listed only on request, or for a few families that the user has named.

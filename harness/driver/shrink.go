@@ -23,6 +23,9 @@ const wallTries = 3
 // The search takes at most the budget plus a few runs. Shrink returns the summary of the smaller
 // run, whose files are in the subdirectory ShrunkDir of the original run, or s if it finds no
 // smaller run.
+//
+// Shrink returns a usage error unless the verdict of s is FAIL. If a smaller simulated run does not
+// fail again when it is repeated, the system is not deterministic, and Shrink returns an error.
 func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
 	if s.Verdict != checker.FAIL {
 		return nil, harness.Usagef("only failed runs can be shrunk, but the verdict was %s", s.Verdict)
@@ -67,7 +70,8 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 }
 
 // hasTimeFor reports whether a run may start. A run in real time cannot be canceled, so it must be
-// performed and confirmed before the deadline.
+// performed and confirmed before the deadline. ctx must have a deadline. A simulated run may always
+// start.
 func (s *shrinker) hasTimeFor(ctx context.Context, c harness.Config) bool {
 	end, _ := ctx.Deadline()
 	return !c.Wall || time.Until(end) >= 2*c.Duration+s.overhead
@@ -75,6 +79,8 @@ func (s *shrinker) hasTimeFor(ctx context.Context, c harness.Config) bool {
 
 // confirm repeats the smallest run to write its files. In real time the failure may not recur
 // within the budget; the directory then gets the summary of the earlier failure, for replay.
+//
+// ctx cancels the runs, while budget only prevents further attempts.
 func (d *Driver) confirm(
 	ctx, budget context.Context, c harness.Config, best *harness.Summary,
 ) (*harness.Summary, error) {

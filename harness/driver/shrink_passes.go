@@ -144,7 +144,7 @@ func (s *shrinker) truncatedAtFailure(int) []candidate {
 	return []candidate{c}
 }
 
-// withoutIneffective removes the faults that had no effect.
+// withoutIneffective removes the faults that had no effect. It returns nil if there are none.
 func (s *shrinker) withoutIneffective(int) []candidate {
 	c := s.with(func(c *candidate) { c.faults = s.effectiveFaults() })
 	if len(c.faults) == len(s.best.faults) {
@@ -187,6 +187,8 @@ func (s *shrinker) effectiveFaults() nemesis.Schedule {
 
 // shorterRuns returns runs without the end or without the beginning. With the same second seed, a
 // run is a prefix of the original, so in that case it is not cut off before its failure.
+//
+// n is the number of time steps to remove, from 1 to timeSteps.
 func (s *shrinker) shorterRuns(n int) (all []candidate) {
 	whole := s.best.Duration
 	d := (whole / timeSteps * time.Duration(timeSteps-n)).Truncate(time.Millisecond)
@@ -202,7 +204,8 @@ func (s *shrinker) shorterRuns(n int) (all []candidate) {
 	return append(all, s.window(whole-d, whole))
 }
 
-// fewerFaults returns runs with n consecutive faults removed.
+// fewerFaults returns runs with n consecutive faults removed. The removed ranges do not overlap,
+// and the last one may be shorter.
 func (s *shrinker) fewerFaults(n int) (all []candidate) {
 	for at := 0; at < len(s.best.faults); at += n {
 		end := min(at+n, len(s.best.faults))
@@ -213,7 +216,8 @@ func (s *shrinker) fewerFaults(n int) (all []candidate) {
 	return all
 }
 
-// fewerClients halves the number of clients or, if parts is 2, reduces it to one.
+// fewerClients halves the number of clients or, if parts is 2, reduces it to one. It returns nil if
+// no client would be left.
 func (s *shrinker) fewerClients(parts int) []candidate {
 	left := s.best.Clients / 2
 	if parts == 2 {
@@ -226,7 +230,8 @@ func (s *shrinker) fewerClients(parts int) []candidate {
 	return []candidate{s.with(func(c *candidate) { c.Clients = left })}
 }
 
-// shorterFaults halves the duration of one fault or, if parts is 2, reduces it to faultMin.
+// shorterFaults halves the duration of one fault or, if parts is 2, reduces it to faultMin. There
+// is one candidate for each fault that becomes shorter without falling below faultMin.
 func (s *shrinker) shorterFaults(parts int) (all []candidate) {
 	for i, e := range s.best.faults {
 		less := faultMin

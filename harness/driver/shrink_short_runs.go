@@ -31,6 +31,8 @@ const packGap = 60 * time.Millisecond
 // shortest first. These runs are not prefixes of the original. However, a long run mostly waits for
 // the right few faults to coincide, and a 300 ms run costs little more than its startup. All runs
 // of one size together therefore cost about as much as the original, and a hit is nearly minimal.
+//
+// It does nothing in real time, and stops after the first size at which it finds a failing run.
 func (s *shrinker) searchShortRuns(ctx context.Context) {
 	if s.best.Wall {
 		return
@@ -84,6 +86,7 @@ func (s *shrinker) familyRuns(d time.Duration) (all []candidate) {
 }
 
 // byFamily groups the effective faults by family, starting with the family that was injected last.
+// The faults of each family remain in their original order.
 func (s *shrinker) byFamily() (all []nemesis.Schedule) {
 	for _, e := range slices.Backward(s.effectiveFaults()) {
 		family := nemesis.FamilyOf(e.Fault)
@@ -97,7 +100,8 @@ func (s *shrinker) byFamily() (all []nemesis.Schedule) {
 	return all
 }
 
-// packedRun returns a run of duration d that injects the given faults one after another.
+// packedRun returns a run of duration d that injects the given faults one after another. They are
+// packGap apart, and each is cut so that it ends packGap before the run does.
 func (s *shrinker) packedRun(d time.Duration, faults ...nemesis.Entry) candidate {
 	part := slices.Clone(faults)
 	at := packGap
@@ -113,7 +117,8 @@ func (s *shrinker) packedRun(d time.Duration, faults ...nemesis.Entry) candidate
 }
 
 // windowRuns returns time windows of duration d, the latest first, because the run ends right after
-// its failure.
+// its failure. Windows without faults are skipped. Each round shifts the windows, so that faults
+// that one round separates can share a window in the next.
 func (s *shrinker) windowRuns(d time.Duration, round int) (all []candidate) {
 	shift := d / searchRounds * time.Duration(round)
 	for to := s.best.Duration - shift; to > 0 && len(all) < partsMax; to -= d {
@@ -126,6 +131,8 @@ func (s *shrinker) windowRuns(d time.Duration, round int) (all []candidate) {
 
 // window returns the run restricted to the time between from and to, with times relative to from. A
 // fault that overlaps an end of the window is cut to fit.
+//
+// The run lasts at least DurationMin.
 func (s *shrinker) window(from, to time.Duration) candidate {
 	c := candidate{Config: s.best.Config}
 	c.Duration = max(DurationMin, to-from)

@@ -60,7 +60,7 @@ type Tally struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// Add counts a run.
+// Add counts a run. It keeps no reference to s itself.
 func (t *Tally) Add(s *harness.Summary) {
 	t.Merge(Tally{
 		Runs:      map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
@@ -88,7 +88,8 @@ func (t *Tally) Add(s *harness.Summary) {
 }
 
 // Merge adds the runs of another tally. It allocates the maps of an empty tally, even if o is empty
-// too.
+// too. Warning and the examples of faults keep their first values, so the order of merges affects
+// them.
 func (t *Tally) Merge(o Tally) {
 	if t.Runs == nil || t.Faults == nil || t.Reached == nil {
 		t.Runs = map[string]map[checker.Verdict]int{}
@@ -156,7 +157,8 @@ func (t *Tally) Verdict() checker.Verdict {
 	return checker.INCONCLUSIVE
 }
 
-// Headline returns a line such as "12 runs in 3s: 11 OK, 1 FAIL".
+// Headline returns a line such as "12 runs in 3s: 11 OK, 1 FAIL". Verdicts without runs are
+// omitted.
 func (t *Tally) Headline(elapsed time.Duration) string {
 	var counts []string
 	for _, v := range harness.Verdicts {
@@ -172,7 +174,7 @@ func (t *Tally) Headline(elapsed time.Duration) string {
 }
 
 // RarestStates returns the names of the declared states, ordered by the number of runs that reached
-// them.
+// them. The rarest comes first, and ties are ordered by name.
 func (t *Tally) RarestStates() []string {
 	return slices.SortedFunc(maps.Keys(t.Reached), func(a, b string) int {
 		return cmp.Or(t.Reached[a]-t.Reached[b], cmp.Compare(a, b))
@@ -180,7 +182,8 @@ func (t *Tally) RarestStates() []string {
 }
 
 // PrintTally prints a few lines about a series of runs, the notes, and the verdict. With -v, tables
-// of faults and states come first.
+// of faults and states come first. The verdict is a parameter because it can differ from t.Verdict,
+// as when failures are known or the search is incomplete.
 func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Verdict, notes ...string) {
 	w := d.Stdout
 	if d.Verbose {

@@ -26,6 +26,9 @@ const testShrinkBudget = 5 * time.Second
 // Test performs one run per seed, each as a subtest: `go test -run 'TestStore/seed=7$'` repeats
 // one. A run that is not OK fails its subtest and leaves its files below out/TESTNAME in the
 // package's directory. The first failure is shrunk for a few seconds.
+//
+// The flags in [FlagsVariable] override c and seeds. They are split at white space, without
+// quoting, and -json, -junit and -known are rejected.
 func Test(t *testing.T, c harness.Config, seeds int) {
 	t.Helper()
 	if seeds < 1 {
