@@ -48,6 +48,9 @@ type Options struct {
 
 // Build writes an executable that runs as a simulated process if the environment variable SIM is
 // set, and normally otherwise. It leaves an up-to-date executable unchanged.
+//
+// It returns an error for an unsupported Go version or platform, and for a build with the race
+// detector.
 func Build(ctx context.Context, options Options) (err error) {
 	b := builder{ctx: ctx, Options: options}
 	b.Out, err = filepath.Abs(b.Out)
@@ -63,6 +66,7 @@ func Build(ctx context.Context, options Options) (err error) {
 // builder runs the go command for one program.
 type builder struct {
 	Options
+	// ctx kills the running go command when it ends.
 	ctx context.Context
 	// goroot is "" until the module's Go installation has been determined.
 	goroot string
@@ -79,6 +83,7 @@ func (b builder) goCommand(environment []string, args ...string) (stdout, stderr
 	env := slices.Concat(os.Environ(), b.Env, environment)
 	if b.goroot != "" {
 		program = filepath.Join(b.goroot, "bin", "go")
+		// Prevent the go command from switching to a toolchain that the overlay was not made for.
 		env = append(env, "GOROOT="+b.goroot, "GOTOOLCHAIN=local")
 	}
 	command := exec.CommandContext(b.ctx, program, args...)
@@ -94,7 +99,8 @@ func (b builder) goCommand(environment []string, args ...string) (stdout, stderr
 }
 
 // ID identifies the Go installation together with the simulation patches. Programs built with
-// different IDs may behave differently.
+// different IDs may behave differently. It uses the installation that the go command selects in the
+// current directory, and writes the overlay if the cache lacks it.
 func ID(ctx context.Context) (string, error) {
 	b := builder{ctx: ctx}
 	overlay, err := b.overlay()
@@ -156,7 +162,9 @@ func (b *builder) build() error {
 	return b.link(plan, patched, id)
 }
 
-// compile compiles packages and their dependencies, and returns their archives by import path.
+// compile compiles packages and their dependencies, and returns their archives by import path. It
+// uses `go list -export`, which fills the build cache without linking. Packages without an archive,
+// such as unsafe, are omitted.
 func (b builder) compile(environment []string, args ...string) (map[string]string, error) {
 	args = append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, args...)
 	text, _, err := b.goCommand(environment, args...)
@@ -182,7 +190,9 @@ type linkPlan struct {
 	others []string
 }
 
-// linkPlan parses the linker's configuration and command from the output of `go build -n`.
+// linkPlan parses the linker's configuration and command from the output of `go build -n`. All
+// packages must already be in the build cache, or the plan would refer to temporary files that do
+// not exist.
 func (b builder) linkPlan() (linkPlan, error) {
 	plan := linkPlan{packages: make(map[string]string)}
 	args := append([]string{"build", "-n", "-o", b.Out + ".unused"}, b.flags()...)
@@ -270,6 +280,7 @@ func (p *linkPlan) id(overlay string) string {
 }
 
 // Check returns nil if a program was built for simulation, and otherwise an error with the reason.
+// It reads only the build ID, so it also accepts a program that was built with older patches.
 func Check(program string) error {
 	if strings.HasPrefix(buildID(program), idPrefix) {
 		return nil
@@ -307,7 +318,8 @@ func buildID(program string) string {
 }
 
 // link links the program with the patched archives in place of the original ones. It writes to a
-// temporary directory and renames the result, so b.Out is never incomplete.
+// temporary directory and renames the result, so b.Out is never incomplete. id becomes the build
+// ID. Patched packages that the program does not import are skipped, and plan.packages is modified.
 func (b builder) link(plan linkPlan, patched map[string]string, id string) error {
 	changed := slices.DeleteFunc(changedPackages(), func(name string) bool { return plan.packages[name] == "" })
 	relinker, err := newRelinker(plan.packages, patched, changed)

@@ -10,17 +10,25 @@ import (
 
 // The blocks of an object file, in the order of its header (cmd/internal/goobj).
 const (
+	// blockAutolib lists the imported packages with their fingerprints.
 	blockAutolib = iota
+	// blockPackages lists the packages whose symbols are referenced by index.
 	blockPackages
 	blockFiles
+	// blockSymbols holds the package's own symbols, which other packages refer to by index. The
+	// next two blocks hold the content-addressed symbols, and blockOtherSymbols those that are
+	// found by name.
 	blockSymbols
 	blockHashed64Symbols
 	blockHashedSymbols
 	blockOtherSymbols
 	blockOtherReferences
 	blockReferenceFlags
+	// blockHash64 and blockHash hold the hashes of the content-addressed symbols, in their order.
 	blockHash64
 	blockHash
+	// The three index blocks give each symbol's first entry in the three blocks that follow them;
+	// see indexedBlocks.
 	blockRelocationIndex
 	blockAuxIndex
 	blockDataIndex
@@ -28,6 +36,7 @@ const (
 	blockAux
 	blockData
 	blockReferenceNames
+	// blockEnd is the number of blocks. Its offset is the end of the last one.
 	blockEnd
 )
 
@@ -74,7 +83,8 @@ const (
 // symbolKey identifies a symbol across two compilations of a package, by name, ABI and occurrence.
 type symbolKey struct {
 	name string
-	abi  uint16
+	// abi distinguishes a function from its wrapper for the other calling convention.
+	abi uint16
 	// n counts the symbols with this name and ABI, from 1.
 	n int
 }
@@ -94,7 +104,8 @@ type object struct {
 	index map[symbolKey]int
 }
 
-// readObject reads a package's archive and the header of its compiled part.
+// readObject reads a package's archive and the header of its compiled part. It returns an error if
+// the archive lacks objectMagic, and otherwise trusts the compiler's output.
 func readObject(file string) (*object, error) {
 	archive, err := os.ReadFile(file)
 	if err != nil {
@@ -115,7 +126,7 @@ func readObject(file string) (*object, error) {
 	return o, nil
 }
 
-// indexSymbols fills keys and index.
+// indexSymbols fills keys and index. It must be called at most once.
 func (o *object) indexSymbols() {
 	seen := make(map[symbolKey]int)
 	for at := o.offsets[blockSymbols]; at < o.offsets[blockHashed64Symbols]; at += symbolSize {
@@ -148,6 +159,8 @@ func (o *object) fingerprint() []byte { return o.data[fingerprintAt : fingerprin
 
 // eachHash calls f with the name and hash of each content-addressed symbol. hashes is blockHash
 // or a copy of it.
+//
+// f may modify the hash in place.
 func (o *object) eachHash(hashes []byte, f func(name string, hash []byte)) {
 	for at := o.offsets[blockHashedSymbols]; at < o.offsets[blockOtherSymbols]; at += symbolSize {
 		f(o.stringAt(at), hashes[:hashSize])
@@ -155,7 +168,8 @@ func (o *object) eachHash(hashes []byte, f func(name string, hash []byte)) {
 	}
 }
 
-// repack returns the archive with data in place of the compiled part.
+// repack returns the archive with data in place of the compiled part. The other members, such as
+// the export data and assembled objects, are copied unchanged.
 func (o *object) repack(data []byte) ([]byte, error) {
 	const magic = "!<arch>\n"
 	out := []byte(magic)

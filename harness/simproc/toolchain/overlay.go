@@ -28,7 +28,9 @@ var overlayFiles embed.FS
 // addedRoot is the top directory of overlayFiles. Its underscore hides it from the go command.
 const addedRoot = "_overlay"
 
-// changedPackages returns the import paths of the patched packages.
+// changedPackages returns the import paths of the patched packages. The result is sorted and has no
+// duplicates. It is derived from edits alone, so a package in overlayFiles is recompiled only if it
+// also has an edit.
 func changedPackages() []string {
 	var all []string
 	for _, e := range edits {
@@ -40,10 +42,14 @@ func changedPackages() []string {
 
 // goInstallation is the output of `go env` in a module's directory.
 type goInstallation struct {
-	GOVERSION  string
-	GOROOT     string
-	GOOS       string
-	GOARCH     string
+	// GOVERSION is a release such as "go1.26.1", possibly followed by a space and experiments.
+	GOVERSION string
+	// GOROOT may be replaced with a symbolic link; see linkOutsideModuleCache.
+	GOROOT string
+	// GOOS and GOARCH are the target platform.
+	GOOS   string
+	GOARCH string
+	// GOMODCACHE is the module cache, which also holds downloaded toolchains.
 	GOMODCACHE string
 }
 
@@ -78,7 +84,8 @@ func CacheDir(names ...string) (string, error) {
 }
 
 // linkOutsideModuleCache accesses a downloaded toolchain through a symbolic link, because overlays
-// cannot replace files in the module cache.
+// cannot replace files in the module cache. It sets g.GOROOT to the link, and does nothing for an
+// installation elsewhere.
 func (g *goInstallation) linkOutsideModuleCache() error {
 	if !strings.HasPrefix(g.GOROOT, g.GOMODCACHE+string(filepath.Separator)) {
 		return nil
@@ -98,7 +105,8 @@ func (g *goInstallation) linkOutsideModuleCache() error {
 	return nil
 }
 
-// patchedSources returns all changed and added files by their path below GOROOT/src.
+// patchedSources returns all changed and added files by their path below GOROOT/src. It fails if an
+// edit does not match the installation's source. It writes nothing.
 func (g goInstallation) patchedSources() (map[string][]byte, error) {
 	byFile := make(map[string][]edit)
 	for _, e := range edits {
@@ -132,6 +140,8 @@ const OverlayFile = "overlay.json"
 
 // WriteOverlay writes OverlayFile and the contents of files to dir, which must have the path final
 // when the overlay is used. The keys of files are the paths to replace, relative to root.
+//
+// Separating dir from final lets the caller write to a temporary directory and rename it.
 func WriteOverlay(dir, final, root string, files map[string][]byte) error {
 	replace := map[string]string{}
 	for path, text := range files {

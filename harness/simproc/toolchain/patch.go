@@ -43,6 +43,7 @@ type edit struct {
 	code string
 }
 
+// String describes the target of the edit, for error messages.
 func (e edit) String() string {
 	if e.anchor == "" {
 		return fmt.Sprintf("%s in %s", e.decl, e.file)
@@ -52,12 +53,14 @@ func (e edit) String() string {
 
 // insertion is text to insert at a source offset.
 type insertion struct {
+	// offset is in bytes, and refers to the source before any insertion.
 	offset int
 	text   string
 }
 
 // apply applies all edits of one file. edits must not be empty. An edit that does not match exactly
-// once is an error.
+// once is an error. Insertions at the same offset appear in the order of their edits. source is not
+// modified.
 func apply(source []byte, edits []edit) ([]byte, error) {
 	if strings.HasSuffix(edits[0].file, ".s") {
 		return applyAssembly(source, edits)
@@ -131,7 +134,8 @@ func locate(file *ast.File, e edit) ([]insertion, error) {
 	}
 }
 
-// functionName returns "Function" or "Type.Method".
+// functionName returns "Function" or "Type.Method". The type has no pointer or type parameters,
+// which is the form of edit.decl.
 func functionName(f *ast.FuncDecl) string {
 	if f.Recv != nil {
 		for n := range ast.Preorder(f.Recv.List[0].Type) {
@@ -143,7 +147,9 @@ func functionName(f *ast.FuncDecl) string {
 	return f.Name.Name
 }
 
-// innermostStatements returns the innermost statements that contain all the names.
+// innermostStatements returns the innermost statements that contain all the names. Only the
+// statements of blocks and clauses count, since code cannot be inserted next to one in the header
+// of an if or a for.
 func innermostStatements(n ast.Node, names []string) (found []ast.Stmt) {
 	ast.Inspect(n, func(n ast.Node) bool {
 		list := statements(n)
@@ -183,7 +189,8 @@ func containsIdents(s ast.Stmt, names []string) bool {
 	return len(missing) == 0
 }
 
-// applyAssembly puts code before the only line of a function that equals the edit's anchor.
+// applyAssembly puts code before the only line of a function that equals the edit's anchor. The
+// comparison ignores indentation. A function extends to the next TEXT directive.
 func applyAssembly(source []byte, edits []edit) ([]byte, error) {
 	lines := strings.SplitAfter(string(source), "\n")
 	for _, e := range edits {

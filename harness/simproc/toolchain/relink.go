@@ -99,7 +99,9 @@ var indexedBlocks = []struct {
 	{index: blockDataIndex, content: blockData, size: 1},
 }
 
-// rewrite returns the archive of a patched package, adjusted to link with the others.
+// rewrite returns the archive of a patched package, adjusted to link with the others. name must be
+// one of the changed packages. It returns an error if the patches need a package or a symbol that
+// the program lacks.
 func (r *relinker) rewrite(name string) ([]byte, error) {
 	o := r.patched[name]
 	l := &layout{name: name, o: o}
@@ -109,6 +111,8 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 	if err := r.fixReferences(l); err != nil {
 		return nil, err
 	}
+	// An itab that the program already has takes the hash by which the program knows it, so that
+	// the linker merges the two. For any other symbol, copy does nothing.
 	o.eachHash(l.blocks[blockHash], func(symbol string, hash []byte) { copy(hash, r.methodTables[symbol]) })
 	r.reorder(l)
 
@@ -207,7 +211,9 @@ func decodeSymbolRef(b []byte) symbolRef {
 	return symbolRef{pkg: binary.LittleEndian.Uint32(b), index: binary.LittleEndian.Uint32(b[wordSize:])}
 }
 
-// fixReference updates the symbol index of the reference at the start of b.
+// fixReference updates the symbol index of the reference at the start of b. It translates an index
+// in the patched compilation to the final one, so it must be applied exactly once to each
+// reference.
 func (r *relinker) fixReference(l *layout, b []byte) error {
 	ref := decodeSymbolRef(b)
 	name := l.name
@@ -268,7 +274,8 @@ func (r *relinker) reorder(l *layout) {
 	}
 }
 
-// join reassembles the blocks. The string table stays between the header and the first block.
+// join reassembles the blocks. The string table stays between the header and the first block. The
+// result has the given fingerprint, and its header has the new offsets of the blocks.
 func (l *layout) join(fingerprint []byte) []byte {
 	out := slices.Clone(l.o.data[:l.o.offsets[0]])
 	copy(out[fingerprintAt:], fingerprint)
