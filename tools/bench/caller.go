@@ -55,6 +55,7 @@ const (
 
 // batcher combines waiting requests into one message, as TiKV's client does.
 type batcher struct {
+	// stream is written only by send and read only by receive, as gRPC requires.
 	stream grpc.ClientStream
 	// calls holds the requests that wait to be sent.
 	calls chan call
@@ -108,7 +109,8 @@ func (b *batcher) receive() {
 	}
 }
 
-// roundTrip implements storeConn. It is safe for concurrent use.
+// roundTrip implements storeConn. It is safe for concurrent use. A request that times out is not
+// withdrawn, and may still be sent and take effect.
 func (b *batcher) roundTrip(req wire.Call) (proto.Message, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()

@@ -38,7 +38,8 @@ type library interface {
 	Restart(store uint64) error
 }
 
-// parallel calls f with 0 to n-1 concurrently, waits, and returns the first of the errors.
+// parallel calls f with 0 to n-1 concurrently, waits, and returns the first of the errors. "First"
+// means the lowest i, not the earliest failure.
 func parallel(n int, f func(i int) error) error {
 	var wg sync.WaitGroup
 	errs := make([]error, n)
@@ -106,7 +107,8 @@ func (r *result) set(name string, v float64) {
 	r.Figures = append(r.Figures, metric{Name: name, Value: v})
 }
 
-// runChild runs one scenario for one side in this process.
+// runChild runs one scenario for one side in this process. It starts the side in o.dir and closes
+// it afterward, even if the measurement fails.
 func runChild(o options) (*result, error) {
 	at := slices.IndexFunc(scenarios, func(s scenario) bool { return s.Name == o.child })
 	if at < 0 {
@@ -114,6 +116,7 @@ func runChild(o options) (*result, error) {
 	}
 	sc := scenarios[at]
 	r := &result{Scenario: sc.Name, Side: o.side}
+	// The baseline is taken before the side exists, so that measureIdle can subtract it.
 	before, err := residentMiB()
 	if err != nil {
 		return nil, err
@@ -143,6 +146,7 @@ func runChild(o options) (*result, error) {
 		err = measureIdle(o, sc, before, r)
 	case kindFailover:
 		if sc.Hibernate {
+			// Let the regions hibernate before the store stops.
 			time.Sleep(idleSettle)
 		}
 		err = measureFailover(sc, lib, r)
@@ -183,7 +187,8 @@ func measureIdle(o options, sc scenario, before float64, r *result) error {
 }
 
 // measureFailover stops the store with the most leaders and times the first write to each region
-// that it led.
+// that it led. The times include the shutdown of the store, the detection of its failure and the
+// election.
 func measureFailover(sc scenario, s library, r *result) error {
 	// Index 0 collects the regions without a known leader.
 	var ledBy [stores + 1][]int
@@ -212,7 +217,9 @@ func measureFailover(sc scenario, s library, r *result) error {
 	return nil
 }
 
-// measureRestart applies load, restarts all stores, and times the first write to each region.
+// measureRestart applies load, restarts all stores, and times the first write to each region. All
+// times are measured from the start of the restart: "booted ms" until the stores have started, and
+// "all ms" until every region has accepted a write.
 func measureRestart(o options, sc scenario, s library, r *result) error {
 	// The load only fills the logs and the state machines, so its figures are discarded.
 	if err := runLoad(o, sc, s, &result{}); err != nil {
@@ -251,7 +258,8 @@ func startStores(s library) error {
 }
 
 // timeFirstWrites calls disrupt, and then retries a write to each region until it succeeds. It
-// returns the sorted times since the call of disrupt.
+// returns the sorted times since the call of disrupt. The writes run concurrently, one client per
+// region, and begin only once disrupt has returned.
 func timeFirstWrites(s side, r *result, regions []int, disrupt func() error) ([]time.Duration, usage, error) {
 	latencies := make([]time.Duration, len(regions))
 	used, err := r.measure(nil, func() error {

@@ -17,7 +17,8 @@ import (
 )
 
 // compare runs all pairs and prints the medians of each scenario when it finishes. A failed
-// scenario does not stop the others.
+// scenario does not stop the others. The errors of all failed pairs are joined in the result.
+// Without -dir, the data is in a temporary directory that compare removes.
 func compare(o options, chosen []scenario) (err error) {
 	if o.dir == "" {
 		o.dir, err = os.MkdirTemp("", "ordeal-bench-")
@@ -45,6 +46,7 @@ func compare(o options, chosen []scenario) (err error) {
 		case o.sides != "":
 			sides = strings.Split(o.sides, ",")
 		case o.before != "":
+			// Compare this build of our store with the earlier one.
 			sides = []string{sides[0], sideBefore}
 		}
 		fmt.Printf("%s: %s\n", sc.Name, sc.description())
@@ -116,7 +118,9 @@ const sideBefore = "before"
 // diskSettle is the pause before a run, which lets the disk finish deleting the other side's files.
 const diskSettle = 3 * time.Second
 
-// runSide runs one side in a child process, with an empty data directory on an idle disk.
+// runSide runs one side in a child process, with an empty data directory on an idle disk. A new
+// process keeps the heap and the goroutines of one side from affecting the next. After a failure,
+// the directory is left in place.
 func runSide(o options, sc scenario, name string) (*result, error) {
 	dir := filepath.Join(o.dir, name)
 	if err := os.RemoveAll(dir); err != nil {
@@ -178,7 +182,8 @@ func (r *result) line() string {
 }
 
 // printMedians prints the medians of both sides and their ratio. The ratio is that of the first
-// side to the second, and is printed only if there are two.
+// side to the second, and is printed only if there are two. runs must not be empty; its first
+// result determines which figures are printed.
 func printMedians(runs []*result, sides []string) {
 	fmt.Printf("  %-18s", "median")
 	for _, s := range sides {

@@ -30,8 +30,10 @@ var errNoSnapshots = errors.New("snapshots are not supported")
 
 // The first byte of a database key gives its kind.
 const (
+	// indexPrefix precedes the ID of a shard. The value is the shard's applied index.
 	indexPrefix = 0
-	dataPrefix  = 1
+	// dataPrefix precedes a client's key.
+	dataPrefix = 1
 )
 
 // keyLenBytes is the size of the key's length at the start of a command.
@@ -149,8 +151,11 @@ func (m *diskMap) Sync() error { return m.db.LogData(nil, pebble.Sync) }
 // Close does nothing, because other shards may still use the database.
 func (m *diskMap) Close() error { return nil }
 
+// PrepareSnapshot returns errNoSnapshots.
 func (m *diskMap) PrepareSnapshot() (any, error) { return nil, errNoSnapshots }
 
+// SaveSnapshot returns errNoSnapshots.
 func (m *diskMap) SaveSnapshot(any, io.Writer, <-chan struct{}) error { return errNoSnapshots }
 
+// RecoverFromSnapshot returns errNoSnapshots.
 func (m *diskMap) RecoverFromSnapshot(io.Reader, <-chan struct{}) error { return errNoSnapshots }

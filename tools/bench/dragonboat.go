@@ -36,7 +36,8 @@ const (
 type dragonboat struct {
 	// dir has a subdirectory for each host.
 	dir string
-	sc  scenario
+	// sc determines the number of shards, the timeouts and whether shards quiesce.
+	sc scenario
 	// addrs maps each replica ID to its host's Raft address. It is the membership of every shard.
 	addrs map[uint64]string
 	// hosts is indexed by replica ID, 1 to 3. A stopped host is nil.
@@ -47,7 +48,9 @@ type dragonboat struct {
 
 // dragonHost is one NodeHost with the database of its state machines.
 type dragonHost struct {
+	// host runs a replica of every shard.
 	host *db.NodeHost
+	// data is shared by the state machines of those replicas.
 	data *pebble.DB
 	// sessions is indexed by region.
 	sessions []*client.Session
@@ -133,6 +136,8 @@ func wantedLeader(region int) uint64 { return uint64(region%stores) + 1 }
 
 // balance calls transfer until every region is led by its wantedLeader. That function starts a
 // transfer for each misplaced leader, and returns their number.
+//
+// Errors from transfer are retried too. balance fails after balanceMax.
 func balance(transfer func() (missing int, err error)) error {
 	for begin := time.Now(); ; time.Sleep(balanceStep) {
 		missing, err := transfer()
@@ -214,11 +219,14 @@ func (d *dragonboat) Close() error {
 
 // withLeader calls f on the host of the region's leader in this process, which is Dragonboat's
 // intended use. If f fails, it refreshes the cached leader.
+//
+// It makes one attempt, bounded by the scenario's timeout.
 func (d *dragonboat) withLeader(region int, f func(context.Context, *dragonHost) error) error {
 	leader := d.leaders[region].Load()
 	if leader == 0 {
 		leader = d.Leader(region)
 	}
+	// Index 0 is never set, so an unknown leader yields nil too.
 	h := d.hosts[leader].Load()
 	if h == nil {
 		d.Leader(region)

@@ -92,7 +92,8 @@ func (e *etcdSide) build() (string, error) {
 	return programs[process.Server].Build(cache, false, os.Stderr)
 }
 
-// connect connects to the leader.
+// connect connects to the leader. It queries each member once, and returns an error if none of them
+// reports that it leads.
 func (e *etcdSide) connect(addrs []string) error {
 	for _, addr := range addrs {
 		conns, err := dial(addr, connsMax)
@@ -200,6 +201,7 @@ func dial(addr string, n int) ([]*grpc.ClientConn, error) {
 	return conns, nil
 }
 
+// closeConns closes all connections.
 func closeConns(conns []*grpc.ClientConn) {
 	for _, c := range conns {
 		_ = c.Close() // fails only if already closed

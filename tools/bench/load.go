@@ -28,8 +28,11 @@ type transactor interface {
 
 // Phases of a load.
 const (
+	// phaseWarm runs operations without measuring them.
 	phaseWarm = iota
+	// phaseMeasure records the latency of each successful operation.
 	phaseMeasure
+	// phaseEnd makes each client stop after its current operation.
 	phaseEnd
 )
 
@@ -41,6 +44,7 @@ const latenciesPrealloc = 4096
 
 // load is a set of closed-loop clients that run until phaseEnd.
 type load struct {
+	// sc determines the mix of operations, the keys and the size of the values.
 	sc scenario
 	// phase is the current phase. An operation is measured only if it starts and ends in
 	// phaseMeasure.
@@ -65,6 +69,7 @@ func (l *load) client(number int, c conn) error {
 		return errors.New("this side does not support transactions")
 	}
 
+	// The seed depends only on the client, so both sides get the same sequence of operations.
 	rnd := rand.New(rand.NewPCG(uint64(number), 1))
 	value := make([]byte, l.sc.valueSize())
 	took := make([]time.Duration, 0, latenciesPrealloc)
@@ -133,6 +138,9 @@ func (l *load) get(c conn, region int, key []byte) error {
 
 // runLoad runs a scenario's clients through the warm-up and the measurement, and stores the figures
 // in r.
+//
+// Failed operations count toward neither throughput nor latency, and are noted in r.Note. It
+// returns an error if no operation succeeded within the measurement.
 func runLoad(o options, sc scenario, s side, r *result) error {
 	l := &load{sc: sc}
 	if sc.ReadPercent > 0 {
@@ -191,7 +199,8 @@ const (
 	preloadTxnsMax = 8
 )
 
-// preloadKeys writes every key once.
+// preloadKeys writes every key once. Reads then always find a value of the size that load.get
+// expects.
 func preloadKeys(s side, sc scenario) error {
 	total := keysTotal / sc.Regions * sc.Regions // all regions have the same number of keys
 	txnSlots := make(chan struct{}, preloadTxnsMax)
@@ -227,7 +236,8 @@ const (
 	retryStep = 2 * time.Millisecond
 )
 
-// retry retries f until it succeeds or retryMax has passed.
+// retry retries f until it succeeds or retryMax has passed. It returns the last error. f may run
+// more than once, so it must be safe to repeat.
 func retry(f func() error) error {
 	for begin := time.Now(); ; time.Sleep(retryStep) {
 		err := f()
@@ -246,7 +256,7 @@ func regionKey(region, i int) []byte {
 	return k
 }
 
-// regionStartKey returns the start key of a region.
+// regionStartKey returns the start key of a region. It is a prefix of all the region's keys.
 func regionStartKey(region int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(region)) }
 
 // percentile returns the p-th percentile of a list that is sorted and not empty, without

@@ -34,6 +34,9 @@ type usage struct {
 func (u usage) cores() float64 { return u.own / u.elapsed }
 
 // measure calls f and returns the usage during the call. It records other programs' load in r.
+//
+// servers holds the PIDs of the server processes whose CPU time counts as the side's own. An error
+// from f takes precedence over one from sampling.
 func (r *result) measure(servers []int, f func() error) (usage, error) {
 	begin := time.Now()
 	before, beforeErr := sampleCPU(servers)
@@ -50,7 +53,9 @@ func (r *result) measure(servers []int, f func() error) (usage, error) {
 	return u, cmp.Or(err, beforeErr, afterErr)
 }
 
-// sampleCPU returns the total CPU times of the machine, this process and its servers.
+// sampleCPU returns the total CPU times of the machine, this process and its servers. The times are
+// cumulative, so only the difference between two samples is meaningful. It fails if a server has
+// exited.
 func sampleCPU(servers []int) (u usage, err error) {
 	var self syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &self); err != nil {
@@ -88,6 +93,7 @@ func readProcess[T any](pid int, read func(procfs.Proc) (T, error)) (none T, err
 }
 
 // residentMiB releases free memory to the operating system and returns the RSS of this process.
+// Without the release, the figure would depend on when the garbage collector last ran.
 func residentMiB() (float64, error) {
 	debug.FreeOSMemory()
 	rss, _, err := memoryMiB(os.Getpid())

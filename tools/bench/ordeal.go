@@ -25,6 +25,7 @@ type ordeal struct{ routes }
 
 // routes holds the client side of a cluster, whose stores run in this process or in others.
 type routes struct {
+	// sc determines the number of regions and the API.
 	sc scenario
 	// remote is nil until the cluster has been created.
 	remote *cluster.Remote
@@ -35,7 +36,10 @@ type routes struct {
 // route holds a region, the peer that receives its requests, and the request context. It is
 // immutable.
 type route struct {
+	// region is never refreshed, because the benchmarks neither split regions during a load nor
+	// change their peers.
 	region *metapb.Region
+	// leader is the presumed leader. After an error it may be only the next peer to try.
 	leader *metapb.Peer
 	ctx    *kvrpcpb.Context
 }
@@ -86,7 +90,8 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 	return o.createRegions()
 }
 
-// createRegions splits the only region, spreads the leaders, and records the routes.
+// createRegions splits the only region, spreads the leaders, and records the routes. It returns
+// once every region is led by its wantedLeader.
 func (rs *routes) createRegions() error {
 	var keys [][]byte
 	for i := 1; i < rs.sc.Regions; i++ {
@@ -207,7 +212,7 @@ func (c routedConn) check(n int, r *route, err error, matches bool, regionErr *e
 	return nil
 }
 
-// nextPeer routes further requests to the next peer.
+// nextPeer routes further requests to the next peer. It does nothing if the route is no longer r.
 func (c routedConn) nextPeer(n int, r *route) {
 	peers := r.region.GetPeers()
 	for i, p := range peers {
@@ -218,7 +223,8 @@ func (c routedConn) nextPeer(n int, r *route) {
 	}
 }
 
-// procConn returns a connection that calls, through p, the store that each request names.
+// procConn returns a connection that calls, through p, the store that each request names. Each call
+// blocks p for at most timeout.
 func procConn(p world.Proc, timeout time.Duration) storeConn {
 	return func(req wire.Call) (proto.Message, error) {
 		to := world.Addr{Node: world.NodeID(req.GetContext().GetPeer().GetStoreId())}

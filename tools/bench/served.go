@@ -54,6 +54,7 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 		return err
 	}
 
+	// The remote cluster is used to create the regions and find their leaders.
 	cfg := cluster.DefaultConfig()
 	cfg.Stores = stores
 	cfg.PDs = stores

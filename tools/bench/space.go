@@ -22,6 +22,9 @@ const (
 
 // measureRest applies load to our servers, and measures the memory of the stores before it, after
 // it and after restTime. A scenario that deletes also measures the disk usage.
+//
+// The disk is measured before the keys are deleted and again restTime afterward, which shows how
+// much space the stores reclaim. The figures of the load itself are discarded.
 func measureRest(o options, sc scenario, s *serverSide, r *result) error {
 	if err := recordStoreMemory(s, r, "PSS MiB at start"); err != nil {
 		return err
@@ -73,7 +76,8 @@ func overwriteKeys(sc scenario, s *serverSide) error {
 }
 
 // forEachKey calls op for spaceKeys keys, from the scenario's number of clients, and retries
-// failures.
+// failures. The keys are spread evenly over the regions, and each belongs to one client. Each
+// attempt has a timeout of opTimeout.
 func forEachKey(sc scenario, op func(ctx context.Context, key []byte) error) error {
 	return parallel(sc.Clients, func(client int) error {
 		for i := client; i < spaceKeys; i += sc.Clients {
@@ -90,7 +94,8 @@ func forEachKey(sc scenario, op func(ctx context.Context, key []byte) error) err
 	})
 }
 
-// recordStoreMemory records the total PSS of the stores.
+// recordStoreMemory records the total PSS of the stores. The figure is in MiB, under the given
+// name. PSS counts the pages of the shared executable only once.
 func recordStoreMemory(s *serverSide, r *result, name string) error {
 	storePIDs := s.Servers()[len(s.cluster.Topology.PD):] // the PD members come first
 	_, pss, err := memoryMiB(storePIDs...)
@@ -98,7 +103,8 @@ func recordStoreMemory(s *serverSide, r *result, name string) error {
 	return err
 }
 
-// recordStoreDisk records the mean size of the stores' directories.
+// recordStoreDisk records the mean size of the stores' directories. The figure is in MiB, and sums
+// the apparent sizes of the files instead of their allocated blocks.
 func recordStoreDisk(dir string, r *result, name string) error {
 	var total int64
 	add := func(_ string, entry fs.DirEntry, err error) error {
