@@ -91,7 +91,8 @@ func regionAfterChange(r *metapb.Region, c *ordealpb.ChangePeerV2Request) *metap
 	return r
 }
 
-// applyPeerChange applies one change to r in place.
+// applyPeerChange applies one change to r in place. joint is set if the change is part of one that
+// enters a joint configuration. The caller updates the epoch.
 func applyPeerChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) {
 	if c.GetChangeType() == pdpb.ConfChangeType_RemoveNode {
 		region.RemovePeer(r, c.GetPeer().GetStoreId())

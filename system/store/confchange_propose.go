@@ -19,7 +19,8 @@ import (
 type membership struct{ *Store }
 
 // proposeConfChange validates and proposes a membership change. It returns a permanent error for an
-// invalid change, and a retryable regionError for a change that cannot be made yet.
+// invalid change, and a retryable regionError for a change that cannot be made yet. req is nil if
+// no client waits for the change. A request without changes leaves a joint configuration.
 func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request, req *request) error {
 	if !p.acceptsConfChanges() {
 		return regionError{err: region.ProposalInMergingMode(p.region.GetId())}
@@ -49,7 +50,8 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 	return nil
 }
 
-// validateChanges returns an error if c is invalid for r.
+// validateChanges returns an error if c is invalid for r. The result depends only on r and c, so it
+// holds on every replica that applies c at the same epoch.
 func validateChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) error {
 	cc := toRaftConfChange(c)
 	joint := region.IsJoint(r)

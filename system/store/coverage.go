@@ -11,6 +11,7 @@ import (
 // States returns the states of a store or its Raft groups that faults can wait for.
 func States() []coverage.State { return slices.Concat(states, raft.States) }
 
+// states lists the store's own coverage states, which the variables below declare.
 var states coverage.Table
 
 var (

@@ -30,7 +30,9 @@ var (
 
 // failpoint is a named place in the store's code at which a test can inject a fault.
 type failpoint struct {
+	// name is the name in gofail's registry, which is also passed to Config.Failpoint.
 	name string
+	// gate only decides whether Config.Failpoint is called. The value of its term is ignored.
 	gate *gofail.Failpoint
 }
 

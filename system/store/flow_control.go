@@ -20,6 +20,7 @@ const RegionShare = 8
 
 // load counts the pending requests of one region or of the whole store.
 type load struct {
+	// requests is the number of admitted requests that have no response yet.
 	requests int
 	// bytes is the sum of their costs; see requestCost.
 	bytes uint64
@@ -85,7 +86,8 @@ func (s *Store) availableBytes() uint64 {
 
 // admit charges a request of size bytes to its region and to the store, or returns an error if
 // either is at capacity. Reads and writes count equally, because both hold memory until they
-// complete.
+// complete. While the disk is nearly full, it also rejects requests that add data. The charge lasts
+// until request.release.
 func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	cost := requestCost(req.body, size)
 	if s.diskLow && addsData(req.body) {
@@ -130,7 +132,7 @@ func (s *operations) checkOverload(p *peer, cost uint64) *errorpb.Error {
 	return nil
 }
 
-// release releases the capacity charged to a request, if any.
+// release releases the capacity charged to a request, if any. It is idempotent.
 func (req *request) release() {
 	if req.chargedTo[0] == nil {
 		return

@@ -33,7 +33,8 @@ type garbageState struct {
 	next []byte `restart:"volatile"`
 }
 
-// isClean reports whether a scan would find no garbage at any safe point.
+// isClean reports whether a scan would find no garbage at any safe point. It relies on a complete
+// scan that began in a later turn than the last write.
 func (g *garbageState) isClean() bool { return g.scannedClean && g.lastWriteTurn < g.scanStartTurn }
 
 // collectGarbage scans for garbage and locks, and proposes a command that deletes the garbage.
@@ -124,7 +125,8 @@ func (s *operations) findGarbage(
 	return found, next, nil
 }
 
-// applyGarbage deletes the garbage that the leader found.
+// applyGarbage deletes the garbage that the leader found. It first raises the region's safe point,
+// which never decreases. If the range has changed since the scan, the command has no effect.
 func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.CollectGarbageCommand, pr *proposal) {
 	if !p.matchesVersion(epoch) {
 		s.ops.failProposal(p, pr, region.EpochNotMatch(p.region))

@@ -25,12 +25,14 @@ func newLeases(cfg Config) *raft.Leases {
 }
 
 // maxLeasePromise returns the guaranteed time for which a peer withholds votes after responding to
-// a heartbeat.
+// a heartbeat. It is one tick less than the election timeout, because the first tick may follow the
+// heartbeat at once.
 func (c Config) maxLeasePromise() time.Duration {
 	return time.Duration(c.ElectionTicks-1) * c.TickInterval
 }
 
-// setClock passes the current turn's time to the groups.
+// setClock passes the current turn's time to the groups. In the first turn, it also makes them
+// withhold votes, because the store may have made promises before it restarted.
 func (s *Store) setClock() {
 	if s.leases == nil {
 		return

@@ -6,6 +6,8 @@ import "ordeal/internal/proto/metapb"
 // merged.
 const mergeChecks = 3
 
+// mergeEnabled reports whether the store initiates merges. Clients and PD can request merges
+// regardless.
 func (c *Config) mergeEnabled() bool { return c.RegionMergeBytes > 0 || c.RegionMergeKeys > 0 }
 
 // isSmall reports whether a region is within every configured merge limit.

@@ -11,6 +11,7 @@ import (
 // outbox collects a turn's messages by destination, in order of first use, into one packet for each
 // store, or several if they don't fit. A message must not be modified after it was added.
 type outbox struct {
+	// packets is in order of creation. Only the last packet of a destination accepts messages.
 	packets []outPacket
 	// spare holds empty packet bodies for reuse.
 	spare []*ordealpb.StorePacket
@@ -20,7 +21,9 @@ type outbox struct {
 
 // outPacket is a packet that is being filled for one store.
 type outPacket struct {
-	to   world.Addr
+	// to is the address of the destination store.
+	to world.Addr
+	// body has no header until take sets it.
 	body *ordealpb.StorePacket
 	// bytes is the approximate size of body.
 	bytes int
@@ -72,9 +75,12 @@ func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
 
 // packetHeader holds the fields that describe the sender in each of its packets.
 type packetHeader struct {
-	clusterID      uint64
+	// clusterID lets the receiver drop packets from another cluster.
+	clusterID uint64
+	// clusterVersion lets the receiver adopt a new cluster version without waiting for PD.
 	clusterVersion version.Version
-	generation     uint64
+	// generation is the sender's recovery generation; see recovery.acceptsPacket.
+	generation uint64
 }
 
 func (s *Store) packetHeader() packetHeader {

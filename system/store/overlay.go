@@ -18,7 +18,9 @@ type overlay struct {
 
 // overlayValue is the result of a point write. The zero value is a deletion.
 type overlayValue struct {
-	value  []byte
+	// value aliases the argument of put.
+	value []byte
+	// exists distinguishes an empty value from a deletion.
 	exists bool
 }
 

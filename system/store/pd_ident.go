@@ -19,7 +19,8 @@ import (
 // the store ID. PD rejects a store with a different disk ID, which then needs a new store ID. A
 // store does not participate in any region until it has registered with PD once.
 
-// loadIdent checks that the disk belongs to this store, or initializes an empty disk.
+// loadIdent checks that the disk belongs to this store, or initializes an empty disk. It also
+// returns an error if the disk was created for the other API, or has an unsupported version.
 func (s *pdClient) loadIdent() error {
 	v, ok := s.eng.Get(engine.StoreIdentKey())
 	id := &ordealpb.StoreIdent{ClusterId: s.cfg.ClusterID, StoreId: s.cfg.StoreID, DiskId: s.env.Nonce, Txn: s.cfg.Txn}
@@ -69,10 +70,12 @@ func (s *pdClient) header() *pdpb.RequestHeader {
 	return &pdpb.RequestHeader{ClusterId: s.ClusterID()}
 }
 
-// isAdmitted reports whether the store may participate in regions.
+// isAdmitted reports whether the store may participate in regions. That is so once PD has accepted
+// its disk, even if PD is unreachable after a restart. A disk without an ID needs no admission.
 func (s *Store) isAdmitted() bool { return s.pd.ident.GetRegistered() || s.pd.ident.GetDiskId() == 0 }
 
-// onRegistered handles PD's response to the store's registration.
+// onRegistered handles PD's response to the store's registration. The first acceptance is recorded
+// on disk, together with the cluster ID if the store had none.
 func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 	if refusal := resp.GetHeader().GetError(); refusal != nil {
 		s.stopIfIncompatible(refusal)

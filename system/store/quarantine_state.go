@@ -30,9 +30,12 @@ func (q quarantinePhase) isReleased() bool { return q == purgeBlocked }
 
 // quarantinedPeer is a peer that is out of service.
 type quarantinedPeer struct {
-	phase  quarantinePhase `restart:"volatile"`
+	// phase is not persisted. After a restart, it is quarantined again.
+	phase quarantinePhase `restart:"volatile"`
+	// region is the persisted descriptor of the peer's region.
 	region *metapb.Region
-	peer   *metapb.Peer
+	// peer is the member whose removal the store requests.
+	peer *metapb.Peer
 	// members is the latest known membership, from region or from PD. The current leader may have
 	// joined after the end of the quarantined peer's log.
 	members []*metapb.Peer `restart:"volatile"`

@@ -14,7 +14,9 @@ import (
 type ranges struct {
 	// byStart orders the regions by start key. Because they are disjoint, that also orders their
 	// ends.
-	byStart  *btree.BTreeG[*metapb.Region]
+	byStart *btree.BTreeG[*metapb.Region]
+	// byRegion holds the same descriptors by region ID. They must not be modified while they are in
+	// the index.
 	byRegion map[uint64]*metapb.Region
 }
 
@@ -28,6 +30,7 @@ func newRanges() *ranges {
 }
 
 // set atomically inserts or replaces the given regions. It panics if any regions would overlap.
+// Regions whose boundaries change together, as in a split, must be passed in one call.
 func (idx *ranges) set(rs ...*metapb.Region) {
 	for _, r := range rs {
 		idx.drop(r.GetId())
@@ -41,7 +44,8 @@ func (idx *ranges) set(rs ...*metapb.Region) {
 	}
 }
 
-// allOverlapping returns all regions other than id that overlap [start, end), in key order.
+// allOverlapping returns all regions other than id that overlap [start, end), in key order. An
+// empty end denotes the end of the key space, and an id of 0 excludes no region.
 func (idx *ranges) allOverlapping(id uint64, start, end []byte) []*metapb.Region {
 	var out []*metapb.Region
 	visit := func(r *metapb.Region) bool {

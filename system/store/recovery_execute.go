@@ -175,6 +175,7 @@ func (s *recovery) applyRemainingWrites(p *peer) {
 
 // projection follows the descriptor of a region through log entries, without applying them.
 type projection struct {
+	// store only decodes membership changes. A projection never modifies it.
 	store *Store
 	// region is the descriptor after the entries so far.
 	region *metapb.Region

@@ -12,7 +12,8 @@ import (
 )
 
 // report returns one page of the store's replicas, after suspending the store if req names an
-// attempt.
+// attempt. The replicas are in order of region ID, starting at FirstRegionId. A page ends with the
+// replica that exceeds the size limit, and its NextRegionId is 0 if it is the last.
 func (s *recovery) report(req *ordealpb.ReportReplicasRequest) (*ordealpb.AdminResponse, error) {
 	if attempt := req.GetAttempt(); attempt != 0 {
 		if err := s.suspend(attempt); err != nil {

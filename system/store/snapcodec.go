@@ -18,6 +18,7 @@ func appendPair(b, key, value []byte) []byte {
 }
 
 // eachPair calls fn for each pair in a chunk's data. It returns false at the first malformed pair.
+// The key and the value alias data.
 func eachPair(data []byte, fn func(key, value []byte)) bool {
 	for len(data) > 0 {
 		key, rest, ok := cutField(data)
@@ -54,7 +55,8 @@ func chunkChecksum(c *ordealpb.SnapshotChunk) uint64 {
 	return d.Sum64()
 }
 
-// streamSum computes a stream's checksum from the checksums of its chunks, in order.
+// streamSum computes a stream's checksum from the checksums of its chunks, in order. It detects a
+// stream that was assembled from the wrong chunks, even if each of them is intact.
 type streamSum struct{ digest *xxhash.Digest }
 
 func newStreamSum() streamSum { return streamSum{digest: xxhash.New()} }

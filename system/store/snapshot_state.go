@@ -21,6 +21,7 @@ type snapshotSource struct {
 	at raft.ID
 	// data is the replicated state other than the pairs, and the snapshot's ID.
 	data *ordealpb.SnapshotData
+	// view holds the pairs as of at. It counts toward engine.MaxViews until the source is released.
 	view *engine.View
 	// streams is the number of streams that read from this source.
 	streams int
@@ -41,11 +42,14 @@ const (
 
 // incomingSnapshot is a snapshot that is being received.
 type incomingSnapshot struct {
-	phase  incomingPhase
+	// phase changes only through advance.
+	phase incomingPhase
+	// region is the region's ID. A store receives at most one snapshot per region at a time.
 	region uint64
 	// header is the Raft message, which is held back until all chunks have arrived.
 	header *ordealpb.RaftMessage
-	data   *ordealpb.SnapshotData
+	// data is decoded from header. It holds the snapshot's ID and the region's descriptor.
+	data *ordealpb.SnapshotData
 	// term is the term of the leader that sends the snapshot.
 	term uint64
 	// at is the snapshot's log position.
@@ -60,7 +64,7 @@ type incomingSnapshot struct {
 	lastChunk uint64
 }
 
-// advance moves the snapshot to the next phase.
+// advance moves the snapshot to the next phase. It panics if to is any other phase.
 func (in *incomingSnapshot) advance(to incomingPhase) {
 	if to != in.phase+1 {
 		panic("store: invalid snapshot phase transition")

@@ -142,6 +142,8 @@ func (s *sizeState) hasPendingWork(c *Config) bool {
 // reachesLimit reports whether n has reached bound. A bound of 0 means no limit.
 func reachesLimit(n, bound uint64) bool { return bound > 0 && n >= bound }
 
+// splitEnabled reports whether the store initiates splits. Clients and PD can request splits
+// regardless.
 func (c *Config) splitEnabled() bool { return c.RegionSplitBytes > 0 || c.RegionSplitKeys > 0 }
 
 // sizeTrackingEnabled reports whether leaders measure the sizes of their regions.

@@ -155,6 +155,7 @@ func outcomeMayBeCollected(call, resp proto.Message, safePoint uint64) bool {
 // overlayReader is an mvcc.Reader that sees all earlier commands, including those of this turn.
 type overlayReader struct{ *applier }
 
+// Read implements mvcc.Reader.
 func (c overlayReader) Read(key []byte) ([]byte, bool, error) {
 	return c.read(key)
 }
@@ -182,10 +183,13 @@ func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request)
 // engineSnapshot adapts the engine to mvcc.Snapshot, translating between user keys and engine keys.
 type engineSnapshot struct{ *engine.Engine }
 
+// Read implements mvcc.Reader. It does not see the writes in the batch.
 func (e engineSnapshot) Read(key []byte) ([]byte, bool, error) {
 	return e.Engine.Read(engine.DataKey(key))
 }
 
+// Scan implements mvcc.Snapshot. The bounds, and the keys that fn receives, lack the engine's
+// prefix for data keys.
 func (e engineSnapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
 	lo, hi := engine.DataRange(start, end)
 	walk := e.ReadRange
