@@ -56,6 +56,7 @@ func Execute(data Reader, req proto.Message) (proto.Message, []*ordealpb.Op, err
 
 // command holds the state of a command being evaluated.
 type command struct {
+	// data is the region's state before the command.
 	data Reader
 	// writes holds the command's writes, in order. Reads do not see them. A command that fails
 	// discards them, which makes it atomic.
@@ -98,6 +99,7 @@ func (c *command) load(key []byte) record {
 	return r
 }
 
+// decodeState decodes the value of a state record. It panics if b is malformed.
 func decodeState(b []byte) *ordealpb.TxnKey { return wire.MustDecode[ordealpb.TxnKey](b) }
 
 // save writes the state of a key. An empty state is deleted instead, so that a key that was only
@@ -147,7 +149,8 @@ func (c *command) loadRecentOutcome(r record, start uint64) (commit uint64, ok b
 }
 
 // finishTxn records a transaction's outcome at a key and releases its lock, if it holds one. commit
-// is 0 for a rollback.
+// is 0 for a rollback. The outcome record outlives the lock, so that a duplicate or delayed request
+// of the transaction finds the decision. Only garbage collection and range deletions remove it.
 func (c *command) finishTxn(r record, start, commit uint64) {
 	// EndedTs tells loadRecentOutcome about outcomes that CommitTs does not reveal.
 	if commit == 0 || !r.isPrewrittenBy(start) {
@@ -166,7 +169,9 @@ func (c *command) finishTxn(r record, start, commit uint64) {
 	c.put(timestampedKey(r.encoded, recordOutcome, start), binary.BigEndian.AppendUint64(nil, commit))
 }
 
-// commitValue turns the value stored in the lock into a committed version.
+// commitValue turns the value stored in the lock into a committed version. It updates r's state,
+// which the caller must save. A lock of type Lock creates no version, but still advances CommitTs
+// and so conflicts with concurrent writers.
 func (c *command) commitValue(r record, commit uint64) {
 	if r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
 		// The key is not part of the commit. A delayed request may have locked it after later

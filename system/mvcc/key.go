@@ -13,7 +13,9 @@ import (
 // groupSize bytes of the key, padded with zeros, and a marker byte equal to groupFull minus the
 // padding length. The last group has at least one byte of padding.
 const (
+	// groupSize is the number of key bytes in a group.
 	groupSize = 8
+	// groupFull is the marker of a group without padding, which another group must follow.
 	groupFull = 0xff
 )
 
@@ -64,7 +66,8 @@ func encodedLen(b []byte) int {
 	return 0
 }
 
-// EncodedPrefix returns the encoded-key prefix of a record key.
+// EncodedPrefix returns the encoded-key prefix of a record key. The result aliases record, and is
+// empty if there is no such prefix.
 func EncodedPrefix(record []byte) []byte { return record[:encodedLen(record)] }
 
 // IsEncodedKey reports whether b is a valid region boundary, that is, an encoded key with no
@@ -90,10 +93,16 @@ const timestampLen = 8
 
 // Record kinds, stored in the byte after the encoded key.
 const (
-	recordState   = 0
+	// recordState holds a key's lock and last commit. It has no timestamp, and sorts first.
+	recordState = 0
+	// recordVersion holds a committed write, under its commit timestamp.
 	recordVersion = 1
+	// recordOutcome holds a transaction's commit timestamp, or 0 for a rollback, under its start
+	// timestamp.
 	recordOutcome = 2
-	recordValue   = 3
+	// recordValue holds a prewritten value longer than shortValueMax, under the writer's start
+	// timestamp. It must remain the highest kind, because eachKey skips a key by seeking past it.
+	recordValue = 3
 )
 
 // stateKey returns the key of the state record. It never modifies the array of encoded.
@@ -106,7 +115,8 @@ func timestampedKey(encoded []byte, kind byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, ^ts)
 }
 
-// splitRecord parses a record key. ts is 0 for a state record.
+// splitRecord parses a record key. ts is 0 for a state record. encoded aliases b. It panics if b is
+// not a valid record key.
 func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 	if !IsRecord(b) {
 		panic(fmt.Sprintf("mvcc: invalid record key %x", b))
@@ -141,15 +151,19 @@ type version struct {
 	// startTS is the start timestamp of the writer. A long value is stored under it.
 	startTS uint64
 	// kind is the version type. Only versionPut stores its value inline.
-	kind  byte
+	kind byte
+	// value is empty unless kind is versionPut. A one-phase commit stores even a long value here.
 	value []byte
 }
 
 // Version kinds, stored in the byte after the start timestamp.
 const (
-	versionPut       = 'p'
+	// versionPut is followed by the value.
+	versionPut = 'p'
+	// versionLongValue refers to the recordValue of the same key and start timestamp.
 	versionLongValue = 'r'
-	versionDelete    = 'd'
+	// versionDelete hides the older versions from reads at or after its commit timestamp.
+	versionDelete = 'd'
 )
 
 // versionHeaderLen is the size of a version's start timestamp and kind, in bytes.

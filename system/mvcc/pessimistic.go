@@ -9,6 +9,9 @@ import (
 
 // pessimisticLock atomically locks keys whose new values are not yet known. A pessimistic lock
 // blocks writers but not readers. It needs no outcome record, because nothing has been prewritten.
+//
+// It never waits. If another transaction holds one of the keys, the response has a Locked error,
+// and no key is locked.
 func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.PessimisticLockResponse {
 	resp := &kvrpcpb.PessimisticLockResponse{}
 	size := 0
@@ -92,7 +95,8 @@ func (c *command) versionValue(r record, v version) []byte {
 }
 
 // checkPessimisticLock returns the error that prevents a transaction from taking a pessimistic
-// lock, or nil.
+// lock, or nil. Conflicts are checked against for_update_ts rather than the start timestamp, so the
+// transaction can retry with a later one instead of aborting.
 func (c *command) checkPessimisticLock(
 	r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation,
 ) *kvrpcpb.KeyError {
@@ -127,7 +131,8 @@ func (c *command) pessimisticRollback(req *kvrpcpb.PessimisticRollbackRequest) *
 	return &kvrpcpb.PessimisticRollbackResponse{}
 }
 
-// unlock removes a lock.
+// unlock removes a lock. It saves the key's state, but records no outcome and does not delete a
+// value that is stored separately; see finishTxn.
 func (c *command) unlock(r record) {
 	r.Lock = nil
 	r.Value = nil

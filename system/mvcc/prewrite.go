@@ -126,7 +126,9 @@ func ChooseAbove(req *kvrpcpb.PrewriteRequest, maxTS uint64) {
 	}
 }
 
-// newLock returns the lock for a mutation. old is the transaction's pessimistic lock, or nil.
+// newLock returns the lock for a mutation. old is the transaction's pessimistic lock, or nil. The
+// TTL and the minimum commit timestamp never fall below those of old, which heartbeats and readers
+// may have raised.
 func newLock(req *kvrpcpb.PrewriteRequest, m *kvrpcpb.Mutation, old *kvrpcpb.LockInfo) *kvrpcpb.LockInfo {
 	kind := m.GetOp()
 	if kind == kvrpcpb.Op_Insert {
@@ -177,7 +179,8 @@ func lockNotFoundError(start uint64) *kvrpcpb.KeyError {
 }
 
 // checkPrewrite returns the error that prevents a transaction from prewriting a mutation, or nil.
-// The transaction may hold a pessimistic lock on the key.
+// The transaction may hold a pessimistic lock on the key. mutation is an index into the request's
+// mutations. rolledBack is set if the key has a rollback record of the transaction.
 func (c *command) checkPrewrite(
 	r record, req *kvrpcpb.PrewriteRequest, mutation int, rolledBack bool,
 ) *kvrpcpb.KeyError {
@@ -229,7 +232,8 @@ func (c *command) checkPrewrite(
 	return nil
 }
 
-// writeConflictError returns a write conflict error.
+// writeConflictError returns a write conflict error. It names the key's last commit as the
+// conflicting transaction.
 func (r record) writeConflictError(
 	start uint64, primary []byte, reason kvrpcpb.WriteConflict_Reason,
 ) *kvrpcpb.KeyError {

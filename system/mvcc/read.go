@@ -38,6 +38,7 @@ type Region struct {
 // Next is the resume position of a read that reached a limit. More is false if the read is
 // complete.
 type Next struct {
+	// More is set if the read stopped before the end of its keys.
 	More bool
 	// Key is the first key of the next page. In a reverse scan, it is the exclusive upper bound of
 	// the next page.
@@ -47,6 +48,9 @@ type Next struct {
 // Read serves a read-only request. If it reaches a limit, it returns a partial response and the
 // resume position. It returns an error if reading the snapshot fails, and panics if IsRead(req) is
 // false.
+//
+// A get, batch get or scan at a timestamp before r.SafePoint gets a key error in its response. So
+// does a key whose lock blocks the read; the client resolves the lock and retries.
 func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error) {
 	switch q := req.(type) {
 	case *kvrpcpb.GetRequest:
@@ -91,6 +95,7 @@ func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error
 // snapshotRead is a read at a timestamp.
 type snapshotRead struct {
 	Region
+	// ts is the read timestamp. The read sees the versions committed at or before it.
 	ts uint64
 	// context holds the isolation level, and the locks whose outcome the client already knows.
 	context *kvrpcpb.Context
@@ -221,7 +226,8 @@ func (s *snapshotRead) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Ne
 	return pairs, next, nil
 }
 
-// clip returns the encoded intersection of the region with a range of unencoded keys.
+// clip returns the encoded intersection of the region with a range of unencoded keys. An empty end,
+// in the argument or the result, denotes the end of the key space.
 func (r Region) clip(start, end []byte) (lo, hi []byte) {
 	lo, hi = r.Start, r.End
 	if s := Encode(start); len(start) > 0 && bytes.Compare(s, lo) > 0 {
@@ -234,7 +240,8 @@ func (r Region) clip(start, end []byte) (lo, hi []byte) {
 }
 
 // scan returns the keys in q's range that exist or are locked, clipped to the region. In a reverse
-// scan, start_key is the exclusive upper bound.
+// scan, start_key is the exclusive upper bound. A locked key counts toward the limit, and a limit
+// of 0 returns nothing.
 func (s *snapshotRead) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, next Next, err error) {
 	lo, hi := s.clip(q.GetStartKey(), q.GetEndKey())
 	if q.GetReverse() {
@@ -308,7 +315,8 @@ func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 	}
 }
 
-// scanLock returns the locks with a start timestamp of at most MaxVersion.
+// scanLock returns the locks with a start timestamp of at most MaxVersion. Unlike in a scan, a
+// limit of 0 means no limit.
 func scanLock(r Region, q *kvrpcpb.ScanLockRequest) (locks []*kvrpcpb.LockInfo, next Next, err error) {
 	lo, hi := r.clip(q.GetStartKey(), q.GetEndKey())
 	limit := cmp.Or(int(q.GetLimit()), math.MaxInt)
