@@ -87,8 +87,10 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 
 // httpError is a client error with its HTTP status.
 type httpError struct {
+	// status is an HTTP status code in the 400s.
 	status int
-	text   string
+	// text is sent as the response body, encoded as a JSON string.
+	text string
 }
 
 func (e *httpError) Error() string { return e.text }
@@ -127,6 +129,7 @@ func (svc *pdService) showCluster(r *http.Request) (any, error) {
 	return map[string]any{"id": got.GetHeader().GetClusterId()}, err
 }
 
+// showMembers returns the members as the local member knows them, so it works without a leader.
 func (svc *pdService) showMembers(r *http.Request) (any, error) {
 	return svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 }
@@ -172,7 +175,9 @@ type storeMeta struct {
 
 // storeStatus holds the statistics of a store's last heartbeat. Sizes are in bytes.
 type storeStatus struct {
-	Capacity    uint64 `json:"capacity"`
+	// Capacity is the size that the store reports for its disk.
+	Capacity uint64 `json:"capacity"`
+	// Available is the space that the store may still use.
 	Available   uint64 `json:"available"`
 	RegionCount uint32 `json:"region_count"`
 }
@@ -211,14 +216,19 @@ func (svc *pdService) store(ctx context.Context, id uint64) (*storeJSON, error) 
 
 // regionJSON is the JSON representation of a region in PD's API. Keys are hexadecimal.
 type regionJSON struct {
-	ID           uint64              `json:"id"`
-	StartKey     string              `json:"start_key"`
-	EndKey       string              `json:"end_key"`
-	Epoch        *metapb.RegionEpoch `json:"epoch"`
-	Peers        []*metapb.Peer      `json:"peers"`
-	Leader       *metapb.Peer        `json:"leader"`
-	DownPeers    []*pdpb.PeerStats   `json:"down_peers,omitempty"`
-	PendingPeers []*metapb.Peer      `json:"pending_peers,omitempty"`
+	ID uint64 `json:"id"`
+	// StartKey is inclusive. In a transactional cluster, both keys are MVCC-encoded.
+	StartKey string `json:"start_key"`
+	// EndKey is exclusive, and empty for the last region.
+	EndKey string              `json:"end_key"`
+	Epoch  *metapb.RegionEpoch `json:"epoch"`
+	Peers  []*metapb.Peer      `json:"peers"`
+	// Leader is null if PD knows no leader.
+	Leader *metapb.Peer `json:"leader"`
+	// DownPeers lists the peers that the leader reports as silent.
+	DownPeers []*pdpb.PeerStats `json:"down_peers,omitempty"`
+	// PendingPeers lists the peers that the leader reports as still catching up.
+	PendingPeers []*metapb.Peer `json:"pending_peers,omitempty"`
 }
 
 func newRegionJSON(r *metapb.Region, leader *metapb.Peer, down []*pdpb.PeerStats, pending []*metapb.Peer) *regionJSON {
@@ -255,6 +265,7 @@ func (svc *pdService) showRegions(r *http.Request) (any, error) {
 	}
 }
 
+// showRegion returns the region with the given ID. An unknown ID has status 404.
 func (svc *pdService) showRegion(ctx context.Context, id uint64) (any, error) {
 	return regionResult(svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{RegionId: id}))
 }

@@ -20,6 +20,7 @@ import (
 
 // operatorRequest is the body of a request to add an operator. Name determines which fields apply.
 type operatorRequest struct {
+	// Name is transfer-leader, transfer-peer, merge-region, scatter-region or split-region.
 	Name string `json:"name"`
 	// Region is the region to change, for all operators except merge-region.
 	Region uint64 `json:"region_id"`
@@ -29,6 +30,7 @@ type operatorRequest struct {
 	To uint64 `json:"to_store_id"`
 	// Source is the region that merge-region merges into Target.
 	Source uint64 `json:"source_region_id"`
+	// Target is the neighbor that absorbs Source and keeps its ID.
 	Target uint64 `json:"target_region_id"`
 	// Policy is accepted for compatibility with TiKV's tools, and is ignored.
 	Policy string `json:"policy"`
@@ -91,7 +93,8 @@ func (svc *pdService) operator(ctx context.Context, req *ordealpb.OperatorReques
 	return resp.GetOperator().GetOperator(), err
 }
 
-// splitAt splits a region at the given hexadecimal keys.
+// splitAt splits a region at the given hexadecimal keys. It sends the split to the region directly,
+// without an operator, and returns once it is applied.
 func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) {
 	keys := make([][]byte, len(texts))
 	for i, text := range texts {
@@ -142,6 +145,7 @@ func (svc *pdService) addScheduler(r *http.Request) (any, error) {
 	return "added", err
 }
 
+// removeScheduler disables a scheduler. The suffix "-scheduler" of TiKV's names is optional.
 func (svc *pdService) removeScheduler(r *http.Request) (any, error) {
 	name := strings.TrimSuffix(r.PathValue("name"), "-scheduler")
 	_, err := svc.command(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})

@@ -18,6 +18,7 @@ const pdRequestsMax = 1024
 
 // pdClient sends requests to the PD members over the internal protocol.
 type pdClient struct {
+	// cfg provides the world in which requests run, and the current members.
 	cfg Config
 	// lastLeader is the node of the last known leader.
 	lastLeader atomic.Uint64
@@ -40,7 +41,8 @@ func newPDClient(cfg Config) *pdClient {
 // members returns the node IDs of the current members, sorted.
 func (c *pdClient) members() []world.NodeID { return slices.Sorted(maps.Keys(c.cfg.Members())) }
 
-// callMember sends a request to one member.
+// callMember sends a request to one member. It does not retry, and does not follow a NotLeader
+// response.
 func (c *pdClient) callMember(
 	ctx context.Context, id world.NodeID, req *ordealpb.PDRequest,
 ) (*ordealpb.PDResponse, error) {

@@ -23,8 +23,10 @@ import (
 // pdService serves the clients of one PD member. Any member accepts any call, and forwards it to
 // the leader if necessary.
 type pdService struct {
+	// cfg describes the local node. It is a store if the service only handles addOperatorRoute.
 	cfg Config
-	pd  *pdClient
+	// pd reaches the members, including the local one, over the internal protocol.
+	pd *pdClient
 }
 
 func newPDService(cfg Config) *pdService { return &pdService{cfg: cfg, pd: newPDClient(cfg)} }
@@ -142,6 +144,8 @@ func toClientView(s *metapb.Store) {
 	})
 }
 
+// getRegion returns the region that contains a key, as PD last heard of it. The result may lag
+// behind a split, a merge or an election.
 func (svc *pdService) getRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
 	return forward[*pdpb.GetRegionResponse](ctx, svc, req)
 }
@@ -163,6 +167,8 @@ func (svc *pdService) getRegionByID(
 	return forward[*pdpb.GetRegionResponse](ctx, svc, req)
 }
 
+// scanRegions returns one page of regions in key order. The caller continues at the end key of the
+// last region.
 func (svc *pdService) scanRegions(
 	ctx context.Context, req *pdpb.ScanRegionsRequest,
 ) (*pdpb.ScanRegionsResponse, error) {

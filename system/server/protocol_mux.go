@@ -23,6 +23,7 @@ const acceptRetryDelay = 10 * time.Millisecond
 // protocolMux accepts the connections of one port and dispatches them to the gRPC or the HTTP
 // server.
 type protocolMux struct {
+	// ln is the port. Closing it ends run.
 	ln net.Listener
 	// rpc and web receive the gRPC and the HTTP connections.
 	rpc, web *muxListener
@@ -41,7 +42,8 @@ func newProtocolMux(ln net.Listener, connsMax int) *protocolMux {
 	}
 }
 
-// run accepts connections until the listener is closed.
+// run accepts connections until the listener is closed. It then closes both muxListeners and
+// returns an error that matches net.ErrClosed. Other errors of Accept are retried.
 func (m *protocolMux) run() error {
 	defer m.rpc.Close()
 	defer m.web.Close()
@@ -67,7 +69,8 @@ func (m *protocolMux) run() error {
 }
 
 // dispatch detects a connection's protocol from its first bytes and passes it to the matching
-// server.
+// server. It closes a connection that fails the TLS handshake or does not identify its protocol
+// within protocolDetectTimeout.
 func (m *protocolMux) dispatch(c *conn) {
 	first := make([]byte, len(preface))
 	// The deadline covers the TLS handshake too, so that a silent client cannot hold its slot.
@@ -132,6 +135,7 @@ type connAddr struct {
 // RemoteAddr implements net.Conn. The result is always a connAddr.
 func (c *conn) RemoteAddr() net.Addr { return connAddr{Addr: c.Conn.RemoteAddr(), conn: c} }
 
+// Read implements net.Conn. It replays the bytes that dispatch has consumed before it reads on.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.peeked) == 0 {
 		return c.Conn.Read(b)
@@ -141,6 +145,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
+// Close implements net.Conn. It also frees the connection's slot and, by canceling ctx, its unread
+// scan responses.
 func (c *conn) Close() error {
 	c.cancel()
 	c.limited.Release()
@@ -151,15 +157,19 @@ func (c *conn) Close() error {
 type muxListener struct {
 	net.Listener
 	// conns is unbuffered, so no connection is left in it when the listener is closed.
-	conns  chan net.Conn
+	conns chan net.Conn
+	// closed is closed by Close, which unblocks Accept and dispatch.
 	closed chan struct{}
-	once   sync.Once
+	// once guards the closing of closed, because both the server and run call Close.
+	once sync.Once
 }
 
 func newMuxListener(ln net.Listener) *muxListener {
 	return &muxListener{Listener: ln, conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
+// Accept implements net.Listener. It returns the next connection of this protocol, or net.ErrClosed
+// after Close.
 func (l *muxListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
@@ -169,6 +179,8 @@ func (l *muxListener) Accept() (net.Conn, error) {
 	}
 }
 
+// Close implements net.Listener. It closes the shared port, so the other protocol stops accepting
+// connections too.
 func (l *muxListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return l.Listener.Close()

@@ -15,7 +15,8 @@ import (
 // 10,000.
 const queryMax = 10_000
 
-// queryRegion serves a batch of region lookups. The results equal those of individual calls.
+// queryRegion serves a batch of region lookups. The results equal those of individual calls. The
+// lookups run one after another, so they are not a consistent snapshot.
 func (svc *pdService) queryRegion(
 	ctx context.Context, req *pdpb.QueryRegionRequest,
 ) (*pdpb.QueryRegionResponse, error) {
@@ -57,6 +58,7 @@ func (svc *pdService) queryRegion(
 
 // regionQuery accumulates the response to one QueryRegion request.
 type regionQuery struct {
+	// resp maps each requested key, by position, to a region ID, or to 0 if no region was found.
 	resp *pdpb.QueryRegionResponse
 	// found holds the IDs of the regions in resp, each of which appears there once.
 	found map[uint64]bool

@@ -48,6 +48,7 @@ func (svc *pdService) updateSafePoints(
 	return forward[*pdpb.GetGCStateResponse](ctx, svc, req)
 }
 
+// getGCState returns both safe points and the barriers. It needs only the read role.
 func (svc *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateRequest) (*pdpb.GetGCStateResponse, error) {
 	return svc.safePoints(ctx, req.GetHeader(), nil)
 }
@@ -148,7 +149,8 @@ func (svc *pdService) updateServiceGCSafePoint(
 	}, err
 }
 
-// etcdRange serves the transaction safe point. No other key exists.
+// etcdRange serves the transaction safe point. No other key exists. The key is absent while the
+// safe point is 0, and only an exact match finds it.
 func (svc *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (*pdpb.EtcdRangeResponse, error) {
 	state, err := svc.safePoints(ctx, nil, nil)
 	resp := &pdpb.EtcdRangeResponse{Header: svc.etcdHeader(state.GetHeader())}

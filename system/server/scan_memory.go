@@ -47,6 +47,10 @@ func newScanLimiter() *scanLimiter { return &scanLimiter{running: make(chan stru
 
 // Scan runs scan once it is admitted. It responds with ServerIsBusy if that takes longer than
 // tikvrpc.CallTimeout.
+//
+// A small batch get needs no admission. For any other read, ctx must belong to a gRPC call on a
+// connection of protocolMux. A response of at least heldBytesMin is returned as a
+// *tikvrpc.HeldResponse.
 func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message {
 	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= smallBatchKeysMax {
 		return scan()
@@ -87,7 +91,8 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto
 }
 
 // admit waits until a scan may run. Only one scan per connection competes at a time, which keeps
-// admission fair across connections.
+// admission fair across connections. If it returns true, the caller holds an element of s.running
+// and must release it.
 func (s *scanLimiter) admit(ctx context.Context, c *conn) bool {
 	ctx, cancel := context.WithTimeout(ctx, tikvrpc.CallTimeout)
 	defer cancel()

@@ -104,9 +104,13 @@ func (c Config) validate() error {
 
 // Server serves the clients of one node.
 type Server struct {
-	cfg    Config
-	rpc    *grpc.Server
-	web    *http.Server
+	// cfg is validated, and its ConnsMax is not zero.
+	cfg Config
+	// rpc serves the connections that start with the HTTP/2 preface.
+	rpc *grpc.Server
+	// web serves all other connections of the same port.
+	web *http.Server
+	// health implements gRPC's health service, which reports NOT_SERVING once Stop is called.
 	health *health.Server
 	// stopping is canceled by Stop.
 	stopping context.Context
@@ -171,7 +175,8 @@ func New(cfg Config) (*Server, error) {
 }
 
 // Serve accepts connections on ln. It returns nil after Stop, and an error if the listener fails or
-// would expose the server without TLS; see Config.Identity.
+// would expose the server without TLS; see Config.Identity. Serve takes ownership of ln and closes
+// it.
 func (s *Server) Serve(ln net.Listener) error {
 	if err := s.cfg.checkListenAddr(ln.Addr()); err != nil {
 		return errors.Join(err, ln.Close())

@@ -69,7 +69,8 @@ func (svc *pdService) splitRegions(
 var errPDNotUpdated = errors.New("the placement driver does not know the new region yet")
 
 // splitAtKey splits at key and returns the ID of the region that begins there, or 0 if key already
-// was a boundary.
+// was a boundary. It returns errPDNotUpdated if the split succeeded but PD has not learned of it by
+// the time end.
 func splitAtKey(p world.Proc, c *kvclient.Client, key []byte, end world.Time) (uint64, error) {
 	at, _, err := c.LocateRegion(key)
 	if err != nil || bytes.Equal(at.GetStartKey(), key) {

@@ -24,7 +24,9 @@ const (
 
 // BatchResponse is the response to the stream call with the given ID.
 type BatchResponse struct {
-	ID       uint64
+	// ID is the client's request ID. Responses may be sent in any order.
+	ID uint64
+	// Response may be a *HeldResponse.
 	Response proto.Message
 }
 
@@ -32,8 +34,11 @@ type BatchResponse struct {
 // called. Release is idempotent, and runs automatically at the end of the call unless Keep was
 // called first.
 type Hold struct {
+	// Release stops counting the response as unread.
 	Release func()
-	Keep    func() bool
+	// Keep cancels the automatic release, which leaves the release to the caller. It returns false
+	// if the call has already ended or Keep was called before.
+	Keep func() bool
 }
 
 // HeldResponse is a response that counts as unread until its Hold is released.
@@ -76,7 +81,9 @@ func (s *Store) health() *kvrpcpb.GetHealthFeedbackResponse {
 
 // Encoded is an encoded message, with the holds of the responses in it.
 type Encoded struct {
+	// Bytes is the message in protobuf's wire format.
 	Bytes []byte
+	// Holds must be released once Bytes has been sent or dropped. It is nil if no response is held.
 	Holds []*Hold
 }
 
@@ -84,7 +91,8 @@ type Encoded struct {
 type Encoder struct{ sizeHint int }
 
 // Encode encodes as many responses as fit into one BatchCommandsResponse. It clears those elements
-// and returns their number.
+// and returns their number. That number is positive unless responses is empty, because the size
+// limit is checked before each response is added.
 func (e *Encoder) Encode(responses []BatchResponse) (m *Encoded, n int) {
 	m = &Encoded{Bytes: make([]byte, 0, e.sizeHint)}
 	limit := min(len(responses), batchResponsesMax)

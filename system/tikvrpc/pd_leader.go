@@ -22,6 +22,9 @@ const (
 
 // CallLeader sends a request to the PD leader, and returns the response and the leader's node. It
 // starts with the given member, and searches for the leader for up to LeaderTimeout.
+//
+// members is called after each failed attempt, so the search follows membership changes. An attempt
+// that timed out is repeated, so the leader may execute the request more than once.
 func CallLeader(
 	ctx context.Context, p world.Proc, first world.NodeID, members func() []world.Addr, req *ordealpb.PDRequest,
 ) (*ordealpb.PDResponse, world.NodeID, error) {
@@ -53,7 +56,8 @@ func CallLeader(
 	}
 }
 
-// CallMember sends a request to one PD member, with a timeout of MemberTimeout.
+// CallMember sends a request to one PD member, with a timeout of MemberTimeout. A NotLeader
+// response is not an error.
 func CallMember(p world.Proc, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	resp, err := kvclient.ProcCaller(p).CallPD(world.Addr{Node: id}, req, MemberTimeout)
 	if err != nil {

@@ -34,6 +34,7 @@ type Host interface {
 	Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error))
 	// Go runs a function concurrently with the caller.
 	Go(func())
+	// Sleep blocks for the given duration on the clock of Now.
 	Sleep(time.Duration)
 	// Wait calls the start function, and returns once the callback that it passed to that function
 	// has been called n times.
@@ -47,7 +48,9 @@ type Host interface {
 
 // Store executes TiKV's calls by sending requests to the actor of one store.
 type Store struct {
+	// Host provides time, concurrency and the connection to the actor, either real or simulated.
 	Host Host
+	// Node is the node that runs the store. It equals the store's ID.
 	Node world.NodeID
 	// Observe, if not nil, is called when a call starts. Its result is called with the response.
 	Observe func(wire.Call) func(proto.Message)
@@ -165,7 +168,8 @@ func (s *Store) sendAndWait(ctx context.Context, call wire.Call) *ordealpb.Respo
 }
 
 // sendAllAndWait sends requests concurrently and returns their responses, which arrive within
-// CallTimeout.
+// CallTimeout. The responses are in the order of the requests. A request without a response from
+// the store gets a region error instead.
 func (s *Store) sendAllAndWait(ctx context.Context, reqs ...wire.Call) []*ordealpb.Response {
 	responses := make([]*ordealpb.Response, len(reqs))
 	s.Host.Wait(len(reqs), func(done func()) {
@@ -179,7 +183,9 @@ func (s *Store) sendAllAndWait(ctx context.Context, reqs ...wire.Call) []*ordeal
 	return responses
 }
 
-// noResponseError returns the region error for a request to which the store did not respond.
+// noResponseError returns the region error for a request to which the store did not respond. A
+// refused request never reached the store, so the client may retry it. In any other case, a write
+// may have taken effect.
 func noResponseError(err error) *errorpb.Error {
 	if errors.Is(err, world.ErrRefused) {
 		return region.ServerIsBusy(err.Error())
