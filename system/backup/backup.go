@@ -34,8 +34,12 @@ const (
 // Client is the subset of the methods of kvclient.Client and kvclient.TxnClient that backup and
 // restore use.
 type Client interface {
+	// ScanPart returns one page of at most limit pairs from [start, end). Unless last is set, the
+	// scan continues at next, even if the page is empty.
 	ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error)
+	// BatchPutPart writes a prefix of pairs and returns its length.
 	BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error)
+	// DeleteRange deletes [start, end). After an error, the keys before done are deleted.
 	DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error)
 }
 
@@ -45,11 +49,16 @@ type Phase string
 // These are the phases. A backup has only PhaseBackUp. A restore may repeat PhaseCompare and
 // PhaseWrite, and ends with PhaseCompare.
 const (
-	PhaseBackUp  Phase = "backing up"
-	PhaseVerify  Phase = "verifying the backup"
-	PhaseDelete  Phase = "deleting the range"
+	// PhaseBackUp scans the cluster and writes the data files. Its total is unknown.
+	PhaseBackUp Phase = "backing up"
+	// PhaseVerify reads all files before a restore changes anything.
+	PhaseVerify Phase = "verifying the backup"
+	// PhaseDelete clears the backup's range. Only a restore with replace has it.
+	PhaseDelete Phase = "deleting the range"
+	// PhaseCompare finds out how much of the backup the cluster already has.
 	PhaseCompare Phase = "comparing the cluster with the backup"
-	PhaseWrite   Phase = "restoring"
+	// PhaseWrite writes the pairs from the first missing one on.
+	PhaseWrite Phase = "restoring"
 )
 
 // Stall describes a job whose attempts to access the cluster are failing.
@@ -70,7 +79,9 @@ var ErrStalled = fmt.Errorf("no progress for %v", retryTimeout)
 
 // Job is a backup or a restore. It must be used only from the function that runs Proc.
 type Job struct {
-	Proc   world.Proc
+	// Proc provides the clock for retries and progress reports.
+	Proc world.Proc
+	// Client accesses the cluster. The job retries its errors, except for kvclient.ErrInvalid.
 	Client Client
 	// Cluster is the ID of Client's cluster.
 	Cluster uint64
@@ -248,7 +259,9 @@ func formatRange(from, to []byte) string {
 	return begin + " to " + end
 }
 
-// writeNextFile writes the next file and adds it to m.
+// writeNextFile writes the next file and adds it to m. It changes m only in memory, and only on
+// success. A file ends with the page that reaches the size limit. After the last page, m is marked
+// as finished.
 func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
 	w, err := newFileWriter(j.Dir, len(m.Files))
 	if err != nil {

@@ -25,10 +25,11 @@ const (
 	lineBytesMax = 2 << 20
 	// windowBytesMax limits the zstd window size, and thus the reader's memory use.
 	windowBytesMax = 8 << 20
+	// fileBufferSize is the size in bytes of the buffer for reading a compressed file.
 	fileBufferSize = 256 << 10
 )
 
-// pair is one line of a data file.
+// pair is one line of a data file. JSON encodes the key and the value in base64.
 type pair struct {
 	Key   []byte `json:"key"`
 	Value []byte `json:"value"`
@@ -38,12 +39,15 @@ func (p pair) bytes() int64 { return int64(len(p.Key) + len(p.Value)) }
 
 // fileWriter writes one data file under a temporary name, and renames it when it is complete.
 type fileWriter struct {
+	// dir is the backup's directory.
 	dir string
 	// file is the manifest entry. Its size and checksum are set by finish.
 	file File
-	f    *os.File
+	// f is the temporary file, whose name ends in ".new".
+	f *os.File
 	// sum hashes the compressed bytes, so that sha256sum can verify the file.
-	sum        hash.Hash
+	sum hash.Hash
+	// compressor writes to both f and sum.
 	compressor *zstd.Encoder
 	// line is a buffer that is reused for each pair.
 	line []byte
@@ -99,7 +103,8 @@ func (w *fileWriter) abort() {
 }
 
 // read calls f for each pair in the file. It returns f's error, or an error if the file does not
-// match the manifest.
+// match the manifest. The checksum is known only at the end of the file, so f may receive pairs of
+// a file that turns out to be corrupt.
 func (entry File) read(dir string, f func(pair) error) error {
 	path := filepath.Join(dir, entry.Name)
 	file, err := os.Open(path)

@@ -16,7 +16,8 @@ const (
 	// kind identifies a file as a manifest.
 	kind = "ordeal backup"
 	// version increases whenever older programs can no longer read a backup.
-	version      = 2
+	version = 2
+	// manifestFile is the name of the manifest in a backup's directory.
 	manifestFile = "manifest.json"
 	// manifestBytesMax is the maximum size of a manifest. 4 MiB describe about 10,000 files of 256
 	// MiB each.
@@ -28,8 +29,11 @@ const (
 
 // Manifest describes the contents of a backup.
 type Manifest struct {
-	Kind        string `json:"kind"`
-	Version     int    `json:"version"`
+	// Kind is always "ordeal backup".
+	Kind string `json:"kind"`
+	// Version is the version of the format. Read accepts all versions from 1 to the current one.
+	Version int `json:"version"`
+	// Consistency explains the backup's guarantees to a human reader. It is not interpreted.
 	Consistency string `json:"consistency"`
 	// Cluster is the ID of the source cluster. It is 0 in version 1.
 	Cluster uint64 `json:"cluster_id,omitempty,string"`
@@ -55,6 +59,7 @@ type Manifest struct {
 // Total counts key-value pairs and the bytes of their keys and values.
 type Total struct {
 	Pairs int64 `json:"pairs"`
+	// Bytes is the size before encoding and compression.
 	Bytes int64 `json:"bytes"`
 }
 
@@ -65,6 +70,8 @@ func (t *Total) add(o Total) {
 
 // File describes one data file.
 type File struct {
+	// Name is relative to the backup's directory. It follows from the file's position; see
+	// fileName.
 	Name string `json:"name"`
 	Total
 	// Size is the size of the compressed file in bytes.
@@ -123,7 +130,8 @@ func commitFile(f *os.File, path string, err error) error {
 var ErrNotFound = errors.New("no backup found")
 
 // Read returns the manifest in dir, which may describe an unfinished backup. It returns ErrNotFound
-// if there is no manifest.
+// if there is no manifest. It verifies the manifest's own checksum, but does not open the data
+// files; see [Verify].
 func Read(dir string) (Manifest, error) {
 	path := filepath.Join(dir, manifestFile)
 	info, err := os.Stat(path)
