@@ -26,6 +26,7 @@ func (k *Knobs) gcRows(enabled bool) []row {
 			name: "gc.interval",
 			knob: newKnob(&k.GCInterval, when(enabled, doubled(50*ms, 3))),
 		},
+		// A short life time lets the safe point overtake transactions that are still running.
 		{
 			name: "gc.life-time",
 			knob: newKnob(&k.GCLifeTime, oneOf(100*ms, 300*ms, 300*ms, 2*time.Second)),
@@ -43,12 +44,14 @@ func (k *Knobs) workLimitRows(cfg Params, enabled, littleData bool) []row {
 	s := &k.Store
 	tinyRegions := littleData && cfg.Workload != "txn"
 	return []row{
+		// Small sweeps stop and resume between the records of one key.
 		{
 			name:  "buffers.garbage-bytes",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&s.GarbageBytesMax, when(enabled, doubled(256, 8))),
 		},
+		// A merge has to wait until the source's followers have nearly caught up.
 		{
 			name:  "buffers.merge-bytes",
 			group: "buffers",
@@ -62,30 +65,35 @@ func (k *Knobs) workLimitRows(cfg Params, enabled, littleData bool) []row {
 			set:   "buffers",
 			knob:  newKnob(&s.HashBytesPerTick, when(tinyRegions, oneIn(2, doubled(128, 4)))),
 		},
+		// Size scans reach the limit and have to thin out their candidates.
 		{
 			name:  "buffers.split-candidates",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&s.SplitCandidatesMax, when(enabled, oneIn(2, doubled(8, 3)))),
 		},
+		// A peer that exceeds the limit drops the rest of the turn's messages.
 		{
 			name:  "buffers.messages",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&s.MessagesPerTurnMax, when(enabled, oneIn(4, doubled(16, 2)))),
 		},
+		// Vote requests for the children of pending splits displace each other.
 		{
 			name:  "buffers.votes",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&s.PendingVotesMax, when(enabled, oneIn(4, between(1, 2)))),
 		},
+		// A leader pauses replication to a follower until earlier appends are acknowledged.
 		{
 			name:  "buffers.inflight-bytes",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&s.Append.InflightBytes, when(enabled, oneIn(4, doubled[uint64](512, 6)))),
 		},
+		// A leader that cannot commit soon rejects further proposals.
 		{
 			name:  "buffers.uncommitted",
 			group: "buffers",
@@ -111,6 +119,7 @@ func (k *Knobs) workLimitRows(cfg Params, enabled, littleData bool) []row {
 func (k *Knobs) pdStorageRows(enabled, littleData bool) []row {
 	p := &k.PD
 	return []row{
+		// A short log makes a lagging member need a snapshot.
 		{
 			name:  "pd.log-bytes",
 			group: "pd",
@@ -123,6 +132,7 @@ func (k *Knobs) pdStorageRows(enabled, littleData bool) []row {
 			set:   "pd",
 			knob:  newKnob(&p.LogCacheBytes, when(enabled, oneIn(2, doubled[uint64](64, 4)))),
 		},
+		// PD's persisted regions trail its memory, so a new leader starts from an older view.
 		{
 			name:  "pd.region-flush",
 			group: "pd",
@@ -135,10 +145,12 @@ func (k *Knobs) pdStorageRows(enabled, littleData bool) []row {
 // habitRows returns the knobs that make clients leave work unfinished.
 func (k *Knobs) habitRows(enabled bool) []row {
 	return []row{
+		// One in 4 to 32 calls of the most impatient clients gets a short deadline.
 		{
 			name: "traffic.impatience",
 			knob: newKnob(&k.Impatience, when(enabled, oneIn(2, doubled(4, 4)))),
 		},
+		// A key range without traffic has to recover from a fault without the help of requests.
 		{
 			name: "traffic.cold",
 			knob: newKnob(&k.Cold, when(enabled, oneIn(3, fixed(true)))),

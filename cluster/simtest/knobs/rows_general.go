@@ -47,6 +47,7 @@ func (k *Knobs) environmentRows(cfg Params) []row {
 			group: "disk",
 			knob:  newKnob(&k.Disk, oneIn(3, randomSlowDisk)),
 		},
+		// A follower that lags by more than 16 to 256 entries may need a snapshot.
 		{
 			name: "log-entries",
 			set:  "log",
@@ -63,6 +64,7 @@ func (k *Knobs) environmentRows(cfg Params) []row {
 			name: "turn",
 			knob: newKnob(&k.TurnDelay, doubled(50*time.Microsecond, 4)),
 		},
+		// Regions split at 16 to 64 KiB, a size that only the workload "churn" is meant to reach.
 		{
 			name: "split-bytes",
 			set:  "sizes",
@@ -96,6 +98,7 @@ func (k *Knobs) readRows(cfg Params) []row {
 			name: "traffic.think-max",
 			knob: newKnob(&t.ThinkMax, oneIn(2, multiple(ms, 10))),
 		},
+		// Without leases, every read is confirmed by a quorum.
 		{
 			name:  "reads.leases",
 			group: "reads",
@@ -109,6 +112,7 @@ func (k *Knobs) readRows(cfg Params) []row {
 			set:   "drift",
 			knob:  newKnob(&s.ClockDrift, oneOf(0, 0.05, 0.3, 1, 1, 1)).withSimplest(0),
 		},
+		// Reads from followers get their read index from the leader, which is a separate path.
 		{
 			name:  "reads.from",
 			group: "reads",

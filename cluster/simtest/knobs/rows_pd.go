@@ -18,12 +18,15 @@ func (k *Knobs) pdStreams(cfg Params) []knobStream {
 	return []knobStream{
 		// PD's log is short, so that a member needs a snapshot after a long outage.
 		{id: 0x3e3be75, rows: []row{
+			// A single member has no failover, so PD is unavailable whenever that member is down.
 			{
 				name:  "pd.members",
 				group: "pd",
 				set:   "pd",
 				knob:  newKnob(&k.PDs, oneOf(1, 3, 3, 3)).withSimplest(1),
 			},
+			// PD's tick is independent of the stores', so its elections may be faster or slower
+			// than theirs.
 			{
 				name:  "pd.tick",
 				group: "pd",
@@ -38,6 +41,7 @@ func (k *Knobs) pdStreams(cfg Params) []knobStream {
 			},
 		}},
 		{id: 0x9dca11, rows: []row{
+			// In a third of the eligible runs, a client sends generated requests to PD.
 			{
 				name:  "pd.calls",
 				group: "pd",
@@ -99,6 +103,7 @@ func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
 				set:  "scheduling",
 				knob: newKnob(&p.OperatorTimeout, oneIn(2, timeout)),
 			},
+			// Thresholds of 256 B/s to 8 KiB/s let the light traffic of a run make regions hot.
 			{
 				name: "scheduling.hot-bytes",
 				set:  "scheduling",
@@ -109,6 +114,8 @@ func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
 				set:  "scheduling",
 				knob: newKnob(&k.jointChanges, coin),
 			},
+			// Location labels make PD isolate the replicas of a region. With 2 zones, 3 replicas
+			// cannot all be apart.
 			{
 				name: "scheduling.zones",
 				set:  "scheduling",

@@ -15,11 +15,13 @@ func (k *Knobs) snapshotStreams(cfg Params) []knobStream {
 	return []knobStream{
 		// Small chunks and low rates let other events happen while a snapshot is being sent.
 		{id: 0x54ea305, rows: []row{
+			// With the smallest chunks, even a region of a few keys needs several.
 			{
 				name: "snapshots.chunk",
 				set:  "snapshots",
 				knob: newKnob(&s.SnapshotChunkBytes, doubled(64, 13)),
 			},
+			// With a window of 1, every chunk waits for the acknowledgment of the previous one.
 			{
 				name: "snapshots.window",
 				set:  "snapshots",
@@ -30,6 +32,7 @@ func (k *Knobs) snapshotStreams(cfg Params) []knobStream {
 				set:  "snapshots",
 				knob: newKnob(&s.SnapshotsSendingMax, between(1, 8)),
 			},
+			// A store at this limit refuses snapshots, so their senders have to retry.
 			{
 				name: "snapshots.receiving",
 				set:  "snapshots",
@@ -40,11 +43,15 @@ func (k *Knobs) snapshotStreams(cfg Params) []knobStream {
 				set:  "snapshots",
 				knob: newKnob(&s.SnapshotBytesPerTick, oneIn(2, doubled(1<<10, 5))),
 			},
+			// Consistency checks run every 8 to 128 ticks. The production interval is longer than a
+			// typical run.
 			{
 				name: "check-ticks",
 				set:  "snapshots",
 				knob: newKnob(&s.ConsistencyCheckTicks, oneIn(2, doubled(8, 5))).withSimplest(0),
 			},
+			// One second is the shortest valid interval, which gives PD traffic reports early in a
+			// run.
 			{
 				name: "traffic-interval",
 				set:  "traffic",
@@ -88,24 +95,28 @@ func (k *Knobs) peerSizeRows() []row {
 			set:   "sizes",
 			knob:  newKnob(&s.RightDerive, coin),
 		},
+		// A short log is compacted while a follower lags, which then needs a snapshot.
 		{
 			name:  "sizes.log-bytes",
 			group: "sizes",
 			set:   "sizes",
 			knob:  newKnob(&s.LogBytesMax, oneIn(3, doubled[uint64](1<<10, 5))),
 		},
+		// With a small cache, entries for lagging followers are read back from disk.
 		{
 			name:  "sizes.cache-bytes",
 			group: "sizes",
 			set:   "sizes",
 			knob:  newKnob(&s.LogCacheBytes, oneIn(2, doubled[uint64](256, 6))),
 		},
+		// Each region gets room for 1 to 8 pending requests, so clients see ServerIsBusy.
 		{
 			name:  "sizes.waiting-max",
 			group: "sizes",
 			set:   "sizes",
 			knob:  newKnob(&s.WaitingMax, oneIn(4, multiple(store.RegionShare, 8))),
 		},
+		// The smaller the lag, the more often a learner under write load is refused promotion.
 		{
 			name:  "sizes.promote-lag",
 			group: "sizes",
@@ -121,6 +132,8 @@ func (k *Knobs) regionSizeRows(cfg Params) []row {
 	s := &k.Store
 	churn := cfg.Workload == "churn"
 	return []row{
+		// With a small budget, a size scan spans several ticks, between which the region may
+		// change.
 		{
 			name:  "sizes.check-bytes",
 			group: "sizes",
@@ -139,18 +152,23 @@ func (k *Knobs) regionSizeRows(cfg Params) []row {
 			set:   "sizes",
 			knob:  newKnob(&s.RegionMergeBytes, when(churn, oneIn(2, doubled[uint64](1<<10, 3)))),
 		},
+		// The pause after a split is short enough that the parts can merge again within the run.
 		{
 			name:  "sizes.merge-rest",
 			group: "sizes",
 			set:   "sizes",
 			knob:  newKnob(&s.MergeRestTicks, ifSet(&s.RegionMergeBytes, between(10, 69))),
 		},
+		// With the smallest limits, every pair is a page of its own, and scans wait for later
+		// turns.
 		{
 			name:  "sizes.scan-bytes",
 			group: "sizes",
 			set:   "sizes",
 			knob:  newKnob(&s.ScanBytesMax, oneIn(3, doubled(1, 9))),
 		},
+		// Stores then measure regions only if they or PD decide on splits and merges; see
+		// resolvePD.
 		{
 			name:  "sizes.measure",
 			group: "sizes",
@@ -187,12 +205,14 @@ func (k *Knobs) bufferStreams() []knobStream {
 func (k *Knobs) bufferRows() []row {
 	s := &k.Store
 	return []row{
+		// With 2 to 16 pending syncs allowed, a slow disk soon stalls the store.
 		{
 			name:  "buffers.barriers",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&s.BarriersMax, oneIn(8, doubled(2, 4))),
 		},
+		// Small limits spread the writes of one turn over several log entries.
 		{
 			name:  "buffers.ops",
 			group: "buffers",
@@ -205,12 +225,15 @@ func (k *Knobs) bufferRows() []row {
 			set:   "buffers",
 			knob:  newKnob(&s.OpsBytesPerEntryMax, oneIn(3, doubled(64, 6))),
 		},
+		// A lagging follower catches up in many appends, each of which can be lost.
 		{
 			name:  "buffers.message-bytes",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&s.Append.MessageBytes, oneIn(3, doubled[uint64](64, 8))),
 		},
+		// Committed entries are applied over several Readys, so the applied index trails the commit
+		// index.
 		{
 			name:  "buffers.apply-bytes",
 			group: "buffers",
@@ -223,24 +246,29 @@ func (k *Knobs) bufferRows() []row {
 			set:   "buffers",
 			knob:  newKnob(&s.Append.InflightMessages, oneIn(3, doubled(1, 4))),
 		},
+		// With small batches, PD often has to commit a log entry before it can allocate an ID.
 		{
 			name:  "buffers.ids",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&k.PD.IDBatch, oneIn(3, doubled[uint64](1, 6))),
 		},
+		// PD needs several ticks to check all regions, as it does in a large cluster.
 		{
 			name:  "buffers.regions-per-tick",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&k.PD.RegionsPerTick, oneIn(3, doubled(1, 4))),
 		},
+		// Production has one entry in flight per region. With more, a leader change can lose
+		// several.
 		{
 			name:  "buffers.entries",
 			group: "buffers",
 			set:   "buffers",
 			knob:  newKnob(&s.EntriesInFlightMax, doubled(1, 5)),
 		},
+		// IDs that cross 2^16 or 2^32 expose truncation and mistakes in the order of encoded keys.
 		{
 			name:  "buffers.first-id",
 			group: "buffers",
@@ -264,6 +292,7 @@ func (k *Knobs) hibernationStreams() []knobStream {
 				set:   "hibernate",
 				knob:  newKnob(&s.HibernateTicks, oneOf(0, 1, 1, 2, 3, 5, 10, 20)).withSimplest(0),
 			},
+			// Short intervals let hibernating regions renew their hibernation within a run.
 			{
 				name:  "hibernate.report-ticks",
 				group: "hibernate",
