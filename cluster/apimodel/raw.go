@@ -11,7 +11,8 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// raw returns the response to a call of the raw API, or nil for any other call.
+// raw returns the response to a call of the raw API, or nil for any other call. A raw key has at
+// most one version and no lock, so raw reads share the transactional code by reading at latest.
 func (s *Step) raw() proto.Message {
 	if r, ok := s.call.(interface{ GetCf() string }); ok {
 		s.require(r.GetCf() == "" || r.GetCf() == "default")
@@ -93,6 +94,9 @@ func (s *Step) remove(keys ...[]byte) {
 
 // keyRange validates a range, and returns the keys in it. The range must begin in the region if
 // begins is true, and end in the region if ends is true.
+//
+// The range is recorded in s.scanned. If it is empty, or a bound exceeds the maximum key size, the
+// call is marked as optional.
 func (s *Step) keyRange(start, end []byte, begins, ends bool) (keys [][]byte) {
 	s.scanned = Span{Start: string(start), End: string(end)}
 	empty := len(end) > 0 && bytes.Compare(start, end) >= 0

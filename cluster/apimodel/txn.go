@@ -197,8 +197,10 @@ func (s *Step) setLock(key []byte, lock *kv.LockInfo, pending []byte) {
 	s.Next.keys[string(key)] = k
 }
 
-// finish records a transaction's outcome at a key, and commits or removes its lock.
-// A commit timestamp of 0 means a rollback.
+// finish records a transaction's outcome at a key, and commits or removes its lock. A commit
+// timestamp of 0 means a rollback. It forbids a commit timestamp that is not after the
+// transaction's start and all earlier commits, unless the transaction has already committed with
+// it.
 func (s *Step) finish(key []byte, start, commit uint64) {
 	k := s.key(key)
 	// The old map belongs to the state before the call.

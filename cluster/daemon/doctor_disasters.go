@@ -75,6 +75,8 @@ func diagnoseGaps(v *View, down []uint64) string {
 }
 
 // firstGap returns the first key that none of the regions contains. They must be in key order.
+// found is false if they cover the whole key space. An empty start with found set means that the
+// first keys are missing.
 func firstGap(regions []RegionView) (start []byte, found bool) {
 	for _, r := range regions {
 		if !bytes.Equal(r.Start, start) {

@@ -40,7 +40,8 @@ func (c *LocalCluster) resume(o LocalOptions) error {
 	return nil
 }
 
-// hasData reports whether a node of the local cluster in dir has its data directory.
+// hasData reports whether a node of the local cluster in dir has its data directory. A directory
+// without an identity file counts as lost.
 func hasData(dir string, role Role, id uint64) bool {
 	_, err := os.Stat(filepath.Join(dir, role.nodeName(id), identityFile))
 	return err == nil

@@ -108,8 +108,10 @@ func watchDurableLogs(ob *Observer) {
 
 // These offsets identify an engine commit relative to the number of commits that a store has made.
 const (
+	// latestCommit is the commit that the store has made last.
 	latestCommit = 0
-	nextCommit   = 1
+	// nextCommit is the commit that will write the store's current batch.
+	nextCommit = 1
 )
 
 // recordLogWrite notes that an engine commit extends a peer's log to the given index. offset is

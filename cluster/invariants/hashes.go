@@ -74,6 +74,7 @@ func (ob *Observer) checkHashMajority(e event.HashAgreed) {
 }
 
 // CheckHashes checks that replicas of a region with the same applied index have the same data.
+// hashes may be in any order and is not modified. Replicas at different indexes are not compared.
 func (ob *Observer) CheckHashes(hashes []ReplicaHash) {
 	hashes = slices.Clone(hashes)
 	slices.SortStableFunc(hashes, func(a, b ReplicaHash) int {

@@ -17,7 +17,9 @@ var checkKeySpace = newCheck("gap or overlap in the key space", "Every key belon
 type regionKeys struct {
 	region uint64
 	keys   keyRange
-	epoch  checker.Epoch
+	// epoch is the newest that any store has applied. Only its version is compared, because
+	// membership changes do not move the range.
+	epoch checker.Epoch
 }
 
 // describe formats the region with its range and epoch, for a violation.
@@ -85,7 +87,8 @@ func watchKeySpace(ob *Observer) {
 // MergeTarget returns the ID of the region that the given region was merged into, or 0.
 func (ob *Observer) MergeTarget(region uint64) uint64 { return ob.mergeTargets[region] }
 
-// compareKeys checks that the regions cover every key exactly once.
+// compareKeys checks that the regions cover every key exactly once. It sweeps them in order of
+// their start keys, and reports each gap and each overlap as a violation of its own.
 func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 	ob.countCheck(checkKeySpace)
 	changed := untimedEvent("a region was split or merged")

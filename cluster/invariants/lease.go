@@ -64,6 +64,7 @@ func watchLeases(ob *Observer) {
 }
 
 // freeVoters returns the number of other voters that would vote for a different leader right now.
+// Without a View it returns 0, so the count cannot cause a violation.
 func (ob *Observer) freeVoters(e event.LeaseRead) int {
 	if ob.View == nil {
 		return 0

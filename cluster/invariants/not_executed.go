@@ -12,6 +12,8 @@ import (
 var checkNotExecuted = newCheck("write reported as not executed may still commit",
 	"A store reports a write as not executed only if the write can no longer take effect.")
 
+// watchNotExecuted checks each proposal that a store fails with a definite error although it
+// already had a log position.
 func watchNotExecuted(ob *Observer) { ob.WriteNotExecuted.On(ob.onNotExecuted) }
 
 // onNotExecuted checks a store's "not executed" response for an entry that it had appended at the

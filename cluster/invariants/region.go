@@ -79,7 +79,8 @@ func watchRegions(ob *Observer) {
 }
 
 // compareRegion compares a region with this store's previous state, and with the state of other
-// stores at the same epoch.
+// stores at the same epoch. The first store to report a version or a conf_ver defines the expected
+// range or members.
 func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	id := now.GetId()
 	next := epochOf(now)

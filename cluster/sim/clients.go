@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-// Client returns a client of the cluster.
+// Client returns a client of the cluster. The client may be used only by p.
 func (c *Sim) Client(p world.Proc) *kvclient.Client {
 	return kvclient.New(p, c.cfg.PDAddrs(), c.cfg.Client)
 }

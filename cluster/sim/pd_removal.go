@@ -22,8 +22,9 @@ const (
 	noWaitTimeout = time.Millisecond
 )
 
-// RemovePDMembers implements nemesis.PDFaults.
-// It awaits only the response for the first member, so that the removals race with each other.
+// RemovePDMembers implements nemesis.PDFaults. It awaits only the response for the first member, so
+// that the removals race with each other. left is the number of members that have left PD within
+// pdRemovalTimeout, and why is the text of the last response for the first member.
 func (g *pdGroup) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, why string) {
 	before := len(g.PDs())
 	noWait := kvclient.Options{CallTimeout: noWaitTimeout, OpTimeout: noWaitTimeout}

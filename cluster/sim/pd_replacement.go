@@ -32,6 +32,9 @@ type memberReplacement struct {
 // ReplacePDMember implements nemesis.PDFaults. The new member counts as a member immediately.
 // The old member keeps counting as one until its removal is confirmed. If PD has too few members,
 // the old member is not removed.
+//
+// If the replacement cannot start, added is 0 and why has the reason. If it has started but not
+// finished in time, both are set, and FinishPDReplacement continues it.
 func (g *pdGroup) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error) {
 	all := g.PDs()
 	switch {

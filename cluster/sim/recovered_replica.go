@@ -8,7 +8,8 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// publishRecovered publishes the replicas that a starting store has recovered from its disk.
+// publishRecovered publishes the replicas that a starting store has recovered from its disk. It
+// does nothing without subscribers, and panics if the disk cannot be inspected.
 func (c *Sim) publishRecovered(s *simStore) {
 	if !c.cfg.Store.Events.Recovered.HasSubscribers() || len(s.store.Peers()) == 0 {
 		return

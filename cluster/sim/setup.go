@@ -12,7 +12,7 @@ import (
 )
 
 // Start runs the simulation until the new cluster is bootstrapped, split at the configured keys and
-// fully replicated.
+// fully replicated. It returns an error if a split fails or the cluster is not ready in time.
 func (c *Sim) Start() error {
 	if len(c.cfg.SplitKeys) >= manyRegions {
 		return c.startManyRegions()
@@ -32,7 +32,8 @@ func (c *Sim) awaitReady() error {
 	return nil
 }
 
-// splitAll calls setup.SplitAt concurrently, in one proc of the given name per list of keys.
+// splitAll calls setup.SplitAt concurrently, in one proc of the given name per list of keys. It
+// runs the simulation until all procs have returned, and returns the last of their errors.
 func (c *Sim) splitAll(name string, batched bool, lists ...[][]byte) (failed error) {
 	remaining := len(lists)
 	limit := setup.SplitLimit(len(c.cfg.SplitKeys), batched)

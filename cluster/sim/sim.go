@@ -27,15 +27,22 @@ type Sim struct {
 	// cfg describes the cluster. Its PDNodes follow PD's membership.
 	cfg cluster.Config
 
+	// storeSet holds the stores, with their disks and engines.
 	storeSet
+	// pdGroup holds PD's members and changes its membership.
 	pdGroup
 	replacements
+	// damage corrupts and destroys disks, and tracks whether the cluster has repaired the loss.
 	damage
 	machineFaults
 	failpoints
+	// conditions lets a nemesis wait until a node reaches a coverage state.
 	conditions
+	// messageHolds holds back selected messages between stores.
 	messageHolds
+	// confChanges tracks the membership changes that may still take effect.
 	confChanges
+	// comparisons checks each node's memory against what it would load from its disk.
 	comparisons
 }
 
