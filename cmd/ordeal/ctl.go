@@ -36,6 +36,7 @@ type clusterFlags struct {
 	certificates daemon.Certificates
 }
 
+// register adds the flags that locate a cluster and authenticate the client to fs.
 func (f *clusterFlags) register(fs *flag.FlagSet) {
 	fs.StringVar(&f.dir, "data", localDir, "data `directory` of a cluster started by \"ordeal up\"")
 	fs.StringVar(&f.at, "at", "",

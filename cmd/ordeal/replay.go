@@ -45,7 +45,9 @@ that failed is retried up to 5 times to reproduce the failure.`,
 	},
 }
 
-// replayRun replays the run in dir, and passes on the flags that are set in fs.
+// replayRun replays the run in dir, and passes on the flags that are set in fs. It returns a usage
+// error for a flag that the recording command does not have, and for a run that another program has
+// recorded. Otherwise the result carries the exit code of the replay.
 func replayRun(dir string, fs *flag.FlagSet) error {
 	summary, err := harness.ReadSummary(dir)
 	if err != nil {

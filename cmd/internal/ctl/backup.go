@@ -93,7 +93,8 @@ func (inv *invocation) explainStall(stall backup.Stall, txn bool) string {
 }
 
 // pinSnapshot makes a backup of a transactional cluster read at the current timestamp. Calling
-// release removes the GC barrier that protects the old versions.
+// release removes the GC barrier that protects the old versions. It does nothing in a raw cluster.
+// Each invocation pins a new timestamp, so a resumed backup is not a single snapshot.
 func (inv *invocation) pinSnapshot(j *backup.Job) (release func(), err error) {
 	c, txn := j.Client.(*kvclient.TxnClient)
 	if !txn {

@@ -157,7 +157,8 @@ func (inv *invocation) client(o kvclient.Options) *kvclient.Client {
 	return kvclient.New(inv.p, inv.Topology.PDs(), o)
 }
 
-// print writes v as JSON if JSON output was requested, and otherwise calls plain.
+// print writes v as JSON if JSON output was requested, and otherwise calls plain. plain may be nil
+// only if JSON output was requested.
 func (inv *invocation) print(v any, plain func()) error {
 	if !inv.JSON {
 		plain()

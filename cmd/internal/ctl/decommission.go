@@ -83,6 +83,8 @@ func (inv *invocation) withLostQuorum(err error) error {
 }
 
 // awaitTombstone waits until an offline store is a tombstone, and shows the replicas that remain.
+// It fails if the decommissioning is canceled, or makes no progress for too long; see
+// drain.checkTimeouts. PD keeps draining the store after a timeout or an interrupt.
 func (inv *invocation) awaitTombstone(id uint64) error {
 	report := newProgress(inv.Progress)
 	defer report.erase()
