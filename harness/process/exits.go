@@ -22,9 +22,9 @@ import (
 // panic or a fatal signal, is explained only by the faults after which a server cannot trust its
 // disk. An orderly exit, with any exit code, may be the server's design in more situations.
 
-// exitCauses holds the injected faults that would explain an exit of a node's process. Each is a
-// short noun phrase that runs are counted by, such as "failpoint", or "". Its methods may be called
-// with or without machine.mu.
+// exitCauses holds the injected faults that would explain an exit of a node's process. A cause is a
+// short noun phrase, such as "failpoint", or "" if it does not apply. Summaries group incidents by
+// this text. The methods may be called with or without machine.mu.
 type exitCauses struct {
 	// causesMu guards the fields of exitCauses, machine.incidents and machine.assertions.
 	causesMu sync.Mutex
@@ -115,8 +115,9 @@ const (
 	kindAssertion = "assertion"
 )
 
-// recordIncident stores an incident. Their number is bounded by that of the node's starts times
-// that of its assertions. m.causesMu must be held.
+// recordIncident stores an incident. If a fault explains the incident, recordIncident drops the
+// stack and notes the cause in the node's log. The list needs no limit: it grows only with the
+// node's starts and the assertions that fail in each. m.causesMu must be held.
 func (m *machine) recordIncident(in harness.Incident) {
 	if in.Cause != "" {
 		in.Stack = ""
@@ -134,8 +135,8 @@ const goPanicStatus = "exit status 2"
 // rustPanicStatus is the exit status of a Rust program after a panic of its main thread.
 const rustPanicStatus = "exit status 101"
 
-// classifyExit records the end of a process as an incident. If the process was to be killed, only a
-// panic that came first counts.
+// classifyExit records the end of a process as an incident. killed is set if Ordeal was killing
+// the process. In that case, the exit is recorded only if the process panicked before the kill.
 func (m *machine) classifyExit(status string, killed bool) {
 	if killed && status != goPanicStatus {
 		return
@@ -188,8 +189,8 @@ const (
 var (
 	// panicPattern matches the first line of a panic or a fatal error of Go, or of a panic of Rust.
 	panicPattern = regexp.MustCompile(`^(panic: |fatal error: |SIG[A-Z]+: |thread '.*' .*panicked at )`)
-	// fatalSignalPattern matches the status after a signal that a program causes itself, also as a
-	// shell reports it.
+	// fatalSignalPattern matches the status after a signal that a program causes itself: SIGILL,
+	// SIGTRAP, SIGABRT, SIGBUS, SIGFPE or SIGSEGV. A shell exits with 128 plus the signal's number.
 	fatalSignalPattern = regexp.MustCompile(`^signal: (segm|abort|bus|illegal|floating|trace)|^exit status 13[2-69]$`)
 	// filePattern matches the second line of a Go stack frame, whose indentation the log has
 	// dropped.

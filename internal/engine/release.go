@@ -44,9 +44,10 @@ func (l *engineLog) release(db database) (more bool, err error) {
 	return true, l.relocateEntries(flushed[0].Number)
 }
 
-// releaseFlushed releases the oldest segments that have no live entries and end at or before the
-// given record, which Pebble must have flushed. It returns the other segments that end there,
-// except for the active one. The caller must hold the lock.
+// releaseFlushed releases the oldest segments that are flushed and have no live entries, and
+// updates unflushedBytes. A segment is flushed if it ends at or before marker, the last record that
+// Pebble has flushed. releaseFlushed returns the flushed segments that remain, except for the
+// active one. The caller must hold the lock.
 func (l *engineLog) releaseFlushed(marker uint64) []wal.Segment {
 	segs := l.log.Segments()
 	if len(segs) == 0 {

@@ -16,8 +16,8 @@ import (
 const (
 	// drainPollInterval is the interval at which decommission fetches PD's view.
 	drainPollInterval = time.Second
-	// drainTimeout is how long decommission goes without progress before it fails although it has
-	// found no reason. It allows for slow snapshots, and for PD to retry an operator several times.
+	// drainTimeout is how long decommission waits for progress if it knows of no obstacle. It
+	// allows for slow snapshots, and for PD to retry an operator several times.
 	drainTimeout = 5 * time.Minute
 )
 
@@ -70,7 +70,7 @@ func (inv *invocation) storeState(id uint64) (metapb.StoreState, error) {
 	return found.GetState(), nil
 }
 
-// withLostQuorum adds to err that a region has no quorum, if that is so.
+// withLostQuorum returns err, extended with an explanation if a region has lost its quorum.
 func (inv *invocation) withLostQuorum(err error) error {
 	v, viewErr := inv.status.View(inv.ctx, inv.Topology.PD, "")
 	if viewErr != nil {

@@ -13,6 +13,8 @@ import (
 	"ordeal/harness/process"
 )
 
+// file is the adapter file, which describes how to start and configure PostgreSQL.
+//
 //go:embed ordeal.yaml
 var file string
 
@@ -30,10 +32,10 @@ func NewPostgres() process.Adapter {
 	return p
 }
 
-// postgres extends the file with the -isolation flag and documented failures.
+// postgres extends the adapter file with the -isolation flag and documented failures.
 type postgres struct {
 	*spec.Adapter
-	// isolation is the value of that flag, a key of isolations.
+	// isolation is the value of the -isolation flag, a key of isolations.
 	isolation string
 }
 
@@ -46,7 +48,8 @@ func (p *postgres) Flags(fs *flag.FlagSet) {
 // Isolation implements harness.Isolated.
 func (p *postgres) Isolation() txn.Level { return isolations[p.isolation].checked }
 
-// Command also finds the server where Debian installs it, and runs it without root.
+// Command returns the adapter file's command for n, changed to run without root. If no binary is
+// configured or in PATH, Command looks for one in Debian's installation directories.
 func (p *postgres) Command(n *process.Node) (*exec.Cmd, error) {
 	node := *n
 	debian, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres") // the pattern is valid
