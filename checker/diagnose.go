@@ -276,8 +276,8 @@ func (dg *diagnoser) matchWrongRefusal(o *Op) diagnosis {
 func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 	var last *Op
 	for _, w := range dg.keyOps {
-		precedes := w.wrote() && w.ID != o.ID && servedLater(o, w, true)
-		if precedes && (last == nil || servedLater(w, last, true)) {
+		precedes := w.wrote() && w.ID != o.ID && servedLater(o, w, true /* sameKey */)
+		if precedes && (last == nil || servedLater(w, last, true /* sameKey */)) {
 			last = w
 		}
 	}

@@ -169,14 +169,14 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 // much wider. Porcupine's depth-first search is often fast if a linearization exists, so porcupine
 // is tried as soon as a frontier search exceeds narrowLimits.
 func (kc *keyChecker) searchRepeats(steps []step) keyResult {
-	if result := searchFrontier(steps, false, narrowLimits); result != tooWide || kc.useNarrowLimits {
+	if result := searchFrontier(steps, false /* unique */, narrowLimits); result != tooWide || kc.useNarrowLimits {
 		return result
 	}
 	result := kc.checkSegments(steps, min(kc.timeout, firstTryTimeout))
 	if result == keyLinearizable || result == keyNotLinearizable {
 		return result
 	}
-	if result := searchFrontier(steps, false, frontier.DefaultLimits); result != tooWide {
+	if result := searchFrontier(steps, false /* unique */, frontier.DefaultLimits); result != tooWide {
 		return result
 	}
 	return kc.checkSegments(steps, kc.timeout)

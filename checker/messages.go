@@ -116,7 +116,7 @@ func describeViolation(v *Violation, h Operations, level Reads) {
 		diagnose = dg.diagnoseSession
 	}
 	d := diagnose()
-	v.Message = dg.formatMessage(d, true)
+	v.Message = dg.formatMessage(d, true /* detailed */)
 	if level == "" {
 		dg.annotate(d)
 	}
@@ -235,7 +235,7 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 		anomaly.StaleRead, anomaly.LostWrite, anomaly.LostOrStale, anomaly.Resurrected, anomaly.IncompleteScan,
 	}
 	if !slices.Contains(missesEarlier, d.anomaly) {
-		return dg.formatMessage(d, false)
+		return dg.formatMessage(d, false /* detailed */)
 	}
 
 	kind := withArticle(earlier.Kind.String())

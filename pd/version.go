@@ -116,7 +116,7 @@ func (m *Member) saveVersion(v version.Version, held bool) {
 // rebuilt gets the version from the stores instead.
 func (m *Member) initVersion() {
 	if m.leaderVersion() == 0 && m.rebuild == nil {
-		m.saveVersion(m.cfg.Versions.Oldest, false)
+		m.saveVersion(m.cfg.Versions.Oldest, false /* held */)
 	}
 }
 
@@ -180,7 +180,7 @@ func (m *Member) raiseVersion() {
 		}
 	}
 	if target > m.leaderVersion() {
-		m.saveVersion(target, false)
+		m.saveVersion(target, false /* held */)
 	}
 }
 

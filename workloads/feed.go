@@ -157,7 +157,7 @@ func feeds(c *Ctx) {
 		}
 	})
 	if f.watches != nil {
-		f.catchUp(0)
+		f.catchUp(0 /* from */)
 	}
 }
 
@@ -168,7 +168,7 @@ func finalFeed(c *Ctx) bool {
 	if !f.commit([]checker.Change{put}) {
 		return false
 	}
-	return f.catchUp(1)
+	return f.catchUp(1 /* from */)
 }
 
 // span returns the span of n keys, starting at the key with index i.

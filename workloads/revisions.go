@@ -147,7 +147,7 @@ func (r *revisionClient) step() {
 		r.Proc.Sleep(r.randomDuration(revisionIdleThink))
 	}
 
-	generation, _ := r.Keys.advance(0, 1, revisionRotateAfter)
+	generation, _ := r.Keys.advance(0 /* slot */, 1 /* slots */, revisionRotateAfter)
 	r.keys = r.keys[:0]
 	for i := range r.groupSize {
 		r.keys = append(r.keys, fmt.Sprintf("m/%d/%d", generation, i))

@@ -269,9 +269,9 @@ func (r *reader) read(s Source, requested Format) error {
 	switch {
 	case format == JSONL:
 		r.opFields = nativeFields(&r.op)
-		r.Broken = newEDN(buf, true).each(r.readNativeOp)
+		r.Broken = newEDN(buf, true /* json */).each(r.readNativeOp)
 	case format == Sessions && strings.HasPrefix(begin, "{"):
-		r.Broken = newEDN(buf, true).each(r.readSessions)
+		r.Broken = newEDN(buf, true /* json */).each(r.readSessions)
 	case format == Sessions:
 		r.Broken = r.readCalls(buf)
 	case format != Log:

@@ -13,8 +13,8 @@ import (
 // Porcupine confirms its violations.
 
 // checkList checks a list, whose reads return all appended elements in order.
-func checkList(k *keyed) *violation { return k.checkElements(listModel(), true) }
-func checkSet(k *keyed) *violation  { return k.checkElements(setModel(), false) }
+func checkList(k *keyed) *violation { return k.checkElements(listModel(), true /* isList */) }
+func checkSet(k *keyed) *violation  { return k.checkElements(setModel(), false /* isList */) }
 
 // checkElements checks a list, whose reads return the elements in order, or a set. It uses the
 // specialized check of a chain if newChain accepts the history, and otherwise a search.

@@ -342,7 +342,7 @@ func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 			if i := slices.IndexFunc(keys, func(k *key) bool { return k.name == part.Key }); i >= 0 {
 				s, certain = keys[i].stateAt(o)
 			}
-			return !certain || s.satisfies(&part, false)
+			return !certain || s.satisfies(&part, false /* result */)
 		}
 		if o.Several != nil && !slices.ContainsFunc(o.Several, canBeFalse) {
 			c.fail(inconsistent, o, nil, " failed, although all its conditions held")

@@ -94,7 +94,7 @@ type analysis struct {
 }
 
 // newAnalysis returns the complete analysis of h.
-func newAnalysis(h *History) *analysis { return analyze(pack(h), false) }
+func newAnalysis(h *History) *analysis { return analyze(pack(h), false /* writesOnly */) }
 
 // analyze finds the versions of each key and their uses. With writesOnly, reads of lists only
 // establish the order of the elements.

@@ -41,7 +41,7 @@ func (an *analysis) checkVisibility(l Level) (decision, *proof) {
 
 	// No read has missed a visible write. It remains to check that the order of the writes is
 	// consistent with visibility: the graph must stay acyclic when those edges are added.
-	newer := newGraph(int(g.txns), false, len(s.newer)+len(g.out))
+	newer := newGraph(int(g.txns), false /* splitNodes */, len(s.newer)+len(g.out))
 	newer.nodes = g.nodes
 	newer.firstTimeNode = g.firstTimeNode
 	for v := range g.nodes {

@@ -24,7 +24,7 @@ func (s *Step) raw() proto.Message {
 	case *kv.RawGetKeyTTLRequest:
 		return &kv.RawGetKeyTTLResponse{NotFound: !s.key(r.Key).at(latest).exists}
 	case *kv.RawBatchGetRequest:
-		return &kv.RawBatchGetResponse{Pairs: s.read(r.Keys, latest, nil, false)}
+		return &kv.RawBatchGetResponse{Pairs: s.read(r.Keys, latest, nil, false /* needCommitTS */)}
 	case *kv.RawPutRequest:
 		s.put(r.Key, r.Value, r.Ttl)
 		return &kv.RawPutResponse{}

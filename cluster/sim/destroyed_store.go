@@ -55,7 +55,7 @@ func (dm *damage) wipeStore(n world.NodeID) error {
 }
 
 // DestroyedStores implements nemesis.DiskDamage.
-func (dm *damage) DestroyedStores() []world.NodeID { return dm.sim.storeIDs(true) }
+func (dm *damage) DestroyedStores() []world.NodeID { return dm.sim.storeIDs(true /* lost */) }
 
 // WipeAndRestart implements nemesis.DiskDamage. The store's replicas count as lost from then on.
 func (dm *damage) WipeAndRestart(n world.NodeID) error {

@@ -23,7 +23,7 @@ type replacements struct {
 
 // Decommission implements nemesis.Decommissions, and records the store if PD accepts the request.
 func (rp *replacements) Decommission(p world.Proc, n world.NodeID) error {
-	err := rp.sim.AdminClient(p).RemoveStore(uint64(n), false)
+	err := rp.sim.AdminClient(p).RemoveStore(uint64(n), false /* cancel */)
 	if err == nil && !slices.Contains(rp.decommissioned, n) {
 		rp.decommissioned = append(rp.decommissioned, n)
 	}

@@ -151,7 +151,7 @@ func (s *simStore) hash(r *metapb.Region) (hash uint64, pairs int, err error) {
 }
 
 // Stores returns all store nodes that are not lost, whether up or down, in ascending order.
-func (ss *storeSet) Stores() []world.NodeID { return ss.storeIDs(false) }
+func (ss *storeSet) Stores() []world.NodeID { return ss.storeIDs(false /* lost */) }
 
 // storeIDs returns either the stores that are lost or the other stores, in ascending order.
 func (ss *storeSet) storeIDs(lost bool) []world.NodeID {

@@ -28,5 +28,5 @@ func nightlyMain(args []string) int {
 
 	d := storeDriver()
 	d.Usage = usage.Nightly
-	return nightly.Main(d, args, false)
+	return nightly.Main(d, args, false /* inner */)
 }

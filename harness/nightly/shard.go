@@ -145,7 +145,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := s.save(true); err != nil {
+	if err := s.save(true /* publish */); err != nil {
 		return "", err
 	}
 	if err := s.rerunKnownFailures(ctx); err != nil {
@@ -171,7 +171,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	if cmp.Or(err, saveErr, ctx.Err()) != nil {
 		s.Status = results.Interrupted
 	}
-	finalErr := s.save(true)
+	finalErr := s.save(true /* publish */)
 	if err := cmp.Or(err, saveErr, finalErr); err != nil {
 		return "", err
 	}
@@ -244,7 +244,7 @@ func (s *shard) add(ctx context.Context, number uint64, sum *harness.Summary) (e
 	}
 	s.countRun(number, sum)
 	if sum.Verdict != checker.OK || time.Since(s.saved) >= saveInterval {
-		err = s.save(false)
+		err = s.save(false /* publish */)
 	}
 	if err == nil && obsolete != "" {
 		// Remove the run only after the saved state no longer refers to it.

@@ -240,7 +240,7 @@ func (c *command) checkOrFallBack(ctx context.Context, d *driver.Driver, box *sa
 	if checkErr == nil || !fallBack || !c.simulated {
 		return checkErr
 	}
-	if err := c.useRealTime("in simulated time, "+checkErr.Error(), true); err != nil {
+	if err := c.useRealTime("in simulated time, "+checkErr.Error(), true /* announce */); err != nil {
 		return err
 	}
 	c.install(d, box)
@@ -342,9 +342,9 @@ func (c *command) build(fallBack bool) error {
 	}
 	if err != nil && c.simulated && fallBack {
 		reason := err
-		err = c.fetch(false)
+		err = c.fetch(false /* forSimulation */)
 		if err == nil {
-			err = c.useRealTime(reason.Error(), true)
+			err = c.useRealTime(reason.Error(), true /* announce */)
 		}
 	}
 	if err != nil {

@@ -141,7 +141,7 @@ func (r *rollout) command(m *machine) (*exec.Cmd, error) {
 	v := r.nodes[m]
 	node := m.Node
 	if !v.New && r.mayBeFinalLocked(m.Role) {
-		r.installLocked(m, true)
+		r.installLocked(m, true /* isNew */)
 	}
 	if v.New {
 		node = withSettings(node, r.plan.Settings)

@@ -76,7 +76,7 @@ func (e *Engine) Scan(start, end []byte, fn func(key, value []byte) bool) {
 		more = fn(k, v)
 		return more
 	}
-	if err := e.scan(start, end, false, visit); err != nil {
+	if err := e.scan(start, end, false /* reverse */, visit); err != nil {
 		panic(err)
 	}
 	if more && e.claimed != nil {
@@ -87,7 +87,7 @@ func (e *Engine) Scan(start, end []byte, fn func(key, value []byte) bool) {
 // ReadRange is like Scan, but stops and returns a *CorruptError if it reads a corrupt block. It
 // panics on any other disk error.
 func (e *Engine) ReadRange(start, end []byte, fn func(key, value []byte) bool) error {
-	return e.scan(start, end, false, fn)
+	return e.scan(start, end, false /* reverse */, fn)
 }
 
 // ReverseReadRange is like ReadRange, but in descending order.
@@ -98,7 +98,7 @@ func (e *Engine) ReadRange(start, end []byte, fn func(key, value []byte) bool) e
 func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) bool) error {
 	var last []byte
 	more := true
-	err := e.scan(start, end, true, func(key, value []byte) bool {
+	err := e.scan(start, end, true /* reverse */, func(key, value []byte) bool {
 		last = append(last[:0], key...)
 		more = fn(key, value)
 		return more
@@ -121,7 +121,7 @@ func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) 
 		value []byte
 	}
 	var rest []pair
-	err = e.scan(start, last, false, func(key, value []byte) bool {
+	err = e.scan(start, last, false /* reverse */, func(key, value []byte) bool {
 		rest = append(rest, pair{key: bytes.Clone(key), value: bytes.Clone(value)})
 		return true
 	})

@@ -38,7 +38,7 @@ type meter struct {
 // measure returns the memory that is reachable from root, by field.
 func measure(root any, limits map[string]int) *meter {
 	m := &meter{limits: limits, seen: map[uintptr]bool{}, byField: map[string]usage{}}
-	m.walk(reflect.ValueOf(root), "", false)
+	m.walk(reflect.ValueOf(root), "", false /* nested */)
 	return m
 }
 
@@ -63,9 +63,9 @@ func (m *meter) walk(v reflect.Value, owner string, nested bool) {
 	case reflect.Struct:
 		for _, f := range fieldsOf(v.Type()) {
 			if nested || f.qualified == "" || m.limits[owner] > 0 {
-				m.walk(v.Field(f.index), owner, true)
+				m.walk(v.Field(f.index), owner, true /* nested */)
 			} else {
-				m.walk(v.Field(f.index), f.qualified, false)
+				m.walk(v.Field(f.index), f.qualified, false /* nested */)
 			}
 		}
 	case reflect.Slice, reflect.Array, reflect.Map:

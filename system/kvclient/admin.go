@@ -18,7 +18,7 @@ import (
 // Like all region changes, it returns ErrOutcomeUnknown if the response was lost. The caller must
 // then inspect the regions to determine the outcome.
 func (c *Client) Split(key []byte) ([]*metapb.Region, error) {
-	return c.BatchSplit([][]byte{key}, false)
+	return c.BatchSplit([][]byte{key}, false /* rightDerive */)
 }
 
 // BatchSplit atomically splits one region at several keys and returns the parts in key order. The

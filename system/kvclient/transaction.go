@@ -165,7 +165,7 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 // response callback returns an error.
 func (t *Txn) sendCommand(keys [][]byte, build callBuilder, take func(proto.Message) error) error {
 	for len(keys) > 0 {
-		p, rest, err := t.send(keys, true, build)
+		p, rest, err := t.send(keys, true /* command */, build)
 		if err == nil && take != nil {
 			err = take(wire.Inner(p.GetTxn()))
 		}
@@ -209,7 +209,7 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	rest := slices.SortedFunc(slices.Values(keys), bytes.Compare)
 	rest = slices.CompactFunc(rest, bytes.Equal)
 	for len(rest) > 0 {
-		p, others, err := t.send(rest, false, func(p regionCall) wire.Call {
+		p, others, err := t.send(rest, false /* command */, func(p regionCall) wire.Call {
 			p.ctx.ResolvedLocks = t.bypassed
 			if len(p.keys) == 1 {
 				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.readTS}
@@ -266,7 +266,7 @@ func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err e
 // scanPart returns the first page of a Scan, from one region. next is the key at which to continue,
 // unless last is true.
 func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
-	p, _, err := t.send([][]byte{start}, false, func(p regionCall) wire.Call {
+	p, _, err := t.send([][]byte{start}, false /* command */, func(p regionCall) wire.Call {
 		p.ctx.ResolvedLocks = t.bypassed
 		return &kvrpcpb.ScanRequest{
 			Context:  p.ctx,
@@ -356,7 +356,7 @@ func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.
 		return l.GetLockVersion()>>logicalBits+l.GetLockTtl() < now>>logicalBits
 	}
 	for twoPhase := false; ; twoPhase = true {
-		p, _, err := t.send([][]byte{l.GetPrimaryLock()}, true, func(p regionCall) wire.Call {
+		p, _, err := t.send([][]byte{l.GetPrimaryLock()}, true /* command */, func(p regionCall) wire.Call {
 			return &kvrpcpb.CheckTxnStatusRequest{
 				Context:                  p.ctx,
 				PrimaryKey:               l.GetPrimaryLock(),
@@ -412,7 +412,7 @@ func (t *Txn) checkLocks(start uint64, keys [][]byte, least uint64) (found lockS
 	found.commit = least
 	for len(keys) > 0 {
 		var p regionCall
-		p, keys, err = t.send(keys, true, build)
+		p, keys, err = t.send(keys, true /* command */, build)
 		if err != nil {
 			return found, err
 		}

@@ -67,7 +67,7 @@ func (t *Txn) write(
 ) ([][]byte, error) {
 	holdsLocks := t.forUpdateTS != 0
 	for tries := 0; len(keys) > 0; {
-		p, rest, err := t.send(keys, true, build)
+		p, rest, err := t.send(keys, true /* command */, build)
 		if err != nil {
 			return keys, err
 		}

@@ -35,7 +35,7 @@ func FindGarbage(r Region, from []byte, safePoint, locksUntil uint64) (g Garbage
 		return g, nil, err
 	}
 	size := 0
-	err = r.Scan(from, r.End, false, func(k, v []byte) bool {
+	err = r.Scan(from, r.End, false /* reverse */, func(k, v []byte) bool {
 		if size > r.BytesMax {
 			next = bytes.Clone(k)
 			return false

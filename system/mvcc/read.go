@@ -148,7 +148,7 @@ func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 	// Seek to the newest version at or before the read's timestamp.
 	lo := timestampedKey(r.encoded, recordVersion, s.ts)
 	hi := timestampedKey(r.encoded, recordOutcome, latestTS)
-	err := s.Scan(lo, hi, false, func(k, v []byte) bool {
+	err := s.Scan(lo, hi, false /* reverse */, func(k, v []byte) bool {
 		_, _, commit = splitRecord(k)
 		stored = bytes.Clone(v)
 		return false
@@ -320,7 +320,7 @@ func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 func scanLock(r Region, q *kvrpcpb.ScanLockRequest) (locks []*kvrpcpb.LockInfo, next Next, err error) {
 	lo, hi := r.clip(q.GetStartKey(), q.GetEndKey())
 	limit := cmp.Or(int(q.GetLimit()), math.MaxInt)
-	next, err = r.eachKey(lo, hi, false, limit, func(key record) (size int, accepted bool, err error) {
+	next, err = r.eachKey(lo, hi, false /* reverse */, limit, func(key record) (size int, accepted bool, err error) {
 		found := key.Lock != nil && key.Lock.GetLockVersion() <= q.GetMaxVersion()
 		if found {
 			locks = append(locks, key.lockInfo())

@@ -109,7 +109,7 @@ func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) 
 	}
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		c := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
-		_, err := c.BatchSplit(keys, false)
+		_, err := c.BatchSplit(keys, false /* rightDerive */)
 		return nil, err
 	})
 	return "split", err

@@ -170,7 +170,7 @@ func (s *membership) confChangeDelayReason(p *peer, c *ordealpb.ChangePeerV2Requ
 // checkQuorumAfter returns the reason that the region would lose its quorum after the change, or
 // "".
 func (s *membership) checkQuorumAfter(p *peer, after *metapb.Region, followers map[uint64]raft.PeerProgress) string {
-	cs := confState(after, p.meta, false)
+	cs := confState(after, p.meta, false /* autoLeave */)
 	// A joint configuration needs a majority of each half. Otherwise the second half is empty.
 	for _, half := range [][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
 		healthy := xslices.Count(half, func(id uint64) bool {

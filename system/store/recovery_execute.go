@@ -211,7 +211,7 @@ func (f *projection) advance(e *raft.Entry) *ordealpb.Command {
 	}
 	// Writes depend only on the key range. Admin commands also depend on the membership.
 	writes := admin == nil || admin.GetCollectGarbage() != nil
-	if !region.CheckEpoch(cmd.GetEpoch(), f.region.GetRegionEpoch(), !writes, true) {
+	if !region.CheckEpoch(cmd.GetEpoch(), f.region.GetRegionEpoch(), !writes, true /* checkVersion */) {
 		return nil
 	}
 	switch body := admin.GetBody().(type) {

@@ -73,7 +73,7 @@ func (s *Store) awaitLock(
 	ctx context.Context, end time.Time,
 	req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo, w *kvrpcpb.WaitForEntry,
 ) *kvrpcpb.KeyError {
-	resp, err := s.Host.CallPD(ctx, newWaitForRequest(w, false), end.Sub(s.Host.Now()))
+	resp, err := s.Host.CallPD(ctx, newWaitForRequest(w, false /* ended */), end.Sub(s.Host.Now()))
 	if cycle := resp.GetWaitFor().GetChain(); len(cycle) > 0 {
 		// The chain ends with this wait. The edge before it names a key that this transaction
 		// holds.
@@ -89,7 +89,7 @@ func (s *Store) awaitLock(
 	if err == nil {
 		// Remove the edge in the background, even if the client has disconnected.
 		defer s.Host.Go(func() {
-			_, _ = s.Host.CallPD(context.WithoutCancel(ctx), newWaitForRequest(w, true), CallTimeout)
+			_, _ = s.Host.CallPD(context.WithoutCancel(ctx), newWaitForRequest(w, true /* ended */), CallTimeout)
 		})
 	}
 

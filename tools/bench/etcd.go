@@ -89,7 +89,7 @@ func (e *etcdSide) build() (string, error) {
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return "", err
 	}
-	return programs[process.Server].Build(cache, false, os.Stderr)
+	return programs[process.Server].Build(cache, false /* simulated */, os.Stderr)
 }
 
 // connect connects to the leader. It queries each member once, and returns an error if none of them

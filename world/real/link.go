@@ -284,7 +284,7 @@ func (l *link) dial() (*linkConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := l.handshake(conn, false); err != nil {
+	if err := l.handshake(conn, false /* old */); err != nil {
 		conn.c.Close()
 		return nil, fmt.Errorf("handshake with node %d at %s: %w", l.to, addr, l.explainHandshakeError(addr, err))
 	}
@@ -299,7 +299,7 @@ func (l *link) acceptsOldProtocol(addr string) bool {
 		return false
 	}
 	defer conn.c.Close()
-	err = l.handshake(conn, true)
+	err = l.handshake(conn, true /* old */)
 	return err == nil || errors.As(err, new(otherClusterError))
 }
 

@@ -88,7 +88,7 @@ func (w *World) maybeFailSync(n *node) bool {
 		panic(fmt.Sprintf("sim: the disk of node %d had %d durable commits of %d, but reports %d after a failed fsync",
 			n.id, q.durable, committed, surviving))
 	}
-	w.endIncarnation(n, committed-surviving, false)
+	w.endIncarnation(n, committed-surviving, false /* torn */)
 	w.notifyCrash(n, c)
 	return true
 }

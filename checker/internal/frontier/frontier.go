@@ -114,10 +114,10 @@ func (s Search[S]) Run(limits Limits) (result Result, op int32) {
 		return NotLinearizable, int32(i)
 	}
 	sched := newSchedule(s.Spans)
-	result, op = s.runPass(sched, limits, true)
+	result, op = s.runPass(sched, limits, true /* depthFirst */)
 	// A hint may have excluded the only linearization, and the second pass ignores it.
 	if result == TooWide || result == NotLinearizable && s.Hint != nil {
-		return s.runPass(sched, limits, false)
+		return s.runPass(sched, limits, false /* depthFirst */)
 	}
 	return result, op
 }

@@ -212,7 +212,7 @@ func (a *Admin) Check(p world.Proc, id uint64) error {
 
 // Split implements nemesis.Splits.
 func (a *Admin) Split(p world.Proc, key []byte) error {
-	return a.BatchSplit(p, [][]byte{key}, false)
+	return a.BatchSplit(p, [][]byte{key}, false /* right */)
 }
 
 // BatchSplit implements nemesis.BatchSplits.

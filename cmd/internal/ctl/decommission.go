@@ -76,7 +76,7 @@ func (inv *invocation) withLostQuorum(err error) error {
 	if viewErr != nil {
 		return err
 	}
-	if why := explainLostQuorum(v, nil, nil); why != "" {
+	if why := explainLostQuorum(v, nil /* from */, nil /* to */); why != "" {
 		return fmt.Errorf("%w\nalso, %s; %s", err, why, doctorHint)
 	}
 	return err
@@ -155,7 +155,7 @@ func (d *drain) observe(v *daemon.View, now time.Time) {
 
 	// PD makes a store a tombstone only after all regions have reported, even those on other
 	// stores.
-	d.obstacle = explainLostQuorum(v, nil, nil)
+	d.obstacle = explainLostQuorum(v, nil /* from */, nil /* to */)
 	if d.obstacle != "" {
 		return
 	}

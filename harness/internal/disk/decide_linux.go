@@ -49,7 +49,7 @@ func (s *supervisor) decide(c *call) verdict {
 		}
 		s.fds.drop(fd) // the file is about to be locked
 	case unix.SYS_DUP:
-		return s.handleDup(c, fd, false)
+		return s.handleDup(c, fd, false /* closeOnExec */)
 	case unix.SYS_DUP3:
 		if to := uint32(c.args[1]); to >= firstNonStdFD && to < s.fds.data.from {
 			s.d.addNote(fmt.Sprintf("a process duplicated a data file to descriptor %d; "+

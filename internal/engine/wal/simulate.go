@@ -24,7 +24,7 @@ func (l *Log) SyncUpTo(upTo uint64) error {
 	// truncateTail discards the later records, so restore them afterward.
 	tail := l.tail
 	next := l.next
-	done := l.truncateTail(max(upTo, l.synced), false)
+	done := l.truncateTail(max(upTo, l.synced), false /* torn */)
 	l.tail = nil
 	l.next = next
 	l.synced = max(upTo, l.synced)
@@ -48,7 +48,7 @@ func (l *Log) SyncUpTo(upTo uint64) error {
 // It writes records until the first fsync, which must fail, and closes the files. It returns the
 // sequence number of the last readable record.
 func (l *Log) SimulateFailedSync(upTo uint64) (last uint64, err error) {
-	remaining := l.truncateTail(upTo, false)
+	remaining := l.truncateTail(upTo, false /* torn */)
 	if len(remaining) > 1 {
 		// Each chunk is synced on its own, so the process exits before it writes the second.
 		upTo = remaining[1].seg.first - 1
