@@ -150,7 +150,8 @@ func feeds(c *Ctx) {
 
 	c.loop(func() {
 		if c.ID < writers {
-			f.write(time.Second * time.Duration(writers) / time.Duration(f.rate))
+			interval := time.Second * time.Duration(writers) / time.Duration(f.rate)
+			f.write(interval)
 		}
 		if f.watches != nil {
 			f.watch(lifetime)
@@ -164,7 +165,7 @@ func feeds(c *Ctx) {
 // finalFeed makes one more commit, and watches all changes that the client's node retains.
 func finalFeed(c *Ctx) bool {
 	f := &feedClient{Ctx: c, feedRun: c.Keys.feed}
-	put := checker.Change{Span: f.span(0, 1), Value: c.newValue(0, 0)}
+	put := checker.Change{Span: f.span(0, 1), Value: c.unpaddedValue()}
 	if !f.commit([]checker.Change{put}) {
 		return false
 	}
@@ -204,11 +205,12 @@ func (f *feedClient) recent(distance int) int64 {
 	return f.acked[max(0, len(f.acked)-1-distance)].Revision
 }
 
-// write pauses for a mean time of interval, makes a random commit, and sometimes compacts.
+// write pauses for a mean time of interval, makes a random commit, and sometimes compacts. In every
+// other idlePeriod, it only pauses.
 func (f *feedClient) write(interval time.Duration) {
 	f.Proc.Sleep(f.randomDuration(2 * interval))
 	period := time.Duration(f.Proc.Now()) / f.idlePeriod
-	if period%2 == 1 {
+	if idle := period%2 == 1; idle {
 		return
 	}
 	writes := f.randomWrites()

@@ -92,7 +92,7 @@ func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, apply func(old, e
 		case d.selects(objectRetiredPct) && len(c.Keys.retired) > 0:
 			c.getRetired()
 		case d.selects(objectWritePct) && !c.isReadOnly():
-			element := c.newValue(0, 0)
+			element := c.unpaddedValue()
 			if kind == checker.Increment {
 				element = "1"
 			}

@@ -28,11 +28,13 @@ const (
 	queueHabitPctMax = 20
 	// queueHoldMax is the longest delay of a late acknowledgment, or of the retry of a failed one.
 	queueHoldMax = 5 * RedeliverAfter
-	// The final drain gives up on a message after drainPollsMax empty polls at intervals of
-	// drainPollInterval, which is six redelivery timeouts.
+	// drainPollsPerTimeout is the number of polls of the final drain per redelivery timeout.
 	drainPollsPerTimeout = 4
-	drainPollsMax        = 6 * drainPollsPerTimeout
-	drainPollInterval    = RedeliverAfter / drainPollsPerTimeout
+	// drainPollsMax is the number of empty polls after which the final drain gives up on a message.
+	// They take six redelivery timeouts.
+	drainPollsMax = 6 * drainPollsPerTimeout
+	// drainPollInterval is the pause after an empty poll.
+	drainPollInterval = RedeliverAfter / drainPollsPerTimeout
 )
 
 // heldMessage is a message that a client acknowledges once its due time has passed.
@@ -43,14 +45,15 @@ type heldMessage struct {
 	due time.Duration
 }
 
-// queues enqueues messages and takes them. It acknowledges most at once, and others out of order,
-// after their redelivery timeout, negatively or never.
+// queues enqueues messages and takes them. It acknowledges most messages at once. It abandons or
+// releases the others, or holds them and acknowledges them later, possibly after their redelivery
+// timeout.
 func queues(c *Ctx) {
 	abandonPct := c.Rand.IntN(queueHabitPctMax)
 	releasePct := c.Rand.IntN(queueHabitPctMax)
 	holdPct := c.Rand.IntN(queueHabitPctMax)
 	enqueuePct := queueEnqueuePctMin + c.Rand.IntN(100-queueEnqueuePctMin)
-	_, releases := unwrap(c.Client).(Releases)
+	_, canRelease := unwrap(c.Client).(Releases)
 	names := QueueNames()
 	var held []heldMessage
 	hold := func(queue string, m Message) {
@@ -80,7 +83,7 @@ func queues(c *Ctx) {
 		switch {
 		case !m.Found:
 		case mix.selects(abandonPct): // the message must be redelivered after its timeout
-		case mix.selects(releasePct) && releases:
+		case mix.selects(releasePct) && canRelease:
 			// The error is ignored: the message must be redelivered in either case.
 			_ = write(c, func(ctx context.Context, q Releases) error { return q.Release(ctx, queue, m) })
 		case mix.selects(holdPct):
@@ -105,7 +108,7 @@ func (c *Ctx) outstanding(queue string) map[string]bool {
 // enqueue adds a unique message. The message is outstanding before the request, because another
 // client may take and acknowledge it before the response arrives.
 func (c *Ctx) enqueue(queue string) {
-	value := c.newValue(0, 0)
+	value := c.unpaddedValue()
 	c.outstanding(queue)[value] = true
 	op := c.begin(checker.Op{Kind: checker.Enqueue, Key: queue, Value: value})
 	err := write(c, func(ctx context.Context, q Queues) error { return q.Enqueue(ctx, queue, value) })
@@ -131,7 +134,7 @@ func (c *Ctx) take(queue string) (_ Message, responded bool) {
 	return m, err == nil
 }
 
-// acknowledge reports whether the queue has confirmed the acknowledgment.
+// acknowledge acknowledges a message, and reports whether the queue has confirmed it.
 func (c *Ctx) acknowledge(queue string, m Message) bool {
 	op := c.begin(checker.Op{Kind: checker.Ack, Key: queue, Value: m.Value})
 	err := write(c, func(ctx context.Context, q Queues) error { return q.Acknowledge(ctx, queue, m) })
@@ -149,8 +152,8 @@ func (c *Ctx) acknowledge(queue string, m Message) bool {
 // If a backlog remains after a clock fault, the drain is recorded as failed, which is not a
 // violation: a wall clock that has jumped can delay a redelivery for hours.
 func finalQueue(c *Ctx, queue string) bool {
-	// polls counts the empty polls since the last progress of any client. An error takes some of
-	// them back, and ends the attempt if too few are left.
+	// polls counts the empty polls since the last progress of any client. An error reduces the
+	// count, and ends the attempt if the count would become negative.
 	polls := 0
 	lastOutstanding := 0
 	for {

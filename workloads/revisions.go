@@ -10,16 +10,17 @@ import (
 )
 
 const (
-	// The clients share a group of up to revisionKeysMax keys, which is replaced after
-	// revisionRotateAfter requests.
-	revisionKeysMax     = 8
+	// revisionKeysMax is the maximum size of the group of keys that the clients share.
+	revisionKeysMax = 8
+	// revisionRotateAfter is the number of requests after which a new group replaces the old one.
 	revisionRotateAfter = 1000
 	// revisionPastLog bounds the distance of a requested revision from the latest: it is less than
 	// 2^revisionPastLog.
 	revisionPastLog = 10
-	// In a run with idle phases, the clients write for up to revisionBusyMax, and then only read
-	// and compact for up to revisionIdleMax. A later write would hide damage to the last change.
+	// revisionBusyMax bounds the time for which the clients write between two idle phases.
 	revisionBusyMax = 300 * time.Millisecond
+	// revisionIdleMax bounds an idle phase, in which the clients only read and compact. A write
+	// would hide damage to the last change.
 	revisionIdleMax = 2 * time.Second
 	// revisionIdleThink is the longest pause between two requests of a client in an idle phase.
 	revisionIdleThink = 40 * time.Millisecond
@@ -134,15 +135,24 @@ func finalRevision(c *Ctx, key string) bool {
 	return err == nil
 }
 
-// step sends one request, and keeps from its response what later requests are built from.
-func (r *revisionClient) step() {
-	if now := r.Proc.Now(); r.idleMax > 0 && now >= r.phaseEnd {
-		r.idle = !r.idle
-		r.phaseEnd = now.Add(r.randomDuration(revisionBusyMax))
-		if r.idle {
-			r.phaseEnd = now.Add(r.randomDuration(r.idleMax))
-		}
+// maybeSwitchPhase alternates between busy and idle phases, if the run has idle phases.
+func (r *revisionClient) maybeSwitchPhase() {
+	now := r.Proc.Now()
+	if r.idleMax <= 0 || now < r.phaseEnd {
+		return
 	}
+	r.idle = !r.idle
+	length := r.randomDuration(revisionBusyMax)
+	if r.idle {
+		length = r.randomDuration(r.idleMax)
+	}
+	r.phaseEnd = now.Add(length)
+}
+
+// step sends one request. It records the revisions, entries and lease of the response, from which
+// later requests are generated.
+func (r *revisionClient) step() {
+	r.maybeSwitchPhase()
 	if r.idle {
 		r.Proc.Sleep(r.randomDuration(revisionIdleThink))
 	}
@@ -295,8 +305,8 @@ func (r *revisionClient) read(pastPct int) Step {
 	return s
 }
 
-// revision returns the latest revision, that of the last delete, or one that is near them, and
-// which may be compacted or in the future.
+// revision returns a random revision: the latest, that of the last delete, or one near either. The
+// result may be compacted or in the future.
 func (r *revisionClient) revision() int64 {
 	bits := r.Rand.IntN(revisionPastLog + 1)
 	distance := r.Rand.Int64N(1 << bits)

@@ -56,7 +56,7 @@ func (a *accountClient) step() {
 // transact runs one transaction that reads the lists in keys and appends an element to each list in
 // keys[:appends].
 func (c *Ctx) transact(keys []string, appends int) {
-	element := c.newValue(0, 0)
+	element := c.unpaddedValue()
 	number := c.Rec.Len() + 1 // ties the transaction's operations together
 	readOps := c.beginAll(keys, checker.Op{Kind: checker.Get, Txn: number})
 	appendOps := c.beginAll(keys[:appends], checker.Op{Kind: checker.Append, Value: element, Txn: number})

@@ -6,7 +6,8 @@ import (
 )
 
 // newValue returns a unique value made of the client ID and the operation's index, such as c3-17.
-// It is padded to a random size between sizeMin and sizeMax.
+// It is padded to a random size between sizeMin and sizeMax, or to sizeMin if sizeMax is not
+// larger.
 func (c *Ctx) newValue(sizeMin, sizeMax int) string {
 	tag := fmt.Sprintf("c%d-%d", c.ID, c.Rec.Len())
 	size := sizeMin
@@ -18,6 +19,9 @@ func (c *Ctx) newValue(sizeMin, sizeMax int) string {
 
 // value calls newValue with the sizes from the knobs.
 func (c *Ctx) value() string { return c.newValue(c.Knobs.ValueMin, c.Knobs.ValueMax) }
+
+// unpaddedValue returns a unique value without padding.
+func (c *Ctx) unpaddedValue() string { return c.newValue(0 /* sizeMin */, 0 /* sizeMax */) }
 
 // pad extends tag to size bytes by appending a "+" and then repetitions of tag.
 func pad(tag string, size int) string {
