@@ -73,7 +73,8 @@ func (s *Session) checkHistory() (err error) {
 	s.counts = s.history.Count()
 	opts := checker.Options{Engine: s.Engine}
 	if s.Load.Transactions {
-		s.checkResult = txn.Check(txn.FromOperations(s.history), txn.Options{Level: s.Level, Rewrites: true}).Result
+		txns := txn.FromOperations(s.history)
+		s.checkResult = txn.Check(txns, txn.Options{Level: s.Level, Rewrites: true}).Result
 		return nil
 	}
 	if m := objects.ByName(s.Load.Model); m != nil {
@@ -106,14 +107,14 @@ func (s *Session) Add(results ...checker.Result) {
 }
 
 // Conclude is the last phase. It makes the run INCONCLUSIVE if no operation succeeded, no fault
-// took effect or a requested upgrade did not begin. cut indicates that the run was stopped at its
-// first violation.
-func (s *Session) Conclude(cut bool) {
-	if cut {
+// took effect or a requested upgrade did not begin. stoppedEarly is set if the run was stopped at
+// its first violation.
+func (s *Session) Conclude(stoppedEarly bool) {
+	if stoppedEarly {
 		s.reasons = append(s.reasons,
 			fmt.Sprintf("the run was stopped at %s, after the first violation", checker.Clock(s.Runtime.Now())))
 	}
-	if s.panicked || cut {
+	if s.panicked || stoppedEarly {
 		return // the run was incomplete
 	}
 	if s.counts.Ok == 0 {

@@ -22,7 +22,8 @@ const (
 
 // advanceSafePoints advances the safe points and returns their new values. The GC safe point never
 // exceeds the transaction safe point, since transactions may still read older versions, and neither
-// advances past a barrier.
+// advances past a barrier. A barrier in the request replaces the one with the same ID, or deletes
+// it if its TTL is not positive. An invalid barrier is an error, and nothing is changed.
 func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
 	old := m.safePoints
 	nowSeconds := int64(time.Duration(m.now.Add(m.cfg.ClockOrigin)) / time.Second)
@@ -52,8 +53,10 @@ func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGC
 		limit = min(limit, b.GetBarrierTs())
 	}
 
-	next.TxnSafePoint = max(next.GetTxnSafePoint(), min(req.GetRaise().GetTxnSafePoint(), limit))
-	next.GcSafePoint = min(next.GetTxnSafePoint(), max(old.GetGcSafePoint(), req.GetRaise().GetGcSafePoint()))
+	allowedTxn := min(req.GetRaise().GetTxnSafePoint(), limit)
+	next.TxnSafePoint = max(next.GetTxnSafePoint(), allowedTxn)
+	wantedGC := max(old.GetGcSafePoint(), req.GetRaise().GetGcSafePoint())
+	next.GcSafePoint = min(next.GetTxnSafePoint(), wantedGC)
 	if !proto.Equal(old, next) {
 		m.safePoints = next
 		m.outbox.put(engine.PDKey(keySafePoints), wire.Marshal(next))

@@ -47,6 +47,8 @@ const (
 	monitorConnsMax = 256
 	// monitorTimeout bounds the time to read a monitoring request, and the time to respond.
 	monitorTimeout = 10 * time.Second
+	// monitorIdleTimeout is how long a monitoring connection stays open between two requests.
+	monitorIdleTimeout = time.Minute
 	// reservedFiles is the number of file descriptors reserved for storage and peer connections.
 	reservedFiles = 4096
 )
@@ -125,7 +127,7 @@ func (n *node) serveMonitoring(hosts []string) (*http.Server, error) {
 		ReadTimeout:       monitorTimeout,
 		WriteTimeout:      monitorTimeout,
 		MaxHeaderBytes:    headerBytesMax,
-		IdleTimeout:       time.Minute,
+		IdleTimeout:       monitorIdleTimeout,
 	}
 	// Serve always returns an error, even if the server is closed in the regular way.
 	go func() { _ = web.Serve(real.LimitListener(l, monitorConnsMax)) }()
@@ -195,9 +197,10 @@ func leaderHandler[T any](get func(ctx context.Context, forward bool) (*T, error
 	}
 }
 
-func writeJSON(w http.ResponseWriter, what any) {
+// writeJSON responds with the JSON encoding of v.
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(what) // the client may have disconnected
+	_ = json.NewEncoder(w).Encode(v) // the client may have disconnected
 }
 
 // writeStatus responds with "ok", or with err and status 503.

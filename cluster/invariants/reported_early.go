@@ -55,13 +55,14 @@ func watchReportedEarly(ob *Observer) {
 	ob.PeerDestroyed.On(func(e event.PeerDestroyed) { ob.checkSecondVoterRemoval(e.Store, e.Region, e.Peer) })
 }
 
-// isDurable finds the peer's first epoch that satisfies the predicate, and reports whether that
-// epoch would survive if the store crashed now. A destroyed machine has no disk and cannot crash
-// again, but its earlier messages may still arrive.
-func (ob *Observer) isDurable(store world.NodeID, p *peerState, had func(checker.Epoch) bool) bool {
+// isDurable finds the peer's first epoch for which matches is true, and reports whether that epoch
+// would survive if the store crashed now. An epoch without a recorded write counts as durable.
+func (ob *Observer) isDurable(store world.NodeID, p *peerState, matches func(checker.Epoch) bool) bool {
 	made, durable := ob.commits(store)
-	i := slices.IndexFunc(p.epochWrites, func(w epochWrite) bool { return had(w.epoch) })
-	return i < 0 || p.epochWrites[i].commit <= durable || made == 0
+	// A destroyed machine has no disk and cannot crash again, but its messages may still arrive.
+	destroyed := made == 0
+	i := slices.IndexFunc(p.epochWrites, func(w epochWrite) bool { return matches(w.epoch) })
+	return i < 0 || p.epochWrites[i].commit <= durable || destroyed
 }
 
 // checkSecondVoterRemoval checks that when one of two voters is destroyed, the remaining voter has

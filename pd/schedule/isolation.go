@@ -12,15 +12,15 @@ import (
 const isolationBase = 100
 
 // isolationScore returns a score for the distance between a store and the stores of r's other
-// peers. It ignores the peer on the store without, which may be 0. A missing label counts as equal
-// to any value.
-func (in Input) isolationScore(r *core.RegionInfo, store, without uint64) int {
+// peers. It ignores the peer on ignoredStore, which may be 0. A missing label counts as equal to
+// any value.
+func (in Input) isolationScore(r *core.RegionInfo, store, ignoredStore uint64) int {
 	labels := in.Rules.LocationLabels
 	s := in.Snapshot.Store(store)
 	sum := 0
 	for _, p := range r.Region.GetPeers() {
 		other := in.Snapshot.Store(p.GetStoreId())
-		if p.GetStoreId() == without || other == nil || s == nil || other.ID() == store {
+		if p.GetStoreId() == ignoredStore || other == nil || s == nil || other.ID() == store {
 			continue
 		}
 		// Only the widest label in which the two stores differ counts.
@@ -54,15 +54,16 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 	var from, to uint64
 	gain := 0
 	for _, p := range r.Region.GetPeers() {
-		best := in.bestTargetFor(r, p.GetStoreId())
+		source := p.GetStoreId()
+		best := in.bestTargetFor(r, source)
 		if best == 0 {
 			continue
 		}
-		improvement := in.isolationScore(r, best, p.GetStoreId()) - in.isolationScore(r, p.GetStoreId(), p.GetStoreId())
+		improvement := in.isolationScore(r, best, source) - in.isolationScore(r, source, source)
 		// On a tie, prefer a peer that is not the leader.
 		winsTie := improvement == gain && improvement > 0 && from == r.LeaderStore()
 		if improvement > gain || winsTie {
-			from = p.GetStoreId()
+			from = source
 			to = best
 			gain = improvement
 		}

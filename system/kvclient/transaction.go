@@ -105,6 +105,7 @@ func (c *Client) Begin(opts TxnOptions) (*Txn, error) {
 // shouldCrash reports whether the client crashes before its next request.
 func (t *Txn) shouldCrash() bool { return t.opts.Crash != nil && t.opts.Crash() }
 
+// timestamp returns a new timestamp from PD, unless the client crashes first.
 func (t *Txn) timestamp() (ts uint64, err error) {
 	if t.shouldCrash() {
 		return 0, ErrClientCrashed
@@ -161,13 +162,13 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 	return p, rest, err
 }
 
-// sendCommand sends a command for keys to each of their regions in sequence. It stops if the
-// response callback returns an error.
-func (t *Txn) sendCommand(keys [][]byte, build callBuilder, take func(proto.Message) error) error {
+// sendCommand sends a command for keys to each of their regions in sequence. It passes each
+// response to onResponse, which may be nil, and stops at the first error.
+func (t *Txn) sendCommand(keys [][]byte, build callBuilder, onResponse func(proto.Message) error) error {
 	for len(keys) > 0 {
 		p, rest, err := t.send(keys, true /* command */, build)
-		if err == nil && take != nil {
-			err = take(wire.Inner(p.GetTxn()))
+		if err == nil && onResponse != nil {
+			err = onResponse(wire.Inner(p.GetTxn()))
 		}
 		if err != nil {
 			return err
@@ -281,7 +282,8 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 	}
 
 	pairs = p.GetTxn().GetScan().GetPairs()
-	if i := slices.IndexFunc(pairs, func(pair *kvrpcpb.KvPair) bool { return pair.GetError() != nil }); i >= 0 {
+	hasError := func(pair *kvrpcpb.KvPair) bool { return pair.GetError() != nil }
+	if i := slices.IndexFunc(pairs, hasError); i >= 0 {
 		// Return the pairs before the lock, and resume at the locked key.
 		keyErr := pairs[i].GetError()
 		err := t.handleReadLock(keyErr)
@@ -296,7 +298,8 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 		return pairs, nil, true, nil
 	}
 	next = mvcc.Decode(next)
-	return pairs, next, len(end) > 0 && bytes.Compare(next, end) >= 0, nil
+	last = len(end) > 0 && bytes.Compare(next, end) >= 0
+	return pairs, next, last, nil
 }
 
 // handleReadLock handles a lock that blocks a read, by resolving it, bypassing it or waiting.
@@ -353,7 +356,9 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool,
 // acquire its pessimistic locks again.
 func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.CheckTxnStatusResponse, error) {
 	expired := func(l *kvrpcpb.LockInfo) bool {
-		return l.GetLockVersion()>>logicalBits+l.GetLockTtl() < now>>logicalBits
+		startMillis := l.GetLockVersion() >> logicalBits
+		nowMillis := now >> logicalBits
+		return startMillis+l.GetLockTtl() < nowMillis
 	}
 	for twoPhase := false; ; twoPhase = true {
 		p, _, err := t.send([][]byte{l.GetPrimaryLock()}, true /* command */, func(p regionCall) wire.Call {
