@@ -21,7 +21,8 @@ import (
 // purpose is to make runs reach states that are rare with the defaults, such as the installation of
 // a snapshot. Milestones show whether they do.
 type Tuner interface {
-	// Tunables returns the settings. s has the paths of the executables, which may lack some.
+	// Tunables returns the settings. s has the paths of the executables, so that the adapter can
+	// detect the settings that their versions lack; see Tunable.Missing.
 	Tunables(s Settings) []Tunable
 	// Milestones returns a pattern for each state, by name. A run has reached the state if the
 	// pattern matches a line of a node's output, or the path of a file that remains in a node's

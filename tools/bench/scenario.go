@@ -27,7 +27,7 @@ const (
 const (
 	// keyBytes is the size of keys; see regionKey.
 	keyBytes = 16
-	// valueBytes is the size of values for libraries.
+	// valueBytes is the size of values in scenarios that run the stores as libraries.
 	valueBytes = 128
 	// servedValueBytes is the size of values for server processes.
 	servedValueBytes = 256
@@ -49,7 +49,7 @@ type scenario struct {
 	Clients int
 	// ReadPercent is the percentage of reads.
 	ReadPercent int
-	// Lease enables lease reads in this store. The other side has no such option.
+	// Lease enables lease reads in our store. The system that it is compared with ignores Lease.
 	Lease bool
 	// Calls selects how clients call our servers. If it is empty, they use package client.
 	Calls callMode

@@ -6,6 +6,8 @@ import "golang.org/x/sys/unix"
 const auditArch = unix.AUDIT_ARCH_X86_64
 
 // legacyRules returns the filter rules for legacy system calls that only this architecture has.
+// Descriptors at or above base refer to data files. The first parameter of a condition is the index
+// of the argument that it tests: the flags of open, and the old descriptor of dup2.
 func legacyRules(base uint32) []rule {
 	return []rule{
 		{calls: []uint32{unix.SYS_OPEN}, when: []condition{hasBit(1, modifyingOpenFlags)}, then: notify},
