@@ -145,7 +145,7 @@ func TestHistoriesAreValid(t *testing.T) {
 	t.Parallel()
 	for _, w := range withoutTransactions() {
 		kinds, total := map[checker.OpKind]checker.Counts{}, 0
-		for seed := range testutil.Size[uint64](2, 6) {
+		for seed := range testutil.Size[uint64](6, 12) {
 			o := run(t, seed, w, pacedKnobs, TestFaults{Nemesis: true}, 5*time.Second)
 			require.Empty(t, o.unread, "%s, seed %d", w.Name, seed)
 			r := checkHistory(t, w, o.history)

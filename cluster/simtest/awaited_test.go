@@ -1,22 +1,37 @@
 package simtest
 
 import (
-	"slices"
+	"math/rand/v2"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	clustersim "ordeal/cluster/sim"
-	"ordeal/internal/coverage"
 	"ordeal/nemesis"
 )
 
-// TestAwaitedStatesAreDeclared checks that the states and fault families in awaited exist.
+// TestAwaitedStatesAreDeclared checks that the awaited states exist, and that the generator can
+// produce the faults that cause them.
 func TestAwaitedStatesAreDeclared(t *testing.T) {
 	t.Parallel()
+	var declared []string
+	for _, s := range clustersim.States() {
+		declared = append(declared, s.Name)
+	}
 	for _, a := range awaitedStates {
-		require.True(t, slices.ContainsFunc(clustersim.States(), func(s coverage.State) bool { return s.Name == a.State }), a.State)
-		known := a.By == "" || slices.ContainsFunc(nemesis.Families(), func(f nemesis.Family) bool { return f.Name == a.By })
-		require.True(t, known, a.By)
+		require.Contains(t, declared, a.State)
+		if a.By == "" {
+			continue
+		}
+		name, _, namesForm := strings.Cut(a.By, " ")
+		families, err := nemesis.ParseFamilies(name)
+		require.NoError(t, err)
+		if namesForm {
+			rng := rand.New(rand.NewPCG(1, 1))
+			schedule := nemesis.Generate(rng, families, 2*time.Minute, 5 /* stores */, nemesis.Options{})
+			require.Contains(t, schedule.String(), a.By)
+		}
 	}
 }

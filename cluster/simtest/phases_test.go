@@ -53,9 +53,9 @@ func TestStepsReportProblems(t *testing.T) {
 	require.False(t, r.poll(time.Second, progressStep, func() bool { return false }))
 	require.Equal(t, time.Second, r.w.Now().Sub(began))
 
-	r.verify(checkSettles, "a problem", "store %d", 1)
+	r.verify(checkStarts, "a problem", "store %d", 1)
 	r.verify(nil, "a problem", "store %d", 2)
 	require.Len(t, r.Failures(), 2)
 	require.Equal(t, "store 2: a problem", r.Failures()[1].Message)
-	require.Equal(t, checkSettles.Title, r.Failures()[0].Check)
+	require.Equal(t, checkStarts.Title, r.Failures()[0].Check)
 }

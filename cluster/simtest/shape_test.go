@@ -67,8 +67,7 @@ func TestExplain(t *testing.T) {
 	require.Equal(t, text, explain(cfg))
 	require.True(t,
 		strings.HasPrefix(text, "churn seed 7: 5 stores, 3 replicas, 4 regions, 8 clients, 10s under faults\n"), text)
-	require.Regexp(t, `\nfaults, one every [0-9.]+m?s on average:\n  (kill|split) +[0-9]+ %  one every [0-9.]+m?s\n`,
-		text)
+	require.Regexp(t, `\nepisodes, .*:\n +0.000s  [a-z]+ +kill, split, snapshot-crash\n`, text)
 	alone := cfg
 	alone.Stores = 1
 	alone.Replicas = 1
