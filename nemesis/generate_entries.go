@@ -133,8 +133,13 @@ func targets(f Fault, sel Selector) bool { return strings.Contains(Text(f), sel.
 
 // matchingFault generates a fault that satisfies want, or returns nil if it finds none.
 func (g *generator) matchingFault(families []Family, want func(Fault) bool) Fault {
+	return g.sampleFault(families, faultTries*len(families), want)
+}
+
+// sampleFault generates up to n faults, and returns the first that satisfies want, or nil.
+func (g *generator) sampleFault(families []Family, n int, want func(Fault) bool) Fault {
 	weights := weightsOf(families)
-	for range faultTries * len(families) {
+	for range n {
 		f := families[g.weightedIndex(weights)].generate(g)
 		if want(f) && g.allows(f) {
 			return f

@@ -33,8 +33,11 @@ const (
 	// fewFamilies is the largest number of families that are always used together. A user who names
 	// so few has already chosen a subset.
 	fewFamilies = 5
-	// One in openingOdds episodes opens with a fault that needs a healthy system.
+	// One in openingOdds episodes may open with a fault that needs a healthy system.
 	openingOdds = 2
+	// openingTries is the number of random faults among which such an episode looks for one. It is
+	// small, so that a rare family does not open every episode merely because no other can.
+	openingTries = 24
 	// In one of ambientOdds episodes, a family that has ambient faults contributes one.
 	ambientOdds = 3
 	// ambientDelayMax bounds the delay of each sync or message in an ambient fault.
@@ -136,7 +139,7 @@ func (g *generator) openingFault(all []Family, from time.Duration) (e Entry, ok 
 	if !g.oneIn(openingOdds) {
 		return Entry{}, false
 	}
-	f := g.matchingFault(all, needsHealth)
+	f := g.sampleFault(all, openingTries, needsHealth)
 	// The delay lets the system recover from the previous episode.
 	delay := min(g.logUniform(g.election()/4, g.election()), (g.episodeEnd-from)/2)
 	shortest := func(low, _, remaining time.Duration) time.Duration { return min(low, remaining) }
@@ -146,7 +149,7 @@ func (g *generator) openingFault(all []Family, from time.Duration) (e Entry, ok 
 // needsHealth reports whether a fault is injected only while all stores are serving.
 func needsHealth(f Fault) bool {
 	switch f.(type) {
-	case DamageFile, WipeNode, ReplaceMember, DelayedLeader:
+	case DamageFile, Wipe, WipeNode, ReplaceMember, DelayedLeader:
 		return true
 	}
 	return false
