@@ -16,7 +16,10 @@ func ms(n int) world.Time { return world.Time(n) * world.Time(time.Millisecond) 
 // opAt returns o as a 1 ms operation of client on key x, invoked at from milliseconds. The optional
 // arguments give the origin of the response: store, region, term, index and epoch version.
 func opAt(client, from int, o Op, where ...uint64) Op {
-	o.Client, o.Key, o.Invoke, o.Return = client, "x", ms(from), ms(from+1)
+	o.Client = client
+	o.Key = "x"
+	o.Invoke = ms(from)
+	o.Return = ms(from + 1)
 	if o.Outcome == "" {
 		o.Outcome = Ok
 	}
@@ -48,8 +51,9 @@ func TestDiagnosis(t *testing.T) {
 		ops                       []Op
 	}{
 		{
-			name:      "read from a deposed leader",
-			headline:  "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a delete in term 6",
+			name: "read from a deposed leader",
+			headline: "Stale read: store 4 served a read from term 5 " +
+				"after store 2 had acknowledged a delete in term 6",
 			guarantee: leaderReads,
 			ops: []Op{
 				opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 6, 12),
@@ -57,8 +61,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "read from a follower",
-			headline:  "Stale read: store 3 served a read as of index 10 after store 2 had acknowledged a put at index 12",
+			name: "read from a follower",
+			headline: "Stale read: store 3 served a read as of index 10 " +
+				"after store 2 had acknowledged a put at index 12",
 			guarantee: followerReads,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
@@ -76,8 +81,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "read from the former region",
-			headline:  "Stale read: store 1 served a read from region 7 after store 2 had acknowledged a put in region 8",
+			name: "read from the former region",
+			headline: "Stale read: store 1 served a read from region 7 " +
+				"after store 2 had acknowledged a put in region 8",
 			guarantee: regionHandover,
 			ops: []Op{
 				opAt(1, 0, put("1"), 1, 7, 5, 10, 1), opAt(2, 2, put("2"), 2, 8, 6, 6, 2),
@@ -85,8 +91,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "lost write",
-			headline:  `Lost write: store 3 found x = "1" as of index 14, after store 2 had acknowledged a put at index 12`,
+			name: "lost write",
+			headline: `Lost write: store 3 found x = "1" as of index 14, ` +
+				`after store 2 had acknowledged a put at index 12`,
 			guarantee: durability,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
@@ -94,8 +101,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "resurrected value",
-			headline:  `Resurrected value: store 3 found x = "1" as of index 14, after store 2 had acknowledged a delete at index 12`,
+			name: "resurrected value",
+			headline: `Resurrected value: store 3 found x = "1" as of index 14, ` +
+				`after store 2 had acknowledged a delete at index 12`,
 			guarantee: durability,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 5, 12),
@@ -124,8 +132,9 @@ func TestDiagnosis(t *testing.T) {
 			ops:       []Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 2, getOp("5"), 3, 7, 5, 14)},
 		},
 		{
-			name:      "two swaps replace one value",
-			headline:  `Lost update: c9's cas x from "1" to "3" was acknowledged, and c2's cas x from "1" to "2" was acknowledged: both replaced x = "1", which was written once`,
+			name: "two swaps replace one value",
+			headline: `Lost update: c9's cas x from "1" to "3" was acknowledged, ` +
+				`and c2's cas x from "1" to "2" was acknowledged: both replaced x = "1", which was written once`,
 			guarantee: atomicCompare,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, casOp("1", "2"), 2, 7, 5, 12),
@@ -133,8 +142,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "refusal despite a match",
-			headline:  `Wrong refusal: c9's cas found x = "1", but that is the expected value, so the swap should have succeeded`,
+			name: "refusal despite a match",
+			headline: `Wrong refusal: c9's cas found x = "1", but that is the expected value, ` +
+				`so the swap should have succeeded`,
 			guarantee: atomicCompare,
 			ops:       []Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, refused, 2, 7, 5, 14)},
 		},
@@ -165,8 +175,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "newer value overwritten before it is read",
-			headline:  `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; no later read shows that it survived`,
+			name: "newer value overwritten before it is read",
+			headline: `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; ` +
+				`no later read shows that it survived`,
 			guarantee: linearizable,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(2, 6, put("3")),
@@ -174,8 +185,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "older value persists until it is overwritten",
-			headline:  `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; no later read shows that it survived`,
+			name: "older value persists until it is overwritten",
+			headline: `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; ` +
+				`no later read shows that it survived`,
 			guarantee: linearizable,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")),
@@ -192,8 +204,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "a second delete explains the later absence",
-			headline:  `Lost write or stale read: c9 found x = "1", after a delete had been acknowledged; no later read shows that it survived`,
+			name: "a second delete explains the later absence",
+			headline: `Lost write or stale read: c9 found x = "1", after a delete had been acknowledged; ` +
+				`no later read shows that it survived`,
 			guarantee: linearizable,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, deleteOp), opAt(9, 4, getOp("1")), opAt(2, 6, deleteOp),
@@ -219,8 +232,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "an indeterminate delete cannot explain the absence",
-			headline:  `Lost write or stale read: c9 found x absent, after a put had been acknowledged; no later read shows that it survived`,
+			name: "an indeterminate delete cannot explain the absence",
+			headline: `Lost write or stale read: c9 found x absent, after a put had been acknowledged; ` +
+				`no later read shows that it survived`,
 			guarantee: linearizable,
 			ops: []Op{
 				opAt(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), opAt(1, 2, put("1")),
@@ -228,8 +242,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "no log positions, value never observed again",
-			headline:  `Lost write or stale read: c9 found x absent, after a put had been acknowledged; no later read shows that it survived`,
+			name: "no log positions, value never observed again",
+			headline: `Lost write or stale read: c9 found x absent, after a put had been acknowledged; ` +
+				`no later read shows that it survived`,
 			guarantee: linearizable,
 			ops:       []Op{opAt(1, 0, put("1")), opAt(9, 4, getOp("")), opAt(4, 6, getOp(""))},
 		},

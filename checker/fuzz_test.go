@@ -70,7 +70,8 @@ func FuzzJSONL(f *testing.F) {
 		require.NoError(f, WriteJSONL(&b, h))
 		f.Add(b.Bytes())
 	}
-	f.Add([]byte(`{"id":1,"client":1,"kind":"scan","start":"b64:AA==","invoke_ns":0,"return_ns":9,"outcome":"ok","pairs":[{"key":"k","value":"b64:/w=="}]}`))
+	f.Add([]byte(`{"id":1,"client":1,"kind":"scan","start":"b64:AA==",` +
+		`"invoke_ns":0,"return_ns":9,"outcome":"ok","pairs":[{"key":"k","value":"b64:/w=="}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		h, err := ReadJSONL(bytes.NewReader(data))
 		if err != nil {

@@ -15,6 +15,8 @@ import (
 	"ordeal/world"
 )
 
+// TestRecorderAndMerge checks that Merge orders and numbers the operations of several recorders,
+// and that an operation has an unknown outcome until it ends.
 func TestRecorderAndMerge(t *testing.T) {
 	t.Parallel()
 	c1 := NewRecorder(1)
@@ -49,6 +51,8 @@ func TestRecorderAndMerge(t *testing.T) {
 	require.Equal(t, FAIL, Check(Merge(c1, c2), Options{}).Verdict)
 }
 
+// TestJSONLRoundTrip checks that arbitrary operations, including those with invalid UTF-8, survive
+// encoding as JSONL and as a JSON array.
 func TestJSONLRoundTrip(t *testing.T) {
 	t.Parallel()
 	anyText := rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"", "b64:", "b64:!", "\xff\x00", "<&>\u2028"}),
@@ -110,6 +114,8 @@ func TestJSONLRoundTrip(t *testing.T) {
 	})
 }
 
+// TestJSONLBadInput checks that ReadJSONL reports the cause and the line of an error, and returns
+// the operations before that line.
 func TestJSONLBadInput(t *testing.T) {
 	t.Parallel()
 	good := `{"id":1,"client":1,"kind":"put","key":"x","value":"1","invoke_ns":5,"return_ns":9,"outcome":"ok"}`
@@ -150,6 +156,7 @@ func TestJSONLBadInput(t *testing.T) {
 	require.Equal(t, 2, h.Len())
 }
 
+// TestDescribe checks how operations, times and long values are formatted in messages.
 func TestDescribe(t *testing.T) {
 	t.Parallel()
 	seven := "7"
@@ -222,6 +229,8 @@ func TestVerdicts(t *testing.T) {
 	require.Panics(t, func() { Worst(OK, "GREAT") })
 }
 
+// TestCheckVerdicts checks the verdicts of empty and malformed histories, of histories that write a
+// value twice, and of a lost write.
 func TestCheckVerdicts(t *testing.T) {
 	t.Parallel()
 	put := func(value string, from, to world.Time) Op {
@@ -288,6 +297,8 @@ func TestCheckTimeout(t *testing.T) {
 	t.Skipf("the search finished before the timeout: %s", r.Verdict)
 }
 
+// TestManyFailingKeys checks that at most violationsMax violations are reported, and that only the
+// first shrinkKeysMax have a shrunk counterexample.
 func TestManyFailingKeys(t *testing.T) {
 	t.Parallel()
 	h := &History{}
@@ -317,6 +328,8 @@ func TestShrinkLarge(t *testing.T) {
 			puts = append(puts, o)
 		}
 	}
+	// Make a read in the last quarter of the history return a value that was overwritten long
+	// before.
 	victim := puts[len(puts)/4]
 	for i := 3000; ; i++ {
 		if o := &h.Ops[i]; o.Kind == Get && o.Key == key(0) {

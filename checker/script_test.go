@@ -33,6 +33,7 @@ type script struct {
 	h      *History
 }
 
+// readScripts parses a file in the format described at [script].
 func readScripts(t *testing.T, path string) []script {
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
@@ -64,6 +65,8 @@ func readScripts(t *testing.T, path string) []script {
 	return all
 }
 
+// parseOp parses the words of an operation: client, kind, arguments, interval and an optional
+// "failed".
 func parseOp(words []string) (op Op, err error) {
 	op.Outcome = Ok
 	if words[len(words)-1] == "failed" {
@@ -89,6 +92,7 @@ func parseOp(words []string) (op Op, err error) {
 	return op, parseArgs(&op, words[2:len(words)-1])
 }
 
+// parseArgs sets the arguments and the result of op, whose kind and outcome must already be set.
 func parseArgs(op *Op, args []string) error {
 	key, val, has := strings.Cut(args[0], "=")
 	op.Key = key
@@ -127,6 +131,7 @@ func parseArgs(op *Op, args []string) error {
 	return nil
 }
 
+// parseSaw parses the optional "saw [VALUE]" that marks a cas or cad whose comparison failed.
 func parseSaw(op *Op, args []string) {
 	op.Swapped = len(args) == 0 && op.Outcome == Ok
 	if len(args) > 1 {

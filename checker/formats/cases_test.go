@@ -27,6 +27,7 @@ type userCase struct {
 	texts        map[string]string
 }
 
+// loadUserCases parses testdata/cases.txt, whose header describes the format.
 func loadUserCases(t *testing.T) []*userCase {
 	t.Helper()
 	text, err := os.ReadFile("testdata/cases.txt")
@@ -185,8 +186,9 @@ func TestCompressedFilesAndDirectories(t *testing.T) {
 			content: text,
 		},
 		{
-			file:    "client-1/operations.json",
-			content: []byte(`{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":1,"Return":2}` + "\n" + `{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Return":4}`),
+			file: "client-1/operations.json",
+			content: []byte(`{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":1,"Return":2}` + "\n" +
+				`{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Return":4}`),
 		},
 	} {
 		dir := t.TempDir()

@@ -209,7 +209,9 @@ var printedFields = regexp.MustCompile(`ordeal check -fields=(\S+) '`)
 
 // checkWithSuggestedFlags checks a history and reruns the check with each suggested command whose flags are
 // correct. It returns "" if the history is still rejected.
-func checkWithSuggestedFlags(t *testing.T, text, fields string, correctFlags []string) (_ checker.Verdict, output string) {
+func checkWithSuggestedFlags(
+	t *testing.T, text, fields string, correctFlags []string,
+) (_ checker.Verdict, output string) {
 	t.Helper()
 	c := userCase{files: []string{"the file"}, texts: map[string]string{"the file": text}}
 	if fields != "" {

@@ -78,6 +78,8 @@ var (
 	}
 )
 
+// TestForeignHistories checks the detected format, the number of operations and the verdict of
+// histories in Jepsen's log and EDN formats.
 func TestForeignHistories(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -179,7 +181,8 @@ func TestMalformedFiles(t *testing.T) {
 			what: "time is out of range",
 		},
 		{
-			text: good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :invoke :f :cas :value [1 2]}\n{:process 1 :type :ok :f :write}",
+			text: good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :invoke :f :cas :value [1 2]}\n" +
+				"{:process 1 :type :ok :f :write}",
 			line: 5,
 			cut:  false,
 			what: "the :cas invoked in line 4",
@@ -191,13 +194,15 @@ func TestMalformedFiles(t *testing.T) {
 			what: "the :read invoked in line 3",
 		},
 		{
-			text: strings.ReplaceAll(good, ":f", ":key 1 :f") + "{:process 1 :type :invoke :f :read :key 1}\n{:process 1 :type :ok :f :read :key 2}",
+			text: strings.ReplaceAll(good, ":f", ":key 1 :f") + "{:process 1 :type :invoke :f :read :key 1}\n" +
+				"{:process 1 :type :ok :f :read :key 2}",
 			line: 4,
 			cut:  false,
 			what: "on key 2",
 		},
 		{
-			text: good + "{:process 1 :type :invoke :f :txn :value [[:r 1 nil]]}\n{:process 1 :type :ok :f :txn :value [[:r 2 nil]]}",
+			text: good + "{:process 1 :type :invoke :f :txn :value [[:r 1 nil]]}\n" +
+				"{:process 1 :type :ok :f :txn :value [[:r 2 nil]]}",
 			line: 4,
 			cut:  false,
 			what: "does not match the micro-operation invoked",

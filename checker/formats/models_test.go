@@ -31,13 +31,15 @@ func TestLocksQueuesAndBanks(t *testing.T) {
 	}{
 		{
 			model: "mutex",
-			lines: "0 invoke acquire nil\n0 ok acquire {:fence 3}\n1 invoke acquire nil\n0 invoke release nil\n0 ok release nil\n1 ok acquire nil",
-			want:  checker.OK,
+			lines: "0 invoke acquire nil\n0 ok acquire {:fence 3}\n1 invoke acquire nil\n0 invoke release nil\n" +
+				"0 ok release nil\n1 ok acquire nil",
+			want: checker.OK,
 		},
 		{
 			model: "mutex",
-			lines: "0 invoke acquire nil\n0 info acquire nil\n1 invoke acquire nil\n1 ok acquire nil\n2 invoke lock nil\n2 ok lock nil",
-			want:  checker.FAIL,
+			lines: "0 invoke acquire nil\n0 info acquire nil\n1 invoke acquire nil\n1 ok acquire nil\n" +
+				"2 invoke lock nil\n2 ok lock nil",
+			want: checker.FAIL,
 		},
 		{
 			model: "mutex",
@@ -46,18 +48,21 @@ func TestLocksQueuesAndBanks(t *testing.T) {
 		},
 		{
 			model: "queue",
-			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n0 invoke enqueue 2\n0 ok enqueue 2\n1 invoke dequeue nil\n1 ok dequeue 1\n1 invoke drain nil\n1 ok drain [2]",
-			want:  checker.OK,
+			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n0 invoke enqueue 2\n0 ok enqueue 2\n1 invoke dequeue nil\n" +
+				"1 ok dequeue 1\n1 invoke drain nil\n1 ok drain [2]",
+			want: checker.OK,
 		},
 		{
 			model: "queue",
-			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n0 invoke enqueue 2\n0 ok enqueue 2\n1 invoke drain nil\n1 ok drain [2]",
-			want:  checker.FAIL,
+			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n0 invoke enqueue 2\n0 ok enqueue 2\n1 invoke drain nil\n" +
+				"1 ok drain [2]",
+			want: checker.FAIL,
 		},
 		{
 			model: "queue",
-			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n1 invoke dequeue nil\n1 fail dequeue nil\n1 invoke dequeue nil\n1 ok dequeue nil",
-			want:  checker.FAIL,
+			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n1 invoke dequeue nil\n1 fail dequeue nil\n" +
+				"1 invoke dequeue nil\n1 ok dequeue nil",
+			want: checker.FAIL,
 		},
 		{
 			model: "stack",
@@ -71,13 +76,15 @@ func TestLocksQueuesAndBanks(t *testing.T) {
 		},
 		{
 			model: "bank",
-			lines: "0 invoke read nil\n0 ok read {0 10, 1 0}\n0 invoke transfer {:from 0, :to 1, :amount 4}\n0 ok transfer {:from 0, :to 1, :amount 4}\n" +
+			lines: "0 invoke read nil\n0 ok read {0 10, 1 0}\n0 invoke transfer {:from 0, :to 1, :amount 4}\n" +
+				"0 ok transfer {:from 0, :to 1, :amount 4}\n" +
 				"1 invoke read nil\n1 ok read {0 6, 1 4}",
 			want: checker.OK,
 		},
 		{
 			model: "bank",
-			lines: "0 invoke read nil\n0 ok read {0 10, 1 0}\n0 invoke transfer {:from 0, :to 1, :amount 4}\n0 ok transfer {:from 0, :to 1, :amount 4}\n" +
+			lines: "0 invoke read nil\n0 ok read {0 10, 1 0}\n0 invoke transfer {:from 0, :to 1, :amount 4}\n" +
+				"0 ok transfer {:from 0, :to 1, :amount 4}\n" +
 				"1 invoke read nil\n1 ok read {0 6, 1 0}",
 			want: checker.FAIL,
 		},
@@ -108,7 +115,8 @@ func TestLockNames(t *testing.T) {
 	const two = "0 invoke acquire :a\n0 ok acquire :a\n1 invoke acquire :b\n1 ok acquire :b"
 	_, err := Check(read(t, eventsOf(two)), ModelFor(read(t, eventsOf(two))), checker.Options{})
 	require.ErrorContains(t, err,
-		"the :acquire of line 3: value :b may name a different lock than :a in line 1\nif values are keyed: ordeal check -values=keyed")
+		"the :acquire of line 3: value :b may name a different lock than :a in line 1\n"+
+			"if values are keyed: ordeal check -values=keyed")
 	for _, c := range []struct {
 		lines  string
 		values Values
@@ -119,7 +127,8 @@ func TestLockNames(t *testing.T) {
 		{lines: strings.ReplaceAll(two, ":b", ":a"), values: Keyed, want: checker.FAIL},
 		{lines: strings.ReplaceAll(two, ":b", ":a"), values: AnyValues, want: checker.FAIL},
 		{
-			lines:  "0 invoke acquire nil\n0 ok acquire 7\n0 invoke release 7\n0 ok release 7\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release 8\n1 ok release 8",
+			lines: "0 invoke acquire nil\n0 ok acquire 7\n0 invoke release 7\n0 ok release 7\n" +
+				"1 invoke acquire nil\n1 ok acquire 8\n1 invoke release 8\n1 ok release 8",
 			values: AnyValues,
 			want:   checker.OK,
 		},
@@ -147,17 +156,21 @@ func TestFences(t *testing.T) {
 		"\"lease 6\"": checker.OK,
 	} {
 		_, r := checkText(t,
-			eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire "+second))
+			eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n"+
+				"1 invoke acquire nil\n1 ok acquire "+second))
 		require.Equal(t, want, r.Verdict, second)
 		if want == checker.UNKNOWN {
 			require.Contains(t, strings.Join(r.Reasons, "\n"), "ordeal check -ops=acquire=fencedlock")
 		}
 	}
 	_, r := checkText(t,
-		eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release nil\n1 ok release nil\n3 invoke acquire nil\n3 ok acquire 8"))
+		eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n"+
+			"1 invoke acquire nil\n1 ok acquire 8\n1 invoke release nil\n1 ok release nil\n3 invoke acquire nil\n"+
+			"3 ok acquire 8"))
 	require.Equal(t, checker.FAIL, r.Verdict, "a fencing token was issued twice")
 	_, r = checkText(t,
-		eventsOf("3 invoke acquire nil\n3 ok acquire 3\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 1"))
+		eventsOf("3 invoke acquire nil\n3 ok acquire 3\n3 invoke release nil\n3 ok release nil\n"+
+			"1 invoke acquire nil\n1 ok acquire 1"))
 	require.Equal(t, checker.OK, r.Verdict)
 }
 

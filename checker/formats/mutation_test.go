@@ -229,12 +229,14 @@ func removesElement(l jsonLine) bool { return removalPattern.MatchString(l.Strin
 
 var removalPattern = regexp.MustCompile(`"(pop|dequeue|release)"`)
 
+// mutate renames, drops or adds a random field or operation. It sets m.removed if the change may
+// have removed the violation.
 func (m *mutant) mutate(t *rapid.T) {
 	op := rapid.IntRange(0, len(m.ops)-1).Draw(t, "op")
 	sample := m.ops[op][0]
 	name := sample[rapid.IntRange(0, len(sample)-1).Draw(t, "field")].name
-	switch rapid.SampledFrom([]string{"rename field", "drop field", "add field", "rename op", "drop op", "add op"}).Draw(t,
-		"mutation") {
+	mutations := []string{"rename field", "drop field", "add field", "rename op", "drop op", "add op"}
+	switch rapid.SampledFrom(mutations).Draw(t, "mutation") {
 	case "rename field":
 		to := rapid.SampledFrom(unknownFields).Draw(t, "to")
 		m.forEachField(t, []string{name}, func(l *jsonLine, at, _ int) { (*l)[at].name = to })
@@ -245,8 +247,8 @@ func (m *mutant) mutate(t *rapid.T) {
 		}
 		m.forEachField(t, []string{name}, func(l *jsonLine, at, op int) {
 			*l = slices.Delete(slices.Clone(*l), at, at+1)
-			open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) && !strings.Contains(l.String(),
-				`"status"`)
+			open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) &&
+				!strings.Contains(l.String(), `"status"`)
 			m.removed = m.removed || (name == "value" || open) && op >= m.violationStart || open && removesElement(*l)
 		})
 	case "add field":
@@ -281,7 +283,8 @@ func (m *mutant) mutate(t *rapid.T) {
 			for at := range l {
 				if slices.Contains(opFields, l[at].name) {
 					l[at].v = to
-				} else if _, isSteps := l[at].v.([][]any); isSteps { // micro-operations identify a transaction regardless of its name
+				} else if _, isSteps := l[at].v.([][]any); isSteps {
+					// Micro-operations identify a transaction regardless of its name.
 					l[at].v = 1
 				}
 			}

@@ -20,8 +20,15 @@ func TestNativeFormatAgreesWithEncodingJSON(t *testing.T) {
 		number := func() uint64 { return rapid.Uint64().Draw(t, "position") }
 		for i := range h.Ops {
 			o := &h.Ops[i]
-			o.Region, o.Epoch.ConfVer, o.Epoch.Version, o.Term, o.ApplyIndex, o.Store = number(), number(), number(), number(), number(), number()
-			o.Txn, o.End, o.Err = i%2, rapid.String().Draw(t, "end"), rapid.String().Draw(t, "err")
+			o.Region = number()
+			o.Epoch.ConfVer = number()
+			o.Epoch.Version = number()
+			o.Term = number()
+			o.ApplyIndex = number()
+			o.Store = number()
+			o.Txn = i % 2
+			o.End = rapid.String().Draw(t, "end")
+			o.Err = rapid.String().Draw(t, "err")
 			o.Revision = int64(i)
 			o.ReadUnknown = !o.Found && rapid.Bool().Draw(t, "read unknown")
 		}

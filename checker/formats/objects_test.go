@@ -151,9 +151,11 @@ func TestForeignObjectHistories(t *testing.T) {
 func TestInvalidCollectionOperations(t *testing.T) {
 	t.Parallel()
 	op := func(f, in, out string) string {
-		return "{:process 0 :type :invoke :f :" + f + " :value " + in + "}\n{:process 0 :type :ok :f :" + f + " :value " + out + "}\n"
+		return "{:process 0 :type :invoke :f :" + f + " :value " + in + "}\n" +
+			"{:process 0 :type :ok :f :" + f + " :value " + out + "}\n"
 	}
-	ours := `{"id":3,"client":1,"kind":"append","key":"k","value":"v","invoke_ns":1,"return_ns":2,"outcome":"ok"}` + "\n"
+	ours := `{"id":3,"client":1,"kind":"append","key":"k","value":"v",` +
+		`"invoke_ns":1,"return_ns":2,"outcome":"ok"}` + "\n"
 	for _, c := range []struct{ model, text, want string }{
 		{
 			model: "append",
@@ -195,9 +197,12 @@ func TestInvalidCollectionOperations(t *testing.T) {
 // file broken before its last line is never OK.
 func TestTruncatedCollections(t *testing.T) {
 	t.Parallel()
-	first := `{"id":1,"client":1,"kind":"append","key":"k","value":"a","invoke_ns":1,"return_ns":2,"outcome":"ok"}` + "\n"
-	second := `{"id":2,"client":2,"kind":"get","key":"k","found":true,"items":["b"],"invoke_ns":3,"return_ns":4,"outcome":"ok"}` + "\n"
-	third := `{"id":3,"client":1,"kind":"append","key":"k","value":"c","invoke_ns":5,"return_ns":6,"outcome":"ok"}` + "\n"
+	first := `{"id":1,"client":1,"kind":"append","key":"k","value":"a",` +
+		`"invoke_ns":1,"return_ns":2,"outcome":"ok"}` + "\n"
+	second := `{"id":2,"client":2,"kind":"get","key":"k","found":true,"items":["b"],` +
+		`"invoke_ns":3,"return_ns":4,"outcome":"ok"}` + "\n"
+	third := `{"id":3,"client":1,"kind":"append","key":"k","value":"c",` +
+		`"invoke_ns":5,"return_ns":6,"outcome":"ok"}` + "\n"
 	good := strings.Replace(second, `"b"`, `"a"`, 1)
 	for _, c := range []struct {
 		name, text string

@@ -88,7 +88,8 @@ func TestStringsDoNotAliasBuffer(t *testing.T) {
 				typ, i%5, i)
 		}
 		fmt.Fprintf(&own,
-			`{"kind":"put","key":"k%d","value":"v%d","txn":1,"invoke_ns":%[2]d,"return_ns":%[2]d,"outcome":"ok","x":7}`+"\n",
+			`{"kind":"put","key":"k%d","value":"v%d","txn":1,`+
+				`"invoke_ns":%[2]d,"return_ns":%[2]d,"outcome":"ok","x":7}`+"\n",
 			i%5, i)
 	}
 	for _, text := range []string{events.String(), own.String()} {

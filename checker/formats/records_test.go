@@ -13,8 +13,10 @@ import (
 // etcdLines returns the requests of two clients. The last read returns saw.
 func etcdLines(saw string) (one, other string) {
 	put := func(call, ret, value, revision string) string {
-		return `{"ClientId":1,"Input":{"Type":"txn","Range":null,"Txn":{"Conditions":null,"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"k","Value":{"Value":"` +
-			value + `","Hash":0},"LeaseID":0}}],"OperationsOnFailure":null}},"Call":` + call + `,"Output":{"Txn":{"Failure":false,"Results":[{"KVs":null,"Count":0,"Deleted":0}]},"Revision":` +
+		return `{"ClientId":1,"Input":{"Type":"txn","Range":null,"Txn":{"Conditions":null,` +
+			`"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"k","Value":{"Value":"` +
+			value + `","Hash":0},"LeaseID":0}}],"OperationsOnFailure":null}},"Call":` + call + `,` +
+			`"Output":{"Txn":{"Failure":false,"Results":[{"KVs":null,"Count":0,"Deleted":0}]},"Revision":` +
 			revision + `,"Error":""},"Return":` + ret + `}`
 	}
 	lost := strings.Replace(put("50", "60", "3", "0"), `"Error":""`, `"Error":"context canceled"`, 1)
@@ -22,12 +24,15 @@ func etcdLines(saw string) (one, other string) {
   "ClientId": 2,
   "Input": {"Type": "range", "Range": {"Start": "k", "End": "", "Limit": 0, "Revision": 0}},
   "Call": 70,
-  "Output": {"Range": {"KVs": [{"Key": "k", "Value": {"Value": "` + saw + `"}, "ModRevision": 9}], "Count": 1}, "Revision": 9},
+  "Output": {"Range": {"KVs": [{"Key": "k", "Value": {"Value": "` + saw + `"}, "ModRevision": 9}], ` +
+		`"Count": 1}, "Revision": 9},
   "Return": 80
 }`
 	return lines(put("10", "20", "1", "2"), put("30", "40", "2", "3"), lost), lines(read)
 }
 
+// TestEtcdRequests checks that the etcd records of two clients are merged into one history, whose
+// verdict depends on the value that its read saw.
 func TestEtcdRequests(t *testing.T) {
 	t.Parallel()
 	for saw, want := range map[string]checker.Verdict{
@@ -63,7 +68,8 @@ func TestEtcdConditions(t *testing.T) {
 		return `{"ClientId":0,"Input":` + input + `,"Call":` + call + `,"Output":` + output + `,"Return":` + ret + `}`
 	}
 	cas := func(revision, value string) string {
-		return `{"Type":"txn","Txn":{"Conditions":[{"Key":"k","ExpectedRevision":` + revision + `}],"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"k","Value":{"Value":"` + value +
+		return `{"Type":"txn","Txn":{"Conditions":[{"Key":"k","ExpectedRevision":` + revision + `}],` +
+			`"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"k","Value":{"Value":"` + value +
 			`"}}}],"OperationsOnFailure":[{"Type":"range-operation","Range":{"Start":"k"}}]}}`
 	}
 	done := func(revision string) string {
@@ -84,25 +90,29 @@ func TestEtcdConditions(t *testing.T) {
 		{
 			name: "rejected, then read",
 			last: record("50", "60", cas("2", "c"),
-				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`),
+				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},`+
+					`"Revision":3}`),
 			want: checker.OK,
 		},
 		{
 			name: "rejected although the key is unchanged",
 			last: record("50", "60", cas("3", "c"),
-				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`),
+				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},`+
+					`"Revision":3}`),
 			want: checker.FAIL,
 		},
 		{
 			name: "expects absent and is rejected",
 			last: record("50", "60", cas("0", "c"),
-				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`),
+				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},`+
+					`"Revision":3}`),
 			want: checker.OK,
 		},
 		{
 			name: "rejected, with a stale read",
 			last: record("50", "60", cas("2", "c"),
-				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"a"},"ModRevision":2}]}]},"Revision":3}`),
+				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"a"},"ModRevision":2}]}]},`+
+					`"Revision":3}`),
 			want: checker.FAIL,
 		},
 		{
@@ -129,14 +139,18 @@ func TestEtcdConditions(t *testing.T) {
 func TestEtcdRevisions(t *testing.T) {
 	t.Parallel()
 	put := func(key, call, ret, revision string) string {
-		return `{"ClientId":1,"Input":{"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"` + key + `","Value":{"Value":"` + key +
-			`1"}}}]}},"Call":` + call + `,"Output":{"Txn":{"Failure":false,"Results":[{}]},"Revision":` + revision + `},"Return":` + ret + `}`
+		return `{"ClientId":1,"Input":{"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"put-operation",` +
+			`"Put":{"Key":"` + key + `","Value":{"Value":"` + key +
+			`1"}}}]}},"Call":` + call + `,"Output":{"Txn":{"Failure":false,` +
+			`"Results":[{}]},"Revision":` + revision + `},"Return":` + ret + `}`
 	}
 	read := func(call, asOf, revision string) string {
 		return `{"ClientId":2,"Input":{"Type":"range","Range":{"Start":"a","Revision":` + asOf + `}},"Call":` + call +
-			`,"Output":{"Range":{"KVs":[{"Key":"a","Value":{"Value":"a1"},"ModRevision":2}]},"Revision":` + revision + `},"Return":60}`
+			`,"Output":{"Range":{"KVs":[{"Key":"a","Value":{"Value":"a1"},"ModRevision":2}]},` +
+			`"Revision":` + revision + `},"Return":60}`
 	}
-	refused := `{"ClientId":2,"Input":{"Type":"txn","Txn":{"Conditions":[{"Key":"a","ExpectedRevision":2}],"OperationsOnSuccess":[]}},"Call":50,` +
+	refused := `{"ClientId":2,"Input":{"Type":"txn","Txn":{"Conditions":[{"Key":"a","ExpectedRevision":2}],` +
+		`"OperationsOnSuccess":[]}},"Call":50,` +
 		`"Output":{"Txn":{"Failure":true,"Results":[]},"Revision":3},"Return":60}`
 	for _, c := range []struct {
 		name, last string
@@ -164,7 +178,8 @@ func TestEtcdRevisions(t *testing.T) {
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
 		if c.name == "stale revision" {
 			require.Contains(t, r.Violations[0].Message,
-				"at revision 2 began after c1's put b = \"b1\" at revision 3 had returned, by 40 ns. The first invalid result is in line 1 of client-2")
+				"at revision 2 began after c1's put b = \"b1\" at revision 3 had returned, by 40 ns. "+
+					"The first invalid result is in line 1 of client-2")
 		}
 	}
 }
@@ -175,15 +190,17 @@ func TestEtcdPastRevisions(t *testing.T) {
 	type request struct{ input, output string }
 	put := func(conditions, value, revision string) request {
 		return request{
-			input: `{"Type":"txn","Txn":{"Conditions":[` + conditions + `],"OperationsOnSuccess":[{"Type":"put-operation",` +
+			input: `{"Type":"txn","Txn":{"Conditions":[` + conditions + `],` +
+				`"OperationsOnSuccess":[{"Type":"put-operation",` +
 				`"Put":{"Key":"k","Value":{"Value":"` + value + `"}}}]}}`,
 			output: `{"Txn":{"Results":[{}]},"Revision":` + revision + `}`,
 		}
 	}
 	read := func(end, asOf, value, modified string) request {
 		return request{
-			input:  `{"Type":"range","Range":{"Start":"k","End":"` + end + `","Revision":` + asOf + `}}`,
-			output: `{"Range":{"KVs":[{"Key":"k","Value":{"Value":"` + value + `"},"ModRevision":` + modified + `}]},"Revision":4}`,
+			input: `{"Type":"range","Range":{"Start":"k","End":"` + end + `","Revision":` + asOf + `}}`,
+			output: `{"Range":{"KVs":[{"Key":"k","Value":{"Value":"` + value + `"},` +
+				`"ModRevision":` + modified + `}]},"Revision":4}`,
 		}
 	}
 	compact := request{input: `{"Type":"compact","Compact":{"Revision":3}}`, output: `{"Compact":{},"Revision":-1}`}

@@ -56,7 +56,8 @@ func TestNativeTransactions(t *testing.T) {
 		f := read(t, lines(
 			`{"client":0,"kind":"append","txn":1,"key":"x","value":"1","invoke_ns":10,"return_ns":20,"outcome":"ok"}`,
 			`{"client":0,"kind":"append","txn":1,"key":"y","value":"1","invoke_ns":10,"return_ns":20,"outcome":"ok"}`,
-			`{"client":1,"kind":"get","txn":1,"key":"x","invoke_ns":12,"return_ns":30,"outcome":"ok","found":true,"items":["1"]}`,
+			`{"client":1,"kind":"get","txn":1,"key":"x",`+
+				`"invoke_ns":12,"return_ns":30,"outcome":"ok","found":true,"items":["1"]}`,
 			`{"client":1,"kind":"get","txn":1,"key":"y","invoke_ns":12,"return_ns":30,"outcome":"ok"`+saw+`}`,
 		))
 		require.True(t, f.Transactional())
@@ -92,7 +93,8 @@ func TestTransactionsOfRegisters(t *testing.T) {
 func TestMixedListsAndRegisters(t *testing.T) {
 	t.Parallel()
 	txnOf := func(in, out string) string {
-		return "{:process 0 :type :invoke :f :txn :value " + in + "}\n{:process 0 :type :ok :f :txn :value " + out + "}\n"
+		return "{:process 0 :type :invoke :f :txn :value " + in + "}\n" +
+			"{:process 0 :type :ok :f :txn :value " + out + "}\n"
 	}
 	for _, c := range []struct{ text, want string }{
 		{

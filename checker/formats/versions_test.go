@@ -62,13 +62,15 @@ func TestRevisionFields(t *testing.T) {
 	)
 	for want, cases := range map[checker.Verdict]map[string]string{
 		checker.OK: {
-			"current":            store(`"op":"get","key":"k","value":"b","revision":4,"mod_revision":3,"version":2`),
-			"past":               store(past),
-			"past in input":      store(`"revision":4,"input":{"op":"get","key":"k","revision":2},"output":{"value":"a"}`),
+			"current": store(`"op":"get","key":"k","value":"b","revision":4,"mod_revision":3,"version":2`),
+			"past":    store(past),
+			"past in input": store(`"revision":4,"input":{"op":"get","key":"k","revision":2},` +
+				`"output":{"value":"a"}`),
 			"compacted":          store(past, compact, refused),
 			"compacted by store": store(refused),
-			"condition":          store(`"op":"cas","key":"k","value":"d","expected_revision":3,"ok":true,"revision":5`),
-			"versions":           keys(`"op":"put","key":"j","value":"d","if_version":0,"version":1`),
+			"condition": store(`"op":"cas","key":"k","value":"d","expected_revision":3,"ok":true,` +
+				`"revision":5`),
+			"versions": keys(`"op":"put","key":"j","value":"d","if_version":0,"version":1`),
 			"version of a file": sequentialOps(`"op":"put","value":1,"version":1`, `"op":"put","value":2,"version":1`,
 				`"op":"get","value":2,"version":1`),
 			"after a delete": keys(`"op":"delete","key":"k"`, `"op":"put","key":"k","value":"d","version":0`,
@@ -79,14 +81,15 @@ func TestRevisionFields(t *testing.T) {
 			"own past":       own(getAt+`"a"`, `"kind":"compact","value":"2"`, getAt+`"a"`),
 		},
 		checker.FAIL: {
-			"decreases":           storeWide(store(`"op":"get","key":"k","value":"b","revision":3`)),
-			"repeats":             storeWide(store(`"op":"put","key":"k","value":"d","revision":4`)),
-			"wrong mod revision":  store(`"op":"get","key":"k","value":"b","mod_revision":2`),
-			"wrong version":       store(`"op":"put","key":"k","value":"d","revision":5,"version":2`),
-			"wrong past":          store(`"op":"get","key":"k","as_of":2,"value":"b"`),
-			"read after compact":  store(compact, past),
-			"refused too early":   store(refused, compact),
-			"old condition":       store(`"op":"cas","key":"k","value":"d","expected_revision":2,"ok":true,"revision":5`),
+			"decreases":          storeWide(store(`"op":"get","key":"k","value":"b","revision":3`)),
+			"repeats":            storeWide(store(`"op":"put","key":"k","value":"d","revision":4`)),
+			"wrong mod revision": store(`"op":"get","key":"k","value":"b","mod_revision":2`),
+			"wrong version":      store(`"op":"put","key":"k","value":"d","revision":5,"version":2`),
+			"wrong past":         store(`"op":"get","key":"k","as_of":2,"value":"b"`),
+			"read after compact": store(compact, past),
+			"refused too early":  store(refused, compact),
+			"old condition": store(`"op":"cas","key":"k","value":"d","expected_revision":2,"ok":true,` +
+				`"revision":5`),
 			"version decreases":   keys(`"op":"get","key":"k","value":"b","version":0`),
 			"old version":         keys(`"op":"put","key":"k","value":"d","if_version":0,"version":2`),
 			"stale event":         events(`:f :read`, `:f :read :value 1 :rev 2`),
@@ -131,7 +134,8 @@ func TestEtcdResults(t *testing.T) {
 	}
 	compact := func(output string) string { return request(`{"Type":"compact","Compact":{"Revision":2}}`, output) }
 	const (
-		a, b      = `{"Key":"a","Value":{"Value":"1"},"ModRevision":2,"Version":1}`, `{"Key":"b","Value":{"Value":"2"},"ModRevision":3}`
+		a         = `{"Key":"a","Value":{"Value":"1"},"ModRevision":2,"Version":1}`
+		b         = `{"Key":"b","Value":{"Value":"2"},"ModRevision":3}`
 		first     = `"Start":"a","End":"z","Limit":1`
 		lost      = `{"Error":"timeout"}`
 		compacted = `{"ClientError":"required revision has been compacted"}`

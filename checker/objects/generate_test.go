@@ -26,7 +26,8 @@ const generatedEach = 40
 // verdicts.
 func TestGenerated(t *testing.T) {
 	t.Parallel()
-	const format = "# Generated histories of lists, sets and counters, to %s: go test ./checker/objects -run TestGenerated -rewrite-generated.\n"
+	const format = "# Generated histories of lists, sets and counters, to %s: " +
+		"go test ./checker/objects -run TestGenerated -rewrite-generated.\n"
 	var accept, reject strings.Builder
 	fmt.Fprintf(&accept, format, "accept")
 	fmt.Fprintf(&reject, format, "reject")
@@ -46,9 +47,9 @@ func TestGenerated(t *testing.T) {
 		if *rewriteGenerated {
 			require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 		}
-		is, err := os.ReadFile(path)
+		onDisk, err := os.ReadFile(path)
 		require.NoError(t, err)
-		require.Equal(t, text, string(is), "%s is out of date; run with -rewrite-generated", path)
+		require.Equal(t, text, string(onDisk), "%s is out of date; run with -rewrite-generated", path)
 	}
 }
 
@@ -79,8 +80,11 @@ func (g *generator) invalidHistory(n int) ([]checker.Op, string) {
 	m := kinds[n%len(kinds)]
 	for {
 		ops := g.generateOps(n/len(kinds)%2 == 0)
-		if i := g.r.IntN(len(ops)); referenceAcceptsCollection(g.model, ops) && m.do(g.r, ops, i) && !referenceAcceptsCollection(g.model,
-			ops) && g.addIfNew(ops) {
+		i := g.r.IntN(len(ops))
+		if !referenceAcceptsCollection(g.model, ops) || !m.do(g.r, ops, i) {
+			continue
+		}
+		if !referenceAcceptsCollection(g.model, ops) && g.addIfNew(ops) {
 			return ops, m.name
 		}
 	}
@@ -115,6 +119,8 @@ func (g *generator) write(to *strings.Builder, verdict, title string, ops []chec
 	fmt.Fprintf(to, "\n%s %s generated %s\n%s", verdict, g.model, title, asScript(ops))
 }
 
+// generateOps returns 4 to 12 operations whose linearization points are 10 ms apart. About 40% are
+// reads, 10% are writes of unknown outcome, and 10% are failed writes.
 func (g *generator) generateOps(unique bool) []checker.Op {
 	step := referenceModel(g.model).Step
 	s := any(refState{})
@@ -129,17 +135,19 @@ func (g *generator) generateOps(unique bool) []checker.Op {
 			Return:  ms(at + g.r.IntN(spread)),
 		}
 		makeWrite(g.r, &o, g.model, i, unique)
-		acts := true
+		takesEffect := true
 		switch g.r.IntN(10) {
 		case 0, 1, 2, 3:
 			makeRead(&o, g.model, s.(refState))
 		case 4:
-			o.Outcome, o.Return, acts = checker.Unknown, checker.Never, g.r.IntN(2) == 0
+			o.Outcome = checker.Unknown
+			o.Return = checker.Never
+			takesEffect = g.r.IntN(2) == 0
 		case 5:
 			o.Outcome = checker.Failed
-			acts = false
+			takesEffect = false
 		}
-		if acts {
+		if takesEffect {
 			_, s = step(s, o, nil)
 		}
 		ops = append(ops, o)
@@ -156,7 +164,8 @@ func makeRead(o *checker.Op, model string, s refState) {
 	o.Kind = checker.Get
 	o.Value = ""
 	if model == "counter" {
-		o.Found, o.Read = true, strconv.FormatInt(s.n, 10)
+		o.Found = true
+		o.Read = strconv.FormatInt(s.n, 10)
 		return
 	}
 	o.Items = strings.Fields(s.list)
@@ -184,6 +193,7 @@ type mutation struct {
 	do   func(r *rand.Rand, ops []checker.Op, i int) bool
 }
 
+// mutationsOf returns the mutations that may invalidate a history of the model.
 func mutationsOf(model string) []mutation {
 	all := []mutation{
 		{name: "a read returns the result of another read", do: copyOtherRead},

@@ -29,7 +29,8 @@ func longHistory(seed uint64, name string, ops, clients, lost int) *checker.Hist
 		// Each operation takes effect before the next one does.
 		o := checker.Op{ID: i + 1, Client: c, Outcome: checker.Ok}
 		at := int64(i+1) * 100
-		o.Invoke, o.Return = world.Time(max(free[c]+1, at-r.Int64N(100*int64(clients)))), world.Time(at+r.Int64N(100*int64(clients)))
+		o.Invoke = world.Time(max(free[c]+1, at-r.Int64N(100*int64(clients))))
+		o.Return = world.Time(at + r.Int64N(100*int64(clients)))
 		free[c] = int64(o.Return)
 		randomOp(r, &o, name, state, i, true)
 		next, ok := refStep(name, state, o)

@@ -31,8 +31,11 @@ func op(client int, kind checker.OpKind, value string, from, to world.Time) chec
 func TestViolationMessages(t *testing.T) {
 	t.Parallel()
 	const (
-		enq, deq, push, pop = checker.Enqueue, checker.Dequeue, checker.Push, checker.Pop
-		acq, rel            = checker.Acquire, checker.Release
+		enq      = checker.Enqueue
+		deq      = checker.Dequeue
+		push     = checker.Push
+		pop      = checker.Pop
+		acq, rel = checker.Acquire, checker.Release
 	)
 	for _, c := range []struct {
 		object, words string
@@ -62,9 +65,10 @@ func TestViolationMessages(t *testing.T) {
 		},
 		{
 			object: "queue",
-			words:  `"b" was removed, although "a" was ahead of it: c0's enqueue of "a" had returned at 0.002 s, before c0's enqueue of "b" was invoked at 0.003 s`,
-			wrong:  3,
-			shown:  3,
+			words: `"b" was removed, although "a" was ahead of it: ` +
+				`c0's enqueue of "a" had returned at 0.002 s, before c0's enqueue of "b" was invoked at 0.003 s`,
+			wrong: 3,
+			shown: 3,
 			ops: []checker.Op{
 				op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "b", 5, 6),
 				op(1, deq, "a", 7, 8),
@@ -168,6 +172,8 @@ func balances(client int, a, b string, from, to world.Time) checker.Op {
 	return o
 }
 
+// TestBankMessages checks the verdict and the message for each final read, after a transfer of 3
+// between accounts that held 10 and 0.
 func TestBankMessages(t *testing.T) {
 	t.Parallel()
 	move := op(0, checker.Transfer, "", 5, 6)

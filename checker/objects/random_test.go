@@ -164,7 +164,8 @@ func randomHistory(r *rand.Rand, name string, unique bool) *checker.History {
 		}
 		h.Ops = append(h.Ops, o)
 	}
-	if i, j := r.IntN(len(h.Ops)+1), r.IntN(len(h.Ops)+1); r.IntN(3) == 0 && max(i, j) < len(h.Ops) && h.Ops[i].Outcome == checker.Ok && h.Ops[j].Outcome == checker.Ok {
+	i, j := r.IntN(len(h.Ops)+1), r.IntN(len(h.Ops)+1)
+	if r.IntN(3) == 0 && max(i, j) < len(h.Ops) && h.Ops[i].Outcome == checker.Ok && h.Ops[j].Outcome == checker.Ok {
 		// mergeIntoDrain may merge the two
 		h.Ops[i].Invoke = h.Ops[j].Invoke
 		h.Ops[i].Return = h.Ops[j].Return
@@ -234,9 +235,12 @@ func mutate(r *rand.Rand, ops []checker.Op) {
 	a, b := &ops[r.IntN(len(ops))], &ops[r.IntN(len(ops))]
 	switch {
 	case r.IntN(2) == 0 && a.Outcome == checker.Ok && b.Outcome == checker.Ok:
-		a.Invoke, b.Invoke, a.Return, b.Return = b.Invoke, a.Invoke, b.Return, a.Return
+		a.Invoke, b.Invoke = b.Invoke, a.Invoke
+		a.Return, b.Return = b.Return, a.Return
 	case a.Kind == b.Kind && a.Outcome == b.Outcome:
-		a.Found, b.Found, a.Read, b.Read, a.Pairs, b.Pairs = b.Found, a.Found, b.Read, a.Read, b.Pairs, a.Pairs
+		a.Found, b.Found = b.Found, a.Found
+		a.Read, b.Read = b.Read, a.Read
+		a.Pairs, b.Pairs = b.Pairs, a.Pairs
 	}
 }
 
@@ -297,7 +301,8 @@ func mergeIntoDrain(h *checker.History) {
 		}
 		o.Kind = checker.Drain
 		h.Ops = slices.DeleteFunc(h.Ops, func(d checker.Op) bool {
-			same := d.Kind == checker.Dequeue && d.Found && d.Outcome == checker.Ok && d.Invoke == o.Invoke && d.Return == o.Return
+			same := d.Kind == checker.Dequeue && d.Found && d.Outcome == checker.Ok &&
+				d.Invoke == o.Invoke && d.Return == o.Return
 			if same {
 				o.Items = append(o.Items, d.Read)
 			}

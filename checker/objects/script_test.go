@@ -33,6 +33,7 @@ type script struct {
 	h            checker.History
 }
 
+// readScripts parses a file in the format described at [script].
 func readScripts(t *testing.T, path string) []script {
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
@@ -64,6 +65,8 @@ func readScripts(t *testing.T, path string) []script {
 	return all
 }
 
+// parseOp parses the words of an operation: client, kind, arguments, interval and an optional
+// "failed".
 func parseOp(model string, words []string) (checker.Op, error) {
 	o := checker.Op{Key: "x", Outcome: checker.Ok, Kind: checker.OpKind(words[1])}
 	if words[len(words)-1] == "failed" {
@@ -123,8 +126,8 @@ func allScripts(t *testing.T) []script {
 // orders of the unobserved appends.
 func referenceAcceptsCollection(model string, ops []checker.Op) bool {
 	known := slices.DeleteFunc(slices.Clone(ops), func(o checker.Op) bool { return o.Outcome == checker.Unknown })
-	return porcupine.CheckOperations(referenceModel(model), porcupineOps(known)) || porcupine.CheckOperations(referenceModel(model),
-		porcupineOps(ops))
+	return porcupine.CheckOperations(referenceModel(model), porcupineOps(known)) ||
+		porcupine.CheckOperations(referenceModel(model), porcupineOps(ops))
 }
 
 // loadOnlyKey returns the only key of a history.
@@ -143,6 +146,7 @@ func loadOnlyKey(t *testing.T, m *Object, h *checker.History) *keyed {
 // alone, and with porcupine and independent models.
 func TestScripts(t *testing.T) {
 	t.Parallel()
+	// byChain counts the scripts to which newChain applies, by model and by the value of reject.
 	byChain := map[string]int{}
 	for _, s := range allScripts(t) {
 		name := fmt.Sprintf("%s %s", s.model, s.title)

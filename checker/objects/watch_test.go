@@ -9,6 +9,8 @@ import (
 	"ordeal/world"
 )
 
+// TestWatches appends the notifications of one watch to a fixed history of commits, and checks
+// which anomaly is reported, if any.
 func TestWatches(t *testing.T) {
 	t.Parallel()
 	type changes = []checker.Change
@@ -47,6 +49,7 @@ func TestWatches(t *testing.T) {
 		return notify(checker.Notification{Canceled: true, Compacted: revision})
 	}
 
+	// Each change is named after its key and revision.
 	// The commits at revisions 6 and 7 have unknown outcomes.
 	a2 := put("a", "1", 2, 2, 1, nil)
 	b3 := put("b", "2", 3, 3, 1, nil)
@@ -64,15 +67,17 @@ func TestWatches(t *testing.T) {
 		commit(checker.Unknown, a6, d6), commit(checker.Unknown, c7), commit(checker.Ok, e8),
 		commit(checker.Failed, failed),
 	}
-	bare := put("b", "3", 5, 3, 2, nil)
+	b5NoPrev := put("b", "3", 5, 3, 2, nil)
 	readAt4 := checker.Op{Kind: checker.GetAt, Outcome: checker.Ok, Value: "4", Revision: 8}
 
 	type ops = []checker.Op
 	from := func(revision int64) checker.Watch { return checker.Watch{From: revision} }
 	for i, c := range []struct {
+		// anomaly is the expected violation, or empty if the history is valid.
 		anomaly string
-		watch   checker.Watch
-		ops     ops
+		// watch covers all keys of the history unless it has a span.
+		watch checker.Watch
+		ops   ops
 	}{
 		{
 			anomaly: "",
@@ -96,11 +101,11 @@ func TestWatches(t *testing.T) {
 			watch:   checker.Watch{From: 1, Span: checker.Span{Key: "b"}},
 			ops:     ops{events(b3), progress(4), compacted(5)},
 		},
-		{anomaly: "", watch: checker.Watch{From: 5, Prev: true}, ops: ops{readAt4, events(bare)}},
+		{anomaly: "", watch: checker.Watch{From: 5, Prev: true}, ops: ops{readAt4, events(b5NoPrev)}},
 		{
 			anomaly: "missing previous value",
 			watch:   checker.Watch{From: 5, Prev: true},
-			ops:     ops{events(bare), readAt4},
+			ops:     ops{events(b5NoPrev), readAt4},
 		},
 		{
 			anomaly: "wrong previous value",
@@ -143,7 +148,9 @@ func TestWatches(t *testing.T) {
 		h := &checker.History{Ops: append(append(ops{}, store...), c.ops...)}
 		for i := range h.Ops {
 			o := &h.Ops[i]
-			o.ID, o.Invoke, o.Return = i+1, world.Time(10*i), world.Time(10*i+5)
+			o.ID = i + 1
+			o.Invoke = world.Time(10 * i)
+			o.Return = world.Time(10*i + 5)
 			if o.Kind == checker.Notify {
 				o.Feed.Watch = c.watch
 			}

@@ -28,13 +28,14 @@ func TestWorkQueues(t *testing.T) {
 		h := &checker.History{}
 		for i, word := range strings.Fields(text) {
 			kind := strings.TrimRight(word, "?!")
+			outcomeOfSuffix := map[string]checker.Outcome{"": checker.Ok, "?": checker.Unknown, "!": checker.Failed}
 			o := checker.Op{
 				ID:      i + 1,
 				Kind:    checker.OpKind(kind),
 				Value:   "m",
 				Invoke:  world.Time(10 * i),
 				Return:  world.Time(10*i + 5),
-				Outcome: map[string]checker.Outcome{"": checker.Ok, "?": checker.Unknown, "!": checker.Failed}[word[len(kind):]],
+				Outcome: outcomeOfSuffix[word[len(kind):]],
 			}
 			if o.Kind == checker.Dequeue {
 				o.Value = ""

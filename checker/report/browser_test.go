@@ -99,8 +99,10 @@ func (tb *tab) waitDrawn() {
 
 // visibleSections returns the visible sections of the page, from top to bottom.
 func (tb *tab) visibleSections() []string {
-	return evaluate[[]string](tb, `[...document.querySelectorAll('header, section')].filter((n) => n.getBoundingClientRect().height > 0)
-		.sort((a, b) => a.getBoundingClientRect().top - b.getBoundingClientRect().top).map((n) => n.id || n.tagName.toLowerCase())`)
+	return evaluate[[]string](tb, `[...document.querySelectorAll('header, section')]
+		.filter((n) => n.getBoundingClientRect().height > 0)
+		.sort((a, b) => a.getBoundingClientRect().top - b.getBoundingClientRect().top)
+		.map((n) => n.id || n.tagName.toLowerCase())`)
 }
 
 func (tb *tab) text(selector string) string {
@@ -138,7 +140,8 @@ func (tb *tab) screenshot(name, selector string) image.Image {
 func (tb *tab) drag(selector string, from, to float64) {
 	tb.t.Helper()
 	tb.do(runScript(fmt.Sprintf("document.querySelector(%q).scrollIntoView({block: 'center'})", selector)))
-	at := evaluate[struct{ X, Y, W, H float64 }](tb, fmt.Sprintf(`(() => { const r = document.querySelector(%q).getBoundingClientRect();
+	at := evaluate[struct{ X, Y, W, H float64 }](tb, fmt.Sprintf(`(() => {
+		const r = document.querySelector(%q).getBoundingClientRect();
 		return {X: r.x, Y: r.y, W: r.width, H: r.height} })()`, selector))
 	y := at.Y + at.H/3
 	left := chromedp.ButtonLeft
@@ -152,7 +155,8 @@ func (tb *tab) drag(selector string, from, to float64) {
 
 // selectOption selects a value in a filter's drop-down list.
 func selectOption(filter, value string) chromedp.Action[chromedp.Void] {
-	return runScript(fmt.Sprintf("{ const f = document.getElementById(%q); f.value = %q; f.dispatchEvent(new Event('input')); }",
+	return runScript(fmt.Sprintf(
+		"{ const f = document.getElementById(%q); f.value = %q; f.dispatchEvent(new Event('input')); }",
 		filter, value))
 }
 
@@ -167,7 +171,8 @@ func runScript(script string) chromedp.Action[chromedp.Void] {
 // countColors returns the number of distinct colors in a canvas.
 func (tb *tab) countColors(selector string) int {
 	return evaluate[int](tb, fmt.Sprintf(`(() => { const c = document.querySelector(%q);
-		return new Set(new Uint32Array(c.getContext('2d').getImageData(0, 0, c.width, c.height).data.buffer)).size })()`,
+		const image = c.getContext('2d').getImageData(0, 0, c.width, c.height);
+		return new Set(new Uint32Array(image.data.buffer)).size })()`,
 		selector))
 }
 
@@ -220,48 +225,53 @@ func TestBrowserShowsPorcupineVisualization(t *testing.T) {
 	require.Empty(t, b.consoleErrors())
 }
 
+// TestBrowserZooms checks the visible time range of a 20-second run after zooming and panning with
+// buttons, keys and the mouse.
 func TestBrowserZooms(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
 	b := openReport(t, render(t, sampleRun(checker.FAIL)))
 	b.waitDrawn()
-	requireStretch := func(from, to float64) {
+	requireRange := func(from, to float64) {
 		t.Helper()
-		b.await(fmt.Sprintf(`(() => { const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat);
+		b.await(fmt.Sprintf(`(() => {
+			const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat);
 			return Math.abs(a - %g) < .1 && Math.abs(b - %g) < .1 })()`, from, to))
 	}
 	from, to := b.visibleRange()
 	require.Less(t, to-from, 1., "the page opens at the violation")
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
-	requireStretch(0, 20)
+	requireRange(0, 20)
 	before := b.screenshot("", "#panel-clients")
 	b.do(chromedp.Click(chromedp.CSS("#in")))
-	requireStretch(5, 15)
+	requireRange(5, 15)
 	require.NotEqual(t, before, b.screenshot("report-zoomed", "#panel-clients"), "the drawing must follow the zoom")
 	b.do(chromedp.Click(chromedp.CSS("#in")))
-	requireStretch(7.5, 12.5)
+	requireRange(7.5, 12.5)
 	b.do(chromedp.Click(chromedp.CSS("#out")))
-	requireStretch(5, 15)
+	requireRange(5, 15)
 
 	b.do(chromedp.Focus(chromedp.CSS("#panel-clients canvas")), chromedp.KeyEvent(kb.ArrowRight))
-	requireStretch(6, 16)
+	requireRange(6, 16)
 	b.do(chromedp.KeyEvent("+"))
-	requireStretch(8.5, 13.5)
+	requireRange(8.5, 13.5)
 	b.do(chromedp.KeyEvent("0"))
-	requireStretch(0, 20)
+	requireRange(0, 20)
 
 	b.drag("#overview", .25, .75)
-	requireStretch(5, 15)
+	requireRange(5, 15)
 	b.drag("#panel-faults canvas", .5, .9)
 	// The label gutter takes up some of the width.
-	b.await(`(() => { const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat); return a > 8 && b < 14.5 && b > a })()`)
+	b.await(`(() => {
+		const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat);
+		return a > 8 && b < 14.5 && b > a })()`)
 	b.do(runScript("scrollTo(0, document.querySelector('#timeline').offsetTop - 300)"),
 		chromedp.DoubleClick(chromedp.CSS("#panel-faults canvas")))
-	requireStretch(0, 20)
+	requireRange(0, 20)
 	b.drag("#plot-latency .u-over", .5, .75)
-	requireStretch(10, 15)
+	requireRange(10, 15)
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
-	requireStretch(0, 20)
+	requireRange(0, 20)
 	require.Empty(t, b.consoleErrors())
 }
 
@@ -285,6 +295,8 @@ func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
 	require.Empty(t, b.consoleErrors())
 }
 
+// TestBrowserFilters checks that the key, client, region and kind filters combine, and that the fit
+// button clears them.
 func TestBrowserFilters(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
@@ -331,7 +343,8 @@ func TestBrowserTooltip(t *testing.T) {
 	b.do(runScript(`(() => {
 		const canvas = document.querySelector('#panel-clients canvas'), box = canvas.getBoundingClientRect();
 		for (let y = 2; y < box.height - 20; y += 4) for (let x = 110; x < box.width; x += 3) {
-			canvas.dispatchEvent(new PointerEvent('pointermove', {clientX: box.x + x, clientY: box.y + y, bubbles: true}));
+			canvas.dispatchEvent(new PointerEvent('pointermove',
+				{clientX: box.x + x, clientY: box.y + y, bubbles: true}));
 			if (document.querySelector('#tip').textContent.includes('counterexample')) return;
 		}
 	})()`))
@@ -349,16 +362,17 @@ func TestBrowserCopies(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS(".copy")))
 	b.await(`document.querySelector('.copy').textContent === 'Copied'`)
 	// Paste the copied text.
-	b.do(chromedp.Click(chromedp.CSS("#fit")), chromedp.Focus(chromedp.CSS("#key")), chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
-		_, err := cdp.Call(ctx, t, input.DispatchKeyEvent, input.DispatchKeyEventParams{
-			Type:      input.DispatchKeyEventTypeKeyDown,
-			Key:       "v",
-			Code:      "KeyV",
-			Modifiers: int64(chromedp.ModifierCtrl),
-			Commands:  []string{"paste"},
-		})
-		return err
-	}))
+	b.do(chromedp.Click(chromedp.CSS("#fit")), chromedp.Focus(chromedp.CSS("#key")),
+		chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+			_, err := cdp.Call(ctx, t, input.DispatchKeyEvent, input.DispatchKeyEventParams{
+				Type:      input.DispatchKeyEventTypeKeyDown,
+				Key:       "v",
+				Code:      "KeyV",
+				Modifiers: int64(chromedp.ModifierCtrl),
+				Commands:  []string{"paste"},
+			})
+			return err
+		}))
 	b.await(`document.querySelector('#key').value === 'go run ./cmd/ordeal replay out/register-7'`)
 	require.Empty(t, b.consoleErrors())
 }

@@ -47,12 +47,14 @@ func TestHeadlines(t *testing.T) {
 		want string
 	}{
 		{
-			ops:  []checker.Op{one, two, found("1")},
-			want: `Lost write or stale read: c2 found x = "1", after a put had been acknowledged; no later read shows that it survived`,
+			ops: []checker.Op{one, two, found("1")},
+			want: `Lost write or stale read: c2 found x = "1", after a put had been acknowledged; ` +
+				`no later read shows that it survived`,
 		},
 		{
-			ops:  []checker.Op{one, get},
-			want: "Lost write or stale read: c2 found x absent, after a put had been acknowledged; no later read shows that it survived",
+			ops: []checker.Op{one, get},
+			want: "Lost write or stale read: c2 found x absent, after a put had been acknowledged; " +
+				"no later read shows that it survived",
 		},
 		{
 			ops:  []checker.Op{one, found("3")},

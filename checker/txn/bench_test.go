@@ -22,60 +22,67 @@ type serialGenerator struct {
 	clients int
 	// maxWritesPerKey is the number of writes after which a key is retired.
 	maxWritesPerKey int
-	keys            []int
-	next            int
-	writes          map[int]int
-	store           map[int][]string
+	// keys are the active keys.
+	keys []int
+	// next is the key that replaces the next retired key.
+	next int
+	// writes counts the generated writes of each key.
+	writes map[int]int
+	// store holds the current value of each key.
+	store map[int][]string
 }
 
-func serialHistory(txns, clients, most int, lists bool, seed uint64) *History {
-	p := newSerialGenerator(clients, most, lists, seed)
-	p.run(txns)
-	return p.h
+func serialHistory(txns, clients, maxWritesPerKey int, lists bool, seed uint64) *History {
+	g := newSerialGenerator(clients, maxWritesPerKey, lists, seed)
+	g.run(txns)
+	return g.h
 }
 
-func newSerialGenerator(clients, most int, lists bool, seed uint64) *serialGenerator {
-	p := &serialGenerator{
+func newSerialGenerator(clients, maxWritesPerKey int, lists bool, seed uint64) *serialGenerator {
+	g := &serialGenerator{
 		r:               rand.New(rand.NewPCG(seed, 2)),
 		h:               &History{Lists: lists},
 		clients:         clients,
-		maxWritesPerKey: most,
+		maxWritesPerKey: maxWritesPerKey,
 		next:            10,
 		writes:          map[int]int{},
 		store:           map[int][]string{},
 	}
-	for k := range p.next {
-		p.keys = append(p.keys, k)
+	for k := range g.next {
+		g.keys = append(g.keys, k)
 	}
-	return p
+	return g
 }
 
+// run generates txns transactions. In each step, a random client begins, executes or ends its
+// transaction.
 func (g *serialGenerator) run(txns int) {
 	open := make([]int, g.clients) // 1-based transaction indexes
-	done := make([]bool, g.clients)
-	for at, left := 0, 0; len(g.h.Txns) < txns || left > 0; {
+	executed := make([]bool, g.clients)
+	for at, numOpen := 0, 0; len(g.h.Txns) < txns || numOpen > 0; {
 		c := g.r.IntN(g.clients)
 		t := open[c] - 1
 		switch {
 		case t < 0 && len(g.h.Txns) < txns:
 			g.begin(c, at)
 			open[c] = len(g.h.Txns)
-			done[c] = false
-			left++
+			executed[c] = false
+			numOpen++
 			at++
 		case t < 0:
-		case done[c] || g.r.IntN(20) == 0:
-			g.end(t, done[c], at)
+		case executed[c] || g.r.IntN(20) == 0:
+			g.end(t, executed[c], at)
 			open[c] = 0
-			left--
+			numOpen--
 			at++
 		default:
 			g.execute(t)
-			done[c] = true
+			executed[c] = true
 		}
 	}
 }
 
+// begin adds a random transaction that client c invokes at the given time.
 func (g *serialGenerator) begin(c, at int) {
 	t := Txn{Client: strconv.Itoa(c), Invoke: world.Time(at), Index: -1}
 	for range 1 + g.r.IntN(4) {
@@ -99,13 +106,15 @@ func (g *serialGenerator) begin(c, at int) {
 	g.h.Txns = append(g.h.Txns, t)
 }
 
+// execute applies the transaction at index t to the store and records the results of its reads.
 func (g *serialGenerator) execute(t int) {
 	for i := range g.h.Txns[t].Ops {
 		o := &g.h.Txns[t].Ops[i]
 		k, _ := strconv.Atoi(o.Key)
 		switch o.Kind {
 		case Read:
-			o.Known, o.Saw = true, slices.Clone(g.store[k])
+			o.Known = true
+			o.Saw = slices.Clone(g.store[k])
 		case Append:
 			g.store[k] = append(g.store[k], o.Value)
 		case Write:
@@ -114,11 +123,13 @@ func (g *serialGenerator) execute(t int) {
 	}
 }
 
-func (g *serialGenerator) end(t int, done bool, at int) {
+// end completes the transaction at index t. If it has not been executed, its outcome is unknown,
+// and it takes effect half of the time.
+func (g *serialGenerator) end(t int, executed bool, at int) {
 	txn := &g.h.Txns[t]
 	txn.Return = world.Time(at)
 	txn.Outcome = checker.Ok
-	if done {
+	if executed {
 		return
 	}
 	txn.Outcome = checker.Unknown
@@ -144,7 +155,12 @@ func BenchmarkCheck(b *testing.B) {
 	for _, lists := range []bool{true, false} {
 		for _, n := range []int{100_000, 1_000_000} {
 			b.Run(fmt.Sprintf("lists=%v/txns=%d", lists, n), func(b *testing.B) {
-				h := serialHistory(n, 20, 32, lists, 1)
+				const (
+					clients         = 20
+					maxWritesPerKey = 32
+					seed            = 1
+				)
+				h := serialHistory(n, clients, maxWritesPerKey, lists, seed)
 				var before, after runtime.MemStats
 				runtime.GC()
 				runtime.ReadMemStats(&before)

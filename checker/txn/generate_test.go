@@ -53,7 +53,8 @@ func TestGenerated(t *testing.T) {
 		t.Skip("run with -rewrite-generated")
 	}
 	var b strings.Builder
-	b.WriteString("# Generated histories: go test ./checker/txn -run TestGenerated -rewrite-generated. script_test.go describes the format.\n")
+	b.WriteString("# Generated histories: go test ./checker/txn -run TestGenerated -rewrite-generated. " +
+		"script_test.go describes the format.\n")
 	for _, c := range classes {
 		for _, lists := range []bool{true, false} {
 			known := map[string]bool{}

@@ -115,6 +115,8 @@ func (po *partialOrder) tryAll(left int) bool {
 	return po.next(left)
 }
 
+// next reports whether the order can be completed with the remaining transactions. Bit i of left is
+// set if transaction i remains.
 func (po *partialOrder) next(left int) bool {
 	if left == 0 && po.level == ReadUncommitted {
 		return po.writesOrdered()
@@ -140,8 +142,9 @@ func (po *partialOrder) next(left int) bool {
 		if po.next(left &^ (1 << i)) {
 			return true
 		}
-		po.states, po.done, po.from = po.states[:len(po.states)-1], po.done[:len(po.done)-1], po.from[:min(len(po.from),
-			len(po.done)-1)]
+		po.states = po.states[:len(po.states)-1]
+		po.done = po.done[:len(po.done)-1]
+		po.from = po.from[:min(len(po.from), len(po.done))]
 	}
 	return false
 }
@@ -240,8 +243,8 @@ func (po *partialOrder) writesOrdered() bool {
 			if !o.Known || len(o.Saw) == 0 {
 				continue
 			}
-			if po.h.Lists && !po.isDirtyPrefix(o.Key, o.Saw, po.states[len(po.done)][keyOf(o)]) || !po.h.Lists && !po.isValidDirtyRead(n,
-				i) {
+			if po.h.Lists && !po.isDirtyPrefix(o.Key, o.Saw, po.states[len(po.done)][keyOf(o)]) ||
+				!po.h.Lists && !po.isValidDirtyRead(n, i) {
 				return false
 			}
 		}

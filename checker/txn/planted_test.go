@@ -135,7 +135,8 @@ var plantedBugs = []testutil.PlantedBug{
 	{
 		File:     "edges.go",
 		Original: "for ; done < len(ends) && an.h.Txns[ends[done]].Return < at;",
-		Planted:  "for ; done < len(ends) && planted(N, an.h.Txns[ends[done]].Return < at, an.h.Txns[ends[done]].Return <= at);",
+		Planted: "for ; done < len(ends) && planted(N, an.h.Txns[ends[done]].Return < at, " +
+			"an.h.Txns[ends[done]].Return <= at);",
 	},
 	{
 		File:     "edges.go",

@@ -123,10 +123,14 @@ func (fs *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
 				o.Saw = o.Saw[:1]
 			}
 		case h.Lists:
-			o.Kind, o.Value, o.Known = Append, fs.value(k), false
+			o.Kind = Append
+			o.Value = fs.value(k)
+			o.Known = false
 			now[k], view[k] = append(slices.Clip(now[k]), o.Value), append(slices.Clip(view[k]), o.Value)
 		default:
-			o.Kind, o.Value, o.Known = Write, fs.value(k), false
+			o.Kind = Write
+			o.Value = fs.value(k)
+			o.Known = false
 			now[k] = []string{o.Value}
 			view[k] = []string{o.Value}
 		}
@@ -138,19 +142,21 @@ func (fs *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
 	}
 }
 
+// maybeCorrupt returns saw, the result of a read of key k. Once in corruptOneIn calls, it drops,
+// replaces or swaps elements, or returns a copy of now instead.
 func (fs *faultyStore) maybeCorrupt(saw, now []string, k int) []string {
 	if fs.corruptOneIn == 0 || fs.r.IntN(fs.corruptOneIn) > 0 {
 		return saw
 	}
-	any := strconv.Itoa(1 + fs.r.IntN(fs.written[k]+1)) // an existing value, or the next one
+	element := strconv.Itoa(1 + fs.r.IntN(fs.written[k]+1)) // an existing value, or the next one
 	n := len(saw)
 	switch fs.r.IntN(5) {
 	case 0:
 		return saw[:n/2]
 	case 1:
-		return append(saw[n-n/2:n:n], any)
+		return append(saw[n-n/2:n:n], element)
 	case 2:
-		return append(saw[:n-min(n, 1)], any)
+		return append(saw[:n-min(n, 1)], element)
 	case 3:
 		if n > 1 {
 			saw[0], saw[n-1] = saw[n-1], saw[0]

@@ -33,6 +33,7 @@ type script struct {
 	h     *History
 }
 
+// readScripts parses a file in the format described at [script].
 func readScripts(t *testing.T, path string) []script {
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
@@ -73,6 +74,8 @@ func readScripts(t *testing.T, path string) []script {
 	return all
 }
 
+// parseTxn parses the words of a transaction. "+" is an append if lists is true, and a write
+// otherwise.
 func parseTxn(words []string, lists bool) (Txn, error) {
 	from, to, _ := strings.Cut(words[1], "-")
 	t := Txn{Client: strings.TrimPrefix(words[0], "c"), Outcome: checker.Ok, Return: checker.Never}
@@ -142,6 +145,7 @@ func TestScriptCoverage(t *testing.T) {
 	}
 }
 
+// has reports whether the history is expected to satisfy level l.
 func (s *script) has(l Level) bool {
 	return slices.ContainsFunc(s.holds, func(h Level) bool { return h.Implies(l) })
 }

@@ -19,13 +19,18 @@ import (
 type oracle struct {
 	steps []Step
 	level Level
-	used  []bool
-	// values, since and by hold each version of the key, its start time and the step that wrote it.
+	// used marks the steps that are part of the current order.
+	used []bool
+	// values holds the value of each version of the key.
 	values []register.Value
-	since  []world.Time
-	by     []int
+	// since holds the start time of each version.
+	since []world.Time
+	// by holds the index of the step that wrote each version.
+	by []int
 }
 
+// hasValidOrder reports whether the current order, which results in state at time now, can be
+// extended to include all certain steps and satisfy the weak reads.
 func (o *oracle) hasValidOrder(state register.Value, now world.Time) bool {
 	complete := true
 	for i := range o.steps {
@@ -126,13 +131,19 @@ func randomSteps(r *rand.Rand) []Step {
 		n := r.IntN(10)
 		switch {
 		case n < 5:
-			st.WeakRead, st.Kind, st.Value = true, register.Read, value()
+			st.WeakRead = true
+			st.Kind = register.Read
+			st.Value = value()
 		case n < 8:
 			st.Value = value()
 		case n == 8:
-			st.Kind, st.Value, st.Expect = register.Swap, value(), value()
+			st.Kind = register.Swap
+			st.Value = value()
+			st.Expect = value()
 		default:
-			st.Kind, st.Value, st.Expect = register.Read, value(), value()
+			st.Kind = register.Read
+			st.Value = value()
+			st.Expect = value()
 			if r.IntN(2) == 0 {
 				st.Value = register.Anything
 			}
@@ -156,32 +167,32 @@ func randomSteps(r *rand.Rand) []Step {
 func TestAgreesWithBruteForce(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
-	var held, fell, between [OwnWrites + 1]int
+	var held, violated, firstViolated [OwnWrites + 1]int
 	for n := range 60_000 {
 		steps := randomSteps(r)
 		start := register.Value(r.IntN(2))
-		before := true
+		weakerHolds := true
 		for level := Stale; level <= OwnWrites; level++ {
 			want := bruteForce(steps, start, level)
 			got, decided := Check(steps, start, level)
 			require.True(t, decided)
 			require.Equal(t, want, got, "history %d, level %d, start %d:\n%s", n, level, start, formatSteps(steps))
-			require.True(t, before || !want, "a level holds although a weaker level does not")
+			require.True(t, weakerHolds || !want, "a level holds although a weaker level does not")
 			if want {
 				held[level]++
 			} else {
-				fell[level]++
-				if before {
-					between[level]++
+				violated[level]++
+				if weakerHolds {
+					firstViolated[level]++
 				}
 			}
-			before = want
+			weakerHolds = want
 		}
 	}
-	t.Logf("held %v, violated %v, first violated at this level %v", held, fell, between)
+	t.Logf("held %v, violated %v, first violated at this level %v", held, violated, firstViolated)
 	for level := Stale; level <= OwnWrites; level++ {
 		require.Greater(t, held[level], 1000)
-		require.Greater(t, between[level], 100, "too few histories distinguish this level from the previous one")
+		require.Greater(t, firstViolated[level], 100, "too few histories distinguish this level from the previous one")
 	}
 }
 
