@@ -25,6 +25,8 @@ func TestWriterKeepsTheNewestLines(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
+// TestFileFormats checks how process output and events are written to a log file, and how Parse
+// reads them back.
 func TestFileFormats(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "n1.log")

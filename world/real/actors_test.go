@@ -15,6 +15,9 @@ import (
 // testTimeout is the timeout for expected events. Only a failing test waits that long.
 const testTimeout = 20 * time.Second
 
+// clientNode is the node on which tests run their procs.
+const clientNode world.NodeID = 1001
+
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // stepFunc adapts a function to world.Actor.
@@ -133,17 +136,18 @@ func bootWith(a world.Actor) func(world.Env) world.Actor {
 	return func(world.Env) world.Actor { return a }
 }
 
-// runProc runs f as a proc on node 1001 and waits for it.
+// runProc runs f as a proc on clientNode and waits for it.
 func runProc(t *testing.T, w *World, f func(world.Proc)) {
 	t.Helper()
 	done := make(chan struct{})
-	w.Go(1001, "c1", func(p world.Proc) {
+	w.Go(clientNode, "c1", func(p world.Proc) {
 		defer close(done)
 		f(p)
 	})
 	await(t, done)
 }
 
+// await returns the next value from c, or fails the test after testTimeout.
 func await[T any](t *testing.T, c <-chan T) T {
 	t.Helper()
 	select {

@@ -17,14 +17,16 @@ type fakeConn struct {
 func (f *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
 func (f *fakeConn) Close() error         { f.closed = true; return nil }
 
+// TestSilentConnsAreEvicted checks that a full limiter evicts its oldest silent connection but
+// never an active one, and that no host can take all slots.
 func TestSilentConnsAreEvicted(t *testing.T) {
 	t.Parallel()
-	r := NewConnLimiter(8)
+	limiter := NewConnLimiter(8)
 	var all []*fakeConn
 	enter := func(host string) *LimitedConn {
 		c := &fakeConn{host: host}
 		all = append(all, c)
-		return r.Acquire(c)
+		return limiter.Acquire(c)
 	}
 	for range 6 {
 		enter("10.0.0.1").MarkActive()
@@ -45,10 +47,11 @@ func TestSilentConnsAreEvicted(t *testing.T) {
 	second.Release()
 	second.Release()
 	require.NotNil(t, enter("10.0.0.5"))
-	require.Equal(t, 8, r.open)
-	require.Equal(t, map[string]int{"10.0.0.1": 6, "10.0.0.4": 1, "10.0.0.5": 1}, r.perHost)
+	require.Equal(t, 8, limiter.open)
+	require.Equal(t, map[string]int{"10.0.0.1": 6, "10.0.0.4": 1, "10.0.0.5": 1}, limiter.perHost)
 }
 
+// TestLimitListener checks that a connection can be evicted only until data has been read from it.
 func TestLimitListener(t *testing.T) {
 	t.Parallel()
 	plain, err := net.Listen("tcp", "127.0.0.1:0")

@@ -78,7 +78,7 @@ func TestResetOnceTheRequestMayHaveArrived(t *testing.T) {
 		got := make(chan world.Event, 1)
 		addNode(t, server, 1, nil, bootWith(recordingActor(got)))
 		failed := make(chan error, 1)
-		client.Go(1001, "c1", func(p world.Proc) {
+		client.Go(clientNode, "c1", func(p world.Proc) {
 			_, err := p.Call(addr(1), nil, testTimeout)
 			failed <- err
 		})
@@ -102,6 +102,8 @@ func TestTimeout(t *testing.T) {
 	})
 }
 
+// TestLateReplyIsDropped checks that a reply to a call that has timed out is not mistaken for the
+// reply to the next call.
 func TestLateReplyIsDropped(t *testing.T) {
 	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		// Hold the first request and reply to it together with the second.
@@ -138,6 +140,8 @@ func TestLateReplyIsDropped(t *testing.T) {
 	})
 }
 
+// TestFullInboxRefusesRequestsAndDropsMessages blocks an actor in a turn, overfills its inbox, and
+// checks that the accepted requests still complete.
 func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 	localAndRemote(t, Config{InboxMax: 2, TurnEventsMax: 1}, func(t *testing.T, server, client *World) {
 		busy, resume := make(chan struct{}), make(chan struct{})
@@ -158,10 +162,11 @@ func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 			_, err := p.Call(addr(1), nil, testTimeout)
 			results <- err
 		}
-		client.Go(1001, "first", call)
+		client.Go(clientNode, "first", call)
 		await(t, busy)
+		// The inbox holds two of these five requests. The other three are refused.
 		for range 5 {
-			client.Go(1001, "more", call)
+			client.Go(clientNode, "more", call)
 		}
 		for range 3 {
 			require.ErrorIs(t, await(t, results), world.ErrRefused)
@@ -180,6 +185,8 @@ func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 	})
 }
 
+// TestCutsAreDirected checks that a cut toward the server drops the request, whereas a cut toward
+// the client drops only the reply.
 func TestCutsAreDirected(t *testing.T) {
 	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		served := make(chan string, 10)
@@ -195,11 +202,11 @@ func TestCutsAreDirected(t *testing.T) {
 		}
 		runProc(t, client, func(p world.Proc) {
 			require.NoError(t, call(p, "before", testTimeout))
-			client.Cut(1001, 1)
+			client.Cut(clientNode, 1)
 			require.Equal(t, world.ErrTimeout, call(p, "lost", 10*time.Millisecond))
 			client.HealNetwork()
-			client.Cut(1, 1001)
-			client.Cut(1, 1001)
+			client.Cut(1, clientNode)
+			client.Cut(1, clientNode)
 			require.Equal(t, world.ErrTimeout, call(p, "unanswered", 50*time.Millisecond))
 			client.HealNetwork()
 			require.NoError(t, call(p, "after", testTimeout))
@@ -211,26 +218,31 @@ func TestCutsAreDirected(t *testing.T) {
 	})
 }
 
+// TestListenerSurvivesInvalidInput checks that a node closes connections that violate the protocol,
+// and continues to serve calls.
 func TestListenerSurvivesInvalidInput(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
 	hello := func(from, to world.NodeID) []byte {
 		f := hello{from: from, to: to}.frame()
-		b := binary.BigEndian.AppendUint32(nil, uint32(f.size()-4))
+		b := binary.BigEndian.AppendUint32(nil, uint32(f.size()-frameLengthBytes))
 		b = append(b, byte(f.kind))
 		b = append(b, make([]byte, 12)...)
 		return append(b, f.payload...)
 	}
-	other := hello(5, 1)
-	other[frameHeaderBytes]++
+	// emptyFrame returns a frame without a payload. Its length of 13 covers the kind and the
+	// remaining 12 bytes of the header.
+	emptyFrame := func(kind byte) []byte { return append([]byte{0, 0, 0, 13, kind}, make([]byte, 12)...) }
+	wrongMagic := hello(5, 1)
+	wrongMagic[frameHeaderBytes]++
 	for name, sent := range map[string][]byte{
 		"wrong protocol":    []byte("GET / HTTP/1.1\r\nHost: somewhere.example\r\n\r\n"),
 		"huge length":       bytes.Repeat([]byte{0xff}, 64),
-		"wrong magic":       other,
+		"wrong magic":       wrongMagic,
 		"wrong node":        hello(5, 2),
-		"invalid kind":      append(hello(5, 1), append([]byte{0, 0, 0, 13, 99}, make([]byte, 12)...)...),
-		"unsolicited reply": append(hello(5, 1), append([]byte{0, 0, 0, 13, byte(frameReply)}, make([]byte, 12)...)...),
+		"invalid kind":      append(hello(5, 1), emptyFrame(99)...),
+		"unsolicited reply": append(hello(5, 1), emptyFrame(byte(frameReply))...),
 	} {
 		c, err := net.Dial("tcp", w.Addr(1))
 		require.NoError(t, err, name)
@@ -274,32 +286,34 @@ func TestSilentConnsDoNotBlockPeers(t *testing.T) {
 
 func TestPayloadAllocationIsBounded(t *testing.T) {
 	t.Parallel()
-	for _, there := range []int{0, 10, payloadPreallocMax, 5 * payloadPreallocMax} {
-		got, err := readPayload(bytes.NewReader(make([]byte, there)), FrameBytesMaxDefault)
+	for _, size := range []int{0, 10, payloadPreallocMax, 5 * payloadPreallocMax} {
+		got, err := readPayload(bytes.NewReader(make([]byte, size)), FrameBytesMaxDefault)
 		require.Error(t, err)
-		require.LessOrEqual(t, cap(got), max(payloadPreallocMax, 2*there))
-		got, err = readPayload(bytes.NewReader(make([]byte, there+1)), there)
+		require.LessOrEqual(t, cap(got), max(payloadPreallocMax, 2*size))
+		got, err = readPayload(bytes.NewReader(make([]byte, size+1)), size)
 		require.NoError(t, err)
-		require.Len(t, got, there)
+		require.Len(t, got, size)
 	}
 }
 
 func TestSendQueueIsBounded(t *testing.T) {
 	t.Parallel()
-	of := func(n int) outgoing { return outgoing{frame: frame{payload: make([]byte, n)}} }
+	frameOfSize := func(n int) outgoing { return outgoing{frame: frame{payload: make([]byte, n)}} }
 	q := newQueue[outgoing](3, 200)
-	require.True(t, q.put(of(500)), "an oversized frame must fit into an empty queue")
-	require.False(t, q.put(of(0)))
+	require.True(t, q.put(frameOfSize(500)), "an oversized frame must fit into an empty queue")
+	require.False(t, q.put(frameOfSize(0)))
 	require.Len(t, q.takeAll(nil), 1)
 	for range 3 {
-		require.True(t, q.put(of(10)))
+		require.True(t, q.put(frameOfSize(10)))
 	}
-	require.False(t, q.put(of(10)), "too many frames")
+	require.False(t, q.put(frameOfSize(10)), "too many frames")
 	require.Len(t, q.takeAll(nil), 3)
-	require.True(t, q.put(of(100)))
-	require.False(t, q.put(of(100)), "too many bytes")
+	require.True(t, q.put(frameOfSize(100)))
+	require.False(t, q.put(frameOfSize(100)), "too many bytes")
 }
 
+// TestMailboxOrderAndBounds checks that a mailbox is FIFO, and that its limit applies to messages
+// and requests but not to sync completions.
 func TestMailboxOrderAndBounds(t *testing.T) {
 	t.Parallel()
 	m := newMailbox(2)

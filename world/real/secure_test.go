@@ -33,7 +33,7 @@ func TestUnauthorizedPeersAreRejected(t *testing.T) {
 		other := newWorld(t, c)
 		other.SetAddr(1, w.Addr(1))
 		got := make(chan error, 1)
-		other.Go(1001, "c", func(p world.Proc) {
+		other.Go(clientNode, "c", func(p world.Proc) {
 			_, err := p.Call(addr(1), []byte("a"), time.Second)
 			got <- err
 		})
@@ -61,7 +61,7 @@ func TestUnauthorizedPeersAreRejected(t *testing.T) {
 		other := newWorld(t, row.c)
 		other.SetAddr(1, w.Addr(1))
 		got := make(chan error, 1)
-		other.Go(1001, "c", func(p world.Proc) {
+		other.Go(clientNode, "c", func(p world.Proc) {
 			for {
 				_, err := p.Call(addr(1), []byte("a"), time.Second)
 				if said, _ := why.Load().(string); err == nil || strings.Contains(said, row.why) {
@@ -124,7 +124,7 @@ func TestCertificateMustMatchAddress(t *testing.T) {
 		addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
 		other.SetAddr(1, w.Addr(1))
 		got := make(chan error, 1)
-		other.Go(1001, "c", func(p world.Proc) {
+		other.Go(clientNode, "c", func(p world.Proc) {
 			_, err := p.Call(addr(1), []byte("a"), time.Second)
 			got <- err
 		})

@@ -10,6 +10,8 @@ import (
 	"ordeal/world"
 )
 
+// TestStartCompletesOnce checks that Start calls its callback exactly once, whether the call
+// succeeds, times out, is refused or is reset.
 func TestStartCompletesOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
@@ -20,6 +22,8 @@ func TestStartCompletesOnce(t *testing.T) {
 		}
 	})
 	addNode(t, w, 1, nil, bootWith(byReference), bootWith(silent))
+	// For each callback, ends receives whether the reply is the pointer that was sent, and the
+	// error.
 	ends := make(chan string, 10)
 	start := func(to world.Addr, request string, timeout time.Duration) {
 		w.Start(to, &request, timeout, func(reply any, err error) {

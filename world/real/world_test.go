@@ -20,7 +20,7 @@ func TestCall(t *testing.T) {
 	addNode(t, w, 1, nil, bootWith(stepFunc(echo)), bootWith(stepFunc(echo)))
 	var procs atomic.Int32
 	for i := range 8 {
-		w.Go(1001, fmt.Sprint("c", i), func(p world.Proc) {
+		w.Go(clientNode, fmt.Sprint("c", i), func(p world.Proc) {
 			for j := range 50 {
 				want := fmt.Sprint(i, "-", j)
 				got, err := p.Call(world.Addr{Node: 1, Actor: uint16(j % 2)}, []byte(want), testTimeout)
@@ -55,6 +55,8 @@ func TestMessagesPassBetweenNodesAndWithinOne(t *testing.T) {
 	require.ElementsMatch(t, []string{"over from 1/1", "here from 1/1"}, []string{await(t, got), await(t, got)})
 }
 
+// TestTimerOrder checks that timers fire by deadline, and in the order they were set if their
+// deadlines are equal.
 func TestTimerOrder(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
@@ -96,9 +98,10 @@ func TestTurnTimeFollowsEvents(t *testing.T) {
 	})))
 	const procs, calls = 8, 20_000
 	for i := range procs {
-		w.Go(1001, fmt.Sprint("c", i), func(p world.Proc) {
+		w.Go(clientNode, fmt.Sprint("c", i), func(p world.Proc) {
 			for range calls {
-				if _, err := p.Call(addr(1), binary.BigEndian.AppendUint64(nil, uint64(p.Now())), testTimeout); err != nil {
+				sentAt := binary.BigEndian.AppendUint64(nil, uint64(p.Now()))
+				if _, err := p.Call(addr(1), sentAt, testTimeout); err != nil {
 					panic(err)
 				}
 			}
@@ -108,11 +111,14 @@ func TestTurnTimeFollowsEvents(t *testing.T) {
 	require.Zero(t, early.Load(), "requests were delivered to a turn that began before they were sent")
 }
 
+// TestBarrierGroupCommit checks that barriers share syncs, and release their messages in order and
+// only after their commits are durable.
 func TestBarrierGroupCommit(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	disk := &fakeDisk{started: make(chan struct{}), resume: make(chan struct{})}
-	received, stepped := make(chan uint64, 10), make(chan world.EventKind, 20)
+	received := make(chan uint64, 10)
+	stepped := make(chan world.EventKind, 20)
 	addNode(t, w, 2, nil, bootWith(stepFunc(func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for _, e := range in {
 			_, durable, _ := disk.state()
@@ -167,6 +173,8 @@ func TestBarrierGroupCommit(t *testing.T) {
 	require.LessOrEqual(t, syncs, 3)
 }
 
+// TestCrashKeepsTheDiskAndRestartBootsAgain checks that calls fail while a node is down, and that
+// the node restarts with its durable counter and a new nonce.
 func TestCrashKeepsTheDiskAndRestartBootsAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
@@ -221,9 +229,15 @@ func TestCrashKeepsTheDiskAndRestartBootsAgain(t *testing.T) {
 	require.NotEqual(t, nonces[0], nonces[1])
 }
 
+// TestBusyActorsPauseBetweenTurns checks that a turn of at least busyTurnEvents events delays the
+// next turn by TurnGap.
 func TestBusyActorsPauseBetweenTurns(t *testing.T) {
 	t.Parallel()
-	const gap, callers, calls = 5 * time.Millisecond, 4 * busyTurnEvents, 5
+	const (
+		gap     = 5 * time.Millisecond
+		callers = 4 * busyTurnEvents
+		calls   = 5
+	)
 	w := newWorld(t, Config{TurnGap: gap})
 	type turn struct {
 		began  world.Time
@@ -236,7 +250,7 @@ func TestBusyActorsPauseBetweenTurns(t *testing.T) {
 	})))
 	done := make(chan error, callers)
 	for range callers {
-		w.Go(1001, "caller", func(p world.Proc) {
+		w.Go(clientNode, "caller", func(p world.Proc) {
 			var err error
 			for range calls {
 				_, failed := p.Call(addr(1), nil, testTimeout)
@@ -314,7 +328,8 @@ func TestAddNodeErrors(t *testing.T) {
 func TestFailedBootClosesTheDisk(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
-	disk, broken := &fakeDisk{}, false
+	disk := &fakeDisk{}
+	broken := false
 	require.NoError(t, w.AddNode(world.Node{ID: 1, Disk: disk, Boot: func([]world.Env) ([]world.Actor, error) {
 		if broken {
 			return nil, errors.New("corrupt data on disk")
@@ -341,14 +356,14 @@ func TestShutdownStopsBlockedProcs(t *testing.T) {
 	ended := make(chan string, 2)
 	var begun atomic.Int32
 	ready := make(chan struct{}, 2)
-	w.Go(1001, "sleeps", func(p world.Proc) {
+	w.Go(clientNode, "sleeps", func(p world.Proc) {
 		defer func() { ended <- "slept" }()
 		begun.Add(1)
 		ready <- struct{}{}
 		p.Sleep(time.Hour)
 		t.Error("Sleep returned after Shutdown")
 	})
-	w.Go(1002, "calls", func(p world.Proc) {
+	w.Go(clientNode+1, "calls", func(p world.Proc) {
 		defer func() { ended <- "called" }()
 		ready <- struct{}{}
 		_, err := p.Call(addr(1), nil, time.Hour)
@@ -358,7 +373,7 @@ func TestShutdownStopsBlockedProcs(t *testing.T) {
 	await(t, ready)
 	require.NoError(t, w.Shutdown())
 	require.ElementsMatch(t, []string{"slept", "called"}, []string{await(t, ended), await(t, ended)})
-	w.Go(1001, "late", func(world.Proc) { t.Error("a proc started after the shutdown") })
+	w.Go(clientNode, "late", func(world.Proc) { t.Error("a proc started after the shutdown") })
 	require.ErrorIs(t, w.AddNode(world.Node{ID: 3}), errShutdown)
 	require.NoError(t, w.Shutdown())
 }

@@ -172,6 +172,8 @@ func TestCrashDuringTurnOrSync(t *testing.T) {
 	require.Equal(t, []world.Time{done, done}, synced)
 }
 
+// TestFailpointCrashInStep checks that a step that panics with a world.Crash takes its node down,
+// notifies OnCrash and sends no messages.
 func TestFailpointCrashInStep(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: fixedLatency()})
@@ -201,12 +203,15 @@ func TestFailpointCrashInStep(t *testing.T) {
 	require.LessOrEqual(t, len(disk.data), 2)
 }
 
+// TestFailpointCrashInBoot checks that a crash during boot, unlike a boot error, is reported to
+// OnCrash rather than returned. The node can be restarted after either.
 func TestFailpointCrashInBoot(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	boots := 0
 	node := world.Node{ID: 1, Disk: &memDisk{}, Actors: 1, Boot: func([]world.Env) ([]world.Actor, error) {
-		switch boots++; boots {
+		boots++
+		switch boots {
 		case 1, 3:
 			panic(world.Crash{Node: 1, Point: "boot"})
 		case 4:
@@ -253,7 +258,9 @@ func storeActor(disk *memDisk) stepFunc {
 // runCrashWorkload runs clients that write numbers to a node that crashes after each of the given
 // delays, and requires that all acknowledged writes survive. It returns the number of commits lost,
 // the number of non-durable commits kept, and the number of crashes that left a torn commit.
-func runCrashWorkload(t require.TestingT, cfg Config, clients int, crashes []time.Duration) (lost, spared, torn uint64) {
+func runCrashWorkload(
+	t require.TestingT, cfg Config, clients int, crashes []time.Duration,
+) (lost, spared, torn uint64) {
 	cfg.CheckPayloads = true
 	w := New(cfg)
 	defer w.Close()
@@ -321,7 +328,8 @@ func TestAcknowledgedWritesSurvive(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := Config{Seed: rapid.Uint64().Draw(t, "seed")}
 		cfg.Disk.SyncMax = time.Duration(rapid.Int64Range(1, int64(20*time.Millisecond)).Draw(t, "sync"))
-		pause := rapid.Map(rapid.Int64Range(0, int64(30*time.Millisecond)), func(n int64) time.Duration { return time.Duration(n) })
+		pause := rapid.Map(rapid.Int64Range(0, int64(30*time.Millisecond)),
+			func(n int64) time.Duration { return time.Duration(n) })
 		crashes := rapid.SliceOfN(pause, 0, 10).Draw(t, "crashes")
 		runCrashWorkload(t, cfg, rapid.IntRange(1, 8).Draw(t, "clients"), crashes)
 	})
@@ -336,7 +344,9 @@ func TestCrashesReachAllOutcomes(t *testing.T) {
 		l, s, n := runCrashWorkload(t,
 			Config{Seed: seed, Disk: DiskConfig{SyncMin: time.Millisecond, SyncMax: 10 * time.Millisecond}},
 			8, slices.Repeat([]time.Duration{5 * time.Millisecond}, 10))
-		lost, spared, torn = lost+l, spared+s, torn+n
+		lost += l
+		spared += s
+		torn += n
 	}
 	require.Greater(t, lost, uint64(20))
 	require.Greater(t, spared, uint64(20))

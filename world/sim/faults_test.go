@@ -138,6 +138,8 @@ func TestFailedFsync(t *testing.T) {
 	require.True(t, w.Up(1), "the fault must fail only one fsync")
 }
 
+// TestDegradeLinks checks the effects and the counters of each kind of link fault. The fault is
+// active for the middle 1000 of 3000 messages, so a rate of 20% affects about 200.
 func TestDegradeLinks(t *testing.T) {
 	t.Parallel()
 	impaired := func(what world.LinkFault) (got []uint64, done world.LinkEffects) {

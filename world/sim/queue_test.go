@@ -27,7 +27,8 @@ func TestQueueIsAStableSort(t *testing.T) {
 			model = model[1:]
 		}
 		late := world.Time(0)
-		for i, time := range rapid.SliceOf(rapid.Int64Range(-10, 20)).Draw(t, "times; -1 pops, lower values use pushLate") {
+		times := rapid.SliceOf(rapid.Int64Range(-10, 20)).Draw(t, "times; -1 pops, lower values use pushLate")
+		for i, time := range times {
 			it := item{world.Time(time), uint64(i)}
 			switch {
 			case time == -1:

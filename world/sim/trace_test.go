@@ -38,9 +38,15 @@ func TestTraceHashCoversAllFields(t *testing.T) {
 	base := TraceEvent{Time: 1, Kind: KindMessage, Node: 1, Ref: 1, Len: 1, Hash: 1}
 	events := []TraceEvent{base}
 	for _, change := range []func(e *TraceEvent){
-		func(e *TraceEvent) { e.Time++ }, func(e *TraceEvent) { e.Kind++ }, func(e *TraceEvent) { e.Node++ },
-		func(e *TraceEvent) { e.Actor++ }, func(e *TraceEvent) { e.From.Node++ }, func(e *TraceEvent) { e.From.Actor++ },
-		func(e *TraceEvent) { e.Ref++ }, func(e *TraceEvent) { e.Len++ }, func(e *TraceEvent) { e.Hash++ },
+		func(e *TraceEvent) { e.Time++ },
+		func(e *TraceEvent) { e.Kind++ },
+		func(e *TraceEvent) { e.Node++ },
+		func(e *TraceEvent) { e.Actor++ },
+		func(e *TraceEvent) { e.From.Node++ },
+		func(e *TraceEvent) { e.From.Actor++ },
+		func(e *TraceEvent) { e.Ref++ },
+		func(e *TraceEvent) { e.Len++ },
+		func(e *TraceEvent) { e.Hash++ },
 	} {
 		e := base
 		change(&e)
