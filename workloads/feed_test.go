@@ -21,7 +21,8 @@ import (
 // feedService is a service with revisions. The changes of revision r are in log[r-1].
 type feedService struct {
 	service
-	log  [][]checker.Change
+	log [][]checker.Change
+	// keys holds the last put of each existing key.
 	keys map[string]*checker.Change
 }
 
@@ -29,6 +30,8 @@ func (s *feedService) Client(p world.Proc, i int) workloads.KV {
 	return &feedServiceClient{serviceClient: serviceClient{service: &s.service, p: p, id: i}, store: s}
 }
 
+// feedServiceClient is a client of a feedService. It polls the log when it has no notifications
+// left to deliver.
 type feedServiceClient struct {
 	serviceClient
 	store *feedService
@@ -37,6 +40,7 @@ type feedServiceClient struct {
 	queue   []queuedNotification
 }
 
+// queuedNotification is an undelivered notification for the watch with the given ID.
 type queuedNotification struct {
 	id int64
 	checker.Notification
@@ -50,11 +54,17 @@ func (c *feedServiceClient) Commit(_ context.Context, writes []checker.Change) (
 		revision := c.revision() + 1
 		for _, w := range writes {
 			if !w.Deleted {
-				if w.Revision, w.Created, w.Version, w.Prev = revision, revision, 1, s.keys[w.Key]; w.Prev != nil {
-					w.Created, w.Version = w.Prev.Created, w.Prev.Version+1
+				w.Revision = revision
+				w.Created = revision
+				w.Version = 1
+				w.Prev = s.keys[w.Key]
+				if w.Prev != nil {
+					w.Created = w.Prev.Created
+					w.Version = w.Prev.Version + 1
 				}
 				changes = append(changes, w)
-				w.Prev, s.keys[w.Key] = nil, &w
+				w.Prev = nil
+				s.keys[w.Key] = &w
 				continue
 			}
 			for _, key := range slices.Sorted(maps.Keys(s.keys)) {
@@ -140,6 +150,8 @@ func (c *feedServiceClient) advance(w *checker.Watch) {
 	}
 }
 
+// runFeeds runs the watch workload against a service with the given bug, or a correct service if
+// bug is empty. It writes the files of the run to out, if set.
 func runFeeds(t *testing.T, bug string, seed uint64, out string) *harness.Summary {
 	system := &feedService{service: service{bug: bug}, keys: map[string]*checker.Change{}}
 	r, err := harness.Run(harness.Config{

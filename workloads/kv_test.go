@@ -112,7 +112,9 @@ func TestMinimalClient(t *testing.T) {
 			continue
 		}
 		ctx, steps := newCtx(kv), 0
-		ctx.Proc, ctx.Rand, ctx.Model = &tickingProc{}, rand.New(rand.NewPCG(1, 1)), w.Model
+		ctx.Proc = &tickingProc{}
+		ctx.Rand = rand.New(rand.NewPCG(1, 1))
+		ctx.Model = w.Model
 		ctx.Stop = func() bool { steps++; return steps > 500 }
 		w.Client(ctx)
 		require.Equal(t, checker.OK, checkHistory(t, w, checker.Merge(ctx.Rec)).Verdict, w.Name)

@@ -29,6 +29,8 @@ var short = map[string]string{"seeds": "1", "duration": "5s", "out": filepath.Jo
 // search.
 var notInTests = []string{"until-fail", "known", "for", "shrink", "replay", "repeat", "v", "json", "junit"}
 
+// TestMain exposes the flags of storeDriver as test flags. If none is set, the tests use the short
+// defaults.
 func TestMain(m *testing.M) {
 	runner.Child()
 	flagsSet := false

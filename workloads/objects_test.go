@@ -30,7 +30,9 @@ func TestObjects(t *testing.T) {
 		t.Run(load, func(t *testing.T) {
 			t.Parallel()
 			c := cfg.Encode()
-			c.Nemesis, c.Seed, c.Out = storeDriver.Nemesis, storeDriver.Seed, t.TempDir()
+			c.Nemesis = storeDriver.Nemesis
+			c.Seed = storeDriver.Seed
+			c.Out = t.TempDir()
 			require.NotZero(t, runOne(t, c).Ops.OK)
 		})
 		t.Run(load+" with a bug", func(t *testing.T) {
@@ -48,6 +50,8 @@ const linearizability = "linearizability"
 // staleSeedsMax bounds the runs needed to find a stale read. About every second run finds one.
 const staleSeedsMax = 40
 
+// findStaleRead tries seeds until a run violates linearizability, and checks that the history file
+// of that run shows the same violation.
 func findStaleRead(t *testing.T, d *driver.Driver, cfg harness.Config) {
 	for cfg.Seed = 1; cfg.Seed <= staleSeedsMax; cfg.Seed++ {
 		cfg.Out = t.TempDir()

@@ -28,10 +28,13 @@ type versionedStore struct {
 	service
 	// states holds the state at each revision, from revision 1 on.
 	states []map[string]leasedEntry
+	// leases is true for each lease that is granted and not revoked.
 	leases map[int64]bool
-	late   []workloads.Request
+	// late holds the requests that have timed out and may still be applied.
+	late []workloads.Request
 }
 
+// leasedEntry is an entry with the ID of its lease, or 0 if it has none.
 type leasedEntry struct {
 	workloads.Entry
 	lease int64
@@ -45,6 +48,7 @@ func (s *versionedStore) Client(p world.Proc, i int) workloads.KV {
 	return versionedClient{serviceClient{service: &s.service, p: p, id: i}, s}
 }
 
+// versionedClient is a client of a versionedStore.
 type versionedClient struct {
 	serviceClient
 	store *versionedStore
@@ -63,14 +67,17 @@ func (c versionedClient) Execute(_ context.Context, r workloads.Request) (resp w
 		return resp, errTimeout
 	}
 	resp, err = c.apply(r)
-	if c.p.Sleep(time.Duration(1+c.p.Rand().IntN(10)) * time.Millisecond); c.oneIn(30) {
+	c.p.Sleep(time.Duration(1+c.p.Rand().IntN(10)) * time.Millisecond)
+	if c.oneIn(30) {
 		return workloads.Response{}, errTimeout
 	}
 	return resp, workloads.NoEffect(err)
 }
 
+// apply executes r atomically, and adds a revision if r changes the state.
 func (c versionedClient) apply(r workloads.Request) (resp workloads.Response, err error) {
-	s, steps := c.store, r.Then
+	s := c.store
+	steps := r.Then
 	if len(s.states) > 20 && c.triggers("forgets the last change") {
 		s.states = s.states[:len(s.states)-1]
 	}
@@ -109,8 +116,10 @@ func (c versionedClient) apply(r workloads.Request) (resp workloads.Response, er
 	return resp, err
 }
 
+// applyStep executes one step of a request, modifying state in place.
 func (c versionedClient) applyStep(step workloads.Step, state map[string]leasedEntry) (result workloads.Result) {
-	s, from := c.store, state
+	s := c.store
+	from := state
 	if step.Revision != 0 && !c.triggers("reads the present") {
 		from = s.states[step.Revision-1]
 	}
@@ -119,7 +128,8 @@ func (c versionedClient) applyStep(step workloads.Step, state map[string]leasedE
 			delete(state, key)
 		}
 		if key == step.Key || key > step.Key && key < step.End {
-			if result.Count++; step.Previous || step.Kind == checker.Get && !step.CountOnly {
+			result.Count++
+			if step.Previous || step.Kind == checker.Get && !step.CountOnly {
 				result.Entries = append(result.Entries, from[key].Entry)
 			}
 			if step.Kind == checker.Delete {
@@ -153,6 +163,8 @@ func (c versionedClient) applyStep(step workloads.Step, state map[string]leasedE
 	return result
 }
 
+// runRevisions runs the revisions workload against a store with the given bug, or a correct store
+// if bug is empty. It writes the files of the run to out, if set.
 func runRevisions(t *testing.T, bug string, seed uint64, out string) *harness.Summary {
 	r, err := harness.Run(harness.Config{
 		System:   newVersionedStore(bug),

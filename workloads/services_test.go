@@ -20,26 +20,34 @@ import (
 // service is an in-memory system with queues, streams, watches and locks. It drops requests and
 // responses, and may have a bug.
 type service struct {
+	// bug names the injected bug. It is empty for a correct service.
 	bug string
 	// counter generates offsets and fencing tokens.
-	counter, compacted int64
-	records            map[string][]workloads.Record
-	queues             map[string][]*queuedMessage
-	locks              map[string]lease
+	counter int64
+	// compacted is the oldest offset or revision that can still be read.
+	compacted int64
+
+	records map[string][]workloads.Record
+	queues  map[string][]*queuedMessage
+	locks   map[string]lease
 }
 
+// queuedMessage is an unacknowledged message, which can be delivered once it is due.
 type queuedMessage struct {
 	value string
 	due   world.Time
 }
 
+// lease records which client holds a lock, and until when.
 type lease struct {
 	owner int
 	until world.Time
 }
 
 func (s *service) Start(*harness.Testbed) error {
-	s.records, s.queues, s.locks = map[string][]workloads.Record{}, map[string][]*queuedMessage{}, map[string]lease{}
+	s.records = map[string][]workloads.Record{}
+	s.queues = map[string][]*queuedMessage{}
+	s.locks = map[string]lease{}
 	return nil
 }
 
@@ -53,6 +61,7 @@ func (s *service) Client(p world.Proc, i int) workloads.KV {
 	return serviceClient{service: s, p: p, id: i}
 }
 
+// serviceClient is a client of a service. The embedded KV is nil and only satisfies the interface.
 type serviceClient struct {
 	workloads.KV
 	*service
@@ -60,7 +69,10 @@ type serviceClient struct {
 	id int
 }
 
-var errTimeout, errRefused = errors.New("timeout"), errors.New("refused")
+var (
+	errTimeout = errors.New("timeout")
+	errRefused = errors.New("refused")
+)
 
 func (c serviceClient) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
 
@@ -70,15 +82,18 @@ func (c serviceClient) triggers(bug string) bool { return c.bug == bug && c.oneI
 // do runs f after a delay that occasionally exceeds a lease.
 func (c serviceClient) do(f func() error) error {
 	delay := func() {
-		if c.p.Sleep(time.Duration(1+c.p.Rand().IntN(20)) * time.Millisecond); c.oneIn(100) {
+		c.p.Sleep(time.Duration(1+c.p.Rand().IntN(20)) * time.Millisecond)
+		if c.oneIn(100) {
 			c.p.Sleep(2500 * time.Millisecond)
 		}
 	}
-	if delay(); c.oneIn(30) {
+	delay()
+	if c.oneIn(30) {
 		return errTimeout
 	}
 	err := f()
-	if delay(); c.oneIn(30) {
+	delay()
+	if c.oneIn(30) {
 		return errTimeout
 	}
 	return err
@@ -99,7 +114,8 @@ func (c serviceClient) Take(
 	err = c.do(func() error {
 		if i := slices.IndexFunc(c.queues[queue], func(q *queuedMessage) bool { return q.due <= c.p.Now() }); i >= 0 {
 			q := c.queues[queue][i]
-			m, q.due = workloads.Message{Found: true, Value: q.value}, c.p.Now().Add(redeliverAfter)
+			m = workloads.Message{Found: true, Value: q.value}
+			q.due = c.p.Now().Add(redeliverAfter)
 			if c.bug == "never redelivers" {
 				q.due = checker.Never
 			}
@@ -190,7 +206,8 @@ func (c serviceClient) Lock(_ context.Context, name string, ttl time.Duration) (
 		if !c.triggers("repeats fences") || c.counter == 0 {
 			c.counter++
 		}
-		fence, c.locks[name] = c.counter, lease{c.id, c.p.Now().Add(ttl)}
+		fence = c.counter
+		c.locks[name] = lease{owner: c.id, until: c.p.Now().Add(ttl)}
 		return nil
 	})
 	return fence, err
@@ -202,7 +219,7 @@ func (c serviceClient) Renew(_ context.Context, name string, ttl time.Duration) 
 			return errRefused
 		}
 		if c.bug != "ignores renewals" {
-			c.locks[name] = lease{c.id, c.p.Now().Add(ttl)}
+			c.locks[name] = lease{owner: c.id, until: c.p.Now().Add(ttl)}
 		}
 		return nil
 	})
@@ -226,20 +243,20 @@ func TestServices(t *testing.T) {
 		verdict       checker.Verdict
 		reason        string
 	}{
-		{"queue", "", checker.OK, ""},
-		{"queue", "loses messages", checker.FAIL, "Lost message"},
-		{"queue", "forgets acks", checker.FAIL, "Redelivery after ack"},
-		{"queue", "never redelivers", checker.FAIL, "Message never redelivered"},
-		{"stream", "", checker.OK, ""},
-		{"stream", "loses the first records", checker.FAIL, "Skipped record"},
-		{"stream", "starts over", checker.FAIL, "Stream started over"},
-		{"stream", "repeats", checker.FAIL, "Record out of order"},
-		{"watch", "", checker.OK, ""},
-		{"watch", "hides compaction", checker.FAIL, "Skipped record"},
-		{"watch", "falls silent", checker.FAIL, "received no records"},
-		{"lock", "", checker.OK, ""},
-		{"lock", "ignores renewals", checker.FAIL, "Lock held by two clients"},
-		{"lock", "repeats fences", checker.FAIL, "Non-increasing fencing token"},
+		{workload: "queue", verdict: checker.OK},
+		{workload: "queue", bug: "loses messages", verdict: checker.FAIL, reason: "Lost message"},
+		{workload: "queue", bug: "forgets acks", verdict: checker.FAIL, reason: "Redelivery after ack"},
+		{workload: "queue", bug: "never redelivers", verdict: checker.FAIL, reason: "Message never redelivered"},
+		{workload: "stream", verdict: checker.OK},
+		{workload: "stream", bug: "loses the first records", verdict: checker.FAIL, reason: "Skipped record"},
+		{workload: "stream", bug: "starts over", verdict: checker.FAIL, reason: "Stream started over"},
+		{workload: "stream", bug: "repeats", verdict: checker.FAIL, reason: "Record out of order"},
+		{workload: "watch", verdict: checker.OK},
+		{workload: "watch", bug: "hides compaction", verdict: checker.FAIL, reason: "Skipped record"},
+		{workload: "watch", bug: "falls silent", verdict: checker.FAIL, reason: "received no records"},
+		{workload: "lock", verdict: checker.OK},
+		{workload: "lock", bug: "ignores renewals", verdict: checker.FAIL, reason: "Lock held by two clients"},
+		{workload: "lock", bug: "repeats fences", verdict: checker.FAIL, reason: "Non-increasing fencing token"},
 	} {
 		t.Run(c.workload+" "+c.bug, func(t *testing.T) {
 			t.Parallel()
@@ -314,6 +331,7 @@ func (s *backloggedService) Client(p world.Proc, i int) workloads.KV {
 	return backloggedClient{serviceClient{service: &s.service, p: p, id: i}, s.until}
 }
 
+// backloggedClient finds every queue empty until the given time.
 type backloggedClient struct {
 	serviceClient
 	until world.Time

@@ -76,7 +76,9 @@ func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, 
 		}
 		recs = append(recs, ctx.Rec)
 		c.Go(id, func(p world.Proc, kv KV) {
-			ctx.Proc, ctx.Rand, ctx.Client = p, p.Rand(), kv
+			ctx.Proc = p
+			ctx.Rand = p.Rand()
+			ctx.Client = kv
 			if id == 0 {
 				if w.Setup != nil {
 					w.Setup(ctx)
@@ -96,7 +98,8 @@ func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, 
 				p.Sleep(requestDelayMax)
 			}
 			o.unread = append(o.unread, FinalReads(ctx, Share(o.keys.Used(), id, clients))...)
-			if reading--; reading == 0 {
+			reading--
+			if reading == 0 {
 				o.contents = c.Contents(p)
 			}
 		})
@@ -376,7 +379,9 @@ func TestSplitKeys(t *testing.T) {
 func TestBusyRegions(t *testing.T) {
 	t.Parallel()
 	const n = 10_000
-	k, g, borders := Knobs{Regions: n, HotKeys: 16}, gridFor(n), SplitKeys(n)
+	k := Knobs{Regions: n, HotKeys: 16}
+	g := gridFor(n)
+	borders := SplitKeys(n)
 	for name, keys := range map[string][]string{
 		"register": {g.hotKey("/r", 3, 16, 0), g.hotKey("/r", 0, 16, 0)},
 		"counter":  {g.hotKey("/n", 3, 16, 0)},
