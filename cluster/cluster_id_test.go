@@ -27,6 +27,8 @@ type testCluster struct {
 	refused chan error
 }
 
+// startTestCluster starts three PD members and two stores, and writes name to the key "of". It
+// allocates idsBefore IDs before the second store joins.
 func startTestCluster(t *testing.T, name string, idsBefore int) *testCluster {
 	c := &testCluster{
 		t:       t,

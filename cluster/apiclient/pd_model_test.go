@@ -22,9 +22,10 @@ func TestPDModel(t *testing.T) {
 
 		points = `safe_points {}`
 		none   = `safe_points {header {} gc_state {}}`
-		held   = `safe_points {header {} gc_state {gc_barriers {barrier_id: "a" barrier_ts: 5 ttl_seconds: 9000000000}}}`
-		short  = `safe_points {barrier {barrier_id: "a" barrier_ts: 5 ttl_seconds: 1}}`
-		long   = `safe_points {barrier {barrier_id: "a" barrier_ts: 5 ttl_seconds: 9000000000}}`
+		held   = `safe_points {header {} gc_state {` +
+			`gc_barriers {barrier_id: "a" barrier_ts: 5 ttl_seconds: 9000000000}}}`
+		short = `safe_points {barrier {barrier_id: "a" barrier_ts: 5 ttl_seconds: 1}}`
+		long  = `safe_points {barrier {barrier_id: "a" barrier_ts: 5 ttl_seconds: 9000000000}}`
 	)
 	for name, c := range map[string]struct {
 		// calls alternates between requests and responses.

@@ -13,6 +13,8 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
+// TestEveryFieldIsSetInSomeRuns checks that each field of each call is set under some seeds, and
+// left unset under others.
 func TestEveryFieldIsSetInSomeRuns(t *testing.T) {
 	t.Parallel()
 	const runs = 60

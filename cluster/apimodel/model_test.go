@@ -10,57 +10,56 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
+// TestCheck checks which responses a model of the raw API accepts. The model holds key a with a
+// value, and key b with an empty value.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	a := []byte("p/a")
 	b := []byte("p/b")
 	outside := []byte("z")
 	region := Span{End: "q"}
-	m := New("p/", false).Step(&kv.RawBatchPutRequest{
+	m := New("p/", false /* txn */).Step(&kv.RawBatchPutRequest{
 		Pairs: []*kv.KvPair{{Key: a, Value: a}, {Key: b}},
-	}, region, false).Next
+	}, region, false /* misaddressed */).Next
 	pairs := func(all ...*kv.KvPair) proto.Message { return &kv.RawScanResponse{Kvs: all} }
 	first := &kv.KvPair{Key: a, Value: a}
 	second := &kv.KvPair{Key: b}
 	for name, c := range map[string]struct {
-		call     wire.Call
-		got      proto.Message
-		more, ok bool
+		call wire.Call
+		got  proto.Message
+		// more marks the response as truncated.
+		more bool
+		// ok is true if the model must accept the response.
+		ok bool
 	}{
 		"correct value": {
 			call: &kv.RawGetRequest{Key: a},
 			got:  &kv.RawGetResponse{Value: a},
-			more: false,
 			ok:   true,
 		},
 		"empty value not found": {
 			call: &kv.RawGetRequest{Key: b},
 			got:  &kv.RawGetResponse{NotFound: true},
-			more: false,
 			ok:   false,
 		},
 		"valid call rejected": {
 			call: &kv.RawGetRequest{Key: a},
 			got:  &kv.RawGetResponse{Error: "no"},
-			more: false,
 			ok:   false,
 		},
 		"invalid call rejected": {
 			call: &kv.RawPutRequest{Key: a, Ttl: 1},
 			got:  &kv.RawPutResponse{Error: "no"},
-			more: false,
 			ok:   true,
 		},
 		"key outside executed": {
 			call: &kv.RawDeleteRequest{Key: outside},
 			got:  &kv.RawDeleteResponse{},
-			more: false,
 			ok:   false,
 		},
 		"other API executed": {
 			call: &kv.GetRequest{Key: a},
 			got:  &kv.GetResponse{Value: a},
-			more: false,
 			ok:   false,
 		},
 		"page":            {call: &kv.RawScanRequest{Limit: 5}, got: pairs(first), more: true, ok: true},
@@ -68,33 +67,32 @@ func TestCheck(t *testing.T) {
 		"another client's key": {
 			call: &kv.RawScanRequest{Limit: 2},
 			got:  pairs(&kv.KvPair{Key: []byte("a")}, first),
-			more: false,
 			ok:   true,
 		},
 		"scan leaves the region": {
 			call: &kv.RawScanRequest{Limit: 5},
 			got:  pairs(first, second, &kv.KvPair{Key: outside}),
-			more: false,
 			ok:   false,
 		},
 		"reverse scan, ascending": {
 			call: &kv.RawScanRequest{StartKey: []byte("q"), Limit: 5, Reverse: true},
 			got:  pairs(first, second),
-			more: false,
 			ok:   false,
 		},
 	} {
-		_, err := m.Step(c.call, region, false).Check(c.got, "", c.more)
+		_, err := m.Step(c.call, region, false /* misaddressed */).Check(c.got, "", c.more)
 		require.Equal(t, c.ok, err == nil, "%s: %v", name, err)
 	}
 }
 
+// TestForbidden checks that the model forbids calls that write outside its prefix or violate the
+// transaction protocol. Each permitted call advances the model.
 func TestForbidden(t *testing.T) {
 	t.Parallel()
 	key := []byte("p/a")
-	m := New("p/", true)
+	m := New("p/", true /* txn */)
 	forbidden := func(call wire.Call) bool {
-		s := m.Step(call, Span{}, false)
+		s := m.Step(call, Span{}, false /* misaddressed */)
 		if !s.Forbidden {
 			m = s.Next
 		}

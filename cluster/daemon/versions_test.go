@@ -8,6 +8,8 @@ import (
 	"ordeal/internal/version"
 )
 
+// TestVersionProblems checks which problem is reported for each combination of builds in a cluster
+// at version 2.
 func TestVersionProblems(t *testing.T) {
 	t.Parallel()
 	current := version.Range{Oldest: 2, Newest: 2}

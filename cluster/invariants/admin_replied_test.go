@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestAdminReplied covers the invariant that a split is acknowledged only after a store has applied
+// it.
 func TestAdminReplied(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

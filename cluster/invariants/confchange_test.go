@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestConfchange covers the invariant that a leader transfers leadership only after applying its
+// last membership change.
 func TestConfchange(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

@@ -7,8 +7,13 @@ import (
 	"ordeal/world"
 )
 
+// TestDurable covers the invariant that an entry is committed only after it is durable on a
+// majority.
 func TestDurable(t *testing.T) {
 	t.Parallel()
+	// Each disk starts with 4 commits, so a published change belongs to commit 5. The change is
+	// durable once the second result of the WatchDisks function reaches 5. A commit count that
+	// decreases indicates a lost disk.
 	runScenarios(t, []scenario{
 		{
 			name:  "entry durable on one of three stores",

@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestHardstate covers the invariant that a peer's durable term, vote and commit index never
+// regress.
 func TestHardstate(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

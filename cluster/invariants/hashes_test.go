@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestHashes covers the invariant that replicas at the same applied index have the same data, as
+// determined by a majority of the voters.
 func TestHashes(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

@@ -4,6 +4,7 @@ import (
 	"testing"
 )
 
+// TestIDs covers the invariant that an ID is allocated only once.
 func TestIDs(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

@@ -9,6 +9,8 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
+// TestKeySpace covers the invariant that the latest versions of the regions cover the key space
+// without gaps or overlaps.
 func TestKeySpace(t *testing.T) {
 	t.Parallel()
 	r := func(id uint64, start, end string, version uint64) *metapb.Region {

@@ -6,6 +6,7 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestLeaderCompleteness covers the invariant that a new leader has all committed entries.
 func TestLeaderCompleteness(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

@@ -7,6 +7,8 @@ import (
 	"ordeal/world"
 )
 
+// TestLeaderContact covers the invariant that a leader responds only after a majority has confirmed
+// its leadership since the request arrived.
 func TestLeaderContact(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

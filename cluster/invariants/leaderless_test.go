@@ -8,6 +8,8 @@ import (
 	"ordeal/world"
 )
 
+// TestLeaderless covers the invariant that a region elects a leader promptly whenever a majority of
+// its voters is available.
 func TestLeaderless(t *testing.T) {
 	t.Parallel()
 	free := []uint64{1, 2, 3}

@@ -7,6 +7,8 @@ import (
 	"ordeal/world"
 )
 
+// TestLeases covers the invariant that a leader serves lease reads only while no other leader can
+// have been elected.
 func TestLeases(t *testing.T) {
 	t.Parallel()
 	read := func(v *Observer, store world.NodeID, region, term uint64, free ...uint64) {

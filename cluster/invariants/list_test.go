@@ -47,14 +47,20 @@ type fakeView struct {
 	event.View
 	// mayElect lists the peers that would elect another leader.
 	mayElect []uint64
-	waiting  int
-	damaged  bool
-	// These fields define the result of a poll. Stores that are not listed in machines are healthy.
-	peers    []event.Peer
+	// waiting is the number of pending writes of every peer.
+	waiting int
+	// damaged is true if every replica may read corrupt data.
+	damaged bool
+	// peers are the peers that a poll finds.
+	peers []event.Peer
+	// machines overrides the state of stores. Unlisted stores are healthy.
 	machines map[world.NodeID]event.Machine
-	down     map[world.NodeID]time.Duration
-	known    []uint64
-	faulty   bool
+	// down holds the downtime of each store that is down.
+	down map[world.NodeID]time.Duration
+	// known lists the IDs of the regions that PD knows.
+	known []uint64
+	// faulty makes the cluster and its links unhealthy.
+	faulty bool
 	// blocked are the messages that no link delivers.
 	blocked []event.Message
 }
@@ -69,7 +75,7 @@ func (v fakeView) LinksHealthy() bool                   { return !v.faulty }
 func (v fakeView) PDRegions() (world.NodeID, []uint64)  { return 100, v.known }
 
 func (v fakeView) Machine(on world.NodeID) event.Machine {
-	if m, odd := v.machines[on]; odd {
+	if m, ok := v.machines[on]; ok {
 		return m
 	}
 	return event.Machine{Uptime: time.Hour, ResponsiveFor: time.Hour, Healthy: true}
@@ -114,8 +120,9 @@ func (v fakeView) MayReadCorruption(world.NodeID, *metapb.Region) bool { return 
 func (v fakeView) Healthy() bool                                       { return !v.faulty }
 
 var (
-	keyA, keyB    = []byte("a"), []byte("b")
-	peers, others = newVoters(1, 2, 3), newVoters(1, 2, 4)
+	keyA, keyB = []byte("a"), []byte("b")
+	peers      = newVoters(1, 2, 3)
+	others     = newVoters(1, 2, 4)
 )
 
 // peerOn returns a voter on the given store.
@@ -129,10 +136,13 @@ func newVoters(ids ...uint64) (peers []*metapb.Peer) {
 	return peers
 }
 
+// regionOf returns a region without an epoch that covers all keys.
 func regionOf(id uint64, peers ...*metapb.Peer) *metapb.Region {
 	return &metapb.Region{Id: id, Peers: peers}
 }
 
+// regionAt returns a region with the range [start, end) at the given epoch. A nil bound is
+// unbounded.
 func regionAt(id uint64, start, end []byte, confVer, version uint64, peers []*metapb.Peer) *metapb.Region {
 	return &metapb.Region{Id: id, StartKey: start, EndKey: end, Peers: peers,
 		RegionEpoch: &metapb.RegionEpoch{ConfVer: confVer, Version: version}}

@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestLog covers the invariant that replicas agree on their log entries, and apply committed
+// entries once and in order.
 func TestLog(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

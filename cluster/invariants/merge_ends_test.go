@@ -6,6 +6,7 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestMergeEnds covers the invariant that a frozen region is promptly merged or unfrozen.
 func TestMergeEnds(t *testing.T) {
 	t.Parallel()
 	frozen := func(into uint64) []event.Peer {

@@ -8,6 +8,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
+// TestMergeHistory covers the invariant that a region records which regions were merged into it.
 func TestMergeHistory(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

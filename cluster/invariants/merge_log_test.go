@@ -11,6 +11,8 @@ import (
 	"ordeal/world"
 )
 
+// TestMergeLog covers the invariant that a merge omits only entries that are durable on all stores
+// of the source region.
 func TestMergeLog(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, raft.InitialIndex, firstIndex)

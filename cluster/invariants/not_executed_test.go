@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestNotExecuted covers the invariant that a write is reported as not executed only if it can no
+// longer take effect.
 func TestNotExecuted(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

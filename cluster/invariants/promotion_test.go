@@ -8,6 +8,7 @@ import (
 	"ordeal/world"
 )
 
+// TestPromotions covers the invariant that a learner is promoted only when it has nearly caught up.
 func TestPromotions(t *testing.T) {
 	t.Parallel()
 	promote := func(v *Observer, applied uint64) {

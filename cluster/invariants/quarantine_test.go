@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestQuarantine covers the invariant that corrupt replicas are repaired, and intact ones are never
+// quarantined.
 func TestQuarantine(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

@@ -8,6 +8,8 @@ import (
 	"ordeal/system/mvcc"
 )
 
+// TestCommitAboveReads covers the invariant that a transaction commits above every timestamp at
+// which its keys were read.
 func TestCommitAboveReads(t *testing.T) {
 	t.Parallel()
 	key := []byte("k")

@@ -9,6 +9,8 @@ import (
 	"ordeal/world"
 )
 
+// TestReads covers the invariant that a new leader serves reads only after committing an entry of
+// its own term.
 func TestReads(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

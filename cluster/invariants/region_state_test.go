@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestRegionState covers the invariant that replicas at the same applied index agree on the state
+// of their region.
 func TestRegionState(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

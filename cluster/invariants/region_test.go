@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestRegion covers the invariant that a region's epoch never regresses, and determines its range
+// and members.
 func TestRegion(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

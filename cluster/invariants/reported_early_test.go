@@ -8,8 +8,13 @@ import (
 	"ordeal/world"
 )
 
+// TestReportedEarly covers the invariant that a store persists a region's state before other nodes
+// learn of it.
 func TestReportedEarly(t *testing.T) {
 	t.Parallel()
+	// Each disk starts with 4 commits, so a published change belongs to commit 5. The change is
+	// durable once the second result of the WatchDisks function reaches 5. A commit count that
+	// decreases indicates a lost disk.
 	runScenarios(t, []scenario{
 		{
 			name:  "region reported before it is durable",

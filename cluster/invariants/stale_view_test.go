@@ -6,6 +6,8 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestStaleViews covers the invariant that stores and PD promptly learn of merges and removals that
+// they missed.
 func TestStaleViews(t *testing.T) {
 	t.Parallel()
 	merge := func(v *Observer) {

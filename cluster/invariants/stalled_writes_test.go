@@ -10,10 +10,14 @@ import (
 	"ordeal/world"
 )
 
+// TestStalledWrites covers the invariant that a region promptly accepts writes whenever a majority
+// of its voters is connected.
 func TestStalledWrites(t *testing.T) {
 	t.Parallel()
 	busy := region.ServerIsBusy("not now")
 	elsewhere := region.RegionNotFound(7)
+	// waiting returns a constant view with the given leader (0 for none) and pending writes per
+	// peer.
 	waiting := func(leader world.NodeID, writes int) func(int) fakeView {
 		all := threePeers(7, leader)
 		for i := range all {

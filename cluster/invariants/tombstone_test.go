@@ -6,6 +6,7 @@ import (
 	"ordeal/internal/event"
 )
 
+// TestTombstone covers the invariant that a destroyed peer is never recreated.
 func TestTombstone(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
+// TestTransactions covers the invariant that a transaction has the same outcome on all of its keys.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	commit := func(at uint64) proto.Message { return &kvrpcpb.CommitRequest{StartVersion: 5, CommitVersion: at} }

@@ -8,6 +8,7 @@ import (
 	"ordeal/world"
 )
 
+// TestVotes covers the invariant that a leader is elected only by durable votes.
 func TestVotes(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{

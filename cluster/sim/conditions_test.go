@@ -78,7 +78,8 @@ func TestConditionalFaultTimeout(t *testing.T) {
 func TestConditionalFaultHealedOnce(t *testing.T) {
 	t.Parallel()
 	_, records := runSchedule(t,
-		"+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n+2s for 1s kill any(1)\n")
+		"+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n"+
+			"+2s for 1s kill any(1)\n")
 	waited := records[0]
 	other := records[2]
 	require.True(t, waited.TookEffect, waited.String())

@@ -21,7 +21,9 @@ func newLoadedCluster(t *testing.T) *Sim {
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	cfg := cluster.DefaultConfig()
 	cfg.Store.CapacityBytes = 1 << 40
-	cfg.Stores, cfg.Clients, cfg.SplitKeys = 3, 1, [][]byte{[]byte("k5")}
+	cfg.Stores = 3
+	cfg.Clients = 1
+	cfg.SplitKeys = [][]byte{[]byte("k5")}
 	c, err := New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())

@@ -20,9 +20,12 @@ import (
 func TestRareStates(t *testing.T) {
 	t.Parallel()
 	for state, schedule := range map[string]string{
-		"vote-before-split":     "+0.5s for 0.5s delay-messages log region(0) on(0): batch-split region(0) keys(2) left\n",
-		"child-before-split":    "+0.5s for 0.5s delay-messages snapshot region(0) on(0): batch-split region(0) keys(2) left\n",
-		"removal-unsynced":      "+0.4s for 5s disk all slow(0.020s)\n+0.5s for 0.5s delay-messages removal region(0) on(0)\n",
+		"vote-before-split": "+0.5s for 0.5s delay-messages log region(0) on(0): " +
+			"batch-split region(0) keys(2) left\n",
+		"child-before-split": "+0.5s for 0.5s delay-messages snapshot region(0) on(0): " +
+			"batch-split region(0) keys(2) left\n",
+		"removal-unsynced": "+0.4s for 5s disk all slow(0.020s)\n" +
+			"+0.5s for 0.5s delay-messages removal region(0) on(0)\n",
 		"second-voter-removing": "+0.5s conf-change shrink region(0)\n",
 		"longer-stale-log":      "+0.5s for 3s deposed-leader tail region(0) clients=0xf after 0.020s asks\n",
 	} {

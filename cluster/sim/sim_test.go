@@ -12,6 +12,8 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
+// TestSimStartsAndServes checks that a cluster of eight regions serves puts, gets and a scan, and
+// then becomes quiescent.
 func TestSimStartsAndServes(t *testing.T) {
 	t.Parallel()
 	net := worldsim.DefaultNet()

@@ -42,6 +42,7 @@ type mixedCluster struct {
 	writes int
 }
 
+// newMixedCluster starts three stores and three PD members, all running oldBuild.
 func newMixedCluster(t *testing.T) *mixedCluster {
 	net := worldsim.DefaultNet()
 	net.Loss = 0 // with message loss, a write's outcome may be unknown
@@ -142,6 +143,8 @@ func without(nodes []world.NodeID, n world.NodeID) []world.NodeID {
 	return slices.DeleteFunc(nodes, func(other world.NodeID) bool { return other == n })
 }
 
+// TestVersionWaitsForEveryNode checks that the cluster version advances only after the last store
+// or PD member is upgraded, even if that node is down, and that the old build is refused afterward.
 func TestVersionWaitsForEveryNode(t *testing.T) {
 	t.Parallel()
 	for _, last := range []world.NodeID{2, cluster.PDNode + 1} {

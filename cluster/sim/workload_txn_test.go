@@ -21,7 +21,9 @@ func withTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
 	net.Loss = 0
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: net, CheckPayloads: true})
 	cfg := cluster.DefaultConfig()
-	cfg.Clients, cfg.Stores, cfg.SplitKeys = 1, 3, [][]byte{[]byte("m")}
+	cfg.Clients = 1
+	cfg.Stores = 3
+	cfg.SplitKeys = [][]byte{[]byte("m")}
 	cfg.EnableTransactions()
 	c, err := New(w, cfg)
 	require.NoError(t, err)
@@ -42,15 +44,16 @@ func putMutations(value string, keys ...string) (all []*kvrpcpb.Mutation) {
 	return all
 }
 
+// readKeys reads keys in a new transaction. An absent key yields an empty string.
 func readKeys(t *testing.T, c *kvclient.Client, keys ...string) (values []string) {
 	t.Helper()
-	x, err := c.Begin(kvclient.TxnOptions{})
+	txn, err := c.Begin(kvclient.TxnOptions{})
 	require.NoError(t, err)
 	var raw [][]byte
 	for _, k := range keys {
 		raw = append(raw, []byte(k))
 	}
-	got, err := x.Get(raw...)
+	got, err := txn.Get(raw...)
 	require.NoError(t, err)
 	for _, v := range got {
 		values = append(values, string(v.Value))
@@ -58,13 +61,15 @@ func readKeys(t *testing.T, c *kvclient.Client, keys ...string) (values []string
 	return values
 }
 
+// TestTransactions checks snapshot reads, write conflicts, explicit locks and scans in transactions
+// that span two regions.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	withTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {
 		begin := func() *kvclient.Txn {
-			x, err := c.Begin(kvclient.TxnOptions{})
+			txn, err := c.Begin(kvclient.TxnOptions{})
 			require.NoError(t, err)
-			return x
+			return txn
 		}
 		early := begin()
 		late := begin()
@@ -94,13 +99,13 @@ func TestTransactions(t *testing.T) {
 func TestLockOfCrashedClient(t *testing.T) {
 	t.Parallel()
 	withTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
-		left := 2 // allow the calls that begin the transaction and lock the key
-		x, err := c.Begin(kvclient.TxnOptions{
+		callsLeft := 2 // allow the calls that begin the transaction and lock the key
+		txn, err := c.Begin(kvclient.TxnOptions{
 			Protocol: kvclient.TwoPhase,
-			Crash:    func() bool { left--; return left < 0 },
+			Crash:    func() bool { callsLeft--; return callsLeft < 0 },
 		})
 		require.NoError(t, err)
-		require.ErrorIs(t, x.Commit(putMutations("1", "a")), kvclient.ErrClientCrashed)
+		require.ErrorIs(t, txn.Commit(putMutations("1", "a")), kvclient.ErrClientCrashed)
 		began := p.Now()
 		pairs, _, last, err := c.Txn().ScanPart([]byte("a"), []byte("b"), 10)
 		require.NoError(t, err)
@@ -126,23 +131,24 @@ func testClientCrashAtomicity(t *testing.T, protocol kvclient.Protocol, crashedL
 		for _, locks := range []bool{false, true} {
 			committed := 0
 			for calls, alive := 0, false; !alive; calls++ {
-				left := calls
+				callsLeft := calls
 				a := fmt.Sprint("a", locks, calls)
 				z := fmt.Sprint("z", locks, calls)
-				x, err := c.Begin(kvclient.TxnOptions{
+				txn, err := c.Begin(kvclient.TxnOptions{
 					Protocol: protocol,
-					Crash:    func() bool { left--; return left < 0 },
+					Crash:    func() bool { callsLeft--; return callsLeft < 0 },
 				})
 				if err == nil && locks {
-					err = x.Lock([]byte(a), []byte(z))
+					err = txn.Lock([]byte(a), []byte(z))
 				}
 				if err == nil {
-					err = x.Commit(putMutations("1", a, z))
+					err = txn.Commit(putMutations("1", a, z))
 				}
 				seen := readKeys(t, c, a, z)
 				require.Equal(t, seen[0], seen[1], "after %d calls", calls)
 				require.Equal(t, err == nil, seen[0] == "1")
-				if alive = left >= 0; err == nil {
+				alive = callsLeft >= 0
+				if err == nil {
 					committed++
 				} else {
 					require.ErrorIs(t, err, kvclient.ErrClientCrashed)

@@ -65,6 +65,8 @@ func TestSingleAndDoubleDashFlags(t *testing.T) {
 	require.Equal(t, []string{"register-7", "scan-7", "register-8", "scan-8"}, names)
 }
 
+// TestInvalidFlags checks that each invalid command line yields a one-line usage error that names
+// the cause.
 func TestInvalidFlags(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -37,12 +37,15 @@ const (
 	seedKilled
 )
 
+// fakeRun stands in for a run. The seed selects how it ends, and the trace hash identifies the
+// process that executed it.
 func fakeRun(c harness.Config) (*harness.Summary, error) {
 	c.OnProgress(harness.Progress{VirtualS: 1})
 	s := &harness.Summary{Verdict: checker.OK, TraceHash: fmt.Sprint("process ", os.Getpid())}
 	switch c.Seed {
 	case seedViolation:
-		s.Verdict, s.Reasons = checker.FAIL, []string{"a stale read\nof k1"}
+		s.Verdict = checker.FAIL
+		s.Reasons = []string{"a stale read\nof k1"}
 	case seedPanic:
 		fmt.Fprintln(os.Stderr, "printed before")
 		panic("the store broke")
@@ -74,13 +77,17 @@ func fakeDriver(t *testing.T) (*driver.Driver, *Pool) {
 	return d, p
 }
 
+// TestWorkerCrashAffectsOnlyItsRun checks the verdict and the files of runs that end abnormally,
+// and that the driver still executes later runs.
 func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 	t.Parallel()
 	d, _ := fakeDriver(t)
 	for _, want := range []struct {
-		seed          uint64
-		verdict       checker.Verdict
-		reason, crash string
+		seed    uint64
+		verdict checker.Verdict
+		reason  string
+		// crash is a regular expression for the crash file, or empty if there must be no file.
+		crash string
 	}{
 		{seed: seedOK, verdict: checker.OK, reason: "", crash: ""},
 		{

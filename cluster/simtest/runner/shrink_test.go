@@ -109,7 +109,8 @@ func TestShrinkRemovesPrefix(t *testing.T) {
 	from.Schedule = "+0.500s for 1.000s kill all\n+20.000s for 30.000s kill store(2)\n+45.500s split region(0)\n"
 	tries := 0
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
-		if tries++; hasFault(s, "kill store(2)") && hasFault(s, "split region(0)") {
+		tries++
+		if hasFault(s, "kill store(2)") && hasFault(s, "split region(0)") {
 			return "linearizability"
 		}
 		return ""
@@ -136,7 +137,8 @@ func TestShrinkUsesFailureTime(t *testing.T) {
 	var steps []int // the sequence numbers of the failing runs
 	tried := 0
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
-		if tried++; cfg.Duration == 2001*time.Millisecond && hasFault(s, "kill store(2)") && hasFault(s, "kill all") {
+		tried++
+		if cfg.Duration == 2001*time.Millisecond && hasFault(s, "kill store(2)") && hasFault(s, "kill all") {
 			steps = append(steps, tried)
 			return "linearizability"
 		}
@@ -173,7 +175,8 @@ func TestShrinkSkipsHealing(t *testing.T) {
 
 	tries := 0
 	s = fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
-		if tries++; cfg.Unhealed {
+		tries++
+		if cfg.Unhealed {
 			return ""
 		}
 		return "linearizability"
