@@ -26,6 +26,7 @@ func (b *breaker) closeAll() {
 	b.conns = nil
 }
 
+// trackingListener registers each accepted connection with a breaker.
 type trackingListener struct {
 	net.Listener
 	b *breaker

@@ -26,6 +26,8 @@ func connect(t *testing.T, at []string, o client.Options) *client.Client {
 	return c
 }
 
+// TestCalls checks the basic key-value calls against a real cluster, and the errors for an
+// oversized key and a canceled context.
 func TestCalls(t *testing.T) {
 	t.Parallel()
 	c := connect(t, servertest.Start(t, nil).PDs, client.Options{})

@@ -21,6 +21,8 @@ func TestQueryRegionDiscovery(t *testing.T) {
 	exerciseRawCalls(t, c, "stream/")
 }
 
+// TestQueryRegion checks that one QueryRegion request can look up regions by key, by previous key
+// and by ID, and that a stream serves more than one request.
 func TestQueryRegion(t *testing.T) {
 	t.Parallel()
 	conn := dial(t)
@@ -28,24 +30,30 @@ func TestQueryRegion(t *testing.T) {
 	require.NoError(t, err)
 	stream, err := pdpb.NewPDClient(conn).QueryRegion(t.Context())
 	require.NoError(t, err)
-	last := all[len(all)-1].ID
+	lastID := all[len(all)-1].ID
+	const unknownID uint64 = 1 << 50
 	for range 2 {
 		require.NoError(t, stream.Send(&pdpb.QueryRegionRequest{
+			// The empty key is in the first region. "~" and "~~" are near the end of the key space,
+			// with no region boundary between them.
 			Keys:     [][]byte{[]byte("~"), nil, []byte("~~")},
 			PrevKeys: [][]byte{nil},
-			Ids:      []uint64{last, 1 << 50},
+			Ids:      []uint64{lastID, unknownID},
 		}))
 		got, err := stream.Recv()
 		require.NoError(t, err)
 		require.Nil(t, got.GetHeader().GetError())
 		require.NotZero(t, got.GetHeader().GetClusterId())
+
+		// KeyIdMap holds the region ID of each key, in request order.
 		require.Len(t, got.GetKeyIdMap(), 3)
-		require.Equal(t, got.GetKeyIdMap()[0], got.GetKeyIdMap()[2])
+		require.Equal(t, got.GetKeyIdMap()[0], got.GetKeyIdMap()[2], `"~" and "~~" must be in the same region`)
 		require.Equal(t, []uint64{0}, got.GetPrevKeyIdMap(), "the first region must have no predecessor")
-		first := got.GetRegionsById()[got.GetKeyIdMap()[1]]
+		emptyKeyRegionID := got.GetKeyIdMap()[1]
+		first := got.GetRegionsById()[emptyKeyRegionID]
 		require.Empty(t, first.GetRegion().GetStartKey())
 		require.NotZero(t, first.GetLeader().GetStoreId())
-		require.NotContains(t, got.GetRegionsById(), uint64(1<<50))
+		require.NotContains(t, got.GetRegionsById(), unknownID)
 	}
 }
 
@@ -65,13 +73,14 @@ func TestEmbeddedEtcdServices(t *testing.T) {
 	require.Empty(t, got.GetKvs())
 }
 
-func urls(at []string) (all []string) {
-	for _, a := range at {
+func urls(addrs []string) (all []string) {
+	for _, a := range addrs {
 		all = append(all, "http://"+a)
 	}
 	return all
 }
 
+// dial connects to the first PD member for the duration of the test.
 func dial(t *testing.T) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient(running.pdMembers[0], grpc.WithTransportCredentials(insecure.NewCredentials()))

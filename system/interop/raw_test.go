@@ -21,6 +21,7 @@ const opTimeout = 20 * time.Second
 // changesTimeout is the timeout for PD to accept several changes of each kind.
 const changesTimeout = 60 * time.Second
 
+// TestRawCallsOneByOne checks the edge cases of individual raw calls through TiKV's client.
 func TestRawCallsOneByOne(t *testing.T) {
 	t.Parallel()
 	c := connect(t)

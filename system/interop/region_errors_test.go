@@ -272,6 +272,8 @@ func injectRegionError(next *atomic.Pointer[errorpb.Error]) grpc.StreamClientInt
 	}
 }
 
+// errorInjectingStream moves the error in next, if any, into the next put response that has no
+// region error.
 type errorInjectingStream struct {
 	grpc.ClientStream
 	next *atomic.Pointer[errorpb.Error]

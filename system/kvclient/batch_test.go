@@ -54,6 +54,8 @@ func TestBatches(t *testing.T) {
 	})
 }
 
+// TestInvalidArguments checks that single-key, batch and range calls return ErrInvalid for empty or
+// oversized arguments, inverted ranges and a zero limit.
 func TestInvalidArguments(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 3)

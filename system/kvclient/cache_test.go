@@ -21,43 +21,45 @@ func (c *cache) format() []string {
 	return all
 }
 
+// TestCacheReplacement checks that the cache accepts a region only if it is newer than all the
+// regions it overlaps, and then evicts those regions.
 func TestCacheReplacement(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		name   string
-		before []*metapb.Region
-		insert *metapb.Region
-		taken  bool
-		after  []string
+		name     string
+		before   []*metapb.Region
+		insert   *metapb.Region
+		accepted bool
+		after    []string
 	}{
-		{name: "first", before: nil, insert: testRegion(1, "", "", 1, 1), taken: true, after: []string{"r1 [,) v1 c1"}},
+		{name: "first", insert: testRegion(1, "", "", 1, 1), accepted: true, after: []string{"r1 [,) v1 c1"}},
 		{
-			name:   "between others",
-			before: []*metapb.Region{testRegion(1, "a", "c", 5, 1), testRegion(2, "m", "", 5, 1)},
-			insert: testRegion(3, "c", "m", 1, 1),
-			taken:  true,
-			after:  []string{"r1 [a,c) v5 c1", "r3 [c,m) v1 c1", "r2 [m,) v5 c1"},
+			name:     "between others",
+			before:   []*metapb.Region{testRegion(1, "a", "c", 5, 1), testRegion(2, "m", "", 5, 1)},
+			insert:   testRegion(3, "c", "m", 1, 1),
+			accepted: true,
+			after:    []string{"r1 [a,c) v5 c1", "r3 [c,m) v1 c1", "r2 [m,) v5 c1"},
 		},
 		{
-			name:   "left half of a split",
-			before: []*metapb.Region{testRegion(1, "", "", 1, 1)},
-			insert: testRegion(1, "", "m", 2, 1),
-			taken:  true,
-			after:  []string{"r1 [,m) v2 c1"},
+			name:     "left half of a split",
+			before:   []*metapb.Region{testRegion(1, "", "", 1, 1)},
+			insert:   testRegion(1, "", "m", 2, 1),
+			accepted: true,
+			after:    []string{"r1 [,m) v2 c1"},
 		},
 		{
-			name:   "right half of a split",
-			before: []*metapb.Region{testRegion(1, "", "", 1, 1)},
-			insert: testRegion(2, "m", "", 2, 1),
-			taken:  true,
-			after:  []string{"r2 [m,) v2 c1"},
+			name:     "right half of a split",
+			before:   []*metapb.Region{testRegion(1, "", "", 1, 1)},
+			insert:   testRegion(2, "m", "", 2, 1),
+			accepted: true,
+			after:    []string{"r2 [m,) v2 c1"},
 		},
 		{
-			name:   "before the split",
-			before: []*metapb.Region{testRegion(2, "m", "", 2, 1)},
-			insert: testRegion(1, "", "", 1, 9),
-			taken:  false,
-			after:  []string{"r2 [m,) v2 c1"},
+			name:     "before the split",
+			before:   []*metapb.Region{testRegion(2, "m", "", 2, 1)},
+			insert:   testRegion(1, "", "", 1, 9),
+			accepted: false,
+			after:    []string{"r2 [m,) v2 c1"},
 		},
 		{
 			name: "merged",
@@ -66,44 +68,44 @@ func TestCacheReplacement(t *testing.T) {
 				testRegion(2, "c", "m", 7, 1),
 				testRegion(3, "m", "", 1, 1),
 			},
-			insert: testRegion(1, "", "m", 8, 1),
-			taken:  true,
-			after:  []string{"r1 [,m) v8 c1", "r3 [m,) v1 c1"},
+			insert:   testRegion(1, "", "m", 8, 1),
+			accepted: true,
+			after:    []string{"r1 [,m) v8 c1", "r3 [m,) v1 c1"},
 		},
 		{
-			name:   "one neighbor is newer",
-			before: []*metapb.Region{testRegion(1, "", "c", 3, 1), testRegion(2, "c", "m", 9, 1)},
-			insert: testRegion(4, "", "m", 8, 1),
-			taken:  false,
-			after:  []string{"r1 [,c) v3 c1", "r2 [c,m) v9 c1"},
+			name:     "one neighbor is newer",
+			before:   []*metapb.Region{testRegion(1, "", "c", 3, 1), testRegion(2, "c", "m", 9, 1)},
+			insert:   testRegion(4, "", "m", 8, 1),
+			accepted: false,
+			after:    []string{"r1 [,c) v3 c1", "r2 [c,m) v9 c1"},
 		},
 		{
-			name:   "newer conf_ver",
-			before: []*metapb.Region{testRegion(1, "", "", 1, 1)},
-			insert: testRegion(1, "", "", 1, 2),
-			taken:  true,
-			after:  []string{"r1 [,) v1 c2"},
+			name:     "newer conf_ver",
+			before:   []*metapb.Region{testRegion(1, "", "", 1, 1)},
+			insert:   testRegion(1, "", "", 1, 2),
+			accepted: true,
+			after:    []string{"r1 [,) v1 c2"},
 		},
 		{
-			name:   "older conf_ver",
-			before: []*metapb.Region{testRegion(1, "", "", 1, 2)},
-			insert: testRegion(1, "", "", 1, 1),
-			taken:  false,
-			after:  []string{"r1 [,) v1 c2"},
+			name:     "older conf_ver",
+			before:   []*metapb.Region{testRegion(1, "", "", 1, 2)},
+			insert:   testRegion(1, "", "", 1, 1),
+			accepted: false,
+			after:    []string{"r1 [,) v1 c2"},
 		},
 		{
-			name:   "same epoch",
-			before: []*metapb.Region{testRegion(1, "", "", 1, 1)},
-			insert: testRegion(1, "", "", 1, 1),
-			taken:  false,
-			after:  []string{"r1 [,) v1 c1"},
+			name:     "same epoch",
+			before:   []*metapb.Region{testRegion(1, "", "", 1, 1)},
+			insert:   testRegion(1, "", "", 1, 1),
+			accepted: false,
+			after:    []string{"r1 [,) v1 c1"},
 		},
 	} {
 		var c cache
 		for _, r := range tc.before {
 			require.True(t, c.insert(newEntry(r, nil)), tc.name)
 		}
-		require.Equal(t, tc.taken, c.insert(newEntry(tc.insert, nil)), tc.name)
+		require.Equal(t, tc.accepted, c.insert(newEntry(tc.insert, nil)), tc.name)
 		require.Equal(t, tc.after, c.format(), tc.name)
 	}
 }
@@ -121,8 +123,8 @@ func TestCacheNeverOverlaps(t *testing.T) {
 		}
 		r := testRegion(rnd.Uint64N(5), start, end, rnd.Uint64N(1000), rnd.Uint64N(3))
 		before := c.find([]byte(start))
-		taken := c.insert(newEntry(r, nil))
-		if taken {
+		accepted := c.insert(newEntry(r, nil))
+		if accepted {
 			require.Same(t, r, c.find([]byte(start)).region)
 		} else if before != nil {
 			require.Same(t, before, c.find([]byte(start)))

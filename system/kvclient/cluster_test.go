@@ -38,6 +38,8 @@ func putEvery(c *testCluster, step int) (keys []string) {
 	return keys
 }
 
+// TestOperations runs each single-key operation on one key, and checks that an empty value is
+// distinct from a missing key.
 func TestOperations(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 3, key(500))
@@ -56,21 +58,31 @@ func TestOperations(t *testing.T) {
 		require.True(t, found, "an empty value must count as found")
 		require.Empty(t, value)
 
+		// The value is empty: a swap that expects no key fails, and one that expects "" succeeds.
 		swapped, seen, seenFound, _, err := cl.CompareAndSwap(k, nil, true, []byte("x"))
 		require.NoError(t, err)
-		require.Equal(t, []any{false, true, ""}, []any{swapped, seenFound, string(seen)})
+		require.False(t, swapped)
+		require.True(t, seenFound)
+		require.Empty(t, string(seen))
 		swapped, _, seenFound, _, err = cl.CompareAndSwap(k, nil, false, []byte("x"))
 		require.NoError(t, err)
-		require.Equal(t, []any{true, true}, []any{swapped, seenFound})
+		require.True(t, swapped)
+		require.True(t, seenFound)
+
+		// A conditional delete requires the current value.
 		swapped, seen, _, _, err = cl.CompareAndDelete(k, []byte("y"))
 		require.NoError(t, err)
-		require.Equal(t, []any{false, "x"}, []any{swapped, string(seen)})
+		require.False(t, swapped)
+		require.Equal(t, "x", string(seen))
 		swapped, _, _, _, err = cl.CompareAndDelete(k, []byte("x"))
 		require.NoError(t, err)
 		require.True(t, swapped)
+
+		// After the delete, a swap that expects no key succeeds.
 		swapped, _, seenFound, _, err = cl.CompareAndSwap(k, nil, true, []byte("z"))
 		require.NoError(t, err)
-		require.Equal(t, []any{true, false}, []any{swapped, seenFound})
+		require.True(t, swapped)
+		require.False(t, seenFound)
 		_, err = cl.Delete(k)
 		require.NoError(t, err)
 		_, found, _, err = cl.Get(k)
@@ -79,6 +91,8 @@ func TestOperations(t *testing.T) {
 	})
 }
 
+// TestAdmin splits and merges a region, transfers its leadership and adds a peer. Requests that
+// name a stale region or a missing peer must fail with ErrNotExecuted.
 func TestAdmin(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 4, key(500))

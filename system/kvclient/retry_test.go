@@ -28,14 +28,18 @@ type handler func(*ordealpb.Request) (*ordealpb.Response, error)
 // script is a fake Proc whose stores return the scripted responses, and then succeed. Time advances
 // only during sleeps and timeouts.
 type script struct {
-	now      world.Time
-	rand     *rand.Rand
-	region   *metapb.Region
+	now  world.Time
+	rand *rand.Rand
+	// region is the result of every region lookup at PD.
+	region *metapb.Region
+	// handlers holds the reactions to the next store requests, in order.
 	handlers []handler
-	// called lists the stores that were called, in order. pdCalls counts the calls to PD.
-	called  []uint64
+	// called lists the stores that were called, in order.
+	called []uint64
+	// pdCalls counts the calls to PD.
 	pdCalls int
-	waited  time.Duration
+	// waited is the total time spent in Sleep.
+	waited time.Duration
 	// actor is the part of each store's address that changes when the stores move.
 	actor uint16
 }
@@ -44,6 +48,7 @@ func newScript(handlers ...handler) *script {
 	return &script{rand: rand.New(rand.NewPCG(1, 2)), region: testRegion(1, "", "", 1, 1), handlers: handlers}
 }
 
+// testRegion returns a region with peers on stores 1 to 3. A peer's ID is 10 * region + store.
 func testRegion(id uint64, start, end string, version, confVer uint64) *metapb.Region {
 	return &metapb.Region{
 		Id:          id,
@@ -58,9 +63,13 @@ func testRegion(id uint64, start, end string, version, confVer uint64) *metapb.R
 	}
 }
 
-func (s *script) Now() world.Time       { return s.now }
-func (s *script) Rand() *rand.Rand      { return s.rand }
-func (s *script) Sleep(d time.Duration) { s.now, s.waited = s.now.Add(d), s.waited+d }
+func (s *script) Now() world.Time  { return s.now }
+func (s *script) Rand() *rand.Rand { return s.rand }
+
+func (s *script) Sleep(d time.Duration) {
+	s.now = s.now.Add(d)
+	s.waited += d
+}
 
 func (s *script) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
 	if to == pdAddr {
@@ -166,6 +175,9 @@ const (
 	outcomeUnknown = "outcome unknown"
 )
 
+// TestPolicy checks the retry policy. Each row fails the first attempt in one way, and lists the
+// expected outcome for each class of operation. Only a read may be retried if the first attempt may
+// have been executed.
 func TestPolicy(t *testing.T) {
 	t.Parallel()
 	newer := testRegion(1, "", "", 2, 1)
@@ -614,6 +626,7 @@ func TestBusyStoreBackoffHint(t *testing.T) {
 	require.Equal(t, 120*time.Millisecond, s.waited)
 }
 
+// TestInvalidArguments checks that the client rejects invalid arguments without calling a store.
 func TestInvalidArguments(t *testing.T) {
 	t.Parallel()
 	s := newScript()

@@ -29,11 +29,14 @@ type faults struct {
 	// topologyChange changes the cluster after the client has routed the request; see
 	// testCluster.changeTopology.
 	topologyChange float64
-	// busy rejects the request with ServerIsBusy, and notReady rejects a replica read with
-	// ReadIndexNotReady.
-	busy, notReady float64
-	// lost drops the request or its response. late delivers the request after its timeout.
-	lost, late float64
+	// busy rejects the request with ServerIsBusy.
+	busy float64
+	// notReady rejects a replica read with ReadIndexNotReady.
+	notReady float64
+	// lost drops the request or its response.
+	lost float64
+	// late delivers the request after its timeout.
+	late float64
 	// undetermined responds with UndeterminedResult, and executes the request with probability 1/2.
 	undetermined float64
 	// pdDelay is added to every call to PD.

@@ -10,6 +10,8 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
+// TestCheck checks that malformed and oversized requests are rejected. The table is keyed by a
+// substring of the expected error.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	key := [][]byte{[]byte("a")}
@@ -36,6 +38,7 @@ func TestCheck(t *testing.T) {
 		"request too large: 1 keys and 9437": &kvrpcpb.PrewriteRequest{
 			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 9<<20)}},
 		},
+		// The error reports the size of the value, which is one byte over 1 MiB.
 		"1048577": &kvrpcpb.PrewriteRequest{
 			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 1<<20+1)}},
 		},

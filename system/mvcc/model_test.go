@@ -79,14 +79,16 @@ func commit(t *testing.T, data memSnapshot, start, at uint64, key, value string)
 type transaction struct {
 	start, commit uint64
 	keys          []string
-	// conflictTS holds, for each key, the timestamp after which no other transaction may commit it. For
-	// a pessimistic transaction, this is the timestamp of its lock; forUpdate is the latest such
-	// timestamp.
+	// conflictTS holds, for each key, the timestamp after which no other transaction may commit it.
+	// For a pessimistic transaction, this is the timestamp of its lock.
 	conflictTS  map[string]uint64
 	pessimistic bool
-	forUpdate   uint64
-	// numPrewritten and numCommitted count the keys that are prewritten and committed.
-	numPrewritten, numCommitted int
+	// forUpdate is the timestamp of the latest pessimistic lock.
+	forUpdate uint64
+	// numPrewritten counts the prewritten keys.
+	numPrewritten int
+	// numCommitted counts the committed keys.
+	numCommitted int
 }
 
 // model runs clients against a region and tracks the expected results.

@@ -30,16 +30,17 @@ func fastPrewrite(
 func TestOnePhaseCommitIsIdempotent(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
-	require.EqualValues(t, 11, fastPrewrite(t, data, true, 10, "a", "b").GetOnePcCommitTs())
-	require.EqualValues(t, 11, fastPrewrite(t, data, true, 20, "a", "b").GetOnePcCommitTs())
-	require.EqualValues(t, 11, fastPrewrite(t, data, false, 0, "b").GetMinCommitTs(), "a retry after a split")
+	require.EqualValues(t, 11, fastPrewrite(t, data, true /* onePhase */, 10, "a", "b").GetOnePcCommitTs())
+	require.EqualValues(t, 11, fastPrewrite(t, data, true /* onePhase */, 20, "a", "b").GetOnePcCommitTs())
+	require.EqualValues(t, 11, fastPrewrite(t, data, false /* onePhase */, 0, "b").GetMinCommitTs(),
+		"a retry after a split")
 }
 
 func TestDeclinedCommitStaysDeclined(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
 	for _, maxTS := range []uint64{0, 10} {
-		resp := fastPrewrite(t, data, true, maxTS, "a", "b")
+		resp := fastPrewrite(t, data, true /* onePhase */, maxTS, "a", "b")
 		require.Empty(t, resp.GetErrors())
 		require.Zero(t, resp.GetOnePcCommitTs()+resp.GetMinCommitTs())
 	}
@@ -48,8 +49,8 @@ func TestDeclinedCommitStaysDeclined(t *testing.T) {
 func TestAsyncCommitIsDecidedByAllKeys(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
-	require.EqualValues(t, 11, fastPrewrite(t, data, false, 10, "a").GetMinCommitTs())
-	require.EqualValues(t, 11, fastPrewrite(t, data, false, 0, "a").GetMinCommitTs(),
+	require.EqualValues(t, 11, fastPrewrite(t, data, false /* onePhase */, 10, "a").GetMinCommitTs())
+	require.EqualValues(t, 11, fastPrewrite(t, data, false /* onePhase */, 0, "a").GetMinCommitTs(),
 		"a new leader must not decline a retry")
 
 	status := execute[*kvrpcpb.CheckTxnStatusResponse](t, data, &kvrpcpb.CheckTxnStatusRequest{
@@ -62,7 +63,7 @@ func TestAsyncCommitIsDecidedByAllKeys(t *testing.T) {
 
 	check := &kvrpcpb.CheckSecondaryLocksRequest{StartVersion: 5, Keys: status.GetLockInfo().GetSecondaries()}
 	require.Empty(t, execute[*kvrpcpb.CheckSecondaryLocksResponse](t, data, check).GetLocks())
-	require.NotEmpty(t, fastPrewrite(t, data, false, 10, "b").GetErrors(),
+	require.NotEmpty(t, fastPrewrite(t, data, false /* onePhase */, 10, "b").GetErrors(),
 		"a late prewrite must not complete the transaction")
 }
 

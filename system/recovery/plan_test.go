@@ -59,7 +59,8 @@ func destroyed(r *ordealpb.ReplicaReport) {
 	r.Region = &metapb.Region{Id: r.GetRegion().GetId()}
 }
 
-// TestLostComponents uses the surviving stores 1 and 2. All higher stores have failed.
+// TestLostComponents checks which key ranges recovery rebuilds, and from which replicas. Stores 1
+// and 2 survive, and all higher stores have failed.
 func TestLostComponents(t *testing.T) {
 	t.Parallel()
 	healthy := newRegion(1, 1, "", "", 1, 2, 3)
@@ -69,8 +70,10 @@ func TestLostComponents(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		replicas []replica
-		want     []string
-		ended    []uint64
+		// want lists each rebuilt range with its source region (r0 for none) and store.
+		want []string
+		// ended lists the IDs of the regions that are replaced.
+		ended []uint64
 	}{{
 		name:     "a majority survives",
 		replicas: []replica{on(1, healthy), on(2, healthy)},

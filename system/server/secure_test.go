@@ -31,6 +31,8 @@ func connect(t *testing.T, c *servertest.Cluster, secure *tls.Config) *client.Cl
 	return kv
 }
 
+// TestCertificateRoles checks that the role in a client's certificate limits its gRPC and HTTP
+// calls, and that a client without a trusted certificate and a role is rejected.
 func TestCertificateRoles(t *testing.T) {
 	t.Parallel()
 	ours := testutil.NewAuthority(t)

@@ -9,6 +9,8 @@ import (
 	"ordeal/world"
 )
 
+// TestLeaseWithinPromise checks that a leader's lease, extended by the clock drift of 10%, ends
+// before its followers may vote again.
 func TestLeaseWithinPromise(t *testing.T) {
 	t.Parallel()
 	cfg := DefaultConfig()
@@ -16,6 +18,7 @@ func TestLeaseWithinPromise(t *testing.T) {
 	cfg.TickInterval = 100 * time.Millisecond
 	cfg.ElectionTicks = 10
 	cfg.ClockDrift = 0.1
+	// A promise of 10 ticks may start just before a tick, so it guarantees only 9 intervals.
 	require.LessOrEqual(t, newLeases(cfg).Length*11/10, 900*time.Millisecond)
 
 	cfg.LeasePromise = 180 * time.Millisecond

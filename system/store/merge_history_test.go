@@ -37,6 +37,8 @@ func TestMergeHistory(t *testing.T) {
 		"the target inherits the eviction watermark and evicts one more record")
 }
 
+// TestProvenOutcome checks which outcome of the merge of region 7 into region 8 can be deduced from
+// one region's descriptor and merge history.
 func TestProvenOutcome(t *testing.T) {
 	t.Parallel()
 	region := func(id uint64, start, end string, version, confVer uint64) *metapb.Region {
@@ -47,103 +49,104 @@ func TestProvenOutcome(t *testing.T) {
 			RegionEpoch: &metapb.RegionEpoch{Version: version, ConfVer: confVer},
 		}
 	}
-	const source, frozen = 7, 4 // frozen is the source's version
+	const source = 7
+	const sourceVersion = 4 // after the PrepareMerge
 	target := region(8, "m", "z", 5, 3)
 	none := &ordealpb.Merged{}
 	absorbedIt := appendMergeHistory(nil, nil, &ordealpb.MergedRegion{Id: source, Into: 8, Version: 6})
 	for _, c := range []struct {
-		what   string
-		r      *metapb.Region
-		m      *ordealpb.Merged
-		target *metapb.Region
-		want   ordealpb.MergeAnswer_Outcome
+		name    string
+		region  *metapb.Region
+		history *ordealpb.Merged
+		target  *metapb.Region
+		want    ordealpb.MergeAnswer_Outcome
 	}{
-		{what: "unchanged target", r: target, m: none, target: target, want: ordealpb.MergeAnswer_UNKNOWN},
+		{name: "unchanged target", region: target, history: none, target: target, want: ordealpb.MergeAnswer_UNKNOWN},
 		{
-			what:   "an older state of the target",
-			r:      region(8, "m", "", 4, 3),
-			m:      none,
-			target: target,
-			want:   ordealpb.MergeAnswer_UNKNOWN,
+			name:    "an older state of the target",
+			region:  region(8, "m", "", 4, 3),
+			history: none,
+			target:  target,
+			want:    ordealpb.MergeAnswer_UNKNOWN,
 		},
 		{
-			what:   "target with different members",
-			r:      region(8, "m", "z", 5, 4),
-			m:      none,
-			target: target,
-			want:   ordealpb.MergeAnswer_NOT_MERGED,
+			name:    "target with different members",
+			region:  region(8, "m", "z", 5, 4),
+			history: none,
+			target:  target,
+			want:    ordealpb.MergeAnswer_NOT_MERGED,
 		},
 		{
-			what:   "target with a different range",
-			r:      region(8, "m", "p", 6, 3),
-			m:      none,
-			target: target,
-			want:   ordealpb.MergeAnswer_NOT_MERGED,
+			name:    "target with a different range",
+			region:  region(8, "m", "p", 6, 3),
+			history: none,
+			target:  target,
+			want:    ordealpb.MergeAnswer_NOT_MERGED,
 		},
 		{
-			what:   "target keeps the last part of a split",
-			r:      region(8, "p", "z", 6, 3),
-			m:      none,
-			target: target,
-			want:   ordealpb.MergeAnswer_NOT_MERGED,
+			name:    "target keeps the last part of a split",
+			region:  region(8, "p", "z", 6, 3),
+			history: none,
+			target:  target,
+			want:    ordealpb.MergeAnswer_NOT_MERGED,
 		},
 		{
-			what:   "the target after the merge",
-			r:      region(8, "a", "z", 6, 3),
-			m:      absorbedIt,
-			target: target,
-			want:   ordealpb.MergeAnswer_MERGED,
+			name:    "the target after the merge",
+			region:  region(8, "a", "z", 6, 3),
+			history: absorbedIt,
+			target:  target,
+			want:    ordealpb.MergeAnswer_MERGED,
 		},
 		{
-			what:   "child of the merged target",
-			r:      region(9, "q", "z", 7, 3),
-			m:      absorbedIt,
-			target: target,
-			want:   ordealpb.MergeAnswer_MERGED,
+			name:    "child of the merged target",
+			region:  region(9, "q", "z", 7, 3),
+			history: absorbedIt,
+			target:  target,
+			want:    ordealpb.MergeAnswer_MERGED,
 		},
 		{
-			what:   "query from a peer unaware of the merge",
-			r:      region(9, "q", "z", 7, 3),
-			m:      absorbedIt,
-			target: nil,
-			want:   ordealpb.MergeAnswer_MERGED,
+			name:    "query from a peer unaware of the merge",
+			region:  region(9, "q", "z", 7, 3),
+			history: absorbedIt,
+			target:  nil,
+			want:    ordealpb.MergeAnswer_MERGED,
 		},
 		{
-			what:   "later owner of the target's start key",
-			r:      region(9, "k", "n", 6, 1),
-			m:      none,
-			target: target,
-			want:   ordealpb.MergeAnswer_NOT_MERGED,
+			name:    "later owner of the target's start key",
+			region:  region(9, "k", "n", 6, 1),
+			history: none,
+			target:  target,
+			want:    ordealpb.MergeAnswer_NOT_MERGED,
 		},
 		{
-			what:   "earlier owner of the target's start key",
-			r:      region(9, "k", "n", 5, 9),
-			m:      none,
-			target: target,
-			want:   ordealpb.MergeAnswer_UNKNOWN,
+			name:    "earlier owner of the target's start key",
+			region:  region(9, "k", "n", 5, 9),
+			history: none,
+			target:  target,
+			want:    ordealpb.MergeAnswer_UNKNOWN,
 		},
 		{
-			what:   "owner of another part of the target",
-			r:      region(9, "n", "p", 6, 9),
-			m:      none,
-			target: target,
-			want:   ordealpb.MergeAnswer_UNKNOWN,
+			name:    "owner of another part of the target",
+			region:  region(9, "n", "p", 6, 9),
+			history: none,
+			target:  target,
+			want:    ordealpb.MergeAnswer_UNKNOWN,
 		},
 		{
-			what:   "record may have been evicted",
-			r:      region(8, "m", "p", 9, 3),
-			m:      &ordealpb.Merged{Forgotten: 6},
-			target: target,
-			want:   ordealpb.MergeAnswer_UNKNOWN,
+			name:    "record may have been evicted",
+			region:  region(8, "m", "p", 9, 3),
+			history: &ordealpb.Merged{Forgotten: 6},
+			target:  target,
+			want:    ordealpb.MergeAnswer_UNKNOWN,
 		},
 		{
-			what:   "only earlier records were evicted",
-			r:      region(8, "m", "p", 9, 3),
-			m:      &ordealpb.Merged{Forgotten: 5},
-			target: target,
-			want:   ordealpb.MergeAnswer_NOT_MERGED,
+			name:    "only earlier records were evicted",
+			region:  region(8, "m", "p", 9, 3),
+			history: &ordealpb.Merged{Forgotten: 5},
+			target:  target,
+			want:    ordealpb.MergeAnswer_NOT_MERGED,
 		},
 	} {
-		require.Equal(t, c.want, provenOutcome(c.r, c.m, source, frozen, c.target), c.what)
+		require.Equal(t, c.want, provenOutcome(c.region, c.history, source, sourceVersion, c.target), c.name)
 	}
 }

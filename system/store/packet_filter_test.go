@@ -29,6 +29,7 @@ func TestFilterPacket(t *testing.T) {
 	require.Nil(t, sent)
 	require.Nil(t, kept)
 
+	// Hold region 1 and snapshot stream 8, and drop region 2. Region 3 and stream 7 pass.
 	sent, kept = FilterPacket(packet, func(l event.Message) FilterAction {
 		require.Equal(t, l.Region == 4, l.Kind == event.MessageSnapshot)
 		switch {
@@ -43,8 +44,10 @@ func TestFilterPacket(t *testing.T) {
 	require.NoError(t, proto.Unmarshal(sent, now))
 	later := &ordealpb.StorePacket{}
 	require.NoError(t, proto.Unmarshal(kept, later))
-	require.Equal(t, []uint64{3, 7}, []uint64{now.GetRaft()[0].GetRegionId(), now.GetSnapshotChunks()[0].GetId()})
-	require.Equal(t, []uint64{1, 8}, []uint64{later.GetRaft()[0].GetRegionId(), later.GetSnapshotChunks()[0].GetId()})
+	require.Equal(t, uint64(3), now.GetRaft()[0].GetRegionId())
+	require.Equal(t, uint64(7), now.GetSnapshotChunks()[0].GetId())
+	require.Equal(t, uint64(1), later.GetRaft()[0].GetRegionId())
+	require.Equal(t, uint64(8), later.GetSnapshotChunks()[0].GetId())
 	require.Len(t, now.GetRaft(), 1)
 	require.Len(t, later.GetRaft(), 1)
 }

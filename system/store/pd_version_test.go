@@ -56,6 +56,8 @@ func withUnknownField[M proto.Message](m M) M {
 	return m
 }
 
+// TestUnknownEntryStopsTheStore checks that a store stops with ErrIncompatible at a log entry that
+// it does not fully understand, and applies no part of that entry.
 func TestUnknownEntryStopsTheStore(t *testing.T) {
 	t.Parallel()
 	rollback := &kvrpcpb.BatchRollbackRequest{StartVersion: 1, Keys: [][]byte{[]byte("b")}}

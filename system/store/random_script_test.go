@@ -39,15 +39,19 @@ type randomScript struct {
 	puts       int
 	// last holds the approximate last value written to each key.
 	last map[string]string
-	// stores is the number of stores ever created. minVoters is the minimum number of voters per
-	// region.
-	stores, minVoters int
-	// injectCorruption is set if this script corrupts replicas. Corruption is confined to one
-	// store, corruptStore, until that store has found and removed it. A corrupt block may go
-	// undetected until the end.
-	injectCorruption                   bool
-	corruptStore                       *machine
-	corruptionDetected, blockCorrupted bool
+	// stores is the number of stores ever created.
+	stores int
+	// minVoters is the minimum number of voters per region.
+	minVoters int
+	// injectCorruption is set if this script corrupts replicas.
+	injectCorruption bool
+	// corruptStore is the store to which corruption is confined until that store has found and
+	// removed it.
+	corruptStore *machine
+	// corruptionDetected is set once corruptStore has found the corruption.
+	corruptionDetected bool
+	// blockCorrupted is set if a block was corrupted, which may go undetected until the end.
+	blockCorrupted bool
 }
 
 // TestRandomScripts checks that no store panics, no invariant is violated, no read is stale and no

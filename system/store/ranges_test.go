@@ -24,7 +24,8 @@ func TestRanges(t *testing.T) {
 	require.Equal(t, uint64(3), table.findOverlapping(2, []byte("c"), nil).GetId())
 
 	before, after := table.neighbors(r(2, "c", "m"))
-	require.Equal(t, []uint64{1, 3}, []uint64{before.GetId(), after.GetId()})
+	require.Equal(t, uint64(1), before.GetId())
+	require.Equal(t, uint64(3), after.GetId())
 	before, after = table.neighbors(r(1, "", "c"))
 	require.Nil(t, before)
 	require.Equal(t, uint64(2), after.GetId())

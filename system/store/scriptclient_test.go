@@ -87,8 +87,9 @@ func (s *script) failCalls(m *machine) {
 	s.calls = kept
 }
 
+// formatResponse formats a response for script output: its error if it has one, or else its result.
 func formatResponse(resp *ordealpb.Response) string {
-	at := func(err *errorpb.Error, ok string) string {
+	errorOr := func(err *errorpb.Error, ok string) string {
 		if err == nil {
 			return ok
 		}
@@ -113,43 +114,43 @@ func formatResponse(resp *ordealpb.Response) string {
 	}
 	switch b := resp.GetBody().(type) {
 	case *ordealpb.Response_BatchPut:
-		return at(b.BatchPut.GetRegionError(), "ok")
+		return errorOr(b.BatchPut.GetRegionError(), "ok")
 	case *ordealpb.Response_DeleteRange:
-		return at(b.DeleteRange.GetRegionError(), "ok")
+		return errorOr(b.DeleteRange.GetRegionError(), "ok")
 	case *ordealpb.Response_BatchGet:
-		return at(b.BatchGet.GetRegionError(), pairsOf(b.BatchGet.GetPairs()))
+		return errorOr(b.BatchGet.GetRegionError(), pairsOf(b.BatchGet.GetPairs()))
 	case *ordealpb.Response_Put:
-		return at(b.Put.GetRegionError(), "ok")
+		return errorOr(b.Put.GetRegionError(), "ok")
 	case *ordealpb.Response_Delete:
-		return at(b.Delete.GetRegionError(), "ok")
+		return errorOr(b.Delete.GetRegionError(), "ok")
 	case *ordealpb.Response_Get:
 		if b.Get.GetNotFound() {
-			return at(b.Get.GetRegionError(), "not found")
+			return errorOr(b.Get.GetRegionError(), "not found")
 		}
-		return at(b.Get.GetRegionError(), string(b.Get.GetValue()))
+		return errorOr(b.Get.GetRegionError(), string(b.Get.GetValue()))
 	case *ordealpb.Response_Cas:
 		saw := string(b.Cas.GetPreviousValue())
 		if b.Cas.GetPreviousNotExist() {
 			saw = "nothing"
 		}
 		if b.Cas.GetSucceed() {
-			return at(b.Cas.GetRegionError(), "done, replaced "+saw)
+			return errorOr(b.Cas.GetRegionError(), "done, replaced "+saw)
 		}
-		return at(b.Cas.GetRegionError(), "not done, saw "+saw)
+		return errorOr(b.Cas.GetRegionError(), "not done, saw "+saw)
 	case *ordealpb.Response_Scan:
 		pairs := pairsOf(b.Scan.GetKvs())
 		if resp.GetMore() {
 			pairs += ", truncated"
 		}
-		return at(b.Scan.GetRegionError(), pairs)
+		return errorOr(b.Scan.GetRegionError(), pairs)
 	case *ordealpb.Response_Txn:
-		return at(wire.Inner(b.Txn).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(), "ok")
+		return errorOr(wire.Inner(b.Txn).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(), "ok")
 	case *ordealpb.Response_Admin:
 		var regions []string
 		for _, r := range b.Admin.GetRegions() {
 			regions = append(regions, region.Format(r))
 		}
-		return at(b.Admin.GetRegionError(), "ok, "+strings.Join(regions, " and "))
+		return errorOr(b.Admin.GetRegionError(), "ok, "+strings.Join(regions, " and "))
 	}
 	return "response has no body"
 }

@@ -16,20 +16,25 @@ import (
 // fakePD is a minimal PD for scripts. It stores the newest heartbeats and allocates increasing IDs,
 // but does no scheduling.
 type fakePD struct {
+	// next is the next ID to allocate. Loops over the IDs below next visit regions in a
+	// deterministic order.
 	next         uint64
 	bootstrapped bool
-	regions      map[uint64]*metapb.Region
+	// regions holds the newest known descriptor of each region, by ID.
+	regions map[uint64]*metapb.Region
 	// sizes holds the region sizes reported by leaders.
 	sizes map[uint64]uint64
-	// refused holds the stores whose bootstrap was rejected, which will look up the first region.
-	// verbose enables printing of those rejections.
+	// refused holds the stores whose bootstrap was rejected. Such a store looks up the first region
+	// next, and that lookup is not printed.
 	refused map[world.NodeID]bool
+	// verbose enables printing of rejected bootstraps.
 	verbose bool
 	// forcedIDs holds the IDs to allocate next.
 	forcedIDs []uint64
-	// dropKind is the type of response to drop: once, or always if dropAll is set.
+	// dropKind is the kind of response to drop, or empty for none. See pdCommand for the kinds.
 	dropKind string
-	dropAll  bool
+	// dropAll drops every response of dropKind instead of only the next one.
+	dropAll bool
 }
 
 func (f *fakePD) allocID() uint64 {
@@ -42,7 +47,8 @@ func (f *fakePD) allocID() uint64 {
 	return f.next - 1
 }
 
-// update stores a region descriptor unless a newer one is already known.
+// update stores a region descriptor unless a newer one is already known. It removes the regions
+// that the descriptor supersedes.
 func (f *fakePD) update(r *metapb.Region) {
 	if old := f.regions[r.GetId()]; old != nil && !region.IsEpochStale(old.GetRegionEpoch(), r.GetRegionEpoch()) {
 		return
@@ -139,7 +145,16 @@ func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 	s.deliver(pdNode, from, &ordealpb.StorePacket{Pd: resp})
 }
 
-// pdCommand implements "pd [lose=KIND] [lose-all=KIND] [lose-none] [ids=(..)] [knows] [sizes]".
+// pdCommand implements the "pd" command, whose arguments are applied in order:
+//
+//	lose=KIND      drop the next response of that kind
+//	lose-all=KIND  drop all responses of that kind
+//	lose-none      stop dropping responses
+//	ids=(ID,...)   allocate these IDs next
+//	knows          print the regions known to PD
+//	sizes          print the region sizes reported to PD
+//
+// KIND is register, bootstrap, region (a lookup by ID or key) or split.
 func (s *script) pdCommand(d *datadriven.TestData) {
 	for _, a := range d.CmdArgs {
 		switch a.Key {
@@ -175,14 +190,14 @@ func (s *script) pdCommand(d *datadriven.TestData) {
 // sendConfChange sends a membership change from PD to a leader, as a heartbeat response.
 func (s *script) sendConfChange(to world.NodeID, r *metapb.Region, c *ordealpb.ChangePeerV2Request) {
 	resp := &pdpb.RegionHeartbeatResponse{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch()}
-	var all []*pdpb.ChangePeer
-	for _, one := range c.GetChanges() {
-		all = append(all, &pdpb.ChangePeer{Peer: one.GetPeer(), ChangeType: one.GetChangeType()})
+	var changes []*pdpb.ChangePeer
+	for _, change := range c.GetChanges() {
+		changes = append(changes, &pdpb.ChangePeer{Peer: change.GetPeer(), ChangeType: change.GetChangeType()})
 	}
-	if len(all) == 1 {
-		resp.ChangePeer = all[0]
+	if len(changes) == 1 {
+		resp.ChangePeer = changes[0]
 	} else {
-		resp.ChangePeerV2 = &pdpb.ChangePeerV2{Changes: all}
+		resp.ChangePeerV2 = &pdpb.ChangePeerV2{Changes: changes}
 	}
 	s.sendPDCommand(to, resp)
 }

@@ -32,14 +32,17 @@ func repeat(n, size int) []int {
 	return sizes
 }
 
+// TestSplitKeySelection checks the split keys chosen for a region, given the sizes of its pairs and
+// the limits on bytes and keys.
 func TestSplitKeySelection(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name         string
-		bytes, keys  uint64
-		sizes        []int
-		want         string
-		wantedNumber int
+		name        string
+		bytes, keys uint64
+		sizes       []int
+		want        string
+		// wantCount, if set, is the expected number of split keys, and want is ignored.
+		wantCount int
 	}{
 		{name: "within limits", bytes: 101, keys: 11, sizes: repeat(10, 10)},
 		{name: "no limits", sizes: repeat(10, 10)},
@@ -57,15 +60,15 @@ func TestSplitKeySelection(t *testing.T) {
 		{name: "the last key outweighs the rest", bytes: 100, sizes: []int{1, 1, 1, 500}, want: "k00003"},
 		{name: "the first key outweighs the rest", bytes: 100, sizes: []int{500, 1, 1, 1}, want: "k00001"},
 		{name: "a large value in the middle", bytes: 100, sizes: []int{1, 1, 500, 1, 1}, want: "k00002 k00003"},
-		{name: "at most SplitKeysMax keys", bytes: 100, sizes: repeat(10_000, 10), wantedNumber: region.SplitKeysMax},
+		{name: "at most SplitKeysMax keys", bytes: 100, sizes: repeat(10_000, 10), wantCount: region.SplitKeysMax},
 	} {
 		l := scanSizes(c.bytes, c.keys, c.sizes...)
 		var got []string
 		for _, k := range l.splitKeys(c.bytes, c.keys) {
 			got = append(got, string(k))
 		}
-		if c.wantedNumber > 0 {
-			require.Len(t, got, c.wantedNumber, c.name)
+		if c.wantCount > 0 {
+			require.Len(t, got, c.wantCount, c.name)
 			continue
 		}
 		require.Equal(t, c.want, strings.Join(got, " "), c.name)

@@ -38,6 +38,7 @@ type cluster struct {
 	pids map[int]int
 }
 
+// start builds the ordeal binary and runs a cluster with the given API until the test ends.
 func start(t *testing.T, api string) *cluster {
 	dir := t.TempDir()
 	c := &cluster{program: filepath.Join(dir, "ordeal"), data: filepath.Join(dir, "data"), pids: map[int]int{}}
@@ -57,6 +58,8 @@ func start(t *testing.T, api string) *cluster {
 		defer late.Stop()
 		_ = up.Wait()
 	})
+
+	// "ordeal up" prints the process ID of each store, and mentions Ctrl-C once it is ready.
 	require.Eventually(t, func() bool {
 		text, err := os.ReadFile(output.Name())
 		for _, found := range regexp.MustCompile(`store(\d+) +process (\d+)`).FindAllSubmatch(text, -1) {
