@@ -8,6 +8,8 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
+// TestLeaderBehindAStoreRefusesRequests checks that a leader stops allocating IDs, but still lists
+// stores, once a store reports a checkpoint beyond the leader's applied index.
 func TestLeaderBehindAStoreRefusesRequests(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)

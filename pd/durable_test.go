@@ -34,13 +34,17 @@ func TestIDs(t *testing.T) {
 // allocated.
 func TestBootstrapIDsAreNotReused(t *testing.T) {
 	t.Parallel()
-	for _, ids := range [][2]uint64{{50_000, 60_000}, {60_000, 50_000}, {1, 2}} {
+	for _, ids := range []struct{ region, peer uint64 }{
+		{region: 50_000, peer: 60_000},
+		{region: 60_000, peer: 50_000},
+		{region: 1, peer: 2},
+	} {
 		h := newMemberHarness(t)
 		boot := bootstrap(1)
-		boot.GetBootstrap().GetRegion().Id = ids[0]
-		boot.GetBootstrap().GetRegion().GetPeers()[0].Id = ids[1]
+		boot.GetBootstrap().GetRegion().Id = ids.region
+		boot.GetBootstrap().GetRegion().GetPeers()[0].Id = ids.peer
 		h.call(boot)
-		want := max(ids[0]+1, ids[1]+1, firstID)
+		want := max(ids.region+1, ids.peer+1, firstID)
 		require.Equal(t, want, h.call(allocID(1)).GetAllocId().GetId())
 		h.crash(0)
 		require.Greater(t, h.call(allocID(1)).GetAllocId().GetId(), want)
@@ -109,8 +113,10 @@ func TestAcknowledgedStateSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := newMemberHarness(t, func(c *Config) { c.IDBatch = 5 })
-		allocated, stores, bootstrapped := map[uint64]bool{}, map[uint64]world.CallID{}, false
-		seen := func(from world.CallID) {
+		allocated := map[uint64]bool{}
+		stores := map[uint64]world.CallID{}
+		bootstrapped := false
+		checkReplies := func(from world.CallID) {
 			for id := from; id <= h.calls; id++ {
 				resp := h.replies[id]
 				if a := resp.GetAllocId(); a.GetId() != 0 {
@@ -138,7 +144,7 @@ func TestAcknowledgedStateSurvivesCrashes(t *testing.T) {
 			case 4:
 				h.sync()
 			case 5:
-				seen(checked)
+				checkReplies(checked)
 				checked = h.calls + 1
 				h.crash(rapid.Uint64Range(0, 3).Draw(t, "keep"))
 				known := map[uint64]bool{}
@@ -154,7 +160,7 @@ func TestAcknowledgedStateSurvivesCrashes(t *testing.T) {
 			}
 		}
 		h.sync()
-		seen(checked)
+		checkReplies(checked)
 	})
 }
 
@@ -260,10 +266,14 @@ func TestUnreadableDisk(t *testing.T) {
 		key, value []byte
 		want       string
 	}{
-		{numberedKey(prefixStore, 1), []byte{0xff}, "store/"},
-		{numberedKey(prefixRegion, 1), []byte{0xff}, "region/"},
-		{append([]byte{0x04}, keyIDs...), []byte{1}, "ID limit: got 1 bytes, want 8"},
-		{append([]byte{0x04}, keyCluster...), []byte{8, 2}, "cluster ID mismatch: disk has 2, configuration has 1"},
+		{key: numberedKey(prefixStore, 1), value: []byte{0xff}, want: "store/"},
+		{key: numberedKey(prefixRegion, 1), value: []byte{0xff}, want: "region/"},
+		{key: append([]byte{0x04}, keyIDs...), value: []byte{1}, want: "ID limit: got 1 bytes, want 8"},
+		{
+			key:   append([]byte{0x04}, keyCluster...),
+			value: []byte{8, 2},
+			want:  "cluster ID mismatch: disk has 2, configuration has 1",
+		},
 	} {
 		h := newMemberHarness(t)
 		batch := h.m.rep.eng.NewBatch()

@@ -361,19 +361,26 @@ func TestConfig(t *testing.T) {
 		change func(*Config)
 		want   string
 	}{
-		{func(c *Config) { c.Replicas = 9 }, "Replicas must be between 1 and 8"},
-		{func(c *Config) { c.StoreDownAfter = time.Second }, "StoreDownAfter must be at least StoreDisconnectAfter"},
-		{func(c *Config) { c.IDBatch = 0 }, "IDBatch must be positive"},
-		{func(c *Config) { c.Tick = 0 }, "Tick must be positive"},
-		{func(c *Config) { c.LogEntriesMax = 0 }, "LogEntriesMax must be positive"},
+		{change: func(c *Config) { c.Replicas = 9 }, want: "Replicas must be between 1 and 8"},
 		{
-			func(c *Config) { c.Members = []world.Addr{memberAddr(0), memberAddr(1), memberAddr(1)} },
-			"Members must be at most 7 distinct nonzero nodes",
+			change: func(c *Config) { c.StoreDownAfter = time.Second },
+			want:   "StoreDownAfter must be at least StoreDisconnectAfter",
 		},
-		{func(c *Config) { c.Members = []world.Addr{memberAddr(1)} }, "at 100/0 is not in its member list [101/0]"},
+		{change: func(c *Config) { c.IDBatch = 0 }, want: "IDBatch must be positive"},
+		{change: func(c *Config) { c.Tick = 0 }, want: "Tick must be positive"},
+		{change: func(c *Config) { c.LogEntriesMax = 0 }, want: "LogEntriesMax must be positive"},
 		{
-			func(c *Config) { c.Schedulers = []string{"shuffle"} },
-			`unknown name "shuffle" (valid: joint-state, replica, isolation, split, merge, balance-region, balance-leader, `,
+			change: func(c *Config) { c.Members = []world.Addr{memberAddr(0), memberAddr(1), memberAddr(1)} },
+			want:   "Members must be at most 7 distinct nonzero nodes",
+		},
+		{
+			change: func(c *Config) { c.Members = []world.Addr{memberAddr(1)} },
+			want:   "at 100/0 is not in its member list [101/0]",
+		},
+		{
+			change: func(c *Config) { c.Schedulers = []string{"shuffle"} },
+			want: `unknown name "shuffle" (valid: joint-state, replica, isolation, split, merge, ` +
+				`balance-region, balance-leader, `,
 		},
 	} {
 		cfg := DefaultConfig()

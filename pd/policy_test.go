@@ -34,6 +34,8 @@ func adminOperator(req *ordealpb.OperatorRequest) *ordealpb.PDRequest {
 	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Operator{Operator: req}}
 }
 
+// TestPolicyChangesArePersisted checks that schedulers, pauses and placement rules survive a
+// restart, and that adding or removing a scheduler is idempotent.
 func TestPolicyChangesArePersisted(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
@@ -60,6 +62,7 @@ func TestPolicyChangesArePersisted(t *testing.T) {
 	require.True(t, proto.Equal(want, got), "%v", got)
 	require.Equal(t, []uint64{3}, h.m.schedulers.EvictLeaderStores())
 
+	// Restart partway through the pause, which then lasts another full minute.
 	h.now = h.now.Add(40 * time.Second)
 	h.crash(0)
 	got = h.call(policyRequest(&ordealpb.PolicyRequest{})).GetPolicy().GetPolicy()
@@ -106,6 +109,8 @@ func TestInvalidPolicyChanges(t *testing.T) {
 	require.Equal(t, []string{"replica", "balance-region", "balance-leader"}, h.m.schedulers.Names())
 }
 
+// TestAdminOperators checks that an administrator can start and cancel one operator per region at a
+// time, and that invalid operators are rejected.
 func TestAdminOperators(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t, func(c *Config) { c.Schedulers = nil })
@@ -117,16 +122,18 @@ func TestAdminOperators(t *testing.T) {
 		want string // the resulting operator
 	}{
 		{
-			&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 2}},
-			"r1 ordered (admin request): transfer s1 to s2",
+			req:  &ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 2}},
+			want: "r1 ordered (admin request): transfer s1 to s2",
 		},
 		{
-			&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}}},
-			"r1 ordered (admin request): add s4:1001, then remove s3:4",
+			req: &ordealpb.OperatorRequest{
+				What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}},
+			},
+			want: "r1 ordered (admin request): add s4:1001, then remove s3:4",
 		},
 		{
-			&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}},
-			"r1 ordered (admin request): split in the middle",
+			req:  &ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}},
+			want: "r1 ordered (admin request): split in the middle",
 		},
 	} {
 		require.Equal(t, c.want, h.call(adminOperator(c.req)).GetOperator().GetOperator())
@@ -139,16 +146,24 @@ func TestAdminOperators(t *testing.T) {
 	}
 	for _, req := range []*ordealpb.OperatorRequest{
 		{},
+		// Store 1 is already the leader.
 		{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 1}},
+		// Store 4 has no peer to lead or to move.
 		{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 4}},
 		{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 4, ToStore: 3}}},
+		// Store 2 already has a peer.
 		{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 1, ToStore: 2}}},
+		// Store 9 does not exist.
 		{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 1, ToStore: 9}}},
+		// Region 7 does not exist.
 		{What: &ordealpb.OperatorRequest_MergeInto{MergeInto: 7}},
+		// A region cannot merge into itself.
 		{What: &ordealpb.OperatorRequest_MergeInto{MergeInto: 1}},
 	} {
 		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(req))
 	}
+
+	// The move that was accepted above is rejected while a peer is pending.
 	h.sendRegionHeartbeat("r1 [,) v1 c4 {s1:2,s2:3,s3:4} leader=1 term=5 pending=2")
 	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(&ordealpb.OperatorRequest{
 		What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}},

@@ -37,9 +37,10 @@ type quorumScript struct {
 	// lists are the member lists that may be in effect: that of the last acknowledged change, and
 	// all proposed since.
 	lists []*ordealpb.PDMembers
-	// lostDisk is the set of members that have lost their disks. shutDown is the set of removed
-	// members whose machines were shut down.
-	lostDisk, shutDown map[uint64]bool
+	// lostDisk is the set of members that have lost their disks.
+	lostDisk map[uint64]bool
+	// shutDown is the set of removed members whose machines were shut down.
+	shutDown map[uint64]bool
 	// inDoubtUntil is the time until which a leader may still handle an unacknowledged request.
 	inDoubtUntil time.Duration
 }
@@ -123,6 +124,7 @@ func (s *quorumScript) randomMember() int {
 	}
 }
 
+// step performs one random membership change, fault or wait.
 func (s *quorumScript) step() {
 	i := s.randomMember()
 	switch s.rng.IntN(8) {

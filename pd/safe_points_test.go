@@ -16,19 +16,23 @@ import (
 func TestSafePointsAreMonotonic(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
-	raise := func(txn, gc uint64) [2]uint64 {
+	type safePoints struct{ txn, gc uint64 }
+	raise := func(txn, gc uint64) safePoints {
 		now := h.call(&ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: &ordealpb.SafePointsRequest{
 			Raise: &pdpb.GCState{TxnSafePoint: txn, GcSafePoint: gc},
 		}}}).GetSafePoints().GetGcState()
-		return [2]uint64{now.GetTxnSafePoint(), now.GetGcSafePoint()}
+		return safePoints{txn: now.GetTxnSafePoint(), gc: now.GetGcSafePoint()}
 	}
-	require.Equal(t, [2]uint64{0, 0}, raise(0, 0))
-	require.Equal(t, [2]uint64{10, 0}, raise(10, 0))
-	require.Equal(t, [2]uint64{10, 10}, raise(5, 20), "the GC safe point must not exceed the transaction safe point")
+	require.Equal(t, safePoints{txn: 0, gc: 0}, raise(0, 0))
+	require.Equal(t, safePoints{txn: 10, gc: 0}, raise(10, 0))
+	require.Equal(t, safePoints{txn: 10, gc: 10}, raise(5, 20),
+		"the GC safe point must not exceed the transaction safe point")
 	h.crash(0)
-	require.Equal(t, [2]uint64{10, 10}, raise(0, 0))
+	require.Equal(t, safePoints{txn: 10, gc: 10}, raise(0, 0))
 }
 
+// TestGCBarriersLimitSafePoints checks that the safe points stop at the lowest barrier, even after
+// a restart, until that barrier is removed.
 func TestGCBarriersLimitSafePoints(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
@@ -48,6 +52,8 @@ func TestGCBarriersLimitSafePoints(t *testing.T) {
 	}
 	require.EqualValues(t, 10, raise(10))
 	require.EqualValues(t, 20, raise(100))
+
+	// A barrier must not be below the safe point, and must have an ID.
 	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, newRequest(&ordealpb.SafePointsRequest{
 		Barrier: &pdpb.GCBarrierInfo{BarrierId: "late", BarrierTs: 19, TtlSeconds: 100},
 	}))
@@ -56,6 +62,8 @@ func TestGCBarriersLimitSafePoints(t *testing.T) {
 	}))
 	h.crash(0)
 	require.EqualValues(t, 20, raise(100))
+
+	// A request with only an ID removes the barrier.
 	h.call(newRequest(&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: "backup"}}))
 	require.EqualValues(t, 30, raise(100))
 }

@@ -95,12 +95,15 @@ func BenchmarkHeartbeat(b *testing.B) {
 		name   string
 		change func(r *core.RegionInfo)
 	}{
-		{"unchanged", func(*core.RegionInfo) {}},
-		{"flow-changed", func(r *core.RegionInfo) { r.Load.WriteBytes++ }},
-		{"leader-changed", func(r *core.RegionInfo) {
-			r.Term++
-			r.Leader = r.Region.Peers[r.Term%3]
-		}},
+		{name: "unchanged", change: func(*core.RegionInfo) {}},
+		{name: "flow-changed", change: func(r *core.RegionInfo) { r.Load.WriteBytes++ }},
+		{
+			name: "leader-changed",
+			change: func(r *core.RegionInfo) {
+				r.Term++
+				r.Leader = r.Region.Peers[r.Term%3]
+			},
+		},
 	} {
 		b.Run(bench.name, func(b *testing.B) {
 			b.ReportAllocs()
@@ -111,7 +114,9 @@ func BenchmarkHeartbeat(b *testing.B) {
 					in = benchHeartbeats(i, reports)
 					for _, r := range in {
 						old := c.Region(r.ID())
-						r.Term, r.Leader, r.Load = old.Term, old.Leader, old.Load
+						r.Term = old.Term
+						r.Leader = old.Leader
+						r.Load = old.Load
 						bench.change(r)
 					}
 					b.StartTimer()
@@ -154,9 +159,12 @@ func BenchmarkLookup(b *testing.B) {
 		name string
 		look func() *core.RegionInfo
 	}{
-		{"by-key", func() *core.RegionInfo {
-			return s.RegionByKey(binary.BigEndian.AppendUint64([]byte("tableX_r"), rng.Uint64N(benchRegions)))
-		}},
+		{
+			name: "by-key",
+			look: func() *core.RegionInfo {
+				return s.RegionByKey(binary.BigEndian.AppendUint64([]byte("tableX_r"), rng.Uint64N(benchRegions)))
+			},
+		},
 	} {
 		b.Run(bench.name, func(b *testing.B) {
 			for range b.N {

@@ -32,16 +32,16 @@ func TestScan(t *testing.T) {
 		limit      int
 		want       []uint64
 	}{
-		{"", "", 0, []uint64{1, 2, 4, 5}},
-		{"", "", 2, []uint64{1, 2}},
-		{"b", "", 0, []uint64{1, 2, 4, 5}}, // starts inside a region
-		{"c", "", 0, []uint64{2, 4, 5}},    // starts at a region boundary
-		{"f", "", 0, []uint64{4, 5}},       // starts in a gap
-		{"f", "h", 0, nil},                 // covers exactly the gap
-		{"a", "h", 0, []uint64{1, 2}},      // ends at a region boundary
-		{"a", "h\x00", 0, []uint64{1, 2, 4}},
-		{"z", "", 0, []uint64{5}},
-		{"a", "z", 1, []uint64{1}},
+		{start: "", end: "", limit: 0, want: []uint64{1, 2, 4, 5}},
+		{start: "", end: "", limit: 2, want: []uint64{1, 2}},
+		{start: "b", end: "", limit: 0, want: []uint64{1, 2, 4, 5}}, // starts inside a region
+		{start: "c", end: "", limit: 0, want: []uint64{2, 4, 5}},    // starts at a region boundary
+		{start: "f", end: "", limit: 0, want: []uint64{4, 5}},       // starts in a gap
+		{start: "f", end: "h", limit: 0, want: nil},                 // covers exactly the gap
+		{start: "a", end: "h", limit: 0, want: []uint64{1, 2}},      // ends at a region boundary
+		{start: "a", end: "h\x00", limit: 0, want: []uint64{1, 2, 4}},
+		{start: "z", end: "", limit: 0, want: []uint64{5}},
+		{start: "a", end: "z", limit: 1, want: []uint64{1}},
 	} {
 		var got []uint64
 		for _, r := range c.Scan([]byte(tc.start), []byte(tc.end), tc.limit) {
@@ -120,6 +120,7 @@ type model struct {
 	history []*core.RegionInfo
 }
 
+// modelRegion is a region with a single peer, which is its leader.
 type modelRegion struct {
 	id, version, confVer, term, peer uint64
 	store                            uint64
@@ -143,6 +144,7 @@ func (m *model) id() uint64 {
 	return m.nextID
 }
 
+// step applies a random change to a random region and records the resulting heartbeats.
 func (m *model) step() {
 	i := m.rng.IntN(len(m.regions))
 	r := m.regions[i]
@@ -154,7 +156,10 @@ func (m *model) step() {
 		}
 		r.version++
 		right := *r
-		right.id, right.peer, right.start, right.term = m.id(), m.id(), key, 1
+		right.id = m.id()
+		right.peer = m.id()
+		right.start = key
+		right.term = 1
 		r.end = key
 		m.regions = append(m.regions[:i+1], append([]*modelRegion{&right}, m.regions[i+1:]...)...)
 		m.history = append(m.history, right.info())
@@ -167,8 +172,9 @@ func (m *model) step() {
 		r.end = next.end
 		m.regions = append(m.regions[:i+1], m.regions[i+2:]...)
 	case 2: // move
-		r.confVer += 2
-		r.store, r.peer = r.store%4+1, m.id()
+		r.confVer += 2 // one peer is added and one removed
+		r.store = r.store%4 + 1
+		r.peer = m.id()
 	case 3: // elect
 		r.term++
 	}

@@ -20,11 +20,11 @@ import (
 //
 //	put-store id=N addr=A [state=Up|Offline|Tombstone] [label=KEY:VALUE]
 //	store-heartbeat id=N [capacity=N] [available=N]
-//	boot
-//	advance by=DURATION
-//	heartbeat    (input: one region per line)
-//	lookup       (input: keys; "-" is the empty key)
-//	regions | stores
+//	boot                 start tracking liveness, and print the stores
+//	advance by=DURATION  advance time, and print the stores
+//	heartbeat            process one region heartbeat per input line
+//	lookup               print the region of each input key; "-" is the empty key
+//	regions | stores     print all regions or all stores
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {

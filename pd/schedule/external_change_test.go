@@ -46,7 +46,9 @@ func TestExternalMembershipChanges(t *testing.T) {
 	for seed := range uint64(100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newModel(1000+seed, 5+int(seed%4), 6)
-			m.lossy, m.scatterEnabled, m.peersMax = true, true, 8
+			m.lossy = true
+			m.scatterEnabled = true
+			m.peersMax = 8
 			for range 40 {
 				for range m.rng.IntN(4) {
 					m.changeExternally()

@@ -137,8 +137,11 @@ func (m *model) input() schedule.Input {
 		Rand:     m.rng,
 		Replicas: replicas,
 		Timeout:  operatorTimeout,
-		NextID:   func() uint64 { m.lastID++; return m.lastID },
-		Rules:    schedule.Rules{TolerancePercent: 1},
+		NextID: func() uint64 {
+			m.lastID++
+			return m.lastID
+		},
+		Rules: schedule.Rules{TolerancePercent: 1},
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"ordeal/world"
 )
 
+// TestSchedulerSetChanges checks that pausing, removing and adding schedulers changes which ones
+// run, and that invalid changes fail with ErrScheduler.
 func TestSchedulerSetChanges(t *testing.T) {
 	t.Parallel()
 	p, err := NewSchedulerSet("balance-leader", "replica", "evict-leader-3", "joint-state", "balance-region")
@@ -32,11 +34,17 @@ func TestSchedulerSetChanges(t *testing.T) {
 	require.NoError(t, p.Add("grant-leader-2"))
 	require.Equal(t, []string{"grant-leader-2", "balance-region", "balance-leader"}, running(0))
 	for _, err := range []error{
-		p.Add("balance-region"), p.Add("balance"), p.Add("evict-leader"), p.Add("evict-leader-x"), p.Add("evict-leader-0"),
-		p.Remove("hot-region"), p.Pause("hot-region", 0),
+		p.Add("balance-region"),  // already present
+		p.Add("balance"),         // unknown name
+		p.Add("evict-leader"),    // missing store ID
+		p.Add("evict-leader-x"),  // malformed store ID
+		p.Add("evict-leader-0"),  // invalid store ID
+		p.Remove("hot-region"),   // not present
+		p.Pause("hot-region", 0), // not present
 	} {
 		require.ErrorIs(t, err, ErrScheduler)
 	}
-	require.EqualError(t, p.Add("balance"), `scheduler: unknown name "balance" (valid: joint-state, replica, isolation, split, `+
-		`merge, balance-region, balance-leader, hot-region, scatter, evict-leader-STORE, grant-leader-STORE)`)
+	require.EqualError(t, p.Add("balance"),
+		`scheduler: unknown name "balance" (valid: joint-state, replica, isolation, split, `+
+			`merge, balance-region, balance-leader, hot-region, scatter, evict-leader-STORE, grant-leader-STORE)`)
 }
