@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// newMsgApp returns an append in term 5 with the given number of entries after index.
 func newMsgApp(to, index, commit uint64, entries int) *Message {
 	m := &Message{
 		Type:    raftpb.MsgApp.Enum(),
@@ -31,6 +32,8 @@ func newMsgAppResp(to, index uint64, reject bool) *Message {
 	return m
 }
 
+// TestCoalesceMessages checks which consecutive messages to a peer are merged: an append that only
+// carries a commit index with an adjacent append, and an acknowledgment with a later one.
 func TestCoalesceMessages(t *testing.T) {
 	t.Parallel()
 	later := newMsgApp(2, 10, 9, 1)

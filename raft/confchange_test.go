@@ -30,6 +30,7 @@ func TestConfChangeKeepsCommitIndex(t *testing.T) {
 	}, eng)
 	require.NoError(t, err)
 
+	// step appends e with the given commit index, and returns the commit index on disk.
 	step := func(e *Entry, commit uint64) (onDisk uint64) {
 		e.Term = new(uint64(6))
 		logTerm, err := g.log.Term(e.GetIndex() - 1)

@@ -18,10 +18,12 @@ type logModel struct {
 	eng       *engine.Engine
 	l         *log
 	truncated ID
-	entries   []*raftpb.Entry
-	term      uint64
-	applied   uint64
-	max       uint64
+	// entries holds the expected entries after truncated.
+	entries []*raftpb.Entry
+	// term is the term of the next appended entry.
+	term       uint64
+	applied    uint64
+	cacheBytes uint64
 }
 
 func (m *logModel) last() uint64 { return m.truncated.Index + uint64(len(m.entries)) }
@@ -51,13 +53,14 @@ func (m *logModel) append(*rapid.T) {
 	}
 }
 
+// apply advances the applied index, trims the cache and checks its size bound.
 func (m *logModel) apply(*rapid.T) {
 	m.applied = max(m.applied, m.truncated.Index)
 	if m.applied < m.l.cache.stable {
 		m.applied = rapid.Uint64Range(m.applied, m.l.cache.stable).Draw(m.t, "applied")
 	}
 	m.l.cache.trim(m.l, m.applied)
-	require.LessOrEqual(m.t, m.l.cache.bytes, 2*m.max+m.bytesAfter(min(m.applied, m.l.cache.stable)))
+	require.LessOrEqual(m.t, m.l.cache.bytes, 2*m.cacheBytes+m.bytesAfter(min(m.applied, m.l.cache.stable)))
 }
 
 func (m *logModel) bytesAfter(index uint64) (n uint64) {
@@ -81,6 +84,7 @@ func (m *logModel) compact(*rapid.T) {
 	m.truncated = at
 }
 
+// restart replaces the log with a snapshot beyond its last entry.
 func (m *logModel) restart(*rapid.T) {
 	m.term++
 	at := ID{Index: m.last() + 3, Term: m.term}
@@ -90,8 +94,9 @@ func (m *logModel) restart(*rapid.T) {
 	m.applied = at.Index
 }
 
+// reload loads the log from disk again, as after a process restart.
 func (m *logModel) reload(*rapid.T) {
-	l, err := loadLog(m.eng, 7, m.truncated, m.max)
+	l, err := loadLog(m.eng, 7, m.truncated, m.cacheBytes)
 	require.NoError(m.t, err)
 	m.l = l
 }
@@ -148,11 +153,11 @@ func TestLogMatchesModel(t *testing.T) {
 		eng, err := disk.Open()
 		require.NoError(t, err)
 		m := &logModel{t: t, eng: eng, truncated: ID{InitialIndex, InitialTerm}, term: 6, applied: InitialIndex}
-		m.max = rapid.SampledFrom([]uint64{0, 50, 500}).Draw(t, "cache")
+		m.cacheBytes = rapid.SampledFrom([]uint64{0, 50, 500}).Draw(t, "cache")
 		m.reload(t)
 		t.Repeat(map[string]func(*rapid.T){
 			"append":  m.append,
-			"more":    m.append,
+			"more":    m.append, // makes appends twice as likely
 			"apply":   m.apply,
 			"compact": m.compact,
 			"restart": m.restart,

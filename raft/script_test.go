@@ -31,22 +31,28 @@ func TestScripts(t *testing.T) {
 // script is a group of peers connected by a network that delivers messages in rounds. A crash loses
 // unsynced writes, and the "stall" command prevents a peer's disk from syncing.
 type script struct {
-	peers    []*member
+	peers []*member
+	// isolated is the set of peers whose messages, in either direction, are dropped.
 	isolated map[uint64]bool
 	// printMessages causes messages to be printed instead of delivered.
 	printMessages bool
 	out           strings.Builder
-	token         uint64
+	// token identifies the latest proposal or read.
+	token uint64
 }
 
+// member is one peer of a script, with its disk and state machine.
 type member struct {
-	id      uint64
-	disk    *engine.SimDisk
-	eng     *engine.Engine
-	g       *Group
-	inbox   []*Message
+	id    uint64
+	disk  *engine.SimDisk
+	eng   *engine.Engine
+	g     *Group
+	inbox []*Message
+	// waiting holds the work that is blocked on the next sync.
 	waiting []*Persisted
+	// durable is the disk position at the last sync. A crash loses later commits.
 	durable uint64
+	// stalled prevents the disk from syncing.
 	stalled bool
 	down    bool
 	// data is the state machine: the payloads in order.
@@ -58,24 +64,40 @@ type member struct {
 	leases    Leases
 }
 
+// run executes one command and returns its output. N is a peer ID. The commands are:
+//
+//	group voters=(N,...) [empty=(N,...)] [leases]
+//	                      start a new group; input lines give the peers' initial disk state,
+//	                      such as "2 term=7 vote=1 commit=6 log=(6,7)"
+//	campaign N            start an election
+//	tick N [n=TIMES]      advance the peer's clock by one tick of 1s
+//	step N                deliver a handwritten message; see script.step
+//	propose N DATA...     propose one entry per argument
+//	read N [any-replica]  request a read index
+//	transfer N to=N       transfer leadership
+//	change N [explicit] [add|add-learner|remove=N]...
+//	                      propose a membership change
+//	cut N..., heal N...   isolate or reconnect peers
+//	stall N, sync N       block or resume disk syncs
+//	crash N, restart N    stop a peer, losing unsynced writes, or load it from its disk
+//	compact N to=INDEX    truncate the log
+//	logs, status          print the log or the state of each peer
+//
+// With the argument "mail", any command prints messages instead of delivering them. With "leases",
+// leases last 8s and promises last 10 ticks.
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	s.out.Reset()
 	s.printMessages = d.HasArg("mail")
 	if s.printMessages {
-		// valid for any command: print messages instead of sending
 		d.CmdArgs = slices.DeleteFunc(d.CmdArgs, func(a datadriven.CmdArg) bool { return a.Key == "mail" })
 	}
 	switch d.Cmd {
-	// group voters=(1,2,3) [empty=(4)] [leases]
-	//
-	// Leases last 8s, promises last 10 ticks, and a tick is 1s. Input lines give the peers' initial
-	// disk state, such as "2 term=7 vote=1 commit=6 log=(6,7)".
 	case "group":
 		s.newGroup(d)
 	case "campaign":
 		s.peer(d).g.Campaign()
 		s.settle()
-	case "tick": // tick N [n=TIMES]
+	case "tick":
 		n := 1
 		d.MaybeScanArgs(t, "n", &n)
 		for range n {
@@ -88,9 +110,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.step(s.peer(d), d)
 	case "logs":
 		s.printLogs()
-	case "propose": // propose N data [data...]
+	case "propose":
 		s.propose(s.peer(d), d.CmdArgs[1:])
-	case "read": // read N [any-replica]
+	case "read":
 		s.token++
 		s.printf("read %d: %v", s.token, s.peer(d).g.Read(s.token, d.HasArg("any-replica")))
 		s.settle()
@@ -99,7 +121,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		d.ScanArgs(t, "to", &to)
 		s.printf("transfer: %v", s.peer(d).g.TransferLeader(to))
 		s.settle()
-	case "change": // change N [explicit] add|add-learner|remove=ID ...
+	case "change":
 		s.proposeConfChange(s.peer(d), d.CmdArgs[1:])
 	case "cut", "heal":
 		for _, a := range d.CmdArgs {
@@ -144,6 +166,7 @@ func mustParseUint(s string) uint64 {
 	return n
 }
 
+// peer returns the member named by the first argument of a command.
 func (s *script) peer(d *datadriven.TestData) *member { return s.byID(mustParseUint(d.CmdArgs[0].Key)) }
 
 func (s *script) byID(id uint64) *member {
@@ -304,6 +327,8 @@ func (s *script) runIteration(m *member) bool {
 	return busy
 }
 
+// handleReady sends the messages of rd, applies its snapshot and committed entries, and prints the
+// results of proposals and reads.
 func (s *script) handleReady(m *member, rd *Ready) {
 	if m.isLeader != m.g.IsLeader() {
 		m.isLeader = m.g.IsLeader()
