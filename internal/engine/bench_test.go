@@ -140,7 +140,10 @@ func BenchmarkScan100(b *testing.B) {
 	for i := range b.N {
 		n := 0
 		key = benchKey(key, i*7919%9_000)
-		e.Scan(key, nil, func(_, _ []byte) bool { n++; return n < 100 })
+		e.Scan(key, nil, func(_, _ []byte) bool {
+			n++
+			return n < 100
+		})
 		if n != 100 {
 			b.Fatal(n)
 		}

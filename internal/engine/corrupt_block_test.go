@@ -52,7 +52,10 @@ func TestCorruptionIsDetected(t *testing.T) {
 		view.Close()
 		for _, read := range []func(lo, hi []byte, fn func(k, v []byte) bool) error{e.ReadRange, e.ReverseReadRange} {
 			pairs := 0
-			require.True(t, isCorruptError(read(lo, hi, func(_, _ []byte) bool { pairs++; return true })))
+			require.True(t, isCorruptError(read(lo, hi, func(_, _ []byte) bool {
+				pairs++
+				return true
+			})))
 			require.Less(t, pairs, 500)
 		}
 		_, ok := e.Get(RegionStateKey(1))
@@ -242,7 +245,13 @@ func TestBlockOverlaps(t *testing.T) {
 		start, end string
 		want       bool
 	}{
-		{"", "b", false}, {"", "b0", true}, {"a", "z", true}, {"d", "d0", true}, {"f", "", true}, {"g", "", false}, {"", "", true},
+		{start: "", end: "b", want: false},
+		{start: "", end: "b0", want: true},
+		{start: "a", end: "z", want: true},
+		{start: "d", end: "d0", want: true},
+		{start: "f", end: "", want: true},
+		{start: "g", end: "", want: false},
+		{start: "", end: "", want: true},
 	} {
 		require.Equal(t, c.want, b.Overlaps([]byte(c.start), []byte(c.end)), "[%q, %q)", c.start, c.end)
 	}

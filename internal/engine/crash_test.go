@@ -282,9 +282,12 @@ func TestNoGoroutineLeaks(t *testing.T) {
 	}
 }
 
+// TestCrashFSKeepsSyncedData checks that a crash keeps only synced file contents and synced
+// directory entries, and discards all changes made between freeze and thaw.
 func TestCrashFSKeepsSyncedData(t *testing.T) {
 	t.Parallel()
 	fs := newCrashFS()
+	// write creates a file. With sync, it syncs content and then appends an unsynced "tail".
 	write := func(name, content string, sync bool) {
 		f, err := fs.Create(simDir+"/"+name, "")
 		require.NoError(t, err)

@@ -168,6 +168,7 @@ type fullFS struct {
 	full atomic.Bool
 }
 
+// fullFile is a table file of a fullFS.
 type fullFile struct {
 	vfs.File
 	fs *fullFS

@@ -52,6 +52,8 @@ func dump(e *Engine, start, end string) string {
 	return out
 }
 
+// TestBatch checks that the operations of a batch take effect in order at the commit, and that only
+// a non-empty batch advances the disk position.
 func TestBatch(t *testing.T) {
 	onBothDisks(t, func(t *testing.T, d Disk) {
 		e := open(t, d)
@@ -127,27 +129,31 @@ func TestGet(t *testing.T) {
 	})
 }
 
+// TestScan checks scan bounds and early termination in both directions. An empty end key limits a
+// scan to the keys that share the first byte of the start key.
 func TestScan(t *testing.T) {
 	onBothDisks(t, func(t *testing.T, d Disk) {
 		e := open(t, d)
 		commit(e, [2]string{"a1", ""}, [2]string{"a2", ""}, [2]string{"a3", ""}, [2]string{"b1", ""},
 			[2]string{"\xff\xff", ""})
+		const noLimit = 99 // longer than any output
 		for _, c := range []struct {
 			start, end string
-			limit      int
-			forward    string
-			backward   string
+			// limit is the output length, in bytes, at which the scan stops.
+			limit    int
+			forward  string
+			backward string
 		}{
-			{"a1", "a3", 99, "a1 a2 ", "a2 a1 "},
-			{"a1", "a3", 1, "a1 ", "a2 "},
-			{"a2", "", 99, "a2 a3 ", "a3 a2 "},
-			{"b", "", 99, "b1 ", "b1 "},
-			{"c", "", 99, "", ""},
-			{"\xff", "", 99, "\xff\xff ", "\xff\xff "},
-			{"", "", 99, "a1 a2 a3 b1 \xff\xff ", "\xff\xff b1 a3 a2 a1 "},
-			{"", "a2", 99, "a1 ", "a1 "},
-			{"a3", "a1", 99, "", ""},
-			{"a1", "a1", 99, "", ""},
+			{start: "a1", end: "a3", limit: noLimit, forward: "a1 a2 ", backward: "a2 a1 "},
+			{start: "a1", end: "a3", limit: 1, forward: "a1 ", backward: "a2 "},
+			{start: "a2", end: "", limit: noLimit, forward: "a2 a3 ", backward: "a3 a2 "},
+			{start: "b", end: "", limit: noLimit, forward: "b1 ", backward: "b1 "},
+			{start: "c", end: "", limit: noLimit, forward: "", backward: ""},
+			{start: "\xff", end: "", limit: noLimit, forward: "\xff\xff ", backward: "\xff\xff "},
+			{start: "", end: "", limit: noLimit, forward: "a1 a2 a3 b1 \xff\xff ", backward: "\xff\xff b1 a3 a2 a1 "},
+			{start: "", end: "a2", limit: noLimit, forward: "a1 ", backward: "a1 "},
+			{start: "a3", end: "a1", limit: noLimit, forward: "", backward: ""},
+			{start: "a1", end: "a1", limit: noLimit, forward: "", backward: ""},
 		} {
 			got := ""
 			collect := func(k, _ []byte) bool {
@@ -187,7 +193,12 @@ func TestHash(t *testing.T) {
 		for _, c := range []struct {
 			key, value string
 			pairs      int
-		}{{"ab", "c", 1}, {"ab", "", 1}, {"a", "bc", 2}, {"b", "", 3}} {
+		}{
+			{key: "ab", value: "c", pairs: 1},
+			{key: "ab", value: "", pairs: 1},
+			{key: "a", value: "bc", pairs: 2},
+			{key: "b", value: "", pairs: 3},
+		} {
 			commit(e, [2]string{c.key, c.value})
 			h, pairs := e.Hash(nil, nil)
 			require.Equal(t, c.pairs, pairs)

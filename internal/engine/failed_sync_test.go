@@ -96,7 +96,10 @@ func TestPowerLossAfterFailedSync(t *testing.T) {
 	writeNumbered(open(t, d), 0, 3, 10)
 	require.Equal(t, uint64(3), d.FailSync(0, 3))
 	records := func() (n int) {
-		require.NoError(t, wal.Scan(logDir{d.fs, simDir}, func(wal.Record) error { n++; return nil }))
+		require.NoError(t, wal.Scan(logDir{d.fs, simDir}, func(wal.Record) error {
+			n++
+			return nil
+		}))
 		return n
 	}
 	require.Equal(t, 3, records())

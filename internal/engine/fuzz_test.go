@@ -40,7 +40,8 @@ func FuzzKeys(f *testing.F) {
 		} {
 			require.False(t, within(k, start, end), "%x", k)
 		}
-		if start, end = PDRange(string(a)); len(end) > 0 {
+		start, end = PDRange(string(a))
+		if len(end) > 0 {
 			require.Equal(t, bytes.HasPrefix(b, a), within(PDKey(string(b)), start, end))
 		}
 		// Any input that decodes must re-encode to the same bytes.

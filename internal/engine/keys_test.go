@@ -28,6 +28,7 @@ func TestKeysSortAsDocumented(t *testing.T) {
 	}
 }
 
+// TestKeyRanges checks each key range against the keys just inside and just outside its bounds.
 func TestKeyRanges(t *testing.T) {
 	t.Parallel()
 	pair := func(start, end []byte) [2][]byte { return [2][]byte{start, end} }
@@ -38,49 +39,58 @@ func TestKeyRanges(t *testing.T) {
 		outside [][]byte
 	}{
 		{
-			"log", pair(RaftLogRange(7, 3, 5)),
-			[][]byte{RaftLogKey(7, 3), RaftLogKey(7, 4)},
-			[][]byte{RaftLogKey(7, 2), RaftLogKey(7, 5), HardStateKey(7), RaftLogKey(6, 3), RaftLogKey(8, 3)},
+			name:    "log",
+			bounds:  pair(RaftLogRange(7, 3, 5)),
+			inside:  [][]byte{RaftLogKey(7, 3), RaftLogKey(7, 4)},
+			outside: [][]byte{RaftLogKey(7, 2), RaftLogKey(7, 5), HardStateKey(7), RaftLogKey(6, 3), RaftLogKey(8, 3)},
 		},
 		{
-			"Raft state of a region", pair(RegionRaftRange(7)),
-			[][]byte{RaftLogKey(7, 0), RaftLogKey(7, math.MaxUint64), HardStateKey(7), ApplyStateKey(7)},
-			[][]byte{ApplyStateKey(6), RaftLogKey(8, 0), RegionStateKey(7)},
+			name:    "Raft state of a region",
+			bounds:  pair(RegionRaftRange(7)),
+			inside:  [][]byte{RaftLogKey(7, 0), RaftLogKey(7, math.MaxUint64), HardStateKey(7), ApplyStateKey(7)},
+			outside: [][]byte{ApplyStateKey(6), RaftLogKey(8, 0), RegionStateKey(7)},
 		},
 		{
-			"Raft state of region 255", pair(RegionRaftRange(255)),
-			[][]byte{RaftLogKey(255, 0), ApplyStateKey(255)},
-			[][]byte{ApplyStateKey(254), RaftLogKey(256, 0)},
+			name:    "Raft state of region 255",
+			bounds:  pair(RegionRaftRange(255)),
+			inside:  [][]byte{RaftLogKey(255, 0), ApplyStateKey(255)},
+			outside: [][]byte{ApplyStateKey(254), RaftLogKey(256, 0)},
 		},
 		{
-			"Raft state of the last region", pair(RegionRaftRange(math.MaxUint64)),
-			[][]byte{RaftLogKey(math.MaxUint64, 0), ApplyStateKey(math.MaxUint64)},
-			[][]byte{ApplyStateKey(math.MaxUint64 - 1), RegionStateKey(0)},
+			name:    "Raft state of the last region",
+			bounds:  pair(RegionRaftRange(math.MaxUint64)),
+			inside:  [][]byte{RaftLogKey(math.MaxUint64, 0), ApplyStateKey(math.MaxUint64)},
+			outside: [][]byte{ApplyStateKey(math.MaxUint64 - 1), RegionStateKey(0)},
 		},
 		{
-			"region states", pair(RegionStateRange()),
-			[][]byte{RegionStateKey(0), RegionStateKey(math.MaxUint64)},
-			[][]byte{ApplyStateKey(math.MaxUint64), PDKey("")},
+			name:    "region states",
+			bounds:  pair(RegionStateRange()),
+			inside:  [][]byte{RegionStateKey(0), RegionStateKey(math.MaxUint64)},
+			outside: [][]byte{ApplyStateKey(math.MaxUint64), PDKey("")},
 		},
 		{
-			"PD names with a prefix", pair(PDRange("region/")),
-			[][]byte{PDKey("region/"), PDKey("region/\xff")},
-			[][]byte{PDKey("region"), PDKey("region0"), PDKey("store/1")},
+			name:    "PD names with a prefix",
+			bounds:  pair(PDRange("region/")),
+			inside:  [][]byte{PDKey("region/"), PDKey("region/\xff")},
+			outside: [][]byte{PDKey("region"), PDKey("region0"), PDKey("store/1")},
 		},
 		{
-			"all PD names", pair(PDRange("")),
-			[][]byte{PDKey(""), PDKey("\xff\xff")},
-			[][]byte{RegionStateKey(math.MaxUint64), DataKey(nil)},
+			name:    "all PD names",
+			bounds:  pair(PDRange("")),
+			inside:  [][]byte{PDKey(""), PDKey("\xff\xff")},
+			outside: [][]byte{RegionStateKey(math.MaxUint64), DataKey(nil)},
 		},
 		{
-			"data", pair(DataRange([]byte("b"), []byte("d"))),
-			[][]byte{DataKey([]byte("b")), DataKey([]byte("c\xff"))},
-			[][]byte{DataKey([]byte("a\xff")), DataKey([]byte("d"))},
+			name:    "data",
+			bounds:  pair(DataRange([]byte("b"), []byte("d"))),
+			inside:  [][]byte{DataKey([]byte("b")), DataKey([]byte("c\xff"))},
+			outside: [][]byte{DataKey([]byte("a\xff")), DataKey([]byte("d"))},
 		},
 		{
-			"all data", pair(DataRange(nil, nil)),
-			[][]byte{DataKey(nil), DataKey([]byte("\xff\xff\xff"))},
-			[][]byte{PDKey("\xff"), {spaceData + 1}},
+			name:    "all data",
+			bounds:  pair(DataRange(nil, nil)),
+			inside:  [][]byte{DataKey(nil), DataKey([]byte("\xff\xff\xff"))},
+			outside: [][]byte{PDKey("\xff"), {spaceData + 1}},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -98,6 +108,8 @@ func TestKeyRanges(t *testing.T) {
 	}
 }
 
+// TestKeysDecode checks that each decoder inverts its encoder, and rejects keys of another kind or
+// length.
 func TestKeysDecode(t *testing.T) {
 	t.Parallel()
 	for _, n := range []uint64{0, 1, 255, 256, math.MaxUint64} {
@@ -115,7 +127,7 @@ func TestKeysDecode(t *testing.T) {
 		StoreIdentKey(),
 		HardStateKey(1),
 		RegionStateKey(1),
-		RaftLogKey(1, 2)[:17],
+		RaftLogKey(1, 2)[:17], // truncated
 		append(RaftLogKey(1, 2), 0),
 	} {
 		_, _, ok := DecodeRaftLogKey(k)

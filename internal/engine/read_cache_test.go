@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
+// TestReadCachedEqualsRead checks that ReadCached agrees with Get after any sequence of writes, and
+// that the cache stays within its size limit.
 func TestReadCachedEqualsRead(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -27,6 +29,7 @@ func TestReadCachedEqualsRead(t *testing.T) {
 			"commit":       func(*rapid.T) { e.Commit(b) },
 			"discard":      func(*rapid.T) { b.Reset() },
 			"excise":       func(t *rapid.T) { require.NoError(t, e.Excise(key(t), DataKey([]byte{6}))) },
+			// rapid runs the unnamed action after every other action.
 			"": func(t *rapid.T) {
 				k := key(t)
 				want, exists := e.Get(k)

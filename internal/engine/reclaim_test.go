@@ -212,8 +212,11 @@ func TestCompactFailsBeforeTheDiskIsFull(t *testing.T) {
 func TestReclaimWaitsUntilQuietOrNearlyFull(t *testing.T) {
 	t.Parallel()
 	for name, reclaim := range map[string]func(*Engine){
-		"quiet":       func(e *Engine) { e.Reclaim(Demand{}) },
-		"nearly full": func(e *Engine) { commitEach(e, churn); e.Reclaim(Demand{LowSpace: true}) },
+		"quiet": func(e *Engine) { e.Reclaim(Demand{}) },
+		"nearly full": func(e *Engine) {
+			commitEach(e, churn)
+			e.Reclaim(Demand{LowSpace: true})
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -17,7 +17,10 @@ func (b *fakeCompactionDB) GetWaitingCompaction() (bool, pebble.WaitingCompactio
 	return true, pebble.WaitingCompaction{}
 }
 
-func (b *fakeCompactionDB) Schedule(pebble.CompactionGrantHandle) bool { b.running++; return true }
+func (b *fakeCompactionDB) Schedule(pebble.CompactionGrantHandle) bool {
+	b.running++
+	return true
+}
 
 func TestSchedulerStartsWaitingCompactions(t *testing.T) {
 	db, s := &fakeCompactionDB{allowed: 1}, newScheduler()

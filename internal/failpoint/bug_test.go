@@ -45,6 +45,8 @@ func main() {
 }
 `
 
+// TestPlantedBugs builds sampleMain with four planted changes, and checks that each takes effect
+// only when its failpoint is enabled, without shifting line numbers or modifying the source tree.
 func TestPlantedBugs(t *testing.T) {
 	t.Parallel()
 	goBin, gofail := gofailDir(t)
@@ -84,6 +86,7 @@ main.go
 	bin := filepath.Join(root, "bugged")
 	out, err := runCommand(root, goBin, "build", "-o", bin, "-overlay="+overlay, ".")
 	require.NoError(t, err, out)
+	// The program prints sum(3) and the position of its Println, line 34 of sampleMain.
 	for want, on := range map[string][]string{
 		"6 /main.go:34\n": nil,
 		"/" + BugDir + "/puts-in.txt:5\n106 /main.go:34\n": {"bug_puts_in_1"},

@@ -24,40 +24,40 @@ import (
 // reproducible, so it must not depend on the wall clock, goroutine scheduling, unseeded randomness
 // or map order. The check covers the non-test files of all other packages in the module.
 var exemptPackages = []struct{ pkg, why string }{
-	{"world/real", "implements the real runtime"},
-	{"system/server/...", "serves real clients from a real node"},
-	{"system/client/...", "used by real applications"},
-	{"cmd/...", "commands run outside the simulation"},
-	{"harness/driver", "distributes runs across CPUs but is not part of one"},
-	{"harness/nightly", "schedules runs but is not part of one"},
-	{"harness/results", "reads the files of finished runs"},
-	{"harness/process/...", "manages real processes"},
-	{"harness/adapters/...", "manages real processes"},
-	{"harness/internal/...", "manages real processes"},
-	{"cluster/ordealkv", "manages real processes"},
-	{"cluster/daemon/...", "runs real clusters"},
-	{"cluster/simtest/runner/...", "distributes runs across processes but is not part of one"},
-	{"cmd/internal/serve", "displays finished runs"},
-	{"world/secure", "certificates are only used on real connections"},
-	{"internal/engine/osmem", "manages the memory of a real process"},
-	{"internal/failpoint", "runs at build time"},
-	{"harness/simproc/...", "connects real processes to a run"},
-	{"internal/browsertest", "used only by tests"},
-	{"internal/testutil", "used only by tests"},
-	{"cluster/servertest", "used only by tests"},
-	{"internal/proto/...", "generated code starts no background work"},
+	{pkg: "world/real", why: "implements the real runtime"},
+	{pkg: "system/server/...", why: "serves real clients from a real node"},
+	{pkg: "system/client/...", why: "used by real applications"},
+	{pkg: "cmd/...", why: "commands run outside the simulation"},
+	{pkg: "harness/driver", why: "distributes runs across CPUs but is not part of one"},
+	{pkg: "harness/nightly", why: "schedules runs but is not part of one"},
+	{pkg: "harness/results", why: "reads the files of finished runs"},
+	{pkg: "harness/process/...", why: "manages real processes"},
+	{pkg: "harness/adapters/...", why: "manages real processes"},
+	{pkg: "harness/internal/...", why: "manages real processes"},
+	{pkg: "cluster/ordealkv", why: "manages real processes"},
+	{pkg: "cluster/daemon/...", why: "runs real clusters"},
+	{pkg: "cluster/simtest/runner/...", why: "distributes runs across processes but is not part of one"},
+	{pkg: "cmd/internal/serve", why: "displays finished runs"},
+	{pkg: "world/secure", why: "certificates are only used on real connections"},
+	{pkg: "internal/engine/osmem", why: "manages the memory of a real process"},
+	{pkg: "internal/failpoint", why: "runs at build time"},
+	{pkg: "harness/simproc/...", why: "connects real processes to a run"},
+	{pkg: "internal/browsertest", why: "used only by tests"},
+	{pkg: "internal/testutil", why: "used only by tests"},
+	{pkg: "cluster/servertest", why: "used only by tests"},
+	{pkg: "internal/proto/...", why: "generated code starts no background work"},
 }
 
 // exemptFiles lists exempt files, as path.Match patterns, in packages that are
 // otherwise checked. An entry that suppresses no violation must be removed.
 var exemptFiles = []struct{ files, why string }{
-	{"cluster/remote.go", "queries a real cluster"},
-	{"cluster/single_node.go", "exposes the state of a real node"},
-	{"internal/engine/reclaim_real.go", "compacts a real disk in the background"},
-	{"internal/engine/space_guard.go", "delays the compactions of a real disk"},
-	{"checker/parallel.go", "checks the histories of finished runs in parallel"},
-	{"harness/wall.go", "executes runs in real time and measures the duration of simulated ones"},
-	{"harness/runner.go", "waits for a run or a signal but is not part of the run"},
+	{files: "cluster/remote.go", why: "queries a real cluster"},
+	{files: "cluster/single_node.go", why: "exposes the state of a real node"},
+	{files: "internal/engine/reclaim_real.go", why: "compacts a real disk in the background"},
+	{files: "internal/engine/space_guard.go", why: "delays the compactions of a real disk"},
+	{files: "checker/parallel.go", why: "checks the histories of finished runs in parallel"},
+	{files: "harness/wall.go", why: "executes runs in real time and measures the duration of simulated ones"},
+	{files: "harness/runner.go", why: "waits for a run or a signal but is not part of the run"},
 }
 
 var bannedImports = map[string]string{
@@ -90,6 +90,8 @@ var bannedFunctions = map[string]string{
 	"time.Until":                "use the time passed to Step, or Proc.Now",
 }
 
+// TestSimulatedCodeIsDeterministic checks that simulated packages use no source of nondeterminism
+// outside the exempt files, and that every exemption is still needed.
 func TestSimulatedCodeIsDeterministic(t *testing.T) {
 	t.Parallel()
 	repo := load(t)

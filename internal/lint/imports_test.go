@@ -17,25 +17,40 @@ var layers = []struct {
 	imports []string
 	why     string
 }{
-	{"world", nil, "clocks, networks and disks must not depend on the code that uses them"},
-	{"internal", []string{"world"}, "storage, messages and events depend on neither the store nor the harness"},
-	{"raft", []string{"world", "internal"}, "a Raft group depends on its log, not on the store"},
-	{"pd", []string{"world", "internal", "raft"}, "PD reaches stores by messages only"},
+	{dir: "world", imports: nil, why: "clocks, networks and disks must not depend on the code that uses them"},
 	{
-		"system",
-		[]string{"world", "internal", "raft"},
-		"a store reaches PD by messages only, and does not depend on test code",
+		dir:     "internal",
+		imports: []string{"world"},
+		why:     "storage, messages and events depend on neither the store nor the harness",
 	},
-	{"nemesis", []string{"world"}, "faults apply to any system"},
-	{"checker", []string{"world", "internal"}, "histories come from any system"},
-	{"workloads", []string{"world", "checker"}, "workloads run against any system"},
-	{"harness", []string{"world", "nemesis", "checker", "workloads"}, "the harness does not depend on the store"},
-	{"cluster", []string{"world", "internal", "raft", "pd", "system", "nemesis", "checker", "workloads", "harness"},
-		"this is the only layer that combines the store and the harness"},
 	{
-		"cmd",
-		[]string{"world", "internal", "pd", "system", "checker", "harness", "cluster"},
-		"commands only parse flags and print",
+		dir:     "raft",
+		imports: []string{"world", "internal"},
+		why:     "a Raft group depends on its log, not on the store",
+	},
+	{dir: "pd", imports: []string{"world", "internal", "raft"}, why: "PD reaches stores by messages only"},
+	{
+		dir:     "system",
+		imports: []string{"world", "internal", "raft"},
+		why:     "a store reaches PD by messages only, and does not depend on test code",
+	},
+	{dir: "nemesis", imports: []string{"world"}, why: "faults apply to any system"},
+	{dir: "checker", imports: []string{"world", "internal"}, why: "histories come from any system"},
+	{dir: "workloads", imports: []string{"world", "checker"}, why: "workloads run against any system"},
+	{
+		dir:     "harness",
+		imports: []string{"world", "nemesis", "checker", "workloads"},
+		why:     "the harness does not depend on the store",
+	},
+	{
+		dir:     "cluster",
+		imports: []string{"world", "internal", "raft", "pd", "system", "nemesis", "checker", "workloads", "harness"},
+		why:     "this is the only layer that combines the store and the harness",
+	},
+	{
+		dir:     "cmd",
+		imports: []string{"world", "internal", "pd", "system", "checker", "harness", "cluster"},
+		why:     "commands only parse flags and print",
 	},
 }
 
@@ -46,15 +61,27 @@ var restrictedLibraries = []struct {
 	only    []string
 	why     string
 }{
-	{"go.etcd.io/raft/v3", []string{"raft", "world/raftjitter"},
-		"package raft encapsulates the library, so that its contract is upheld in one place; " +
-			"raftjitter works with any user of the library"},
-	{"github.com/cockroachdb/pebble", []string{"internal/engine"},
-		"all disk access goes through the engine, so that durability is decided in one place"},
-	{"google.golang.org/grpc", []string{"system/server", "system/client/...", "harness/adapters/etcd"},
-		"nodes use their own framing; gRPC is only for clients"},
-	{"go.etcd.io/gofail", []string{"system/store", "cluster/sim", "cluster/simtest/..."},
-		"the store declares failpoints, and only the simulation enables them"},
+	{
+		library: "go.etcd.io/raft/v3",
+		only:    []string{"raft", "world/raftjitter"},
+		why: "package raft encapsulates the library, so that its contract is upheld in one place; " +
+			"raftjitter works with any user of the library",
+	},
+	{
+		library: "github.com/cockroachdb/pebble",
+		only:    []string{"internal/engine"},
+		why:     "all disk access goes through the engine, so that durability is decided in one place",
+	},
+	{
+		library: "google.golang.org/grpc",
+		only:    []string{"system/server", "system/client/...", "harness/adapters/etcd"},
+		why:     "nodes use their own framing; gRPC is only for clients",
+	},
+	{
+		library: "go.etcd.io/gofail",
+		only:    []string{"system/store", "cluster/sim", "cluster/simtest/..."},
+		why:     "the store declares failpoints, and only the simulation enables them",
+	},
 }
 
 // requiredDirectories lists the top-level directories required by the project's specification.

@@ -72,6 +72,7 @@ func load(t *testing.T) repository {
 	return repo
 }
 
+// loadRepository reads the text files under root and parses the Go files outside testdata.
 func loadRepository(root fs.FS) (repository, error) {
 	repo := repository{fset: token.NewFileSet(), texts: make(map[string][]byte)}
 	var nested []string
@@ -92,6 +93,7 @@ func loadRepository(root fs.FS) (repository, error) {
 		if err != nil {
 			return err
 		}
+		// Like Git, treat a file as binary if its first 8000 bytes contain a NUL.
 		if bytes.IndexByte(content[:min(len(content), 8000)], 0) >= 0 {
 			return nil
 		}

@@ -28,6 +28,8 @@ func countLines(source []byte) (n int) {
 	return n
 }
 
+// TestLengths checks the length limits of files and functions, except in tests and generated code.
+// Each entry in lengthExceptions must match the current length exactly.
 func TestLengths(t *testing.T) {
 	t.Parallel()
 	repo := load(t)

@@ -27,6 +27,8 @@ var storeComponents = map[string][]string{
 	"turn":        {"turn.go", "unsynced.go"},
 }
 
+// TestStoreComponentsOwnTheirFields checks that a component's fields are used only in the files
+// listed in storeComponents. A composite literal may initialize the fields anywhere.
 func TestStoreComponentsOwnTheirFields(t *testing.T) {
 	t.Parallel()
 	repo := load(t)
@@ -42,7 +44,7 @@ func TestStoreComponentsOwnTheirFields(t *testing.T) {
 		ast.Inspect(file.syntax, func(node ast.Node) bool {
 			if part, ok := node.(*ast.TypeSpec); ok && embedsStore(part) {
 				if storeComponents[part.Name.Name] == nil {
-					t.Errorf("%s is a store component: add its files to partsOfStore", part.Name.Name)
+					t.Errorf("%s is a store component: add its files to storeComponents", part.Name.Name)
 				}
 				for field := range info.Types[part.Type].Type.(*types.Struct).Fields() {
 					if !field.Embedded() {
@@ -54,12 +56,12 @@ func TestStoreComponentsOwnTheirFields(t *testing.T) {
 		})
 	}
 	for _, file := range files {
-		setUp := make(map[ast.Node]bool)
+		literalKeys := make(map[ast.Node]bool)
 		ast.Inspect(file.syntax, func(node ast.Node) bool {
 			if pair, ok := node.(*ast.KeyValueExpr); ok {
-				setUp[pair.Key] = true
+				literalKeys[pair.Key] = true
 			}
-			if name, ok := node.(*ast.Ident); ok && !setUp[name] && owner[info.Uses[name]] != "" {
+			if name, ok := node.(*ast.Ident); ok && !literalKeys[name] && owner[info.Uses[name]] != "" {
 				part := owner[info.Uses[name]]
 				if !slices.ContainsFunc(storeComponents[part], func(pattern string) bool {
 					own, err := path.Match("system/store/"+pattern, file.path)

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
+// node is a sample of in-memory state, with a pointer cycle and fields that carry restart tags.
 type node struct {
 	self    *node
 	regions map[uint64]*metapb.Region
@@ -52,6 +53,8 @@ func put(eng *engine.Engine, keys ...[]byte) {
 	eng.Commit(b)
 }
 
+// TestDiff changes a live node and compares it with a freshly loaded one. An empty want means that
+// Diff must ignore the change.
 func TestDiff(t *testing.T) {
 	t.Parallel()
 	eng := openDisk(t)
@@ -60,14 +63,33 @@ func TestDiff(t *testing.T) {
 		change func(*node)
 		want   string
 	}{
-		{func(n *node) { n.queue, n.shared, n.voters = [][]byte{nil}, []int{1}, []uint64{2, 1} }, ""},
-		{func(n *node) { n.peer = &metapb.Peer{Role: metapb.PeerRole_Learner} }, ""},
-		{func(n *node) { n.regions[7].StartKey = []byte{}; wire.Marshal(n.regions[7]) }, ""},
-		{func(n *node) { n.peer = &metapb.Peer{Id: 3} }, "peer.Id is 3 in memory, but 0 after a restart"},
-		{func(n *node) { n.voters[0] = 3 }, "voters is [3 2] in memory, but [1 2]"},
-		{func(n *node) { n.index.Set(1, "b") }, "index[0] is b in memory, but a"},
-		{func(n *node) { delete(n.regions, 7) }, "regions[7] is absent in memory, but present"},
-		{func(n *node) { n.regions[7].EndKey = []byte("k") }, "last written by restart.put from restart.TestDiff"},
+		{
+			change: func(n *node) {
+				n.queue = [][]byte{nil}
+				n.shared = []int{1}
+				n.voters = []uint64{2, 1}
+			},
+			want: "",
+		},
+		{change: func(n *node) { n.peer = &metapb.Peer{Role: metapb.PeerRole_Learner} }, want: ""},
+		{
+			change: func(n *node) {
+				n.regions[7].StartKey = []byte{}
+				wire.Marshal(n.regions[7])
+			},
+			want: "",
+		},
+		{
+			change: func(n *node) { n.peer = &metapb.Peer{Id: 3} },
+			want:   "peer.Id is 3 in memory, but 0 after a restart",
+		},
+		{change: func(n *node) { n.voters[0] = 3 }, want: "voters is [3 2] in memory, but [1 2]"},
+		{change: func(n *node) { n.index.Set(1, "b") }, want: "index[0] is b in memory, but a"},
+		{change: func(n *node) { delete(n.regions, 7) }, want: "regions[7] is absent in memory, but present"},
+		{
+			change: func(n *node) { n.regions[7].EndKey = []byte("k") },
+			want:   "last written by restart.put from restart.TestDiff",
+		},
 	} {
 		live := newNode()
 		c.change(live)
@@ -77,6 +99,7 @@ func TestDiff(t *testing.T) {
 	}
 }
 
+// TestStray checks that Stray reports a key on disk until the restarted node reads or claims it.
 func TestStray(t *testing.T) {
 	t.Parallel()
 	eng := openDisk(t)
@@ -99,9 +122,12 @@ func TestStray(t *testing.T) {
 	require.Empty(t, twin.Stray())
 }
 
+// TestLeak checks that Leak reports collections that outgrow their limits, and open engine views
+// that the node no longer references.
 func TestLeak(t *testing.T) {
 	t.Parallel()
-	eng, live := openDisk(t), newNode()
+	eng := openDisk(t)
+	live := newNode()
 	twin := &Twin{
 		Live:    live,
 		Loaded:  newNode(),
@@ -109,8 +135,11 @@ func TestLeak(t *testing.T) {
 		Members: 3,
 		Limits:  map[string]int{"node.history": 10},
 	}
-	live.queue, live.history, live.shared = make([][]byte, 5), make([]record, 15), make([]int, 100)
-	live.history[0].steps, live.view = make([]int, 100), eng.View()
+	live.queue = make([][]byte, 5)
+	live.history = make([]record, 15)
+	live.shared = make([]int, 100)
+	live.history[0].steps = make([]int, 100)
+	live.view = eng.View()
 	require.Empty(t, twin.Leak(1))
 
 	live.history = append(live.history, record{})

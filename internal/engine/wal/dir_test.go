@@ -18,17 +18,22 @@ type memDir struct {
 	mu    sync.Mutex
 	files map[string]*memFile
 	syncs int
-	// failErr is returned by writes and syncs, and failSync by syncs only. As on Linux, data that a
-	// sync failed to write remains readable but is not retried by the next sync.
-	failErr, failSync error
+	// failErr is returned by writes and syncs.
+	failErr error
+	// failSync is returned by syncs only. As on Linux, data that a sync failed to write remains
+	// readable but is not retried by the next sync.
+	failSync error
 	// onSync, if set, is called before each file sync.
 	onSync func()
 }
 
+// memFile is a file in a memDir.
 type memFile struct {
 	dir *memDir
-	// data is the content visible to reads, and synced is the content that survives a power loss.
-	data, synced []byte
+	// data is the content visible to reads.
+	data []byte
+	// synced is the content that survives a power loss.
+	synced []byte
 	// dirty is the set of sectors that the next sync writes.
 	dirty   map[int]bool
 	handles int

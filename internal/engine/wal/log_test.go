@@ -67,6 +67,8 @@ func TestReopen(t *testing.T) {
 	}
 }
 
+// TestRead checks that a record is readable at its address before a sync, after a sync and after
+// reopening the log, and that reading a released segment panics.
 func TestRead(t *testing.T) {
 	t.Parallel()
 	dir := newMemDir()

@@ -16,15 +16,15 @@ func TestInRange(t *testing.T) {
 		key, start, end string
 		want            bool
 	}{
-		{"b", "a", "c", true},
-		{"a", "a", "c", true},  // start is inclusive
-		{"c", "a", "c", false}, // end is exclusive
-		{"", "", "", true},
-		{"", "", "a", true},
-		{"", "a", "", false},
-		{"zzz", "a", "", true},
-		{"a\x00", "a", "a\x00", false},
-		{"a", "a", "a\x00", true},
+		{key: "b", start: "a", end: "c", want: true},
+		{key: "a", start: "a", end: "c", want: true},  // start is inclusive
+		{key: "c", start: "a", end: "c", want: false}, // end is exclusive
+		{key: "", start: "", end: "", want: true},
+		{key: "", start: "", end: "a", want: true},
+		{key: "", start: "a", end: "", want: false},
+		{key: "zzz", start: "a", end: "", want: true},
+		{key: "a\x00", start: "a", end: "a\x00", want: false},
+		{key: "a", start: "a", end: "a\x00", want: true},
 	} {
 		got := InRange([]byte(c.key), []byte(c.start), []byte(c.end))
 		require.Equalf(t, c.want, got, "%q in [%q,%q)", c.key, c.start, c.end)
@@ -39,14 +39,14 @@ func TestOverlaps(t *testing.T) {
 		a, b [2]string
 		want bool
 	}{
-		{[2]string{"", ""}, [2]string{"", ""}, true},
-		{[2]string{"a", "b"}, [2]string{"b", "c"}, false},
-		{[2]string{"a", "c"}, [2]string{"b", "c"}, true},
-		{[2]string{"a", "d"}, [2]string{"b", "c"}, true},
-		{[2]string{"", "b"}, [2]string{"b", ""}, false},
-		{[2]string{"", "b"}, [2]string{"", "a"}, true},
-		{[2]string{"m", ""}, [2]string{"z", ""}, true},
-		{[2]string{"m", ""}, [2]string{"a", "m"}, false},
+		{a: [2]string{"", ""}, b: [2]string{"", ""}, want: true},
+		{a: [2]string{"a", "b"}, b: [2]string{"b", "c"}, want: false},
+		{a: [2]string{"a", "c"}, b: [2]string{"b", "c"}, want: true},
+		{a: [2]string{"a", "d"}, b: [2]string{"b", "c"}, want: true},
+		{a: [2]string{"", "b"}, b: [2]string{"b", ""}, want: false},
+		{a: [2]string{"", "b"}, b: [2]string{"", "a"}, want: true},
+		{a: [2]string{"m", ""}, b: [2]string{"z", ""}, want: true},
+		{a: [2]string{"m", ""}, b: [2]string{"a", "m"}, want: false},
 	} {
 		s := func(k string) []byte { return []byte(k) }
 		require.Equalf(t, c.want, Overlaps(s(c.a[0]), s(c.a[1]), s(c.b[0]), s(c.b[1])), "%v", c)
@@ -60,21 +60,22 @@ func TestEpochs(t *testing.T) {
 		return &metapb.RegionEpoch{ConfVer: confVer, Version: version}
 	}
 	for _, c := range []struct {
-		req, cur         *metapb.RegionEpoch
-		confVer, version bool
-		want             bool
+		req, cur                   *metapb.RegionEpoch
+		checkConfVer, checkVersion bool
+		want                       bool
 	}{
-		{e(1, 1), e(1, 1), true, true, true},
-		{e(1, 1), e(2, 1), true, false, false},
-		{e(1, 1), e(2, 1), false, true, true},
-		{e(1, 1), e(1, 2), false, true, false},
-		{e(1, 1), e(1, 2), true, false, true},
-		{e(1, 3), e(1, 2), true, true, false}, // newer than the current epoch
-		{nil, e(1, 1), true, true, false},
-		{nil, e(0, 0), true, true, false},
-		{nil, e(1, 1), false, false, true},
+		{req: e(1, 1), cur: e(1, 1), checkConfVer: true, checkVersion: true, want: true},
+		{req: e(1, 1), cur: e(2, 1), checkConfVer: true, checkVersion: false, want: false},
+		{req: e(1, 1), cur: e(2, 1), checkConfVer: false, checkVersion: true, want: true},
+		{req: e(1, 1), cur: e(1, 2), checkConfVer: false, checkVersion: true, want: false},
+		{req: e(1, 1), cur: e(1, 2), checkConfVer: true, checkVersion: false, want: true},
+		// The request is newer than the current epoch.
+		{req: e(1, 3), cur: e(1, 2), checkConfVer: true, checkVersion: true, want: false},
+		{req: nil, cur: e(1, 1), checkConfVer: true, checkVersion: true, want: false},
+		{req: nil, cur: e(0, 0), checkConfVer: true, checkVersion: true, want: false},
+		{req: nil, cur: e(1, 1), checkConfVer: false, checkVersion: false, want: true},
 	} {
-		require.Equalf(t, c.want, CheckEpoch(c.req, c.cur, c.confVer, c.version), "%v", c)
+		require.Equalf(t, c.want, CheckEpoch(c.req, c.cur, c.checkConfVer, c.checkVersion), "%v", c)
 	}
 	require.True(t, IsEpochStale(e(1, 1), e(2, 1)))
 	require.True(t, IsEpochStale(e(1, 1), e(1, 2)))
@@ -128,6 +129,8 @@ func TestFormat(t *testing.T) {
 	require.Equal(t, string(long[:formatKeyMax])+"..(4096 B)", FormatKey(long))
 }
 
+// TestErrors checks the message of each region error, and whether the error is definite, meaning
+// that the request was not applied.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	r := sampleRegion()
@@ -136,18 +139,34 @@ func TestErrors(t *testing.T) {
 		want     string
 		definite bool
 	}{
-		{NotLeader(7, r.GetPeers()[1]), "not the leader of region 7: leader is s2:1003", true},
-		{NotLeader(7, nil), "not the leader of region 7: leader is unknown", true},
-		{EpochNotMatch(r), "region epoch does not match; current regions: " + Format(r), true},
-		{RegionNotFound(7), "region 7 has no peer on this store", true},
-		{KeyNotInRegion([]byte("z"), r), "key z is not in " + Format(r), true},
-		{ServerIsBusy("inbox full"), "store is busy: inbox full", true},
-		{ProposalInMergingMode(7), "region 7 is being merged", true},
-		{StaleCommand(), "stale command: the leader changed and the request was not applied", true},
-		{StoreNotMatch(1, 2), "request is for store 1, but this is store 2", true},
-		{MismatchPeerID(1, 2), "request is for peer 1, but this store has peer 2", true},
-		{UndeterminedResult("leader changed"), "result is undetermined: leader changed", false},
-		{&errorpb.Error{Message: "an unknown reason"}, "an unknown reason", false},
+		{
+			err:      NotLeader(7, r.GetPeers()[1]),
+			want:     "not the leader of region 7: leader is s2:1003",
+			definite: true,
+		},
+		{err: NotLeader(7, nil), want: "not the leader of region 7: leader is unknown", definite: true},
+		{
+			err:      EpochNotMatch(r),
+			want:     "region epoch does not match; current regions: " + Format(r),
+			definite: true,
+		},
+		{err: RegionNotFound(7), want: "region 7 has no peer on this store", definite: true},
+		{err: KeyNotInRegion([]byte("z"), r), want: "key z is not in " + Format(r), definite: true},
+		{err: ServerIsBusy("inbox full"), want: "store is busy: inbox full", definite: true},
+		{err: ProposalInMergingMode(7), want: "region 7 is being merged", definite: true},
+		{
+			err:      StaleCommand(),
+			want:     "stale command: the leader changed and the request was not applied",
+			definite: true,
+		},
+		{err: StoreNotMatch(1, 2), want: "request is for store 1, but this is store 2", definite: true},
+		{err: MismatchPeerID(1, 2), want: "request is for peer 1, but this store has peer 2", definite: true},
+		{
+			err:      UndeterminedResult("leader changed"),
+			want:     "result is undetermined: leader changed",
+			definite: false,
+		},
+		{err: &errorpb.Error{Message: "an unknown reason"}, want: "an unknown reason", definite: false},
 	} {
 		require.Equal(t, c.want, c.err.GetMessage())
 		require.Equal(t, c.definite, IsDefinite(c.err), c.want)

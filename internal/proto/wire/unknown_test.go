@@ -19,13 +19,16 @@ func withVarint[M proto.Message](m M, number protowire.Number) M {
 	return m
 }
 
+// TestUnknownParts checks that CheckKnown finds unknown fields, wire types and enum values at any
+// depth, and that DropUnknown removes them.
 func TestUnknownParts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name    string
 		message proto.Message
-		// want is the error of CheckKnown, and isEnum is set if DropUnknown returns it too.
-		want   string
+		// want is the error of CheckKnown.
+		want string
+		// isEnum is set if DropUnknown returns the same error.
 		isEnum bool
 	}{
 		{
