@@ -56,6 +56,8 @@ type generator struct {
 	// pinned, if set, is the result of store and leader. It lets faultOn aim any fault at one
 	// store.
 	pinned Selector
+	// pinnedRegion, if not nil, is the result of region. It aims all faults of a race at one region.
+	pinnedRegion *uint64
 	// timedEntries holds the entries so far that have a duration. New entries must be compatible
 	// with those that they overlap.
 	timedEntries []Entry
@@ -92,36 +94,6 @@ func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, sto
 		plan.Schedule = append(plan.Schedule, g.rollout(enabled)...)
 	}
 	return plan
-}
-
-// outageFaultsMax bounds the independent faults during the long outage of GenerateOutages.
-const outageFaultsMax = 6
-
-// GenerateOutages generates a schedule for a system with little or no load, in which one node is
-// absent twice: for a sixth of the duration, and then for its last two thirds. The first outage shows
-// whether a second one is handled like it. A few independent faults occur early in the second, so that
-// the system must complete their work without the node. No fault destroys a replica. The other
-// arguments are those of [Generate].
-func GenerateOutages(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) (s Schedule) {
-	g := newGenerator(rng, duration, stores, opts)
-	families = filter(families, func(f Family) bool {
-		return f.Unavailable(stores, opts) == "" && f.traits&losesReplicas == 0 && f.Name != upgrades.Name
-	})
-	sixth := (duration / 6).Truncate(time.Millisecond)
-	if len(families) == 0 || sixth == 0 {
-		return nil
-	}
-	if f := g.randomAbsence(families); f != nil {
-		s = Schedule{{For: sixth, Fault: f}, {At: 2 * sixth, For: 4 * sixth, Fault: f}}
-		g.timedEntries = slices.Clone(s)
-	}
-	// The others first get time to notice the absence.
-	from := 5 * sixth / 2
-	g.end = 4 * sixth
-	g.episodeEnd = g.end
-	g.episodeEntriesMax = 2 * outageFaultsMax
-	faults := g.independent(g.subset(families), from.Truncate(time.Millisecond))
-	return append(s, g.dropLate(faults)...)
 }
 
 // newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash

@@ -158,14 +158,26 @@ func (g *generator) withCause(e Entry) Schedule {
 	if causeOf == nil {
 		return s
 	}
-	by := causeOf(g, e.Fault)
-	name, form, _ := strings.Cut(by, " ")
-	families := filter(allFamilies, func(f Family) bool {
-		return f.Name == name && f.Unavailable(g.stores, g.opts) == ""
-	})
-	f := g.matchingFault(families, func(f Fault) bool { return form == "" || strings.HasPrefix(Text(f), by) })
+	f := g.cause(causeOf(g, e.Fault))
 	if cause, ok := g.entryOf(f, e.At+time.Millisecond, g.randomLength); ok {
 		s = append(s, cause)
 	}
 	return s
+}
+
+// cause generates a fault that fits a description in the format of TriggerState.By. It returns nil if
+// the description is empty, or if the target does not support such a fault.
+func (g *generator) cause(description string) Fault {
+	name := causeFamily(description)
+	families := filter(allFamilies, func(f Family) bool {
+		return f.Name == name && f.Unavailable(g.stores, g.opts) == ""
+	})
+	anyForm := description == name
+	return g.matchingFault(families, func(f Fault) bool { return anyForm || strings.HasPrefix(Text(f), description) })
+}
+
+// causeFamily returns the name of the family in a description in the format of TriggerState.By.
+func causeFamily(description string) string {
+	name, _, _ := strings.Cut(description, " ")
+	return name
 }

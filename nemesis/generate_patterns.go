@@ -28,7 +28,7 @@ func patterns() []pattern {
 		{name: "chain", weight: 2, generate: (*generator).chain},
 		{name: "repetition", weight: 2, generate: (*generator).repetition},
 		{name: "outage", weight: 1, needsBackground: true, generate: (*generator).outage},
-		{name: "race", needs: []string{conditionalFaults.Name}, weight: 2, generate: (*generator).race},
+		{name: "race", needs: []string{conditionalFaults.Name}, weight: 2, generate: (*generator).races},
 	}
 }
 
@@ -271,27 +271,4 @@ func isPDAbsence(f Fault) bool {
 		return true
 	}
 	return false
-}
-
-// Bounds on the delay of each sync during a race.
-const (
-	raceSyncMin = 10 * time.Millisecond
-	raceSyncMax = 100 * time.Millisecond
-)
-
-// race injects one conditional fault after another, each with the fault that causes its condition.
-// If disk faults are enabled, all disks are slow meanwhile. The conditional fault then strikes
-// between a write and its sync, when the store has promised more than it has persisted.
-func (g *generator) race(all []Family, from time.Duration) (s Schedule) {
-	for at := from; at < g.episodeEnd && len(s) < g.episodeEntriesMax; at += g.logUniform(g.election()/2, 2*g.election()) {
-		if e, ok := g.entry(conditionalFaults, at, g.randomLength); ok {
-			s = append(s, g.withCause(e)...)
-		}
-	}
-	if len(s) == 0 || !includes(all, diskFaults.Name) {
-		return s
-	}
-	slow := DiskFault{Slow: g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))}
-	disks := Entry{At: from, For: g.episodeEnd - from, Fault: Disk{Nodes: everyStore, DiskFault: slow}}
-	return append(Schedule{disks}, s...)
 }

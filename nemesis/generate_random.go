@@ -95,6 +95,8 @@ func (g *generator) randomExtremity() extremity {
 // region returns a random region ordinal.
 func (g *generator) region() uint64 {
 	switch {
+	case g.pinnedRegion != nil:
+		return *g.pinnedRegion
 	case g.focus == firstEnd && g.rng.IntN(unfocusedOdds) > 0:
 		return 0
 	case g.focus == lastEnd && g.rng.IntN(unfocusedOdds) > 0:

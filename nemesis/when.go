@@ -246,7 +246,7 @@ func causeOfState(g *generator, fault Fault) string {
 // involved in the match.
 func (g *generator) triggeredFault() Fault {
 	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
-	switch g.weightedIndex([]float64{5, 3, 2, 2, 2, 1, 1}) {
+	switch g.weightedIndex([]float64{4, 3, 2, 2, 2, 1, 6, 1}) {
 	case 0:
 		if g.downMax() == 0 || g.rng.IntN(8) == 0 {
 			return Kill{Selector{Kind: SelectAll}}
@@ -270,6 +270,9 @@ func (g *generator) triggeredFault() Fault {
 		return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()}
 	case 5:
 		return Split{Region: near}
+	case 6:
+		// Unlike after a kill, the store returns before the others have replaced it as leader.
+		return Restart{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)}
 	default:
 		return Merge{Region: 0, Right: g.rng.IntN(2) == 0}
 	}

@@ -17,6 +17,10 @@ import (
 var awaitedStates = append(slices.Repeat([]nemesis.TriggerState{{State: "pd-reserved"}}, 8), []nemesis.TriggerState{
 	{State: "merging", By: "merge"},
 	{State: "merging", By: "merge"},
+	{State: "merging", By: "merge"},
+	{State: "merging", By: "merge"},
+	{State: "merging", By: "merge"},
+	{State: "merging", By: "merge"},
 	{State: "merge-catching-up", By: "merge"},
 	{State: "merge-committed", By: "merge"},
 	{State: "merge-rolled-back", By: "merge"},

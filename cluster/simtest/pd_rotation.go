@@ -37,6 +37,8 @@ const (
 	pdProc = "office"
 	// pdLeaderTimeout is how long a member may take to become leader and to start scheduling.
 	pdLeaderTimeout = 20 * time.Second
+	// pdIsolationTicks is how long isolatePDMember waits for the others to elect a leader.
+	pdIsolationTicks = 100
 )
 
 // rotatePDLeader makes each PD member the leader once, because followers do not expose their state.
@@ -84,6 +86,18 @@ func (pc *pdChecks) makePDLeader(n world.NodeID) string {
 		pc.advance(500 * ms)
 	}
 	return ""
+}
+
+// isolatePDMember partitions one member from the others: the member that clients try first. The
+// partition lasts until that member is not the leader and does not know the leader. A new client
+// must then try the next member.
+func (pc *pdChecks) isolatePDMember() {
+	if all := pc.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, pc.cluster.IsFenced) {
+		heal := pc.partition(all[0], all...)
+		pc.advance(pdIsolationTicks * pc.knobs.PD.Tick)
+		pc.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
+		heal()
+	}
 }
 
 // checkRetired checks that removed PD members learn of their removal. Otherwise they would query

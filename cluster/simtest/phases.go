@@ -33,6 +33,7 @@ type phase struct {
 // These random streams first decide whether a run has a phase, and then supply the phase's own
 // choices.
 const (
+	raceStream     = 0x4ace
 	outageStream   = 0x07a6e
 	shortageStream = 0x5407
 	bulkStream     = 0xb01c
@@ -79,6 +80,7 @@ func (r *run) pdPhases() []phase {
 	clientsGiveUp := r.knobs.Client.OpTimeout > 0
 	return []phase{
 		{name: "pd-removed-members", selected: true, run: r.pd.checkRetired},
+		{name: "pd-isolated-member", selected: r.cfg.isEveryThirdSeed(), run: r.pd.isolatePDMember},
 		{name: "pd-lost-responses", selected: clientsGiveUp, run: r.pd.changePolicyWithLostResponses},
 		{name: "pd-rotation", selected: true, run: r.pd.rotatePDLeader},
 		{name: "pd-compare", selected: true, run: func() { r.observer.comparePDMembers(r.cluster) }},
@@ -88,17 +90,26 @@ func (r *run) pdPhases() []phase {
 // outagePhases returns the phases that inject faults into stores, and then compare the replicas.
 func (r *run) outagePhases() []phase {
 	small := r.cfg.Regions <= knobs.ManyRegions
+	testsFaults := small && len(r.cfg.Nemesis) > 0
+	raceRand := r.cfg.rand(raceStream)
 	outageRand := r.cfg.rand(outageStream)
-	testsOutages := small && len(r.cfg.Nemesis) > 0 && outageRand.IntN(outageOdds) == 0
+	testsOutages := testsFaults && outageRand.IntN(outageOdds) == 0
 	shortageRand := r.cfg.rand(shortageStream)
 	testsShortage := shortageRand.IntN(shortageOdds) == 0 || r.shortages.forced != nil
 	shortage := func() { r.shortages.runSustainedFault(shortageRand) }
 	return []phase{
+		{name: "leader-removal", selected: small, run: r.outage(r.prober.removeLeader)},
+		{
+			name:     "races",
+			selected: testsFaults,
+			run:      r.outage(func() { r.idleFaults.runRaces(raceRand) }),
+			faults:   func() nemesis.Schedule { return r.idleFaults.raceFaults(raceRand) },
+		},
 		{
 			name:     "outages",
 			selected: testsOutages,
-			run:      r.outage(func() { r.outages.runOutages(outageRand) }),
-			faults:   func() nemesis.Schedule { return r.outages.generateOutages(outageRand) },
+			run:      r.outage(func() { r.idleFaults.runOutages(outageRand) }),
+			faults:   func() nemesis.Schedule { return r.idleFaults.outageFaults(outageRand) },
 		},
 		{name: "shortage", selected: testsShortage, run: r.outage(shortage)},
 		{name: "restart", selected: small, run: func() { r.cluster.CompareMemory(true) }},

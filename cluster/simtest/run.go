@@ -56,8 +56,8 @@ type run struct {
 	hibernation *hibernation
 	// costs measures the use of disks, network and memory.
 	costs *costMeter
-	// outages runs the phase with long outages.
-	outages *outages
+	// idleFaults runs the phases with races and long outages.
+	idleFaults *idleFaults
 	// shortages runs the phase with a sustained fault.
 	shortages *shortages
 	// bulk runs the phase with large regions.
@@ -94,7 +94,7 @@ func assembleRun(cfg Config) *run {
 		pd:          &pdChecks{script: sc},
 	}
 	r.txns = &transactions{script: sc, clients: r.clients}
-	r.outages = &outages{script: sc, pd: r.pd, quiescence: r.quiescence}
+	r.idleFaults = &idleFaults{script: sc, pd: r.pd}
 	r.shortages = &shortages{script: sc, costs: r.costs, quiescence: r.quiescence}
 	r.bulk = &bulk{script: sc, quiescence: r.quiescence}
 	return r

@@ -1,0 +1,176 @@
+package simtest
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/invariants"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// The workload keeps most regions awake, and its faults end before the liveness limits have passed.
+// Runs therefore continue with single races and long outages on the healed cluster. The faults come
+// from the generator, as all others do, and the invariants check the outcome.
+
+const (
+	// racesPerRun is the number of races. The cluster must become quiescent after each.
+	racesPerRun = 4
+	// raceDuration bounds the schedule of one race.
+	raceDuration = 3 * time.Second
+	// raceRegionsMax bounds the index of a race's region. Indexes wrap around.
+	raceRegionsMax = 64
+	// raceReadPause and raceWritePause are the times between the requests during a race. They are
+	// short enough that some request arrives during most slow syncs.
+	raceReadPause  = 25 * ms
+	raceWritePause = 50 * ms
+)
+
+const (
+	// outageElections is the length of the outage phase in election timeouts. Its longest outage
+	// then exceeds the limits of all liveness invariants.
+	outageElections = 3*invariants.LeaderlessMax + 6
+	// outageWriters is the number of regions that are written to. The others hibernate.
+	outageWriters = 2
+	// outageBurstMax bounds the writes with which a writer makes the Raft log exceed its limit. A
+	// run with a longer log has no such burst.
+	outageBurstMax = 256
+)
+
+// idleFaults runs the phases that inject generated faults into the healed cluster.
+type idleFaults struct {
+	script
+	// pd repairs PD's membership after the faults.
+	pd *pdChecks
+}
+
+// race is a schedule that interrupts an operation on one region.
+type race struct {
+	// region is an index into the list of regions, modulo its length.
+	region uint64
+	faults nemesis.Schedule
+}
+
+// families returns the fault families that the run has enabled.
+func (f *idleFaults) families() []nemesis.Family {
+	families, _ := nemesis.ParseFamilies(f.Nemesis) // Decode has reported the error
+	return families
+}
+
+// generateRaces returns the run's races. It returns none if its families have no operations.
+func (f *idleFaults) generateRaces(rng *rand.Rand) (races []race) {
+	for range racesPerRun {
+		region := rng.Uint64N(raceRegionsMax)
+		faults := nemesis.GenerateRace(rng, f.families(), region, raceDuration, f.cfg.Stores, *f.FaultOptions)
+		if len(faults) > 0 {
+			races = append(races, race{region: region, faults: faults})
+		}
+	}
+	return races
+}
+
+// raceFaults returns the faults of all races, for -explain. Each race starts at time 0.
+func (f *idleFaults) raceFaults(rng *rand.Rand) (all nemesis.Schedule) {
+	for _, r := range f.generateRaces(rng) {
+		all = append(all, r.faults...)
+	}
+	return all
+}
+
+// runRaces runs the races one after another, each with a reader and a writer in its region.
+func (f *idleFaults) runRaces(rng *rand.Rand) {
+	for _, r := range f.generateRaces(rng) {
+		regions := f.cluster.Regions()
+		if len(regions) == 0 || f.hasViolation() {
+			return
+		}
+		key := f.cluster.FirstKey(regions[r.region%uint64(len(regions))])
+		read := func(p world.Proc, stopped func() bool) {
+			kv := f.cluster.KV(p, kvclient.Leader)
+			for !stopped() {
+				_, _ = kv.Get(context.Background(), key)
+				p.Sleep(raceReadPause)
+			}
+		}
+		write := func(p world.Proc, stopped func() bool) {
+			f.writeUntil(p, stopped, key, 0 /* burst */, raceWritePause)
+		}
+		f.inject(r.faults, raceDuration, read, write)
+	}
+}
+
+// outageFaults returns the schedule of the outage phase, which may be empty.
+func (f *idleFaults) outageFaults(rng *rand.Rand) nemesis.Schedule {
+	return nemesis.GenerateOutages(rng, f.families(), f.knobs.Elections(outageElections), f.cfg.Stores, *f.FaultOptions)
+}
+
+// runOutages makes a node absent twice, and writes to some random regions during the second outage.
+func (f *idleFaults) runOutages(rng *rand.Rand) {
+	faults := f.outageFaults(rng)
+	if len(faults) == 0 {
+		return
+	}
+	if f.knobs.Store.HibernateTicks > 0 {
+		f.awaitHibernation()
+	}
+
+	length := f.knobs.Elections(outageElections)
+	burst := invariants.LongLogFactor * int(f.knobs.Store.LogEntriesMax)
+	if burst > outageBurstMax {
+		burst = 0
+	}
+	regions := f.cluster.Regions()
+	order := rng.Perm(len(regions))
+	var writers []idleClient
+	for _, i := range order[:min(outageWriters, len(order))] {
+		key := f.cluster.FirstKey(regions[i])
+		writers = append(writers, func(p world.Proc, stopped func() bool) {
+			// The regions must still hibernate when the long outage begins, after a third of the phase.
+			p.Sleep(length/3 + f.knobs.WakeUpMax())
+			f.writeUntil(p, stopped, key, burst, f.knobs.Elections(1))
+		})
+	}
+	f.inject(faults, length, writers...)
+}
+
+// An idleClient sends requests until stopped returns true. It ignores errors: a request may fail
+// during faults, and the invariants know when it must not.
+type idleClient func(p world.Proc, stopped func() bool)
+
+// writeUntil writes a key until stopped returns true. It pauses after each write, except after the
+// first burst writes.
+func (f *idleFaults) writeUntil(p world.Proc, stopped func() bool, key string, burst int, pause time.Duration) {
+	kv := f.cluster.KV(p, kvclient.Leader)
+	for i := 0; !stopped(); i++ {
+		_ = kv.Put(context.Background(), key, uniqueValue(p))
+		if i >= burst {
+			p.Sleep(pause)
+		}
+	}
+}
+
+// inject executes a schedule while the clients run, heals its faults, and waits until the cluster is
+// quiescent again.
+func (f *idleFaults) inject(faults nemesis.Schedule, length time.Duration, clients ...idleClient) {
+	// A delayed message can keep a follower from noticing that its leader is gone.
+	f.observer.inv.Limits.WakeUp += faults.MessageDelayMax()
+	ended := false
+	wait := f.spawn(cluster.ProbeNode, "idle-client", len(clients), func(p world.Proc, i int) {
+		clients[i](p, func() bool { return ended })
+	})
+	cut := f.InjectLateFaults(faults, length, f.hasViolation)
+	ended = true
+	if cut {
+		return
+	}
+
+	f.Heal()
+	if f.cluster.NeedsPDRepair() {
+		f.pd.completePD()
+	}
+	wait(drainTimeout)
+	f.settle(checkSettles, "after faults on the idle cluster")
+}

@@ -1,0 +1,98 @@
+package nemesis
+
+import (
+	"time"
+)
+
+// A race starts an operation on one region, such as a merge, and interrupts it. For example:
+//
+//	+0.000s for 0.600s disk all slow(40ms)
+//	+0.000s when merging within 0.600s: restart loop its-leader times(1)
+//	+0.020s merge region(3) left
+//
+// The operations, and the states in which they are vulnerable, come from Options.States. Each
+// further part is optional, and requires its family to be enabled.
+
+const (
+	// raceElections is how long the faults that accompany the operation last, in election times.
+	raceElections = 2
+	// raceLead is the time by which those faults precede the operation, so that some writes are
+	// already affected. It is scaled to the target's pace.
+	raceLead = 20 * time.Millisecond
+	// raceSyncMin and raceSyncMax bound the delay of each sync during a race.
+	raceSyncMin = 15 * time.Millisecond
+	raceSyncMax = 100 * time.Millisecond
+	// In one of raceAbsenceOdds races, a store is absent and misses the operation.
+	raceAbsenceOdds = 3
+	// In one of raceSlowOdds of the others, all disks are slow. The interruption then falls between a
+	// write and its sync.
+	raceSlowOdds = 2
+	// One in raceUninterruptedOdds races has no conditional fault.
+	raceUninterruptedOdds = 3
+	// After one in raceRestartOdds operations, the region's leader loses power, and must recover the
+	// operation's result.
+	raceRestartOdds = 3
+)
+
+// races generates one race after another, each in a random region.
+func (g *generator) races(all []Family, from time.Duration) (s Schedule) {
+	length := raceElections * g.election()
+	for at := from; at+length < g.episodeEnd && len(s) < g.episodeEntriesMax; at += length {
+		s = append(s, g.race(all, g.region(), at)...)
+	}
+	return s
+}
+
+// race generates one race in the region with the given index. It returns nil if the families have no
+// operation that leads to one of the target's states.
+func (g *generator) race(all []Family, region uint64, at time.Duration) (s Schedule) {
+	operations := filter(all, func(f Family) bool { return f.heal == nil })
+	states := filter(g.opts.States, func(s TriggerState) bool { return includes(operations, causeFamily(s.By)) })
+	if len(states) == 0 {
+		return nil
+	}
+	state := states[g.rng.IntN(len(states))]
+	g.pinnedRegion = &region
+	defer func() { g.pinnedRegion = nil }()
+
+	length := raceElections * g.election()
+	// add appends f unless it is nil, or is not possible at this time.
+	add := func(f Fault, at time.Duration) {
+		if f == nil || !includes(all, FamilyOf(f)) || !g.allows(f) {
+			return
+		}
+		e := Entry{At: at, Fault: f}
+		if hasDuration(f) {
+			e.For = length - time.Millisecond // the next race must not overlap it
+			if e.end() > g.end || !g.fits(e) {
+				return
+			}
+			g.timedEntries = append(g.timedEntries, e)
+		}
+		s = append(s, e)
+	}
+
+	add(g.raceBackground(all), at)
+	if !g.oneIn(raceUninterruptedOdds) {
+		add(When{Cond: Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}, at)
+	}
+	start := at + g.pace.scale(raceLead)
+	add(g.cause(state.By), start)
+	if g.oneIn(raceRestartOdds) {
+		// The runner injects it as soon as the operation has returned.
+		add(Restart{Nodes: g.leader(), Times: 1}, start)
+	}
+	return s
+}
+
+// raceBackground returns the fault under which a race takes place, or nil.
+func (g *generator) raceBackground(all []Family) Fault {
+	switch {
+	case g.oneIn(raceAbsenceOdds):
+		return g.faultOn(all, g.rng.IntN(g.stores), isAbsence)
+	case g.oneIn(raceSlowOdds):
+		slow := g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))
+		return Disk{Nodes: everyStore, DiskFault: DiskFault{Slow: slow}}
+	}
+	return nil
+}
