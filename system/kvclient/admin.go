@@ -29,7 +29,7 @@ func (c *Client) BatchSplit(keys [][]byte, rightDerive bool) ([]*metapb.Region, 
 	if err := wrapInvalid(region.CheckSplitKeys(keys)); err != nil {
 		return nil, fmt.Errorf("split: %w", err)
 	}
-	o := c.newOp(split, "split at", keys[0])
+	o := c.newOp(splitOp, "split at", keys[0])
 	var resp *ordealpb.Response
 	err := o.run(func() *failure {
 		e, f := o.locate(keys[0])
@@ -128,7 +128,7 @@ func (c *Client) CheckConsistency(r *metapb.Region) error {
 // region is nil if the peer did not return one. Status does not retry; it returns ErrNotExecuted if
 // the request fails.
 func (c *Client) Status(r *metapb.Region, peer *metapb.Peer) (*ordealpb.RegionStatus, *metapb.Region, error) {
-	o := c.newOp(read, "status", nil)
+	o := c.newOp(readOp, "status", nil)
 	o.attempts = 1
 	resp, f := o.sendAdmin(newEntry(r, peer), &ordealpb.AdminRequest{
 		Body: &ordealpb.AdminRequest_Status{Status: &ordealpb.StatusRequest{}},
@@ -159,7 +159,7 @@ func (c *Client) changeRegion(r *metapb.Region, label string, req *ordealpb.Admi
 		leader = known.leader
 	}
 	e := newEntry(r, leader)
-	o := c.newOp(admin, "change region", nil)
+	o := c.newOp(adminOp, "change region", nil)
 	var resp *ordealpb.Response
 	err := o.run(func() (f *failure) {
 		resp, f = o.sendRegionChange(e, req)

@@ -32,7 +32,7 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 
 	var positions []*ordealpb.ServedAt
 	found := map[string][]byte{}
-	o := c.newOp(read, "batch get from", keys[0])
+	o := c.newOp(readOp, "batch get from", keys[0])
 	for rest := keys; len(rest) > 0; {
 		var left [][]byte
 		resp, err := o.sendToKey(rest[0], func(e *entry) wire.Call {
@@ -72,7 +72,7 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 	if err := wrapInvalid(region.CheckBatchPut(pairs)); err != nil {
 		return nil, fmt.Errorf("batch put: %w", err)
 	}
-	o := c.newOp(write, "batch put from", pairs[0].GetKey())
+	o := c.newOp(writeOp, "batch put from", pairs[0].GetKey())
 	var resp *ordealpb.Response
 	refreshed := false
 	err := o.run(func() *failure {
@@ -105,7 +105,7 @@ func (c *Client) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 	if err := wrapInvalid(region.CheckBatchPut(pairs)); err != nil {
 		return 0, fmt.Errorf("batch put: %w", err)
 	}
-	o := c.newOp(write, "batch put from", pairs[0].GetKey())
+	o := c.newOp(writeOp, "batch put from", pairs[0].GetKey())
 	_, err = o.sendToKey(pairs[0].GetKey(), func(e *entry) wire.Call {
 		done = slices.IndexFunc(pairs, func(p *kvrpcpb.KvPair) bool { return !region.Contains(e.region, p.GetKey()) })
 		if done < 0 {
@@ -131,7 +131,7 @@ func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordea
 	if err := wrapInvalid(region.CheckRange(start, end)); err != nil {
 		return nil, nil, fmt.Errorf("delete range: %w", err)
 	}
-	o := c.newOp(write, "delete range from", start)
+	o := c.newOp(writeOp, "delete range from", start)
 	for cursor, last := start, false; !last; {
 		var to []byte
 		resp, err := o.sendToKey(cursor, func(e *entry) wire.Call {

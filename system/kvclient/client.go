@@ -173,7 +173,7 @@ func (c *Client) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt
 	if err := wrapInvalid(region.CheckKey(key)); err != nil {
 		return nil, false, nil, fmt.Errorf("get: %w", err)
 	}
-	o := c.newOp(read, "get", key)
+	o := c.newOp(readOp, "get", key)
 	resp, err := o.sendToKey(key, func(e *entry) wire.Call {
 		return &kvrpcpb.RawGetRequest{Context: o.context(e), Key: key}
 	})
@@ -189,7 +189,7 @@ func (c *Client) Put(key, value []byte) (*ordealpb.ServedAt, error) {
 	if err := wrapInvalid(region.CheckKey(key), region.CheckValue(value)); err != nil {
 		return nil, fmt.Errorf("put: %w", err)
 	}
-	o := c.newOp(write, "put", key)
+	o := c.newOp(writeOp, "put", key)
 	resp, err := o.sendToKey(key, func(e *entry) wire.Call {
 		return &kvrpcpb.RawPutRequest{Context: e.context(), Key: key, Value: value}
 	})
@@ -202,7 +202,7 @@ func (c *Client) Delete(key []byte) (*ordealpb.ServedAt, error) {
 	if err := wrapInvalid(region.CheckKey(key)); err != nil {
 		return nil, fmt.Errorf("delete: %w", err)
 	}
-	o := c.newOp(write, "delete", key)
+	o := c.newOp(writeOp, "delete", key)
 	resp, err := o.sendToKey(key, func(e *entry) wire.Call {
 		return &kvrpcpb.RawDeleteRequest{Context: e.context(), Key: key}
 	})
@@ -241,7 +241,7 @@ func (c *Client) compare(label string, req *kvrpcpb.RawCASRequest) (
 	if err := wrapInvalid(region.CheckKey(req.GetKey()), region.CheckValue(req.GetPreviousValue())); err != nil {
 		return false, nil, false, nil, fmt.Errorf("%s: %w", label, err)
 	}
-	o := c.newOp(write, label, req.GetKey())
+	o := c.newOp(writeOp, label, req.GetKey())
 	resp, err := o.sendToKey(req.GetKey(), func(e *entry) wire.Call {
 		req.Context = e.context()
 		return req

@@ -16,7 +16,7 @@ import (
 // and returns their new values. The barrier is set if its ttl_seconds is positive, and deleted
 // otherwise. Both arguments may be nil.
 func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*pdpb.GCState, error) {
-	resp, err := callPD[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{
+	resp, err := runPDOp[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{
 		Raise:   raise,
 		Barrier: barrier,
 	})
@@ -69,7 +69,7 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 	if resolve {
 		req.LocksUntil = points.GetTxnSafePoint()
 	}
-	resp, err := c.newOp(read, "collect garbage from", from).sendToKey(from, func(e *entry) wire.Call {
+	resp, err := c.newOp(readOp, "collect garbage from", from).sendToKey(from, func(e *entry) wire.Call {
 		return &ordealpb.AdminRequest{
 			Context: e.context(),
 			Body:    &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: req},
@@ -107,7 +107,7 @@ func (c *Client) resolveAll(locks []*kvrpcpb.LockInfo) error {
 		if keys[start] == nil {
 			continue // already resolved with the transaction's first lock
 		}
-		t := &Txn{o: c.newOp(read, "resolve lock on", l.GetKey())}
+		t := &Txn{o: c.newOp(readOp, "resolve lock on", l.GetKey())}
 		status, err := t.checkTxnStatus(l, 0, latestTS)
 		if err == nil {
 			err = t.resolveLocks(start, status.GetCommitVersion(), keys[start])

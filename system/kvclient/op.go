@@ -34,8 +34,9 @@ type failure struct {
 type op struct {
 	c     *Client
 	class opClass
-	// label and key describe the operation in errors, as in: get "a".
+	// label names the operation in errors.
 	label string
+	// key follows the label in errors, as in: get "a".
 	key   []byte
 	start world.Time
 	// deadline is the time at which the operation fails. A transaction may extend it.
@@ -71,13 +72,13 @@ const busyTriesMax = 8
 // next heartbeat, which a hibernating region sends only once a minute.
 const notFoundMax = 3
 
-// newOp starts an operation, whose timeout runs from now. what and key appear in its errors.
-func (c *Client) newOp(cl opClass, what string, key []byte) *op {
+// newOp starts an operation, whose timeout runs from now. label and key appear in its errors.
+func (c *Client) newOp(cl opClass, label string, key []byte) *op {
 	now := c.p.Now()
 	c.last = &op{
 		c:        c,
 		class:    cl,
-		label:    what,
+		label:    label,
 		key:      key,
 		start:    now,
 		deadline: now.Add(c.opts.OpTimeout),
@@ -216,25 +217,25 @@ func outOfTimeFailure(left time.Duration) *failure {
 	return &failure{cause: outOfTime, err: fmt.Errorf("only %v left for the next request", max(left, 0))}
 }
 
-// finalError returns the error with which the operation fails. It wraps the last failure and as,
-// which is ErrNotExecuted or ErrOutcomeUnknown. If an earlier attempt may have taken effect, the
-// outcome is unknown regardless of as.
-func (o *op) finalError(as error, last *failure) error {
-	what := o.label
+// finalError returns the error with which the operation fails. It wraps the last failure and
+// sentinel, which is ErrNotExecuted or ErrOutcomeUnknown. If an earlier attempt may have taken
+// effect, the outcome is unknown regardless of sentinel.
+func (o *op) finalError(sentinel error, last *failure) error {
+	label := o.label
 	if len(o.key) > 0 {
-		what += " " + region.FormatKey(o.key)
+		label += " " + region.FormatKey(o.key)
 	}
 	if last == nil {
-		panic(fmt.Sprintf("client: %s failed without an attempt: OpTimeout %v is below AttemptMin %v", what,
+		panic(fmt.Sprintf("client: %s failed without an attempt: OpTimeout %v is below AttemptMin %v", label,
 			o.c.opts.OpTimeout, o.c.opts.AttemptMin))
 	}
 	if o.indeterminate {
-		as = ErrOutcomeUnknown
+		sentinel = ErrOutcomeUnknown
 	}
 	if last.cause == pdRejected {
-		return fmt.Errorf("%s: %w: %w", what, as, last.err)
+		return fmt.Errorf("%s: %w: %w", label, sentinel, last.err)
 	}
-	return fmt.Errorf("%s: %w after %d attempts in %v; last error: %w", what, as, o.attempts,
+	return fmt.Errorf("%s: %w after %d attempts in %v; last error: %w", label, sentinel, o.attempts,
 		o.c.p.Now().Sub(o.start), last.err)
 }
 
@@ -244,7 +245,7 @@ func (o *op) context(e *entry) *kvrpcpb.Context {
 	ctx := e.context()
 	peers := e.region.GetPeers()
 	o.replica = nil
-	anyReplica := o.class == read && o.c.opts.ReadFrom == AnyReplica
+	anyReplica := o.class == readOp && o.c.opts.ReadFrom == AnyReplica
 	if !anyReplica || o.replicas >= replicaTriesMax || len(peers) == 0 {
 		return ctx
 	}
@@ -275,7 +276,7 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	if f != nil {
 		return nil, f
 	}
-	if o.class != read {
+	if o.class != readOp {
 		// A write is not retried after a timeout, so it may wait longer for its response.
 		timeout = max(timeout, min(o.c.opts.WriteTimeout, o.remaining()))
 	}

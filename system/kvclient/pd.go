@@ -18,7 +18,7 @@ import (
 // The leader is nil if unknown. The result may be stale.
 func (c *Client) LocateRegion(key []byte) (*metapb.Region, *metapb.Peer, error) {
 	var got *pdpb.GetRegionResponse
-	o := c.newOp(read, "locate", key)
+	o := c.newOp(readOp, "locate", key)
 	err := o.run(func() (f *failure) {
 		got, f = o.getRegion(key)
 		return f
@@ -33,7 +33,7 @@ func (c *Client) Regions() ([]*pdpb.Region, error) {
 	var next []byte
 	for {
 		req := &pdpb.ScanRegionsRequest{StartKey: next}
-		resp, err := callPD[*pdpb.ScanRegionsResponse](c, "list regions", req)
+		resp, err := runPDOp[*pdpb.ScanRegionsResponse](c, "list regions", req)
 		if err != nil {
 			return nil, err
 		}
@@ -49,7 +49,7 @@ func (c *Client) Regions() ([]*pdpb.Region, error) {
 // Stores returns all stores known to PD, including tombstones.
 func (c *Client) Stores() ([]*metapb.Store, error) {
 	req := &pdpb.GetAllStoresRequest{}
-	resp, err := callPD[*pdpb.GetAllStoresResponse](c, "list stores", req)
+	resp, err := runPDOp[*pdpb.GetAllStoresResponse](c, "list stores", req)
 	return resp.GetStores(), err
 }
 
@@ -59,7 +59,7 @@ func (c *Client) AllocID() (uint64, error) { return c.AllocIDs(1) }
 // AllocIDs is like AllocID, but allocates n consecutive IDs, at most 10,000, and returns the last.
 func (c *Client) AllocIDs(n uint32) (last uint64, err error) {
 	req := &pdpb.AllocIDRequest{Count: n}
-	resp, err := callPD[*pdpb.AllocIDResponse](c, "allocate ID", req)
+	resp, err := runPDOp[*pdpb.AllocIDResponse](c, "allocate ID", req)
 	return resp.GetId(), err
 }
 
@@ -67,7 +67,7 @@ func (c *Client) AllocIDs(n uint32) (last uint64, err error) {
 // member, which may be a follower, does not know it.
 func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 	req := &pdpb.GetMembersRequest{}
-	resp, err := callPD[*pdpb.GetMembersResponse](c, "list placement driver members", req)
+	resp, err := runPDOp[*pdpb.GetMembersResponse](c, "list placement driver members", req)
 	return xslices.Map(resp.GetMembers(), (*pdpb.Member).GetMemberId), resp.GetLeader().GetMemberId(), err
 }
 
@@ -76,7 +76,7 @@ func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 func (c *Client) TransferPDLeader(member uint64) error {
 	req := &ordealpb.TransferPDLeaderRequest{MemberId: member}
 	label := fmt.Sprintf("transfer placement driver leadership to member %d", member)
-	_, err := callPD[*ordealpb.TransferPDLeaderResponse](c, label, req)
+	_, err := runPDOp[*ordealpb.TransferPDLeaderResponse](c, label, req)
 	return err
 }
 
@@ -84,39 +84,39 @@ func (c *Client) TransferPDLeader(member uint64) error {
 // once it has caught up. id must be higher than every member ID used before.
 func (c *Client) AddPDMember(id uint64, peers, clients string) error {
 	add := &ordealpb.PDMember{Id: id, Peers: peers, Clients: clients}
-	return c.changePD("add placement driver member",
+	return c.changePDMembership("add placement driver member",
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Add{Add: add}})
 }
 
 // RemovePDMember permanently removes a PD member.
 func (c *Client) RemovePDMember(id uint64) error {
-	return c.changePD("remove placement driver member",
+	return c.changePDMembership("remove placement driver member",
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Remove{Remove: id}})
 }
 
-func (c *Client) changePD(label string, req *ordealpb.ChangePDMemberRequest) error {
-	_, err := callPD[*ordealpb.ChangePDMemberResponse](c, label, req)
+func (c *Client) changePDMembership(label string, req *ordealpb.ChangePDMemberRequest) error {
+	_, err := runPDOp[*ordealpb.ChangePDMemberResponse](c, label, req)
 	return err
 }
 
 // Versions returns the cluster version, and the versions that nodes have reported to PD's leader.
 func (c *Client) Versions() (*ordealpb.VersionsResponse, error) {
-	return callPD[*ordealpb.VersionsResponse](c, "list versions", &ordealpb.VersionsRequest{})
+	return runPDOp[*ordealpb.VersionsResponse](c, "list versions", &ordealpb.VersionsRequest{})
 }
 
 // HoldVersion suspends or resumes the raising of the cluster version, and returns the same result
 // as [Client.Versions]. While the version is held, any node can return to a build that supports it.
 func (c *Client) HoldVersion(hold bool) (*ordealpb.VersionsResponse, error) {
 	req := &ordealpb.VersionsRequest{Change: &ordealpb.VersionsRequest_Hold{Hold: hold}}
-	return callPD[*ordealpb.VersionsResponse](c, "change the hold on the cluster version", req)
+	return runPDOp[*ordealpb.VersionsResponse](c, "change the hold on the cluster version", req)
 }
 
 // ClusterID returns the cluster ID from PD's last response, or 0 before the first.
 func (c *Client) ClusterID() uint64 { return c.clusterID }
 
-// ChangedPD returns the newest PD member list from any response, or nil if the membership never
-// changed.
-func (c *Client) ChangedPD() *ordealpb.PDMembers { return c.pd.LatestMembers() }
+// LatestPDMembers returns the newest PD member list from any response, or nil if the membership
+// never changed.
+func (c *Client) LatestPDMembers() *ordealpb.PDMembers { return c.pd.LatestMembers() }
 
 // UsePD replaces the PD members that the client calls. pd must not be empty.
 func (c *Client) UsePD(pd []world.Addr) { c.pd.SetMembers(pd) }
@@ -142,7 +142,7 @@ func (o *op) locate(key []byte) (*entry, *failure) {
 // retryable failure, since it closes with the next heartbeat.
 func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 	req := &pdpb.GetRegionRequest{RegionKey: key}
-	got, f := pdCall[*pdpb.GetRegionResponse](o, req)
+	got, f := attemptPDRequest[*pdpb.GetRegionResponse](o, req)
 	if f != nil {
 		return nil, f
 	}
@@ -163,8 +163,9 @@ type storeAddr struct {
 
 // recordResponse records whether a store responded at its cached address.
 func (c *Client) recordResponse(storeID uint64, responded bool) {
-	if a := c.stores[storeID]; a.unresponsive == responded {
-		a.unresponsive = !responded
+	unresponsive := !responded
+	if a := c.stores[storeID]; a.unresponsive != unresponsive {
+		a.unresponsive = unresponsive
 		c.stores[storeID] = a
 	}
 }
@@ -175,7 +176,7 @@ func (o *op) address(storeID uint64) (world.Addr, *failure) {
 		return a.addr, nil
 	}
 	req := &pdpb.GetStoreRequest{StoreId: storeID}
-	got, f := pdCall[*pdpb.GetStoreResponse](o, req)
+	got, f := attemptPDRequest[*pdpb.GetStoreResponse](o, req)
 	if f != nil {
 		if f.cause == pdRetryable || (f.cause == pdRejected && f.notFound) {
 			f.cause = storeUnknown
@@ -196,14 +197,15 @@ type pdBody interface {
 	GetHeader() *pdpb.ResponseHeader
 }
 
-// callPD runs an operation that consists of a single PD request, whose response has type B.
-func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
+// runPDOp runs an operation that consists of a single PD request, whose response has type B. The
+// request is retried like a read, even if it changes PD's state.
+func runPDOp[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 	var got B
-	o := c.newOp(read, label, nil)
+	o := c.newOp(readOp, label, nil)
 	err := o.run(func() (f *failure) {
-		got, f = pdCall[B](o, body)
+		got, f = attemptPDRequest[B](o, body)
 		unanswered := f != nil && (f.cause == pdNoResponse || f.deposed)
-		if unanswered && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body)) {
+		if unanswered && isPDWrite(wire.Wrap(&ordealpb.PDRequest{}, body)) {
 			// The request is retried, but if no retry succeeds, its outcome is unknown.
 			o.indeterminate = true
 		}
@@ -212,8 +214,8 @@ func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 	return got, err
 }
 
-// changesPD reports whether req changes PD's state, other than by allocating IDs.
-func changesPD(req *ordealpb.PDRequest) bool {
+// isPDWrite reports whether req changes PD's state, other than by allocating IDs.
+func isPDWrite(req *ordealpb.PDRequest) bool {
 	return req.GetRemoveStore() != nil ||
 		req.GetPolicy().GetChange() != nil ||
 		req.GetTransferPdLeader() != nil ||
@@ -222,9 +224,9 @@ func changesPD(req *ordealpb.PDRequest) bool {
 		req.GetRecovery().GetCommit() != nil
 }
 
-// pdCall sends one request to the presumed PD leader. If that member does not respond or is not the
-// leader, the next call goes to the leader that it names, or to the next member.
-func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
+// attemptPDRequest sends one request to the presumed PD leader. If that member does not respond or
+// is not the leader, the next call goes to the leader that it names, or to the next member.
+func attemptPDRequest[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	c := o.c
 	at := c.pd.Leader()
 	defer func() {
@@ -236,8 +238,8 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 			c.pd.Next(at)
 		}
 	}()
-	fail := func(as *failureCause, err error) *failure {
-		return &failure{cause: as, err: fmt.Errorf("placement driver at %s: %w", at, err)}
+	fail := func(cause *failureCause, err error) *failure {
+		return &failure{cause: cause, err: fmt.Errorf("placement driver at %s: %w", at, err)}
 	}
 
 	req := wire.Wrap(&ordealpb.PDRequest{MembersVersion: c.pd.LatestMembers().GetVersion()}, body)
@@ -256,7 +258,7 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 
 	var none B
 	if notLeader := resp.GetNotLeader(); notLeader != nil {
-		f := fail(pdNotLeader, fmt.Errorf("not the leader (leader hint: %q)", notLeader.GetLeader()))
+		f = fail(pdNotLeader, fmt.Errorf("not the leader (leader hint: %q)", notLeader.GetLeader()))
 		f.deposed = notLeader.GetDeposed()
 		known := c.pd.Follow(notLeader.GetLeader())
 		if known && c.pd.Leader() != at {
@@ -272,7 +274,7 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 		return none, fail(pdNoResponse, fmt.Errorf("unexpected response %T to request %T",
 			resp.GetBody(), req.GetBody()))
 	case e != nil && e.GetType() != pdpb.ErrorType_OK:
-		f := fail(pdCause(e), fmt.Errorf("rejected: %s: %s", e.GetType(), e.GetMessage()))
+		f = fail(pdCause(e), fmt.Errorf("rejected: %s: %s", e.GetType(), e.GetMessage()))
 		f.notFound = e.GetType() == pdpb.ErrorType_ENTRY_NOT_FOUND || e.GetType() == pdpb.ErrorType_STORE_TOMBSTONE
 		return none, f
 	}

@@ -170,7 +170,7 @@ func TestPDMemberListIsUpdated(t *testing.T) {
 	_, err := c.AllocID()
 	require.NoError(t, err)
 	require.Equal(t, []world.NodeID{100, 104}, m.called, "a removed member must redirect to the leader")
-	require.Equal(t, uint64(4), c.ChangedPD().GetVersion())
+	require.Equal(t, uint64(4), c.LatestPDMembers().GetVersion())
 
 	// The client tries the new members in order, skipping the learner.
 	m.called = nil

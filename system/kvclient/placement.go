@@ -9,14 +9,14 @@ import (
 // too few stores would remain.
 func (c *Client) RemoveStore(id uint64, cancel bool) error {
 	req := &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: cancel}
-	_, err := callPD[*ordealpb.RemoveStoreResponse](c, "remove store", req)
+	_, err := runPDOp[*ordealpb.RemoveStoreResponse](c, "remove store", req)
 	return err
 }
 
 // Policy applies the change in req, if any, to PD's scheduling policy, and returns the current
 // policy. It returns ErrNotExecuted if PD rejects the change.
 func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
-	resp, err := callPD[*ordealpb.PolicyResponse](c, "change policy", req)
+	resp, err := runPDOp[*ordealpb.PolicyResponse](c, "change policy", req)
 	return resp.GetPolicy(), err
 }
 
@@ -24,10 +24,10 @@ func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy,
 // ErrNotExecuted if PD rejects the request. It follows redirects to find the leader, but leaves
 // retrying a rejected request to the caller.
 func (c *Client) AddOperator(req *ordealpb.OperatorRequest) (string, error) {
-	o := c.newOp(read, "add operator", nil)
+	o := c.newOp(readOp, "add operator", nil)
 	for {
 		o.attempts++
-		resp, f := pdCall[*ordealpb.OperatorResponse](o, req)
+		resp, f := attemptPDRequest[*ordealpb.OperatorResponse](o, req)
 		if f == nil {
 			return resp.GetOperator(), nil
 		}

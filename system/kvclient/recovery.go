@@ -14,7 +14,7 @@ import (
 
 // Recovery sends a step of a recovery to PD, and returns PD's state after it.
 func (c *Client) Recovery(req *ordealpb.RecoveryRequest) (*ordealpb.RecoveryResponse, error) {
-	return callPD[*ordealpb.RecoveryResponse](c, "recovery", req)
+	return runPDOp[*ordealpb.RecoveryResponse](c, "recovery", req)
 }
 
 // ReportReplicas returns one page of a store's replicas.
@@ -32,7 +32,7 @@ func (c *Client) PrepareRecovery(store uint64, plan *ordealpb.RecoveryPlan) erro
 // Responds reports whether the store responds to a single request, even if only to say that it is
 // busy.
 func (c *Client) Responds(store uint64) bool {
-	o := c.newOp(read, "probe store", nil)
+	o := c.newOp(readOp, "probe store", nil)
 	_, f := o.sendToStore(store, &ordealpb.ReportReplicasRequest{})
 	return f == nil || f.cause == serverIsBusy
 }
@@ -40,7 +40,7 @@ func (c *Client) Responds(store uint64) bool {
 // callStore sends an admin request that addresses a whole store, and retries until it succeeds.
 func (c *Client) callStore(store uint64, label string, body proto.Message) (*ordealpb.AdminResponse, error) {
 	var resp *ordealpb.Response
-	o := c.newOp(read, fmt.Sprintf("%s on store %d", label, store), nil)
+	o := c.newOp(readOp, fmt.Sprintf("%s on store %d", label, store), nil)
 	err := o.run(func() (f *failure) {
 		resp, f = o.sendToStore(store, body)
 		return f

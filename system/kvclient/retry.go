@@ -12,14 +12,15 @@ import (
 type opClass int
 
 const (
-	// read is idempotent and can always be retried.
-	read opClass = iota
-	// write must take effect at most once.
-	write
-	// split is routed by key like a write, but is retried only after routing errors.
-	split
-	// admin is a change to one region at one epoch. It is not retried if the region has changed.
-	admin
+	// readOp can always be retried. The class also covers other requests that are safe to repeat,
+	// such as those to PD and those of transactions.
+	readOp opClass = iota
+	// writeOp must take effect at most once.
+	writeOp
+	// splitOp is routed by key like a write, but is retried only after routing errors.
+	splitOp
+	// adminOp is a change to one region at one epoch. It is not retried if the region has changed.
+	adminOp
 
 	numOpClasses
 )
@@ -51,7 +52,7 @@ type failureCause struct {
 // newCause returns a distinct cause, even if another one has the same actions.
 func newCause(onRead, onWrite, onSplit, onAdmin retryAction) *failureCause {
 	return &failureCause{
-		actions: [numOpClasses]retryAction{read: onRead, write: onWrite, split: onSplit, admin: onAdmin},
+		actions: [numOpClasses]retryAction{readOp: onRead, writeOp: onWrite, splitOp: onSplit, adminOp: onAdmin},
 	}
 }
 
@@ -103,9 +104,10 @@ var (
 	pdRedirected = newCause(retryNow, retryNow, retryNow, retryNow)
 	// pdNotLeader means that the member does not know the leader.
 	pdNotLeader = newCause(wait, wait, wait, wait)
-	// pdRetryable and pdRejected are errors in a response's header; see pdCause.
+	// pdRetryable is a transient error in a response's header; see pdCause.
 	pdRetryable = newCause(wait, wait, wait, wait)
-	pdRejected  = newCause(giveUp, giveUp, giveUp, giveUp)
+	// pdRejected is any other error in a response's header.
+	pdRejected = newCause(giveUp, giveUp, giveUp, giveUp)
 	// storeUnknown means that PD does not know the leader's store.
 	storeUnknown = newCause(refresh, refresh, refresh, nextPeer)
 

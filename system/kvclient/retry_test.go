@@ -149,19 +149,19 @@ func transportErrorHandler(err error) handler {
 
 // ops holds one operation of each class.
 var ops = [4]func(*Client) error{
-	read: func(c *Client) error {
+	readOp: func(c *Client) error {
 		_, _, _, err := c.Get([]byte("k"))
 		return err
 	},
-	write: func(c *Client) error {
+	writeOp: func(c *Client) error {
 		_, _, _, _, err := c.CompareAndSwap([]byte("k"), []byte("a"), false, []byte("b"))
 		return err
 	},
-	split: func(c *Client) error {
+	splitOp: func(c *Client) error {
 		_, err := c.Split([]byte("k"))
 		return err
 	},
-	admin: func(c *Client) error {
+	adminOp: func(c *Client) error {
 		r := testRegion(1, "", "", 1, 1)
 		_, err := c.ChangePeer(r, pdpb.ConfChangeType_RemoveNode, r.GetPeers()[2])
 		return err
@@ -383,7 +383,7 @@ func TestPolicy(t *testing.T) {
 			admin: outcomeUnknown,
 		},
 	} {
-		want := [4]string{read: tc.read, write: tc.write, split: tc.split, admin: tc.admin}
+		want := [4]string{readOp: tc.read, writeOp: tc.write, splitOp: tc.split, adminOp: tc.admin}
 		for class, do := range ops {
 			s := newScript(tc.first)
 			err := do(New(s, []world.Addr{pdAddr}, Options{}))

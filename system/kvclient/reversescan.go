@@ -16,7 +16,7 @@ func (c *Client) ReverseScan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, [
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("reverse scan: %w", err)
 	}
-	o := c.newOp(read, "reverse scan to", start)
+	o := c.newOp(readOp, "reverse scan to", start)
 	return collectPages("below", end, limit, func(cursor []byte, limit int) (scanPage, error) {
 		return o.readReversePage(start, cursor, limit)
 	})
@@ -42,10 +42,10 @@ func (o *op) readReversePage(start, end []byte, limit int) (scanPage, error) {
 	if resp.GetMore() && len(p.pairs) > 0 {
 		// Ignore a key that is not before end. That is a bug in the store, and would make the scan
 		// loop forever.
-		least := p.pairs[len(p.pairs)-1].GetKey()
-		if len(end) == 0 || bytes.Compare(least, end) < 0 {
-			p.next = least
-			p.last = bytes.Compare(least, start) <= 0
+		lowest := p.pairs[len(p.pairs)-1].GetKey()
+		if len(end) == 0 || bytes.Compare(lowest, end) < 0 {
+			p.next = lowest
+			p.last = bytes.Compare(lowest, start) <= 0
 		}
 	}
 	return p, err

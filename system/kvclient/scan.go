@@ -24,7 +24,7 @@ func (c *Client) Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordea
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("scan: %w", err)
 	}
-	o := c.newOp(read, "scan from", start)
+	o := c.newOp(readOp, "scan from", start)
 	return collectPages("from", start, limit, func(cursor []byte, limit int) (scanPage, error) {
 		return o.readPage(cursor, end, limit)
 	})
@@ -57,14 +57,14 @@ func (c *Client) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, false, fmt.Errorf("scan: %w", err)
 	}
-	p, err := c.newOp(read, "scan from", start).readPage(start, end, min(limit, region.ScanLimitMax))
+	p, err := c.newOp(readOp, "scan from", start).readPage(start, end, min(limit, region.ScanLimitMax))
 	return p.pairs, p.next, p.last, err
 }
 
 // Probe performs an empty read in the region that begins at start. txn indicates that the cluster
 // uses the transactional API.
 func (c *Client) Probe(start []byte, txn bool) error {
-	o := c.newOp(read, "read at", start)
+	o := c.newOp(readOp, "read at", start)
 	_, err := o.sendToKey(start, func(e *entry) wire.Call {
 		if txn {
 			return &kvrpcpb.ScanRequest{Context: o.context(e), Version: latestTS}
@@ -87,6 +87,7 @@ type scanPage struct {
 	position *ordealpb.ServedAt
 	// next is the key at which the next page begins, unless last is set.
 	next []byte
+	// last is set if no page follows.
 	last bool
 }
 

@@ -95,7 +95,7 @@ func (c *Client) Begin(opts TxnOptions) (*Txn, error) {
 	if opts.LockTTL <= 0 {
 		opts.LockTTL = lockTTL * time.Millisecond
 	}
-	t := &Txn{o: c.newOp(read, "transaction", nil), opts: opts}
+	t := &Txn{o: c.newOp(readOp, "transaction", nil), opts: opts}
 	start, err := t.timestamp()
 	t.startTS = start
 	t.readTS = start
@@ -153,7 +153,7 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 		// Commands are idempotent, so a successful attempt settles the outcome of earlier ones.
 		if !command || f == nil {
 			t.o.indeterminate = false
-		} else if f.cause.actions[write] == unknown {
+		} else if f.cause.actions[writeOp] == unknown {
 			t.o.indeterminate = true
 		}
 		t.unanswered = t.unanswered || t.o.indeterminate
@@ -408,13 +408,13 @@ type lockState struct {
 	collected bool
 }
 
-// checkLocks decides a transaction that has locked all but the given keys. least is the lower bound
-// on its commit timestamp that those other locks have set.
-func (t *Txn) checkLocks(start uint64, keys [][]byte, least uint64) (found lockState, err error) {
+// checkLocks decides a transaction that has locked all but the given keys. minCommitTS is the lower
+// bound on its commit timestamp that those other locks have set.
+func (t *Txn) checkLocks(start uint64, keys [][]byte, minCommitTS uint64) (found lockState, err error) {
 	build := func(p regionCall) wire.Call {
 		return &kvrpcpb.CheckSecondaryLocksRequest{Context: p.ctx, StartVersion: start, Keys: p.keys}
 	}
-	found.commit = least
+	found.commit = minCommitTS
 	for len(keys) > 0 {
 		var p regionCall
 		p, keys, err = t.send(keys, true /* command */, build)

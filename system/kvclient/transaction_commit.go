@@ -123,8 +123,10 @@ type Lock struct {
 	// Region is the ID of the region that probably holds the lock, or 0.
 	Region uint64
 	key    []byte
-	// start and commit are the timestamps of the lock's transaction.
-	start, commit uint64
+	// start is the start timestamp of the lock's transaction.
+	start uint64
+	// commit is the commit timestamp of the lock's transaction.
+	commit uint64
 }
 
 // Locks returns the locks that Decide has left, for Client.Release.
@@ -146,7 +148,7 @@ const ReleaseMax = region.BatchBytesMax / region.MaxKeySize
 // cheaper than a call per transaction. It visits the regions in sequence and stops at the first
 // error, or after the given time.
 func (c *Client) Release(locks []Lock, limit time.Duration) error {
-	t := &Txn{o: c.newOp(read, "release locks", nil)}
+	t := &Txn{o: c.newOp(readOp, "release locks", nil)}
 	t.o.deadline = t.o.start.Add(limit)
 	for part := range slices.Chunk(locks, ReleaseMax) {
 		// The request names the first lock's transaction directly, and the others in TxnInfos.
@@ -298,14 +300,14 @@ func (t *Txn) extendDeadline() {
 }
 
 // commitPrimary commits the primary key, which is the transaction's commit point, and returns the
-// commit timestamp, which is no lower than least.
-func (t *Txn) commitPrimary(least uint64) (at uint64, err error) {
+// commit timestamp, which is no lower than minCommitTS.
+func (t *Txn) commitPrimary(minCommitTS uint64) (at uint64, err error) {
 	for {
 		at, err = t.timestamp()
 		if err != nil {
 			return 0, notCommitted(err)
 		}
-		at = max(at, least)
+		at = max(at, minCommitTS)
 		err = t.commitAt(at, [][]byte{t.primary})
 		if !errors.Is(err, errCommitTSExpired) {
 			return at, err

@@ -44,13 +44,13 @@ func Elapsed(from, to uint64) time.Duration {
 
 // Timestamp allocates a timestamp from PD.
 func (c *Client) Timestamp() (uint64, error) {
-	return c.newOp(read, "get timestamp", nil).timestamp()
+	return c.newOp(readOp, "get timestamp", nil).timestamp()
 }
 
 func (o *op) timestamp() (uint64, error) {
 	var got *pdpb.TsoResponse
 	err := o.run(func() (f *failure) {
-		got, f = pdCall[*pdpb.TsoResponse](o, &pdpb.TsoRequest{Count: 1})
+		got, f = attemptPDRequest[*pdpb.TsoResponse](o, &pdpb.TsoRequest{Count: 1})
 		return f
 	})
 	return uint64(got.GetTimestamp().GetPhysical())<<logicalBits + uint64(got.GetTimestamp().GetLogical()), err
@@ -58,7 +58,7 @@ func (o *op) timestamp() (uint64, error) {
 
 // Latest returns a read-only transaction that reads the latest committed versions, and needs no
 // timestamp from PD. Each key is linearizable by itself, but the reads are not from one snapshot.
-func (c *Client) Latest() *Txn { return &Txn{o: c.newOp(read, "read", nil), readTS: latestTS} }
+func (c *Client) Latest() *Txn { return &Txn{o: c.newOp(readOp, "read", nil), readTS: latestTS} }
 
 // Get returns the value of key. found is false if the key does not exist.
 func (t *TxnClient) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
@@ -137,7 +137,7 @@ func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value 
 
 // beginScan starts a transaction that reads at the client's timestamp.
 func (t *TxnClient) beginScan(start []byte) (txn *Txn, err error) {
-	txn = &Txn{o: t.c.newOp(read, "scan from", start), readTS: t.readTS}
+	txn = &Txn{o: t.c.newOp(readOp, "scan from", start), readTS: t.readTS}
 	if txn.readTS == 0 {
 		txn.readTS, err = txn.timestamp()
 	}
@@ -172,7 +172,7 @@ func (t *TxnClient) ScanPart(
 // DeleteRange deletes all versions of the keys in [start, end), one region at a time. All keys in
 // [start, done) were deleted.
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
-	txn := &Txn{o: t.c.newOp(read, "delete range from", start)}
+	txn := &Txn{o: t.c.newOp(readOp, "delete range from", start)}
 	for last := false; !last; {
 		var to []byte
 		build := func(p regionCall) wire.Call {

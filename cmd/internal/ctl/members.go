@@ -60,7 +60,7 @@ func members(inv *invocation, _ []string) error {
 		id := daemon.PDMemberID(node)
 		at := xslices.Find(inv.Topology.PD, func(at daemon.NodeAddrs) bool { return at.ID == id })
 		isNode := func(m *ordealpb.PDMember) bool { return m.GetId() == node }
-		member := xslices.Find(inv.c.ChangedPD().GetMembers(), isNode)
+		member := xslices.Find(inv.c.LatestPDMembers().GetMembers(), isNode)
 		views[i] = memberView{
 			ID:       id,
 			Leader:   node == leader,

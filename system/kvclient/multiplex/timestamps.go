@@ -39,12 +39,12 @@ func (t *Timestamps[W]) Begin(header *pdpb.RequestHeader) (*TsoRound[W], *pdpb.T
 	return r, &pdpb.TsoRequest{Header: header, Count: r.count}
 }
 
-// Share stores one caller's timestamp in into after the round has completed, and returns r.Err.
+// Share stores one caller's timestamp in dst after the round has completed, and returns r.Err.
 // before is the position returned by Join. PD's response holds the last timestamp of the batch.
-func (r *TsoRound[W]) Share(before uint32, into *pdpb.TsoResponse) error {
+func (r *TsoRound[W]) Share(before uint32, dst *pdpb.TsoResponse) error {
 	last := r.Resp.GetTimestamp()
-	into.Header = r.Resp.GetHeader()
-	into.Count = 1
-	into.Timestamp = &pdpb.Timestamp{Physical: last.GetPhysical(), Logical: last.GetLogical() - int64(before)}
+	dst.Header = r.Resp.GetHeader()
+	dst.Count = 1
+	dst.Timestamp = &pdpb.Timestamp{Physical: last.GetPhysical(), Logical: last.GetLogical() - int64(before)}
 	return r.Err
 }
