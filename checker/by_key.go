@@ -144,7 +144,7 @@ func split(h Operations, validate func(*Op) error) *splitter {
 		}
 		s.anySucceeded = s.anySucceeded || o.Outcome == Ok
 		// A silent operation neither changes a register nor reports its current value.
-		silent := o.Outcome == Failed || o.Outcome == Unknown && isRead(o) || o.Kind.Historical()
+		silent := o.Outcome == Failed || (o.Outcome == Unknown && isRead(o)) || o.Kind.Historical()
 		if !silent {
 			s.opsChecked++
 		}

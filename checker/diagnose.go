@@ -115,7 +115,7 @@ func servedLater(a, b *Op, sameKey bool) bool {
 		return false
 	case a.Region == b.Region:
 		// A read at the index of a write comes after that write.
-		return a.ApplyIndex > b.ApplyIndex || a.ApplyIndex == b.ApplyIndex && b.wrote()
+		return a.ApplyIndex > b.ApplyIndex || (a.ApplyIndex == b.ApplyIndex && b.wrote())
 	default:
 		return sameKey && b.Kind != Scan && a.Epoch.Version > b.Epoch.Version
 	}
@@ -288,7 +288,7 @@ func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 
 	// A write without a known position may be the one that o observed.
 	unplaced := func(w *Op) bool {
-		return w.Invoke < o.Return && (w.Outcome == Unknown || w.Region == 0 && w.Return > last.Invoke)
+		return w.Invoke < o.Return && (w.Outcome == Unknown || (w.Region == 0 && w.Return > last.Invoke))
 	}
 	if slices.ContainsFunc(dg.writers(observed), unplaced) {
 		return diagnosis{}

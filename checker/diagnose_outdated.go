@@ -56,13 +56,13 @@ func (dg *diagnoser) newerStateSurvives(last, o *Op) bool {
 	persists := slices.ContainsFunc(dg.readers(old), func(r *Op) bool { return r.Invoke > o.Return })
 	missed := xslices.Filter(dg.keyOps, func(w *Op) bool {
 		mayFollowLast := w.Return >= last.Invoke && w.Return < o.Invoke
-		return w.ID == last.ID || w.wrote() && mayFollowLast && w.writtenContent() != old
+		return w.ID == last.ID || (w.wrote() && mayFollowLast && w.writtenContent() != old)
 	})
 	return slices.ContainsFunc(missed, func(w *Op) bool {
 		v := dg.contentAfter(w)
 		rewrites := xslices.Filter(dg.writers(v), func(again *Op) bool { return again.Invoke > w.Return })
 		return slices.ContainsFunc(dg.readers(v), func(r *Op) bool {
-			later := r.Invoke > o.Return || r.Return >= o.Return && (r.wrote() || !persists)
+			later := r.Invoke > o.Return || (r.Return >= o.Return && (r.wrote() || !persists))
 			return later && !anyWriteBetween(rewrites, o, r)
 		})
 	})
@@ -111,7 +111,7 @@ func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
 
 	addedLater := map[string]bool{}
 	for _, a := range dg.keyOps {
-		addedLater[a.Value] = addedLater[a.Value] || a.Kind == w.Kind && a.Invoke > w.Return
+		addedLater[a.Value] = addedLater[a.Value] || (a.Kind == w.Kind && a.Invoke > w.Return)
 	}
 
 	skipsElement := func(r *Op) bool {

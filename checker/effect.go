@@ -12,7 +12,7 @@ func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.isCondi
 func (o *Op) wrote() bool { return o.Outcome == Ok && o.Kind.Writes() && !o.Refused() }
 
 // mayWrite reports whether o may have changed its key.
-func (o *Op) mayWrite() bool { return o.wrote() || o.Outcome == Unknown && o.Kind.Writes() }
+func (o *Op) mayWrite() bool { return o.wrote() || (o.Outcome == Unknown && o.Kind.Writes()) }
 
 // covers reports whether o is an operation on key, or a scan that reached key.
 func (o *Op) covers(key string) bool {

@@ -23,7 +23,7 @@ const Unbounded = "\x00"
 
 // Contains reports whether key is in s.
 func (s Span) Contains(key string) bool {
-	return key == s.Key || key > s.Key && (key < s.End || s.End == Unbounded)
+	return key == s.Key || (key > s.Key && (key < s.End || s.End == Unbounded))
 }
 
 // String formats the key or the range.

@@ -48,9 +48,10 @@ const (
 	undecided keyResult = "the fast checker cannot decide this key; use -checker=auto"
 	// duplicateValue is returned only if a search that allows repeated values found no violation.
 	duplicateValue keyResult = "the workload wrote a value twice, but values must be unique"
-	// writersUnknown and clientOverlap occur only at weaker read levels.
+	// writersUnknown occurs only at weaker read levels.
 	writersUnknown keyResult = "too many candidate writes match the reads, because values are repeated or deleted"
-	clientOverlap  keyResult = "a client's operations overlap, so its reads are not totally ordered; " +
+	// clientOverlap occurs only at read levels that depend on the order of a client's reads.
+	clientOverlap keyResult = "a client's operations overlap, so its reads are not totally ordered; " +
 		"use -reads=stale, which does not require an order"
 )
 
@@ -225,7 +226,7 @@ func (kc *keyChecker) checkSegments(steps []step, timeout time.Duration) keyResu
 	for i := range steps {
 		st := &steps[i]
 		isLast := i+1 == len(steps)
-		overlaps := busyUntil >= st.Call || !isLast && st.Ret >= steps[i+1].Call
+		overlaps := busyUntil >= st.Call || (!isLast && st.Ret >= steps[i+1].Call)
 		// A blind refusal does not reveal the state, even if it overlaps nothing.
 		fixesState := !overlaps && !st.ValueUnknown()
 		busyUntil = max(busyUntil, st.Ret)
@@ -247,7 +248,7 @@ func (kc *keyChecker) checkSegment(state value, steps []step, timeout time.Durat
 		ok, _ := steps[0].Apply(state)
 		return resultOf(ok)
 	}
-	if len(steps) > explicitStepsMax || len(steps) > segmentStepsMax && kc.engine != Porcupine {
+	if len(steps) > explicitStepsMax || (len(steps) > segmentStepsMax && kc.engine != Porcupine) {
 		return tooLarge
 	}
 	result := porcupine.CheckOperationsTimeout(registerModel(state), porcupineOps(steps), timeout)

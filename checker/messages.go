@@ -189,40 +189,40 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 		return dg.formatEvent(o) + " " + o.formatInterval() + servedBy(o)
 	}
 
-	var why string
+	var reason string
 	switch d.anomaly {
 	case anomaly.Contradiction, anomaly.MalformedScan:
 		return dg.Message
 	case anomaly.FromNowhere:
-		why = "but that value was never written to the key"
+		reason = "but that value was never written to the key"
 		if d.other != nil {
-			why += fmt.Sprintf(": %s wrote it to %s", d.other.ClientName(), KeyName(d.other.Key))
+			reason += fmt.Sprintf(": %s wrote it to %s", d.other.ClientName(), KeyName(d.other.Key))
 		}
 	case anomaly.FromFuture:
-		why = fmt.Sprintf("before %s was invoked at %s", d.other.label(), Clock(d.other.Invoke))
+		reason = fmt.Sprintf("before %s was invoked at %s", d.other.label(), Clock(d.other.Invoke))
 	case anomaly.WrongRefusal:
-		why = "but that is the expected value, so the swap should have succeeded"
+		reason = "but that is the expected value, so the swap should have succeeded"
 	case anomaly.LostUpdate:
-		why = fmt.Sprintf("and %s: both replaced %s, which was written once",
+		reason = fmt.Sprintf("and %s: both replaced %s, which was written once",
 			describe(d.other), dg.formatContent(dg.observedContent(d.wrong)))
 	case anomaly.AbortedRead:
-		why = "although " + describe(d.other)
+		reason = "although " + describe(d.other)
 		if d.other.Refused() {
-			why = fmt.Sprintf("although %s did not swap", d.other.label())
+			reason = fmt.Sprintf("although %s did not swap", d.other.label())
 		}
 	case divergentOrder:
-		why = fmt.Sprintf("which contradicts the order in which %s observed the writes", d.other.ClientName())
+		reason = fmt.Sprintf("which contradicts the order in which %s observed the writes", d.other.ClientName())
 	case nonMonotonicRead:
-		why = "which is older than the same client's earlier read: " + describe(d.other)
+		reason = "which is older than the same client's earlier read: " + describe(d.other)
 	case missedOwnWrite:
-		why = "which is older than the same client's earlier write: " + describe(d.other)
+		reason = "which is older than the same client's earlier write: " + describe(d.other)
 	default:
-		why = "although " + describe(d.other)
+		reason = "although " + describe(d.other)
 		if !dg.hasLogPositions && dg.observedContent(d.wrong).found && !d.other.wrote() {
-			why += fmt.Sprintf(", after %s had been written", quote(dg.observedContent(d.wrong).value))
+			reason += fmt.Sprintf(", after %s had been written", quote(dg.observedContent(d.wrong).value))
 		}
 	}
-	return describe(d.wrong) + ", " + why
+	return describe(d.wrong) + ", " + reason
 }
 
 // formatHeadline is like formatMessage, but omits the details. If a response does not reflect an
@@ -245,25 +245,25 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	}
 	in, from := logPositions(earlier, o)
 	after := fmt.Sprintf("after %s had been %s", kind, verb)
-	if by := serverName(earlier); by != "" {
-		after = fmt.Sprintf("after %s had %s %s%s", by, verb, kind, in)
+	if server := serverName(earlier); server != "" {
+		after = fmt.Sprintf("after %s had %s %s%s", server, verb, kind, in)
 	}
 	if d.anomaly == anomaly.LostOrStale {
 		after += "; no later read shows that it survived"
 	}
 
-	who := cmp.Or(serverName(o), o.ClientName())
+	responder := cmp.Or(serverName(o), o.ClientName())
 	switch {
 	case d.anomaly == anomaly.StaleRead && serverName(o) != "":
-		return fmt.Sprintf("%s served a read%s %s", who, from, after)
+		return fmt.Sprintf("%s served a read%s %s", responder, from, after)
 	case dg.isObject:
-		return fmt.Sprintf("%s returned a result without %s, %s", who, earlier.label(), after)
+		return fmt.Sprintf("%s returned a result without %s, %s", responder, earlier.label(), after)
 	case d.anomaly == anomaly.StaleRead:
-		return fmt.Sprintf("%s found %s %s", who, dg.formatContent(dg.observedContent(o)), after)
+		return fmt.Sprintf("%s found %s %s", responder, dg.formatContent(dg.observedContent(o)), after)
 	case d.anomaly == anomaly.IncompleteScan:
-		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
+		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(serverName(o), responder+"'s scan"), objectName(dg.Key), after)
 	}
-	return fmt.Sprintf("%s found %s%s, %s", who, dg.formatContent(dg.observedContent(o)), from, after)
+	return fmt.Sprintf("%s found %s%s, %s", responder, dg.formatContent(dg.observedContent(o)), from, after)
 }
 
 // withArticle returns a non-empty noun with its indefinite article.

@@ -110,13 +110,13 @@ var plantedBugs = []testutil.PlantedBug{
 	},
 	{
 		File:     "internal/linear/sweep.go",
-		Original: "items[0].from <= when &&",
-		Planted:  "planted(N, items[0].from <= when, items[0].from < when) &&",
+		Original: "items[0].from <= earliest &&",
+		Planted:  "planted(N, items[0].from <= earliest, items[0].from < earliest) &&",
 	},
 	{
 		File:     "internal/linear/sweep.go",
-		Original: "len(zones) > 0 && zones[0].from < when:",
-		Planted:  "len(zones) > 0 && planted(N, zones[0].from < when, zones[0].from <= when):",
+		Original: "len(zones) > 0 && zones[0].from < earliest:",
+		Planted:  "len(zones) > 0 && planted(N, zones[0].from < earliest, zones[0].from <= earliest):",
 	},
 	{
 		File:     "internal/linear/sweep.go",

@@ -159,8 +159,9 @@ func removeStepsAndReaders(steps []step, from, to int) []step {
 	var left []step
 	for i, st := range steps {
 		// A blind refusal may have observed any of the removed values.
-		observesGone := st.Kind == register.Read && (gone[st.Value] || st.ValueUnknown() && len(gone) > 0)
-		if i >= from && i < to || observesGone {
+		observesGone := st.Kind == register.Read && (gone[st.Value] || (st.ValueUnknown() && len(gone) > 0))
+		inChunk := i >= from && i < to
+		if inChunk || observesGone {
 			continue
 		}
 		if st.Kind == register.Swap && gone[st.Expect] {

@@ -217,7 +217,7 @@ func (t *tightener) dropUnknownDeletes() {
 	for i, st := range t.steps {
 		switch {
 		case st.Certain || st.Value != absent:
-		case st.Call > until || st.Kind == register.Write && finds == 0:
+		case st.Call > until || (st.Kind == register.Write && finds == 0):
 			t.dropped[i] = true
 		case st.Kind == register.Write:
 			finds--

@@ -42,11 +42,11 @@ func (r *reader) clientOf(process *value, typ string, op *word, line int) *clien
 	notClient := name == "nemesis" || name == "-1" || name == "" || onlyReports
 	switch {
 	case op.f == ignored:
-		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "ignored as specified by -ops"})
+		r.skip(line, Unchecked{Text: "lines of ignored operations", Reason: "ignored as specified by -ops"})
 		return nil
 	case c != nil:
 	case notClient:
-		u := Unchecked{What: "lines of process " + process.String(), Reason: "not client operations"}
+		u := Unchecked{Text: "lines of process " + process.String(), Reason: "not client operations"}
 		if op.kind != "" && name != "nemesis" {
 			u.Reason = "they look like operations but have no client ID"
 			u.CouldHide = true

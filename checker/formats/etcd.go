@@ -70,7 +70,7 @@ func (r *reader) addEtcd() *Broken {
 			// A rejection may itself have been incorrect.
 			refusal := request.response.at("ClientError").text
 			r.skip(request.call.line(), Unchecked{
-				What:      cmp.Or(refusal, "requests that touch no key"),
+				Text:      cmp.Or(refusal, "requests that touch no key"),
 				Reason:    "they had no effect on keys",
 				CouldHide: refusal != "",
 			})
@@ -100,7 +100,7 @@ func (r *reader) dropPlaceholderVersions() {
 		}
 		dropped := dropVersions(c.revision.Seen)
 		if dropped {
-			r.skip(c.line(), Unchecked{What: `field "Version"`, Reason: reason})
+			r.skip(c.line(), Unchecked{Text: `field "Version"`, Reason: reason})
 		}
 	}
 }

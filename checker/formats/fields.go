@@ -204,7 +204,7 @@ func fieldOf(name string) fieldName {
 		}
 	}
 	for _, u := range timeSuffixes {
-		if short, has := strings.CutSuffix(name, u.end); has && short != "" {
+		if short, hasSuffix := strings.CutSuffix(name, u.end); hasSuffix && short != "" {
 			f := fieldOf(short)
 			switch f.field {
 			case fieldTime, fieldCall, fieldReturn, fieldExpiry, fieldIgnored:

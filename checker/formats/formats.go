@@ -318,9 +318,9 @@ func (r *reader) finish() error {
 }
 
 // warn adds a warning, unless it is a duplicate.
-func (f *File) warn(what string) {
-	if !slices.Contains(f.warnings, what) {
-		f.warnings = append(f.warnings, what)
+func (f *File) warn(warning string) {
+	if !slices.Contains(f.warnings, warning) {
+		f.warnings = append(f.warnings, warning)
 	}
 }
 

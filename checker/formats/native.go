@@ -74,11 +74,11 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 			o.Feed = whole.Feed
 			o.Detail = whole.Detail
 		case to == nil || r.declared[name.text] == fieldIgnored:
-			as := *r.lookupField(name)
-			if as.field > fieldExpiry { // an alias of a field that the line may have as well
-				as.field = fieldUnknown
+			known := *r.lookupField(name)
+			if known.field > fieldExpiry { // an alias of a field that the line may have as well
+				known.field = fieldUnknown
 			}
-			r.skipField(as.name, as.field, val, line, source)
+			r.skipField(known.name, known.field, val, line, source)
 		default:
 			ok := decode(val, to)
 			if !ok {

@@ -290,7 +290,7 @@ func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 				"missing key in value %.60s, but other operations have one: want [key value]", tuple)
 		}
 		if c.outcome == checker.Ok && out.kind != kindNil && !out.isBool() {
-			wellFormed := out.isPair() || out.isTriple() && c.kind == checker.CAS
+			wellFormed := out.isPair() || (out.isTriple() && c.kind == checker.CAS)
 			if !wellFormed || out.items[0].String() != from.String() {
 				return "", nil, nil, fmt.Errorf(
 					"invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)

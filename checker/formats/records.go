@@ -106,7 +106,7 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 	// "did not swap", "not found" or "failed".
 	negative := typ == typeOK && w.hasText(fieldOk, "false") && !w.hasError()
 	// A cas that reports only whether it found the key did not swap either.
-	notSwapped := w.hasText(fieldOk, "false") || w.values[fieldOk] == nil && w.values[fieldFound] != nil
+	notSwapped := w.hasText(fieldOk, "false") || (w.values[fieldOk] == nil && w.values[fieldFound] != nil)
 	// An error such as a timeout overrides the status "failed".
 	failed := typ == typeFail && outcomeWords[plainWord(orNilValue(w.values[fieldError]))] != typeInfo
 	hasResult := w.kind == checker.Get && !orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue])).isEmpty()
@@ -130,7 +130,7 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 		return "", r.unknownOutcomeError(status, typeInfo)
 	case !returned && typ == typeOK && (status != nil || hasResult):
 		r.skip(int(w.line), Unchecked{
-			What:      "successful operations without a return time",
+			Text:      "successful operations without a return time",
 			Reason:    "checked as if they had not returned",
 			CouldHide: true,
 		})
@@ -150,7 +150,7 @@ func (r *reader) failureType(w *row, end *event, definite string) string {
 	if r.renamed[name] == "" {
 		end.hasUnchecked = true
 		r.skip(int(w.line), Unchecked{
-			What:         name,
+			Text:         name,
 			CouldExplain: true,
 			keyLocal:     true,
 			Flag:         "-ops=" + name + "=" + typeInfo,

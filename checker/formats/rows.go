@@ -110,8 +110,10 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 	// The value is unexplained if other fields already hold the result or the new value. The value
 	// of an acquire may be its fence.
 	valueIsResult := slices.Contains(observerKinds, w.kind) ||
-		w.kind == checker.Acquire && orNilValue(w.values[fieldValue]).isNumber()
-	if w.values[fieldRead] != nil && valueIsResult || w.kind == checker.CAS && w.values[fieldNew] != nil {
+		(w.kind == checker.Acquire && orNilValue(w.values[fieldValue]).isNumber())
+	hasReadField := w.values[fieldRead] != nil && valueIsResult
+	hasNewField := w.kind == checker.CAS && w.values[fieldNew] != nil
+	if hasReadField || hasNewField {
 		w.markUnknown(fieldValue)
 	}
 
@@ -158,15 +160,15 @@ func (r *reader) readOutput(w *row) {
 	// A read may return a word such as "ok" as data, so the output of a read is its outcome only if
 	// the result has another field, or if the output of an earlier operation was one.
 	mayBeOutcome := r.outcomeInOutput || w.values[fieldValue] != nil || w.kind != checker.Get
-	as := fieldRead
+	role := fieldRead
 	switch {
 	case out.isBool() && w.kind != checker.Get:
-		as = fieldOk
+		role = fieldOk
 	case w.values[fieldOutcome] == nil && mayBeOutcome && outcomeWords[plainWord(out)] != "":
 		r.outcomeInOutput = true
-		as = fieldOutcome
+		role = fieldOutcome
 	}
-	w.set(as, w.fieldNames[fieldOutput], out)
+	w.set(role, w.fieldNames[fieldOutput], out)
 }
 
 // addOutputFields adds the fields of the map in the output field to the row.
@@ -198,9 +200,9 @@ func (r *reader) addOutputFields(w *row, out *value) {
 // argument or a result.
 func (r *reader) addFields(w *row, fields *value) {
 	for i := 0; i+1 < len(fields.items); i += 2 {
-		as := r.lookupField(&fields.items[i])
+		name := r.lookupField(&fields.items[i])
 		v := &fields.items[i+1]
-		f := as.field
+		f := name.field
 		// Some names have two meanings, which their values distinguish.
 		switch {
 		case f == fieldOutcome && v.isBool():
@@ -215,30 +217,30 @@ func (r *reader) addFields(w *row, fields *value) {
 			f = cmp.Or(requestFields[f], f)
 		}
 		// A nil field counts as missing, except where nil is a meaningful argument or result.
-		nilIsMeaningful := fieldValue <= f && f <= fieldNew || f == fieldOutput
+		nilIsMeaningful := (fieldValue <= f && f <= fieldNew) || f == fieldOutput
 		if v.kind != kindNil || nilIsMeaningful {
-			w.set(f, as, v)
+			w.set(f, name, v)
 		}
 	}
 }
 
 // set stores a field in the row. If the row already has a different value with the same meaning,
 // set records the new value as an unknown field.
-func (w *row) set(f field, as *fieldName, v *value) {
+func (w *row) set(f field, name *fieldName, v *value) {
 	switch {
 	case f <= fieldExpiry:
-		w.extra = append(w.extra, extraField{name: as.name, meaning: f, value: v})
+		w.extra = append(w.extra, extraField{name: name.name, meaning: f, value: v})
 	case w.values[f] == nil:
 		w.values[f] = v
-		w.fieldNames[f] = as
+		w.fieldNames[f] = name
 	case f == fieldError: // Jepsen records both :error and :exception
-		w.extra = append(w.extra, extraField{name: as.name, meaning: fieldIgnored, value: v})
+		w.extra = append(w.extra, extraField{name: name.name, meaning: fieldIgnored, value: v})
 		if !w.hasError() {
 			w.values[f] = v
-			w.fieldNames[f] = as
+			w.fieldNames[f] = name
 		}
 	case !w.values[f].equal(v):
-		w.extra = append(w.extra, extraField{name: as.name, meaning: fieldUnknown, value: v})
+		w.extra = append(w.extra, extraField{name: name.name, meaning: fieldUnknown, value: v})
 	}
 }
 

@@ -46,7 +46,7 @@ func shapeOf(c *call) Values {
 	switch {
 	case versioned(c.in):
 		return Versioned
-	case c.key != nil || !wraps(c.in) && !flatCAS:
+	case c.key != nil || (!wraps(c.in) && !flatCAS):
 		return Plain
 	case versioned(&c.in.items[1]):
 		return KeyedVersioned

@@ -56,7 +56,7 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 		}
 		if cv.unnumbered && c.kind == checker.Poll && c.f != "poll" && c.out.isName() {
 			cv.f.skip(c.line(), Unchecked{
-				What:         "the meaning of :" + c.f,
+				Text:         "the meaning of :" + c.f,
 				CouldExplain: true,
 				Flag:         "-ops=" + c.f + "=poll",
 				Reason: "it returns single records without offsets; if consumers share the records, " +
@@ -66,10 +66,10 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 		if slices.Contains(streamControlOps, c.f) {
 			subscribed = subscribed || c.f == "subscribe"
 			polled[base.Client] = nil
-			cv.f.skip(c.line(), Unchecked{What: ":" + c.f, Reason: "the client may poll from any offset afterward"})
+			cv.f.skip(c.line(), Unchecked{Text: ":" + c.f, Reason: "the client may poll from any offset afterward"})
 		} else if len(ops) == 0 {
 			cv.f.skip(c.line(), Unchecked{
-				What:   "polls without records",
+				Text:   "polls without records",
 				Reason: "an empty poll is valid because a consumer may lag",
 			})
 		}
@@ -263,11 +263,11 @@ func linkRecords(h *checker.History, records map[checker.KV]*record, sent map[st
 	last := map[consumer]*record{} // the latest record that each consumer received
 	for i := range h.Ops {
 		o := &h.Ops[i]
-		by := consumer{client: o.Client, stream: o.Key}
+		reader := consumer{client: o.Client, stream: o.Key}
 		for n, p := range o.Pairs {
-			before := last[by]
+			before := last[reader]
 			rec := records[checker.KV{Key: o.Key, Value: p.Value}]
-			last[by] = rec
+			last[reader] = rec
 
 			continues := n > 0 || o.Found
 			if !continues || before == nil || rec == nil {

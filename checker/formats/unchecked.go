@@ -21,8 +21,8 @@ import (
 
 // Unchecked counts the operations, fields or lines of one kind that were excluded from the check.
 type Unchecked struct {
-	// What describes the items, such as `field "ttl"`.
-	What string `json:"text"`
+	// Text describes the items, such as `field "ttl"`.
+	Text string `json:"text"`
 	// Reason explains why the items are not checked.
 	Reason string `json:"reason"`
 	// Count is the number of occurrences.
@@ -54,9 +54,9 @@ type Unchecked struct {
 // String formats u as one line of output, with its count and the line of its first occurrence.
 func (u Unchecked) String() string {
 	if u.Line > 0 {
-		return fmt.Sprintf("unchecked: %s (%d, first in line %d): %s", u.What, u.Count, u.Line, u.Reason)
+		return fmt.Sprintf("unchecked: %s (%d, first in line %d): %s", u.Text, u.Count, u.Line, u.Reason)
 	}
-	return fmt.Sprintf("unchecked: %s (%d): %s", u.What, u.Count, u.Reason)
+	return fmt.Sprintf("unchecked: %s (%d): %s", u.Text, u.Count, u.Reason)
 }
 
 // uncheckedMax is the maximum number of kinds of unchecked input that are listed by name. The limit
@@ -66,7 +66,7 @@ const uncheckedMax = 50
 // skip counts one occurrence of u at the given line, and returns the running total for its kind.
 func (f *File) skip(line int, u Unchecked) *Unchecked {
 	if len(f.unchecked) >= uncheckedMax && !slices.ContainsFunc(f.unchecked, u.sameKind) {
-		u = Unchecked{What: "others", Reason: "too many to list", CouldHide: true, CouldExplain: true}
+		u = Unchecked{Text: "others", Reason: "too many to list", CouldHide: true, CouldExplain: true}
 	}
 	at := slices.IndexFunc(f.unchecked, u.sameKind)
 	if at < 0 {
@@ -79,7 +79,7 @@ func (f *File) skip(line int, u Unchecked) *Unchecked {
 }
 
 // sameKind reports whether u and o are counted together.
-func (u *Unchecked) sameKind(o Unchecked) bool { return u.What == o.What && u.Reason == o.Reason }
+func (u *Unchecked) sameKind(o Unchecked) bool { return u.Text == o.Text && u.Reason == o.Reason }
 
 // Unchecked returns the input that was excluded from the last check.
 func (f *File) Unchecked() []Unchecked { return f.unchecked }
@@ -94,7 +94,7 @@ var fieldReasons = [...]string{
 // skipField counts a field that no model checks, and reports whether the field could affect the
 // verdict.
 func (f *File) skipField(name string, means field, v *value, line int, source string) bool {
-	u := Unchecked{What: `field "` + name + `"`, Reason: fieldReasons[means]}
+	u := Unchecked{Text: `field "` + name + `"`, Reason: fieldReasons[means]}
 	if means != fieldIgnored {
 		u.CouldHide = true
 		u.CouldExplain = true
@@ -129,8 +129,8 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 			u.CouldHide = u.varies || u.Count < f.rows
 		}
 		explains := u.CouldExplain && !(u.keyLocal && independent)
-		if failed && explains || !failed && u.CouldHide {
-			causes = append(causes, u.What)
+		if (failed && explains) || (!failed && u.CouldHide) {
+			causes = append(causes, u.Text)
 			if u.Flag != "" {
 				flags = append(flags, u.Flag)
 			}
@@ -201,7 +201,7 @@ func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 	switch {
 	case partial && slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Acquire }):
 		means = fieldFence
-	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.key != nil || partial && c.lacksValue() }):
+	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.key != nil || (partial && c.lacksValue()) }):
 		means = fieldValue
 	}
 	name := fieldTable[means].name
@@ -254,7 +254,7 @@ func (f *File) skipRest(r *checker.Result, earlier bool) {
 	}
 	r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
 	f.skip(b.Line, Unchecked{
-		What:         "the rest of the file",
+		Text:         "the rest of the file",
 		Reason:       "it could not be read",
 		CouldHide:    !b.Truncated,
 		CouldExplain: earlier,

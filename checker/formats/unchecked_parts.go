@@ -65,11 +65,11 @@ var (
 // marks c if the part could explain a violation on its key.
 func (f *File) skipPart(c *call, part string, u Unchecked) {
 	name := c.f + "." + part
-	u.What = name
+	u.Text = name
 	u.Flag = "-fields=ignore=" + name
 	u.keyLocal = true
 	if f.declared[name] == fieldIgnored {
-		u = Unchecked{What: name, Reason: "irrelevant"}
+		u = Unchecked{Text: name, Reason: "irrelevant"}
 	}
 	c.hasUnchecked = c.hasUnchecked || u.CouldExplain
 	f.skip(c.line(), u)
@@ -82,7 +82,7 @@ func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 		out = c.observed
 		named = true
 	}
-	if !out.isNumber() || c.outcome != checker.Ok || !named && out.equal(in) {
+	if !out.isNumber() || c.outcome != checker.Ok || (!named && out.equal(in)) {
 		return nil, false
 	}
 	return out, named || c.f == fencedLock
@@ -127,12 +127,12 @@ func (cv *converter) inferLockValues() error {
 
 	switch {
 	case count > 1 && (own || cv.f.declared[first.f+".result"] == fieldIgnored):
-		u := cv.f.skip(first.line(), Unchecked{What: first.f + ".result", Reason: "not a fencing token"})
+		u := cv.f.skip(first.line(), Unchecked{Text: first.f + ".result", Reason: "not a fencing token"})
 		u.Count = count
 	case count > 1 && len(numbers) == 1:
 		name := first.f + ".result"
 		cv.f.skip(first.line(), Unchecked{
-			What:      name,
+			Text:      name,
 			CouldHide: true,
 			Flag:      "-ops=" + first.f + "=" + fencedLock,
 			Reason: "it may be a fencing token, but never changes; if it is a status code: " +

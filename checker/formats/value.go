@@ -38,7 +38,7 @@ type value struct {
 
 // isAbsent reports whether v is nil or absentWord.
 func (v *value) isAbsent() bool {
-	return v.kind == kindNil || v.kind == kindKeyword && v.text == absentWord
+	return v.kind == kindNil || (v.kind == kindKeyword && v.text == absentWord)
 }
 
 // isBool reports whether v is a boolean.
@@ -130,8 +130,8 @@ func mapOf(items ...value) *value { return &value{kind: kindMap, items: items} }
 func stringOf(text string) value { return value{kind: kindString, text: text} }
 
 func (v *value) isNumber() bool {
-	_, is := v.number()
-	return is
+	_, ok := v.number()
+	return ok
 }
 
 // number parses an integer, or a string that contains one.

@@ -111,7 +111,7 @@ var notFoundWords = []string{"notfound", "keynotfound", "nokey", "errnokey", "no
 
 // isAbsentMarker reports whether v is a string or a keyword that may stand for an absent key.
 func (v *value) isAbsentMarker() bool {
-	if v.kind != kindString && v.kind != kindKeyword || strings.ContainsFunc(v.text, unicode.IsDigit) {
+	if (v.kind != kindString && v.kind != kindKeyword) || strings.ContainsFunc(v.text, unicode.IsDigit) {
 		return false
 	}
 	plain := plainWord(v)
@@ -194,9 +194,9 @@ func joinNames[T any](items []T, name func(T) string) string {
 
 // unsupportedError returns the error for an operation that the model does not support.
 func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
-	also := ""
+	hint := ""
 	if other := modelOf(kind); other != nil {
-		also = "; model " + other.Name + " supports it"
+		hint = "; model " + other.Name + " supports it"
 	}
 	supported := joinNames(cv.model.Kinds, func(k checker.OpKind) string {
 		return ":" + cmp.Or(jepsenNames[k], string(k))
@@ -204,7 +204,7 @@ func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 	return notUnderstood("unsupported by model %s: want one of %s%s; valid for -model: %s\nto ignore it: %s",
 		// A compare-and-delete has no name of its own in a file: it is a cas whose new value is
 		// nil.
-		cv.model.Name, strings.Replace(supported, ", :cad", "", 1), also, modelNames(),
+		cv.model.Name, strings.Replace(supported, ", :cad", "", 1), hint, modelNames(),
 		cv.f.command("-ops="+c.f+"=ignore"))
 }
 

@@ -79,7 +79,7 @@ func (r *reader) readRevisions() {
 		}
 		if !varies && reported[fieldVersion] {
 			r.skip(c.line(), Unchecked{
-				What:   "versions",
+				Text:   "versions",
 				Reason: "the value is identical on all lines, so it is not a per-key version",
 			})
 			continue
@@ -117,7 +117,7 @@ func (f *File) checkRevisions(ops []revision.Op, scope revision.Scope, opts chec
 	if revision.Check(ops, other, opts).Verdict != checker.FAIL {
 		flag := func(s revision.Scope) string { return fmt.Sprintf("-fields=%s=%s", s, f.revisionField) }
 		f.skip(0, Unchecked{
-			What:         fmt.Sprintf("the scope of field %q", f.revisionField),
+			Text:         fmt.Sprintf("the scope of field %q", f.revisionField),
 			CouldExplain: true,
 			Flag:         flag(other),
 			Reason: fmt.Sprintf("a revision counts across keys and a version per key; if it is a %s: %s",

@@ -86,14 +86,14 @@ func (s *search) shrink(ops []*checker.Op, wrong *checker.Op) []*checker.Op {
 		return ops
 	}
 	budget := shrinkBudget
-	without := func(ops []*checker.Op, from, to int) []*checker.Op {
+	removeChunk := func(ops []*checker.Op, from, to int) []*checker.Op {
 		budget -= len(ops)
 		if budget < 0 || slices.Contains(ops[from:to], wrong) {
 			return nil
 		}
 		return slices.Concat(ops[:from], ops[to:])
 	}
-	return ddmin.Minimize(ops, without, func(rest []*checker.Op) bool {
+	return ddmin.Minimize(ops, removeChunk, func(rest []*checker.Op) bool {
 		var got trace
 		result := s.check(rest, wrong, got.record(s, op, &want))
 		if result == porcupine.Unknown {
@@ -121,9 +121,9 @@ type trace struct {
 // An observer is called for each step of a search, with the state before it and the model's result.
 type observer func(ctx context.Context, from state, op *porcupine.Operation, ok bool)
 
-// record returns an observer that fills in t. If the among argument is not nil, only the rejecting
+// record returns an observer that fills in t. If the filter argument is not nil, only the rejecting
 // states that also occur in that trace are recorded.
-func (t *trace) record(s *search, wrong *porcupine.Operation, among *trace) observer {
+func (t *trace) record(s *search, wrong *porcupine.Operation, filter *trace) observer {
 	return func(ctx context.Context, from state, op *porcupine.Operation, ok bool) {
 		if !t.acceptable {
 			t.acceptable, _ = s.model.StepContext(ctx, from.model, wrong.Input, wrong.Output)
@@ -136,7 +136,7 @@ func (t *trace) record(s *search, wrong *porcupine.Operation, among *trace) obse
 		if len(t.rejected) >= statesMax || slices.ContainsFunc(t.rejected, same) {
 			return
 		}
-		if among == nil || slices.ContainsFunc(among.rejected, same) {
+		if filter == nil || slices.ContainsFunc(filter.rejected, same) {
 			t.rejected = append(t.rejected, from.model)
 		}
 	}

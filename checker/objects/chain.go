@@ -40,7 +40,7 @@ func newChain(k *keyed, m Model[string], isList bool) *chain {
 	c := &chain{keyed: k, model: m, isList: isList, writer: map[string]*checker.Op{}}
 	for _, o := range k.ops {
 		switch {
-		case o.Kind == checker.Remove || isPut(o) && c.writer[o.Value] != nil:
+		case o.Kind == checker.Remove || (isPut(o) && c.writer[o.Value] != nil):
 			return nil
 		case isPut(o):
 			c.writer[o.Value] = o
@@ -70,11 +70,11 @@ func (c *chain) check() *violation {
 	for i := 1; i < len(c.reads); i++ {
 		a, b := c.reads[i-1], c.reads[i]
 		if c.firstDifference(a, b) >= 0 {
-			has := b.Items[c.firstDifference(b, a)]
+			actual := b.Items[c.firstDifference(b, a)]
 			lacks := a.Items[c.firstDifference(a, b)]
-			v := checker.NewViolation(b, c.writers(has, lacks),
-				" contains %q instead of %q, which is inconsistent with %s → %s", has, lacks, a, a.Response())
-			return c.confirm(v, has, lacks)
+			v := checker.NewViolation(b, c.writers(actual, lacks),
+				" contains %q instead of %q, which is inconsistent with %s → %s", actual, lacks, a, a.Response())
+			return c.confirm(v, actual, lacks)
 		}
 	}
 
@@ -100,8 +100,8 @@ func (c *chain) writers(elements ...string) []*checker.Op {
 // does not have at the same index. It returns -1 if b extends a.
 func (c *chain) firstDifference(a, b *checker.Op) int {
 	if !c.isList {
-		has := elementSet(b)
-		return slices.IndexFunc(a.Items, func(e string) bool { return !has[e] })
+		present := elementSet(b)
+		return slices.IndexFunc(a.Items, func(e string) bool { return !present[e] })
 	}
 	for i, e := range a.Items {
 		if i == len(b.Items) || b.Items[i] != e {

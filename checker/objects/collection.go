@@ -42,13 +42,13 @@ func (k *keyed) searchCollection(m Model[string]) *violation {
 
 // elementSet returns the elements that the reads returned.
 func elementSet(reads ...*checker.Op) map[string]bool {
-	has := map[string]bool{}
+	present := map[string]bool{}
 	for _, r := range reads {
 		for _, e := range r.Items {
-			has[e] = true
+			present[e] = true
 		}
 	}
-	return has
+	return present
 }
 
 // amountMax bounds the increments whose sums are compared, so that the sums do not overflow.
@@ -71,10 +71,10 @@ func checkCounter(k *keyed) *violation {
 	}
 
 	acknowledged := completed(begun)
-	// most[i] is the sum of the first i increments by invocation, and least[i] the sum of the first
-	// i acknowledged increments by return.
-	most := prefixSums(begun)
-	least := prefixSums(acknowledged)
+	// upper[i] is the sum of the first i increments by invocation, and lower[i] the sum of the
+	// first i acknowledged increments by return.
+	upper := prefixSums(begun)
+	lower := prefixSums(acknowledged)
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		n, valid := counterValue(o)
 		// done increments must precede the read, and only the first tried can.
@@ -82,12 +82,12 @@ func checkCounter(k *keyed) *violation {
 		tried := sort.Search(len(begun), func(i int) bool { return begun[i].Invoke > o.Return })
 		switch {
 		case !valid: // the search reports the value
-		case n < least[done]:
+		case n < lower[done]:
 			return outOfBounds(o, acknowledged[:done],
-				", although increments totaling %d had been acknowledged before %s", least[done], o.Invoke)
-		case n > most[tried]:
+				", although increments totaling %d had been acknowledged before %s", lower[done], o.Invoke)
+		case n > upper[tried]:
 			return outOfBounds(o, begun[:tried], ", although the increments invoked by %s total only %d",
-				o.Return, most[tried])
+				o.Return, upper[tried])
 		}
 	}
 	return k.searchCollection(m)

@@ -128,7 +128,7 @@ func (c codes) takeFirst(now string, o *checker.Op) (string, bool) {
 	if now == "" {
 		return now, !o.Found
 	}
-	return now[codeSize:], o.Outcome == checker.Unknown || o.Found && strings.HasPrefix(now, c.codeFor(o.Read))
+	return now[codeSize:], o.Outcome == checker.Unknown || (o.Found && strings.HasPrefix(now, c.codeFor(o.Read)))
 }
 
 // wildcard is a code that no value has. It sorts after all others.

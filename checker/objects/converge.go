@@ -100,10 +100,10 @@ func (k *keyed) checkFinalSet() (never, late *violation) {
 		if i := slices.IndexFunc(o.Items, func(e string) bool { return !added[e] }); i >= 0 {
 			return k.unwritten(o, o.Items[i]), late
 		}
-		has := elementSet(o)
+		present := elementSet(o)
 		for _, a := range k.ops {
 			required := a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value]
-			if late == nil && required && !has[a.Value] {
+			if late == nil && required && !present[a.Value] {
 				late = checker.NewViolation(o, nil,
 					": the final read is missing %q, although %s had been acknowledged", a.Value, a)
 			}

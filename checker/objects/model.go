@@ -50,9 +50,9 @@ func (m Model[S]) Check(h checker.Operations, opts checker.Options) checker.Resu
 
 // validateTimes is like checker.Op.Validate, but accepts any kind of operation.
 func validateTimes(o *checker.Op) error {
-	as := *o
-	as.Kind = checker.Get
-	return as.Validate()
+	asGet := *o
+	asGet.Kind = checker.Get
+	return asGet.Validate()
 }
 
 // firstWrong searches for a linearization of ops, which belong to k. If there is none, it returns

@@ -97,11 +97,11 @@ func overtakeViolation(front, e *element) *violation {
 // maxUnknownRemovals returns the maximum number of values removed by the operations of unknown
 // outcome that were invoked by the given time. A dequeue removes at most one value, but a drain may
 // remove all of them.
-func (c *content) maxUnknownRemovals(by world.Time) int {
-	if c.firstUnknownDrain <= by {
+func (c *content) maxUnknownRemovals(deadline world.Time) int {
+	if c.firstUnknownDrain <= deadline {
 		return len(c.elements)
 	}
-	n, _ := slices.BinarySearch(c.unknownRemovals, by+1)
+	n, _ := slices.BinarySearch(c.unknownRemovals, deadline+1)
 	return n
 }
 
@@ -157,15 +157,15 @@ func (c *content) checkEmptyReads() *violation {
 // found the container empty. It prefers a single value that was present throughout, which is the
 // simplest proof.
 func (c *content) emptyReadViolation(o *checker.Op) *violation {
-	there := xslices.Filter(c.elements, func(e *element) bool {
+	present := xslices.Filter(c.elements, func(e *element) bool {
 		return e.wasCertainlyPresent() && e.in.to <= o.Return && e.out.from >= o.Invoke
 	})
 	throughout := func(e *element) bool { return e.in.to < o.Invoke && e.out.from > o.Return }
-	if e := xslices.Find(there, throughout); e != nil {
+	if e := xslices.Find(present, throughout); e != nil {
 		return checker.NewViolation(o, evidence(e),
 			": found empty, although %q was present: %s had returned at %s, and %s",
 			e.value, e.put, e.in.to, e.presence())
 	}
-	return checker.NewViolation(o, evidence(there...),
-		": found empty, although at least one of %d values was present throughout the operation", len(there))
+	return checker.NewViolation(o, evidence(present...),
+		": found empty, although at least one of %d values was present throughout the operation", len(present))
 }

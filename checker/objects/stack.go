@@ -27,7 +27,7 @@ func (k *keyed) checkStackRules() *violation {
 			keep[e.put] = e.wasCertainlyPresent()
 			keep[e.take] = e.wasCertainlyPresent()
 		}
-		ops := xslices.Filter(k.ops, func(o *checker.Op) bool { return !isPut(o) && !o.Found || keep[o] })
+		ops := xslices.Filter(k.ops, func(o *checker.Op) bool { return (!isPut(o) && !o.Found) || keep[o] })
 		codes := codes{}
 		m := stackModel(ops, codes)
 		m.hint = c.stackHint(codes)

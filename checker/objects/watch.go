@@ -199,7 +199,7 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 			}
 		}
 		fallthrough
-	case !isKnown || !c.Deleted && had.Version == 0:
+	case !isKnown || (!c.Deleted && had.Version == 0):
 		l.changes[idOf(c)] = knownChange{Change: c, observer: o}
 	}
 }
@@ -316,18 +316,19 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 // to a response that had it.
 func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker.Op, from, to int64) {
 	var gap []knownChange
-	what := "delete"
-	where := "at the start of a watch"
+	kind := "delete"
+	position := "at the start of a watch"
 	first := sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].Revision >= from })
 	for _, c := range l.sorted[first:] {
 		arrived := delivered[idOf(c.Change)] != nil
-		if c.Revision > to || arrived && len(gap) > 0 && c.Revision > gap[0].Revision {
+		pastGap := arrived && len(gap) > 0 && c.Revision > gap[0].Revision
+		if c.Revision > to || pastGap {
 			break
 		}
 		if !arrived && ops[0].Feed.Watch.Matches(c.Change) {
 			gap = append(gap, c)
 			if !c.Deleted {
-				what = "put"
+				kind = "put"
 			}
 		}
 	}
@@ -347,12 +348,12 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 		wrong = slices.IndexFunc(ops, func(o *checker.Op) bool {
 			return o.Feed.IsProgress() && o.Feed.Revision >= revision
 		})
-		where = "before a progress notification"
+		position = "before a progress notification"
 		guarantee = bookmarkable
 	} else if slices.ContainsFunc(ops, precedes) {
-		where = "in the middle of a watch"
+		position = "in the middle of a watch"
 		guarantee = reliable
 	}
-	l.report("missing "+what+" "+where, guarantee, ops[wrong], gap[0].observer,
+	l.report("missing "+kind+" "+position, guarantee, ops[wrong], gap[0].observer,
 		"%s was skipped (consecutive missing events: %d)", gap[0].Change, len(gap))
 }

@@ -48,8 +48,8 @@ type link struct {
 	At string
 	// Kind is one of the kinds of links above.
 	Kind string
-	// What describes the step.
-	What string
+	// Text describes the step.
+	Text string
 }
 
 // causalChain returns the causal chain of the first violation: the faults active at the time, any
@@ -59,14 +59,14 @@ func causalChain(d *Data) []link {
 		return nil
 	}
 	v := &d.Violations[0]
-	all := xslices.Map(v.Events, func(e checker.Event) link { return link{at: e.At, Kind: linkEvent, What: e.Text} })
+	all := xslices.Map(v.Events, func(e checker.Event) link { return link{at: e.At, Kind: linkEvent, Text: e.Text} })
 	if len(all) == 0 {
-		all = []link{{at: span(v).to, What: v.Detail()}}
+		all = []link{{at: span(v).to, Text: v.Detail()}}
 	}
 
 	all[len(all)-1].Kind = linkFailure
 	if d.Cause != nil {
-		all = insertByTime(all, link{at: d.Cause.At, Kind: linkInvariant, What: d.Cause.Title()})
+		all = insertByTime(all, link{at: d.Cause.At, Kind: linkInvariant, Text: d.Cause.Title()})
 	}
 	ops := d.ops()
 	last := world.Time(0) // the return of the last successful operation
@@ -79,14 +79,14 @@ func causalChain(d *Data) []link {
 	// If clients kept trying without success, the chain shows when the outage began.
 	outage := last > 0 && v.At.Sub(last) > outageMin && ops[len(ops)-1].Invoke > last
 	if len(v.Ops) == 0 && outage {
-		all = insertByTime(all, link{at: last, Kind: linkEvent, What: "last successful operation"})
+		all = insertByTime(all, link{at: last, Kind: linkEvent, Text: "last successful operation"})
 	}
 	for _, f := range slices.Backward(faultLinks(d, regionsOf(v), all)) {
 		all = insertByTime(all, f)
 	}
 
 	for i := range all {
-		all[i].What = clip(all[i].What)
+		all[i].Text = clip(all[i].Text)
 		if all[i].at > 0 {
 			all[i].At = checker.Clock(all[i].at)
 		}
@@ -127,7 +127,7 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 		all = append(all, link{
 			at:   f.From(),
 			Kind: linkFault,
-			What: fmt.Sprintf("%s: %s", f.Fault, clipTo(f.Evidence, evidenceMax)),
+			Text: fmt.Sprintf("%s: %s", f.Fault, clipTo(f.Evidence, evidenceMax)),
 		})
 	}
 
@@ -142,7 +142,7 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 // isRedundantReason reports whether a reason repeats one of the violations.
 func isRedundantReason(d *Data, reason string) bool {
 	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
-		return v.Message != "" && strings.Contains(reason, v.Detail()) ||
-			v.Headline != "" && strings.Contains(reason, v.Headline)
+		return (v.Message != "" && strings.Contains(reason, v.Detail())) ||
+			(v.Headline != "" && strings.Contains(reason, v.Headline))
 	})
 }

@@ -43,7 +43,7 @@ func TestChain(t *testing.T) {
 	}
 	var got []string
 	for _, l := range causalChain(&d) {
-		got = append(got, l.At+" "+l.Kind+" "+l.What)
+		got = append(got, l.At+" "+l.Kind+" "+l.Text)
 	}
 	require.Equal(t, []string{
 		"2.000 s fault kill store(2): s2 down",

@@ -69,9 +69,9 @@ func violationContext(d *Data, v *checker.Violation) []string {
 		return nil
 	}
 	var all []string
-	add := func(what []string, more string) {
-		all = append(all, head(what, contextEventsMax)...)
-		if n := len(what) - contextEventsMax; n > 0 {
+	add := func(events []string, more string) {
+		all = append(all, head(events, contextEventsMax)...)
+		if n := len(events) - contextEventsMax; n > 0 {
 			all = append(all, fmt.Sprintf(more, n))
 		}
 	}

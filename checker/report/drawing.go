@@ -92,8 +92,8 @@ type drawingBox struct {
 type drawingArrow struct {
 	// Line is SVG path data.
 	Line string
-	// Why is the label.
-	Why string
+	// Label is the text at TextX and TextY.
+	Label string
 	// TextX is the horizontal position of the label.
 	TextX int
 	// TextY is the baseline of the label.
@@ -198,14 +198,14 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawingLane) {
 
 // newArrow returns the i-th arrow. It runs directly to a box that starts later, and otherwise loops
 // around on the right, further out for larger i.
-func newArrow(from, to *drawingBox, i int, why string) drawingArrow {
+func newArrow(from, to *drawingBox, i int, label string) drawingArrow {
 	x1 := from.X + from.Width
 	y1 := from.Y + from.Height/2
 	x2 := to.X
 	y2 := to.Y + to.Height/2
 	bend1 := x1 + instantGap
 	bend2 := x2 - instantGap
-	a := drawingArrow{TextX: (x1 + x2) / 2, TextY: (y1+y2)/2 + centerToBaseline, Why: why}
+	a := drawingArrow{TextX: (x1 + x2) / 2, TextY: (y1+y2)/2 + centerToBaseline, Label: label}
 	if x2 < x1+instantGap {
 		x2 = to.X + to.Width
 		bend1 = max(x1, x2) + laneHeight*(i+1)

@@ -21,7 +21,7 @@ func headline(d *Data) string {
 		switch {
 		case v.Headline != "":
 			return clip(v.Headline)
-		case len(v.Events) > 0 || d.Cause != nil || len(v.Ops) == 0 && v.At > 0:
+		case len(v.Events) > 0 || d.Cause != nil || (len(v.Ops) == 0 && v.At > 0):
 			// The causal chain has the details.
 			return checker.Capitalize(v.Check)
 		case len(v.Ops) > 0:

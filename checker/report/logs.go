@@ -57,7 +57,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	if !isTimed(v) {
 		return nil
 	}
-	when := span(v)
+	interval := span(v)
 	regions := regionsOf(v)
 	var nodes []string
 	if len(regions) == 0 {
@@ -68,7 +68,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	for i := range d.Logs {
 		l := &d.Logs[i]
 		switch {
-		case when.distance(l.At) > logAround:
+		case interval.distance(l.At) > logAround:
 		case l.Region == 0 || slices.Contains(regions, l.Region) || slices.Contains(nodes, l.Node):
 			near = append(near, i)
 		default:
@@ -80,7 +80,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 		near = others
 	}
 	var rows []logRow
-	for _, i := range nearestLines(d.Logs, near, []timeRange{when}, logAroundMax) {
+	for _, i := range nearestLines(d.Logs, near, []timeRange{interval}, logAroundMax) {
 		l := &d.Logs[i]
 		row := logRow{At: fmt.Sprintf("%.6f s", l.At.Seconds()), Node: clip(l.Node), Text: logText(l)}
 		if l.Region != 0 {
@@ -93,20 +93,20 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 
 // nearestLines returns at most limit of the given line indexes, preferring those nearest to any of
 // the ranges, sorted by time.
-func nearestLines(all []nodelog.Line, of []int, ranges []timeRange, limit int) []int {
-	if len(of) > limit {
+func nearestLines(all []nodelog.Line, indexes []int, ranges []timeRange, limit int) []int {
+	if len(indexes) > limit {
 		distance := make([]time.Duration, len(all))
-		for _, i := range of {
+		for _, i := range indexes {
 			distance[i] = math.MaxInt64
 			for _, s := range ranges {
 				distance[i] = min(distance[i], s.distance(all[i].At))
 			}
 		}
-		slices.SortStableFunc(of, func(a, b int) int { return cmp.Compare(distance[a], distance[b]) })
-		of = of[:limit]
+		slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(distance[a], distance[b]) })
+		indexes = indexes[:limit]
 	}
-	slices.SortFunc(of, func(a, b int) int { return cmp.Or(cmp.Compare(all[a].At, all[b].At), cmp.Compare(a, b)) })
-	return of
+	slices.SortFunc(indexes, func(a, b int) int { return cmp.Or(cmp.Compare(all[a].At, all[b].At), cmp.Compare(a, b)) })
+	return indexes
 }
 
 // logText returns the message of a line without line breaks, cut to logLineMax.

@@ -104,8 +104,8 @@ func newOperatorRow(kind string, all []*Operator) operatorRow {
 	}
 
 	slices.Sort(took)
-	rest := xslices.Map(slices.Sorted(maps.Keys(others)), func(how string) string {
-		return formatCount(others[how]) + " " + how
+	rest := xslices.Map(slices.Sorted(maps.Keys(others)), func(label string) string {
+		return formatCount(others[label]) + " " + label
 	})
 	return operatorRow{
 		Kind:     clip(kind),

@@ -16,8 +16,9 @@ import (
 
 // state is the state of one key.
 type state struct {
-	// found reports whether the key exists. If it does, value is its value.
+	// found reports whether the key exists.
 	found bool
+	// value is meaningful only if found is set.
 	value string
 	// modified is the revision of the key's last change, or a lower bound for it.
 	modified int64
@@ -39,7 +40,7 @@ type state struct {
 // and records that revision as exact. It changes s even if it returns false, so the caller must
 // then discard the state.
 func (s *state) constrainModified(revision int64) bool {
-	ok := revision == s.modified || !s.exact && revision > s.modified
+	ok := revision == s.modified || (!s.exact && revision > s.modified)
 	s.modified = revision
 	s.exact = true
 	s.minRevision = max(s.minRevision, revision)
@@ -133,7 +134,8 @@ func (k *key) step(s state, i int) (state, bool) {
 // revision gets the lowest revision that no other write is known to have created, as a lower bound.
 func (k *key) write(s *state, o *Op) bool {
 	put := o.Kind == checker.Put || o.Kind == checker.CAS
-	if !put && (!s.found || o.Lease != 0 && o.Lease != s.lease) {
+	otherLease := o.Lease != 0 && o.Lease != s.lease
+	if !put && (!s.found || otherLease) {
 		// Nothing changes, so a delete of unknown outcome need not be tried.
 		return o.Outcome == checker.Ok && !o.Found
 	}
@@ -152,7 +154,7 @@ func (k *key) write(s *state, o *Op) bool {
 	// Unless the key's version is tracked, the search omits writes that were overwritten without
 	// being observed.
 	omitted := !k.tracksVersion &&
-		(!o.known || !k.writes[len(k.writes)-1].known && k.nextUnusedRevision(s.modified+1) < o.at)
+		(!o.known || (!k.writes[len(k.writes)-1].known && k.nextUnusedRevision(s.modified+1) < o.at))
 	if put && (s.version < 0 || omitted || o.Client == checker.Start) {
 		next.version = -1
 	}

@@ -232,7 +232,7 @@ const incarnationStride = 1 << 40
 // The version that a read returns also identifies the key's last change.
 func separateIncarnations(ops []*Op) {
 	for _, d := range ops {
-		if !d.writes() || d.Kind != checker.Delete && d.Kind != checker.CAD {
+		if !d.writes() || (d.Kind != checker.Delete && d.Kind != checker.CAD) {
 			continue
 		}
 		for _, o := range ops {
@@ -273,7 +273,7 @@ func (c *clock) checkMonotonic(ops []*Op) {
 			c.fail(decreased, o, highest, " was refused as a future revision after %s had returned, by %s",
 				c.describe(highest), highest.Return)
 		case !o.known:
-		case o.reached() < o.floor && (o.AsOf == 0 || o.Detail != nil && o.HasRevision):
+		case o.reached() < o.floor && (o.AsOf == 0 || (o.Detail != nil && o.HasRevision)):
 			c.fail(decreased, o, highest, " began after %s had returned, by %s", c.describe(highest), highest.Return)
 		case o.AsOf != 0:
 			o.floor = -1
@@ -290,12 +290,12 @@ func (c *clock) checkMonotonic(ops []*Op) {
 func (c *clock) checkCompactions(ops []*Op) {
 	all := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.Kind != checker.Compact || o.Compacted })
 	for _, o := range ops {
-		if o.AsOf == 0 || o.Kind == checker.Compact && !o.Compacted || o.detail().Local {
+		if o.AsOf == 0 || (o.Kind == checker.Compact && !o.Compacted) || o.detail().Local {
 			continue
 		}
 		// A compaction is also refused if it repeats another.
 		possible := o.Compacted && slices.ContainsFunc(all, func(k *Op) bool {
-			return (k.AsOf > o.AsOf || k.AsOf == o.AsOf && o.Kind == checker.Compact) && k.Invoke <= o.Return
+			return (k.AsOf > o.AsOf || (k.AsOf == o.AsOf && o.Kind == checker.Compact)) && k.Invoke <= o.Return
 		})
 		certain := slices.IndexFunc(all, func(k *Op) bool { return k.AsOf > o.AsOf && k.known && k.Return < o.Invoke })
 		if o.Compacted && !possible {
@@ -347,30 +347,30 @@ func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 		if o.Several != nil && !slices.ContainsFunc(o.Several, canBeFalse) {
 			c.fail(inconsistent, o, nil, " failed, although all its conditions held")
 		}
-		// The count must include the keys that were returned or certainly existed (least), and may
-		// include those whose state is uncertain (open).
-		least := int64(len(o.Pairs))
+		// The count must include the keys that were returned or certainly existed (minCount), and
+		// may include those whose state is uncertain (open).
+		minCount := int64(len(o.Pairs))
 		open := int64(0)
 		if o.Found {
-			least++
+			minCount++
 		}
 		for _, k := range keys {
 			// The search checks the keys up to the limit.
 			countOnly := o.detail().CountOnly && k.name >= o.Start
 			pastLimit := o.Limit > 0 && len(o.Pairs) == o.Limit && k.name > o.Pairs[o.Limit-1].Key
 			pastEnd := o.End != "" && k.name >= o.End
-			if !countOnly && !pastLimit || pastEnd {
+			if (!countOnly && !pastLimit) || pastEnd {
 				continue
 			}
 			if s, certain := k.stateAt(o); !certain {
 				open++
 			} else if s.found {
-				least++
+				minCount++
 			}
 		}
-		if o.Count != nil && (*o.Count < least || *o.Count > least+open) {
+		if o.Count != nil && (*o.Count < minCount || *o.Count > minCount+open) {
 			c.fail(inconsistent, o, nil, " counted %d keys, but there were between %d and %d",
-				*o.Count, least, least+open)
+				*o.Count, minCount, minCount+open)
 		}
 	}
 }

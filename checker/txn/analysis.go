@@ -125,11 +125,11 @@ func analyze(p *packed, writesOnly bool) *analysis {
 func (an *analysis) markCommitted(visitRead func(t int32, i int, see func(int32))) {
 	queue := make([]int32, 0, len(an.committed))
 	an.seenBy = make([]int32, len(an.committed))
-	by := none // the index in an.ops of the read that is being visited
+	reader := none // the index in an.ops of the read that is being visited
 	see := func(w int32) {
 		if !an.committed[w] {
 			an.committed[w] = true
-			an.seenBy[w] = by
+			an.seenBy[w] = reader
 			queue = append(queue, w)
 		}
 	}
@@ -146,7 +146,7 @@ func (an *analysis) markCommitted(visitRead func(t int32, i int, see func(int32)
 		t := queue[n]
 		for i, o := range an.txnOps(t) {
 			if o.write == none && !an.excluded[o.key] && an.h.Txns[t].Ops[i].Known {
-				by = an.first[t] + int32(i)
+				reader = an.first[t] + int32(i)
 				visitRead(t, i, see)
 			}
 		}

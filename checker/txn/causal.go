@@ -90,7 +90,7 @@ type visibility struct {
 // registers.
 func (s *visibility) addAppendOrder() {
 	add := func(from, to, key int32) {
-		s.newer = append(s.newer, inferredEdge{arc: arc{from: from, to: to, key: key}, by: none})
+		s.newer = append(s.newer, inferredEdge{arc: arc{from: from, to: to, key: key}, reader: none})
 	}
 	for k := range s.lists {
 		v := s.lists[k].versions
@@ -109,12 +109,12 @@ func (s *visibility) addAppendOrder() {
 	}
 }
 
-// inferredEdge is an edge between two transactions that wrote the same key. Its by field is a
-// transaction that read the second write while the first write was visible to it. For lists, the
-// field is none, because reads show the order of the writes directly.
+// inferredEdge is an edge between two transactions that wrote the same key.
 type inferredEdge struct {
 	arc
-	by int32
+	// reader is a transaction that read the second write while the first write was visible to it.
+	// For lists, it is none, because reads show the order of the writes directly.
+	reader int32
 }
 
 // clockEntriesMax bounds the total size of the vector clocks, in 4-byte entries.
@@ -184,15 +184,15 @@ func (s *visibility) buildChains() {
 	last := map[string][]int32{} // for each client, the last transaction of each of its chains
 	begins, _ := s.byTime()
 	for _, t := range begins {
-		of := last[s.h.Txns[t].Client]
-		if i := slices.IndexFunc(of, func(b int32) bool { return s.endedBefore(b, t) }); i >= 0 {
-			s.chain[t] = s.chain[of[i]]
-			s.position[t] = s.position[of[i]]
-			of[i] = t
+		tails := last[s.h.Txns[t].Client]
+		if i := slices.IndexFunc(tails, func(b int32) bool { return s.endedBefore(b, t) }); i >= 0 {
+			s.chain[t] = s.chain[tails[i]]
+			s.position[t] = s.position[tails[i]]
+			tails[i] = t
 		} else {
 			s.chain[t] = int32(s.chains)
 			s.chains++
-			last[s.h.Txns[t].Client] = append(of, t)
+			last[s.h.Txns[t].Client] = append(tails, t)
 		}
 		s.position[t]++
 	}
@@ -232,7 +232,7 @@ func (s *visibility) isNewer(t int32, u *use) bool {
 	}
 	read := u.readVersion - 1
 	if read != none && read != t {
-		s.newer = append(s.newer, inferredEdge{arc: arc{from: t, to: read, key: u.key}, by: u.txn})
+		s.newer = append(s.newer, inferredEdge{arc: arc{from: t, to: read, key: u.key}, reader: u.txn})
 		return s.seen != nil && s.seen[t][s.chain[read]] >= s.position[read]
 	}
 	return read == none
@@ -265,16 +265,16 @@ func (an *analysis) versionOf(key, t int32) int32 {
 // or an arc whose from is none.
 func (s *visibility) fracturedRegisters() arc {
 	for t := range s.committed {
-		mine := s.usesBy(int32(t))
+		ownUses := s.usesBy(int32(t))
 		reads := map[int32]*use{}
-		for i := range mine {
-			reads[mine[i].key] = &mine[i]
+		for i := range ownUses {
+			reads[ownUses[i].key] = &ownUses[i]
 		}
-		for i := range mine {
-			if mine[i].readVersion <= 0 {
+		for i := range ownUses {
+			if ownUses[i].readVersion <= 0 {
 				continue
 			}
-			writer := mine[i].readVersion - 1
+			writer := ownUses[i].readVersion - 1
 			for _, key := range s.writtenKeys(writer) {
 				if u := reads[key]; u != nil && u.readVersion != none && s.isNewer(writer, u) {
 					return arc{from: u.txn, to: writer, key: key, rw: true}
@@ -329,12 +329,12 @@ func (s *visibility) pairWriters() map[listPair][]pairWriter {
 	}
 
 	//tidy:maporder each entry is sorted independently
-	for _, of := range all {
-		slices.SortFunc(of, func(a, b pairWriter) int { return cmp.Compare(a.version, b.version) })
-		for i := 1; i < len(of); i++ {
-			if of[i].latest < of[i-1].latest {
-				of[i].latest = of[i-1].latest
-				of[i].txn = of[i-1].txn
+	for _, writers := range all {
+		slices.SortFunc(writers, func(a, b pairWriter) int { return cmp.Compare(a.version, b.version) })
+		for i := 1; i < len(writers); i++ {
+			if writers[i].latest < writers[i-1].latest {
+				writers[i].latest = writers[i-1].latest
+				writers[i].txn = writers[i-1].txn
 			}
 		}
 	}
@@ -346,20 +346,20 @@ func (s *visibility) pairWriters() map[listPair][]pairWriter {
 func (s *visibility) fracturedLists() arc {
 	all := s.pairWriters()
 	for t := range s.committed {
-		mine := s.usesBy(int32(t))
-		for _, a := range mine {
-			for _, b := range mine {
-				of := all[listPair{seen: a.key, other: b.key}]
-				if a.readVersion <= 0 || b.readVersion == none || len(of) == 0 {
+		ownUses := s.usesBy(int32(t))
+		for _, a := range ownUses {
+			for _, b := range ownUses {
+				writers := all[listPair{seen: a.key, other: b.key}]
+				if a.readVersion <= 0 || b.readVersion == none || len(writers) == 0 {
 					continue
 				}
-				// of[:n] holds the writers that the read of a.key observed. The last of them knows
-				// the highest version of b.key that the transaction must then observe too.
-				n, _ := slices.BinarySearchFunc(of, a.readVersion, func(x pairWriter, v int32) int {
+				// writers[:n] holds the writers that the read of a.key observed. The last of them
+				// knows the highest version of b.key that the transaction must then observe too.
+				n, _ := slices.BinarySearchFunc(writers, a.readVersion, func(x pairWriter, v int32) int {
 					return cmp.Compare(x.version, v)
 				})
-				if n > 0 && of[n-1].latest >= b.readVersion {
-					return arc{from: int32(t), to: of[n-1].txn, key: b.key, rw: true}
+				if n > 0 && writers[n-1].latest >= b.readVersion {
+					return arc{from: int32(t), to: writers[n-1].txn, key: b.key, rw: true}
 				}
 			}
 		}

@@ -51,25 +51,25 @@ func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
 
 	w := cycleFinder{
 		graph:  g,
-		via:    make([]int32, g.nodes),
+		parent: make([]int32, g.nodes),
 		seen:   make([]int32, g.nodes),
 		length: make([]int32, g.nodes),
 	}
 
 	var best []int32
-	most := int32(math.MaxInt32)
+	limit := int32(math.MaxInt32)
 	for i, v := range starts {
 		// No cycle has fewer than two transactions.
-		goodEnough := best != nil && (most <= 2 || w.steps > cycleSteps)
+		goodEnough := best != nil && (limit <= 2 || w.steps > cycleSteps)
 		if g.txnOf(v) == none || goodEnough {
 			continue
 		}
-		c, length := w.shortestCycleThrough(v, int32(i)+1, most)
+		c, length := w.shortestCycleThrough(v, int32(i)+1, limit)
 		if c != nil {
 			best = c
-			most = length
+			limit = length
 			if i == 0 {
-				most++ // prefer an equally short cycle that starts at an earlier transaction
+				limit++ // prefer an equally short cycle that starts at an earlier transaction
 			}
 		}
 	}
@@ -118,8 +118,8 @@ type cycleFinder struct {
 	// seen holds, for each node, the stamp of the last walk that reached it. Stamps save clearing
 	// the slices between walks.
 	seen []int32
-	// via holds the predecessor of each node in that walk.
-	via []int32
+	// parent holds the predecessor of each node in that walk.
+	parent []int32
 	// length holds the distance of each node from the start, in transactions.
 	length []int32
 	// steps counts the edges that all walks have followed.
@@ -127,17 +127,17 @@ type cycleFinder struct {
 }
 
 // shortestCycleThrough returns the cycle through start with the fewest transactions, if it has
-// fewer than most. It also returns their number, or nil and 0 if there is no such cycle. stamp must
-// be nonzero and differ from that of every earlier walk.
-func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, int32) {
+// fewer than limit. It also returns their number, or nil and 0 if there is no such cycle. stamp
+// must be nonzero and differ from that of every earlier walk.
+func (w *cycleFinder) shortestCycleThrough(start, stamp, limit int32) ([]int32, int32) {
 	// This is a breadth-first search with edge weights of 0 and 1. now holds the nodes at the
 	// current distance, and later holds those at the next.
 	now := []int32{start}
 	var later []int32
 	w.seen[start] = stamp
-	w.via[start] = none
+	w.parent[start] = none
 	w.length[start] = 0
-	for length := int32(1); len(now) > 0 && length < most; length++ {
+	for length := int32(1); len(now) > 0 && length < limit; length++ {
 		for len(now) > 0 {
 			v := now[len(now)-1]
 			now = now[:len(now)-1]
@@ -156,7 +156,7 @@ func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, i
 					continue
 				}
 				w.seen[x] = stamp
-				w.via[x] = v
+				w.parent[x] = v
 				w.length[x] = far
 				if far < length {
 					now = append(now, x)
@@ -173,7 +173,7 @@ func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, i
 // pathTo returns the path from the start to v.
 func (w *cycleFinder) pathTo(v int32) []int32 {
 	var path []int32
-	for ; v != none; v = w.via[v] {
+	for ; v != none; v = w.parent[v] {
 		path = append(path, v)
 	}
 	slices.Reverse(path)

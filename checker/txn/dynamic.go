@@ -32,11 +32,11 @@ type dynamic struct {
 	last []int32
 	// seen holds, for each node, the number of the last search that reached it.
 	seen []int32
-	// via holds the predecessor of each node in that search.
-	via []int32
-	// by holds the 1-based index of the added edge that led to each node, or 0 for an edge of the
-	// base graph.
-	by []int32
+	// parent holds the predecessor of each node in that search.
+	parent []int32
+	// edgeIndex holds the 1-based index of the added edge that led to each node, or 0 for an edge
+	// of the base graph.
+	edgeIndex []int32
 	// searches is the number of the current search.
 	searches int32
 	// queue is the buffer of that search, which is breadth-first.
@@ -70,8 +70,8 @@ func newDynamic(g *graph, order []int32) *dynamic {
 		nodeIndex: make([]int32, g.nodes),
 		last:      make([]int32, g.nodes),
 		seen:      make([]int32, g.nodes),
-		via:       make([]int32, g.nodes),
-		by:        make([]int32, g.nodes),
+		parent:    make([]int32, g.nodes),
+		edgeIndex: make([]int32, g.nodes),
 	}
 	for i, v := range order {
 		d.nodeIndex[v] = int32(i)
@@ -89,8 +89,8 @@ func (d *dynamic) reaches(from, to int32) bool {
 		return false
 	}
 	d.seen[from] = d.searches
-	d.via[from] = none
-	d.by[from] = 0
+	d.parent[from] = none
+	d.edgeIndex[from] = 0
 	d.queue = append(d.queue[:0], from)
 	for i := 0; i < len(d.queue) && d.seen[to] != d.searches; i++ {
 		v := d.queue[i]
@@ -104,14 +104,14 @@ func (d *dynamic) reaches(from, to int32) bool {
 	return d.seen[to] == d.searches
 }
 
-// visit follows the edge from v to w, unless w has been seen or lies after the position end. by is
-// as in dynamic.by.
-func (d *dynamic) visit(v, w, by, end int32) {
+// visit follows the edge from v to w, unless w has been seen or lies after the position end.
+// edgeIndex is as in dynamic.edgeIndex.
+func (d *dynamic) visit(v, w, edgeIndex, end int32) {
 	d.steps++
 	if d.nodeIndex[w] <= end && d.seen[w] != d.searches {
 		d.seen[w] = d.searches
-		d.via[w] = v
-		d.by[w] = by
+		d.parent[w] = v
+		d.edgeIndex[w] = edgeIndex
 		d.queue = append(d.queue, w)
 	}
 }
@@ -119,18 +119,18 @@ func (d *dynamic) visit(v, w, by, end int32) {
 // path returns the path that reaches has just found, with the added edges and the transactions on
 // it.
 func (d *dynamic) path(to int32) (arcs []arc, added, txns []int32) {
-	for v := to; ; v = d.via[v] {
+	for v := to; ; v = d.parent[v] {
 		if t := d.txnOf(v); t != none {
 			txns = append(txns, t)
 		}
-		if d.via[v] == none {
+		if d.parent[v] == none {
 			break
 		}
-		if e := d.by[v]; e != 0 {
+		if e := d.edgeIndex[v]; e != 0 {
 			arcs = append(arcs, d.added[e-1].arc)
 			added = append(added, e-1)
 		} else {
-			arcs = append(arcs, arc{from: d.via[v], to: v, key: none})
+			arcs = append(arcs, arc{from: d.parent[v], to: v, key: none})
 		}
 	}
 	slices.Reverse(arcs)

@@ -56,8 +56,8 @@ func (an *analysis) cycleArcs(l Level, p *proof) (arcs []arc, seen []edge) {
 		if at >= 0 {
 			inferred := p.newer[at]
 			a = inferred.arc
-			if inferred.by != none {
-				path := p.visibilityProof.path(inferred.from, inferred.by)
+			if inferred.reader != none {
+				path := p.visibilityProof.path(inferred.from, inferred.reader)
 				seen = append(seen, an.edges(p.visibilityProof.graph, path)...)
 			}
 		}
@@ -77,7 +77,7 @@ func (p *proof) path(from, to int32) []arc {
 // explainConflict describes a conflict in which both possible orders of two writes form a cycle.
 func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 	c := p.conflict
-	a := anomaly{Cycle: an.edges(p.graph, append([]arc{c.or}, c.orPath...))}
+	a := anomaly{Cycle: an.edges(p.graph, append([]arc{c.second}, c.secondPath...))}
 	an.nameCycle(&a)
 	if a.Breaks != l {
 		// The cycle includes edges that were inferred from the level.
@@ -90,8 +90,8 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 	an.addWitnesses(&a)
 	d := describer{analysis: an}
 	// Neither alternative involves a read, so these are two concurrent writers of one key.
-	if !c.or.rw {
-		for _, e := range an.edges(p.graph, c.eitherPath) {
+	if !c.second.rw {
+		for _, e := range an.edges(p.graph, c.firstPath) {
 			a.Keys = append(a.Keys, e.Key)
 		}
 		a.Name = "write conflict"
@@ -101,9 +101,9 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 	}
 
 	a.Message = d.describeAnomaly(&a)
-	if c.either.from != none && a.Name != lostUpdate {
-		a.Message += d.describeVersions(c.either.key, p.txnOf(c.either.to), p.txnOf(c.either.from),
-			an.edges(p.graph, c.eitherPath))
+	if c.first.from != none && a.Name != lostUpdate {
+		a.Message += d.describeVersions(c.first.key, p.txnOf(c.first.to), p.txnOf(c.first.from),
+			an.edges(p.graph, c.firstPath))
 	}
 	return a
 }
@@ -196,12 +196,12 @@ func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	// The graph stores no labels, so the kind is derived again from the uses of both transactions.
 	kinds := []edge{{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, bothWrote: true}, {Kind: readWrite}}
 	for _, e := range kinds {
-		if e.isPureAntiDependency() && moment || !e.isPureAntiDependency() && readsOnly {
+		if (e.isPureAntiDependency() && moment) || (!e.isPureAntiDependency() && readsOnly) {
 			continue
 		}
 		for _, u := range an.usesBy(a) {
 			for _, w := range an.usesBy(b) {
-				if u.key == w.key && an.hasDependency(e.Kind, u, w) && (!e.bothWrote || u.wrote && w.wrote) {
+				if u.key == w.key && an.hasDependency(e.Kind, u, w) && (!e.bothWrote || (u.wrote && w.wrote)) {
 					e.From = int(a)
 					e.To = int(b)
 					e.Key = an.keys[u.key]
@@ -229,10 +229,10 @@ func (an *analysis) hasDependency(kind edgeKind, a, b use) bool {
 			slices.ContainsFunc(v[:b.readVersion], func(v version) bool { return v.txn == a.txn })
 	case readWrite:
 		return a.readVersion != none &&
-			(a.readVersion < n && v[a.readVersion].txn == b.txn || a.readVersion == n && b.wrote)
+			((a.readVersion < n && v[a.readVersion].txn == b.txn) || (a.readVersion == n && b.wrote))
 	}
 	i := slices.IndexFunc(v, func(v version) bool { return v.txn == a.txn })
-	return i >= 0 && (i+1 < len(v) && v[i+1].txn == b.txn || i+1 == len(v) && b.wrote)
+	return i >= 0 && ((i+1 < len(v) && v[i+1].txn == b.txn) || (i+1 == len(v) && b.wrote))
 }
 
 // shortenCycle removes intermediate appenders from a cycle: a read that misses one append also
@@ -243,7 +243,7 @@ func (an *analysis) shortenCycle(cycle []edge) []edge {
 		next := (i + 1) % len(cycle)
 		a, b := &cycle[i], cycle[next]
 		appends := b.Kind == writeWrite || b.bothWrote
-		mergeable := appends && a.Kind != writeRead || b.Kind == writeRead && a.Kind == writeWrite
+		mergeable := (appends && a.Kind != writeRead) || (b.Kind == writeRead && a.Kind == writeWrite)
 		if a.Key != b.Key || !mergeable {
 			continue
 		}
@@ -267,7 +267,7 @@ func (an *analysis) shortenCycle(cycle []edge) []edge {
 // proves that t committed, although the outcome of t is unknown.
 //
 // It requires that t's outcome is unknown and that t counts as committed.
-func (an *analysis) witness(t int) (by int, key int32) {
+func (an *analysis) witness(t int) (reader int, key int32) {
 	op := an.seenBy[t]
 	// an.first holds the index of each transaction's first operation, in increasing order.
 	after, _ := slices.BinarySearch(an.first, op+1)
@@ -288,10 +288,10 @@ func (an *analysis) addWitnesses(a *anomaly) {
 		if an.h.Txns[a.Txns[i]].Outcome != checker.Unknown {
 			continue
 		}
-		by, key := an.witness(a.Txns[i])
+		reader, key := an.witness(a.Txns[i])
 		a.Keys = append(a.Keys, an.keys[key])
-		if !slices.Contains(a.Txns, by) {
-			a.Txns = append(a.Txns, by)
+		if !slices.Contains(a.Txns, reader) {
+			a.Txns = append(a.Txns, reader)
 		}
 	}
 }

@@ -69,13 +69,13 @@ func (an *analysis) describe(d defect) anomaly {
 		"WRITE", an.writeLabel(d.value),
 		"CONFLICT", d.conflict,
 	)
-	why := replacer.Replace(words.template)
+	reason := replacer.Replace(words.template)
 	return anomaly{
 		Name:    words.name,
 		Elle:    words.elle,
 		Txns:    []int{int(d.txn), int(d.other)},
 		Keys:    []string{o.Key},
-		Message: fmt.Sprintf("%s read %s, %s", an.txnLabel(int(d.txn)), an.formatRead(o.Key, o.Saw), why),
+		Message: fmt.Sprintf("%s read %s, %s", an.txnLabel(int(d.txn)), an.formatRead(o.Key, o.Saw), reason),
 	}
 }
 
@@ -206,11 +206,11 @@ func (d *describer) describeVersions(key, older, newer int32, path []edge) strin
 // describeConflict describes two writers of one key, neither of which can have committed first.
 func (d *describer) describeConflict(p *proof) string {
 	c := p.conflict
-	a, b := int(p.txnOf(c.or.from)), int(p.txnOf(c.or.to))
+	a, b := int(p.txnOf(c.second.from)), int(p.txnOf(c.second.to))
 	both := fmt.Sprintf("%s and %s both wrote %s, so one must have ended before the other took its snapshot",
-		d.name(a), d.name(b), checker.KeyName(d.keys[c.or.key]))
-	notA := d.describePath(d.edges(p.graph, c.orPath), "; and ")
-	notB := d.describePath(d.edges(p.graph, c.eitherPath), "; and ")
+		d.name(a), d.name(b), checker.KeyName(d.keys[c.second.key]))
+	notA := d.describePath(d.edges(p.graph, c.secondPath), "; and ")
+	notB := d.describePath(d.edges(p.graph, c.firstPath), "; and ")
 	return fmt.Sprintf("%s. The first cannot be %s, since %s; nor can it be %s, since %s",
 		both, d.clientName(a), notA, d.clientName(b), notB)
 }
@@ -255,8 +255,8 @@ func (an *analysis) txnLabel(t int) string {
 	}
 	text := an.clientName(t) + " at [" + checker.Clock(x.Invoke) + end
 	if x.Outcome == checker.Unknown && an.committed[t] {
-		by, _ := an.witness(t)
-		text += " (outcome unknown, but " + an.clientName(by) + " observed its write)"
+		reader, _ := an.witness(t)
+		text += " (outcome unknown, but " + an.clientName(reader) + " observed its write)"
 	}
 	return text
 }

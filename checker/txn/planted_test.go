@@ -205,8 +205,8 @@ var plantedBugs = []testutil.PlantedBug{
 	},
 	{
 		File:     "causal.go",
-		Original: "if n > 0 && of[n-1].latest >= b.readVersion {",
-		Planted:  "if n > 0 && planted(N, of[n-1].latest >= b.readVersion, false) {",
+		Original: "if n > 0 && writers[n-1].latest >= b.readVersion {",
+		Planted:  "if n > 0 && planted(N, writers[n-1].latest >= b.readVersion, false) {",
 	},
 }
 

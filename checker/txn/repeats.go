@@ -126,10 +126,10 @@ func (p *serialModel) step(state string, t int32) (string, bool) {
 	for i, o := range p.txnOps(t) {
 		op := &p.h.Txns[t].Ops[i]
 		held := now[contentIDSize*o.key:]
-		was := binary.LittleEndian.Uint32(held)
+		previous := binary.LittleEndian.Uint32(held)
 		switch {
 		case op.Kind != Read:
-			written := p.applyWrite(was, op.Value)
+			written := p.applyWrite(previous, op.Value)
 			binary.LittleEndian.PutUint32(held, written)
 		case op.Known:
 			// Build the result from an absent key, so that comparing two IDs compares two lists.
@@ -137,7 +137,7 @@ func (p *serialModel) step(state string, t int32) (string, bool) {
 			for _, value := range op.Saw {
 				saw = p.applyWrite(saw, value)
 			}
-			if saw != was {
+			if saw != previous {
 				return state, false
 			}
 		}

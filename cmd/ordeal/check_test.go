@@ -102,7 +102,7 @@ func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(stdout), &r))
 		for _, u := range r.Unchecked {
 			require.NotEmpty(t, u.Reason)
-			if u.What != "the rest of the file" {
+			if u.Text != "the rest of the file" {
 				r.Checked += u.Count
 			}
 		}

@@ -116,7 +116,7 @@ func (s Search[S]) Run(limits Limits) (result Result, op int32) {
 	sched := newSchedule(s.Spans)
 	result, op = s.runPass(sched, limits, true /* depthFirst */)
 	// A hint may have excluded the only linearization, and the second pass ignores it.
-	if result == TooWide || result == NotLinearizable && s.Hint != nil {
+	if result == TooWide || (result == NotLinearizable && s.Hint != nil) {
 		return s.runPass(sched, limits, false /* depthFirst */)
 	}
 	return result, op

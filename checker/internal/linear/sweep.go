@@ -35,19 +35,19 @@ func (c *Checker) orderItems() bool {
 	zones := c.zones
 	for {
 		// Find the pending window that ends first. due stays at classes if none ever ends.
-		when := register.Never
+		earliest := register.Never
 		due := classes
 		for k := range c.pending {
-			if q := c.pending[k]; len(q) > 0 && q[0].Key < when {
-				when = q[0].Key
+			if q := c.pending[k]; len(q) > 0 && q[0].Key < earliest {
+				earliest = q[0].Key
 				due = k
 			}
 		}
 		switch {
-		case len(items) > 0 && items[0].from <= when && (len(zones) == 0 || items[0].from <= zones[0].from):
+		case len(items) > 0 && items[0].from <= earliest && (len(zones) == 0 || items[0].from <= zones[0].from):
 			c.startWindow(items[0])
 			items = items[1:]
-		case len(zones) > 0 && zones[0].from < when:
+		case len(zones) > 0 && zones[0].from < earliest:
 			if !c.emitZone(zones[0]) {
 				return false
 			}
@@ -55,7 +55,7 @@ func (c *Checker) orderItems() bool {
 		case due == classes:
 			return true // only unneeded deletes of unknown outcome remain
 		default:
-			if ok := c.endWindow(class(due), when); !ok {
+			if ok := c.endWindow(class(due), earliest); !ok {
 				return false
 			}
 		}

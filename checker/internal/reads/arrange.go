@@ -50,7 +50,7 @@ type edge struct {
 
 // arrange searches for an order of the blocks. If there is none, it returns a set of guesses that
 // includes all guesses that caused the conflict.
-func (s *search) arrange() (why guesses, ok bool) {
+func (s *search) arrange() (culprits guesses, ok bool) {
 	s.groupBlocks()
 	for _, stage := range []func() (bad int32){s.linkSwaps, s.computeBounds, s.addSessionEdges} {
 		if bad := stage(); bad != none {
@@ -58,11 +58,11 @@ func (s *search) arrange() (why guesses, ok bool) {
 		}
 	}
 	if cycle := s.sort(); cycle != nil {
-		why = guesses{}
+		culprits = guesses{}
 		for _, b := range cycle {
-			maps.Copy(why, s.guessesInBlock(s.root(b)))
+			maps.Copy(culprits, s.guessesInBlock(s.root(b)))
 		}
-		return why, false
+		return culprits, false
 	}
 	return nil, true
 }
@@ -97,13 +97,13 @@ func (s *search) root(i int32) int32 {
 
 // guessesInBlock returns the guesses that involve a block.
 func (s *search) guessesInBlock(root int32) guesses {
-	why := guesses{}
+	culprits := guesses{}
 	for i := range s.steps {
 		if w := s.writerOf[i]; w != none && s.guessed[i] && s.applied[i] && s.root(w) == root {
-			why[int32(i)] = true
+			culprits[int32(i)] = true
 		}
 	}
-	return why
+	return culprits
 }
 
 // linkSwaps follows the swaps from the first write of each block. If a value was replaced twice or
@@ -262,20 +262,20 @@ func (s *search) sort() (cycle []int32) {
 		if len(left) == 0 {
 			return nil
 		}
-		// least and second are the remaining blocks with the smallest s.first.
-		least := left[0]
+		// earliest and second are the remaining blocks with the smallest s.first.
+		earliest := left[0]
 		second := int32(none)
 		if i := slices.IndexFunc(left[1:], func(b int32) bool { return !done[b] }); i >= 0 {
 			second = left[1+i]
 		}
 		var b int32
 		switch {
-		case waits[least] == 0 && (second == none || s.last[least] <= s.first[second]):
-			b = least
-		case len(ready) > 0 && ready[0].Value != least && ready[0].Key <= s.first[least]:
+		case waits[earliest] == 0 && (second == none || s.last[earliest] <= s.first[second]):
+			b = earliest
+		case len(ready) > 0 && ready[0].Value != earliest && ready[0].Key <= s.first[earliest]:
 			b = ready[0].Value
 		default:
-			return s.findCycle(least, second, done)
+			return s.findCycle(earliest, second, done)
 		}
 		done[b] = true
 		s.order = append(s.order, b)
@@ -288,19 +288,19 @@ func (s *search) sort() (cycle []int32) {
 	}
 }
 
-// findCycle starts at the block given by least, follows predecessors until a block repeats, and
+// findCycle starts at the block given by earliest, follows predecessors until a block repeats, and
 // returns the resulting cycle.
-func (s *search) findCycle(least, second int32, done []bool) []int32 {
+func (s *search) findCycle(earliest, second int32, done []bool) []int32 {
 	var path []int32
-	for b := least; ; {
+	for b := earliest; ; {
 		if at := slices.Index(path, b); at >= 0 {
 			return path[at:]
 		}
 		path = append(path, b)
 		switch {
-		case b != least && s.last[b] > s.first[least]:
-			b = least
-		case b == least && second != none && s.last[b] > s.first[second]:
+		case b != earliest && s.last[b] > s.first[earliest]:
+			b = earliest
+		case b == earliest && second != none && s.last[b] > s.first[second]:
 			b = second
 		default:
 			at := slices.IndexFunc(s.edges, func(e edge) bool { return e.to == b && !done[e.from] })

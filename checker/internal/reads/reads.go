@@ -124,7 +124,7 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		if st.isWrite() {
 			s.writers[st.Value] = append(s.writers[st.Value], int32(i))
 		}
-		inSession := st.WeakRead && level >= Monotonic || st.isWrite() && level >= OwnWrites
+		inSession := (st.WeakRead && level >= Monotonic) || (st.isWrite() && level >= OwnWrites)
 		if i == 0 || !st.Certain || !inSession {
 			continue
 		}

@@ -68,22 +68,22 @@ type guesses map[int32]bool
 
 // solve searches for a writer for every step that does not have one yet. If it fails, it returns a
 // set of guesses that includes all guesses that caused the conflict.
-func (s *search) solve() (found bool, why guesses) {
+func (s *search) solve() (found bool, culprits guesses) {
 	s.workLeft -= len(s.steps)
 	if s.workLeft < 0 {
 		return false, nil
 	}
-	if why, ok := s.arrange(); !ok {
-		return false, why
+	if culprits, ok := s.arrange(); !ok {
+		return false, culprits
 	}
 
 	r := s.findUnsatisfied()
 	if r == none {
 		return true, nil
 	}
-	why = guesses{}
+	culprits = guesses{}
 	if !s.steps[r].Certain {
-		why = s.guessesInBlock(s.root(r)) // r need not have taken effect unless its value was observed
+		culprits = s.guessesInBlock(s.root(r)) // r need not have taken effect unless its value was observed
 	}
 
 	for _, w := range s.candidates(r) {
@@ -98,10 +98,10 @@ func (s *search) solve() (found bool, why guesses) {
 		if !blamed[r] {
 			return false, blamed
 		}
-		maps.Copy(why, blamed)
+		maps.Copy(culprits, blamed)
 	}
-	delete(why, r)
-	return false, why
+	delete(culprits, r)
+	return false, culprits
 }
 
 // findUnsatisfied returns a step that took effect, has no writer yet, and is not satisfied by the

@@ -97,7 +97,7 @@ func (s *Step) Observed() Value {
 
 // ObservedAbsent reports whether the step observed an absent key if it took effect.
 func (s *Step) ObservedAbsent() bool {
-	return s.Kind == Read && s.Value == Absent || s.Kind == Swap && s.Expect == Absent
+	return (s.Kind == Read && s.Value == Absent) || (s.Kind == Swap && s.Expect == Absent)
 }
 
 // DropCondition drops the condition of a conditional write, making it unconditional.
