@@ -11,10 +11,12 @@ import (
 	"ordeal/world"
 )
 
+// wrongLeaderSignature has a Leader method whose signature does not match the capability.
 type wrongLeaderSignature struct{ toy }
 
 func (wrongLeaderSignature) Leader() uint64 { return 1 }
 
+// partialMembers implements only one of the methods for membership changes.
 type partialMembers struct{ toy }
 
 func (partialMembers) AddPeer(world.Proc, uint64, world.NodeID) error { return nil }

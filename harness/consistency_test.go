@@ -25,6 +25,8 @@ func (s *snapshotSystem) Start(*harness.Testbed) error {
 
 func (s *snapshotSystem) Client(p world.Proc, _ int) workloads.KV { return snapshotClient{s, p} }
 
+// snapshotClient provides snapshot isolation: a transaction fails only on a write conflict, so
+// write skew is possible.
 type snapshotClient struct {
 	*snapshotSystem
 	p world.Proc

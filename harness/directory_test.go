@@ -56,29 +56,31 @@ func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 	require.NoDirExists(t, oldLogs)
 
 	c.Out = t.TempDir()
-	mine := filepath.Join(c.Out, harness.ReportFile)
-	require.NoError(t, os.WriteFile(mine, []byte("user data"), 0o644))
+	userFile := filepath.Join(c.Out, harness.ReportFile)
+	require.NoError(t, os.WriteFile(userFile, []byte("user data"), 0o644))
 	require.ErrorContains(t, run(), "refusing to replace")
 	require.True(t, harness.IsUsage(run()))
-	require.FileExists(t, mine)
-	c.Out = mine
+	require.FileExists(t, userFile)
+	c.Out = userFile
 	require.True(t, harness.IsUsage(run()), "a file")
 }
 
+// TestCorruptRunDirectories checks that ReadSummary reports an invalid summary or schedule as a
+// one-line usage error.
 func TestCorruptRunDirectories(t *testing.T) {
 	t.Parallel()
 	good := `{"verdict":"OK",` +
 		`"config":{"workload":"scan","seed":7,"nemesis":"none","duration_ns":20000000000,"clients":8}}`
 	for _, c := range []struct{ summary, schedule, want string }{
-		{good[:40], "", "is corrupt: unexpected end"},
-		{"", "", "is corrupt: unexpected end"},
-		{"hello", "", "is corrupt"},
-		{`{"verdict":"OK","flags":{}}`, "", "another version of Ordeal"},
-		{strings.Replace(good, "scan", "scam", 1), "", `unknown workload "scam"`},
-		{strings.Replace(good, "scan", "all", 1), "", `unknown workload "all"`},
-		{strings.Replace(good, "OK", "FINE", 1), "", `unknown verdict "FINE"`},
-		{strings.Replace(good, "20000000000", "-20", 1), "", "invalid duration -20ns"},
-		{good, "+1.000s for 1.000s kill all\n+2s dance\n", "schedule, line 2, column 5"},
+		{summary: good[:40], want: "is corrupt: unexpected end"},
+		{summary: "", want: "is corrupt: unexpected end"},
+		{summary: "hello", want: "is corrupt"},
+		{summary: `{"verdict":"OK","flags":{}}`, want: "another version of Ordeal"},
+		{summary: strings.Replace(good, "scan", "scam", 1), want: `unknown workload "scam"`},
+		{summary: strings.Replace(good, "scan", "all", 1), want: `unknown workload "all"`},
+		{summary: strings.Replace(good, "OK", "FINE", 1), want: `unknown verdict "FINE"`},
+		{summary: strings.Replace(good, "20000000000", "-20", 1), want: "invalid duration -20ns"},
+		{summary: good, schedule: "+1.000s for 1.000s kill all\n+2s dance\n", want: "schedule, line 2, column 5"},
 	} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), []byte(c.summary), 0o644))

@@ -39,12 +39,12 @@ func (b *twiceBroken) Documented(name, _ string) string {
 func TestUnknownFailureHeadsTheRun(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ entries, documented, kind, known, unlisted string }{
-		{"", "", "first (P1)", "", "first second"},
-		{"^first$", "", "second", "", "second"},
-		{"", "first", "second", "", "second"},
-		{"RED blue", "", "first (P1)", harness.KnownListed, ""},
-		{"blue", "first", "first (P1)", harness.KnownDocumented, ""},
-		{"blue ^documented$", "first", "first (P1)", harness.KnownListed, ""},
+		{kind: "first (P1)", unlisted: "first second"},
+		{entries: "^first$", kind: "second", unlisted: "second"},
+		{documented: "first", kind: "second", unlisted: "second"},
+		{entries: "RED blue", kind: "first (P1)", known: harness.KnownListed},
+		{entries: "blue", documented: "first", kind: "first (P1)", known: harness.KnownDocumented},
+		{entries: "blue ^documented$", documented: "first", kind: "first (P1)", known: harness.KnownListed},
 	} {
 		s, err := harness.Run(harness.Config{System: &twiceBroken{documented: c.documented}, Nemesis: "none",
 			Duration: 100 * time.Millisecond, Known: strings.Fields(c.entries)})

@@ -14,6 +14,8 @@ import (
 // rangesOnlySystem is a system whose clients support ranges but not batches.
 type rangesOnlySystem struct{ instantSystem }
 
+// rangesKV claims the Ranges capability. Its Ranges field is nil, so those methods must not be
+// called.
 type rangesKV struct {
 	workloads.KV
 	workloads.Ranges

@@ -20,7 +20,8 @@ import (
 // certificate, and that the monitoring endpoint needs none.
 func TestDaemonMutualTLS(t *testing.T) {
 	t.Parallel()
-	dir, at := t.TempDir(), make([]string, 5)
+	dir := t.TempDir()
+	at := make([]string, 5)
 	for i := range at {
 		at[i] = freeAddr(t)
 	}
@@ -31,7 +32,9 @@ func TestDaemonMutualTLS(t *testing.T) {
 	known := certificates(authority.Issue(t, "node"))
 	start := func(args ...string) *cluster {
 		c := &cluster{cmd: exec.Command(binary, append(append(args, known...), "-tick=20ms", "-pd="+at[0], "-pd-clients="+at[1])...)}
-		c.cmd.Dir, c.cmd.Stdout, c.cmd.Stderr = dir, c, c
+		c.cmd.Dir = dir
+		c.cmd.Stdout = c
+		c.cmd.Stderr = c
 		require.NoError(t, c.cmd.Start())
 		t.Cleanup(func() {
 			if c.cmd.ProcessState == nil {

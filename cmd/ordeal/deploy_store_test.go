@@ -16,7 +16,8 @@ import (
 func requireSettings(t *testing.T, args, env []string) {
 	t.Helper()
 	cmd := exec.Command(binary, append(args, "-check-config")...)
-	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), env...)
+	cmd.Dir = t.TempDir()
+	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%q %q: %s", env, args, out)
 	require.Equal(t, "configuration is valid\n", string(out))

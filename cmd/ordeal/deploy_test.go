@@ -16,7 +16,10 @@ import (
 	"ordeal/harness/driver"
 )
 
-const deploy, workflows = "../../examples/deploy", "../../.github/workflows"
+const (
+	deploy    = "../../examples/deploy"
+	workflows = "../../.github/workflows"
+)
 
 // workflow holds the fields of a CI workflow that these tests inspect.
 type workflow struct {
@@ -129,7 +132,8 @@ func TestWorkflows(t *testing.T) {
 	t.Parallel()
 	w := readWorkflow(t, workflows, "nightly.yml")
 	script := regexp.MustCompile(`\bbash (\S+)`)
-	commands, scripts := 0, 0
+	commands := 0
+	scripts := 0
 	for name, job := range w.Jobs {
 		for _, step := range job.Steps {
 			if m := script.FindStringSubmatch(step.Run); m != nil {
@@ -247,7 +251,7 @@ func TestOtherDeployFiles(t *testing.T) {
 	t.Parallel()
 	read := 0
 	err := filepath.WalkDir(deploy, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".yml") && !strings.HasSuffix(path, ".yaml") {
+		if err != nil || (!strings.HasSuffix(path, ".yml") && !strings.HasSuffix(path, ".yaml")) {
 			return err
 		}
 		text, err := os.ReadFile(path)

@@ -20,6 +20,9 @@ func mustCtl(t *testing.T, dir string, wantCode int, args ...string) string {
 	return out
 }
 
+// TestRemoveFailedStores recovers a cluster that has lost two of its three stores. The command must
+// refuse live stores, change nothing without -yes, and be safe to repeat. A removed store must not
+// start again.
 func TestRemoveFailedStores(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -107,6 +107,8 @@ func (d deployment) read(container, file string) string {
 	return string(text)
 }
 
+// TestImage checks that the container image is self-contained, and that nightly shards in separate
+// containers can be killed, resumed and merged.
 func TestImage(t *testing.T) {
 	t.Parallel()
 	image := buildImage(t)

@@ -47,18 +47,18 @@ func samplesOf(text string) (samples []sample) {
 // masks normalize output that varies between revisions or machines: hashes, numbers and column
 // widths.
 var masks = []struct {
-	what *regexp.Regexp
-	by   string
+	pattern     *regexp.Regexp
+	replacement string
 }{
-	{regexp.MustCompile(`\b[0-9a-f]{16}\b`), "HASH"},
-	{regexp.MustCompile(`\d+(\.\d+)?`), "0"},
-	{regexp.MustCompile(`  +`), " "},
-	{regexp.MustCompile(`──+`), "─"},
+	{pattern: regexp.MustCompile(`\b[0-9a-f]{16}\b`), replacement: "HASH"},
+	{pattern: regexp.MustCompile(`\d+(\.\d+)?`), replacement: "0"},
+	{pattern: regexp.MustCompile(`  +`), replacement: " "},
+	{pattern: regexp.MustCompile(`──+`), replacement: "─"},
 }
 
 func mask(text string) string {
 	for _, m := range masks {
-		text = m.what.ReplaceAllString(text, m.by)
+		text = m.pattern.ReplaceAllString(text, m.replacement)
 	}
 	return text
 }
@@ -85,16 +85,16 @@ func TestMatchesOutput(t *testing.T) {
 		want, printed string
 		ok            bool
 	}{
-		{"a 12  b", "a 7 b\n", true},
-		{"a 12 b", "a 7 c\n", false},
-		{"a …", "a 7 c\n", true},
-		{"a …", "a 7 c\nd\n", false},
-		{"...\nd", "a 7 c\nd\n", true},
-		{"...\nd", "d\n", true},
-		{"a\n...", "a\n", true},
-		{"a\n...", "b\na\n", false},
-		{"a", "", false},
-		{"hash 7fdacb40495260e7", "hash 0453608efc731dd6\n", true},
+		{want: "a 12  b", printed: "a 7 b\n", ok: true},
+		{want: "a 12 b", printed: "a 7 c\n", ok: false},
+		{want: "a …", printed: "a 7 c\n", ok: true},
+		{want: "a …", printed: "a 7 c\nd\n", ok: false},
+		{want: "...\nd", printed: "a 7 c\nd\n", ok: true},
+		{want: "...\nd", printed: "d\n", ok: true},
+		{want: "a\n...", printed: "a\n", ok: true},
+		{want: "a\n...", printed: "b\na\n", ok: false},
+		{want: "a", printed: "", ok: false},
+		{want: "hash 7fdacb40495260e7", printed: "hash 0453608efc731dd6\n", ok: true},
 	} {
 		require.Equal(t, c.ok, matchesOutput(strings.Split(c.want, "\n"), c.printed), "%q, %q", c.want, c.printed)
 	}
@@ -231,7 +231,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	require.Greater(t, len(all), 20)
 	require.Error(t, validateRunFlags([]string{"-nemesis=fly"}))
 	for _, line := range all {
-		if line == "ordeal test" || strings.HasPrefix(line, "ordeal test -") && line != "ordeal test -h" {
+		if line == "ordeal test" || (strings.HasPrefix(line, "ordeal test -") && line != "ordeal test -h") {
 			line = strings.Replace(line, "test", "test etcd", 1) // in place of the user's ordeal.yaml
 		}
 		code, _, stderr := ordeal(t, t.TempDir(), append(ordealArgs(line), "-h")...)

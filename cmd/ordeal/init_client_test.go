@@ -36,7 +36,8 @@ func TestInitClient(t *testing.T) {
 	} {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
-			dir, args := t.TempDir(), strings.Fields(c.command+" localhost:1")
+			dir := t.TempDir()
+			args := strings.Fields(c.command + " localhost:1")
 			if _, err := exec.LookPath(args[0]); err != nil {
 				t.Skip(err)
 			}
@@ -48,7 +49,8 @@ func TestInitClient(t *testing.T) {
 			file := filepath.Join(dir, c.file)
 			run := func() (string, error) {
 				cmd := exec.Command(args[0], args[1:]...)
-				cmd.Dir, cmd.Stdin = filepath.Dir(file), strings.NewReader(operations)
+				cmd.Dir = filepath.Dir(file)
+				cmd.Stdin = strings.NewReader(operations)
 				out, err := cmd.CombinedOutput()
 				return string(out), err
 			}

@@ -67,6 +67,8 @@ func putGetHistory(t *testing.T, read string) string {
 	return b.String()
 }
 
+// TestUsageErrorsAreOneLine checks that each invalid command line exits with ExitUsage, prints a
+// single line to stderr, and leaves the user's files intact.
 func TestUsageErrorsAreOneLine(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -224,6 +226,8 @@ func TestInapplicableFlags(t *testing.T) {
 	}
 }
 
+// TestCheckRegisters runs "ordeal check" on a valid and an invalid history. The violation must
+// appear in text, in JSON, and after a conversion to EDN.
 func TestCheckRegisters(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -383,6 +387,8 @@ func TestHelp(t *testing.T) {
 	}
 }
 
+// TestRunAndReplayAndHashes checks that the run, replay and hashes commands agree on the trace hash
+// of a seed, and that replay reports a recorded hash that differs.
 func TestRunAndReplayAndHashes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

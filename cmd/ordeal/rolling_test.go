@@ -81,14 +81,16 @@ func TestRollingRestarts(t *testing.T) {
 	for i := range seen {
 		writers.Go(func() { seen[i].run(kv, []byte(strconv.Itoa(i)), stop) })
 	}
-	restarted, pids := 0, c.PIDs()
+	restarted := 0
+	pids := c.PIDs()
 	for range *rollingRounds {
 		for i, at := range slices.Concat(c.Topology.PD, c.Topology.Stores) {
 			role := daemon.Store
 			if i < len(c.Topology.PD) {
 				role = daemon.RolePD
 			}
-			name, began := fmt.Sprint(role, at.ID), time.Now()
+			name := fmt.Sprint(role, at.ID)
+			began := time.Now()
 			pids[i] = restartNode(t, pids[i], at, string(role), "-config="+filepath.Join(o.Dir, name+".toml"))
 			t.Logf("%s %s restarted %s after %v", began.Format("15:04:05.000"), time.Now().Format("15:04:05.000"), name, time.Since(began))
 			restarted++
@@ -101,7 +103,8 @@ func TestRollingRestarts(t *testing.T) {
 		total.calls += s.calls
 		total.unknown += s.unknown
 		if s.worst > total.worst {
-			total.worst, total.worstAt = s.worst, s.worstAt
+			total.worst = s.worst
+			total.worstAt = s.worstAt
 		}
 		total.violations = append(total.violations, s.violations...)
 	}
@@ -119,7 +122,8 @@ func restartNode(t *testing.T, pid int, at daemon.NodeAddrs, args ...string) int
 	require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
 	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, rollingRestartTimeout, interval, "%s does not stop", args)
 	node := &cluster{cmd: exec.CommandContext(t.Context(), binary, append(args, "-parent")...)}
-	node.cmd.Stdout, node.cmd.Stderr = node, node
+	node.cmd.Stdout = node
+	node.cmd.Stderr = node
 	_, err := node.cmd.StdinPipe() // with -parent, the node stops even if this process is killed
 	require.NoError(t, err)
 	require.NoError(t, node.cmd.Start())
@@ -133,7 +137,8 @@ func restartNode(t *testing.T, pid int, at daemon.NodeAddrs, args ...string) int
 
 // run writes increasing numbers to a key that only this client writes, and reads them back.
 func (r *rollingStats) run(kv *client.Client, key []byte, stop <-chan struct{}) {
-	acked, sent := 0, 0
+	acked := 0
+	sent := 0
 	pace := time.NewTicker(rollingInterval)
 	defer pace.Stop()
 	for {
@@ -144,7 +149,8 @@ func (r *rollingStats) run(kv *client.Client, key []byte, stop <-chan struct{}) 
 		}
 		next := sent + 1
 		err := r.call(func(ctx context.Context) error { return kv.Put(ctx, key, []byte(strconv.Itoa(next))) })
-		if sent = next; err == nil {
+		sent = next
+		if err == nil {
 			acked = next
 		}
 		var value []byte
@@ -164,14 +170,18 @@ func (r *rollingStats) run(kv *client.Client, key []byte, stop <-chan struct{}) 
 	}
 }
 
+// call runs f with a deadline and records its latency. A late return is a violation, as is any
+// error other than an unknown outcome.
 func (r *rollingStats) call(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), rollingDeadline)
 	defer cancel()
 	began := time.Now()
 	err := f(ctx)
 	took := time.Since(began)
-	if r.calls++; took > r.worst {
-		r.worst, r.worstAt = took, began
+	r.calls++
+	if took > r.worst {
+		r.worst = took
+		r.worstAt = began
 	}
 	switch {
 	case took > rollingDeadline+rollingSlack:

@@ -60,9 +60,9 @@ func startCluster(t *testing.T, dir string, flags ...string) *cluster {
 }
 
 // stop signals the process, waits for it and returns its exit code.
-func (c *cluster) stop(t *testing.T, how syscall.Signal) int {
+func (c *cluster) stop(t *testing.T, sig syscall.Signal) int {
 	t.Helper()
-	require.NoError(t, c.cmd.Process.Signal(how))
+	require.NoError(t, c.cmd.Process.Signal(sig))
 	// The nodes inherit the output pipe, so Wait returns only after all of them have exited.
 	late := time.AfterFunc(upTimeout, func() { _ = c.cmd.Process.Kill() })
 	defer late.Stop()

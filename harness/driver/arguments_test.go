@@ -31,10 +31,10 @@ func TestDashPrefixedArguments(t *testing.T) {
 		args, want string
 		json       bool
 	}{
-		{"put temperature -5", "put temperature -5", false},
-		{"put -.5e3 -5=a -json", "put -.5e3 -5=a", true},
-		{"-json put -- -json --", "put -json --", true},
-		{"-wait -5s a", "a", false},
+		{args: "put temperature -5", want: "put temperature -5"},
+		{args: "put -.5e3 -5=a -json", want: "put -.5e3 -5=a", json: true},
+		{args: "-json put -- -json --", want: "put -json --", json: true},
+		{args: "-wait -5s a", want: "a"},
 	} {
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
 		json := fs.Bool("json", false, "")

@@ -36,6 +36,9 @@ func TestMainKeepsDirectories(t *testing.T) {
 	}
 }
 
+// TestRealTimeFailuresAreNotOverwritten checks that a failed run without a trace hash, which cannot
+// be reproduced, is moved aside before its seed runs again. Its replay command must follow the
+// move.
 func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()

@@ -43,6 +43,7 @@ func runMain(c harness.Config, args ...string) (int, string) {
 // fakeExecutor is an executor whose runs are OK unless the function changes the summary.
 type fakeExecutor func(context.Context, harness.Config, *harness.Summary) error
 
+// Run returns the summary of a passing run, after f has modified it.
 func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	s := &harness.Summary{
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
@@ -292,6 +293,8 @@ func TestFailureIsReplayedOnce(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(dir, "register-2", harness.ReplayDir))
 }
 
+// TestDivergenceOfFailureIsReported checks that a failure whose replay passes remains a failure,
+// and that the output, the summary and the report all show the divergence.
 func TestDivergenceOfFailureIsReported(t *testing.T) {
 	t.Parallel()
 	runs := 0

@@ -14,6 +14,8 @@ import (
 	"ordeal/harness/driver"
 )
 
+// TestSearchPassesOverKnownFailures checks that -until-fail continues to the first new failure.
+// Seeds 1 to 3 fail as listed by -known, seed 4 as documented, and seed 5 in a new way.
 func TestSearchPassesOverKnownFailures(t *testing.T) {
 	t.Parallel()
 	executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {

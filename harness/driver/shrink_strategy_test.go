@@ -181,15 +181,16 @@ func TestShrinkEndsWithoutOperations(t *testing.T) {
 // deadline has already passed.
 func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	t.Parallel()
-	const struck, idle = "partition isolate(store(1))", "kill all"
-	s := newFakeDriver(func(c fakeRun) bool { return c.has(struck) })
-	first := fakeFailure("+0.100s for 0.100s "+struck+"\n+0.200s for 0.100s "+idle, time.Second)
+	const effective = "partition isolate(store(1))"
+	const idle = "kill all"
+	s := newFakeDriver(func(c fakeRun) bool { return c.has(effective) })
+	first := fakeFailure("+0.100s for 0.100s "+effective+"\n+0.200s for 0.100s "+idle, time.Second)
 	first.VirtualS = 1
-	first.Faults = []harness.Fault{{Fault: struck, TookEffect: true}, {Fault: idle}}
+	first.Faults = []harness.Fault{{Fault: effective, TookEffect: true}, {Fault: idle}}
 	best, err := s.Shrink(t.Context(), first, 0)
 	require.NoError(t, err)
 	require.Len(t, parseFakeRun(best.Config).faults, 1)
-	require.True(t, parseFakeRun(best.Config).has(struck))
+	require.True(t, parseFakeRun(best.Config).has(effective))
 }
 
 func TestShrinkStopsAtFirstError(t *testing.T) {

@@ -120,6 +120,8 @@ func TestLosesData(t *testing.T) {
 	driver.Test(t, harness.Config{System: toy{}, Nemesis: "kill"}, 2)
 }
 
+// TestTestShrinksFirstFailure runs a failing Go test in a subprocess, and checks that the printed
+// replay command reproduces the shrunk run.
 func TestTestShrinksFirstFailure(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -51,6 +51,7 @@ func newFixture(t *testing.T, kinds map[uint64]string) *fixture {
 	return &fixture{t: t, dir: filepath.Join(t.TempDir(), "night"), kinds: kinds}
 }
 
+// Run fakes a run, which fails if f.kinds lists its seed. Higher seeds report shorter durations.
 func (f *fixture) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
 	sum := &harness.Summary{
 		Verdict:   checker.OK,
@@ -221,6 +222,8 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 	require.Contains(t, s.read(results.IndexFile), "its replay differs")
 }
 
+// TestInterruptedShardResumes checks that a resumed shard performs only its unfinished runs, and
+// counts each run once.
 func TestInterruptedShardResumes(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
@@ -338,6 +341,8 @@ func TestOnlyTheFirstShardNotifies(t *testing.T) {
 	require.NotContains(t, s.main(driver.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
 }
 
+// TestMergeMarksIncompleteShards checks that the merged result is inconclusive until every shard
+// has finished the latest nightly run.
 func TestMergeMarksIncompleteShards(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
@@ -381,6 +386,8 @@ func TestSameShardTwice(t *testing.T) {
 	s.main(driver.ExitOK, "-runs=1")
 }
 
+// TestUnusableStateChangesNothing checks that different flags, a corrupt state file and a foreign
+// directory each cause a one-line usage error, and that no file is modified.
 func TestUnusableStateChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})

@@ -37,7 +37,8 @@ func TestStartAdvice(t *testing.T) {
 
 func TestOnlyHangAtStartEndsSimulation(t *testing.T) {
 	t.Parallel()
-	starting, ready := new(simulationHost), &simulationHost{ready: true}
+	starting := new(simulationHost)
+	ready := &simulationHost{ready: true}
 	starting.noteExit("/bin/db", "exit status 1")
 	require.NoError(t, starting.hung)
 	starting.noteExit("/bin/db", simproc.HungStatus)
@@ -51,7 +52,8 @@ func TestCheckReportsFirstError(t *testing.T) {
 	c := &setupCheck{sys: New(Config{})}
 	errs := []error{errors.New("cause"), harness.Permanent(errors.New("consequence"))}
 	err := c.retry(commandTimeout, &Node{Name: "n1"}, func(context.Context) (err error) {
-		err, errs = errs[0], errs[1:]
+		err = errs[0]
+		errs = errs[1:]
 		return err
 	})
 	require.EqualError(t, err, "client of n1: consequence (the first attempt failed with: cause)")

@@ -61,6 +61,7 @@ func (c *mapClient) CompareAndSwap(
 	return workloads.Swap{Swapped: true}, c.Put(ctx, key, value)
 }
 
+// TestCheckCalls checks which flaws of a client are permanent errors, and which are only warnings.
 func TestCheckCalls(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ flaw, err, warning string }{

@@ -15,7 +15,8 @@ import (
 // hidden by many large ones, and that the damage can be undone.
 func TestDamageFile(t *testing.T) {
 	t.Parallel()
-	dir, padded := t.TempDir(), strings.Repeat("\x00x", 2500)+strings.Repeat("\x00", 70000)
+	dir := t.TempDir()
+	padded := strings.Repeat("\x00x", 2500) + strings.Repeat("\x00", 70000)
 	files := map[string]string{
 		"db/1.log":      padded,
 		"db/2.log":      padded,
@@ -44,10 +45,10 @@ func TestDamageFile(t *testing.T) {
 	tolerances := Tolerances{Corruption: []string{"db"}, Truncation: []string{"d?/*"}, Except: []string{"conf"}}
 	hits := map[string]int{}
 	for choice := range uint64(90) {
-		what, undo, err := tolerances.damageFile(dir, nemesis.FlipBit+nemesis.DataFault(choice%3), choice)
+		description, undo, err := tolerances.damageFile(dir, nemesis.FlipBit+nemesis.DataFault(choice%3), choice)
 		require.NoError(t, err)
-		require.Regexp(t, `of (5000 in db/\d.log|1 in db/meta)$`, what)
-		require.Equal(t, []string{what[strings.Index(what, "db/"):]}, changed())
+		require.Regexp(t, `of (5000 in db/\d.log|1 in db/meta)$`, description)
+		require.Equal(t, []string{description[strings.Index(description, "db/"):]}, changed())
 		hits[changed()[0]]++
 		require.NoError(t, undo(false))
 		require.Empty(t, changed())

@@ -32,6 +32,8 @@ runtime/panic.go:1 +0x1
 main.main()
 db/main.go:5 +0x1`
 
+// TestKindsOfExits checks how a server's exit status and output determine the kind and the headline
+// of the incident, and whether it counts as a crash.
 func TestKindsOfExits(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -217,6 +219,8 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 	require.Equal(t, []harness.Incident{{At: all[0].At, Kind: "restart", Cause: "disk error"}}, all)
 }
 
+// TestAssertions checks which records of the Antithesis SDK become incidents, and how often each
+// assertion counts as checked. Records without a file come from the SDK itself and are ignored.
 func TestAssertions(t *testing.T) {
 	a := &scriptAdapter{}
 	for _, line := range []struct {

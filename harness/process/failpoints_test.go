@@ -109,6 +109,7 @@ func serveToyModules(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, exec.Command("go", "clean", "-modcache").Run()) })
 }
 
+// toyAdapter builds and starts the module toy.test/server. It has no client.
 type toyAdapter struct{}
 
 func (toyAdapter) Command(n *Node) (*exec.Cmd, error)          { return exec.Command(n.Settings.Bin), nil }

@@ -31,7 +31,8 @@ func TestLinksCombineFaults(t *testing.T) {
 	t.Parallel()
 	net := &recordingNetwork{state: map[[2]int]world.Link{}, done: world.LinkEffects{Lost: 5, Late: 1}}
 	s := newLinks(net, []nemesis.Node{{ID: 1}, {ID: 2}, {ID: 3}})
-	lossy, slow := world.LinkFault{Loss: 10}, world.LinkFault{Delay: time.Second}
+	lossy := world.LinkFault{Loss: 10}
+	slow := world.LinkFault{Delay: time.Second}
 	s.Cut(1, 2)
 	s.Delay(1, 2, time.Minute)
 	require.NoError(t, s.DegradeLinks("older", 1, world.LinkFault{Loss: 10, Replay: 50}))

@@ -53,6 +53,7 @@ type request struct {
 	Old            workloads.Value
 }
 
+// testResponse holds the value of the key before the request, and the result of a swap.
 type testResponse struct {
 	Value   workloads.Value
 	Swapped bool
@@ -150,7 +151,8 @@ func apply(data map[string]workloads.Value, r request) (a testResponse) {
 	case r.Do == "delete":
 		delete(data, r.Key)
 	case r.Do == "cas" && a.Value == r.Old:
-		data[r.Key], a.Swapped = workloads.Some(r.Value), true
+		data[r.Key] = workloads.Some(r.Value)
+		a.Swapped = true
 	}
 	return a
 }
@@ -195,6 +197,7 @@ func (a adapter) Dial(_ context.Context, n *process.Node) (process.Client, error
 	return &client{at: n.Addr(port)}, nil
 }
 
+// client exchanges JSON messages with the store that serve runs. It connects on demand.
 type client struct {
 	at   string
 	conn net.Conn
@@ -208,6 +211,8 @@ func (c *client) Close() {
 	}
 }
 
+// call sends r and waits for the response. Only a failure to connect is known to have had no
+// effect.
 func (c *client) call(ctx context.Context, r request) (a testResponse, err error) {
 	if c.conn == nil {
 		if c.conn, err = new(net.Dialer).DialContext(ctx, "tcp", c.at); err != nil {
@@ -219,7 +224,8 @@ func (c *client) call(ctx context.Context, r request) (a testResponse, err error
 	due, _ := ctx.Deadline()
 	_ = c.conn.SetDeadline(due) // the request fails in that case
 	// JSON strings cannot hold arbitrary bytes, so values are stored in quoted form.
-	if r.Value = strconv.Quote(r.Value); r.Old.Found {
+	r.Value = strconv.Quote(r.Value)
+	if r.Old.Found {
 		r.Old.Value = strconv.Quote(r.Old.Value)
 	}
 	if err = json.NewEncoder(c.conn).Encode(r); err == nil {

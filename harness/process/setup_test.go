@@ -55,6 +55,7 @@ func (a checkedAdapter) Dial(_ context.Context, n *process.Node) (process.Client
 	return &flawedClient{client: client{at: n.Addr(port)}, flaw: a.flaw}, nil
 }
 
+// flawedClient is a client with one deliberate defect, which flaw names.
 type flawedClient struct {
 	client
 	flaw string

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// tunedAdapter declares a tunable with a flag, one without, and one that the server lacks.
 type tunedAdapter struct{ Adapter }
 
 func (tunedAdapter) Tunables(Settings) []Tunable {

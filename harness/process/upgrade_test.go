@@ -36,7 +36,8 @@ func (versionedAdapter) Alarms() map[string]*regexp.Regexp {
 func newUpgradeSystem(t *testing.T, a versionedAdapter) *System {
 	upgrade := &Upgrade{From: "v1", To: "v2", Settings: Settings{Bin: "/new"}}
 	s := New(Config{Adapter: a, Nodes: 2, Upgrade: upgrade})
-	s.net, s.settings = new(network.NoFaults), Settings{Bin: "/old"}
+	s.net = new(network.NoFaults)
+	s.settings = Settings{Bin: "/old"}
 	for _, n := range s.planNodes(t.TempDir()) {
 		m, err := s.newMachine(n, t.TempDir(), func() world.Time { return 1 })
 		require.NoError(t, err)

@@ -10,6 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// TestEachWorldHasItsCore checks that lockCore hands out each allowed core once, and again after
+// its release.
 func TestEachWorldHasItsCore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir() // other simulations may hold the real locks

@@ -53,13 +53,13 @@ func TestPowerLoss(t *testing.T) {
 		}
 		require.Equal(t, mappedAddress(t, program), mappedAddress(t, program))
 	})
-	for mode, why := range map[string]string{
+	for mode, want := range map[string]string{
 		"panic": "for a reason",
 		"fatal": "fatal error: sync: unlock of unlocked mutex",
 	} {
 		t.Run("output of "+mode, func(t *testing.T) {
 			t.Parallel()
-			checkCrashOutput(t, program, mode, why)
+			checkCrashOutput(t, program, mode, want)
 		})
 	}
 	// The shared cases, and those that depend on the simulated runtime.
@@ -71,7 +71,7 @@ func TestPowerLoss(t *testing.T) {
 		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()
 			seen := map[string]bool{}
-			for seed := uint64(0); seed < seedsMin || seed < seedsMax && len(seen) < len(c.Outcomes); seed++ {
+			for seed := uint64(0); seed < seedsMin || (seed < seedsMax && len(seen) < len(c.Outcomes)); seed++ {
 				seen[runPowerLossCase(t, program, seed, c)] = true
 			}
 			require.Equal(t, slices.Sorted(slices.Values(c.Outcomes)), slices.Sorted(maps.Keys(seen)))
@@ -139,7 +139,7 @@ func checkPausedPowerLoss(t *testing.T, program string) {
 
 // checkCrashOutput checks the output of a crashing process. Printing takes real time, so all output
 // must be delivered at once after the process exits.
-func checkCrashOutput(t *testing.T, program, mode, why string) {
+func checkCrashOutput(t *testing.T, program, mode, want string) {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir()})
 	require.NoError(t, err)
@@ -150,7 +150,7 @@ func checkCrashOutput(t *testing.T, program, mode, why string) {
 	require.NoError(t, w.Run(time.Second))
 	require.Equal(t, "exit status 2", n.ExitStatus())
 	require.Contains(t, out.String(), "it ends")
-	require.Contains(t, out.String(), why)
+	require.Contains(t, out.String(), want)
 	require.Contains(t, out.String(), "main.main()")
 	require.Len(t, out.times, 1)
 }

@@ -20,14 +20,28 @@ func checkTraps(t *testing.T, program string) {
 		trap Trap
 		want []string
 	}{
-		{Trap{Ops: Truncations}, []string{"after the truncation of f: f=", "before the truncation of f: f=old"}},
-		{Trap{Ops: Writes}, []string{"after the write to f: f=new", "before the write to f: f="}},
-		{Trap{Ops: Renames}, []string{"after the rename to g: Snap1= g=new", "before the rename to g: Snap1= f=new"}},
-		{Trap{Ops: Removals}, []string{"after the removal of g: Snap1=", "before the removal of g: Snap1= g=new"}},
-		{Trap{Ops: AllFileOps, Words: []string{"other", "snap"}},
-			[]string{"after the creation of Snap1: Snap1= f=new", "before the creation of Snap1: f=new"}},
-		{Trap{Ops: Writes, CutsPower: true}, []string{"after the write to f: f=new", "after the write to f: f=old",
-			"before the write to f: f=", "before the write to f: f=old"}},
+		{
+			trap: Trap{Ops: Truncations},
+			want: []string{"after the truncation of f: f=", "before the truncation of f: f=old"},
+		},
+		{trap: Trap{Ops: Writes}, want: []string{"after the write to f: f=new", "before the write to f: f="}},
+		{
+			trap: Trap{Ops: Renames},
+			want: []string{"after the rename to g: Snap1= g=new", "before the rename to g: Snap1= f=new"},
+		},
+		{
+			trap: Trap{Ops: Removals},
+			want: []string{"after the removal of g: Snap1=", "before the removal of g: Snap1= g=new"},
+		},
+		{
+			trap: Trap{Ops: AllFileOps, Words: []string{"other", "snap"}},
+			want: []string{"after the creation of Snap1: Snap1= f=new", "before the creation of Snap1: f=new"},
+		},
+		{
+			trap: Trap{Ops: Writes, CutsPower: true},
+			want: []string{"after the write to f: f=new", "after the write to f: f=old",
+				"before the write to f: f=", "before the write to f: f=old"},
+		},
 	} {
 		seen := map[string]bool{}
 		for seed := uint64(0); seed < seedsMax && len(seen) < len(c.want); seed++ {

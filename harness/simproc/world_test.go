@@ -41,6 +41,8 @@ func runGreet(t *testing.T, program string, seed uint64) (string, uint64) {
 	return out.String(), w.TraceHash()
 }
 
+// TestSeedDeterminesRun checks that the same seed yields the same output and trace, and another
+// seed different output. The subtests are here to share the build of the program.
 func TestSeedDeterminesRun(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "greet")
@@ -203,12 +205,12 @@ func TestOrdinaryProgramsAreRejected(t *testing.T) {
 	defer w.Close()
 	own, err := os.Executable()
 	require.NoError(t, err)
-	for path, why := range map[string]string{
+	for path, want := range map[string]string{
 		own:       "not built for simulated time",
 		"/bin/sh": "not written in Go",
 		"none":    "no such file",
 	} {
-		require.ErrorContains(t, w.AddNode("server").Start(Command{Path: path}), why)
+		require.ErrorContains(t, w.AddNode("server").Start(Command{Path: path}), want)
 	}
 }
 

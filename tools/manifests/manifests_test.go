@@ -48,7 +48,8 @@ func TestManifests(t *testing.T) {
 	files, err := filepath.Glob("../../examples/deploy/kubernetes/*.yaml")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
-	claims, used := map[string]bool{}, map[string]bool{}
+	claims := map[string]bool{}
+	used := map[string]bool{}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
@@ -98,7 +99,8 @@ func checkCronJob(t *testing.T, o *batchv1.CronJob) (claims []string) {
 			require.True(t, volumes[m.Name], "volume %s is mounted but not defined", m.Name)
 		}
 		// Each CPU of the limit runs one worker of 1 GiB, and the driver needs another GiB.
-		cpus, memory := c.Resources.Limits.Cpu().Value(), c.Resources.Limits.Memory().Value()
+		cpus := c.Resources.Limits.Cpu().Value()
+		memory := c.Resources.Limits.Memory().Value()
 		require.True(t, merges || memory >= (cpus+1)<<30)
 	}
 	return claims

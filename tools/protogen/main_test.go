@@ -36,6 +36,8 @@ func writeTree(t *testing.T, files map[string]string) string {
 	return root
 }
 
+// TestWriteThenCheck checks that -check reports missing, edited and orphaned files without writing
+// any, and that generating repairs all three.
 func TestWriteThenCheck(t *testing.T) {
 	t.Parallel()
 	root := writeTree(t, map[string]string{
@@ -43,12 +45,12 @@ func TestWriteThenCheck(t *testing.T) {
 		"tree/tree.proto": treeProto,
 		"gone/gone.pb.go": "package gone\n",
 	})
-	require.ErrorContains(t, run(root, true),
+	require.ErrorContains(t, run(root, true /* check */),
 		"gone/gone.pb.go, leaf/leaf.pb.go, tree/tree.pb.go")
 	require.NoFileExists(t, filepath.Join(root, "leaf/leaf.pb.go"), "-check must write nothing")
 
-	require.NoError(t, run(root, false))
-	require.NoError(t, run(root, true))
+	require.NoError(t, run(root, false /* check */))
+	require.NoError(t, run(root, true /* check */))
 	require.NoFileExists(t, filepath.Join(root, "gone/gone.pb.go"), "no .proto generates it any more")
 	leaf := filepath.Join(root, "leaf/leaf.pb.go")
 	first, err := os.ReadFile(leaf)
@@ -60,8 +62,8 @@ func TestWriteThenCheck(t *testing.T) {
 	require.Contains(t, string(tree), `/internal/proto/leaf"`, "the Go import path")
 
 	require.NoError(t, os.WriteFile(leaf, []byte("package leaf\n"), 0o644))
-	require.ErrorContains(t, run(root, true), "out of date: leaf/leaf.pb.go\n")
-	require.NoError(t, run(root, false))
+	require.ErrorContains(t, run(root, true /* check */), "out of date: leaf/leaf.pb.go\n")
+	require.NoError(t, run(root, false /* check */))
 	second, err := os.ReadFile(leaf)
 	require.NoError(t, err)
 	require.Equal(t, string(first), string(second))

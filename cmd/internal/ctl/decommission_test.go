@@ -40,6 +40,8 @@ func TestExplainLostQuorum(t *testing.T) {
 	require.Contains(t, explainLostQuorum(testView(2, 3), nil, nil), "2 regions are affected")
 }
 
+// TestDrainTimeouts checks that a drain without progress fails when its timeout expires and no
+// earlier, and that the error names the obstacle if one is known.
 func TestDrainTimeouts(t *testing.T) {
 	t.Parallel()
 	full := testView()

@@ -87,6 +87,8 @@ func get(t *testing.T, s *httptest.Server, path string) (code int, body string) 
 	return resp.StatusCode, string(b)
 }
 
+// TestListIsNewestFirstAndFiltered checks the order of the list of runs and each of its filters. A
+// truncated summary must be reported without hiding the other runs.
 func TestListIsNewestFirstAndFiltered(t *testing.T) {
 	t.Parallel()
 	s, dir := serveRuns(t)

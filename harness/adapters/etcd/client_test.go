@@ -71,6 +71,7 @@ func (m *fakeMember) Accept() (net.Conn, error) {
 	return conn, err
 }
 
+// handle serves a call of any method: it records one request and sends the configured response.
 func (m *fakeMember) handle(_ any, stream grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(stream)
 	request := map[string]any{
@@ -117,64 +118,80 @@ func found(value string) *pb.RangeResponse {
 	return &pb.RangeResponse{Kvs: []*mvccpb.KeyValue{{Key: []byte("k"), Value: []byte(value), ModRevision: 4}}}
 }
 
+// TestResponses checks the translation between the client's operations and etcd's messages.
 func TestResponses(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 
-	m, c := startMember(t, ClientOptions{Read: serializable}, map[string]any{rangeMethod: found("\xff\x00")})
-	got, err := c.Get(ctx, "k")
-	require.NoError(t, err)
-	require.Equal(t, workloads.Some("\xff\x00"), got)
-	require.Equal(t, []*pb.RangeRequest{{Key: []byte("k"), Serializable: true}}, received[*pb.RangeRequest](m))
+	t.Run("serializable get", func(t *testing.T) {
+		m, c := startMember(t, ClientOptions{Read: serializable}, map[string]any{rangeMethod: found("\xff\x00")})
+		got, err := c.Get(ctx, "k")
+		require.NoError(t, err)
+		require.Equal(t, workloads.Some("\xff\x00"), got)
+		require.Equal(t, []*pb.RangeRequest{{Key: []byte("k"), Serializable: true}}, received[*pb.RangeRequest](m))
+	})
 
-	_, c = startMember(t, ClientOptions{}, map[string]any{rangeMethod: &pb.RangeResponse{}})
-	got, err = c.Get(ctx, "k")
-	require.NoError(t, err)
-	require.Equal(t, workloads.Value{}, got)
+	t.Run("absent key", func(t *testing.T) {
+		_, c := startMember(t, ClientOptions{}, map[string]any{rangeMethod: &pb.RangeResponse{}})
+		got, err := c.Get(ctx, "k")
+		require.NoError(t, err)
+		require.Equal(t, workloads.Value{}, got)
+	})
 
-	m, c = startMember(t, ClientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{
-		Responses: []*pb.ResponseOp{{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found("a")}}},
-	}})
-	swap, err := c.CompareAndSwap(ctx, "k", workloads.Some(""), "b")
-	require.NoError(t, err)
-	require.Equal(t, workloads.Swap{Seen: new(workloads.Some("a"))}, swap)
-	cond := received[*pb.TxnRequest](m)[0].Compare[0]
-	require.Equal(t, pb.Compare_VALUE, cond.Target)
-	require.IsType(t, &pb.Compare_Value{}, cond.TargetUnion, "the empty string is a value")
+	t.Run("failed swap", func(t *testing.T) {
+		m, c := startMember(t, ClientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{
+			Responses: []*pb.ResponseOp{{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found("a")}}},
+		}})
+		swap, err := c.CompareAndSwap(ctx, "k", workloads.Some(""), "b")
+		require.NoError(t, err)
+		require.Equal(t, workloads.Swap{Seen: new(workloads.Some("a"))}, swap)
+		cond := received[*pb.TxnRequest](m)[0].Compare[0]
+		require.Equal(t, pb.Compare_VALUE, cond.Target)
+		require.IsType(t, &pb.Compare_Value{}, cond.TargetUnion, "the empty string is a value")
+	})
 
-	for read, want := range map[string]int64{"linearizable": 7, serializable: 0} {
-		_, c = startMember(t, ClientOptions{Read: read}, map[string]any{
-			putMethod: &pb.PutResponse{Header: &pb.ResponseHeader{Revision: 7}},
+	t.Run("revision of a put", func(t *testing.T) {
+		for read, want := range map[string]int64{"linearizable": 7, serializable: 0} {
+			_, c := startMember(t, ClientOptions{Read: read}, map[string]any{
+				putMethod: &pb.PutResponse{Header: &pb.ResponseHeader{Revision: 7}},
+			})
+			require.NoError(t, c.Put(ctx, "k", "v"))
+			require.Equal(t, want, c.(workloads.Revisions).Revision(), read)
+		}
+	})
+
+	t.Run("swap after a read at a revision", func(t *testing.T) {
+		m, c := startMember(t, ClientOptions{}, map[string]any{
+			rangeMethod: found("a"),
+			txnMethod:   &pb.TxnResponse{Succeeded: true},
 		})
-		require.NoError(t, c.Put(ctx, "k", "v"))
-		require.Equal(t, want, c.(workloads.Revisions).Revision(), read)
-	}
-
-	m, c = startMember(t, ClientOptions{}, map[string]any{
-		rangeMethod: found("a"),
-		txnMethod:   &pb.TxnResponse{Succeeded: true},
+		got, err := c.(workloads.Revisions).GetAt(ctx, "k", 5)
+		require.NoError(t, err)
+		require.Equal(t, workloads.Some("a"), got)
+		require.Equal(t, []*pb.RangeRequest{{Key: []byte("k"), Revision: 5}}, received[*pb.RangeRequest](m))
+		_, err = c.CompareAndSwap(ctx, "k", got, "b")
+		require.NoError(t, err)
+		require.Equal(t, []*pb.Compare{modifiedAt("k", 4)}, received[*pb.TxnRequest](m)[0].Compare)
 	})
-	got, err = c.(workloads.Revisions).GetAt(ctx, "k", 5)
-	require.NoError(t, err)
-	require.Equal(t, workloads.Some("a"), got)
-	require.Equal(t, []*pb.RangeRequest{{Key: []byte("k"), Revision: 5}}, received[*pb.RangeRequest](m))
-	_, err = c.CompareAndSwap(ctx, "k", got, "b")
-	require.NoError(t, err)
-	require.Equal(t, []*pb.Compare{modifiedAt("k", 4)}, received[*pb.TxnRequest](m)[0].Compare)
 
-	_, c = startMember(t, ClientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{}})
-	_, err = c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
-	require.Error(t, err, "response has neither success nor a failure result")
-
-	_, c = startMember(t, ClientOptions{}, map[string]any{
-		watchMethod: &pb.WatchResponse{CompactRevision: 3, Canceled: true},
+	t.Run("empty transaction response", func(t *testing.T) {
+		_, c := startMember(t, ClientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{}})
+		_, err := c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
+		require.Error(t, err, "response has neither success nor a failure result")
 	})
-	require.NoError(t, c.(workloads.Feeds).StartWatch(ctx, checker.Watch{ID: 1, From: 2}))
-	var n *checker.Notification
-	for err = nil; err == nil && n == nil; {
-		_, n, err = c.(workloads.Feeds).NextNotification(ctx)
-	}
-	require.Equal(t, &checker.Notification{Canceled: true, Compacted: 3}, n, err)
+
+	t.Run("compacted watch", func(t *testing.T) {
+		_, c := startMember(t, ClientOptions{}, map[string]any{
+			watchMethod: &pb.WatchResponse{CompactRevision: 3, Canceled: true},
+		})
+		require.NoError(t, c.(workloads.Feeds).StartWatch(ctx, checker.Watch{ID: 1, From: 2}))
+		var n *checker.Notification
+		var err error
+		for err == nil && n == nil {
+			_, n, err = c.(workloads.Feeds).NextNotification(ctx)
+		}
+		require.Equal(t, &checker.Notification{Canceled: true, Compacted: 3}, n, err)
+	})
 }
 
 func TestInvalidOptions(t *testing.T) {
@@ -302,7 +319,13 @@ func TestNoTransparentRetry(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		const data, resetStream, settings, refusedStream = 0, 3, 4, 7
+		// An HTTP/2 frame header has 3 bytes of length, a type, flags, and 4 bytes of stream ID.
+		const (
+			data          = 0 // frame type DATA
+			resetStream   = 3 // frame type RST_STREAM
+			settings      = 4 // frame type SETTINGS
+			refusedStream = 7 // error code REFUSED_STREAM
+		)
 		_, _ = conn.Write([]byte{0, 0, 0, settings, 0, 0, 0, 0, 0})
 		_, err = io.CopyN(io.Discard, conn, int64(len("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")))
 		for header := make([]byte, 9); err == nil; {

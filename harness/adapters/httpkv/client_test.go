@@ -27,6 +27,7 @@ func templates() Templates {
 	}
 }
 
+// serve starts an HTTP server for the duration of the test, and returns it with a client.
 func serve(t *testing.T, templates Templates, handler http.HandlerFunc) (*httptest.Server, process.Client) {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
@@ -47,6 +48,8 @@ func outcome(err error) string {
 	return "unknown"
 }
 
+// TestOperations runs every operation against an in-memory store, with keys and values that need
+// escaping, both with and without connection reuse.
 func TestOperations(t *testing.T) {
 	t.Parallel()
 	for _, connection := range []string{"keep-alive", "close"} {
@@ -70,7 +73,8 @@ func TestOperations(t *testing.T) {
 				fmt.Fprintln(w, value)
 			}
 		})
-		ctx, absent := t.Context(), workloads.Value{}
+		ctx := t.Context()
+		absent := workloads.Value{}
 		for _, s := range []string{"", " ", "_", "_20", "..", "a/b?c=%&$KEY", "\x00\xff\r\n", "später ☃"} {
 			expect := func(want workloads.Value) {
 				got, err := c.Get(ctx, s)
@@ -139,6 +143,8 @@ func TestCanceledWrite(t *testing.T) {
 	require.NoError(t, c.Put(t.Context(), "k", "v"))
 }
 
+// TestResponses checks the outcome of a write for each kind of response. A write may follow a
+// redirect only if the response implies that it had no effect.
 func TestResponses(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -146,17 +152,17 @@ func TestResponses(t *testing.T) {
 		body, want string
 		forwarded  int
 	}{
-		{204, "", "ok", 0},
-		{200, "rejected", "no effect", 0},
-		{503, "not the leader", "no effect", 0},
-		{503, "timeout", "unknown", 0},
-		{500, "503 not the leader", "unknown", 0},
-		{404, "", "unknown", 0},
-		{307, "", "ok", 1},
-		{308, "", "ok", 1},
-		{301, "", "ok", 1},
-		{302, "", "unknown", 0},
-		{303, "", "unknown", 0},
+		{status: 204, want: "ok"},
+		{status: 200, body: "rejected", want: "no effect"},
+		{status: 503, body: "not the leader", want: "no effect"},
+		{status: 503, body: "timeout", want: "unknown"},
+		{status: 500, body: "503 not the leader", want: "unknown"},
+		{status: 404, want: "unknown"},
+		{status: 307, want: "ok", forwarded: 1},
+		{status: 308, want: "ok", forwarded: 1},
+		{status: 301, want: "ok", forwarded: 1},
+		{status: 302, want: "unknown"},
+		{status: 303, want: "unknown"},
 	} {
 		var forwarded atomic.Int32
 		leader, _ := serve(t, templates(), func(_ http.ResponseWriter, r *http.Request) {
@@ -207,7 +213,13 @@ func TestInvalidTemplates(t *testing.T) {
 // only if the client's own node has responded.
 func TestOtherAddresses(t *testing.T) {
 	t.Parallel()
-	const down, follower, broken, leader = 0, 503, 500, 200
+	// A node is represented by the status with which it responds.
+	const (
+		down     = 0 // refuses connections
+		follower = http.StatusServiceUnavailable
+		broken   = http.StatusInternalServerError
+		leader   = http.StatusOK
+	)
 	api := templates()
 	_, err := NewClient("a:1,b:1", api)
 	require.ErrorContains(t, err, "needs no_effect")
@@ -217,12 +229,12 @@ func TestOtherAddresses(t *testing.T) {
 		want     string
 		requests int32
 	}{
-		{[]int{leader, leader}, "ok", 1},
-		{[]int{follower, down, follower, leader, leader}, "ok", 3},
-		{[]int{follower, broken, leader}, "unknown", 2},
-		{[]int{broken, leader}, "unknown", 1},
-		{[]int{follower, follower}, "no effect", 2},
-		{[]int{down, leader}, "no effect", 0},
+		{nodes: []int{leader, leader}, want: "ok", requests: 1},
+		{nodes: []int{follower, down, follower, leader, leader}, want: "ok", requests: 3},
+		{nodes: []int{follower, broken, leader}, want: "unknown", requests: 2},
+		{nodes: []int{broken, leader}, want: "unknown", requests: 1},
+		{nodes: []int{follower, follower}, want: "no effect", requests: 2},
+		{nodes: []int{down, leader}, want: "no effect", requests: 0},
 	} {
 		var requests atomic.Int32
 		addrs := ""

@@ -34,12 +34,15 @@ func replying(t *testing.T, lines ...string) (process.Client, string) {
 	return new(program.Pool).Client(newNode(), shell(script, append([]string{requests}, lines...)...)), requests
 }
 
+// within returns a context that expires after d.
 func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
+// TestOperationsAndOutcomes checks both directions of the line protocol: the result that each
+// response yields, and the requests that the program receives.
 func TestOperationsAndOutcomes(t *testing.T) {
 	t.Parallel()
 	c, requests := replying(t,
@@ -62,9 +65,9 @@ func TestOperationsAndOutcomes(t *testing.T) {
 		old  workloads.Value
 		want workloads.Swap
 	}{
-		{workloads.Value{}, workloads.Swap{}},
-		{workloads.Some("a"), workloads.Swap{Seen: new(workloads.Some(""))}},
-		{workloads.Some(""), workloads.Swap{Swapped: true}},
+		{old: workloads.Value{}, want: workloads.Swap{}},
+		{old: workloads.Some("a"), want: workloads.Swap{Seen: new(workloads.Some(""))}},
+		{old: workloads.Some(""), want: workloads.Swap{Swapped: true}},
 	} {
 		got, err := c.CompareAndSwap(ctx, "x", step.old, "")
 		require.NoError(t, err)
@@ -138,10 +141,12 @@ func TestLateResponseIsDiscarded(t *testing.T) {
 	t.Parallel()
 	gate := filepath.Join(t.TempDir(), "gate")
 	require.NoError(t, syscall.Mkfifo(gate, 0o600))
-	pool, node := new(program.Pool), newNode()
+	pool := new(program.Pool)
+	node := newNode()
 	command := shell(`read op; read go <"$1"; echo '{"id":1,"outcome":"ok"}'
 		read op; echo '{"id":2,"outcome":"failed","err":"second"}'`, gate)
-	c, future := pool.Client(node, command), time.Now().Add(time.Hour)
+	c := pool.Client(node, command)
+	future := time.Now().Add(time.Hour)
 	err := c.Put(expiringAt(t, future), "x", "a")
 	require.ErrorContains(t, err, "no response")
 	require.NotErrorIs(t, err, workloads.ErrNoEffect)
@@ -167,7 +172,8 @@ func TestHungProcessIsReplaced(t *testing.T) {
 
 func TestProcessThatNeverRespondsIsAnError(t *testing.T) {
 	t.Parallel()
-	c, past := new(program.Pool).Client(newNode(), shell("")), time.Now().Add(-time.Hour)
+	c := new(program.Pool).Client(newNode(), shell(""))
+	past := time.Now().Add(-time.Hour)
 	require.ErrorContains(t, c.Put(expiringAt(t, past), "x", "a"), "no response")
 	require.ErrorContains(t, c.Put(expiringAt(t, past), "x", "b"), "did not respond to its first operation")
 }

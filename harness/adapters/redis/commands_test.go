@@ -18,6 +18,8 @@ func dialCommands(t *testing.T, addr string) process.Client {
 	return c
 }
 
+// TestCommandReplies checks how a get, a put and a swap interpret the same reply. No reply may be
+// taken as proof that a write had no effect.
 func TestCommandReplies(t *testing.T) {
 	t.Parallel()
 	for reply, want := range map[string]struct{ found, getErr, putErr, swapped, swapErr bool }{

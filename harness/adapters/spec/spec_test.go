@@ -19,12 +19,14 @@ import (
 	"ordeal/nemesis"
 )
 
+// fakeOptions holds the client options of the protocol "fake".
 type fakeOptions struct {
 	Read  string `yaml:"read"`
 	Peer  string `yaml:"peer"`
 	Nodes int    `yaml:"nodes"`
 }
 
+// fakeClient records the address and the options that it was dialed with. It serves no operations.
 type fakeClient struct {
 	process.Client
 	address string
@@ -49,6 +51,7 @@ func load(t *testing.T, text string) (*Adapter, error) {
 	return Load(path, fakeProtocol)
 }
 
+// TestMistakesHaveLines checks that the error for an invalid file names the line and the problem.
 func TestMistakesHaveLines(t *testing.T) {
 	t.Parallel()
 	const start = "start: db\n"
@@ -116,6 +119,8 @@ type proxiedNetwork struct{ network.Network }
 func (proxiedNetwork) Listen(node, port int) string { return fmt.Sprintf("in%d:%d", node, port+node) }
 func (proxiedNetwork) Addr(node, port int) string   { return fmt.Sprintf("out%d:%d", node, port+node) }
 
+// proxiedNodes returns a's example nodes on a proxiedNetwork. Their directories contain spaces and
+// quotes, which expansion must preserve.
 func proxiedNodes(t *testing.T, a *Adapter, s process.Settings) (all []*process.Node) {
 	for _, n := range a.exampleNodes() {
 		n.Dir = filepath.Join(t.TempDir(), `it's "here"`)
@@ -128,6 +133,8 @@ func proxiedNodes(t *testing.T, a *Adapter, s process.Settings) (all []*process.
 	return all
 }
 
+// TestCommand checks the expansion of variables and functions in a node's command line,
+// environment, files and client options.
 func TestCommand(t *testing.T) {
 	t.Parallel()
 	a, err := load(t, `

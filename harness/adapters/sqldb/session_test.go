@@ -61,7 +61,8 @@ func TestDeadline(t *testing.T) {
 	t.Parallel()
 	for _, inCommit := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
-		release, commits := make(chan struct{}), 0
+		release := make(chan struct{})
+		commits := 0
 		hang := func() { cancel(); <-release }
 		s, f := fakeSession(t, func() error { commits++; hang(); return nil })
 		_, err := transact(ctx, s, func(*sql.Tx) (int, error) {

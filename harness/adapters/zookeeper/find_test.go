@@ -11,7 +11,8 @@ import (
 func TestFind(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	lib, script := filepath.Join(dir, "lib"), filepath.Join(dir, "start")
+	lib := filepath.Join(dir, "lib")
+	script := filepath.Join(dir, "start")
 	require.NoError(t, os.Mkdir(lib, 0o755))
 	_, _, err := findInstallation(dir)
 	require.ErrorContains(t, err, "neither a directory with ZooKeeper's jar files nor a start script")

@@ -22,7 +22,8 @@ func startServer(t *testing.T) (fakeserver.Server, *client) {
 		record("session")
 		_ = frame(nil).int32(0).int32(int32(time.Hour.Milliseconds())).send(conn)
 		for p, err := receive(conn); err == nil; p, err = receive(conn) {
-			xid, op := p.int32(), p.int32()
+			xid := p.int32()
+			op := p.int32()
 			if op == opCheck {
 				continue
 			} else if record(fmt.Sprint(op)); op != opSync {

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// TestAdjustableConstants checks that an environment variable overrides a constant, and that the
+// build falls back to the original values if a constant cannot become a variable.
 func TestAdjustableConstants(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -28,7 +30,10 @@ func main() {
 }
 `), 0o644))
 	p := Program{Name: "toy", Dir: dir, Package: ".", Constants: []Constant{
-		{"main", "size", "uint64", "SIZE"}, {"main", "gone", "int", "GONE"}, {"other", "slots", "int", "SIZE"}}}
+		{Package: "main", Name: "size", Type: "uint64", Env: "SIZE"},
+		{Package: "main", Name: "gone", Type: "int", Env: "GONE"},
+		{Package: "other", Name: "slots", Type: "int", Env: "SIZE"},
+	}}
 	run := func(env string) (string, string) {
 		var status strings.Builder
 		path, err := p.Build(t.TempDir(), false, &status)

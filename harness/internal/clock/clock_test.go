@@ -45,6 +45,8 @@ type clockProcess struct {
 	lines *bufio.Scanner
 }
 
+// startClockProcess starts c with a controllable wall clock. It skips the test if the machine does
+// not support that.
 func startClockProcess(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *Wall) {
 	t.Helper()
 	in, err := c.StdinPipe()

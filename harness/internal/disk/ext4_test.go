@@ -102,7 +102,10 @@ func (e *ext4) start(command ...string) *process {
 
 // losePower shuts the file system down without flushing its journal, kills p, and remounts.
 func (e *ext4) losePower(p *process) {
-	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
+	const (
+		shutdown   = 0x8004587d // EXT4_IOC_SHUTDOWN
+		noLogFlush = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH
+	)
 	e.onRoot(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, noLogFlush) })
 	p.kill()
 	e.unmount()

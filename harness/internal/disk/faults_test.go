@@ -49,6 +49,7 @@ func init() {
 			printLine(fmt.Sprintf("%s %d %d", command, int(e), time.Since(begin)))
 		}
 	}
+	// This program appends to one log per goroutine, and prints each record once it is synced.
 	testPrograms["many threads"] = func() {
 		var all sync.WaitGroup
 		for i := range 8 {
@@ -99,6 +100,8 @@ func TestSlowSyncs(t *testing.T) {
 	require.True(t, strings.HasPrefix(readFiles(t, dir)["f"], "Durable"))
 }
 
+// TestStalledSyncEndsOnHeal checks that a stalled sync succeeds once the disk is healed, and
+// persists nothing if the power is cut first.
 func TestStalledSyncEndsOnHeal(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
@@ -173,12 +176,12 @@ func TestFullAndBrokenDisks(t *testing.T) {
 		order    string
 		expected unix.Errno
 	}{
-		{world.DiskFault{Full: true}, "write", 0}, // the blocks are already allocated
-		{world.DiskFault{Full: true}, "append", unix.ENOSPC},
-		{world.DiskFault{Full: true}, "allocate", unix.ENOSPC},
-		{world.DiskFault{Full: true}, "sync", 0},
-		{world.DiskFault{Unreadable: true}, "write", unix.EIO},
-		{world.DiskFault{}, "append", 0},
+		{fault: world.DiskFault{Full: true}, order: "write", expected: 0}, // the blocks are already allocated
+		{fault: world.DiskFault{Full: true}, order: "append", expected: unix.ENOSPC},
+		{fault: world.DiskFault{Full: true}, order: "allocate", expected: unix.ENOSPC},
+		{fault: world.DiskFault{Full: true}, order: "sync", expected: 0},
+		{fault: world.DiskFault{Unreadable: true}, order: "write", expected: unix.EIO},
+		{fault: world.DiskFault{}, order: "append", expected: 0},
 	} {
 		d.Inject(step.fault)
 		p.send(step.order, "text")
@@ -218,6 +221,8 @@ func TestPowerLossWhileManyThreadsWrite(t *testing.T) {
 	}
 }
 
+// TestShellsAndTheirChildren checks that a power loss also discards the unsynced writes and renames
+// of child processes, and that the surviving files keep their permissions.
 func TestShellsAndTheirChildren(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"sh", "dd", "sync"} {

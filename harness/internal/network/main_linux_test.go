@@ -68,6 +68,7 @@ func (n *namespaces) serve(t *testing.T, node int) string {
 	return n.Addr(node, 7)
 }
 
+// echo serves l until the test ends, sending all received data back.
 func echo(t *testing.T, l net.Listener) {
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -84,6 +85,7 @@ func echo(t *testing.T, l net.Listener) {
 	}()
 }
 
+// dial connects to an address from a node's namespace, or from the test's own if from is Clients.
 func (n *namespaces) dial(t *testing.T, from int, to string) net.Conn {
 	t.Helper()
 	var c net.Conn

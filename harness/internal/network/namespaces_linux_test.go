@@ -59,22 +59,28 @@ func TestSlowAndLossyLinks(t *testing.T) {
 		_, err := roundTrip(c, 5*time.Second)
 		require.NoError(t, err)
 	}
-	did := n.Effects()
-	require.Positive(t, did.Delayed)
-	require.Positive(t, did.Duplicated)
-	require.Positive(t, did.Reordered)
-	t.Logf("%+v", did)
+	effects := n.Effects()
+	require.Positive(t, effects.Delayed)
+	require.Positive(t, effects.Duplicated)
+	require.Positive(t, effects.Reordered)
+	t.Logf("%+v", effects)
 }
 
+// TestLateMessages checks that a link's latency delays data without blocking the sender, both from
+// another node and from the clients, and that such a link can be cut and healed.
 func TestLateMessages(t *testing.T) {
 	t.Parallel()
 	n := useNamespaces(t)
-	at := n.serve(t, 7)
-	for _, from := range []int{8, Clients} {
+	const (
+		server = 7
+		peer   = 8
+	)
+	at := n.serve(t, server)
+	for _, from := range []int{peer, Clients} {
 		old := n.dial(t, from, at)
 		_, err := roundTrip(old, 2*time.Second)
 		require.NoError(t, err)
-		require.NoError(t, n.Set(from, 7, world.Link{Latency: 250 * time.Millisecond}))
+		require.NoError(t, n.Set(from, server, world.Link{Latency: 250 * time.Millisecond}))
 		_, err = roundTrip(old, 2*time.Second)
 		require.ErrorContains(t, err, "reset", "the connection must be reestablished")
 
@@ -90,10 +96,10 @@ func TestLateMessages(t *testing.T) {
 		require.NoError(t, err)
 		require.InDelta(t, 0.25, time.Since(began).Seconds(), 0.1)
 
-		require.NoError(t, n.Set(from, 7, world.Link{Latency: 10 * time.Millisecond, Cut: true}))
+		require.NoError(t, n.Set(from, server, world.Link{Latency: 10 * time.Millisecond, Cut: true}))
 		_, err = roundTrip(c, 100*time.Millisecond)
 		require.Error(t, err)
-		require.NoError(t, n.Set(from, 7, world.Link{}))
+		require.NoError(t, n.Set(from, server, world.Link{}))
 		_, err = roundTrip(c, 2*time.Second)
 		require.Error(t, err)
 		_, err = roundTrip(n.dial(t, from, at), 2*time.Second)

@@ -56,40 +56,47 @@ func (n *namespaces) sendDatagrams(t *testing.T, from, to int, l world.Link) (go
 
 const packetsSent = 100
 
+// TestPacketFaults sends numbered datagrams through each kind of link fault, and checks which of
+// them arrive and in which order. The bounds are loose because the faults are random.
 func TestPacketFaults(t *testing.T) {
 	t.Parallel()
 	n := useNamespaces(t)
+	const (
+		sender   = 11
+		receiver = 12
+	)
 	all := make([]int, packetsSent)
 	for i := range all {
 		all[i] = i
 	}
 	distinct := func(got []int) []int { return slices.Compact(slices.Sorted(slices.Values(got))) }
 
-	got, _ := n.sendDatagrams(t, 11, 12, world.Link{})
+	got, _ := n.sendDatagrams(t, sender, receiver, world.Link{})
 	require.Equal(t, all, got)
 
-	got, _ = n.sendDatagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Loss: 50}})
+	got, _ = n.sendDatagrams(t, sender, receiver, world.Link{LinkFault: world.LinkFault{Loss: 50}})
 	require.Less(t, len(got), 90)
 	require.Greater(t, len(got), 10)
 	require.True(t, slices.IsSorted(got), "loss keeps the order")
 
-	got, _ = n.sendDatagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Duplicate: 50}})
+	got, _ = n.sendDatagrams(t, sender, receiver, world.Link{LinkFault: world.LinkFault{Duplicate: 50}})
 	require.Equal(t, all, distinct(got))
 	require.Greater(t, len(got), packetsSent+10)
 
-	got, _ = n.sendDatagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Reorder: 30}})
+	got, _ = n.sendDatagrams(t, sender, receiver, world.Link{LinkFault: world.LinkFault{Reorder: 30}})
 	require.Equal(t, all, distinct(got))
 	require.False(t, slices.IsSorted(got))
 
-	got, took := n.sendDatagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Delay: 50 * time.Millisecond}})
+	delayed := world.Link{LinkFault: world.LinkFault{Delay: 50 * time.Millisecond}}
+	got, took := n.sendDatagrams(t, sender, receiver, delayed)
 	require.Equal(t, all, got, "delayed packets stay in order")
 	require.Greater(t, took, 25*time.Millisecond, "the maximum of many random delays")
 
-	got, _ = n.sendDatagrams(t, 11, 12, world.Link{Cut: true})
+	got, _ = n.sendDatagrams(t, sender, receiver, world.Link{Cut: true})
 	require.Empty(t, got)
-	got, _ = n.sendDatagrams(t, 12, 11, world.Link{})
+	got, _ = n.sendDatagrams(t, receiver, sender, world.Link{})
 	require.Equal(t, all, got, "the other direction is not cut")
-	require.NoError(t, n.Set(11, 12, world.Link{}))
-	got, _ = n.sendDatagrams(t, 11, 12, world.Link{})
+	require.NoError(t, n.Set(sender, receiver, world.Link{}))
+	got, _ = n.sendDatagrams(t, sender, receiver, world.Link{})
 	require.Equal(t, all, got)
 }

@@ -22,6 +22,8 @@ const (
 	helperVariable = "NETWORK_TEST_HELPER"
 )
 
+// relay runs in a subprocess, and copies data between descriptor 3 and a connection to the given
+// address. If helperVariable is set, it delegates that to a child process.
 func relay(at string) {
 	test := os.NewFile(3, "test")
 	if os.Getenv(helperVariable) != "" {
@@ -70,16 +72,16 @@ func (px *proxies) dial(t *testing.T, from int, to string, helper string) net.Co
 	}
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	require.NoError(t, err)
-	mine := os.NewFile(uintptr(pair[0]), "mine")
-	theirs := os.NewFile(uintptr(pair[1]), "theirs")
-	defer mine.Close()
-	defer theirs.Close()
+	parentEnd := os.NewFile(uintptr(pair[0]), "mine")
+	childEnd := os.NewFile(uintptr(pair[1]), "theirs")
+	defer parentEnd.Close()
+	defer childEnd.Close()
 	process := exec.Command("/proc/self/exe")
 	process.Env = append(os.Environ(), dialVariable+"="+to, helperVariable+"="+helper)
-	process.ExtraFiles = []*os.File{theirs}
+	process.ExtraFiles = []*os.File{childEnd}
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	require.NoError(t, px.Start(from, process, process.Start))
-	c, err := net.FileConn(mine)
+	c, err := net.FileConn(parentEnd)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		c.Close()
@@ -152,8 +154,8 @@ func TestProxyLatency(t *testing.T) {
 	took, err := roundTrip(c, 5*time.Second)
 	require.NoError(t, err)
 	require.Greater(t, took, retransmitDelay)
-	did := x.Effects()
-	require.Equal(t, world.LinkEffects{Lost: 1, Delayed: 1, Late: 2}, did)
+	effects := x.Effects()
+	require.Equal(t, world.LinkEffects{Lost: 1, Delayed: 1, Late: 2}, effects)
 }
 
 func TestCutProxyBlocksConnections(t *testing.T) {

@@ -72,6 +72,7 @@ func workerMain() int {
 // cleanupTimeout is a generous cleanup timeout for busy machines.
 const cleanupTimeout = 20 * time.Second
 
+// testSandbox is a sandbox that runs in a subprocess of the test binary.
 type testSandbox struct {
 	t      *testing.T
 	front  *exec.Cmd
@@ -80,6 +81,7 @@ type testSandbox struct {
 	out    *bytes.Buffer
 }
 
+// prepare returns a sandbox that has not been started. more holds additional environment variables.
 func prepare(t *testing.T, end string, more ...string) *testSandbox {
 	r := &testSandbox{t: t, mark: rand.Text(), parent: t.TempDir(), out: new(bytes.Buffer)}
 	r.front = exec.Command("/proc/self/exe")

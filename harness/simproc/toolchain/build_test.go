@@ -174,6 +174,8 @@ type process struct {
 	timer   int64
 }
 
+// start starts a simulated program, with the test in the role of the simulator, and reads its first
+// report.
 func start(t *testing.T, program string, seed int, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, now: 1_800_000_000e9, command: exec.CommandContext(t.Context(), program, args...)}

@@ -46,13 +46,14 @@ func firstDifference(ctx context.Context, program string, notes, others string) 
 	return text.String(), nil
 }
 
+// describeNote appends a note's time, goroutine, action and symbolized stack to text.
 func describeNote(ctx context.Context, program string, note []byte, text *strings.Builder) error {
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(note[8*i:]) }
-	what := "draws a random number"
+	description := "draws a random number"
 	if word(2) != 0 {
-		what = fmt.Sprintf("allocates at %#x", word(2))
+		description = fmt.Sprintf("allocates at %#x", word(2))
 	}
-	fmt.Fprintf(text, "at %d ns goroutine %d %s\n", word(0), word(1), what)
+	fmt.Fprintf(text, "at %d ns goroutine %d %s\n", word(0), word(1), description)
 	var addresses bytes.Buffer
 	for i := noteCallers; i < noteWords; i++ {
 		if word(i) != 0 {
