@@ -108,8 +108,8 @@ func (c *Remote) checkQuiescent(p world.Proc) error {
 	if err := checkKeySpace(view.Regions(all)); err != nil {
 		return err
 	}
-	if why := view.QuiescenceBlocker(all, c.cfg.Replicas); why != "" {
-		return errors.New(why)
+	if reason := view.QuiescenceBlocker(all, c.cfg.Replicas); reason != "" {
+		return errors.New(reason)
 	}
 	return nil
 }

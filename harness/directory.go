@@ -41,7 +41,7 @@ func IsNestedRun(name string) bool {
 // isRunFile reports whether a run may have written an entry of its directory.
 func isRunFile(e fs.DirEntry) bool {
 	ext := filepath.Ext(e.Name())
-	isLog := ext == ".log" || e.IsDir() && strings.HasSuffix(e.Name(), LogsSuffix)
+	isLog := ext == ".log" || (e.IsDir() && strings.HasSuffix(e.Name(), LogsSuffix))
 	return isLog || ext == partSuffix || slices.Contains(runFiles, e.Name()) || IsNestedRun(e.Name())
 }
 

@@ -32,16 +32,16 @@ func systemPanicked(stack string) bool {
 	inTurn := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").bootGuarded(")
 	external := false // whether the panic came through code outside Ordeal and the standard library
 	for _, f := range panicFrames(stack) {
-		dir, ours := strings.CutPrefix(f.pkg, modulePrefix)
+		dir, inModule := strings.CutPrefix(f.pkg, modulePrefix)
 		// Unlike the standard library, a third-party import path starts with a domain name.
 		top, _, _ := strings.Cut(f.pkg, "/")
-		thirdParty := !ours && strings.Contains(top, ".")
+		thirdParty := !inModule && strings.Contains(top, ".")
 		switch {
 		case f.function == "stepGuarded" || f.function == "bootGuarded":
 			return true
 		case top == "main" || thirdParty || strings.HasSuffix(f.pkg, "_test"):
 			external = true
-		case !ours || inPackages(dir, "world", "internal/event"):
+		case !inModule || inPackages(dir, "world", "internal/event"):
 			// The standard library and the packages that only forward calls decide nothing.
 		case inPackages(dir, "harness", "workloads", "nemesis"):
 			// These packages call the user's System and client.

@@ -152,8 +152,8 @@ func (s *Session) generate(families []nemesis.Family) error {
 		opts.Lease = s.Load.Lease
 	}
 	for _, f := range families {
-		if why := f.Unavailable(s.Stores, *opts); why != "" {
-			s.Unavailable = append(s.Unavailable, why)
+		if reason := f.Unavailable(s.Stores, *opts); reason != "" {
+			s.Unavailable = append(s.Unavailable, reason)
 		}
 	}
 	// A system that sets FaultOptions may support the faults with another seed.
@@ -217,7 +217,7 @@ func (s *Session) Play() {
 	s.StartClients()
 	s.enterPhase(ClientsStarted)
 	s.stoppedEarly = s.InjectFaults(func() bool {
-		return s.setupError() != nil || s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop()
+		return s.setupError() != nil || (s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop())
 	})
 	if s.stoppedEarly || s.Unhealed || !s.enterPhase(FaultsEnded) {
 		s.stop = true
@@ -260,7 +260,7 @@ func (s *Session) Finish() (*Summary, error) {
 	}
 	s.noteDocumented(s.System)
 	sum := s.Summary()
-	if s.Out == "" || s.FailedOnly && sum.Verdict == checker.OK {
+	if s.Out == "" || (s.FailedOnly && sum.Verdict == checker.OK) {
 		return sum, nil
 	}
 	if err := s.writeResults(sum); err != nil {

@@ -188,7 +188,7 @@ func (b *batchClient) getGroup(g group) {
 
 // checkAtomic reports a violation if an atomic read of a group observed parts of several batches,
 // or only part of one. pairs must be in ascending order.
-func (b *batchClient) checkAtomic(g group, what string, pairs []checker.KV, limit int, isAtomic bool) {
+func (b *batchClient) checkAtomic(g group, label string, pairs []checker.KV, limit int, isAtomic bool) {
 	if !isAtomic || len(pairs) == 0 || b.torn {
 		return // the read failed, was not atomic, or returned nothing
 	}
@@ -204,7 +204,7 @@ func (b *batchClient) checkAtomic(g group, what string, pairs []checker.KV, limi
 	b.torn = true
 	message := fmt.Sprintf("%s by client %d observed a torn batch at %s: "+
 		"the %d keys of %s are always written together, but it read %v",
-		what, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)
+		label, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)
 	violations := b.Keys.atomicityOf(g).recordTornRead(message)
 	b.report(violations)
 }

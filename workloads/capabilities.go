@@ -13,42 +13,42 @@ import (
 type capability struct {
 	// description completes the sentence "the workload needs a client ...".
 	description string
-	// has reports whether a client has the capability.
-	has func(KV) bool
+	// supportedBy reports whether a client has the capability.
+	supportedBy func(KV) bool
 }
 
 var (
 	rangesCapability = capability{
 		description: "that scans and deletes ranges (Ranges)",
-		has:         implements[Ranges],
+		supportedBy: implements[Ranges],
 	}
 	batchesCapability = capability{
 		description: "that reads and writes several keys at once (Batches)",
-		has:         implements[Batches],
+		supportedBy: implements[Batches],
 	}
 	txnCapability = capability{
 		description: "with transactions (Transactions)",
-		has:         implements[Transactions],
+		supportedBy: implements[Transactions],
 	}
 	queuesCapability = capability{
 		description: "with queues (Queues)",
-		has:         implements[Queues],
+		supportedBy: implements[Queues],
 	}
 	streamsCapability = capability{
 		description: "with streams (Streams)",
-		has:         implements[Streams],
+		supportedBy: implements[Streams],
 	}
 	watchesCapability = capability{
 		description: "with watches (Watches)",
-		has:         func(kv KV) bool { return implements[Watches](kv) || implements[Feeds](kv) },
+		supportedBy: func(kv KV) bool { return implements[Watches](kv) || implements[Feeds](kv) },
 	}
 	requestsCapability = capability{
 		description: "with general requests to a store with revisions (Requests)",
-		has:         implements[Requests],
+		supportedBy: implements[Requests],
 	}
 	locksCapability = capability{
 		description: "with locks (Locks)",
-		has:         implements[Locks],
+		supportedBy: implements[Locks],
 	}
 )
 
@@ -61,7 +61,7 @@ func implements[A any](kv KV) bool {
 // MissingFeature returns the reason why kv cannot run the workload, or "" if it can.
 func (w Workload) MissingFeature(kv KV) string {
 	for _, need := range w.needs {
-		if !need.has(kv) {
+		if !need.supportedBy(kv) {
 			return fmt.Sprintf("workload %s needs a client %s", w.Name, need.description)
 		}
 	}

@@ -20,10 +20,11 @@ const (
 	lockValidity = lockTTL * 9 / 10
 	// lockRenewEvery lets several renewals fail before a holder stops relying on its lease.
 	lockRenewEvery = lockTTL / 5
-	// The first lock is held for up to lockShortMax, so that it changes holders often. The other
-	// locks are held for up to lockLongMax, so that faults occur while they are held.
+	// lockShortMax bounds how long the first lock is held, so that it changes holders often.
 	lockShortMax = 50 * time.Millisecond
-	lockLongMax  = 12 * lockTTL
+	// lockLongMax bounds how long the other locks are held. It is long enough for faults to occur
+	// in the meantime.
+	lockLongMax = 12 * lockTTL
 	// lockAbandonPct is the percentage of holders that let their lease expire, like a crashed
 	// client.
 	lockAbandonPct = 3

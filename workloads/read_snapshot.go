@@ -27,7 +27,7 @@ func sameSnapshot(at []LogPosition) bool {
 
 // checkSnapshot reports a read that observed two states of one region. At most one violation is
 // reported for all clients.
-func (c *Ctx) checkSnapshot(what string, err error) {
+func (c *Ctx) checkSnapshot(label string, err error) {
 	at := c.positions()
 	if err != nil || len(at) < 2 {
 		return
@@ -40,7 +40,7 @@ func (c *Ctx) checkSnapshot(what string, err error) {
 				c.Fail(AtomicRegionReads,
 					"%s by client %d at %s observed two states of one region: "+
 						"%s, version %d, was read at index %d and at %d",
-					what, c.ID, c.Proc.Now(), phrase.Region(p.Region), p.Epoch.Version, p.Index, q.Index)
+					label, c.ID, c.Proc.Now(), phrase.Region(p.Region), p.Epoch.Version, p.Index, q.Index)
 			}
 		}
 	}
@@ -48,12 +48,12 @@ func (c *Ctx) checkSnapshot(what string, err error) {
 
 // checkScanSnapshot calls checkSnapshot for a scan, unless the response is large enough to have
 // been paginated.
-func (c *Ctx) checkScanSnapshot(what string, pairs []checker.KV, err error) {
+func (c *Ctx) checkScanSnapshot(label string, pairs []checker.KV, err error) {
 	size := 0
 	for _, p := range pairs {
 		size += len(p.Key) + len(p.Value)
 	}
 	if size < c.Knobs.PageBytes {
-		c.checkSnapshot(what, err)
+		c.checkSnapshot(label, err)
 	}
 }

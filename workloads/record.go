@@ -181,10 +181,10 @@ func (c *Ctx) finishSwap(op *checker.Op, swap Swap, err error, after keyState) k
 // reverse scan is recorded as a forward scan without a limit. If the limit truncated it, the
 // recorded range starts at the lowest key returned.
 func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.KV, isAtomic bool) {
-	what := "scan"
+	label := "scan"
 	recordedLimit := limit
 	if reverse {
-		what = "reverse scan"
+		label = "reverse scan"
 		recordedLimit = 0
 	}
 	op := c.begin(checker.Op{Kind: checker.Scan, Start: start, End: end, Limit: recordedLimit})
@@ -201,6 +201,6 @@ func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.K
 		op.Pairs = append(op.Pairs, checker.KV{Key: p.Key, Value: short(p.Value)})
 	}
 	c.end(op, err)
-	c.checkScanSnapshot(what, pairs, err)
+	c.checkScanSnapshot(label, pairs, err)
 	return pairs, c.wasAtomic(err)
 }

@@ -24,9 +24,9 @@ const (
 	streamPollMax = 256
 	// streamRewindPct is the percentage of polls that rewind to an earlier offset.
 	streamRewindPct = 2
-	// A consumer alternates between fast and slow phases of up to streamPhaseMax. A slow consumer
-	// takes one record per streamSlowEvery.
-	streamPhaseMax  = 16 * time.Second
+	// streamPhaseMax bounds the fast and slow phases between which a consumer alternates.
+	streamPhaseMax = 16 * time.Second
+	// streamSlowEvery is the interval at which a slow consumer takes one record.
 	streamSlowEvery = 300 * time.Millisecond
 	// watchValueBytes makes changes large enough to fill the buffers between a server and a slow
 	// watcher.
@@ -109,7 +109,7 @@ func (s *streamClient[A]) key(i int) string { return fmt.Sprint(s.prefix, i%stre
 // run alternates between producing and consuming, whichever is due first, and catches up with its
 // stream at the end.
 func (s *streamClient[A]) run() {
-	mine := s.key(s.ID)
+	ownStream := s.key(s.ID)
 	sendEvery := time.Second * time.Duration(s.Clients) / streamRate
 	s.slow = s.Rand.IntN(2) == 0
 	s.loop(func() {
@@ -127,17 +127,17 @@ func (s *streamClient[A]) run() {
 			s.produce(key)
 		case s.slow:
 			s.nextPoll = now.Add(streamSlowEvery)
-			s.consume(mine, 1)
+			s.consume(ownStream, 1)
 		default:
 			s.nextPoll = now.Add(s.randomDuration(2 * sendEvery))
 			if s.percent(streamRewindPct) {
 				// The next rewind returns to the current offset.
 				s.after, s.rewindOffset = s.rewindOffset, s.after
 			}
-			s.consume(mine, streamPollMax)
+			s.consume(ownStream, streamPollMax)
 		}
 	})
-	s.catchUp(mine)
+	s.catchUp(ownStream)
 }
 
 // produce appends a unique record, and reports whether it was acknowledged.

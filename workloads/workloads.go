@@ -146,11 +146,11 @@ func Select(flag string) []string {
 	return strings.Split(flag, ",")
 }
 
-// namesOf returns the names of the workloads that satisfy which, in the order of All.
-func namesOf(which func(Workload) bool) []string {
+// namesOf returns the names of the workloads that satisfy matches, in the order of All.
+func namesOf(matches func(Workload) bool) []string {
 	var names []string
 	for _, w := range All() {
-		if which(w) {
+		if matches(w) {
 			names = append(names, w.Name)
 		}
 	}
@@ -363,9 +363,9 @@ func FinalReads(c *Ctx, keys []string) (unread []string) {
 
 // Share returns the keys assigned to client id when keys are distributed round-robin among clients.
 func Share(keys []string, id, clients int) []string {
-	var mine []string
+	var owned []string
 	for i := id; i < len(keys); i += clients {
-		mine = append(mine, keys[i])
+		owned = append(owned, keys[i])
 	}
-	return mine
+	return owned
 }

@@ -117,7 +117,7 @@ func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState
 	txn := now.GetTxnSafePoint()
 	m.points = now
 
-	has := func(want *pdpb.GCBarrierInfo) bool {
+	hasBarrier := func(want *pdpb.GCBarrierInfo) bool {
 		return slices.ContainsFunc(now.GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool {
 			return b.GetBarrierId() == want.GetBarrierId() && b.GetBarrierTs() == want.GetBarrierTs()
 		})
@@ -126,11 +126,11 @@ func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState
 		// Clock jumps can expire any barrier whose TTL is not many years.
 		lasts := b.GetTtlSeconds() > math.MaxInt32/2
 		untouched := changed == nil || b.GetBarrierId() != changed.GetBarrierId()
-		return lasts && untouched && !has(b)
+		return lasts && untouched && !hasBarrier(b)
 	}
 	passed := func(b *pdpb.GCBarrierInfo) bool { return b.GetBarrierTs() < txn }
 	// A request with a TTL sets its barrier, and one without deletes it.
-	ignored := changed != nil && has(changed) != (changed.GetTtlSeconds() > 0)
+	ignored := changed != nil && hasBarrier(changed) != (changed.GetTtlSeconds() > 0)
 	switch {
 	case txn < before.GetTxnSafePoint() || now.GetGcSafePoint() < before.GetGcSafePoint():
 		return fmt.Sprintf("the safe points regressed from {%v}", before)

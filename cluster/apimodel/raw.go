@@ -62,9 +62,9 @@ func (s *Step) raw() proto.Message {
 // compareAndSwap writes or deletes a key if its value is the expected one. In any case, the
 // response has the previous value.
 func (s *Step) compareAndSwap(r *kv.RawCASRequest) *kv.RawCASResponse {
-	was := s.key(r.Key).at(latest)
-	bothAbsent := !was.exists && r.PreviousNotExist
-	bothEqual := was.exists && !r.PreviousNotExist && bytes.Equal(was.value, r.PreviousValue)
+	previous := s.key(r.Key).at(latest)
+	bothAbsent := !previous.exists && r.PreviousNotExist
+	bothEqual := previous.exists && !r.PreviousNotExist && bytes.Equal(previous.value, r.PreviousValue)
 	matches := bothAbsent || bothEqual
 	s.require(len(r.PreviousValue) <= region.MaxValueSize)
 
@@ -74,7 +74,7 @@ func (s *Step) compareAndSwap(r *kv.RawCASRequest) *kv.RawCASResponse {
 		s.remove(r.Key)
 	}
 	s.undoIf(!matches)
-	return &kv.RawCASResponse{Succeed: matches, PreviousValue: was.value, PreviousNotExist: !was.exists}
+	return &kv.RawCASResponse{Succeed: matches, PreviousValue: previous.value, PreviousNotExist: !previous.exists}
 }
 
 // put replaces the value of a raw key. The store does not support TTLs, so any but 0 is invalid.

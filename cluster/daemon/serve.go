@@ -232,21 +232,21 @@ func (n *node) checkReady(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	var why error
+	var cause error
 	err := n.inspect(ctx, func(s *store.Store, m *pd.Member) {
 		if s == nil {
-			why = checkVoter(m, n.id())
+			cause = checkVoter(m, n.id())
 			return
 		}
 		for _, v := range s.Peers() {
 			knowsLeader := v.Leader || v.LeaderStore != 0
 			if !v.Initialized || !knowsLeader {
-				why = fmt.Errorf("region %d has no known leader", v.Region.GetId())
+				cause = fmt.Errorf("region %d has no known leader", v.Region.GetId())
 				return
 			}
 		}
 	})
-	if err := cmp.Or(err, why); err != nil {
+	if err := cmp.Or(err, cause); err != nil {
 		return err
 	}
 	return n.checkPDLeader(ctx)

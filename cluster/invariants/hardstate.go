@@ -53,18 +53,18 @@ func (ob *Observer) checkHardStateOrder(store world.NodeID, region uint64, had s
 	if from != (hardState{}) {
 		ob.countCheck(checkHardState)
 	}
-	var what string
+	var description string
 	switch {
 	case to.term < from.term:
-		what = "the term regressed"
+		description = "the term regressed"
 	case to.term == from.term && from.vote != 0 && to.vote != from.vote:
-		what = "the vote changed within a term"
+		description = "the vote changed within a term"
 	case to.commit < from.commit:
-		what = "the commit index regressed"
+		description = "the commit index regressed"
 	default:
 		return
 	}
 	ob.fail(checkHardState,
 		untimedEvent("%s %s %s, for its peer of %s", phrase.Store(store), had, from, phrase.Region(region)),
-		ob.eventNow("the peer now has %s: %s", to, what))
+		ob.eventNow("the peer now has %s: %s", to, description))
 }

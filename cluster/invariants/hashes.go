@@ -36,10 +36,10 @@ type indexHash struct {
 // store finds a mismatch itself.
 func watchHashes(ob *Observer) {
 	ob.StateHash.On(func(e event.StateHash) {
-		has := ReplicaHash(e)
-		known, _ := ob.region(e.Region).hashes.put(e.Index, &indexHash{first: has}, statesMax, ob.clock())
+		actual := ReplicaHash(e)
+		known, _ := ob.region(e.Region).hashes.put(e.Index, &indexHash{first: actual}, statesMax, ob.clock())
 		if known.first.Hash != e.Hash || known.first.Pairs != e.Pairs {
-			ob.CheckHashes([]ReplicaHash{known.first, has})
+			ob.CheckHashes([]ReplicaHash{known.first, actual})
 		}
 		known.stores = append(known.stores, e.Store)
 	})

@@ -38,14 +38,14 @@ func watchIsolatedLeaders(ob *Observer) {
 			}
 			confVer := p.Region.GetRegionEpoch().GetConfVer()
 			key := leadership{store: p.Store, region: p.Region.GetId(), confVer: confVer, term: p.Term}
-			was, known := all[key]
+			previous, known := all[key]
 			// A lower count shows that the leader has had contact since the last poll.
-			if !known || p.TicksSinceQuorum < was.last {
-				was.first = p.TicksSinceQuorum
+			if !known || p.TicksSinceQuorum < previous.last {
+				previous.first = p.TicksSinceQuorum
 			}
-			next[key] = silence{first: was.first, last: p.TicksSinceQuorum}
+			next[key] = silence{first: previous.first, last: p.TicksSinceQuorum}
 			ob.countCheck(checkIsolatedLeader)
-			if ticks := p.TicksSinceQuorum - was.first; ticks > ob.Limits.Isolated {
+			if ticks := p.TicksSinceQuorum - previous.first; ticks > ob.Limits.Isolated {
 				ob.fail(checkIsolatedLeader,
 					untimedEvent("%s, leader of %s in term %d, last had contact with a majority %d ticks ago",
 						phrase.Store(p.Store), phrase.Region(key.region), p.Term, ticks),

@@ -44,8 +44,8 @@ func watchKeySpace(ob *Observer) {
 		regions[id] = regionKeys{region: id, keys: keysOf(r), epoch: epoch}
 		return true
 	}
-	end := func(region, into uint64) {
-		ob.mergeTargets[region] = into
+	end := func(region, target uint64) {
+		ob.mergeTargets[region] = target
 		delete(regions, region)
 	}
 

@@ -57,7 +57,7 @@ func watchLeases(ob *Observer) {
 					phrase.Store(leaders.values[last]), phrase.Region(id), leaders.keys[last]),
 				readEvent())
 		}
-		if merge.into != 0 {
+		if merge.target != 0 {
 			ob.fail(checkLease, merge.mergedEvent(id), readEvent())
 		}
 	})

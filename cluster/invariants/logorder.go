@@ -75,9 +75,9 @@ func (lo *logOrder) check(o *checker.Op) {
 		served := eventAt(earlier.Return, "%s served %s's %s (%s, term %d, index %d)",
 			serverName(earlier), earlier.ClientName(), earlier.Call(),
 			phrase.Region(earlier.Region), earlier.Term, earlier.ApplyIndex)
-		when := fmt.Sprintf("when %s's %s returned at %s, before",
+		moment := fmt.Sprintf("when %s's %s returned at %s, before",
 			earlier.ClientName(), earlier.Kind, checker.Clock(earlier.Return))
-		lo.fail(o, earlier.ApplyIndex, when, served, *earlier, *o)
+		lo.fail(o, earlier.ApplyIndex, moment, served, *earlier, *o)
 	case lo.observer != nil:
 		lo.checkAgainstStores(o)
 	}
@@ -94,10 +94,10 @@ func (lo *logOrder) checkAgainstStores(o *checker.Op) {
 	}
 
 	m := lo.observer.region(o.Region).merge
-	if m.into != 0 && o.ApplyIndex >= m.commit {
-		summary := fmt.Sprintf("it had been merged into region %d", m.into)
+	if m.target != 0 && o.ApplyIndex >= m.commit {
+		summary := fmt.Sprintf("it had been merged into region %d", m.target)
 		message := fmt.Sprintf("%s's %s was served at index %d of region %d, which had been frozen at index %d for "+
-			"a merge into region %d", o.ClientName(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.into)
+			"a merge into region %d", o.ClientName(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.target)
 		lo.add(o, m.mergedEvent(o.Region), summary, message, *o)
 	}
 }
@@ -109,13 +109,13 @@ func isStale(o *checker.Op, index uint64) bool {
 }
 
 // fail records that o was served from a state older than the given index, although the region had
-// already reached that index. cause is the event at which it did, and when describes that moment in
+// already reached that index. cause is the event at which it did, and moment describes its time in
 // the message. The violation shows the given operations.
-func (lo *logOrder) fail(o *checker.Op, index uint64, when string, cause step, shown ...checker.Op) {
+func (lo *logOrder) fail(o *checker.Op, index uint64, moment string, cause step, shown ...checker.Op) {
 	summary := fmt.Sprintf("index %d had been reached", index)
 	message := fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
 		"in that region %s the operation was invoked at %s",
-		o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, when, checker.Clock(o.Invoke))
+		o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, moment, checker.Clock(o.Invoke))
 	lo.add(o, cause, summary, message, shown...)
 }
 

@@ -37,13 +37,13 @@ func watchLongLogs(ob *Observer) {
 				continue
 			}
 			key := log{leader: p.Store, region: p.Region.GetId(), term: p.Term, truncated: p.Truncated}
-			was, known := all[key]
+			previous, known := all[key]
 			if !known {
-				was = growth{since: c.at, entries: n}
+				previous = growth{since: c.at, entries: n}
 			}
-			next[key] = was
-			if c.at.Sub(was.since) > CompactMax*ob.Limits.Election && n > was.entries {
-				ob.CheckQueue(p.Store, "uncompacted Raft log entries", n, was.entries)
+			next[key] = previous
+			if c.at.Sub(previous.since) > CompactMax*ob.Limits.Election && n > previous.entries {
+				ob.CheckQueue(p.Store, "uncompacted Raft log entries", n, previous.entries)
 			}
 		}
 		all = next

@@ -8,12 +8,12 @@ import (
 
 // mergeModel records the merge of a source region.
 type mergeModel struct {
-	// into is the target, or 0 if the region has not been merged.
-	into uint64
+	// target is the ID of the absorbing region, or 0 if the region has not been merged.
+	target uint64
 	// commit is the index of the entry that froze the region.
 	commit uint64
-	// by is the first store that reported the merge.
-	by world.NodeID
+	// reporter is the first store that reported the merge.
+	reporter world.NodeID
 	// at is the time of that report.
 	at world.Time
 }
@@ -21,14 +21,14 @@ type mergeModel struct {
 // mergedEvent returns the event that describes the region's merge.
 func (m *mergeModel) mergedEvent(region uint64) step {
 	return eventAt(m.at, "%s merged %s, frozen at index %d, into %s",
-		phrase.Store(m.by), phrase.Region(region), m.commit, phrase.Region(m.into))
+		phrase.Store(m.reporter), phrase.Region(region), m.commit, phrase.Region(m.target))
 }
 
 // trackMerges records each region's merge for the invariants that need it.
 func trackMerges(ob *Observer) {
 	ob.MergeCommitted.On(func(e event.MergeCommitted) {
-		if m := &ob.region(e.Source.GetId()).merge; m.into == 0 {
-			*m = mergeModel{into: e.Region.GetId(), commit: e.Commit, by: e.Store, at: ob.clock()}
+		if m := &ob.region(e.Source.GetId()).merge; m.target == 0 {
+			*m = mergeModel{target: e.Region.GetId(), commit: e.Commit, reporter: e.Store, at: ob.clock()}
 		}
 	})
 }

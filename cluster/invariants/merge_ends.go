@@ -20,7 +20,7 @@ func watchMergeEnds(ob *Observer) {
 		region uint64
 		// version distinguishes the merges of a region.
 		version uint64
-		into    uint64
+		target  uint64
 	}
 	since := durationTracker[merge]{}
 	ob.polled.On(func(c *pollState) {
@@ -41,7 +41,7 @@ func watchMergeEnds(ob *Observer) {
 			}
 			ob.countCheck(checkMergeEnds)
 			version := source.Region.GetRegionEpoch().GetVersion()
-			elapsed := since.observe(c, merge{region: g.region, version: version, into: source.MergeTarget})
+			elapsed := since.observe(c, merge{region: g.region, version: version, target: source.MergeTarget})
 			if elapsed > MergeMax*ob.Limits.Election {
 				ob.fail(checkMergeEnds,
 					eventAt(ob.timeAgo(elapsed), "%s was frozen for a merge into %s",

@@ -18,8 +18,8 @@ const mergesMax = 64
 type mergeRecord struct {
 	// source is the ID of the region that ended.
 	source uint64
-	// into is the ID of the target.
-	into uint64
+	// target is the ID of the region that absorbed the source.
+	target uint64
 	// version is the target's version after the merge.
 	version uint64
 	// keys is the target's range after the merge.
@@ -38,7 +38,7 @@ func watchMergeHistory(ob *Observer) {
 	ob.MergeCommitted.On(func(e event.MergeCommitted) {
 		merge := mergeRecord{
 			source:  e.Source.GetId(),
-			into:    e.Region.GetId(),
+			target:  e.Region.GetId(),
 			version: e.Region.GetRegionEpoch().GetVersion(),
 			keys:    keysOf(e.Region),
 		}
@@ -60,7 +60,7 @@ func watchMergeHistory(ob *Observer) {
 			if descends && !forgotten && !slices.ContainsFunc(e.Merged.GetRegions(), isSource) {
 				ob.fail(checkMergeHistory,
 					untimedEvent("%s was merged into %s at version %d, with range %s",
-						phrase.Region(s.source), phrase.Region(s.into), s.version, s.keys),
+						phrase.Region(s.source), phrase.Region(s.target), s.version, s.keys),
 					ob.eventNow("%s has the descendant %s at version %d, which has no record of the merge",
 						phrase.Store(e.Store), phrase.Region(e.Region.GetId()), version))
 				return

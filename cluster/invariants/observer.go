@@ -197,11 +197,11 @@ func (ob *Observer) fail(c *check, events ...step) {
 	found.SetProperty(c.Property)
 	setEvents(&found, events...)
 	texts := xslices.Map(found.Events, func(e checker.Event) string { return e.Text })
-	about := ""
+	prefix := ""
 	if found.At != 0 {
-		about = "at " + checker.Clock(found.At) + ": "
+		prefix = "at " + checker.Clock(found.At) + ": "
 	}
-	found.Message = about + strings.Join(texts, "; ")
+	found.Message = prefix + strings.Join(texts, "; ")
 	to.violations = append(to.violations, found)
 }
 

@@ -57,13 +57,13 @@ type group struct {
 
 // Poll polls the current state of the cluster. many is true if the cluster has so many regions that
 // a full poll would dominate the run time. Poll then checks only the cheap invariants.
-func (ob *Observer) Poll(many bool) {
+func (ob *Observer) Poll(large bool) {
 	c := &ob.lastPoll
 	c.View = ob.View
 	c.previousAt = c.at
 	c.at = ob.clock()
 	ob.anyPolled.Publish(c)
-	if !many {
+	if !large {
 		c.peers = c.Peers(c.peers[:0])
 		c.groups = groupsOf(c.peers, c.groups)
 		ob.polled.Publish(c)
@@ -155,8 +155,8 @@ func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
 		if !isVoter || needsSnapshot {
 			return false
 		}
-		on := ps.Machine(p.Store)
-		return on.Healthy && !on.Blocked && ps.canRoundTrip(leader.Store, p.Store, g.region, event.MessageLog)
+		machine := ps.Machine(p.Store)
+		return machine.Healthy && !machine.Blocked && ps.canRoundTrip(leader.Store, p.Store, g.region, event.MessageLog)
 	})
 	return leader, reachable > region.CountVoters(leader.Region)/2
 }

@@ -19,18 +19,18 @@ var checkPromoted = newCheck("lagging learner promoted",
 func watchPromotions(ob *Observer) {
 	ob.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
 		for _, m := range e.After.GetPeers() {
-			was := region.FindPeerByID(e.Before, m.GetId())
-			if ob.commits == nil || !region.IsVoter(m) || was.GetRole() != metapb.PeerRole_Learner {
+			previous := region.FindPeerByID(e.Before, m.GetId())
+			if ob.commits == nil || !region.IsVoter(m) || previous.GetRole() != metapb.PeerRole_Learner {
 				continue
 			}
 			ob.countCheck(checkPromoted)
 			id := e.Before.GetId()
-			on := world.NodeID(m.GetStoreId())
-			end := ob.peer(on, id).log.lastIndex()
+			storeID := world.NodeID(m.GetStoreId())
+			end := ob.peer(storeID, id).log.lastIndex()
 			if end < e.Applied && e.Applied-end > e.PromoteLagMax {
 				ob.fail(checkPromoted,
 					untimedEvent("the learner of %s on %s had the log up to index %d",
-						phrase.Region(id), phrase.Store(on), end),
+						phrase.Region(id), phrase.Store(storeID), end),
 					ob.eventNow("%s, at applied index %d, proposed to promote the learner",
 						phrase.Store(e.Store), e.Applied))
 			}

@@ -27,13 +27,13 @@ func watchQuarantines(ob *Observer) {
 }
 
 // CheckRepaired checks that a store in a quiescent cluster has detected a corruption and replaced
-// the lost data. what describes the corruption, and unreadable lists the regions whose active peers
-// on the store cannot read their data.
-func (ob *Observer) CheckRepaired(store world.NodeID, what string, unreadable []uint64) {
+// the lost data. corruption describes the damage, and unreadable lists the regions whose active
+// peers on the store cannot read their data.
+func (ob *Observer) CheckRepaired(store world.NodeID, corruption string, unreadable []uint64) {
 	ob.countCheck(checkRepaired)
 	if len(unreadable) > 0 {
 		ob.fail(checkRepaired,
-			untimedEvent("the disk of %s was corrupted: %s", phrase.Store(store), what),
+			untimedEvent("the disk of %s was corrupted: %s", phrase.Store(store), corruption),
 			ob.eventNow("the store still serves regions %d, whose data it cannot read", unreadable))
 	}
 }

@@ -21,13 +21,13 @@ func watchQueues(ob *Observer) {
 	})
 }
 
-// CheckQueue checks that the length n of a store's queue does not exceed the given bound. what
+// CheckQueue checks that the length n of a store's queue does not exceed the given bound. name
 // names the queue.
-func (ob *Observer) CheckQueue(store world.NodeID, what string, n, bound uint64) {
+func (ob *Observer) CheckQueue(store world.NodeID, name string, n, bound uint64) {
 	ob.countCheck(checkQueues)
 	if n > bound {
 		ob.fail(checkQueues,
-			untimedEvent("a queue of %s grew: %s", phrase.Store(store), what),
+			untimedEvent("a queue of %s grew: %s", phrase.Store(store), name),
 			ob.eventNow("the queue has length %d, which exceeds its bound of %d", n, bound))
 	}
 }

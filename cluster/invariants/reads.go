@@ -52,10 +52,10 @@ func watchReads(ob *Observer) {
 			return
 		}
 		ob.countCheck(checkReadIndex)
-		if was := p.reads[i-1]; e.Index < was.index {
+		if previous := p.reads[i-1]; e.Index < previous.index {
 			ob.fail(checkReadIndex,
-				eventAt(was.at, "%s had applied %s up to index %d",
-					phrase.Store(was.store), phrase.Region(e.Region), was.index),
+				eventAt(previous.at, "%s had applied %s up to index %d",
+					phrase.Store(previous.store), phrase.Region(e.Region), previous.index),
 				ob.eventNow("%s served a later read with the lower read index %d", phrase.Store(e.Store), e.Index))
 		}
 	})

@@ -81,8 +81,8 @@ func watchRegionData(ob *Observer) {
 
 // compareData returns a subscriber that compares pairs with their region's data at the same index,
 // if that is known. It ignores read errors, because the store itself must detect corrupt blocks.
-// did is a format that takes the store, the region and the index.
-func (ob *Observer) compareData(c *check, did string) func(event.Data) {
+// format takes the store, the region and the index.
+func (ob *Observer) compareData(c *check, format string) func(event.Data) {
 	return func(e event.Data) {
 		want, known := ob.region(e.Region).checksumAt(e.Index)
 		if !known {
@@ -96,7 +96,7 @@ func (ob *Observer) compareData(c *check, did string) func(event.Data) {
 		ob.countCheck(c)
 		if sum != want {
 			ob.fail(c,
-				untimedEvent(did, phrase.Store(e.Store), phrase.Region(e.Region), e.Index),
+				untimedEvent(format, phrase.Store(e.Store), phrase.Region(e.Region), e.Index),
 				ob.eventNow("the data differs from the result of the log up to that index: "+
 					"its hash is %016x, want %016x", sum, want))
 		}
@@ -110,7 +110,7 @@ func (ob *Observer) recordKeyRange(store world.NodeID, now *metapb.Region) {
 	version := now.GetRegionEpoch().GetVersion()
 	member := region.FindPeer(now, uint64(store)) != nil
 	ob.peer(store, now.GetId()).removed = !member
-	if !member || version <= r.data.version || r.merge.into != 0 {
+	if !member || version <= r.data.version || r.merge.target != 0 {
 		return
 	}
 	if keys := keysOf(now); r.data.version == 0 || r.data.keys != keys {

@@ -41,13 +41,13 @@ func (ob *Observer) compareState(e event.RegionState) {
 	}
 	ob.countCheck(checkState)
 	if last := known.values[i]; last.state != e.State {
-		did := fmt.Sprintf("loaded the region from disk or a snapshot at index %d", e.Index)
+		format := fmt.Sprintf("loaded the region from disk or a snapshot at index %d", e.Index)
 		if e.Changed {
-			did = "applied the same entry"
+			format = "applied the same entry"
 		}
 		ob.fail(checkState,
 			eventAt(known.insertedAt[i], "%s applied entry %d of %s and had %s", phrase.Store(last.store),
 				known.keys[i], phrase.Region(e.Region), last.state),
-			ob.eventNow("%s %s and has %s", phrase.Store(e.Store), did, e.State))
+			ob.eventNow("%s %s and has %s", phrase.Store(e.Store), format, e.State))
 	}
 }

@@ -44,7 +44,7 @@ func watchReportedEarly(ob *Observer) {
 		p := ob.peers[peerKey{store: e.Store, region: e.Region.GetId()}]
 		epoch := epochOf(e.Region)
 		ob.countCheck(checkReportedEarly)
-		isReported := func(has checker.Epoch) bool { return has == epoch }
+		isReported := func(reported checker.Epoch) bool { return reported == epoch }
 		if ob.commits != nil && p != nil && !ob.isDurable(e.Store, p, isReported) {
 			ob.fail(checkReportedEarly,
 				untimedEvent("%s reached epoch (%s) on %s, which had not synced it",
@@ -71,7 +71,7 @@ func (ob *Observer) isDurable(store world.NodeID, p *peerState, matches func(che
 func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID uint64) {
 	r := ob.region(region)
 	n := len(r.members.keys)
-	if ob.commits == nil || n < 2 || r.merge.into != 0 {
+	if ob.commits == nil || n < 2 || r.merge.target != 0 {
 		return
 	}
 	if !removesSecondVoter(peerID, r.members.values[n-2], r.members.values[n-1]) {

@@ -21,11 +21,11 @@ var checkStaleView = newCheck("store missed a merge or removal",
 // that holds the keys now has an available leader that can reach PD.
 func watchStaleViews(ob *Observer) {
 	// staleView identifies a node that still has a merged region or a removed peer. For a removed
-	// peer, the into and region fields are equal.
+	// peer, the target and region fields are equal.
 	type staleView struct {
 		node   world.NodeID
 		region uint64
-		into   uint64
+		target uint64
 	}
 	since := durationTracker[staleView]{}
 	ob.polled.On(func(c *pollState) {
@@ -47,32 +47,32 @@ func watchStaleViews(ob *Observer) {
 			if s.node == pd {
 				node = phrase.Format("PD's leader")
 			}
-			what := phrase.Format("%s was merged into %s", phrase.Region(s.region), phrase.Region(s.into))
-			if s.region == s.into {
-				what = phrase.Format("the peer of %s on %s was removed", phrase.Region(s.region), node)
+			description := phrase.Format("%s was merged into %s", phrase.Region(s.region), phrase.Region(s.target))
+			if s.region == s.target {
+				description = phrase.Format("the peer of %s on %s was removed", phrase.Region(s.region), node)
 			}
 			ob.fail(checkStaleView,
-				eventAt(ob.timeAgo(elapsed), "%s", what),
+				eventAt(ob.timeAgo(elapsed), "%s", description),
 				ob.eventNow("%s still has the stale region, although it can reach the region's leader", node))
 		}
 
 		for _, id := range known {
-			if into := ob.lastMergeTarget(id); into != id && leaders[into].Leader {
-				check(staleView{node: pd, region: id, into: into}, ob.Limits.PDView)
+			if target := ob.lastMergeTarget(id); target != id && leaders[target].Leader {
+				check(staleView{node: pd, region: id, target: target}, ob.Limits.PDView)
 			}
 		}
 		for _, p := range c.peers {
 			id := p.Region.GetId()
-			into := ob.lastMergeTarget(id)
-			leader := leaders[into]
-			obsolete := into != id || region.FindPeerByID(leader.Region, p.Peer) == nil
+			target := ob.lastMergeTarget(id)
+			leader := leaders[target]
+			obsolete := target != id || region.FindPeerByID(leader.Region, p.Peer) == nil
 			if !leader.Leader || !obsolete || !c.Machine(p.Store).Healthy {
 				continue
 			}
 			// The store may need both PD and the leader to learn what it has missed.
 			reachesPD := c.canRoundTrip(p.Store, pd, id, event.MessageOther)
 			if reachesPD && c.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
-				check(staleView{node: p.Store, region: id, into: into}, ob.Limits.StalePeer)
+				check(staleView{node: p.Store, region: id, target: target}, ob.Limits.StalePeer)
 			}
 		}
 	})

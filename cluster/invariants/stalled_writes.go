@@ -36,8 +36,8 @@ func watchStalledWrites(ob *Observer) {
 		since world.Time
 		// refused is the time of the last rejection, or 0.
 		refused world.Time
-		// why is the reason for that rejection.
-		why string
+		// reason is the error message of that rejection.
+		reason string
 	}
 	all := map[uint64]wanted{}
 	ob.WriteReplied.On(func(e event.WriteReplied) {
@@ -50,7 +50,7 @@ func watchStalledWrites(ob *Observer) {
 				w.since = ob.clock()
 			}
 			w.refused = ob.clock()
-			w.why = e.RegionError.GetMessage()
+			w.reason = e.RegionError.GetMessage()
 			all[e.Region] = w
 		}
 	})
@@ -73,7 +73,7 @@ func watchStalledWrites(ob *Observer) {
 				ob.fail(checkStalledWrites,
 					eventAt(ob.timeAgo(elapsed), "%s had pending writes and a connected majority",
 						phrase.Region(g.region)),
-					ob.eventNow("no write has been committed since then: %s", stallReason(leader, w.why)))
+					ob.eventNow("no write has been committed since then: %s", stallReason(leader, w.reason)))
 			}
 		}
 		all = next

@@ -72,8 +72,8 @@ type txnEnd struct {
 	region uint64
 	// index is the entry's index.
 	index uint64
-	// by is the name of the entry's request type.
-	by string
+	// requestType is the name of the entry's request type.
+	requestType string
 	// prewritten is the index of a later successful prewrite of the primary key, or 0. It only
 	// helps to explain a violation.
 	prewritten uint64
@@ -81,14 +81,14 @@ type txnEnd struct {
 
 // describe describes the outcome for a violation.
 func (e txnEnd) describe() phrase.Text {
-	what := fmt.Sprintf("committed it at timestamp %d", e.commit)
+	outcome := fmt.Sprintf("committed it at timestamp %d", e.commit)
 	if e.commit == 0 {
-		what = "rolled it back"
+		outcome = "rolled it back"
 	}
 	if e.prewritten != 0 {
-		what += fmt.Sprintf(", but entry %d prewrote its primary key again", e.prewritten)
+		outcome += fmt.Sprintf(", but entry %d prewrote its primary key again", e.prewritten)
 	}
-	return phrase.Format("entry %d of %s, %s, %s", e.index, phrase.Region(e.region), e.by, what)
+	return phrase.Format("entry %d of %s, %s, %s", e.index, phrase.Region(e.region), e.requestType, outcome)
 }
 
 // txnWatcher is the state of watchTransactions.
@@ -137,8 +137,8 @@ func (w *txnWatcher) recordOutcome(e event.TxnApplied, start, commit uint64) {
 		return // a transaction whose record was collected is rolled back with no effect
 	}
 	w.countCheck(checkOneOutcome)
-	by := strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*kvrpcpb.")
-	end := txnEnd{commit: commit, region: e.Region, index: e.Index, by: by}
+	requestType := strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*kvrpcpb.")
+	end := txnEnd{commit: commit, region: e.Region, index: e.Index, requestType: requestType}
 	first, at := w.ends.put(start, end, txnOutcomesMax, w.clock())
 	if first.commit != commit {
 		w.fail(checkOneOutcome,

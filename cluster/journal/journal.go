@@ -96,16 +96,16 @@ const stateLogInterval = world.Time(time.Second)
 
 // logState logs that a node reached a coverage state, with the state's description. It ignores a
 // state without a description.
-func (j *Journal) logState(node, name, about string, region, other uint64) {
+func (j *Journal) logState(node, name, description string, region, other uint64) {
 	key := stateKey{node: node, event: name, region: region, other: other}
 	last, logged := j.lastLogged[key]
 	repeated := logged && j.now() < last+stateLogInterval
-	if about == "" || repeated {
+	if description == "" || repeated {
 		return
 	}
 	putBounded(j.lastLogged, key, j.now())
 	if other != 0 {
-		about += fmt.Sprintf("; other region=%d", other)
+		description += fmt.Sprintf("; other region=%d", other)
 	}
-	j.write(node, region, name, "(%s)", about)
+	j.write(node, region, name, "(%s)", description)
 }

@@ -79,14 +79,14 @@ func canMovePeer(m *pd.Member, stores []core.StoreInfo, hi, lo *core.StoreInfo, 
 // proximity scores how close peer p of r would be to the other peers if it were on the given store.
 // Byte i of the result counts the peers that share the first i+1 labels, so a smaller string means
 // better isolation. A missing label matches any value.
-func proximity(stores []core.StoreInfo, r *metapb.Region, p *metapb.Peer, on uint64, labels []string) string {
+func proximity(stores []core.StoreInfo, r *metapb.Region, p *metapb.Peer, storeID uint64, labels []string) string {
 	shared := make([]byte, len(labels))
 	for _, q := range r.GetPeers() {
 		if q.GetId() == p.GetId() {
 			continue
 		}
 		for i, label := range labels {
-			own := storeInfo(stores, on).Label(label)
+			own := storeInfo(stores, storeID).Label(label)
 			other := storeInfo(stores, q.GetStoreId()).Label(label)
 			if own != "" && other != "" && own != other {
 				break

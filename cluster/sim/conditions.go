@@ -41,14 +41,14 @@ func (cs *conditions) States() []string {
 // Await implements nemesis.StateWatch. States are observed in the middle of a scheduler step. The
 // callback runs in a new proc right after that step, before any event that the step caused.
 func (cs *conditions) Await(
-	cond nemesis.Condition, region uint64, then func(world.Proc, nemesis.Match),
+	cond nemesis.Condition, region uint64, onMatch func(world.Proc, nemesis.Match),
 ) (cancel func(), err error) {
 	if cond.AtFailpoint {
 		if err := enableFailpoint(cond.State); err != nil {
 			return nil, err
 		}
 	}
-	w := &conditionWaiter{cond: cond, region: region, onMatch: then}
+	w := &conditionWaiter{cond: cond, region: region, onMatch: onMatch}
 	cs.waiters = append(cs.waiters, w)
 	return func() { cs.removeWaiter(w) }, nil
 }

@@ -42,8 +42,9 @@ type corruption struct {
 }
 
 // CorruptBlock implements nemesis.DiskDamage. It crashes the store, corrupts a block that holds
-// data of the given regions only, and restarts the store. If no block qualifies, what is empty.
-func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (what string, err error) {
+// data of the given regions only, and restarts the store. If no block qualifies, description is
+// empty.
+func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (description string, err error) {
 	s := dm.sim.store(n)
 	if s == nil {
 		return "", fmt.Errorf("store %d not found", n)
@@ -65,15 +66,15 @@ func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (
 	if b != nil {
 		first := region.FormatKey(engine.UserKey(b.First))
 		last := region.FormatKey(engine.UserKey(b.Last))
-		what = fmt.Sprintf("corrupted %s at offset %d, keys %s to %s of regions %d",
+		description = fmt.Sprintf("corrupted %s at offset %d, keys %s to %s of regions %d",
 			b.Table, b.From, first, last, overlappingRegions(peers, b))
-		dm.corruptions = append(dm.corruptions, &corruption{storeID: n, block: b, description: what})
+		dm.corruptions = append(dm.corruptions, &corruption{storeID: n, block: b, description: description})
 	}
 	if err != nil {
-		return what, err
+		return description, err
 	}
 	err = dm.sim.Restart(n)
-	return what, err
+	return description, err
 }
 
 // overlapsFragileRegion reports whether a block overlaps a region with fewer than three voters. The
@@ -139,9 +140,9 @@ func (s *simStore) unreadableRegions() (ids []uint64) {
 
 // MayReadCorruption reports whether a read of region r on the given store may encounter a corrupted
 // block.
-func (dm *damage) MayReadCorruption(on world.NodeID, r *metapb.Region) bool {
+func (dm *damage) MayReadCorruption(storeID world.NodeID, r *metapb.Region) bool {
 	return slices.ContainsFunc(dm.corruptions, func(x *corruption) bool {
-		return x.storeID == on && x.block.Overlaps(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
+		return x.storeID == storeID && x.block.Overlaps(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
 	})
 }
 

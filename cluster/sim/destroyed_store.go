@@ -37,12 +37,12 @@ func (dm *damage) DestroyStore(n world.NodeID) error {
 }
 
 // markLost marks a stopped store as permanently lost, and removes it from the list of wiped stores.
-func (dm *damage) markLost(s *simStore, what string) {
+func (dm *damage) markLost(s *simStore, description string) {
 	dm.wiped = slices.DeleteFunc(dm.wiped, func(b nemesis.WipedStore) bool { return b.Store == s.id })
 	s.lost = true
 	s.lastPeers = nil
 	if !slices.ContainsFunc(dm.destroyed, func(l *destroyedStore) bool { return l.storeID == s.id }) {
-		dm.destroyed = append(dm.destroyed, &destroyedStore{storeID: s.id, cause: what})
+		dm.destroyed = append(dm.destroyed, &destroyedStore{storeID: s.id, cause: description})
 	}
 }
 
@@ -131,9 +131,9 @@ func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 }
 
 // CorruptLog implements nemesis.DiskDamage. It crashes the store, corrupts its log and restarts it.
-// If nothing could be corrupted, what is empty. Otherwise the store must refuse to start: it
+// If nothing could be corrupted, description is empty. Otherwise the store must refuse to start: it
 // becomes lost, and refused holds its error.
-func (dm *damage) CorruptLog(n world.NodeID, record uint64) (what, refused string, err error) {
+func (dm *damage) CorruptLog(n world.NodeID, record uint64) (description, refused string, err error) {
 	s := dm.sim.store(n)
 	if s == nil || s.lost {
 		return "", "", fmt.Errorf("store %d not found", n)
@@ -141,9 +141,9 @@ func (dm *damage) CorruptLog(n world.NodeID, record uint64) (what, refused strin
 	if _, err := dm.sim.Crash(n); err != nil {
 		return "", "", err
 	}
-	what, err = s.disk.CorruptLog(record)
+	description, err = s.disk.CorruptLog(record)
 	if err != nil {
-		return what, "", err
+		return description, "", err
 	}
 
 	// Disable disk faults for the restart. A full disk would not be opened at all, so the store
@@ -151,17 +151,17 @@ func (dm *damage) CorruptLog(n world.NodeID, record uint64) (what, refused strin
 	s.disk.WithoutFaults(func() { err = dm.sim.Restart(n) })
 	var damaged *engine.LogDamagedError
 	switch {
-	case what == "":
+	case description == "":
 		return "", "", err
 	case err == nil:
-		dm.destroyed = append(dm.destroyed, &destroyedStore{storeID: n, cause: what, startedOnBadDisk: true})
-		return what, "", nil
+		dm.destroyed = append(dm.destroyed, &destroyedStore{storeID: n, cause: description, startedOnBadDisk: true})
+		return description, "", nil
 	case !errors.As(err, &damaged):
-		return what, "", err
+		return description, "", err
 	}
-	dm.markLost(s, what)
+	dm.markLost(s, description)
 	wipeErr := s.disk.Wipe()
-	return what, err.Error(), wipeErr
+	return description, err.Error(), wipeErr
 }
 
 // lossDamages returns a Damage for each lost store.

@@ -24,7 +24,7 @@ type failpoints struct {
 	triggered []string
 	// refuseSnapshot, if not nil, reports whether snapshot generation should fail now,
 	// independently of the armed failpoints.
-	refuseSnapshot func(on world.NodeID, region uint64) bool
+	refuseSnapshot func(storeID world.NodeID, region uint64) bool
 }
 
 // armedFailpoint is the action that awaits a store at a failpoint.
@@ -55,7 +55,7 @@ const snapshotFailpoint = "errorBuildSnapshot"
 
 // RefuseSnapshots installs a hook that makes snapshot generation fail whenever the hook returns
 // true; the leader retries later. The hook is unaffected by Arm and Disarm.
-func (fp *failpoints) RefuseSnapshots(refuse func(on world.NodeID, region uint64) bool) error {
+func (fp *failpoints) RefuseSnapshots(refuse func(storeID world.NodeID, region uint64) bool) error {
 	fp.refuseSnapshot = refuse
 	return enableFailpoint(snapshotFailpoint)
 }

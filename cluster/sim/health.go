@@ -19,8 +19,8 @@ import (
 func (c *Sim) Unhealthy() map[uint64]string {
 	unhealthy := map[uint64]string{}
 	for _, r := range view.Regions(c.storeViews()) {
-		if why := c.unhealthyReason(r); why != "" {
-			unhealthy[r.Region.GetId()] = why
+		if reason := c.unhealthyReason(r); reason != "" {
+			unhealthy[r.Region.GetId()] = reason
 		}
 	}
 	return unhealthy
@@ -44,8 +44,8 @@ func (c *Sim) UnhealthyOn(n world.NodeID) string {
 		if !isMember && !hasPeer {
 			continue
 		}
-		if why := c.unhealthyReason(r); why != "" {
-			return fmt.Sprintf("region %d: %s", r.Region.GetId(), why)
+		if reason := c.unhealthyReason(r); reason != "" {
+			return fmt.Sprintf("region %d: %s", r.Region.GetId(), reason)
 		}
 	}
 	return ""

@@ -63,10 +63,10 @@ const wholeCluster world.NodeID = 0
 
 // beginFault marks a fault as active on machine n and on the cluster.
 func (mf *machineFaults) beginFault(n world.NodeID, t faultKind) {
-	for _, on := range []world.NodeID{n, wholeCluster} {
-		f := mf.faults[on]
+	for _, scope := range []world.NodeID{n, wholeCluster} {
+		f := mf.faults[scope]
 		f.active |= t
-		mf.faults[on] = f
+		mf.faults[scope] = f
 	}
 }
 
@@ -138,13 +138,13 @@ func (mf *machineFaults) HealDisks() uint64 {
 
 // JumpClock implements nemesis.Clocks.
 // A jump has no end to wait for, so the machine counts as unhealthy for healthyAfter.
-func (mf *machineFaults) JumpClock(n world.NodeID, by time.Duration) error {
-	for _, on := range []world.NodeID{n, wholeCluster} {
-		f := mf.faults[on]
+func (mf *machineFaults) JumpClock(n world.NodeID, delta time.Duration) error {
+	for _, scope := range []world.NodeID{n, wholeCluster} {
+		f := mf.faults[scope]
 		f.healthyFrom = mf.sim.World.Now().Add(healthyAfter)
-		mf.faults[on] = f
+		mf.faults[scope] = f
 	}
-	return mf.sim.World.JumpClock(n, by)
+	return mf.sim.World.JumpClock(n, delta)
 }
 
 // DegradeLinks implements nemesis.LinkQuality.

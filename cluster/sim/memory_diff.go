@@ -75,8 +75,8 @@ func (cm *comparisons) FindLeak() (leak string) {
 	for _, n := range cm.runningNodes() {
 		cm.withTwin(n, func(t *restart.Twin, _ *event.Bus) {
 			nodes := cm.sim.createdStores() + len(cm.sim.createdPDs())
-			if why := t.Leak(nodes); why != "" {
-				leak = fmt.Sprintf("on node %d, %s", n, why)
+			if reason := t.Leak(nodes); reason != "" {
+				leak = fmt.Sprintf("on node %d, %s", n, reason)
 			}
 		})
 	}

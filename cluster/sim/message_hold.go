@@ -39,8 +39,8 @@ type heldPacket struct {
 }
 
 // HoldMessages implements nemesis.HeldMessages.
-func (mh *messageHolds) HoldMessages(what nemesis.MessageSelector) {
-	mh.holds = append(mh.holds, &messageHold{spec: what})
+func (mh *messageHolds) HoldMessages(selector nemesis.MessageSelector) {
+	mh.holds = append(mh.holds, &messageHold{spec: selector})
 	mh.sim.World.SetMessageFilter(mh.filterPacket)
 }
 

@@ -22,25 +22,25 @@ func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 	// The other cluster has a region with the same ID and range, on stores with the same IDs. It is
 	// ahead in every respect, so only the cluster ID is a reason to ignore its messages.
 	id := c.cfg.Store.ClusterID + 1
-	ours := c.region(r.ID)
-	theirs := proto.CloneOf(ours)
-	theirs.RegionEpoch.ConfVer += otherClusterOffset
-	theirs.RegionEpoch.Version += otherClusterOffset
-	for _, p := range theirs.GetPeers() {
+	local := c.region(r.ID)
+	foreign := proto.CloneOf(local)
+	foreign.RegionEpoch.ConfVer += otherClusterOffset
+	foreign.RegionEpoch.Version += otherClusterOffset
+	for _, p := range foreign.GetPeers() {
 		p.Id += otherClusterOffset
 	}
-	leader := region.FindPeer(theirs, uint64(r.Leader))
+	leader := region.FindPeer(foreign, uint64(r.Leader))
 	send := func(to world.NodeID, m proto.Message) {
 		c.World.Forward(world.Addr{Node: r.Leader}, world.Addr{Node: to}, wire.Marshal(m))
 		sent++
 	}
 
-	for i, p := range ours.GetPeers() {
+	for i, p := range local.GetPeers() {
 		// Half of the peers are told that they were removed. The others receive a message for a
 		// newer peer on their store.
-		m := &ordealpb.RaftMessage{RegionId: r.ID, RegionEpoch: theirs.GetRegionEpoch(), FromPeer: leader}
+		m := &ordealpb.RaftMessage{RegionId: r.ID, RegionEpoch: foreign.GetRegionEpoch(), FromPeer: leader}
 		if i%2 == 0 {
-			m.ToPeer = theirs.GetPeers()[i]
+			m.ToPeer = foreign.GetPeers()[i]
 			m.Message = wire.Marshal(&raft.Message{})
 		} else {
 			m.ToPeer = p
@@ -54,7 +54,7 @@ func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 	if to := c.PDLeader(); to != 0 {
 		heartbeat := &pdpb.RegionHeartbeatRequest{
 			Header: &pdpb.RequestHeader{ClusterId: id},
-			Region: theirs,
+			Region: foreign,
 			Leader: leader,
 			Term:   r.Term + otherClusterOffset,
 		}

@@ -154,7 +154,7 @@ func (g *pdGroup) pdMembersLeaderFirst() []world.Addr {
 
 // WipePD implements nemesis.PDFaults. It refuses, with a reason, if PD's membership is changing or
 // the members that keep their disks would not be a majority.
-func (g *pdGroup) WipePD(n world.NodeID) (why string, err error) {
+func (g *pdGroup) WipePD(n world.NodeID) (reason string, err error) {
 	all := g.PDs()
 	if g.pdReplacement != nil {
 		return "a member replacement is in progress and needs the other members", nil

@@ -24,8 +24,8 @@ const (
 
 // RemovePDMembers implements nemesis.PDFaults. It awaits only the response for the first member, so
 // that the removals race with each other. left is the number of members that have left PD within
-// pdRemovalTimeout, and why is the text of the last response for the first member.
-func (g *pdGroup) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, why string) {
+// pdRemovalTimeout, and reason is the text of the last response for the first member.
+func (g *pdGroup) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, reason string) {
 	before := len(g.PDs())
 	noWait := kvclient.Options{CallTimeout: noWaitTimeout, OpTimeout: noWaitTimeout}
 	end := p.Now().Add(pdRemovalTimeout)
@@ -41,11 +41,11 @@ func (g *pdGroup) RemovePDMembers(p world.Proc, members []world.NodeID) (left in
 			}
 		}
 		err := g.sim.AdminClient(p).RemovePDMember(uint64(members[0]))
-		why = fmt.Sprint(err)
+		reason = fmt.Sprint(err)
 		left = before - len(g.PDs())
 		p.Sleep(pdRetryInterval)
 	}
-	return left, why
+	return left, reason
 }
 
 // recordCompletedRemovals records the pending member removals that have completed.
@@ -107,7 +107,7 @@ func (g *pdGroup) NeedsPDRepair() bool {
 
 // RestorePDMembership finishes pending PD membership changes and adds members until the configured
 // count is reached. It returns "" on success, or the reason why it did not finish within limit.
-func (g *pdGroup) RestorePDMembership(p world.Proc, limit time.Duration) (why string) {
+func (g *pdGroup) RestorePDMembership(p world.Proc, limit time.Duration) (reason string) {
 	end := p.Now().Add(limit)
 	// Wait for a response from the leader, which shows that it has applied the entries left by
 	// earlier leaders.
@@ -122,14 +122,14 @@ func (g *pdGroup) RestorePDMembership(p world.Proc, limit time.Duration) (why st
 		p.Sleep(pdRetryInterval)
 	}
 
-	for why == "" && (g.pdReplacement != nil || len(g.PDs()) < g.sim.cfg.PDs) {
+	for reason == "" && (g.pdReplacement != nil || len(g.PDs()) < g.sim.cfg.PDs) {
 		if g.pdReplacement == nil {
 			if err := g.joinPD(0); err != nil {
 				return err.Error()
 			}
 		}
-		why = g.FinishPDReplacement(p, end.Sub(p.Now()))
+		reason = g.FinishPDReplacement(p, end.Sub(p.Now()))
 	}
 	g.pendingPDRemovals = nil
-	return why
+	return reason
 }

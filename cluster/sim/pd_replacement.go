@@ -33,9 +33,9 @@ type memberReplacement struct {
 // The old member keeps counting as one until its removal is confirmed. If PD has too few members,
 // the old member is not removed.
 //
-// If the replacement cannot start, added is 0 and why has the reason. If it has started but not
+// If the replacement cannot start, added is 0 and reason is set. If it has started but not
 // finished in time, both are set, and FinishPDReplacement continues it.
-func (g *pdGroup) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error) {
+func (g *pdGroup) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, reason string, err error) {
 	all := g.PDs()
 	switch {
 	case g.pdReplacement != nil:
@@ -52,8 +52,8 @@ func (g *pdGroup) ReplacePDMember(p world.Proc, old world.NodeID) (added world.N
 		return 0, "", err
 	}
 	added = g.pdReplacement.next
-	why = g.FinishPDReplacement(p, pdReplaceTimeout)
-	return added, why, nil
+	reason = g.FinishPDReplacement(p, pdReplaceTimeout)
+	return added, reason, nil
 }
 
 // joinPD starts a new member to replace old. If old is 0, no member is replaced.
@@ -66,7 +66,7 @@ func (g *pdGroup) joinPD(old world.NodeID) error {
 
 // FinishPDReplacement continues the PD member replacement in progress, if any. It returns "" on
 // success, or the reason why it did not finish within limit.
-func (g *pdGroup) FinishPDReplacement(p world.Proc, limit time.Duration) (why string) {
+func (g *pdGroup) FinishPDReplacement(p world.Proc, limit time.Duration) (reason string) {
 	end := p.Now().Add(limit)
 	for g.pdReplacement != nil {
 		if !slices.Contains(g.PDs(), g.pdReplacement.next) {

@@ -42,8 +42,8 @@ func (cc *confChanges) hasPendingConfChange(region uint64) bool {
 
 // AddPeer implements nemesis.Members. Like RemovePeer and ChangePeers, it overrides the method of
 // admin.Admin in order to track the command.
-func (cc *confChanges) AddPeer(p world.Proc, region uint64, on world.NodeID) error {
-	return cc.trackConfChange(p, region, func() error { return cc.sim.Admin.AddPeer(p, region, on) })
+func (cc *confChanges) AddPeer(p world.Proc, region uint64, storeID world.NodeID) error {
+	return cc.trackConfChange(p, region, func() error { return cc.sim.Admin.AddPeer(p, region, storeID) })
 }
 
 // RemovePeer implements nemesis.Members.

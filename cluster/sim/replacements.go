@@ -112,8 +112,8 @@ func (rp *replacements) ReplicasWanted() int { return rp.sim.cfg.Replicas }
 func (rp *replacements) UnfinishedRemovals() string {
 	pdStores := rp.sim.PD().Stores()
 	for _, n := range rp.Decommissioning() {
-		if why := rp.removalBlocker(n, pdStores); why != "" {
-			return why
+		if reason := rp.removalBlocker(n, pdStores); reason != "" {
+			return reason
 		}
 	}
 	return ""

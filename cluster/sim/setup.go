@@ -26,8 +26,8 @@ func (c *Sim) Start() error {
 // awaitReady runs the simulation until a new cluster is quiescent, or returns an error after
 // setup.Timeout.
 func (c *Sim) awaitReady() error {
-	if why := c.WaitQuiescent(setup.Timeout); why != "" {
-		return setup.NotReady(errors.New(why))
+	if reason := c.WaitQuiescent(setup.Timeout); reason != "" {
+		return setup.NotReady(errors.New(reason))
 	}
 	return nil
 }
@@ -46,11 +46,11 @@ func (c *Sim) splitAll(name string, batched bool, lists ...[][]byte) (failed err
 	}
 	finished := c.World.RunWhile(func() bool { return remaining > 0 }, c.World.Now().Add(limit))
 	if !finished {
-		has := "no store has bootstrapped the first region"
+		progress := "no store has bootstrapped the first region"
 		if n := len(c.Regions()); n > 0 {
-			has = fmt.Sprintf("got %d regions", n)
+			progress = fmt.Sprintf("got %d regions", n)
 		}
-		return fmt.Errorf("cluster: not split into %d regions after %v: %s", len(c.cfg.SplitKeys)+1, limit, has)
+		return fmt.Errorf("cluster: not split into %d regions after %v: %s", len(c.cfg.SplitKeys)+1, limit, progress)
 	}
 	return failed
 }

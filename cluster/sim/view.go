@@ -21,16 +21,16 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 
 // Machine implements event.View.
 // The node must be an existing store.
-func (c *Sim) Machine(on world.NodeID) event.Machine {
-	s := c.store(on)
+func (c *Sim) Machine(node world.NodeID) event.Machine {
+	s := c.store(node)
 	now := c.World.Now()
 	m := event.Machine{
 		Uptime:  now.Sub(s.upSince),
-		Healthy: c.isHealthy(on) && !c.hasErrorFailpoint(on),
+		Healthy: c.isHealthy(node) && !c.hasErrorFailpoint(node),
 		Blocked: s.diskStalled,
 		DiskLow: s.diskFault.Low,
 	}
-	if !m.Blocked && !c.World.Paused(on) {
+	if !m.Blocked && !c.World.Paused(node) {
 		m.ResponsiveFor = now.Sub(max(c.lastResume(), s.responsiveSince))
 	}
 	return m
@@ -76,8 +76,8 @@ func (c *Sim) CanVote(region uint64, peer *metapb.Peer) bool {
 }
 
 // PendingWrites implements event.View.
-func (c *Sim) PendingWrites(on world.NodeID, region uint64) int {
-	if s := c.store(on); s != nil {
+func (c *Sim) PendingWrites(storeID world.NodeID, region uint64) int {
+	if s := c.store(storeID); s != nil {
 		p, _ := s.store.Peer(region)
 		return p.PendingWrites
 	}

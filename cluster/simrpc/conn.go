@@ -138,8 +138,8 @@ func (c *conn) invoke(
 // invokeStore makes a unary call to the store. The response is nil if there is an error.
 func (c *conn) invokeStore(call wire.Call, timeout time.Duration) (proto.Message, error) {
 	body := wire.KindOf(call).Response.New().Interface()
-	serve := func(got proto.Message, then func(proto.Message, error)) {
-		c.store.Start(c.ctx, got.(wire.Call), func(resp proto.Message) { then(resp, nil) })
+	serve := func(got proto.Message, onReply func(proto.Message, error)) {
+		c.store.Start(c.ctx, got.(wire.Call), func(resp proto.Message) { onReply(resp, nil) })
 	}
 	if err := c.invoke(call, body, timeout, serve); err != nil {
 		return nil, err
@@ -194,23 +194,23 @@ func (c *conn) maybeBreak() {
 
 // endClient fails the client's open calls, and notifies the server after the messages in flight.
 // The next call opens a new connection. It is idempotent.
-func (c *conn) endClient(why error) {
+func (c *conn) endClient(cause error) {
 	if c.calls.Ended() {
 		return
 	}
 	delete(c.app.conns, c.node)
-	c.calls.End(why, why == errStopped)
+	c.calls.End(cause, cause == errStopped)
 	for _, p := range c.unary {
-		p.Complete(nil, fmt.Errorf("%w: %w", world.ErrReset, why))
+		p.Complete(nil, fmt.Errorf("%w: %w", world.ErrReset, cause))
 	}
-	c.up.send(func() { c.endServer(why) })
+	c.up.send(func() { c.endServer(cause) })
 }
 
 // endServer cancels the server's work, and notifies the client after the messages in flight. It is
 // idempotent.
-func (c *conn) endServer(why error) {
+func (c *conn) endServer(cause error) {
 	if c.ctx.Err() == nil {
 		c.cancel()
-		c.down.send(func() { c.endClient(why) })
+		c.down.send(func() { c.endClient(cause) })
 	}
 }

@@ -68,17 +68,17 @@ func (h host) Wait(n int, start func(done func())) {
 
 // Start implements tikvrpc.Host. It encodes the request, unlike a real server, because the trace
 // hash covers the bytes of all messages.
-func (h host) Start(to world.Addr, request any, timeout time.Duration, then func(any, error)) {
+func (h host) Start(to world.Addr, request any, timeout time.Duration, onReply func(any, error)) {
 	payload := wire.Marshal(request.(proto.Message))
 	h.Go(func() {
 		if h.app.w.Incarnation(h.node) != h.incarnation { // procs outlive their node
-			then(nil, fmt.Errorf("%w: server is down", world.ErrRefused))
+			onReply(nil, fmt.Errorf("%w: server is down", world.ErrRefused))
 			return
 		}
 		reply, err := h.app.w.Current().Call(to, payload, timeout)
 		resp := &ordealpb.Response{}
 		must(proto.Unmarshal(reply, resp))
-		then(resp, err)
+		onReply(resp, err)
 	})
 }
 

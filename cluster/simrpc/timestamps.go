@@ -71,10 +71,10 @@ func (a *App) runRounds(member world.NodeID, t *timestampBatcher) {
 }
 
 // serveTso forwards a timestamp request to the PD leader.
-func (c *conn) serveTso(call proto.Message, then func(proto.Message, error)) {
+func (c *conn) serveTso(call proto.Message, onReply func(proto.Message, error)) {
 	c.app.spawn(c.node, func() {
 		req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: call.(*pdpb.TsoRequest)}}
 		resp, err := c.callPDLeader(c.ctx, req)
-		then(resp.GetTso(), err)
+		onReply(resp.GetTso(), err)
 	})
 }

@@ -151,8 +151,8 @@ func (a *ctlArgs) run(ctx context.Context, args []string) (err error) {
 		return asFailure(err)
 	}
 	// A bare ErrNegative comes from a subcommand that has printed its own explanation.
-	if why := strings.TrimPrefix(err.Error(), ctl.ErrNegative.Error()); why != "" {
-		fmt.Fprintln(os.Stderr, "no"+why)
+	if reason := strings.TrimPrefix(err.Error(), ctl.ErrNegative.Error()); reason != "" {
+		fmt.Fprintln(os.Stderr, "no"+reason)
 	}
 	return exitWith(checker.FAIL)
 }

@@ -88,21 +88,21 @@ func writeTemplates(ctx context.Context, language string) error {
 // directory, it prefers the one that is named after the directory, and then the shortest path. It
 // searches nested modules only if it finds no other program.
 func programKey(ctx context.Context) string {
-	here, _ := os.Getwd() // on failure, no package is found
-	dirs := mainDirs(ctx, here)
+	workDir, _ := os.Getwd() // on failure, no package is found
+	dirs := mainDirs(ctx, workDir)
 	for _, pattern := range []string{"*/go.mod", "*/*/go.mod"} {
 		if dirs != "" {
 			break
 		}
 		modules, _ := filepath.Glob(pattern) // the pattern is valid
 		for _, module := range modules {
-			dirs += mainDirs(ctx, filepath.Join(here, filepath.Dir(module)))
+			dirs += mainDirs(ctx, filepath.Join(workDir, filepath.Dir(module)))
 		}
 	}
 
 	var packages []string
 	for dir := range strings.Lines(dirs) {
-		if below, ok := strings.CutPrefix(strings.TrimSpace(dir), here); ok {
+		if below, ok := strings.CutPrefix(strings.TrimSpace(dir), workDir); ok {
 			packages = append(packages, "."+filepath.ToSlash(below))
 		}
 	}
@@ -111,7 +111,7 @@ func programKey(ctx context.Context) string {
 	}
 
 	slices.SortStableFunc(packages, func(a, b string) int { return len(a) - len(b) })
-	namedAfterDir := func(p string) bool { return p == "." || filepath.Base(p) == filepath.Base(here) }
+	namedAfterDir := func(p string) bool { return p == "." || filepath.Base(p) == filepath.Base(workDir) }
 	best := max(0, slices.IndexFunc(packages, namedAfterDir))
 	key := "build: {package: " + packages[best] + "} " +
 		"# also: tags: [x], cgo: true, dir: PATH, or module: PATH@VERSION\n"

@@ -116,9 +116,9 @@ func Number[T int | uint64](to *T, lo, hi uint64) func(string) error {
 
 // IsSet reports whether the named flag was set on the command line. A default from SetDefault does
 // not count.
-func IsSet(fs *flag.FlagSet, name string) (is bool) {
-	fs.Visit(func(f *flag.Flag) { is = is || f.Name == name })
-	return is
+func IsSet(fs *flag.FlagSet, name string) (set bool) {
+	fs.Visit(func(f *flag.Flag) { set = set || f.Name == name })
+	return set
 }
 
 // RejectFlags returns an error if one of the named flags was given although the condition makes it

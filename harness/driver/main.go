@@ -154,10 +154,10 @@ func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error
 
 	for _, f := range nemesis.Families() {
 		text := f.Name + ": " + f.About
-		for _, why := range s.Unavailable {
+		for _, reason := range s.Unavailable {
 			// Each reason starts with the name of its family.
-			if strings.HasPrefix(why, f.Name+" ") {
-				text = why
+			if strings.HasPrefix(reason, f.Name+" ") {
+				text = reason
 			}
 		}
 		fmt.Fprintln(d.Stdout, text)

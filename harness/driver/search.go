@@ -88,8 +88,8 @@ func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summar
 	if r.tally.Count() == 1 {
 		r.unavailable = slices.Clone(s.Unavailable)
 	}
-	r.unavailable = slices.DeleteFunc(r.unavailable, func(why string) bool {
-		return !slices.Contains(s.Unavailable, why)
+	r.unavailable = slices.DeleteFunc(r.unavailable, func(reason string) bool {
+		return !slices.Contains(s.Unavailable, reason)
 	})
 
 	verdict := s.Verdict
@@ -126,7 +126,7 @@ func (d *Driver) finishSearch(ctx context.Context, r *searchResults, err error) 
 	notes := slices.Concat(d.describeUnavailable(r.unavailable), r.known.notes(d, r.failures))
 	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
 	openEnded := d.UntilFail || d.For > 0
-	cutShort := err != nil || ctx.Err() != nil && !openEnded
+	cutShort := err != nil || (ctx.Err() != nil && !openEnded)
 	if left := r.planned - r.tally.Count(); left > 0 && cutShort {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
 		note := fmt.Sprintf("%d of %d runs did not finish", left, r.planned)

@@ -224,7 +224,7 @@ func (s *shrinker) fewerClients(parts int) []candidate {
 		left = min(left, 1)
 	}
 	// A single client is proposed only once, for 2 parts.
-	if left == 0 || parts == 1 && left == 1 {
+	if left == 0 || (parts == 1 && left == 1) {
 		return nil
 	}
 	return []candidate{s.with(func(c *candidate) { c.Clients = left })}

@@ -315,7 +315,7 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 	// Neither is a run whose replay diverged, which is the evidence of another bug.
 	replaceable := s.c.notify == "" && f.Run.Differs == ""
 	obsolete = sum.RunDir
-	if isNew || replaceable && sum.WallS < f.Run.WallS {
+	if isNew || (replaceable && sum.WallS < f.Run.WallS) {
 		obsolete = ""
 		if f.Count > 0 {
 			obsolete = s.path(f.Run.Dir)

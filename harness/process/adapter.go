@@ -136,18 +136,18 @@ type Native interface {
 type Pace = nemesis.Pace
 
 // Members is implemented by an adapter that can change the cluster's membership through the node
-// via.
+// gateway.
 //
 // The fault that replaces a member requires at least three stores. Members also lets Ordeal repair
 // a node that has lost its disk.
 type Members interface {
 	// Remove permanently removes n from the cluster. n may be down. Remove is retried after an
 	// error, and must succeed if an earlier attempt took effect.
-	Remove(ctx context.Context, via, n *Node) error
+	Remove(ctx context.Context, gateway, n *Node) error
 	// Add adds n as a new member. The node is then started with an empty directory and n.Joins set.
 	// Add is retried after an error and must be idempotent, because a duplicate member for the same
 	// node would never start.
-	Add(ctx context.Context, via, n *Node) error
+	Add(ctx context.Context, gateway, n *Node) error
 }
 
 // Maintenance is implemented by an adapter whose nodes accept administrative commands, such as

@@ -132,10 +132,10 @@ func (s *System) replace(m *machine) error {
 
 // changeMembers adds or removes m through another store that is serving.
 func (s *System) changeMembers(change func(Members, context.Context, *Node, *Node) error, m *machine) error {
-	for _, via := range s.stores() {
-		if via != m && via.isUp() && s.checkServing(via) == nil {
+	for _, gateway := range s.stores() {
+		if gateway != m && gateway.isUp() && s.checkServing(gateway) == nil {
 			return withTimeout(memberChangeTimeout, func(ctx context.Context) error {
-				return change(s.cfg.Adapter.(Members), ctx, via.Node, m.Node)
+				return change(s.cfg.Adapter.(Members), ctx, gateway.Node, m.Node)
 			})
 		}
 	}

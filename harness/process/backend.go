@@ -36,7 +36,7 @@ type backend interface {
 	settle(f world.DiskFault) (nemesis.LostWrites, error)
 	// awaitTrap sets a trap and returns where it has stopped the program, or "" if ctx ends first.
 	// The caller must then kill the program and call settle.
-	awaitTrap(ctx context.Context, t simproc.Trap) (where string)
+	awaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	// injectDiskFault sets the disk's fault, which outlives the program.
 	injectDiskFault(f world.DiskFault)
 	// heal clears the fault f and returns the number of calls that it affected.
@@ -53,7 +53,7 @@ type program interface {
 	// exited.
 	signal(s syscall.Signal)
 	// wait waits for the process and its descendants, and returns a description of its exit status.
-	wait() (how string)
+	wait() (status string)
 }
 
 // localBackend runs a node's process on this machine.
@@ -99,16 +99,16 @@ func (p *localProgram) wait() string {
 		defer p.clock.Close()
 		p.clock.AwaitUntraced()
 	}
-	how := normalExitStatus
+	status := normalExitStatus
 	if err := p.Wait(); err != nil {
-		how = err.Error()
+		status = err.Error()
 	}
 
 	// Surviving children would hold the node's ports, and could write after a power loss.
 	p.family.End()
 	_ = p.output.SetReadDeadline(time.Now().Add(drainTimeout)) // fails if the output has ended
 	p.logged.Wait()
-	return how
+	return status
 }
 
 // normalExitStatus is the status of a process for which exec.Cmd.Wait returns no error.
@@ -223,7 +223,7 @@ func (b *localBackend) cutPower(p program, acked func() time.Time) {
 }
 
 // awaitTrap supports only syncs and renames, and ignores the trap's Interval.
-func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where string) {
+func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location string) {
 	// A file's name cannot contain a slash, so it can separate the words while they are quoted.
 	quoted := regexp.QuoteMeta(strings.Join(t.Words, "/"))
 	words := strings.ReplaceAll(quoted, "/", "|")

@@ -178,7 +178,7 @@ func (t Tolerances) chooseFile(dir string, f nemesis.DataFault, rng *rand.Rand) 
 // choice seeds the selection of the file and of the position. The server must not be running.
 func (t Tolerances) damageFile(
 	dir string, f nemesis.DataFault, choice uint64,
-) (what string, undo func(refuses bool) error, err error) {
+) (description string, undo func(refuses bool) error, err error) {
 	rng := rand.New(rand.NewPCG(choice, 0))
 	name, data, err := t.chooseFile(dir, f, rng)
 	if err != nil || len(data) == 0 {
@@ -206,17 +206,17 @@ func (t Tolerances) damageFile(
 			to = max(to, at+1)
 			at = from + rng.IntN(len(data)-from)
 		}
-		what = "flipped up to " + nemesis.Plural(uint64(flips), "bit")
+		description = "flipped up to " + nemesis.Plural(uint64(flips), "bit")
 		err = writeAt(file, damaged[from:to], from)
 	case nemesis.ZeroBlock:
 		from -= from % diskBlock
 		to = min(from+diskBlock, len(data))
 		clear(damaged[from:to])
-		what = "zeroed a block"
+		description = "zeroed a block"
 		err = writeAt(file, damaged[from:to], from)
 	default:
 		damaged = damaged[:from]
-		what = "truncated"
+		description = "truncated"
 		err = os.Truncate(file, int64(from))
 	}
 
@@ -234,5 +234,5 @@ func (t Tolerances) damageFile(
 		}
 		return nil
 	}
-	return fmt.Sprintf("%s at byte %d of %d in %s", what, from, len(data), name), undo, err
+	return fmt.Sprintf("%s at byte %d of %d in %s", description, from, len(data), name), undo, err
 }

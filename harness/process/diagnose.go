@@ -278,7 +278,7 @@ var lineScores = []struct {
 // likelyCause returns the first line with the highest score, since later errors are usually
 // consequences. If no line has a positive score, it returns the last line.
 func likelyCause(lines []string) (best string) {
-	most := 0
+	bestPoints := 0
 	for _, line := range lines {
 		points := 0
 		for _, t := range lineScores {
@@ -286,10 +286,10 @@ func likelyCause(lines []string) (best string) {
 				points += t.points
 			}
 		}
-		fallback := most == 0 && points > stackFramePoints && line != ""
-		if points > most || fallback {
+		fallback := bestPoints == 0 && points > stackFramePoints && line != ""
+		if points > bestPoints || fallback {
 			best = line
-			most = max(points, 0)
+			bestPoints = max(points, 0)
 		}
 	}
 	return best

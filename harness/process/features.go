@@ -37,7 +37,7 @@ const NodesMax = 15
 // unavailable, or "".
 func (c *command) selectFeatures(a sandbox.Features) {
 	var lacks []string
-	missing := func(what, why string) { lacks = append(lacks, what+" ("+why+")") }
+	missing := func(feature, reason string) { lacks = append(lacks, feature+" ("+reason+")") }
 
 	kind := c.net
 	if kind == netAuto {
@@ -48,7 +48,7 @@ func (c *command) selectFeatures(a sandbox.Features) {
 		}
 	}
 	c.Network = networks[kind]
-	has := []string{"network faults using " + kind}
+	features := []string{"network faults using " + kind}
 
 	switch {
 	case c.noDisk:
@@ -57,17 +57,17 @@ func (c *command) selectFeatures(a sandbox.Features) {
 		missing("disks", a.Seccomp)
 	default:
 		c.Disks = true
-		has = append(has, "disk faults")
+		features = append(features, "disk faults")
 	}
 
 	c.Clocks = a.Ptrace == ""
 	if c.Clocks {
-		has = append(has, "clock jumps")
+		features = append(features, "clock jumps")
 	} else {
 		missing("clocks", a.Ptrace)
 	}
 
-	text := "available on this machine: " + strings.Join(has, ", ")
+	text := "available on this machine: " + strings.Join(features, ", ")
 	if len(lacks) > 0 {
 		text += "; unavailable: " + strings.Join(lacks, ", ")
 	}

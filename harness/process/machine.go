@@ -302,10 +302,10 @@ func (m *machine) rejoined() {
 }
 
 // jumpClock moves the node's clock.
-func (m *machine) jumpClock(by time.Duration) error {
+func (m *machine) jumpClock(delta time.Duration) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.clockOffset += by
+	m.clockOffset += delta
 	// Some servers exit if their clock differs from those of their peers.
 	m.setCause(&m.clockJump, "clock jump")
 	return m.backend.setClock(m.runningProgram(), m.clockOffset)

@@ -77,8 +77,10 @@ func (d *dataFaults) Tolerates(f nemesis.DataFault) bool {
 // InjectDataFault implements nemesis.DataFaults.
 //
 // A node that has lost its disk stays down until its operator replaces it. After the other faults,
-// the node restarts immediately. what is "" if no eligible file has data.
-func (d *dataFaults) InjectDataFault(id world.NodeID, f nemesis.DataFault, choice uint64) (what string, err error) {
+// the node restarts immediately. description is "" if no eligible file has data.
+func (d *dataFaults) InjectDataFault(
+	id world.NodeID, f nemesis.DataFault, choice uint64,
+) (description string, err error) {
 	m := d.sys.node(id)
 	m.repairMu.Lock()
 	defer m.repairMu.Unlock()
@@ -96,17 +98,17 @@ func (d *dataFaults) InjectDataFault(id world.NodeID, f nemesis.DataFault, choic
 	err = m.whileStopped(func() (err error) {
 		var undo func(bool) error
 		choice += uint64(len(m.undo)) // a repeated fault hits other files
-		what, undo, err = d.tolerances().damageFile(m.Dir, f, choice)
-		if what != "" {
+		description, undo, err = d.tolerances().damageFile(m.Dir, f, choice)
+		if description != "" {
 			m.undo = slices.Insert(m.undo, 0, undo)
-			m.log.note(what)
+			m.log.note(description)
 			m.expectExitsUntilWiped("damaged file")
 			d.injected.Store(true)
 			d.watch(m)
 		}
 		return err
 	})
-	return what, err
+	return description, err
 }
 
 // wipeInPlace restarts a node with an empty directory under its old identity. The node is no longer
@@ -202,13 +204,13 @@ func (d *dataFaults) watch(m *machine) {
 			return ""
 		}
 
-		how, err := d.repair(m)
+		method, err := d.repair(m)
 		if err != nil {
 			m.log.note("repair: " + err.Error())
 			return ""
 		}
-		m.log.note("repair: " + how)
-		return m.Name + " " + how
+		m.log.note("repair: " + method)
+		return m.Name + " " + method
 	})
 }
 
@@ -217,7 +219,7 @@ func (d *dataFaults) watch(m *machine) {
 const removalAttemptsMax = 3
 
 // repair repairs a node in the best way that the system supports.
-func (d *dataFaults) repair(m *machine) (how string, err error) {
+func (d *dataFaults) repair(m *machine) (method string, err error) {
 	m.repairMu.Lock()
 	defer m.repairMu.Unlock()
 	if !m.suspect.Load() {

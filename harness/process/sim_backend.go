@@ -97,21 +97,21 @@ func (b *simulatedBackend) cutPower(p program, acked func() time.Time) {
 }
 
 // awaitTrap implements backend. The path in its result is relative to the node's directory.
-func (b *simulatedBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where string) {
+func (b *simulatedBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location string) {
 	fired := make(chan string, 2) // the trap that this one replaces may trigger too
 	b.mu.Lock()
 	b.traps[b.node.ID] = fired
 	b.mu.Unlock()
 	_, _ = b.call(request{Do: doTrap, Node: b.node.ID, Trap: t}) // cannot fail
 	select {
-	case where = <-fired:
+	case location = <-fired:
 	case <-ctx.Done():
 		_, _ = b.call(request{Do: doTrap, Node: b.node.ID}) // removes the trap
 		if len(fired) > 0 {                                 // the trap has triggered meanwhile
-			where = <-fired
+			location = <-fired
 		}
 	}
-	return strings.Replace(where, b.node.Dir+"/", "", 1)
+	return strings.Replace(location, b.node.Dir+"/", "", 1)
 }
 
 // settle implements backend. The host has already reverted the writes in cutPower.

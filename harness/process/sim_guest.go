@@ -110,8 +110,8 @@ func (s *simulation) receive() {
 		if r.Ended != "" {
 			delete(s.running, r.Node)
 		}
-		if where, ok := strings.CutPrefix(r.Ended, simproc.TrapStatus); ok {
-			s.traps[r.Node] <- where
+		if location, ok := strings.CutPrefix(r.Ended, simproc.TrapStatus); ok {
+			s.traps[r.Node] <- location
 		}
 		s.mu.Unlock()
 

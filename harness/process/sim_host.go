@@ -123,9 +123,9 @@ func (h *simulationHost) do(r request, resp *response) error {
 			Stdio:           r.Stdio,
 			GoroutinePauses: h.pauses,
 			Output:          outputForwarder{host: h, node: r.Node},
-			OnExit: func(how string) {
-				h.noteExit(r.Path, how)
-				h.send(response{Node: r.Node, Ended: how})
+			OnExit: func(status string) {
+				h.noteExit(r.Path, status)
+				h.send(response{Node: r.Node, Ended: status})
 			},
 		})
 	case doCutPower:

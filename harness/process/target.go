@@ -199,6 +199,6 @@ func (s disks) HealDisks() (touched uint64) {
 type clocks struct{ sys *System }
 
 // JumpWallClock implements nemesis.WallClocks.
-func (s clocks) JumpWallClock(id world.NodeID, by time.Duration) error {
-	return s.sys.node(id).jumpClock(by)
+func (s clocks) JumpWallClock(id world.NodeID, delta time.Duration) error {
+	return s.sys.node(id).jumpClock(delta)
 }

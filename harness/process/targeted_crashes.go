@@ -46,8 +46,8 @@ func (r *repeater) repeat(inject func(context.Context) string) {
 	defer r.mu.Unlock()
 	stop := startBackground(context.Background(), func(ctx context.Context) {
 		for ctx.Err() == nil {
-			if what := inject(ctx); what != "" {
-				r.last.Store(what)
+			if description := inject(ctx); description != "" {
+				r.last.Store(description)
 				r.count.Add(1)
 			}
 		}
@@ -120,40 +120,40 @@ var traps = map[nemesis.CrashEvent]simproc.Trap{
 }
 
 // StartTargetedCrashes implements nemesis.TargetedCrashes.
-func (c *targetedCrashes) StartTargetedCrashes(id world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
+func (c *targetedCrashes) StartTargetedCrashes(id world.NodeID, trigger nemesis.CrashEvent, powerLoss bool) {
 	m := c.sys.node(id)
 	c.repeat(func(ctx context.Context) string {
-		where := c.awaitEvent(ctx, m, on, powerLoss)
-		if where == "" {
+		location := c.awaitEvent(ctx, m, trigger, powerLoss)
+		if location == "" {
 			return ""
 		}
-		m.log.note("crash " + where)
+		m.log.note("crash " + location)
 		if err := m.crashAndRestart(powerLoss); err != nil {
 			m.log.note(err.Error()) // healing restarts the node and reports any error
 		}
-		return m.Name + " " + where
+		return m.Name + " " + location
 	})
 }
 
 // awaitEvent waits for an event and describes it, or returns "" if it has not occurred. It usually
 // waits until the node serves; the remaining crashes hit its recovery.
 func (c *targetedCrashes) awaitEvent(
-	ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool,
-) (where string) {
-	if on == nemesis.OnNewLeader {
+	ctx context.Context, m *machine, trigger nemesis.CrashEvent, powerLoss bool,
+) (location string) {
+	if trigger == nemesis.OnNewLeader {
 		return c.awaitLeader(ctx, m)
 	}
-	frequent := on == nemesis.OnSync || on == nemesis.OnFileOp
-	trap := traps[on]
+	frequent := trigger == nemesis.OnSync || trigger == nemesis.OnFileOp
+	trap := traps[trigger]
 	trap.CutsPower = powerLoss
-	serving := on == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
+	serving := trigger == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
 	if serving {
 		c.awaitServing(ctx, m)
 	}
 
 	admin, hasAdmin := As[Maintenance](c.sys.cfg.Adapter)
 	switch {
-	case on == nemesis.OnAdminCommand:
+	case trigger == nemesis.OnAdminCommand:
 		return m.awaitTrapInCommand(ctx, admin, trap)
 	case !frequent && hasAdmin && len(admin.AdminCommands()) > 0:
 		// Without a request to compact, defragment or save, most servers rename files and take
@@ -206,7 +206,7 @@ func (m *machine) cycleAdminCommands(ctx context.Context, admin Maintenance) {
 }
 
 // awaitTrapInCommand runs a random admin command, and sets the trap only for its duration.
-func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, trap simproc.Trap) (where string) {
+func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, trap simproc.Trap) (location string) {
 	if !Sleep(ctx, adminCommandInterval) {
 		return ""
 	}
@@ -223,11 +223,11 @@ func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, tra
 	defer stop()
 
 	trap.Odds = 2 << rand.IntN(commandOddsBits)
-	where = m.backend.awaitTrap(ctx, trap)
-	if where != "" {
-		where += " during " + name
+	location = m.backend.awaitTrap(ctx, trap)
+	if location != "" {
+		location += " during " + name
 	}
-	return where
+	return location
 }
 
 // runAdminCommand runs an admin command on the node, for at most adminCommandTimeout.
@@ -263,7 +263,7 @@ func logUniform(low, high time.Duration) time.Duration {
 }
 
 // awaitLeader waits until the node is the leader. It returns "" if ctx ends first.
-func (c *targetedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
+func (c *targetedCrashes) awaitLeader(ctx context.Context, m *machine) (location string) {
 	for Sleep(ctx, newLeaderPollInterval) {
 		leads, err := queryNode(c.sys.leaders.adapter.Leads, m.Node)
 		if err == nil && leads {

@@ -134,18 +134,19 @@ func (t Trend) Last() string { return t.Bars[len(t.Bars)-1].Text }
 
 // Trends returns the charts of the page.
 func (r *Report) Trends() []Trend {
-	// trend builds one chart. of returns the value of a bar, and that value as it is displayed.
-	trend := func(name string, of func(NightlyRun) (float64, any)) Trend {
+	// trend builds one chart. measure returns the value of a bar, and that value as it is
+	// displayed.
+	trend := func(name string, measure func(NightlyRun) (float64, any)) Trend {
 		t := Trend{Name: name}
-		most := 1.0 // avoids a division by zero
+		highest := 1.0 // avoids a division by zero
 		for _, n := range r.NightlyRuns {
-			value, text := of(n)
+			value, text := measure(n)
 			day := n.Begun.UTC().Format(time.DateOnly)
 			t.Bars = append(t.Bars, Bar{Height: value, Day: day, Text: fmt.Sprint(text)})
-			most = max(most, value)
+			highest = max(highest, value)
 		}
 		for i := range t.Bars {
-			t.Bars[i].Height *= 100 / most
+			t.Bars[i].Height *= 100 / highest
 		}
 		return t
 	}

@@ -39,15 +39,15 @@ func (w *World) link(from, to *Node) *link {
 
 // SetLink sets the behavior of a directed link. A healthy link adds up to 1 ms to Config.Latency. A
 // stream that loses a packet waits for its retransmission.
-func (w *World) SetLink(from, to *Node, how world.Link) {
+func (w *World) SetLink(from, to *Node, state world.Link) {
 	l := w.link(from, to)
-	if l.Link == how {
+	if l.Link == state {
 		return
 	}
-	w.logEvent("link from %s to %s: %+v", from.name, to.name, how)
-	l.Link = how
+	w.logEvent("link from %s to %s: %+v", from.name, to.name, state)
+	l.Link = state
 	// When a cut ends, TCP retransmits what the link has held back.
-	if !how.Cut && len(l.held) > 0 {
+	if !state.Cut && len(l.held) > 0 {
 		held := l.held
 		l.held = nil
 		retransmitAt := w.now + w.rng.Int64N(retransmitDelayMax)

@@ -77,7 +77,7 @@ type Command struct {
 	// Output then receives only the standard error.
 	Stdio string
 	// OnExit, if not nil, is called with the exit status when the process exits.
-	OnExit func(how string)
+	OnExit func(status string)
 	// TurnMax, if not 0, overrides Config.TurnMax.
 	TurnMax time.Duration
 	// GoroutinePauses, if not 0, delays a goroutine for up to 2 ms at one in this many allocations,
@@ -254,21 +254,22 @@ func (n *Node) close() error {
 }
 
 // stop kills the process if it is still running. Its peers' connections are reset unless the
-// machine has lost power. why, unless it is "", replaces the exit status that the kernel reports.
-func (n *Node) stop(why string) {
+// machine has lost power. reason, unless it is "", replaces the exit status that the kernel
+// reports.
+func (n *Node) stop(reason string) {
 	p := n.run
 	if p == nil {
 		return
 	}
 	p.stopped.Store(true)
-	how := p.end()
+	status := p.end()
 	n.forwardOutput()
-	n.exitStatus = how
-	if why != "" {
-		n.exitStatus = why
+	n.exitStatus = status
+	if reason != "" {
+		n.exitStatus = reason
 	}
 	n.w.logEvent("%s exited: %s", n.name, n.exitStatus)
-	if how == unsupportedStatus {
+	if status == unsupportedStatus {
 		n.w.err = cmp.Or(n.w.err, n.unsupportedError())
 	}
 
@@ -296,11 +297,11 @@ func (n *Node) unsupportedError() error {
 	if err := cmp.Or(seekErr, readErr); err != nil {
 		return err
 	}
-	_, what, found := bytes.Cut(text, []byte("simproc: "))
+	_, message, found := bytes.Cut(text, []byte("simproc: "))
 	if !found {
 		return nil
 	}
-	return fmt.Errorf("cannot simulate %s: %s", n.name, bytes.TrimSpace(what))
+	return fmt.Errorf("cannot simulate %s: %s", n.name, bytes.TrimSpace(message))
 }
 
 // resetConnections tells all other running processes that their connections to n are gone. The
@@ -361,8 +362,8 @@ func (n *Node) Resume() {
 
 // diskFlags encodes the boolean faults of the node's disk for the simulated runtime.
 func (n *Node) diskFlags() (all byte) {
-	for i, on := range []bool{n.disk.Stalls, n.disk.Fails, n.disk.OutOfSpace(), n.disk.Unreadable} {
-		if on {
+	for i, active := range []bool{n.disk.Stalls, n.disk.Fails, n.disk.OutOfSpace(), n.disk.Unreadable} {
+		if active {
 			all |= 1 << i
 		}
 	}

@@ -78,9 +78,9 @@ func (n *Node) stopIfTrapped() {
 	if n.trapped == "" {
 		return
 	}
-	where := n.trapped
+	location := n.trapped
 	n.poweredOff = n.trap.CutsPower
 	n.trap = Trap{}
 	n.trapped = ""
-	n.stop(TrapStatus + where)
+	n.stop(TrapStatus + location)
 }

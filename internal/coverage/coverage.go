@@ -17,8 +17,8 @@ type State struct {
 type Table []State
 
 // Declare adds a state to t and returns it. Call it only to initialize package-level variables.
-func (t *Table) Declare(name, about string) State {
-	s := State{Name: name, About: about}
+func (t *Table) Declare(name, description string) State {
+	s := State{Name: name, About: description}
 	*t = append(*t, s)
 	return s
 }

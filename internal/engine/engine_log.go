@@ -197,23 +197,23 @@ func readMarker(db database) (marker uint64, err error) {
 
 // read returns the value of an entry. The caller must either hold the lock or have incremented
 // l.entries.readers.
-func (l *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
-	into = slices.Grow(into[:0], int(e.size))[:e.size]
+func (l *engineLog) read(region uint64, e entry, dst []byte) ([]byte, error) {
+	dst = slices.Grow(dst[:0], int(e.size))[:e.size]
 	var err error
 	if l.checkReadable != nil && e.at.Segment <= l.lastRecoveredSegment {
 		err = l.checkReadable()
 	}
 	if err == nil {
-		err = l.log.Read(e.at, into)
+		err = l.log.Read(e.at, dst)
 	}
-	if err == nil && crc32.Checksum(into, castagnoli) != e.checksum {
+	if err == nil && crc32.Checksum(dst, castagnoli) != e.checksum {
 		err = fmt.Errorf("log segment %d is corrupt at byte %d", e.at.Segment, e.at.Offset)
 		return nil, &CorruptError{Op: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err}
 	}
 	if err != nil {
 		panic(&FailedError{Op: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err})
 	}
-	return into, nil
+	return dst, nil
 }
 
 // get returns the entry at a position.

@@ -34,7 +34,7 @@ type position struct {
 var positionsEnd = position{region: math.MaxUint64, index: math.MaxUint64}
 
 func (p position) less(o position) bool {
-	return p.region < o.region || p.region == o.region && p.index < o.index
+	return p.region < o.region || (p.region == o.region && p.index < o.index)
 }
 
 // next returns the successor of p.

@@ -94,7 +94,7 @@ func (e *Engine) checkExciseBounds(start, end []byte) (Damage, error) {
 // range tombstone, its largest key is the tombstone's exclusive end.
 func tableReaches(t pebble.SSTableInfo, key []byte) bool {
 	order := bytes.Compare(key, t.Largest.UserKey)
-	return order < 0 || order == 0 && !t.Largest.IsExclusiveSentinel()
+	return order < 0 || (order == 0 && !t.Largest.IsExclusiveSentinel())
 }
 
 // tableName returns the name of a table's backing file.

@@ -31,12 +31,12 @@ type View interface {
 	CanDeliver(from, to world.NodeID, m Message) bool
 	// MayReadCorruption reports whether reading a region on a store may hit a block that a fault
 	// corrupted.
-	MayReadCorruption(on world.NodeID, r *metapb.Region) bool
+	MayReadCorruption(store world.NodeID, r *metapb.Region) bool
 
 	// CanVote reports whether a peer is running and would grant its vote to another candidate.
 	CanVote(region uint64, peer *metapb.Peer) bool
 	// PendingWrites returns the number of client writes pending at a store's peer of a region.
-	PendingWrites(on world.NodeID, region uint64) int
+	PendingWrites(store world.NodeID, region uint64) int
 }
 
 // Message holds the attributes by which faults select messages between nodes.

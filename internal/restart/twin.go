@@ -44,8 +44,8 @@ func (t *Twin) Diff() (diff string) {
 	}
 	keys := [][]byte{engine.RegionStateKey(region), engine.ApplyStateKey(region), engine.HardStateKey(region)}
 	for _, key := range keys {
-		if by := t.Disk.LastWriter(key); diff != "" && by != "" {
-			diff += "; " + engine.DescribeKey(key) + by
+		if writer := t.Disk.LastWriter(key); diff != "" && writer != "" {
+			diff += "; " + engine.DescribeKey(key) + writer
 		}
 	}
 	return diff

@@ -48,7 +48,7 @@ func (p PlantedProgram) Run(bug int, args ...string) (string, error) {
 func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) PlantedProgram {
 	t.Helper()
 	dir := t.TempDir()
-	here, err := os.Getwd()
+	workDir, err := os.Getwd()
 	require.NoError(t, err)
 
 	texts := map[string]string{} // the mutated sources, by relative path
@@ -72,7 +72,7 @@ func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) P
 	for file, text := range texts {
 		copied := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
 		require.NoError(t, os.WriteFile(copied, []byte(text), 0o600))
-		replace[filepath.Join(here, file)] = copied
+		replace[filepath.Join(workDir, file)] = copied
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	require.NoError(t, err)

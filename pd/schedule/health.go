@@ -29,7 +29,7 @@ func quorum(voters int) int { return voters/2 + 1 }
 // given number of healthy voters, or "" if it is safe. The healthy voters must form a quorum both
 // before the change, so that it can commit, and after it. All quorum safety checks for membership
 // changes go through this function.
-func quorumRiskReason(s *core.Snapshot, r *core.RegionInfo, without []uint64, added int) string {
+func quorumRiskReason(s *core.Snapshot, r *core.RegionInfo, excluded []uint64, added int) string {
 	var voters, healthy int
 	votersAfter := added
 	healthyAfter := added
@@ -37,7 +37,7 @@ func quorumRiskReason(s *core.Snapshot, r *core.RegionInfo, without []uint64, ad
 		if p.GetRole() == metapb.PeerRole_Learner {
 			continue
 		}
-		stays := !slices.Contains(without, p.GetId())
+		stays := !slices.Contains(excluded, p.GetId())
 		voters++
 		if stays {
 			votersAfter++

@@ -37,9 +37,10 @@ type Manifest struct {
 	Consistency string `json:"consistency"`
 	// Cluster is the ID of the source cluster. It is 0 in version 1.
 	Cluster uint64 `json:"cluster_id,omitempty,string"`
-	// From and To delimit the key range [From, To). An empty To means no upper bound.
+	// From is the inclusive start of the key range.
 	From []byte `json:"from"`
-	To   []byte `json:"to"`
+	// To is the exclusive end of the key range. It is empty if there is no upper bound.
+	To []byte `json:"to"`
 	// Began is the time at which the backup was first started, in UTC.
 	Began time.Time `json:"began"`
 	// Ended is the time at which it was completed, or zero while it is unfinished.

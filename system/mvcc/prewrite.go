@@ -19,8 +19,8 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 	var fresh []record // the keys that this request locks
 	// commit is the timestamp for the fresh locks.
 	commit := max(req.GetMinCommitTs(), start+1, req.GetForUpdateTs()+1)
-	// least is the bound that earlier locks have set.
-	least := start + 1
+	// minCommitTS is the bound that earlier locks have set.
+	minCommitTS := start + 1
 	onePhase := req.GetTryOnePc()
 	async := req.GetUseAsyncCommit()
 	for i, m := range req.GetMutations() {
@@ -28,7 +28,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 		if r.isPrewrittenBy(start) { // duplicate request
 			onePhase = false
 			async = async && r.Lock.GetUseAsyncCommit()
-			least = max(least, r.Lock.GetMinCommitTs())
+			minCommitTS = max(minCommitTS, r.Lock.GetMinCommitTs())
 			continue
 		}
 		committedAt, ended := c.loadRecentOutcome(r, start)
@@ -63,10 +63,10 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 		allowed := req.GetMaxCommitTs() == 0 || commit <= req.GetMaxCommitTs()
 		onePhase = onePhase && allowed
 		async = async && allowed
-		least = max(least, commit)
+		minCommitTS = max(minCommitTS, commit)
 	}
 	c.writeLocks(req, fresh, onePhase, async, commit)
-	return prewriteResponse(req, onePhase, async, least)
+	return prewriteResponse(req, onePhase, async, minCommitTS)
 }
 
 // writeLocks writes the new locks of a prewrite. For a one-phase commit, it instead commits their

@@ -27,8 +27,10 @@ type Snapshot interface {
 // Region holds the data and parameters for reading a region.
 type Region struct {
 	Snapshot
-	// Start and End are the region's encoded boundaries.
-	Start, End []byte
+	// Start is the region's encoded start key (inclusive).
+	Start []byte
+	// End is the region's encoded end key (exclusive).
+	End []byte
 	// BytesMax is the approximate number of bytes that one call may read.
 	BytesMax int
 	// SafePoint is the timestamp before which versions may be missing.

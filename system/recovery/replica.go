@@ -57,8 +57,9 @@ func (r replica) isAheadOf(other replica) bool {
 	}
 	// Overlapping regions have different versions, so these are replicas of the same region.
 	if !r.isMember() || !other.isMember() {
-		mine, theirs := r.GetRegion().GetRegionEpoch().GetConfVer(), other.GetRegion().GetRegionEpoch().GetConfVer()
-		return mine > theirs || (mine == theirs && r.isMember())
+		confVer := r.GetRegion().GetRegionEpoch().GetConfVer()
+		otherConfVer := other.GetRegion().GetRegionEpoch().GetConfVer()
+		return confVer > otherConfVer || (confVer == otherConfVer && r.isMember())
 	}
 	// The log that would win an election may still lack a committed entry, since the survivors are
 	// not a majority; see figure 8 of the Raft paper.

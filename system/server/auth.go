@@ -33,15 +33,15 @@ func authorize(ctx context.Context, needs secure.Role) error {
 	return checkRole(secure.RoleOf(&tlsInfo.State), needs)
 }
 
-// checkRole returns a PermissionDenied error unless has includes needs. Roles are ordered, and each
-// includes the lower ones.
-func checkRole(has, needs secure.Role) error {
-	if has >= needs {
+// checkRole returns a PermissionDenied error unless granted includes required. Roles are ordered,
+// and each includes the lower ones.
+func checkRole(granted, required secure.Role) error {
+	if granted >= required {
 		return nil
 	}
 	return status.Errorf(codes.PermissionDenied,
 		"the client certificate has role %s, but this call requires %s "+
-			"(the role is the certificate's organizational unit, OU)", has, needs)
+			"(the role is the certificate's organizational unit, OU)", granted, required)
 }
 
 // requiredRole returns the role that a call requires.

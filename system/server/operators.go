@@ -182,8 +182,8 @@ func (svc *pdService) transferLeader(r *http.Request) (any, error) {
 }
 
 // decode parses the JSON body of r. Its error is an *httpError with status 400.
-func decode(r *http.Request, into any) error {
-	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
+func decode(r *http.Request, dst any) error {
+	if err := json.NewDecoder(r.Body).Decode(dst); err != nil {
 		return &httpError{status: http.StatusBadRequest, text: "invalid JSON body: " + err.Error()}
 	}
 	return nil

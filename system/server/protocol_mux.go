@@ -25,8 +25,10 @@ const acceptRetryDelay = 10 * time.Millisecond
 type protocolMux struct {
 	// ln is the port. Closing it ends run.
 	ln net.Listener
-	// rpc and web receive the gRPC and the HTTP connections.
-	rpc, web *muxListener
+	// rpc receives the gRPC connections.
+	rpc *muxListener
+	// web receives the HTTP connections.
+	web *muxListener
 	// tls is nil if connections are not encrypted.
 	tls *tls.Config
 	// limiter bounds the open connections, including those whose protocol is not known yet.

@@ -47,11 +47,13 @@ func (s *operations) tick() {
 }
 
 const (
-	// A store is nearly full if less than reclaimReserves × ReserveBytes or 1/reclaimDivisor of its
-	// capacity is available. It thus reclaims space before it has to reject writes, and while a
-	// compaction of its largest tables still fits.
+	// reclaimReserves is the multiple of ReserveBytes below which the available space makes a store
+	// nearly full. The store thus reclaims space before it has to reject writes.
 	reclaimReserves = 2
-	reclaimDivisor  = 100
+	// reclaimDivisor also makes a store nearly full if less than 1/reclaimDivisor of its capacity
+	// is available. The store thus reclaims space while a compaction of its largest tables still
+	// fits.
+	reclaimDivisor = 100
 	// fewRequestsPerTick is the average number of requests up to which a store needs no caches.
 	fewRequestsPerTick = 5
 )

@@ -28,15 +28,15 @@ func findMerged(m *ordealpb.Merged, id uint64) *ordealpb.MergedRegion {
 // appendMergeHistory returns the union of the target's and the source's histories, plus the record
 // of their merge. Beyond MaxMerged records, it evicts those with the lowest versions, which are the
 // least likely to be queried.
-func appendMergeHistory(ours, theirs *ordealpb.Merged, last *ordealpb.MergedRegion) *ordealpb.Merged {
-	all := slices.Concat(ours.GetRegions(), theirs.GetRegions())
+func appendMergeHistory(target, source *ordealpb.Merged, last *ordealpb.MergedRegion) *ordealpb.Merged {
+	all := slices.Concat(target.GetRegions(), source.GetRegions())
 	all = append(all, last)
 	byID := func(a, b *ordealpb.MergedRegion) int { return cmp.Compare(a.GetId(), b.GetId()) }
 	slices.SortFunc(all, byID)
 	// Both regions may have inherited the same records from a common ancestor.
 	all = slices.CompactFunc(all, func(a, b *ordealpb.MergedRegion) bool { return a.GetId() == b.GetId() })
 
-	m := &ordealpb.Merged{Forgotten: max(ours.GetForgotten(), theirs.GetForgotten())}
+	m := &ordealpb.Merged{Forgotten: max(target.GetForgotten(), source.GetForgotten())}
 	if drop := len(all) - MaxMerged; drop > 0 {
 		slices.SortFunc(all, func(a, b *ordealpb.MergedRegion) int {
 			return cmp.Or(cmp.Compare(a.GetVersion(), b.GetVersion()), byID(a, b))

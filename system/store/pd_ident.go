@@ -57,8 +57,8 @@ func (s *Store) ClusterID() uint64 { return s.pd.ident.GetClusterId() }
 // isOtherCluster reports whether a packet is from another cluster. Region and peer IDs are not
 // unique across clusters, so such a packet could make this store destroy a replica.
 func (s *Store) isOtherCluster(pkt *ordealpb.StorePacket) bool {
-	mine, theirs := s.ClusterID(), pkt.GetClusterId()
-	return mine != 0 && theirs != 0 && mine != theirs
+	localID, senderID := s.ClusterID(), pkt.GetClusterId()
+	return localID != 0 && senderID != 0 && localID != senderID
 }
 
 // header returns a request header with the store's cluster ID, or nil if the ID is unknown or fixed

@@ -31,7 +31,7 @@ type Host interface {
 	IsOtherCluster(id uint64) bool
 	// Start sends an *ordealpb.Request to the store's actor without waiting. The callback is called
 	// once, with an *ordealpb.Response or an error of world.Proc.Call, and must not block.
-	Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error))
+	Start(to world.Addr, request any, timeout time.Duration, onReply func(reply any, err error))
 	// Go runs a function concurrently with the caller.
 	Go(func())
 	// Sleep blocks for the given duration on the clock of Now.

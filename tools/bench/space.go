@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	// A space scenario writes spaceKeys values of spaceValueBytes each (156 MiB), spaceRounds
-	// times.
-	spaceKeys       = 40_000
+	// spaceKeys is the number of keys that a space scenario writes.
+	spaceKeys = 40_000
+	// spaceValueBytes is the size of each value, for a total of 156 MiB.
 	spaceValueBytes = 4 << 10
-	spaceRounds     = 3
+	// spaceRounds is the number of times that each key is written.
+	spaceRounds = 3
 	// restTime is how long the stores are idle before their resources are measured.
 	restTime = 60 * time.Second
 )

@@ -16,7 +16,7 @@ type Item[K cmp.Ordered, V any] struct {
 }
 
 func (a *Item[K, V]) less(b *Item[K, V]) bool {
-	return a.Key < b.Key || a.Key == b.Key && a.Seq < b.Seq
+	return a.Key < b.Key || (a.Key == b.Key && a.Seq < b.Seq)
 }
 
 // Heap is a min-heap ordered by Key, then by Seq. The least item is at index 0. The zero value is
@@ -52,13 +52,13 @@ func (h *Heap[K, V]) Push(key K, seq uint64, value V) {
 func (h *Heap[K, V]) Pop() V {
 	items := *h
 	last := len(items) - 1
-	least := items[0].Value
+	smallest := items[0].Value
 	*h = items[:last]
 	if last > 0 {
 		h.siftDown(0, items[last])
 	}
 	items[last] = Item[K, V]{} // allow the value to be garbage collected
-	return least
+	return smallest
 }
 
 // siftDown stores item in the subtree whose root i is vacant.

@@ -25,15 +25,15 @@ func (w *World) ClusterID() uint64 { return w.clusterID.Load() }
 // IsOtherCluster reports whether id identifies a different cluster. It returns false if either ID
 // is 0.
 func (w *World) IsOtherCluster(id uint64) bool {
-	mine := w.clusterID.Load()
-	if mine == 0 || id == 0 {
+	localID := w.clusterID.Load()
+	if localID == 0 || id == 0 {
 		return false
 	}
-	if mine <= math.MaxUint32 || id <= math.MaxUint32 {
+	if localID <= math.MaxUint32 || id <= math.MaxUint32 {
 		// One ID is only partly known, so compare the lower halves.
-		return uint32(mine) != uint32(id)
+		return uint32(localID) != uint32(id)
 	}
-	return mine != id
+	return localID != id
 }
 
 // otherClusterError is the error for a peer that belongs to the cluster with this ID.

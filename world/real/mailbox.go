@@ -31,7 +31,8 @@ func newMailbox(boundedMax int) *mailbox {
 // put appends an event. It returns false if the mailbox is full or closed.
 func (m *mailbox) put(e world.Event) bool {
 	m.mu.Lock()
-	if m.closed || isBounded(e) && m.bounded >= m.boundedMax {
+	full := isBounded(e) && m.bounded >= m.boundedMax
+	if m.closed || full {
 		m.mu.Unlock()
 		return false
 	}

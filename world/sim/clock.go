@@ -9,17 +9,17 @@ import (
 
 // JumpClock moves a node's clock forward, as NTP does after a machine was suspended. It fails if
 // the node does not exist or the duration is negative.
-func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
+func (w *World) JumpClock(id world.NodeID, delta time.Duration) error {
 	w.mustNotStep("JumpClock")
 	n := w.node(id)
 	switch {
 	case !n.added:
 		return fmt.Errorf("jump clock of node %d: no such node", id)
-	case by < 0:
-		return fmt.Errorf("jump clock of node %d by %v: clocks cannot go back", id, by)
+	case delta < 0:
+		return fmt.Errorf("jump clock of node %d by %v: clocks cannot go back", id, delta)
 	}
-	n.clock.offset += by
-	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Ref: uint64(by)})
+	n.clock.offset += delta
+	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Ref: uint64(delta)})
 	return nil
 }
 

@@ -37,8 +37,9 @@ type node struct {
 	disk        world.Disk // nil if the node has no disk
 	syncs       syncQueue
 	incarnation uint64 // counts boots
-	// up is set from a successful boot until the next crash. A paused node is up.
-	up     bool
+	// up is set from a successful boot until the next crash.
+	up bool
+	// paused is set during a pause. The node still counts as up.
 	paused bool
 	// actors is indexed by actor number. It is nil while the node is down.
 	actors []actor

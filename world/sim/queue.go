@@ -152,17 +152,17 @@ func (q *queue) siftDown(i int, p entry) {
 		if first >= len(q.heap) {
 			break
 		}
-		least := first
+		smallest := first
 		for c := first + 1; c < min(first+fanout, len(q.heap)); c++ {
-			if q.heap[c].before(&q.heap[least]) {
-				least = c
+			if q.heap[c].before(&q.heap[smallest]) {
+				smallest = c
 			}
 		}
-		if !q.heap[least].before(&p) {
+		if !q.heap[smallest].before(&p) {
 			break
 		}
-		q.heap[i] = q.heap[least]
-		i = least
+		q.heap[i] = q.heap[smallest]
+		i = smallest
 	}
 	q.heap[i] = p
 }

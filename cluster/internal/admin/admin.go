@@ -103,7 +103,7 @@ func (a *Admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
 
 // AddPeer implements nemesis.Members.
 // It allocates a peer ID from PD, and adds the peer as a voter.
-func (a *Admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
+func (a *Admin) AddPeer(p world.Proc, id uint64, storeID world.NodeID) error {
 	r := a.cfg.FindRegion(p, id)
 	if r == nil {
 		return fmt.Errorf("region %d not found", id)
@@ -113,7 +113,7 @@ func (a *Admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
 	if err != nil {
 		return err
 	}
-	peer := &metapb.Peer{Id: peerID, StoreId: uint64(on)}
+	peer := &metapb.Peer{Id: peerID, StoreId: uint64(storeID)}
 	changed, err := cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, peer)
 	if err != nil {
 		return err

@@ -275,8 +275,8 @@ func (k *Knobs) tickFor(cfg Params) time.Duration {
 func (k *Knobs) resolvePD(cfg Params) {
 	s := &k.Store
 	rules := &k.PD.Rules
-	enable := func(kind schedule.Kind, on bool) {
-		if on {
+	enable := func(kind schedule.Kind, enabled bool) {
+		if enabled {
 			k.PD.Schedulers = append(k.PD.Schedulers, string(kind))
 		}
 	}

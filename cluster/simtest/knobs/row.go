@@ -130,13 +130,13 @@ type integer interface{ int | uint64 | time.Duration }
 
 // doubled returns a generator that doubles the given value i times, for a random i in [0, n).
 // For example, doubled(16, 3) yields 16, 32 or 64.
-func doubled[T integer](least T, n int) generator[T] {
-	return func(rng *rand.Rand, _ T) T { return least << rng.IntN(n) }
+func doubled[T integer](base T, n int) generator[T] {
+	return func(rng *rand.Rand, _ T) T { return base << rng.IntN(n) }
 }
 
 // between returns a generator of numbers between the two arguments, inclusive.
-func between(least, most int) generator[int] {
-	return func(rng *rand.Rand, _ int) int { return least + rng.IntN(most-least+1) }
+func between(low, high int) generator[int] {
+	return func(rng *rand.Rand, _ int) int { return low + rng.IntN(high-low+1) }
 }
 
 // multiple returns a generator that multiplies the unit by a random number from 1 to n.

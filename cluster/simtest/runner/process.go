@@ -143,18 +143,18 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 }
 
 // waitForCrash waits for a dead worker and returns an error that describes the cause.
-func (p *process) waitForCrash(when string) error {
+func (p *process) waitForCrash(phase string) error {
 	p.stdin.Close()
 	_ = p.cmd.Wait() // ProcessState has the exit status
 	stderr := p.stderr.String()
-	why := cmp.Or(panicLine(stderr), p.cmd.ProcessState.String())
+	cause := cmp.Or(panicLine(stderr), p.cmd.ProcessState.String())
 	verdict := checker.FAIL
 	status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if status.Signaled() && status.Signal() == syscall.SIGKILL {
 		// The user or the OOM killer has killed the worker, which is no evidence against the store.
 		verdict = checker.UNKNOWN
 	}
-	reason := fmt.Sprintf("the worker process died %s: %s", when, why)
+	reason := fmt.Sprintf("the worker process died %s: %s", phase, cause)
 	return &crashError{verdict: verdict, reason: reason, stderr: stderr}
 }
 

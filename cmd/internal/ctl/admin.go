@@ -14,12 +14,12 @@ import (
 )
 
 // parseID parses the ID of a region, store or member. It returns a usage error unless text is a
-// positive decimal number. what plus "s" must be the subcommand that lists such IDs, because the
+// positive decimal number. kind plus "s" must be the subcommand that lists such IDs, because the
 // error refers to it.
-func parseID(what, text string) (uint64, error) {
+func parseID(kind, text string) (uint64, error) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || id == 0 {
-		return 0, harness.Usagef("invalid ID %q: want a %s ID as listed by `ordeal ctl %ss`", text, what, what)
+		return 0, harness.Usagef("invalid ID %q: want a %s ID as listed by `ordeal ctl %ss`", text, kind, kind)
 	}
 	return id, nil
 }
@@ -109,23 +109,23 @@ func (inv *invocation) changePeer(r *metapb.Region, change pdpb.ConfChangeType, 
 // startOperator asks PD to start an operator and prints its description. It does not wait for the
 // operator to finish.
 func (inv *invocation) startOperator(req *ordealpb.OperatorRequest) error {
-	what, err := inv.c.AddOperator(req)
+	operator, err := inv.c.AddOperator(req)
 	if err != nil {
 		return err
 	}
-	return inv.print(map[string]string{"operator": what}, func() { fmt.Fprintln(inv.Out, "started:", what) })
+	return inv.print(map[string]string{"operator": operator}, func() { fmt.Fprintln(inv.Out, "started:", operator) })
 }
 
 // merge starts an operator that merges the region args[0] into the region args[1].
 func merge(inv *invocation, args []string) error {
 	from, fromErr := parseID("region", args[0])
-	into, intoErr := parseID("region", args[1])
-	if err := cmp.Or(fromErr, intoErr); err != nil {
+	target, targetErr := parseID("region", args[1])
+	if err := cmp.Or(fromErr, targetErr); err != nil {
 		return err
 	}
 	return inv.startOperator(&ordealpb.OperatorRequest{
 		RegionId: from,
-		What:     &ordealpb.OperatorRequest_MergeInto{MergeInto: into},
+		What:     &ordealpb.OperatorRequest_MergeInto{MergeInto: target},
 	})
 }
 

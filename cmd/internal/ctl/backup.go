@@ -66,11 +66,11 @@ func (inv *invocation) newJob(dir string, report *progress) (*backup.Job, error)
 	}
 	j.CheckProgress = j.Progress
 	j.OnRetry = func(stall backup.Stall) error {
-		why := inv.explainStall(stall, txn)
-		if why != "" && stall.Duration >= blockedTimeout {
-			return fmt.Errorf("no progress for %v: %s; %s", stall.Duration.Round(time.Second), why, doctorHint)
+		reason := inv.explainStall(stall, txn)
+		if reason != "" && stall.Duration >= blockedTimeout {
+			return fmt.Errorf("no progress for %v: %s; %s", stall.Duration.Round(time.Second), reason, doctorHint)
 		}
-		report.note("waiting: " + cmp.Or(why, stall.Err.Error()))
+		report.note("waiting: " + cmp.Or(reason, stall.Err.Error()))
 		return nil
 	}
 	return j, nil

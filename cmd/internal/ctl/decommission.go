@@ -76,8 +76,8 @@ func (inv *invocation) withLostQuorum(err error) error {
 	if viewErr != nil {
 		return err
 	}
-	if why := explainLostQuorum(v, nil /* from */, nil /* to */); why != "" {
-		return fmt.Errorf("%w\nalso, %s; %s", err, why, doctorHint)
+	if reason := explainLostQuorum(v, nil /* from */, nil /* to */); reason != "" {
+		return fmt.Errorf("%w\nalso, %s; %s", err, reason, doctorHint)
 	}
 	return err
 }

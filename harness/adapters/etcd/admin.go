@@ -100,10 +100,10 @@ func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 	return fmt.Errorf("etcd: no member is named %s", to.Name)
 }
 
-// Remove removes the member with n's peer address. It sends the request to via. It can be repeated:
-// if there is no such member, it succeeds.
-func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
-	c := dial(via)
+// Remove removes the member with n's peer address. It sends the request to gateway. It can be
+// repeated: if there is no such member, it succeeds.
+func (*adapter) Remove(ctx context.Context, gateway, n *process.Node) error {
+	c := dial(gateway)
 	defer c.Close()
 	current, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 	if err != nil {
@@ -119,9 +119,9 @@ func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
 }
 
 // Add adds n as a member and records the cluster configuration that n needs at startup. It sends
-// the request to via, and can be repeated after an error.
-func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
-	c := dial(via)
+// the request to gateway, and can be repeated after an error.
+func (a *adapter) Add(ctx context.Context, gateway, n *process.Node) error {
+	c := dial(gateway)
 	defer c.Close()
 	current, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {

@@ -40,10 +40,10 @@ type watchStream struct {
 
 	// pending holds the IDs of the watches whose creation is unconfirmed, oldest first.
 	pending []int64
-	// ours maps the server's IDs to the client's.
-	ours map[int64]int64
-	// theirs is the inverse of ours.
-	theirs map[int64]int64
+	// clientIDs maps the server's IDs to the client's.
+	clientIDs map[int64]int64
+	// serverIDs is the inverse of clientIDs.
+	serverIDs map[int64]int64
 }
 
 // changeOf returns the put that wrote kv, or nil if kv is nil.
@@ -147,7 +147,7 @@ func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
 // CancelWatch implements workloads.Feeds. If the server has not confirmed the watch yet, the
 // client's own ID is sent.
 func (c *client) CancelWatch(ctx context.Context, id int64) error {
-	id = cmp.Or(c.watchStream().theirs[id], id)
+	id = cmp.Or(c.watchStream().serverIDs[id], id)
 	request := &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}
 	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: request})
 }
@@ -195,8 +195,8 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 	}
 	s := c.watch
 	if r.Created && len(s.pending) > 0 {
-		s.ours[r.WatchId] = s.pending[0]
-		s.theirs[s.pending[0]] = r.WatchId
+		s.clientIDs[r.WatchId] = s.pending[0]
+		s.serverIDs[s.pending[0]] = r.WatchId
 		s.pending = s.pending[1:]
 	}
 	for _, e := range r.Events {
@@ -208,7 +208,7 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 		change.Prev = changeOf(e.PrevKv)
 		n.Events = append(n.Events, *change)
 	}
-	return cmp.Or(s.ours[r.WatchId], r.WatchId), n, nil
+	return cmp.Or(s.clientIDs[r.WatchId], r.WatchId), n, nil
 }
 
 // CloseWatches implements workloads.Feeds. It does not wait for the stream to end. The next watch
@@ -229,8 +229,8 @@ func (c *client) watchStream() *watchStream {
 			requests:  make(chan *pb.WatchRequest, watchRequestsMax),
 			responses: make(chan *pb.WatchResponse),
 			cancel:    cancel,
-			ours:      map[int64]int64{},
-			theirs:    map[int64]int64{},
+			clientIDs: map[int64]int64{},
+			serverIDs: map[int64]int64{},
 		}
 		go func() {
 			defer close(s.responses)

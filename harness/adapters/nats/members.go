@@ -45,7 +45,7 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 // Remove moves all leaderships off the server, retires its name and requests its removal. It does
 // not fail after that request, which may disable the server even if its outcome is unknown. Add
 // completes the removal.
-func (a *adapter) Remove(ctx context.Context, via, n *process.Node) error {
+func (a *adapter) Remove(ctx context.Context, gateway, n *process.Node) error {
 	if n.Up() {
 		err := process.WithClient(ctx, a, n, func(c *client) error { return c.handOver(ctx, n) })
 		if err != nil {
@@ -60,7 +60,7 @@ func (a *adapter) Remove(ctx context.Context, via, n *process.Node) error {
 	a.replaced[n.ID]++
 	a.mu.Unlock()
 
-	_ = a.Add(ctx, via, n)
+	_ = a.Add(ctx, gateway, n)
 	time.Sleep(pollInterval) // lets the server take part in its removal from the other groups
 	return nil
 }
@@ -105,11 +105,11 @@ const notMember = 10044
 //
 // A removal that this call has only just requested therefore yields an error, and the caller must
 // retry. The new server needs no request, since it joins when it starts.
-func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
+func (a *adapter) Add(ctx context.Context, gateway, n *process.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	name, _ := a.names(n)
-	err := process.WithClient(ctx, a, via, func(c *client) error {
+	err := process.WithClient(ctx, a, gateway, func(c *client) error {
 		return c.system.callJSON(ctx, "SERVER.REMOVE", map[string]string{"peer_id": peerID(name)}, nil)
 	})
 	if hasCode(err, notMember) {

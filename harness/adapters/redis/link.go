@@ -28,8 +28,9 @@ type link struct {
 	// commands is zero for Redis. The error replies of other servers are never rejections.
 	commands Commands
 
-	// pool exists only to create conn. Both are nil while the link is closed.
+	// pool exists only to create conn. It is nil while the link is closed.
 	pool *redis.Client
+	// conn carries all commands. It is nil while the link is closed.
 	conn *redis.Conn
 	// connected is set once the handshake has succeeded. No command is sent before that.
 	connected bool

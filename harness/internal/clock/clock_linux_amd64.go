@@ -87,8 +87,8 @@ func (w *Wall) install(pid int) error {
 
 // clockUnsupportedError returns the error for a process that is running without an adjustable
 // clock.
-func clockUnsupportedError(why error) error {
-	return fmt.Errorf("cannot adjust the process's clock: %w: %w", why, errors.ErrUnsupported)
+func clockUnsupportedError(cause error) error {
+	return fmt.Errorf("cannot adjust the process's clock: %w: %w", cause, errors.ErrUnsupported)
 }
 
 // startTraced starts a command and stops it before the first instruction of its final program.

@@ -10,15 +10,15 @@ const auditArch = unix.AUDIT_ARCH_X86_64
 // of the argument that it tests: the flags of open, and the old descriptor of dup2.
 func legacyRules(base uint32) []rule {
 	return []rule{
-		{calls: []uint32{unix.SYS_OPEN}, when: []condition{hasBit(1, modifyingOpenFlags)}, then: notify},
+		{calls: []uint32{unix.SYS_OPEN}, conditions: []condition{hasBit(1, modifyingOpenFlags)}, action: notify},
 		{
 			calls: []uint32{
 				unix.SYS_CREAT, unix.SYS_RENAME, unix.SYS_UNLINK, unix.SYS_MKDIR, unix.SYS_RMDIR,
 				unix.SYS_LINK, unix.SYS_SYMLINK,
 			},
-			then: notify,
+			action: notify,
 		},
-		{calls: []uint32{unix.SYS_DUP2}, when: []condition{isData(0, base)}, then: notify},
+		{calls: []uint32{unix.SYS_DUP2}, conditions: []condition{isData(0, base)}, action: notify},
 	}
 }
 

@@ -51,14 +51,14 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("create socket pair: %w", err)
 	}
-	theirs := os.NewFile(uintptr(pair[1]), "disk")
+	childEnd := os.NewFile(uintptr(pair[1]), "disk")
 	// The socket follows the descriptors that the program expects, and is closed on exec.
 	socketFD := firstNonStdFD + len(c.ExtraFiles)
-	c.ExtraFiles = append(slices.Clip(c.ExtraFiles), theirs)
+	c.ExtraFiles = append(slices.Clip(c.ExtraFiles), childEnd)
 	c.Args = append([]string{childName, strconv.Itoa(socketFD), c.Path}, c.Args...)
 	c.Path = "/proc/self/exe"
 	return func() error {
-		theirs.Close()
+		childEnd.Close()
 		defer unix.Close(pair[0])
 		l, data, err := receiveListener(pair[0])
 		if err == nil {

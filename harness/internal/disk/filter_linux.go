@@ -17,10 +17,10 @@ import (
 type rule struct {
 	// calls holds system call numbers. Each may appear in only one rule.
 	calls []uint32
-	// when holds the conditions. Without any, the action always applies.
-	when []condition
-	// then is notify, or returnErrno with an errno.
-	then uint32
+	// conditions must all hold. Without any, the action always applies.
+	conditions []condition
+	// action is notify, or returnErrno with an errno.
+	action uint32
 }
 
 // condition is BPF code that allows the call if the condition does not hold.
@@ -51,50 +51,58 @@ func rules(base uint32) []rule {
 				unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2,
 				unix.SYS_FTRUNCATE, unix.SYS_FALLOCATE,
 			},
-			when: []condition{isDataOrStandard(0, base)},
-			then: notify,
+			conditions: []condition{isDataOrStandard(0, base)},
+			action:     notify,
 		},
 		// Calls that affect the supervisor's copies of descriptors, or that map a file for writing.
-		{calls: []uint32{unix.SYS_CLOSE, unix.SYS_DUP, unix.SYS_DUP3, unix.SYS_FLOCK}, when: data, then: notify},
 		{
-			calls: []uint32{unix.SYS_MMAP},
-			when:  []condition{hasBit(2, unix.PROT_WRITE), hasBit(3, unix.MAP_SHARED), isData(4, base)},
-			then:  notify,
+			calls:      []uint32{unix.SYS_CLOSE, unix.SYS_DUP, unix.SYS_DUP3, unix.SYS_FLOCK},
+			conditions: data,
+			action:     notify,
+		},
+		{
+			calls:      []uint32{unix.SYS_MMAP},
+			conditions: []condition{hasBit(2, unix.PROT_WRITE), hasBit(3, unix.MAP_SHARED), isData(4, base)},
+			action:     notify,
 		},
 		{
 			calls: []uint32{unix.SYS_FCNTL},
-			when: []condition{
+			conditions: []condition{
 				isData(0, base),
 				isOneOf(1, unix.F_DUPFD, unix.F_DUPFD_CLOEXEC, unix.F_OFD_SETLK, unix.F_OFD_SETLKW),
 			},
-			then: notify,
+			action: notify,
 		},
 		// A filter cannot read paths, so the supervisor decides whether these calls concern the
 		// data directory.
-		{calls: []uint32{unix.SYS_OPENAT}, when: []condition{hasBit(2, modifyingOpenFlags)}, then: notify},
+		{calls: []uint32{unix.SYS_OPENAT}, conditions: []condition{hasBit(2, modifyingOpenFlags)}, action: notify},
 		{
 			calls: []uint32{
 				unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC, unix.SYS_SYNCFS, unix.SYS_MSYNC, unix.SYS_TRUNCATE,
 			},
-			then: notify,
+			action: notify,
 		},
 		{
 			calls: []uint32{
 				unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_UNLINKAT, unix.SYS_MKDIRAT, unix.SYS_LINKAT,
 				unix.SYS_SYMLINKAT,
 			},
-			then: notify,
+			action: notify,
 		},
 		// These calls would bypass interception. Programs have fallbacks for systems that lack
 		// them.
-		{calls: []uint32{unix.SYS_IO_URING_SETUP, unix.SYS_IO_SETUP, unix.SYS_OPENAT2}, then: failWith(unix.ENOSYS)},
-		{calls: []uint32{unix.SYS_COPY_FILE_RANGE}, when: []condition{isData(2, base)}, then: failWith(unix.ENOSYS)},
-		{calls: []uint32{unix.SYS_SENDFILE}, when: data, then: failWith(unix.EINVAL)},
-		{calls: []uint32{unix.SYS_SPLICE}, when: []condition{isData(2, base)}, then: failWith(unix.EINVAL)},
+		{calls: []uint32{unix.SYS_IO_URING_SETUP, unix.SYS_IO_SETUP, unix.SYS_OPENAT2}, action: failWith(unix.ENOSYS)},
 		{
-			calls: []uint32{unix.SYS_IOCTL},
-			when:  []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)},
-			then:  failWith(unix.EOPNOTSUPP),
+			calls:      []uint32{unix.SYS_COPY_FILE_RANGE},
+			conditions: []condition{isData(2, base)},
+			action:     failWith(unix.ENOSYS),
+		},
+		{calls: []uint32{unix.SYS_SENDFILE}, conditions: data, action: failWith(unix.EINVAL)},
+		{calls: []uint32{unix.SYS_SPLICE}, conditions: []condition{isData(2, base)}, action: failWith(unix.EINVAL)},
+		{
+			calls:      []uint32{unix.SYS_IOCTL},
+			conditions: []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)},
+			action:     failWith(unix.EOPNOTSUPP),
 		},
 	}, legacyRules(base)...)
 }
@@ -115,7 +123,7 @@ func filter(base uint32) []unix.SockFilter {
 		load(offsetNumber),
 	}
 	for _, r := range rules(base) {
-		body := append(slices.Concat(r.when...), ret(r.then))
+		body := append(slices.Concat(r.conditions...), ret(r.action))
 		for _, nr := range r.calls {
 			code = append(code, jump(unix.BPF_JEQ, nr, 0, uint8(len(body))))
 			code = append(code, body...)
@@ -161,8 +169,8 @@ func isDataOrStandard(arg, base uint32) condition {
 }
 
 // ret returns an instruction that ends the filter with an action.
-func ret(what uint32) unix.SockFilter {
-	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: what}
+func ret(action uint32) unix.SockFilter {
+	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: action}
 }
 
 // The layout of struct seccomp_data, which is the input of the filter, in bytes.

@@ -42,7 +42,7 @@ func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 // matches reports whether the trap selects a sync of path or a rename to path, regardless of its
 // odds.
 func (t Trap) matches(rename bool, path string) bool {
-	if rename && !t.Renames || !rename && !t.Syncs {
+	if (rename && !t.Renames) || (!rename && !t.Syncs) {
 		return false
 	}
 	return t.Name == nil || t.Name.MatchString(filepath.Base(path))

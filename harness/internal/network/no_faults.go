@@ -52,7 +52,7 @@ const (
 )
 
 // ip returns one of the addresses of a node.
-func (p *NoFaults) ip(node int, which byte) net.IP { return net.IPv4(127, p.group, byte(node), which) }
+func (p *NoFaults) ip(node int, host byte) net.IP { return net.IPv4(127, p.group, byte(node), host) }
 
 // Listen implements Network.
 func (p *NoFaults) Listen(node, port int) string {

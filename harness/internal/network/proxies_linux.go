@@ -136,9 +136,9 @@ func (px *proxies) connect(near *net.TCPConn, node int) {
 func (px *proxies) awaitConnectivity(p path, near *net.TCPConn) bool {
 	gaveUp := time.After(px.pipes.cutTimeout)
 	for waited := false; ; waited = true {
-		there, changed := px.links.get(p)
+		forward, changed := px.links.get(p)
 		back, _ := px.links.get(p.reverse())
-		if !there.Cut && !back.Cut {
+		if !forward.Cut && !back.Cut {
 			return !waited || isOpen(near)
 		}
 		px.effects.cut.Add(1)

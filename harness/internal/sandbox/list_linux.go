@@ -94,9 +94,9 @@ func (l *list) lock() bool { return unix.Flock(int(l.file.Fd()), unix.LOCK_EX|un
 
 // exists reports whether the file's name still refers to the open file.
 func (l *list) exists() bool {
-	mine, mineErr := l.file.Stat()
-	there, thereErr := os.Stat(l.file.Name())
-	return mineErr == nil && thereErr == nil && os.SameFile(mine, there)
+	opened, openedErr := l.file.Stat()
+	current, currentErr := os.Stat(l.file.Name())
+	return openedErr == nil && currentErr == nil && os.SameFile(opened, current)
 }
 
 // temporary creates a temporary directory, recording its name first.

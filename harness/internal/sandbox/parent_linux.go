@@ -104,9 +104,9 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 	if err != nil {
 		return nil, nil, err
 	}
-	mine := os.NewFile(uintptr(pair[0]), "supervisor")
-	theirs := os.NewFile(uintptr(pair[1]), "front")
-	defer theirs.Close()
+	parentEnd := os.NewFile(uintptr(pair[0]), "supervisor")
+	childEnd := os.NewFile(uintptr(pair[1]), "front")
+	defer childEnd.Close()
 
 	supervisor := exec.Command("/proc/self/exe")
 	supervisor.Args = os.Args
@@ -114,7 +114,7 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 	supervisor.Stdin = os.Stdin
 	supervisor.Stdout = os.Stdout
 	supervisor.Stderr = os.Stderr
-	supervisor.ExtraFiles = []*os.File{l.file, theirs} // listFile and frontFile
+	supervisor.ExtraFiles = []*os.File{l.file, childEnd} // listFile and frontFile
 	supervisor.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: flags}
 	if flags&unix.CLONE_NEWUSER != 0 {
 		uid := os.Getuid()
@@ -128,18 +128,18 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 		}
 	}
 	if err := supervisor.Start(); err != nil {
-		mine.Close()
+		parentEnd.Close()
 		return nil, nil, namespaceError{err}
 	}
 
 	// Without this process's copy of the other end, the read below ends if the supervisor exits.
-	theirs.Close()
-	response, _ := bufio.NewReader(mine).ReadString('\n') // "" if the supervisor was killed
+	childEnd.Close()
+	response, _ := bufio.NewReader(parentEnd).ReadString('\n') // "" if the supervisor was killed
 	response = strings.TrimSpace(response)
 	if response == readyMessage {
-		return supervisor, mine, nil
+		return supervisor, parentEnd, nil
 	}
-	mine.Close()
+	parentEnd.Close()
 	err = supervisor.Wait()
 	if response != "" {
 		return nil, nil, namespaceError{errors.New(response)}

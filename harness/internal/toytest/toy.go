@@ -66,7 +66,7 @@ func (s *toyServer) Step(_ world.Time, in []world.Event, out *world.Effects) {
 		req := mustUnmarshal[toyRequest](ev.Payload)
 		value, found := s.data[req.Key]
 		seen := workloads.Value{Found: found, Value: value}
-		stores := req.Op == "put" || req.Op == "cas" && req.Old == seen
+		stores := req.Op == "put" || (req.Op == "cas" && req.Old == seen)
 		if stores {
 			s.data[req.Key] = req.Value
 		}

@@ -24,8 +24,9 @@ const (
 	blockOtherSymbols
 	blockOtherReferences
 	blockReferenceFlags
-	// blockHash64 and blockHash hold the hashes of the content-addressed symbols, in their order.
+	// blockHash64 holds the hashes of the short content-addressed symbols, in their order.
 	blockHash64
+	// blockHash holds the hashes of the other content-addressed symbols, in their order.
 	blockHash
 	// The three index blocks give each symbol's first entry in the three blocks that follow them;
 	// see indexedBlocks.
@@ -68,8 +69,9 @@ const (
 
 	// archiveHeader is the size of the header of each member of a Unix archive.
 	archiveHeader = 60
-	// The header holds the member's size in decimal, from memberSizeAt up to memberSizeEnd.
-	memberSizeAt  = 48
+	// memberSizeAt is the offset in the header of the member's size, which is in decimal.
+	memberSizeAt = 48
+	// memberSizeEnd is the offset of the first byte after the size.
 	memberSizeEnd = 58
 
 	// Symbols are identified by package and index. These pseudo-packages refer to the file's own
@@ -98,9 +100,10 @@ type object struct {
 	data []byte
 	// offsets holds the start of each block, which is also the end of the previous one.
 	offsets [blockEnd + 1]uint32
-	// keys holds the symbols that other packages can refer to by index, and index is its inverse.
-	// Both are empty until indexSymbols is called.
-	keys  []symbolKey
+	// keys holds the symbols that other packages can refer to by index. It is empty until
+	// indexSymbols is called.
+	keys []symbolKey
+	// index is the inverse of keys.
 	index map[symbolKey]int
 }
 

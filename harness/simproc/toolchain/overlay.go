@@ -46,8 +46,9 @@ type goInstallation struct {
 	GOVERSION string
 	// GOROOT may be replaced with a symbolic link; see linkOutsideModuleCache.
 	GOROOT string
-	// GOOS and GOARCH are the target platform.
-	GOOS   string
+	// GOOS is the target's operating system.
+	GOOS string
+	// GOARCH is the target's architecture.
 	GOARCH string
 	// GOMODCACHE is the module cache, which also holds downloaded toolchains.
 	GOMODCACHE string

@@ -46,8 +46,9 @@ type segment struct {
 // chunk is a buffered part of a segment that has not been written yet.
 type chunk struct {
 	seg *segment
-	// off is the offset of data in the segment. At offset 0, data starts with space for the header.
-	off  int64
+	// off is the offset of data in the segment.
+	off int64
+	// data starts with space for the segment's header if off is 0.
 	data []byte
 }
 

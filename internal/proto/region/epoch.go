@@ -7,8 +7,8 @@ import "ordeal/internal/proto/metapb"
 // A request without an epoch is rejected unless neither is set. The checked fields must be equal: a
 // request with a newer epoch is also rejected, because this replica is behind its sender.
 func CheckEpoch(req, cur *metapb.RegionEpoch, checkConfVer, checkVersion bool) bool {
-	confVerOK := !checkConfVer || req != nil && req.GetConfVer() == cur.GetConfVer()
-	versionOK := !checkVersion || req != nil && req.GetVersion() == cur.GetVersion()
+	confVerOK := !checkConfVer || (req != nil && req.GetConfVer() == cur.GetConfVer())
+	versionOK := !checkVersion || (req != nil && req.GetVersion() == cur.GetVersion())
 	return confVerOK && versionOK
 }
 

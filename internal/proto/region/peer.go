@@ -101,7 +101,7 @@ func FormatKey(key []byte) string {
 }
 
 func needsQuoting(c byte) bool {
-	isAlphanumeric := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+	isAlphanumeric := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9')
 	return !isAlphanumeric && !strings.ContainsRune("_-./:", rune(c))
 }
 

@@ -47,14 +47,14 @@ func RejectUnimplemented(call *tikvpb.BatchCommandsRequest_Request) *tikvpb.Batc
 	number, _, _ := protowire.ConsumeTag(call.ProtoReflect().GetUnknown())
 	kind, known := unimplemented[number]
 	name := cmp.Or(kind.name, fmt.Sprintf("call %d of BatchCommands", number))
-	why := fmt.Sprintf("Ordeal does not implement %s; see docs/wire.md", name)
+	reason := fmt.Sprintf("Ordeal does not implement %s; see docs/wire.md", name)
 	switch {
 	case !known: // its response may have no other error field
-		return batchResponse(number, regionErrorField, Marshal(region.Invalid(0, why)))
+		return batchResponse(number, regionErrorField, Marshal(region.Invalid(0, reason)))
 	case kind.keyError:
-		return batchResponse(number, kind.errorField, Marshal(&kvrpcpb.KeyError{Abort: why}))
+		return batchResponse(number, kind.errorField, Marshal(&kvrpcpb.KeyError{Abort: reason}))
 	}
-	return batchResponse(number, kind.errorField, []byte(why))
+	return batchResponse(number, kind.errorField, []byte(reason))
 }
 
 // RejectBatchCall returns an error response for the given call. It carries regionErr or, if invalid

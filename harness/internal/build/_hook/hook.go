@@ -35,8 +35,9 @@ type ordealArm struct {
 	serial int64
 	// hits counts this process's hits since the fault began.
 	hits int64
-	// The failpoint fires at hit number nth, and also at random if rare is not 0.
-	nth  int64
+	// nth is the number of the hit at which the failpoint fires.
+	nth int64
+	// rare, unless it is 0, also makes the failpoint fire at random.
 	rare ordealTime.Duration
 	// delay is 0 for a crash.
 	delay ordealTime.Duration

@@ -36,8 +36,9 @@ type Caller struct {
 	// skipped is the time of the sleeps that the end of the context has cut short. Now includes it,
 	// because an operation that extends its own deadline would otherwise retry in a busy loop.
 	skipped time.Duration
-	// timer and response are reused by successive stream calls.
-	timer    *time.Timer
+	// timer is reused by successive stream calls.
+	timer *time.Timer
+	// response receives the response to a stream call, and is reused by the next one.
 	response responseChan
 }
 

@@ -93,9 +93,9 @@ func (n *Network) updateMembers(responder world.Addr, got *pdpb.GetMembersRespon
 	// Keep only the first occurrence of each member.
 	seen := map[world.Addr]bool{}
 	next = slices.DeleteFunc(next, func(a world.Addr) bool {
-		was := seen[a]
+		previous := seen[a]
 		seen[a] = true
-		return was
+		return previous
 	})
 	if !slices.Equal(next, n.members.finder.Members()) {
 		n.members.finder = pdleader.New(next)

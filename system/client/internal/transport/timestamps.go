@@ -22,7 +22,7 @@ type timestampBatcher struct {
 
 // take obtains one timestamp and stores it in the given response.
 func (t *timestampBatcher) take(
-	ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, into *pdpb.TsoResponse,
+	ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, dst *pdpb.TsoResponse,
 ) error {
 	t.mu.Lock()
 	r, before := t.rounds.Join()
@@ -34,7 +34,7 @@ func (t *timestampBatcher) take(
 	t.mu.Unlock()
 	select {
 	case <-r.Waiting:
-		return r.Share(before, into)
+		return r.Share(before, dst)
 	case <-ctx.Done():
 		return ctx.Err()
 	}

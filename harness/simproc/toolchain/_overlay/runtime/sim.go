@@ -224,8 +224,8 @@ func simJump(now int64) {
 
 // simCollect runs the garbage collector at a deterministic point if the heap has grown.
 func simCollect() {
-	const least = 64 << 20
-	if gcController.heapLive.Load() < max(2*simLive, least) {
+	const heapMin = 64 << 20
+	if gcController.heapLive.Load() < max(2*simLive, heapMin) {
 		return
 	}
 	GC()
@@ -244,8 +244,8 @@ const simExitUnsupported = 97
 
 // simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
 // code.
-func simFatal(what string) {
-	print("simproc: ", what, " is not simulated. It was called from:\n")
+func simFatal(feature string) {
+	print("simproc: ", feature, " is not simulated. It was called from:\n")
 	pc := sys.GetCallerPC()
 	sp := sys.GetCallerSP()
 	gp := getg()

@@ -5,24 +5,24 @@ var simPolled []simPoll
 
 // simPoll is the state of one descriptor number.
 type simPoll struct {
-	// is reports whether the descriptor belongs to a simulated socket.
-	is bool
+	// simulated reports whether the descriptor belongs to a simulated socket.
+	simulated bool
 	// descriptor is the poller's state, or nil unless the descriptor is registered with it.
 	descriptor *pollDesc
 }
 
 // simPollable records whether a descriptor belongs to a simulated socket.
-func simPollable(fd int, is bool) {
+func simPollable(fd int, simulated bool) {
 	for len(simPolled) <= fd {
 		simPolled = append(simPolled, simPoll{})
 	}
-	simPolled[fd].is = is
+	simPolled[fd].simulated = simulated
 }
 
 // simPollOpen replaces netpollopen. The descriptor starts as ready, so the first waiter retries, as
 // it would after an initial epoll event.
 func simPollOpen(fd uintptr, pd *pollDesc) uintptr {
-	if fd >= uintptr(len(simPolled)) || !simPolled[fd].is {
+	if fd >= uintptr(len(simPolled)) || !simPolled[fd].simulated {
 		return 1 // EPERM
 	}
 	simPolled[fd].descriptor = pd

@@ -48,7 +48,8 @@ func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, 
 // takeGram queues a datagram. It drops the datagram if the queue is full, or if the socket is
 // connected to another peer.
 func (s *simSocket) takeGram(d simDatagram) {
-	if s.up && s.peer != d.from || len(s.grams) >= simGramsMax {
+	wrongPeer := s.up && s.peer != d.from
+	if wrongPeer || len(s.grams) >= simGramsMax {
 		return
 	}
 	s.grams = append(s.grams, d)

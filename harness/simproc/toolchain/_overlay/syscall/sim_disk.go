@@ -88,8 +88,8 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 			// The cached position is unknown, or a duplicate of the descriptor may have moved it.
 			if d.offset < 0 || d.copied {
 				const seekCurrent = 1
-				here, _, _ := simKernel(SYS_LSEEK, uintptr(fd), 0, seekCurrent, 0, 0, 0)
-				d.offset = int64(here)
+				position, _, _ := simKernel(SYS_LSEEK, uintptr(fd), 0, seekCurrent, 0, 0, 0)
+				d.offset = int64(position)
 			}
 			at = d.offset
 		}
@@ -142,8 +142,8 @@ func (f *simFile) change(offset, n, size int64) Errno {
 // remember is change without the disk faults. The caller must have called simHold.
 func (f *simFile) remember(offset, n, size int64) {
 	c := simChange{at: simNow(), offset: offset, size: -1, end: offset + n}
-	if there := min(offset+n, f.blank) - offset; there > 0 {
-		c.old = f.read(offset, there)
+	if overlap := min(offset+n, f.blank) - offset; overlap > 0 {
+		c.old = f.read(offset, overlap)
 	}
 	c.zeros = min(offset+n, f.size) - offset - int64(len(c.old))
 	if size > f.size {

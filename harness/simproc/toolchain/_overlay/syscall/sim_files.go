@@ -148,7 +148,7 @@ func simCopyDescriptor(from, to int) {
 // simHidden reports whether a file would reveal the real machine.
 func simHidden(name string) bool {
 	in := func(dir string) bool { return len(name) > len(dir) && name[:len(dir)] == dir }
-	return in("/proc/") && !in("/proc/self/fd/") || in("/sys/") ||
+	return (in("/proc/") && !in("/proc/self/fd/")) || in("/sys/") ||
 		name == "/etc/resolv.conf" || name == "/etc/nsswitch.conf"
 }
 

@@ -163,12 +163,12 @@ func simLink(trap, dir uintptr, old *byte, newDir int, name *byte, flags uintptr
 	own := append([]byte(path), 0)
 	from := uintptr(unsafe.Pointer(old))
 	to := uintptr(unsafe.Pointer(&own[0]))
-	here := simCurrentDir
+	cwd := simCurrentDir
 	var err Errno
 	if trap == SYS_LINKAT {
-		_, _, err = simKernel(trap, dir, from, uintptr(here), to, flags, 0)
+		_, _, err = simKernel(trap, dir, from, uintptr(cwd), to, flags, 0)
 	} else {
-		_, _, err = simKernel(trap, from, uintptr(here), to, 0, 0, 0)
+		_, _, err = simKernel(trap, from, uintptr(cwd), to, 0, 0, 0)
 	}
 	if err == 0 {
 		simNames = append(simNames, simNameChange{at: simNow(), call: SYS_OPENAT, path: path, lost: -1})

@@ -36,10 +36,10 @@ func simWallNow() int64
 //go:linkname simSleep runtime.simSleep
 func simSleep(ns int64)
 
-// simFatal ends the process because it used the unsupported feature what.
+// simFatal ends the process because it used an unsupported feature.
 //
 //go:linkname simFatal runtime.simFatal
-func simFatal(what string)
+func simFatal(feature string)
 
 // simOn guards all patches of this package, so that the executable also runs normally.
 var simOn = simStarted()
@@ -130,24 +130,24 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 //go:norace
 func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 uintptr) {
 	at := simCurrentDir
-	here := uintptr(at)
+	cwd := uintptr(at)
 	switch trap {
 	case SYS_OPEN:
-		return SYS_OPENAT, here, a1, a2, a3, 0
+		return SYS_OPENAT, cwd, a1, a2, a3, 0
 	case SYS_CREAT:
-		return SYS_OPENAT, here, a1, O_CREAT | O_WRONLY | O_TRUNC, a2, 0
+		return SYS_OPENAT, cwd, a1, O_CREAT | O_WRONLY | O_TRUNC, a2, 0
 	case SYS_MKDIR:
-		return SYS_MKDIRAT, here, a1, a2, 0, 0
+		return SYS_MKDIRAT, cwd, a1, a2, 0, 0
 	case SYS_UNLINK:
-		return SYS_UNLINKAT, here, a1, 0, 0, 0
+		return SYS_UNLINKAT, cwd, a1, 0, 0, 0
 	case SYS_RMDIR:
-		return SYS_UNLINKAT, here, a1, simRemoveDir, 0, 0
+		return SYS_UNLINKAT, cwd, a1, simRemoveDir, 0, 0
 	case SYS_RENAME:
-		return SYS_RENAMEAT, here, a1, here, a2, 0
+		return SYS_RENAMEAT, cwd, a1, cwd, a2, 0
 	case SYS_LINK:
-		return SYS_LINKAT, here, a1, here, a2, 0
+		return SYS_LINKAT, cwd, a1, cwd, a2, 0
 	case SYS_SYMLINK:
-		return SYS_SYMLINKAT, a1, here, a2, 0, 0
+		return SYS_SYMLINKAT, a1, cwd, a2, 0, 0
 	}
 	return trap, a1, a2, a3, a4, a5
 }

@@ -64,8 +64,8 @@ func (f *simFile) writtenBack() int {
 func (f *simFile) crash() (lost int) {
 	// Either the first inOrder changes are kept or, in one of four crashes, pages are written in
 	// any order.
-	most := uint64(len(f.changes) + 1)
-	inOrder := int(simDraw() % most)
+	choices := uint64(len(f.changes) + 1)
+	inOrder := int(simDraw() % choices)
 	anyOrder := simDraw()%4 == 0
 	salt := simDraw()
 	for i := range f.changes {
@@ -80,7 +80,7 @@ func (f *simFile) crash() (lost int) {
 	// page selects how many of the changes it has.
 	kept := func(i int, page int64) bool {
 		if anyOrder {
-			return uint64(i) < (salt^uint64(page)*0x9e3779b97f4a7c15)>>32%most
+			return uint64(i) < (salt^uint64(page)*0x9e3779b97f4a7c15)>>32%choices
 		}
 		return i < inOrder
 	}

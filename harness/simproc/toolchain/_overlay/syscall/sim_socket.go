@@ -54,7 +54,7 @@ const simLocalDelay = 10_000
 // simReady and not for the kernel.
 //
 //go:linkname simPollable runtime.simPollable
-func simPollable(fd int, is bool)
+func simPollable(fd int, simulated bool)
 
 // simReady wakes the goroutines that wait to read from a descriptor ('r') or write to it ('w').
 //
@@ -300,8 +300,8 @@ func simFreePort() int {
 func simBoundTo(kind int, to simAddress) *simSocket {
 	for i := len(simBound) - 1; i >= 0; i-- {
 		s := simBound[i]
-		here := s.self.ip == to.ip || s.self.ip == [4]byte{}
-		if here && s.kind == kind && s.self.path == to.path && s.self.port == to.port {
+		addressMatches := s.self.ip == to.ip || s.self.ip == [4]byte{}
+		if addressMatches && s.kind == kind && s.self.path == to.path && s.self.port == to.port {
 			return s
 		}
 	}

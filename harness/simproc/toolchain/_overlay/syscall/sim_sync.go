@@ -105,7 +105,7 @@ func (f *simFile) journaled(at int64) (n int) {
 			break
 		}
 		emptied = emptied || c.empties()
-		if emptied || c.cut || i == n && c.grows() {
+		if emptied || c.cut || (i == n && c.grows()) {
 			n = i + 1
 		}
 	}

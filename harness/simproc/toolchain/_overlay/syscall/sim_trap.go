@@ -55,7 +55,7 @@ func simBefore(op int, path string) (after string) {
 	// The operation must match the trap and beat its odds. Within the interval, it then triggers
 	// with a probability of idle/interval.
 	if t.ops&(1<<op) == 0 || !simHasWord(path, t.words) || simDraw()%t.odds != 0 ||
-		idle < t.interval && int64(simDraw()%uint64(t.interval)) >= idle {
+		(idle < t.interval && int64(simDraw()%uint64(t.interval)) >= idle) {
 		return ""
 	}
 
@@ -68,9 +68,9 @@ func simBefore(op int, path string) (after string) {
 }
 
 // simAfter crashes the process if simBefore has selected the operation and the trap is still set.
-func simAfter(what string) {
-	if what != "" && simTrap.ops != 0 {
-		simSpring("after the ", what)
+func simAfter(operation string) {
+	if operation != "" && simTrap.ops != 0 {
+		simSpring("after the ", operation)
 	}
 }
 
@@ -95,9 +95,9 @@ func simHasWord(path, words string) bool {
 
 // simSpring reports where the trap has triggered, and crashes the process in the middle of its
 // turn.
-func simSpring(when, what string) {
+func simSpring(phase, operation string) {
 	simHold(true)
-	simSend(simTrapped, 0, 0, simAddress{ip: SimIP}, 0, []byte(when+what))
+	simSend(simTrapped, 0, 0, simAddress{ip: SimIP}, 0, []byte(phase+operation))
 	if simTrap.cutsPower {
 		simCrash()
 	}
