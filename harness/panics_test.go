@@ -9,7 +9,7 @@ import (
 
 func TestSystemPanicked(t *testing.T) {
 	t.Parallel()
-	const turn = "@world/sim.(*node).stepGuarded @world/sim.(*World).Run @harness.(*Session).Await"
+	const turn = "@world/sim.(*node).stepGuarded @world/sim.(*World).Run @harness.(*Session).WaitWhile"
 	// Functions are listed from the innermost. An @ stands for the module's path.
 	for functions, want := range map[string]bool{
 		"@system/store.(*Store).apply " + turn:                                                    true,

@@ -28,7 +28,7 @@ func (s *Session) awaitReady() error {
 			}
 		}
 	})
-	decided := s.Await(func() bool { return err != nil && !IsPermanent(err) }, StartTimeout)
+	decided := s.WaitWhile(func() bool { return err != nil && !IsPermanent(err) }, StartTimeout)
 	if decided {
 		return err
 	}
@@ -68,5 +68,5 @@ func (s *Session) awaitProc(name string, limit time.Duration, f func(world.Proc)
 			record()
 		})
 	})
-	s.Await(func() bool { return !done }, limit)
+	s.WaitWhile(func() bool { return !done }, limit)
 }

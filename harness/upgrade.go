@@ -35,7 +35,7 @@ func (s *Session) finishUpgrade() {
 	for range u.Versions() {
 		limit += 2*RecoveryTimeout + drainTimeout
 	}
-	finished := s.Await(func() bool { return !done }, limit)
+	finished := s.WaitWhile(func() bool { return !done }, limit)
 	if !finished {
 		s.failRecovery("the upgrade did not finish within %v"+AfterHealing, limit)
 	} else if err != nil {

@@ -135,11 +135,11 @@ func (g *generator) plan(families []Family) Plan {
 // One in noExitOdds runs has no fault that ends a process.
 const noExitOdds = 4
 
-// omitExits makes some runs omit the faults that end a process, and returns the families that
-// remain. Those faults mask other bugs: a restart erases wrong state in memory and closes the
-// clients' streams.
+// omitExits makes some runs of a target with processes omit the faults that end one, and returns the
+// families that remain. Those faults mask other bugs: a restart erases wrong state in memory and
+// closes the clients' streams.
 func (g *generator) omitExits(all []Family) []Family {
-	g.noExits = len(all) > fewFamilies && g.oneIn(noExitOdds)
+	g.noExits = g.opts.supports(needProcesses) && len(all) > fewFamilies && g.oneIn(noExitOdds)
 	remaining := filter(all, func(f Family) bool { return !g.noExits || g.fault(f) != nil })
 	if len(remaining) > 0 {
 		return remaining

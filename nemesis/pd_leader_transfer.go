@@ -106,10 +106,10 @@ func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (
 // and the other members can form a quorum, half of the faults replace or remove a member instead.
 func randomTransferPD(g *generator) Fault {
 	if g.opts.PDs > 2 && g.opts.supports(needPDFaults) {
-		switch g.rng.IntN(4) {
-		case 0:
+		switch g.rng.IntN(6) {
+		case 0, 1:
 			return ReplacePDMember{g.randomPDSelector(1, 2, 0)}
-		case 1:
+		case 2:
 			return RemovePDMembers{Nodes: g.randomPDSelector(1, 4, 0), Twice: g.oneIn(4)}
 		}
 	}

@@ -23,10 +23,16 @@ const (
 	raceDuration = 3 * time.Second
 	// raceRegionsMax bounds the index of a race's region. Indexes wrap around.
 	raceRegionsMax = 64
-	// raceReadPause and raceWritePause are the times between the requests during a race. They are
-	// short enough that some request arrives during most slow syncs.
-	raceReadPause  = 25 * ms
+	// One in raceUnloadedOdds races has no clients, so that its region can hibernate at any point.
+	raceUnloadedOdds = 2
+	// raceReadPause is the time between the reads during a race. It is short enough that a read
+	// arrives during most slow syncs.
+	raceReadPause = 25 * ms
+	// raceWritePause is the time between the writes.
 	raceWritePause = 50 * ms
+	// raceShortLogPause replaces raceWritePause if logs are short. A store that is absent during the
+	// race then learns of its outcome from a snapshot.
+	raceShortLogPause = 5 * ms
 )
 
 const (
@@ -35,10 +41,11 @@ const (
 	outageElections = 3*invariants.LeaderlessMax + 6
 	// outageWriters is the number of regions that are written to. The others hibernate.
 	outageWriters = 2
-	// outageBurstMax bounds the writes with which a writer makes the Raft log exceed its limit. A
-	// run with a longer log has no such burst.
-	outageBurstMax = 256
 )
+
+// shortLogEntries is the largest limit of a Raft log that these phases exceed on purpose. A higher
+// one would take too many writes.
+const shortLogEntries = 32
 
 // idleFaults runs the phases that inject generated faults into the healed cluster.
 type idleFaults struct {
@@ -51,6 +58,9 @@ type idleFaults struct {
 type race struct {
 	// region is an index into the list of regions, modulo its length.
 	region uint64
+	// unloaded is set if no client uses the region.
+	unloaded bool
+	// faults includes the operation.
 	faults nemesis.Schedule
 }
 
@@ -65,8 +75,9 @@ func (f *idleFaults) generateRaces(rng *rand.Rand) (races []race) {
 	for range racesPerRun {
 		region := rng.Uint64N(raceRegionsMax)
 		faults := nemesis.GenerateRace(rng, f.families(), region, raceDuration, f.cfg.Stores, *f.FaultOptions)
+		unloaded := rng.IntN(raceUnloadedOdds) == 0
 		if len(faults) > 0 {
-			races = append(races, race{region: region, faults: faults})
+			races = append(races, race{region: region, unloaded: unloaded, faults: faults})
 		}
 	}
 	return races
@@ -80,26 +91,34 @@ func (f *idleFaults) raceFaults(rng *rand.Rand) (all nemesis.Schedule) {
 	return all
 }
 
-// runRaces runs the races one after another, each with a reader and a writer in its region.
+// runRaces runs the races one after another.
 func (f *idleFaults) runRaces(rng *rand.Rand) {
 	for _, r := range f.generateRaces(rng) {
-		regions := f.cluster.Regions()
-		if len(regions) == 0 || f.hasViolation() {
-			return
-		}
-		key := f.cluster.FirstKey(regions[r.region%uint64(len(regions))])
-		read := func(p world.Proc, stopped func() bool) {
-			kv := f.cluster.KV(p, kvclient.Leader)
-			for !stopped() {
-				_, _ = kv.Get(context.Background(), key)
-				p.Sleep(raceReadPause)
-			}
-		}
-		write := func(p world.Proc, stopped func() bool) {
-			f.writeUntil(p, stopped, key, 0 /* burst */, raceWritePause)
-		}
-		f.inject(r.faults, raceDuration, read, write)
+		f.untilViolated(func() { f.inject(r.faults, raceDuration, f.raceClients(r)) })
 	}
+}
+
+// raceClients returns a reader and a writer for the region of a race, unless it is unloaded.
+func (f *idleFaults) raceClients(r race) []idleClient {
+	regions := f.cluster.Regions()
+	if r.unloaded || len(regions) == 0 {
+		return nil
+	}
+	key := f.cluster.FirstKey(regions[r.region%uint64(len(regions))])
+	read := func(p world.Proc, stopped func() bool) {
+		kv := f.cluster.KV(p, kvclient.Leader)
+		for !stopped() {
+			_, _ = kv.Get(context.Background(), key)
+			p.Sleep(raceReadPause)
+		}
+	}
+
+	pause := raceWritePause
+	if f.knobs.Store.LogEntriesMax <= shortLogEntries {
+		pause = raceShortLogPause
+	}
+	write := func(p world.Proc, stopped func() bool) { f.writeUntil(p, stopped, key, 0 /* burst */, pause) }
+	return []idleClient{read, write}
 }
 
 // outageFaults returns the schedule of the outage phase, which may be empty.
@@ -118,9 +137,9 @@ func (f *idleFaults) runOutages(rng *rand.Rand) {
 	}
 
 	length := f.knobs.Elections(outageElections)
-	burst := invariants.LongLogFactor * int(f.knobs.Store.LogEntriesMax)
-	if burst > outageBurstMax {
-		burst = 0
+	burst := 0
+	if entries := f.knobs.Store.LogEntriesMax; entries <= shortLogEntries {
+		burst = invariants.LongLogFactor * int(entries)
 	}
 	regions := f.cluster.Regions()
 	order := rng.Perm(len(regions))
@@ -133,7 +152,7 @@ func (f *idleFaults) runOutages(rng *rand.Rand) {
 			f.writeUntil(p, stopped, key, burst, f.knobs.Elections(1))
 		})
 	}
-	f.inject(faults, length, writers...)
+	f.inject(faults, length, writers)
 }
 
 // An idleClient sends requests until stopped returns true. It ignores errors: a request may fail
@@ -152,9 +171,9 @@ func (f *idleFaults) writeUntil(p world.Proc, stopped func() bool, key string, b
 	}
 }
 
-// inject executes a schedule while the clients run, heals its faults, and waits until the cluster is
-// quiescent again.
-func (f *idleFaults) inject(faults nemesis.Schedule, length time.Duration, clients ...idleClient) {
+// inject executes a schedule while the clients run, and waits until the cluster is quiescent again.
+// The faults of these schedules leave nothing behind when they end, except in PD's membership.
+func (f *idleFaults) inject(faults nemesis.Schedule, length time.Duration, clients []idleClient) {
 	// A delayed message can keep a follower from noticing that its leader is gone.
 	f.observer.inv.Limits.WakeUp += faults.MessageDelayMax()
 	ended := false
@@ -167,7 +186,6 @@ func (f *idleFaults) inject(faults nemesis.Schedule, length time.Duration, clien
 		return
 	}
 
-	f.Heal()
 	if f.cluster.NeedsPDRepair() {
 		f.pd.completePD()
 	}

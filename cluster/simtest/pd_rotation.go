@@ -105,7 +105,7 @@ func (pc *pdChecks) isolatePDMember() {
 // could inform it.
 func (pc *pdChecks) checkRetired() {
 	unaware := func(m *pd.Member) bool { return !m.Removed() && !pc.cluster.IsStranded(m) }
-	if !pc.Await(func() bool { return slices.ContainsFunc(pc.cluster.Retired(), unaware) }, pdLeaderTimeout) {
+	if !pc.WaitWhile(func() bool { return slices.ContainsFunc(pc.cluster.Retired(), unaware) }, pdLeaderTimeout) {
 		pc.violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
 	}
 }

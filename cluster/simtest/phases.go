@@ -42,7 +42,7 @@ const (
 
 const (
 	// One in outageOdds of the runs with faults has long outages.
-	outageOdds = 2
+	outageOdds = 3
 	// One run in shortageOdds has a sustained fault.
 	shortageOdds = 5
 	// One in bulkOdds of the runs whose knobs allow large regions has them.

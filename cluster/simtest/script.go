@@ -111,7 +111,7 @@ func (sc script) onState(state string, region uint64, f func(world.Proc, nemesis
 }
 
 // advance runs the simulation for the duration d.
-func (sc script) advance(d time.Duration) { sc.Await(func() bool { return true }, d) }
+func (sc script) advance(d time.Duration) { sc.WaitWhile(func() bool { return true }, d) }
 
 // poll evaluates a condition at the given interval until the condition is true or the limit has
 // passed. It returns the condition's last value.
@@ -138,7 +138,7 @@ func (sc script) spawn(
 			running--
 		})
 	}
-	return func(limit time.Duration) bool { return sc.Await(func() bool { return running > 0 }, limit) }
+	return func(limit time.Duration) bool { return sc.WaitWhile(func() bool { return running > 0 }, limit) }
 }
 
 // do runs f in a proc, and waits until it returns or limit has passed.

@@ -107,7 +107,7 @@ func (q *quiescence) checkNoPendingRequests() {
 	pdHasPending := func() bool {
 		return slices.ContainsFunc(q.cluster.PDs(), func(n world.NodeID) bool { return q.w.PendingRequests(n) > 0 })
 	}
-	q.Await(func() bool { return storeHasPending() || pdHasPending() }, responseTimeout)
+	q.WaitWhile(func() bool { return storeHasPending() || pdHasPending() }, responseTimeout)
 
 	for _, n := range slices.Sorted(maps.Keys(q.observer.waiting)) {
 		q.observer.inv.CheckQueue(n, "client requests that never complete", q.observer.waiting[n], 0)
