@@ -220,8 +220,8 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 
 // transferBackoffElections is the number of election timeouts that a leader waits before it again
 // transfers leadership to a peer whose last transfer failed. In a partial partition, that peer may
-// be able to reach this leader but not a majority, and PD would immediately request the same
-// transfer again.
+// be able to reach PD but not this leader or a majority. PD would immediately request the same
+// transfer again, and each attempt blocks writes.
 const transferBackoffElections = 10
 
 // transferee records the target and tick of the last leader transfer. It is cleared once the target
@@ -233,10 +233,20 @@ type transferee struct {
 	at uint64
 }
 
-// transferRecentlyFailed reports whether a recent transfer to peer id ended with p being reelected.
+// transferRecentlyFailed reports whether a recent transfer to peer id timed out, or ended with p
+// being reelected.
 func (s *membership) transferRecentlyFailed(p *peer, id uint64) bool {
-	reelected := p.transferee.peer == id && p.electedTick > p.transferee.at
-	return reelected && s.ticks-p.electedTick < uint64(transferBackoffElections*s.cfg.ElectionTicks)
+	// A transfer to the leader itself only cancels another one.
+	if p.transferee.peer != id || id == p.meta.GetId() {
+		return false
+	}
+	backoff := uint64(transferBackoffElections * s.cfg.ElectionTicks)
+	if reelected := p.electedTick > p.transferee.at; reelected {
+		return s.ticks-p.electedTick < backoff
+	}
+	// A removed leader accepts no writes anyway, so it gains nothing by waiting.
+	timedOut := p.group.IsLeader() && !p.group.Transferring() && p.isMember()
+	return timedOut && s.ticks-p.transferee.at < backoff
 }
 
 // transferLeader starts a leader transfer. The request is not replicated, and success means only
