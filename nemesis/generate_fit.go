@@ -52,13 +52,16 @@ func (g *generator) downMax() int { return (g.stores - 1) / 2 }
 // commands. Unless some entries were dropped, the delays would add up: the patterns of later episodes
 // would lose their timing, and the last faults would be due after the end of the run. dropLate
 // estimates the delays from Family.busy, and drops the entries that would be over one election
-// time late.
+// time late. It also drops those that should have ended by then, because the faults of a repetition
+// would otherwise pile up.
 func (g *generator) dropLate(s Schedule) (kept Schedule) {
 	slices.SortStableFunc(s, func(a, b Entry) int { return cmp.Compare(a.At, b.At) })
 	// idleAt is when the runner will have dealt with all entries kept so far.
 	idleAt := time.Duration(0)
 	for _, e := range s {
-		if idleAt-e.At > g.election() {
+		lag := idleAt - e.At
+		alreadyOver := e.For > 0 && lag > e.For
+		if lag > g.election() || alreadyOver {
 			continue
 		}
 		kept = append(kept, e)

@@ -53,6 +53,8 @@ func GenerateOutages(rng *rand.Rand, families []Family, duration time.Duration, 
 	g.episodeEnd = g.end
 	g.episodeEntriesMax = 2 * outageFaultsMax
 	faults := g.independent(g.subset(instantaneous), from)
+	// A conditional fault, or its cause, may still have one.
+	faults = slices.DeleteFunc(faults, func(e Entry) bool { return e.For > 0 })
 	return append(s, g.dropLate(faults)...)
 }
 

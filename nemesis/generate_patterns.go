@@ -241,12 +241,25 @@ func (g *generator) outage(all []Family, from time.Duration) Schedule {
 // the families have none, or if the system cannot spare a node.
 func (g *generator) randomAbsence(all []Family) (f Fault) {
 	if g.downMax() > 0 {
-		f = g.faultOn(all, g.rng.IntN(g.stores), func(f Fault) bool { return isAbsence(f) || stallsDisk(f) })
+		f = g.randomStoreAbsence(all)
 	}
 	if g.opts.PDs > 2 && (f == nil || g.oneIn(pdOutageOdds)) {
 		return cmp.Or(g.matchingFault(all, isPDAbsence), f)
 	}
 	return f
+}
+
+// randomStoreAbsence returns a fault that makes a random store absent, or nil. It ignores the
+// families' weights, because a system detects each kind of absence with a mechanism of its own.
+func (g *generator) randomStoreAbsence(all []Family) Fault {
+	store := g.rng.IntN(g.stores)
+	isWanted := func(f Fault) bool { return isAbsence(f) || stallsDisk(f) }
+	for _, i := range g.rng.Perm(len(all)) {
+		if f := g.faultOn(all[i:i+1], store, isWanted); f != nil {
+			return f
+		}
+	}
+	return nil
 }
 
 // stallsDisk reports whether a fault blocks all syncs. The node then still sends messages, but cannot
@@ -257,7 +270,7 @@ func stallsDisk(f Fault) bool {
 }
 
 // In one of pdOutageOdds outages, the absent node is a member of PD, if PD can spare one.
-const pdOutageOdds = 3
+const pdOutageOdds = 4
 
 // isPDAbsence reports whether a fault keeps one member of PD from taking part while it lasts.
 func isPDAbsence(f Fault) bool {

@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,21 +85,29 @@ func TestPatternsUseOnlyEnabledFamilies(t *testing.T) {
 	}
 }
 
+// TestRaceCausesItsConditions checks that in an episode of races, each conditional fault is followed
+// by the operation that it waits for, and that disk faults slow down all stores.
 func TestRaceCausesItsConditions(t *testing.T) {
 	t.Parallel()
 	opts := Options{States: storeOptions.States}
-	g := newGenerator(rand.New(rand.NewPCG(1, 1)), 10*time.Second, 5, opts)
-	s := g.race(mustParseFamilies(t, "when,disk"), 0)
+	g := newGenerator(rand.New(rand.NewPCG(1, 1)), 20*time.Second, 5, opts)
+	s := g.races(mustParseFamilies(t, "conf-change,when,disk"), 0)
 
-	disks := s[0].Fault.(Disk)
-	require.Equal(t, everyStore, disks.Nodes)
-	require.Positive(t, disks.Slow)
-	require.Equal(t, g.end, s[0].For)
-	require.Greater(t, len(s), 5)
-	for pair := range slices.Chunk(s[1:], 2) {
-		require.IsType(t, When{}, pair[0].Fault)
-		require.Equal(t, ShrinkRegion, pair[1].Fault.(ConfChange).Kind)
+	conditions := 0
+	slowdowns := 0
+	for i, e := range s {
+		switch f := e.Fault.(type) {
+		case When:
+			conditions++
+			require.Equal(t, ShrinkRegion, s[i+1].Fault.(ConfChange).Kind)
+		case Disk:
+			slowdowns++
+			require.Equal(t, everyStore, f.Nodes)
+			require.Positive(t, f.Slow)
+		}
 	}
+	require.Greater(t, conditions, 5)
+	require.Positive(t, slowdowns)
 }
 
 func TestGenerateOutages(t *testing.T) {
@@ -118,6 +125,7 @@ func TestGenerateOutages(t *testing.T) {
 			require.Greater(t, e.At, long.At)
 			require.Less(t, e.end(), long.end())
 			require.Zero(t, traitsOf(e.Fault)&losesReplicas, "%v", e)
+			require.Zero(t, e.For, "healing %v could end the absence", e)
 		}
 		absences[FamilyOf(long.Fault)] = true
 	}
@@ -131,13 +139,43 @@ func TestDropLate(t *testing.T) {
 	s, err := ParseSchedule("+2s split region(3)\n" +
 		"+1s for 1s deposed-leader transfer region(0)\n" +
 		"+1.1s split region(1)\n" +
+		"+2.3s for 0.05s kill store(3)\n" +
 		"+5s for 1s kill store(1)\n" +
 		"+5s for 1s kill store(2)\n")
 	require.NoError(t, err)
 	g := newGenerator(nil, 10*time.Second, 5, Options{})
-	// The first split would wait for over one election time. Kills do not block the runner.
+	// The first split would wait for over one election time, and the first kill for longer than
+	// it lasts. Kills do not block the runner.
 	require.Equal(t, "+1.000s for 1.000s deposed-leader transfer region(0)\n"+
 		"+2.000s split region(3)\n"+
 		"+5.000s for 1.000s kill store(1)\n"+
 		"+5.000s for 1.000s kill store(2)\n", g.dropLate(s).String())
+}
+
+// TestRacesAimAtOneRegion checks that a race has its operation in the requested region, that its
+// interruption waits before the operation starts, and that it uses only the enabled families.
+func TestRacesAimAtOneRegion(t *testing.T) {
+	t.Parallel()
+	const region = 7
+	generate := func(seed uint64, list string) Schedule {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		return GenerateRace(rng, mustParseFamilies(t, list), region, 3*time.Second, 5 /* stores */, storeOptions)
+	}
+	operation := Entry{At: raceLead, Fault: ConfChange{Kind: ShrinkRegion, Region: region}}
+	seen := map[string]bool{}
+	for seed := range uint64(50) {
+		require.Empty(t, generate(seed, "when,kill"), "these families have no operation")
+		require.Equal(t, Schedule{operation}, generate(seed, "conf-change"))
+
+		race := generate(seed, "conf-change,when,disk,restart,kill")
+		require.Contains(t, race, operation)
+		for _, e := range race {
+			seen[FamilyOf(e.Fault)] = true
+			if when, ok := e.Fault.(When); ok {
+				require.Equal(t, "second-voter-removing", when.Cond.State)
+				require.Less(t, e.At, operation.At)
+			}
+		}
+	}
+	require.Len(t, seen, 5, "every enabled family takes part")
 }

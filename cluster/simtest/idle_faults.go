@@ -39,8 +39,8 @@ const (
 	// outageElections is the length of the outage phase in election timeouts. Its longest outage
 	// then exceeds the limits of all liveness invariants.
 	outageElections = 3*invariants.LeaderlessMax + 6
-	// outageWriters is the number of regions that are written to. The others hibernate.
-	outageWriters = 2
+	// outageBursts is the number of regions whose logs are made to exceed their limit.
+	outageBursts = 2
 )
 
 // shortLogEntries is the largest limit of a Raft log that these phases exceed on purpose. A higher
@@ -126,7 +126,7 @@ func (f *idleFaults) outageFaults(rng *rand.Rand) nemesis.Schedule {
 	return nemesis.GenerateOutages(rng, f.families(), f.knobs.Elections(outageElections), f.cfg.Stores, *f.FaultOptions)
 }
 
-// runOutages makes a node absent twice, and writes to some random regions during the second outage.
+// runOutages makes a node absent twice, and writes to some regions during the second outage.
 func (f *idleFaults) runOutages(rng *rand.Rand) {
 	faults := f.outageFaults(rng)
 	if len(faults) == 0 {
@@ -137,15 +137,14 @@ func (f *idleFaults) runOutages(rng *rand.Rand) {
 	}
 
 	length := f.knobs.Elections(outageElections)
-	burst := 0
-	if entries := f.knobs.Store.LogEntriesMax; entries <= shortLogEntries {
-		burst = invariants.LongLogFactor * int(entries)
-	}
-	regions := f.cluster.Regions()
-	order := rng.Perm(len(regions))
+	logEntries := int(f.knobs.Store.LogEntriesMax)
 	var writers []idleClient
-	for _, i := range order[:min(outageWriters, len(order))] {
-		key := f.cluster.FirstKey(regions[i])
+	for i, region := range f.oneRegionPerLeader() {
+		burst := 0
+		if i < outageBursts && logEntries <= shortLogEntries {
+			burst = invariants.LongLogFactor * logEntries
+		}
+		key := f.cluster.FirstKey(region)
 		writers = append(writers, func(p world.Proc, stopped func() bool) {
 			// The regions must still hibernate when the long outage begins, after a third of the phase.
 			p.Sleep(length/3 + f.knobs.WakeUpMax())
@@ -153,6 +152,18 @@ func (f *idleFaults) runOutages(rng *rand.Rand) {
 		})
 	}
 	f.inject(faults, length, writers)
+}
+
+// oneRegionPerLeader returns the first region that each store leads, in key order.
+func (f *idleFaults) oneRegionPerLeader() (regions []nemesis.Region) {
+	seen := map[world.NodeID]bool{}
+	for _, r := range f.cluster.Regions() {
+		if !seen[r.Leader] {
+			seen[r.Leader] = true
+			regions = append(regions, r)
+		}
+	}
+	return regions
 }
 
 // An idleClient sends requests until stopped returns true. It ignores errors: a request may fail

@@ -98,7 +98,7 @@ func (r *run) outagePhases() []phase {
 	testsShortage := shortageRand.IntN(shortageOdds) == 0 || r.shortages.forced != nil
 	shortage := func() { r.shortages.runSustainedFault(shortageRand) }
 	return []phase{
-		{name: "leader-removal", selected: small, run: r.outage(r.prober.removeLeader)},
+		{name: "leader-removal", selected: small && r.cfg.isEveryThirdSeed(), run: r.outage(r.prober.removeLeader)},
 		{
 			name:     "races",
 			selected: testsFaults,
@@ -127,12 +127,16 @@ func (r *run) finalPhases() []phase {
 	bulkRand := r.cfg.rand(bulkStream)
 	testsBulk := allowsBulk && (bulkRand.IntN(bulkOdds) == 0 || r.bulk.forced)
 
+	// The phase waits for several periods of reclaiming, so it is slow unless those are short.
+	reclaimsSoon := k.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
+	testsIdleDisks := bounded && (reclaimsSoon || r.cfg.isEveryThirdSeed())
+
 	small := r.cfg.Regions <= knobs.ManyRegions
 	disasterRand := r.cfg.rand(disasterStream)
 	testsDisaster := small && (r.forcedDisaster || disasterRand.IntN(disasterOdds) == 0)
 	return []phase{
 		{name: "write-costs", selected: bounded, run: r.costs.measureWrites},
-		{name: "idle-disks", selected: bounded, run: r.outage(r.costs.measureIdleDisks)},
+		{name: "idle-disks", selected: testsIdleDisks, run: r.outage(r.costs.measureIdleDisks)},
 		{name: "bulk", selected: testsBulk, run: func() { r.bulk.fillRegions(bulkRand) }},
 		{name: "disaster", selected: testsDisaster, run: r.outage(func() { runDisaster(r.script, disasterRand) })},
 	}

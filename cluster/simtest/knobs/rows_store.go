@@ -189,7 +189,7 @@ func (k *Knobs) bufferStreams() []knobStream {
 				name:  "buffers.reclaim-ticks",
 				group: "buffers",
 				set:   "buffers",
-				knob:  newKnob(&s.ReclaimTicks, oneIn(2, doubled(5, 4))),
+				knob:  newKnob(&s.ReclaimTicks, oneIn(4, doubled(5, 4))),
 			},
 			{
 				name:  "buffers.idle-log",
