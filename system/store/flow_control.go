@@ -155,6 +155,7 @@ func (s *operations) rejectWhileStalled(ev *world.Event) {
 			s.replyError(&req, nil, region.BusyWithBackoff("disk is stalled", storeBackoff))
 		}
 	case world.EventTimer:
+		s.hibernator.missedTicks++
 		s.out.After(s.cfg.TickInterval, tokenTick)
 	}
 }
