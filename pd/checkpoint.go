@@ -43,10 +43,13 @@ type checkpoints struct {
 	overtakenRound uint64
 }
 
-// checkNotOvertaken returns a retryable error from the moment that a store names a checkpoint
-// beyond the applied index. Either this leader was deposed, or the log has lost committed entries,
-// because members have voted with empty or restored disks. It would then allocate IDs and
-// timestamps again. Refused requests write nothing, so the log stays behind until PD is rebuilt.
+// checkNotOvertaken returns a retryable error once any store has reported a checkpoint beyond this
+// leader's applied index. Requests that list members or stores are exempt.
+//
+// Such a report has two possible causes: this leader was deposed, or the log has lost committed
+// entries because members have voted with empty or restored disks. [Member.Outdated] distinguishes
+// them. A PD that has lost entries would allocate duplicate IDs and timestamps. Refused requests
+// write nothing, so its log cannot catch up with the checkpoint and hide the loss.
 func (m *Member) checkNotOvertaken(req *ordealpb.PDRequest) error {
 	c := &m.checkpoints
 	if c.overtakenRound == 0 && req.GetCheckpoint().GetIndex() > m.rep.applied.Index {
@@ -87,7 +90,7 @@ func (m *Member) newerCheckpoint(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint
 	return c.current
 }
 
-// isWorthSaving reports whether stores need the checkpoint next although they have the one before.
+// isWorthSaving reports whether next differs enough from before that stores must save it.
 func isWorthSaving(before, next *ordealpb.PDCheckpoint) bool {
 	return next.GetIdBound() >= before.GetIdBound()+checkpointIDStep ||
 		next.GetTimestampBound() >= before.GetTimestampBound()+checkpointTimeStep ||

@@ -8,7 +8,16 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-// fastPrewrite prewrites keys for transaction 5, whose primary is a, on a leader that has read at maxTS.
+// The highest timestamps at which a leader has served a read.
+const (
+	// unknownRead is that of a new leader, which must decline to choose a commit timestamp.
+	unknownRead = 0
+	firstRead   = 10
+	laterRead   = 20
+)
+
+// fastPrewrite prewrites keys for transaction 5, whose primary is a, on a leader that has read at
+// maxTS.
 func fastPrewrite(
 	t *testing.T, data memSnapshot, onePhase bool, maxTS uint64, keys ...string,
 ) *kvrpcpb.PrewriteResponse {
@@ -30,28 +39,34 @@ func fastPrewrite(
 func TestOnePhaseCommitIsIdempotent(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
-	require.EqualValues(t, 11, fastPrewrite(t, data, true /* onePhase */, 10, "a", "b").GetOnePcCommitTs())
-	require.EqualValues(t, 11, fastPrewrite(t, data, true /* onePhase */, 20, "a", "b").GetOnePcCommitTs())
-	require.EqualValues(t, 11, fastPrewrite(t, data, false /* onePhase */, 0, "b").GetMinCommitTs(),
-		"a retry after a split")
+	first := fastPrewrite(t, data, true /* onePhase */, firstRead, "a", "b")
+	require.EqualValues(t, firstRead+1, first.GetOnePcCommitTs())
+
+	retry := fastPrewrite(t, data, true /* onePhase */, laterRead, "a", "b")
+	require.EqualValues(t, firstRead+1, retry.GetOnePcCommitTs())
+
+	retryAfterSplit := fastPrewrite(t, data, false /* onePhase */, unknownRead, "b")
+	require.EqualValues(t, firstRead+1, retryAfterSplit.GetMinCommitTs())
 }
 
 func TestDeclinedCommitStaysDeclined(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
-	for _, maxTS := range []uint64{0, 10} {
+	for _, maxTS := range []uint64{unknownRead, firstRead} {
 		resp := fastPrewrite(t, data, true /* onePhase */, maxTS, "a", "b")
 		require.Empty(t, resp.GetErrors())
-		require.Zero(t, resp.GetOnePcCommitTs()+resp.GetMinCommitTs())
+		require.Zero(t, resp.GetOnePcCommitTs())
+		require.Zero(t, resp.GetMinCommitTs())
 	}
 }
 
 func TestAsyncCommitIsDecidedByAllKeys(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}
-	require.EqualValues(t, 11, fastPrewrite(t, data, false /* onePhase */, 10, "a").GetMinCommitTs())
-	require.EqualValues(t, 11, fastPrewrite(t, data, false /* onePhase */, 0, "a").GetMinCommitTs(),
-		"a new leader must not decline a retry")
+	first := fastPrewrite(t, data, false /* onePhase */, firstRead, "a")
+	require.EqualValues(t, firstRead+1, first.GetMinCommitTs())
+	retry := fastPrewrite(t, data, false /* onePhase */, unknownRead, "a")
+	require.EqualValues(t, firstRead+1, retry.GetMinCommitTs(), "a new leader must not decline a retry")
 
 	status := execute[*kvrpcpb.CheckTxnStatusResponse](t, data, &kvrpcpb.CheckTxnStatusRequest{
 		PrimaryKey:    []byte("a"),

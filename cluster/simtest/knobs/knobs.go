@@ -73,7 +73,7 @@ type Knobs struct {
 	TurnDelay time.Duration
 	// Traffic shapes the workload.
 	Traffic workloads.Knobs
-	// Burst slows clients down between faults.
+	// Burst makes clients run at full speed only around faults, and pause in between.
 	Burst bool
 	// PDCalls enables a client that sends generated requests to PD.
 	PDCalls bool
@@ -89,7 +89,8 @@ type Knobs struct {
 	StartLoss float64
 	// LateSnapshots makes stores generate snapshots in the middle of a step.
 	LateSnapshots bool
-	// Impatience gives one in n calls of the most impatient clients a short deadline; 0 means none.
+	// Impatience bounds the share of calls that get a short deadline: at most one in Impatience of
+	// each client. 0 means none.
 	Impatience int
 	// Cold stops the traffic to one key range during a fault.
 	Cold bool
@@ -234,6 +235,7 @@ func (k *Knobs) resolve(cfg Params, production []string) {
 	if k.LateSnapshots {
 		s.EntriesInFlightMax = 1
 	}
+	// EntriesInFlightMax is not a snapshot setting, so it stays even if those have production values.
 	if slices.Contains(production, "snapshots") {
 		k.LateSnapshots = false
 	}
@@ -340,8 +342,8 @@ func (k *Knobs) SplitsSmall() bool {
 }
 
 // ClusterConfig returns the configuration of the run's cluster.
-func (k Knobs) ClusterConfig(cfg Params) cluster.Config {
-	k.SplitKeys = workloads.SplitKeys(cfg.Regions)
+func (k Knobs) ClusterConfig(params Params) cluster.Config {
+	k.SplitKeys = workloads.SplitKeys(params.Regions)
 	k.Labels = k.labelsOf
 	return k.Config
 }
