@@ -139,7 +139,7 @@ const noExitOdds = 4
 // families that remain. Those faults mask other bugs: a restart erases wrong state in memory and
 // closes the clients' streams.
 func (g *generator) omitExits(all []Family) []Family {
-	g.noExits = g.opts.supports(needProcesses) && len(all) > fewFamilies && g.oneIn(noExitOdds)
+	g.noExits = g.opts.supports(needProcesses) && g.oneIn(noExitOdds)
 	remaining := filter(all, func(f Family) bool { return !g.noExits || g.fault(f) != nil })
 	if len(remaining) > 0 {
 		return remaining

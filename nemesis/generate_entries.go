@@ -34,7 +34,7 @@ func (g *generator) entryOf(f Fault, at time.Duration, length lengthFunc) (e Ent
 	if e.Fault == nil {
 		return e, false
 	}
-	remaining := g.end - at
+	remaining := g.faultsEnd() - at
 	if w, waits := e.Fault.(delayedFault); waits {
 		e.Fault, ok = w.fit(g, remaining)
 		if !ok {
@@ -55,6 +55,15 @@ func (g *generator) entryOf(f Fault, at time.Duration, length lengthFunc) (e Ent
 	}
 	g.timedEntries = append(g.timedEntries, e)
 	return e, true
+}
+
+// faultsEnd returns the time by which a fault of the current episode must end. In a system with a
+// single group, a fault that outlasted its episode would take the quorum from the next pattern.
+func (g *generator) faultsEnd() time.Duration {
+	if g.isSharded() {
+		return g.end
+	}
+	return g.episodeEnd
 }
 
 // randomLength returns a log-uniform duration in [low, high], capped at the remaining time.

@@ -12,7 +12,8 @@ import (
 //   - ambient faults, which are mild and last for the whole episode;
 //   - an opening fault, which needs a healthy system;
 //   - the faults of one pattern; see generate_patterns.go;
-//   - independent faults from a subset of the families. Only these may outlast the episode.
+//   - independent faults from a subset of the families. In a sharded system, they may outlast the
+//     episode.
 
 const (
 	// episodeElectionsMin and episodeElectionsMax bound the length of a run's episodes, in election

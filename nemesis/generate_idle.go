@@ -24,8 +24,8 @@ func GenerateRace(
 // outageFaultsMax bounds the expected number of independent faults in GenerateOutages.
 const outageFaultsMax = 4
 
-// GenerateOutages generates a schedule in which one node is absent twice: for a sixth of the
-// duration, and then for its last two thirds. The first outage shows whether a second one is handled
+// GenerateOutages generates a schedule in which one fault makes a node absent twice: for a sixth of
+// the duration, and then for its last two thirds. The first outage shows whether a second one is handled
 // like it. A few independent faults occur early in the second, so that the system must complete
 // their work without the node. It returns nil if the families cannot make a node absent.
 func GenerateOutages(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) Schedule {
