@@ -10,6 +10,7 @@ import (
 	"ordeal/checker/objects"
 	"ordeal/checker/revision"
 	"ordeal/checker/txn"
+	"ordeal/nemesis"
 	"ordeal/world/sim"
 )
 
@@ -123,7 +124,10 @@ func (s *Session) Conclude(stoppedEarly bool) {
 	if s.missedUpgrade() {
 		s.markInconclusive(KindNoUpgrade, nil)
 	}
-	tookEffect := slices.ContainsFunc(s.faults(), func(f Fault) bool { return f.TookEffect })
+	// Late faults do not count, because no client of the workload has seen them.
+	tookEffect := slices.ContainsFunc(s.Records, func(r nemesis.Record) bool {
+		return r.TookEffect && r.Index < len(s.Schedule)
+	})
 	wantsFaults := s.Config.Schedule != "" || s.Nemesis != noFaults
 	if wantsFaults && !tookEffect {
 		s.markInconclusive(KindNoFaults, nil)

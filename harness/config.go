@@ -111,7 +111,8 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// WithSchedule returns c with exactly the given faults, which may be none.
+// WithSchedule returns c with exactly the given faults during the workload, which may be none. Late
+// faults still come from the seed and c.Nemesis, unless text is empty.
 func (c Config) WithSchedule(text string) Config {
 	c.Schedule = text
 	if text == "" {

@@ -186,7 +186,8 @@ func (f *idleFaults) writeUntil(p world.Proc, stopped func() bool, key string, b
 // The faults of these schedules leave nothing behind when they end, except in PD's membership.
 func (f *idleFaults) inject(faults nemesis.Schedule, length time.Duration, clients []idleClient) {
 	// A delayed message can keep a follower from noticing that its leader is gone.
-	f.observer.inv.Limits.WakeUp += faults.MessageDelayMax()
+	limits := &f.observer.inv.Limits
+	limits.WakeUp = max(limits.WakeUp, f.knobs.WakeUpMax()+faults.MessageDelayMax())
 	ended := false
 	wait := f.spawn(cluster.ProbeNode, "idle-client", len(clients), func(p world.Proc, i int) {
 		clients[i](p, func() bool { return ended })

@@ -33,6 +33,7 @@ type phase struct {
 // These random streams first decide whether a run has a phase, and then supply the phase's own
 // choices.
 const (
+	removalStream  = 0x4e30
 	raceStream     = 0x4ace
 	outageStream   = 0x07a6e
 	shortageStream = 0x5407
@@ -41,6 +42,8 @@ const (
 )
 
 const (
+	// One run in removalOdds removes a region's leader.
+	removalOdds = 3
 	// One in outageOdds of the runs with faults has long outages.
 	outageOdds = 3
 	// One run in shortageOdds has a sustained fault.
@@ -90,6 +93,8 @@ func (r *run) pdPhases() []phase {
 // outagePhases returns the phases that inject faults into stores, and then compare the replicas.
 func (r *run) outagePhases() []phase {
 	small := r.cfg.Regions <= knobs.ManyRegions
+	removalRand := r.cfg.rand(removalStream)
+	testsRemoval := small && removalRand.IntN(removalOdds) == 0
 	testsFaults := small && len(r.cfg.Nemesis) > 0
 	raceRand := r.cfg.rand(raceStream)
 	outageRand := r.cfg.rand(outageStream)
@@ -98,7 +103,7 @@ func (r *run) outagePhases() []phase {
 	testsShortage := shortageRand.IntN(shortageOdds) == 0 || r.shortages.forced != nil
 	shortage := func() { r.shortages.runSustainedFault(shortageRand) }
 	return []phase{
-		{name: "leader-removal", selected: small && r.cfg.isEveryThirdSeed(), run: r.outage(r.prober.removeLeader)},
+		{name: "leader-removal", selected: testsRemoval, run: r.outage(func() { r.prober.removeLeader(removalRand) })},
 		{
 			name:     "races",
 			selected: testsFaults,

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"ordeal/harness"
@@ -13,14 +14,14 @@ import (
 var checkLeaderRemoval = phaseCheck("leader cannot be removed",
 	"A leader that is being removed transfers leadership first.")
 
-// removeLeader checks that an operator can remove the leader of a region. Faults request such
-// removals too, but cannot demand that they succeed.
-func (pr *prober) removeLeader() {
+// removeLeader checks that an operator can remove the leader of a random region. Faults request
+// such removals too, but cannot demand that they succeed.
+func (pr *prober) removeLeader(rng *rand.Rand) {
 	regions := pr.cluster.Regions()
 	if len(regions) == 0 {
 		return
 	}
-	r := regions[pr.cfg.randSeed()%uint64(len(regions))]
+	r := regions[rng.IntN(len(regions))]
 	i := slices.IndexFunc(r.Peers, func(m nemesis.Peer) bool { return m.Store == r.Leader })
 	if len(r.Peers) < 2 || i < 0 {
 		return

@@ -230,3 +230,26 @@ func TestPDNamesARemovedPeer(t *testing.T) {
 	require.NoError(t, err)
 	requireOK(t, cfg)
 }
+
+// TestLateFaultsDoNotConcludeARun checks that a schedule without any effect gives INCONCLUSIVE,
+// although the races after healing take effect.
+func TestLateFaultsDoNotConcludeARun(t *testing.T) {
+	t.Parallel()
+	cfg := simtest.Config{
+		Workload: "register",
+		Seed:     1,
+		Duration: time.Second,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  4,
+		Clients:  2,
+		Nemesis:  []string{"transfer-leader"},
+		Defaults: []string{"net", "disk", "sizes", "pd"},
+		Schedule: "+0.1s conf-change add region(0) on(0)\n", // every store already has a replica
+	}
+	s, err := simtest.Execute(cfg.Encode())
+	require.NoError(t, err)
+	require.False(t, s.Faults[0].TookEffect)
+	require.True(t, s.Faults[1].TookEffect, "the first race")
+	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
+}
