@@ -232,7 +232,9 @@ func (d *disaster) settleAfterDisaster() {
 		d.must(err, "add a store")
 	}
 
-	limit := settleTimeout + 2*d.copyTime // regions may have moved since, and streams may restart
+	// With slow snapshots, the ledger's own writes may take longer to copy than all earlier data.
+	copyTime := d.copyTime + d.sendTime(d.ledger.size())
+	limit := settleTimeout + 2*copyTime // regions may have moved since, and streams may restart
 	blocker := ""
 	d.poll(limit, idlePollInterval, func() bool {
 		blocker = cmp.Or(d.cluster.QuiescenceBlocker(), d.cluster.PDViewDiff())

@@ -108,6 +108,11 @@ func (l *ledger) newKey(rng *rand.Rand) string {
 	return fmt.Sprintf("%sledger/%016x", l.prefixes[rng.IntN(len(l.prefixes))], rng.Uint64())
 }
 
+// size returns the bytes of all keys and values that may have been written.
+func (l *ledger) size() uint64 {
+	return xslices.Sum(l.entries, func(e *ledgerEntry) uint64 { return 2 * uint64(len(e.key)) })
+}
+
 // write runs one client until the phase stops it.
 func (l *ledger) write(p world.Proc, _ int) {
 	kv := l.cluster.KV(p, kvclient.Leader)

@@ -47,6 +47,11 @@ func (rs *runState) hasViolation() bool {
 // are new.
 func (rs *runState) snapshotTime() time.Duration {
 	bytes := xslices.Sum(rs.cluster.PD().Regions(), func(x *core.RegionInfo) uint64 { return x.ApproximateSize })
+	return rs.sendTime(bytes)
+}
+
+// sendTime is like snapshotTime for the given amount of data.
+func (rs *runState) sendTime(bytes uint64) time.Duration {
 	ticks := bytes * uint64(rs.cfg.Replicas) / uint64(rs.knobs.Store.SnapshotBytesPerTick)
 	return time.Duration(ticks) * rs.knobs.Store.TickInterval
 }
