@@ -43,7 +43,7 @@ const SimIdleBytes = 16 << 10
 var simLogSizes = logSizes{
 	Options:      wal.Options{SegmentBytes: 64 << 10, FreeMax: 4},
 	GarbageBytes: 128 << 10,
-	MoveBytes:    32 << 10,
+	MoveBytes:    2 << 10,
 	IdleBytes:    SimIdleBytes,
 }
 
