@@ -57,19 +57,13 @@ func (p *Plan) IsEmpty() bool { return len(p.Stores) == 0 && len(p.Ranges) == 0 
 // Preview returns the plan that Run would execute now, and changes nothing. It returns an error if
 // a named store is unknown or alive, or if any other store does not respond.
 func (r *Removal) Preview() (*Plan, error) {
-	all, err := r.Client.Stores()
+	stores, err := r.unremovedStores()
 	if err != nil {
 		return nil, err
 	}
-	plan := &Plan{}
-	for _, s := range all {
-		if slices.Contains(r.Failed, s.GetId()) && s.GetState() != metapb.StoreState_Tombstone {
-			plan.Stores = append(plan.Stores, s.GetId())
-		}
-	}
 	// The first probe spares the wait for PD's refusal. The second finds a store that cannot reach
 	// PD.
-	if err := r.probe(plan.Stores); err != nil {
+	if err := r.probe(stores); err != nil {
 		return nil, err
 	}
 
@@ -78,6 +72,12 @@ func (r *Removal) Preview() (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A PD that is being rebuilt may have learned of the stores only since they were first listed.
+	stores, err = r.unremovedStores()
+	if err != nil {
+		return nil, err
+	}
+	plan := &Plan{Stores: stores}
 	s, err := r.survey(0, state)
 	if err != nil {
 		return nil, err
@@ -89,6 +89,21 @@ func (r *Removal) Preview() (*Plan, error) {
 		plan.Ranges = append(plan.Ranges, c.ranges...)
 	}
 	return plan, nil
+}
+
+// unremovedStores returns the failed stores that PD knows, and that are not tombstones yet.
+func (r *Removal) unremovedStores() ([]uint64, error) {
+	all, err := r.Client.Stores()
+	if err != nil {
+		return nil, err
+	}
+	var ids []uint64
+	for _, s := range all {
+		if slices.Contains(r.Failed, s.GetId()) && s.GetState() != metapb.StoreState_Tombstone {
+			ids = append(ids, s.GetId())
+		}
+	}
+	return ids, nil
 }
 
 // probe returns an error if one of the stores responds.
