@@ -16,8 +16,11 @@ import (
 const (
 	// raceElections is how long the faults that accompany the operation last, in election times.
 	raceElections = 2
-	// raceLead is the time by which those faults precede the operation, so that some writes are
-	// already affected. It is scaled to the target's pace.
+	// raceInterruptionMax bounds the duration of an interruption, in election times. It lets the other
+	// stores elect a leader, finish the operation and compact their logs.
+	raceInterruptionMax = 10
+	// raceLead is the time by which the other faults precede the operation, so that some writes
+	// are already affected. It is scaled to the target's pace.
 	raceLead = 20 * time.Millisecond
 	// raceSyncMin and raceSyncMax bound the delay of each sync during a race.
 	raceSyncMin = 15 * time.Millisecond
@@ -56,14 +59,15 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 	defer func() { g.pinnedRegion = nil }()
 
 	length := raceElections * g.election()
-	// add appends f unless it is nil, or is not possible at this time.
-	add := func(f Fault, at time.Duration) {
+	// add appends f unless it is nil, or is not possible at this time. lasts applies only if f has a
+	// duration.
+	add := func(f Fault, at, lasts time.Duration) {
 		if f == nil || !includes(all, FamilyOf(f)) || !g.allows(f) {
 			return
 		}
 		e := Entry{At: at, Fault: f}
 		if hasDuration(f) {
-			e.For = length - time.Millisecond // the next race must not overlap it
+			e.For = lasts
 			if e.end() > g.end || !g.fits(e) {
 				return
 			}
@@ -72,15 +76,16 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 		s = append(s, e)
 	}
 
-	add(g.raceBackground(all), at)
+	add(g.raceBackground(all), at, length-time.Millisecond) // the next race must not overlap it
 	if !g.oneIn(raceUninterruptedOdds) {
-		add(When{Cond: Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}, at)
+		interruption := When{Cond: Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}
+		add(interruption, at, g.logUniform(length, raceInterruptionMax*g.election()))
 	}
 	start := at + g.pace.scale(raceLead)
-	add(g.cause(state.By), start)
+	add(g.cause(state.By), start, 0 /* lasts */)
 	if g.oneIn(raceRestartOdds) {
 		// The runner injects it as soon as the operation has returned.
-		add(Restart{Nodes: g.leader(), Times: 1}, start)
+		add(Restart{Nodes: g.leader(), Times: 1}, start, 0 /* lasts */)
 	}
 	return s
 }

@@ -20,7 +20,7 @@ const (
 	// racesPerRun is the number of races. The cluster must become quiescent after each.
 	racesPerRun = 4
 	// raceDuration bounds the schedule of one race.
-	raceDuration = 3 * time.Second
+	raceDuration = 5 * time.Second
 	// raceRegionsMax bounds the index of a race's region. Indexes wrap around.
 	raceRegionsMax = 64
 	// One in raceUnloadedOdds races has no clients, so that its region can hibernate at any point.
