@@ -24,8 +24,7 @@ const (
 	blockOtherSymbols
 	blockOtherReferences
 	blockReferenceFlags
-	// blockHash64 holds the hashes of the short content-addressed symbols, in their order.
-	blockHash64
+	_ // the hashes of the short content-addressed symbols
 	// blockHash holds the hashes of the other content-addressed symbols, in their order.
 	blockHash
 	// The three index blocks give each symbol's first entry in the three blocks that follow them;
