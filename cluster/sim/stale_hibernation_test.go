@@ -26,7 +26,9 @@ func TestHibernationOnStalledStore(t *testing.T) {
 	c, err := New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
-	w.Run(w.Now().Add(10 * time.Second))
+	// With a single barrier, stores drop messages, so PD's first leader transfer may have to wait out
+	// a backoff.
+	w.Run(w.Now().Add(30 * time.Second))
 	hibernating, all := c.CountHibernating()
 	require.Equal(t, all, hibernating)
 
@@ -57,7 +59,7 @@ func TestHibernationOnStalledStore(t *testing.T) {
 
 	w.HealDisk(stalled)
 	w.Run(w.Now().Add(500 * time.Millisecond))
-	require.Contains(t, orphans(), stalled)
+	require.NotContains(t, orphans(), stalled, "the end of a long stall wakes all peers")
 	require.InDelta(t, 500, c.Machine(stalled).ResponsiveFor.Milliseconds(), 10, "time since the stall ended")
 	w.Run(w.Now().Add(2 * time.Second))
 	require.Empty(t, orphans())

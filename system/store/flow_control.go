@@ -155,7 +155,7 @@ func (s *operations) rejectWhileStalled(ev *world.Event) {
 			s.replyError(&req, nil, region.BusyWithBackoff("disk is stalled", storeBackoff))
 		}
 	case world.EventTimer:
-		s.hibernator.missedTicks++
+		s.hibernator.recordMissedTick()
 		s.out.After(s.cfg.TickInterval, tokenTick)
 	}
 }
