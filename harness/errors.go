@@ -3,6 +3,7 @@ package harness
 import (
 	"fmt"
 	"regexp"
+	"strings"
 
 	"ordeal/checker"
 	"ordeal/workloads"
@@ -13,12 +14,15 @@ var digits = regexp.MustCompile(`\d+`)
 
 // describeErrors returns a warning if more than half of the operations did not succeed, and ""
 // otherwise. Such a history can hardly show a violation. It ignores attempts to acquire a lock,
-// most of which fail by design, and writes that the protocol never confirms.
+// most of which fail by design, writes that the protocol never confirms, and withheld requests.
 func describeErrors(h *checker.History) string {
 	total := 0
 	var errs []string
 	for _, op := range checker.Each(h) {
 		if op.Kind == checker.Acquire || op.Err == workloads.ErrUnconfirmed.Error() {
+			continue
+		}
+		if strings.Contains(op.Err, workloads.ErrWithheld.Error()) {
 			continue
 		}
 		total++

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/workloads"
 )
 
 func TestDescribeErrors(t *testing.T) {
@@ -16,6 +17,7 @@ func TestDescribeErrors(t *testing.T) {
 		{Kind: checker.Get, Outcome: checker.Ok},
 		{Kind: checker.Acquire, Outcome: checker.Failed, Err: "the lock is held"},
 		{Kind: checker.Put, Outcome: checker.Unknown, Err: "timeout"},
+		{Kind: checker.Put, Outcome: checker.Failed, Err: "put: " + workloads.ErrWithheld.Error()},
 		{Kind: checker.Put, Outcome: checker.Failed, Err: "n1 is not the leader"},
 	}}
 	require.Empty(t, describeErrors(h))

@@ -12,6 +12,7 @@ import (
 	"ordeal/system/kvclient"
 	"ordeal/system/kvclient/multiplex"
 	"ordeal/system/mvcc"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -48,7 +49,7 @@ func (h *habitCaller) CallStore(to world.Addr, call wire.Call, timeout time.Dura
 	isCold := func(key []byte) bool { return h.Cold(h.admin.Boundary(key)) }
 	if h.Cold != nil && slices.ContainsFunc(keysOfCall(call), isCold) {
 		resp := multiplex.Result(call, wire.KindOf(call).Response.New().Interface())
-		resp.Error = "not sent: the test keeps this key range cold"
+		resp.Error = workloads.ErrWithheld.Error()
 		return resp, nil
 	}
 	return withDeadline(h, timeout, func(d time.Duration) (*ordealpb.Response, error) {
