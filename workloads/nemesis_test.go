@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -33,6 +34,7 @@ var notInTests = []string{"until-fail", "known", "for", "shrink", "replay", "rep
 // defaults.
 func TestMain(m *testing.M) {
 	runner.Child()
+	debug.SetGCPercent(400) // simulations allocate much and keep little
 	flagsSet := false
 	for _, name := range driver.FlagsExcept(storeDriver.FlagSet, notInTests...) {
 		set := func(value string) error { flagsSet = true; return storeDriver.FlagSet.Set(name, value) }

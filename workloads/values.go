@@ -37,8 +37,19 @@ func pad(tag string, size int) string {
 // For example, "c3-17+c3-17c3" becomes "c3-17+7".
 func short(value string) string {
 	tag, filling, padded := strings.Cut(value, "+")
-	if !padded || tag == "" || pad(tag, len(value)) != value {
+	if !padded || tag == "" || !repeats(filling, tag) {
 		return value
 	}
 	return fmt.Sprintf("%s+%d", tag, len(filling))
+}
+
+// repeats reports whether filling consists of repetitions of tag, of which the last may be cut
+// short. An empty filling does not.
+func repeats(filling, tag string) bool {
+	if len(filling) <= len(tag) {
+		return filling != "" && strings.HasPrefix(tag, filling)
+	}
+	// A string has the period n if it is unchanged by a shift of n bytes.
+	shifted, startsWithTag := strings.CutPrefix(filling, tag)
+	return startsWithTag && strings.HasPrefix(filling, shifted)
 }

@@ -66,7 +66,7 @@ func findTree(flag string) (*tree, error) {
 	return &tree{root: root, goCommand: goCommand, cache: cache}, nil
 }
 
-// buildWithBugs builds the command with all planted bugs, and returns its path.
+// buildWithBugs builds a worker with all planted bugs, and returns its path.
 // Each bug is compiled in behind a failpoint, so one binary serves all bugs. The binary is reused
 // until a source file changes.
 func buildWithBugs(ctx context.Context, console *driver.Console) (string, error) {
@@ -75,7 +75,7 @@ func buildWithBugs(ctx context.Context, console *driver.Console) (string, error)
 		return "", err
 	}
 	// The bug files are embedded, so they count as source files.
-	o := toolchain.Options{Dir: t.root, Package: "./cmd/ordeal", Out: filepath.Join(t.cache, workerName)}
+	o := toolchain.Options{Dir: t.root, Package: workerPackage, Out: filepath.Join(t.cache, workerName)}
 	o.Env = ownModule
 	err = toolchain.IfChanged(o, "", func() error {
 		overlay, _, err := failpoint.Build(t.root, t.cache)
@@ -91,10 +91,13 @@ func buildWithBugs(ctx context.Context, console *driver.Console) (string, error)
 // ownModule clears the settings of the go command that the user may have made for another module.
 var ownModule = []string{"GOFLAGS=", "GOWORK="}
 
+// workerPackage is the main package of a worker.
+const workerPackage = "./cmd/internal/worker"
+
 // workerName is the file name of a worker in the tree's cache.
 const workerName = "ordeal-worker"
 
-// build builds the command with a feature that the flags enable, and returns its path. The source
+// build builds a worker with a feature that the flags enable, and returns its path. The source
 // tree is not modified.
 func (t *tree) build(ctx context.Context, console *driver.Console, feature string, flags ...string) (string, error) {
 	// If several processes start at once, one builds the worker and the others find it up to date.
@@ -120,7 +123,7 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 	}
 	args := []string{"build", "-buildvcs=false", "-ldflags=-w", "-o", worker}
 	args = append(args, flags...)
-	args = append(args, "./cmd/ordeal")
+	args = append(args, workerPackage)
 	cmd := exec.CommandContext(ctx, t.goCommand, args...)
 	cmd.Dir = t.root
 	cmd.Env = append(cmd.Environ(), ownModule...)

@@ -29,7 +29,7 @@ func (p *Pool) MeasureCoverage(ctx context.Context, console *driver.Console) (er
 		return err
 	}
 	// A program writes counters only if its main package is instrumented too.
-	packages := "-coverpkg=./cmd/ordeal," + coveredPackages
+	packages := "-coverpkg=" + workerPackage + "," + coveredPackages
 	p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set", packages)
 	return err
 }
