@@ -9,7 +9,8 @@ import (
 
 // fields expands words, removes their quotes, and splits the values of unquoted variables.
 func (s *shell) fields(words ...string) (fields []string) {
-	const boundary = "\x00"
+	const boundary = "\x00" // separates fields
+	const quoted = "\x01"   // preserves a field that is otherwise empty
 	for _, word := range words {
 		if oneOf(word, `"$@" "${@}"`) {
 			fields = append(fields, s.args...)
@@ -22,18 +23,20 @@ func (s *shell) fields(words ...string) (fields []string) {
 			case part[0] == '\\':
 				return part[1:]
 			case part[0] == '\'':
-				return part[1 : len(part)-1]
+				return quoted + part[1:len(part)-1]
 			case part[0] == '"':
-				return s.expand(part[1 : len(part)-1])
+				return quoted + s.expand(part[1:len(part)-1])
 			}
 			value := s.expand(part)
 			if value == part {
 				return part
 			}
-			return strings.Join(strings.Fields(value), boundary)
+			return strings.NewReplacer(" ", boundary, "\t", boundary, "\n", boundary).Replace(value)
 		})
-		if text != "" || strings.HasPrefix(word, `"`) || strings.HasPrefix(word, "'") {
-			fields = append(fields, strings.Split(text, boundary)...)
+		for field := range strings.SplitSeq(text, boundary) {
+			if field != "" {
+				fields = append(fields, strings.ReplaceAll(field, quoted, ""))
+			}
 		}
 	}
 	return fields
