@@ -238,6 +238,9 @@ func (c *container) mount(model *types.Project, service types.ServiceConfig) {
 	}
 	for _, v := range service.Volumes {
 		target := resolve("/", v.Target)
+		if v.ReadOnly {
+			c.readOnly = append(c.readOnly, target)
+		}
 		holdsInput := isDir(v.Source) && !dataKey.MatchString(path.Base(target)+c.project.relative(v.Source))
 		if v.Type == types.VolumeTypeBind && (v.ReadOnly || holdsInput || isFile(v.Source) || isConfig(target)) {
 			addInput(target, v.Source)
@@ -246,9 +249,18 @@ func (c *container) mount(model *types.Project, service types.ServiceConfig) {
 		}
 	}
 	for _, config := range service.Configs {
-		addInput(resolve("/", cmp.Or(config.Target, config.Source)), model.Configs[config.Source].File)
+		target := resolve("/", cmp.Or(config.Target, config.Source))
+		addInput(target, model.Configs[config.Source].File)
+		c.readOnly = append(c.readOnly, target)
 	}
 	for _, secret := range service.Secrets {
-		addInput(resolve("/run/secrets", cmp.Or(secret.Target, secret.Source)), model.Secrets[secret.Source].File)
+		target := resolve("/run/secrets", cmp.Or(secret.Target, secret.Source))
+		addInput(target, model.Secrets[secret.Source].File)
+		c.secrets = append(c.secrets, target)
+	}
+	for _, secret := range model.Secrets {
+		if secret.File != "" {
+			c.secretSources = append(c.secretSources, secret.File)
+		}
 	}
 }

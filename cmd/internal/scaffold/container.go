@@ -30,8 +30,14 @@ type container struct {
 	ports []string
 	// published maps ports of the host to ports of the container.
 	published map[string]string
-	// inputs lists the mount points of files and directories that the program only reads.
+	// inputs lists the mount points of files and directories that the program probably reads.
 	inputs []string
+	// readOnly lists the inputs that the program cannot write.
+	readOnly []string
+	// secrets lists the mount points of secrets.
+	secrets []string
+	// secretSources lists the files of the host that hold secrets, which must never be copied.
+	secretSources []string
 	// dependencies lists the services in depends_on.
 	dependencies []string
 	// build is nil unless the program is a known Go package.
@@ -58,7 +64,8 @@ func isToolchainVariable(name, _ string) bool {
 }
 
 // resolveCommand determines the program, its arguments and its environment. Among the commands of
-// a script, the program is the first that is built from Go source, or else the last.
+// a script, the program is the first that is built from Go source, or else the last that is not a
+// utility.
 func (c *container) resolveCommand() {
 	words := slices.Concat(c.entrypoint, c.cmd)
 	if c.entrypoint == nil && c.needsEntrypoint() {
@@ -83,8 +90,11 @@ func (c *container) resolveCommand() {
 				args = call.args
 			}
 		}
+		if build == nil && isUtility(candidate.words[0]) {
+			continue
+		}
 		// A later call of the same program wins, because the earlier one is an initialization.
-		if (c.build == nil || c.build == build) && !oneOf(candidate.words[0], "sleep tail tee") {
+		if c.build == nil || c.build == build {
 			chosen = i
 			c.build = build
 			c.args = args
@@ -104,6 +114,18 @@ func (c *container) resolveCommand() {
 		return
 	}
 	c.adopt(s.commands[chosen])
+}
+
+// isUtility reports whether a program is a general tool for files or processes, or one that runs
+// such a tool. It must not become the server, because it would act on the host.
+func isUtility(program string) bool {
+	name, _, _ := strings.Cut(path.Base(program), ".") // as in mkfs.ext4
+	return oneOf(name, "rm rmdir unlink shred mv cp ln dd install mkdir mkfifo mknod mktemp touch truncate "+
+		"chmod chown chgrp chattr setfacl find ls cat head tail tee sed awk grep sort cut tr envsubst patch "+
+		"tar gzip gunzip bzip2 xz zip unzip rsync scp ssh curl wget git mount umount mkfs wipefs sync "+
+		"kill pkill killall fuser ps sleep date echo printf true false reboot shutdown halt poweroff "+
+		"systemctl sysctl iptables ip tc apt apt-get apk yum dnf useradd userdel adduser "+
+		"xargs sudo su doas runuser chroot timeout time nice ionice setsid stdbuf flock watch busybox")
 }
 
 // needsEntrypoint reports whether cmd lacks the program, which the base image must then supply.

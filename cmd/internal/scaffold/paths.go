@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -73,11 +74,32 @@ type relocation struct {
 	dataDirs map[string]string
 	// used lists the absolute paths that the texts mention.
 	used []string
+	// reserved maps the names in $DIR that cannot be changed to paths in the container.
+	reserved map[string]string
+	// assigned maps the other names in $DIR to paths in the container.
+	assigned map[string]string
 }
 
 // relocate returns the arguments, variables and configuration files of c, with paths replaced.
 func (d *deployment) relocate(c *container) map[location]string {
-	r := relocation{container: c, deployment: d, texts: map[location]string{}, dataDirs: map[string]string{}}
+	// The first pass only collects the reserved names, so that the second can avoid all of them.
+	reserved := map[string]string{}
+	before := slices.Clone(c.notes)
+	d.relocateOnce(c, reserved)
+	c.notes = before
+	return d.relocateOnce(c, reserved)
+}
+
+// relocateOnce is one pass of relocate. It adds to reserved.
+func (d *deployment) relocateOnce(c *container, reserved map[string]string) map[location]string {
+	r := relocation{
+		container:  c,
+		deployment: d,
+		texts:      map[location]string{},
+		dataDirs:   map[string]string{},
+		reserved:   reserved,
+		assigned:   map[string]string{},
+	}
 	var words []string
 	for _, arg := range c.args {
 		words = append(words, quoteWord(arg))
@@ -91,7 +113,7 @@ func (d *deployment) relocate(c *container) map[location]string {
 	}
 	if slices.Contains(c.args, "-m") && strings.HasPrefix(c.bin, "python") && c.env["PYTHONPATH"] == "" {
 		modules := cmp.Or(c.source(c.workDir), c.project.root)
-		r.texts[location{section: envSection, name: "PYTHONPATH"}] = "$SRC" + c.project.relative(modules)[1:]
+		r.texts[location{section: envSection, name: "PYTHONPATH"}] = r.sourcePath(modules)
 	}
 	r.addImplicitFiles()
 	for _, mount := range slices.Concat(c.inputs, c.volumes) {
@@ -99,6 +121,8 @@ func (d *deployment) relocate(c *container) map[location]string {
 		isData := slices.Contains(c.volumes, mount)
 		switch {
 		case r.uses(mount) || mount == c.workDir || path.Ext(mount) == ".sh":
+		case r.isSecret(mount) && r.source(mount) != "":
+			c.notes.add(secretPathNote, mount, r.sourcePath(r.source(mount)))
 		case isData && inWorkDir && c.workDir != "/" && !c.project.mentions(`"`+mount):
 			// The program finds the directory by a relative path, and may expect it to exist.
 			if stem(rest) == rest {
@@ -140,6 +164,11 @@ var (
 	dataKey = regexp.MustCompile(`(?i)data|dir$|folder|wal|db|stor|snap|state|logs?\b|log.?(file|path)|persist`)
 	// dataPath matches conventional paths of data.
 	dataPath = regexp.MustCompile(`^/(data|var|tmp|mnt|srv)\b`)
+	// likelyDataPath matches paths that hold data unless inputKey indicates otherwise.
+	likelyDataPath = regexp.MustCompile(`^/(root|home|[\w.-]*data[\d_-]*)(/|$)`)
+	// inputKey matches the names of options and paths for input, or for parts of a URL.
+	inputKey = regexp.MustCompile(`(?i)conf|cert|tls|ssl|secret|keys?\b|\.(pem|crt|py|js|jar|sh)$|static|asset|` +
+		`template|migration|schema|plugin|public|web|www|(python|class)path|prefix|route|endpoint|url`)
 	// inputPath matches conventional paths of files that a program reads.
 	inputPath = regexp.MustCompile(`^/(etc|usr|opt|app|run)/|^/.*\.\w+$`)
 	// goString captures a string literal that may be a path.
@@ -183,29 +212,117 @@ func (r *relocation) replace(word, key string) string {
 	}
 	isData := volume != "" || dataKey.MatchString(strings.TrimSuffix(key, "dir")+" "+path.Base(file))
 	switch {
+	case r.isSecret(file) && source == "":
+		r.notes.add("the secret %s is not a file in the project; replace its path", word)
+	case r.isSecret(file):
+		if isConfig(source) {
+			r.notes.add(unchangedNote, r.project.relative(source))
+		}
+		return r.sourcePath(source)
 	case isFile(source) && r.needsTemplate(source):
 		name := strings.TrimLeft(stem(strings.TrimSuffix(path.Base(file), path.Ext(file))), ".") + path.Ext(file)
+		name = r.uniqueName(name, file)
 		r.addFile(name, source)
 		return "$DIR/" + name
-	case source != "" && (!isData || slices.Contains(r.inputs, file) || isFile(source) && !dataKey.MatchString(key)):
-		return "$SRC" + r.project.relative(source)[1:] + slash
-	case !path.IsAbs(word):
+	case source != "" && !r.isWritten(file, key, isData):
+		if isDir(source) || isData && !isConfig(file) {
+			r.notes.add("%s is shared by all nodes and runs; if the program writes to it, use $DIR",
+				r.sourcePath(source))
+		}
+		return r.sourcePath(source) + slash
+	case filepath.IsLocal(word):
 		if isConfig(word) && !isData || oneOf(path.Ext(word), ".jar .dll .js .so") {
 			r.notes.add("%s was not found in the project; provide it with files or a path in $SRC", word)
 		}
+		if name := path.Clean(word); isDir(source) && stem(name) == name {
+			r.createDir(name)
+		}
+		r.noteEmptied(source)
+		r.reserve(path.Clean(word), file)
 		return word
 	case volume != "":
-		return r.dataDir(volume) + strings.TrimPrefix(file, volume) + slash
-	case strings.HasPrefix(file, "/dev/"):
-	case dataKey.MatchString(key) || dataPath.MatchString(file):
-		if path.Ext(file) != "" || strings.Contains(key, "file") {
-			return "$DIR/" + path.Base(file)
+		result := r.dataDir(volume) + strings.TrimPrefix(file, volume)
+		if r.dataDirs[volume] == "$DIR" && file != volume {
+			r.reserve(strings.TrimPrefix(result, "$DIR/"), file)
+		}
+		return result + slash
+	case oneOf(file, "/dev/null /dev/stdin /dev/stdout /dev/stderr /dev/random /dev/urandom"):
+	case !strings.HasPrefix(file, "/dev/") && (source != "" || holdsData(file, key)):
+		r.noteEmptied(source)
+		hasExtension := path.Ext(strings.TrimPrefix(path.Base(file), ".")) != ""
+		if !isDir(source) && (hasExtension || strings.Contains(key, "file")) {
+			return "$DIR/" + r.uniqueName(path.Base(file), file)
 		}
 		return r.dataDir(file) + slash
 	case inputPath.MatchString(file):
 		r.notes.add("%s is a path in the container; replace it with one in $DIR or $SRC", word)
+	default:
+		r.notes.add("%s is unchanged; if it is a file or directory, use a path in $DIR or $SRC", word)
 	}
 	return word
+}
+
+// unchangedNote is the format of the note about a configuration file that is read from $SRC.
+const unchangedNote = "%s is used unchanged; check its addresses and paths"
+
+// secretPathNote is the format of the note about a secret that the program finds by itself.
+const secretPathNote = "no option names the secret %s; pass %s to the program"
+
+// sourcePath returns the path in $SRC of a file of the project.
+func (r *relocation) sourcePath(source string) string { return "$SRC" + r.project.relative(source)[1:] }
+
+// isSecret reports whether a file of the container is a Compose secret or a copy of one.
+func (r *relocation) isSecret(file string) bool {
+	return slices.Contains(r.secrets, file) || slices.Contains(r.secretSources, r.source(file))
+}
+
+// holdsData reports whether an absolute path, or the key that names it, suggests data.
+func holdsData(file, key string) bool {
+	return dataKey.MatchString(key) || dataPath.MatchString(file) ||
+		likelyDataPath.MatchString(file) && !isConfig(file) && !inputKey.MatchString(key+" "+path.Base(file))
+}
+
+// isWritten reports whether the program probably writes a file or directory that comes from the
+// project. isData is set if its name or its volume suggests so.
+func (r *relocation) isWritten(file, key string, isData bool) bool {
+	isMount := slices.Contains(r.inputs, file)
+	switch {
+	case slices.Contains(r.readOnly, file):
+		return false
+	case isFile(r.source(file)):
+		return oneOf(path.Ext(file), ".db .wal .log .aof") || isData && !isMount && dataKey.MatchString(key)
+	case inputKey.MatchString(key + " " + path.Base(file)):
+		return isData && !isMount
+	}
+	return isData || holdsData(file, key)
+}
+
+// noteEmptied reports that a path in $DIR replaces source, unless source is "".
+func (r *relocation) noteEmptied(source string) {
+	if source != "" {
+		r.notes.add("assumed that %s is data, which starts empty in $DIR; if it is input, use $SRC",
+			r.project.relative(source))
+	}
+}
+
+// reserve records that a file of the container has a name in $DIR that cannot be changed.
+func (r *relocation) reserve(name, file string) {
+	if other := r.reserved[name]; other != "" && other != file {
+		r.notes.add("%s and %s are both $DIR/%s; rename one of them", other, file, name)
+		return
+	}
+	r.reserved[name] = file
+}
+
+// uniqueName returns a name in $DIR for a file of the container. It adds underscores to name until
+// no other file has it.
+func (r *relocation) uniqueName(name, file string) string {
+	extension := path.Ext(name)
+	for name == "" || cmp.Or(r.reserved[name], r.assigned[name], file) != file {
+		name = strings.TrimSuffix(name, extension) + "_" + extension
+	}
+	r.assigned[name] = file
+	return name
 }
 
 // dataDir returns the replacement of a directory for data. The first becomes $DIR itself.
@@ -214,12 +331,9 @@ func (r *relocation) dataDir(dir string) string {
 		r.dataDirs[dir] = "$DIR"
 	}
 	if r.dataDirs[dir] == "" {
-		name := stem(path.Base(dir))
-		for name == "" || slices.Contains(slices.Collect(maps.Values(r.dataDirs)), "$DIR/"+name) {
-			name += "_"
-		}
+		name := r.uniqueName(stem(path.Base(dir)), dir)
 		r.dataDirs[dir] = "$DIR/" + name
-		if slices.Contains(r.volumes, dir) {
+		if slices.Contains(r.volumes, dir) || isDir(r.source(dir)) {
 			r.createDir(name)
 		}
 	}
@@ -248,18 +362,18 @@ func configText(source string) string {
 var trailingComment = regexp.MustCompile(`(?m)[ \t]+(# [^"'\n]*)?$`)
 
 // needsTemplate reports whether a file is a configuration that belongs to one node, or that
-// contains host names or data directories. Any other file can be read from $SRC.
+// contains host names or absolute paths. Any other file can be read from $SRC.
 func (r *relocation) needsTemplate(source string) bool {
 	if !isConfig(source) {
 		return false
 	}
 	text := configText(source)
 	if text == "" {
-		r.notes.add("%s is used unchanged; check its addresses and paths", r.project.relative(source))
+		r.notes.add(unchangedNote, r.project.relative(source))
 		return false
 	}
 	for _, m := range pathWord.FindAllStringSubmatch(text, -1) {
-		if path.IsAbs(m[1]) && (dataPath.MatchString(m[1]) || dataKey.MatchString(m[1])) {
+		if path.IsAbs(m[1]) && strings.Trim(m[1], "/") != "" {
 			return true
 		}
 	}
@@ -297,10 +411,16 @@ func (r *relocation) addImplicitFiles() {
 		if !isConfig(file) || r.uses(file) || configText(r.source(file)) == "" {
 			continue
 		}
+		if r.isSecret(file) {
+			r.notes.add(secretPathNote, file, r.sourcePath(r.source(file)))
+			continue
+		}
 		name, inWorkDir := below(file, r.workDir)
 		if !inWorkDir || name == "" || r.project.mentions(`"`+file) {
-			name = "/" + path.Base(file)
+			name = "/" + r.uniqueName(path.Base(file), file)
 			r.notes.add("%s is now $DIR%s; pass that path to the program", file, name)
+		} else {
+			r.reserve(name[1:], file)
 		}
 		r.used = append(r.used, file)
 		r.addFile(name[1:], r.source(file))

@@ -104,15 +104,15 @@ func TestRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "compose.yaml", `
 services:
-  db1: {image: db, command: [cat, db1x, "a b", "it's", "", "$$ID", "|", "#: {"], environment: {A: '"$${B}": #'}}
-  db2: {image: db, command: [cat, db2x, "a b", "it's", "", "$$ID", "|", "#: {"], environment: {A: '"$${B}": #'}}
+  db1: {image: db, command: [seq, db1x, "a b", "it's", "", "$$ID", "|", "#: {"], environment: {A: '"$${B}": #'}}
+  db2: {image: db, command: [seq, db2x, "a b", "it's", "", "$$ID", "|", "#: {"], environment: {A: '"$${B}": #'}}
 `)
 	result, err := Generate(t.Context(), dir, StockClient)
 	require.NoError(t, err)
 	adapter := load(t, dir, result.Text)
 	cmd, err := adapter.Command(process.ExampleNodes(adapter, 2, process.Settings{})[1])
 	require.NoError(t, err)
-	require.Equal(t, []string{"cat", "db2x", "a b", "it's", "", "$ID", "|", "#: {"}, cmd.Args)
+	require.Equal(t, []string{"seq", "db2x", "a b", "it's", "", "$ID", "|", "#: {"}, cmd.Args)
 	require.Equal(t, `A="${B}": #`, cmd.Env[len(cmd.Env)-1])
 }
 
