@@ -144,6 +144,19 @@ var fileCases = []callCase{
 		copy(memory, "new")
 		show(unix.Msync(memory, unix.MS_SYNC))
 	}},
+	{name: "asynchronous msync", do: func() {
+		memory := checked(unix.Mmap(fdOf(createUnsynced("f", "old")), 0, 3, unix.PROT_READ, unix.MAP_SHARED))
+		show(unix.Msync(memory, unix.MS_ASYNC))
+	}},
+	{name: "msync of a private mapping", do: func() {
+		memory := checked(unix.Mmap(fdOf(createUnsynced("f", "old")), 0, 3, unix.PROT_READ, unix.MAP_PRIVATE))
+		show(unix.Msync(memory, unix.MS_SYNC))
+	}},
+	{name: "msync of other memory", do: func() {
+		checked(unix.Mmap(fdOf(createUnsynced("f", "old")), 0, 3, unix.PROT_READ, unix.MAP_SHARED))
+		memory := checked(unix.Mmap(-1, 0, pageSize, unix.PROT_READ, unix.MAP_SHARED|unix.MAP_ANONYMOUS))
+		show(unix.Msync(memory, unix.MS_SYNC))
+	}},
 	{name: "execution of a new file", do: func() {
 		must(os.WriteFile("f", []byte("#!/bin/sh\n"), 0o700))
 		// A concurrent fork in the test can hold the supervisor's descriptor briefly.

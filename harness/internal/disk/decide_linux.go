@@ -3,9 +3,13 @@
 package disk
 
 import (
+	"fmt"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ordeal/harness/internal/sandbox"
 )
 
 // passThrough is the verdict for a call that the kernel executes unchanged.
@@ -45,7 +49,9 @@ func (s *supervisor) decide(c *call) verdict {
 	case unix.SYS_SYNC, unix.SYS_SYNCFS:
 		return s.hangIfPoweredOff(verdict{kind: actionSync, sync: allFiles})
 	case unix.SYS_MSYNC:
-		return s.hangIfPoweredOff(verdict{kind: actionSyncThenContinue, sync: allMappings})
+		if s.mapsDataFile(c.tid, c.args[0], c.args[1]) {
+			return s.hangIfPoweredOff(verdict{kind: actionSyncThenContinue, sync: allMappings})
+		}
 	case unix.SYS_OPENAT:
 		return s.handleOpen(c, int(int32(c.args[2])), uint32(c.args[3]))
 	case unix.SYS_OPENAT2:
@@ -119,6 +125,32 @@ func (s *supervisor) handleSync(c *call, fd uint32) verdict {
 		}
 	}
 	return s.hangIfPoweredOff(verdict{kind: actionSync, sync: inodeOf(&st)})
+}
+
+// mapsDataFile reports whether a range of a thread's memory overlaps a shared mapping of a data
+// file. It returns true if the mappings are unreadable, because a missed sync would lose durable
+// data.
+func (s *supervisor) mapsDataFile(tid uint32, at, size uint64) bool {
+	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "maps"))
+	if err != nil {
+		return true
+	}
+	for line := range strings.SplitSeq(string(text), "\n") {
+		var start, end, offset, ino uint64
+		var major, minor uint32
+		var mode string
+		_, err := fmt.Sscanf(line, "%x-%x %s %x %x:%x %d", &start, &end, &mode, &offset, &major, &minor, &ino)
+		if err != nil || end <= at || start >= at+size || !strings.HasSuffix(mode, "s") {
+			continue
+		}
+		// The path is needed too, because some file systems report another device here than in stat.
+		id := inode{dev: unix.Mkdev(major, minor), ino: ino}
+		_, path, _ := strings.Cut(line, "/")
+		if s.d.undo.mapped[id] || s.d.undo.untracked[id] || s.d.containsPath("/"+path) {
+			return true
+		}
+	}
+	return false
 }
 
 // handleLock closes the copies of a file that is about to be locked. They would hold the lock after

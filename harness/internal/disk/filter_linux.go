@@ -72,11 +72,13 @@ func rules(base uint32) []rule {
 				isOneOf(1, unix.F_DUPFD, unix.F_DUPFD_CLOEXEC, unix.F_OFD_SETLK, unix.F_OFD_SETLKW),
 			},
 		},
+		// Without MS_SYNC, msync makes nothing durable.
+		{calls: []uint32{unix.SYS_MSYNC}, conditions: []condition{hasBit(2, unix.MS_SYNC)}},
 		// A filter cannot read memory, so the supervisor decides whether these calls concern the
 		// data directory.
 		{calls: []uint32{unix.SYS_OPENAT}, conditions: []condition{hasBit(2, modifyingOpenFlags)}},
 		{calls: []uint32{
-			unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC, unix.SYS_SYNCFS, unix.SYS_MSYNC, unix.SYS_TRUNCATE,
+			unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC, unix.SYS_SYNCFS, unix.SYS_TRUNCATE,
 			unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_UNLINKAT, unix.SYS_MKDIRAT, unix.SYS_LINKAT,
 			unix.SYS_SYMLINKAT, unix.SYS_OPENAT2, unix.SYS_IO_SUBMIT, unix.SYS_IO_URING_SETUP,
 		}},
