@@ -11,7 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// Incident is a crash, an exit, a failed assertion or a necessary restart of a node.
+// Incident is a crash, an exit, a failed assertion or a necessary restart of a node, or a violation
+// that an Operated system has found.
 type Incident struct {
 	// At is the time of the incident on the run's clock.
 	At world.Time
@@ -20,6 +21,8 @@ type Incident struct {
 	// Cause names the kind of injected fault that explains the incident, such as "disk error". An
 	// incident without a cause fails the run.
 	Cause string
+	// Guarantee states the violated property. It is "" for crashes, exits and assertions.
+	Guarantee string
 	// Headline describes the incident in one line.
 	Headline string
 	// Details, which may be "", continues the line of Headline.
@@ -62,7 +65,7 @@ func (s *Session) checkIncidents() {
 			Stack:     in.Stack,
 		}
 		if in.Stack == "" {
-			v.Guarantee = assertionText
+			v.Guarantee = cmp.Or(in.Guarantee, assertionText)
 		}
 		v.SetEvents(checker.Event{At: v.At, Text: v.Message})
 		if i := slices.IndexFunc(found, func(f checker.Violation) bool { return f.Check == v.Check }); i >= 0 {

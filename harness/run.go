@@ -158,6 +158,7 @@ func (s *Session) generate(families []nemesis.Family) error {
 	}
 	s.Plan = nemesis.GeneratePlan(s.FaultRand, families, s.Duration, s.Stores, *opts)
 	s.Schedule = s.Plan.Schedule
+	s.postponeUpgrade()
 	return nil
 }
 
@@ -211,6 +212,7 @@ func (s *Session) Play() {
 		}
 	}
 	s.StartClients()
+	s.startOperations()
 	s.enterPhase(ClientsStarted)
 	s.stoppedEarly = s.InjectFaults(func() bool {
 		return s.setupError() != nil || (s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop())
@@ -221,7 +223,10 @@ func (s *Session) Play() {
 	}
 	s.Heal()
 	s.supervise(s.System)
-	s.finishUpgrade()
+	restored := s.endOperations()
+	if s.Schedule.HasUpgrade() {
+		s.finishUpgrade()
+	}
 	s.enterPhase(Healed)
 	s.Drain()
 	if !s.enterPhase(Drained) {
@@ -229,6 +234,7 @@ func (s *Session) Play() {
 	}
 	s.FinalReads()
 	s.compareReplicas(s.System)
+	s.checkQuiet(restored)
 	s.enterPhase(Quiescent)
 }
 

@@ -12,7 +12,7 @@ import (
 // node that does not serve in a healed system fails the run.
 func (s *Session) finishUpgrade() {
 	u, ok := nemesis.As[nemesis.Upgrades](s.Target)
-	if !ok || !s.Schedule.HasUpgrade() {
+	if !ok {
 		return
 	}
 	done := false

@@ -217,7 +217,7 @@ type Defaults struct {
 }
 
 // As returns the adapter's implementation of the optional interface I. An adapter whose features
-// depend on its configuration can provide Setup, LeaderReporter, Transfer, Maintenance, Digests,
-// Pace, Reversible and harness.Isolated through a method Unwrap() []any. Its own methods take
-// precedence.
+// depend on its configuration can provide Setup, LeaderReporter, Transfer, Members, Maintenance,
+// Generated, Views, Pace, Reversible and harness.Isolated through a method Unwrap() []any. Its own
+// methods take precedence.
 func As[I any](a Adapter) (I, bool) { return nemesis.As[I](nemesis.With(nil, a)) }

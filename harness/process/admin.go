@@ -22,7 +22,7 @@ func (s *System) adapterCapabilities() (parts []any) {
 	if m, ok := As[Maintenance](a); ok {
 		parts = append(parts, adminCommander{sys: s, Maintenance: m})
 	}
-	if _, ok := a.(Members); ok && len(s.stores()) >= replaceMinNodes {
+	if _, ok := As[Members](a); ok && len(s.stores()) >= replaceMinNodes {
 		parts = append(parts, memberReplacer{sys: s})
 	}
 	if n, ok := a.(Native); ok {
@@ -132,10 +132,11 @@ func (s *System) replace(m *machine) error {
 
 // changeMembers adds or removes m through another store that is serving.
 func (s *System) changeMembers(change func(Members, context.Context, *Node, *Node) error, m *machine) error {
+	members, _ := As[Members](s.cfg.Adapter)
 	for _, gateway := range s.stores() {
 		if gateway != m && gateway.isUp() && s.checkServing(gateway) == nil {
 			return withTimeout(memberChangeTimeout, func(ctx context.Context) error {
-				return change(s.cfg.Adapter.(Members), ctx, gateway.Node, m.Node)
+				return change(members, ctx, gateway.Node, m.Node)
 			})
 		}
 	}

@@ -11,7 +11,7 @@
 //   - The command line: [Flags], [Defaulter], [Reads], [Tuner] and [Builder].
 //   - Faults: [LeaderReporter], [Pace], [Transfer], [Members], [Maintenance], [Tolerant] and
 //     [Reversible].
-//   - Checks and their results: [Digests], [Alarms] and [Documenter].
+//   - Checks and their results: [Generated], [Views], [Alarms] and [Documenter].
 //
 // # Real and simulated time
 //

@@ -296,7 +296,8 @@ func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, asse
 			all[i].Cause = "fault in a system with services"
 		}
 	}
-	return all, assertionChecks(reached)
+	violations, checks, _ := s.findings.results()
+	return append(all, violations...), append(checks, assertionChecks(reached)...)
 }
 
 // isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must

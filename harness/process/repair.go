@@ -66,7 +66,7 @@ func (d *dataFaults) tolerances() (t Tolerances) {
 func (d *dataFaults) Tolerates(f nemesis.DataFault) bool {
 	switch f {
 	case nemesis.LoseDisk:
-		_, ok := d.sys.cfg.Adapter.(Members)
+		_, ok := As[Members](d.sys.cfg.Adapter)
 		return ok
 	case nemesis.WipeInPlace:
 		return d.tolerances().Wipe

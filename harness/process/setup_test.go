@@ -44,11 +44,11 @@ func (a checkedAdapter) Command(n *process.Node) (*exec.Cmd, error) {
 	return a.adapter.Command(n)
 }
 
-func (a checkedAdapter) Digest(context.Context, *process.Node) (string, error) {
-	if a.flaw == "no digest" {
-		return "", errors.New("not implemented")
+func (a checkedAdapter) Views(context.Context, *process.Node) ([]process.View, error) {
+	if a.flaw == "no views" {
+		return nil, errors.New("not implemented")
 	}
-	return "equal", nil
+	return []process.View{{Name: "empty"}}, nil
 }
 
 func (a checkedAdapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
@@ -116,9 +116,9 @@ func TestSetupCheck(t *testing.T) {
 		{flaw: "always unknown", code: driver.ExitOK, want: `a client program should report it as rejected ("failed")`},
 		{flaw: "no swap", code: driver.ExitOK, want: "always fails, so the runs cannot test it: bad request"},
 		{
-			flaw: "no digest",
+			flaw: "no views",
 			code: driver.ExitOK,
-			want: "warning in 1 run: the replicas were not compared: digest of n1: not implemented",
+			want: "warning in 1 run: the replicas were not compared: views of n1: not implemented",
 		},
 		{
 			flaw: "service exits",

@@ -86,6 +86,10 @@ type System struct {
 	rollout *rollout
 	// commands repeats the admin commands that wait for an event.
 	commands repeater
+	// operations performs the generated operations.
+	operations *operations
+	// findings holds the results of the checks of operations and views.
+	findings *findings
 	// outDir is the run's directory, or "".
 	outDir string
 	// startTimeout is how long the nodes may take to become ready.
@@ -107,8 +111,10 @@ func New(cfg Config) *System {
 		clients:      new(clientProcesses),
 		crashes:      new(targetedCrashes),
 		data:         new(dataFaults),
+		findings:     new(findings),
 	}
 	s.points = newFailpoints(s)
+	s.operations = newOperations(s, 0 /* seed */)
 	return s
 }
 
@@ -119,6 +125,7 @@ var _ interface {
 	harness.Supervised
 	harness.SetupChecker
 	harness.Replicated
+	harness.Operated
 	harness.Documenter
 	harness.Reporter
 	nemesis.Target
@@ -136,6 +143,8 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.net = nil
 	s.nodes = nil
 	s.leaders = nil
+	s.operations = newOperations(s, harness.WorkloadSeed(testbed.Seed, testbed.Workload.Name))
+	s.findings = &findings{now: testbed.Now}
 
 	net, err := s.cfg.Network()
 	if err != nil {
@@ -371,6 +380,7 @@ func (s *System) Stop() error {
 		s.leaders.stop()
 	}
 	// Background faults end first, so that they do not act on nodes that are being retired.
+	s.operations.close()
 	s.clients.stop()
 	s.crashes.end()
 	s.commands.end()

@@ -28,14 +28,23 @@ func (c *client) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceCl
 // cluster returns a stub of the Cluster service. Like that of kv, it must not be kept.
 func (c *client) cluster() pb.ClusterClient { return pb.NewClusterClient(c.connection()) }
 
-// Digest describes the member's local copy of the replicated state: its revision, its key-value
+// Views implements process.Views.
+func (c *client) Views(ctx context.Context, n *process.Node) ([]process.View, error) {
+	digest, err := c.digest(ctx, n)
+	if err != nil || digest == "" {
+		return nil, err
+	}
+	return []process.View{{Name: "data", Fields: map[string]string{"digest": digest}, Lifetime: process.Expiring}}, nil
+}
+
+// digest describes the member's local copy of the replicated state: its revision, its key-value
 // pairs, their history since the last compaction, its leases and the members that it knows. A part
 // that the server does not implement is the same on all members.
 //
 // Two members that have applied the same log return the same text, such as:
 //
 //	revision 7 with hash 5f3a…, history 9c01… since revision 0, 1 leases (4be2) and 3 members (07d1)
-func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
+func (c *client) digest(ctx context.Context, _ *process.Node) (string, error) {
 	ctx = context.WithValue(ctx, asRoot{}, true) // the member may have lost the user's permissions
 	// The read is serializable, so that it shows this member's own state and needs no quorum.
 	all, err := c.kv().Range(ctx, &pb.RangeRequest{Key: bound(""), RangeEnd: bound(""), Serializable: true})

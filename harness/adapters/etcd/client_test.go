@@ -274,9 +274,9 @@ func TestDigest(t *testing.T) {
 		}
 		responses[implemented] = response
 		_, c := startMember(t, ClientOptions{}, responses)
-		digest, err := c.(process.Digests).Digest(t.Context(), nil)
+		digest, err := c.(process.Views).Views(t.Context(), nil)
 		require.NoError(t, err)
-		digests[digest] = true
+		digests[digest[0].Fields["digest"]] = true
 	}
 	require.Len(t, digests, len(parts))
 }
@@ -393,6 +393,6 @@ func FuzzResponseError(f *testing.F) {
 var _ interface {
 	process.LeaderReporter
 	process.Transfer
-	process.Digests
+	process.Views
 	process.Maintenance
 } = (*client)(nil)

@@ -87,7 +87,7 @@ var _ interface {
 	process.LeaderReporter
 	process.Transfer
 	process.Maintenance
-	process.Digests
+	process.Views
 	workloads.Queues
 	workloads.Releases
 } = (*client)(nil)

@@ -141,10 +141,19 @@ func isAboutReader(text string, s store) bool {
 	return len(consumersOf(s)) == 0 && strings.HasPrefix(text, "JetStream consumer ")
 }
 
-// Digest describes the server's own copy of the workload's stream. Where acknowledgments remove
+// Views implements process.Views.
+func (c *client) Views(ctx context.Context, n *process.Node) ([]process.View, error) {
+	digest, err := c.digest(ctx, n)
+	if err != nil || digest == "" {
+		return nil, err
+	}
+	return []process.View{{Name: "data", Fields: map[string]string{"digest": digest}, Lifetime: process.Expiring}}, nil
+}
+
+// digest describes the server's own copy of the workload's stream. Where acknowledgments remove
 // messages, it has only the last sequence, because a replica may remove them minutes later. The
 // digest is "" if the server is not assigned a replica.
-func (c *client) Digest(ctx context.Context, n *process.Node) (string, error) {
+func (c *client) digest(ctx context.Context, n *process.Node) (string, error) {
 	assigned, err := c.checkReplica(ctx, n)
 	if err == nil && c.system.login == "" {
 		return "", errors.New("nats: the client needs the key system")

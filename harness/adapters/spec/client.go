@@ -33,7 +33,7 @@ type Protocol struct {
 //
 // A client can implement process.Setup, process.Ready and harness.Isolated. With admin: true, the
 // adapter also uses process.LeaderReporter, process.Transfer, process.Maintenance and
-// process.Digests. It calls each method on a new client of the method's first node.
+// process.Views. It calls each method on a new client of the method's first node.
 func NewProtocol[O any, C process.Client](
 	name string, newClient func(address string, options O) (C, error), reads ...process.Read,
 ) Protocol {
@@ -154,7 +154,7 @@ func (a *Adapter) addClientInterfaces(node *yaml.Node) error {
 	before := len(a.parts)
 	forward[process.LeaderReporter](a, example, leader{a})
 	forward[process.Transfer](a, example, transfer{a})
-	forward[process.Digests](a, example, digests{a})
+	forward[process.Views](a, example, views{a})
 	forward[process.Maintenance](a, example, maintenance{a: a, example: example})
 	if len(a.parts) == before {
 		return errorAt(child(node, "admin").Line,
@@ -301,7 +301,7 @@ type (
 	setup       struct{ a *Adapter }
 	transfer    struct{ a *Adapter }
 	leader      struct{ a *Adapter }
-	digests     struct{ a *Adapter }
+	views       struct{ a *Adapter }
 	maintenance struct {
 		a *Adapter
 		// example is a closed client, which only lists the commands.
@@ -328,13 +328,13 @@ func (p leader) Leads(ctx context.Context, n *process.Node) (leads bool, err err
 	return leads, err
 }
 
-// Digest implements process.Digests with a new client of n.
-func (p digests) Digest(ctx context.Context, n *process.Node) (digest string, err error) {
-	err = process.WithClient(ctx, p.a, n, func(c process.Digests) (err error) {
-		digest, err = c.Digest(ctx, n)
+// Views implements process.Views with a new client of n.
+func (p views) Views(ctx context.Context, n *process.Node) (all []process.View, err error) {
+	err = process.WithClient(ctx, p.a, n, func(c process.Views) (err error) {
+		all, err = c.Views(ctx, n)
 		return err
 	})
-	return digest, err
+	return all, err
 }
 
 // AdminCommands implements process.Maintenance. It contacts no node.

@@ -226,7 +226,7 @@ func TestOptionalInterfaces(t *testing.T) {
 	reporter, _ := process.As[process.LeaderReporter](a)
 	leads, err := reporter.Leads(t.Context(), a.exampleNodes()[0])
 	require.True(t, leads, err)
-	_, ok := process.As[process.Digests](a)
+	_, ok := process.As[process.Views](a)
 	require.False(t, ok)
 }
 

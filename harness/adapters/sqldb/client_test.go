@@ -76,6 +76,6 @@ var _ interface {
 	process.Setup
 	process.Ready
 	process.LeaderReporter
-	process.Digests
+	process.Views
 	process.Maintenance
 } = postgresClient{}

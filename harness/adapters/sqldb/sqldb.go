@@ -82,9 +82,18 @@ func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	return err
 }
 
-// Digest returns the row count and a hash of the rows on the client's own server. The hash is a
+// Views implements process.Views.
+func (c *client) Views(ctx context.Context, n *process.Node) ([]process.View, error) {
+	digest, err := c.digest(ctx, n)
+	if err != nil || digest == "" {
+		return nil, err
+	}
+	return []process.View{{Name: "data", Fields: map[string]string{"digest": digest}}}, nil
+}
+
+// digest returns the row count and a hash of the rows on the client's own server. The hash is a
 // sum, so it does not depend on the order in which the server returns the rows.
-func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
+func (c *client) digest(ctx context.Context, _ *process.Node) (string, error) {
 	return call(ctx, c.local, func(c *sql.Conn) (string, error) {
 		rows, err := c.QueryContext(ctx, "SELECT k, v FROM ordeal")
 		if err != nil {

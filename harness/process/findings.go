@@ -1,0 +1,67 @@
+package process
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/world"
+)
+
+// findings collects the results of the checks of operations and views in one run. It is safe for
+// concurrent use.
+type findings struct {
+	// now returns the time of the run.
+	now func() world.Time
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// violations has one incident for each violation.
+	violations []harness.Incident
+	// checks counts the evaluations of each property.
+	checks []checker.CheckCount
+	// warnings lists the checks that could not be performed.
+	warnings []string
+}
+
+// count records n evaluations of a property.
+func (f *findings) count(p checker.Property, n int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	i := slices.IndexFunc(f.checks, func(c checker.CheckCount) bool { return c.Title == p.Title })
+	if i < 0 {
+		i = len(f.checks)
+		f.checks = append(f.checks, checker.CheckCount{Property: p})
+	}
+	f.checks[i].Times += uint64(n)
+}
+
+// violate fails the run.
+func (f *findings) violate(v *Violation) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	text := v.Error()
+	text = strings.ToUpper(text[:1]) + text[1:]
+	in := harness.Incident{At: f.now(), Kind: v.Title, Guarantee: v.Text, Headline: driver.Clip(text, headlineMax)}
+	if in.Headline != text {
+		in.Details = " In full: " + v.Message
+	}
+	f.violations = append(f.violations, in)
+}
+
+// warn adds a warning to the run's summary.
+func (f *findings) warn(text string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.warnings = append(f.warnings, text)
+}
+
+// results returns copies of the three lists.
+func (f *findings) results() (violations []harness.Incident, checks []checker.CheckCount, warnings []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.violations), slices.Clone(f.checks), slices.Clone(f.warnings)
+}

@@ -1,0 +1,218 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness/driver"
+	"ordeal/workloads"
+)
+
+// Generated is implemented by an adapter that generates operations: calls that no workload makes,
+// such as changes of settings. Several callers perform them during the faults, and one does so
+// afterward, for the checks in quiet.go. Each operation is recorded in the log of its node.
+type Generated interface {
+	// NewGenerator returns the generator of one run, once the stores are ready, or nil for a run
+	// without operations. It must not perform I/O. r depends only on the run's seed and workload.
+	NewGenerator(stores []*Node, r *rand.Rand) Generator
+}
+
+// Generator chooses the operations of one run. It must be safe for concurrent use. Its operations
+// must not change the data of the workloads, but may make their requests fail until Restore.
+type Generator interface {
+	// Next returns an operation without performing it. It may read the system's state. After an
+	// error, the turn is skipped.
+	Next(ctx context.Context, turn Turn) (Operation, error)
+	// Restore undoes, through the store n, whatever keeps the system from serving or from becoming
+	// quiet, such as an alarm. It is retried with each store in turn until it succeeds.
+	Restore(ctx context.Context, n *Node) error
+	// Close releases the generator's connections.
+	Close()
+}
+
+// Turn describes the circumstances of an operation.
+type Turn struct {
+	// Node is the store that is to receive the operation.
+	Node *Node
+	// Rand is the source of all choices. It belongs to the turn until the operation has ended.
+	Rand *rand.Rand
+	// Quiet is set if no other request is in progress and no fault is active, except that one store
+	// may be down; see Node.Up. The system has been restored since the faults.
+	Quiet bool
+}
+
+// Operation is a call whose parameters have been chosen.
+type Operation struct {
+	// Name is the kind of the operation, such as "LeaseGrant". A search counts the successes by
+	// name.
+	Name string
+	// Parameters describes the request, for logs and failures.
+	Parameters string
+	// Valid is set if the operation must succeed while a quorum is healthy. It is checked in quiet
+	// turns, where Do is repeated after an error.
+	Valid bool
+	// Timeout bounds each call of Do. The default is an election time.
+	Timeout time.Duration
+	// Do performs the operation. An error that wraps workloads.ErrNoEffect is a rejection, which
+	// must not change any view. A *Violation fails the run. Other errors leave the outcome unknown.
+	Do func(ctx context.Context) error
+}
+
+// String returns the name and the parameters.
+func (o Operation) String() string {
+	return o.Name + "(" + driver.Clip(o.Parameters, parametersMax) + ")"
+}
+
+// Violation is the error of an operation whose response no correct server would give.
+type Violation struct {
+	// Property is the violated guarantee. Its title becomes the kind of the failure.
+	checker.Property
+	// Message gives the evidence.
+	Message string
+}
+
+// Error returns the title and the message.
+func (v *Violation) Error() string { return v.Title + ": " + v.Message }
+
+const (
+	// parametersMax is the length at which the parameters of an operation are cut in a log.
+	parametersMax = 1000
+	// callersPerStore is the number of callers that send operations to each store during the faults.
+	// With two, a store's operations overlap.
+	callersPerStore = 2
+	// A caller pauses for an election time divided by a power of two up to 1<<pauseShiftMax, so
+	// some operations follow each other closely.
+	pauseShiftMax = 9
+	// operationsStream separates the random numbers of operations from others of the same seed.
+	operationsStream = 0x6f7073
+	// restoreElections is the number of election times for which Generator.Restore is retried.
+	restoreElections = 8
+)
+
+// operations performs the generated operations of a run.
+type operations struct {
+	sys *System
+	// rand seeds the callers, and makes the choices of the quiet checks.
+	rand *rand.Rand
+	// generator is nil if the run has no operations.
+	generator Generator
+	// callers runs the callers during the faults.
+	callers repeater
+
+	// mu guards succeeded.
+	mu sync.Mutex
+	// succeeded counts the successes of each kind of operation that was attempted.
+	succeeded map[string]uint64
+}
+
+// newOperations returns the operations of a run with the given seed.
+func newOperations(s *System, seed uint64) *operations {
+	return &operations{sys: s, rand: rand.New(rand.NewPCG(seed, operationsStream)), succeeded: map[string]uint64{}}
+}
+
+// newRand returns an independent source of random numbers.
+func (o *operations) newRand() *rand.Rand {
+	return rand.New(rand.NewPCG(o.rand.Uint64(), operationsStream))
+}
+
+// StartOperations implements harness.Operated.
+func (s *System) StartOperations() {
+	o := s.operations
+	if a, ok := As[Generated](s.cfg.Adapter); ok {
+		o.generator = a.NewGenerator(s.Stores(), o.newRand())
+	}
+	if o.generator == nil {
+		return
+	}
+	for i := range callersPerStore * s.cfg.Nodes {
+		m := s.stores()[i%s.cfg.Nodes]
+		r := o.newRand()
+		o.callers.repeat(func(ctx context.Context) string {
+			pause := electionMax(s.cfg.Adapter) >> r.IntN(pauseShiftMax+1)
+			if !Sleep(ctx, pause) || !m.isUp() {
+				return ""
+			}
+			if op, err := o.next(Turn{Node: m.Node, Rand: r}); err == nil {
+				_ = o.perform(m, op) // any outcome is possible during faults
+			}
+			return ""
+		})
+	}
+}
+
+// EndOperations implements harness.Operated.
+func (s *System) EndOperations() error {
+	s.operations.callers.end()
+	return s.operations.restore()
+}
+
+// next asks the generator for an operation.
+func (o *operations) next(turn Turn) (op Operation, err error) {
+	err = withTimeout(electionMax(o.sys.cfg.Adapter), func(ctx context.Context) (err error) {
+		op, err = o.generator.Next(ctx, turn)
+		return err
+	})
+	return op, err
+}
+
+// perform performs an operation once, and records its outcome, including a Violation.
+func (o *operations) perform(m *machine, op Operation) error {
+	sent := time.Now()
+	err := withTimeout(cmp.Or(op.Timeout, electionMax(o.sys.cfg.Adapter)), op.Do)
+	outcome := "ok"
+	if v, ok := errors.AsType[*Violation](err); ok {
+		o.sys.findings.violate(v)
+		outcome = v.Error()
+	} else if errors.Is(err, workloads.ErrNoEffect) {
+		outcome = "rejected: " + err.Error()
+	} else if err != nil {
+		outcome = "unknown outcome: " + err.Error()
+	}
+	m.log.note(fmt.Sprintf("operation %v, sent %v ago: %s", op, time.Since(sent).Round(time.Microsecond), outcome))
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.succeeded[op.Name] += 0 // an operation that never succeeds is listed too
+	if err == nil {
+		o.succeeded[op.Name]++
+	}
+	return err
+}
+
+// restore calls Generator.Restore until it succeeds, and returns its last error.
+func (o *operations) restore() error {
+	if o.generator == nil {
+		return nil
+	}
+	election := electionMax(o.sys.cfg.Adapter)
+	stores := o.sys.Stores()
+	attempts := 0
+	return retry(restoreElections*election, election/4, func() error {
+		n := stores[attempts%len(stores)]
+		attempts++
+		return withTimeout(2*election, func(ctx context.Context) error { return o.generator.Restore(ctx, n) })
+	})
+}
+
+// addReached adds the number of successes of each kind of operation to harness.Summary.Reached.
+func (o *operations) addReached(reached map[string]uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for name, n := range o.succeeded {
+		reached["operation "+name] = n
+	}
+}
+
+// close stops the callers and closes the generator.
+func (o *operations) close() {
+	o.callers.end()
+	if o.generator != nil {
+		o.generator.Close()
+	}
+}

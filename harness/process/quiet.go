@@ -1,0 +1,394 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+)
+
+// Once the faults have ended and the clients have stopped, nothing changes the system. That allows
+// checks without a model: read the views, do one thing whose effect is the same in every correct
+// system, and read the views again. The state is the one that the faults have left behind, so a
+// restart shows what a node has failed to persist, and a new member what a snapshot omits.
+
+// The properties of the quiet checks.
+var (
+	agreementProperty = checker.Property{
+		Title: harness.KindDiverged,
+		Text:  "In a quiet system, all nodes have the same views.",
+	}
+	restartProperty = checker.Property{
+		Title: "restart changed a view",
+		Text:  "A restart of all nodes changes no durable view.",
+	}
+	upgradeProperty = checker.Property{
+		Title: "upgrade changed a view",
+		Text:  "An upgrade of all nodes changes no field of a durable view. It may add fields.",
+	}
+	newMemberProperty = checker.Property{
+		Title: "new member differs",
+		Text:  "A new member arrives at the views of the other members.",
+	}
+	rejectionProperty = checker.Property{
+		Title: "rejected operation changed a view",
+		Text:  "An operation that was rejected changes no view.",
+	}
+	validityProperty = checker.Property{
+		Title: "valid operation failed",
+		Text:  "An operation that is declared valid succeeds while a quorum is healthy.",
+	}
+	recoveryProperty = checker.Property{
+		Title: harness.KindNoRecovery,
+		Text:  "Without faults, all nodes serve again after a restart.",
+	}
+	existenceProperty = checker.Property{
+		Title: harness.KindVanished,
+		Text:  "An object exists from its acknowledged creation until its deletion.",
+	}
+)
+
+const (
+	// quietOperations is the number of operations between which the views are compared.
+	quietOperations = 6
+	// degradedOperations is the number of operations while a store is down. They are cheaper,
+	// because no view is read.
+	degradedOperations = 24
+	// A valid operation is retried for validElections election times, and at least for validMin.
+	// Servers may refuse a change until their peers have been connected for some seconds.
+	validElections = 5
+	validMin       = 15 * time.Second
+	// stableInterval is how long the views must stay the same for the system to count as quiet.
+	stableInterval = 500 * time.Millisecond
+	// stableAttempts is the number of such intervals that a check waits for.
+	stableAttempts = 10
+)
+
+// errUnknownOutcome ends the quiet checks, because the operation may take effect at any time.
+var errUnknownOutcome = errors.New("an operation has an unknown outcome")
+
+// quietChecks performs the quiet checks of a run. Each check returns a *Violation, or another error
+// if it could not be completed.
+type quietChecks struct {
+	*operations
+	// allowed holds the faults that the checks may use.
+	allowed harness.QuietFaults
+	// disturbed is set once a check has stopped a node.
+	disturbed bool
+}
+
+// HasViews implements harness.Operated.
+func (s *System) HasViews() bool {
+	_, ok := As[Views](s.cfg.Adapter)
+	return ok
+}
+
+// CheckQuiet implements harness.Operated.
+func (s *System) CheckQuiet(allowed harness.QuietFaults) (disturbed bool) {
+	q := &quietChecks{operations: s.operations, allowed: allowed}
+	for _, check := range q.choose() {
+		err := check()
+		if err == nil {
+			continue
+		}
+		if v, ok := errors.AsType[*Violation](err); ok {
+			s.findings.violate(v)
+		} else {
+			s.findings.warn("the checks of the quiet system are incomplete: " + err.Error())
+		}
+		break
+	}
+	return q.disturbed
+}
+
+// choose returns the checks of the run. A search in simulated time has many runs, each of which
+// performs one check.
+func (q *quietChecks) choose() (checks []func() error) {
+	s := q.sys
+	// A node with damaged files may fail, and be replaced, at any time.
+	if slices.ContainsFunc(s.stores(), func(m *machine) bool { return m.suspect.Load() }) {
+		return nil
+	}
+	if q.allowed.Upgrade != nil {
+		return []func() error{q.checkUpgrade}
+	}
+	hasSpare := s.cfg.Nodes >= replaceMinNodes
+	_, hasMembers := As[Members](s.cfg.Adapter)
+	if q.allowed.Restart && s.HasViews() {
+		checks = append(checks, q.checkRestart)
+	}
+	if q.allowed.Replace && s.HasViews() && hasMembers && hasSpare {
+		checks = append(checks, q.checkNewMember)
+	}
+	if q.generator != nil {
+		checks = append(checks, q.checkOperations)
+	}
+	if q.generator != nil && q.allowed.Restart && hasSpare {
+		checks = append(checks, q.checkDegraded)
+	}
+	if s.cfg.simulation == nil || len(checks) == 0 {
+		return checks
+	}
+	return []func() error{checks[q.rand.IntN(len(checks))]}
+}
+
+// checkRestart stops all stores and starts them again. They keep their unsynced writes.
+func (q *quietChecks) checkRestart() error {
+	before, err := q.stableViews("the faults")
+	if err != nil {
+		return err
+	}
+	q.disturbed = true
+	if q.rand.IntN(2) == 0 {
+		_, err = processes{q.sys}.StopGracefully(nemesis.NodesOf(q.sys, nemesis.RoleStore))
+	} else {
+		err = eachConcurrently(q.sys.stores(), (*machine).kill)
+	}
+	if err != nil {
+		return err
+	}
+	const event = "a restart of all nodes"
+	if err := q.startAll(event); err != nil {
+		return err
+	}
+	return q.expectUnchanged(restartProperty, event, func(after viewSet) string {
+		return after.changeSince(before, Durable)
+	})
+}
+
+// checkUpgrade performs the run's rolling upgrade.
+func (q *quietChecks) checkUpgrade() error {
+	before, err := q.stableViews("the faults")
+	if err != nil {
+		return err
+	}
+	q.disturbed = true
+	if err := q.allowed.Upgrade(); err != nil {
+		return q.notRecovered("the upgrade cannot be completed", err)
+	}
+	return q.expectUnchanged(upgradeProperty, "the upgrade", func(after viewSet) string {
+		after.dropAdditions(before)
+		return after.changeSince(before, Durable)
+	})
+}
+
+// checkNewMember replaces a member by an empty one. The views may change, since they may list the
+// members.
+func (q *quietChecks) checkNewMember() error {
+	m := q.randomStore()
+	q.disturbed = true
+	err := retry(q.validLimit(), q.retryInterval(), func() error {
+		m.repairMu.Lock()
+		defer m.repairMu.Unlock()
+		return q.sys.replace(m)
+	})
+	q.sys.findings.count(validityProperty, 1)
+	if err != nil {
+		message := fmt.Sprintf("a member of a healthy cluster was not replaced within %v: %v", q.validLimit(), err)
+		return &Violation{Property: validityProperty, Message: message}
+	}
+	event := "the replacement of " + m.Name
+	if err := q.startAll(event); err != nil {
+		return err
+	}
+	views, err := q.views(newMemberProperty, event)
+	q.sys.findings.count(newMemberProperty, len(views))
+	return err
+}
+
+// checkOperations performs operations one at a time, and compares the views after each.
+func (q *quietChecks) checkOperations() error {
+	before, err := q.stableViews("the faults")
+	for i := 0; i < quietOperations && err == nil; i++ {
+		m := q.randomStore()
+		op, nextErr := q.next(Turn{Node: m.Node, Rand: q.rand, Quiet: true})
+		if nextErr != nil {
+			continue
+		}
+		event := fmt.Sprintf("%v on %s", op, m.Name)
+		err = q.attempt(m, op, "all nodes were healthy")
+		if errors.Is(err, workloads.ErrNoEffect) {
+			event += fmt.Sprintf(", which was rejected with %q", err)
+			err = q.expectUnchanged(rejectionProperty, event, func(after viewSet) string {
+				return after.changeSince(before, Volatile)
+			})
+		} else if err == nil {
+			before, err = q.stableViews(event)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return q.restore()
+}
+
+// checkDegraded performs operations while one store is down, which must then catch up.
+func (q *quietChecks) checkDegraded() error {
+	down := q.randomStore()
+	q.disturbed = true
+	if err := down.kill(); err != nil {
+		return err
+	}
+	time.Sleep(electionMax(q.sys.cfg.Adapter))
+	for range degradedOperations {
+		m := q.randomStore()
+		if m == down {
+			continue
+		}
+		op, err := q.next(Turn{Node: m.Node, Rand: q.rand, Quiet: true})
+		if err != nil {
+			continue
+		}
+		err = q.attempt(m, op, "only "+down.Name+" was down")
+		if errors.Is(err, errUnknownOutcome) {
+			break // the generator cannot tell anymore which operations are valid
+		}
+		if err != nil && !errors.Is(err, workloads.ErrNoEffect) {
+			return err
+		}
+	}
+	if err := down.start(); err != nil {
+		return err
+	}
+	if err := q.restore(); err != nil {
+		return err
+	}
+	event := "operations while " + down.Name + " was down"
+	if err := q.startAll(event); err != nil {
+		return err
+	}
+	_, err := q.views(agreementProperty, event)
+	return err
+}
+
+// attempt performs an operation, and repeats it until it succeeds if it is valid. It returns nil, a
+// rejection, a *Violation or errUnknownOutcome. health describes the cluster.
+func (q *quietChecks) attempt(m *machine, op Operation, health string) error {
+	deadline := time.Now().Add(q.validLimit())
+	if op.Valid {
+		q.sys.findings.count(validityProperty, 1)
+	}
+	uncertain := false // set once any attempt may have taken effect, or may yet do so
+	for {
+		err := q.perform(m, op)
+		rejected := errors.Is(err, workloads.ErrNoEffect)
+		_, violated := errors.AsType[*Violation](err) // perform has recorded it
+		definite := err == nil || rejected
+		uncertain = uncertain || !definite
+		switch {
+		case uncertain && (definite || violated || !op.Valid):
+			// The earlier attempt may be the reason for a rejection.
+			return fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
+		case err == nil || !op.Valid:
+			return err
+		case time.Now().After(deadline):
+			message := fmt.Sprintf("%s on %s failed for %v with %q, although %s; the request was %v",
+				op.Name, m.Name, q.validLimit(), err, health, op)
+			return &Violation{Property: validityProperty, Message: message}
+		}
+		time.Sleep(q.retryInterval())
+	}
+}
+
+// views returns the views once the nodes agree on them. A lasting difference violates p. event
+// describes what has preceded it.
+func (q *quietChecks) views(p checker.Property, event string) (viewSet, error) {
+	views, err := q.sys.awaitAgreement()
+	_, diverged := errors.AsType[divergedError](err)
+	switch {
+	case errors.Is(err, harness.ErrVanished):
+		p = existenceProperty
+	case errors.Is(err, harness.ErrCatchingUp):
+		p = recoveryProperty
+	case !diverged:
+		return views, err
+	}
+	return nil, &Violation{Property: p, Message: fmt.Sprintf("%v, after %s", err, event)}
+}
+
+// stableViews returns the views once they have stopped changing, because an acknowledged request
+// may complete in the background.
+func (q *quietChecks) stableViews(event string) (viewSet, error) {
+	before, err := q.views(agreementProperty, event)
+	if err != nil || !q.sys.HasViews() {
+		return nil, err
+	}
+	change := ""
+	for range stableAttempts {
+		time.Sleep(stableInterval)
+		after, err := q.views(agreementProperty, event)
+		change = after.changeSince(before, Volatile)
+		if err != nil || change == "" {
+			return after, err
+		}
+		before = after
+	}
+	return nil, fmt.Errorf("a view keeps changing without requests: %s", change)
+}
+
+// expectUnchanged violates p unless describe returns "" for the current views. It allows some time
+// for that, because restarted nodes may agree on an old state while they replay their logs.
+func (q *quietChecks) expectUnchanged(p checker.Property, event string, describe func(viewSet) string) error {
+	deadline := time.Now().Add(max(convergenceTimeout, 2*electionMax(q.sys.cfg.Adapter)))
+	for {
+		after, err := q.views(p, event)
+		if err != nil {
+			return err
+		}
+		change := describe(after)
+		if change == "" {
+			q.sys.findings.count(p, len(after))
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return &Violation{Property: p, Message: change + ", after " + event}
+		}
+		time.Sleep(viewsPauseMax)
+	}
+}
+
+// startAll starts the stores that are down, and waits until all of them serve.
+func (q *quietChecks) startAll(event string) error {
+	stores := q.sys.stores()
+	if err := eachConcurrently(stores, (*machine).start); err != nil {
+		return err
+	}
+	err := eachConcurrently(stores, func(m *machine) error {
+		return retry(q.allowed.Recovery, q.retryInterval(), func() error {
+			err := q.sys.checkServing(m)
+			if m.exits().inCrashLoop() {
+				return harness.Permanent(err)
+			}
+			return err
+		})
+	})
+	if err != nil {
+		return q.notRecovered("a node does not serve after "+event, err)
+	}
+	return nil
+}
+
+// notRecovered returns the violation for nodes that do not serve, with their diagnosis.
+func (q *quietChecks) notRecovered(text string, err error) error {
+	cause, _ := q.sys.Diagnose()
+	if cause == "" {
+		cause = err.Error()
+	}
+	return &Violation{Property: recoveryProperty, Message: text + ": " + cause}
+}
+
+// randomStore returns one of the stores.
+func (q *quietChecks) randomStore() *machine { return q.sys.stores()[q.rand.IntN(q.sys.cfg.Nodes)] }
+
+// validLimit returns the time within which a valid operation must succeed.
+func (q *quietChecks) validLimit() time.Duration {
+	return max(validMin, validElections*electionMax(q.sys.cfg.Adapter))
+}
+
+// retryInterval returns the pause between two attempts.
+func (q *quietChecks) retryInterval() time.Duration { return electionMax(q.sys.cfg.Adapter) / 4 }

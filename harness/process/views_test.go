@@ -1,0 +1,49 @@
+package process
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// fixedViews has the value of the only field of each node that holds a replica, by name.
+type fixedViews map[string]string
+
+func (f fixedViews) Views(_ context.Context, n *Node) ([]View, error) {
+	value, ok := f[n.Name]
+	if !ok {
+		return nil, nil
+	}
+	return []View{{Name: "data", Fields: map[string]string{"k": value}}}, nil
+}
+
+func TestOnlyNodesWithAReplicaAreCompared(t *testing.T) {
+	t.Parallel()
+	nodes := []*Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}
+	_, err := readViews(fixedViews{"n1": "a", "n3": "a"}, nodes)
+	require.NoError(t, err)
+	_, err = readViews(fixedViews{"n1": "a", "n3": "b"}, nodes)
+	require.Equal(t, divergedError(`view data: k is "a" on n1 but "b" on n3`), err)
+}
+
+func TestLifetimes(t *testing.T) {
+	t.Parallel()
+	with := func(l Lifetime) viewSet {
+		return viewSet{"v": {Name: "v", Fields: map[string]string{"k": ""}, Lifetime: l}}
+	}
+	none := viewSet{}
+	require.Equal(t, `view v: k is "" before but absent afterward`, none.changeSince(with(Durable), Durable))
+	require.Equal(t, `view v: k is absent before but "" afterward`, with(Durable).changeSince(none, Durable))
+	require.Empty(t, none.changeSince(with(Volatile), Durable))
+	require.NotEmpty(t, none.changeSince(with(Volatile), Volatile))
+	require.Empty(t, with(Expiring).changeSince(none, Volatile))
+}
+
+func TestUpgradeMayOnlyAddFields(t *testing.T) {
+	t.Parallel()
+	before := viewSet{"v": {Fields: map[string]string{"old": "1"}}}
+	after := viewSet{"v": {Fields: map[string]string{"old": "2", "new": "1"}}}
+	after.dropAdditions(before)
+	require.Equal(t, `view v: old is "1" before but "2" afterward`, after.changeSince(before, Durable))
+}
