@@ -2,6 +2,7 @@ package spec
 
 import (
 	"context"
+	"math/rand/v2"
 	"os/exec"
 	"reflect"
 	"slices"
@@ -32,8 +33,9 @@ type Protocol struct {
 // valid values of its key read, which the flag -read overrides.
 //
 // A client can implement process.Setup, process.Ready and harness.Isolated. With admin: true, the
-// adapter also uses process.LeaderReporter, process.Transfer, process.Maintenance and
-// process.Views. It calls each method on a new client of the method's first node.
+// adapter also uses process.LeaderReporter, process.Transfer, process.Maintenance, process.Views
+// and process.Generated. It calls each method on a new client of the method's first node, and then
+// closes that client, so a generator needs connections of its own.
 func NewProtocol[O any, C process.Client](
 	name string, newClient func(address string, options O) (C, error), reads ...process.Read,
 ) Protocol {
@@ -155,6 +157,7 @@ func (a *Adapter) addClientInterfaces(node *yaml.Node) error {
 	forward[process.LeaderReporter](a, example, leader{a})
 	forward[process.Transfer](a, example, transfer{a})
 	forward[process.Views](a, example, views{a})
+	forward[process.Generated](a, example, generated{a})
 	forward[process.Maintenance](a, example, maintenance{a: a, example: example})
 	if len(a.parts) == before {
 		return errorAt(child(node, "admin").Line,
@@ -302,6 +305,7 @@ type (
 	transfer    struct{ a *Adapter }
 	leader      struct{ a *Adapter }
 	views       struct{ a *Adapter }
+	generated   struct{ a *Adapter }
 	maintenance struct {
 		a *Adapter
 		// example is a closed client, which only lists the commands.
@@ -335,6 +339,18 @@ func (p views) Views(ctx context.Context, n *process.Node) (all []process.View, 
 		return err
 	})
 	return all, err
+}
+
+// NewGenerator implements process.Generated with a new client of the first store.
+func (p generated) NewGenerator(stores []*process.Node, r *rand.Rand) (g process.Generator) {
+	err := process.WithClient(context.Background(), p.a, stores[0], func(c process.Generated) error {
+		g = c.NewGenerator(stores, r)
+		return nil
+	})
+	if err != nil {
+		stores[0].Abort(err) // Dial performs no I/O, so the file is at fault
+	}
+	return g
 }
 
 // AdminCommands implements process.Maintenance. It contacts no node.
