@@ -82,8 +82,9 @@ type Command struct {
 	OnExit func(status string)
 	// TurnMax, if not 0, overrides Config.TurnMax.
 	TurnMax time.Duration
-	// GoroutinePauses, if not 0, delays a goroutine for up to 2 ms at one in this many allocations,
-	// which exposes races within the process. In code that runs rarely, the delay is up to 256 ms.
+	// GoroutinePauses, if not 0, delays a goroutine at one in this many allocations, lock
+	// acquisitions and channel operations, which exposes races within the process. Most delays are
+	// below 2 ms. The longest, in code that runs rarely, are 256 ms.
 	GoroutinePauses int
 }
 

@@ -110,6 +110,14 @@ var edits = []edit{
 		code: "if simArgs.notes != 0 { simNote(uintptr(x)) }",
 	},
 
+	// Goroutines pause before they synchronize. RWMutex.Lock begins with Mutex.Lock.
+	{file: "sync/mutex.go", decl: "Mutex.Lock", at: entry, code: "simPauseAtSync()"},
+	{file: "sync/rwmutex.go", decl: "RWMutex.RLock", at: entry, code: "simPauseAtSync()"},
+	{file: "runtime/chan.go", decl: "chansend", at: entry, code: "simPauseAtSync()"},
+	{file: "runtime/chan.go", decl: "chanrecv", at: entry, code: "simPauseAtSync()"},
+	{file: "runtime/chan.go", decl: "closechan", at: entry, code: "simPauseAtSync()"},
+	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "simPauseAtSync()"},
+
 	// Signals come from the scheduler.
 	{file: "os/signal/signal_unix.go", decl: "loop", at: entry, code: "if simOn { select {} }"},
 	{file: "os/signal/signal_unix.go", decl: "enableSignal", at: entry, code: "if simOn { return }"},

@@ -3,7 +3,7 @@
 // and random numbers are derived from the seed. Every edit follows one rule: no allocation or
 // random draw may depend on real time, because map order depends on addresses.
 //
-// The trace of a seed also depends on the machine code of the patched packages, since simIsCold
+// The trace of a seed also depends on the machine code of the patched packages, since simVisit
 // hashes return addresses. A change that alters the code may therefore alter traces, even if it
 // preserves all allocations and draws.
 package runtime
@@ -22,7 +22,7 @@ var simArgs struct {
 	seed uint64
 	// time is the start time in Unix nanoseconds.
 	time uint64
-	// pause delays a goroutine at one in this many allocations; 0 disables it.
+	// pause delays a goroutine at one in this many allocations and synchronizations; 0 disables it.
 	pause uint64
 	// notes, if not 0, logs each random draw and allocation to file descriptor 5.
 	notes uint64
@@ -286,12 +286,11 @@ func simHold(held bool) {
 // simPause occasionally delays the calling goroutine so that others run first. It is called on
 // allocation, where the garbage collector could also delay it.
 func simPause() {
-	gp := getg()
-	if simHeld > 0 || gp.bubble == nil || gp == simDriver || gp.m.locks != 0 || gp.m.preemptoff != "" {
+	if !simMayPause() {
 		return
 	}
 	// Bit 1 of the seed selects the processes that have long pauses.
-	cold := simArgs.seed&2 != 0 && simIsCold(getfp())
+	cold := simArgs.seed&2 != 0 && simVisit(getfp()) > simColdMs
 	if simDraw()%simArgs.pause != 0 {
 		return
 	}
@@ -319,18 +318,18 @@ const (
 )
 
 var (
-	// simSites holds the time of each site's last allocation, in milliseconds since the start of
+	// simSites holds the time of each site's last visit, in milliseconds since the start of
 	// the process, by the site's hash. No site is cold at first, so that the start is not slow.
 	simSites [1 << 15]uint32
 	// simNextLongPause is the earliest time of the next long pause.
 	simNextLongPause int64
 )
 
-// simIsCold records an allocation with the given frame pointer, and reports whether its site was
-// cold.
+// simVisit records a visit to the site with the given frame pointer, and returns the milliseconds
+// since the previous one.
 //
 //go:nosplit
-func simIsCold(frame uintptr) bool {
+func simVisit(frame uintptr) uint32 {
 	hash := uint64(0)
 	for i := 0; i < simSiteFrames && frame != 0; i++ {
 		// A frame pointer points to the saved one of the caller, which the return address follows.
@@ -339,9 +338,9 @@ func simIsCold(frame uintptr) bool {
 	}
 	last := &simSites[hash>>49]
 	now := uint32((simNow() - int64(simArgs.time)) / 1e6)
-	cold := now-*last > simColdMs
+	idle := now - *last
 	*last = now
-	return cold
+	return idle
 }
 
 // simEnter moves the main goroutine into a new bubble before any package is initialized.

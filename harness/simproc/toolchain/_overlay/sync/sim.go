@@ -1,0 +1,7 @@
+// Package sync is patched to delay a goroutine occasionally before it acquires a lock.
+package sync
+
+import _ "unsafe" // for go:linkname
+
+//go:linkname simPauseAtSync runtime.simPauseAtSync
+func simPauseAtSync()
