@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/cluster"
-	"ordeal/cluster/apigen"
 	"ordeal/cluster/apimodel"
 	"ordeal/cluster/simrpc"
+	"ordeal/harness/apigen"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"

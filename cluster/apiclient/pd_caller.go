@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/apigen"
+	"ordeal/harness/apigen"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"

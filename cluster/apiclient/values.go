@@ -6,7 +6,7 @@ import (
 	"math"
 	"regexp"
 
-	"ordeal/cluster/apigen"
+	"ordeal/harness/apigen"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 )

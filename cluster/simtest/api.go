@@ -8,8 +8,8 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/apiclient"
-	"ordeal/cluster/apigen"
 	"ordeal/cluster/apimodel"
+	"ordeal/harness/apigen"
 	"ordeal/nemesis"
 	"ordeal/world"
 )

@@ -6,7 +6,7 @@ require (
 	github.com/cockroachdb/pebble/v2 v2.1.7
 	github.com/lni/dragonboat/v4 v4.0.0-20240618143154-6a1623140f27
 	github.com/prometheus/procfs v0.10.1
-	go.etcd.io/etcd/api/v3 v3.6.16
+	go.etcd.io/etcd/api/v3 v3.7.4
 	google.golang.org/grpc v1.85.0
 	google.golang.org/protobuf v1.36.12
 	ordeal v0.0.0

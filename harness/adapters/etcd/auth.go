@@ -64,7 +64,7 @@ func (c *client) Setup(ctx context.Context, _ *process.Node) (err error) {
 		do(auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: name}))
 		do(auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: name, Role: name}))
 	}
-	all := &authpb.Permission{PermType: authpb.READWRITE, Key: bound(""), RangeEnd: bound("")}
+	all := &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: bound(""), RangeEnd: bound("")}
 	do(auth.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: user, Perm: all}))
 	do(auth.AuthEnable(ctx, &pb.AuthEnableRequest{}))
 	return err

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
 	"ordeal/harness/process"
@@ -113,6 +114,13 @@ func received[T any](m *fakeMember) (requests []T) {
 	return requests
 }
 
+// requireMessages compares two lists of messages, apart from their internal state.
+func requireMessages[T proto.Message](t *testing.T, want, got []T) {
+	t.Helper()
+	equal := slices.EqualFunc(want, got, func(a, b T) bool { return proto.Equal(a, b) })
+	require.True(t, equal, "want %v, got %v", want, got)
+}
+
 // found returns a response in which key k has the value at mod revision 4.
 func found(value string) *pb.RangeResponse {
 	return &pb.RangeResponse{Kvs: []*mvccpb.KeyValue{{Key: []byte("k"), Value: []byte(value), ModRevision: 4}}}
@@ -128,7 +136,7 @@ func TestResponses(t *testing.T) {
 		got, err := c.Get(ctx, "k")
 		require.NoError(t, err)
 		require.Equal(t, workloads.Some("\xff\x00"), got)
-		require.Equal(t, []*pb.RangeRequest{{Key: []byte("k"), Serializable: true}}, received[*pb.RangeRequest](m))
+		requireMessages(t, []*pb.RangeRequest{{Key: []byte("k"), Serializable: true}}, received[*pb.RangeRequest](m))
 	})
 
 	t.Run("absent key", func(t *testing.T) {
@@ -168,10 +176,10 @@ func TestResponses(t *testing.T) {
 		got, err := c.(workloads.Revisions).GetAt(ctx, "k", 5)
 		require.NoError(t, err)
 		require.Equal(t, workloads.Some("a"), got)
-		require.Equal(t, []*pb.RangeRequest{{Key: []byte("k"), Revision: 5}}, received[*pb.RangeRequest](m))
+		requireMessages(t, []*pb.RangeRequest{{Key: []byte("k"), Revision: 5}}, received[*pb.RangeRequest](m))
 		_, err = c.CompareAndSwap(ctx, "k", got, "b")
 		require.NoError(t, err)
-		require.Equal(t, []*pb.Compare{modifiedAt("k", 4)}, received[*pb.TxnRequest](m)[0].Compare)
+		requireMessages(t, []*pb.Compare{modifiedAt("k", 4)}, received[*pb.TxnRequest](m)[0].Compare)
 	})
 
 	t.Run("empty transaction response", func(t *testing.T) {
@@ -368,7 +376,7 @@ func TestKubernetesDialect(t *testing.T) {
 	require.NoError(t, c.Put(ctx, "k", "v"))
 	require.NoError(t, c.Delete(ctx, "k"))
 	want := []*pb.TxnRequest{txn(0, putOp(key, "v"), nil), txn(0, deleteOp(key), get)}
-	require.Equal(t, want, received[*pb.TxnRequest](m))
+	requireMessages(t, want, received[*pb.TxnRequest](m))
 	require.NotContains(t, workloads.Supported(c), "watch")
 
 	m, c = startMember(t, o, map[string]any{rangeMethod: found("a"), txnMethod: &pb.TxnResponse{}})
@@ -379,7 +387,7 @@ func TestKubernetesDialect(t *testing.T) {
 	require.ErrorIs(t, err, workloads.ErrNoEffect, "a conflict is not a failed comparison")
 	require.ErrorIs(t, c.Delete(ctx, "k"), workloads.ErrNoEffect)
 	want = []*pb.TxnRequest{txn(4, putOp(key, "v"), get), txn(4, deleteOp(key), get)}
-	require.Equal(t, want, received[*pb.TxnRequest](m))
+	requireMessages(t, want, received[*pb.TxnRequest](m))
 }
 
 func FuzzResponseError(f *testing.F) {

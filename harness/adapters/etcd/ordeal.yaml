@@ -27,6 +27,12 @@ settings:
   wal_bytes: {values: [default, 16000..256000, 16000..256000], constant: wal.SegmentSizeBytes int64}
   purge_interval: {values: [default, 1s..5s], constant: etcdserver.purgeFileInterval time.Duration}
   watch_buffer: {values: [default, 4..32], constant: mvcc.chanBufLen int}
+  watch_batch: {values: [default, default, 2..100], constant: mvcc.watchBatchMaxRevs int}
+  restore_batch: {values: [default, 2..100], constant: mvcc.restoreChunkKeys int}
+  # etcd rejects membership changes for this long after a member has connected.
+  health_interval: {values: [default, 100ms..1s, 100ms..1s, 100ms..1s], constant: etcdserver.HealthInterval time.Duration}
+  checkpoint_interval: {values: [default, 100ms..2s, 100ms..2s], constant: lease.defaultLeaseCheckpointInterval time.Duration}
+  auto_compaction_interval: {values: [default, 1s..5s, 1s..5s], constant: v3compactor.revInterval time.Duration}
   compaction_batch: {values: [default, 2..100], flag: [--compaction-batch-limit, --experimental-compaction-batch-limit]}
   compaction_sleep: {values: [default, 1ms..100ms], flag: [--compaction-sleep-interval, --experimental-compaction-sleep-interval]}
   batch_interval: {values: [default, default, 20ms..2s], flag: --backend-batch-interval}

@@ -204,7 +204,7 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 		if change == nil {
 			return 0, nil, errors.New("etcd: watch event without a key")
 		}
-		change.Deleted = e.Type == mvccpb.DELETE
+		change.Deleted = e.Type == mvccpb.Event_DELETE
 		change.Prev = changeOf(e.PrevKv)
 		n.Events = append(n.Events, *change)
 	}
