@@ -124,6 +124,7 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err
 		}
 		if name == Server {
 			from.built = p.Describe()
+			p.RecordsBlocks = forSimulation
 		}
 		if c.dryRun {
 			paths[name] = build.Lookup(p, forSimulation)

@@ -110,6 +110,10 @@ type command struct {
 	simulated bool
 	// pauses controls how often the nodes' goroutines are delayed.
 	pauses int
+	// cover is the value of -cover.
+	cover bool
+	// blocks lists the server's basic blocks if cover is set.
+	blocks []harness.Block
 	// defaults holds the adapter's defaults.
 	defaults Defaults
 	// checkSetup is set if the runs are preceded by a check.
@@ -166,7 +170,10 @@ func NewDriver(a Adapter, in Invocation) *driver.Driver {
 	})
 	d.DefaultSearch = searchDefault
 	d.ChoosesWorkload = c.defaults.ClientProgram
-	if c.defaults.Check { // defined after the driver's flags, so that it is not recorded
+	// These flags are defined after the driver's, so that they are not recorded.
+	c.flags.BoolVar(&c.cover, "cover", false,
+		"with -simulated, write the statement coverage of the server to "+harness.CoveragePage+" in -out")
+	if c.defaults.Check {
 		c.flags.BoolVar(&c.checkSetup, "check", true,
 			"first check the start of the nodes and the client, and perform a run without faults")
 	}
@@ -203,7 +210,9 @@ func (c *command) check() error {
 		driver.RejectFlags(c.flags, listsReads, "with -read=list", driver.FlagsExcept(c.flags, "read")...),
 		driver.RejectFlags(c.flags, c.simulated, "with -simulated", c.adapterFlags...),
 		driver.RejectFlags(c.flags, c.simulated, "with -simulated", "net", "no-disk", "no-clock"),
-		driver.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses"),
+		driver.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses", "cover"),
+		driver.RejectFlags(c.flags, c.cover, "with -cover, which measures a search of one version",
+			upgradeFlag, "replay"),
 	); err != nil {
 		return err
 	}

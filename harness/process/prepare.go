@@ -55,6 +55,9 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	if err := c.chooseWorkloads(d); err != nil {
 		return harness.Usagef("%w", err)
 	}
+	if err := c.loadBlocks(); err != nil {
+		return harness.Usagef("%w", err)
+	}
 	c.recordVersion(d, requested)
 	c.enableUpgrades(d)
 
@@ -161,6 +164,7 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 			program: c.guest,
 			args:    c.invocation.GuestArgs,
 			pauses:  c.pauses,
+			blocks:  c.blocks,
 		}
 	}
 }
@@ -182,9 +186,11 @@ func (c *command) needsRealTime() string {
 // useRealTime gives up on simulated time, and prints the reason if announce is set. It returns a
 // usage error if a flag requires simulated time.
 func (c *command) useRealTime(reason string, announce bool) error {
-	if driver.IsSet(c.flags, "pauses") {
-		return harness.Usagef("-pauses does not apply in real time; remove it. "+
-			"Simulated time is unavailable: %s", reason)
+	for _, name := range []string{"pauses", "cover"} {
+		if driver.IsSet(c.flags, name) {
+			return harness.Usagef("-%s does not apply in real time; remove it. "+
+				"Simulated time is unavailable: %s", name, reason)
+		}
 	}
 	c.simulated = false
 	if announce {

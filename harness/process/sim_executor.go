@@ -36,6 +36,8 @@ type simulator struct {
 	sandbox *sandbox.Sandbox
 	// pauses is simproc.Command.GoroutinePauses for nodes.
 	pauses int
+	// blocks lists the server's basic blocks if summaries must include their coverage.
+	blocks []harness.Block
 }
 
 // Files in the working directory of a simulated run.
@@ -117,6 +119,9 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	if err != nil {
 		return nil, err
 	}
+	if err := s.addCoverage(dir, r); err != nil {
+		return nil, err
+	}
 	// The guest cannot know these values.
 	r.Events = w.Turns()
 	r.TraceHash = fmt.Sprintf("%016x", w.TraceHash())
@@ -136,6 +141,10 @@ func (s *simulator) simulate(
 ) (console string, err error) {
 	host := newSimulationHost(w, s)
 	host.seed = p.worldSeed()
+	host.blocksPath, err = createBlocksFile(dir)
+	if err != nil {
+		return "", err
+	}
 	var out bytes.Buffer
 	err = host.harnessNode.Start(simproc.Command{
 		Path:    s.program,

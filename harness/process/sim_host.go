@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"ordeal/harness/internal/build"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
 )
@@ -27,6 +28,8 @@ type simulationHost struct {
 	port int
 	// seed seeds the harness process's random numbers.
 	seed uint64
+	// blocksPath is the path of the run's blocksFile.
+	blocksPath string
 	// started is set once a process of the system has been started.
 	started bool
 	// ready is set once the system has become ready.
@@ -118,6 +121,9 @@ func (h *simulationHost) do(r request, resp *response) error {
 			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 		}
 		h.started = true
+		if r.Path == h.Settings.Bin { // another version numbers its blocks differently
+			r.Env = append(r.Env, build.BlocksVariable+"="+h.blocksPath)
+		}
 		return n.Start(simproc.Command{
 			Path:            r.Path,
 			Args:            r.Args,

@@ -7,7 +7,7 @@
 //  2. [Cached] looks for the result in the user's cache directory, and otherwise calls
 //     [Program.Build].
 //  3. Build fetches the module, turns gofail comments into failpoints, makes each [Constant]
-//     adjustable, and compiles the program for real or for simulated time.
+//     adjustable, marks the [Blocks], and compiles the program for real or for simulated time.
 //
 // Instrumentation uses the go command's -overlay flag, so it modifies neither the user's source nor
 // the module cache. It also preserves line numbers, so stack traces match the original source.

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/harness"
 	"ordeal/harness/simproc/toolchain"
 )
 
@@ -42,63 +43,127 @@ func Failpoints(executable string) []string {
 //	// gofail: var beforeCommit struct{}
 var failpointPattern = regexp.MustCompile(`(?m)^[ \t]+(// gofail: var (\w+) )`)
 
-// instrument finds the failpoints in all packages of a program. It returns their names and, by
-// path, the files that a build must replace or add to make them call the hook, and to make the
-// constants adjustable. No source file is modified.
-//
-// A downloaded module is first replaced by a link to it; see linkModule. The files then include a
-// go.mod or go.work file with the replace directives.
-func instrument(o toolchain.Options, constants []Constant) (names []string, files map[string][]byte, err error) {
+// instrumentation holds the changes that a build makes to a program. No source file is modified.
+type instrumentation struct {
+	// constants lists the constants to make adjustable.
+	constants []Constant
+	// coverTool is the path of Go's cover tool, or "" if the program does not record its blocks.
+	coverTool string
+
+	// files holds, by path, the files that the build must replace or add.
+	files map[string][]byte
+	// replaces holds the directives that replace downloaded modules by links; see linkModule.
+	replaces []string
+	// failpoints holds the names of the failpoints.
+	failpoints []string
+	// blocks lists the blocks that the program records.
+	blocks []harness.Block
+}
+
+// instrument returns the changes that make the program's failpoints call the hook, make its
+// constants adjustable, and record its blocks. If they affect a downloaded module, the files
+// include a go.mod or go.work file with replace directives.
+func (p Program) instrument(o toolchain.Options) (*instrumentation, error) {
 	packages, err := toolchain.List(o)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	files = map[string][]byte{}
-	var replaces []string
-	for _, p := range packages {
-		for _, file := range slices.Concat(p.GoFiles, p.CgoFiles) {
-			text, found, err := insertHooks(filepath.Join(p.Dir, file))
-			if err != nil {
-				return nil, nil, err
-			}
-			adjusted := adjustConstants(text, p.Name, constants)
-			if len(found) == 0 && adjusted == nil {
-				continue
-			}
-
-			dir := p.Dir
-			if p.Downloaded() {
-				m := p.Module
-				link, err := linkModule(m)
-				if err != nil {
-					return nil, nil, err
-				}
-				// A module that predates go.mod files has one only in the download cache.
-				goMod, err := os.ReadFile(m.GoMod)
-				if err != nil {
-					return nil, nil, err
-				}
-				files[filepath.Join(link, "go.mod")] = goMod
-				dir = link + strings.TrimPrefix(dir, m.Dir)
-				replaces = append(replaces, fmt.Sprintf("\nreplace %s %s => %q\n", m.Path, m.Version, link))
-			}
-
-			if len(found) > 0 {
-				hook := strings.Replace(hookSource, "\npackage hook", "\npackage "+p.Name, 1)
-				files[filepath.Join(dir, "ordeal_hook.go")] = []byte(hook)
-			}
-			if adjusted != nil {
-				text = adjusted
-				files[filepath.Join(dir, "ordeal_constants.go")] = []byte("package " + p.Name + constantsHook)
-			}
-			names = append(names, found...)
-			files[filepath.Join(dir, file)] = text
+	in := &instrumentation{constants: p.Constants, files: map[string][]byte{}}
+	if p.RecordsBlocks {
+		in.coverTool, err = findCoverTool(o)
+		if err != nil {
+			return nil, err
 		}
 	}
-	if len(replaces) > 0 {
-		err = addDirectives(o, files, strings.Join(sortedSet(replaces), ""))
+	for _, pkg := range packages {
+		main := packages[len(packages)-1] // a package follows its dependencies
+		files, err := in.rewrite(pkg, p.RecordsBlocks && isOwn(pkg, main))
+		if err != nil {
+			return nil, err
+		}
+		if err := in.addFiles(pkg, files); err != nil {
+			return nil, err
+		}
 	}
-	return sortedSet(names), files, err
+	if len(in.blocks) > BlocksMax {
+		return nil, fmt.Errorf("too many blocks: %d (limit %d)", len(in.blocks), BlocksMax)
+	}
+	if len(in.replaces) > 0 {
+		err = addDirectives(o, in.files, strings.Join(sortedSet(in.replaces), ""))
+	}
+	in.failpoints = sortedSet(in.failpoints)
+	return in, err
+}
+
+// rewrite collects the failpoints and blocks of a package, and returns its changed and added files
+// by name.
+func (in *instrumentation) rewrite(p toolchain.Package, recordsBlocks bool) (map[string][]byte, error) {
+	files := map[string][]byte{}
+	first := len(in.blocks)
+	for _, file := range slices.Concat(p.GoFiles, p.CgoFiles) {
+		original, err := os.ReadFile(filepath.Join(p.Dir, file))
+		if err != nil {
+			return nil, err
+		}
+		text := original
+		// Blocks come first, so that their positions are those of the original.
+		if recordsBlocks && !slices.Contains(p.CgoFiles, file) {
+			var blocks []harness.Block
+			text, blocks, err = markBlocks(in.coverTool, p, file, text, len(in.blocks)-first)
+			if err != nil {
+				return nil, err
+			}
+			in.blocks = append(in.blocks, blocks...)
+		}
+		text, found, err := insertHooks(filepath.Join(p.Dir, file), text)
+		if err != nil {
+			return nil, err
+		}
+		if len(found) > 0 {
+			in.failpoints = append(in.failpoints, found...)
+			files["ordeal_hook.go"] = hookFor(p, hookSource)
+		}
+		if adjusted := adjustConstants(text, p.Name, in.constants); adjusted != nil {
+			text = adjusted
+			files["ordeal_constants.go"] = []byte("package " + p.Name + constantsHook)
+		}
+		if !bytes.Equal(text, original) {
+			files[file] = text
+		}
+	}
+	if count := len(in.blocks) - first; count > 0 {
+		files["ordeal_blocks.go"] = blocksHook(p, first, count)
+	}
+	return files, nil
+}
+
+// hookFor returns a file of package hook as a file of p.
+func hookFor(p toolchain.Package, source string) []byte {
+	return []byte(strings.Replace(source, "\npackage hook", "\npackage "+p.Name, 1))
+}
+
+// addFiles adds the result of rewrite to in.files.
+func (in *instrumentation) addFiles(p toolchain.Package, files map[string][]byte) error {
+	dir := p.Dir
+	if len(files) > 0 && p.Downloaded() {
+		m := p.Module
+		link, err := linkModule(m)
+		if err != nil {
+			return err
+		}
+		// A module that predates go.mod files has one only in the download cache.
+		goMod, err := os.ReadFile(m.GoMod)
+		if err != nil {
+			return err
+		}
+		in.files[filepath.Join(link, "go.mod")] = goMod
+		dir = link + strings.TrimPrefix(dir, m.Dir)
+		in.replaces = append(in.replaces, fmt.Sprintf("\nreplace %s %s => %q\n", m.Path, m.Version, link))
+	}
+	for name, text := range files {
+		in.files[filepath.Join(dir, name)] = text
+	}
+	return nil
 }
 
 // sortedSet returns a sorted copy without duplicates.
@@ -110,11 +175,11 @@ func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slic
 // For example, the line in the comment of failpointPattern becomes:
 //
 //	ordealFailpoint("beforeCommit") // gofail: var beforeCommit struct{}
-func insertHooks(path string) (text []byte, names []string, err error) {
-	text, err = os.ReadFile(path)
-	if err != nil || !bytes.Contains(text, []byte("// gofail: var ")) {
-		return text, nil, err
+func insertHooks(path string, source []byte) (text []byte, names []string, err error) {
+	if !bytes.Contains(source, []byte("// gofail: var ")) {
+		return source, nil, nil
 	}
+	text = slices.Clone(source)
 	file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return nil, nil, err

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ordeal/harness"
 	"ordeal/harness/simproc/toolchain"
 )
 
@@ -38,6 +39,9 @@ type Program struct {
 	Cgo bool
 	// Constants lists the constants that the build makes adjustable.
 	Constants []Constant
+	// RecordsBlocks makes the program record the basic blocks of its own packages that it enters; see
+	// BlocksVariable. It requires linux/amd64. The harness sets it for a simulated server.
+	RecordsBlocks bool
 }
 
 // assertionsTag enables the assertions of the Antithesis SDK. It has no effect on a program that
@@ -77,7 +81,7 @@ func (p Program) Build(dir string, simulated bool, status io.Writer) (string, er
 	if p.Dir == "" {
 		return o.Out, build()
 	}
-	return o.Out, toolchain.IfChanged(o, fmt.Sprint(simulated, p.Constants), build)
+	return o.Out, toolchain.IfChanged(o, fmt.Sprint(simulated, p.Constants, p.RecordsBlocks), build)
 }
 
 // title returns the program's name and version for messages, such as "etcd v3.5.4".
@@ -106,50 +110,80 @@ func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) er
 	}
 
 	fmt.Fprintf(status, "%s: compiling%s\n", p.title(), note)
-	failpoints, err := compile(o, simulated, p.Constants)
-	if err != nil && len(p.Constants) > 0 {
-		// This version may use one of them where Go requires a constant.
-		reason := err
-		failpoints, err = compile(o, simulated, nil)
-		if err == nil {
-			fmt.Fprintf(status, "%s: its constants cannot be made adjustable: %v\n", p.title(), reason)
-		}
-	}
+	in, err := p.compileWithFallback(o, simulated, status)
 	if err != nil {
 		return fmt.Errorf("build %s: %w", p.title(), err)
 	}
 
-	// The list comes first, so that a process that sees the executable also sees its failpoints.
-	listErr := os.WriteFile(installed+failpointsSuffix, []byte(strings.Join(failpoints, "\n")), 0o644)
+	// The lists come first, so that a process that sees the executable also sees them.
+	failpointsErr := os.WriteFile(installed+failpointsSuffix, []byte(strings.Join(in.failpoints, "\n")), 0o644)
+	blocksErr := harness.ReplaceFile(installed+blocksSuffix, func(w io.Writer) error {
+		return json.NewEncoder(w).Encode(in.blocks)
+	})
 	renameErr := os.Rename(o.Out, installed)
-	return errors.Join(listErr, renameErr)
+	return errors.Join(failpointsErr, blocksErr, renameErr)
 }
 
-// compile compiles a program with its failpoints, and returns their names.
-func compile(o toolchain.Options, simulated bool, constants []Constant) (failpoints []string, err error) {
-	failpoints, files, err := instrument(o, constants)
+// compileWithFallback compiles the program. If that succeeds only without some of the optional
+// instrumentation, it prints the reason to status.
+func (p Program) compileWithFallback(o toolchain.Options, simulated bool, status io.Writer) (*instrumentation, error) {
+	in, err := p.compile(o, simulated)
+	if err != nil && len(p.Constants) > 0 {
+		// This version may use one of them where Go requires a constant.
+		reason := err
+		fixed := p
+		fixed.Constants = nil
+		in, err = fixed.compile(o, simulated)
+		if err == nil {
+			fmt.Fprintf(status, "%s: its constants cannot be made adjustable: %v\n", p.title(), reason)
+		}
+	}
+	if err != nil && p.RecordsBlocks {
+		// If the source itself is invalid, this attempt yields errors with the original columns.
+		reason := err
+		p.RecordsBlocks = false
+		in, err = p.compileWithFallback(o, simulated, status)
+		if err == nil {
+			fmt.Fprintf(status, "%s: its coverage cannot be measured: %v\n", p.title(), reason)
+		}
+	}
+	return in, err
+}
+
+// compile instruments and compiles the program.
+func (p Program) compile(o toolchain.Options, simulated bool) (*instrumentation, error) {
+	in, err := p.instrument(o)
 	if err != nil {
 		return nil, err
 	}
-	if len(files) > 0 {
+	if len(in.files) > 0 {
 		dir := filepath.Dir(o.Out)
-		if err := toolchain.WriteOverlay(dir, dir, "", files); err != nil {
+		if err := toolchain.WriteOverlay(dir, dir, "", in.files); err != nil {
 			return nil, err
 		}
 		o.Overlay = filepath.Join(dir, toolchain.OverlayFile)
 	}
 	if simulated {
-		return failpoints, toolchain.Build(context.Background(), o)
+		return in, toolchain.Build(context.Background(), o)
 	}
 	args := []string{"build", "-ldflags=-s -w", "-o", o.Out}
 	args = append(args, o.Flags()...)
 	args = append(args, o.Package)
-	return failpoints, goCommand(o, nil, args...)
+	return in, goCommand(o, nil, args...)
 }
 
 // goCommand runs the go command in the directory and environment of a build. It decodes the output
 // into result, unless that is nil.
 func goCommand(o toolchain.Options, result any, args ...string) error {
+	out, err := goOutput(o, args...)
+	if err != nil || result == nil {
+		return err
+	}
+	return json.Unmarshal(out, result)
+}
+
+// goOutput is like goCommand, but returns the output.
+func goOutput(o toolchain.Options, args ...string) ([]byte, error) {
 	var stderr strings.Builder
 	cmd := exec.Command("go", args...)
 	cmd.Dir = o.Dir
@@ -159,12 +193,9 @@ func goCommand(o toolchain.Options, result any, args ...string) error {
 	if err != nil {
 		lines := strings.Split(cmp.Or(strings.TrimSpace(stderr.String()), err.Error()), "\n")
 		tail := lines[max(0, len(lines)-linesShown):]
-		return fmt.Errorf("go %s: %s", args[0], strings.Join(tail, "\n"))
+		return nil, fmt.Errorf("go %s: %s", args[0], strings.Join(tail, "\n"))
 	}
-	if result == nil {
-		return nil
-	}
-	return json.Unmarshal(out, result)
+	return out, nil
 }
 
 // linesShown is the number of trailing lines of the go command's output that an error includes.

@@ -19,6 +19,8 @@ import (
 type Package struct {
 	// Name is the name in the package clause.
 	Name string
+	// ImportPath is the path by which other packages import it.
+	ImportPath string
 	// Dir is the directory of the source files. The lists of files are relative to it.
 	Dir string
 	// Standard is set for a package of the standard library.
@@ -56,7 +58,7 @@ func (p Package) Downloaded() bool {
 // List returns the packages of a program, except for those of the standard library.
 func List(o Options) (all []Package, err error) {
 	b := builder{ctx: context.Background(), Options: o}
-	args := []string{"list", "-deps", "-json=Name,Dir,Standard,GoFiles,CgoFiles,EmbedFiles,Module"}
+	args := []string{"list", "-deps", "-json=Name,ImportPath,Dir,Standard,GoFiles,CgoFiles,EmbedFiles,Module"}
 	text, err := b.goCommand(slices.Concat(args, b.Flags(), []string{o.Package})...)
 	if err != nil {
 		return nil, err
