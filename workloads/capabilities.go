@@ -82,7 +82,7 @@ func offers[A any](method string) func(KV) bool {
 
 // MissingFeature returns the reason why kv cannot run the workload, or "" if it can.
 func (w Workload) MissingFeature(kv KV) string {
-	if w.initialBuckets != nil && !Supports(kv, w.keyValueMethods()...) {
+	if w.initialBuckets != nil && !w.isNativeTo(kv) && !Supports(kv, w.keyValueMethods()...) {
 		return fmt.Sprintf("workload %s needs a client with %s", w.Name, strings.Join(w.keyValueMethods(), ", "))
 	}
 	for _, need := range w.needs {
@@ -108,6 +108,21 @@ func (w Workload) keyValueMethods() []string {
 func Supported(kv KV) []string {
 	return namesOf(func(w Workload) bool { return w.MissingFeature(kv) == "" })
 }
+
+// NonIdempotent returns the names of the workloads that detect a write that the client's server
+// applies twice.
+func NonIdempotent(kv KV) []string {
+	return namesOf(func(w Workload) bool { return w.isNativeTo(kv) })
+}
+
+// isNativeTo reports whether kv updates the workload's objects without compare-and-swap.
+func (w Workload) isNativeTo(kv KV) bool { return w.isNative != nil && w.isNative(kv) }
+
+// canAppend reports whether a client supports Appender.
+func canAppend(kv KV) bool { return offers[Appender]("AppendValue")(kv) }
+
+// canIncrement reports whether a client supports Incrementer.
+func canIncrement(kv KV) bool { return offers[Incrementer]("Increment")(kv) }
 
 // In the interfaces below, errors of mutating calls have the same meaning as errors of writes in
 // KV. For a real server, "a short wait" is process.ShortWait.

@@ -92,6 +92,20 @@ type CompareAndDeleter interface {
 	CompareAndDelete(ctx context.Context, key, old string) (Swap, error)
 }
 
+// Appender is implemented by clients whose server appends to a value. Unlike a put or a
+// compare-and-swap, an append that is applied twice leaves a trace.
+type Appender interface {
+	// AppendValue appends suffix to the key's value. An absent key counts as empty.
+	AppendValue(ctx context.Context, key, suffix string) error
+}
+
+// Incrementer is implemented by clients whose server has counters. They reveal a repeated write
+// too, unless an increment with an unknown outcome can explain it.
+type Incrementer interface {
+	// Increment adds 1 to the key's value, which Get returns in decimal. An absent key counts as 0.
+	Increment(ctx context.Context, key string) error
+}
+
 // Ranges is required by the scan and batch workloads. Each call must be atomic, unless
 // [LogPositions] reports several positions for it.
 type Ranges interface {

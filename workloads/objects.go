@@ -1,6 +1,7 @@
 package workloads
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strconv"
@@ -9,10 +10,10 @@ import (
 	"ordeal/checker"
 )
 
-// The store has no lists, sets or counters. These workloads build them as an application would: an
-// object is the value of a key, updated by a read and a compare-and-swap. The history records each
-// update as one operation. The operation is ok if a swap succeeded, indeterminate if the outcome of
-// a swap is unknown, and failed otherwise.
+// These workloads build lists, sets and counters as an application would. An object is the value of
+// a key. It is updated by the server's append or increment if there is one, and otherwise by a read
+// and a compare-and-swap. The history records each update as one operation. The operation is ok if
+// a swap succeeded, indeterminate if the outcome of a swap is unknown, and failed otherwise.
 
 // The models of package checker/objects.
 const (
@@ -97,12 +98,29 @@ func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, apply func(old, e
 				element = "1"
 			}
 			op := c.begin(checker.Op{Kind: kind, Key: key, Value: element})
-			err := c.swapUntilApplied(key, element, apply)
+			err := c.updateNatively(kind, key, element)
+			if errors.Is(err, errors.ErrUnsupported) {
+				err = c.swapUntilApplied(key, element, apply)
+			}
 			c.end(op, err)
 		default:
 			c.get(key)
 		}
 	})
+}
+
+// updateNatively updates an object in one request. The error wraps errors.ErrUnsupported if the
+// client or the server has no such request.
+func (c *Ctx) updateNatively(kind checker.OpKind, key, element string) error {
+	switch {
+	case kind == checker.Append && canAppend(c.Client):
+		return write(c, func(ctx context.Context, kv Appender) error {
+			return kv.AppendValue(ctx, key, objectSeparator+element)
+		})
+	case kind == checker.Increment && canIncrement(c.Client):
+		return write(c, func(ctx context.Context, kv Incrementer) error { return kv.Increment(ctx, key) })
+	}
+	return errors.ErrUnsupported
 }
 
 // swapUntilApplied reads an object and swaps it for its updated value, until a swap succeeds. It
@@ -135,6 +153,7 @@ func (c *Ctx) recordRead(op *checker.Op, v Value) {
 	case c.Model != modelAppend && c.Model != modelSet:
 		op.Read = short(v.Value)
 	case v.Found:
-		op.Items = strings.Split(v.Value, objectSeparator)
+		// A list that an Appender has created starts with a separator.
+		op.Items = strings.Split(strings.TrimPrefix(v.Value, objectSeparator), objectSeparator)
 	}
 }

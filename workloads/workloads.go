@@ -53,6 +53,8 @@ type Workload struct {
 	initialBuckets func(Knobs) []int
 	// needs lists the interfaces that the client must implement in addition to KV.
 	needs []capability
+	// isNative, if not nil, reports whether a client updates the workload's objects in one request.
+	isNative func(KV) bool
 }
 
 // Busy returns the indexes, in key order, of the regions that clients use first, given k.Regions
@@ -88,9 +90,9 @@ func All() []Workload {
 			initialBuckets: hotBuckets,
 			needs:          []capability{rangesCapability, batchesCapability},
 		},
-		{Name: "append", Client: lists, Model: modelAppend, initialBuckets: hotBuckets},
+		{Name: "append", Client: lists, Model: modelAppend, initialBuckets: hotBuckets, isNative: canAppend},
 		{Name: "set", Client: sets, Model: modelSet, initialBuckets: hotBuckets},
-		{Name: "counter", Client: counters, Model: modelCounter, initialBuckets: hotBuckets},
+		{Name: "counter", Client: counters, Model: modelCounter, initialBuckets: hotBuckets, isNative: canIncrement},
 		{
 			Name:           "txn",
 			Client:         accounts,

@@ -69,6 +69,13 @@ func TestInitClient(t *testing.T) {
 			checkProgramOutcomes(ctx, t, client)
 			checkProgramQueue(ctx, t, client)
 			checkProgramInterfaces(ctx, t, client)
+
+			_, err = client.(program.Caller).Call(ctx, "echo", nil)
+			require.ErrorIs(t, err, workloads.ErrNoEffect, "a call goes only to the client's own node")
+			args[len(args)-1] = nodes[1]
+			result, err := startProgram(t, command).(program.Caller).Call(ctx, "echo", []string{"a"})
+			require.NoError(t, err)
+			require.JSONEq(t, `{"echo": ["a"]}`, result)
 		})
 	}
 }
@@ -134,6 +141,12 @@ func checkProgramQueue(ctx context.Context, t *testing.T, c process.Client) {
 
 // checkProgramInterfaces checks the arguments and results of the remaining operations.
 func checkProgramInterfaces(ctx context.Context, t *testing.T, c process.Client) {
+	require.NoError(t, c.(workloads.Incrementer).Increment(ctx, "n"))
+	require.NoError(t, c.(workloads.Appender).AppendValue(ctx, "n", "0"))
+	got, err := c.Get(ctx, "n")
+	require.NoError(t, err)
+	require.Equal(t, workloads.Some("10"), got)
+
 	offset, err := c.(workloads.Streams).Append(ctx, "s", "abc")
 	require.NoError(t, err)
 	require.EqualValues(t, 3, offset)

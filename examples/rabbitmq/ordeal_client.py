@@ -7,6 +7,8 @@ get(conn, key)                  returns the value, or None
 put(conn, key, value)
 delete(conn, key)               optional
 cas(conn, key, expect, value)   optional; returns whether the key held expect (None: absent)
+concat(conn, key, suffix)       optional; appends to the value in one request (absent: empty)
+increment(conn, key)            optional; adds 1 to the decimal value in one request (absent: 0)
 
 enqueue(conn, queue, value)     waits for the server's confirmation
 take(conn, queue, ttl)          returns (value, receipt), or None. Without an ack, the message must
@@ -28,6 +30,10 @@ unlock(conn, name)
 
 begin(conn, keys)               starts a transaction, and returns the values of the keys; needs get
 commit(conn, writes)            writes a dict, which may be empty; raises Rejected for a conflict
+
+call(conn, name, args)          performs "call: NAME ARGS..." for the operations and views of
+                                ordeal.yaml, and is never tried on another node. For a view, it
+                                returns text, a dict or a list
 
 close(conn)                     optional; the default is conn.close()
 """
@@ -57,6 +63,8 @@ ARGUMENTS = {
     "put": ["key", "value"],
     "delete": ["key"],
     "cas": ["key", "expect", "value"],
+    "concat": ["key", "value"],
+    "increment": ["key"],
     "enqueue": ["key", "value"],
     "take": ["key", "ttl"],
     "ack": ["key", "receipt"],
@@ -71,6 +79,7 @@ ARGUMENTS = {
     "unlock": ["key"],
     "begin": ["keys"],
     "commit": ["writes"],
+    "call": ["key", "args"],
 }
 
 # Mistakes in the client, which end the test so that they are not blamed on the server.
@@ -113,6 +122,7 @@ def encode(op, result):
         "change": "offset",
         "lock": "fence",
         "begin": "values",
+        "call": "result",
     }.get(kind)
     return {field: result} if field else {}
 
@@ -165,6 +175,8 @@ class Node:
 
 def perform(nodes, op):
     """Tries the nodes in order until one does not reject the operation, and returns the response."""
+    if op["kind"] == "call":
+        nodes = nodes[:1]
     errors = []
     busy = None  # the node that may have received the operation
     try:

@@ -19,7 +19,8 @@ import (
 // the first run, the check therefore tests the setup itself:
 //
 //  1. The nodes must start (check_start.go explains why they do not).
-//  2. Each call of the client must return the right result without faults (check_calls.go).
+//  2. Each call of the client must return the right result without faults (check_calls.go and
+//     check_updates.go).
 //  3. A node must report that it is the leader (check_leader.go).
 //  4. While the nodes are paused or killed, calls must respect their deadlines, and must not claim
 //     that a write had no effect if it had one. Afterward, the client must reconnect
@@ -91,7 +92,10 @@ func (c *setupCheck) run(kill bool) error {
 		err := c.retry(callsTimeout, n, func(ctx context.Context) error {
 			// A key's value is unknown after an error, so each attempt has its own.
 			return WithClient(ctx, s.cfg.Adapter, n, func(client Client) error {
-				return checkCalls(ctx, client, c.newKey()+"/2", c.warn)
+				if err := checkCalls(ctx, client, c.newKey()+"/2", c.warn); err != nil || n.ID > 1 {
+					return err
+				}
+				return c.checkUpdates(ctx, client)
 			})
 		})
 		if err != nil {

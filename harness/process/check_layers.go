@@ -225,7 +225,14 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 	for _, warning := range s.Warnings {
 		fmt.Fprintln(c.status, "warning:", warning)
 	}
+	c.dropWorkloads(factsOf(s).Unusable)
 	return checkError(s)
+}
+
+// factsOf returns the facts in the summary of a check.
+func factsOf(s *harness.Summary) (facts startFacts) {
+	_ = json.Unmarshal(s.Details, &facts) // missing if the run did not finish
+	return facts
 }
 
 // checkError returns the error for the summary of a check, or nil if the check has passed.
@@ -233,8 +240,7 @@ func checkError(s *harness.Summary) error {
 	if s.Err() == nil {
 		return nil
 	}
-	var facts startFacts
-	_ = json.Unmarshal(s.Details, &facts) // missing if the run did not finish
+	facts := factsOf(s)
 	text := "the check failed: " + strings.Join(s.Reasons, "; ") + facts.Advice
 	if s.Kind != harness.KindNotStarted {
 		text += "; -check=false skips it"

@@ -51,6 +51,8 @@ type startFacts struct {
 	Exited bool `json:"exited"`
 	// Advice is the result of startAdvice for a system that has not become ready.
 	Advice string `json:"advice,omitempty"`
+	// Unusable lists the workloads whose writes have always failed in the check.
+	Unusable []string `json:"unusable,omitempty"`
 }
 
 // startFacts returns the facts about a system that has stopped.
@@ -66,6 +68,10 @@ func (s *System) startFacts() (facts startFacts) {
 	if !s.ready.Load() {
 		facts.Advice = s.startAdvice()
 	}
+	for workload := range s.unusable.Range {
+		facts.Unusable = append(facts.Unusable, workload.(string))
+	}
+	slices.Sort(facts.Unusable)
 	return facts
 }
 

@@ -122,8 +122,17 @@ func (c *command) chooseWorkloads(d *driver.Driver) error {
 		return errors.New("the client's operations suffice for no workload: it needs get and put, " +
 			"or the operations of queues, streams, watches or locks")
 	}
-	if _, declares := conn.(workloads.Partial); declares && !driver.IsSet(c.flags, "workload") {
-		d.Workload = strings.Join(onePerInterface(supported), ",")
+	if !driver.IsSet(c.flags, "workload") && d.Workload != "all" {
+		names := workloads.Select(d.Workload)
+		if _, declares := conn.(workloads.Partial); declares {
+			names = onePerInterface(supported)
+		}
+		for _, name := range workloads.NonIdempotent(conn) {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+		d.Workload = strings.Join(names, ",")
 		return d.CheckWorkloads()
 	}
 	if d.Workload == "all" {

@@ -96,6 +96,8 @@ type System struct {
 	startTimeout time.Duration
 	// notReady is the latest result of Ready.
 	notReady atomic.Pointer[error]
+	// unusable is the set of the names of workloads whose writes have always failed in CheckSetup.
+	unusable sync.Map
 	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
 	// watchers counts the goroutines that run watch.

@@ -5,8 +5,8 @@ node is then tried. Let any other exception propagate: its outcome is unknown. T
 reconnects are handled for you. Disable your library's retries, because each write must be sent
 once. Arguments are str, and results may be str or bytes.
 
-ordeal_client.py lists the functions for compare-and-swap, queues, streams, watches, locks and
-transactions.
+ordeal_client.py lists the functions for compare-and-swap, appends, increments, queues, streams,
+watches, locks, transactions, and the calls of ordeal.yaml.
 """
 
 from ordeal_client import Rejected, serve

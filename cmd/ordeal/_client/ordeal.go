@@ -34,6 +34,10 @@ type client struct {
 	delete func(ctx context.Context, c conn, key string) error
 	// cas is optional. It writes if the key holds *expect, or if expect is nil and the key is absent.
 	cas func(ctx context.Context, c conn, key string, expect *string, value string) (swapped bool, err error)
+	// concat is optional. It appends to the key's value in one request; an absent key is empty.
+	concat func(ctx context.Context, c conn, key, suffix string) error
+	// increment is optional. It adds 1 to the key's decimal value in one request; an absent key is 0.
+	increment func(ctx context.Context, c conn, key string) error
 
 	// enqueue waits for the server's confirmation.
 	enqueue func(ctx context.Context, c conn, queue, value string) error
@@ -68,6 +72,10 @@ type client struct {
 	begin func(ctx context.Context, c conn, keys []string) ([]*string, error)
 	// commit returns errRejected for a conflict. writes may be empty.
 	commit func(ctx context.Context, c conn, writes map[string]string) error
+
+	// call performs "call: NAME ARGS..." for the operations and views of ordeal.yaml, and is never
+	// tried on another node. The result of a view is text, or a value that can be encoded as JSON.
+	call func(ctx context.Context, c conn, name string, args []string) (result interface{}, err error)
 }
 
 // receipt is whatever the library needs to acknowledge a message.
@@ -90,6 +98,7 @@ type operation struct {
 	After     int64
 	Limit     int
 	Keys      []string
+	Args      []string
 	Writes    map[string]string
 	Probe     bool
 	TTLMS     int64 `json:"ttl_ms"`
@@ -149,8 +158,8 @@ func (c client) open(ctx context.Context, addr string) (*session, error) {
 	return &session{conn: connection, receipts: map[string]receipt{}}, nil
 }
 
-// call calls the function of an operation, and returns the fields of a successful response.
-func (c client) call(ctx context.Context, s *session, op operation) (r fields, err error) {
+// dispatch calls the function of an operation, and returns the fields of a successful response.
+func (c client) dispatch(ctx context.Context, s *session, op operation) (r fields, err error) {
 	r = fields{"outcome": "ok"}
 	ttl := time.Duration(op.TTLMS) * time.Millisecond
 	var records []record
@@ -163,6 +172,10 @@ func (c client) call(ctx context.Context, s *session, op operation) (r fields, e
 		err = c.delete(ctx, s.conn, op.Key)
 	case "cas":
 		r["swapped"], err = c.cas(ctx, s.conn, op.Key, op.Expect, op.Value)
+	case "concat":
+		err = c.concat(ctx, s.conn, op.Key, op.Value)
+	case "increment":
+		err = c.increment(ctx, s.conn, op.Key)
 	case "enqueue":
 		err = c.enqueue(ctx, s.conn, op.Key, op.Value)
 	case "take":
@@ -202,6 +215,11 @@ func (c client) call(ctx context.Context, s *session, op operation) (r fields, e
 	case "commit":
 		err = c.commit(ctx, s.conn, op.Writes)
 		s.inTransaction = err != nil
+	case "call":
+		r["result"], err = c.call(ctx, s.conn, op.Key, op.Args)
+		if text, ok := r["result"].([]byte); ok {
+			r["result"] = string(text)
+		}
 	}
 	delete(s.receipts, op.Receipt)
 	return r, err
@@ -213,6 +231,9 @@ func (c client) perform(addrs []string, sessions []*session, op operation) field
 	deadline := time.Now().Add(time.Duration(op.TimeoutMS) * time.Millisecond)
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
+	if op.Kind == "call" {
+		addrs = addrs[:1]
+	}
 	err := errors.New("its connection has been closed")
 	for i, addr := range addrs {
 		if !sessions[i].accepts(op) || ctx.Err() != nil {
@@ -229,7 +250,7 @@ func (c client) perform(addrs []string, sessions []*session, op operation) field
 
 		timer := time.AfterFunc(time.Until(deadline), sessions[i].close)
 		var response fields
-		response, err = c.call(ctx, sessions[i], op)
+		response, err = c.dispatch(ctx, sessions[i], op)
 		inTime := timer.Stop()
 		rejected := errors.Is(err, errRejected)
 		if !inTime || (err != nil && !rejected) {

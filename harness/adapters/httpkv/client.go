@@ -31,11 +31,13 @@ type client struct {
 	headers map[string]string
 
 	// These are the compiled templates. One that was omitted has an empty Path.
-	get    operation
-	put    operation
-	delete operation
-	swap   operation
-	create operation
+	get       operation
+	put       operation
+	delete    operation
+	swap      operation
+	create    operation
+	append    operation
+	increment operation
 
 	// conns holds a connection for each host. Unlike http.Transport, which repeats some requests if
 	// a reused connection breaks, http.ClientConn never sends a request twice.
@@ -69,13 +71,15 @@ func NewClient(addr string, t Templates) (process.Client, error) {
 	c := &client{addrs: addrs, headers: t.Headers, conns: map[string]*http.ClientConn{}}
 	absent := cmp.Or(t.Absent, "404")
 	notSwapped := cmp.Or(t.NotSwapped, "412")
-	var getErr, putErr, deleteErr, swapErr, createErr error
+	var getErr, putErr, deleteErr, swapErr, createErr, appendErr, incrementErr error
 	c.get, getErr = t.compile("get", t.Get, http.MethodGet, absent, "KEY")
 	c.put, putErr = t.compile("put", t.Put, http.MethodPut, never, "KEY", "VALUE")
 	c.delete, deleteErr = t.compile("delete", t.Delete, http.MethodDelete, absent, "KEY")
 	c.swap, swapErr = t.compile("swap", t.Swap, http.MethodPut, notSwapped, "KEY", "VALUE", "OLD")
 	c.create, createErr = t.compile("create", t.Create, http.MethodPut, notSwapped, "KEY", "VALUE")
-	if err := cmp.Or(getErr, putErr, deleteErr, swapErr, createErr); err != nil {
+	c.append, appendErr = t.compile("append", t.Append, http.MethodPost, never, "KEY", "VALUE")
+	c.increment, incrementErr = t.compile("increment", t.Increment, http.MethodPost, never, "KEY")
+	if err := cmp.Or(getErr, putErr, deleteErr, swapErr, createErr, appendErr, incrementErr); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -119,6 +123,29 @@ func (c *client) CompareAndSwap(
 	}
 	match, err := c.do(ctx, op, key, value, old.Value)
 	return workloads.Swap{Swapped: match != nil}, err
+}
+
+// AppendValue implements workloads.Appender. The encodings of nonempty values can be concatenated.
+func (c *client) AppendValue(ctx context.Context, key, suffix string) error {
+	_, err := c.do(ctx, c.append, key, suffix, "")
+	return err
+}
+
+// Increment implements workloads.Incrementer.
+func (c *client) Increment(ctx context.Context, key string) error {
+	_, err := c.do(ctx, c.increment, key, "", "")
+	return err
+}
+
+// Supports implements workloads.Partial. The methods of workloads.KV can always be called.
+func (c *client) Supports(method string) bool {
+	switch method {
+	case "AppendValue":
+		return c.append.Path != ""
+	case "Increment":
+		return c.increment.Path != ""
+	}
+	return true
 }
 
 // do performs an operation and returns the submatches of its OK pattern. It returns neither

@@ -33,6 +33,10 @@ type Templates struct {
 	Swap Request `yaml:"swap"`
 	// Create writes $VALUE if the key is absent.
 	Create Request `yaml:"create"`
+	// Append appends $VALUE to the key's value, or creates the key. It is optional.
+	Append Request `yaml:"append"`
+	// Increment adds 1 to the key's decimal value, or creates the key. It is optional.
+	Increment Request `yaml:"increment"`
 	// Headers are sent with every request.
 	Headers map[string]string `yaml:"headers"`
 	// Absent is the pattern of a response to Get or Delete for an absent key. The default is 404.
@@ -48,7 +52,8 @@ type Templates struct {
 // Request describes the request of one operation. Path and Body may contain $KEY, and $VALUE and
 // $OLD if the operation has them. $$ is a dollar sign.
 type Request struct {
-	// Method defaults to GET for Get, DELETE for Delete, and PUT otherwise.
+	// Method defaults to GET for Get, DELETE for Delete, POST for Append and Increment, and PUT
+	// otherwise.
 	Method string `yaml:"method"`
 	// Path starts with a slash and may include a query.
 	Path string `yaml:"path"`

@@ -16,7 +16,7 @@ import (
 type kind struct {
 	// name identifies the kind in requests and declarations.
 	name string
-	// method is the method of package workloads that sends it.
+	// method is the method of the client that sends it.
 	method string
 	// needs lists the kinds without which no workload can use this one.
 	needs []string
@@ -28,6 +28,8 @@ var kinds = []kind{
 	{name: "put", method: "Put", needs: []string{"get"}},
 	{name: "delete", method: "Delete", needs: []string{"put"}},
 	{name: "cas", method: "CompareAndSwap", needs: []string{"get"}},
+	{name: "concat", method: "AppendValue", needs: []string{"get"}},
+	{name: "increment", method: "Increment", needs: []string{"get"}},
 	{name: "enqueue", method: "Enqueue", needs: []string{"take", "ack"}},
 	{name: "take", method: "Take", needs: []string{"enqueue"}},
 	{name: "ack", method: "Acknowledge", needs: []string{"take"}},
@@ -42,6 +44,7 @@ var kinds = []kind{
 	{name: "unlock", method: "Unlock", needs: []string{"lock"}},
 	{name: "begin", method: "Transact", needs: []string{"commit", "get"}},
 	{name: "commit", method: "Transact", needs: []string{"begin"}},
+	{name: "call", method: "Call"},
 }
 
 // undeclared lists the operations of a program that makes no declaration.

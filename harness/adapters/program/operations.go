@@ -2,6 +2,7 @@ package program
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,10 +17,13 @@ import (
 // that they are present.
 
 var _ interface {
+	Caller
 	process.Client
 	process.Ready
 	process.Redirected
 	workloads.Partial
+	workloads.Appender
+	workloads.Incrementer
 	workloads.Queues
 	workloads.Releases
 	workloads.Backlogs
@@ -78,6 +82,18 @@ func (c *client) CompareAndSwap(
 	}
 	r, err := c.do(ctx, op)
 	return workloads.Swap{Swapped: err == nil && *r.Swapped, Seen: r.seen()}, err
+}
+
+// AppendValue implements workloads.Appender.
+func (c *client) AppendValue(ctx context.Context, key, suffix string) error {
+	_, err := c.write(ctx, "concat", key, suffix)
+	return err
+}
+
+// Increment implements workloads.Incrementer.
+func (c *client) Increment(ctx context.Context, key string) error {
+	_, err := c.do(ctx, request{Kind: "increment", Key: checker.Text(key)})
+	return err
 }
 
 // Enqueue implements workloads.Queues.
@@ -208,4 +224,21 @@ func (c *client) Transact(
 	}
 	_, err = c.do(ctx, request{Kind: "commit", Writes: writes})
 	return seen, err
+}
+
+// Caller is implemented by the clients of a [Pool], for the operations and views of an ordeal.yaml.
+type Caller interface {
+	// Call performs the named call on the client's own node. The result is the program's string, or
+	// the JSON of any other value. The error wraps errors.ErrUnsupported if the program has no calls.
+	Call(ctx context.Context, name string, args []string) (result string, err error)
+}
+
+// Call implements Caller.
+func (c *client) Call(ctx context.Context, name string, args []string) (result string, err error) {
+	// The list is present even if it is empty.
+	r, err := c.do(ctx, request{Kind: "call", Key: checker.Text(name), Args: append([]string{}, args...)})
+	if json.Unmarshal(r.Result, &result) != nil {
+		result = string(r.Result)
+	}
+	return result, err
 }

@@ -17,7 +17,7 @@ type request struct {
 	ID int `json:"id"`
 	// Kind is one of kinds.
 	Kind string `json:"kind"`
-	// Key names the key, queue, stream or lock.
+	// Key names the key, queue, stream, lock or call.
 	Key checker.Text `json:"key"`
 	// Value is the value that the operation writes.
 	Value *checker.Text `json:"value,omitempty"`
@@ -35,6 +35,8 @@ type request struct {
 	Keys []string `json:"keys,omitempty"`
 	// Writes holds the values that a transaction writes, by key.
 	Writes map[string]checker.Text `json:"writes,omitzero"`
+	// Args holds the arguments of a call.
+	Args []string `json:"args,omitzero"`
 	// Probe is set if the operation tests whether the client's own node is ready. The program
 	// should then not resort to another node if it cannot connect to its own.
 	Probe bool `json:"probe,omitempty"`
@@ -68,6 +70,8 @@ type response struct {
 	Fence int64 `json:"fence"`
 	// Values holds the values of Keys, with nil for an absent key.
 	Values []*checker.Text `json:"values"`
+	// Result is the optional result of a call, which may be any JSON value.
+	Result json.RawMessage `json:"result"`
 	// Redirected is set if a node other than the client's own has responded.
 	Redirected bool `json:"redirected"`
 	// Err describes an outcome other than "ok".

@@ -33,7 +33,7 @@ type ClientOptions struct {
 var Protocol = spec.NewProtocol("redis", newProtocolClient,
 	process.Read{Name: "master", About: "default; reads from the master"},
 	process.Read{Name: replica, About: "reads from the node's local server, which may lag"},
-).Verbatim("get", "put", "delete", "swap", "create")
+).Verbatim("get", "put", "delete", "swap", "create", "append", "increment")
 
 // replica is the read mode in which a client reads from its own server, whatever its role.
 const replica = "replica"
@@ -54,7 +54,13 @@ func newClient(addr string, o ClientOptions) (*client, error) {
 			"redis: set both sentinel (its address) and master (the name that it monitors), or neither")
 	}
 	c := &client{addr: addr}
-	c.commands = cmp.Or(o.Commands, Commands{Get: "GET $KEY", Put: "SET $KEY $VALUE", Delete: "DEL $KEY"})
+	c.commands = cmp.Or(o.Commands, Commands{
+		Get:       "GET $KEY",
+		Put:       "SET $KEY $VALUE",
+		Delete:    "DEL $KEY",
+		Append:    "APPEND $KEY $VALUE",
+		Increment: "INCR $KEY",
+	})
 	c.master = &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master, commands: o.Commands}
 	c.reads = c.master
 	if o.Read == replica {

@@ -27,6 +27,12 @@ type Commands struct {
 	Swap string `yaml:"swap"`
 	// Create writes $VALUE if the key is absent. Its reply is as for Swap.
 	Create string `yaml:"create"`
+	// Append appends $VALUE to the key's value, or creates the key. It is optional, and its reply is
+	// as for Put.
+	Append string `yaml:"append"`
+	// Increment adds 1 to the key's decimal value, or creates the key. It is optional, and its reply
+	// is as for Put.
+	Increment string `yaml:"increment"`
 	// Absent is the prefix of the error reply for an absent key. It is equivalent to a nil reply.
 	Absent string `yaml:"absent"`
 }
@@ -43,7 +49,21 @@ type commandClient struct {
 	commands Commands
 }
 
-// newProtocolClient returns a commandClient if o has templates, and otherwise a client of Redis.
+// templateClient is the client of a user's Commands, which may omit operations.
+type templateClient struct{ commandClient }
+
+// Supports implements workloads.Partial. The methods of workloads.KV can always be called.
+func (c templateClient) Supports(method string) bool {
+	switch method {
+	case "AppendValue":
+		return c.commands.Append != ""
+	case "Increment":
+		return c.commands.Increment != ""
+	}
+	return true
+}
+
+// newProtocolClient returns a templateClient if o has templates, and otherwise a client of Redis.
 func newProtocolClient(addr string, o ClientOptions) (process.Client, error) {
 	c, err := newClient(addr, o)
 	if err != nil || o.Commands == (Commands{}) {
@@ -65,7 +85,9 @@ func newProtocolClient(addr string, o ClientOptions) (process.Client, error) {
 	check("delete", o.Delete, "$KEY")
 	check("swap", o.Swap, "$KEY", "$OLD", "$VALUE")
 	check("create", o.Create, "$KEY", "$VALUE")
-	return c.commandClient, err
+	check("append", o.Append, "$KEY", "$VALUE")
+	check("increment", o.Increment, "$KEY")
+	return templateClient{c.commandClient}, err
 }
 
 // do sends a command on l and returns the reply, which is nil for an absent key. Variables are
@@ -96,11 +118,29 @@ func (c commandClient) Get(ctx context.Context, key string) (workloads.Value, er
 }
 
 func (c commandClient) Put(ctx context.Context, key, value string) error {
-	reply, err := c.do(ctx, c.master, c.commands.Put, key, value, "")
+	return c.write(ctx, "put", c.commands.Put, key, value)
+}
+
+// AppendValue implements workloads.Appender.
+func (c commandClient) AppendValue(ctx context.Context, key, suffix string) error {
+	return c.write(ctx, "append", c.commands.Append, key, suffix)
+}
+
+// Increment implements workloads.Incrementer.
+func (c commandClient) Increment(ctx context.Context, key string) error {
+	return c.write(ctx, "increment", c.commands.Increment, key, "")
+}
+
+// write sends a command whose reply must be OK or an integer. name identifies it in errors.
+func (c commandClient) write(ctx context.Context, name, template, key, value string) error {
+	reply, err := c.do(ctx, c.master, template, key, value, "")
+	if errors.Is(err, workloads.ErrNoEffect) && hasErrorPrefix(err, "unknown command") {
+		return fmt.Errorf("%w: %w", errors.ErrUnsupported, err) // the server is only partly compatible
+	}
 	_, isCount := reply.(int64)
 	if err == nil && reply != "OK" && !isCount {
 		c.master.close()
-		return fmt.Errorf("redis: put returned %v, want OK or an integer", reply)
+		return fmt.Errorf("redis: %s returned %v, want OK or an integer", name, reply)
 	}
 	return err
 }

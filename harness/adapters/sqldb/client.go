@@ -121,6 +121,19 @@ func (c *client) CompareAndSwap(
 	})
 }
 
+// AppendValue implements workloads.Appender. The server computes the new value, so a statement that
+// it executes twice is visible. If two clients create the row, one fails on the primary key.
+func (c *client) AppendValue(ctx context.Context, key, suffix string) error {
+	_, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) {
+		found, err := execute(ctx, tx, "UPDATE ordeal SET v = CONCAT(v, '%x'), n = n + 1 WHERE k = '%x'", suffix, key)
+		if found || err != nil {
+			return found, err
+		}
+		return insert(ctx, tx, key, suffix)
+	})
+	return err
+}
+
 // CompareAndDelete implements workloads.CompareAndDeleter.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
 	deleted, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) {

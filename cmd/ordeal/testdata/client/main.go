@@ -43,6 +43,13 @@ func main() {
 			<-c.closed
 			return io.EOF
 		},
+		concat: func(ctx context.Context, c conn, key, suffix string) error {
+			return put(ctx, c, key, data[key]+suffix)
+		},
+		increment: func(ctx context.Context, c conn, key string) error { return put(ctx, c, key, "1") },
+		call: func(_ context.Context, _ conn, name string, args []string) (any, error) {
+			return map[string][]string{name: args}, nil
+		},
 		enqueue: put,
 		take: func(_ context.Context, _ conn, queue string, _ time.Duration) (string, receipt, error) {
 			if data[queue] == "" {
