@@ -132,6 +132,12 @@ func (c client) CompareAndSwap(
 	return workloads.Swap{Swapped: result.Swapped, Seen: &seen}, err
 }
 
+// AppendValue implements workloads.Appender, which reveals a write that is applied twice.
+func (c client) AppendValue(ctx context.Context, key, suffix string) error {
+	_, err := c.do(ctx, request{Kind: "concat", Key: key, Value: []byte(suffix)})
+	return err
+}
+
 func (c client) Close() { c.http.CloseIdleConnections() }
 
 // Reads returns the read modes that -read can select. The first is the default.

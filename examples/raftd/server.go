@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,11 +21,11 @@ import (
 
 // request is a client request. It is also the payload of a log entry.
 type request struct {
-	// Kind is "get", "put", "delete" or "cas", which go through the log, or "peek" or "leads",
-	// which the server answers itself.
+	// Kind is "get", "put", "delete", "cas" or "concat", which go through the log, or "peek" or
+	// "leads", which the server answers itself.
 	Kind string
 	Key  string
-	// Value is the value that a put or a cas writes.
+	// Value is the value that a put or a cas writes, or that a concat appends.
 	Value []byte
 	// Expect is false if a cas requires that the key is absent.
 	Expect bool
@@ -69,6 +70,8 @@ func (s *store) do(r request) response {
 	switch r.Kind {
 	case "put":
 		s.data[r.Key] = r.Value
+	case "concat":
+		s.data[r.Key] = slices.Concat(value, r.Value)
 	case "delete":
 		delete(s.data, r.Key)
 	case "cas":
@@ -116,15 +119,14 @@ func (snapshot) Release() {}
 type server struct {
 	store *store
 	raft  *raft.Raft
-	// clients maps each server to its client address.
-	clients map[raft.ServerID]string
+	// clients maps the Raft address of each server to its client address.
+	clients map[raft.ServerAddress]string
 }
 
 // applyTimeout bounds the time that a request waits to be enqueued for the log.
 const applyTimeout = 5 * time.Second
 
-// ServeHTTP responds with 503 or a redirect only if the request was not proposed. After 500, it may
-// still be committed.
+// ServeHTTP handles a request for a key.
 func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
 	if err != nil {
@@ -148,8 +150,13 @@ func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		err = done.Error() // waits for the entry to be applied
 		result = done.Response()
 	}
+	s.respond(w, req, result, err)
+}
 
-	_, leader := s.raft.LeaderWithID()
+// respond responds with 503 or a redirect only if the request was not proposed. After 500, it may
+// still be committed.
+func (s *server) respond(w http.ResponseWriter, req *http.Request, result any, err error) {
+	leader, _ := s.raft.LeaderWithID()
 	switch {
 	case err == nil:
 		_ = json.NewEncoder(w).Encode(result) // fails only if the client has disconnected
@@ -158,7 +165,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	case leader == "":
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
-		http.Redirect(w, req, "http://"+s.clients[leader], http.StatusTemporaryRedirect)
+		http.Redirect(w, req, "http://"+s.clients[leader]+req.RequestURI, http.StatusTemporaryRedirect)
 	}
 }
 
@@ -179,9 +186,12 @@ func serve(args []string) {
 	listen := flags.String("listen", "", "address to listen on for clients")
 	peer := flags.String("raft", "", "address to listen on for Raft peers")
 	peers := flags.String("peers", "", "comma-separated list of all servers, as NAME=RAFT_ADDR=CLIENT_ADDR")
+	join := flags.Bool("join", false, "wait to be added to a running cluster")
+	conf := raft.DefaultConfig()
+	flags.Uint64Var(&conf.TrailingLogs, "trailing", conf.TrailingLogs, "number of log entries that a snapshot keeps")
 	_ = flags.Parse(args) // exits on error
 
-	s := &server{store: &store{data: map[string][]byte{}}, clients: map[raft.ServerID]string{}}
+	s := &server{store: &store{data: map[string][]byte{}}, clients: map[raft.ServerAddress]string{}}
 	var all raft.Configuration
 	var advertise net.Addr
 	for _, p := range strings.Split(*peers, ",") {
@@ -189,22 +199,23 @@ func serve(args []string) {
 		raftAddr, clientAddr, _ := strings.Cut(addrs, "=")
 		id := raft.ServerID(peerName)
 		all.Servers = append(all.Servers, raft.Server{ID: id, Address: raft.ServerAddress(raftAddr)})
-		s.clients[id] = clientAddr
+		s.clients[raft.ServerAddress(raftAddr)] = clientAddr
 		if peerName == *name {
 			advertise = must(net.ResolveTCPAddr("tcp", raftAddr))
 		}
 	}
 
-	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(*name)
 	disk := must(raftboltdb.NewBoltStore(filepath.Join(*dir, "raft.db")))
 	snapshots := must(raft.NewFileSnapshotStore(*dir, snapshotsKept, os.Stderr))
 	transport := must(raft.NewTCPTransport(*peer, advertise, connectionsPerPeer, transportTimeout, os.Stderr))
 	s.raft = must(raft.NewRaft(conf, s.store, disk, disk, snapshots, transport))
-	if err := s.raft.BootstrapCluster(all).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
-		log.Fatal(err) // ErrCantBootstrap is expected after a restart
+	if !*join {
+		if err := s.raft.BootstrapCluster(all).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
+			log.Fatal(err) // ErrCantBootstrap is expected after a restart
+		}
 	}
-	log.Fatal(http.ListenAndServe(*listen, s))
+	log.Fatal(http.ListenAndServe(*listen, s.routes()))
 }
 
 // must returns v, or logs err and exits the process if err is not nil.

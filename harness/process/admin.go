@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -87,6 +88,9 @@ func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	m.repairMu.Lock()
 	defer m.repairMu.Unlock()
 
+	if err := m.checkMember(); err != nil {
+		return err // a late addition could otherwise follow the removal
+	}
 	err := s.sys.replace(m)
 	if err == nil {
 		return nil
@@ -107,13 +111,18 @@ const memberChangeTimeout = 3 * time.Second
 // replace removes a node from the cluster, wipes it, adds it as a new member and starts it. After
 // an error, the next call resumes. m.repairMu must be held.
 func (s *System) replace(m *machine) error {
+	_, admits := As[Admitter](s.cfg.Adapter)
 	if !m.removed.Load() {
 		m.setCause(&m.removal, "member removal")
 		s.rollout.noteRemoval(m)
 		if err := s.changeMembers(Members.Remove, m); err != nil {
+			if admits && !errors.Is(err, workloads.ErrNoEffect) {
+				m.member.leaving.Store(true)
+			}
 			return fmt.Errorf("remove %s: %w", m.Name, err)
 		}
 		m.removed.Store(true)
+		m.member.removals.Add(1)
 	}
 
 	// The node stays down after the wipe, because m.removed prevents starts until it has rejoined.
@@ -126,6 +135,8 @@ func (s *System) replace(m *machine) error {
 
 	m.undo = nil // the damaged files are gone
 	m.attempts = 0
+	m.member.joining.Store(admits)
+	m.member.leaving.Store(false)
 	m.rejoined()
 	return m.start()
 }
@@ -140,5 +151,5 @@ func (s *System) changeMembers(change func(Members, context.Context, *Node, *Nod
 			})
 		}
 	}
-	return errors.New("no other node is serving")
+	return workloads.NoEffect(errors.New("no other node is serving"))
 }

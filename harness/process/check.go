@@ -22,7 +22,9 @@ import (
 //  2. Each call of the client must return the right result without faults (check_calls.go and
 //     check_updates.go).
 //  3. A node must report that it is the leader (check_leader.go).
-//  4. While the nodes are paused or killed, calls must respect their deadlines, and must not claim
+//  4. The user's operations must work, and the user's views must be stable (check_declared.go and
+//     check_views.go).
+//  5. While the nodes are paused or killed, calls must respect their deadlines, and must not claim
 //     that a write had no effect if it had one. Afterward, the client must reconnect
 //     (check_faults.go).
 //
@@ -84,7 +86,7 @@ func (c *setupCheck) run(kill bool) error {
 	s := c.sys
 	if !c.hasKeys() {
 		// The run without faults tests the client's calls instead.
-		return checkLeader(s.cfg.Adapter, s.Stores(), leaderCheckTimeout)
+		return c.checkAdmin(kill)
 	}
 	// The stores are checked one at a time, because concurrent transactions could conflict even on
 	// different keys.
@@ -106,7 +108,7 @@ func (c *setupCheck) run(kill bool) error {
 			return fmt.Errorf("%w%s", err, logSuffix(s.nodes[n.ID-1].likelyCause()))
 		}
 	}
-	if err := checkLeader(s.cfg.Adapter, s.Stores(), leaderCheckTimeout); err != nil {
+	if err := c.checkAdmin(kill); err != nil {
 		return err
 	}
 
@@ -117,6 +119,14 @@ func (c *setupCheck) run(kill bool) error {
 		return nil
 	}
 	return c.checkFault("killed", c.killStores)
+}
+
+// checkAdmin tests the calls that no workload makes.
+func (c *setupCheck) checkAdmin(kill bool) error {
+	if err := checkLeader(c.sys.cfg.Adapter, c.sys.Stores(), leaderCheckTimeout); err != nil {
+		return err
+	}
+	return c.checkDeclared(kill)
 }
 
 // hasKeys reports whether the client reads and writes keys.

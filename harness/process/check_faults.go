@@ -191,14 +191,19 @@ func (w *checkWriter) writeThrough(injected context.Context, state string) (err 
 	return permanentOnly(err)
 }
 
-// awaitRecovery restarts the nodes that are down, and waits until a new client can write to each
-// store. The error wraps errNoRecovery.
-func (c *setupCheck) awaitRecovery() error {
-	err := retry(c.sys.startTimeout, watchInterval, func() error {
+// awaitReady restarts the nodes that are down, and waits until all are ready. It writes nothing.
+func (c *setupCheck) awaitReady() error {
+	return retry(c.sys.startTimeout, watchInterval, func() error {
 		startErr := eachConcurrently(c.sys.nodes, (*machine).start)
 		readyErr := c.sys.Ready(nil)
 		return cmp.Or(startErr, readyErr)
 	})
+}
+
+// awaitRecovery restarts the nodes that are down, and waits until a new client can write to each
+// store. The error wraps errNoRecovery.
+func (c *setupCheck) awaitRecovery() error {
+	err := c.awaitReady()
 	if err == nil {
 		err = eachConcurrently(c.sys.Stores(), func(n *Node) error {
 			return c.retry(commandTimeout, n, func(ctx context.Context) error {

@@ -122,7 +122,7 @@ func (c *command) chooseWorkloads(d *driver.Driver) error {
 		return errors.New("the client's operations suffice for no workload: it needs get and put, " +
 			"or the operations of queues, streams, watches or locks")
 	}
-	if !driver.IsSet(c.flags, "workload") && d.Workload != "all" {
+	if !driver.IsSet(c.flags, "workload") && d.Workload == harness.DefaultWorkload {
 		names := workloads.Select(d.Workload)
 		if _, declares := conn.(workloads.Partial); declares {
 			names = onePerInterface(supported)

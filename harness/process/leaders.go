@@ -71,6 +71,9 @@ func (l *leaderTracker) poll() {
 			leader = m.ID
 		}
 	}
+	for _, m := range l.nodes {
+		m.member.leads.Store(m.ID == leader)
+	}
 	l.current.Store(int64(leader))
 	if len(l.history) == 0 || leader != last {
 		l.history = append(l.history, report.Leader{

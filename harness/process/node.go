@@ -34,6 +34,8 @@ type Node struct {
 	net network.Network
 	// up is nil for a node that no System runs, which counts as up.
 	up func() bool
+	// member is shared by the copies of the node. It is nil for a node that no System has planned.
+	member *membership
 	// runsServer is set if the node's executable is Settings.Bin.
 	runsServer bool
 	// clients is shared by the nodes of a run.

@@ -19,6 +19,9 @@ const ReadyKey = "ordeal-ready"
 // A successful probe also ends the node's series of consecutive exits, unless the node has exited
 // again during the probe.
 func (s *System) checkServing(m *machine) error {
+	if err := m.checkMember(); err != nil {
+		return err
+	}
 	before := m.lastExits.Load()
 	after := m.exits()
 	after.consecutive = 0

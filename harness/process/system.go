@@ -183,6 +183,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		return err
 	}
 	s.leaders = watchLeaders(s.cfg.Adapter, s.nodes, testbed.Now)
+	s.completeReplacements()
 	return nil
 }
 
@@ -228,6 +229,7 @@ func (s *System) planNodes(dir string) []*Node {
 			Settings:   s.settings,
 			net:        s.net,
 			clients:    s.clients,
+			member:     new(membership),
 			runsServer: runsServer,
 		})
 	}

@@ -110,6 +110,9 @@ func readViews(source Views, nodes []*Node) (viewSet, error) {
 	agreed := viewSet{}
 	holders := map[string]string{} // the name of the first node that has each view
 	for _, n := range nodes {
+		if err := n.checkMember(); err != nil {
+			return nil, err
+		}
 		var views []View
 		err := withTimeout(viewsTimeout, func(ctx context.Context) (err error) {
 			views, err = source.Views(ctx, n)
@@ -160,19 +163,9 @@ func (after viewSet) dropAdditions(before viewSet) {
 // describeDifference returns "" if two views have the same fields, and otherwise a text such as
 // `view members: n2.learner is "false" on n1 but "true" on n3`.
 func describeDifference(a, b View, whereA, whereB string) string {
-	quote := func(v View, field string) string {
-		value, ok := v.Fields[field]
-		if !ok {
-			return "absent"
-		}
-		return fmt.Sprintf("%q", driver.Clip(value, quotedValueMax))
-	}
 	var all []string
 	for _, field := range keysOfBoth(a.Fields, b.Fields) {
-		valueA, inA := a.Fields[field]
-		valueB, inB := b.Fields[field]
-		if valueA != valueB || inA != inB {
-			text := fmt.Sprintf("%s is %s %s but %s %s", field, quote(a, field), whereA, quote(b, field), whereB)
+		if text := describeField(field, a, b, whereA, whereB); text != "" {
 			all = append(all, text)
 		}
 	}
@@ -183,6 +176,23 @@ func describeDifference(a, b View, whereA, whereB string) string {
 		all = append(all[:quotedFieldsMax], fmt.Sprintf("and %d more", omitted))
 	}
 	return "view " + a.Name + ": " + strings.Join(all, "; ")
+}
+
+// describeField is like describeDifference for one field, without the name of the view.
+func describeField(field string, a, b View, whereA, whereB string) string {
+	valueA, inA := a.Fields[field]
+	valueB, inB := b.Fields[field]
+	if valueA == valueB && inA == inB {
+		return ""
+	}
+	quote := func(v View, field string) string {
+		value, ok := v.Fields[field]
+		if !ok {
+			return "absent"
+		}
+		return fmt.Sprintf("%q", driver.Clip(value, quotedValueMax))
+	}
+	return fmt.Sprintf("%s is %s %s but %s %s", field, quote(a, field), whereA, quote(b, field), whereB)
 }
 
 // keysOfBoth returns the sorted keys that either map has.

@@ -47,6 +47,7 @@ def perform(address, op):
     return {"outcome": "failed", "err": "too many redirects"}
 
 
+print(json.dumps({"operations": ["get", "put", "delete", "cas", "concat"]}), flush=True)
 for line in sys.stdin:
     op = json.loads(line)
     print(json.dumps({"id": op["id"], **perform(sys.argv[1], op)}), flush=True)

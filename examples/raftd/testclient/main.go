@@ -16,10 +16,10 @@ import (
 type operation struct {
 	// ID must be repeated in the response.
 	ID int
-	// Kind is "get", "put", "delete" or "cas".
+	// Kind is "get", "put", "delete", "cas" or "concat".
 	Kind string
 	Key  string
-	// Value is the value that a put or a cas writes.
+	// Value is the value that a put or a cas writes, or that a concat appends.
 	Value string
 	// Expect is the value that a cas expects, or nil if the key must be absent.
 	Expect *string
@@ -30,6 +30,7 @@ type operation struct {
 func main() {
 	in := json.NewDecoder(os.Stdin)
 	out := json.NewEncoder(os.Stdout)
+	_ = out.Encode(map[string]any{"operations": []string{"get", "put", "delete", "cas", "concat"}})
 	for {
 		var op operation
 		if err := in.Decode(&op); err != nil {

@@ -44,6 +44,10 @@ type Adapter struct {
 	pool program.Pool
 	// milestones holds the patterns of the key reached.
 	milestones map[string]*regexp.Regexp
+	// operations holds the entries of the key operations, sorted by name.
+	operations []*operation
+	// realTimeCall is the name of an operation or view that runs a command, or "" if none does.
+	realTimeCall string
 	// parts holds the implementations of optional interfaces.
 	parts []any
 }
@@ -75,8 +79,14 @@ func (a *Adapter) Defaults() process.Defaults {
 	if a.clientProgram != nil && a.clientProgram.Build == nil {
 		d.RealTime = cmp.Or(d.RealTime, "the client program has no Go build")
 	}
+	if a.realTimeCall != "" {
+		d.RealTime = cmp.Or(d.RealTime, fmt.Sprintf(noSimulatedCommands, a.realTimeCall))
+	}
 	return d
 }
+
+// noSimulatedCommands is the reason why the given operation or view needs real time.
+const noSimulatedCommands = "%s uses run, but only HTTP requests and calls of a client program can be simulated"
 
 // defaultJoinDelay lets the first node elect itself with the usual timeouts of Raft libraries.
 const defaultJoinDelay = 3 * time.Second
@@ -87,17 +97,12 @@ func (a *Adapter) JoinDelay() time.Duration {
 	if a.file.JoinDelay != nil {
 		return *a.file.JoinDelay
 	}
-	s := a.file.Server
-	templates := slices.Concat(slices.Collect(maps.Values(s.Env)), slices.Collect(maps.Values(s.Files)))
-	namesFirst := func(t template) bool { return firstPattern.MatchString(t.text) }
-	if !a.embedded && (namesFirst(s.Start) || slices.ContainsFunc(templates, namesFirst)) {
+	namesPeer := func(name string) bool { return refersTo(name, a.file.Server.templates()) }
+	if !a.embedded && slices.ContainsFunc([]string{"FIRST", "first", "PEER"}, namesPeer) {
 		return defaultJoinDelay
 	}
 	return 0
 }
-
-// firstPattern matches a reference to the first node.
-var firstPattern = regexp.MustCompile(`\$\{?(FIRST|first)\b`)
 
 // Tolerances implements process.Tolerant. The files that Command writes are never damaged.
 func (a *Adapter) Tolerances() process.Tolerances {
@@ -180,6 +185,9 @@ func (s scope) bin() (string, error) {
 // servers store state in their configuration. They need no sync: a power loss reverts only the
 // writes of the node's own processes.
 func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
+	if n.Settings.Simulated && a.realTimeCall != "" {
+		return nil, fmt.Errorf(noSimulatedCommands, a.realTimeCall)
+	}
 	cmd, files, err := a.render(n)
 	if err != nil {
 		return nil, err

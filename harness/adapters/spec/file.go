@@ -48,6 +48,12 @@ type file struct {
 	Election time.Duration `yaml:"election"`
 	// Settings holds the settings that each seed chooses, by name.
 	Settings map[string]setting `yaml:"settings"`
+	// Bootstrap specifies which stores found the cluster: bootstrapFirst, bootstrapAll or "" for all.
+	Bootstrap string `yaml:"bootstrap"`
+	// Operations holds the calls that no workload makes, by name.
+	Operations map[string]*operation `yaml:"operations"`
+	// Views holds the reads that describe replicated state, by name.
+	Views map[string]*view `yaml:"views"`
 	// Reached maps the name of a milestone to the regular expression that detects it.
 	Reached map[string]string `yaml:"reached"`
 	// Known lists the known failures, in the syntax of harness.CompileKnown.
@@ -81,6 +87,11 @@ type service struct {
 
 // hasExecutable reports whether the service names its own executable, for which $BIN stands.
 func (s service) hasExecutable() bool { return s.Build != nil || s.Bin != "" }
+
+// templates returns the templates that determine how the service starts.
+func (s service) templates() []template {
+	return slices.Concat([]template{s.Start}, slices.Collect(maps.Values(s.Env)), slices.Collect(maps.Values(s.Files)))
+}
 
 // build describes how to build a Go program.
 type build struct {
@@ -207,7 +218,10 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 	}
 	templatesErr := a.checkTemplates()
 	clientErr := a.parseClient(protocols)
-	return errors.Join(templatesErr, clientErr)
+	if clientErr != nil {
+		return errors.Join(templatesErr, clientErr) // the valid operations depend on the client
+	}
+	return errors.Join(templatesErr, errors.Join(a.parseDeclared(root)...))
 }
 
 // checkTopLevel validates the keys that describe the whole system.
@@ -286,7 +300,7 @@ var (
 	// serviceName matches the form of the name of a service or a setting.
 	serviceName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 	// reservedName matches the names of nodes and of the address variables.
-	reservedName = regexp.MustCompile(`^(n\d+|clients?|host|addr|first)$`)
+	reservedName = regexp.MustCompile(`^(n\d+|clients?|host|addr|first|peer)$`)
 	// moduleVersion splits MODULE@VERSION.
 	moduleVersion = regexp.MustCompile(`^([^@\s]+)@(\S+)$`)
 )

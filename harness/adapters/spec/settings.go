@@ -210,8 +210,12 @@ func (s scope) constants() (env []string) {
 }
 
 // setting returns the value of the variable of a setting, and whether there is such a setting. The
-// value is "" for process.Default. Outside of a run, it is the setting's first choice.
+// value is "" for process.Default. Outside of a run, it is the setting's first choice. The
+// parameters of an operation count as settings.
 func (s scope) setting(variable string) (string, bool) {
+	if value, ok := s.parameters[variable]; ok {
+		return value, true
+	}
 	name := strings.ToLower(variable)
 	declared, ok := s.file.Settings[name]
 	if !ok || variable != strings.ToUpper(name) {

@@ -46,11 +46,21 @@ func (t template) withText(text string) template { return template{text: text, l
 // scheme cannot come from a variable.
 func (t template) isURL() bool { return strings.HasPrefix(t.text, "http://") }
 
+// refersTo reports whether one of the templates uses the given variable or function.
+func refersTo(name string, templates []template) bool {
+	use := regexp.MustCompile(`\$\{?` + regexp.QuoteMeta(name) + `\b`)
+	return slices.ContainsFunc(templates, func(t template) bool { return use.MatchString(t.text) })
+}
+
 // scope holds what is needed to expand a template for one node.
 type scope struct {
 	*Adapter
 	// node is the node to which variables such as $NAME refer. Functions like each change it.
 	node *process.Node
+	// target is the node to which an operation applies. It is nil outside of operations.
+	target *process.Node
+	// parameters holds the values of an operation's parameters, by the names of their variables.
+	parameters map[string]string
 	// listen makes $HOST the address that the node binds, instead of the one that others dial.
 	listen bool
 	// command protects the values of variables from being split into words.
@@ -72,6 +82,8 @@ var variables = map[string]func(scope) (string, error){
 	"SRC":       func(s scope) (string, error) { return s.dir, nil },
 	"NAME":      func(s scope) (string, error) { return s.node.Name, nil },
 	"ID":        func(s scope) (string, error) { return strconv.Itoa(s.node.ID), nil },
+	"MEMBER":    func(s scope) (string, error) { return strconv.Itoa(s.memberID()), nil },
+	"JOINS":     func(s scope) (string, error) { return strconv.FormatBool(s.joins()), nil },
 	"INDEX":     func(s scope) (string, error) { return strconv.Itoa(s.node.ID - 1), nil },
 	"NODES":     func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())), nil },
 	"MAJORITY":  func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())/2 + 1), nil },
@@ -80,9 +92,10 @@ var variables = map[string]func(scope) (string, error){
 }
 
 // addresses returns the variables that are addresses. Each maps a port to a host and port. Besides
-// $HOST, $ADDR and $FIRST, each service has a variable with its name in upper case.
+// $HOST, $ADDR, $FIRST and $PEER, each service has a variable with its name in upper case.
 func (s scope) addresses() map[string]func(port int) string {
 	all := map[string]func(int) string{"HOST": s.node.Addr, "ADDR": s.node.Addr, "FIRST": s.node.All[0].Addr}
+	all["PEER"] = func(port int) string { return s.peer().Addr(port) }
 	if s.listen {
 		all["HOST"] = s.node.Listen
 	}
@@ -194,6 +207,9 @@ func (s scope) variable(name, port string) (string, error) {
 		if len(s.file.Settings) > 0 {
 			valid += ", " + strings.ToUpper(names(s.file.Settings))
 		}
+		if len(s.parameters) > 0 {
+			valid += ", " + names(s.parameters)
+		}
 		return "", fmt.Errorf("unknown variable (valid: %s); write $$ for a dollar sign", valid)
 	}
 	if s.command {
@@ -223,6 +239,7 @@ func parsePort(text string) (int, error) {
 //	${each TEXT}        TEXT for every store
 //	${others TEXT}      TEXT for every store but this node
 //	${first TEXT}       TEXT for the first store
+//	${target TEXT}      TEXT for the target of an operation
 //
 // The items of a list are joined with commas, unless TEXT ends with white space or with a separator
 // of its own.
@@ -241,11 +258,17 @@ func (s scope) call(function string, argument template) string {
 		return s.conditional(function, argument)
 	case "first":
 		stores = stores[:1]
+	case "target":
+		if s.target == nil {
+			return fail(errors.New("only operations have a target"))
+		}
+		s.node = s.target
+		return s.expand(argument)
 	case "others":
 		stores = slices.DeleteFunc(stores, func(n *process.Node) bool { return n.ID == s.node.ID })
 	case "each":
 	default:
-		return fail(errors.New("unknown function (valid: each, first, if, others, port, unless)"))
+		return fail(errors.New("unknown function (valid: each, first, if, others, port, target, unless)"))
 	}
 	return s.list(stores, argument)
 }
@@ -257,7 +280,7 @@ func (s scope) conditional(function string, argument template) string {
 	condition := s.expand(argument.withText(firstWord))
 	_, isSetting := s.setting(strings.Trim(firstWord, "${}"))
 	if !isSetting && condition != "true" && condition != "false" {
-		err := errors.New("want $IS_FIRST, $IS_SINGLE or a setting, and then the text")
+		err := errors.New("want $IS_FIRST, $IS_SINGLE, $JOINS, a setting or a parameter, and then the text")
 		return s.fail(argument, "${"+function, err)
 	}
 	holds := condition != "" && condition != "false" // a setting is "" for its default

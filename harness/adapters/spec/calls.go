@@ -1,0 +1,295 @@
+package spec
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"ordeal/harness/adapters/program"
+	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// call holds the keys that operations and views share. Exactly one of the keys from Get to Call is
+// set.
+type call struct {
+	// Get is the URL of a GET request.
+	Get template `yaml:"get"`
+	// Post is the URL of a POST request.
+	Post template `yaml:"post"`
+	// Put is the URL of a PUT request.
+	Put template `yaml:"put"`
+	// Patch is the URL of a PATCH request.
+	Patch template `yaml:"patch"`
+	// Delete is the URL of a DELETE request.
+	Delete template `yaml:"delete"`
+	// Run is a command, which runs in the file's directory and only in real time.
+	Run template `yaml:"run"`
+	// Call is the name of a call of the client program, followed by its arguments.
+	Call template `yaml:"call"`
+	// Body is the body of an HTTP request.
+	Body template `yaml:"body"`
+	// Headers holds the headers of an HTTP request.
+	Headers map[string]template `yaml:"headers"`
+	// On is onLeader if only the leader accepts the call, and otherwise "".
+	On string `yaml:"on"`
+	// OK matches a successful response. By default, that is one with a 2xx status or exit code 0.
+	OK pattern `yaml:"ok"`
+
+	// kind is the name of the one key that is set, such as "post".
+	kind string
+	// text is the value of that key.
+	text template
+}
+
+const (
+	// kindRun is the kind of a command.
+	kindRun = "run"
+	// kindCall is the kind of a call of the client program.
+	kindCall = "call"
+	// onLeader is the only value of the key on.
+	onLeader = "leader"
+	// needsLeader is the message for a key that depends on finding the leader.
+	needsLeader = "%s needs the key leader, or a stock client with admin: true"
+	// redirectsMax is the number of redirects that an operation follows.
+	redirectsMax = 5
+)
+
+// pattern is a regular expression for the start of a response. The zero value matches nothing.
+type pattern struct{ compiled *regexp.Regexp }
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (p *pattern) UnmarshalYAML(node *yaml.Node) (err error) {
+	if node.Kind != yaml.ScalarNode || node.Value == "" {
+		return errorAt(node.Line, "want a pattern, such as 400|409")
+	}
+	p.compiled, err = regexp.Compile(`(?s)^(?:` + node.Value + `)`)
+	if err != nil {
+		return errorAt(node.Line, "invalid pattern %q: %v", node.Value, err)
+	}
+	return nil
+}
+
+// matches reports whether the pattern is set and matches r.
+func (p pattern) matches(r response) bool {
+	return p.compiled != nil && p.compiled.MatchString(r.String())
+}
+
+// callName matches the name of an operation or a view. Fault schedules contain it as one word.
+var callName = regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
+
+// parse validates a call that was decoded from node, by expanding it in the scope of an example.
+func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes) {
+	m.require(callName.MatchString(name), node, "invalid name %q: want lower-case letters, digits, - and _", name)
+	kinds := map[string]template{
+		"get": c.Get, "post": c.Post, "put": c.Put, "patch": c.Patch, "delete": c.Delete,
+		kindRun: c.Run, kindCall: c.Call,
+	}
+	valid := names(kinds)
+	maps.DeleteFunc(kinds, func(_ string, t template) bool { return t.text == "" })
+	if len(kinds) != 1 {
+		m.require(false, node, "%s: want exactly one of the keys %s", name, valid)
+		return
+	}
+	c.kind = names(kinds)
+	c.text = kinds[c.kind]
+
+	at := child(node, c.kind)
+	if c.isHTTP() {
+		m.require(c.text.isURL(), at, "%s: want a URL, such as http://$HOST:8080/members", c.kind)
+	} else {
+		m.require(c.Body.text == "" && c.Headers == nil, node, "body and headers apply only to HTTP requests")
+	}
+	m.require(c.kind != kindCall || example.clientProgram != nil, at,
+		"call needs a client program; use an HTTP request, or run with a command")
+	m.require(c.On == "" || c.On == onLeader, child(node, "on"), "on: want leader, or no such key for any node")
+	m.require(c.On != onLeader || example.findsLeader(), child(node, "on"), needsLeader, "on: leader")
+	if c.kind == kindRun {
+		example.realTimeCall = cmp.Or(example.realTimeCall, name)
+	}
+
+	var err error
+	if c.isHTTP() {
+		_, err = c.newRequest(context.Background(), example, example.expand(c.text))
+	} else {
+		_, err = example.words(c.text)
+	}
+	if err != nil {
+		*m = append(*m, err)
+	}
+}
+
+// isHTTP reports whether the call is an HTTP request.
+func (c *call) isHTTP() bool { return c.kind != kindRun && c.kind != kindCall }
+
+// uses reports whether a template of the call refers to the given variable or function.
+func (c *call) uses(name string) bool {
+	return refersTo(name, append(slices.Collect(maps.Values(c.Headers)), c.text, c.Body))
+}
+
+// findsLeader reports whether the file describes how to find the leader.
+func (a *Adapter) findsLeader() bool {
+	_, ok := process.As[process.LeaderReporter](a)
+	return ok
+}
+
+// response is the result of a call that has completed.
+type response struct {
+	// request describes the call, for errors.
+	request string
+	// status is the HTTP status or the exit code, followed by a space. It is "" for a client program.
+	status string
+	// body is the body, the output or the result.
+	body string
+	// ok is set if the response is a success.
+	ok bool
+}
+
+// String returns the text against which patterns are matched.
+func (r response) String() string { return r.status + r.body }
+
+// asError returns the error for a response that is not a success.
+func (r response) asError() error {
+	return fmt.Errorf("%s: response %.200q", r.request, strings.TrimSpace(r.String()))
+}
+
+// send performs the call once, on the node of s or on the leader, and follows at most the given
+// number of redirects. The error wraps workloads.ErrNoEffect if the call was certainly not executed.
+func (c *call) send(ctx context.Context, s scope, redirects int) (r response, err error) {
+	if c.On == onLeader && len(s.node.Stores()) > 1 {
+		s.node = s.node.Leader()
+		if s.node == nil {
+			return r, workloads.NoEffect(errors.New("no known leader"))
+		}
+	}
+	text := s.expand(c.text)
+	switch c.kind {
+	case kindRun:
+		r, err = c.runCommand(ctx, s)
+	case kindCall:
+		r, err = c.callProgram(ctx, s)
+	default:
+		r, err = c.sendHTTP(ctx, s, text, redirects)
+	}
+	r.request = fmt.Sprintf("%s %s on %s", c.kind, text, s.node.Name)
+	if err != nil {
+		return r, fmt.Errorf("%s: %w", r.request, err)
+	}
+	if c.OK.compiled != nil {
+		r.ok = c.OK.matches(r)
+	}
+	return r, nil
+}
+
+// newRequest returns the call's HTTP request to the given URL. A JSON body gets its content type.
+func (c *call) newRequest(ctx context.Context, s scope, url string) (*http.Request, error) {
+	body := s.expand(c.Body)
+	request, err := http.NewRequestWithContext(ctx, strings.ToUpper(c.kind), url, strings.NewReader(body))
+	if err != nil {
+		return nil, cmp.Or(*s.errs, errorAt(c.text.line, "%v", err))
+	}
+	if json.Valid([]byte(body)) {
+		request.Header.Set("Content-Type", "application/json")
+	}
+	if user := request.URL.User; user != nil {
+		password, _ := user.Password()
+		request.SetBasicAuth(user.Username(), password)
+	}
+	for name, value := range c.Headers {
+		request.Header.Set(name, s.expand(value))
+	}
+	// Package http ignores a Host header and uses this field.
+	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
+	return request, *s.errs
+}
+
+// sendHTTP sends an HTTP request. Unlike http.Client, it keeps the method and the body after any
+// redirect, because followers also use 301 and 302 to name the leader. 303 reports a result instead.
+func (c *call) sendHTTP(ctx context.Context, s scope, url string, redirects int) (response, error) {
+	request, err := c.newRequest(ctx, s, url)
+	if err != nil {
+		return response{}, workloads.NoEffect(err)
+	}
+	r, err := probeClient.Transport.RoundTrip(request) // never retries, because its connection is new
+	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
+		err = workloads.NoEffect(err)
+	}
+	if err != nil {
+		return response{}, err
+	}
+	defer r.Body.Close()
+
+	status := fmt.Sprint(r.StatusCode, " ")
+	isRedirect := strings.HasPrefix(status, "3") && r.StatusCode != http.StatusSeeOther
+	if next, err := r.Location(); err == nil && isRedirect && redirects > 0 {
+		next.User = request.URL.User
+		return c.sendHTTP(ctx, s, next.String(), redirects-1)
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, responseMax))
+	return response{status: status, body: string(body), ok: strings.HasPrefix(status, "2")}, err
+}
+
+// runCommand runs a command. The body is its standard output, followed by its standard error if it
+// has failed. A command that cannot be started aborts the run.
+func (c *call) runCommand(ctx context.Context, s scope) (response, error) {
+	words, err := s.words(c.text)
+	if err != nil {
+		return response{}, workloads.NoEffect(err)
+	}
+	var stdout, stderr strings.Builder
+	cmd := exec.CommandContext(ctx, s.executable(words[0]), words[1:]...)
+	cmd.Dir = s.dir
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	cmd.WaitDelay = time.Second
+	// In a family of its own, the command cannot be mistaken for a process of a node.
+	family, err := sandbox.StartFamily(cmd, cmd.Start)
+	if err != nil {
+		if ctx.Err() == nil {
+			s.node.Abort(errorAt(c.text.line, "run: %v", err))
+		}
+		return response{}, workloads.NoEffect(err)
+	}
+	err = cmd.Wait()
+	code := cmd.ProcessState.ExitCode()
+	if code < 0 {
+		family.Signal(syscall.SIGKILL) // the children of a script must not send the request later
+		return response{}, cmp.Or(ctx.Err(), err)
+	}
+	if code != 0 {
+		stdout.WriteString(stderr.String())
+	}
+	return response{status: fmt.Sprint(code, " "), body: stdout.String(), ok: code == 0}, nil
+}
+
+// callProgram calls the client program.
+func (c *call) callProgram(ctx context.Context, s scope) (r response, err error) {
+	words, err := s.words(c.text)
+	if err != nil {
+		return r, workloads.NoEffect(err)
+	}
+	err = process.WithClient(ctx, s.Adapter, s.node, func(client program.Caller) (err error) {
+		r.body, err = client.Call(ctx, words[0], words[1:])
+		return err
+	})
+	if errors.Is(err, errors.ErrUnsupported) {
+		s.node.Abort(errorAt(c.text.line, "the file uses call, but the client program does not define it"))
+	}
+	r.ok = err == nil
+	return r, err
+}

@@ -1,0 +1,175 @@
+package spec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// The values of the key bootstrap.
+const (
+	// bootstrapAll is the default: all stores are members from their first start.
+	bootstrapAll = "all"
+	// bootstrapFirst lets the first store found the cluster alone. The others join it.
+	bootstrapFirst = "first"
+)
+
+// setupRetryInterval is the pause before a request that forms the cluster is repeated.
+const setupRetryInterval = 200 * time.Millisecond
+
+// joins returns the value of $JOINS. It stays set when the node restarts.
+func (s scope) joins() bool {
+	return s.node.Joins || (s.file.Bootstrap == bootstrapFirst && s.node.ID > 1)
+}
+
+// memberID returns the value of $MEMBER: $ID at first, and an unused number after each removal.
+func (s scope) memberID() int { return s.node.ID + s.node.Removals()*len(s.node.All) }
+
+// peer returns the store of $PEER, through which the node can join: the leader if that is known and
+// is another store, or else the first other store. A single store is its own peer.
+func (s scope) peer() *process.Node {
+	for _, n := range append([]*process.Node{s.node.Leader()}, s.node.Stores()...) {
+		if n != nil && n.ID != s.node.ID {
+			return n
+		}
+	}
+	return s.node
+}
+
+// checkMembership validates the combination of the key bootstrap and the roles of the operations.
+func (a *Adapter) checkMembership(root *yaml.Node, m *mistakes) {
+	at := child(root, "bootstrap")
+	first := a.file.Bootstrap == bootstrapFirst
+	m.require(first || a.file.Bootstrap == "" || a.file.Bootstrap == bootstrapAll, at,
+		"bootstrap: want all, or first if the other nodes join n1")
+	m.require(!first || a.withRole(roleAdd) != nil || refersTo("JOINS", a.file.Server.templates()), at,
+		"bootstrap: first needs an operation with the role add, or $JOINS in start")
+
+	for _, o := range a.operations {
+		node := child(child(root, "operations"), o.name)
+		if o.Role == roleAdd || o.Role == rolePromote {
+			m.require(first || a.withRole(roleRemove) != nil, node,
+				"%s is unused: declare an operation with the role remove, or bootstrap: first", o.name)
+		}
+		m.require(!first || !o.BeforeStart, child(node, "before_start"),
+			"before_start needs bootstrap: all, because all nodes start before the first request")
+	}
+}
+
+// clusterParts returns the implementations of the interfaces that clusterRoles enable.
+func (a *Adapter) clusterParts() (parts []any) {
+	if a.withRole(roleTransfer) != nil {
+		parts = append(parts, declaredTransfer{a})
+	}
+	if a.withRole(roleRemove) != nil {
+		parts = append(parts, members{a})
+	}
+	if a.withRole(roleInit) != nil || a.file.Bootstrap == bootstrapFirst {
+		stock, _ := process.As[process.Setup](a)
+		parts = append(parts, formation{a: a, stock: stock})
+	}
+	return parts
+}
+
+// declaredTransfer implements process.Transfer.
+type declaredTransfer struct{ a *Adapter }
+
+// Transfer implements process.Transfer.
+func (d declaredTransfer) Transfer(ctx context.Context, from, to *process.Node) error {
+	return d.a.perform(ctx, d.a.withRole(roleTransfer), from, to)
+}
+
+// members implements process.Members and process.Admitter.
+type members struct{ a *Adapter }
+
+// Remove implements process.Members. Some leaders refuse to remove themselves, so after a failure
+// such a node is asked to step down before the next attempt.
+func (p members) Remove(ctx context.Context, gateway, n *process.Node) error {
+	err := p.change(ctx, p.a.withRole(roleRemove), n)
+	if transfer, ok := process.As[process.Transfer](p.a); ok && err != nil && n.Leader() == n {
+		_ = transfer.Transfer(ctx, n, gateway) // the next failure repeats it
+	}
+	return err
+}
+
+// Add implements process.Members. It leaves the request to Admit unless it must precede the start,
+// because many servers contact the new member before they respond.
+func (p members) Add(ctx context.Context, _, n *process.Node) error {
+	if add := p.a.withRole(roleAdd); add != nil && add.BeforeStart {
+		return p.change(ctx, add, n)
+	}
+	return nil
+}
+
+// Admit implements process.Admitter. A node that joins by itself needs neither of the requests.
+func (p members) Admit(ctx context.Context, n *process.Node) error {
+	for _, role := range []string{roleAdd, rolePromote} {
+		if o := p.a.withRole(role); o != nil && !o.BeforeStart {
+			if err := p.change(ctx, o, n); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// change sends a membership change to the leader. If no leader is known, it tries the stores in
+// turn. The error wraps workloads.ErrNoEffect only if every attempt was rejected.
+func (p members) change(ctx context.Context, o *operation, target *process.Node) error {
+	receivers := slices.DeleteFunc(target.Stores(), func(n *process.Node) bool { return n.ID == target.ID })
+	receivers = append(receivers, target) // last, because it is useful only if it leads
+	if leader := target.Leader(); leader != nil {
+		receivers = []*process.Node{leader}
+	}
+
+	var failure error
+	for _, n := range receivers {
+		err := p.a.perform(ctx, o, n, target)
+		if err == nil {
+			return nil
+		}
+		if failure == nil || (errors.Is(failure, workloads.ErrNoEffect) && !errors.Is(err, workloads.ErrNoEffect)) {
+			failure = err
+		}
+	}
+	return fmt.Errorf("operation %s: %w", o.name, failure)
+}
+
+// formation implements process.Setup for a cluster that is formed by requests.
+type formation struct {
+	a *Adapter
+	// stock, unless it is nil, is the setup of the stock client, which needs the cluster.
+	stock process.Setup
+}
+
+// Setup implements process.Setup. It retries each step until ctx ends, so that earlier steps are
+// rarely repeated.
+func (f formation) Setup(ctx context.Context, first *process.Node) error {
+	var steps []func() error
+	if o := f.a.withRole(roleInit); o != nil {
+		steps = append(steps, func() error { return f.a.perform(ctx, o, first, first) })
+	}
+	if f.a.file.Bootstrap == bootstrapFirst {
+		for _, n := range first.Stores()[1:] {
+			steps = append(steps, func() error { return members{f.a}.Admit(ctx, n) })
+		}
+	}
+	if f.stock != nil {
+		steps = append(steps, func() error { return f.stock.Setup(ctx, first) })
+	}
+	for _, step := range steps {
+		for err := step(); err != nil; err = step() {
+			if !process.Sleep(ctx, setupRetryInterval) {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,293 @@
+package spec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// operation is an entry of the key operations.
+type operation struct {
+	// Request describes the call.
+	Request call `yaml:",inline"`
+	// Role is one of operationRoles. The default is the operation's name if that is a role, and
+	// otherwise roleNone.
+	Role string `yaml:"role"`
+	// Parameters holds the choices of each parameter, as in process.Tunable.Choices.
+	Parameters map[string]list `yaml:"parameters"`
+	// Rejected matches a response to a call that had no effect. It takes precedence over ok.
+	Rejected pattern `yaml:"rejected"`
+	// Valid is process.Operation.Valid.
+	Valid bool `yaml:"valid"`
+	// BeforeStart is set if roleAdd must precede the start of the new member.
+	BeforeStart bool `yaml:"before_start"`
+
+	// name is the operation's key.
+	name string
+	// hasTarget is set if the request uses ${target}.
+	hasTarget bool
+}
+
+// The roles of operations.
+const (
+	roleInit        = "init"        // founds the cluster on the first store
+	roleTransfer    = "transfer"    // hands the leadership to the target
+	roleRemove      = "remove"      // removes the target from the cluster
+	roleAdd         = "add"         // adds the target to the cluster
+	rolePromote     = "promote"     // makes the added target a voter
+	roleMaintenance = "maintenance" // is an admin command, at which faults aim
+	roleNone        = "none"        // is sent at random
+)
+
+var (
+	// clusterRoles lists the roles that at most one operation may have.
+	clusterRoles = []string{roleInit, roleTransfer, roleRemove, roleAdd, rolePromote}
+	// operationRoles lists all roles.
+	operationRoles = append(slices.Clone(clusterRoles), roleMaintenance, roleNone)
+)
+
+// parseDeclared validates the keys operations and views, and adds the interfaces that they enable.
+// The client's interfaces must have been added, since these extend or replace them.
+func (a *Adapter) parseDeclared(root *yaml.Node) (m mistakes) {
+	for _, name := range slices.Sorted(maps.Keys(a.file.Operations)) {
+		o := a.file.Operations[name]
+		o.name = name
+		a.parseOperation(o, child(child(root, "operations"), name), &m)
+		a.operations = append(a.operations, o)
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.file.Views)) {
+		example := a.newScope(a.exampleNodes()[0])
+		a.file.Views[name].parse(name, child(child(root, "views"), name), example, &m)
+	}
+	a.checkMembership(root, &m)
+	if len(a.operations)+len(a.file.Views) == 0 {
+		return m
+	}
+
+	parts := append(a.clusterParts(), declared{a})
+	if a.withRole(roleMaintenance) != nil {
+		stock, _ := process.As[process.Maintenance](a)
+		parts = append(parts, declaredMaintenance{a: a, stock: stock})
+	}
+	if len(a.generated(true /* quiet */)) > 0 {
+		stock, _ := process.As[process.Generated](a)
+		parts = append(parts, declaredGenerated{a: a, stock: stock})
+	}
+	if len(a.file.Views) > 0 {
+		stock, _ := process.As[process.Views](a)
+		parts = append(parts, declaredViews{a: a, stock: stock})
+	}
+	a.parts = append(parts, a.parts...) // process.As returns the first match
+	return m
+}
+
+// parseOperation validates an operation that was decoded from node, and resolves its role.
+func (a *Adapter) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
+	stores := a.exampleNodes()
+	example := a.newScope(stores[0])
+	example.target = stores[1]
+	example.parameters = map[string]string{}
+	for name := range o.Parameters {
+		example.parameters[strings.ToUpper(name)] = "1"
+	}
+	o.Request.parse(o.name, node, example, m)
+	a.checkParameters(o, child(node, "parameters"), m)
+
+	if o.name == "snapshot" {
+		o.Role = cmp.Or(o.Role, roleMaintenance)
+	} else if slices.Contains(operationRoles, o.name) {
+		o.Role = cmp.Or(o.Role, o.name)
+	}
+	valid := strings.Join(operationRoles, ", ")
+	o.hasTarget = o.Request.uses("target")
+	// Membership changes that are sent at random would destroy any cluster.
+	m.require(o.Role != "" || !o.hasTarget, node, "%s has a target, so it needs a role (valid: %s)", o.name, valid)
+	o.Role = cmp.Or(o.Role, roleNone)
+	m.require(slices.Contains(operationRoles, o.Role), child(node, "role"), "unknown role %q (valid: %s)", o.Role, valid)
+	m.require(!o.BeforeStart || o.Role == roleAdd, child(node, "before_start"), "before_start needs the role add")
+
+	if slices.Contains(clusterRoles, o.Role) {
+		m.require(a.withRole(o.Role) == nil, node, "only one operation can have the role %s", o.Role)
+		m.require(!o.Valid, child(node, "valid"), "remove valid: the role %s decides when it must succeed", o.Role)
+	}
+	switch o.Role {
+	case roleTransfer:
+		m.require(a.findsLeader(), node, needsLeader, "the role transfer")
+	case roleRemove, roleAdd, rolePromote:
+		m.require(o.hasTarget, node, "%s must name the member, as in ${target $MEMBER}", o.name)
+	}
+}
+
+// checkParameters validates the parameters of an operation, which were decoded from node.
+func (a *Adapter) checkParameters(o *operation, node *yaml.Node, m *mistakes) {
+	for _, name := range slices.Sorted(maps.Keys(o.Parameters)) {
+		at := child(node, name)
+		_, isSetting := a.file.Settings[name]
+		_, isService := a.file.Services[name]
+		m.require(isValidName(name) && !isSetting && !isService, at, "parameter %s: want lower-case letters, "+
+			"digits and _, other than the name of a node, service, setting or variable", name)
+		variable := strings.ToUpper(name)
+		m.require(o.Request.uses(variable), at, "parameter %s is unused: use $%s", name, variable)
+		m.require(len(o.Parameters[name]) > 0, at, "parameter %s: want values, such as [0, 1..1000]", name)
+		for _, choice := range o.Parameters[name] {
+			_, err := process.Sample(choice, 0)
+			m.require(err == nil, at, "parameter %s: %v", name, err)
+		}
+	}
+}
+
+// withRole returns the first operation with the given role, or nil.
+func (a *Adapter) withRole(role string) *operation {
+	for _, o := range a.operations {
+		if o.Role == role {
+			return o
+		}
+	}
+	return nil
+}
+
+// newOperation chooses the parameters of o for a turn. If target is nil, it is any running store.
+func (a *Adapter) newOperation(o *operation, turn process.Turn, target *process.Node) process.Operation {
+	s := a.newScope(turn.Node)
+	s.target = target
+	var described []string
+	if target == nil && o.hasTarget {
+		isDown := func(n *process.Node) bool { return n.ID != turn.Node.ID && !n.Up() }
+		running := slices.DeleteFunc(turn.Node.Stores(), isDown)
+		s.target = running[turn.Rand.IntN(len(running))]
+		described = append(described, "target="+s.target.Name)
+	}
+	s.parameters = map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(o.Parameters)) {
+		choices := o.Parameters[name]
+		choice := choices[turn.Rand.IntN(len(choices))]
+		value, _ := process.Sample(choice, turn.Rand.Float64()) // checkParameters has checked it
+		described = append(described, name+"="+value)
+		if value == process.Default {
+			value = ""
+		}
+		s.parameters[strings.ToUpper(name)] = value
+	}
+
+	do := func(ctx context.Context) error {
+		r, err := o.Request.send(ctx, s, redirectsMax)
+		switch {
+		case err != nil:
+			return err
+		case o.Rejected.matches(r):
+			return workloads.NoEffect(r.asError())
+		case !r.ok:
+			return r.asError()
+		}
+		return nil
+	}
+	return process.Operation{Name: o.name, Parameters: strings.Join(described, " "), Valid: o.Valid, Do: do}
+}
+
+// perform sends o to n on behalf of a fault. Faults have no source of random numbers, but the global
+// one depends only on the seed in simulated time.
+func (a *Adapter) perform(ctx context.Context, o *operation, n, target *process.Node) error {
+	turn := process.Turn{Node: n, Rand: rand.New(rand.NewPCG(rand.Uint64(), 0))}
+	return a.newOperation(o, turn, target).Do(ctx)
+}
+
+// declared implements process.Declared.
+type declared struct{ a *Adapter }
+
+// DeclaredOperations implements process.Declared.
+func (d declared) DeclaredOperations(turn process.Turn) (all []process.Operation) {
+	for _, o := range d.a.operations {
+		if !slices.Contains(clusterRoles, o.Role) {
+			all = append(all, d.a.newOperation(o, turn, nil /* target */))
+		}
+	}
+	return all
+}
+
+// declaredMaintenance implements process.Maintenance for the operations with that role.
+type declaredMaintenance struct {
+	a *Adapter
+	// stock, unless it is nil, has the commands of the stock client. A declared one replaces that of
+	// the same name.
+	stock process.Maintenance
+}
+
+// AdminCommands implements process.Maintenance.
+func (d declaredMaintenance) AdminCommands() (all []string) {
+	if d.stock != nil {
+		all = slices.Clone(d.stock.AdminCommands())
+	}
+	for _, o := range d.a.operations {
+		if o.Role == roleMaintenance && !slices.Contains(all, o.name) {
+			all = append(all, o.name)
+		}
+	}
+	return all
+}
+
+// Do implements process.Maintenance.
+func (d declaredMaintenance) Do(ctx context.Context, n *process.Node, command string) error {
+	if o := d.a.file.Operations[command]; o != nil && o.Role == roleMaintenance {
+		return d.a.perform(ctx, o, n, nil /* target */)
+	}
+	if d.stock == nil {
+		return fmt.Errorf("unknown admin command %q (valid: %s)", command, strings.Join(d.AdminCommands(), ", "))
+	}
+	return d.stock.Do(ctx, n, command)
+}
+
+// generated returns the operations that a generator chooses from. Faults send the admin commands, but
+// only a quiet turn can check that one is valid, or that its rejection changes nothing.
+func (a *Adapter) generated(quiet bool) (all []*operation) {
+	for _, o := range a.operations {
+		makesClaim := o.Valid || o.Rejected.compiled != nil
+		if o.Role == roleNone || (quiet && o.Role == roleMaintenance && makesClaim) {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// declaredGenerated implements process.Generated.
+type declaredGenerated struct {
+	a *Adapter
+	// stock, unless it is nil, generates the operations of the stock client.
+	stock process.Generated
+}
+
+// NewGenerator implements process.Generated. A run has either the stock client's operations or the
+// declared ones, because either kind could invalidate an operation of the other, as a quota does.
+func (d declaredGenerated) NewGenerator(stores []*process.Node, r *rand.Rand) process.Generator {
+	if d.stock != nil && r.IntN(2) == 0 {
+		return d.stock.NewGenerator(stores, r)
+	}
+	return generator{d.a}
+}
+
+// generator implements process.Generator for the declared operations.
+type generator struct{ a *Adapter }
+
+// Next implements process.Generator. All operations are equally likely.
+func (g generator) Next(_ context.Context, turn process.Turn) (process.Operation, error) {
+	choices := g.a.generated(turn.Quiet)
+	if len(choices) == 0 {
+		return process.Operation{}, errors.New("no operation is declared for this turn")
+	}
+	return g.a.newOperation(choices[turn.Rand.IntN(len(choices))], turn, nil /* target */), nil
+}
+
+// Restore implements process.Generator. Declared operations must leave the system serving.
+func (generator) Restore(context.Context, *process.Node) error { return nil }
+
+// Close implements process.Generator. No connection outlives its call.
+func (generator) Close() {}
