@@ -17,9 +17,9 @@ operations:
     parameters: {setting: [quota, ttl], value: 1..1000}
     rejected: 503
     valid: true
-  set-invalid:
+  set-unchecked:
     put: http://$HOST:8080/settings/quota?value=$VALUE
-    parameters: {value: [0, -1, many]}
+    parameters: {value: [0, -1, many, 7]}
     rejected: 400
 
 views:

@@ -31,6 +31,7 @@ client: {{.Client}}
 #   Patterns match the status and the body. In get, ok: '200 .*"value":"(.*?)"' extracts the value.
 #   Next to protocol, absent: '404' matches a missing key. If followers reject writes, add their
 #   response as no_effect: '503', and use address: '$HOST:{{.Port}},${others $HOST:{{.Port}}}' for port.
+#   With append or increment next to put, a write that is applied twice fails the test.
 # client: {protocol: redis, port: {{.Port}}, get: MY.GET $KEY, put: MY.PUT $KEY $VALUE, absent: NOTFOUND} # if not GET and SET
 
 # The rest is optional. docs/your-system.md in Ordeal's source is the reference.
@@ -49,6 +50,20 @@ client: {{.Client}}
 # Faults can target the leader if Ordeal can find it. election is the longest time that a failover takes.
 # leader: {get: "http://$HOST:8080/status", contains: '"role":"leader"'}
 # election: 2s
+
+# Administrative calls. These names enable leader transfers, membership changes and snapshots; others
+# are sent at random. In start, use $MEMBER as the node's ID, and ${if $JOINS --join} for a new member.
+# operations:
+#   transfer: {post: "http://$HOST:8080/transfer?to=${target $MEMBER}"}
+#   remove: {delete: "http://$HOST:8080/members/${target $MEMBER}", ok: 2..|404}
+#   add: {put: "http://$HOST:8080/members/${target $MEMBER}", body: "${target $HOST:7001}"}
+#   snapshot: {post: "http://$HOST:8080/snapshot"}
+#   limit: {put: "http://$HOST:8080/limit", body: $SIZE, parameters: {size: [0, 1..1000]}, rejected: 400}
+# bootstrap: first # if n1 starts alone, and the others join it
+
+# Replicated state, which must be the same on all nodes and after a restart.
+# views:
+#   members: {get: "http://$HOST:8080/members", except: [leader, "*.last_contact"]}
 
 # Damage to one node that the cluster must survive. Without this key, no file is damaged or wiped.
 # tolerates: {corruption: ["*.wal"], truncation: [snapshots], wipe: false}

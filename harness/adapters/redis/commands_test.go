@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,4 +71,17 @@ func TestInvalidCommands(t *testing.T) {
 		_, err := newProtocolClient("localhost:1", ClientOptions{Commands: commands})
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestAppendAndIncrement(t *testing.T) {
+	t.Parallel()
+	server := startServer(t, map[string]string{"INCR": ":1", "APPEND": "-ERR unknown command 'APPEND'"})
+	require.Empty(t, workloads.NonIdempotent(dialCommands(t, server.Addr)), "there are no templates")
+
+	c, err := newClient(server.Addr, ClientOptions{})
+	require.NoError(t, err)
+	defer c.Close()
+	require.Equal(t, []string{"append", "counter"}, workloads.NonIdempotent(c))
+	require.NoError(t, c.Increment(t.Context(), "k"))
+	require.ErrorIs(t, c.AppendValue(t.Context(), "k", "v"), errors.ErrUnsupported)
 }

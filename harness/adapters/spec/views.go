@@ -75,8 +75,7 @@ func (v *view) keeps(field string) bool {
 	return !v.excludes(field) && (v.only == nil || v.only.MatchString(field))
 }
 
-// flatten converts the text of a view to its fields. The text is a JSON object or list, or else
-// consists of lines.
+// flatten converts the text of a view to its fields. Text that is not JSON consists of lines.
 func (v *view) flatten(text string) map[string]string {
 	f := flattener{view: v, fields: map[string]string{}}
 	text = strings.TrimSpace(text)

@@ -1,0 +1,71 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/workloads"
+)
+
+// statusPage is a Declared adapter with one view, whose fields are those that it returns.
+type statusPage func(*Node) (map[string]string, error)
+
+func (statusPage) DeclaredOperations(Turn) []Operation { return nil }
+func (statusPage) Exception(field string) string       { return field }
+
+func (p statusPage) DeclaredViews(_ context.Context, n *Node) ([]View, error) {
+	fields, err := p(n)
+	return []View{{Name: "status", Fields: fields}}, err
+}
+
+// checkStatusPage checks the views of three stores that run no process.
+func checkStatusPage(t *testing.T, p statusPage, rejected ...Operation) (err error) {
+	s := New(Config{Nodes: 3})
+	for _, n := range s.planNodes("/") {
+		s.nodes = append(s.nodes, &machine{Node: n, sys: s})
+	}
+	d := &declaredCheck{setupCheck: &setupCheck{sys: s}, adapter: p, rejected: rejected}
+	synctest.Test(t, func(*testing.T) { err = d.checkQuietViews() })
+	return errors.Join(err, d.unstableError())
+}
+
+func TestCheckListsAllExceptions(t *testing.T) {
+	t.Parallel()
+	applied := 0
+	page := func(n *Node) (map[string]string, error) {
+		return map[string]string{
+			"members": "3",
+			"id":      n.Name,
+			"time":    time.Now().String(),
+			"applied": fmt.Sprint(applied),
+		}, nil
+	}
+	reject := func(context.Context) error {
+		applied++
+		return workloads.ErrNoEffect
+	}
+	err := checkStatusPage(t, page, Operation{Name: "set", Do: reject})
+	require.ErrorContains(t, err, `view status needs except: ["id", "time", "applied"]`)
+	require.ErrorContains(t, err, `id is "n1" on n1 but "n2" on n2`)
+}
+
+func TestCheckWaitsForLaggingView(t *testing.T) {
+	t.Parallel()
+	reads := 0
+	require.NoError(t, checkStatusPage(t, func(*Node) (map[string]string, error) {
+		reads++
+		return map[string]string{"keys": fmt.Sprint(min(reads, 8))}, nil
+	}))
+}
+
+func TestCheckReportsUnreadableView(t *testing.T) {
+	t.Parallel()
+	err := checkStatusPage(t, func(*Node) (map[string]string, error) { return nil, errors.New("404") })
+	require.ErrorContains(t, err, "404; correct its request")
+}
