@@ -113,6 +113,7 @@ const memberChangeTimeout = 3 * time.Second
 func (s *System) replace(m *machine) error {
 	_, admits := As[Admitter](s.cfg.Adapter)
 	if !m.removed.Load() {
+		m.replaced.Store(true)
 		m.setCause(&m.removal, "member removal")
 		s.rollout.noteRemoval(m)
 		if err := s.changeMembers(Members.Remove, m); err != nil {

@@ -60,6 +60,10 @@ type machine struct {
 	paused atomic.Bool
 	// served is set once the current or last process has been seen serving.
 	served atomic.Bool
+	// restarted is set once a second process is about to start.
+	restarted atomic.Bool
+	// replaced is set once a replacement of the member has begun.
+	replaced atomic.Bool
 }
 
 // incarnation is one incarnation of a node's process.
@@ -92,6 +96,7 @@ func (m *machine) startLocked() error {
 	}
 	m.log.newIncarnation()
 	m.served.Store(false)
+	m.restarted.Store(m.args != nil)
 	m.resetCauses()
 	m.expectDiskFault(m.diskFault)
 	started := m.log.now()

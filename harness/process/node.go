@@ -36,6 +36,8 @@ type Node struct {
 	up func() bool
 	// member is shared by the copies of the node. It is nil for a node that no System has planned.
 	member *membership
+	// past is nil for a node that no System runs.
+	past func() Past
 	// runsServer is set if the node's executable is Settings.Bin.
 	runsServer bool
 	// clients is shared by the nodes of a run.

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/workloads"
 )
@@ -31,6 +33,9 @@ type Generator interface {
 	Next(ctx context.Context, turn Turn) (Operation, error)
 	// Restore undoes, through the store n, whatever keeps the system from serving or from becoming
 	// quiet, such as an alarm. It is retried with each store in turn until it succeeds.
+	//
+	// A *Violation fails the run at once. An error that wraps harness.ErrCatchingUp or
+	// harness.ErrVanished does so if it persists. Other errors become warnings.
 	Restore(ctx context.Context, n *Node) error
 	// Close releases the generator's connections.
 	Close()
@@ -89,6 +94,8 @@ const (
 	// A caller pauses for an election time divided by a power of two up to 1<<pauseShiftMax, so
 	// some operations follow each other closely.
 	pauseShiftMax = 9
+	// callerPauseMax replaces a longer election time, which would leave too few operations.
+	callerPauseMax = 2 * time.Second
 	// operationsStream separates the random numbers of operations from others of the same seed.
 	operationsStream = 0x6f7073
 	// restoreElections is the number of election times for which Generator.Restore is retried.
@@ -104,6 +111,8 @@ type operations struct {
 	generator Generator
 	// callers runs the callers during the faults.
 	callers repeater
+	// unrestored is set if the latest call of restore has failed.
+	unrestored atomic.Bool
 
 	// mu guards succeeded.
 	mu sync.Mutex
@@ -134,7 +143,7 @@ func (s *System) StartOperations() {
 		m := s.stores()[i%s.cfg.Nodes]
 		r := o.newRand()
 		o.callers.repeat(func(ctx context.Context) string {
-			pause := electionMax(s.cfg.Adapter) >> r.IntN(pauseShiftMax+1)
+			pause := min(electionMax(s.cfg.Adapter), callerPauseMax) >> r.IntN(pauseShiftMax+1)
 			if !Sleep(ctx, pause) || !m.isUp() {
 				return ""
 			}
@@ -193,11 +202,26 @@ func (o *operations) restore() error {
 	election := electionMax(o.sys.cfg.Adapter)
 	stores := o.sys.Stores()
 	attempts := 0
-	return retry(restoreElections*election, election/4, func() error {
+	var violation *Violation
+	err := retry(restoreElections*election, election/4, func() error {
 		n := stores[attempts%len(stores)]
 		attempts++
-		return withTimeout(2*election, func(ctx context.Context) error { return o.generator.Restore(ctx, n) })
+		err := withTimeout(2*election, func(ctx context.Context) error { return o.generator.Restore(ctx, n) })
+		if errors.As(err, &violation) {
+			return harness.Permanent(errors.New(violation.Title)) // the caller must not record it again
+		}
+		return err
 	})
+	o.unrestored.Store(err != nil)
+	switch {
+	case violation != nil:
+		o.sys.findings.violate(violation)
+	case errors.Is(err, harness.ErrVanished):
+		o.sys.findings.violate(&Violation{Property: existenceProperty, Message: err.Error()})
+	case errors.Is(err, harness.ErrCatchingUp):
+		o.sys.findings.violate(&Violation{Property: recoveryProperty, Message: err.Error()})
+	}
+	return err
 }
 
 // addReached adds the number of successes of each kind of operation to harness.Summary.Reached.

@@ -260,6 +260,7 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	log := &nodeLog{Writer: w, node: n.Name, now: now}
 	m := &machine{Node: n, log: log, sys: s, assertions: map[string]uint64{}}
 	n.up = m.isUp
+	n.past = s.past
 	points := s.points // the next Start replaces the field
 	log.onHook = func(report string) { points.handleReport(m, report) }
 
