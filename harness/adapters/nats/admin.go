@@ -119,7 +119,7 @@ func hasCode(err error, codes ...nats.ErrorCode) bool {
 
 // AdminCommands returns the supported commands. None may change the results of clients.
 func (*client) AdminCommands() []string {
-	return []string{"step-down", "meta-step-down", "backup", "scratch-stream"}
+	return []string{"step-down", "meta-step-down"}
 }
 
 // Do runs a command for the stream of the workload.
@@ -138,15 +138,6 @@ func (c *client) Do(ctx context.Context, n *process.Node, command string) error 
 		return errs
 	case "meta-step-down":
 		return c.system.callJSON(ctx, "META.LEADER.STEPDOWN", nil, nil)
-	case "backup": // the server reads and checks its files, and nothing receives them
-		request := map[string]any{"deliver_subject": "backup", "jsck": true}
-		return c.callJSON(ctx, "STREAM.SNAPSHOT."+s.name, request, nil)
-	case "scratch-stream": // adds entries to the log of the cluster's metadata
-		scratch := store{name: "SCRATCH", prefix: "scratch."}
-		createErr := c.callJSON(ctx, "STREAM.CREATE."+scratch.name, c.config(scratch), nil)
-		// A creation that has failed may still have taken effect.
-		deleteErr := c.callJSON(ctx, "STREAM.DELETE."+scratch.name, nil, nil)
-		return errors.Join(createErr, deleteErr)
 	}
 	return fmt.Errorf("nats: unknown admin command %q", command)
 }

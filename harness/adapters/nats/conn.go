@@ -3,6 +3,7 @@ package nats
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"time"
@@ -32,6 +33,8 @@ const statusHeader = "Status"
 
 // Values of statusHeader.
 const (
+	// statusEnd follows the last message of a response.
+	statusEnd = "204"
 	// statusNoMessages means that a request for messages found none.
 	statusNoMessages = "404"
 	// statusRequestExpired means that a pull request reached its expiry.
@@ -117,4 +120,30 @@ func (c *conn) request(
 		return err
 	})
 	return reply, err
+}
+
+// listen is like do, and passes exchange a subscription that ends with it. The subject "" selects a
+// new inbox. group is the queue group, or "" for none.
+func (c *conn) listen(ctx context.Context, subject, group string, exchange func(*nats.Subscription) error) error {
+	return c.do(ctx, func() error {
+		if subject == "" {
+			subject = c.nc.NewInbox()
+		}
+		inbox, err := c.nc.QueueSubscribeSync(subject, group)
+		if err != nil {
+			return workloads.NoEffect(err)
+		}
+		defer func() { _ = inbox.Unsubscribe() }() // fails only if the connection is closed
+		return exchange(inbox)
+	})
+}
+
+// oldestMinor is the minor version of the oldest supported servers.
+const oldestMinor = 10
+
+// minorVersion returns the minor version of the connected server, such as 12 for 2.12.1.
+func (c *conn) minorVersion() int {
+	minor := oldestMinor
+	_, _ = fmt.Sscanf(c.nc.ConnectedServerVersion(), "2.%d", &minor) // an unknown version counts as the oldest
+	return minor
 }

@@ -11,6 +11,8 @@ files:
       ${if $SYNC_INTERVAL sync_interval: $SYNC_INTERVAL}
       ${if $CATCHUP_BYTES max_outstanding_catchup: $CATCHUP_BYTES}
       ${if $META_COMPACT meta_compact: $META_COMPACT}
+      ${if $STORE_BYTES max_file_store: $STORE_BYTES, max_memory_store: $STORE_BYTES}
+      ${if $CIPHER cipher: $CIPHER, key: ordeal}
     }
     accounts { $$SYS { users: [{user: operator}] } }
     ${unless $IS_SINGLE cluster {
@@ -24,13 +26,18 @@ election: 6s
 client: {protocol: nats, port: 4222, nodes: $NODES, admin: true, system: operator, retention: $RETENTION}
 settings:
   retention: [workqueue, workqueue, interest, limits]
-  sync_interval: [default, always, always, always]
+  sync_interval: [default, 2s, always, always, always, always, always, always]
   catchup_bytes: [default, 1024..65536]
+  store_bytes: [default, default, default, default, 500000..2000000]
+  cipher: [default, default, default, default, aes, chacha]
   meta_compact: {values: [default, 1..100], needs: meta_compact_size}
   snapshot_entries: {values: [default, 20..1000, 20..1000], constant: server.compactNumMin uint64}
   snapshot_pause: {values: [default, 100ms..2s, 100ms..2s], constant: server.minSnapDelta time.Duration}
   bucket_block_bytes: {values: [default, 8000..64000], constant: server.defaultKVBlockSize uint64}
+  compaction_bytes: {values: [default, 500..16000], constant: server.compactMinimum uint64}
+  cache_expiry: {values: [default, 100ms..2s], constant: server.defaultCacheBufferExpiration time.Duration}
 reached:
+  storage limit reached: resource limits exceeded
   snapshot of a stream taken: /S-R\w+-\w+/snapshots/snap\.
   stream caught up from a snapshot: Catchup for stream .* complete
   block of a stream rotated: /streams/[^/]+/msgs/([2-9]|\d\d+)\.blk

@@ -1,6 +1,7 @@
 package nats
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,6 @@ import (
 
 // info is the state of a stream or a consumer.
 type info struct {
-	// Name is set only by the monitoring endpoint and for consumers.
-	Name string
 	// Config holds the name of a stream or a consumer, as it was configured.
 	Config struct {
 		Name string
@@ -123,65 +122,46 @@ func (c *client) checkReplica(ctx context.Context, n *process.Node) (assigned bo
 		}
 	}
 
-	var health struct{ Error string }
-	err = c.monitor(ctx, "HEALTHZ", "", &health)
-	if health.Error != "" && !isAboutReader(health.Error, s) {
-		err = fmt.Errorf("%w: %s", harness.ErrCatchingUp, health.Error)
-	}
-	if err != nil {
+	problems, err := c.health(ctx)
+	if err := cmp.Or(err, problems[""]); err != nil {
 		return false, err
 	}
 	// The first group is that of the stream. A single server has no groups, and holds every stream.
 	return c.nodes == 1 || groups[0].member(n) != "", nil
 }
 
-// isAboutReader reports whether a failed health check names one of the temporary consumers through
-// which clients read a store. Those have one replica, and may be lost.
-func isAboutReader(text string, s store) bool {
-	return len(consumersOf(s)) == 0 && strings.HasPrefix(text, "JetStream consumer ")
-}
-
-// Views implements process.Views.
-func (c *client) Views(ctx context.Context, n *process.Node) ([]process.View, error) {
-	digest, err := c.digest(ctx, n)
-	if err != nil || digest == "" {
+// health returns the failed health checks of the client's server: one for each generated stream, by
+// name, and one for everything else under "". They wrap harness.ErrCatchingUp, unless the server has
+// stopped a replica for lack of storage, which requires an operator.
+func (c *client) health(ctx context.Context) (map[string]error, error) {
+	type problem struct {
+		Stream   string
+		Consumer string
+		Error    string
+	}
+	var health struct {
+		Error  string
+		Errors []problem
+	}
+	if err := c.monitor(ctx, "HEALTHZ", `{"details":true}`, &health); err != nil {
 		return nil, err
 	}
-	return []process.View{{Name: "data", Fields: map[string]string{"digest": digest}, Lifetime: process.Expiring}}, nil
-}
-
-// digest describes the server's own copy of the workload's stream. Where acknowledgments remove
-// messages, it has only the last sequence, because a replica may remove them minutes later. The
-// digest is "" if the server is not assigned a replica.
-func (c *client) digest(ctx context.Context, n *process.Node) (string, error) {
-	assigned, err := c.checkReplica(ctx, n)
-	if err == nil && c.system.login == "" {
-		return "", errors.New("nats: the client needs the key system")
+	if health.Error != "" {
+		health.Errors = append(health.Errors, problem{Error: health.Error})
 	}
-	if !assigned {
-		return "", err
-	}
-
-	var own struct {
-		Accounts []struct {
-			Streams []info `json:"stream_detail"`
-		} `json:"account_details"`
-	}
-	if err := c.monitor(ctx, "JSZ", `{"accounts":true,"streams":true}`, &own); err != nil {
-		return "", err
-	}
-	s := storeOf(n)
-	for _, account := range own.Accounts {
-		for _, i := range account.Streams {
-			if i.Name != s.name {
-				continue
-			}
-			if s == queues && c.retention != "limits" {
-				return fmt.Sprintf("%s up to sequence %d", s.name, i.State.LastSeq), nil
-			}
-			return fmt.Sprintf("%s with %d messages of %d bytes at sequences %d to %d",
-				s.name, i.State.Msgs, i.State.Bytes, i.State.FirstSeq, i.State.LastSeq), nil
+	problems := map[string]error{}
+	for _, p := range health.Errors {
+		// Clients and other streams read through temporary consumers, which may be lost.
+		if p.Consumer != "" && p.Stream != queues.name && !isGenerated(p.Consumer) {
+			continue
+		}
+		if !isGenerated(p.Stream) {
+			p.Stream = ""
+		}
+		problems[p.Stream] = fmt.Errorf("%w: %s", harness.ErrCatchingUp, p.Error)
+		if strings.Contains(p.Error, "insufficient") {
+			problems[p.Stream] = errors.New(p.Error)
 		}
 	}
-	return "", fmt.Errorf("%w: the server has no copy of %s", harness.ErrCatchingUp, s.name)
+	return problems, nil
 }

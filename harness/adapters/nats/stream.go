@@ -161,13 +161,7 @@ func (c *client) consume(
 //
 // An empty result is not an error. After an error, the result holds the messages received so far.
 func (c *client) pull(ctx context.Context, s store, consumer string, limit int) (messages []*nats.Msg, err error) {
-	err = c.do(ctx, func() error {
-		inbox, err := c.nc.SubscribeSync(c.nc.NewInbox())
-		if err != nil {
-			return workloads.NoEffect(err)
-		}
-		defer func() { _ = inbox.Unsubscribe() }() // fails only if the connection is closed
-
+	err = c.listen(ctx, "", "", func(inbox *nats.Subscription) error {
 		request := fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
 		to := api + "CONSUMER.MSG.NEXT." + s.name + "." + consumer
 		if err := c.nc.PublishRequest(to, inbox.Subject, request); err != nil {
@@ -221,8 +215,9 @@ func (c *client) Acknowledge(ctx context.Context, _ string, m workloads.Message)
 	return c.reply(ctx, m, "+ACK", "+ACK", "+ACK", "+TERM")
 }
 
-// Release implements workloads.Releases. The message is due at once, after a delay, or after a new
-// redelivery timeout.
+// Release implements workloads.Releases. It requests a redelivery at once, after a delay, or after a
+// new redelivery timeout. Only the consumer's leader knows of the first kind, so after a change of
+// leader the message may be due no sooner than its timeout.
 func (c *client) Release(ctx context.Context, _ string, m workloads.Message) error {
 	return c.reply(ctx, m, "-NAK", fmt.Sprintf(`-NAK {"delay":%d}`, workloads.RedeliverAfter/2), "+WPI")
 }

@@ -1,0 +1,245 @@
+package nats
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"github.com/nats-io/nats.go"
+
+	"ordeal/workloads"
+)
+
+// streamKinds has the operations that manage streams.
+var streamKinds = []kind{
+	{name: "StreamCreate", weight: 30, common: true, applies: (*draw).lacksStream, choose: (*draw).createStream},
+	{name: "StreamUpdate", weight: 8, applies: (*draw).hasStream, choose: (*draw).updateStream},
+	{name: "StreamDelete", weight: 1, applies: (*draw).hasStream, choose: (*draw).deleteStream},
+	{name: "StreamInfo", weight: 2, common: true, applies: (*draw).hasStream, choose: (*draw).streamInfo},
+	{name: "List", weight: 2, applies: (*draw).hasStream, choose: (*draw).list},
+	{name: "Purge", weight: 5, applies: (*draw).hasStream, choose: (*draw).purge},
+	{name: "MessageDelete", weight: 8, applies: (*draw).hasStream, choose: (*draw).deleteMessage},
+	{name: "StreamStepDown", weight: 3, applies: (*draw).mayDisturb, choose: (*draw).stepDownStream},
+	{name: "PeerChange", weight: 2, applies: (*draw).mayMove, choose: (*draw).changePeer},
+	{name: "Snapshot", weight: 2, applies: (*draw).mayDisturb, choose: (*draw).snapshot},
+}
+
+// hasStream reports whether the turn has a stream.
+func (d *draw) hasStream() bool { return d.stream != nil }
+
+// mayDisturb reports whether the turn has a stream that it may leave without a leader for a while.
+func (d *draw) mayDisturb() bool { return d.hasStream() && !d.Quiet }
+
+// mayMove reports whether the turn may disturb a stream whose replicas may have somewhere to go.
+func (d *draw) mayMove() bool { return d.mayDisturb() && (d.stream.thin || len(d.stores) > d.replicas) }
+
+// lacksStream reports whether too few streams are known to exist.
+func (d *draw) lacksStream() bool {
+	live := d.live()
+	return len(live) < streamsMax || slices.ContainsFunc(live, func(s *streamRecord) bool { return !s.created })
+}
+
+// createStream creates a stream, or repeats a creation that was not acknowledged.
+func (d *draw) createStream() call {
+	live := d.live()
+	if len(live) < streamsMax {
+		d.addStream()
+	} else {
+		d.stream = pick(d.Rand, slices.DeleteFunc(live, func(s *streamRecord) bool { return s.created })...)
+	}
+	s := d.stream
+	return d.request("STREAM.CREATE."+s.name, s.config, func(err error) {
+		s.created = s.created || err == nil
+		if _, refused := errors.AsType[*nats.APIError](err); refused && !s.created && !hasCode(err, unavailable) {
+			s.retired = true
+		}
+	}).validIf(!s.isFed() && !d.degraded())
+}
+
+// addStream sets d.stream to a new record.
+func (d *draw) addStream() {
+	s := &streamRecord{
+		number:   d.nextNumber(),
+		sizeBits: pick(d.Rand, 8, 13, 15, 16),
+		had:      map[string]bool{},
+		ledger:   newLedger(),
+	}
+	if d.storeBytes > 0 && d.oneIn(2) {
+		s.sizeBits = min(bits.Len(uint(d.storeBytes))-1, sizeBitsMax)
+	}
+	s.name = fmt.Sprint(generatedPrefix, s.number)
+	d.stream = s
+	s.config = d.generate(streamFields)
+	if s.config["mirror"] != nil {
+		s.name += "_MIRROR" // distinguishes the failures of mirrors
+	}
+	s.config["name"] = s.name
+	s.config["subjects"] = []string{s.name + ".>"}
+	delete(s.config, "sealed") // only an update can seal
+	reconcileStream(s.config, d.replicas)
+	s.noteConfig(s.config, d.replicas)
+	d.streams = append(d.streams, s)
+}
+
+// updateStream changes a few fields. The server rejects some changes, depending on its version.
+func (d *draw) updateStream() call {
+	s := d.stream
+	config := d.mutate(s.config, streamFields)
+	reconcileStream(config, d.replicas)
+	if d.Quiet && dependsOnTime(s.config) {
+		// Views can omit the messages of such a stream only while its configuration shows the reason.
+		config = s.config
+	}
+	s.noteConfig(config, d.replicas)
+	return d.request("STREAM.UPDATE."+s.name, config, func(err error) {
+		if err == nil {
+			s.config = config
+		}
+	})
+}
+
+// deleteStream deletes the stream. If that fails, Restore repeats it.
+func (d *draw) deleteStream() call {
+	d.stream.retired = true
+	return d.request("STREAM.DELETE."+d.stream.name, nil, nil).validIf(true)
+}
+
+// streamInfo requests the state of the stream.
+func (d *draw) streamInfo() call {
+	request := pick(d.Rand, object{"deleted_details": true}, object{"subjects_filter": d.filter()})
+	return d.request("STREAM.INFO."+d.stream.name, request, nil).validIf(true)
+}
+
+// list requests the usage of the account, or a list of streams or consumers.
+func (d *draw) list() call {
+	name := d.stream.name
+	to := pick(d.Rand, "INFO", "STREAM.NAMES", "STREAM.LIST", "CONSUMER.NAMES."+name, "CONSUMER.LIST."+name)
+	return d.request(to, nil, nil).validIf(true)
+}
+
+// purge removes all messages, or those with some subjects or sequences.
+func (d *draw) purge() call {
+	s := d.stream
+	s.lossy = true
+	request := pick(d.Rand, object{}, object{"seq": d.sequence()}, object{"keep": d.amount(6)})
+	if d.oneIn(2) {
+		request["filter"] = d.filter()
+	}
+	return d.request("STREAM.PURGE."+s.name, request, nil).validIf(!s.had["deny_purge"] && !s.had["sealed"])
+}
+
+// deleteMessage removes one message, and may overwrite it on disk.
+func (d *draw) deleteMessage() call {
+	deleted := d.stream.ledger.deleted
+	sequence := uint64(d.sequence().(int))
+	if !deleted[sequence] {
+		deleted[sequence] = false
+	}
+	request := object{"seq": sequence, "no_erase": d.oneIn(2)}
+	return d.request("STREAM.MSG.DELETE."+d.stream.name, request, func(err error) {
+		deleted[sequence] = deleted[sequence] || err == nil
+	})
+}
+
+// stepDownStream makes the stream's leader step down.
+func (d *draw) stepDownStream() call {
+	return d.request("STREAM.LEADER.STEPDOWN."+d.stream.name, nil, nil)
+}
+
+// evacuationSince is the first minor version that can move a replica off a server.
+const evacuationSince = 15
+
+// changePeer takes a replica of the stream or a consumer from a server, or cancels such a move. That
+// may drop the only copy, or leave too few replicas.
+func (d *draw) changePeer() call {
+	name := d.stream.name
+	d.stream.unchecked = true
+	peer := object{"peer": pick(d.Rand, d.stores...).Name}
+	if d.minor < evacuationSince {
+		return d.request("STREAM.PEER.REMOVE."+name, peer, nil)
+	}
+	if d.oneIn(5) {
+		return d.request("STREAM.CANCEL_MOVE."+name, nil, nil)
+	}
+	action := pick(d.Rand, ".PEER.REMOVE.", ".PEER.EVACUATE.")
+	if d.consumer != nil && d.oneIn(3) {
+		return d.request("CONSUMER"+action+name+"."+d.consumer.name, peer, nil)
+	}
+	return d.request("STREAM"+action+name, peer, nil)
+}
+
+// snapshot downloads a backup of the stream, and sometimes replaces the stream by it.
+func (d *draw) snapshot() call {
+	s := d.stream
+	request := object{"no_consumers": d.oneIn(4), "jsck": d.oneIn(2), "chunk_size": pick(d.Rand, 4<<10, 128<<10)}
+	restores := d.uses("restore") && d.oneIn(2)
+	return call{
+		parameters: fmt.Sprint(describe(s.name, request), " restore=", restores),
+		do: func(ctx context.Context, c *client) error {
+			b, err := c.download(ctx, s.name, request)
+			if err != nil || !restores {
+				return workloads.NoEffect(err)
+			}
+			d.locked(func() { s.unchecked = true })
+			err = c.replaceStream(ctx, s.name, b)
+			d.locked(func() { s.retired = s.retired || err != nil })
+			return inconclusive(err)
+		},
+	}
+}
+
+// backup is a snapshot of a stream. Its JSON encoding is the request to restore it.
+type backup struct {
+	// Config is the stream's configuration.
+	Config object `json:"config"`
+	// State is the stream's state.
+	State object `json:"state"`
+	// chunks holds the archive, and ends with an empty chunk.
+	chunks [][]byte
+}
+
+// download takes a snapshot of a stream.
+func (c *client) download(ctx context.Context, name string, request object) (b backup, err error) {
+	err = c.listen(ctx, "", "", func(inbox *nats.Subscription) error {
+		request["deliver_subject"] = inbox.Subject
+		if err := c.callJSON(ctx, "STREAM.SNAPSHOT."+name, request, &b); err != nil {
+			return err
+		}
+		for {
+			m, err := inbox.NextMsgWithContext(ctx)
+			if err != nil {
+				return err
+			}
+			b.chunks = append(b.chunks, m.Data)
+			if status := m.Header.Get(statusHeader); status != "" && status != statusEnd {
+				return fmt.Errorf("nats: snapshot ended with %q", m.Header)
+			}
+			if len(m.Data) == 0 {
+				return nil
+			}
+			_ = m.Respond(nil) // the last chunk expects no response
+		}
+	})
+	return b, err
+}
+
+// replaceStream deletes a stream and restores it from a backup.
+func (c *client) replaceStream(ctx context.Context, name string, b backup) error {
+	if err := c.callJSON(ctx, "STREAM.DELETE."+name, nil, nil); err != nil {
+		return err
+	}
+	var upload struct {
+		Subject string `json:"deliver_subject"`
+	}
+	if err := c.callJSON(ctx, "STREAM.RESTORE."+name, b, &upload); err != nil {
+		return err
+	}
+	for _, chunk := range b.chunks[:len(b.chunks)-1] {
+		if _, err := c.request(ctx, upload.Subject, nil, string(chunk)); err != nil {
+			return err
+		}
+	}
+	return c.call(ctx, upload.Subject, nil, "", nil)
+}

@@ -1,0 +1,168 @@
+package nats
+
+import (
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/harness/process"
+)
+
+// draw chooses the parameters of one operation. Its methods require the generator's lock.
+type draw struct {
+	*generator
+	process.Turn
+	// stream is the stream of the operation, or nil if there is none.
+	stream *streamRecord
+	// consumer is one of the stream's consumers, or nil if it has none.
+	consumer *consumerRecord
+}
+
+// uses reports whether the run uses the field, header or call with the given name. Each run uses
+// half of them, so that features which suppress each other also occur alone (swarm testing).
+func (g *generator) uses(name string) bool {
+	hash := fnv.New64a()
+	fmt.Fprint(hash, name)
+	return rand.NewPCG(g.swarm, hash.Sum64()).Uint64()%2 == 0
+}
+
+// oneIn returns true with the probability 1/n.
+func (d *draw) oneIn(n int) bool { return d.Rand.IntN(n) == 0 }
+
+// amount returns a number from 1 to 1<<bits; see upTo.
+func (d *draw) amount(bits int) int { return 1 + d.Rand.IntN(2<<d.Rand.IntN(bits)) }
+
+// available returns the fields that the run uses and the servers know.
+func (d *draw) available(fields []field) []field {
+	return slices.DeleteFunc(slices.Clone(fields), func(f field) bool {
+		return f.since > d.minor || !(f.common || d.uses(f.name))
+	})
+}
+
+// set gives a field of o a new value, or removes the field if it does not apply.
+func (d *draw) set(o object, f field) {
+	delete(o, f.name)
+	if value := f.value(d); value != nil {
+		o[f.name] = value
+	}
+}
+
+// generate returns an object with some of the fields.
+func (d *draw) generate(fields []field) object {
+	o := object{}
+	for _, f := range d.available(fields) {
+		if d.oneIn(2) || (f.common && d.oneIn(2)) {
+			d.set(o, f)
+		}
+	}
+	return o
+}
+
+// mutate returns a copy of old in which a few fields are changed, added or removed.
+func (d *draw) mutate(old object, fields []field) object {
+	o := maps.Clone(old)
+	fields = slices.DeleteFunc(d.available(fields), func(f field) bool { return f.fixed })
+	if d.oneIn(2) {
+		fields = slices.DeleteFunc(fields, func(f field) bool { return !f.common })
+	}
+	for range d.amount(2) {
+		f := pick(d.Rand, fields...)
+		if o[f.name] != nil && d.oneIn(3) {
+			delete(o, f.name)
+		} else {
+			d.set(o, f)
+		}
+	}
+	return o
+}
+
+// leaves holds the subjects of a generated stream, without the first token, which is its name.
+var leaves = []string{"a.x", "a.y", "b.x", "b.y", "c.x", "c.y"}
+
+// subject returns a subject of the stream.
+func (d *draw) subject() any { return d.stream.name + "." + pick(d.Rand, leaves...) }
+
+// filter returns a subject or a pattern. A pattern also matches messages from other streams.
+func (d *draw) filter() any {
+	return pick[any](d.Rand, d.subject(), d.subject(), "*.a.*", "*.b.>", "*.*.x", "*.c.y", d.stream.name+".>", ">")
+}
+
+// filters returns several filters that do not overlap.
+func (d *draw) filters() any {
+	first := pick(d.Rand, "*.a.*", "*.a.x", d.stream.name+".a.y")
+	return []string{first, pick(d.Rand, "*.b.>", "*.c.x", d.stream.name+".b.y")}
+}
+
+// sequence returns a sequence of the stream, most often a recent one. It may be just after the end.
+func (d *draw) sequence() any { return max(1, int(d.stream.ledger.last)+2-d.amount(8)) }
+
+// pastTime returns a time in the last seconds.
+func (d *draw) pastTime() any { return time.Now().UTC().Add(-duration(d).(time.Duration)) }
+
+// futureTime returns a time in the next seconds.
+func (d *draw) futureTime() any { return time.Now().UTC().Add(duration(d).(time.Duration)) }
+
+// replicaCount returns a replication factor. Some runs use only that of the workloads. A stream
+// with one replica has no Raft log, and runs other code for most calls.
+func (d *draw) replicaCount() any {
+	if !d.uses("num_replicas") {
+		return nil
+	}
+	return pick(d.Rand, 1, 1, d.replicas, 1+d.Rand.IntN(d.replicas))
+}
+
+// source returns a reference to an older stream, which rules out cycles, or nil if there is none.
+func (d *draw) source() object {
+	older := slices.DeleteFunc(d.live(), func(s *streamRecord) bool { return s.number >= d.stream.number })
+	if len(older) == 0 {
+		return nil
+	}
+	origin := *d
+	origin.stream = pick(d.Rand, older...)
+	source := pick(d.Rand,
+		object{},
+		object{},
+		object{"filter_subject": origin.filter()},
+		object{"opt_start_seq": origin.sequence()},
+		object{"opt_start_time": origin.pastTime()},
+		object{"subject_transforms": []any{origin.transform(), object{"src": "*.c.*", "dest": ""}}},
+	)
+	source["name"] = origin.stream.name
+	return source
+}
+
+// mirror returns the stream to mirror, or most often nil, because a mirror excludes much else.
+func (d *draw) mirror() any {
+	if source := d.source(); source != nil && d.uses("mirror") && d.oneIn(2) {
+		return source
+	}
+	return nil
+}
+
+// sources returns up to two streams from which to copy messages.
+func (d *draw) sources() any {
+	first := d.source()
+	if first == nil || !d.uses("sources") {
+		return nil
+	}
+	if second := d.source(); second["name"] != first["name"] {
+		return []object{first, second}
+	}
+	return []object{first}
+}
+
+// transform returns a mapping from some subjects of the stream to others.
+func (d *draw) transform() any {
+	return object{"src": d.stream.name + ".a.*", "dest": d.stream.name + pick(d.Rand, ".b", ".c") + ".{{wildcard(1)}}"}
+}
+
+// republish returns a mapping to subjects that no stream captures.
+func (d *draw) republish() any {
+	return object{"src": ">", "dest": "republished.>", "headers_only": d.oneIn(2)}
+}
+
+// deliverSubject returns a new subject for a push consumer.
+func (d *draw) deliverSubject() any { return fmt.Sprint("push.", d.nextNumber()) }

@@ -1,0 +1,290 @@
+package nats
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+const (
+	// generatedPrefix starts the names of generated streams and consumers.
+	generatedPrefix = "GEN"
+	// streamsMax is the number of generated streams in use. With few, operations meet often.
+	streamsMax = 3
+	// consumersMax is the number of generated consumers in use on each stream.
+	consumersMax = 2
+	// One run in plainOdds has no operations, which leaves the servers to the workload.
+	plainOdds = 5
+	// callTimeout bounds an operation during the faults. A group without a leader does not respond.
+	callTimeout = time.Second
+)
+
+// generator generates streams and consumers, and the calls that use them. It has no model of the
+// server: it only remembers what it has requested, and keeps a ledger of the responses.
+type generator struct {
+	// adapter dials the stores.
+	adapter process.Adapter
+	// stores lists the servers.
+	stores []*process.Node
+	// replicas is the highest replication factor.
+	replicas int
+	// storeBytes is the storage limit of each server, or 0 if it is out of reach.
+	storeBytes int
+	// swarm selects the features of the run; see uses.
+	swarm uint64
+
+	// mu guards the fields below and all records. It is never held during I/O.
+	mu sync.Mutex
+	// minor is the minor version of the first server that responded, or 0 until then.
+	minor int
+	// numbered is the last number given to a stream, consumer or message.
+	numbered int
+	// streams lists the streams that may exist, oldest first.
+	streams []*streamRecord
+	// idle holds the clients that no operation is using, by node ID.
+	idle map[int][]*client
+}
+
+// NewGenerator implements process.Generated.
+func (a *adapter) NewGenerator(stores []*process.Node, r *rand.Rand) process.Generator {
+	if r.IntN(plainOdds) == 0 {
+		return nil
+	}
+	return newGenerator(a, stores, r.Uint64())
+}
+
+// newGenerator returns a generator without streams.
+func newGenerator(a process.Adapter, stores []*process.Node, swarm uint64) *generator {
+	storeBytes, _ := strconv.Atoi(stores[0].Settings.Values["store_bytes"]) // 0 for the default
+	return &generator{
+		adapter:    a,
+		stores:     stores,
+		replicas:   min(replicas, len(stores)),
+		storeBytes: storeBytes,
+		swarm:      swarm,
+		idle:       map[int][]*client{},
+	}
+}
+
+// call is an operation whose parameters have been chosen.
+type call struct {
+	// parameters describes the request.
+	parameters string
+	// valid is set if a healthy cluster with enough storage must accept the request.
+	valid bool
+	// do performs the call without the generator's lock.
+	do func(ctx context.Context, c *client) error
+}
+
+// kind is a kind of operation.
+type kind struct {
+	// name is process.Operation.Name.
+	name string
+	// since is the first minor version of NATS 2 that has the call, or 0 for all.
+	since int
+	// weight is the relative frequency among the kinds that apply.
+	weight int
+	// common is set if all runs use the kind.
+	common bool
+	// applies reports whether the objects that the call needs exist.
+	applies func(d *draw) bool
+	// choose chooses the parameters.
+	choose func(d *draw) call
+}
+
+// kinds lists all kinds of operations.
+var kinds = slices.Concat(streamKinds, messageKinds, consumerKinds)
+
+// errNothingToDo skips a turn.
+var errNothingToDo = errors.New("nats: no operation applies")
+
+// Next implements process.Generator.
+func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operation, error) {
+	if err := g.learnVersion(ctx, turn.Node); err != nil {
+		return process.Operation{}, err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	d := g.newDraw(turn)
+	var candidates []*kind
+	for i, k := range kinds {
+		if k.since <= g.minor && (k.common || g.uses(k.name)) && k.applies(d) {
+			candidates = append(candidates, slices.Repeat([]*kind{&kinds[i]}, k.weight)...)
+		}
+	}
+	if len(candidates) == 0 {
+		return process.Operation{}, errNothingToDo
+	}
+	k := pick(turn.Rand, candidates...)
+	chosen := k.choose(d)
+	op := process.Operation{
+		Name:       k.name,
+		Parameters: chosen.parameters,
+		Valid:      chosen.valid && g.storeBytes == 0,
+		Do:         func(ctx context.Context) error { return g.withClient(ctx, turn.Node, chosen.do) },
+	}
+	if !turn.Quiet {
+		op.Timeout = callTimeout
+	}
+	return op, nil
+}
+
+// newDraw chooses the stream and the consumer of a turn. A quiet turn avoids those that may lack a
+// quorum, because a request without a response ends the quiet checks.
+func (g *generator) newDraw(turn process.Turn) *draw {
+	d := &draw{generator: g, Turn: turn}
+	streams := slices.DeleteFunc(g.live(), func(s *streamRecord) bool {
+		return !s.created || (turn.Quiet && (!g.isIntact(s) || (s.thin && d.degraded())))
+	})
+	if len(streams) == 0 {
+		return d
+	}
+	d.stream = pick(turn.Rand, streams...)
+	if len(d.stream.consumers) > 0 {
+		d.consumer = pick(turn.Rand, d.stream.consumers...)
+	}
+	return d
+}
+
+// degraded reports whether the turn is a quiet one in which a store is down.
+func (d *draw) degraded() bool {
+	return d.Quiet && slices.ContainsFunc(d.stores, func(n *process.Node) bool { return !n.Up() })
+}
+
+// learnVersion sets g.minor unless it is set.
+func (g *generator) learnVersion(ctx context.Context, n *process.Node) error {
+	known := false
+	g.locked(func() { known = g.minor != 0 })
+	if known {
+		return nil
+	}
+	return g.withClient(ctx, n, func(ctx context.Context, c *client) error {
+		return c.do(ctx, func() error {
+			g.locked(func() { g.minor = c.minorVersion() })
+			return nil
+		})
+	})
+}
+
+// locked calls f with g.mu held.
+func (g *generator) locked(f func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	f()
+}
+
+// nextNumber returns a number that is unique in the run. g.mu must be held.
+func (g *generator) nextNumber() int {
+	g.numbered++
+	return g.numbered
+}
+
+// withClient calls f with a client of n that nothing else uses meanwhile.
+func (g *generator) withClient(ctx context.Context, n *process.Node, f func(context.Context, *client) error) error {
+	var c *client
+	g.locked(func() {
+		if idle := g.idle[n.ID]; len(idle) > 0 {
+			c = idle[0]
+			g.idle[n.ID] = idle[1:]
+		}
+	})
+	if c == nil {
+		dialed, err := g.adapter.Dial(ctx, n)
+		if err != nil {
+			return workloads.NoEffect(err)
+		}
+		c = dialed.(*client)
+	}
+	defer g.locked(func() { g.idle[n.ID] = append(g.idle[n.ID], c) })
+	return f(ctx, c)
+}
+
+// Close implements process.Generator.
+func (g *generator) Close() {
+	for _, n := range g.stores {
+		for _, c := range g.idle[n.ID] {
+			c.Close()
+		}
+	}
+}
+
+// request returns a call that sends one request to the JetStream API. in may be nil. Unless done is
+// nil, it receives the outcome, with the generator's lock held.
+func (g *generator) request(to string, in any, done func(err error)) call {
+	return call{
+		parameters: describe(to, in),
+		do: func(ctx context.Context, c *client) error {
+			err := classify(c.callJSON(ctx, to, in, nil))
+			if done != nil {
+				g.locked(func() { done(err) })
+			}
+			return err
+		},
+	}
+}
+
+// validIf returns the call with the given validity.
+func (c call) validIf(valid bool) call {
+	c.valid = valid
+	return c
+}
+
+// describe returns a subject and a request as text.
+func describe(to string, in any) string {
+	if in == nil {
+		return to
+	}
+	return to + " " + encode(in)
+}
+
+// encode returns a generated or decoded value as JSON, with sorted keys.
+func encode(value any) string {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false) // keeps the wildcard ">" readable
+	if err := encoder.Encode(value); err != nil {
+		panic(fmt.Sprintf("nats: encode %v: %v", value, err))
+	}
+	return strings.TrimSpace(text.String())
+}
+
+// Error codes of requests that a server refuses, although their status is that of a server error.
+const (
+	invalidStreamConfig = 10052
+	messageNotDeleted   = 10057
+	streamNotPurged     = 10110
+)
+
+// classify marks an error as a rejection if the server blames the request.
+func classify(err error) error {
+	r, ok := errors.AsType[*nats.APIError](err)
+	if ok && (r.Code < http.StatusInternalServerError ||
+		hasCode(err, invalidStreamConfig, messageNotDeleted, streamNotPurged)) {
+		return workloads.NoEffect(r)
+	}
+	return err
+}
+
+// isRejection reports whether an error rules out any effect.
+func isRejection(err error) bool { return errors.Is(err, workloads.ErrNoEffect) }
+
+// inconclusive hides that an error is a rejection, for a call whose earlier steps had an effect.
+func inconclusive(err error) error {
+	if isRejection(err) {
+		return errors.New(err.Error())
+	}
+	return err
+}

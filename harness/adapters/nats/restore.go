@@ -1,0 +1,171 @@
+package nats
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/nats-io/nats.go"
+
+	"ordeal/harness"
+	"ordeal/harness/process"
+)
+
+const (
+	// auditMax is the number of messages that an audit reads from each stream.
+	auditMax = 400
+	// A stream that holds more than one part in shareMax of a server's storage limit is deleted, which
+	// leaves room for the workloads.
+	shareMax = 2 * streamsMax
+)
+
+// Restore implements process.Generator. It deletes the streams about which nothing is guaranteed,
+// waits for the others to recover, audits them, and prepares them for the comparison of views.
+func (g *generator) Restore(ctx context.Context, n *process.Node) error {
+	return g.withClient(ctx, n, func(ctx context.Context, c *client) error {
+		if err := g.retireLarge(ctx); err != nil {
+			return err
+		}
+		if err := g.deleteUnchecked(ctx, c); err != nil {
+			return err
+		}
+		for _, store := range g.stores {
+			err := g.withClient(ctx, store, func(ctx context.Context, c *client) error {
+				return g.checkRecovered(ctx, c, store)
+			})
+			if err != nil {
+				return fmt.Errorf("%s: %w", store.Name, err)
+			}
+		}
+		// No operation is in progress, so the records need no lock.
+		for _, s := range g.streams {
+			if err := g.settle(ctx, c, s); err != nil {
+				return err
+			}
+		}
+		return g.deleteUnchecked(ctx, c)
+	})
+}
+
+// retireLarge retires the streams that take too much of any server's storage.
+func (g *generator) retireLarge(ctx context.Context) error {
+	if g.storeBytes == 0 {
+		return nil
+	}
+	for _, n := range g.stores {
+		err := g.withClient(ctx, n, func(ctx context.Context, c *client) error {
+			own, err := c.ownStreams(ctx)
+			for _, s := range g.streams {
+				s.retired = s.retired || own[s.name].State.Bytes > uint64(g.storeBytes/shareMax)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteUnchecked deletes and forgets the streams that are not known to exist and to be intact.
+func (g *generator) deleteUnchecked(ctx context.Context, c *client) (failure error) {
+	g.streams = slices.DeleteFunc(g.streams, func(s *streamRecord) bool {
+		if s.created && g.isIntact(s) {
+			return false
+		}
+		s.retired = true
+		ctx, cancel := context.WithTimeout(ctx, metaTimeout)
+		defer cancel()
+		err := c.callJSON(ctx, "STREAM.DELETE."+s.name, nil, nil)
+		if err != nil && !hasCode(err, nats.JSErrCodeStreamNotFound) {
+			failure = fmt.Errorf("delete %s: %w", s.name, err)
+			return false
+		}
+		return true
+	})
+	return failure
+}
+
+// checkRecovered returns nil if the server n is current in all of its Raft groups.
+func (g *generator) checkRecovered(ctx context.Context, c *client, n *process.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
+	defer cancel()
+	if err := c.Ready(ctx, n); err != nil {
+		return errors.New(err.Error()) // the checks of the workload report it
+	}
+	problems, err := c.health(ctx)
+	for _, s := range g.streams {
+		err = cmp.Or(err, problems[s.name])
+	}
+	return err
+}
+
+// settle audits a stream, and removes the messages on which correct replicas may differ. It then
+// writes to each subject, so that replicas also differ if only their rules for storing do.
+func (g *generator) settle(ctx context.Context, c *client, s *streamRecord) error {
+	infoCtx, cancel := context.WithTimeout(ctx, metaTimeout)
+	defer cancel()
+	state, err := c.info(infoCtx, "STREAM.INFO."+s.name, nil)
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("%w: %s does not serve: %w", harness.ErrCatchingUp, s.name, err)
+	} else if err != nil {
+		return err
+	}
+	if err := g.audit(ctx, c, s, state.State.LastSeq); err != nil {
+		return err
+	}
+	if s.raced {
+		s.lossy = true
+		err := c.callJSON(ctx, "STREAM.PURGE."+s.name, nil, nil)
+		if _, refused := errors.AsType[*nats.APIError](err); refused {
+			s.retired = true
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	if s.had["mirror"] {
+		return nil
+	}
+	var messages []*nats.Msg
+	for i, leaf := range leaves {
+		messages = append(messages, g.plainMessage(s, leaf, 1<<i))
+	}
+	if err := g.send(ctx, c, s, messages); !isRejection(err) {
+		return err
+	}
+	return nil
+}
+
+// audit reads the messages of a recovered stream up to the sequence last, and compares them with its
+// ledger.
+func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last uint64) error {
+	present := map[string]sighting{}
+	next := uint64(1)
+	for reads := 0; reads < auditMax && next <= last; reads++ {
+		seen, err := c.getMessage(ctx, s.name, object{"seq": next, "next_by_subj": ">"})
+		if hasCode(err, nats.JSErrCodeMessageNotFound) {
+			return s.checkGap(next, last+1)
+		} else if err != nil {
+			return err
+		}
+		if err := cmp.Or(s.note(seen), s.checkGap(next, seen.sequence)); err != nil {
+			return err
+		}
+		// A mirror or a source may copy a message again, but a source at a new sequence.
+		if s.ledger.deleted[seen.sequence] && !s.had["mirror"] {
+			return violation(deletionProperty, "%s has message %q at sequence %d", s.name, seen.id, seen.sequence)
+		}
+		if first, ok := present[seen.id]; ok && seen.id != "" && !s.resourced {
+			// The first copy may have been removed before the second was stored.
+			if _, err := c.getMessage(ctx, s.name, object{"seq": first.sequence}); err == nil {
+				return s.storedTwice(first, seen)
+			}
+		}
+		present[seen.id] = seen
+		next = seen.sequence + 1
+	}
+	return nil
+}
