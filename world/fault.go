@@ -45,6 +45,17 @@ type LinkFault struct {
 	Delay time.Duration
 }
 
+// ConnectionDelay returns the maximum additional latency of one connection between two processes.
+// Half of the connections get Delay, and the others a half to a 256th of it, so that a request can
+// overtake those on another connection. id is any number that is constant for the connection.
+func (f LinkFault) ConnectionDelay(id uint64) time.Duration {
+	const goldenRatio = 0x9e3779b97f4a7c15 // spreads consecutive IDs over the top bits
+	// Including Delay makes each fault slow down other connections.
+	class := int((id ^ uint64(f.Delay)) * goldenRatio >> 60) // 0 to 15
+	halvings := max(0, class-7)
+	return max(f.Delay>>halvings, min(f.Delay, 1))
+}
+
 // Link is the combined effect of all faults on a directed link between two processes. The zero
 // value is a healthy link.
 type Link struct {

@@ -22,8 +22,30 @@ type link struct {
 	world.Link
 	// held buffers stream packets while the link is cut.
 	held []packet
-	// last is the arrival time of the newest stream packet. It keeps streams in order.
-	last int64
+	// last holds the arrival time of the newest packet of each stream, which keeps the stream in
+	// order. It is cleared whenever no packet is in flight.
+	last map[streamID]int64
+	// latest is the maximum of all arrival times.
+	latest int64
+	// barrier is the arrival time of the newest kindGone packet.
+	barrier int64
+}
+
+// order returns the arrival time of a stream packet: p.at, unless it would overtake a packet of its
+// stream. A kindGone packet belongs to all streams. It must follow the data of the process that has
+// ended, and must not reset the connections of the next one.
+func (l *link) order(p packet, now int64) int64 {
+	if l.latest < now {
+		clear(l.last)
+	}
+	at := max(p.at, l.last[p.stream()]+1, l.barrier+1)
+	if p.kind() == kindGone {
+		at = max(at, l.latest+1)
+		l.barrier = at
+	}
+	l.last[p.stream()] = at
+	l.latest = max(l.latest, at)
+	return at
 }
 
 // link returns the state of the path between the sites of two nodes. A new link is healthy.
@@ -31,7 +53,7 @@ func (w *World) link(from, to *Node) *link {
 	p := path{from: from.site, to: to.site}
 	l := w.links[p]
 	if l == nil {
-		l = &link{}
+		l = &link{last: map[streamID]int64{}}
 		w.links[p] = l
 	}
 	return l
@@ -50,12 +72,15 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 	if !state.Cut && len(l.held) > 0 {
 		held := l.held
 		l.held = nil
-		retransmitAt := w.now + w.rng.Int64N(retransmitDelayMax)
 		if w.cfg.CutsReset {
 			w.send(from, newPacket(kindGone, w.now, to.ip))
 		}
+		retransmitAt := map[streamID]int64{} // each connection has its own timer
 		for _, p := range held {
-			w.scheduleArrival(l, p, retransmitAt)
+			if retransmitAt[p.stream()] == 0 {
+				retransmitAt[p.stream()] = w.now + w.rng.Int64N(retransmitDelayMax)
+			}
+			w.scheduleArrival(l, p, retransmitAt[p.stream()])
 		}
 	}
 }
@@ -99,7 +124,7 @@ func (w *World) send(from *Node, b []byte) {
 
 // scheduleArrival schedules the arrival of a packet that is sent at the given time, applying the
 // link's faults. A stream packet is never dropped, duplicated or overtaken by a later one on its
-// link; faults only delay it.
+// connection; faults only delay it.
 func (w *World) scheduleArrival(l *link, p packet, at int64) {
 	stream := p.kind() != kindDatagram
 	switch {
@@ -126,13 +151,16 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 	}
 	if l.Delay > 0 {
 		w.counts.Delayed++
-		at += w.rng.Int64N(int64(l.Delay))
+		limit := l.Delay
+		if stream {
+			limit = l.ConnectionDelay(p.stream().connection)
+		}
+		at += w.rng.Int64N(int64(limit))
 	}
 
 	p.at = at + int64(w.cfg.Latency) + w.rng.Int64N(jitterMax)
 	if stream {
-		p.at = max(p.at, l.last+1)
-		l.last = p.at
+		p.at = l.order(p, w.now)
 	} else if w.withProbability(l.Duplicate) {
 		w.counts.Duplicated++
 		duplicate := p

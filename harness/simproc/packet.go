@@ -54,6 +54,19 @@ type packet struct {
 
 func (p packet) kind() byte { return p.b[offsetKind] }
 
+// streamID identifies one direction of a connection.
+type streamID struct {
+	// connection is unique in the world.
+	connection uint64
+	// side is the receiving end.
+	side byte
+}
+
+// stream returns the stream of a packet that is not a datagram.
+func (p packet) stream() streamID {
+	return streamID{connection: binary.LittleEndian.Uint64(p.b[offsetConn:]), side: p.b[offsetSide]}
+}
+
 // provokesReset reports whether a machine without a process responds to p with a reset. Responding
 // to a reset would start an endless exchange, and a datagram has no connection.
 func (p packet) provokesReset() bool {

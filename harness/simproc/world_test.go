@@ -151,6 +151,7 @@ func checkLongPauses(t *testing.T, program string) {
 		_, _ = w.RunWhile(n.Up, time.Hour)
 		require.NoError(t, w.Close())
 		require.Contains(t, out.String(), "often: false")
+		require.Contains(t, out.String(), "overtaken at a lock: true at a channel: true")
 		all += out.String()
 	}
 	require.Contains(t, all, "rarely: true")

@@ -2,7 +2,10 @@ package network
 
 import (
 	"bytes"
+	"encoding/binary"
+	"maps"
 	"sync"
+	"syscall"
 	"time"
 
 	"ordeal/world/heap"
@@ -19,14 +22,34 @@ type delayQueue struct {
 	mu sync.Mutex
 	// queue is ordered by due time, and then by seq.
 	queue heap.Heap[time.Duration, packet]
-	// last holds the due time of the last in-order packet of each link.
-	last map[path]time.Duration
+	// last holds the due time of the last in-order packet of each flow, until its link changes.
+	last map[flow]time.Duration
 	// seq counts the packets that have been queued.
 	seq uint64
 	// timer calls wake when the first packet is due.
 	timer *time.Timer
 	// closed makes add reject packets that are not yet due.
 	closed bool
+}
+
+// flow identifies one direction of a connection.
+type flow struct {
+	path path
+	// ports is the result of portsOf.
+	ports uint64
+}
+
+// portsOf returns the source and destination ports of a frame with TCP over IPv4, as one number. It
+// returns 0 for other protocols, which have no connections.
+func portsOf(frame []byte) uint64 {
+	const (
+		protocol = virtioHeader + ethernetHeader + 9
+		ports    = virtioHeader + ethernetHeader + 20 // after an IP header without options
+	)
+	if len(frame) < ports+4 || frame[protocol] != syscall.IPPROTO_TCP {
+		return 0
+	}
+	return uint64(binary.BigEndian.Uint32(frame[ports:]))
 }
 
 // packet is a queued frame. It owns data.
@@ -37,23 +60,24 @@ type packet struct {
 
 // newDelayQueue returns an empty queue. The caller must close it.
 func newDelayQueue(send func([]byte)) *delayQueue {
-	q := &delayQueue{send: send, start: time.Now(), last: make(map[path]time.Duration)}
+	q := &delayQueue{send: send, start: time.Now(), last: make(map[flow]time.Duration)}
 	q.timer = time.AfterFunc(time.Hour, q.wake) // any delay will do, because add resets the timer
 	return q
 }
 
-// add sends a packet after the delay, in order with earlier packets. If reorder is set, some later
-// packets overtake it. add returns false if the queue is full.
+// add sends a packet after the delay, in order with those of its flow. If reorder is set, some
+// later packets overtake it. add returns false if the queue is full.
 func (q *delayQueue) add(p path, data []byte, delay time.Duration, reorder bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Since(q.start)
-	due := max(now+delay, q.last[p])
+	f := flow{path: p, ports: portsOf(data)}
+	due := max(now+delay, q.last[f])
 	if reorder {
 		// last stays unchanged, so later packets do not wait for this one.
 		due += reorderDelay
 	} else {
-		q.last[p] = due
+		q.last[f] = due
 	}
 	if due <= now {
 		q.send(data)
@@ -84,7 +108,7 @@ func (q *delayQueue) flush(p path) {
 			q.queue = append(q.queue, next) // a sorted slice is a valid heap
 		}
 	}
-	delete(q.last, p)
+	maps.DeleteFunc(q.last, func(f flow, _ time.Duration) bool { return f.path == p })
 }
 
 // wake sends the packets that are due, and sets the timer for the next one.

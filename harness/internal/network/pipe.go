@@ -134,6 +134,8 @@ type chunk struct {
 // On a healthy link, run writes the data that it reads. Otherwise it queues chunks, and drain
 // delivers them in order, each when it is due.
 type stream struct {
+	// id is random, and selects the share of a link's delay that the stream gets.
+	id    uint64
 	pipes *pipes
 	// path is the link whose faults apply.
 	path path
@@ -162,7 +164,7 @@ type stream struct {
 }
 
 func newStream(ps *pipes, p path, from, to *net.TCPConn) *stream {
-	s := &stream{pipes: ps, path: p, from: from, to: to, ended: make(chan struct{})}
+	s := &stream{id: rand.Uint64(), pipes: ps, path: p, from: from, to: to, ended: make(chan struct{})}
 	s.notFull.L = &s.mu
 	return s
 }
@@ -251,7 +253,7 @@ func (s *stream) delay() time.Duration {
 	}
 	if l.Delay > 0 {
 		s.pipes.effects.delayed.Add(1)
-		wait += rand.N(l.Delay)
+		wait += rand.N(l.ConnectionDelay(s.id))
 	}
 	if withProbability(l.Loss) {
 		s.pipes.effects.lost.Add(1)

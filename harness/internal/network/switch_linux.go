@@ -150,7 +150,11 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 	var delay time.Duration
 	if l.Delay > 0 {
 		effects.delayed.Add(1)
-		delay = rand.N(l.Delay)
+		limit := l.Delay
+		if ports := portsOf(packet); ports != 0 {
+			limit = l.ConnectionDelay(ports)
+		}
+		delay = rand.N(limit)
 	}
 	overtaken := withProbability(l.Reorder)
 	if overtaken {

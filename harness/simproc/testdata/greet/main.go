@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -44,6 +45,7 @@ func main() {
 		for range 2 { // time must pass while one reader waits for the lock that the other holds
 			go conn.ReadFrom(make([]byte, 1))
 		}
+		fmt.Println("overtaken at a lock:", isOvertaken(lockAndUnlock), "at a channel:", isOvertaken(sendAndReceive))
 		fmt.Println("often:", pausesLong(time.Millisecond), "rarely:", pausesLong(time.Second))
 		return
 	}
@@ -96,4 +98,33 @@ func save(w http.ResponseWriter, _ *http.Request) {
 	runtime.GC()
 	runtime.ReadMemStats(&stats)
 	fmt.Fprint(w, "allocations: ", stats.Mallocs, ", last collection: ", stats.LastGC)
+}
+
+var (
+	mutex   sync.Mutex
+	channel = make(chan bool, 1)
+)
+
+func lockAndUnlock() {
+	mutex.Lock()
+	defer mutex.Unlock()
+}
+
+func sendAndReceive() {
+	channel <- true
+	<-channel
+}
+
+// isOvertaken reports whether a function that neither blocks nor allocates ever takes as long as a
+// request.
+func isOvertaken(f func()) bool {
+	for range 500 {
+		began := time.Now()
+		f()
+		if time.Since(began) > 3*time.Millisecond {
+			return true
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	return false
 }
