@@ -47,6 +47,11 @@ func (s *Session) completePage(sum *Summary) report.Data {
 	page := s.Page()
 	page.System = s.Subject.String()
 	page.Warnings = sum.Warnings
+	// No single run is expected to have all families.
+	if len(sum.Ineffective) > 0 && s.Nemesis != DefaultNemesis {
+		warning := "requested faults that never took effect: " + strings.Join(sum.Ineffective, ", ")
+		page.Warnings = append(slices.Clone(page.Warnings), warning)
+	}
 	page.NeedsNoFault = sum.NeedsNoFault()
 	page.Seed = s.Seed
 	page.Flags = strings.Join(sum.Config.Args(), " ")

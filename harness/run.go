@@ -150,6 +150,8 @@ func (s *Session) generate(families []nemesis.Family) error {
 	for _, f := range families {
 		if reason := f.Unavailable(s.Stores, *opts); reason != "" {
 			s.Unavailable = append(s.Unavailable, reason)
+		} else {
+			s.available = append(s.available, f.Name)
 		}
 	}
 	// A system that sets FaultOptions may support the faults with another seed.

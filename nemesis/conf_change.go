@@ -16,6 +16,7 @@ var confChanges = Family{
 	storesMin: 2,
 	needs:     []Capability{needRegions, needMembers},
 	generate:  randomConfChange,
+	traits:    changesReplicas,
 	forms: []form{
 		{
 			text:      "conf-change add region({Region}) on({To})",

@@ -56,7 +56,7 @@ func (f DataFault) needs() []Capability {
 var fileDamage = Family{
 	Name:      "bit-rot",
 	storesMin: replaceMemberMin,
-	traits:    takesStore,
+	traits:    takesStore | changesReplicas,
 	heal:      reportRepairs,
 	needs: []Capability{
 		needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", FlipBit, TruncateFile),
@@ -72,7 +72,7 @@ var fileDamage = Family{
 var nodeWipes = Family{
 	Name:      "wipe",
 	storesMin: replaceMemberMin,
-	traits:    takesStore,
+	traits:    takesStore | changesReplicas,
 	heal:      reportRepairs,
 	needs: []Capability{
 		needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe", WipeInPlace, LoseDisk),

@@ -17,6 +17,7 @@ var delayedMessages = Family{
 	heal:      releaseMessages,
 	needs:     []Capability{needRegions, needHeldMessages, needJointMembers},
 	generate:  randomDelayMessages,
+	traits:    changesReplicas,
 	forms: []form{
 		{
 			text:      "delay-messages log region({Region}) on({On}): {Fault:instant}",

@@ -44,16 +44,13 @@ type DelayedLeader struct {
 	Heard time.Duration
 	// Times is the number of rounds. Each round waits for the system to be healthy, and applies the
 	// delay in First to a different follower. The last round lasts until the fault ends, and each
-	// other round lasts delayRoundDuration.
+	// other round lasts three quarters of Heard.
 	Times uint64
 }
 
 const (
 	// delayRoundsMax bounds the number of rounds, and thus the delay of the next fault.
 	delayRoundsMax = 20
-	// delayRoundDuration is long enough for the last stale response, and for the responses to
-	// clients.
-	delayRoundDuration = 3 * time.Second
 	// clientDrainTime is how long the leader's clients are suspended before a round, so that
 	// pending requests finish.
 	clientDrainTime = 200 * time.Millisecond
@@ -66,11 +63,12 @@ const (
 	idleLinkDelay = time.Millisecond
 	// reconnectTime is the time that broken connections need to reconnect.
 	reconnectTime = time.Second
-	// typicalRecoveryTime is the time that the system usually needs to recover.
-	typicalRecoveryTime = 1500 * time.Millisecond
-	// recoveryTimeout is the maximum time to wait for recovery before the next round.
-	recoveryTimeout = 5 * time.Second
+	// recoveryElections bounds the wait for recovery before a round, in election times.
+	recoveryElections = 3
 )
+
+// round returns the length of a round. It ends before the followers hear from the old leader.
+func (f DelayedLeader) round() time.Duration { return (f.Heard * 3 / 4).Truncate(time.Millisecond) }
 
 // apply runs all rounds and returns with the last leader still delayed.
 func (f DelayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
@@ -92,7 +90,7 @@ func (f DelayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 		evidence = evidence.merge(withoutEffect("%s delayed", nameOf(t, r.Leader)))
 		f.delay(p, t, r, i)
 		if i+1 < f.Times {
-			p.Sleep(delayRoundDuration)
+			p.Sleep(f.round())
 			flushDelayed(p, t, r)
 			resumed := resumeClients(t)
 			evidence = evidence.merge(resumed)
@@ -117,10 +115,10 @@ func flushDelayed(p world.Proc, t Target, r Region) {
 }
 
 // awaitHealthy waits until the region has a leader and all stores are serving, and returns the
-// region. After recoveryTimeout, it also accepts stores that are up but not serving. If the system
+// region. After a timeout, it also accepts stores that are up but not serving. If the system
 // is still not healthy by then, it returns the reason.
 func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
-	for end := p.Now().Add(recoveryTimeout); ; p.Sleep(servingPoll) {
+	for end := p.Now().Add(reconnectTime + recoveryElections*electionOf(t)); ; p.Sleep(servingPoll) {
 		r, led := regionWithLeader(t, 0)
 		down := firstNotServing(p, t)
 		hasTwoFollowers := len(r.Peers) > 2
@@ -184,32 +182,20 @@ func resumeClients(t Target) Evidence {
 
 // startDelay returns the time until the last round starts.
 func (f DelayedLeader) startDelay() time.Duration {
-	const round = delayRoundDuration + typicalRecoveryTime + clientDrainTime + delayOnsetGap
+	recovery := f.round() / 2 // an estimate
+	round := f.round() + recovery.Truncate(time.Millisecond) + clientDrainTime + delayOnsetGap
 	return reconnectTime + time.Duration(max(f.Times, 1)-1)*round
 }
 
 // fit implements delayedFault. It drops rounds until they fit, but always keeps one.
 func (f DelayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
-	for f.Times > 1 && f.startDelay()+delayRoundDuration > room {
+	for f.Times > 1 && f.startDelay()+f.round() > room {
 		f.Times--
 	}
 	return f, true
 }
 
-// The generated delays suit election timeouts of one to two seconds. The stale responses of the
-// first follower must arrive before the leader times out, which happens after one second. The stale
-// responses of the other followers must arrive after the leader's retry, which follows half a
-// second later.
 const (
-	// firstDelayMin and firstDelayMax bound DelayedLeader.First.
-	firstDelayMin = 850 * time.Millisecond
-	firstDelayMax = 980 * time.Millisecond
-	// extraDelayMin and extraDelayMax bound the time by which Others exceeds First.
-	extraDelayMin = 540 * time.Millisecond
-	extraDelayMax = 700 * time.Millisecond
-	// outboundDelayMin and outboundDelayMax bound DelayedLeader.Heard.
-	outboundDelayMin = 3600 * time.Millisecond
-	outboundDelayMax = 4400 * time.Millisecond
 	// delayRoundsMixed is the maximum number of rounds if other families participate.
 	delayRoundsMixed = 4
 	// delayRoundsAlone is the number of rounds otherwise.
@@ -217,7 +203,7 @@ const (
 )
 
 func randomDelayedLeader(g *generator) Fault {
-	first := g.logUniform(firstDelayMin, firstDelayMax)
+	first := g.aroundElection()
 	times := 1 + g.rng.Uint64N(delayRoundsMixed)
 	if g.singleFamily {
 		// No other fault is waiting, so avoid the gaps between separate faults.
@@ -225,8 +211,8 @@ func randomDelayedLeader(g *generator) Fault {
 	}
 	return DelayedLeader{
 		First:  first,
-		Others: first + g.logUniform(extraDelayMin, extraDelayMax),
-		Heard:  g.logUniform(outboundDelayMin, outboundDelayMax),
+		Others: first + g.aroundElection(),
+		Heard:  g.logUniform(g.election(), aboveElection*g.election()), // outlasts an election
 		Times:  times,
 	}
 }

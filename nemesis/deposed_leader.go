@@ -38,18 +38,21 @@ var deposedLeaders = Family{
 			text:      "deposed-leader merge region({Region}) {Right:left|right}",
 			prototype: DeposedLeader{Merge: true},
 			needs:     mergeByTransfer,
+			traits:    changesReplicas,
 			about:     "merges the region, and drops all messages to its leader once the region is frozen",
 		},
 		{
 			text:      "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}",
 			prototype: DeposedLeader{Merge: true},
 			needs:     mergeByTransfer,
+			traits:    changesReplicas,
 			about:     "merges the region after a follower has been isolated for TIME",
 		},
 		{
 			text:      "deposed-leader merge region({Region}) {Right:left|right} after {After} long",
 			prototype: DeposedLeader{Merge: true, Long: true},
 			needs:     append(mergeByTransfer, needHealth),
+			traits:    changesReplicas,
 			about:     "also grows the Raft log until the isolated follower needs a snapshot",
 		},
 		{
@@ -64,7 +67,7 @@ var deposedLeaders = Family{
 			text:      "deposed-leader newcomer region({Region})",
 			prototype: IsolatedNewVoter{},
 			needs:     []Capability{needRegions, needJointMembers},
-			traits:    needsSpareStore | outlastsTimeouts,
+			traits:    needsSpareStore | outlastsTimeouts | changesReplicas,
 			about: "isolates half of the followers while a new voter joins, then partitions those " +
 				"followers and the new voter from the rest of the region",
 		},

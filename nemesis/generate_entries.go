@@ -93,15 +93,21 @@ func (g *generator) allows(f Fault) bool {
 
 // durationRange returns the range of durations for a fault.
 func (g *generator) durationRange(f Fault) (low, high time.Duration) {
+	if delayed, ok := f.(DelayedLeader); ok {
+		return delayed.round(), delayed.round()
+	}
+	isServer := g.opts.supports(needProcesses)
 	switch takes := traitsOf(f); {
-	case takes&takesAll != 0:
-		return delayRoundDuration, delayRoundDuration
+	case takes&outlastsTimeouts != 0 && isServer:
+		return g.election() / 2, g.election() * aboveElection
 	case takes&outlastsTimeouts != 0:
 		return g.scaleRange(longFaultMin, longFaultMax)
 	case takes&takesStores != 0:
 		// This range is not scaled. A short outage exercises recovery as well as a long one does,
 		// and clients are blocked during the outage.
 		return faultDurationMin, faultDurationMax
+	case isServer:
+		return g.electionRange()
 	}
 	return g.scaleRange(faultDurationMin, faultDurationMax)
 }
@@ -115,6 +121,8 @@ func (g *generator) randomShortLength(f Fault) time.Duration {
 	low, high := g.durationRange(f)
 	if FamilyOf(f) == kills.Name {
 		low = faultDurationMin // recovery does not depend on the downtime
+	} else if g.opts.supports(needProcesses) {
+		return g.logUniform(low, max(g.election(), min(high, 4*low)))
 	}
 	return g.logUniform(low, min(high, 4*low))
 }

@@ -83,6 +83,10 @@ func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule
 			// Other faults would make the system skip this one, so they follow it.
 			s = append(s, opening)
 			from = opening.end()
+			if opening.For == 0 && g.opts.supports(needConcurrency) {
+				// It takes an unknown time, and the others may begin at any stage of it.
+				from = min(from+g.aroundElection(), g.episodeEnd)
+			}
 		}
 		if p, faults := g.randomPattern(all, from); len(faults) > 0 {
 			episode.Pattern = p.name

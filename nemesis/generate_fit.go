@@ -53,19 +53,24 @@ func (g *generator) downMax() int { return (g.stores - 1) / 2 }
 // would lose their timing, and the last faults would be due after the end of the run. dropLate
 // estimates the delays from Family.busy, and drops the entries that would be over one election
 // time late. It also drops those that should have ended by then, because the faults of a repetition
-// would otherwise pile up.
+// would otherwise pile up. On a Concurrent target, all of this applies to each lane separately.
 func (g *generator) dropLate(s Schedule) (kept Schedule) {
 	slices.SortStableFunc(s, func(a, b Entry) int { return cmp.Compare(a.At, b.At) })
-	// idleAt is when the runner will have dealt with all entries kept so far.
-	idleAt := time.Duration(0)
+	// idleAt is when the runner will have dealt with all entries kept so far, by lane.
+	idleAt := map[string]time.Duration{}
+	concurrent := g.opts.supports(needConcurrency)
 	for _, e := range s {
-		lag := idleAt - e.At
+		lane := noLane
+		if concurrent {
+			lane = laneOf(e.Fault)
+		}
+		lag := idleAt[lane] - e.At
 		alreadyOver := e.For > 0 && lag > e.For
 		if lag > g.election() || alreadyOver {
 			continue
 		}
 		kept = append(kept, e)
-		idleAt = max(idleAt, e.At) + g.pace.scale(formOf(e.Fault).family.busy)
+		idleAt[lane] = max(idleAt[lane], e.At) + g.pace.scale(formOf(e.Fault).family.busy)
 	}
 	return kept
 }

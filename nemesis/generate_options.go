@@ -54,6 +54,10 @@ type TriggerState struct {
 func OptionsFor(t Target) Options {
 	o := Options{Target: t, Clients: len(clientsOf(t)), PDs: len(pdsOf(t)), FullyReplicated: isFullyReplicated(t)}
 	o.CrashPoints, o.ErrorPoints = SplitPoints(failpointsOf(t))
+	if server, ok := As[ServerStates](t); ok {
+		o.States = server.Triggers()
+		return o
+	}
 	for _, s := range statesOf(t) {
 		o.States = append(o.States, TriggerState{State: s})
 	}

@@ -39,6 +39,9 @@ const (
 
 // races generates one race after another, each in a random region.
 func (g *generator) races(all []Family, from time.Duration) (s Schedule) {
+	if g.opts.supports(needServerStates) {
+		return g.serverRaces(all, from)
+	}
 	length := raceElections * g.election()
 	for at := from; at+length < g.episodeEnd && len(s) < g.episodeEntriesMax; at += length {
 		s = append(s, g.race(all, g.region(), at)...)

@@ -16,6 +16,7 @@ var pdTransfers = Family{
 	storesMin: 1,
 	needs:     []Capability{needPD},
 	generate:  randomTransferPD,
+	traits:    changesReplicas,
 	forms: []form{
 		{
 			text:      "pd-leader-transfer to({To})",

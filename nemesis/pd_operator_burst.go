@@ -16,6 +16,7 @@ var pdOperatorBursts = Family{
 	storesMin: 2,
 	needs:     []Capability{needPDOperators},
 	generate:  randomPDOperatorBurst,
+	traits:    changesReplicas,
 	forms: []form{{
 		text:      fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax),
 		prototype: PDOperatorBurst{},

@@ -13,6 +13,7 @@ var memberReplacements = Family{
 	storesMin: replaceMemberMin,
 	needs:     []Capability{needMemberReplacements},
 	generate:  randomReplaceMember,
+	traits:    changesReplicas,
 	forms: []form{{
 		text:      "replace-member {Nodes}",
 		prototype: ReplaceMember{},
@@ -32,8 +33,30 @@ type ReplaceMember struct {
 // remaining stores have no majority without the new member.
 const replaceMemberMin = 3
 
+// A system may refuse to change its members for a while after any disturbance. A replacement is
+// therefore attempted for replaceElections election times, replaceTriesPerElection times in each.
+const (
+	replaceElections        = 5
+	replaceTriesPerElection = 4
+)
+
 // apply replaces the member and waits until it is serving.
-func (f ReplaceMember) apply(p world.Proc, t Target) (Evidence, error) {
+func (f ReplaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
+	waitUntil(p, patience(p, t, replaceElections), electionOf(t)/replaceTriesPerElection, func() bool {
+		latest, latestErr := Apply(p, t, replacementAttempt(f))
+		// A request that has failed may yet take effect, so the fault no longer counts as skipped.
+		if err == nil || latest.Skipped == "" {
+			e, err = latest, latestErr
+		}
+		return e.TookEffect
+	})
+	return e, err
+}
+
+// replacementAttempt is one attempt at a ReplaceMember. Each checks anew that it is safe.
+type replacementAttempt ReplaceMember
+
+func (f replacementAttempt) apply(p world.Proc, t Target) (Evidence, error) {
 	n := selectNodeToImpair(p, t, f.Nodes)
 	if err := capability[MemberReplacements](t).ReplaceMember(p, n); err != nil {
 		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, n), err)

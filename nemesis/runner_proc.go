@@ -66,3 +66,14 @@ func markCrash(p world.Proc, called world.Time, lost LostWrites) {
 		f.began = called.Add(lost.Delay)
 	}
 }
+
+// patience returns how long the fault on p may wait for an opportunity: the given number of election
+// times, but not beyond the end of the run. It is 0 if waiting would delay other faults.
+func patience(p world.Proc, t Target, elections time.Duration) time.Duration {
+	f, ok := p.(*faultProc)
+	if !ok || !has[Concurrent](t) {
+		return 0
+	}
+	untilEnd := f.deadline.Sub(p.Now()) - overrunMax
+	return min(elections*electionOf(t), untilEnd)
+}

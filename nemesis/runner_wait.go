@@ -16,6 +16,8 @@ type pendingFault struct {
 	began world.Time
 	// due is the deadline of the wait, which is never after the end of the run.
 	due world.Time
+	// region is the ID of the region to which the wait is restricted, or 0.
+	region uint64
 	// cancel makes the target stop watching for the condition.
 	cancel func()
 }
@@ -34,14 +36,20 @@ func (r *runner) await(at int, f When) {
 		r.skip(at, why)
 		return
 	}
-	onMatch := func(p world.Proc, seen Match) { r.onMatch(p, at, f, seen) }
-	cancel, err := capability[StateWatch](r.t).Await(f.Cond, only.ID, onMatch)
+	due := min(r.p.Now().Add(f.Within), r.start.Add(r.limit))
+	r.watch(pendingFault{record: at, due: due, began: r.p.Now(), region: only.ID}, f.Cond)
+}
+
+// watch makes a fault wait for the first state of c, which is the remainder of its condition.
+func (r *runner) watch(w pendingFault, c Condition) {
+	onMatch := func(p world.Proc, seen Match) { r.onMatch(p, w.record, c, seen) }
+	var err error
+	w.cancel, err = capability[StateWatch](r.t).Await(c, w.region, onMatch)
 	if err != nil {
-		r.skip(at, err.Error())
+		r.skip(w.record, err.Error())
 		return
 	}
-	due := min(r.p.Now().Add(f.Within), r.start.Add(r.limit))
-	r.waiting = append(r.waiting, pendingFault{record: at, due: due, began: r.p.Now(), cancel: cancel})
+	r.waiting = append(r.waiting, w)
 }
 
 // stopWaiting removes a fault from the waiting list. It returns false if the fault was not on it.
@@ -64,20 +72,35 @@ func (r *runner) skipTimedOut(w pendingFault) {
 	r.skip(w.record, fmt.Sprintf("waited %s for %v, which did not occur", formatSeconds(waited), f.Cond))
 }
 
-// onMatch injects and later heals a conditional fault in its own proc p.
-func (r *runner) onMatch(p world.Proc, at int, f When, seen Match) {
+// onMatch runs in its own proc p when the first state of c is reached. It waits for the rest of c,
+// and injects and later heals the fault.
+func (r *runner) onMatch(p world.Proc, at int, c Condition, seen Match) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	w, ok := r.stopWaiting(at)
 	if !ok {
 		return // the wait timed out at this same instant
 	}
+	if c.Then != "" {
+		r.watch(w, Condition{State: c.Then, After: c.After})
+		return
+	}
 	r.injecting++
 	defer func() { r.injecting-- }()
-	r.records[at].AppliedAt = p.Now()
+	f := r.records[at].Fault.(When)
 	took := p.Now().Sub(w.began).Truncate(time.Millisecond)
+	f.Cond.After = 0                                              // the evidence has the time of the match instead
 	what := strings.TrimSpace(fmt.Sprintf("%v %v", f.Cond, seen)) // a PD member has no region
 	known := withoutEffect("%s after %s", what, formatSeconds(took))
-	if r.inject(p, matchTarget{r.t, seen}, at, f.Fault, known) {
-		p.Sleep(min(r.records[at].For, max(0, r.deadline().Sub(p.Now()))))
-		r.heal(p, at)
+	if c.After > 0 {
+		r.unlocked(func() { p.Sleep(min(c.After, r.deadline().Sub(p.Now()))) })
+	}
+
+	r.records[at].AppliedAt = p.Now()
+	inject := func(p world.Proc) bool { return r.inject(p, matchTarget{r.t, seen}, at, f.Fault, known) }
+	if has[Concurrent](r.t) {
+		r.enqueue(queuedFault{record: at, inject: inject})
+	} else if inject(p) {
+		r.healLater(p, at)
 	}
 }

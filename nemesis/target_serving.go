@@ -84,16 +84,21 @@ func awaitAllServing(p world.Proc, t Target) (r Evidence) {
 // exitsPoll is the interval at which the runner checks for nodes that exited on their own.
 const exitsPoll = 500 * time.Millisecond
 
-// sleep waits for up to d. It then restarts the nodes that exited on their own, as a supervisor
-// would, unless an active fault may have caused the exit.
+// sleep waits for up to d. Once per exitsPoll, it restarts the nodes that exited on their own, as a
+// supervisor would, unless an active fault may have caused the exit.
 func (r *runner) sleep(d time.Duration) {
 	e, supervised := As[Processes](r.t)
 	if supervised {
-		d = min(d, exitsPoll)
+		untilPoll := r.supervisedAt.Add(exitsPoll).Sub(r.p.Now())
+		d = min(d, max(0, untilPoll))
 	}
-	r.p.Sleep(d)
+	r.unlocked(func() { r.p.Sleep(d) })
+	if !supervised || r.p.Now().Sub(r.supervisedAt) < exitsPoll {
+		return
+	}
+	r.supervisedAt = r.p.Now()
 	diskFault := func(l activeFault) bool { return traitsOf(r.records[l.record].Fault)&takesDisk != 0 }
-	if supervised && !slices.ContainsFunc(r.active, diskFault) {
-		_, _ = restart(r.t, e.Exited()) // failures are retried
+	if !slices.ContainsFunc(r.active, diskFault) {
+		r.unlocked(func() { _, _ = restart(r.t, e.Exited()) }) // failures are retried
 	}
 }

@@ -1,6 +1,9 @@
 package nemesis
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // SimElectionTime is the time that a simulated system needs to elect a leader. All durations in
 // this package that depend on a system's reaction time assume it, and are scaled up for slower
@@ -19,6 +22,9 @@ func timeScaleOf(t Target) timeScale {
 	return max(1, timeScale(callOptional(t, Pace.ElectionMax))/timeScale(SimElectionTime))
 }
 
+// electionOf returns the time that t needs to elect a leader, which is at least SimElectionTime.
+func electionOf(t Target) time.Duration { return timeScaleOf(t).scale(SimElectionTime) }
+
 // isPaced reports whether t implements Pace, as every system of real processes does. The runner then
 // allows for slow injections and restarts. It returns false for a nil Target.
 func isPaced(t Target) bool { return has[Pace](t) }
@@ -32,8 +38,32 @@ func (s timeScale) scale(d time.Duration) time.Duration {
 // limits the scaling of gaps and durations.
 const scaledFaultsMin = 6
 
+// spreadMin is the smallest ratio of the bounds of a scaled range. Without it, the limit on the upper
+// bound would leave a slow system with a single value.
+const spreadMin = 5
+
 // scaleRange scales a range of durations to the target's time scale.
 func (g *generator) scaleRange(low, high time.Duration) (time.Duration, time.Duration) {
 	high = max(time.Millisecond, min(g.pace.scale(high), max(high, g.end/scaledFaultsMin)))
-	return min(g.pace.scale(low), high), high
+	return min(g.pace.scale(low), high/spreadMin), high
+}
+
+// Nothing is known about a real server's timeouts except its election time. Its durations range from
+// that time divided by belowElection to that time multiplied by aboveElection.
+const (
+	belowElection = 32
+	aboveElection = 4
+)
+
+// electionRange returns those bounds.
+func (g *generator) electionRange() (low, high time.Duration) {
+	return (g.election() / belowElection).Truncate(time.Millisecond), g.election() * aboveElection
+}
+
+// aroundElection returns a duration in electionRange for a fault that needs several durations to fit
+// at once. It is the geometric mean of two log-uniform ones, which makes the extremes rare.
+func (g *generator) aroundElection() time.Duration {
+	first := g.logUniform(g.electionRange())
+	second := g.logUniform(g.electionRange())
+	return time.Duration(math.Sqrt(float64(first) * float64(second))).Truncate(time.Millisecond)
 }

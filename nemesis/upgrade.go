@@ -80,7 +80,7 @@ type NodeVersion struct {
 }
 
 // Upgrades is implemented by targets that have an old and a new version of their system. All nodes
-// start with the old version. Such a target must allow concurrent calls; see [Schedule.Tracks].
+// start with the old version. Such a target should be [Concurrent], or slow faults delay upgrades.
 type Upgrades interface {
 	Processes
 	Serving
@@ -230,21 +230,6 @@ func (s Schedule) HasUpgrade() bool {
 		u, ok := unwrapWhen(e.Fault).(Upgrade)
 		return ok && !u.Rollback
 	})
-}
-
-// Tracks divides the indexes of the entries between two concurrent calls of [Run]. rollout has
-// those of the upgrade family if t supports it, and faults has the rest. Some faults take many
-// seconds to inject, and a single call would perform no upgrade meanwhile.
-func (s Schedule) Tracks(t Target) (faults, rollout []int) {
-	upgradable := has[Upgrades](t)
-	for i, e := range s {
-		if upgradable && FamilyOf(e.Fault) == upgrades.Name {
-			rollout = append(rollout, i)
-		} else {
-			faults = append(faults, i)
-		}
-	}
-	return faults, rollout
 }
 
 // FinishUpgrade upgrades the remaining nodes of a healed target that implements [Upgrades], one at

@@ -176,11 +176,7 @@ func TestRollout(t *testing.T) {
 			require.LessOrEqual(t, with.Duration(), 20*time.Second)
 			require.True(t, with.HasUpgrade())
 
-			var rollout Schedule
-			_, indexes := with.Tracks(u)
-			for _, i := range indexes {
-				rollout = append(rollout, with[i])
-			}
+			rollout := Schedule(filter(with, func(e Entry) bool { return laneOf(e.Fault) == upgrades.Name }))
 			for _, r := range runOn(t, u.f, rollout.String(), u) {
 				if step, ok := r.Fault.(Upgrade); ok {
 					require.True(t, r.TookEffect, "%v", r)

@@ -11,9 +11,10 @@ import (
 
 var conditionalFaults = Family{
 	Name:      "when",
-	About:     "faults triggered by a region's state or by a failpoint",
+	About:     "faults triggered by a state of a store or by a failpoint",
 	Weight:    4,
 	storesMin: 3,
+	anyStores: needServerStates,
 	traits:    needsSpareStore,
 	needs:     []Capability{needStates},
 	generate:  randomWhen,
@@ -23,7 +24,7 @@ var conditionalFaults = Family{
 		prototype: When{},
 		about: "injects FAULT when a store reaches the given state (such as merging) in any region, or, " +
 			"with \"at\", the given failpoint. Append region(N) to the state to restrict it to one " +
-			"region",
+			"region, `then STATE` to wait for a second state, and `after TIME` to delay the fault",
 	}},
 	precondition:     func(o Options) bool { return len(o.States) > 0 },
 	preconditionText: "observable states, but there are none",
@@ -41,6 +42,11 @@ type Condition struct {
 	SingleRegion bool
 	// Region is the index of that region, in order of start key, at the time when the wait begins.
 	Region uint64
+	// Then, unless it is "", is a second state that some store must reach afterward. The Match is that
+	// of the second state.
+	Then string
+	// After is the time from the match to the fault.
+	After time.Duration
 }
 
 // String returns the condition in schedule syntax.
@@ -51,6 +57,12 @@ func (c Condition) String() string {
 	}
 	if c.SingleRegion {
 		text += fmt.Sprintf(" region(%d)", c.Region)
+	}
+	if c.Then != "" {
+		text += " then " + c.Then
+	}
+	if c.After > 0 {
+		text += " after " + formatSeconds(c.After)
 	}
 	return text
 }
@@ -74,7 +86,29 @@ func (c *Condition) read(s *scanner) bool {
 	s.skipSpace()
 	if s.literal("region") {
 		c.SingleRegion = true
-		return s.argument(&c.Region, ordinalRange)
+		if !s.argument(&c.Region, ordinalRange) {
+			return false
+		}
+	}
+	return c.readSequel(s)
+}
+
+// readSequel parses the optional end of a condition, such as "then joint after 0.010s".
+func (c *Condition) readSequel(s *scanner) bool {
+	s.skipSpace()
+	if s.literal("then") {
+		s.skipSpace()
+		start := s.pos
+		c.Then = s.word()
+		if c.Then == "" || c.Then == "within" {
+			s.pos = start
+			return s.recordExpected(start, "a state name")
+		}
+		s.skipSpace()
+	}
+	if s.literal("after") {
+		s.skipSpace()
+		return s.time(&c.After, "")
 	}
 	return true
 }
@@ -96,12 +130,17 @@ type Match struct {
 	// Other is the ID of a second region involved, such as the target of a merge or the child of a
 	// split, or 0 if there is none.
 	Other uint64
+	// Detail is more specific than the awaited state, such as the name of an operation. It may be "".
+	Detail string
 }
 
 // String returns a phrase to follow the state's name, such as "of region 7 on s2", or "" for the
 // zero Match.
 func (m Match) String() string {
 	var words []string
+	if m.Detail != "" {
+		words = append(words, "("+m.Detail+")")
+	}
 	if m.Region != 0 {
 		words = append(words, fmt.Sprintf("of region %d", m.Region))
 	}
@@ -140,6 +179,8 @@ func (c Condition) UnsupportedReason(t Target) string {
 		names, what = failpointsOf(t), "failpoint"
 	}
 	switch {
+	case slices.Contains(names, c.State) && c.Then != "":
+		return Condition{State: c.Then}.UnsupportedReason(t)
 	case slices.Contains(names, c.State):
 		return ""
 	case len(names) == 0 && c.AtFailpoint:
@@ -202,13 +243,17 @@ const (
 // randomWhen returns a random conditional fault. It does not restrict the condition to one region,
 // because a particular region would rarely reach the state in time.
 func randomWhen(g *generator) Fault {
+	if g.opts.supports(needServerStates) {
+		state := g.randomState().State
+		return When{Cond: g.serverCondition(state), Fault: g.serverInterruption()}
+	}
 	f := When{Fault: g.triggeredFault()}
 	points := len(g.opts.CrashPoints)
 	if points > 0 && g.rng.IntN(4) == 0 && !armsFailpoint(f.Fault) {
 		f.Cond = Condition{State: g.opts.CrashPoints[g.rng.IntN(points)], AtFailpoint: true}
 		return f
 	}
-	f.Cond = Condition{State: g.opts.States[g.rng.IntN(len(g.opts.States))].State}
+	f.Cond = Condition{State: g.randomState().State}
 	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
 		f.Fault = Kill{g.randomPDSelector(3, 1, 2)}
 	}
@@ -222,6 +267,7 @@ const pdStatePrefix = "pd-"
 // fit implements delayedFault. The wait takes at most half of the time, so that the inner fault has
 // the rest.
 func (f When) fit(g *generator, room time.Duration) (Fault, bool) {
+	room -= f.Cond.After
 	if room < 2*time.Millisecond {
 		return f, false
 	}
@@ -230,13 +276,16 @@ func (f When) fit(g *generator, room time.Duration) (Fault, bool) {
 	return f, true
 }
 
-func (f When) startDelay() time.Duration { return f.Within }
+func (f When) startDelay() time.Duration { return f.Within + f.Cond.After }
 
 // causeOfState returns the family that causes the condition a fault waits for.
 func causeOfState(g *generator, fault Fault) string {
 	f := fault.(When)
 	if f.Cond.AtFailpoint {
 		return familyForFailpoint(f.Cond.State)
+	}
+	if f.Cond.State == AnyState {
+		return g.randomState().By
 	}
 	ways := filter(g.opts.States, func(s TriggerState) bool { return s.State == f.Cond.State })
 	return ways[g.rng.IntN(len(ways))].By

@@ -55,9 +55,11 @@ type adapter struct {
 	txn bool
 	// settled is set once the cluster has been quiescent.
 	settled atomic.Bool
-	// jointMu guards remote's record of joint configurations, because a rollout lists the regions
-	// while other faults change them.
+	// jointMu guards remote's record of joint configurations, because one fault lists the regions
+	// while another changes them.
 	jointMu sync.Mutex
+	// evictMu likewise guards its record of evictions.
+	evictMu sync.Mutex
 }
 
 // Helpers implements process.Helpers.

@@ -39,6 +39,20 @@ func (c adminCommands) Regions() []nemesis.Region {
 	return c.Remote.Regions()
 }
 
+// EvictLeaders implements nemesis.PDOperators.
+func (c adminCommands) EvictLeaders(p world.Proc, n world.NodeID) error {
+	c.a.evictMu.Lock()
+	defer c.a.evictMu.Unlock()
+	return c.Remote.EvictLeaders(p, n)
+}
+
+// AllowLeaders implements nemesis.PDOperators.
+func (c adminCommands) AllowLeaders(p world.Proc) ([]world.NodeID, error) {
+	c.a.evictMu.Lock()
+	defer c.a.evictMu.Unlock()
+	return c.Remote.AllowLeaders(p)
+}
+
 // ChangePeers implements nemesis.JointMembers.
 func (c adminCommands) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange, explicitLeave bool) error {
 	c.a.jointMu.Lock()

@@ -350,3 +350,11 @@ func TestReplayInRealTime(t *testing.T) {
 	require.Equal(t, driver.ExitFail, code, text)
 	require.Equal(t, 7, attempts)
 }
+
+// TestFamilyWithoutEffectIsNamed uses a run that is too short for a fault of each family.
+func TestFamilyWithoutEffectIsNamed(t *testing.T) {
+	t.Parallel()
+	_, text := runMain(harness.Config{System: toytest.System{}},
+		"-nemesis=partition,pause,net,disk,clock", "-duration=20ms", "-seeds=1", "-out="+t.TempDir())
+	require.Regexp(t, `took effect.*; never: \w+, \w+`, text)
+}

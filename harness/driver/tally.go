@@ -92,6 +92,9 @@ func (t *Tally) Add(s *harness.Summary) {
 			t.addFaults(f.Kind, FaultCount{Applied: 1})
 		}
 	}
+	for _, family := range s.Ineffective {
+		t.addFaults(family, FaultCount{}) // lists it even if no schedule had it
+	}
 	for state, times := range s.Reached {
 		// A state that was not reached still gets an entry, which marks it as declared.
 		t.Reached[state] += int(min(times, 1))
@@ -266,7 +269,15 @@ func (d *Driver) printFaults(t *Tally) {
 	if total.Skipped > 0 {
 		line += fmt.Sprintf(", %d more skipped", total.Skipped)
 	}
-	printWithNames(d.Stdout, line, "never", ineffective)
+	if len(ineffective) > 0 {
+		listed := line + "; never: " + strings.Join(ineffective, ", ")
+		// A few runs cannot have all families, so a long list matters only if the user has named them.
+		if len(listed) > lineWidth && d.Nemesis == harness.DefaultNemesis {
+			listed = fmt.Sprintf("%s; never: %d families (-v lists them)", line, len(ineffective))
+		}
+		line = listed
+	}
+	fmt.Fprintln(d.Stdout, Wrap(line, lineWidth, 2))
 }
 
 // printStates prints how many states and failpoints the runs have reached, and names the states

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"ordeal/workloads"
@@ -45,11 +46,10 @@ func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID
 	if from == 0 {
 		return errors.New("no known leader")
 	}
-	timeout := commandTimeout
-	if s.sys.rollout != nil {
-		// A rollout makes many transfers, whose timeouts would otherwise hold up the upgrades.
-		timeout = electionMax(s.sys.cfg.Adapter)
-	}
+	// A fault may aim at either end of the transfer.
+	ends := []world.NodeID{world.NodeID(from), to}
+	s.sys.states.observe(s.sys.node(ends[rand.IntN(len(ends))]), stateTransfer, "" /* kind */)
+	timeout := electionMax(s.sys.cfg.Adapter) // a transfer is an election
 	return withTimeout(timeout, func(ctx context.Context) error {
 		return s.adapter.Transfer(ctx, s.sys.node(world.NodeID(from)).Node, s.sys.node(to).Node)
 	})
@@ -65,8 +65,8 @@ type adminCommander struct {
 	Maintenance
 }
 
-// adminCommandTimeout is the timeout for an admin command. It is short because no other fault can
-// start or end meanwhile.
+// adminCommandTimeout is the timeout for an admin command. It is short because the fault phase
+// cannot end meanwhile.
 const adminCommandTimeout = 3 * time.Second
 
 // RunAdminCommand implements nemesis.AdminCommands.
@@ -147,6 +147,7 @@ func (s *System) changeMembers(change func(Members, context.Context, *Node, *Nod
 	members, _ := As[Members](s.cfg.Adapter)
 	for _, gateway := range s.stores() {
 		if gateway != m && gateway.isUp() && s.checkServing(gateway) == nil {
+			s.states.observe(gateway, stateMemberChange, "" /* kind */)
 			return withTimeout(memberChangeTimeout, func(ctx context.Context) error {
 				return change(members, ctx, gateway.Node, m.Node)
 			})

@@ -19,8 +19,8 @@ import (
 // machine controls a node's process, power, disk and clock. It is safe for concurrent use.
 //
 // A machine lasts for a whole run, and has one incarnation for each start of its process. Locks are
-// acquired in the order repairMu, mu, causesMu. The goroutine that waits for a process never
-// acquires mu, because killLocked holds mu while it waits for that goroutine.
+// acquired in the order repairMu, powerMu, mu, causesMu. The goroutine that waits for a process
+// never acquires mu, because killLocked holds mu while it waits for that goroutine.
 type machine struct {
 	*Node
 	// log holds the output of all incarnations, and Ordeal's notes on their faults.
@@ -35,6 +35,9 @@ type machine struct {
 	// assertions counts how often each of the server's assertions was reported, by message.
 	assertions map[string]uint64
 
+	// powerMu is held from cutPower to settle, and by all that starts a process or changes the disk.
+	// A process that started in between would lose its disk without being marked as killed.
+	powerMu sync.Mutex
 	// mu serializes starts, kills and faults, and guards the fields up to retired.
 	mu sync.Mutex
 	// backend does not change after newMachine.
@@ -83,6 +86,8 @@ const killTimeout = 10 * time.Second
 
 // start starts the node's process, unless it is running or the node is being replaced.
 func (m *machine) start() error {
+	m.powerMu.Lock()
+	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.startLocked()
@@ -118,6 +123,7 @@ func (m *machine) startLocked() error {
 	go m.awaitExit(run, started, assertions)
 	m.run = run
 	m.sys.watchers.Go(func() { m.sys.watch(m, run) })
+	m.sys.states.observe(m, stateStart, "" /* kind */)
 	return nil
 }
 
@@ -278,6 +284,8 @@ func (m *machine) settle() (nemesis.LostWrites, error) {
 
 // injectDiskFault sets the fault of the node's disk, which outlives the node's process.
 func (m *machine) injectDiskFault(f world.DiskFault) {
+	m.powerMu.Lock()
+	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.diskFault = f
@@ -287,6 +295,8 @@ func (m *machine) injectDiskFault(f world.DiskFault) {
 
 // healDisk clears the disk fault and returns the number of calls that it affected.
 func (m *machine) healDisk() uint64 {
+	m.powerMu.Lock()
+	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	touched := m.backend.heal(m.diskFault)

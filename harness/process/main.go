@@ -76,7 +76,7 @@ const (
 	clientsDefault = 12
 	// timeoutDefault bounds each client request.
 	timeoutDefault = 2 * time.Second
-	// pausesDefault is the average number of allocations between two delays of a node's goroutines.
+	// pausesDefault is the default of simproc.Command.GoroutinePauses for nodes.
 	pausesDefault = 60
 )
 
@@ -199,7 +199,7 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
 		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
 	fs.IntVar(&c.pauses, "pauses", pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
-		"allocations to expose races; 0 disables it")
+		"allocations, locks and channel operations to expose races; 0 disables it")
 }
 
 // check checks the flags. It returns a driver.Exit if they only request a list.

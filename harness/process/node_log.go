@@ -25,6 +25,8 @@ type nodeLog struct {
 	started atomic.Int64
 	// onHook, if not nil, receives the reports of the failpoint hook, which are not logged.
 	onHook func(report string)
+	// onLine, if not nil, receives each other line of output. It must not block.
+	onLine func(line string)
 }
 
 const (
@@ -53,7 +55,11 @@ func (l *nodeLog) read(r io.ReadCloser) {
 			line = before // the server's unfinished line
 		}
 		if len(line) > 0 {
-			l.print(stripEscapes(bytes.TrimRight(line, "\r\n")))
+			text := stripEscapes(bytes.TrimRight(line, "\r\n"))
+			l.print(text)
+			if l.onLine != nil {
+				l.onLine(text)
+			}
 		}
 		if err != nil && err != bufio.ErrBufferFull {
 			return

@@ -172,6 +172,7 @@ func (o *operations) next(turn Turn) (op Operation, err error) {
 
 // perform performs an operation once, and records its outcome, including a Violation.
 func (o *operations) perform(m *machine, op Operation) error {
+	o.sys.states.observe(m, stateOperation, op.Name)
 	sent := time.Now()
 	err := withTimeout(cmp.Or(op.Timeout, electionMax(o.sys.cfg.Adapter)), op.Do)
 	outcome := "ok"

@@ -124,6 +124,8 @@ func (d *dataFaults) wipeInPlace(m *machine) error {
 // whileStopped kills the node's process, changes its files and starts it, atomically with respect
 // to other faults.
 func (m *machine) whileStopped(change func() error) error {
+	m.powerMu.Lock()
+	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.killLocked(); err != nil {

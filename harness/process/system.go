@@ -78,6 +78,10 @@ type System struct {
 	crashes *targetedCrashes
 	// points arms the failpoints that are compiled into the server.
 	points *failpoints
+	// states notifies the faults that wait for a state.
+	states *states
+	// spawn starts a proc for a fault.
+	spawn func(func(world.Proc))
 	// data damages files and repairs the affected nodes.
 	data *dataFaults
 	// clients holds the processes that the adapter has started for its clients.
@@ -116,6 +120,7 @@ func New(cfg Config) *System {
 		findings:     new(findings),
 	}
 	s.points = newFailpoints(s)
+	s.states = newStates(s)
 	s.operations = newOperations(s, 0 /* seed */)
 	return s
 }
@@ -162,6 +167,8 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.isSetUp = false
 	s.crashes = &targetedCrashes{sys: s}
 	s.points = newFailpoints(s)
+	s.states = newStates(s)
+	s.spawn = testbed.GoFault
 	s.data = &dataFaults{sys: s}
 
 	for _, n := range s.planNodes(testbed.Dir) {
@@ -263,6 +270,8 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	n.past = s.past
 	points := s.points // the next Start replaces the field
 	log.onHook = func(report string) { points.handleReport(m, report) }
+	states := s.states
+	log.onLine = func(line string) { states.observeLine(m, line) }
 
 	if s.cfg.simulation != nil {
 		m.backend = &simulatedBackend{simulation: s.cfg.simulation, node: n, log: log}

@@ -46,7 +46,7 @@ func (s *System) Restart(id world.NodeID) error { return s.node(id).start() }
 // Unwrap returns the values in which nemesis.As searches for capabilities: those that this machine
 // supports, and those of the adapter.
 func (s *System) Unwrap() []any {
-	parts := []any{processes{s}, s.data}
+	parts := []any{processes{s}, s.data, s.states}
 	if _, plain := s.net.(*network.NoFaults); !plain {
 		parts = append(parts, s.links)
 	}
@@ -78,6 +78,9 @@ func (manyRuns) ManyRuns() {}
 // processes provides the capabilities that need only signals, and are therefore always available.
 type processes struct{ sys *System }
 
+// Go implements nemesis.Concurrent.
+func (s processes) Go(f func(world.Proc)) { s.sys.spawn(f) }
+
 // Blackout implements nemesis.Blackouts. All nodes are frozen before the first is killed.
 func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
 	s.sys.powerLost.Store(true)
@@ -87,6 +90,12 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 	}
 
 	called := time.Now()
+	for _, m := range s.sys.nodes { // in a fixed order, because blackouts may overlap
+		if slices.Contains(ids, world.NodeID(m.ID)) {
+			m.powerMu.Lock()
+			defer m.powerMu.Unlock()
+		}
+	}
 	var all sync.WaitGroup
 	for _, id := range ids {
 		all.Go(func() { s.sys.node(id).cutPower(s.sys.lastAckTime) })
@@ -126,9 +135,13 @@ func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, er
 // Exited implements nemesis.Processes.
 func (s processes) Exited() (ids []world.NodeID) {
 	for _, m := range s.sys.nodes {
+		if !m.powerMu.TryLock() {
+			continue // a fault is stopping or starting the node
+		}
 		if m.unexpectedExit() != "" {
 			ids = append(ids, world.NodeID(m.ID))
 		}
+		m.powerMu.Unlock()
 	}
 	return ids
 }

@@ -234,6 +234,7 @@ func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, tra
 func (m *machine) runAdminCommand(ctx context.Context, admin Maintenance, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
 	defer cancel()
+	m.sys.states.observe(m, commandPrefix+name, "" /* kind */)
 	return admin.Do(ctx, m.Node, name)
 }
 
@@ -281,6 +282,8 @@ func (c *targetedCrashes) EndTargetedCrashes() (crashes uint64, last string) { r
 // With powerLoss, the node's unsynced writes are reverted. Unlike in System.Crash, the power is cut
 // immediately, because the caller has already chosen the moment.
 func (m *machine) crashAndRestart(powerLoss bool) error {
+	m.powerMu.Lock()
+	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	ran := m.run != nil

@@ -1,0 +1,115 @@
+package nemesis
+
+import (
+	"time"
+)
+
+// This file generates the conditional faults of real servers. Their states are observed from the
+// outside, and the vulnerable moment follows at an unknown distance. Most conditions therefore have
+// a random delay.
+
+// AnyState is a state that a ServerStates target reaches together with any other. It prefers those
+// that have been rare in the run.
+const AnyState = "any"
+
+// ServerStates is the StateWatch of a real server.
+type ServerStates interface {
+	StateWatch
+	// Triggers returns each state except AnyState, once for each fault that may cause it.
+	Triggers() []TriggerState
+}
+
+var needServerStates = processOnly(CapabilityOf[ServerStates]("state-triggered faults"))
+
+const (
+	// One in anyStateOdds conditions begins with AnyState.
+	anyStateOdds = 3
+	// One in pairOdds conditions waits for a second state.
+	pairOdds = 4
+	// One in immediateOdds conditions has no delay. The others have one of up to an election time
+	// divided by triggerDelayDivisor.
+	immediateOdds       = 2
+	triggerDelayDivisor = 16
+)
+
+// serverCondition returns a condition that usually begins with the given state. Each of its states
+// may be AnyState instead, because many particular ones cannot occur with a run's settings.
+func (g *generator) serverCondition(state string) Condition {
+	c := Condition{State: state}
+	if g.oneIn(anyStateOdds) {
+		c.State = AnyState
+	}
+	if g.oneIn(pairOdds) {
+		c.Then = AnyState
+		if g.oneIn(2) {
+			c.Then = g.randomState().State
+		}
+	}
+	if !g.oneIn(immediateOdds) {
+		c.After = g.logUniform(time.Millisecond, g.election()/triggerDelayDivisor)
+	}
+	return c
+}
+
+// randomState returns one of the target's states, of which there must be at least one.
+func (g *generator) randomState() TriggerState { return g.opts.States[g.rng.IntN(len(g.opts.States))] }
+
+// serverInterruption generates the fault to inject when a server reaches a state. The target need
+// not support it.
+func (g *generator) serverInterruption() Fault {
+	matched := Selector{Kind: SelectMatchedStore}
+	switch g.weightedIndex([]float64{6, 2, 1, 1, 2, 1, 1, 2}) {
+	case 0:
+		return KillProcess{Nodes: matched} // more precise than a power loss, which waits for a write
+	case 1:
+		return Kill{Nodes: matched}
+	case 2:
+		return Stop{Nodes: matched}
+	case 3:
+		return Pause{Nodes: matched}
+	case 4:
+		return Partition{First: matched, Second: Selector{Kind: SelectRest}, Clients: SideBoth, OneWay: g.oneIn(2)}
+	case 5:
+		return Disk{Nodes: matched, DiskFault: DiskFault{Stalls: true}}
+	case 6:
+		return TransferLeader{To: g.ordinal()}
+	}
+	commands := callOptional(g.opts.Target, AdminCommands.AdminCommands)
+	if len(commands) == 0 {
+		return Pause{Nodes: matched}
+	}
+	return AdminCommand{What: pick(commands, g.ordinal()), Nodes: matched}
+}
+
+// serverRaces generates one race after another. Each causes a state, and interrupts the server in
+// it. For example:
+//
+//	+1.000s for 0.080s when mentions-compaction after 0.004s within 0.500s: kill matched-store process
+//	+1.001s admin-command compact store(2)
+func (g *generator) serverRaces(all []Family, at time.Duration) (s Schedule) {
+	// A state must follow the end of its cause within this time.
+	reaction := g.election() / 4
+	for misses := 0; misses < faultTries && len(s) < g.episodeEntriesMax; {
+		state := g.randomState()
+		cause := Entry{At: at + time.Millisecond}
+		if includes(all, causeFamily(state.By)) {
+			cause.Fault = g.cause(state.By)
+		}
+		if cause.Fault != nil && hasDuration(cause.Fault) {
+			cause.For = g.logUniform(g.election()/8, g.election())
+		}
+		f := When{Cond: g.serverCondition(state.State), Within: cause.For + reaction, Fault: g.serverInterruption()}
+		race := Entry{At: at, For: g.randomShortLength(f.Fault), Fault: f}
+		if !g.allows(f) || race.end() > g.episodeEnd {
+			misses++
+			continue
+		}
+		s = append(s, race)
+		if cause.Fault != nil {
+			s = append(s, cause)
+		}
+		at = race.end()
+	}
+	g.timedEntries = append(g.timedEntries, filter(s, func(e Entry) bool { return e.For > 0 })...)
+	return s
+}
