@@ -236,7 +236,7 @@ func (r *revisionClient) transaction(mayWrite bool) Request {
 }
 
 // branch returns the steps of one branch of a transaction. It is never empty, since etcd evaluates
-// a transaction without steps locally.
+// a transaction without steps locally. The adapter's generated calls report that known failure.
 func (r *revisionClient) branch(mayWrite bool) (steps []Step) {
 	for len(steps) == 0 {
 		// Each write gets its own part of the keys, so that the writes are disjoint.

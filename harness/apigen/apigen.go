@@ -50,6 +50,9 @@ const (
 // Generator fills messages with random values. Its output depends only on its source of randomness
 // and on its pools.
 type Generator struct {
+	// DeclaredEnums restricts the enums that no pool supplies to their declared values.
+	DeclaredEnums bool
+
 	rand *rand.Rand
 	// pools supplies the values. A field uses the first pool that matches it.
 	pools []Pool
@@ -177,7 +180,8 @@ func (g *Generator) value(
 // number returns a number for a field that no pool supplies: occasionally an extreme one, and
 // otherwise a small one or a declared value of the field's enum.
 func (g *Generator) number(f protoreflect.FieldDescriptor) uint64 {
-	if g.oneIn(specialOdds) {
+	mayBeExtreme := f.Enum() == nil || !g.DeclaredEnums
+	if mayBeExtreme && g.oneIn(specialOdds) {
 		return OneOf[uint64](g.rand, math.MaxUint64, math.MaxInt64, math.MaxUint32, math.MaxInt32)
 	}
 	if f.Enum() == nil {

@@ -30,6 +30,8 @@ type Node struct {
 	// Workload is the name of the run's workload, or "" if clients may use any interface.
 	Workload string
 
+	// adapter is nil for a node that no System runs.
+	adapter Adapter
 	// net assigns the node's addresses.
 	net network.Network
 	// up is nil for a node that no System runs, which counts as up.
@@ -46,6 +48,10 @@ type Node struct {
 
 // Up reports whether the node's process is running.
 func (n *Node) Up() bool { return n.up == nil || n.up() }
+
+// Dial calls Adapter.Dial for a node that a System runs. It lets a client reach other nodes than its
+// own.
+func (n *Node) Dial(ctx context.Context) (Client, error) { return n.adapter.Dial(ctx, n) }
 
 // NodeFor returns a copy of n that is attached to net. It is intended for adapter tests.
 func NodeFor(n Node, net network.Network) *Node {

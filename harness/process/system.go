@@ -234,6 +234,7 @@ func (s *System) planNodes(dir string) []*Node {
 			Role:       role,
 			Dir:        filepath.Join(dir, name),
 			Settings:   s.settings,
+			adapter:    s.cfg.Adapter,
 			net:        s.net,
 			clients:    s.clients,
 			member:     new(membership),

@@ -22,9 +22,11 @@ const (
 	// root must exist, with the role of that name, before etcd enables authentication.
 	root = "root"
 	user = "ordeal"
+	// guest may use some of the generated keys. Generated calls use and change this account.
+	guest = "guest"
 )
 
-// password is the password of both accounts.
+// password is the password of these accounts.
 const password = "ordeal"
 
 // loginFailed starts the error of a call that was refused, and not repeated for lack of a token.
@@ -42,8 +44,13 @@ var (
 	tokens sync.Map
 )
 
-// asRoot is the key of a context value that makes all calls use the root account.
-type asRoot struct{}
+// accountKey is the key of the context value that withAccount sets.
+type accountKey struct{}
+
+// withAccount returns a context whose calls all use the given account.
+func withAccount(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, accountKey{}, name)
+}
 
 // Setup implements process.Setup. If ClientOptions.Auth is set, it creates the accounts and enables
 // authentication.
@@ -59,13 +66,15 @@ func (c *client) Setup(ctx context.Context, _ *process.Node) (err error) {
 			err = failure
 		}
 	}
-	for _, name := range []string{root, user} {
+	for _, name := range []string{root, user, guest} {
 		do(auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: name, Password: password}))
 		do(auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: name}))
 		do(auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: name, Role: name}))
 	}
 	all := &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: bound(""), RangeEnd: bound("")}
 	do(auth.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: user, Perm: all}))
+	some := &authpb.Permission{PermType: all.PermType, Key: bound(poolStart), RangeEnd: bound(reservedKey)}
+	do(auth.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: guest, Perm: some}))
 	do(auth.AuthEnable(ctx, &pb.AuthEnableRequest{}))
 	return err
 }
@@ -73,11 +82,13 @@ func (c *client) Setup(ctx context.Context, _ *process.Node) (err error) {
 // withToken calls f with the token for the method. If the member refuses the token, as it does
 // after a restart, the call has had no effect, and withToken logs in and calls f once more.
 //
-// The account is user for the methods in userMethods, unless ctx has asRoot, and otherwise root. If
-// the login fails, the message of the error starts with loginFailed.
+// Unless ctx has an account, it is user for the methods in userMethods, and otherwise root. If the
+// login fails, the message of the error starts with loginFailed.
 func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func(context.Context) error) error {
 	name := root
-	if userMethods.MatchString(method) && ctx.Value(asRoot{}) == nil {
+	if chosen, ok := ctx.Value(accountKey{}).(string); ok {
+		name = chosen
+	} else if userMethods.MatchString(method) {
 		name = user
 	}
 	attempt := func() error {
@@ -122,7 +133,7 @@ func (c *client) dial(options ...grpc.DialOption) *grpc.ClientConn {
 		open grpc.Streamer, opts ...grpc.CallOption,
 	) (s grpc.ClientStream, err error) {
 		err = withToken(ctx, conn, method, func(ctx context.Context) (err error) {
-			probe := getOp(process.ReadyKey, true /* serializable */).GetRequestRange()
+			probe := getOp(poolStart, true /* serializable */).GetRequestRange()
 			if _, err := pb.NewKVClient(conn).Range(ctx, probe, direct{}); err != nil {
 				return err
 			}

@@ -69,6 +69,8 @@ type client struct {
 	watch *watchStream
 	// revision is the revision of the last response. It is 0 after a failed call.
 	revision int64
+	// alarmErrors counts the calls that have failed because of an alarm.
+	alarmErrors int
 	// lastRead is the last pair that a read returned, or nil.
 	lastRead *mvccpb.KeyValue
 }

@@ -224,6 +224,8 @@ func TestErrors(t *testing.T) {
 		status.Error(codes.ResourceExhausted, "etcdserver: mvcc: database space exceeded"):       false,
 		status.Error(codes.Unavailable, "etcdserver: leader changed"):                            false,
 		status.Error(codes.Unavailable, "connection refused"):                                    false,
+		status.Error(codes.NotFound, "etcdserver: requested lease not found"):                    true,
+		status.Error(codes.NotFound, "from a proxy"):                                             false,
 		status.Error(codes.Unknown, ""):                                                          false,
 	} {
 		m, c := startMember(t, ClientOptions{}, map[string]any{putMethod: response})
@@ -262,31 +264,6 @@ func TestLogin(t *testing.T) {
 		require.NotErrorIs(t, err, workloads.ErrNoEffect)
 		require.Len(t, received[*pb.PutRequest](m), requests)
 	}
-}
-
-// TestDigest checks that each part of the replicated state changes the digest, and that a server
-// need not implement them.
-func TestDigest(t *testing.T) {
-	t.Parallel()
-	parts := map[string]any{
-		"/etcdserverpb.Maintenance/HashKV": &pb.HashKVResponse{Hash: 1},
-		"/etcdserverpb.Lease/LeaseLeases":  &pb.LeaseLeasesResponse{Leases: []*pb.LeaseStatus{{ID: 1}}},
-		"/etcdserverpb.Cluster/MemberList": &pb.MemberListResponse{Members: []*pb.Member{{ID: 1}}},
-		"none":                             nil,
-	}
-	digests := map[string]bool{}
-	for implemented, response := range parts {
-		responses := map[string]any{rangeMethod: found("a")}
-		for method := range parts {
-			responses[method] = status.Error(codes.Unimplemented, "unknown service")
-		}
-		responses[implemented] = response
-		_, c := startMember(t, ClientOptions{}, responses)
-		digest, err := c.(process.Views).Views(t.Context(), nil)
-		require.NoError(t, err)
-		digests[digest[0].Fields["digest"]] = true
-	}
-	require.Len(t, digests, len(parts))
 }
 
 // TestWriteIsSentOnce closes the connection in place of the response to a write. It also checks
@@ -402,5 +379,8 @@ var _ interface {
 	process.LeaderReporter
 	process.Transfer
 	process.Views
+	process.Generated
 	process.Maintenance
 } = (*client)(nil)
+
+var _ process.Admitter = (*adapter)(nil)

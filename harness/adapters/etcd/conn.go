@@ -63,8 +63,8 @@ func (c *client) disconnect() {
 // intercept wraps every unary call. It records the response's revision and classifies the error.
 //
 // The error wraps workloads.ErrNoEffect if the request never reached a connection, if the login
-// failed, or if the message is in refusals or noEffectErrors. Any other error leaves the outcome
-// unknown.
+// failed, if it is a rejection, or if the message is in refusals or noEffectErrors. Any other error
+// leaves the outcome unknown.
 func (c *client) intercept(ctx context.Context, method string, in, out any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
@@ -77,9 +77,7 @@ func (c *client) intercept(ctx context.Context, method string, in, out any, conn
 	options = append(options, grpc.Peer(&server))
 	err := invoke(ctx, method, in, out, conn, options...)
 	if err == nil {
-		if r, ok := out.(interface{ GetHeader() *pb.ResponseHeader }); ok {
-			c.revision = r.GetHeader().GetRevision()
-		}
+		c.revision = headerOf(out).GetRevision()
 		return nil
 	}
 
@@ -87,6 +85,14 @@ func (c *client) intercept(ctx context.Context, method string, in, out any, conn
 	message := status.Convert(err).Message()
 	if connected && refusals[message] != nil {
 		return workloads.NoEffect(fmt.Errorf("etcd: %w", refusals[message]))
+	}
+	if slices.Contains(alarmErrors, message) {
+		c.noteAlarm(ctx)
+		return responseError(err)
+	}
+	reason, isFromEtcd := strings.CutPrefix(message, "etcdserver: ")
+	if isFromEtcd && slices.Contains(rejectionCodes, status.Code(err)) {
+		return workloads.NoEffect(rejection(reason))
 	}
 	err = c.fail(ctx, err)
 	if !connected || strings.HasPrefix(message, loginFailed) {
@@ -112,6 +118,18 @@ var refusals = map[string]error{
 	"etcdserver: mvcc: required revision is a future revision": workloads.ErrFutureRevision,
 }
 
+// rejection is the reason for which a member has found a request invalid, in itself or in the
+// current state. Such a request has no effect, and the connection remains in use.
+type rejection string
+
+func (r rejection) Error() string { return "etcd: " + string(r) }
+
+// rejectionCodes lists the codes that etcd's package rpctypes uses only for rejections.
+var rejectionCodes = []codes.Code{
+	codes.InvalidArgument, codes.NotFound, codes.FailedPrecondition, codes.OutOfRange,
+	codes.PermissionDenied, codes.Unauthenticated,
+}
+
 // noEffectErrors lists the errors after which a write definitely has no effect, according to etcd's
 // server code (processInternalRaftRequestOnce and the appliers). Either they occur before the
 // request is proposed, or Raft dropped the proposal.
@@ -130,6 +148,9 @@ var noEffectErrors = []string{
 	"etcdserver: not capable",
 	"etcdserver: key is not provided",
 	"etcdserver: permission denied",
+	"etcdserver: unhealthy cluster",
+	"etcdserver: corrupt cluster",
+	"etcdserver: re-configuration failed due to not enough started members",
 }
 
 // responseError converts a gRPC error. Its code does not determine the outcome, because etcd uses

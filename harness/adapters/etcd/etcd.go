@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"strconv"
+	"strings"
 	"sync"
 
 	"ordeal/harness/adapters/spec"
@@ -36,15 +38,41 @@ type adapter struct {
 	joins map[int]string
 }
 
-// Command overrides the file's cluster flags for a member that joins at run time.
+// Command overrides the file's cluster flags for a member that joins at run time, and adds the
+// flag that depends on the form of a setting.
 func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	cmd, err := a.Adapter.Command(n)
-	if err == nil && n.Joins {
+	if err != nil {
+		return nil, err
+	}
+	if _, err := strconv.Atoi(n.Settings.Values["auto_compaction"]); err == nil {
+		cmd.Args = append(cmd.Args, "--auto-compaction-mode", "revision")
+	}
+	if n.Joins {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		cmd.Args = append(cmd.Args, "--initial-cluster", a.joins[n.ID], "--initial-cluster-state", "existing")
 	}
-	return cmd, err
+	return cmd, nil
+}
+
+// featureGates is the flag that has replaced the experimental flags for features in etcd 3.6.
+const featureGates = "--feature-gates"
+
+// Tunables implements process.Tuner. It adds the name of the feature to the flag of a feature gate,
+// so that the setting lease_checkpoint is passed as --feature-gates=LeaseCheckpoint=true.
+func (a *adapter) Tunables(s process.Settings) []process.Tunable {
+	all := a.Adapter.Tunables(s)
+	for i, t := range all {
+		if t.Flag != featureGates {
+			continue
+		}
+		all[i].Flag += "="
+		for word := range strings.SplitSeq(t.Name, "_") {
+			all[i].Flag += strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return all
 }
 
 // peerURL returns the address at which the other members reach n. It identifies n in a member list

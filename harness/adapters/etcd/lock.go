@@ -64,28 +64,16 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 // leases returns a stub of the Lease service. Like that of kv, it must not be kept.
 func (c *client) leases() pb.LeaseClient { return pb.NewLeaseClient(c.connection()) }
 
-// keepAlive renews the lease once. The call is a stream, which intercept does not see, so the
-// caller must pass an error to fail.
-func (c *client) keepAlive(ctx context.Context) (*pb.LeaseKeepAliveResponse, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := c.leases().LeaseKeepAlive(ctx)
-	if err != nil {
-		return nil, err
-	}
-	_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: c.held.lease}) // Recv returns the cause of a failure
-	return stream.Recv()
-}
-
 // Renew implements workloads.Locks. A successful keep-alive proves nothing: it does not go through
 // Raft, so a deposed leader may answer it, and since pull request 20589 it succeeds for a lease
 // whose revocation is committed. A linearizable read must then find the lock's key, in the same
 // term.
 func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
-	renewed, err := c.keepAlive(ctx)
+	response, err := c.invoke(ctx, methodNamed("LeaseKeepAlive"), &pb.LeaseKeepAliveRequest{ID: c.held.lease})
 	if err != nil {
-		return c.fail(ctx, err)
+		return err
 	}
+	renewed := response.(*pb.LeaseKeepAliveResponse)
 	if renewed.TTL <= 0 {
 		return errors.New("etcd did not renew the lease")
 	}

@@ -6,8 +6,9 @@ start: >
   --listen-client-urls http://$HOST:2379 --advertise-client-urls http://$ADDR:2379
   --listen-peer-urls http://$HOST:2380 --initial-advertise-peer-urls http://$ADDR:2380
   --initial-cluster ${each $NAME=http://$ADDR:2380} --initial-cluster-state new
-  --bcrypt-cost 4 --strict-reconfig-check=false
-# Without the last flag, etcd rejects membership changes for 5 s after any member has connected.
+  --bcrypt-cost 4
+  ${if $JWT_TTL --auth-token jwt,sign-method=HS256,priv-key=$DIR/token.key,ttl=$JWT_TTL}
+files: {token.key: the key that signs the tokens of a test}
 env: {ETCD_VERIFY: $VERIFY}
 # The database has no checksums, and a truncated log is taken for a torn write.
 tolerates: {corruption: ["*.wal", "*.snap"], truncation: ["*.snap"]}
@@ -41,6 +42,25 @@ settings:
   max_wals: {values: [default, 1..3], flag: --max-wals}
   max_snapshots: {values: [default, 2..4], flag: --max-snapshots}
   pre_vote: {values: [default, default, default, false], flag: --pre-vote}
+  # Package etcd reads $JOIN_AS.
+  join_as: [voter, learner]
+  strict_reconfig: {values: [default, default, default, default, default, false], flag: --strict-reconfig-check}
+  jwt_ttl: [default, default, 3s..60s]
+  token_ttl: {values: [default, default, 2..10], flag: --auth-token-ttl}
+  quota: {values: [default, default, default, default, default, default, default, 1000000..3000000], flag: --quota-backend-bytes}
+  request_bytes: {values: [default, default, 32000..64000], flag: --max-request-bytes}
+  # A duration or a number of revisions. Package etcd passes the matching mode.
+  auto_compaction: {values: [default, default, default, default, default, default, default, default, 3s..8s, 10..500], flag: --auto-compaction-retention}
+  defrag_at_start: {values: [default, default, default, 1], flag: [--bootstrap-defrag-threshold-megabytes, --experimental-bootstrap-defrag-threshold-megabytes]}
+  corrupt_check_interval: {values: [default, default, default, default, 1s..5s], flag: [--corrupt-check-time, --experimental-corrupt-check-time]}
+  hash_check_interval: {values: [default, 1s..3s, 1s..3s], flag: --compact-hash-check-time}
+  # The names of these settings are those of their feature gates.
+  compact_hash_check: {values: [default, default, true], flag: --feature-gates}
+  initial_corrupt_check: {values: [default, default, default, true], flag: [--feature-gates, --experimental-initial-corrupt-check]}
+  lease_checkpoint: {values: [default, default, true], flag: [--feature-gates, --experimental-enable-lease-checkpoint]}
+  fast_lease_keep_alive: {values: [default, default, false], flag: --feature-gates, needs: FastLeaseKeepAlive}
+# Every version has these failures; see docs/bugs.md.
+known: [^stale comparison$]
 reached:
   snapshot taken: '"saved snapshot'
   snapshot sent: '"sent database snapshot"'

@@ -1,0 +1,356 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/harness/apigen"
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// A generated call passes through four steps:
+//
+//  1. Next picks a method of any service, and package apigen fills its request from the small pools
+//     in pools.go, so that concurrent callers use the same objects.
+//  2. constrain changes the fields that depend on each other, or that would harm the workloads.
+//  3. perform sends the request.
+//  4. The response is checked: the existence of objects in ledger.go and claims.go, keys in
+//     kv_model.go, and members in members.go.
+
+const (
+	// One run in serviceOdds calls a given service during the faults. Leaving some out (swarm testing)
+	// makes the other calls collide, and keeps the idle phases of workloads in some runs.
+	serviceOdds = 2
+	// One such run in rareOdds includes a given disruptive method. It is also the odds of other
+	// choices that would hide bugs if they were frequent.
+	rareOdds = 4
+	// One call in guestOdds uses the account of a generated user, if the run has authentication.
+	guestOdds = 3
+	// One run in membershipOdds spends its quiet turns on the members, which can change only then.
+	membershipOdds = 2
+	// choiceAttemptsMax bounds the calls that a turn generates in order to find a suitable one.
+	choiceAttemptsMax = 4
+)
+
+// disruptive lists the methods that are expensive, or that take something from the workloads: their
+// history, their leader, or the ability to write.
+var disruptive = []string{
+	"Alarm", "AuthDisable", "Compact", "Defragment", "MemberRemove", "MemberUpdate", "MoveLeader", "Snapshot",
+}
+
+// generator implements process.Generator.
+type generator struct {
+	// stores holds the nodes that run members.
+	stores []*process.Node
+	// auth is set if Setup has enabled authentication.
+	auth bool
+	// busy holds the methods of the turns during the faults, by service.
+	busy [][]method
+	// quiet holds the methods of the quiet turns, by service.
+	quiet [][]method
+	// comparesOnly is set if some transactions have comparisons and no operations.
+	comparesOnly bool
+	// objects tracks which leases, users and roles exist.
+	objects *ledger
+
+	// mu guards the fields below. It is never held during I/O.
+	mu sync.Mutex
+	// source is seeded from each turn.
+	source *rand.PCG
+	// rand draws from source.
+	rand *rand.Rand
+	// filler fills requests, using rand.
+	filler *apigen.Generator
+	// idle holds the clients that no call is using, by node ID.
+	idle map[int][]*client
+	// revision is the highest revision in any response.
+	revision int64
+	// members is the member list of the current turn, if its method needs one.
+	members []*pb.Member
+	// removedMember is the ID of the last member that a call has removed, or of one that never
+	// existed.
+	removedMember uint64
+	// leftovers describes what Restore must undo.
+	leftovers leftovers
+}
+
+// call is a generated call.
+type call struct {
+	method
+	process.Turn
+	// requests has one element, unless the method takes a stream of requests.
+	requests []proto.Message
+	// account is the user who makes the call, if the run has authentication.
+	account string
+	// members is the member list before the call, or nil if the method does not concern members.
+	members []*pb.Member
+	// status is the status of the node before the call, or nil if the method does not depend on it.
+	status *pb.StatusResponse
+}
+
+// request returns the first request.
+func (c *call) request() proto.Message { return c.requests[0] }
+
+// parameters describes the requests and the account.
+func (c *call) parameters() string {
+	var all []string
+	for _, r := range c.requests {
+		all = append(all, describe(r))
+	}
+	if c.account != root {
+		all = append(all, "as "+c.account)
+	}
+	return strings.Join(all, "; ")
+}
+
+// String describes the call for a failure.
+func (c *call) String() string {
+	return fmt.Sprintf("%v on %s", process.Operation{Name: c.name(), Parameters: c.parameters()}, c.Node.Name)
+}
+
+// describe formats messages without the random spaces of package prototext.
+func describe(messages any) string { return strings.Join(strings.Fields(fmt.Sprint(messages)), " ") }
+
+// NewGenerator implements process.Generated. It chooses the methods and the fields of a run.
+func (c *client) NewGenerator(stores []*process.Node, r *rand.Rand) process.Generator {
+	g := &generator{
+		stores:        stores,
+		auth:          c.auth,
+		comparesOnly:  r.IntN(rareOdds) == 0,
+		source:        rand.NewPCG(r.Uint64(), 0),
+		idle:          map[int][]*client{},
+		revision:      1,
+		removedMember: absentMember,
+	}
+	g.rand = rand.New(g.source)
+	g.objects = newLedger(initialClaims(g.auth))
+	g.objects.begin("the expiry", []claim{absent(leaseObject, shortLease)}) // may happen at any time
+	g.filler = apigen.New(g.rand, g.pools()...)
+	g.filler.DeclaredEnums = true
+
+	for _, methods := range services() {
+		if r.IntN(serviceOdds) != 0 {
+			continue
+		}
+		omitted := func(m method) bool { return slices.Contains(disruptive, m.name()) && r.IntN(rareOdds) != 0 }
+		g.busy = append(g.busy, slices.DeleteFunc(slices.Clone(methods), omitted))
+	}
+	g.quiet = services()
+	if r.IntN(membershipOdds) == 0 {
+		// The other changes need a member that was added before.
+		add := methodNamed("MemberAdd")
+		g.quiet = [][]method{{add}, services()[add.Parent().Index()]}
+	}
+	return g
+}
+
+// errNoCall skips a turn.
+var errNoCall = errors.New("etcd: no call is possible in this turn")
+
+// Next implements process.Generator.
+func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operation, error) {
+	choices := g.busy
+	if turn.Quiet {
+		choices = g.quiet
+	}
+	if len(choices) == 0 {
+		return process.Operation{}, errNoCall
+	}
+	if turn.Quiet && g.pendingLeftovers().alarms {
+		// An alarm leaves the outcome of writes unknown, which would end the quiet checks.
+		restore := func(ctx context.Context) error { return g.Restore(ctx, turn.Node) }
+		return process.Operation{Name: "Alarm", Parameters: "deactivate all", Valid: true, Do: restore}, nil
+	}
+
+	c, err := g.choose(ctx, turn, apigen.OneOf(turn.Rand, choices...))
+	if err != nil {
+		return process.Operation{}, err
+	}
+	valid := turn.Quiet && g.isValid(c)
+	do := func(ctx context.Context) error {
+		err := g.withClient(c.Node, func(via *client) error { return g.perform(ctx, via, c) })
+		if valid && errors.Is(err, errors.ErrUnsupported) {
+			return nil // a server with etcd's API need not implement all of it
+		}
+		return err
+	}
+	return process.Operation{Name: c.name(), Parameters: c.parameters(), Valid: valid, Do: do}, nil
+}
+
+// choose returns a call of one of the methods. It prefers one that can succeed, because most random
+// requests name an object that does not exist.
+func (g *generator) choose(ctx context.Context, turn process.Turn, methods []method) (*call, error) {
+	isUnmet := func(required claim) bool { return g.objects.areCertain([]claim{required.not()}) }
+	for range choiceAttemptsMax {
+		c := &call{method: apigen.OneOf(turn.Rand, methods...), Turn: turn, account: root}
+		if err := g.inspect(ctx, c); err != nil {
+			return nil, err
+		}
+		if !g.generate(c) {
+			continue
+		}
+		if !slices.ContainsFunc(requirementsOf(c.request()), isUnmet) || turn.Rand.IntN(rareOdds) == 0 {
+			return c, nil
+		}
+	}
+	return nil, errNoCall
+}
+
+// inspect reads the state from which the request of c is generated.
+func (g *generator) inspect(ctx context.Context, c *call) error {
+	return g.withClient(c.Node, func(via *client) (err error) {
+		if c.name() == "Downgrade" {
+			c.status, err = via.maintenance().Status(ctx, &pb.StatusRequest{})
+		}
+		if err == nil && (c.Parent().Name() == "Cluster" || c.name() == "MoveLeader") {
+			c.members, err = via.members(ctx, c.Quiet)
+		}
+		return err
+	})
+}
+
+// generate chooses the requests and the account of c. It reports whether the call may be made.
+func (g *generator) generate(c *call) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.source.Seed(c.Rand.Uint64(), 0)
+	g.members = c.members
+	count := 1
+	if c.name() == "Watch" {
+		count += g.rand.IntN(streamRequestsMax)
+	}
+	for range count {
+		request := newMessage(c.Input())
+		g.filler.Fill(request)
+		c.requests = append(c.requests, request)
+	}
+	if g.auth && g.oneIn(guestOdds) {
+		c.account = apigen.OneOf(g.rand, guest, apigen.OneOf(g.rand, userPool...))
+	}
+	return g.constrain(c)
+}
+
+// oneIn returns true with probability 1/n. g.mu must be held.
+func (g *generator) oneIn(n int) bool { return g.rand.IntN(n) == 0 }
+
+// takeClient returns an idle client of n, or a new one.
+func (g *generator) takeClient(n *process.Node) (*client, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if idle := g.idle[n.ID]; len(idle) > 0 {
+		g.idle[n.ID] = idle[:len(idle)-1]
+		return idle[len(idle)-1], nil
+	}
+	c, err := n.Dial(context.Background()) // performs no I/O
+	if err != nil {
+		return nil, err
+	}
+	own, ok := c.(*client)
+	if !ok {
+		c.Close()
+		return nil, fmt.Errorf("etcd: generated calls need the stock client, not %T", c)
+	}
+	return own, nil
+}
+
+// withClient calls f with a client of n that no other call is using.
+func (g *generator) withClient(n *process.Node, f func(*client) error) error {
+	c, err := g.takeClient(n)
+	if err != nil {
+		return err
+	}
+	err = f(c)
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.idle[n.ID] = append(g.idle[n.ID], c)
+	return err
+}
+
+// Close implements process.Generator. It closes the idle clients, and the generator remains usable.
+func (g *generator) Close() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, n := range g.stores {
+		for _, c := range g.idle[n.ID] {
+			c.Close()
+		}
+	}
+}
+
+// noteRevision records the revision of a response, and returns the highest one so far.
+func (g *generator) noteRevision(revision int64) int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.revision = max(g.revision, revision)
+	return g.revision
+}
+
+// perform makes a call, and checks its outcome.
+func (g *generator) perform(ctx context.Context, via *client, c *call) error {
+	floor := g.noteRevision(0)
+	entry := g.objects.begin(c.String(), effectsOf(c.request()))
+	response, err := via.invoke(withAccount(ctx, c.account), c.method, c.requests...)
+	if err != nil && (c.isReadOnly() || errors.Is(err, errors.ErrUnsupported)) {
+		err = workloads.NoEffect(err)
+	}
+	if violation := g.checkObjects(c, entry, response, err); violation != nil {
+		return violation
+	}
+	if err != nil {
+		return err
+	}
+
+	g.noteRevision(headerOf(response).GetRevision())
+	if c.Quiet && c.Parent().Name() == "Cluster" {
+		return checkMembers(c, response)
+	}
+	if alarms, ok := response.(*pb.AlarmResponse); ok {
+		return checkAlarms(alarms.Alarms)
+	}
+	read := func(revision int64) (keyState, error) { return via.readPool(ctx, revision) }
+	return checkKeys(c, response, floor, read)
+}
+
+// isValid reports whether a call in a quiet turn must succeed.
+func (g *generator) isValid(c *call) bool {
+	if c.account != root || !g.objects.areCertain(requirementsOf(c.request())) {
+		return false
+	}
+	hasSpace := isDefault(c.Node, "quota")
+	switch r := c.request().(type) {
+	case *pb.MemberAddRequest, *pb.MemberRemoveRequest, *pb.MemberUpdateRequest:
+		return g.isValidChange(c)
+	case *pb.MoveLeaderRequest, *pb.MemberPromoteRequest, *pb.DowngradeRequest, *pb.CompactionRequest,
+		*pb.TxnRequest, *pb.AuthRoleRevokePermissionRequest:
+		return false // the outcome depends on state that is not tracked
+	case *pb.RangeRequest:
+		return r.Revision == 0 && !c.IsStreamingServer()
+	case *pb.PutRequest:
+		return hasSpace && !r.IgnoreValue && !r.IgnoreLease && len(r.Value) < largeValueMin
+	case *pb.LeaseGrantRequest:
+		return hasSpace && r.TTL <= lastingTTL
+	case *pb.HashKVRequest:
+		return r.Revision == 0
+	case *pb.AuthEnableRequest:
+		return g.auth
+	case *pb.AuthRoleGrantPermissionRequest:
+		return len(r.Perm.RangeEnd) == 0 || string(r.Perm.Key) < string(r.Perm.RangeEnd)
+	}
+	return true
+}
+
+// isDefault reports whether a setting of ordeal.yaml is known to have etcd's default. It is not if
+// the user has passed its flag, or has written another file.
+func isDefault(n *process.Node, setting string) bool {
+	return n.Settings.Values[setting] == process.Default
+}

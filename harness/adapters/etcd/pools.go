@@ -1,0 +1,218 @@
+package etcd
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"ordeal/harness/apigen"
+	"ordeal/harness/process"
+)
+
+// Generated calls write only keys from poolStart to poolEnd, which sort before the keys and ranges
+// of all workloads.
+const (
+	poolStart = "!a"
+	poolEnd   = "!g"
+	// reservedKey is the last key. No generated role ever gets a permission for it.
+	reservedKey = "!f"
+)
+
+// The objects of generated calls. No workload uses them.
+var (
+	keyPool      = []string{poolStart, "!b", "!c", "!d", "!e", reservedKey}
+	userPool     = []string{guest, "visitor"}
+	rolePool     = []string{guest, "reader"}
+	passwordPool = []string{password, "other"}
+	// leasePool has leases that never expire, so that their absence can be checked, and shortLease.
+	leasePool = []int64{1, math.MaxInt64, shortLease}
+)
+
+const (
+	// shortLease is the ID of the lease that expires within a run.
+	shortLease = 2
+	// absentMember is an ID that no member has.
+	absentMember = 1
+	// streamRequestsMax is the maximum number of requests on a generated watch stream.
+	streamRequestsMax = 6
+	// revisionDistanceLog is the base 2 logarithm of the longest distance to a past revision.
+	revisionDistanceLog = 8
+	// One request in limitOdds approaches or exceeds a limit of the server.
+	limitOdds = 16
+	// A large value has from largeValueMin to largeValueMax bytes, which surround the request sizes
+	// that ordeal.yaml allows.
+	largeValueMin = 1 << 10
+	largeValueMax = 64 << 10
+	// txnOpsMax is the default of --max-txn-ops.
+	txnOpsMax = 128
+)
+
+// pools returns the values of all fields other than enums and flags. A test fails if a field has no
+// pool. The functions require g.mu.
+func (g *generator) pools() []apigen.Pool {
+	optional := func(fields string, draw func() any) apigen.Pool {
+		return apigen.Pool{Fields: regexp.MustCompile(`\.(` + fields + `)$`), Draw: draw}
+	}
+	always := func(fields string, draw func() any) apigen.Pool {
+		pool := optional(fields, draw)
+		pool.Always = true
+		return pool
+	}
+	texts := func(all ...string) func() any {
+		return func() any { return []byte(apigen.OneOf(g.rand, all...)) }
+	}
+	numbers := func(all ...int64) func() any {
+		return func() any { return uint64(apigen.OneOf(g.rand, all...)) }
+	}
+	// seldom usually leaves a field empty, because it tends to make a request fail or match nothing.
+	seldom := func(draw func() any) func() any {
+		return func() any { return apigen.OneOf[any](g.rand, draw(), uint64(0), uint64(0)) }
+	}
+	const permission = `(Permission|AuthRoleRevokePermissionRequest)`
+	return []apigen.Pool{
+		always(`compare|success|failure|request_\w+|\w+_request|perm|action|alarm`, nil),
+		optional(`options`, nil),
+		optional(`ignore_\w+|\w+_only|serializable|no_password`, func() any { return g.oneIn(rareOdds) }),
+		always(`isLearner`, func() any { return g.oneIn(3) }),
+
+		always(permission+`\.key`, texts(keyPool[:2]...)),
+		always(permission+`\.range_end`, texts("", reservedKey)),
+		always(`key`, texts(keyPool...)),
+		optional(`RangeRequest\.range_end`, texts("!c", reservedKey, poolEnd, poolEnd, string(bound("")))),
+		optional(`range_end`, texts("", "!c", reservedKey, poolEnd)),
+		always(`value`, texts("", "x", "y", "z")),
+		always(`CompactionRequest\.revision|Compare\.\w+_revision`, g.drawRevision),
+		optional(`(\w+_)?revision`, seldom(g.drawRevision)),
+		optional(`limit`, numbers(1, 2, 3, 20, math.MaxInt64)),
+		optional(`Compare\.version|watch_id|TTL`, numbers(0, 1, 2, 3)),
+
+		always(`Lease\w+\.ID`, numbers(leasePool...)),
+		optional(`lease`, seldom(numbers(leasePool...))),
+
+		always(`Member\w+\.ID|targetID`, g.drawMember),
+		always(`peerURLs`, texts(phantomURLs...)),
+		// The ID distinguishes generated alarms from those that etcd raises.
+		always(`AlarmRequest\.memberID`, numbers(absentMember)),
+		always(`DowngradeRequest\.version`, texts("3.0", "4.0.0", "latest")),
+
+		always(`role|AuthRole\w+\.name`, texts(rolePool...)),
+		always(`user|Auth\w+\.name`, texts(userPool...)),
+		always(`password`, texts(passwordPool...)),
+		// Not generated: the server computes this field from the password.
+		always(`hashedPassword`, texts("")),
+	}
+}
+
+// drawRevision returns a revision near the latest one. It may be compacted or in the future.
+func (g *generator) drawRevision() any {
+	distance := g.rand.Int64N(1 << g.rand.IntN(revisionDistanceLog+1))
+	past := max(1, g.revision-distance)
+	return uint64(apigen.OneOf(g.rand, past, past, past, g.revision+1+distance))
+}
+
+// constrain adjusts the fields that cannot be chosen independently, and records what Restore must
+// undo. It reports whether the call may be made. g.mu must be held.
+func (g *generator) constrain(c *call) bool {
+	switch r := c.request().(type) {
+	case *pb.RangeRequest:
+		if c.IsStreamingServer() && !g.oneIn(rareOdds) {
+			// RangeStream supports neither sorting nor filters.
+			r.SortOrder = pb.RangeRequest_NONE
+			r.MinModRevision, r.MaxModRevision = 0, 0
+			r.MinCreateRevision, r.MaxCreateRevision = 0, 0
+		}
+	case *pb.PutRequest:
+		if g.oneIn(limitOdds) {
+			r.Value = bytes.Repeat([]byte("v"), largeValueMin+g.rand.IntN(largeValueMax-largeValueMin))
+		}
+		g.constrainPut(r)
+	case *pb.TxnRequest:
+		g.constrainTxn(r)
+		if g.comparesOnly && g.oneIn(2) {
+			r.Success = nil
+			r.Failure = nil
+		}
+		if len(r.Compare) > 0 && g.oneIn(limitOdds) {
+			r.Compare = slices.Repeat(r.Compare[:1], txnOpsMax+g.rand.IntN(2))
+		}
+		return g.comparesOnly || len(r.Success)+len(r.Failure) > 0
+	case *pb.LeaseGrantRequest:
+		if g.oneIn(limitOdds) {
+			r.TTL = math.MaxInt64
+		} else if r.ID != shortLease {
+			r.TTL = lastingTTL
+		}
+	case *pb.AlarmRequest:
+		g.leftovers.alarms = g.leftovers.alarms || r.Action == pb.AlarmRequest_ACTIVATE
+	case *pb.DowngradeRequest:
+		g.constrainDowngrade(c, r)
+	default:
+		return g.constrainMembers(c)
+	}
+	return true
+}
+
+// constrainPut usually clears the fields that the request tells the server to ignore.
+func (g *generator) constrainPut(r *pb.PutRequest) {
+	if g.oneIn(limitOdds) {
+		return
+	}
+	if r.IgnoreValue {
+		r.Value = nil
+	}
+	if r.IgnoreLease {
+		r.Lease = 0
+	}
+}
+
+// constrainTxn makes a transaction likely to be accepted. It gives each comparison the target that
+// belongs to its operand, and shortens most branches, which must not write a key twice.
+func (g *generator) constrainTxn(r *pb.TxnRequest) {
+	for _, compare := range r.Compare {
+		m := compare.ProtoReflect()
+		operands := m.Descriptor().Oneofs().Get(0)
+		if operand := m.WhichOneof(operands); operand != nil {
+			// Operands and targets are declared in the same order.
+			compare.Target = pb.Compare_CompareTarget(operand.Index() - operands.Fields().Get(0).Index())
+		}
+	}
+	r.Compare = r.Compare[:min(len(r.Compare), 1+g.rand.IntN(2))]
+	r.Success = g.constrainBranch(r.Success)
+	r.Failure = g.constrainBranch(r.Failure)
+}
+
+// constrainBranch is constrainTxn for the operations of one branch.
+func (g *generator) constrainBranch(ops []*pb.RequestOp) []*pb.RequestOp {
+	// At its maximum depth, package apigen leaves messages empty.
+	ops = slices.DeleteFunc(ops, func(op *pb.RequestOp) bool { return len(keysOf(op)) == 0 })
+	ops = ops[:min(len(ops), 1+g.rand.IntN(3))]
+	for _, op := range ops {
+		if put := op.GetRequestPut(); put != nil {
+			g.constrainPut(put)
+		}
+		if nested := op.GetRequestTxn(); nested != nil {
+			g.constrainTxn(nested)
+		}
+	}
+	return ops
+}
+
+// constrainDowngrade usually chooses the only version that etcd accepts: the previous minor one.
+// While a downgrade is enabled, members are meant to restart with that version. It is therefore
+// enabled only while none restarts, and only from 3.6 on, where members report a storage version.
+func (g *generator) constrainDowngrade(c *call, r *pb.DowngradeRequest) {
+	var major, minor int
+	_, err := fmt.Sscanf(c.status.GetVersion(), "%d.%d", &major, &minor)
+	isDown := func(n *process.Node) bool { return !n.Up() }
+	mayEnable := c.Quiet && c.status.GetStorageVersion() != "" && !slices.ContainsFunc(g.stores, isDown)
+	enables := r.Action == pb.DowngradeRequest_ENABLE
+	if err != nil || g.oneIn(rareOdds) || (enables && !mayEnable) {
+		return
+	}
+	r.Version = fmt.Sprintf("%d.%d", major, minor-1)
+	g.leftovers.downgrade = g.leftovers.downgrade || enables
+}
