@@ -200,19 +200,28 @@ const (
 	delayRoundsMixed = 4
 	// delayRoundsAlone is the number of rounds otherwise.
 	delayRoundsAlone = 10
+	// One in freeDelaysOdds faults has arbitrary delays.
+	freeDelaysOdds = 3
 )
 
+// randomDelayedLeader usually chooses delays at the edge of the shortest election timeout, which is
+// half of the election time. The first responses then arrive just before the leader would step down,
+// and the others after the election but before the news of it. Arbitrary delays rarely do both.
 func randomDelayedLeader(g *generator) Fault {
-	first := g.aroundElection()
-	times := 1 + g.rng.Uint64N(delayRoundsMixed)
+	f := DelayedLeader{Times: 1 + g.rng.Uint64N(delayRoundsMixed)}
 	if g.singleFamily {
 		// No other fault is waiting, so avoid the gaps between separate faults.
-		times = delayRoundsAlone
+		f.Times = delayRoundsAlone
 	}
-	return DelayedLeader{
-		First:  first,
-		Others: first + g.aroundElection(),
-		Heard:  g.logUniform(g.election(), aboveElection*g.election()), // outlasts an election
-		Times:  times,
+	if g.oneIn(freeDelaysOdds) {
+		f.First = g.aroundElection()
+		f.Others = f.First + g.aroundElection()
+		f.Heard = g.logUniform(g.election(), aboveElection*g.election())
+		return f
 	}
+	timeout := g.election() / 2
+	f.First = g.logUniform(timeout*5/6, timeout)
+	f.Others = f.First + g.logUniform(timeout/2, timeout*3/4)
+	f.Heard = g.logUniform(3*timeout, 4*timeout)
+	return f
 }
