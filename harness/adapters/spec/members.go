@@ -49,7 +49,8 @@ func (a *Adapter) checkMembership(root *yaml.Node, m *mistakes) {
 	first := a.file.Bootstrap == bootstrapFirst
 	m.require(first || a.file.Bootstrap == "" || a.file.Bootstrap == bootstrapAll, at,
 		"bootstrap: want all, or first if the other nodes join n1")
-	m.require(!first || a.withRole(roleAdd) != nil || refersTo("JOINS", a.file.Server.templates()), at,
+	usesJoins := refersTo("JOINS", a.file.Server.templates())
+	m.require(!first || a.withRole(roleAdd) != nil || usesJoins, at,
 		"bootstrap: first needs an operation with the role add, or $JOINS in start")
 
 	for _, o := range a.operations {
@@ -58,9 +59,24 @@ func (a *Adapter) checkMembership(root *yaml.Node, m *mistakes) {
 			m.require(first || a.withRole(roleRemove) != nil, node,
 				"%s is unused: declare an operation with the role remove, or bootstrap: first", o.name)
 		}
+		if o.Role == roleRemove {
+			// The setup check can miss this mistake, if the leader reaches the empty node first.
+			m.require(usesJoins || !a.foundsCluster(), child(root, "start"),
+				"a replaced node would found a second cluster: in start, use ${if $JOINS ...}, "+
+					"and bootstrap: first in place of $IS_FIRST")
+		}
 		m.require(!first || !o.BeforeStart, child(node, "before_start"),
 			"before_start needs bootstrap: all, because all nodes start before the first request")
 	}
+}
+
+// foundsCluster reports whether the start command evidently founds a cluster: it singles out the first
+// store, or later members must be added although no request founds the cluster.
+func (a *Adapter) foundsCluster() bool {
+	if refersTo("IS_FIRST", a.file.Server.templates()) {
+		return true
+	}
+	return a.withRole(roleAdd) != nil && a.withRole(roleInit) == nil
 }
 
 // clusterParts returns the implementations of the interfaces that clusterRoles enable.

@@ -43,6 +43,8 @@ func TestMistakesInOperationsAndViews(t *testing.T) {
 		"views:\n a: {run: 'x ${target $ID}'}":                   ":4: ${target: only operations",
 		"views:\n a: {run: x, lifetime: long}":                   `:4: unknown lifetime "long"`,
 		"views:\n a: {run: x, valid: true}":                      `:4: unknown key "valid"`,
+
+		"env: {A: $IS_FIRST}\noperations: {remove: {run: 'x ${target $ID}'}}": ":1: a replaced node would found",
 	} {
 		_, err := load(t, minimalFile+text)
 		require.ErrorContains(t, err, "ordeal.yaml"+want, text)
