@@ -26,7 +26,8 @@ func (s *server) routes() http.Handler {
 		s.respond(w, req, nil, err)
 	})
 
-	// onMember adds a route that applies to the member in its path, whose Raft address is in the query.
+	// onMember adds a route that applies to the member in its path, whose Raft address is in the
+	// query.
 	onMember := func(route string, change func(raft.ServerID, raft.ServerAddress) raft.Future) {
 		mux.HandleFunc(route, func(w http.ResponseWriter, req *http.Request) {
 			done := change(raft.ServerID(req.PathValue("id")), raft.ServerAddress(req.FormValue("addr")))

@@ -19,7 +19,8 @@ type Declared interface {
 	DeclaredOperations(turn Turn) []Operation
 	// DeclaredViews returns the user's part of Views.Views. All stores have all of these views.
 	DeclaredViews(ctx context.Context, n *Node) ([]View, error)
-	// Exception returns the pattern with which a user excludes a field, and similar ones, from a view.
+	// Exception returns the pattern with which a user excludes a field, and similar ones, from a
+	// view.
 	Exception(field string) string
 }
 
@@ -36,8 +37,8 @@ type declaredCheck struct {
 	unstable []unstableField
 }
 
-// checkDeclared performs the steps of a declaredCheck, up to the first error. Unless kill is set, it
-// omits those that stop nodes.
+// checkDeclared performs the steps of a declaredCheck, up to the first error. Unless kill is set,
+// it omits those that stop nodes.
 func (c *setupCheck) checkDeclared(kill bool) error {
 	adapter, ok := As[Declared](c.sys.cfg.Adapter)
 	if !ok {
@@ -178,7 +179,8 @@ func (d *declaredCheck) checkMembers() error {
 	return err
 }
 
-// checkReplacement replaces one member, and sends each request twice, as a run does after a timeout.
+// checkReplacement replaces one member, and sends each request twice, as a run does after a
+// timeout.
 func (d *declaredCheck) checkReplacement(admitter Admitter, m *machine) error {
 	s := d.sys
 	const repeated = "%w; requests are repeated after a timeout, so ok must also match the response to a repetition"

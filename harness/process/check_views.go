@@ -12,12 +12,13 @@ import (
 	"ordeal/workloads"
 )
 
-// A status page mixes replicated state with fields such as a node's ID, its uptime and the term. The
-// check provokes every harmless event that could change a field, and collects the fields that do
-// change, so that one message lists all exceptions that the user must add.
+// A status page mixes replicated state with fields such as a node's ID, its uptime and the term.
+// The check provokes every harmless event that could change a field, and collects the fields that
+// do change, so that one message lists all exceptions that the user must add.
 
 const (
-	// idleDuration is how long the views must stay the same. It reveals a clock that counts seconds.
+	// idleDuration is how long the views must stay the same. It reveals a clock that counts
+	// seconds.
 	idleDuration = 1500 * time.Millisecond
 	// examplesMax bounds the unstable fields of a view whose values the message quotes.
 	examplesMax = 8
@@ -82,8 +83,9 @@ func (d *declaredCheck) checkQuietViews() error {
 	return err
 }
 
-// checkRestartedViews compares the views across a change of the leader, and a restart of all stores.
-// The latter alone would miss a field that names the leader whenever the same store is elected again.
+// checkRestartedViews compares the views across a change of the leader, and a restart of all
+// stores. The latter alone would miss a field that names the leader whenever the same store is
+// elected again.
 func (d *declaredCheck) checkRestartedViews() error {
 	s := d.sys
 	before, err := d.baseline()
@@ -168,7 +170,11 @@ func (d *declaredCheck) noteDifferences(event viewEvent, a, b View, whereA, wher
 		if text == "" {
 			continue
 		}
-		found := unstableField{view: a.Name, exception: d.adapter.Exception(field), evidence: event.change + ": " + text}
+		found := unstableField{
+			view:      a.Name,
+			exception: d.adapter.Exception(field),
+			evidence:  event.change + ": " + text,
+		}
 		same := func(f unstableField) bool { return f.view == found.view && f.exception == found.exception }
 		if !slices.ContainsFunc(d.unstable, same) {
 			d.unstable = append(d.unstable, found)

@@ -23,8 +23,8 @@ type membership struct {
 	removals atomic.Int64
 	// leads is set if the latest poll has found the node to be the leader.
 	leads atomic.Bool
-	// leaving is set after a removal by an Admitter whose outcome is unknown. No probe shows whether
-	// the node is still a member, because its client may be served by other nodes.
+	// leaving is set after a removal by an Admitter whose outcome is unknown. No probe shows
+	// whether the node is still a member, because its client may be served by other nodes.
 	leaving atomic.Bool
 	// joining is set from the start of a new member until Admitter.Admit has succeeded.
 	joining atomic.Bool
@@ -59,8 +59,8 @@ func (n *Node) checkMember() error {
 	return nil
 }
 
-// completeReplacements retries the unfinished steps of an Admitter's replacements in the background,
-// until the end of the run. Other faults therefore overlap with them.
+// completeReplacements retries the unfinished steps of an Admitter's replacements in the
+// background, until the end of the run. Other faults therefore overlap with them.
 func (s *System) completeReplacements() {
 	admitter, ok := As[Admitter](s.cfg.Adapter)
 	if !ok {

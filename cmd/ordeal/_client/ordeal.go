@@ -32,11 +32,13 @@ type client struct {
 	put func(ctx context.Context, c conn, key, value string) error
 	// delete is optional.
 	delete func(ctx context.Context, c conn, key string) error
-	// cas is optional. It writes if the key holds *expect, or if expect is nil and the key is absent.
+	// cas is optional. It writes if the key holds *expect, or if expect is nil and the key is
+	// absent.
 	cas func(ctx context.Context, c conn, key string, expect *string, value string) (swapped bool, err error)
 	// concat is optional. It appends to the key's value in one request; an absent key is empty.
 	concat func(ctx context.Context, c conn, key, suffix string) error
-	// increment is optional. It adds 1 to the key's decimal value in one request; an absent key is 0.
+	// increment is optional. It adds 1 to the key's decimal value in one request; an absent key is
+	// 0.
 	increment func(ctx context.Context, c conn, key string) error
 
 	// enqueue waits for the server's confirmation.
@@ -280,7 +282,8 @@ func (c client) operations() []string {
 	return names
 }
 
-// serve performs operations until stdin ends. The program's argument lists the nodes, its own first.
+// serve performs operations until stdin ends. The program's argument lists the nodes, its own
+// first.
 func serve(c client) {
 	addrs := strings.Split(strings.Trim(os.Args[1], ","), ",")
 	sessions := make([]*session, len(addrs))

@@ -229,7 +229,8 @@ func (c *client) Transact(
 // Caller is implemented by the clients of a [Pool], for the operations and views of an ordeal.yaml.
 type Caller interface {
 	// Call performs the named call on the client's own node. The result is the program's string, or
-	// the JSON of any other value. The error wraps errors.ErrUnsupported if the program has no calls.
+	// the JSON of any other value. The error wraps errors.ErrUnsupported if the program has no
+	// calls.
 	Call(ctx context.Context, name string, args []string) (result string, err error)
 }
 

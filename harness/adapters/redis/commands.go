@@ -27,11 +27,11 @@ type Commands struct {
 	Swap string `yaml:"swap"`
 	// Create writes $VALUE if the key is absent. Its reply is as for Swap.
 	Create string `yaml:"create"`
-	// Append appends $VALUE to the key's value, or creates the key. It is optional, and its reply is
-	// as for Put.
-	Append string `yaml:"append"`
-	// Increment adds 1 to the key's decimal value, or creates the key. It is optional, and its reply
+	// Append appends $VALUE to the key's value, or creates the key. It is optional, and its reply
 	// is as for Put.
+	Append string `yaml:"append"`
+	// Increment adds 1 to the key's decimal value, or creates the key. It is optional, and its
+	// reply is as for Put.
 	Increment string `yaml:"increment"`
 	// Absent is the prefix of the error reply for an absent key. It is equivalent to a nil reply.
 	Absent string `yaml:"absent"`

@@ -152,7 +152,8 @@ func (a *Adapter) findsLeader() bool {
 type response struct {
 	// request describes the call, for errors.
 	request string
-	// status is the HTTP status or the exit code, followed by a space. It is "" for a client program.
+	// status is the HTTP status or the exit code, followed by a space. It is "" for a client
+	// program.
 	status string
 	// body is the body, the output or the result.
 	body string
@@ -169,7 +170,8 @@ func (r response) asError() error {
 }
 
 // send performs the call once, on the node of s or on the leader, and follows at most the given
-// number of redirects. The error wraps workloads.ErrNoEffect if the call was certainly not executed.
+// number of redirects. The error wraps workloads.ErrNoEffect if the call was certainly not
+// executed.
 func (c *call) send(ctx context.Context, s scope, redirects int) (r response, err error) {
 	if c.On == onLeader && len(s.node.Stores()) > 1 {
 		s.node = s.node.Leader()
@@ -219,7 +221,8 @@ func (c *call) newRequest(ctx context.Context, s scope, url string) (*http.Reque
 }
 
 // sendHTTP sends an HTTP request. Unlike http.Client, it keeps the method and the body after any
-// redirect, because followers also use 301 and 302 to name the leader. 303 reports a result instead.
+// redirect, because followers also use 301 and 302 to name the leader. 303 reports a result
+// instead.
 func (c *call) sendHTTP(ctx context.Context, s scope, url string, redirects int) (response, error) {
 	request, err := c.newRequest(ctx, s, url)
 	if err != nil {

@@ -35,7 +35,8 @@ type file struct {
 	Version template `yaml:"version"`
 	// StartTimeout is how long the nodes may take to become ready, or 0 for the default.
 	StartTimeout time.Duration `yaml:"start_timeout"`
-	// JoinDelay, unless it is nil, is the time from the first start of n1 to that of the other stores.
+	// JoinDelay, unless it is nil, is the time from the first start of n1 to that of the other
+	// stores.
 	JoinDelay *time.Duration `yaml:"join_delay"`
 	// Nodes is the default number of stores, or 0 if the file leaves it open.
 	Nodes int `yaml:"nodes"`
@@ -48,7 +49,8 @@ type file struct {
 	Election time.Duration `yaml:"election"`
 	// Settings holds the settings that each seed chooses, by name.
 	Settings map[string]setting `yaml:"settings"`
-	// Bootstrap specifies which stores found the cluster: bootstrapFirst, bootstrapAll or "" for all.
+	// Bootstrap specifies which stores found the cluster: bootstrapFirst, bootstrapAll or "" for
+	// all.
 	Bootstrap string `yaml:"bootstrap"`
 	// Operations holds the calls that no workload makes, by name.
 	Operations map[string]*operation `yaml:"operations"`

@@ -70,8 +70,8 @@ func (a *Adapter) checkMembership(root *yaml.Node, m *mistakes) {
 	}
 }
 
-// foundsCluster reports whether the start command evidently founds a cluster: it singles out the first
-// store, or later members must be added although no request founds the cluster.
+// foundsCluster reports whether the start command evidently founds a cluster: it singles out the
+// first store, or later members must be added although no request founds the cluster.
 func (a *Adapter) foundsCluster() bool {
 	if refersTo("IS_FIRST", a.file.Server.templates()) {
 		return true

@@ -113,7 +113,8 @@ func (a *Adapter) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
 	// Membership changes that are sent at random would destroy any cluster.
 	m.require(o.Role != "" || !o.hasTarget, node, "%s has a target, so it needs a role (valid: %s)", o.name, valid)
 	o.Role = cmp.Or(o.Role, roleNone)
-	m.require(slices.Contains(operationRoles, o.Role), child(node, "role"), "unknown role %q (valid: %s)", o.Role, valid)
+	m.require(slices.Contains(operationRoles, o.Role), child(node, "role"),
+		"unknown role %q (valid: %s)", o.Role, valid)
 	m.require(!o.BeforeStart || o.Role == roleAdd, child(node, "before_start"), "before_start needs the role add")
 
 	if slices.Contains(clusterRoles, o.Role) {
@@ -194,8 +195,8 @@ func (a *Adapter) newOperation(o *operation, turn process.Turn, target *process.
 	return process.Operation{Name: o.name, Parameters: strings.Join(described, " "), Valid: o.Valid, Do: do}
 }
 
-// perform sends o to n on behalf of a fault. Faults have no source of random numbers, but the global
-// one depends only on the seed in simulated time.
+// perform sends o to n on behalf of a fault. Faults have no source of random numbers, but the
+// global one depends only on the seed in simulated time.
 func (a *Adapter) perform(ctx context.Context, o *operation, n, target *process.Node) error {
 	turn := process.Turn{Node: n, Rand: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	return a.newOperation(o, turn, target).Do(ctx)
@@ -217,8 +218,8 @@ func (d declared) DeclaredOperations(turn process.Turn) (all []process.Operation
 // declaredMaintenance implements process.Maintenance for the operations with that role.
 type declaredMaintenance struct {
 	a *Adapter
-	// stock, unless it is nil, has the commands of the stock client. A declared one replaces that of
-	// the same name.
+	// stock, unless it is nil, has the commands of the stock client. A declared one replaces that
+	// of the same name.
 	stock process.Maintenance
 }
 
@@ -246,8 +247,8 @@ func (d declaredMaintenance) Do(ctx context.Context, n *process.Node, command st
 	return d.stock.Do(ctx, n, command)
 }
 
-// generated returns the operations that a generator chooses from. Faults send the admin commands, but
-// only a quiet turn can check that one is valid, or that its rejection changes nothing.
+// generated returns the operations that a generator chooses from. Faults send the admin commands,
+// but only a quiet turn can check that one is valid, or that its rejection changes nothing.
 func (a *Adapter) generated(quiet bool) (all []*operation) {
 	for _, o := range a.operations {
 		makesClaim := o.Valid || o.Rejected.compiled != nil

@@ -135,8 +135,8 @@ func (f flattener) addValue(path string, value any) {
 	}
 }
 
-// addList adds the elements of a list under their indexes or their identities. Without either, their
-// values are counted.
+// addList adds the elements of a list under their indexes or their identities. Without either,
+// their values are counted.
 func (f flattener) addList(path string, elements []any) {
 	if len(elements) == 0 {
 		f.addValue(path, nil)
@@ -208,8 +208,8 @@ func (declared) Exception(field string) string {
 	return path
 }
 
-// DeclaredViews implements process.Declared. A view follows no redirect, which would silently compare
-// the leader with itself.
+// DeclaredViews implements process.Declared. A view follows no redirect, which would silently
+// compare the leader with itself.
 func (d declared) DeclaredViews(ctx context.Context, n *process.Node) (all []process.View, err error) {
 	for _, name := range slices.Sorted(maps.Keys(d.a.file.Views)) {
 		v := d.a.file.Views[name]
@@ -232,8 +232,8 @@ func (d declared) DeclaredViews(ctx context.Context, n *process.Node) (all []pro
 // declaredViews implements process.Views.
 type declaredViews struct {
 	a *Adapter
-	// stock, unless it is nil, has the views of the stock client. A declared one replaces that of the
-	// same name.
+	// stock, unless it is nil, has the views of the stock client. A declared one replaces that of
+	// the same name.
 	stock process.Views
 }
 
