@@ -32,12 +32,15 @@ const password = "ordeal"
 // loginFailed starts the error of a call that was refused, and not repeated for lack of a token.
 const loginFailed = "login failed: "
 
+// authDisabled is the error of a login after a generated call has disabled authentication.
+const authDisabled = "etcdserver: authentication is not enabled"
+
 var (
 	// userMethods matches the calls that need no root role.
 	userMethods = regexp.MustCompile(`/(Range|Put|DeleteRange|Txn|Watch|Lease(Grant|Revoke|KeepAlive)|Lock|Unlock)$`)
 	// needsLogin matches the errors with which a member refuses a missing or outdated token.
 	needsLogin = regexp.MustCompile(
-		`etcdserver: (user name is empty|invalid auth token|revision of auth store is old)$`,
+		`(etcdserver|auth): (user name is empty|invalid auth token|revision of auth store is old)$`,
 	)
 	// tokens holds the last token for each member and account. Clients share it, because a login
 	// needs a quorum and each administrative call has a new client.
@@ -104,6 +107,10 @@ func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func
 
 	credentials := &pb.AuthenticateRequest{Name: name, Password: password}
 	login, loginErr := pb.NewAuthClient(conn).Authenticate(ctx, credentials, direct{})
+	if status.Convert(loginErr).Message() == authDisabled {
+		tokens.Delete(conn.Target() + name) // older versions refuse any token in that state
+		return attempt()
+	}
 	if loginErr != nil {
 		return status.Errorf(status.Code(loginErr), loginFailed+"%s", status.Convert(loginErr).Message())
 	}

@@ -217,10 +217,12 @@ func (g *generator) checkObjects(c *call, e *entry, response proto.Message, err 
 	for _, seen := range observed {
 		witness := g.objects.refute(e, seen)
 		if witness != nil && seen.exists {
-			return violation(absenceProperty, "%v found %s, which was absent after %s", c, seen.object, witness.description)
+			return violation(absenceProperty,
+				"%v found %s, which was absent after %s", c, seen.object, witness.description)
 		}
 		if witness != nil {
-			return violation(existenceProperty, "%v missed %s, which existed after %s", c, seen.object, witness.description)
+			return violation(existenceProperty,
+				"%v missed %s, which existed after %s", c, seen.object, witness.description)
 		}
 	}
 	if err != nil {
@@ -242,7 +244,7 @@ func (g *generator) checkRenewal(c *call, e *entry, r *pb.LeaseKeepAliveResponse
 	case witness == nil:
 		return nil
 	case seen.exists:
-		return violation(renewalProperty, "%v succeeded, although the lease was absent after %s", c, witness.description)
+		return violation(renewalProperty, "%v renewed a lease that was absent after %s", c, witness.description)
 	case witness.term == 0 || e.term < witness.term:
 		return nil
 	}

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,7 +105,7 @@ func (c *call) request() proto.Message { return c.requests[0] }
 func (c *call) parameters() string {
 	var all []string
 	for _, r := range c.requests {
-		all = append(all, describe(r))
+		all = append(all, cmp.Or(describe(r), "no fields"))
 	}
 	if c.account != root {
 		all = append(all, "as "+c.account)

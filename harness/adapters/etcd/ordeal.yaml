@@ -56,11 +56,13 @@ settings:
   hash_check_interval: {values: [default, 1s..3s, 1s..3s], flag: --compact-hash-check-time}
   # The names of these settings are those of their feature gates.
   compact_hash_check: {values: [default, default, true], flag: --feature-gates}
-  initial_corrupt_check: {values: [default, default, default, true], flag: [--feature-gates, --experimental-initial-corrupt-check]}
+  initial_corrupt_check: {values: [default, default, default, default, default, default, default, true], flag: [--feature-gates, --experimental-initial-corrupt-check]}
   lease_checkpoint: {values: [default, default, true], flag: [--feature-gates, --experimental-enable-lease-checkpoint]}
   fast_lease_keep_alive: {values: [default, default, false], flag: --feature-gates, needs: FastLeaseKeepAlive}
-# Every version has these failures; see docs/bugs.md.
-known: [^stale comparison$]
+# The default version has these failures; see docs/bugs.md.
+known:
+  - ^stale comparison$
+  - (?s)^panic in \S+:processInternalRaftRequestOnce$.*nil pointer
 reached:
   snapshot taken: '"saved snapshot'
   snapshot sent: '"sent database snapshot"'
