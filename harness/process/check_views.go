@@ -54,10 +54,14 @@ func (d *declaredCheck) checkQuietViews() error {
 	if len(before) == 0 {
 		return err
 	}
+	var blank []string
 	for _, v := range before {
 		if len(v.Fields) == 0 {
-			d.warn("view " + v.Name + " has no fields so far; check its keys only and except")
+			blank = append(blank, v.Name)
 		}
+	}
+	if blank != nil {
+		d.warn("some views have no fields so far; check their keys only and except: %s", strings.Join(blank, ", "))
 	}
 	time.Sleep(idleDuration)
 	before, err = d.compareViews(viewEvent{
