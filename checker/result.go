@@ -59,6 +59,8 @@ type Violation struct {
 	Follows bool `json:"-"`
 	// Events lists the few events that constitute the violation, in order.
 	Events []Event `json:"events,omitempty"`
+	// Workload names the workload whose clients observed the violation, or is "". The harness sets it.
+	Workload string `json:"-"`
 	// Key is the affected key. It is empty for an invariant of the store.
 	Key string `json:"key,omitempty"`
 	// Message describes the violation.

@@ -43,60 +43,79 @@ func (s *Session) recoverPanic() {
 	s.Notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
 }
 
-// CheckHistory checks the history of the clients, which must have stopped. The result is cached,
-// and affects the verdict only once it is passed to Add.
+// CheckHistory checks the history of each workload. The clients must have stopped. The result is
+// cached, and affects the verdict only once it is passed to Add.
 func (s *Session) CheckHistory() (checker.Result, error) {
 	if s.history != nil {
 		return s.checkResult, s.checkErr
 	}
-	s.checkErr = s.checkHistory()
-	if s.Reads != "" || s.Load.Transactions {
-		// Anomalies depend on the consistency model, and package txn names its own.
-		return s.checkResult, s.checkErr
-	}
-	for i := range s.checkResult.Violations {
-		v := &s.checkResult.Violations[i]
-		// Replace the checker's generic reason with the diagnosis.
-		generic := v.Message
-		checker.Explain(v, s.history)
-		if at := slices.Index(s.checkResult.Reasons, generic); at >= 0 {
-			s.checkResult.Reasons[at] = v.Title()
+	for i, t := range s.allTraffic() {
+		t.history = checker.Merge(t.recs...)
+		counts := t.history.Count()
+		s.counts.Ok += counts.Ok
+		s.counts.Failed += counts.Failed
+		s.counts.Unknown += counts.Unknown
+
+		result, err := s.checkTraffic(t)
+		s.checkErr = errors.Join(s.checkErr, err)
+		s.explain(t, &result)
+		if i == 0 {
+			s.checkResult = result
+			continue
 		}
+		all := &s.checkResult
+		all.Verdict = checker.Worst(all.Verdict, result.Verdict)
+		all.Violations = append(all.Violations, result.Violations...)
+		all.Reasons = append(all.Reasons, result.Reasons...)
+		all.KeysChecked += result.KeysChecked
+		all.OpsChecked += result.OpsChecked
 	}
 	return s.checkResult, s.checkErr
 }
 
-// checkHistory merges the clients' records and passes them to the checker that the workload
-// requires: that of transactions, of an object model, or of registers. It sets s.history, s.counts
-// and s.checkResult.
-func (s *Session) checkHistory() (err error) {
-	s.history = checker.Merge(s.recs...)
-	s.counts = s.history.Count()
-	opts := checker.Options{Engine: s.Engine}
-	if s.Load.Transactions {
-		txns := txn.FromOperations(s.history)
-		s.checkResult = txn.Check(txns, txn.Options{Level: s.Level, Rewrites: true}).Result
-		return nil
+// explain attributes the violations in a result to a workload, and diagnoses them.
+func (s *Session) explain(t *traffic, result *checker.Result) {
+	for i := range result.Violations {
+		v := &result.Violations[i]
+		v.Workload = t.Load.Name
+		if s.Reads != "" || t.Load.Transactions {
+			continue // anomalies depend on the consistency model, and package txn names its own
+		}
+		// Replace the checker's generic reason with the diagnosis.
+		generic := v.Message
+		checker.Explain(v, t.history)
+		if at := slices.Index(result.Reasons, generic); at >= 0 {
+			result.Reasons[at] = v.Title()
+		}
 	}
-	if m := objects.ByName(s.Load.Model); m != nil {
-		if used := objects.For(s.history); used != nil && !slices.Contains(m.Kinds, used.Kinds[0]) {
+}
+
+// checkTraffic passes a workload's history to the checker that it requires: that of transactions,
+// of an object model, or of registers.
+func (s *Session) checkTraffic(t *traffic) (checker.Result, error) {
+	opts := checker.Options{Engine: s.Engine}
+	if t.Load.Transactions {
+		txns := txn.FromOperations(t.history)
+		return txn.Check(txns, txn.Options{Level: s.Level, Rewrites: true}).Result, nil
+	}
+	if m := objects.ByName(t.Load.Model); m != nil {
+		if used := objects.For(t.history); used != nil && !slices.Contains(m.Kinds, used.Kinds[0]) {
 			m = used // the workload chose other operations for this client
 		}
-		s.checkResult, err = m.Check(s.history, "", opts)
-		return err
+		return m.Check(t.history, "", opts)
 	}
 	opts.Reads = s.Reads
 	// A history with revisions is first checked as plain registers, unless it has requests that
 	// only package revision understands.
-	ops := revision.FromHistory(s.history)
-	s.checkResult.Verdict = checker.OK
+	ops := revision.FromHistory(t.history)
+	result := checker.Result{Verdict: checker.OK}
 	if !revision.Detailed(ops) {
-		s.checkResult = checker.Check(s.history, opts)
+		result = checker.Check(t.history, opts)
 	}
-	if ops != nil && s.Reads == "" && s.checkResult.Verdict == checker.OK {
-		s.checkResult = revision.Check(ops, revision.Store, opts)
+	if ops != nil && s.Reads == "" && result.Verdict == checker.OK {
+		result = revision.Check(ops, revision.Store, opts)
 	}
-	return nil
+	return result, nil
 }
 
 // Add merges results into the run's verdict, keeping the worst, and appends their reasons.

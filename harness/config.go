@@ -25,6 +25,9 @@ type Config struct {
 	Options map[string]string `json:"options,omitempty"`
 	// Workload is the name of one of workloads.All. The default is register.
 	Workload string `json:"workload"`
+	// Companions names workloads that run on the same cluster, each with Clients clients and a history
+	// of its own. The faults and the system's settings depend only on Workload.
+	Companions []string `json:"companions,omitempty"`
 	// Nemesis is a comma-separated list of fault families, "all" or "none". The default is all,
 	// which selects the families that the system supports.
 	Nemesis string `json:"nemesis"`
@@ -57,6 +60,9 @@ type Config struct {
 	// SetupOnly ends the run once the system is ready and, if it is a SetupChecker, has checked its
 	// setup.
 	SetupOnly bool `json:"setup_only,omitempty"`
+	// Survey marks a run that measures the code that its workload reaches. It has no generated
+	// operations, and a simulated server has the first choice of each setting.
+	Survey bool `json:"survey,omitempty"`
 	// StartTimeout is how long the system may take to become ready; 0 selects DefaultStartTimeout.
 	// If it exceeds RecoveryTimeout, it also replaces that, because a recovery restarts nodes.
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`
@@ -156,6 +162,7 @@ func (c Config) Args() (args []string) {
 		}
 	}
 	add("workload", c.Workload, nil)
+	add("with", strings.Join(c.Companions, ","), "")
 	add("seed", c.Seed, nil)
 	add("seeds", 1, nil)
 	add("nemesis", c.Nemesis, nil)
@@ -186,7 +193,7 @@ func (c Config) check() error {
 	case c.Clients < 0 || c.Clients > ClientsMax:
 		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, ClientsMax)
 	}
-	if _, err := workloads.ByName(c.Workload); err != nil {
+	if _, err := c.Loads(); err != nil {
 		return err
 	}
 	if _, err := nemesis.ParseFamilies(c.Nemesis); err != nil {

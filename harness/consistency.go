@@ -25,7 +25,7 @@ func (c *Config) resolveConsistency(load workloads.Workload) (level txn.Level, e
 		return level, fmt.Errorf("reads %q: only supported by `ordeal check`, for recorded histories", c.Reads)
 	}
 	if c.Reads != "" && load.Model != "" {
-		return level, fmt.Errorf("reads %q: applies only to registers, and workload %s has none", c.Reads, c.Workload)
+		return level, fmt.Errorf("reads %q: applies only to registers, and workload %s has none", c.Reads, load.Name)
 	}
 
 	// The user's choice overrides the level that the system declares.

@@ -14,7 +14,7 @@ import (
 // journal writes the history of a real-time run incrementally, so that it survives if the process
 // is killed. Each operation is one line. An operation that is still open when written stays
 // indeterminate in the journal, which is imprecise but sound. The complete history replaces the
-// journal when the run ends.
+// journal when the run ends. The journal covers only the main workload.
 type journal struct {
 	// file is HistoryFile in the run's directory.
 	file *os.File
@@ -33,9 +33,10 @@ type journal struct {
 // journalInterval is the interval between journal writes.
 const journalInterval = 250 * time.Millisecond
 
-// openJournal creates the journal in the run's directory, if there is one.
+// openJournal creates the journal in the run's directory, if there is one. A directory that the
+// caller has yet to complete is of no use after a kill, so it gets none.
 func (s *Session) openJournal() error {
-	if s.Out == "" {
+	if s.Out == "" || s.DeferReport {
 		return nil
 	}
 	f, err := os.Create(filepath.Join(s.Out, HistoryFile))

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -45,12 +46,17 @@ func (c Config) matchKnown(lines ...string) (entries []string) {
 // classify returns the entries of Known that match a violation, and whether the system documents
 // it.
 func (s *Session) classify(v checker.Violation) (entries []string, documented bool) {
-	lines := []string{s.detectedBy(&v), failureName(v), failureName(v) + " in " + s.Workload, v.Title(), v.Message}
+	lines := []string{s.detectedBy(&v), failureName(v), s.nameInWorkload(v), v.Title(), v.Message}
 	if d, ok := s.System.(Documenter); ok && d.Documented(failureName(v), v.Message) != "" {
 		lines = append(lines, KnownDocumented)
 		documented = true
 	}
 	return s.matchKnown(lines...), documented
+}
+
+// nameInWorkload returns a name such as "stale read in register".
+func (s *Session) nameInWorkload(v checker.Violation) string {
+	return failureName(v) + " in " + cmp.Or(v.Workload, s.Workload)
 }
 
 // isKnown reports whether a violation is listed or documented.
@@ -65,7 +71,7 @@ func (s *Session) knownName(v checker.Violation) string {
 		return s.detectedBy(&v)
 	}
 	if v.Anomaly == "" && len(v.Ops) > 0 { // only the workload distinguishes it
-		return failureName(v) + " in " + s.Workload
+		return s.nameInWorkload(v)
 	}
 	return failureName(v)
 }

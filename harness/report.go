@@ -29,7 +29,7 @@ func (s *Session) writeResults(sum *Summary) error {
 		errs = append(errs, s.writeFile(CrashFile, s.Notes))
 	}
 	err := ReplaceFile(filepath.Join(s.Out, HistoryFile), func(w io.Writer) error {
-		return checker.WriteJSONL(w, s.history)
+		return checker.WriteJSONL(w, s.reported().history)
 	})
 	errs = append(errs, err)
 
@@ -70,16 +70,17 @@ func (s *Session) completePage(sum *Summary) report.Data {
 
 // Page returns the system-independent report data. A Reporter fills in the rest.
 func (s *Session) Page() report.Data {
+	t := s.reported()
 	d := report.Data{
-		Workload:     s.Load.Name,
+		Workload:     t.Load.Name,
 		Verdict:      s.verdict,
 		Reasons:      s.reasons,
-		Violations:   s.Failures(),
+		Violations:   s.reportedFailures(),
 		Checked:      s.CheckCounts(),
 		Virtual:      s.Runtime.Now().Sub(0),
-		History:      s.history,
+		History:      t.history,
 		Explained:    FormatCounts(s.explained),
-		Linearizable: !s.Load.Transactions && s.Reads == "" && objects.ByName(s.Load.Model) == nil,
+		Linearizable: !t.Load.Transactions && s.Reads == "" && objects.ByName(t.Load.Model) == nil,
 	}
 	if len(d.Violations) > 0 {
 		d.Cause = s.cause(d.Violations)

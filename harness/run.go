@@ -52,8 +52,7 @@ func (s *Session) Prepare() (err error) {
 	if err := cmp.Or(s.checkSystem(), s.check()); err != nil {
 		return Usagef("%w", err)
 	}
-	s.Load, _ = workloads.ByName(s.Workload) // check has reported the error
-	if s.Level, err = s.resolveConsistency(s.Load); err != nil {
+	if err := s.prepareTraffic(); err != nil {
 		return Usagef("%w", err)
 	}
 	if s.Wall {
@@ -174,7 +173,7 @@ func NewSession(c Config) *Session {
 		Config:    c,
 		original:  c,
 		NodeIDs:   defaultNodeIDs,
-		Keys:      workloads.NewKeySet(),
+		traffic:   traffic{Keys: workloads.NewKeySet()},
 		verdict:   checker.OK,
 		startTime: startWall(),
 		FaultRand: rand.New(rand.NewPCG(seed, scheduleStream)),
@@ -214,7 +213,9 @@ func (s *Session) Play() {
 		}
 	}
 	s.StartClients()
-	s.startOperations()
+	if !s.Survey {
+		s.startOperations()
+	}
 	s.enterPhase(ClientsStarted)
 	s.stoppedEarly = s.InjectFaults(func() bool {
 		return s.setupError() != nil || (s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop())

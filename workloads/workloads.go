@@ -49,6 +49,10 @@ type Workload struct {
 	// Lease is the duration of the leases that clients hold, or 0. A fault must last longer to have
 	// an effect.
 	Lease time.Duration
+	// Paced is set if the clients limit their own rate.
+	Paced bool
+	// domain is the state that no other workload of the run may use.
+	domain domain
 	// initialBuckets returns the buckets that clients use first.
 	initialBuckets func(Knobs) []int
 	// needs lists the interfaces that the client must implement in addition to KV.
@@ -81,6 +85,7 @@ func All() []Workload {
 			Setup:          scanSetup,
 			Client:         scan,
 			initialBuckets: windowBuckets,
+			domain:         allDomains,
 			needs:          []capability{rangesCapability},
 		},
 		{Name: "churn", Client: churn, initialBuckets: churnBuckets},
@@ -108,15 +113,27 @@ func All() []Workload {
 			Final:     finalQueue,
 			FinalWait: drainPollsUncounted * drainPollInterval,
 			Model:     "work-queue",
+			Paced:     true,
+			domain:    queueDomain,
 			needs:     []capability{queuesCapability},
 		},
-		{Name: "stream", Client: streams, Final: finalStream, Model: "stream", needs: []capability{streamsCapability}},
+		{
+			Name:   "stream",
+			Client: streams,
+			Final:  finalStream,
+			Model:  "stream",
+			Paced:  true,
+			domain: streamDomain,
+			needs:  []capability{streamsCapability},
+		},
 		{
 			Name:   "watch",
 			Setup:  watchSetup,
 			Client: watches,
 			Final:  finalWatch,
 			Model:  "stream",
+			Paced:  true,
+			domain: historyDomain,
 			needs:  []capability{watchesCapability},
 		},
 		{
@@ -125,6 +142,8 @@ func All() []Workload {
 			Final:  finalLock,
 			Model:  "mutex",
 			Lease:  lockTTL,
+			Paced:  true,
+			domain: lockDomain,
 			needs:  []capability{locksCapability},
 		},
 		{
@@ -132,6 +151,7 @@ func All() []Workload {
 			Client: revisions,
 			Final:  finalRevision,
 			Model:  "revisions",
+			domain: historyDomain,
 			needs:  []capability{requestsCapability},
 		},
 	}
@@ -141,7 +161,7 @@ func All() []Workload {
 func Names() []string { return namesOf(func(Workload) bool { return true }) }
 
 // ForStore returns the names of the workloads that Ordeal's own store can run.
-func ForStore() []string { return namesOf(func(w Workload) bool { return w.Final == nil }) }
+func ForStore() []string { return namesOf(Workload.IsKeyValue) }
 
 // Defaults returns the names of the default workloads. They exercise all operations of the store,
 // whereas lists, sets and counters use only two.
@@ -347,6 +367,13 @@ func (d *opMix) selects(pct int) bool {
 	return hit
 }
 
+// Attempts on a key are spaced by a fraction of the time for which it has been unreadable. A system
+// that refuses requests at once would otherwise receive thousands of them.
+const (
+	finalBackoffDivisor = 2
+	finalIntervalMax    = time.Second
+)
+
 // FinalReads reads keys one by one, retrying each until it succeeds, for at most Knobs.FinalWithin
 // in total. It returns the keys that it could not read. Call it at the end of a run after all
 // faults have healed, when an unreadable key is a failure.
@@ -357,6 +384,7 @@ func FinalReads(c *Ctx, keys []string) (unread []string) {
 		final = func(c *Ctx, key string) bool { return c.get(key).known }
 	}
 	for i, key := range keys {
+		first := c.Proc.Now()
 		for {
 			began := c.Proc.Now()
 			if final(c, key) {
@@ -365,8 +393,9 @@ func FinalReads(c *Ctx, keys []string) (unread []string) {
 			if c.Proc.Now() >= deadline {
 				return keys[i:]
 			}
-			if c.Proc.Now().Sub(began) < instantPause {
-				c.Proc.Sleep(instantPause)
+			interval := min(max(instantPause, began.Sub(first)/finalBackoffDivisor), finalIntervalMax)
+			if c.Proc.Now().Sub(began) < interval {
+				c.Proc.Sleep(interval)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync" //tidy:sync runs are performed in parallel, each in a world of its own
 	"time"
 
@@ -51,6 +52,10 @@ type Driver struct {
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
+	// Surveys is set if runs may have Summary.Entered, by which an open-ended search allocates them.
+	Surveys bool
+	// SharesCluster is set if the system supports companions, which an open-ended search then adds.
+	SharesCluster bool
 
 	// Executor performs the runs, one per processor at a time. If it is nil, they are performed
 	// in this process, one after another. Close closes it if it is an io.Closer.
@@ -74,10 +79,8 @@ type Driver struct {
 	interrupted <-chan struct{}
 	// recorded is the run that -replay names.
 	recorded *harness.Summary
-	// listedKinds holds the kinds of listed failures that a search has seen.
-	listedKinds []string
-	// favored has, for each of listedKinds, the workload that first showed it.
-	favored []string
+	// shares is nil if all workloads get the same seeds, without chosen companions.
+	shares allocation
 }
 
 // Close releases the Executor.
@@ -102,42 +105,36 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 }
 
 // Configs yields the runs that the flags select, until the -for duration has elapsed. It
-// interleaves the workloads, so that a bug that only one of them finds is found early. Each round
-// has one seed of each workload, plus its extra seeds. With -workload=register,scan -seeds=2, the
-// order is register-1, scan-1, register-2, scan-2.
+// interleaves the workloads, so that a bug that only one of them finds is found early. With
+// -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
+// open-ended search, some workloads get more seeds than others; see allocate.
 func (d *Driver) Configs(yield func(harness.Config) bool) {
 	began := time.Now()
+	names := d.Workloads()
 	// used counts the seeds that each workload has had.
-	used := map[string]uint64{}
+	used := make([]uint64, len(names))
 	expired := func() bool {
 		// A limit that the user has not chosen must not leave a workload untested.
-		incomplete := d.SearchesByDefault() && len(used) < len(d.Workloads())
+		incomplete := d.SearchesByDefault() && slices.Contains(used, 0)
 		return d.For > 0 && time.Since(began) >= d.For && !incomplete
 	}
-	for range d.Seeds {
-		for _, workload := range d.Workloads() {
-			for range 1 + d.extraSeeds(workload) {
-				seed := d.Seed + used[workload]
-				used[workload]++
-				for n := range d.Repetitions {
-					if !yield(d.repetition(workload, seed, n)) || expired() {
-						return
-					}
-				}
+	for turn := range d.Seeds * len(names) {
+		i := turn % len(names)
+		if d.shares != nil {
+			i = d.shares.next(used)
+		}
+		seed := d.Seed + used[i]
+		used[i]++
+		for n := range d.Repetitions {
+			c := d.repetition(names[i], seed, n)
+			if d.shares != nil && d.SharesCluster && !IsSet(d.FlagSet, "with") {
+				c.Companions = d.shares.companions(d.loads(), i, seed)
+			}
+			if !yield(c) || expired() {
+				return
 			}
 		}
 	}
-}
-
-// extraSeeds returns the number of additional seeds that a workload gets in each round; see
-// favorWorkload.
-func (d *Driver) extraSeeds(workload string) (extra int) {
-	for _, w := range d.favored {
-		if w == workload {
-			extra++
-		}
-	}
-	return min(extra, extraSeedsMax)
 }
 
 // repetition returns the configuration of run n of a seed, counting from 0. Each run after the

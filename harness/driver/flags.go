@@ -85,7 +85,7 @@ var commonFlags = []flagGroup{
 	},
 	{
 		title: "Advanced run options",
-		names: []string{"schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"},
+		names: []string{"with", "schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"},
 	},
 }
 
@@ -165,6 +165,12 @@ func (d *Driver) defineOutputFlags(fs *flag.FlagSet) {
 
 // defineAdvancedFlags defines the run options that most users do not need.
 func (d *Driver) defineAdvancedFlags(fs *flag.FlagSet) {
+	fs.Func("with", "comma-separated `names` of workloads that share the cluster of each run; "+
+		"an open-ended search chooses them unless this is set, even to nothing",
+		func(list string) error {
+			d.Companions = strings.Fields(strings.ReplaceAll(list, ",", " "))
+			return nil
+		})
 	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule",
 		"read the fault schedule from this `file`, such as the schedule.txt of an earlier run")
 	DefineFlag(fs, "second-seed", d.SecondSeed,
@@ -260,7 +266,7 @@ func (d *Driver) checkFlags() error {
 		d.For = d.DefaultSearch
 		d.UntilFail = true
 	}
-	if (d.UntilFail || d.For > 0) && !IsSet(fs, "seeds") {
+	if d.IsOpenEnded() {
 		// Use as many seeds as fit without an overflow of the last one.
 		d.Seeds = int(min(SeedsMax-1, math.MaxUint64-d.Seed)) + 1
 	}
@@ -289,6 +295,7 @@ func (d *Driver) checkFlags() error {
 			commonExcept("replay", "shrink", "repeat", "json", "v")...),
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
+		RejectFlags(fs, !d.SharesCluster, "to this system, which does not declare `shared: true`", "with"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),
 		RejectFlags(fs, d.JSON && d.ShrinkBudget > 0, "with -json", "shrink"),
 		RejectFlags(fs, d.Out == "", "with an empty -out", "keep"),
@@ -309,8 +316,11 @@ func (d *Driver) CheckWorkloads() error {
 		if err != nil {
 			return fmt.Errorf("-workload=%s: %w", d.Workload, err)
 		}
+		if _, err := d.ConfigFor(name, d.Seed).Loads(); err != nil {
+			return fmt.Errorf("-with=%s: %w", strings.Join(d.Companions, ","), err)
+		}
 		transactions = transactions || load.Transactions
-		keyValue = keyValue || load.Final == nil
+		keyValue = keyValue || load.IsKeyValue()
 	}
 
 	return cmp.Or(

@@ -3,8 +3,6 @@ package driver_test
 import (
 	"context"
 	"path/filepath"
-	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,25 +47,4 @@ FAIL 1× register seed 5`)
 		code, _, _ = executor.main(t, "-known=old", "-shrink=0", args)
 		require.Equal(t, want, code, args)
 	}
-}
-
-func TestSearchFavorsWorkloadWithManyFailures(t *testing.T) {
-	t.Parallel()
-	var scans atomic.Uint64
-	executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
-		if c.Workload == "scan" {
-			scans.Add(1)
-			s.Verdict = checker.FAIL
-			s.Kind = "old"
-			s.Kind += strings.Repeat("er", int(c.Seed%4))
-			s.Known = harness.KnownListed
-		} else if c.Seed == 20 {
-			s.Verdict = checker.FAIL
-			s.Kind = "new"
-		}
-		return nil
-	})
-	code, _, _ := executor.main(t, "-workload=register,scan", "-until-fail", "-known=^old", "-shrink=0", "-keep=0")
-	require.Equal(t, driver.ExitFail, code)
-	require.Greater(t, scans.Load(), uint64(50), "four kinds of failure add four seeds to each round")
 }

@@ -48,6 +48,17 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 		return d.finishSearch(ctx, r, err)
 	}
 
+	failed, err := d.allocate(ctx)
+	if err != nil {
+		return "", err
+	}
+	if failed != nil {
+		if err := d.addRun(ctx, r, failed); err != nil || d.UntilFail {
+			d.Console.Done()
+			return d.finishSearch(ctx, r, err)
+		}
+	}
+
 	var reportErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
 		d.Configs(func(c harness.Config) bool {
@@ -78,12 +89,7 @@ func (d *Driver) failWithoutFaults(ctx context.Context) (failed *harness.Summary
 	}
 	var configs []harness.Config
 	for _, workload := range d.Workloads() {
-		c := d.ConfigFor(workload, d.Seed).WithSchedule("")
-		c.Duration = min(c.Duration, d.Baseline)
-		c.FailedOnly = true
-		if c.Out != "" {
-			c.Out += "-no-faults"
-		}
+		c := d.withoutFaults(workload, d.Baseline, "-no-faults")
 		if err := d.preserveFailure(c.Out); err != nil {
 			return nil, err
 		}
@@ -97,6 +103,18 @@ func (d *Driver) failWithoutFaults(ctx context.Context) (failed *harness.Summary
 		return failed == nil
 	})
 	return failed, err
+}
+
+// withoutFaults returns a run of the first seed without faults that lasts at most limit. Its
+// directory has the suffix, and is kept only if the run is not OK.
+func (d *Driver) withoutFaults(workload string, limit time.Duration, suffix string) harness.Config {
+	c := d.ConfigFor(workload, d.Seed).WithSchedule("")
+	c.Duration = min(c.Duration, limit)
+	c.FailedOnly = true
+	if c.Out != "" {
+		c.Out += suffix
+	}
+	return c
 }
 
 // searchResults accumulates the runs of a search.
@@ -145,7 +163,6 @@ func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summar
 		}
 	}
 	r.unlisted.Add(&harness.Summary{Verdict: verdict})
-	d.favorWorkload(s)
 	if s.RunDir != "" {
 		r.kept++
 	}
@@ -205,20 +222,6 @@ func (d *Driver) describeFiles(t *Tally, failures Failures, kept int) (lines []s
 		lines = append(lines, "coverage: "+filepath.Join(d.Out, harness.CoveragePage))
 	}
 	return lines
-}
-
-// extraSeedsMax bounds the additional seeds of a workload in each round.
-const extraSeedsMax = 6
-
-// favorWorkload gives a run's workload one more seed per round if the run has a new kind of listed
-// failure. Bugs cluster, so a search that passes over known failures spends more time on the part
-// of the API that has many. A search for a fixed number of seeds is not affected.
-func (d *Driver) favorWorkload(s *harness.Summary) {
-	openEnded := d.UntilFail && !IsSet(d.FlagSet, "seeds")
-	if openEnded && s.Known == harness.KnownListed && !slices.Contains(d.listedKinds, s.Kind) {
-		d.listedKinds = append(d.listedKinds, s.Kind)
-		d.favored = append(d.favored, s.Workload)
-	}
 }
 
 // PrintRun prints a summary if -json or -v is set. It first clears the status line, which would

@@ -44,6 +44,7 @@ func (s *shrinker) passes() []pass {
 	smallestSystems := func(int) []candidate { return s.inSmallestSystems(s.copyOfBest()) }
 	return []pass{
 		{parts: fixedParts(1), smaller: s.truncatedAtFailure, seeds: 1},
+		{parts: func() int { return len(s.best.Companions) }, smaller: s.fewerCompanions, seeds: defaultSeeds},
 		{parts: fixedParts(1), smaller: s.withoutIneffective, seeds: 1},
 		{parts: fixedParts(1), smaller: smallestSystems, seeds: 1},
 		{parts: fixedParts(2), smaller: s.fewerClients, seeds: manySeeds},
@@ -211,6 +212,17 @@ func (s *shrinker) fewerFaults(n int) (all []candidate) {
 		end := min(at+n, len(s.best.faults))
 		all = append(all, s.with(func(c *candidate) {
 			c.faults = slices.Delete(c.faults, at, end)
+		}))
+	}
+	return all
+}
+
+// fewerCompanions returns runs with n consecutive companions removed. The main workload stays,
+// because it determines the system's settings.
+func (s *shrinker) fewerCompanions(n int) (all []candidate) {
+	for at := 0; at+n <= len(s.best.Companions); at++ {
+		all = append(all, s.with(func(c *candidate) {
+			c.Companions = slices.Delete(slices.Clone(c.Companions), at, at+n)
 		}))
 	}
 	return all

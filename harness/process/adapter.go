@@ -210,6 +210,9 @@ type Defaults struct {
 	Check bool
 	// ClientProgram is set if the workloads of the client depend on Inspector.Operations.
 	ClientProgram bool
+	// SharesCluster is set if several workloads may run on one cluster. Node.Workload names only the
+	// main one, so neither the setup nor the generated operations may depend on it.
+	SharesCluster bool
 	// RealTime, if not "", is the reason why simulated time need not be tried.
 	RealTime string
 	// Known holds entries of harness.Config.Known, to which -known adds.

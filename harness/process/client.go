@@ -122,6 +122,9 @@ func (c *command) chooseWorkloads(d *driver.Driver) error {
 		return errors.New("the client's operations suffice for no workload: it needs get and put, " +
 			"or the operations of queues, streams, watches or locks")
 	}
+	if c.searchesAllWorkloads(d) {
+		d.Workload = "all"
+	}
 	if !driver.IsSet(c.flags, "workload") && d.Workload == harness.DefaultWorkload {
 		names := workloads.Select(d.Workload)
 		if _, declares := conn.(workloads.Partial); declares {
@@ -145,6 +148,15 @@ func (c *command) chooseWorkloads(d *driver.Driver) error {
 		}
 	}
 	return nil
+}
+
+// searchesAllWorkloads reports whether the default of -workload is "all". That holds for an
+// open-ended search in simulated time, unless a flag concerns only registers. It does not hold for a
+// user's file, whose server may implement only a part of its client's protocol.
+func (c *command) searchesAllWorkloads(d *driver.Driver) bool {
+	isSet := func(name string) bool { return driver.IsSet(c.flags, name) }
+	restricted := slices.ContainsFunc([]string{"workload", "with", "read", "reads"}, isSet)
+	return c.simulated && d.IsOpenEnded() && !c.defaults.Check && !restricted
 }
 
 // onePerInterface removes all but the first of the workloads that need only workloads.KV. The result

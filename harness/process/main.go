@@ -169,6 +169,7 @@ func NewDriver(a Adapter, in Invocation) *driver.Driver {
 		StartTimeout: c.defaults.StartTimeout,
 	})
 	d.DefaultSearch = searchDefault
+	d.SharesCluster = c.defaults.SharesCluster
 	d.ChoosesWorkload = c.defaults.ClientProgram
 	// These flags are defined after the driver's, so that they are not recorded.
 	c.flags.BoolVar(&c.cover, "cover", false,

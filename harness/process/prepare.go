@@ -142,6 +142,7 @@ func (c *command) recordVersion(d *driver.Driver, requested string) {
 func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	c.Settings.Simulated = c.simulated
 	d.Wall = !c.simulated || c.dryRun
+	d.Surveys = !d.Wall && c.Upgrade == nil // a run without faults would not upgrade
 	switch {
 	case !c.simulated:
 		c.selectFeatures(box.Features)

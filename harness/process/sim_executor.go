@@ -267,9 +267,16 @@ func (s *simulator) plan(t harness.Config) runPlan {
 	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
 	fixedRate := t.Knobs.Rate != 0
 	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"
+	settings := s.Settings
+	if t.Survey {
+		settings.Tunables = slices.Clone(settings.Tunables)
+		for i, tunable := range settings.Tunables {
+			settings.Tunables[i].Choices = tunable.Choices[:1]
+		}
+	}
 	return runPlan{
 		Config:   t,
-		Settings: s.Settings,
+		Settings: settings,
 		Upgrade:  s.Upgrade,
 		Nodes:    s.Nodes,
 		Timeout:  s.Timeout,

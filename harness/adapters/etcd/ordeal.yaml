@@ -1,6 +1,7 @@
 # The system of `ordeal test etcd`. Package etcd adds membership changes.
 build: {module: go.etcd.io/etcd/server/v3@v3.7.4}
 bin: etcd
+shared: true
 start: >
   $BIN --name $NAME --data-dir $DIR/data
   --listen-client-urls http://$HOST:2379 --advertise-client-urls http://$ADDR:2379

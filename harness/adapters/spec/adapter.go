@@ -65,6 +65,7 @@ func (a *Adapter) Defaults() process.Defaults {
 		Check:         !a.embedded,
 		ClientProgram: a.clientProgram != nil,
 		Known:         a.file.Known,
+		SharesCluster: a.file.Shared,
 	}
 	for _, n := range a.exampleNodes() {
 		s := a.serviceOf(n)

@@ -60,6 +60,8 @@ type file struct {
 	Reached map[string]string `yaml:"reached"`
 	// Known lists the known failures, in the syntax of harness.CompileKnown.
 	Known list `yaml:"known"`
+	// Shared lets several workloads run on one cluster.
+	Shared bool `yaml:"shared"`
 	// Tolerates lists the damage to its files that the server claims to survive.
 	Tolerates process.Tolerances `yaml:"tolerates"`
 	// Rollback specifies when a node may return to the old version during an upgrade.
