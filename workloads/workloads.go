@@ -282,6 +282,8 @@ type Ctx struct {
 	Pace *RateLimiter
 	// Burst, if not nil, concentrates the operations of all clients around the faults.
 	Burst *Burst
+	// Throttle, if not nil, returns the longest additional pause before the next operation.
+	Throttle func() time.Duration
 	// Hold, if not nil, lets a fault pause some of the clients.
 	Hold *Hold
 	// Model is Workload.Model.
@@ -309,6 +311,7 @@ func (c *Ctx) loop(step func()) {
 	for !c.Stop() {
 		c.sharedPause()
 		c.waitForBurst()
+		c.throttle()
 		if c.stepIfHeld() {
 			continue
 		}
@@ -325,6 +328,16 @@ func (c *Ctx) loop(step func()) {
 		if c.Proc.Now() == began {
 			c.Proc.Sleep(instantPause)
 		}
+	}
+}
+
+// throttle pauses the client for a random part of the time that Throttle returns.
+func (c *Ctx) throttle() {
+	if c.Throttle == nil {
+		return
+	}
+	if limit := c.Throttle(); limit > 0 {
+		c.Proc.Sleep(c.randomDuration(limit))
 	}
 }
 

@@ -19,9 +19,13 @@ import (
 // without one.
 const ShortWait = 100 * time.Millisecond
 
-// errorPause is how long a client waits after an error, so that a down node does not flood the
-// history with failures.
-const errorPause = 20 * time.Millisecond
+// A client waits after an error, so that a down node does not flood the history with failures. The
+// pause is a fraction of the time for which its requests have been failing, within bounds.
+const (
+	errorPause        = 20 * time.Millisecond
+	errorPauseMax     = 200 * time.Millisecond
+	errorPauseDivisor = 16
+)
 
 // client is the workloads.Wrapper around an adapter's Client.
 //
@@ -39,6 +43,8 @@ type client struct {
 	proc world.Proc
 	// node is the store that the client dials. It never changes.
 	node *Node
+	// failingSince is the time of the first of the current series of errors, or 0.
+	failingSince world.Time
 }
 
 var _ workloads.Wrapper = (*client)(nil)
@@ -71,9 +77,13 @@ func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, e
 			return err
 		})
 	})
-	if err != nil && !errors.Is(err, workloads.ErrUnconfirmed) {
-		c.proc.Sleep(errorPause)
+	if err == nil || errors.Is(err, workloads.ErrUnconfirmed) {
+		c.failingSince = 0
+		return err
 	}
+	c.failingSince = cmp.Or(c.failingSince, c.proc.Now())
+	pause := c.proc.Now().Sub(c.failingSince) / errorPauseDivisor
+	c.proc.Sleep(min(max(errorPause, pause), errorPauseMax))
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ordeal/harness/internal/network"
@@ -27,7 +28,7 @@ type Node struct {
 	// Settings includes the values that the run's seed has chosen. After an upgrade of the node,
 	// Adapter.Command sees the settings of the new version.
 	Settings Settings
-	// Workload is the name of the run's workload, or "" if clients may use any interface.
+	// Workload is the name of the run's main workload, or "" if clients may use any interface.
 	Workload string
 
 	// adapter is nil for a node that no System runs.
@@ -40,6 +41,8 @@ type Node struct {
 	member *membership
 	// past is nil for a node that no System runs.
 	past func() Past
+	// poller holds the client that PollClient keeps. It is nil for a node that no System runs.
+	poller *atomic.Pointer[Client]
 	// runsServer is set if the node's executable is Settings.Bin.
 	runsServer bool
 	// clients is shared by the nodes of a run.

@@ -323,9 +323,9 @@ func (p transfer) Transfer(ctx context.Context, from, to *process.Node) error {
 	return process.WithClient(ctx, p.a, from, func(c process.Transfer) error { return c.Transfer(ctx, from, to) })
 }
 
-// Leads implements process.LeaderReporter with a new client of n.
+// Leads implements process.LeaderReporter with a client of n.
 func (p leader) Leads(ctx context.Context, n *process.Node) (leads bool, err error) {
-	err = process.WithClient(ctx, p.a, n, func(c process.LeaderReporter) (err error) {
+	err = process.PollClient(ctx, p.a, n, func(c process.LeaderReporter) (err error) {
 		leads, err = c.Leads(ctx, n)
 		return err
 	})
