@@ -140,6 +140,7 @@ func (s *simulator) simulate(
 	ctx context.Context, w *simproc.World, p runPlan, dir string,
 ) (console string, err error) {
 	host := newSimulationHost(w, s)
+	host.pauses = p.Pauses
 	host.seed = p.worldSeed()
 	host.blocksPath, err = createBlocksFile(dir)
 	if err != nil {
@@ -268,7 +269,9 @@ func (s *simulator) plan(t harness.Config) runPlan {
 	fixedRate := t.Knobs.Rate != 0
 	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"
 	settings := s.Settings
+	pauses := s.pauses
 	if t.Survey {
+		pauses = 0 // they lead into the code for slow requests, whatever the workload
 		settings.Tunables = slices.Clone(settings.Tunables)
 		for i, tunable := range settings.Tunables {
 			settings.Tunables[i].Choices = tunable.Choices[:1]
@@ -280,6 +283,6 @@ func (s *simulator) plan(t harness.Config) runPlan {
 		Upgrade:  s.Upgrade,
 		Nodes:    s.Nodes,
 		Timeout:  s.Timeout,
-		Pauses:   s.pauses,
+		Pauses:   pauses,
 	}
 }

@@ -28,6 +28,8 @@ type simulationHost struct {
 	port int
 	// seed seeds the harness process's random numbers.
 	seed uint64
+	// pauses is the run's own value of simulator.pauses.
+	pauses int
 	// blocksPath is the path of the run's blocksFile.
 	blocksPath string
 	// started is set once a process of the system has been started.
