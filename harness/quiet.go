@@ -38,7 +38,8 @@ type QuietFaults struct {
 }
 
 const (
-	// quietTimeout bounds EndOperations and CheckQuiet, whose steps have bounds of their own.
+	// quietTimeout bounds EndOperations, CompareReplicas and CheckQuiet, whose steps have bounds of
+	// their own.
 	quietTimeout = 15 * time.Minute
 	// One run in quietUpgradeOdds upgrades the quiet system, instead of doing so during the faults.
 	quietUpgradeOdds = 3
@@ -66,6 +67,11 @@ func (s *Session) postponeUpgrade() {
 	if others := slices.DeleteFunc(slices.Clone(s.Schedule), isUpgrade); len(others) > 0 {
 		s.Schedule = others
 	}
+}
+
+// hasPostponedUpgrade reports whether checkQuiet performs the run's upgrade.
+func (s *Session) hasPostponedUpgrade() bool {
+	return s.canUpgradeQuietly() && !s.Schedule.HasUpgrade()
 }
 
 // startOperations starts the operations of an Operated system.
@@ -100,7 +106,7 @@ func (s *Session) checkQuiet(restored bool) {
 	if !ok || s.verdict == checker.FAIL {
 		return
 	}
-	postponed := s.canUpgradeQuietly() && !s.Schedule.HasUpgrade()
+	postponed := s.hasPostponedUpgrade()
 	allowed := QuietFaults{
 		Restart:  s.requests("kill") || s.requests("restart"),
 		Replace:  s.requests("replace-member"),

@@ -235,9 +235,14 @@ func (s *Session) Play() {
 	if !s.enterPhase(Drained) {
 		return
 	}
+	if s.hasPostponedUpgrade() {
+		s.checkQuiet(restored) // the final reads must test the new version
+	}
 	s.FinalReads()
 	s.compareReplicas(s.System)
-	s.checkQuiet(restored)
+	if !s.hasPostponedUpgrade() {
+		s.checkQuiet(restored)
+	}
 	s.enterPhase(Quiescent)
 }
 

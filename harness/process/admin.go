@@ -95,6 +95,9 @@ func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, workloads.ErrNoEffect) && !m.removed.Load() {
+		return err // the node is still an intact member
+	}
 	s.sys.data.watch(m)
 	if m.removed.Load() {
 		// Removing the leader leaves the cluster without one for a while, so the addition is

@@ -285,13 +285,16 @@ func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, asse
 	}
 	all = append(all, s.alarms()...)
 
+	disturbedAt := s.operations.disturbedAt.Load()
 	window := recentFaultElections * electionMax(s.cfg.Adapter)
 	for i, in := range all {
 		recent := func(f harness.Fault) bool {
 			return !isStoreRollout(f) && f.During(in.At.Add(-window), in.At)
 		}
 		unexplainedExit := in.Cause == "" && strings.HasPrefix(in.Kind, kindExit)
-		if unexplainedExit && len(s.services()) > 0 && slices.ContainsFunc(faults, recent) {
+		afterQuietFault := disturbedAt != 0 && int64(in.At) >= disturbedAt
+		afterFault := afterQuietFault || slices.ContainsFunc(faults, recent)
+		if unexplainedExit && len(s.services()) > 0 && afterFault {
 			all[i].Kind = kindExit
 			all[i].Cause = "fault in a system with services"
 		}

@@ -111,6 +111,8 @@ type operations struct {
 	generator Generator
 	// callers runs the callers during the faults.
 	callers repeater
+	// disturbedAt is the world.Time at which a quiet check has first stopped a node, or 0.
+	disturbedAt atomic.Int64
 	// unrestored is set if the latest call of restore has failed.
 	unrestored atomic.Bool
 

@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/internal/build"
 	"ordeal/harness/internal/sandbox"
+	"ordeal/nemesis"
 )
 
 // prepare builds the system's executables and enters the sandbox. It runs twice: in the process
@@ -60,6 +61,9 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	}
 	c.recordVersion(d, requested)
 	c.enableUpgrades(d)
+	if driver.IsSet(c.flags, "schedule") {
+		d.Nemesis = familiesOf(d.Schedule)
+	}
 
 	box, code, err := sandbox.Enter()
 	if box == nil {
@@ -261,4 +265,15 @@ func (c *command) buildGuest() (string, error) {
 		return "", err
 	}
 	return build.Guest(dir, env, c.status)
+}
+
+// familiesOf returns the value of -nemesis that names the families of a valid schedule. It keeps the
+// quiet checks from injecting other kinds of faults than the user has written.
+func familiesOf(schedule string) string {
+	entries, _ := nemesis.ParseSchedule(schedule) // the flag has reported the error
+	var names []string
+	for _, e := range entries {
+		names = append(names, nemesis.FamilyOf(e.Fault))
+	}
+	return cmp.Or(strings.Join(sortedSet(names), ","), "none")
 }

@@ -78,8 +78,6 @@ type quietChecks struct {
 	*operations
 	// allowed holds the faults that the checks may use.
 	allowed harness.QuietFaults
-	// disturbed is set once a check has stopped a node.
-	disturbed bool
 }
 
 // HasViews implements harness.Operated.
@@ -103,7 +101,7 @@ func (s *System) CheckQuiet(allowed harness.QuietFaults) (disturbed bool) {
 		}
 		break
 	}
-	return q.disturbed
+	return q.disturbedAt.Load() != 0
 }
 
 // choose returns the checks of the run. A search in simulated time has many runs, each of which
@@ -112,6 +110,7 @@ func (q *quietChecks) choose() (checks []func() error) {
 	s := q.sys
 	// A node with damaged files may fail, and be replaced, at any time.
 	if slices.ContainsFunc(s.stores(), func(m *machine) bool { return m.suspect.Load() }) {
+		s.findings.warn("the quiet system was not checked, because a node may still need a repair")
 		return nil
 	}
 	if q.allowed.Upgrade != nil {
@@ -143,7 +142,7 @@ func (q *quietChecks) checkRestart() error {
 	if err != nil {
 		return err
 	}
-	q.disturbed = true
+	q.noteFault()
 	if q.rand.IntN(2) == 0 {
 		_, err = processes{q.sys}.StopGracefully(nemesis.NodesOf(q.sys, nemesis.RoleStore))
 	} else {
@@ -163,11 +162,15 @@ func (q *quietChecks) checkRestart() error {
 
 // checkUpgrade performs the run's rolling upgrade.
 func (q *quietChecks) checkUpgrade() error {
+	// This check precedes the final reads, which wait for the recovery otherwise.
+	if err := q.startAll("the faults"); err != nil {
+		return err
+	}
 	before, err := q.stableViews("the faults")
 	if err != nil {
 		return err
 	}
-	q.disturbed = true
+	q.noteFault()
 	if err := q.allowed.Upgrade(); err != nil {
 		return q.notRecovered("the upgrade cannot be completed", err)
 	}
@@ -181,10 +184,14 @@ func (q *quietChecks) checkUpgrade() error {
 // members.
 func (q *quietChecks) checkNewMember() error {
 	m := q.randomStore()
-	q.disturbed = true
+	q.noteFault()
+	removals := m.Removals()
 	err := retry(q.validLimit(), q.retryInterval(), func() error {
 		m.repairMu.Lock()
 		defer m.repairMu.Unlock()
+		if m.Removals() > removals && !m.removed.Load() {
+			return nil // completeReplacements was faster
+		}
 		return q.sys.replace(m)
 	})
 	q.sys.findings.count(validityProperty, 1)
@@ -230,7 +237,7 @@ func (q *quietChecks) checkOperations() error {
 // checkDegraded performs operations while one store is down, which must then catch up.
 func (q *quietChecks) checkDegraded() error {
 	down := q.randomStore()
-	q.disturbed = true
+	q.noteFault()
 	if err := down.kill(); err != nil {
 		return err
 	}
@@ -269,6 +276,8 @@ func (q *quietChecks) checkDegraded() error {
 // attempt performs an operation, and repeats it until it succeeds if it is valid. It returns nil, a
 // rejection, a *Violation or errUnknownOutcome. health describes the cluster.
 func (q *quietChecks) attempt(m *machine, op Operation, health string) error {
+	// A slow operation must not fail because Ordeal has canceled it.
+	op.Timeout = max(op.Timeout, commandTimeout, electionMax(q.sys.cfg.Adapter))
 	deadline := time.Now().Add(q.validLimit())
 	if op.Valid {
 		q.sys.findings.count(validityProperty, 1)
@@ -381,6 +390,9 @@ func (q *quietChecks) notRecovered(text string, err error) error {
 	}
 	return &Violation{Property: recoveryProperty, Message: text + ": " + cause}
 }
+
+// noteFault records that a check is about to stop a node.
+func (q *quietChecks) noteFault() { q.disturbedAt.CompareAndSwap(0, int64(q.sys.findings.now())) }
 
 // randomStore returns one of the stores.
 func (q *quietChecks) randomStore() *machine { return q.sys.stores()[q.rand.IntN(q.sys.cfg.Nodes)] }

@@ -63,6 +63,9 @@ func (c *counterSystem) Views(_ context.Context, n *Node) ([]View, error) {
 	if c.quirk == "replays its log slowly" && time.Since(c.started) < time.Second/4 {
 		clear(fields)
 	}
+	if c.quirk == "has a slow follower" && n.ID == 3 && time.Since(c.started) < 12*time.Second {
+		clear(fields)
+	}
 	return []View{{Name: "counter", Fields: fields}}, nil
 }
 
@@ -165,6 +168,7 @@ func TestQuietChecks(t *testing.T) {
 	for quirk, want := range map[string][]string{
 		"none":                      nil,
 		"replays its log slowly":    nil,
+		"has a slow follower":       nil,
 		"refuses at first":          nil,
 		"loses a response":          nil,
 		"persists nothing":          {restartProperty.Title},

@@ -52,13 +52,13 @@ const (
 const (
 	// viewsTimeout is the timeout for reading the views of one node.
 	viewsTimeout = 3 * time.Second
-	// convergenceTimeout is how long the replicas may take to converge. It starts once no replica
-	// reports that it is catching up.
+	// convergenceTimeout is how long the comparison is retried after an error.
 	convergenceTimeout = 5 * time.Second
-	// catchUpTimeout is how long such reports can postpone that start.
+	// catchUpTimeout is the additional time for a replica that differs or is catching up. A leader
+	// may back off for ten seconds from a follower that was down.
 	catchUpTimeout = 20 * time.Second
 	// viewsPauseMax bounds the pause between two comparisons, which doubles each time.
-	viewsPauseMax = time.Second
+	viewsPauseMax = 2 * time.Second
 	// quotedFieldsMax is the number of differing fields that a failure quotes.
 	quotedFieldsMax = 3
 	// quotedValueMax is the length at which a quoted value is cut.
@@ -94,7 +94,9 @@ func (s *System) awaitAgreement() (viewSet, error) {
 	deadline := began.Add(convergenceTimeout)
 	for pause := leaderWaitInterval; ; pause = min(2*pause, viewsPauseMax) {
 		views, err := readViews(source, s.Stores())
-		if errors.Is(err, harness.ErrCatchingUp) && time.Since(began) < catchUpTimeout {
+		_, differ := errors.AsType[divergedError](err)
+		lags := differ || errors.Is(err, harness.ErrCatchingUp)
+		if lags && time.Since(began) < catchUpTimeout {
 			deadline = time.Now().Add(convergenceTimeout)
 		}
 		if err == nil || time.Now().After(deadline) {

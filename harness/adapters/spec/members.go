@@ -147,7 +147,7 @@ func (p members) change(ctx context.Context, o *operation, target *process.Node)
 
 	var failure error
 	for _, n := range receivers {
-		err := p.a.perform(ctx, o, n, target)
+		err := p.send(ctx, o, n, target)
 		if err == nil {
 			return nil
 		}
@@ -156,6 +156,17 @@ func (p members) change(ctx context.Context, o *operation, target *process.Node)
 		}
 	}
 	return fmt.Errorf("operation %s: %w", o.name, failure)
+}
+
+// send sends a membership change to n. For a removal, n must serve: an isolated leader could
+// otherwise confirm one that it has never committed, and Ordeal would wipe a voter.
+func (p members) send(ctx context.Context, o *operation, n, target *process.Node) error {
+	if o == p.a.withRole(roleRemove) {
+		if err := process.ProbeClient(ctx, p.a, n); err != nil {
+			return workloads.NoEffect(err)
+		}
+	}
+	return p.a.perform(ctx, o, n, target)
 }
 
 // formation implements process.Setup for a cluster that is formed by requests.
