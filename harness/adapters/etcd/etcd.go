@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 )
@@ -95,6 +96,11 @@ func (*adapter) Documented(f process.Failure) string {
 	if f.IsStaleRead() && f.Settings.Read == serializable {
 		return "a member serves serializable reads from its local state " +
 			"(https://etcd.io/docs/v3.5/learning/api_guarantees/); -read=linearizable prevents it"
+	}
+	hasQuota := f.Settings.Values["quota"] != process.Default
+	if strings.Contains(f.Message, "database space exceeded") && hasQuota && f.Name == harness.KindNoRecovery {
+		return "a cluster whose data exceeds its quota refuses writes " +
+			"(https://etcd.io/docs/v3.5/op-guide/maintenance/); -set=quota=default prevents it"
 	}
 	if f.IsLoss() && f.Damaged {
 		return "a file was damaged, which may be the cause: " +
