@@ -33,13 +33,15 @@ const (
 	incrementHeader = "Nats-Incr"
 	// burstBits is the binary logarithm of the number of messages that an operation handles at most.
 	burstBits = 5
-	// sizeBitsMax keeps messages below the servers' limit of 1 MB.
-	sizeBitsMax = 19
+	// messagesPerStore is the number of large messages that reach a server's storage limit.
+	messagesPerStore = 50
+	// sizeMinMax keeps those messages below the servers' limit of 1 MB.
+	sizeMinMax = 500_000
 )
 
 // headerFields has the headers of a message.
 var headerFields = []field{
-	{name: nats.MsgIdHdr, value: upTo(6), common: true},
+	{name: nats.MsgIdHdr, value: upTo(8), common: true},
 	{name: nats.ExpectedStreamHdr, value: func(d *draw) any { return pick(d.Rand, d.stream.name, "other") }},
 	{name: nats.ExpectedLastSeqHdr, value: (*draw).sequence},
 	{name: nats.ExpectedLastSubjSeqHdr, value: func(d *draw) any { return pick(d.Rand, 0, d.sequence()) }},
@@ -72,7 +74,7 @@ func (g *generator) plainMessage(s *streamRecord, leaf string, size int) *nats.M
 // so the size of a replica is a checksum of its contents.
 func (d *draw) messages(odds int) (all []*nats.Msg) {
 	for range d.amount(burstBits) {
-		m := d.plainMessage(d.stream, pick(d.Rand, leaves...), d.amount(d.stream.sizeBits))
+		m := d.plainMessage(d.stream, pick(d.Rand, leaves...), d.stream.sizeMin+d.amount(d.stream.sizeBits))
 		headers := object{}
 		if d.stream.had["allow_msg_schedules"] && d.oneIn(2*odds) {
 			headers = d.generate(scheduleFields)

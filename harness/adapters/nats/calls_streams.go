@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
 
 	"github.com/nats-io/nats.go"
@@ -67,7 +66,7 @@ func (d *draw) addStream() {
 		ledger:   newLedger(),
 	}
 	if d.storeBytes > 0 && d.oneIn(2) {
-		s.sizeBits = min(bits.Len(uint(d.storeBytes))-1, sizeBitsMax)
+		s.sizeMin = min(d.storeBytes/messagesPerStore, sizeMinMax)
 	}
 	s.name = fmt.Sprint(generatedPrefix, s.number)
 	d.stream = s

@@ -50,11 +50,13 @@ func (d *draw) set(o object, f field) {
 	}
 }
 
-// generate returns an object with some of the fields.
+// generate returns an object with some of the fields. Many objects have few, because each limit
+// of a stream excuses the absence of messages.
 func (d *draw) generate(fields []field) object {
 	o := object{}
+	odds := pick(d.Rand, 2, 4, 12)
 	for _, f := range d.available(fields) {
-		if d.oneIn(2) || (f.common && d.oneIn(2)) {
+		if d.oneIn(odds) || (f.common && !d.oneIn(3)) {
 			d.set(o, f)
 		}
 	}
@@ -145,7 +147,7 @@ func (d *draw) mirror() any {
 // sources returns up to two streams from which to copy messages.
 func (d *draw) sources() any {
 	first := d.source()
-	if first == nil || !d.uses("sources") {
+	if first == nil || d.oneIn(3) {
 		return nil
 	}
 	if second := d.source(); second["name"] != first["name"] {

@@ -36,6 +36,11 @@ settings:
   bucket_block_bytes: {values: [default, 8000..64000], constant: server.defaultKVBlockSize uint64}
   compaction_bytes: {values: [default, 500..16000], constant: server.compactMinimum uint64}
   cache_expiry: {values: [default, 100ms..2s], constant: server.defaultCacheBufferExpiration time.Duration}
+# Bugs of the default version; see docs/bugs.md.
+known:
+  - (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
+  - "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
+  - "is not current: (stream|consumer) assignment error: .*\\((10007|10052|10100)\\)"
 reached:
   storage limit reached: resource limits exceeded
   snapshot of a stream taken: /S-R\w+-\w+/snapshots/snap\.

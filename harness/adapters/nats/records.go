@@ -14,7 +14,9 @@ type streamRecord struct {
 	name string
 	// number orders the streams by age.
 	number int
-	// sizeBits is the binary logarithm of the size of the largest messages.
+	// sizeMin is the size that all messages exceed.
+	sizeMin int
+	// sizeBits is the binary logarithm of the largest excess.
 	sizeBits int
 	// config is the first configuration, or the last that was acknowledged. It is never modified.
 	config object
@@ -51,6 +53,8 @@ type consumerRecord struct {
 	config object
 	// pin is the ID with which the consumer has last pinned a client, or "".
 	pin string
+	// settled is set once Restore has updated the consumer.
+	settled bool
 }
 
 // noteConfig records that a configuration is about to be requested. replicas is the replication

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/nats-io/nats.go"
@@ -108,12 +109,15 @@ func (g *generator) settle(ctx context.Context, c *client, s *streamRecord) erro
 	infoCtx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	state, err := c.info(infoCtx, "STREAM.INFO."+s.name, nil)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, harness.ErrVanished) {
 		return fmt.Errorf("%w: %s does not serve: %w", harness.ErrCatchingUp, s.name, err)
 	} else if err != nil {
 		return err
 	}
 	if err := g.audit(ctx, c, s, state.State.LastSeq); err != nil {
+		return err
+	}
+	if err := g.updateConsumers(ctx, c, s); err != nil {
 		return err
 	}
 	if s.raced {
@@ -139,6 +143,24 @@ func (g *generator) settle(ctx context.Context, c *client, s *streamRecord) erro
 	return nil
 }
 
+// updateConsumers updates each consumer of a stream once more. A restart or an election rebuilds the
+// state that an update has changed in place, so the faults erase most traces of earlier updates.
+func (g *generator) updateConsumers(ctx context.Context, c *client, s *streamRecord) error {
+	for _, consumer := range slices.Clone(s.consumers) {
+		if consumer.settled {
+			continue
+		}
+		consumer.settled = true
+		turn := process.Turn{Rand: rand.New(rand.NewPCG(g.swarm, uint64(g.nextNumber())))}
+		d := &draw{generator: g, Turn: turn, stream: s, consumer: consumer}
+		if err := d.updateConsumer().do(ctx, c); err != nil && !isRejection(err) {
+			return err
+		}
+		process.Sleep(ctx, pollInterval) // lets the followers apply it
+	}
+	return nil
+}
+
 // audit reads the messages of a recovered stream up to the sequence last, and compares them with its
 // ledger.
 func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last uint64) error {
@@ -154,7 +176,7 @@ func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last 
 		if err := cmp.Or(s.note(seen), s.checkGap(next, seen.sequence)); err != nil {
 			return err
 		}
-		// A mirror or a source may copy a message again, but a source at a new sequence.
+		// A mirror may copy a message to the same sequence again.
 		if s.ledger.deleted[seen.sequence] && !s.had["mirror"] {
 			return violation(deletionProperty, "%s has message %q at sequence %d", s.name, seen.id, seen.sequence)
 		}

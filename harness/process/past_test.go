@@ -1,0 +1,48 @@
+package process
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+)
+
+func TestPast(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(counterSystem))
+		require.Zero(t, s.Stores()[0].Past())
+		s.CheckQuiet(harness.QuietFaults{Replace: true, Recovery: time.Minute})
+		require.Equal(t, Past{Restart: true, Replacement: true}, s.Stores()[0].Past())
+	})
+}
+
+// unrestorable is a generator whose Restore returns err.
+type unrestorable struct {
+	Generator
+	err error
+}
+
+func (u unrestorable) Restore(context.Context, *Node) error { return u.err }
+
+func TestFailedRestore(t *testing.T) {
+	t.Parallel()
+	for err, want := range map[error][]string{
+		context.DeadlineExceeded:              nil,
+		harness.ErrVanished:                   {existenceProperty.Title},
+		harness.ErrCatchingUp:                 {recoveryProperty.Title},
+		&Violation{Property: restartProperty}: {restartProperty.Title},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := startInMemory(t, new(counterSystem))
+			s.operations.generator = unrestorable{Generator: s.operations.generator, err: err}
+			require.Error(t, s.operations.restore())
+			require.Equal(t, want, violatedKinds(s))
+			require.True(t, s.Stores()[0].Past().Unrestored)
+		})
+	}
+}
