@@ -15,13 +15,13 @@ import (
 var streamKinds = []kind{
 	{name: "StreamCreate", weight: 30, common: true, applies: (*draw).lacksStream, choose: (*draw).createStream},
 	{name: "StreamUpdate", weight: 8, applies: (*draw).hasStream, choose: (*draw).updateStream},
-	{name: "StreamDelete", weight: 1, applies: (*draw).hasStream, choose: (*draw).deleteStream},
+	{name: "StreamDelete", weight: 2, applies: (*draw).mayGiveUp, choose: (*draw).deleteStream},
 	{name: "StreamInfo", weight: 2, common: true, applies: (*draw).hasStream, choose: (*draw).streamInfo},
 	{name: "List", weight: 2, applies: (*draw).hasStream, choose: (*draw).list},
 	{name: "Purge", weight: 5, applies: (*draw).hasStream, choose: (*draw).purge},
 	{name: "MessageDelete", weight: 8, applies: (*draw).hasStream, choose: (*draw).deleteMessage},
 	{name: "StreamStepDown", weight: 3, applies: (*draw).mayDisturb, choose: (*draw).stepDownStream},
-	{name: "PeerChange", weight: 2, applies: (*draw).mayMove, choose: (*draw).changePeer},
+	{name: "PeerChange", weight: 4, applies: (*draw).mayMove, choose: (*draw).changePeer},
 	{name: "Snapshot", weight: 2, applies: (*draw).mayDisturb, choose: (*draw).snapshot},
 }
 
@@ -31,8 +31,20 @@ func (d *draw) hasStream() bool { return d.stream != nil }
 // mayDisturb reports whether the turn has a stream that it may leave without a leader for a while.
 func (d *draw) mayDisturb() bool { return d.hasStream() && !d.Quiet }
 
+// mayGiveUp reports whether the turn may end the checks of its stream. Most runs allow that only for
+// the newest stream, so that the others carry the effects of all faults to the final checks.
+func (d *draw) mayGiveUp() bool {
+	if !d.hasStream() {
+		return false
+	}
+	live := d.live()
+	return d.stream == live[len(live)-1] || (d.uses("turnover") && d.uses("turnover of origins"))
+}
+
 // mayMove reports whether the turn may disturb a stream whose replicas may have somewhere to go.
-func (d *draw) mayMove() bool { return d.mayDisturb() && (d.stream.thin || len(d.stores) > d.replicas) }
+func (d *draw) mayMove() bool {
+	return d.mayDisturb() && d.mayGiveUp() && (d.stream.thin || len(d.stores) > d.replicas)
+}
 
 // lacksStream reports whether too few streams are known to exist.
 func (d *draw) lacksStream() bool {
@@ -65,7 +77,7 @@ func (d *draw) addStream() {
 		had:      map[string]bool{},
 		ledger:   newLedger(),
 	}
-	if d.storeBytes > 0 && d.oneIn(2) {
+	if d.storeBytes > 0 && !d.oneIn(3) {
 		s.sizeMin = min(d.storeBytes/messagesPerStore, sizeMinMax)
 	}
 	s.name = fmt.Sprint(generatedPrefix, s.number)
@@ -173,7 +185,7 @@ func (d *draw) changePeer() call {
 func (d *draw) snapshot() call {
 	s := d.stream
 	request := object{"no_consumers": d.oneIn(4), "jsck": d.oneIn(2), "chunk_size": pick(d.Rand, 4<<10, 128<<10)}
-	restores := d.uses("restore") && d.oneIn(2)
+	restores := d.uses("restore") && d.mayGiveUp()
 	return call{
 		parameters: fmt.Sprint(describe(s.name, request), " restore=", restores),
 		do: func(ctx context.Context, c *client) error {

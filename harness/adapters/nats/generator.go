@@ -147,7 +147,15 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 func (g *generator) newDraw(turn process.Turn) *draw {
 	d := &draw{generator: g, Turn: turn}
 	streams := slices.DeleteFunc(g.live(), func(s *streamRecord) bool {
-		return !s.created || (turn.Quiet && (!g.isIntact(s) || (s.thin && d.degraded())))
+		switch {
+		case !s.created || !turn.Quiet:
+			return !s.created
+		case d.degraded():
+			return !g.isIntact(s) || s.thin
+		default:
+			// The views are compared without Restore, so no update may race with copied messages.
+			return !g.isIntact(s) || s.isFed()
+		}
 	})
 	if len(streams) == 0 {
 		return d
