@@ -134,7 +134,10 @@ func (d *draw) list() call {
 func (d *draw) purge() call {
 	s := d.stream
 	s.lossy = true
-	request := pick(d.Rand, object{}, object{"seq": d.sequence()}, object{"keep": d.amount(6)})
+	request := pick(d.Rand, object{}, object{"seq": d.sequence()})
+	if d.uses("keep") && d.oneIn(3) {
+		request = object{"keep": d.amount(6)}
+	}
 	if d.oneIn(2) {
 		request["filter"] = d.filter()
 	}

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -68,12 +67,11 @@ func (a *adapter) NewGenerator(stores []*process.Node, r *rand.Rand) process.Gen
 
 // newGenerator returns a generator without streams.
 func newGenerator(a process.Adapter, stores []*process.Node, swarm uint64) *generator {
-	storeBytes, _ := strconv.Atoi(stores[0].Settings.Values["store_bytes"]) // 0 for the default
 	return &generator{
 		adapter:    a,
 		stores:     stores,
 		replicas:   min(replicas, len(stores)),
-		storeBytes: storeBytes,
+		storeBytes: storeLimit(stores[0]),
 		swarm:      swarm,
 		idle:       map[int][]*client{},
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"os/exec"
 	"time"
 
@@ -32,9 +33,15 @@ func (a *adapter) names(n *process.Node) (before, after string) {
 	return before, fmt.Sprint(n.Name, generationSeparator, a.replaced[n.ID])
 }
 
-// Command overrides the file's server name for a replacement.
+// Command overrides the file's server name for a replacement, and a storage limit that does not
+// apply.
 func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	cmd, err := a.Adapter.Command(n)
+	configured := *n
+	if n.Settings.Values[storeSetting] != "" && storeLimit(n) == 0 {
+		configured.Settings.Values = maps.Clone(n.Settings.Values)
+		configured.Settings.Values[storeSetting] = process.Default
+	}
+	cmd, err := a.Adapter.Command(&configured)
 	if err == nil && n.Joins {
 		_, name := a.names(n)
 		cmd.Args = append(cmd.Args, "--name", name)

@@ -10,6 +10,7 @@ import (
 	_ "embed"
 	"fmt"
 	"regexp"
+	"strconv"
 	"sync"
 
 	"ordeal/checker/anomaly"
@@ -44,6 +45,19 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 		return nil, fmt.Errorf("unsupported NATS version %q (want v2.10.0 or later)", version)
 	}
 	return a.Adapter.Programs(version)
+}
+
+// storeSetting is the setting that limits the storage of each server.
+const storeSetting = "store_bytes"
+
+// storeLimit returns the storage limit of a server in bytes, or 0 for the default. A full server
+// rightly refuses to lead, so only workloads whose own data stays small run with a limit.
+func storeLimit(n *process.Node) int {
+	if n.Workload != "register" && n.Workload != "counter" {
+		return 0
+	}
+	limit, _ := strconv.Atoi(n.Settings.Values[storeSetting]) // 0 for the default
+	return limit
 }
 
 // Documented implements process.Documenter.

@@ -28,7 +28,8 @@ settings:
   retention: [workqueue, workqueue, interest, limits]
   sync_interval: [default, 2s, always, always, always, always, always, always]
   catchup_bytes: [default, 1024..65536]
-  store_bytes: [default, default, default, default, 500000..2000000]
+  # In bytes. It applies only to the workloads register and counter.
+  store_bytes: [default, default, 500000..2000000]
   cipher: [default, default, default, default, aes, chacha]
   meta_compact: {values: [default, 1..100], needs: meta_compact_size}
   snapshot_entries: {values: [default, 20..1000, 20..1000], constant: server.compactNumMin uint64}
@@ -38,6 +39,8 @@ settings:
   cache_expiry: {values: [default, 100ms..2s], constant: server.defaultCacheBufferExpiration time.Duration}
 # Bugs of the default version; see docs/bugs.md.
 known:
+  - ^panic in .*:(recoverAEK|decryptMeta)$
+  - 'view end of stream GEN\d+_MIRROR: last_seq is ("0"|"\d+" on \w+ but "0")'
   - (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
   - "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
   - "is not current: (stream|consumer) assignment error: .*\\((10007|10052|10100)\\)"
