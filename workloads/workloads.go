@@ -77,7 +77,10 @@ func (w Workload) Busy(k Knobs) []uint64 {
 }
 
 // All returns all workloads. docs/faults.md describes them.
-func All() []Workload {
+func All() []Workload { return append(keyValueWorkloads(), serviceWorkloads()...) }
+
+// keyValueWorkloads returns the workloads for which IsKeyValue holds.
+func keyValueWorkloads() []Workload {
 	return []Workload{
 		{Name: "register", Client: register, initialBuckets: hotBuckets},
 		{
@@ -106,6 +109,12 @@ func All() []Workload {
 			initialBuckets: hotBuckets,
 			needs:          []capability{txnCapability},
 		},
+	}
+}
+
+// serviceWorkloads returns the other workloads, each of which has an interface of its own.
+func serviceWorkloads() []Workload {
+	return []Workload{
 		{
 			Name:      "queue",
 			Setup:     queueSetup,
