@@ -139,13 +139,9 @@ func (s *Session) Conclude(stoppedEarly bool) {
 	}
 	if s.counts.Ok == 0 {
 		s.markInconclusive(KindNoOperations, nil)
-	} else if s.hadNoFaults() {
-		if err := neverSucceeded(s.history); err != nil {
-			s.markInconclusive(KindInvalidSetup, err)
-		}
 	}
-	if warning := describeErrors(s.history); warning != "" {
-		s.warnings = append(s.warnings, warning)
+	for _, t := range s.allTraffic() {
+		s.checkProgress(t)
 	}
 	if s.missedUpgrade() {
 		s.markInconclusive(KindNoUpgrade, nil)
@@ -157,6 +153,25 @@ func (s *Session) Conclude(stoppedEarly bool) {
 	wantsFaults := s.Config.Schedule != "" || s.Nemesis != noFaults
 	if wantsFaults && !tookEffect {
 		s.markInconclusive(KindNoFaults, nil)
+	}
+}
+
+// checkProgress reports a workload whose history is too poor to show a violation.
+func (s *Session) checkProgress(t *traffic) {
+	if t.history == nil {
+		return
+	}
+	if s.counts.Ok > 0 && s.hadNoFaults() {
+		if err := neverSucceeded(t.history); err != nil {
+			s.markInconclusive(KindInvalidSetup, err)
+		}
+	}
+	warning := describeErrors(t.history)
+	if s.counts.Ok > 0 && t.history.Count().Ok == 0 {
+		warning = "one of the workloads had no successful operation: " + t.Load.Name
+	}
+	if warning != "" {
+		s.warnings = append(s.warnings, warning)
 	}
 }
 
