@@ -59,6 +59,9 @@ func (*adapter) Remove(ctx context.Context, gateway, n *process.Node) error {
 	c := dial(gateway)
 	defer c.Close()
 	members, err := c.members(ctx, true /* linearizable */)
+	if err != nil {
+		return workloads.NoEffect(err)
+	}
 	if m := memberAt(members, peerURL(n)); m != nil {
 		_, err = c.cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID})
 	}
