@@ -140,6 +140,7 @@ func TestAudit(t *testing.T) {
 		"deleted":      {deleted: true, stored: []string{"", "b"}},
 		"undeleted":    {deleted: true, stored: []string{"a"}, want: deletionProperty},
 		"copied again": {config: limitedCopy, stored: []string{"", "a"}},
+		"mirrored":     {config: object{"mirror": true}, stored: []string{"a", "a"}},
 		"copied twice": {config: limitedCopy, stored: []string{"a", "a"}, want: onceProperty},
 	} {
 		t.Run(name, func(t *testing.T) {

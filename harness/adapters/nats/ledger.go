@@ -113,7 +113,7 @@ func (s *streamRecord) note(now sighting) error {
 
 	// A stream may derive its position in a source from the messages that it still has. So only an
 	// audit, which finds both copies at once, can accuse a stream that removes messages.
-	mayCopyAgain := s.isFed() && (s.lossy || s.resourced || len(l.deleted) > 0)
+	mayCopyAgain := s.isFed() && (s.lossy || s.repeats || len(l.deleted) > 0)
 	if old, ok := l.byID[now.id]; ok && now.id != "" && !mayCopyAgain {
 		return s.storedTwice(old, now)
 	}

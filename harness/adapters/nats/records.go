@@ -41,8 +41,9 @@ type streamRecord struct {
 	// travel in separate Raft logs, so each replica applies an update at another message. With the
 	// retention policy "interest", the same holds for any change of a consumer.
 	raced bool
-	// resourced is set once the sources have changed, after which a source may start over.
-	resourced bool
+	// repeats is set if the stream may rightly hold two copies of a message. A source may start over
+	// after an update, and a mirror keeps a first copy that its origin has removed and copied again.
+	repeats bool
 }
 
 // consumerRecord holds what the generator has requested of a consumer.
@@ -67,9 +68,10 @@ func (s *streamRecord) noteConfig(config object, replicas int) {
 		}
 		if !f.neutral && !reflect.DeepEqual(config[f.name], s.config[f.name]) {
 			s.raced = true
-			s.resourced = s.resourced || f.name == "sources"
+			s.repeats = s.repeats || f.name == "sources"
 		}
 	}
+	s.repeats = s.repeats || config["mirror"] != nil
 	s.thin = s.thin || config["num_replicas"] != replicas
 	s.raced = s.raced || config["retention"] == "interest"
 	// A mirror drops its messages if it falls behind the first message of its origin.

@@ -180,7 +180,7 @@ func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last 
 		if s.ledger.deleted[seen.sequence] && !s.had["mirror"] {
 			return violation(deletionProperty, "%s has message %q at sequence %d", s.name, seen.id, seen.sequence)
 		}
-		if first, ok := present[seen.id]; ok && seen.id != "" && !s.resourced {
+		if first, ok := present[seen.id]; ok && seen.id != "" && !s.repeats {
 			// The first copy may have been removed before the second was stored.
 			if _, err := c.getMessage(ctx, s.name, object{"seq": first.sequence}); err == nil {
 				return s.storedTwice(first, seen)
