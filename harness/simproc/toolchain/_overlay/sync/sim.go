@@ -1,4 +1,5 @@
-// Package sync is patched to delay a goroutine occasionally before it acquires a lock.
+// Package sync is patched to delay a goroutine occasionally before it acquires a lock. The
+// runtime chooses the delays.
 package sync
 
 import _ "unsafe" // for go:linkname
