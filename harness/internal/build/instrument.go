@@ -132,7 +132,9 @@ func (in *instrumentation) rewrite(p toolchain.Package, recordsBlocks bool) (map
 		}
 	}
 	if count := len(in.blocks) - first; count > 0 {
-		files["ordeal_blocks.go"] = blocksHook(p, first, count)
+		// The name sorts first. Otherwise the initializers that call instrumented functions would
+		// wait for this file's variable, and run after those that follow them.
+		files["0_ordeal_blocks.go"] = blocksHook(p, first, count)
 	}
 	return files, nil
 }

@@ -50,7 +50,7 @@ const assertionsTag = "enable_antithesis_sdk"
 
 // buildRevision is part of the name of a cached build. Increment it when Build starts to produce
 // different executables.
-const buildRevision = 3
+const buildRevision = 4
 
 // Build builds the program in dir and returns the path of the executable. It requires the go
 // command and either a module proxy or a complete module cache. The executable is installed
