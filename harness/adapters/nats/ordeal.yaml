@@ -43,7 +43,7 @@ known:
   - 'view end of stream GEN\d+_MIRROR: last_seq is ("0"|"\d+" on \w+ but "0")'
   - (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
   - "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
-  - "is not current: (stream|consumer) assignment error: .*\\((10007|10052|10100)\\)"
+  - "is not current: (stream|consumer) assignment error"
 reached:
   storage limit reached: resource limits exceeded
   snapshot of a stream taken: /S-R\w+-\w+/snapshots/snap\.
