@@ -13,7 +13,7 @@ import (
 )
 
 // readmeWordsMax limits the README, and docsWordsMax the total of docs/*.md.
-const readmeWordsMax, docsWordsMax = 600, 24_200
+const readmeWordsMax, docsWordsMax = 600, 26_000
 
 func TestReadmeIsShort(t *testing.T) {
 	t.Parallel()
