@@ -50,8 +50,10 @@ search() {
 	for i in $2; do
 		left[$i]=1 known+=("-known=${patterns[i]}")
 	done
-	# The first run builds the server, which is not part of the search.
-	"${command[@]}" -nemesis=none -duration=1s -known=. >"$work/log" 2>&1 || die "$1: $(tail -n 5 "$work/log")"
+	# The first run builds the server, which is not part of the search. Any verdict will do: the run
+	# is too short for an upgrade.
+	"${command[@]}" -nemesis=none -duration=1s -known=. >"$work/log" 2>&1 || true
+	grep -q '^verdict: ' "$work/log" || die "$1: $(tail -n 5 "$work/log")"
 	"${command[@]}" -workload=all -until-fail "-for=$((10 * limit))s" "-seed=${SEED:-1}" "${known[@]}" >"$work/log" 2>&1 &
 	pid=$!
 	while ((${#left[@]} && used < limit)); do
