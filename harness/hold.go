@@ -17,6 +17,7 @@ type clientHolds struct {
 
 // Hold implements nemesis.Holds.
 func (h clientHolds) Hold(node world.NodeID) {
+	h.holdOperations(node)
 	stores := nemesis.NodesOf(h.session.Target, nemesis.RoleStore)
 	index := slices.Index(stores, node)
 	h.locked(func() {
@@ -31,8 +32,16 @@ func (h clientHolds) Follow() {
 
 // Release implements nemesis.Holds.
 func (h clientHolds) Release() (reads uint64) {
+	h.holdOperations(0)
 	h.locked(func() { reads = h.session.hold.End() })
 	return reads
+}
+
+// holdOperations applies the hold to the calls of an Operated system.
+func (h clientHolds) holdOperations(node world.NodeID) {
+	if system, ok := h.session.System.(Operated); ok {
+		system.HoldOperations(node)
+	}
 }
 
 // NodeOfClient returns the index of the node that a client uses if clients are bound to nodes. Both

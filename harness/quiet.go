@@ -14,6 +14,8 @@ import (
 type Operated interface {
 	// StartOperations starts the calls in the background, before the faults. It must not block.
 	StartOperations()
+	// HoldOperations suspends the calls to one node, for a fault that needs it idle. 0 resumes them.
+	HoldOperations(node world.NodeID)
 	// EndOperations is called after healing. It ends the calls, and undoes those of their effects
 	// that would keep the system from serving.
 	EndOperations() error

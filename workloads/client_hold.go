@@ -31,6 +31,8 @@ const (
 	unheldTimeout = 200 * time.Millisecond
 	// holdPollInterval is the interval at which held clients poll for a write.
 	holdPollInterval = 5 * time.Millisecond
+	// otherHoldPollInterval is the interval at which clients poll for the end of Ctx.OtherHold.
+	otherHoldPollInterval = 50 * time.Millisecond
 )
 
 // Begin pauses the clients for which held returns true.
@@ -45,6 +47,9 @@ func (h *Hold) End() (reads uint64) {
 	*h = Hold{}
 	return reads
 }
+
+// Holds reports whether the client is held.
+func (h *Hold) Holds(client int) bool { return h != nil && h.isHeld != nil && h.isHeld(client) }
 
 // recordWrite records an acknowledged operation if it is the first tracked write.
 func (h *Hold) recordWrite(client int, op *checker.Op) {
@@ -62,6 +67,10 @@ func (h *Hold) recordWrite(client int, op *checker.Op) {
 
 // stepIfHeld reports whether the client is held, and if so performs one step of a held client.
 func (c *Ctx) stepIfHeld() bool {
+	if c.OtherHold.Holds(c.ID) {
+		c.Proc.Sleep(otherHoldPollInterval)
+		return true
+	}
 	h := c.Hold
 	if h == nil || c.Final != nil {
 		// A held client reads keys, which only workloads without a Final do.

@@ -295,6 +295,9 @@ type Ctx struct {
 	Throttle func() time.Duration
 	// Hold, if not nil, lets a fault pause some of the clients.
 	Hold *Hold
+	// OtherHold, if not nil, is the Hold of another workload on the same cluster. A client that it
+	// holds only waits.
+	OtherHold *Hold
 	// Model is Workload.Model.
 	Model string
 	// Final is Workload.Final.

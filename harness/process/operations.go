@@ -14,6 +14,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // Generated is implemented by an adapter that generates operations: calls that no workload makes,
@@ -111,6 +112,8 @@ type operations struct {
 	generator Generator
 	// callers runs the callers during the faults.
 	callers repeater
+	// held is the ID of the store whose callers are suspended, or 0.
+	held atomic.Int64
 	// disturbedAt is the world.Time at which a quiet check has first stopped a node, or 0.
 	disturbedAt atomic.Int64
 	// unrestored is set if the latest call of restore has failed.
@@ -146,7 +149,7 @@ func (s *System) StartOperations() {
 		r := o.newRand()
 		o.callers.repeat(func(ctx context.Context) string {
 			pause := min(electionMax(s.cfg.Adapter), callerPauseMax) >> r.IntN(pauseShiftMax+1)
-			if !Sleep(ctx, pause) || !m.isUp() {
+			if !Sleep(ctx, pause) || !m.isUp() || o.held.Load() == int64(m.ID) {
 				return ""
 			}
 			if op, err := o.next(Turn{Node: m.Node, Rand: r}); err == nil {
@@ -156,6 +159,9 @@ func (s *System) StartOperations() {
 		})
 	}
 }
+
+// HoldOperations implements harness.Operated.
+func (s *System) HoldOperations(node world.NodeID) { s.operations.held.Store(int64(node)) }
 
 // EndOperations implements harness.Operated.
 func (s *System) EndOperations() error {

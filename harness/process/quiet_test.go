@@ -212,3 +212,17 @@ func TestQuietUpgrade(t *testing.T) {
 		require.Equal(t, []string{upgradeProperty.Title}, violatedKinds(s))
 	})
 }
+
+func TestHeldNodeReceivesNoOperations(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(counterSystem))
+		held := s.node(1).log.Count()
+		other := s.node(2).log.Count()
+		s.HoldOperations(1)
+		s.StartOperations()
+		time.Sleep(5 * time.Second)
+		require.Equal(t, held, s.node(1).log.Count())
+		require.Greater(t, s.node(2).log.Count(), other)
+	})
+}
