@@ -40,6 +40,7 @@ settings:
 # Bugs of the default version; see docs/bugs.md.
 known:
   - ^panic in .*:(recoverAEK|decryptMeta)$
+  - 'failed to start.*slice bounds out of range \[(16|24):0\]'
   - 'view end of stream GEN\d+_MIRROR: last_seq is ("0"|"\d+" on \w+ but "0")'
   - (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
   - "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
