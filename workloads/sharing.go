@@ -5,8 +5,8 @@ package workloads
 type domain int
 
 const (
-	// gridDomain holds the keys of a grid. It is the default.
-	gridDomain domain = iota
+	// The zero value holds the keys of a grid.
+	_ domain = iota
 	// historyDomain holds the past revisions. A compaction affects all keys, and would take away the
 	// revisions that another workload is about to read.
 	historyDomain
