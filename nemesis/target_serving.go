@@ -63,6 +63,10 @@ func firstNotServing(p world.Proc, t Target) world.NodeID {
 	return 0
 }
 
+// restartPauseMax bounds the pause between the restarts of awaitAllServing, which doubles each time.
+// The starts of a store that keeps exiting would otherwise cost more than the rest of the run.
+const restartPauseMax = 2 * time.Second
+
 // awaitAllServing waits until all stores are serving, and restarts any that exit meanwhile, because
 // a process may only now notice a disk fault. A store that never recovers is not an error here; the
 // clients and checkers detect that.
@@ -70,13 +74,21 @@ func awaitAllServing(p world.Proc, t Target) (r Evidence) {
 	if _, ok := As[Serving](t); !ok {
 		return r
 	}
+	pause := servingPoll
+	nextRestart := p.Now()
 	for end := p.Now().Add(servingTimeout); firstNotServing(p, t) != 0; p.Sleep(servingPoll) {
 		if p.Now() >= end {
 			name := nameOf(t, firstNotServing(p, t))
 			return r.merge(withoutEffect("%s is not serving after %v", name, servingTimeout))
 		}
+		allUp := len(upOnly(t, storesOf(t))) == len(storesOf(t))
+		if allUp || p.Now() < nextRestart {
+			continue
+		}
 		again, _ := restartStores(t) // failures are retried
 		r = r.merge(again)
+		nextRestart = p.Now().Add(pause)
+		pause = min(2*pause, restartPauseMax)
 	}
 	return r
 }

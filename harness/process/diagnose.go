@@ -53,12 +53,14 @@ func (s *System) Supervise() (crashLoop bool) {
 		if m.unexpectedExit() != "" {
 			_ = m.start() // Diagnose reports a node that stays down
 		}
-		// A suspect node does not count, because it will be repaired.
-		if m.exits().inCrashLoop() && !m.suspect.Load() {
-			crashLoop = true
-		}
 	}
-	return crashLoop
+	return s.hasCrashLoop()
+}
+
+// hasCrashLoop reports whether any node is in a crash loop. A suspect node does not count, because
+// it will be repaired.
+func (s *System) hasCrashLoop() bool {
+	return slices.ContainsFunc(s.nodes, func(m *machine) bool { return m.exits().inCrashLoop() && !m.suspect.Load() })
 }
 
 // Diagnose implements harness.Supervised. If any nodes keep exiting, it lists only those, because

@@ -203,7 +203,11 @@ func (o *operations) perform(m *machine, op Operation) error {
 	return err
 }
 
-// restore calls Generator.Restore until it succeeds, and returns its last error.
+// errCrashLoop ends the attempts at Generator.Restore. The checks of recovery report the node.
+var errCrashLoop = errors.New("a node keeps exiting")
+
+// restore calls Generator.Restore until it succeeds, and returns its last error. While a node is in
+// a crash loop, it tries each store only once.
 func (o *operations) restore() error {
 	if o.generator == nil {
 		return nil
@@ -218,6 +222,9 @@ func (o *operations) restore() error {
 		err := withTimeout(2*election, func(ctx context.Context) error { return o.generator.Restore(ctx, n) })
 		if errors.As(err, &violation) {
 			return harness.Permanent(errors.New(violation.Title)) // the caller must not record it again
+		}
+		if err != nil && attempts >= len(stores) && o.sys.hasCrashLoop() {
+			return harness.Permanent(errCrashLoop)
 		}
 		return err
 	})

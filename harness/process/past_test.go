@@ -46,3 +46,16 @@ func TestFailedRestore(t *testing.T) {
 		})
 	}
 }
+
+func TestCrashLoopEndsRestore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(counterSystem))
+		s.operations.generator = unrestorable{Generator: s.operations.generator, err: harness.ErrCatchingUp}
+		m := s.nodes[0]
+		require.NoError(t, m.kill())
+		m.lastExits.Store(&exitHistory{consecutive: crashLoopExits, last: time.Now()})
+		require.ErrorIs(t, s.operations.restore(), errCrashLoop)
+		require.Empty(t, violatedKinds(s), "the stores had too little time to catch up")
+	})
+}
