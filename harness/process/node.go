@@ -41,6 +41,8 @@ type Node struct {
 	member *membership
 	// past is nil for a node that no System runs.
 	past func() Past
+	// note is nil for a node that no System runs.
+	note func(text string)
 	// poller holds the client that PollClient keeps. It is nil for a node that no System runs.
 	poller *atomic.Pointer[Client]
 	// runsServer is set if the node's executable is Settings.Bin.

@@ -74,6 +74,14 @@ var escapePattern = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
 // matching.
 func stripEscapes(text []byte) string { return string(escapePattern.ReplaceAll(text, nil)) }
 
+// Note adds a line to the node's log, for a request that Ordeal does not record by itself. It is safe
+// for concurrent use.
+func (n *Node) Note(text string) {
+	if n.note != nil {
+		n.note(text)
+	}
+}
+
 // notePrefix marks Ordeal's own lines in a node's log, so that they are not taken for the cause of
 // an exit.
 const notePrefix = "ordeal: "

@@ -269,6 +269,7 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	m := &machine{Node: n, log: log, sys: s, assertions: map[string]uint64{}}
 	n.up = m.isUp
 	n.past = s.past
+	n.note = log.note
 	n.poller = new(atomic.Pointer[Client])
 	points := s.points // the next Start replaces the field
 	log.onHook = func(report string) { points.handleReport(m, report) }

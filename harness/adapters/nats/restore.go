@@ -42,7 +42,7 @@ func (g *generator) Restore(ctx context.Context, n *process.Node) error {
 		}
 		// No operation is in progress, so the records need no lock.
 		for _, s := range g.streams {
-			if err := g.settle(ctx, c, s); err != nil {
+			if err := g.settle(ctx, c, n, s); err != nil {
 				return err
 			}
 		}
@@ -105,7 +105,7 @@ func (g *generator) checkRecovered(ctx context.Context, c *client, n *process.No
 
 // settle audits a stream, and removes the messages on which correct replicas may differ. It then
 // writes to each subject, so that replicas also differ if only their rules for storing do.
-func (g *generator) settle(ctx context.Context, c *client, s *streamRecord) error {
+func (g *generator) settle(ctx context.Context, c *client, n *process.Node, s *streamRecord) error {
 	infoCtx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	state, err := c.info(infoCtx, "STREAM.INFO."+s.name, nil)
@@ -117,7 +117,7 @@ func (g *generator) settle(ctx context.Context, c *client, s *streamRecord) erro
 	if err := g.audit(ctx, c, s, state.State.LastSeq); err != nil {
 		return err
 	}
-	if err := g.updateConsumers(ctx, c, s); err != nil {
+	if err := g.updateConsumers(ctx, c, n, s); err != nil {
 		return err
 	}
 	if s.raced {
@@ -145,7 +145,7 @@ func (g *generator) settle(ctx context.Context, c *client, s *streamRecord) erro
 
 // updateConsumers updates each consumer of a stream once more. A restart or an election rebuilds the
 // state that an update has changed in place, so the faults erase most traces of earlier updates.
-func (g *generator) updateConsumers(ctx context.Context, c *client, s *streamRecord) error {
+func (g *generator) updateConsumers(ctx context.Context, c *client, n *process.Node, s *streamRecord) error {
 	for _, consumer := range slices.Clone(s.consumers) {
 		if consumer.settled {
 			continue
@@ -153,7 +153,10 @@ func (g *generator) updateConsumers(ctx context.Context, c *client, s *streamRec
 		consumer.settled = true
 		turn := process.Turn{Rand: rand.New(rand.NewPCG(g.swarm, uint64(g.nextNumber())))}
 		d := &draw{generator: g, Turn: turn, stream: s, consumer: consumer}
-		if err := d.updateConsumer().do(ctx, c); err != nil && !isRejection(err) {
+		update := d.updateConsumer()
+		err := update.do(ctx, c)
+		n.Note(fmt.Sprintf("final ConsumerUpdate(%s): %v", update.parameters, cmp.Or[any](err, "ok")))
+		if err != nil && !isRejection(err) {
 			return err
 		}
 		process.Sleep(ctx, pollInterval) // lets the followers apply it
