@@ -2,7 +2,7 @@
 // file-backed bucket with three replicas.
 //
 // By default, NATS acknowledges a write before it is durable and syncs every two minutes, so a
-// power failure is known to lose acknowledged writes. Three of four seeds therefore choose
+// power failure is known to lose acknowledged writes. Two of three seeds therefore choose
 // the strictest setting, sync_interval=always.
 package nats
 

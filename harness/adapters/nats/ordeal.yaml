@@ -26,7 +26,7 @@ election: 6s
 client: {protocol: nats, port: 4222, nodes: $NODES, admin: true, system: operator, retention: $RETENTION}
 settings:
   retention: [workqueue, workqueue, interest, limits]
-  sync_interval: [default, 2s, always, always, always, always, always, always]
+  sync_interval: [default, default, 2s, always, always, always, always, always, always]
   catchup_bytes: [default, 1024..65536]
   # In bytes. It applies only to the workloads register and counter.
   store_bytes: [default, default, 500000..2000000]
