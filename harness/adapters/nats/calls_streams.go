@@ -18,8 +18,8 @@ var streamKinds = []kind{
 	{name: "StreamDelete", weight: 2, applies: (*draw).mayGiveUp, choose: (*draw).deleteStream},
 	{name: "StreamInfo", weight: 2, common: true, applies: (*draw).hasStream, choose: (*draw).streamInfo},
 	{name: "List", weight: 2, applies: (*draw).hasStream, choose: (*draw).list},
-	{name: "Purge", weight: 5, applies: (*draw).hasStream, choose: (*draw).purge},
-	{name: "MessageDelete", weight: 8, applies: (*draw).hasStream, choose: (*draw).deleteMessage},
+	{name: "Purge", weight: 5, applies: (*draw).mayRemove, choose: (*draw).purge},
+	{name: "MessageDelete", weight: 8, applies: (*draw).mayRemove, choose: (*draw).deleteMessage},
 	{name: "StreamStepDown", weight: 3, applies: (*draw).mayDisturb, choose: (*draw).stepDownStream},
 	{name: "PeerChange", weight: 4, applies: (*draw).mayMove, choose: (*draw).changePeer},
 	{name: "Snapshot", weight: 2, applies: (*draw).mayDisturb, choose: (*draw).snapshot},
@@ -28,13 +28,16 @@ var streamKinds = []kind{
 // hasStream reports whether the turn has a stream.
 func (d *draw) hasStream() bool { return d.stream != nil }
 
+// mayRemove reports whether the turn has a stream from which it may remove messages.
+func (d *draw) mayRemove() bool { return d.hasStream() && !d.strict }
+
 // mayDisturb reports whether the turn has a stream that it may leave without a leader for a while.
 func (d *draw) mayDisturb() bool { return d.hasStream() && !d.Quiet }
 
 // mayGiveUp reports whether the turn may end the checks of its stream. Most runs allow that only for
 // the newest stream, so that the others carry the effects of all faults to the final checks.
 func (d *draw) mayGiveUp() bool {
-	if !d.hasStream() {
+	if !d.mayRemove() {
 		return false
 	}
 	live := d.live()
@@ -97,7 +100,8 @@ func (d *draw) addStream() {
 // updateStream changes a few fields. The server rejects some changes, depending on its version.
 func (d *draw) updateStream() call {
 	s := d.stream
-	config := d.mutate(s.config, streamFields)
+	fields := slices.DeleteFunc(slices.Clone(streamFields), func(f field) bool { return d.strict && !f.neutral })
+	config := d.mutate(s.config, fields)
 	reconcileStream(config, d.replicas)
 	if d.Quiet && dependsOnTime(s.config) {
 		// Views can omit the messages of such a stream only while its configuration shows the reason.

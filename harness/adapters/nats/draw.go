@@ -38,7 +38,7 @@ func (d *draw) amount(bits int) int { return 1 + d.Rand.IntN(2<<d.Rand.IntN(bits
 // available returns the fields that the run uses and the servers know.
 func (d *draw) available(fields []field) []field {
 	return slices.DeleteFunc(slices.Clone(fields), func(f field) bool {
-		return f.since > d.minor || !(f.common || d.uses(f.name))
+		return f.since > d.minor || !(f.common || d.uses(f.name)) || (d.strict && f.removes)
 	})
 }
 
@@ -106,6 +106,14 @@ func (d *draw) pastTime() any { return time.Now().UTC().Add(-duration(d).(time.D
 
 // futureTime returns a time in the next seconds.
 func (d *draw) futureTime() any { return time.Now().UTC().Add(duration(d).(time.Duration)) }
+
+// retention returns a retention policy.
+func (d *draw) retention() any {
+	if d.strict {
+		return "limits"
+	}
+	return pick(d.Rand, "limits", "interest", "interest", "workqueue")
+}
 
 // replicaCount returns a replication factor. Some runs use only that of the workloads. A stream
 // with one replica has no Raft log, and runs other code for most calls.

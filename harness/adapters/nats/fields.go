@@ -54,7 +54,7 @@ var (
 var streamFields = []field{
 	{name: "description", value: label, neutral: true},
 	{name: "metadata", value: metadata, neutral: true},
-	{name: "retention", value: oneOf("limits", "limits", "interest", "interest", "workqueue"), common: true},
+	{name: "retention", value: (*draw).retention, common: true},
 	{name: "storage", value: oneOf("memory", "file"), fixed: true},
 	{name: "num_replicas", value: (*draw).replicaCount, common: true, neutral: true},
 	{name: "placement", value: oneOf(object{"cluster": "ordeal"}), neutral: true},

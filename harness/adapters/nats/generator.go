@@ -27,6 +27,8 @@ const (
 	consumersMax = 2
 	// One run in plainOdds has no operations, which leaves the servers to the workload.
 	plainOdds = 5
+	// One in strictOdds of the other runs is strict; see generator.strict.
+	strictOdds = 3
 	// callTimeout bounds an operation during the faults. A group without a leader does not respond.
 	callTimeout = time.Second
 )
@@ -44,6 +46,10 @@ type generator struct {
 	storeBytes int
 	// swarm selects the features of the run; see uses.
 	swarm uint64
+	// strict is set if the run neither removes messages, nor changes the rules for storing them, nor
+	// gives up a stream. Any one of those features excuses missing or repeated messages, and there are
+	// so many that a random half nearly always has one.
+	strict bool
 
 	// mu guards the fields below and all records. It is never held during I/O.
 	mu sync.Mutex
@@ -73,6 +79,7 @@ func newGenerator(a process.Adapter, stores []*process.Node, swarm uint64) *gene
 		replicas:   min(replicas, len(stores)),
 		storeBytes: storeLimit(stores[0]),
 		swarm:      swarm,
+		strict:     swarm%strictOdds == 0,
 		idle:       map[int][]*client{},
 	}
 }

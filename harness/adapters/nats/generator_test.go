@@ -75,6 +75,27 @@ func TestOperationsFitTheVersion(t *testing.T) {
 	}
 }
 
+// TestStrictRunsExcuseNothing fails when a strict run gains a field or a call that weakens a check.
+func TestStrictRunsExcuseNothing(t *testing.T) {
+	t.Parallel()
+	stores := []*process.Node{{ID: 1}, {ID: 2}, {ID: 3}}
+	for seed := range uint64(20) {
+		g := newGenerator(nil, stores, seed*strictOdds)
+		g.minor = evacuationSince
+		turn := process.Turn{Node: stores[0], Rand: rand.New(rand.NewPCG(seed, 0))}
+		for range 100 {
+			_, err := g.Next(t.Context(), turn)
+			require.NoError(t, err)
+			g.streams[len(g.streams)-1].created = true
+		}
+		for _, s := range g.streams {
+			require.True(t, g.isIntact(s), s.config)
+			require.Empty(t, s.ledger.deleted)
+			require.Equal(t, s.had["mirror"], s.lossy || s.repeats, s.config)
+		}
+	}
+}
+
 // newRecord returns the record of a stream with the given configuration.
 func newRecord(config object) *streamRecord {
 	s := &streamRecord{name: "S", config: config, had: map[string]bool{}, ledger: newLedger()}
