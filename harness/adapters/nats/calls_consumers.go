@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -66,9 +67,22 @@ func (d *draw) createConsumer() call {
 }
 
 // updateConsumer changes a few fields.
-func (d *draw) updateConsumer() call {
-	old := d.consumer.config
-	config := d.mutate(old, fieldsOfConsumer(old["deliver_subject"] != nil))
+func (d *draw) updateConsumer() call { return d.updateConsumerFrom(d.consumer.config) }
+
+// renewConsumer also chooses new values for all common fields that an update may change.
+func (d *draw) renewConsumer() call {
+	config := maps.Clone(d.consumer.config)
+	for _, f := range consumerFields {
+		if f.common && !f.fixed {
+			d.set(config, f)
+		}
+	}
+	return d.updateConsumerFrom(config)
+}
+
+// updateConsumerFrom requests a configuration that differs from base in a few fields.
+func (d *draw) updateConsumerFrom(base object) call {
+	config := d.mutate(base, fieldsOfConsumer(base["deliver_subject"] != nil))
 	return d.configureConsumer("update", config)
 }
 

@@ -70,7 +70,7 @@ var streamFields = []field{
 	{name: "max_msg_size", value: oneOf(200, 1000, 4000)},
 	{name: "discard", value: oneOf("new")},
 	{name: "discard_new_per_subject", value: enabled},
-	{name: "duplicate_window", value: duration},
+	{name: "duplicate_window", value: duration, common: true}, // the default outlasts a run
 	{name: "mirror", value: (*draw).mirror, common: true, fixed: true},
 	{name: "sources", value: (*draw).sources, common: true},
 	{name: "subject_transform", value: (*draw).transform},

@@ -153,7 +153,7 @@ func (g *generator) updateConsumers(ctx context.Context, c *client, n *process.N
 		consumer.settled = true
 		turn := process.Turn{Rand: rand.New(rand.NewPCG(g.swarm, uint64(g.nextNumber())))}
 		d := &draw{generator: g, Turn: turn, stream: s, consumer: consumer}
-		update := d.updateConsumer()
+		update := d.renewConsumer()
 		err := update.do(ctx, c)
 		n.Note(fmt.Sprintf("final ConsumerUpdate(%s): %v", update.parameters, cmp.Or[any](err, "ok")))
 		if err != nil && !isRejection(err) {
