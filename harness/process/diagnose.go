@@ -20,6 +20,14 @@ const (
 	crashLoopWindow = 15 * time.Second
 )
 
+// After backoffExits consecutive exits, each restart is delayed by crashLoopBackoff, because starts
+// are costly and a run may wait minutes for the node. The count lets a node restart promptly for as
+// long as the final reads tolerate a crash loop. The delay is well below crashLoopWindow.
+const (
+	backoffExits     = 3 * crashLoopExits
+	crashLoopBackoff = 5 * time.Second
+)
+
 // watchInterval is the interval at which a new process is probed until it serves. It is also the
 // delay before a node that exits during the system's startup is restarted.
 const watchInterval = 250 * time.Millisecond
@@ -50,7 +58,7 @@ func (s *System) watch(m *machine, run *incarnation) {
 // that a fault has killed.
 func (s *System) Supervise() (crashLoop bool) {
 	for _, m := range s.nodes {
-		if m.unexpectedExit() != "" {
+		if m.unexpectedExit() != "" && !m.exits().isBackingOff() {
 			_ = m.start() // Diagnose reports a node that stays down
 		}
 	}
@@ -182,6 +190,11 @@ func (e exitHistory) isRecent() bool { return time.Since(e.last) < crashLoopWind
 // inCrashLoop reports whether further restarts are unlikely to help; see crashLoopExits.
 func (e exitHistory) inCrashLoop() bool {
 	return e.consecutive >= crashLoopExits && e.isRecent()
+}
+
+// isBackingOff reports whether it is too early for another restart; see crashLoopBackoff.
+func (e exitHistory) isBackingOff() bool {
+	return e.consecutive >= backoffExits && time.Since(e.last) < crashLoopBackoff
 }
 
 // String returns a phrase to follow the node's name, such as

@@ -136,6 +136,23 @@ func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
 	require.Equal(t, line.At, events[1].At, "time of the failure")
 }
 
+func TestSuperviseBacksOffInCrashLoop(t *testing.T) {
+	t.Parallel()
+	s, m := newScriptSystem(t, &scriptAdapter{script: "exit 1"})
+	require.NoError(t, m.start())
+	first := m.run
+	<-first.exited
+
+	m.lastExits.Store(&exitHistory{consecutive: backoffExits, last: time.Now()})
+	require.True(t, s.Supervise())
+	require.Same(t, first, m.run)
+
+	m.lastExits.Store(&exitHistory{consecutive: backoffExits, last: time.Now().Add(-crashLoopBackoff)})
+	require.True(t, s.Supervise())
+	require.NotSame(t, first, m.run)
+	<-m.run.exited
+}
+
 // TestDiagnoseNamesService checks that a service that keeps exiting is named first, although it
 // counts as serving whenever it runs.
 func TestDiagnoseNamesService(t *testing.T) {
