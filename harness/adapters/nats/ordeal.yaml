@@ -37,6 +37,7 @@ settings:
   bucket_block_bytes: {values: [default, 8000..64000], constant: server.defaultKVBlockSize uint64}
   compaction_bytes: {values: [default, 500..16000], constant: server.compactMinimum uint64}
   cache_expiry: {values: [default, 100ms..2s], constant: server.defaultCacheBufferExpiration time.Duration}
+  entry_cache_bytes: {values: [default, 500..50000], constant: server.paeDropBytes uint64}
 # Bugs of the default version; see docs/bugs.md.
 known:
   - ^panic in .*:(recoverAEK|decryptMeta)$
