@@ -175,6 +175,7 @@ func (dg *diagnoser) diagnose() diagnosis {
 		}
 		rules = []func(*Op) diagnosis{
 			dg.matchMissedWrite, dg.matchLogRegression, func(o *Op) diagnosis { return dg.matchLostElement(o, wrong) },
+			func(o *Op) diagnosis { return dg.matchStaleCount(o, wrong) },
 		}
 	}
 

@@ -292,3 +292,31 @@ func TestMissingElement(t *testing.T) {
 		require.Regexp(t, "^"+want+": c9 returned a result without c2's append", v.Headline)
 	}
 }
+
+// TestMissingIncrement checks that a short read of a counter is called stale only if later operations
+// rule out a lost increment.
+func TestMissingIncrement(t *testing.T) {
+	t.Parallel()
+	increment := Op{Kind: Increment, Value: "1"}
+	read := func(value string) Op { return Op{Kind: Get, Found: true, Read: value} }
+	unknown := opAt(2, 4, increment)
+	unknown.Outcome = Unknown
+	for name, c := range map[string]struct {
+		later []Op
+		want  string
+	}{
+		"counted later":   {later: []Op{opAt(3, 4, read("1"))}, want: "Stale read"},
+		"never read":      {want: "Contradictory"},
+		"lost":            {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Contradictory"},
+		"perhaps lost":    {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Contradictory"},
+		"lost afterwards": {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: "Contradictory"},
+	} {
+		h := &History{Ops: append([]Op{opAt(1, 0, increment), opAt(9, 2, Op{Kind: Get})}, c.later...)}
+		for i := range h.Ops {
+			h.Ops[i].ID = i + 1
+		}
+		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:2])}
+		Explain(&v, h)
+		require.Regexp(t, "^"+c.want, v.Headline, name)
+	}
+}
