@@ -81,6 +81,9 @@ type Violation struct {
 	// Notes has one entry for each operation in Ops. If only part of an operation matters, its
 	// entry describes that part.
 	Notes []string `json:"notes,omitempty"`
+	// Requests is empty, or has one entry for each operation in Ops. If the operation is only a part
+	// of what its client has sent, the entry describes the whole request. The harness sets it.
+	Requests []string `json:"requests,omitempty"`
 	// Wrong is the ID of the operation with the first wrong response, or 0 if it is unknown.
 	Wrong int `json:"wrong,omitempty"`
 	// Count is the number of wrong responses on this key, or 0 if it is unknown. In the first

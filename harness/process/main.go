@@ -184,13 +184,13 @@ func NewDriver(a Adapter, in Invocation) *driver.Driver {
 
 // defineFlags defines the flags that apply to all systems of processes.
 func (c *command) defineFlags(fs *flag.FlagSet) {
-	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "`number` of data nodes")
+	fs.IntVar(&c.Nodes, nodesOption, c.Nodes, "`number` of data nodes")
 	fs.StringVar(&c.bin, "bin", "", "`path` of the system's executable")
 	fs.StringVar(&c.upgradeTo, upgradeFlag, "", "upgrade the nodes one at a time to this `version`: a release, "+
 		"a commit or a branch, or the path of a checkout or an executable; adds upgrade to -nemesis")
 	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces")
-	fs.StringVar(&c.pins, "set", "", "comma-separated `name=value` pairs for settings that seeds otherwise choose; "+
-		"\"default\" selects the first choice of all others")
+	fs.StringVar(&c.pins, setOption, "", "comma-separated `name=value` pairs for settings that seeds otherwise "+
+		"choose; \"default\" selects the first choice of all others")
 	fs.StringVar(&c.Settings.Read, "read", "", "read `mode` of the clients; list prints the valid modes")
 	fs.DurationVar(&c.Timeout, "timeout", c.Timeout, "timeout for each request")
 	fs.StringVar(&c.net, "net", netAuto, "network `type`: namespaces, proxies, or plain (loopback without link "+

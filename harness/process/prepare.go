@@ -163,7 +163,7 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	default:
 		// The guest of each run creates its own System.
 		d.System = nil
-		d.Executor = &simulator{
+		executor := &simulator{
 			Config:  c.Config,
 			sandbox: box,
 			program: c.guest,
@@ -171,6 +171,8 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 			pauses:  c.pauses,
 			blocks:  c.blocks,
 		}
+		d.Executor = executor
+		d.Passes = executor.shrinkPasses()
 	}
 }
 

@@ -139,7 +139,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 func (s *simulator) simulate(
 	ctx context.Context, w *simproc.World, p runPlan, dir string,
 ) (console string, err error) {
-	host := newSimulationHost(w, s)
+	host := newSimulationHost(w, s, p.Nodes)
 	host.pauses = p.Pauses
 	host.seed = p.worldSeed()
 	host.blocksPath, err = createBlocksFile(dir)
@@ -264,15 +264,15 @@ const steadyOdds = 3
 
 // plan returns the guest's configuration for a run.
 func (s *simulator) plan(t harness.Config) runPlan {
+	settings := s.settingsOf(t)
+	nodes := s.nodesOf(t)
 	t.Options = nil // the other fields hold the parsed values
 	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
 	fixedRate := t.Knobs.Rate != 0
 	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"
-	settings := s.Settings
 	pauses := s.pauses
 	if t.Survey {
 		pauses = 0 // they lead into the code for slow requests, whatever the workload
-		settings.Tunables = slices.Clone(settings.Tunables)
 		for i, tunable := range settings.Tunables {
 			settings.Tunables[i].Choices = tunable.Choices[:1]
 		}
@@ -281,7 +281,7 @@ func (s *simulator) plan(t harness.Config) runPlan {
 		Config:   t,
 		Settings: settings,
 		Upgrade:  s.Upgrade,
-		Nodes:    s.Nodes,
+		Nodes:    nodes,
 		Timeout:  s.Timeout,
 		Pauses:   pauses,
 	}

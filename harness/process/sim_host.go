@@ -53,9 +53,9 @@ func (h *simulationHost) noteExit(path, status string) {
 
 // newSimulationHost adds the system's nodes to w in ID order, followed by the node of the harness.
 // simproc.IP then gives each node's address by its ID.
-func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
+func newSimulationHost(w *simproc.World, s *simulator, nodes int) *simulationHost {
 	h := &simulationHost{simulator: s, world: w}
-	for _, n := range ExampleNodes(s.Adapter, s.Nodes, s.Settings) {
+	for _, n := range ExampleNodes(s.Adapter, nodes, s.Settings) {
 		h.nodes = append(h.nodes, w.AddNode(n.Name))
 	}
 	h.harnessNode = w.AddNode("trial")

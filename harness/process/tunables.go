@@ -121,7 +121,7 @@ func (c *command) tune(s *Settings) error {
 		}
 	}
 
-	pins := strings.FieldsFunc(c.pins, func(r rune) bool { return r == ',' || r == ' ' })
+	pins := splitPins(c.pins)
 	// In -args, NAME=VALUE for one of the settings is equivalent to -set.
 	s.Args = slices.DeleteFunc(s.Args, func(arg string) bool {
 		name, _, hasValue := strings.Cut(arg, "=")
@@ -141,6 +141,11 @@ func (c *command) tune(s *Settings) error {
 		fmt.Fprintln(c.status, "settings that this executable lacks:", strings.Join(missing, ", "))
 	}
 	return nil
+}
+
+// splitPins splits the value of -set.
+func splitPins(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
 // applyPins restricts the choices of the settings in all, whose names are given in the same order.
