@@ -55,12 +55,8 @@ func (r *Recorder) LastOK() world.Time { return r.lastOK }
 // Len returns the number of recorded operations.
 func (r *Recorder) Len() int { return len(r.ops) }
 
-// From calls visit for each operation from the 0-based index n on, in its current state.
-func (r *Recorder) From(n int, visit func(*Op)) {
-	for _, o := range r.ops[n:] {
-		visit(o)
-	}
-}
+// Since returns the operations from the 0-based index n on. The caller must not modify the slice.
+func (r *Recorder) Since(n int) []*Op { return r.ops[n:] }
 
 // Merge combines the operations of several recorders into one history, sorted by invocation and
 // then by client, with IDs starting at 1. Open operations have an unknown outcome. The recorders
@@ -68,7 +64,9 @@ func (r *Recorder) From(n int, visit func(*Op)) {
 func Merge(recs ...*Recorder) *History {
 	h := &History{Ops: make([]Op, 0, xslices.Sum(recs, (*Recorder).Len))}
 	for _, r := range recs {
-		r.From(0, func(o *Op) { h.Ops = append(h.Ops, *o) })
+		for _, o := range r.ops {
+			h.Ops = append(h.Ops, *o)
+		}
 	}
 	slices.SortStableFunc(h.Ops, byInvocation)
 	for i := range h.Ops {

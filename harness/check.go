@@ -59,6 +59,7 @@ func (s *Session) CheckHistory() (checker.Result, error) {
 		result, err := s.checkTraffic(t)
 		s.checkErr = errors.Join(s.checkErr, err)
 		s.explain(t, &result)
+		t.addRequests(result.Violations)
 		if i == 0 {
 			s.checkResult = result
 			continue
@@ -137,6 +138,9 @@ func (s *Session) Conclude(stoppedEarly bool) {
 	if s.panicked || stoppedEarly {
 		return // the run was incomplete
 	}
+	if s.Script != nil && s.verdict == checker.FAIL {
+		return // a shrunk run has few operations and faults on purpose
+	}
 	if s.counts.Ok == 0 {
 		s.markInconclusive(KindNoOperations, nil)
 	}
@@ -150,7 +154,7 @@ func (s *Session) Conclude(stoppedEarly bool) {
 	tookEffect := slices.ContainsFunc(s.Records, func(r nemesis.Record) bool {
 		return r.TookEffect && r.Index < len(s.Schedule)
 	})
-	wantsFaults := s.Config.Schedule != "" || s.Nemesis != noFaults
+	wantsFaults := s.Config.Schedule != "" || (s.Nemesis != noFaults && s.Script == nil)
 	if wantsFaults && !tookEffect {
 		s.markInconclusive(KindNoFaults, nil)
 	}

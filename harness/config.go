@@ -50,6 +50,9 @@ type Config struct {
 	Consistency string `json:"consistency,omitempty"`
 	// Schedule is the text of the faults to inject; "" generates them from the seed.
 	Schedule string `json:"schedule,omitempty"`
+	// Script, if not nil, holds the calls that the clients make instead of generated ones. The faults
+	// during the workload are then exactly those of Schedule.
+	Script *workloads.Script `json:"script,omitempty"`
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
 	// Known lists known failures, as regular expressions that ignore case. Each is matched against
@@ -143,16 +146,17 @@ func (c Config) StartLimit() time.Duration { return cmp.Or(c.StartTimeout, Defau
 func (c Config) recoveryLimit() time.Duration { return max(RecoveryTimeout, c.StartTimeout) }
 
 // WithSchedule returns c with exactly the given faults during the workload, which may be none. Late
-// faults still come from the seed and c.Nemesis, unless text is empty.
+// faults still come from the seed and c.Nemesis, unless text is empty and c has no script.
 func (c Config) WithSchedule(text string) Config {
 	c.Schedule = text
-	if text == "" {
+	if text == "" && c.Script == nil {
 		c.Nemesis = noFaults
 	}
 	return c
 }
 
-// Args returns the flags that select this run, apart from its schedule, quoted for a shell.
+// Args returns the flags that select this run, apart from its schedule and script, quoted for a
+// shell.
 func (c Config) Args() (args []string) {
 	// add appends a flag unless its value equals omit, which must then have the same type. With an
 	// omit of nil, the flag is always present.
@@ -201,6 +205,11 @@ func (c Config) check() error {
 	}
 	if _, err := nemesis.ParseSchedule(c.Schedule); err != nil {
 		return err
+	}
+	if c.Script != nil {
+		if err := c.Script.Validate(c.Clients); err != nil {
+			return err
+		}
 	}
 	return workloads.CheckRate(c.Knobs.Rate)
 }

@@ -56,7 +56,9 @@ func (j *journal) flush(s *Session, now world.Time) {
 	j.lastFlush = now
 	var ops []checker.Op
 	for i, r := range s.recs {
-		r.From(j.written[i], func(o *checker.Op) { ops = append(ops, *o) })
+		for _, o := range r.Since(j.written[i]) {
+			ops = append(ops, *o)
+		}
 		j.written[i] = r.Len()
 	}
 	s.Runtime.(*wallRuntime).outside(func() { j.write(ops) })

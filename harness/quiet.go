@@ -6,6 +6,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -13,7 +14,11 @@ import (
 // the workload, or that has views of its replicated state. It reports violations as incidents.
 type Operated interface {
 	// StartOperations starts the calls in the background, before the faults. It must not block.
-	StartOperations()
+	// Unless script is nil, it makes only the script's calls.
+	StartOperations(script *workloads.Script)
+	// Operations returns the calls that have ended, with times relative to origin. Those that have
+	// violated the property with the given title are involved.
+	Operations(origin world.Time, violated string) []workloads.Line
 	// HoldOperations suspends the calls to one node, for a fault that needs it idle. 0 resumes them.
 	HoldOperations(node world.NodeID)
 	// EndOperations is called after healing. It ends the calls, and undoes those of their effects
@@ -79,7 +84,7 @@ func (s *Session) hasPostponedUpgrade() bool {
 // startOperations starts the operations of an Operated system.
 func (s *Session) startOperations() {
 	if system, ok := s.System.(Operated); ok {
-		system.StartOperations()
+		system.StartOperations(s.Script)
 	}
 }
 

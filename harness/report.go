@@ -53,6 +53,7 @@ func (s *Session) completePage(sum *Summary) report.Data {
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
 	page.NeedsNoFault = sum.NeedsNoFault()
+	page.Requests = requestsOf(s.recordedScript())
 	page.Seed = s.Seed
 	page.Flags = strings.Join(sum.Config.Args(), " ")
 	page.Replay = s.Replay

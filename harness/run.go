@@ -127,7 +127,7 @@ func (s *Session) generateSchedule() (err error) {
 	if s.Stores == 0 {
 		s.Stores = len(nemesis.NodesOf(s.Target, nemesis.RoleStore))
 	}
-	if s.Config.Schedule != "" {
+	if s.Config.Schedule != "" || s.Script != nil {
 		s.Schedule, err = nemesis.ParseSchedule(s.Config.Schedule)
 	} else {
 		err = s.generate(families)
@@ -220,6 +220,9 @@ func (s *Session) Play() {
 	s.stoppedEarly = s.InjectFaults(func() bool {
 		return s.setupError() != nil || (s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop())
 	})
+	if s.Unhealed {
+		s.awaitScript()
+	}
 	if s.stoppedEarly || s.Unhealed || !s.enterPhase(FaultsEnded) {
 		s.stop = true
 		return

@@ -22,6 +22,8 @@ type traffic struct {
 	limiter *workloads.RateLimiter
 	// recs has one recorder per client. It is empty until the clients start.
 	recs []*checker.Recorder
+	// transcript records the calls of the clients.
+	transcript *workloads.Transcript
 	// history merges recs. It is nil until CheckHistory is called.
 	history *checker.History
 }
@@ -58,6 +60,9 @@ func (s *Session) prepareTraffic() error {
 	s.Load = loads[0]
 	for _, load := range loads[1:] {
 		s.companions = append(s.companions, &traffic{Load: load, Keys: workloads.NewKeySet()})
+	}
+	for _, t := range s.allTraffic() {
+		t.transcript = workloads.NewTranscript(t.Load.Name, s.Script)
 	}
 	for _, load := range loads {
 		s.Level, err = s.resolveConsistency(load)

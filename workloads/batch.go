@@ -85,7 +85,7 @@ func (b *batchClient) step() {
 	case d.selects(batchRetiredPct) && len(b.Keys.retired) > 0:
 		b.getRetired()
 	case d.selects(batchPutPct) && !b.isReadOnly():
-		b.putGroup(g)
+		b.putGroup(g, b.value())
 	case d.selects(batchDeletePct) && !b.isReadOnly():
 		b.deleteGroup(g)
 	case d.selects(batchCompanionPct) && !b.isReadOnly():
@@ -94,12 +94,10 @@ func (b *batchClient) step() {
 		b.getGroup(g)
 	case d.selects(batchScanPct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
-		pairs, isAtomic := b.scan(g.prefix, g.end(), limit, false /* reverse */)
-		b.checkAtomic(g, "scan", pairs, limit, isAtomic)
+		b.scanGroup(g, limit, false /* reverse */)
 	case d.selects(batchReversePct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
-		pairs, isAtomic := b.scan(g.prefix, g.end(), limit, true /* reverse */)
-		b.checkAtomic(g, "reverse scan", pairs, limit, isAtomic)
+		b.scanGroup(g, limit, true /* reverse */)
 	case b.Rand.IntN(2) == 0:
 		*last = b.get(g.companion())
 	default:
@@ -132,9 +130,7 @@ func (b *batchClient) writeCompanion(g group, last *keyState) {
 func (b *batchClient) recreateCompanion(g group) keyState {
 	key := g.companion()
 	b.put(key, b.value())
-	op := b.begin(checker.Op{Kind: checker.Delete, Key: key})
-	_, err := b.deleteRange(key, g.endOfAll())
-	if !b.end(op, err) {
+	if !b.deleteKeys([]string{key}, g.endOfAll()) {
 		return keyState{}
 	}
 	return b.cas(key, absent, b.value())
@@ -142,8 +138,8 @@ func (b *batchClient) recreateCompanion(g group) keyState {
 
 // putGroup writes the group and its companion in one batch. The values are a unique tag and the
 // key's index, such as c3-17.2, so that a reader can tell which batch wrote each of them.
-func (b *batchClient) putGroup(g group) {
-	tag := b.value()
+func (b *batchClient) putGroup(g group, tag string) {
+	defer b.endCall(b.beginCall(Call{Kind: callPutGroup, Key: g.prefix, Value: short(tag)}))
 	var pairs []checker.KV
 	var ops []*checker.Op
 	for i, k := range g.all() {
@@ -158,6 +154,7 @@ func (b *batchClient) putGroup(g group) {
 
 // deleteGroup deletes the range that contains exactly the group's keys and its companion.
 func (b *batchClient) deleteGroup(g group) {
+	defer b.endCall(b.beginCall(Call{Kind: callDeleteGroup, Key: g.prefix, End: g.endOfAll()}))
 	ops := b.beginAll(g.all(), checker.Op{Kind: checker.Delete})
 	tracker := b.Keys.atomicityOf(g)
 	tracker.deleting++
@@ -169,6 +166,7 @@ func (b *batchClient) deleteGroup(g group) {
 
 // getGroup reads the group without its companion in one BatchGet, and checks that it is not torn.
 func (b *batchClient) getGroup(g group) {
+	defer b.endCall(b.beginCall(Call{Kind: callGetGroup, Key: g.prefix}))
 	ops := b.beginAll(g.keys(), checker.Op{Kind: checker.Get})
 	values, err := request(b.Ctx, reading, func(ctx context.Context, kv Batches) ([]Value, error) {
 		return kv.BatchGet(ctx, g.keys())
@@ -184,6 +182,17 @@ func (b *batchClient) getGroup(g group) {
 	b.endAll(ops, err)
 	b.checkSnapshot("batch get", err)
 	b.checkAtomic(g, "batch get", pairs, groupKeys, b.wasAtomic(err))
+}
+
+// scanGroup scans the group without its companion, and checks that it is not torn.
+func (b *batchClient) scanGroup(g group, limit int, reverse bool) {
+	defer b.endCall(b.beginCall(Call{Kind: callScanGroup, Key: g.prefix, End: g.end(), Count: limit, Reverse: reverse}))
+	label := "scan"
+	if reverse {
+		label = "reverse scan"
+	}
+	pairs, isAtomic := b.scan(g.prefix, g.end(), limit, reverse)
+	b.checkAtomic(g, label, pairs, limit, isAtomic)
 }
 
 // checkAtomic reports a violation if an atomic read of a group observed parts of several batches,

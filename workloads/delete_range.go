@@ -3,6 +3,8 @@ package workloads
 import (
 	"context"
 	"errors"
+
+	"ordeal/checker"
 )
 
 // deleteRange deletes the keys in [start, end). A range may be deleted in parts, of which one can
@@ -20,4 +22,21 @@ func (c *Ctx) deleteRange(start, end string) (done string, err error) {
 			c.ID, c.Proc.Now(), done, err)
 	}
 	return done, err
+}
+
+// deleteKeys deletes the range [keys[0], end), which holds no other keys. It reports whether it
+// succeeded.
+func (c *Ctx) deleteKeys(keys []string, end string) bool {
+	defer c.endCall(c.beginCall(Call{Kind: callDeleteRange, Key: keys[0], End: end, Keys: keys}))
+	ops := c.beginAll(keys, checker.Op{Kind: checker.Delete})
+	done, err := c.deleteRange(keys[0], end)
+	indeterminate := err != nil && !errors.Is(err, ErrNoEffect)
+	for _, op := range ops {
+		if indeterminate && op.Key < done {
+			c.endAs(op, nil) // this part was deleted
+			continue
+		}
+		c.end(op, err)
+	}
+	return err == nil
 }

@@ -17,6 +17,8 @@ import (
 const (
 	// feedPrefix sorts after all other keys, so that an unbounded watch matches only these.
 	feedPrefix = "~watch/"
+	// feedKeysMax is the largest number of keys.
+	feedKeysMax = 16
 	// feedWatchesMax is the usual maximum number of watches on a stream.
 	feedWatchesMax = 4
 	// feedWatchesCrowded is the number of watches of some streams in runs with slow watchers. They
@@ -82,7 +84,7 @@ type feedRun struct {
 // watchSetup chooses the mix of a run.
 func watchSetup(c *Ctx) {
 	run := &feedRun{
-		keys:            oneOf(c, 2, 5, 16),
+		keys:            oneOf(c, 2, 5, feedKeysMax),
 		valueBytes:      oneOf(c, 0, 0, 0, watchValueBytes),
 		rate:            oneOf(c, 15, streamRate, streamRate),
 		commitWritesMax: oneOf(c, 1, 4),
@@ -247,11 +249,15 @@ func (f *feedClient) maybeCompact() {
 	}
 	distance := oneOf(f.Ctx, 0, f.distance(), f.distanceToDelete())
 	revision := f.recent(distance)
-	if revision <= f.compacted {
-		return
+	if revision > f.compacted {
+		f.compact(revision)
 	}
+}
 
-	f.compacted = revision
+// compact performs and records one compaction.
+func (f *feedClient) compact(revision int64) {
+	defer f.endCall(f.beginCall(Call{Kind: callCompact, Revision: revision}))
+	f.compacted = max(f.compacted, revision)
 	op := f.begin(checker.Op{Kind: checker.Compact, Value: fmt.Sprint(revision)})
 	err := write(f.Ctx, func(ctx context.Context, to Feeds) error { return to.Compact(ctx, revision) })
 	f.endAs(op, err)
@@ -277,6 +283,7 @@ func shortChange(c checker.Change) checker.Change {
 
 // commit performs and records one commit, and reports whether it was acknowledged.
 func (f *feedClient) commit(writes []checker.Change) bool {
+	defer f.endCall(f.beginCall(Call{Kind: callCommit, Writes: shortChanges(writes)}))
 	op := f.begin(checker.Op{Kind: checker.Commit, Feed: &checker.Feed{Writes: shortChanges(writes)}})
 	changes, err := request(f.Ctx, writing, func(ctx context.Context, to Feeds) ([]checker.Change, error) {
 		return to.Commit(ctx, writes)

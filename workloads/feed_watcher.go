@@ -95,18 +95,36 @@ func (f *feedClient) watch(lifetime time.Duration) {
 
 	ok := f.open()
 	if ok && f.percent(f.requestPct) {
-		f.requested = append(f.requested, f.lastID)
-		ok = f.call(Feeds.RequestProgress)
+		ok = f.requestProgress()
 	}
 	if ok && f.slow {
 		f.Proc.Sleep(streamSlowEvery)
-		f.receive()
+		f.receiveFor(0, 1)
 		return
 	}
 	end := now.Add(f.randomDuration(2 * feedStep))
-	for n := 0; ok && n < streamPollMax && f.Proc.Now() <= end; n++ {
+	if ok && f.Proc.Now() <= end {
+		f.receiveFor(end.Sub(f.Proc.Now()), streamPollMax)
+	}
+}
+
+// requestProgress requests a progress notification, and reports whether the request was sent.
+func (f *feedClient) requestProgress() bool {
+	defer f.endCall(f.beginCall(Call{Kind: callRequestProgress}))
+	f.requested = append(f.requested, f.lastID)
+	return f.call(Feeds.RequestProgress)
+}
+
+// receiveFor calls receive until the time has passed, at least once and at most limit times. It
+// returns false after an error.
+func (f *feedClient) receiveFor(d time.Duration, limit int) bool {
+	defer f.endCall(f.beginCall(Call{Kind: callReceive, For: d, Count: limit}))
+	end := f.Proc.Now().Add(d)
+	ok := f.receive()
+	for n := 1; ok && n < limit && f.Proc.Now() <= end; n++ {
 		ok = f.receive()
 	}
+	return ok
 }
 
 // call makes a request on the stream, and reports whether it succeeded. An error ends all watches.
@@ -123,6 +141,7 @@ func (f *feedClient) call(do func(Feeds, context.Context) error) bool {
 
 // disconnect closes the stream. The next call of open resumes all watches on a new one.
 func (f *feedClient) disconnect() {
+	defer f.endCall(f.beginCall(Call{Kind: callCloseWatches}))
 	// The request fails only if there is no client, and hence no stream.
 	_, _ = request(f.Ctx, reading, func(_ context.Context, to Feeds) (any, error) {
 		to.CloseWatches()
@@ -137,28 +156,33 @@ func (f *feedClient) disconnect() {
 // open starts the watches that are not open, and reports whether it succeeded.
 func (f *feedClient) open() bool {
 	for _, w := range f.watches {
-		if w.ID != 0 {
-			continue
-		}
-		f.lastID++
-		w.ID = f.lastID
-		w.From = w.next
-		w.started = false
-		w.delivered = false
-		ok := f.call(func(to Feeds, ctx context.Context) error { return to.StartWatch(ctx, w.Watch) })
-		if !ok {
+		if w.ID == 0 && !f.start(w) {
 			return false
 		}
 	}
 	return true
 }
 
+// start opens w at its next revision, and reports whether it succeeded.
+func (f *feedClient) start(w *feedWatch) bool {
+	f.lastID++
+	w.ID = f.lastID
+	w.From = w.next
+	w.started = false
+	w.delivered = false
+	defer f.endCall(f.beginCall(Call{Kind: callStartWatch, Slot: slices.Index(f.watches, w), Watch: new(w.Watch)}))
+	return f.call(func(to Feeds, ctx context.Context) error { return to.StartWatch(ctx, w.Watch) })
+}
+
 // cancel ends w if it is open. Its remaining responses are discarded.
 func (f *feedClient) cancel(w *feedWatch) {
-	if w.ID != 0 {
-		f.call(func(to Feeds, ctx context.Context) error { return to.CancelWatch(ctx, w.ID) })
-		w.ID = 0
+	if w.ID == 0 {
+		return
 	}
+	watch := &checker.Watch{ID: w.ID}
+	defer f.endCall(f.beginCall(Call{Kind: callCancelWatch, Slot: slices.Index(f.watches, w), Watch: watch}))
+	f.call(func(to Feeds, ctx context.Context) error { return to.CancelWatch(ctx, w.ID) })
+	w.ID = 0
 }
 
 // receive waits briefly for one response and records it. It returns false after an error.
@@ -251,7 +275,7 @@ func (f *feedClient) catchUp(from int64) bool {
 	lastProgress := f.Proc.Now()
 	var reached int64 // the highest sum so far
 	for {
-		if !f.open() || !f.receive() {
+		if !f.open() || !f.receiveFor(0, 1) {
 			return false
 		}
 		// sum grows whenever any watch advances, which restarts the timeouts.

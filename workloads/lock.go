@@ -60,6 +60,7 @@ func finalLock(c *Ctx, name string) bool { return c.holdLock(name, 0, false /* a
 // holdLock holds a lock for some time. It returns false if it did not get the lock. If abandon is
 // set, it lets the lease expire instead of unlocking.
 func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
+	defer c.endCall(c.beginCall(Call{Kind: callLock, Key: name, For: hold, Abandon: abandon}))
 	op := c.begin(checker.Op{Kind: checker.Acquire, Key: name})
 	fence, err := request(c, writing, func(ctx context.Context, l Locks) (int64, error) {
 		return l.Lock(ctx, name, lockTTL)
@@ -76,6 +77,11 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 	renew := func(ctx context.Context, l Locks) error { return l.Renew(ctx, name, lockTTL) }
 	// The system starts a lease at some time during the request, so count from the request's start.
 	trusted := op.Invoke.Add(lockValidity)
+	renewals := 0
+	c.describeResponse(func() string {
+		return fmt.Sprintf("acquired; %d renewals were acknowledged, so the lease was valid until at least %s",
+			renewals, checker.Clock(trusted))
+	})
 	end := c.Proc.Now().Add(hold)
 	for c.Proc.Now() < end && !c.Stop() {
 		c.Proc.Sleep(min(lockRenewEvery, end.Sub(c.Proc.Now())))
@@ -85,6 +91,7 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 		}
 		if err := write(c, renew); err == nil {
 			trusted = began.Add(lockValidity)
+			renewals++
 		}
 	}
 	if abandon {

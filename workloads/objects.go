@@ -42,9 +42,7 @@ const (
 var errContended = NoEffect(errors.New("too much contention: every compare-and-swap attempt failed"))
 
 // lists runs a client of the append workload, whose objects are lists of unique elements.
-func lists(c *Ctx) {
-	c.runObjectClient("/a", checker.Append, appendElement)
-}
+func lists(c *Ctx) { c.runObjectClient("/a") }
 
 // appendElement returns the list old with one more element. "" is the empty list.
 func appendElement(old, element string) string {
@@ -54,25 +52,38 @@ func appendElement(old, element string) string {
 	return old + objectSeparator + element
 }
 
-// sets runs a client of the set workload. A set is stored sorted and without duplicates.
-func sets(c *Ctx) {
-	c.runObjectClient("/s", checker.Add, func(old, element string) string {
-		all := strings.Split(appendElement(old, element), objectSeparator)
-		slices.Sort(all)
-		return strings.Join(slices.Compact(all), objectSeparator)
-	})
+// sets runs a client of the set workload.
+func sets(c *Ctx) { c.runObjectClient("/s") }
+
+// addElement returns the set old with one more element. A set is stored sorted and without
+// duplicates.
+func addElement(old, element string) string {
+	all := strings.Split(appendElement(old, element), objectSeparator)
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), objectSeparator)
 }
 
-// counters runs a client of the counter workload. A counter is a decimal number, and an absent one
-// is 0.
-func counters(c *Ctx) {
-	c.runObjectClient("/n", checker.Increment, func(old, _ string) string {
-		n, err := strconv.ParseInt(old, 10, 64)
-		if err != nil && old != "" {
-			return old // no client wrote this value; a read will report it
-		}
-		return strconv.FormatInt(n+1, 10)
-	})
+// counters runs a client of the counter workload.
+func counters(c *Ctx) { c.runObjectClient("/n") }
+
+// increment returns the counter old plus 1. A counter is a decimal number, and an absent one is 0.
+func increment(old, _ string) string {
+	n, err := strconv.ParseInt(old, 10, 64)
+	if err != nil && old != "" {
+		return old // no client wrote this value; a read will report it
+	}
+	return strconv.FormatInt(n+1, 10)
+}
+
+// updates describes the update of each model.
+var updates = map[string]struct {
+	kind checker.OpKind
+	// apply returns the value of an object after the update.
+	apply func(old, element string) string
+}{
+	modelAppend:  {kind: checker.Append, apply: appendElement},
+	modelSet:     {kind: checker.Add, apply: addElement},
+	modelCounter: {kind: checker.Increment, apply: increment},
 }
 
 // newObjectSet returns hot keys that hold objects, which are retired sooner than registers.
@@ -82,9 +93,8 @@ func (c *Ctx) newObjectSet(dir string) hotSet {
 	return h
 }
 
-// runObjectClient runs a client on a few hot objects under dir. Its updates have the given kind,
-// and apply returns the value of an object after an update.
-func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, apply func(old, element string) string) {
+// runObjectClient runs a client on a few hot objects under dir.
+func (c *Ctx) runObjectClient(dir string) {
 	h := c.newObjectSet(dir)
 	c.loop(func() {
 		key, _ := h.useRandom()
@@ -94,19 +104,26 @@ func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, apply func(old, e
 			c.getRetired()
 		case d.selects(objectWritePct) && !c.isReadOnly():
 			element := c.unpaddedValue()
-			if kind == checker.Increment {
+			if c.Model == modelCounter {
 				element = "1"
 			}
-			op := c.begin(checker.Op{Kind: kind, Key: key, Value: element})
-			err := c.updateNatively(kind, key, element)
-			if errors.Is(err, errors.ErrUnsupported) {
-				err = c.swapUntilApplied(key, element, apply)
-			}
-			c.end(op, err)
+			c.update(key, element)
 		default:
 			c.get(key)
 		}
 	})
+}
+
+// update performs and records one update of an object.
+func (c *Ctx) update(key, element string) {
+	defer c.endCall(c.beginCall(Call{Kind: callUpdate, Key: key, Value: element}))
+	u := updates[c.Model]
+	op := c.begin(checker.Op{Kind: u.kind, Key: key, Value: element})
+	err := c.updateNatively(u.kind, key, element)
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = c.swapUntilApplied(key, element, u.apply)
+	}
+	c.end(op, err)
 }
 
 // updateNatively updates an object in one request. The error wraps errors.ErrUnsupported if the

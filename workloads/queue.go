@@ -116,7 +116,7 @@ func (q *queueClient) step() {
 
 	queue := oneOf(q.Ctx, QueueNames()...)
 	if !q.isReadOnly() && q.percent(q.enqueuePct) && len(q.outstanding(queue)) < queueLengthMax {
-		q.enqueue(queue)
+		q.enqueue(queue, q.unpaddedValue())
 		return
 	}
 
@@ -130,8 +130,7 @@ func (q *queueClient) step() {
 	case mix.selects(q.abandonPct):
 		q.abandon(d)
 	case mix.selects(q.releasePct) && offers[Releases]("Release")(q.Client):
-		// The error is ignored: the message must be redelivered in either case.
-		_ = write(q.Ctx, func(ctx context.Context, r Releases) error { return r.Release(ctx, queue, m) })
+		q.release(queue, m)
 	case mix.selects(q.holdPct):
 		q.hold(d)
 	default:
@@ -169,7 +168,7 @@ func (q *queueClient) abandon(d delivery) {
 func (q *queueClient) disconnectIfStuck() {
 	q.abandoned = slices.DeleteFunc(q.abandoned, func(d delivery) bool { return !q.outstanding(d.queue)[d.Value] })
 	if len(q.abandoned) > 0 && q.abandoned[0].due <= q.Proc.Now() {
-		Disconnect(q.Client)
+		q.dropConnection()
 		q.abandoned = nil
 		q.held = nil
 	}
@@ -186,8 +185,8 @@ func (c *Ctx) outstanding(queue string) map[string]bool {
 
 // enqueue adds a unique message. The message is outstanding before the request, because another
 // client may take and acknowledge it before the response arrives.
-func (c *Ctx) enqueue(queue string) {
-	value := c.unpaddedValue()
+func (c *Ctx) enqueue(queue, value string) {
+	defer c.endCall(c.beginCall(Call{Kind: callEnqueue, Key: queue, Value: value}))
 	c.outstanding(queue)[value] = true
 	op := c.begin(checker.Op{Kind: checker.Enqueue, Key: queue, Value: value})
 	err := write(c, func(ctx context.Context, q Queues) error { return q.Enqueue(ctx, queue, value) })
@@ -199,6 +198,7 @@ func (c *Ctx) enqueue(queue string) {
 
 // take returns a message, if there is one, and reports whether the queue responded.
 func (c *Ctx) take(queue string) (_ Message, responded bool) {
+	defer c.endCall(c.beginCall(Call{Kind: callTake, Key: queue}))
 	op := c.begin(checker.Op{Kind: checker.Dequeue, Key: queue})
 	m, err := request(c, reading, func(ctx context.Context, q Queues) (Message, error) {
 		return q.Take(ctx, queue, RedeliverAfter)
@@ -215,6 +215,7 @@ func (c *Ctx) take(queue string) (_ Message, responded bool) {
 
 // acknowledge acknowledges a message, and returns false if that must be repeated.
 func (c *Ctx) acknowledge(queue string, m Message) bool {
+	defer c.endCall(c.beginCall(Call{Kind: callAcknowledge, Key: queue, Value: m.Value}))
 	op := c.begin(checker.Op{Kind: checker.Ack, Key: queue, Value: m.Value})
 	err := write(c, func(ctx context.Context, q Queues) error { return q.Acknowledge(ctx, queue, m) })
 	if !errors.Is(err, ErrNoEffect) {
@@ -222,6 +223,19 @@ func (c *Ctx) acknowledge(queue string, m Message) bool {
 	}
 	confirmed := c.end(op, err)
 	return confirmed || errors.Is(err, ErrUnconfirmed)
+}
+
+// release returns a message to its queue.
+func (c *Ctx) release(queue string, m Message) {
+	defer c.endCall(c.beginCall(Call{Kind: callRelease, Key: queue, Value: m.Value}))
+	// The error is ignored: the message must be redelivered in either case.
+	_ = write(c, func(ctx context.Context, r Releases) error { return r.Release(ctx, queue, m) })
+}
+
+// dropConnection disconnects the client.
+func (c *Ctx) dropConnection() {
+	defer c.endCall(c.beginCall(Call{Kind: callDisconnect}))
+	Disconnect(c.Client)
 }
 
 // backlog returns the number of unacknowledged messages, or 0 if the client cannot count them.
@@ -309,7 +323,7 @@ func finalQueue(c *Ctx, queue string) bool {
 			return true
 		}
 		if mayHold && polls > drainPollsPerTimeout {
-			Disconnect(c.Client)
+			c.dropConnection()
 			mayHold = false
 		}
 		c.Proc.Sleep(drainPollInterval)

@@ -43,6 +43,15 @@ func (c *Ctx) position() *LogPosition {
 	return nil
 }
 
+// boundNode returns the node to which the client of a real server sends its requests, or 0. Unlike
+// a log position, it is also known without a response.
+func (c *Ctx) boundNode() uint64 {
+	if b, ok := c.Client.(interface{ Node() uint64 }); ok {
+		return b.Node()
+	}
+	return 0
+}
+
 // wasAtomic reports whether the last call succeeded and was atomic.
 func (c *Ctx) wasAtomic(err error) bool { return err == nil && sameSnapshot(c.positions()) }
 
@@ -92,6 +101,7 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 		c.Rec.End(op, checker.Failed, c.Proc.Now())
 	}
 	op.Err = err.Error()
+	op.Store = c.boundNode()
 	return false
 }
 
@@ -115,6 +125,7 @@ func (c *Ctx) endAll(ops []*checker.Op, err error) {
 // operation.
 
 func (c *Ctx) get(key string) keyState {
+	defer c.endCall(c.beginCall(Call{Kind: callGet, Key: key}))
 	op := c.begin(checker.Op{Kind: checker.Get, Key: key})
 	v, err := c.requestGet(key)
 	if err == nil {
@@ -124,6 +135,7 @@ func (c *Ctx) get(key string) keyState {
 }
 
 func (c *Ctx) put(key, value string) keyState {
+	defer c.endCall(c.beginCall(Call{Kind: callPut, Key: key, Value: short(value)}))
 	op := c.begin(checker.Op{Kind: checker.Put, Key: key, Value: short(value)})
 	err := write(c, func(ctx context.Context, kv KV) error { return kv.Put(ctx, key, value) })
 	return c.endIn(present(value), op, err)
@@ -134,6 +146,7 @@ func (c *Ctx) delete(key string) keyState {
 	if !Supports(c.Client, "Delete") {
 		return c.get(key)
 	}
+	defer c.endCall(c.beginCall(Call{Kind: callDelete, Key: key}))
 	op := c.begin(checker.Op{Kind: checker.Delete, Key: key})
 	err := write(c, func(ctx context.Context, kv KV) error { return kv.Delete(ctx, key) })
 	return c.endIn(absent, op, err)
@@ -144,6 +157,7 @@ func (c *Ctx) cas(key string, expect keyState, value string) keyState {
 	if !Supports(c.Client, "CompareAndSwap") {
 		return c.put(key, value)
 	}
+	defer c.endCall(c.beginCall(Call{Kind: callSwap, Key: key, Value: short(value), Expect: expectedValue(expect)}))
 	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: short(value), Expect: expectedValue(expect)})
 	swap, err := c.requestSwap(key, Value{Found: expect.found, Value: expect.value}, value)
 	return c.finishSwap(op, swap, err, present(value))
@@ -151,6 +165,7 @@ func (c *Ctx) cas(key string, expect keyState, value string) keyState {
 
 // compareAndDelete deletes the key if it holds expect.
 func (c *Ctx) compareAndDelete(key, expect string) keyState {
+	defer c.endCall(c.beginCall(Call{Kind: callCompareAndDelete, Key: key, Expect: new(short(expect))}))
 	op := c.begin(checker.Op{Kind: checker.CAD, Key: key, Expect: expectedValue(present(expect))})
 	swap, err := request(c, writing, func(ctx context.Context, kv CompareAndDeleter) (Swap, error) {
 		return kv.CompareAndDelete(ctx, key, expect)
@@ -188,6 +203,7 @@ func (c *Ctx) finishSwap(op *checker.Op, swap Swap, err error, after keyState) k
 // reverse scan is recorded as a forward scan without a limit. If the limit truncated it, the
 // recorded range starts at the lowest key returned.
 func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.KV, isAtomic bool) {
+	defer c.endCall(c.beginCall(Call{Kind: callScan, Key: start, End: end, Count: limit, Reverse: reverse}))
 	label := "scan"
 	recordedLimit := limit
 	if reverse {

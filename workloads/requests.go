@@ -27,13 +27,13 @@ var ErrFutureRevision = errors.New("the revision is in the future")
 // disjoint keys, and then more reads.
 type Request struct {
 	// Txn is set for a transaction.
-	Txn bool
+	Txn bool `json:"txn,omitempty"`
 	// If holds the conditions of a transaction.
-	If []Entry
+	If []Entry `json:"if,omitempty"`
 	// Then is never empty.
-	Then []Step
+	Then []Step `json:"then,omitempty"`
 	// Else is empty unless Txn is set.
-	Else []Step
+	Else []Step `json:"else,omitempty"`
 }
 
 // Kinds of steps in addition to checker.Get, Put, Delete and Compact. Grant creates Step.Lease,
@@ -46,31 +46,31 @@ const (
 // Step is one operation of a request. Transactions contain only gets, puts and deletes.
 type Step struct {
 	// Kind decides which of the other fields apply.
-	Kind checker.OpKind
+	Kind checker.OpKind `json:"kind,omitempty"`
 	// Key is the target or, if End is set, the start of the range [Key, End).
-	Key string
+	Key string `json:"key,omitempty"`
 	// End is the exclusive end of the range, or "" for a single key.
-	End string
+	End string `json:"end,omitempty"`
 	// Value is the value of a put.
-	Value string
+	Value string `json:"value,omitempty"`
 	// Revision is the revision to compact or to read; 0 reads the current state.
-	Revision int64
+	Revision int64 `json:"revision,omitempty"`
 	// Lease is the lease to grant or revoke. For a put, it is the key's lease, or 0.
-	Lease int64
+	Lease int64 `json:"lease,omitempty"`
 	// Limit is the maximum number of entries to read, or 0 for no limit.
-	Limit int64
+	Limit int64 `json:"limit,omitempty"`
 	// KeysOnly makes a read omit the values.
-	KeysOnly bool
+	KeysOnly bool `json:"keys_only,omitempty"`
 	// CountOnly makes a read return only Result.Count.
-	CountOnly bool
+	CountOnly bool `json:"count_only,omitempty"`
 	// Descend makes a read return the highest keys first.
-	Descend bool
+	Descend bool `json:"descend,omitempty"`
 	// Local reads the node's own state, which may be stale.
-	Local bool
+	Local bool `json:"local,omitempty"`
 	// Previous requests the entries that a write replaces.
-	Previous bool
+	Previous bool `json:"previous,omitempty"`
 	// Physical makes a compaction wait until the data is removed.
-	Physical bool
+	Physical bool `json:"physical,omitempty"`
 }
 
 // Entry is a key with its value, the revision of its last change and its version. In Request.If, it
@@ -118,6 +118,8 @@ type requestRecord struct {
 // execute performs a request and records it. keys must include all existing keys that the request
 // can delete.
 func (c *Ctx) execute(r Request, keys []string) (Response, error) {
+	abbreviated := r.withSteps(func(s *Step) { s.Value = short(s.Value) })
+	defer c.endCall(c.beginCall(Call{Kind: callExecute, Request: abbreviated, Keys: slices.Clone(keys)}))
 	rec := requestRecord{Ctx: c, base: checker.Op{Invoke: c.Proc.Now()}}
 	// The branch is unknown until the response, so the writes of both are invoked. steps and writes
 	// belong to the branch taken.
@@ -140,8 +142,10 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 	if err != nil {
 		bothBranches := slices.Concat(writes, others)
 		rec.endFailure(r, slices.Concat(bothBranches...), err)
+		c.describeResponse(func() string { return formatError(err.Error(), errors.Is(err, ErrNoEffect)) })
 		return Response{}, err
 	}
+	c.describeResponse(func() string { return resp.format(steps) })
 
 	if at := c.position(); at != nil {
 		rec.base.Store = at.Store

@@ -1,11 +1,6 @@
 package workloads
 
-import (
-	"errors"
-	"fmt"
-
-	"ordeal/checker"
-)
+import "fmt"
 
 // scan operates on windows, each of which spans a region boundary. A window has keys that all
 // clients write, and one private key per client. Scans read windows across their boundary.
@@ -235,15 +230,5 @@ func (s *scanClient) mutateBoundaryKeys(w *window) {
 		s.put(key, s.value())
 		return
 	}
-
-	ops := s.beginAll(keys, checker.Op{Kind: checker.Delete})
-	done, err := s.deleteRange(keys[0], keys[len(keys)-1]+"\x00")
-	indeterminate := err != nil && !errors.Is(err, ErrNoEffect)
-	for _, op := range ops {
-		if indeterminate && op.Key < done {
-			s.endAs(op, nil) // this part was deleted
-			continue
-		}
-		s.end(op, err)
-	}
+	s.deleteKeys(keys, keys[len(keys)-1]+"\x00")
 }

@@ -142,7 +142,12 @@ func (s *streamClient[A]) run() {
 
 // produce appends a unique record, and reports whether it was acknowledged.
 func (s *streamClient[A]) produce(key string) bool {
-	value := s.newValue(s.valueBytes, 0)
+	return s.produceValue(key, s.newValue(s.valueBytes, 0))
+}
+
+// produceValue is produce for a given record.
+func (s *streamClient[A]) produceValue(key, value string) bool {
+	defer s.endCall(s.beginCall(Call{Kind: callSend, Key: key, Value: short(value)}))
 	op := s.begin(checker.Op{Kind: checker.Send, Key: key, Value: short(value)})
 	offset, err := request(s.Ctx, writing, func(ctx context.Context, to A) (int64, error) {
 		return s.send(to, ctx, key, value)
@@ -158,6 +163,7 @@ func (s *streamClient[A]) produce(key string) bool {
 // consume polls once and reports whether the poll succeeded. A compacted watch restarts at the
 // latest change.
 func (s *streamClient[A]) consume(key string, limit int) bool {
+	defer s.endCall(s.beginCall(Call{Kind: callPoll, Key: key, Revision: s.after, Count: limit}))
 	op := s.begin(checker.Op{Kind: checker.Poll, Key: key, Value: fmt.Sprint(s.after)})
 	records, err := request(s.Ctx, reading, func(ctx context.Context, to A) ([]Record, error) {
 		return s.poll(to, ctx, key, s.after, limit)

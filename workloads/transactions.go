@@ -50,13 +50,13 @@ func (a *accountClient) step() {
 	if a.isReadOnly() || d.selects(accountAuditPct) {
 		appends = 0
 	}
-	a.transact(keys, appends)
+	a.transact(keys, appends, a.unpaddedValue())
 }
 
 // transact runs one transaction that reads the lists in keys and appends an element to each list in
 // keys[:appends].
-func (c *Ctx) transact(keys []string, appends int) {
-	element := c.unpaddedValue()
+func (c *Ctx) transact(keys []string, appends int, element string) {
+	defer c.endCall(c.beginCall(Call{Kind: callTransact, Keys: keys, Count: appends, Value: element}))
 	number := c.Rec.Len() + 1 // ties the transaction's operations together
 	readOps := c.beginAll(keys, checker.Op{Kind: checker.Get, Txn: number})
 	appendOps := c.beginAll(keys[:appends], checker.Op{Kind: checker.Append, Value: element, Txn: number})

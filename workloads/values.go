@@ -2,6 +2,7 @@ package workloads
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -10,6 +11,9 @@ import (
 // larger.
 func (c *Ctx) newValue(sizeMin, sizeMax int) string {
 	tag := fmt.Sprintf("c%d-%d", c.ID, c.Rec.Len())
+	if c.Transcript != nil && c.Transcript.script != nil {
+		tag += "f" // the script may have the same tag
+	}
 	size := sizeMin
 	if sizeMax > sizeMin {
 		size += c.Rand.IntN(sizeMax - sizeMin + 1)
@@ -41,6 +45,16 @@ func short(value string) string {
 		return value
 	}
 	return fmt.Sprintf("%s+%d", tag, len(filling))
+}
+
+// long is the inverse of short.
+func long(value string) string {
+	tag, length, _ := strings.Cut(value, "+")
+	fill, err := strconv.Atoi(length)
+	if err != nil || tag == "" {
+		return value
+	}
+	return pad(tag, len(tag)+1+fill)
 }
 
 // repeats reports whether filling consists of repetitions of tag, of which the last may be cut

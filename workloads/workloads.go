@@ -112,6 +112,9 @@ func keyValueWorkloads() []Workload {
 	}
 }
 
+// watchWorkload is the name of the workload that watches keys.
+const watchWorkload = "watch"
+
 // serviceWorkloads returns the other workloads, each of which has an interface of its own.
 func serviceWorkloads() []Workload {
 	return []Workload{
@@ -136,7 +139,7 @@ func serviceWorkloads() []Workload {
 			needs:  []capability{streamsCapability},
 		},
 		{
-			Name:   "watch",
+			Name:   watchWorkload,
 			Setup:  watchSetup,
 			Client: watches,
 			Final:  finalWatch,
@@ -306,7 +309,11 @@ type Ctx struct {
 	Fail func(p checker.Property, format string, args ...any)
 	// ClockFault reports whether a fault has changed the clock of any node so far.
 	ClockFault func() bool
+	// Transcript, if not nil, records the calls.
+	Transcript *Transcript
 
+	// current is the call in progress, if it is recorded.
+	current *recordedCall
 	// timeout limits each request of a Wrapper; 0 selects its default.
 	timeout time.Duration
 }

@@ -98,6 +98,14 @@ func (c *client) Disconnect() {
 // Pin implements harness.Pinner.
 func (c *client) Pin() { c.pinned = true }
 
+// Node returns the ID of the node that the client dials, or 0 if it may use any node.
+func (c *client) Node() uint64 {
+	if _, native := c.sys.cfg.Adapter.(Native); native {
+		return 0
+	}
+	return uint64(c.node.ID)
+}
+
 // Positions implements workloads.LogPositions. Only the node and the revision are known.
 func (c *client) Positions() []workloads.LogPosition {
 	if _, native := c.sys.cfg.Adapter.(Native); native {

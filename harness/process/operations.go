@@ -119,8 +119,10 @@ type operations struct {
 	// unrestored is set if the latest call of restore has failed.
 	unrestored atomic.Bool
 
-	// mu guards succeeded.
+	// mu guards the fields below.
 	mu sync.Mutex
+	// performed lists the operations that have ended.
+	performed []performed
 	// succeeded counts the successes of each kind of operation that was attempted.
 	succeeded map[string]uint64
 }
@@ -136,7 +138,7 @@ func (o *operations) newRand() *rand.Rand {
 }
 
 // StartOperations implements harness.Operated.
-func (s *System) StartOperations() {
+func (s *System) StartOperations(script *workloads.Script) {
 	o := s.operations
 	if a, ok := As[Generated](s.cfg.Adapter); ok {
 		o.generator = a.NewGenerator(s.Stores(), o.newRand())
@@ -144,20 +146,74 @@ func (s *System) StartOperations() {
 	if o.generator == nil {
 		return
 	}
-	for i := range callersPerStore * s.cfg.Nodes {
-		m := s.stores()[i%s.cfg.Nodes]
+	for caller := range callersPerStore * s.cfg.Nodes {
 		r := o.newRand()
+		if script != nil {
+			o.play(script.LinesOf("", caller, workloads.MainPhase))
+			continue
+		}
 		o.callers.repeat(func(ctx context.Context) string {
 			pause := min(electionMax(s.cfg.Adapter), callerPauseMax) >> r.IntN(pauseShiftMax+1)
-			if !Sleep(ctx, pause) || !m.isUp() || o.held.Load() == int64(m.ID) {
-				return ""
-			}
-			if op, err := o.next(Turn{Node: m.Node, Rand: r}); err == nil {
-				_ = o.perform(m, op) // any outcome is possible during faults
+			if Sleep(ctx, pause) {
+				o.takeTurn(caller, r.Uint64())
 			}
 			return ""
 		})
 	}
+}
+
+// play starts a caller that takes the turns of a script.
+func (o *operations) play(lines []workloads.Line) {
+	origin := time.Now()
+	o.callers.repeat(func(ctx context.Context) string {
+		for _, l := range lines {
+			if Sleep(ctx, l.At-time.Since(origin)) && ctx.Err() == nil {
+				o.takeTurn(l.Client, l.Seed)
+			}
+		}
+		<-ctx.Done()
+		return ""
+	})
+}
+
+// takeTurn generates an operation from a seed and performs it, unless the caller's store is down or
+// held.
+func (o *operations) takeTurn(caller int, seed uint64) {
+	m := o.sys.stores()[caller%o.sys.cfg.Nodes]
+	if !m.isUp() || o.held.Load() == int64(m.ID) {
+		return
+	}
+	line := workloads.Line{Client: caller, Call: workloads.Call{Seed: seed}}
+	turn := performed{line: line, began: o.sys.findings.now()}
+	op, err := o.next(Turn{Node: m.Node, Rand: rand.New(rand.NewPCG(seed, operationsStream))})
+	if err == nil {
+		_ = o.performIn(turn, m, op) // any outcome is possible during faults
+	}
+}
+
+// performed is the record of an operation.
+type performed struct {
+	// line lacks its time.
+	line workloads.Line
+	// began is the start of the turn.
+	began world.Time
+	// violated is the title of the property that the operation has violated, or "".
+	violated string
+}
+
+// Operations implements harness.Operated.
+func (s *System) Operations(origin world.Time, violated string) (lines []workloads.Line) {
+	o := s.operations
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	found := false
+	for _, p := range o.performed {
+		p.line.At = p.began.Sub(origin)
+		p.line.Result.Involved = !found && p.violated == violated
+		found = found || p.line.Result.Involved
+		lines = append(lines, p.line)
+	}
+	return lines
 }
 
 // HoldOperations implements harness.Operated.
@@ -178,8 +234,14 @@ func (o *operations) next(turn Turn) (op Operation, err error) {
 	return op, err
 }
 
-// perform performs an operation once, and records its outcome, including a Violation.
+// perform performs an operation of a check once.
 func (o *operations) perform(m *machine, op Operation) error {
+	line := workloads.Line{Phase: workloads.FinalPhase}
+	return o.performIn(performed{line: line, began: o.sys.findings.now()}, m, op)
+}
+
+// performIn performs the operation of a turn, and records its outcome, including a Violation.
+func (o *operations) performIn(turn performed, m *machine, op Operation) error {
 	o.sys.states.observe(m, stateOperation, op.Name)
 	sent := time.Now()
 	err := withTimeout(cmp.Or(op.Timeout, electionMax(o.sys.cfg.Adapter)), op.Do)
@@ -187,15 +249,26 @@ func (o *operations) perform(m *machine, op Operation) error {
 	if v, ok := errors.AsType[*Violation](err); ok {
 		o.sys.findings.violate(v)
 		outcome = v.Error()
+		turn.violated = v.Title
 	} else if errors.Is(err, workloads.ErrNoEffect) {
 		outcome = "rejected: " + err.Error()
 	} else if err != nil {
 		outcome = "unknown outcome: " + err.Error()
 	}
 	m.log.note(fmt.Sprintf("operation %v, sent %v ago: %s", op, time.Since(sent).Round(time.Microsecond), outcome))
+	turn.line.Kind = workloads.CallGenerated
+	turn.line.Key = op.Name
+	turn.line.Result = workloads.CallResult{
+		Took:     o.sys.findings.now().Sub(turn.began),
+		Node:     world.NodeID(m.ID),
+		Request:  op.String(),
+		Response: outcome,
+		Inert:    errors.Is(err, workloads.ErrNoEffect),
+	}
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.performed = append(o.performed, turn)
 	o.succeeded[op.Name] += 0 // an operation that never succeeds is listed too
 	if err == nil {
 		o.succeeded[op.Name]++

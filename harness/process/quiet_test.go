@@ -148,7 +148,7 @@ func startInMemory(t *testing.T, a Adapter) *System {
 	}
 	require.NoError(t, s.startNodes())
 	t.Cleanup(func() { require.NoError(t, s.Stop()) })
-	s.StartOperations()
+	s.StartOperations(nil)
 	time.Sleep(5 * time.Second)
 	require.NoError(t, s.EndOperations())
 	return s
@@ -220,7 +220,7 @@ func TestHeldNodeReceivesNoOperations(t *testing.T) {
 		held := s.node(1).log.Count()
 		other := s.node(2).log.Count()
 		s.HoldOperations(1)
-		s.StartOperations()
+		s.StartOperations(nil)
 		time.Sleep(5 * time.Second)
 		require.Equal(t, held, s.node(1).log.Count())
 		require.Greater(t, s.node(2).log.Count(), other)

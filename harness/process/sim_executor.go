@@ -44,6 +44,8 @@ type simulator struct {
 const (
 	// planFile holds the runPlan, which the host writes for the guest.
 	planFile = "plan.json"
+	// scriptFile holds Summary.Script, which the guest writes for the host.
+	scriptFile = "script.json"
 	// reportDir is the guest's output directory.
 	reportDir = "report"
 	// dataDir is the guest's TMPDIR, and so holds the directories of the nodes.
@@ -119,7 +121,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	if err != nil {
 		return nil, err
 	}
-	if err := s.addCoverage(dir, r); err != nil {
+	if err := errors.Join(s.addCoverage(dir, r), addScript(dir, r)); err != nil {
 		return nil, err
 	}
 	// The guest cannot know these values.
@@ -132,6 +134,15 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
 	copyErr := s.copyResults(results, t, r)
 	return r, errors.Join(renameErr, copyErr)
+}
+
+// addScript reads r.Script from the working directory of its run.
+func addScript(dir string, r *harness.Summary) error {
+	text, err := os.ReadFile(filepath.Join(dir, scriptFile))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, &r.Script)
 }
 
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the

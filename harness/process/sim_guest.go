@@ -68,8 +68,12 @@ func runSimulated(a Adapter) error {
 	t.Wall = true // the clock of this process is the simulated one
 	t.Out = reportDir
 	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
-	_, err = new(driver.Driver).Run(context.Background(), t)
-	return err
+	sum, err := new(driver.Driver).Run(context.Background(), t)
+	if err != nil {
+		return err
+	}
+	script, _ := json.Marshal(sum.Script) // cannot fail
+	return os.WriteFile(scriptFile, script, 0o644)
 }
 
 // simulation is the harness process's connection to the simulation.

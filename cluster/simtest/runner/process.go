@@ -133,6 +133,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 					c.OnProgress(*r.Progress)
 				}
 			case r.Summary != nil:
+				r.Summary.Script = r.Script
 				return r.Summary, nil
 			case r.Usage:
 				return nil, harness.Usagef("%s", r.Err)

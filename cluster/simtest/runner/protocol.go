@@ -13,6 +13,7 @@ import (
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/workloads"
 )
 
 // The driver writes one job per line to a worker's standard input, and the worker writes one report
@@ -26,8 +27,8 @@ import (
 // tree on demand.
 
 const (
-	// lineMax bounds the length of a worker's report. It fits a summary with ten thousand faults.
-	lineMax = 64 << 20
+	// lineMax bounds the length of a worker's report. It fits a summary with the longest script.
+	lineMax = 512 << 20
 	// progressEvery is the minimum interval between a worker's progress reports.
 	progressEvery = 100 * time.Millisecond
 )
@@ -56,6 +57,8 @@ type report struct {
 	Progress *harness.Progress `json:"progress,omitempty"`
 	// Summary is set if the run has ended with a verdict.
 	Summary *harness.Summary `json:"summary,omitempty"`
+	// Script is Summary.Script, which the JSON of a summary omits.
+	Script *workloads.Script `json:"script,omitempty"`
 	// Err is set if the run could not be executed.
 	Err string `json:"err,omitempty"`
 	// Usage is true if Err is a usage error.
@@ -147,5 +150,5 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	if err != nil {
 		return report{ID: j.ID, Err: err.Error(), Usage: harness.IsUsage(err)}
 	}
-	return report{ID: j.ID, Summary: summary}
+	return report{ID: j.ID, Summary: summary, Script: summary.Script}
 }

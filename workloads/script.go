@@ -1,0 +1,191 @@
+package workloads
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/world"
+)
+
+// ScriptVersion is the version of the format of a Script.
+const ScriptVersion = 1
+
+// A Script lists the calls of a run. Another run can make these calls instead of generating its own.
+// Each call records its own operations, so the history of any subset of the calls can be checked.
+type Script struct {
+	// Version is ScriptVersion.
+	Version int `json:"version"`
+	// Origin is the start of the fault phase in the recorded run.
+	Origin world.Time `json:"origin_ns,omitempty"`
+	// Lines is sorted by time.
+	Lines []Line `json:"lines"`
+}
+
+// Phase is the part of a run in which a call is made.
+type Phase string
+
+const (
+	// SetupPhase precedes the faults. Its calls are made one after another, without pauses.
+	SetupPhase Phase = "setup"
+	// MainPhase lasts from the first fault until the system is healed.
+	MainPhase Phase = ""
+	// FinalPhase checks the healed system. A scripted run generates these calls as usual.
+	FinalPhase Phase = "final"
+)
+
+// Line is a call with its circumstances.
+type Line struct {
+	// Workload names the client's workload. It is "" for a CallGenerated.
+	Workload string `json:"workload,omitempty"`
+	// Client is the client's zero-based index.
+	Client int `json:"client"`
+	// Phase is the part of the run.
+	Phase Phase `json:"phase,omitempty"`
+	// At is the time since Script.Origin. A client that is busy then makes the call later.
+	At time.Duration `json:"at_ns"`
+	// Timeout limits each request; 0 selects the default.
+	Timeout time.Duration `json:"timeout_ns,omitempty"`
+	Call
+	// Latest is the highest revision that any client had seen when the call was made. Here and
+	// below, the offsets of a stream count as its revisions.
+	Latest int64 `json:"latest,omitempty"`
+	// Produced is the revision of the call's change, or 0.
+	Produced int64 `json:"produced,omitempty"`
+	// Result has no influence on a scripted run.
+	Result CallResult `json:"result,omitzero"`
+}
+
+// CallResult describes a call that was made.
+type CallResult struct {
+	// Took is the time until the response or, if Open is set, until the end of the run.
+	Took time.Duration `json:"took_ns"`
+	// Open is set if the call has not returned.
+	Open bool `json:"open,omitempty"`
+	// Node is the node that received the call, or 0 if that is unknown.
+	Node world.NodeID `json:"node,omitempty"`
+	// Request describes the call.
+	Request string `json:"request"`
+	// Response describes the response or the error.
+	Response string `json:"response"`
+	// Ops is the number of the call's operations in the history.
+	Ops int `json:"ops,omitempty"`
+	// Keys lists the keys of those operations.
+	Keys []string `json:"keys,omitempty"`
+	// Inert is set for a call that has only read, or was refused.
+	Inert bool `json:"inert,omitempty"`
+	// Involved is set if the call is a part of the evidence for the run's main failure.
+	Involved bool `json:"involved,omitempty"`
+}
+
+// End returns the time since Script.Origin at which the call ended.
+func (l Line) End() time.Duration { return l.At + l.Result.Took }
+
+// CallKind is the type of a Call. The table performers shows the fields that each kind uses.
+type CallKind string
+
+// CallGenerated is an operation that an adapter generates from Call.Seed. Call.Key has its name.
+const CallGenerated CallKind = "generated"
+
+// The calls of workloads.
+const (
+	callGet              CallKind = "get"
+	callPut              CallKind = "put"
+	callDelete           CallKind = "delete"
+	callSwap             CallKind = "compare-and-swap"
+	callCompareAndDelete CallKind = "compare-and-delete"
+	callScan             CallKind = "scan"
+	callDeleteRange      CallKind = "delete range"
+	callPutGroup         CallKind = "batch put"
+	callGetGroup         CallKind = "batch get"
+	callScanGroup        CallKind = "scan batch"
+	callDeleteGroup      CallKind = "delete batch"
+	callUpdate           CallKind = "update"
+	callTransact         CallKind = "transaction"
+	callExecute          CallKind = "execute"
+	callLock             CallKind = "lock"
+	callEnqueue          CallKind = "enqueue"
+	callTake             CallKind = "take"
+	callAcknowledge      CallKind = "acknowledge"
+	callRelease          CallKind = "release"
+	callDisconnect       CallKind = "disconnect"
+	callSend             CallKind = "send"
+	callPoll             CallKind = "poll"
+	callCommit           CallKind = "commit"
+	callCompact          CallKind = "compact"
+	callStartWatch       CallKind = "start watch"
+	callCancelWatch      CallKind = "cancel watch"
+	callCloseWatches     CallKind = "close the watch stream"
+	callRequestProgress  CallKind = "request a progress notification"
+	callReceive          CallKind = "receive from the watch stream"
+)
+
+// Call holds the arguments of one step of a client, which is usually a single request. Its values
+// are abbreviated as in the history.
+type Call struct {
+	// Kind decides which of the other fields apply.
+	Kind CallKind `json:"call"`
+	// Key names a key, a group, a lock, a queue or a stream, or is the start of a range.
+	Key string `json:"key,omitempty"`
+	// End is the exclusive end of a range.
+	End string `json:"end,omitempty"`
+	// Keys lists the keys that a transaction reads, or that another call may delete.
+	Keys []string `json:"keys,omitempty"`
+	// Value is the value, element or message.
+	Value string `json:"value,omitempty"`
+	// Expect is the expected value of a conditional write; nil expects an absent key.
+	Expect *string `json:"expect,omitempty"`
+	// Count is the limit of a read, or the number of Keys to which a transaction appends.
+	Count int `json:"count,omitempty"`
+	// Reverse makes a scan descend.
+	Reverse bool `json:"reverse,omitempty"`
+	// Abandon lets the lease of a lock expire.
+	Abandon bool `json:"abandon,omitempty"`
+	// For is how long to hold a lock, or to receive notifications.
+	For time.Duration `json:"for_ns,omitempty"`
+	// Revision is the revision to compact, or the offset after which to poll.
+	Revision int64 `json:"revision,omitempty"`
+	// Slot is the index of a watch among those of its client.
+	Slot int `json:"slot,omitempty"`
+	// Watch is the watch to start or cancel.
+	Watch *checker.Watch `json:"watch,omitempty"`
+	// Writes holds the changes of a commit.
+	Writes []checker.Change `json:"writes,omitempty"`
+	// Request is a request of the revisions workload.
+	Request *Request `json:"request,omitempty"`
+	// Seed determines a CallGenerated, together with the state of the system.
+	Seed uint64 `json:"seed,omitempty"`
+}
+
+// Validate returns an error if a run with the given number of clients cannot follow the script. It
+// does not verify that the calls are a subset of recorded ones.
+func (s *Script) Validate(clients int) error {
+	if s.Version != ScriptVersion {
+		return fmt.Errorf("script of version %d, want %d: use the version of Ordeal that wrote it",
+			s.Version, ScriptVersion)
+	}
+	for i, l := range s.Lines {
+		switch {
+		case l.Kind == CallGenerated:
+		case performers[l.Kind] == nil:
+			return fmt.Errorf("script, call %d: unknown kind %q", i+1, l.Kind)
+		case l.Client < 0 || l.Client >= clients:
+			return fmt.Errorf("script, call %d: client %d, want 0 to %d", i+1, l.Client, clients-1)
+		case l.Slot < 0 || l.Slot > feedWatchesCrowded:
+			return fmt.Errorf("script, call %d: slot %d, want 0 to %d", i+1, l.Slot, feedWatchesCrowded)
+		case (l.Kind == callExecute && l.Request == nil) || (l.Kind == callStartWatch && l.Watch == nil):
+			return fmt.Errorf("script, call %d: missing arguments of %q", i+1, l.Kind)
+		}
+	}
+	return nil
+}
+
+// LinesOf returns the lines of one client in one phase.
+func (s *Script) LinesOf(workload string, client int, phase Phase) (lines []Line) {
+	for _, l := range s.Lines {
+		if l.Workload == workload && l.Client == client && l.Phase == phase {
+			lines = append(lines, l)
+		}
+	}
+	return lines
+}

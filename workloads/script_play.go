@@ -1,0 +1,233 @@
+package workloads
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/world"
+)
+
+// idlePollInterval is the interval at which an idle client of a script checks Ctx.Stop.
+const idlePollInterval = 250 * time.Millisecond
+
+// player is a client that follows a script.
+type player struct {
+	*Ctx
+	// batches performs the calls of the batch workload.
+	batches *batchClient
+	// feeds performs the calls of the watch workload.
+	feeds *feedClient
+	// taken holds the messages that queues have delivered to the client, oldest first.
+	taken []delivery
+}
+
+// Play makes the client's calls of the current phase in the transcript's script, until Stop returns
+// true. origin is the start of the fault phase. Play calls done after the last call, and may then
+// keep watches open until the client is stopped.
+func Play(c *Ctx, origin world.Time, done func()) {
+	t := c.Transcript
+	if c.Keys.feed == nil {
+		c.Keys.feed = &feedRun{keys: feedKeysMax}
+	}
+	p := &player{
+		Ctx:     c,
+		batches: &batchClient{hotSet: hotSet{Ctx: c}},
+		feeds:   &feedClient{Ctx: c, feedRun: c.Keys.feed},
+	}
+	for _, l := range t.script.LinesOf(t.workload, c.ID, t.Phase) {
+		if l.Phase == MainPhase && !p.sleepUntil(origin.Add(l.At)) {
+			break
+		}
+		p.perform(l)
+	}
+	done()
+	if len(p.feeds.watches) > 0 {
+		p.sleepUntil(checker.Never)
+		p.feeds.catchUp(0 /* from */)
+	}
+}
+
+// sleepUntil waits for a time. It returns false as soon as the client is stopped.
+func (p *player) sleepUntil(at world.Time) bool {
+	for !p.Stop() {
+		left := at.Sub(p.Proc.Now())
+		if left <= 0 {
+			return true
+		}
+		p.Proc.Sleep(min(left, idlePollInterval))
+	}
+	return false
+}
+
+// perform makes the call of a line, with the revisions of this run.
+func (p *player) perform(l Line) {
+	revisions := p.Transcript.timelineOf(l.Call)
+	call := l.withRevisions(func(revision int64) int64 {
+		translated := revisions.translate(revision, l.Latest)
+		if l.Kind == callPoll {
+			return translated
+		}
+		return max(1, translated) // 0 would select the current revision
+	})
+	p.timeout = l.Timeout
+	index := len(p.Transcript.calls)
+	performers[l.Kind](p, call)
+	if l.Produced == 0 {
+		return
+	}
+	if actual := p.Transcript.calls[index].line.Produced; actual != 0 {
+		revisions.anchors = append(revisions.anchors, anchor{recorded: l.Produced, actual: actual})
+	}
+}
+
+// performers has the function that makes each kind of call.
+var performers = map[CallKind]func(*player, Call){
+	callGet:              func(p *player, c Call) { p.get(c.Key) },
+	callPut:              func(p *player, c Call) { p.put(c.Key, long(c.Value)) },
+	callDelete:           func(p *player, c Call) { p.delete(c.Key) },
+	callSwap:             func(p *player, c Call) { p.cas(c.Key, c.expected(), long(c.Value)) },
+	callCompareAndDelete: func(p *player, c Call) { p.compareAndDelete(c.Key, c.expected().value) },
+	callScan:             func(p *player, c Call) { p.scan(c.Key, c.End, c.Count, c.Reverse) },
+	callDeleteRange:      func(p *player, c Call) { p.deleteKeys(c.Keys, c.End) },
+	callPutGroup:         func(p *player, c Call) { p.batches.putGroup(group{c.Key}, long(c.Value)) },
+	callGetGroup:         func(p *player, c Call) { p.batches.getGroup(group{c.Key}) },
+	callScanGroup:        func(p *player, c Call) { p.batches.scanGroup(group{c.Key}, c.Count, c.Reverse) },
+	callDeleteGroup:      func(p *player, c Call) { p.batches.deleteGroup(group{c.Key}) },
+	callUpdate:           func(p *player, c Call) { p.update(c.Key, c.Value) },
+	callTransact:         func(p *player, c Call) { p.transact(c.Keys, c.Count, c.Value) },
+	callExecute:          (*player).executeRequest,
+	callLock:             func(p *player, c Call) { p.holdLock(c.Key, c.For, c.Abandon) },
+	callEnqueue:          func(p *player, c Call) { p.enqueue(c.Key, c.Value) },
+	callTake:             (*player).takeMessage,
+	callAcknowledge:      (*player).finishMessage,
+	callRelease:          (*player).finishMessage,
+	callDisconnect:       (*player).dropMessages,
+	callSend:             (*player).useStream,
+	callPoll:             (*player).useStream,
+	callCommit:           (*player).commitWrites,
+	callCompact:          func(p *player, c Call) { p.feeds.compact(c.Revision) },
+	callStartWatch:       (*player).startWatch,
+	callCancelWatch:      func(p *player, c Call) { p.feeds.cancel(p.watchIn(c.Slot)) },
+	callCloseWatches:     (*player).useWatchStream,
+	callRequestProgress:  (*player).useWatchStream,
+	callReceive:          (*player).useWatchStream,
+}
+
+// expected returns the state that a conditional write expects.
+func (c Call) expected() keyState {
+	if c.Expect == nil {
+		return absent
+	}
+	return present(long(*c.Expect))
+}
+
+// executeRequest performs a request of the revisions workload. It records no deletes of keys that
+// the script never writes.
+func (p *player) executeRequest(c Call) {
+	keys := slices.DeleteFunc(slices.Clone(c.Keys), func(key string) bool { return !p.Transcript.script.puts(key) })
+	request := c.Request.withSteps(func(s *Step) { s.Value = long(s.Value) })
+	_, _ = p.execute(*request, keys) // the history has the outcome
+}
+
+// puts reports whether a request of the revisions workload may write key.
+func (s *Script) puts(key string) bool {
+	isPut := func(step Step) bool { return step.Kind == checker.Put && step.Key == key }
+	for i := range s.Lines {
+		r := s.Lines[i].Request
+		if r != nil && (slices.ContainsFunc(r.Then, isPut) || slices.ContainsFunc(r.Else, isPut)) {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *player) takeMessage(c Call) {
+	if m, _ := p.take(c.Key); m.Found {
+		p.taken = append(p.taken, delivery{Message: m, queue: c.Key})
+	}
+}
+
+// finishMessage acknowledges or releases the recorded message or, if the queue has delivered others
+// this time, the latest of those. Without a message, there is no call.
+func (p *player) finishMessage(c Call) {
+	chosen := -1
+	for i, d := range p.taken {
+		if d.queue == c.Key && (chosen < 0 || d.Value == c.Value || p.taken[chosen].Value != c.Value) {
+			chosen = i
+		}
+	}
+	if chosen < 0 {
+		return
+	}
+	m := p.taken[chosen].Message
+	if c.Kind == callRelease {
+		p.release(c.Key, m)
+	} else if !p.acknowledge(c.Key, m) {
+		return // the script may try again
+	}
+	p.taken = slices.Delete(p.taken, chosen, chosen+1)
+}
+
+// dropMessages disconnects, which may invalidate the receipts of messages.
+func (p *player) dropMessages(Call) {
+	p.dropConnection()
+	p.taken = nil
+}
+
+// useStream sends a record or polls, through the interface of the client's workload.
+func (p *player) useStream(c Call) {
+	if p.Transcript.workload == watchWorkload {
+		newWatchClient(p.Ctx).perform(c)
+	} else {
+		newStreamClient(p.Ctx).perform(c)
+	}
+}
+
+// perform makes a call of a script.
+func (s *streamClient[A]) perform(c Call) {
+	if c.Kind == callSend {
+		s.produceValue(c.Key, long(c.Value))
+		return
+	}
+	s.after = c.Revision
+	s.consume(c.Key, c.Count)
+}
+
+func (p *player) commitWrites(c Call) {
+	writes := slices.Clone(c.Writes)
+	for i := range writes {
+		writes[i].Value = long(writes[i].Value)
+	}
+	p.feeds.commit(writes)
+}
+
+// watchIn returns the watch in a slot.
+func (p *player) watchIn(slot int) *feedWatch {
+	for len(p.feeds.watches) <= slot {
+		p.feeds.watches = append(p.feeds.watches, &feedWatch{})
+	}
+	return p.feeds.watches[slot]
+}
+
+// startWatch replaces the watch in a slot.
+func (p *player) startWatch(c Call) {
+	w := p.watchIn(c.Slot)
+	p.feeds.cancel(w)
+	*w = feedWatch{Watch: *c.Watch, next: c.Watch.From}
+	p.feeds.start(w)
+}
+
+// useWatchStream makes a call that concerns all open watches, if there are any.
+func (p *player) useWatchStream(c Call) {
+	isOpen := func(w *feedWatch) bool { return w.ID != 0 }
+	switch {
+	case !slices.ContainsFunc(p.feeds.watches, isOpen):
+	case c.Kind == callCloseWatches:
+		p.feeds.disconnect()
+	case c.Kind == callRequestProgress:
+		p.feeds.requestProgress()
+	default:
+		p.feeds.receiveFor(c.For, c.Count)
+	}
+}
