@@ -22,6 +22,7 @@ var capabilities = []reflect.Type{
 	reflect.TypeFor[nemesis.Disks](),
 	reflect.TypeFor[nemesis.Clocks](),
 	reflect.TypeFor[nemesis.PDMembers](),
+	reflect.TypeFor[Documenter](),
 	reflect.TypeFor[Reporter](),
 	reflect.TypeFor[SetupChecker](),
 	reflect.TypeFor[Supervised](),

@@ -59,7 +59,16 @@ type Config struct {
 	// the lines of a failure: its kind, its name, "NAME in WORKLOAD", its headline, its message
 	// and, if the system documents it, "documented". A known failure is still a FAIL, but others
 	// take precedence.
+	//
+	// Further expressions may follow, each after " && ". All must match, either those lines or the
+	// circumstances: "system: NAME VERSION", "error: TEXT" for each operation involved, "during:
+	// FAULT" for each active fault, and the lines of a Circumstantial system.
 	Known []string `json:"known,omitempty"`
+	// KnownLinks maps entries of Known to the URLs or paths of their bug reports.
+	KnownLinks map[string]string `json:"known_links,omitempty"`
+	// Refuted names the failures that are not documented, because they have also occurred without
+	// their Excuse. Like Known, it does not affect the trace.
+	Refuted []string `json:"refuted,omitempty"`
 	// SetupOnly ends the run once the system is ready and, if it is a SetupChecker, has checked its
 	// setup.
 	SetupOnly bool `json:"setup_only,omitempty"`
@@ -79,6 +88,15 @@ type Config struct {
 	Net sim.NetConfig `json:"-"`
 	// Disk configures the simulated disks; the zero value selects their defaults.
 	Disk sim.DiskConfig `json:"-"`
+
+	// ConfirmExcuses tests each Excuse of a simulated run with a control run. It is not set in
+	// Summary.Config, so replays and shrinking inherit Refuted and perform no control runs.
+	ConfirmExcuses bool `json:"-"`
+	// Prevention is the Excuse.Flag of a control run, or "". The Executor must apply it.
+	Prevention string `json:"-"`
+	// LoadKnown, if not nil, is called after the system has stopped, and may set Known, KnownLinks,
+	// Refuted and Subject.
+	LoadKnown func(*Config) error `json:"-"`
 
 	// Out is the directory for the run's files; "" writes none. It must be missing, empty, or the
 	// directory of an earlier run, whose files are replaced.
@@ -218,6 +236,9 @@ func (c Config) check() error {
 func (c Config) checkSystem() error {
 	if c.System == nil {
 		return errors.New("invalid config: missing System")
+	}
+	if c.Prevention != "" {
+		return fmt.Errorf("invalid config: the flag %s requires an Executor", c.Prevention)
 	}
 	if _, ownNodes := c.System.(nemesis.Target); c.Wall && !ownNodes {
 		return errors.New("invalid config: Wall requires a System that implements nemesis.Target")

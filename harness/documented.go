@@ -1,50 +1,201 @@
 package harness
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // Documenter is implemented by a System that can identify failures that its authors have
 // documented.
 type Documenter interface {
-	// Documented returns a note on the documented behavior, its source and the setting that
-	// prevents it, or "" if the failure is undocumented. name is the failure's name in lower case,
-	// such as "lost write".
-	Documented(name, message string) string
+	// Documented returns the excuse for a failure, or nil if the failure is undocumented.
+	Documented(o Observation) *Excuse
 }
 
-// documentedPrefix is the prefix of a reason that cites the system's documentation.
-const documentedPrefix = "documented ("
+// Observation is a violation with the part of the run that can have caused it.
+type Observation struct {
+	checker.Violation
+	// Name is in lower case, such as "lost write", "stale read" or "long fork".
+	Name string
+	// Since is the start of the earliest operation that the wrong response contradicts, or 0 if that
+	// is unknown. An earlier loss of data cannot have affected these operations.
+	Since world.Time
+	// Seen is the time at which the violation became observable, or else the end of the run.
+	Seen world.Time
+	// Faults lists the faults that were injected by then.
+	Faults []Fault
+}
 
-// noteDocumented adds a reason for each documented failure of the run. It does not change the
-// verdict.
-func (s *Session) noteDocumented(system System) {
-	d, ok := system.(Documenter)
+// Excuse is the claim that a failure is documented behavior. In simulated time, a control run with
+// Flag and without the families of Without tests the claim, unless both are empty.
+type Excuse struct {
+	// Note describes the behavior, and cites its source.
+	Note string `json:"note"`
+	// Evidence describes the fault that has led to the behavior, or is "" if it needs none.
+	Evidence string `json:"evidence,omitempty"`
+	// Flag prevents the behavior, or is "". An example is "-set=sync_interval=always".
+	Flag string `json:"flag,omitempty"`
+	// Without names the fault families without which the behavior cannot occur.
+	Without []string `json:"without,omitempty"`
+}
+
+// String returns the note, the evidence and the prevention.
+func (e *Excuse) String() string {
+	text := e.Note
+	if e.Evidence != "" {
+		text += "; " + e.Evidence
+	}
+	if e.control() != "" {
+		text += "; to prevent it, run " + e.control()
+	}
+	return text
+}
+
+// control describes the control run, such as "without bit-rot". It returns "" if there is none.
+func (e *Excuse) control() string {
+	var changes []string
+	if e.Flag != "" {
+		changes = append(changes, "with "+e.Flag)
+	}
+	if len(e.Without) > 0 {
+		changes = append(changes, "without "+strings.Join(e.Without, ", "))
+	}
+	return strings.Join(changes, " and ")
+}
+
+// Prefixes of the reasons about the system's documentation.
+const (
+	documentedPrefix = "documented ("
+	refutedPrefix    = "no excuse ("
+)
+
+// observe returns the observation of a violation.
+func (s *Session) observe(v checker.Violation) Observation {
+	o := Observation{Violation: v, Name: failureName(v), Seen: observedAt(v)}
+	if o.Seen == 0 {
+		o.Seen = s.Runtime.Now()
+	}
+	var starts []world.Time
+	for _, op := range v.Ops {
+		starts = append(starts, op.Invoke)
+		if op.ID == v.Wrong && op.Return != checker.Never {
+			o.Seen = op.Return
+		}
+	}
+	if len(starts) > 1 {
+		o.Since = slices.Min(starts)
+	}
+	o.Faults = slices.DeleteFunc(s.faults(), func(f Fault) bool { return !f.During(0, o.Seen) })
+	return o
+}
+
+// excuse returns the system's excuse for a violation, or nil, and whether a control run has refuted
+// it.
+func (s *Session) excuse(v checker.Violation) (e *Excuse, refuted bool) {
+	d, ok := s.System.(Documenter)
 	if !ok {
-		return
+		return nil, false
 	}
-	var notes []string
-	// names holds the failures that each note covers, so that a note is cited only once.
-	names := map[string][]string{}
+	return d.Documented(s.observe(v)), slices.Contains(s.Refuted, s.kindName(v))
+}
+
+// noteDocumented adds a reason for each kind of failure that has an excuse, or had one until it was
+// refuted. It does not change the verdict.
+func (s *Session) noteDocumented() {
+	noted := map[string]bool{}
 	for _, v := range s.Failures() {
-		name := failureName(v)
-		note := d.Documented(name, v.Message)
-		if note != "" && names[note] == nil {
-			notes = append(notes, note)
+		// Unknown failures come first, and must not appear to share the excuse of a later one.
+		name := s.kindName(v)
+		e, refuted := s.excuse(v)
+		switch {
+		case e == nil || noted[name]:
+		case refuted:
+			s.documented = append(s.documented, refutedPrefix+name+"): the failure also occurs "+e.control())
+		default:
+			s.documented = append(s.documented, documentedPrefix+name+"): "+e.String())
 		}
-		if !slices.Contains(names[note], name) {
-			names[note] = append(names[note], name)
+		noted[name] = true
+	}
+}
+
+// confirmExcuses performs a control run for each distinct excuse of the simulated run s. If a
+// failure recurs there without an excuse, it repeats s with Config.Refuted, so that all files of the
+// run agree. It returns the final summary, which has a warning if a control run had no result.
+//
+// A control run diverges from s at its first change. A pass is therefore no proof of the excuse,
+// which must rest on evidence from s itself.
+func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error) {
+	var refuted, warnings []string
+	controls := map[string][]FailureKind{}
+	for _, f := range s.Failures {
+		if f.Excuse == nil || f.Excuse.control() == "" {
+			continue
+		}
+		change := f.Excuse.control()
+		if _, done := controls[change]; !done {
+			failures, err := r.runControl(ctx, s, f.Excuse)
+			if ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+			if err != nil {
+				warnings = append(warnings, fmt.Sprintf("unconfirmed excuse: the run %s: %v", change, err))
+			}
+			controls[change] = failures
+		}
+		recurs := func(other FailureKind) bool { return other.Name == f.Name && other.Excuse == nil }
+		if slices.ContainsFunc(controls[change], recurs) {
+			refuted = append(refuted, f.Name)
 		}
 	}
 
-	for _, note := range notes {
-		reason := fmt.Sprintf(documentedPrefix+"%s): %s", strings.Join(names[note], ", "), note)
-		s.documented = append(s.documented, reason)
+	c := s.Config
+	if len(refuted) > 0 {
+		c.Refuted = slices.Concat(c.Refuted, refuted)
+		var err error
+		s, err = r.runOnce(ctx, c)
+		if err != nil {
+			return s, err
+		}
 	}
+	if len(warnings) == 0 {
+		return s, nil
+	}
+	s.Warnings = append(s.Warnings, warnings...)
+	return s, r.Record(s.Config, s)
+}
+
+// runControl repeats the run s without the conditions of an excuse, and returns its failures. It
+// writes no files. A verdict other than OK or FAIL is an error.
+func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]FailureKind, error) {
+	c := s.Config
+	c.Out = ""
+	c.Trace = ""
+	c.OnProgress = nil
+	c.Prevention = e.Flag
+	if len(e.Without) > 0 {
+		schedule, err := nemesis.ParseSchedule(s.Schedule)
+		if err != nil {
+			return nil, err
+		}
+		schedule = slices.DeleteFunc(schedule, func(entry nemesis.Entry) bool {
+			return slices.Contains(e.Without, nemesis.FamilyOf(entry.Fault))
+		})
+		c = c.WithSchedule(schedule.String())
+	}
+	control, err := r.runOnce(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if control.Verdict != checker.OK && control.Verdict != checker.FAIL {
+		return nil, fmt.Errorf("%s: %s", control.Verdict, control.Reason())
+	}
+	return control.Failures, nil
 }
 
 // failureName returns the name of a failure without the parenthesized Elle name.

@@ -29,11 +29,11 @@ func (b *twiceBroken) Verify(p harness.Phase) bool {
 	return true
 }
 
-func (b *twiceBroken) Documented(name, _ string) string {
-	if name == b.documented {
-		return "see its manual"
+func (b *twiceBroken) Documented(o harness.Observation) *harness.Excuse {
+	if o.Name == b.documented {
+		return &harness.Excuse{Note: "see its manual"}
 	}
-	return ""
+	return nil
 }
 
 func TestUnknownFailureHeadsTheRun(t *testing.T) {
@@ -52,7 +52,13 @@ func TestUnknownFailureHeadsTheRun(t *testing.T) {
 		require.Equal(t, checker.FAIL, s.Verdict)
 		require.Equal(t, c.kind, s.Kind, c)
 		require.Equal(t, c.known, s.Known, c)
-		require.Equal(t, c.unlisted, strings.Join(s.Unlisted, " "), c)
+		var unlisted []string
+		for _, f := range s.Failures {
+			if f.Known == "" {
+				unlisted = append(unlisted, f.Name)
+			}
+		}
+		require.Equal(t, c.unlisted, strings.Join(unlisted, " "), c)
 		require.Contains(t, s.Headline, checker.Capitalize(c.kind))
 		require.Len(t, s.Also, 1)
 	}

@@ -30,11 +30,11 @@ func (crashLoopSystem) Incidents([]harness.Fault) ([]harness.Incident, []checker
 	return nil, nil
 }
 
-func (crashLoopSystem) Documented(_, message string) string {
-	if strings.Contains(message, "n2") {
-		return "see its manual"
+func (crashLoopSystem) Documented(o harness.Observation) *harness.Excuse {
+	if strings.Contains(o.Message, "n2") {
+		return &harness.Excuse{Note: "see its manual"}
 	}
-	return ""
+	return nil
 }
 
 func TestCrashLoopFailsWithItsCause(t *testing.T) {

@@ -54,6 +54,7 @@ func (s *Session) completePage(sum *Summary) report.Data {
 	}
 	page.NeedsNoFault = sum.NeedsNoFault()
 	page.Requests = requestsOf(s.recordedScript())
+	page.Known = sum.knownForReport()
 	page.Seed = s.Seed
 	page.Flags = strings.Join(sum.Config.Args(), " ")
 	page.Replay = s.Replay

@@ -30,6 +30,7 @@ const scheduleStream = 1
 // Run performs one run in this process and writes its directory. An error means that the run could
 // not be performed. Failures of the system under test are reported in the summary.
 func Run(c Config) (*Summary, error) {
+	c.ConfirmExcuses = true
 	return Runner{}.Run(context.Background(), c.WithDefaults())
 }
 
@@ -271,7 +272,12 @@ func (s *Session) Finish() (*Summary, error) {
 	if started {
 		s.Conclude(s.stoppedEarly)
 	}
-	s.noteDocumented(s.System)
+	if s.LoadKnown != nil {
+		if err := s.LoadKnown(&s.Config); err != nil {
+			return nil, fmt.Errorf("load known failures: %w", err)
+		}
+	}
+	s.noteDocumented()
 	sum := s.Summary()
 	if s.Out == "" || (s.FailedOnly && sum.Verdict == checker.OK) {
 		return sum, nil

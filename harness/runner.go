@@ -37,6 +37,17 @@ type Runner struct {
 // Run performs one run and maintains its directory. From the start, the directory has a summary
 // that is enough to replay the run, in case the process is killed.
 func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
+	confirm := c.ConfirmExcuses && !c.Wall
+	c.ConfirmExcuses = false
+	s, err := r.runOnce(ctx, c)
+	if err != nil || s == nil || !confirm {
+		return s, err
+	}
+	return r.confirmExcuses(ctx, s)
+}
+
+// runOnce is Run without control runs.
+func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 	if err := c.check(); err != nil {
 		return nil, Usagef("%w", err)
 	}
@@ -106,14 +117,8 @@ func (r Runner) Record(c Config, s *Summary) error {
 		s.Kind = cmp.Or(s.DetectedBy, KindUnfinished)
 	}
 
-	// A summary that no session has produced, such as that of a process that died, is classified
-	// here.
-	classified := s.Known != "" || s.Unlisted != nil
-	if s.Verdict == checker.FAIL && !classified {
-		s.Matched = c.matchKnown(s.Kind, s.Headline, s.Reason())
-		if s.Matched != nil {
-			s.Known = KnownListed
-		}
+	if s.Verdict == checker.FAIL && s.Failures == nil {
+		c.classifySummary(s)
 	}
 
 	if c.Out == "" {

@@ -75,6 +75,8 @@ type Driver struct {
 	options []string
 	// defaults has the original default of each of options.
 	defaults []string
+	// knownFlags has the entries of Known that the user has passed with -known.
+	knownFlags []string
 	// interrupted is closed when the program receives a signal.
 	interrupted <-chan struct{}
 	// recorded is the run that -replay names.
@@ -97,6 +99,7 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	c := d.Config
 	c.Workload = workload
 	c.Seed = seed
+	c.ConfirmExcuses = true
 	c.FailedOnly = seed-d.Seed >= uint64(d.Keep)
 	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, d.Suffix))

@@ -135,12 +135,13 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&d.UntilFail, "until-fail", false,
 		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
 	fs.Func("known",
-		"pass over failures whose kind or description matches this `regexp`, "+
+		"pass over failures whose kind or description matches this `regexp` (or all of 'A && B'), "+
 			"and exclude them from the exit code; may be repeated",
 		func(entry string) error {
 			_, err := harness.CompileKnown(entry)
 			if !slices.Contains(d.Known, entry) {
 				d.Known = append(d.Known, entry)
+				d.knownFlags = append(d.knownFlags, entry)
 			}
 			return err
 		})

@@ -24,7 +24,10 @@ func TestSearchPassesOverKnownFailures(t *testing.T) {
 			s.Known = harness.KnownDocumented
 		} else if c.Seed > 4 {
 			s.Kind = "new"
-			s.Unlisted = []string{"new (P1)"}
+			s.Failures = []harness.FailureKind{
+				{Name: "new", Suggested: []string{`^new \(P1\)$`}},
+				{Name: "second", Known: harness.KnownListed, Link: "https://example.com/1"},
+			}
 		}
 		return nil
 	})
@@ -32,6 +35,12 @@ func TestSearchPassesOverKnownFailures(t *testing.T) {
 	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, `known failure: ^old$: 3 runs
 known failure: other: never matched
+ runs  status      first run   failure
+    1  new         register-5  new
+    1  documented  register-4  manual
+    3  listed      register-1  old
+    1  listed      register-5  second
+                               https://example.com/1
 to pass over the first failure below: -known='^new \(P1\)$'
 verdict: FAIL
 FAIL 1× register seed 5`)

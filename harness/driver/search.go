@@ -24,7 +24,6 @@ const barWidth = 16
 // not affect the verdict. After an error or a signal, it still reports the runs that have finished.
 func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	r := &searchResults{
-		known:   knownCounts{},
 		junit:   JUnit{Name: d.Name},
 		began:   time.Now(),
 		planned: d.Seeds * len(d.Workloads()) * d.Repetitions,
@@ -123,8 +122,8 @@ type searchResults struct {
 	tally Tally
 	// unlisted counts only verdicts, and takes a run with only listed failures as OK.
 	unlisted Tally
-	// known counts the runs with known failures.
-	known knownCounts
+	// kinds counts the failures of all runs by kind.
+	kinds kindTable
 	// failures groups the runs that are not OK in unlisted.
 	failures Failures
 	// unavailable has the reasons for the fault families that were unavailable in every run.
@@ -152,7 +151,7 @@ func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summar
 	})
 
 	verdict := s.Verdict
-	err := r.known.add(d, s)
+	err := r.kinds.add(d, s)
 	if s.Known == harness.KnownListed {
 		verdict = checker.OK
 	} else {
@@ -181,7 +180,7 @@ func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summar
 // If runs that were planned did not finish, the verdict is at best INCONCLUSIVE.
 func (d *Driver) finishSearch(ctx context.Context, r *searchResults, err error) (checker.Verdict, error) {
 	verdict := r.unlisted.Verdict()
-	notes := slices.Concat(d.describeUnavailable(r.unavailable), r.known.notes(d, r.failures))
+	notes := slices.Concat(d.describeUnavailable(r.unavailable), r.kinds.notes(d, r.failures))
 	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
 	openEnded := d.UntilFail || d.For > 0
 	cutShort := err != nil || (ctx.Err() != nil && !openEnded)

@@ -217,6 +217,8 @@ type Defaults struct {
 	RealTime string
 	// Known holds entries of harness.Config.Known, to which -known adds.
 	Known []string
+	// KnownLinks is harness.Config.KnownLinks.
+	KnownLinks map[string]string
 }
 
 // As returns the adapter's implementation of the optional interface I. An adapter whose features

@@ -1,36 +1,54 @@
 package process
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"strings"
+	"time"
 
+	"ordeal/checker"
 	"ordeal/checker/anomaly"
+	"ordeal/checker/report"
 	"ordeal/harness"
 )
 
 // Documenter is implemented by an adapter that can identify failures that the system's authors have
 // documented. Such a run still has the verdict FAIL, and its reasons include the note.
 type Documenter interface {
-	// Documented returns a note on the documented behavior, its source and the flag that prevents
-	// it. It returns "" for a failure that must not happen with these settings.
-	Documented(f Failure) string
+	// Documented returns the excuse for a failure, or nil if the failure must not happen with these
+	// settings and faults.
+	Documented(f Failure) *harness.Excuse
 }
 
 // Failure describes one failure of a run.
 type Failure struct {
-	// Name is in lower case, such as "lost write", "stale read" or "long fork".
-	Name string
-	// Message gives the details, as the report shows them.
-	Message string
+	harness.Observation
 	// Settings includes the values that the run's seed has chosen.
 	Settings Settings
 	// Nodes is the number of data nodes.
 	Nodes int
-	// PowerLoss is set if any node lost power during the run.
-	PowerLoss bool
-	// Blackout is set if a majority of the nodes lost power at the same time.
-	Blackout bool
-	// Damaged is set if a file of any node was damaged, or a node was wiped in place.
-	Damaged bool
+
+	// losses lists the losses between Since and Seen.
+	losses []Loss
+	// involved lists the nodes that the violation identifies.
+	involved []*machine
+	// leaders lists the leader changes of the run.
+	leaders []report.Leader
+}
+
+// RecentFaults returns the sorted families of the faults that were active during the failure's
+// operations or at most window before them, and a description of the latest such fault.
+func (f Failure) RecentFaults(window time.Duration) (families []string, evidence string) {
+	from := cmp.Or(f.Since, f.Seen).Add(-window)
+	for _, fault := range f.Faults {
+		if fault.During(from, f.Seen) {
+			families = append(families, fault.Kind)
+			evidence = fmt.Sprintf("it follows %s at %s", fault.Fault, checker.Clock(fault.From()))
+		}
+	}
+	slices.Sort(families)
+	return slices.Compact(families), evidence
 }
 
 // IsStaleRead reports whether stale reads can explain the failure.
@@ -45,6 +63,11 @@ func (f Failure) IsCrash() bool {
 		strings.HasPrefix(f.Name, kindAssertion)
 }
 
+// IsDivergence reports whether the failure is a lasting difference between replicas.
+func (f Failure) IsDivergence() bool {
+	return f.Name == harness.KindDiverged || f.Name == newMemberProperty.Title
+}
+
 // IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write
 // appears as various anomalies in lists and transactions. It cannot explain a value that was never
 // written, nor a crash.
@@ -57,18 +80,29 @@ func (f Failure) IsLoss() bool {
 }
 
 // Documented implements harness.Documenter.
-func (s *System) Documented(name, message string) string {
+func (s *System) Documented(o harness.Observation) *harness.Excuse {
 	d, ok := s.cfg.Adapter.(Documenter)
 	if !ok {
-		return ""
+		return nil
 	}
-	return d.Documented(Failure{
-		Name:      name,
-		Message:   message,
-		Settings:  s.settings,
-		Nodes:     s.cfg.Nodes,
-		PowerLoss: s.powerLost.Load(),
-		Blackout:  s.blackout.Load(),
-		Damaged:   s.data.injected.Load(),
-	})
+	return d.Documented(s.failure(o))
+}
+
+// failure completes an observation with the settings and the events of the run.
+func (s *System) failure(o harness.Observation) Failure {
+	f := Failure{
+		Observation: o,
+		Settings:    s.settings,
+		Nodes:       s.cfg.Nodes,
+		losses:      s.lossesBetween(o.Since, o.Seen),
+	}
+	if s.leaders != nil {
+		f.leaders = s.leaders.history
+	}
+	for _, m := range s.nodes {
+		if involves(o.Violation, m) {
+			f.involved = append(f.involved, m)
+		}
+	}
+	return f
 }

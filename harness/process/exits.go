@@ -41,11 +41,13 @@ type exitCauses struct {
 	// diskError lasts until a process that has only had a healthy disk serves, because the errors
 	// may have left files half written.
 	diskError string
-	// failedSync is like untilWiped, but applies only after a power loss, which discards the data
+	// failedSync becomes untilWiped at the node's next power loss, which discards the data
 	// of the failed sync however old it is.
 	failedSync string
 	// diskFails is set if the current process has run on a disk that returns errors.
 	diskFails bool
+	// losses lists the faults that have taken data from the node, in order.
+	losses []Loss
 }
 
 // setCause sets a field of c under its lock. An empty reason clears the cause.
@@ -102,9 +104,6 @@ func (m *machine) wipe() error {
 // diskCause returns the fault because of which the node cannot trust its disk, or "". m.causesMu
 // must be held.
 func (m *machine) diskCause() string {
-	if m.sys.powerLost.Load() {
-		return cmp.Or(m.diskError, m.untilWiped, m.failedSync)
-	}
 	return cmp.Or(m.diskError, m.untilWiped)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -89,7 +90,7 @@ func TestKindsOfExits(t *testing.T) {
 			require.Equal(t, c.crashed, crashed)
 			require.Contains(t, in.Headline, c.headline)
 			require.NotContains(t, in.Stack, "main.main")
-			require.False(t, Failure{Name: in.Kind}.IsLoss())
+			require.False(t, Failure{Observation: harness.Observation{Name: in.Kind}}.IsLoss())
 		})
 	}
 }
@@ -119,7 +120,7 @@ func failDisk(f world.DiskFault) exitStep {
 
 func startAgain(_ *testing.T, m *machine)         { m.resetCauses() }
 func serveOnHealthyDisk(_ *testing.T, m *machine) { m.diskError = "" }
-func losePower(_ *testing.T, m *machine)          { m.sys.powerLost.Store(true) }
+func losePower(_ *testing.T, m *machine)          { m.recordPowerLoss(nemesis.LostWrites{}) }
 func stopGracefully(_ *testing.T, m *machine)     { m.expectOrderlyExit("stop") }
 func damageFiles(_ *testing.T, m *machine)        { m.expectExitsUntilWiped("damage") }
 func wipeFiles(t *testing.T, m *machine)          { require.NoError(t, m.wipe()) }
@@ -265,7 +266,7 @@ func TestAssertions(t *testing.T) {
 		{Kind: `assertion "reached"`, Cause: "damage"},
 		{Kind: "exit", Cause: "damage"},
 	}, got)
-	require.False(t, Failure{Name: incidents[0].Kind}.IsLoss())
+	require.False(t, Failure{Observation: harness.Observation{Name: incidents[0].Kind}}.IsLoss())
 
 	type count struct {
 		title string

@@ -87,6 +87,8 @@ type Violation struct {
 func (v *Violation) Error() string { return v.Title + ": " + v.Message }
 
 const (
+	// operationNote begins the note on an operation in a node's log.
+	operationNote = "operation "
 	// parametersMax is the length at which the parameters of an operation are cut in a log.
 	parametersMax = 1000
 	// callersPerStore is the number of callers that send operations to each store during the faults.
@@ -255,7 +257,7 @@ func (o *operations) performIn(turn performed, m *machine, op Operation) error {
 	} else if err != nil {
 		outcome = "unknown outcome: " + err.Error()
 	}
-	m.log.note(fmt.Sprintf("operation %v, sent %v ago: %s", op, time.Since(sent).Round(time.Microsecond), outcome))
+	m.log.note(fmt.Sprintf(operationNote+"%v, sent %v ago: %s", op, time.Since(sent).Round(time.Microsecond), outcome))
 	turn.line.Kind = workloads.CallGenerated
 	turn.line.Key = op.Name
 	turn.line.Result = workloads.CallResult{

@@ -102,6 +102,7 @@ func (d *dataFaults) InjectDataFault(
 		if description != "" {
 			m.undo = slices.Insert(m.undo, 0, undo)
 			m.log.note(description)
+			m.recordLoss(Loss{Description: description})
 			m.expectExitsUntilWiped("damaged file")
 			d.injected.Store(true)
 			d.watch(m)
@@ -118,6 +119,7 @@ func (d *dataFaults) wipeInPlace(m *machine) error {
 	m.impaired.Store(true)
 	m.suspect.Store(false)
 	m.undo = nil
+	m.recordLoss(Loss{Description: "wiped"})
 	return m.whileStopped(m.wipe)
 }
 

@@ -78,12 +78,18 @@ const checkTimeout = 10 * time.Minute
 func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary, error) {
 	began := time.Now()
 	p := s.plan(t)
+	if err := p.applyPrevention(); err != nil {
+		return nil, err
+	}
 	plan, _ := json.Marshal(p) // cannot fail
 	dir, end, err := s.createRunDir(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
+	if err := writeKnown(dir, t); err != nil {
+		return nil, err
+	}
 
 	events, err := nodelog.Create(filepath.Join(dir, harness.EventsFile), 1) // only the file is used
 	if err != nil {
@@ -105,7 +111,8 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	}
 	defer w.Close()
 
-	console, err := s.simulate(ctx, w, p, dir)
+	host := newSimulationHost(w, s, p.Nodes)
+	console, err := s.simulate(ctx, host, p, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -125,8 +132,8 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 		return nil, err
 	}
 	// The guest cannot know these values.
-	r.Events = w.Turns()
-	r.TraceHash = fmt.Sprintf("%016x", w.TraceHash())
+	r.Events = host.turns
+	r.TraceHash = fmt.Sprintf("%016x", host.traceHash)
 	r.WallS = time.Since(began).Seconds()
 	if t.Out == "" || (t.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
@@ -148,9 +155,9 @@ func addScript(dir string, r *harness.Summary) error {
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the
 // reason.
 func (s *simulator) simulate(
-	ctx context.Context, w *simproc.World, p runPlan, dir string,
+	ctx context.Context, host *simulationHost, p runPlan, dir string,
 ) (console string, err error) {
-	host := newSimulationHost(w, s, p.Nodes)
+	w := host.world
 	host.pauses = p.Pauses
 	host.seed = p.worldSeed()
 	host.blocksPath, err = createBlocksFile(dir)
@@ -278,6 +285,7 @@ func (s *simulator) plan(t harness.Config) runPlan {
 	settings := s.settingsOf(t)
 	nodes := s.nodesOf(t)
 	t.Options = nil // the other fields hold the parsed values
+	knownFailures{}.applyTo(&t)
 	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
 	fixedRate := t.Knobs.Rate != 0
 	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"

@@ -67,6 +67,7 @@ func runSimulated(a Adapter) error {
 	t.System = New(cfg)
 	t.Wall = true // the clock of this process is the simulated one
 	t.Out = reportDir
+	t.LoadKnown = host.loadKnown
 	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
 	sum, err := new(driver.Driver).Run(context.Background(), t)
 	if err != nil {

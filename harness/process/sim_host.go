@@ -40,6 +40,8 @@ type simulationHost struct {
 	hung error
 	// dump holds the goroutines of the first process that hung.
 	dump string
+	// traceHash and turns are those of the world at the request doEndTrace.
+	traceHash, turns uint64
 }
 
 // noteExit ends the run if a process hangs before the system is ready. Such a program cannot be
@@ -107,6 +109,10 @@ func (h *simulationHost) do(r request, resp *response) error {
 		return os.WriteFile(r.Path, []byte(r.Args[0]), 0o644)
 	case doReadFile:
 		resp.Output = readPart(r.Path, r.Offset, io.SeekStart, readMax)
+		return nil
+	case doEndTrace:
+		h.traceHash = h.world.TraceHash()
+		h.turns = h.world.Turns()
 		return nil
 	case doReseed:
 		h.ready = h.started // the harness reseeds before the first start, and once the system is ready

@@ -106,6 +106,8 @@ const (
 	doClock = "clock"
 	// doReseed resets the randomness of the harness process.
 	doReseed = "draw-anew"
+	// doEndTrace excludes the rest of the run from its trace hash.
+	doEndTrace = "end-trace"
 	// doCount returns the effects of link faults.
 	doCount = "count"
 	// doReplaceFile writes Args[0] to Path.

@@ -72,8 +72,6 @@ type System struct {
 	lastAck atomic.Int64
 	// powerLost is set once any node has lost power in this run.
 	powerLost atomic.Bool
-	// blackout is set once a majority has lost power at the same time.
-	blackout atomic.Bool
 	// crashes repeats the crashes that wait for an event.
 	crashes *targetedCrashes
 	// points arms the failpoints that are compiled into the server.
@@ -134,6 +132,7 @@ var _ interface {
 	harness.Replicated
 	harness.Operated
 	harness.Documenter
+	harness.Circumstantial
 	harness.Reporter
 	nemesis.Target
 } = (*System)(nil)
@@ -161,7 +160,6 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.settings = s.cfg.Settings.choose(testbed.Seed, testbed.Workload.Name)
 	s.ready.Store(false)
 	s.powerLost.Store(false)
-	s.blackout.Store(false)
 	s.outDir = testbed.Out
 	s.startTimeout = cmp.Or(testbed.StartTimeout, harness.DefaultStartTimeout)
 	s.isSetUp = false

@@ -84,11 +84,6 @@ func (s processes) Go(f func(world.Proc)) { s.sys.spawn(f) }
 // Blackout implements nemesis.Blackouts. All nodes are frozen before the first is killed.
 func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
 	s.sys.powerLost.Store(true)
-	isMajority := 2*len(ids) > s.sys.cfg.Nodes
-	if isMajority {
-		s.sys.blackout.Store(true)
-	}
-
 	called := time.Now()
 	for _, m := range s.sys.nodes { // in a fixed order, because blackouts may overlap
 		if slices.Contains(ids, world.NodeID(m.ID)) {
@@ -105,6 +100,7 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 
 	for _, id := range ids {
 		lost, err := s.sys.node(id).settle()
+		s.sys.node(id).recordPowerLoss(lost)
 		sum.Count += lost.Count
 		sum.Unit = cmp.Or(sum.Unit, lost.Unit)
 		errs = errors.Join(errs, err)

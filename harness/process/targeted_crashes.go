@@ -297,8 +297,12 @@ func (m *machine) crashAndRestart(powerLoss bool) error {
 	if err := m.killLocked(); err != nil {
 		return err
 	}
-	if _, err := m.backend.settle(m.diskFault); err != nil {
+	lost, err := m.backend.settle(m.diskFault)
+	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
+	}
+	if powerLoss {
+		m.recordPowerLoss(lost)
 	}
 	if !ran { // another fault has stopped the node
 		return nil

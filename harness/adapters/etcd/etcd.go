@@ -92,20 +92,33 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 }
 
 // Documented implements process.Documenter.
-func (*adapter) Documented(f process.Failure) string {
+func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	if f.IsStaleRead() && f.Settings.Read == serializable {
-		return "a member serves serializable reads from its local state " +
-			"(https://etcd.io/docs/v3.5/learning/api_guarantees/); -read=linearizable prevents it"
+		return &harness.Excuse{
+			Note: "a member serves serializable reads from its local state " +
+				"(https://etcd.io/docs/v3.5/learning/api_guarantees/)",
+			Flag: "-read=linearizable",
+		}
 	}
 	hasQuota := f.Settings.Values["quota"] != process.Default
 	if strings.Contains(f.Message, "database space exceeded") && hasQuota && f.Name == harness.KindNoRecovery {
-		return "a cluster whose data exceeds its quota refuses writes " +
-			"(https://etcd.io/docs/v3.5/op-guide/maintenance/); -set=quota=default prevents it"
+		return &harness.Excuse{
+			Note: "a cluster whose data exceeds its quota refuses writes " +
+				"(https://etcd.io/docs/v3.5/op-guide/maintenance/)",
+			Flag: "-set=quota=default",
+		}
 	}
-	if f.IsLoss() && f.Damaged {
-		return "a file was damaged, which may be the cause: " +
-			"a member discards the end of its log if damage there resembles a torn write " +
-			"(https://pkg.go.dev/go.etcd.io/etcd/server/v3/storage/wal#Repair); -nemesis without bit-rot prevents it"
+	// A member that detects the damage refuses to start, and loses nothing.
+	evidence, _ := f.LostData(func(l process.Loss) bool {
+		return !l.Power && strings.HasSuffix(l.Description, ".wal") && l.LedTo("repaired")
+	})
+	if f.IsLoss() && evidence != "" {
+		return &harness.Excuse{
+			Note: "a member discards the end of its log if damage there resembles a torn write " +
+				"(https://pkg.go.dev/go.etcd.io/etcd/server/v3/storage/wal#Repair)",
+			Evidence: evidence,
+			Without:  []string{"bit-rot"},
+		}
 	}
-	return ""
+	return nil
 }

@@ -61,9 +61,23 @@ settings:
   lease_checkpoint: {values: [default, default, true], flag: [--feature-gates, --experimental-enable-lease-checkpoint]}
   fast_lease_keep_alive: {values: [default, default, false], flag: --feature-gates, needs: FastLeaseKeepAlive}
 # The default version has these failures; see docs/bugs.md.
+# Where a fixed bug has the same symptom, an entry applies only to later versions.
 known:
-  - ^stale comparison$
-  - (?s)^panic in \S+:processInternalRaftRequestOnce$.*nil pointer
+  - link: docs/bugs.md#in-other-systems
+    match:
+      - ^stale comparison$
+      - ^panic in \S+:processInternalRaftRequestOnce$ && nil pointer
+      - ^panic in \S+/cluster\.go:UpdateAttributes$
+  - link: https://github.com/etcd-io/etcd/issues/21966
+    match: ^panic in \S+:IsLocalMemberLearner$
+  - link: https://github.com/etcd-io/etcd/issues/20426
+    match: ^panic in \S+:verifySnapshotIndex$|consistent_index\S* isn't equal to snapshot index
+  - link: findings/etcd-deposed-leader-revokes-renewed-leases.sh
+    match: '^lock held by two clients$ && ^during: disk .*stalls && ^system: \S+ v3\.[67]\.'
+  - link: findings/etcd-member-diverges-after-losing-a-snapshot-rename.sh
+    match: >-
+      ^(replicas diverged|stale read|lost write.*|revision decreased)$
+      && ^before a power loss: .*closed old backend && ^system: \S+ v3\.[67]\.
 reached:
   snapshot taken: '"saved snapshot'
   snapshot sent: '"sent database snapshot"'

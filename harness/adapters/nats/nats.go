@@ -11,7 +11,9 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"sync"
+	"time"
 
 	"ordeal/checker/anomaly"
 	"ordeal/harness"
@@ -61,21 +63,35 @@ func storeLimit(n *process.Node) int {
 }
 
 // Documented implements process.Documenter.
-func (*adapter) Documented(f process.Failure) string {
+func (*adapter) Documented(f process.Failure) *harness.Excuse {
+	const manual = "https://docs.nats.io/nats-concepts/jetstream/key-value-store"
+	// deposedMax bounds the time after a fault for which a deposed leader may still serve reads.
+	const deposedMax = 20 * time.Second
+	families, fault := f.RecentFaults(deposedMax)
+
 	unsynced := f.Settings.Values["sync_interval"] != "always"
-	// If a majority has lost entries at once, Raft guarantees nothing. Power losses of single nodes
-	// may lose writes too, but the replicas must still agree and recover.
-	lostByPowerLoss := f.PowerLoss && f.IsLoss() && f.Name != harness.KindDiverged
+	lost, majority := f.LostData(func(l process.Loss) bool { return l.Power })
+	// NATS documents the loss of writes, but no panic, divergence or outage. Its own assertions notice
+	// the loss too, which Raft must prevent as long as a majority has kept its data.
+	noticed := majority && strings.HasPrefix(f.Name, "assertion") && strings.Contains(f.Name, " commits")
+	isLoss := noticed || (f.IsLoss() && !f.IsDivergence())
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:
-		return "any replica may serve a direct get (https://docs.nats.io/nats-concepts/jetstream/key-value-store); " +
-			"-read=leader reads from the leader"
-	case f.Name == anomaly.StaleRead:
-		return "NATS does not guarantee that reads see earlier writes, and a deposed leader serves them for some " +
-			"seconds (https://docs.nats.io/nats-concepts/jetstream/key-value-store)"
-	case unsynced && (f.Blackout || lostByPowerLoss):
-		return "NATS acknowledges writes at once and syncs them every two minutes " +
-			"(https://github.com/nats-io/nats-server/issues/7564); -set=sync_interval=always syncs each"
+		return &harness.Excuse{Note: "any replica may serve a direct get (" + manual + ")", Flag: "-read=leader"}
+	case f.Name == anomaly.StaleRead && f.Nodes > 1 && fault != "":
+		return &harness.Excuse{
+			Note: "NATS does not guarantee that reads see earlier writes, " +
+				"and a deposed leader serves them for some seconds (" + manual + ")",
+			Evidence: fault,
+			Without:  families,
+		}
+	case unsynced && isLoss && lost != "":
+		return &harness.Excuse{
+			Note: "NATS acknowledges writes at once and syncs them every two minutes " +
+				"(https://github.com/nats-io/nats-server/issues/7564)",
+			Evidence: lost,
+			Flag:     "-set=sync_interval=always",
+		}
 	}
-	return ""
+	return nil
 }

@@ -39,13 +39,29 @@ settings:
   cache_expiry: {values: [default, 100ms..2s], constant: server.defaultCacheBufferExpiration time.Duration}
   entry_cache_bytes: {values: [default, 500..50000], constant: server.paeDropBytes uint64}
 # Bugs of the default version; see docs/bugs.md.
+# Where a fixed bug has the same symptom, an entry applies only to later versions.
 known:
-  - ^panic in .*:(recoverAEK|decryptMeta)$
-  - 'failed to start.*slice bounds out of range \[(16|24):0\]'
-  - 'view end of stream GEN\d+_MIRROR: last_seq is ("0"|"\d+" on \w+ but "0")'
-  - (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
-  - "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
-  - "is not current: (stream|consumer) assignment error"
+  - link: docs/bugs.md#in-other-systems
+    match:
+      - ^panic in .*:(recoverAEK|decryptMeta)$
+      - 'failed to start.*(slice bounds out of range \[(16|24):0\]|Unlock of unlocked RWMutex)'
+      - 'view end of stream GEN\d+_MIRROR: last_seq is'
+      - (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
+      - "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
+      - "is not current: (stream|consumer) assignment error"
+      - view backlog of last_per_subject consumer .*num_pending
+  - link: findings/nats-refused-write-takes-effect.sh
+    match: '^aborted read$ && ^error: .*wrong last sequence && ^during: disk '
+  - link: findings/nats-compressed-stream-is-corrupted-by-a-restart.sh
+    match: 'error reading compression reader: s2: '
+  - link: findings/nats-replica-loses-messages-if-power-fails-in-a-catchup.sh
+    match: >-
+      ^replicas diverged$ && view contents of limits stream .*messages is
+      && ^before a power loss: .*catchup && ^system: \S+ v2\.15\.
+  - link: findings/nats-purged-messages-return-after-a-restart.sh
+    match: 'view contents of \w+ stream GEN.*messages is && ^operation: Purge\(.*"keep": && ^system: \S+ v2\.15\.'
+  - link: findings/nats-consumer-loses-messages-after-its-filter-is-removed.sh
+    match: 'view contents of interest stream GEN && ^operation: ConsumerUpdate\( && ^system: \S+ v2\.15\.'
 reached:
   storage limit reached: resource limits exceeded
   snapshot of a stream taken: /S-R\w+-\w+/snapshots/snap\.

@@ -5,7 +5,9 @@ package redis
 
 import (
 	_ "embed"
+	"time"
 
+	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 )
@@ -20,12 +22,18 @@ func New() process.Adapter { return adapter{spec.Embedded(file, Protocol)} }
 type adapter struct{ *spec.Adapter }
 
 // Documented implements process.Documenter.
-func (adapter) Documented(f process.Failure) string {
-	if f.Nodes == 1 || !f.IsLoss() {
-		return ""
+func (adapter) Documented(f process.Failure) *harness.Excuse {
+	// failoverMax bounds the time from the end of a fault to the end of the failover that it causes.
+	const failoverMax = 30 * time.Second
+	_, fault := f.RecentFaults(failoverMax)
+	if f.Nodes == 1 || !f.IsLoss() || (fault == "" && !f.IsStaleRead()) {
+		return nil
 	}
-	return "Redis replicates asynchronously, so a failover loses acknowledged writes, " +
-		"and a former master or a replica returns stale values " +
-		"(https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/); " +
-		"no setting prevents it, but -nodes=1 has no failover"
+	return &harness.Excuse{
+		Note: "Redis replicates asynchronously, so a failover loses acknowledged writes, " +
+			"and a former master or a replica returns stale values " +
+			"(https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/)",
+		Evidence: fault,
+		Flag:     "-nodes=1",
+	}
 }

@@ -64,7 +64,8 @@ func (a *Adapter) Defaults() process.Defaults {
 		Nodes:         a.file.Nodes,
 		Check:         !a.embedded,
 		ClientProgram: a.clientProgram != nil,
-		Known:         a.file.Known,
+		Known:         a.file.Known.entries,
+		KnownLinks:    a.file.Known.links,
 		SharesCluster: a.file.Shared,
 	}
 	for _, n := range a.exampleNodes() {

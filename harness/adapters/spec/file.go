@@ -59,7 +59,7 @@ type file struct {
 	// Reached maps the name of a milestone to the regular expression that detects it.
 	Reached map[string]string `yaml:"reached"`
 	// Known lists the known failures, in the syntax of harness.CompileKnown.
-	Known list `yaml:"known"`
+	Known knownList `yaml:"known"`
 	// Shared lets several workloads run on one cluster.
 	Shared bool `yaml:"shared"`
 	// Tolerates lists the damage to its files that the server claims to survive.

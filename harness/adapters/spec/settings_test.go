@@ -35,6 +35,14 @@ settings:
 	}
 }
 
+func TestKnownLinks(t *testing.T) {
+	t.Parallel()
+	a, err := load(t, validClient+"\nstart: ls\nknown: [a, {match: [b, c], link: page}]")
+	require.NoError(t, err)
+	require.Equal(t, []string{"a", "b", "c"}, a.Defaults().Known)
+	require.Equal(t, map[string]string{"b": "page", "c": "page"}, a.Defaults().KnownLinks)
+}
+
 func TestMistakesInSettings(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -44,6 +52,8 @@ func TestMistakesInSettings(t *testing.T) {
 		"settings: {a: 1, dir: 1}":             "other than the name of",
 		"settings: {a: {values: 1, flag: -a}}": "require build or bin",
 		"reached: {a: '('}":                    "missing closing )",
+		"known: [{link: x}]":                   "invalid known failure",
+		"known: [{match: x, url: y}]":          "url",
 		"known: ['(']":                         "invalid known failure",
 	} {
 		_, err := load(t, validClient+"start: db $A\n"+text)

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"ordeal/checker/txn"
+	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 )
@@ -88,19 +89,27 @@ func (c postgresClient) Do(ctx context.Context, _ *process.Node, command string)
 }
 
 // Documented implements process.Documenter.
-func (p *postgres) Documented(f process.Failure) string {
+func (p *postgres) Documented(f process.Failure) *harness.Excuse {
 	const manual = "https://www.postgresql.org/docs/current/"
 	skew := f.Name == "write skew" || f.Name == "read-only anomaly"
 	standbys := f.Settings.Read == standby && f.Nodes > 1
 	switch {
 	case skew && p.isolation != serializable:
-		return "PostgreSQL's repeatable read is snapshot isolation (" + manual + "transaction-iso.html); " +
-			"-isolation=serializable prevents it"
+		return &harness.Excuse{
+			Note: "PostgreSQL's repeatable read is snapshot isolation (" + manual + "transaction-iso.html)",
+			Flag: "-isolation=serializable",
+		}
 	case standbys && f.Name == "long fork":
-		return "the primary and its standbys make commits visible in different orders " +
-			"(https://jepsen.io/analyses/amazon-rds-for-postgresql-17.4); -read=primary prevents it"
+		return &harness.Excuse{
+			Note: "the primary and its standbys make commits visible in different orders " +
+				"(https://jepsen.io/analyses/amazon-rds-for-postgresql-17.4)",
+			Flag: "-read=primary",
+		}
 	case standbys && (skew || f.IsStaleRead()):
-		return "standbys lag and are not serializable (" + manual + "hot-standby.html); -read=primary prevents it"
+		return &harness.Excuse{
+			Note: "standbys lag and are not serializable (" + manual + "hot-standby.html)",
+			Flag: "-read=primary",
+		}
 	}
-	return ""
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ordeal/harness"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 )
@@ -89,16 +90,22 @@ func findInstallation(bin string) (classes, script string, err error) {
 }
 
 // Documented implements process.Documenter.
-func (adapter) Documented(f process.Failure) string {
+func (adapter) Documented(f process.Failure) *harness.Excuse {
 	if f.IsStaleRead() && f.Nodes > 1 && f.Settings.Read != syncFirst {
-		return "each server serves reads from its local state " +
-			"(https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkGuarantees); " +
-			"-read=sync catches up first"
+		return &harness.Excuse{
+			Note: "each server serves reads from its local state " +
+				"(https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkGuarantees)",
+			Flag: "-read=sync",
+		}
 	}
-	if f.PowerLoss && strings.Contains(f.Message, "No snapshot found, but there are log entries") {
-		return "a server refuses to start with a log and no snapshot " +
-			"(https://issues.apache.org/jira/browse/ZOOKEEPER-3056), " +
-			"and its first snapshot is not synced; -args=-Dzookeeper.snapshot.trust.empty=true skips that check"
+	lost, _ := f.LostData(func(l process.Loss) bool { return l.Power })
+	if lost != "" && strings.Contains(f.Message, "No snapshot found, but there are log entries") {
+		return &harness.Excuse{
+			Note: "a server refuses to start with a log and no snapshot " +
+				"(https://issues.apache.org/jira/browse/ZOOKEEPER-3056), and its first snapshot is not synced",
+			Evidence: lost,
+			Flag:     "-args=-Dzookeeper.snapshot.trust.empty=true",
+		}
 	}
-	return ""
+	return nil
 }

@@ -1,0 +1,69 @@
+package harness_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/world/sim"
+)
+
+// excusing is a toy that loses data, and blames any earlier kill.
+type excusing struct {
+	toy
+	// needsFault is set if the toy is correct without faults.
+	needsFault bool
+	runs       int
+	session    *harness.Session
+}
+
+func (e *excusing) Configure(s *harness.Session, _ *sim.Config) {
+	e.session = s
+	e.runs++
+}
+
+func (e *excusing) Verify(p harness.Phase) bool {
+	if p == harness.Quiescent && (!e.needsFault || len(e.session.Schedule) > 0) {
+		e.session.Violate(checker.Property{Title: "loss"}, "n1 is empty")
+	}
+	return true
+}
+
+func (*excusing) Documented(o harness.Observation) *harness.Excuse {
+	if slices.ContainsFunc(o.Faults, func(f harness.Fault) bool { return f.Kind == "kill" }) {
+		return &harness.Excuse{Note: "see its manual", Without: []string{"kill"}}
+	}
+	return nil
+}
+
+func TestControlRunRefutesAnExcuse(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		needsFault    bool
+		known, reason string
+		runs          int
+	}{
+		{needsFault: true, known: harness.KnownDocumented, reason: "documented (loss): see its manual", runs: 2},
+		{reason: "no excuse (loss): the failure also occurs without kill", runs: 3},
+	} {
+		system := &excusing{needsFault: c.needsFault}
+		config := harness.Config{System: system, Duration: time.Second / 2, Clients: 1, Out: t.TempDir()}
+		s, err := harness.Run(config.WithSchedule("+0.1s for 0.1s kill store(2)"))
+		require.NoError(t, err)
+		stored, err := harness.ReadSummary(config.Out)
+		require.NoError(t, err)
+		require.Equal(t, c.known, stored.Known)
+		require.Contains(t, strings.Join(stored.Context(), "\n"), c.reason)
+		require.Equal(t, c.runs, system.runs)
+
+		replay, err := harness.Runner{}.Run(t.Context(), s.Config)
+		require.NoError(t, err)
+		require.Equal(t, c.known, replay.Known)
+		require.Equal(t, c.runs+1, system.runs, "a replay needs no control run")
+	}
+}

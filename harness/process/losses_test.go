@@ -1,0 +1,45 @@
+package process
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/world"
+)
+
+// TestLostData checks which losses explain a violation of n1 between the times 10 and 20.
+func TestLostData(t *testing.T) {
+	t.Parallel()
+	type losses = map[string]world.Time
+	for name, c := range map[string]struct {
+		losses   losses
+		leader   report.Leader
+		explains bool
+	}{
+		"same node":           {losses: losses{"n1": 15}, explains: true},
+		"after the violation": {losses: losses{"n1": 21}},
+		"before the write":    {losses: losses{"n1": 9}},
+		"other node":          {losses: losses{"n2": 15}},
+		"later leader":        {losses: losses{"n2": 15}, leader: report.Leader{Store: 2, From: 16}, explains: true},
+		"earlier leader":      {losses: losses{"n2": 15}, leader: report.Leader{Store: 2, From: 14}},
+		"majority":            {losses: losses{"n2": 15, "n3": 16}, explains: true},
+	} {
+		s := &System{cfg: Config{Nodes: 3}, leaders: &leaderTracker{history: []report.Leader{c.leader}}}
+		for i, node := range []string{"n1", "n2", "n3"} {
+			m := &machine{Node: &Node{ID: i + 1, Name: node}}
+			if at, ok := c.losses[node]; ok {
+				m.losses = []Loss{{At: at, node: m}}
+			}
+			s.nodes = append(s.nodes, m)
+		}
+		for _, v := range []checker.Violation{{Ops: []checker.Op{{Store: 1}}}, {Message: "n1 is empty"}} {
+			f := s.failure(harness.Observation{Violation: v, Since: 10, Seen: 20})
+			evidence, _ := f.LostData(func(Loss) bool { return true })
+			require.Equal(t, c.explains, evidence != "", name)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package process
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ordeal/harness"
+)
+
+// knownFile holds the knownFailures of a simulated run. Unlike the plan, the guest reads it only
+// after the nodes have stopped and the trace has ended, so that it cannot change the run.
+const knownFile = "known.json"
+
+// knownFailures holds the fields of harness.Config that only classify failures.
+type knownFailures struct {
+	Known   []string
+	Links   map[string]string
+	Refuted []string
+	Subject harness.Subject
+}
+
+// applyTo replaces the fields of c.
+func (k knownFailures) applyTo(c *harness.Config) {
+	c.Known = k.Known
+	c.KnownLinks = k.Links
+	c.Refuted = k.Refuted
+	c.Subject = k.Subject
+}
+
+// writeKnown writes the knownFile of a run to its working directory.
+func writeKnown(dir string, c harness.Config) error {
+	k := knownFailures{Known: c.Known, Links: c.KnownLinks, Refuted: c.Refuted, Subject: c.Subject}
+	data, _ := json.Marshal(k) // cannot fail
+	return os.WriteFile(filepath.Join(dir, knownFile), data, 0o644)
+}
+
+// loadKnown implements harness.Config.LoadKnown in the guest.
+func (s *simulation) loadKnown(c *harness.Config) error {
+	if _, err := s.call(request{Do: doEndTrace}); err != nil {
+		return err
+	}
+	data, err := os.ReadFile(knownFile)
+	if err != nil {
+		return err
+	}
+	var k knownFailures
+	if err := json.Unmarshal(data, &k); err != nil {
+		return err
+	}
+	k.applyTo(c)
+	return nil
+}
+
+// applyPrevention applies the flag of a control run, which overrides the user's flags. It returns an
+// error for an invalid flag, or one other than -set, -read, -args and -nodes.
+func (p *runPlan) applyPrevention() (err error) {
+	switch name, value, _ := strings.Cut(p.Prevention, "="); name {
+	case "":
+	case "-" + setOption:
+		var names []string
+		for _, t := range p.Settings.Tunables {
+			names = append(names, t.Name)
+		}
+		err = applyPins(p.Settings.Tunables, names, splitPins(value))
+	case "-read":
+		p.Settings.Read = value
+	case "-args":
+		p.Settings.Args = slices.Concat(p.Settings.Args, strings.Fields(value))
+	case "-" + nodesOption:
+		p.Nodes, err = strconv.Atoi(value)
+	default:
+		err = fmt.Errorf("unsupported flag %s in a control run", name)
+	}
+	return err
+}
