@@ -84,7 +84,7 @@ func (r *reader) addEtcd() *Broken {
 		}
 	}
 
-	if !counted && r.declared["Version"] != fieldVersion {
+	if !r.applyDeclared("Version", fieldVersion) && !counted {
 		r.dropPlaceholderVersions()
 	}
 	return nil
@@ -93,14 +93,14 @@ func (r *reader) addEtcd() *Broken {
 // dropPlaceholderVersions excludes all versions from the check. Histories that are built with
 // etcd's test helpers have 1 as a placeholder for every version.
 func (r *reader) dropPlaceholderVersions() {
-	reason := "it is always 1 and is treated as a placeholder; to check it: " + r.command("-fields=version=Version")
+	const reason = "it is always 1 and is treated as a placeholder; to check it: "
 	for _, c := range r.calls {
 		if c.revision == nil {
 			continue
 		}
 		dropped := dropVersions(c.revision.Seen)
 		if dropped {
-			r.skip(c.line(), Unchecked{Text: `field "Version"`, Reason: reason})
+			r.skip(c.line(), Unchecked{Text: `field "Version"`, Reason: reason + r.command("-fields=version=Version")})
 		}
 	}
 }

@@ -191,7 +191,12 @@ type fieldName struct {
 	unit int64
 	// name is the name in the file, without a leading colon.
 	name string
+	// used is set once an operation has had the field.
+	used bool
 }
+
+// isSwapped reports whether the name is specific to the result of a compare-and-set.
+func (n *fieldName) isSwapped() bool { return strings.Contains(strings.ToLower(n.name), "swap") }
 
 // fieldOf looks a name up in fieldTable, ignoring case and punctuation. The suffixes of a time are
 // removed one by one, so that "start_time_ms" is a fieldCall in milliseconds. The result is the
@@ -226,6 +231,10 @@ func parseFields(text string) (map[string]field, error) {
 				"-fields: invalid pair %q: want MEANING=NAME, such as key=account (valid meanings: %s)",
 				pair, fieldNames())
 		}
+		name = strings.TrimPrefix(name, ":")
+		if earlier, repeated := fields[name]; repeated && earlier != field(at) {
+			return nil, fmt.Errorf("-fields: %q is mapped to both %s and %s", name, fieldTable[earlier].name, means)
+		}
 		fields[name] = field(at)
 	}
 	return fields, nil
@@ -234,8 +243,7 @@ func parseFields(text string) (map[string]field, error) {
 // unscopedNames lists the aliases that do not show whether they count per key or across keys.
 var unscopedNames = []string{"revision", "rev", "version", "ver"}
 
-// lookupField returns the meaning of a field, taking -fields into account. The first occurrence of
-// a revision field also sets r.hasRevisions and, if its scope is unclear, r.revisionField.
+// lookupField returns the meaning of a field, taking -fields into account.
 func (r *reader) lookupField(key *value) *fieldName {
 	if cached := r.fieldCache[key.text]; cached != nil {
 		return cached
@@ -246,12 +254,23 @@ func (r *reader) lookupField(key *value) *fieldName {
 	found.name = name
 	found.field = cmp.Or(r.declared[name], found.field)
 	r.fieldCache[strings.Clone(key.text)] = &found
-
-	r.hasRevisions = r.hasRevisions || found.isRevision()
-	if r.declared[name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {
-		r.revisionField = name
-	}
 	return &found
+}
+
+// useField is like lookupField for a field of an operation. The first occurrence of a revision
+// field also sets r.hasRevisions and, if its scope is unclear, r.revisionField.
+func (r *reader) useField(key *value) *fieldName {
+	found := r.lookupField(key)
+	if found.used {
+		return found
+	}
+	found.used = true
+	r.applied[mapping{flag: "fields", name: found.name}] = true
+	r.hasRevisions = r.hasRevisions || found.isRevision()
+	if r.declared[found.name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {
+		r.revisionField = found.name
+	}
+	return found
 }
 
 // fieldNames lists the meanings that -fields takes.

@@ -32,23 +32,31 @@ const stdinName = "standard input"
 // ReadFiles reads one history like ReadAll. Each name is a file, a run or test directory that
 // contains history files, or "-" for stdin.
 func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
+	open := opts.Open
+	if open == nil {
+		open = func(name string) (io.ReadCloser, error) {
+			if name == "-" {
+				return io.NopCloser(stdin), nil
+			}
+			return os.Open(name)
+		}
+	}
 	var sources []Source
 	for _, name := range names {
-		if name == "-" {
-			sources = append(sources, Source{Name: stdinName, Reader: stdin})
-			continue
-		}
 		found, err := findHistoryFiles(name)
 		if err != nil {
 			return nil, fmt.Errorf(
 				"%w; want the files of one history, the directory of a run or test, or - for standard input", err)
 		}
 		for _, path := range found {
-			file, err := os.Open(path)
+			file, err := open(path)
 			if err != nil {
 				return nil, err
 			}
 			defer file.Close() //nolint:revive // the files stay open until all have been read
+			if path == "-" {
+				path = stdinName
+			}
 			sources = append(sources, Source{Name: path, Reader: file})
 		}
 	}
@@ -59,6 +67,9 @@ func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
 // Only the first pattern that matches is used, so a directory with the same history in several
 // formats is read once.
 func findHistoryFiles(name string) ([]string, error) {
+	if name == "-" {
+		return []string{name}, nil
+	}
 	if info, err := os.Stat(name); err != nil || !info.IsDir() {
 		return []string{name}, err
 	}
@@ -126,10 +137,50 @@ func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	at := slices.IndexFunc(signatures, func(s signature) bool {
-		return s.pattern.Match(bytes.TrimLeft(head, " \t\r\n,"))
-	})
-	return buf, signatures[at].format, err
+	return buf, detect(string(head)), err
+}
+
+// detect returns the format of a file that begins with head. Headers may have any form, so the
+// first line that is clearly an operation decides, or else the text after the leading comments.
+func detect(head string) Format {
+	for line := range strings.Lines(head) {
+		line = strings.TrimSpace(line)
+		format := matchSignature(line)
+		switch {
+		case callLine.MatchString(line):
+			return Sessions
+		case format == Log && logLine.MatchString(line) && !strings.ContainsAny(line[:1], ":/"):
+			return Log
+		case format != Log && isOperationLine(line, format != EDN):
+			return format
+		}
+	}
+	for commentPattern.MatchString(head) && !dataPattern.MatchString(head) {
+		_, head, _ = strings.Cut(head, "\n")
+	}
+	return matchSignature(head)
+}
+
+// isOperationLine reports whether a line starts with a map that has a request, and either a call
+// time or a client and a type.
+func isOperationLine(line string, json bool) bool {
+	v, _, _ := newEDNFromString(strings.TrimLeft(line, "[("), json).next() // v is nil after an error
+	var has [fieldCount]bool
+	for i := 0; v != nil && v.kind == kindMap && i < len(v.items); i += 2 {
+		if name := v.items[i].text; !slices.Contains(titleFields, name) {
+			has[fieldOf(name).field] = true
+		}
+	}
+	hasRequest := has[fieldKind] || has[fieldInput] || has[fieldValue]
+	isWhole := has[fieldCall] && (has[fieldClient] || has[fieldKey] || has[fieldReturn])
+	return hasRequest && (isWhole || (has[fieldClient] && has[fieldOutcome]))
+}
+
+// matchSignature returns the format of the first signature that matches text.
+func matchSignature(text string) Format {
+	text = strings.TrimLeft(text, " \t\r\n,")
+	at := slices.IndexFunc(signatures, func(s signature) bool { return s.pattern.MatchString(text) })
+	return signatures[at].format
 }
 
 // signature identifies a format by the beginning of a file, after blanks.

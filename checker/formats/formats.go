@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -71,6 +70,11 @@ type Options struct {
 	Ops string
 	// Flags are the flags of `ordeal check` to include in suggested commands.
 	Flags []string
+	// Try, if set, is called once with the flags of each command before the command is suggested. It
+	// returns them with any others that a verdict needs, or the error that refuses the history.
+	Try func(flags []string) ([]string, error)
+	// Open, if set, opens the inputs of ReadFiles, including "-".
+	Open func(name string) (io.ReadCloser, error)
 }
 
 // oneOf returns an error unless the value of a flag is empty or valid.
@@ -88,6 +92,16 @@ type File struct {
 	declared map[string]field
 	// renamed holds the pairs of Options.Ops, by the names in the file.
 	renamed map[string]string
+	// applied holds the options that have taken effect.
+	applied map[mapping]bool
+	// valuesSplit is set once a key or a version has been taken from a value.
+	valuesSplit bool
+	// suggestions caches the results of command.
+	suggestions map[string]string
+	// suspects holds the failures that may be observations, in the order of the history.
+	suspects []suspect
+	// usage shows which results are zero in all operations of a kind.
+	usage map[kindField]fieldUsage
 	// Broken is nil if the input was read completely.
 	Broken *Broken
 	// warnings holds warnings about how the input was interpreted.
@@ -176,6 +190,10 @@ type reader struct {
 	outcomeInOutput bool
 	// wordCache caches the results of wordOf.
 	wordCache map[string]*word
+	// causeCache caches the results of causeOfText.
+	causeCache map[string]cause
+	// headers holds the maps that precede the first operation.
+	headers []header
 	// hasUnknownOps is set if the name of an operation may be missing from the table.
 	hasUnknownOps bool
 	// row is the current map.
@@ -210,15 +228,19 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 		return nil, err
 	}
 	f := &File{
-		Options:  opts,
-		declared: fields,
-		renamed:  words,
-		names:    interner{known: map[string]internedText{}},
-		prefixes: prefixes{},
+		Options:     opts,
+		declared:    fields,
+		renamed:     words,
+		applied:     map[mapping]bool{},
+		suggestions: map[string]string{},
+		usage:       map[kindField]fieldUsage{},
+		names:       interner{known: map[string]internedText{}},
+		prefixes:    prefixes{},
 	}
 
 	r := &reader{
 		File:          f,
+		causeCache:    map[string]cause{},
 		fieldCache:    map[string]*fieldName{},
 		wordCache:     map[string]*word{},
 		clientsByName: map[clientName]*client{},
@@ -250,10 +272,7 @@ func (r *reader) read(s Source, requested Format) error {
 		return err
 	}
 	// The fast reader of Ordeal's own format supports neither renaming nor merging.
-	renames := r.Ops != "" || slices.ContainsFunc(slices.Sorted(maps.Values(r.declared)), func(means field) bool {
-		return means != fieldIgnored
-	})
-	needsTables := format == JSONL && (renames || len(r.files) > 1)
+	needsTables := format == JSONL && (r.renames() || len(r.files) > 1)
 	if format == Records || needsTables {
 		format = JSON // each line shows whether it is an event or a whole operation
 	}
@@ -269,13 +288,13 @@ func (r *reader) read(s Source, requested Format) error {
 	switch {
 	case format == JSONL:
 		r.opFields = nativeFields(&r.op)
-		r.Broken = newEDN(buf, true /* json */).each(r.readNativeOp)
+		r.Broken = r.readMaps(newEDN(buf, true /* json */), r.readNativeOp)
 	case format == Sessions && strings.HasPrefix(begin, "{"):
 		r.Broken = newEDN(buf, true /* json */).each(r.readSessions)
 	case format == Sessions:
 		r.Broken = r.readCalls(buf)
 	case format != Log:
-		r.Broken = newEDN(buf, format == JSON).each(r.parseRow)
+		r.Broken = r.readMaps(newEDN(buf, format == JSON), r.parseRow)
 	default:
 		r.Broken = eachLine(buf, r.parseLogEvent)
 		// Detection falls back to Log, so a detected log without events is an unknown format.
@@ -290,6 +309,7 @@ func (r *reader) read(s Source, requested Format) error {
 
 // finish pairs and orders the operations after all input has been read.
 func (r *reader) finish() error {
+	r.reviewHeaders()
 	if r.Format == JSONL {
 		r.ops = r.packed.Packed()
 		r.rows = r.count
@@ -308,6 +328,8 @@ func (r *reader) finish() error {
 
 	r.numberClients()
 	r.names.detached = true
+	r.resolveZeroResults()
+	r.interpretFailures()
 	if r.hasRevisions {
 		r.readRevisions()
 	}

@@ -65,6 +65,7 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		to := r.opFields[name.text]
 		switch {
 		case val.kind == kindNil:
+			r.useField(name)
 			// These fields are nested and rare, so they are left to package json.
 		case name.text == "feed" || name.text == "detail":
 			var whole checker.Op
@@ -74,7 +75,7 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 			o.Feed = whole.Feed
 			o.Detail = whole.Detail
 		case to == nil || r.declared[name.text] == fieldIgnored:
-			known := *r.lookupField(name)
+			known := *r.useField(name)
 			if known.field > fieldExpiry { // an alias of a field that the line may have as well
 				known.field = fieldUnknown
 			}
@@ -96,6 +97,12 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 	}
 	if o.Invoke == 0 && v.at("invoke_ns").kind == kindNil {
 		return fmt.Errorf("missing invoke_ns in operation %s", quote(source))
+	}
+
+	if o.Outcome != checker.Ok && o.Return != checker.Never && o.Txn == 0 && o.Detail == nil {
+		fail := failure{stated: o.Outcome == checker.Failed, cause: r.causeOf(v.get("err"))}
+		means := r.interpretFailure(&word{f: string(o.Kind), kind: o.Kind}, fail, r.count, line)
+		applyMeaning(o, means)
 	}
 
 	// A new run starts only after a line without an operation, so most files have a single run.

@@ -33,6 +33,8 @@ type converter struct {
 	fenced bool
 	// markersWritten caches whether any operation writes a value such as "" or :not-found.
 	markersWritten *bool
+	// zeroMayBeAbsent caches whether a result of zero may stand for no value.
+	zeroMayBeAbsent *bool
 	// offsets is set if the sends to a stream return offsets.
 	offsets bool
 	// unnumbered is set if a poll returned a record without an offset.
@@ -127,12 +129,15 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 }
 
 // writesMarker reports whether the innermost last item of the argument is an absent marker.
-func (c *call) writesMarker() bool {
+func (c *call) writesMarker() bool { return c.needsArgument() && c.lastArgument().isAbsentMarker() }
+
+// lastArgument returns the innermost last item of the argument, which is the value of a write.
+func (c *call) lastArgument() *value {
 	v := c.in
 	for len(v.items) > 0 {
 		v = &v.items[len(v.items)-1]
 	}
-	return c.needsArgument() && v.isAbsentMarker()
+	return v
 }
 
 // isAbsent reports whether a value that an operation read or expected denotes an absent key. A
@@ -172,6 +177,7 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 		return err
 	}
 	op.Key = key
+	cv.f.valuesSplit = cv.f.valuesSplit || (c.key == nil && cv.values.isKeyed()) || cv.values.isVersioned()
 	if cv.values.isVersioned() {
 		in, out = cv.splitVersion(c, in, out)
 	}
@@ -186,7 +192,12 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 		}
 	}
 	cv.skipUncheckedParts(c, op.Kind, in, out)
-	return cv.parseValues(c, in, out, op)
+	out = cv.dropUnwrittenZero(c, out)
+	err = cv.parseValues(c, in, out, op)
+	if c.observation != "" {
+		applyMeaning(op, c.observation)
+	}
+	return err
 }
 
 // parseValues fills in the argument and the result of op, whose kind and outcome are set. in

@@ -46,8 +46,12 @@ func (r *reader) parseOperation(w *row) error {
 		return nil
 	}
 
+	end.failure = r.failureOf(w)
 	var err error
 	end.typ, err = r.completionType(w, began.eventPos, &end)
+	if end.typ == typeOK && !r.mapsFailures(w) {
+		end.failure = failure{} // already checked as a result
+	}
 	if err == nil && w.kind != checker.Get { // the value of a read is its result
 		err = r.parseBody(w, &began)
 	}
@@ -113,12 +117,16 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 
 	switch {
 	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() && notSwapped:
+		// Only Ordeal's own format is known to omit "swapped". Elsewhere, "found" may be padding.
+		if w.values[fieldOk] == nil && typ == typeOK && w.fieldNames[fieldCall].name != "invoke_ns" {
+			return r.failureType(w, end, typeFail), nil
+		}
 		return typeFail, nil
 	case negative && returned && slices.Contains(observerKinds, w.kind):
 		if !orNilValue(w.values[fieldValue]).isPair() { // a pair also has the key
 			w.values[fieldFound] = falseValue
 		}
-		return r.failureType(w, end, "notfound"), nil
+		return r.failureType(w, end, notFound), nil
 	case w.kind != checker.Get && (negative || failed):
 		if !returned { // a failure may be recorded without a return time
 			end.eventPos = called
@@ -146,8 +154,8 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 // outcome. Unless -ops decides, as in put.failed=info, it is checked as the definite result. That
 // hides no violation, since an unknown outcome allows the same result, but it may cause one.
 func (r *reader) failureType(w *row, end *event, definite string) string {
-	name := w.f + ".failed"
-	if r.renamed[name] == "" {
+	end.failure.stated = true
+	if name, means := r.failureMapping(w.word); means == "" {
 		end.hasUnchecked = true
 		r.skip(int(w.line), Unchecked{
 			Text:         name,
@@ -157,5 +165,8 @@ func (r *reader) failureType(w *row, end *event, definite string) string {
 			Reason:       "the outcome may be unknown; if it is definite: " + r.command("-ops="+name+"="+definite),
 		})
 	}
-	return cmp.Or(outcomeWords[cmp.Or(r.renamed[name], definite)], typeInfo)
+	if definite == notFound && end.failure.cause == causeUnavailable {
+		return typeInfo
+	}
+	return outcomeWords[definite] // interpretFailures applies -ops
 }

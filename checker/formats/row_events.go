@@ -23,7 +23,14 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 	// A read that reports "not found" as its status or error has succeeded, and found the key
 	// absent.
 	whole := w.values[fieldCall] != nil && typ != typeInvoke
-	if w.kind == checker.Get && (typ == typeOK || whole) && (w.isNotFound(fieldOutcome) || w.isNotFound(fieldError)) {
+	completed := typ == typeOK || whole
+	absent := completed && (r.meansNotFound(w.values[fieldOutcome]) || r.meansNotFound(w.values[fieldError]))
+	if absent && (w.kind != checker.Get || r.mapsFailures(w)) && slices.Contains(observingKinds[notFound], w.kind) {
+		// interpretFailure decides what the operation observed.
+		typ = typeInfo
+		w.values[fieldError] = new(stringOf("not found"))
+		w.values[fieldOutcome] = new(stringOf("error"))
+	} else if absent && w.kind == checker.Get {
 		w.values[fieldFound] = falseValue
 		w.values[fieldError] = nil
 		w.values[fieldOk] = nil
@@ -68,9 +75,15 @@ func (r *reader) parseEvent(w *row, typ string) error {
 	// Fields that belong to whole operations, or that contradict the type, are not understood.
 	w.markUnknown(fieldCall)
 	w.markUnknown(fieldReturn)
+	var fail failure
+	if typ != typeInvoke {
+		fail = r.failureOf(w)
+	}
 	// For a cas or an acquire, "ok": false means that the operation was refused.
 	if typ == typeOK && w.hasText(fieldOk, "false") && (w.kind == checker.CAS || w.kind == checker.Acquire) {
 		typ = typeFail
+	} else if typ == typeOK && fail.stated && r.mapsFailures(w) {
+		typ = typeInfo
 	} else if typ == typeOK && w.hasText(fieldOk, "false") {
 		w.markUnknown(fieldOk)
 	}
@@ -78,7 +91,7 @@ func (r *reader) parseEvent(w *row, typ string) error {
 		w.markUnknown(fieldError)
 	}
 
-	e := event{eventPos: w.eventPos, client: client, typ: typ, revisions: w.revisions()}
+	e := event{eventPos: w.eventPos, client: client, typ: typ, revisions: w.revisions(), failure: fail}
 	if at := w.values[fieldTime]; at != nil && at.text != "-1" { // jepsen.history's value for no time
 		if err := e.parseTime(at, w.fieldNames[fieldTime].unit); err != nil {
 			return fmt.Errorf("invalid :time %.60s: %w", at, err)
@@ -112,7 +125,7 @@ func (r *reader) unknownOutcomeError(v *value, likely string) error {
 // hasError reports whether the row has an error, rather than a value such as "" or "OK".
 func (w *row) hasError() bool {
 	v := w.values[fieldError]
-	if v == nil {
+	if v == nil || v.isZero() {
 		return false
 	}
 	text := plainWord(v)
@@ -124,9 +137,10 @@ func (w *row) hasError() bool {
 // must not be modified.
 var falseValue = &value{kind: kindAtom, text: "false"}
 
-// isNotFound reports whether a field reports that the key was absent.
-func (w *row) isNotFound(f field) bool {
-	return w.values[f] != nil && slices.Contains(notFoundWords, plainWord(w.values[f]))
+// mapsFailures reports whether -ops gives a meaning to the failures of the row's operation.
+func (r *reader) mapsFailures(w *row) bool {
+	_, means := r.failureMapping(w.word)
+	return means != ""
 }
 
 // parseBody reads the name of the operation, and its argument or result, into an event whose type
@@ -151,7 +165,14 @@ func (r *reader) parseBody(w *row, e *event) error {
 		e.value = found
 		e.noValue = false
 	}
-	if w.hasText(fieldFound, "false") && w.kind != checker.CAS {
+	if e.typ == typeOK {
+		r.tallyResults(w)
+	}
+	canBeAbsent := w.kind != checker.CAS && w.kind != checker.Generate && !e.value.isMicroOps()
+	if w.hasText(fieldFound, "false") && canBeAbsent && e.typ != typeInvoke {
+		if e.typ == typeOK && w.values[fieldFound] != falseValue {
+			e.denied = r.intern(e.value)
+		}
 		e.value = nilValue
 	}
 	if at := w.values[fieldOffset]; at != nil && e.typ != typeInvoke {

@@ -27,6 +27,8 @@ type row struct {
 	fieldNames [fieldCount]*fieldName
 	// extra are the fields that no model checks.
 	extra []extraField
+	// padding holds the zeros in the fields that the operation does not use, with their meanings.
+	padding []extraField
 	// word is the name of the operation.
 	*word
 	// inRequest is set while the fields of the input are read.
@@ -72,6 +74,7 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 		word:     noWord,
 		source:   source,
 		extra:    w.extra[:0],
+		padding:  w.padding[:0],
 		eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file},
 	}
 
@@ -114,14 +117,17 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 	hasReadField := w.values[fieldRead] != nil && valueIsResult
 	hasNewField := w.kind == checker.CAS && w.values[fieldNew] != nil
 	if hasReadField || hasNewField {
+		w.dropZero(fieldValue)
 		w.markUnknown(fieldValue)
 	}
 
 	for f, v := range &w.values {
 		if v != nil && fieldTable[f].opKinds != nil && !slices.Contains(fieldTable[f].opKinds, w.kind) {
+			w.dropZero(field(f))
 			w.markUnknown(field(f))
 		}
 	}
+	w.dropPadding()
 	return w
 }
 
@@ -177,30 +183,37 @@ func (r *reader) addOutputFields(w *row, out *value) {
 	argument := w.values[fieldValue]
 	argumentName := w.fieldNames[fieldValue]
 	ok := w.values[fieldOk]
+	okName := w.fieldNames[fieldOk]
 	w.values[fieldValue] = nil
 	w.values[fieldOk] = nil
 
 	r.addFields(w, out)
 	if w.values[fieldRead] == nil {
 		w.values[fieldRead] = w.values[fieldValue]
+		w.fieldNames[fieldRead] = w.fieldNames[fieldValue]
 		w.values[fieldValue] = nil
 	}
 	w.markUnknown(fieldValue)
+	w.dropSwapped()
 	if w.kind == checker.Get { // ok means found
+		w.fieldNames[fieldFound] = cmp.Or(w.fieldNames[fieldFound], w.fieldNames[fieldOk])
 		w.values[fieldFound] = cmp.Or(w.values[fieldFound], w.values[fieldOk])
 		w.values[fieldOk] = nil
 	}
 
 	w.values[fieldValue] = argument
 	w.fieldNames[fieldValue] = argumentName
-	w.values[fieldOk] = cmp.Or(w.values[fieldOk], ok)
+	if w.values[fieldOk] == nil {
+		w.values[fieldOk] = ok
+		w.fieldNames[fieldOk] = okName
+	}
 }
 
 // addFields adds the fields of a map to the row. A nil field is skipped, except where nil is an
 // argument or a result.
 func (r *reader) addFields(w *row, fields *value) {
 	for i := 0; i+1 < len(fields.items); i += 2 {
-		name := r.lookupField(&fields.items[i])
+		name := r.useField(&fields.items[i])
 		v := &fields.items[i+1]
 		f := name.field
 		// Some names have two meanings, which their values distinguish.
@@ -248,6 +261,7 @@ func (w *row) set(f field, name *fieldName, v *value) {
 // affect the verdict.
 func (r *reader) countRow(w *row) (doubtful bool) {
 	r.rows++
+	r.skipPadding(w)
 	r.hasUnknownOps = r.hasUnknownOps || w.kind == ""
 	for _, x := range w.extra {
 		keyless := w.values[fieldKey] == nil && w.kind != ""
@@ -273,7 +287,7 @@ func (r *reader) missingFieldError(w *row, f field, fits func(*value) bool, prob
 	err := fmt.Errorf("%s in %s", problem, quote(w.source))
 	means := fieldTable[f].name
 	for _, x := range w.extra {
-		if x.meaning == fieldUnknown && fits(x.value) {
+		if x.meaning == fieldUnknown && fits(x.value) && (f == fieldKind || !r.namesOperation(x.value)) {
 			err = notUnderstood("%v\nif field %q is the %s: %s",
 				err, x.name, means, r.command("-fields="+means+"="+x.name))
 		}

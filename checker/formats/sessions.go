@@ -31,6 +31,9 @@ func (r *reader) readCalls(buf io.Reader) *Broken {
 	txns := map[txnID]*call{}
 	return eachLine(buf, func(line string, n int) error {
 		m := callLine.FindStringSubmatch(strings.TrimSpace(line))
+		if m == nil && r.skipText(line, n) {
+			return nil
+		}
 		if m == nil {
 			return fmt.Errorf("invalid line %.60q: want r(key,value,session,transaction) or w(…)",
 				strings.TrimSpace(line))

@@ -81,6 +81,12 @@ func (f *File) skip(line int, u Unchecked) *Unchecked {
 // sameKind reports whether u and o are counted together.
 func (u *Unchecked) sameKind(o Unchecked) bool { return u.Text == o.Text && u.Reason == o.Reason }
 
+// conflicts reports whether flag maps the same failure as u.Flag.
+func (u *Unchecked) conflicts(flag string) bool {
+	name, _, isFailure := strings.Cut(u.Flag, failedSuffix+"=")
+	return isFailure && strings.HasPrefix(flag, name+failedSuffix+"=")
+}
+
 // Unchecked returns the input that was excluded from the last check.
 func (f *File) Unchecked() []Unchecked { return f.unchecked }
 
@@ -94,6 +100,10 @@ var fieldReasons = [...]string{
 // skipField counts a field that no model checks, and reports whether the field could affect the
 // verdict.
 func (f *File) skipField(name string, means field, v *value, line int, source string) bool {
+	if means == fieldExpiry && v.isZero() {
+		f.skip(line, Unchecked{Text: `zeros in field "` + name + `"`, Reason: paddingReason})
+		return false
+	}
 	u := Unchecked{Text: `field "` + name + `"`, Reason: fieldReasons[means]}
 	if means != fieldIgnored {
 		u.CouldHide = true
@@ -118,6 +128,9 @@ func (f *File) skipField(name string, means field, v *value, line int, source st
 // Otherwise the verdict becomes UNKNOWN; if an unknown field is the cause, adjustVerdict returns an
 // error instead. h is the history that was checked, or nil if its keys are not independent.
 func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
+	if err := f.rejectUnapplied(); err != nil {
+		return err
+	}
 	var flags, causes []string
 	var unknown *Unchecked
 	var refusal error
@@ -131,7 +144,7 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 		explains := u.CouldExplain && !(u.keyLocal && independent)
 		if (failed && explains) || (!failed && u.CouldHide) {
 			causes = append(causes, u.Text)
-			if u.Flag != "" {
+			if u.Flag != "" && !slices.ContainsFunc(flags, u.conflicts) {
 				flags = append(flags, u.Flag)
 			}
 			refusal = cmp.Or(refusal, u.refusal)
@@ -212,9 +225,23 @@ func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())
 }
 
-// command returns a command line that checks the same files with the given flags added.
+// command returns a command line that checks the same files with the given flags added. If
+// Options.Try finds that the command is refused, the result is the reason instead.
 func (f *File) command(flags ...string) string {
-	return Command(slices.Concat(f.Flags, flags), f.files)
+	flags = slices.Concat(f.Flags, flags)
+	line := Command(flags, f.files)
+	if f.Try == nil {
+		return line
+	}
+	if f.suggestions[line] == "" {
+		completed, err := f.Try(flags)
+		f.suggestions[line] = Command(completed, f.files)
+		if err != nil {
+			reason, _, _ := strings.Cut(err.Error(), "\n")
+			f.suggestions[line] = fmt.Sprintf("the history is still refused (%.160s)", reason)
+		}
+	}
+	return f.suggestions[line]
 }
 
 // Command returns an `ordeal check` command line that can be pasted into a shell. Repeated -fields

@@ -68,7 +68,7 @@ func (f *File) skipPart(c *call, part string, u Unchecked) {
 	u.Text = name
 	u.Flag = "-fields=ignore=" + name
 	u.keyLocal = true
-	if f.declared[name] == fieldIgnored {
+	if f.applyDeclared(name, fieldIgnored) {
 		u = Unchecked{Text: name, Reason: "irrelevant"}
 	}
 	c.hasUnchecked = c.hasUnchecked || u.CouldExplain
@@ -126,7 +126,7 @@ func (cv *converter) inferLockValues() error {
 	}
 
 	switch {
-	case count > 1 && (own || cv.f.declared[first.f+".result"] == fieldIgnored):
+	case count > 1 && (cv.f.applyDeclared(first.f+".result", fieldIgnored) || own):
 		u := cv.f.skip(first.line(), Unchecked{Text: first.f + ".result", Reason: "not a fencing token"})
 		u.Count = count
 	case count > 1 && len(numbers) == 1:

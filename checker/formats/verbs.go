@@ -214,20 +214,30 @@ const ignored = "ignore"
 // parseOps parses the value of -ops, which maps the operation names in a file to names in
 // opKindsByName or to "ignore", and nonstandard event types to invoke, ok, fail or info.
 //
-// The pairs are separated by commas. A leading colon of a name is ignored, and the last mapping of
-// a name wins.
+// The pairs are separated by commas. A leading colon of a name is ignored, and a name can have only
+// one meaning.
 func parseOps(text string) (map[string]string, error) {
 	ops := map[string]string{}
 	for pair := range strings.FieldsFuncSeq(text, isComma) {
 		name, means, _ := strings.Cut(pair, "=")
 		known := opKindsByName[means] != "" || outcomeWords[means] != "" || slices.Contains(streamControlOps, means) ||
 			means == ignored || means == txnCall
+		name = strings.TrimPrefix(name, ":")
+		if earlier := ops[name]; earlier != "" && earlier != means {
+			return nil, fmt.Errorf("-ops: %q is mapped to both %s and %s", name, earlier, means)
+		}
+		if strings.HasSuffix(name, failedSuffix) {
+			known = means == mismatch || outcomeOf[outcomeWords[means]] != ""
+			if !known {
+				return nil, fmt.Errorf("-ops: invalid pair %q: want fail, info, ok, notfound or mismatch", pair)
+			}
+		}
 		if name == "" || !known {
 			return nil, fmt.Errorf(
 				"-ops: invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)",
 				pair, opNames())
 		}
-		ops[strings.TrimPrefix(name, ":")] = means
+		ops[name] = means
 	}
 	return ops, nil
 }
@@ -250,7 +260,8 @@ func (r *reader) wordOf(v *value) *word {
 	if w == nil {
 		name := strings.TrimPrefix(v.text, ":")
 		plain := plainWord(v)
-		if means := cmp.Or(r.renamed[name], r.renamed[plain]); means != "" {
+		if from, means := r.renaming(v); means != "" {
+			r.applied[mapping{flag: "ops", name: from}] = true
 			name = means
 		} else if opKindsByName[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
 			name = plain

@@ -73,8 +73,9 @@ func (r *reader) readRevisions() {
 	// Any revision in a response makes the numbers store-wide. Versions then only count the changes
 	// of their keys.
 	store := reported[fieldRevision] || reported[fieldModified]
+	r.dropZeroRevisions()
 	for _, c := range r.calls {
-		if c.requestRevisions == nil && c.responseRevisions == nil && c.kind != checker.Compact {
+		if len(c.requestRevisions)+len(c.responseRevisions) == 0 && c.kind != checker.Compact {
 			continue
 		}
 		if !varies && reported[fieldVersion] {
@@ -86,6 +87,10 @@ func (r *reader) readRevisions() {
 		}
 		r.versioned = !store
 		c.setRevision(store)
+		if c.observation != "" && c.revision.Current() {
+			c.revision = nil // the condition did not hold, and the failure has no revision
+			continue
+		}
 		if compacts && c.revision.AsOf > 0 && strings.Contains(orNilValue(c.errValue).String(), "compacted") {
 			// In a file without compactions, the store may have compacted automatically.
 			c.outcome = checker.Ok
@@ -102,7 +107,7 @@ func (r *reader) readRevisions() {
 // Such a violation is still returned: File.adjustVerdict decides later whether it stands. The
 // versions in ops may be cleared.
 func (f *File) checkRevisions(ops []revision.Op, scope revision.Scope, opts checker.Options) checker.Result {
-	r := revision.Check(ops, scope, opts)
+	r := f.checkConditions(ops, scope, opts)
 	if r.Verdict != checker.FAIL || f.revisionField == "" {
 		return r
 	}
@@ -239,6 +244,9 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		if !c.revision.Current() && plain.Return != checker.Never {
 			// File.history replaced the outcome with Unknown.
 			o.Outcome = c.outcome
+		}
+		if plain.Kind == checker.Get && c.failure.cause != causeUnknown {
+			o.If = nil // checkSuspects has turned a failed write into a read
 		}
 		if c.revision.Kind != "" {
 			o.Kind = c.revision.Kind

@@ -2,6 +2,7 @@ package main
 
 import (
 	"flag"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -83,16 +84,16 @@ func TestCheckUsesRunConsistency(t *testing.T) {
 	flags := flag.NewFlagSet("check", flag.ContinueOnError)
 	flags.String("reads", "", "")
 	c := checkArgs{flags: flags, files: []string{dir}}
-	c.applyRunDefaults()
+	c.applyRunDefaults(io.Discard)
 	require.Equal(t, "strong-snapshot-isolation", c.level)
 	require.Equal(t, checker.StaleReads, c.opts.Reads)
 	require.NoError(t, flags.Set("reads", "linearizable"))
 	c = checkArgs{flags: flags, files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable"}
-	c.applyRunDefaults()
+	c.applyRunDefaults(io.Discard)
 	require.Equal(t, "serializable", c.level, "flags take precedence")
 	require.Empty(t, c.opts.Reads)
 	c = checkArgs{files: []string{filepath.Join(dir, "absent")}}
-	c.applyRunDefaults()
+	c.applyRunDefaults(io.Discard)
 	require.Empty(t, c.level)
 }
 

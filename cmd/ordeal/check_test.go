@@ -59,8 +59,8 @@ func TestCheckStandardInput(t *testing.T) {
 	}
 }
 
-// TestCheckPrintsACommandThatWorks runs the commands that error messages suggest until it gets a
-// verdict.
+// TestCheckPrintsACommandThatWorks verifies that the first suggested command yields a verdict, even
+// if the history needs several mappings.
 func TestCheckPrintsACommandThatWorks(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -71,11 +71,9 @@ func TestCheckPrintsACommandThatWorks(t *testing.T) {
 {"client":1,"op":0,"account":"a","value":"x","call":5,"return":6,"rack":3}
 `), 0o644))
 	args := []string{"check", "-json", "-fields=ignore=rack", "h.json"}
-	for range 2 {
-		code, _, stderr := ordeal(t, dir, args...)
-		require.Equal(t, driver.ExitUsage, code, stderr)
-		args = strings.Fields(regexp.MustCompile(`(?m): ordeal (check .*)$`).FindStringSubmatch(stderr)[1])
-	}
+	code, _, stderr := ordeal(t, dir, args...)
+	require.Equal(t, driver.ExitUsage, code, stderr)
+	args = strings.Fields(regexp.MustCompile(`(?m): ordeal (check .*)$`).FindStringSubmatch(stderr)[1])
 	code, stdout, stderr := ordeal(t, dir, args...)
 	require.Equal(t, driver.ExitFail, code, "%v: %s", args, stderr)
 	require.Regexp(t, `"unchecked":\s*\[\s*{\s*"text":\s*"field \\"rack`, stdout)
