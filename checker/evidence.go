@@ -86,6 +86,9 @@ func Capitalize(s string) string {
 	return strings.ToUpper(s[:size]) + s[size:]
 }
 
+// InFull separates an abbreviated headline from the complete description in a violation's message.
+const InFull = " In full: "
+
 // Title returns a one-line summary: the headline if there is one, otherwise the name of the check
 // followed by the message.
 func (v *Violation) Title() string {

@@ -71,6 +71,9 @@ func NewUnwrittenValue(wrong *Op, value string, write *Op) *Violation {
 func (v *Violation) Named(name string) *Violation {
 	v.Anomaly = name
 	v.Headline = Capitalize(name) + ": " + v.Message
+	if name == anomaly.AbortedRead {
+		v.Guarantee = atMostOnce
+	}
 	return v
 }
 

@@ -32,17 +32,18 @@ const (
 
 // readsLevel pairs a read level with the property name under which its violations are reported.
 type readsLevel struct {
-	name     Reads
-	level    reads.Level
-	property string
+	name      Reads
+	level     reads.Level
+	property  string
+	guarantee string
 }
 
 // readsLevels holds the levels, the strongest first.
 var readsLevels = []readsLevel{
-	{name: "", property: checkLinear},
-	{name: OwnWrites, level: reads.OwnWrites, property: "read your writes"},
-	{name: MonotonicReads, level: reads.Monotonic, property: "monotonic reads"},
-	{name: StaleReads, level: reads.Stale, property: "reads of written values"},
+	{name: "", property: checkLinear, guarantee: linearizable},
+	{name: OwnWrites, level: reads.OwnWrites, property: "read your writes", guarantee: ownWritesVisible},
+	{name: MonotonicReads, level: reads.Monotonic, property: "monotonic reads", guarantee: readsAdvance},
+	{name: StaleReads, level: reads.Stale, property: "reads of written values", guarantee: onlyWrittenValues},
 }
 
 // ParseReads returns the level with the given name, or an error that lists the valid names. It
@@ -141,6 +142,7 @@ func (c *checkRun) explainLevel(k *keyHistory) *Violation {
 	for _, l := range readsLevels[1:] {
 		if c.checkLevel(core, l.name) == keyNotLinearizable {
 			v.Check = l.property
+			v.Guarantee = l.guarantee
 		}
 	}
 	return v

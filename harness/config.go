@@ -110,6 +110,8 @@ type Config struct {
 	Trace string `json:"-"`
 	// Replay is the command that repeats the run, for its report. A Driver sets it.
 	Replay string `json:"-"`
+	// Program is the command without flags, for the run's issue. A Runner sets it.
+	Program string `json:"-"`
 	// OnProgress, if not nil, is called several times per second of the run's clock.
 	OnProgress func(Progress) `json:"-"`
 }

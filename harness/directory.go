@@ -30,7 +30,7 @@ const (
 const partSuffix = ".part"
 
 // runFiles are the names that a run writes, in addition to logs.
-var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, CrashFile}
+var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CrashFile}
 
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or
 // its replay.

@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/objects"
 	"ordeal/checker/report"
+	"ordeal/nemesis"
 )
 
 // Some facts about a run are known only after its report is written, often in another process: the
@@ -58,6 +59,13 @@ func (s *Session) completePage(sum *Summary) report.Data {
 	page.Seed = s.Seed
 	page.Flags = strings.Join(sum.Config.Args(), " ")
 	page.Replay = s.Replay
+	page.Reproduction = sum.Config.Reproduction()
+	page.Nodes = s.serverNodes()
+	for _, r := range s.Records {
+		if r.Skipped == "" {
+			page.FaultDescriptions = append(page.FaultDescriptions, nemesis.Describe(r.Fault))
+		}
+	}
 	page.Wall = time.Duration(sum.WallS * float64(time.Second))
 	page.Events = sum.Events
 	page.TraceHash = sum.TraceHash
@@ -68,6 +76,19 @@ func (s *Session) completePage(sum *Summary) report.Data {
 		r.AddToReport(&page)
 	}
 	return page
+}
+
+// serverNodes returns the named nodes of the system, without its clients.
+func (s *Session) serverNodes() (all []report.Node) {
+	if s.Target == nil {
+		return nil
+	}
+	for _, n := range s.Target.Nodes() {
+		if n.Role != nemesis.RoleClient && n.Name != "" {
+			all = append(all, report.Node{ID: n.ID, Name: n.Name})
+		}
+	}
+	return all
 }
 
 // Page returns the system-independent report data. A Reporter fills in the rest.
@@ -93,9 +114,14 @@ func (s *Session) Page() report.Data {
 	return d
 }
 
-// writeReport renders the report in dir. It keeps the data only for a run that is not OK.
+// writeReport renders the report and the issue in dir. It keeps the data only for a run that is not
+// OK.
 func writeReport(dir string, d report.Data) error {
-	err := ReplaceFile(filepath.Join(dir, ReportFile), func(w io.Writer) error { return report.Write(w, d) })
+	issue, issueErr := issueOf(dir, d)
+	page := d
+	page.Issue = issue
+	err := ReplaceFile(filepath.Join(dir, ReportFile), func(w io.Writer) error { return report.Write(w, page) })
+	err = errors.Join(err, issueErr, writeIssue(dir, issue))
 	var dataErr error
 	if d.Verdict == checker.OK {
 		dataErr = os.RemoveAll(filepath.Join(dir, ReportDataFile))
@@ -111,20 +137,29 @@ func writeReportData(dir string, d report.Data) error {
 }
 
 // UpdateReport applies update to the data of the report in dir, and renders the report again.
-// Earlier updates are kept. It does nothing if dir has no ReportDataFile, because the run was OK,
-// its process died, or an older build performed it.
+// Earlier updates are kept. It does nothing if dir has no ReportDataFile, because the run was OK
+// or unfinished, or an older build performed it.
 func UpdateReport(dir string, update func(*report.Data)) error {
-	f, err := os.Open(filepath.Join(dir, ReportDataFile))
+	d, err := readReportData(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
+	update(&d)
+	return writeReport(dir, d)
+}
+
+// readReportData reads the ReportDataFile in dir.
+func readReportData(dir string) (report.Data, error) {
+	f, err := os.Open(filepath.Join(dir, ReportDataFile))
+	if err != nil {
+		return report.Data{}, err
+	}
 	defer f.Close()
 	d, err := report.Decode(f)
 	if err != nil {
-		return fmt.Errorf("%s: %w", f.Name(), err)
+		return d, fmt.Errorf("%s: %w", f.Name(), err)
 	}
-	update(&d)
-	return writeReport(dir, d)
+	return d, nil
 }

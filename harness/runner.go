@@ -52,6 +52,7 @@ func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 		return nil, Usagef("%w", err)
 	}
 	c.Replay = r.replayCommand(c)
+	c.Program = r.Name
 	if c.Out != "" {
 		if err := RemoveRun(c.Out); err != nil {
 			return nil, err
@@ -128,7 +129,7 @@ func (r Runner) Record(c Config, s *Summary) error {
 		text, _ := os.ReadFile(filepath.Join(c.Out, ScheduleFile))
 		s.Schedule = string(text)
 	}
-	return WriteSummary(c.Out, s)
+	return errors.Join(WriteSummary(c.Out, s), writeMissingIssue(c, s))
 }
 
 // replayCommand returns the command that repeats a run. Without a directory to replay, it lists the

@@ -1,14 +1,12 @@
 package nemesis
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"os"
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -50,25 +48,14 @@ func faultsList() string {
 
 // usage formats a form's syntax for the documentation.
 func usage(of reflect.Type, parts []formToken) (text string) {
-	names := map[reflect.Type]string{
-		reflect.TypeFor[Side](): "SIDE", reflect.TypeFor[Condition](): "STATE", reflect.TypeFor[time.Duration](): "TIME",
-	}
 	for _, p := range parts {
 		switch {
 		case p.group != nil:
 			text += "[" + usage(of, p.group) + "]"
 		case p.field == nil:
 			text += p.text
-		case strings.HasPrefix(p.valid, "0x"):
-			text += "MASK"
-		case of.FieldByIndex(p.field).Type == reflect.TypeFor[Selector]():
-			text += strings.ToUpper(cmp.Or(p.valid, "stores"))
-		case names[of.FieldByIndex(p.field).Type] != "":
-			text += names[of.FieldByIndex(p.field).Type]
-		case strings.ContainsAny(p.valid, ".|"):
-			text += p.valid
 		default:
-			text += strings.ToUpper(of.FieldByIndex(p.field).Name)
+			text += placeholder(of, p)
 		}
 	}
 	return text

@@ -23,7 +23,7 @@ func checkMutex(k *keyed) *violation {
 		}
 		v := permitViolation(1, wrong, invoked)
 		if isAcquire(wrong) {
-			v.Named("lock held by two clients")
+			v.Named("lock held by two clients").Breaks(mutualExclusion)
 		}
 		return v
 	}
@@ -55,7 +55,7 @@ func (k *keyed) checkFencingTokens() *violation {
 		return nil
 	}
 	return checker.NewViolation(o, nil, ": the fencing token did not increase: %s had received %s by %s",
-		highest, highest.Read, highest.Return).Named("non-increasing fencing token")
+		highest, highest.Read, highest.Return).Named("non-increasing fencing token").Breaks(risingTokens)
 }
 
 // firstNotIncreasing returns the first operation o whose fencing token is not greater than the

@@ -48,7 +48,7 @@ func checkStream(k *keyed) *violation {
 	if o != nil && parseValidatedInt(o.Read) <= firstOffsets && parseValidatedInt(highest.Read) > 2*firstOffsets {
 		return checker.NewViolation(o, nil,
 			": the offsets begin again, although %s at offset %s had been acknowledged by %s",
-			highest, highest.Read, highest.Return).Named("stream started over")
+			highest, highest.Read, highest.Return).Named("stream started over").Breaks(risingOffsets)
 	}
 	known, v := k.collectRecords()
 	if v != nil {
@@ -57,7 +57,7 @@ func checkStream(k *keyed) *violation {
 	if o != nil {
 		return checker.NewViolation(o, nil,
 			": the offset does not exceed that of %s at offset %s, which had been acknowledged by %s",
-			highest, highest.Read, highest.Return).Named("non-increasing offset")
+			highest, highest.Read, highest.Return).Named("non-increasing offset").Breaks(risingOffsets)
 	}
 	return k.checkConsumers(known)
 }
@@ -117,11 +117,12 @@ func (k *keyed) collectRecords() (known []record, v *violation) {
 				return nil, k.unwritten(o, r.value)
 			case other.observer != nil && other.value != r.value:
 				return nil, checker.NewViolation(o, nil, ": offset %d holds %q, but %s had found %q there",
-					r.offset, r.value, other.observer, other.value).Named("two records at one offset")
+					r.offset, r.value, other.observer, other.value).Named("two records at one offset").
+					Breaks(stableOffsets)
 			case twin.observer != nil && twin.offset != r.offset && sentOnce:
 				return nil, checker.NewViolation(o, append(sent, twin.observer),
 					": %q is at offsets %d and %d, but was sent once",
-					r.value, twin.offset, r.offset).Named("duplicate record")
+					r.value, twin.offset, r.offset).Named("duplicate record").Breaks(stableOffsets)
 			case other.observer == nil:
 				atOffset[r.offset] = r
 				ofValue[r.value] = r
@@ -137,14 +138,14 @@ func (k *keyed) collectRecords() (known []record, v *violation) {
 func checkSuccessor(known []record, before, r record) *violation {
 	if r.offset <= before.offset {
 		return checker.NewViolation(r.observer, []*checker.Op{before.observer}, ": offset %d came after offset %d",
-			r.offset, before.offset).Named("record out of order")
+			r.offset, before.offset).Named("record out of order").Breaks(orderedRecords)
 	}
 	// The search finds a record, since r itself is known and follows before.
 	i := sort.Search(len(known), func(i int) bool { return known[i].offset > before.offset })
 	if next := known[i]; next.offset < r.offset {
 		return checker.NewViolation(r.observer, []*checker.Op{next.observer, before.observer},
 			": %q at offset %d was skipped, between offsets %d and %d",
-			next.value, next.offset, before.offset, r.offset).Named("skipped record")
+			next.value, next.offset, before.offset, r.offset).Named("skipped record").Breaks(orderedRecords)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func checkWorkQueue(k *keyed) *violation {
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
 			v := checker.NewViolation(o, []*checker.Op{put},
 				": the message was redelivered after %s had returned at %s", ack, ack.Return)
-			return v.Named("redelivery after ack")
+			return v.Named("redelivery after ack").Breaks(finalAcks)
 		}
 	}
 
@@ -63,10 +63,11 @@ func checkWorkQueue(k *keyed) *violation {
 			case drain.Found && ack == nil:
 				return checker.NewViolation(drain, nil,
 					": the queue has a backlog but delivers nothing, and no client acknowledged the message from %s",
-					o).Named("message never redelivered")
+					o).Named("message never redelivered").Breaks(atLeastOnce)
 			case !drain.Found && (ack == nil || ack.Invoke > drain.Return):
 				return checker.NewViolation(drain, nil,
-					": the message from %s was lost before any client acknowledged it", o).Named("lost message")
+					": the message from %s was lost before any client acknowledged it",
+					o).Named("lost message").Breaks(atLeastOnce)
 			}
 		}
 	}

@@ -200,7 +200,7 @@ func TestBrowserShowsAFailure(t *testing.T) {
 	require.Equal(t, "FAIL", b.text(".badge"))
 	require.Equal(t, len(d.Violations[0].Ops), evaluate[int](b, "document.querySelectorAll('.first .drawn g').length"))
 	require.Equal(t, 1, evaluate[int](b, "document.querySelectorAll('.first .drawn g.subject').length"))
-	for _, panel := range []string{"faults", "river", "clients", "moves"} {
+	for _, panel := range []string{"nodes", "river", "clients", "moves"} {
 		require.Greater(t, b.countColors("#panel-"+panel+" canvas"), 4, panel)
 	}
 	for _, plot := range []string{"latency", "throughput"} {
@@ -260,13 +260,13 @@ func TestBrowserZooms(t *testing.T) {
 
 	b.drag("#overview", .25, .75)
 	requireRange(5, 15)
-	b.drag("#panel-faults canvas", .5, .9)
+	b.drag("#panel-nodes canvas", .5, .9)
 	// The label gutter takes up some of the width.
 	b.await(`(() => {
 		const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat);
 		return a > 8 && b < 14.5 && b > a })()`)
 	b.do(runScript("scrollTo(0, document.querySelector('#timeline').offsetTop - 300)"),
-		chromedp.DoubleClick(chromedp.CSS("#panel-faults canvas")))
+		chromedp.DoubleClick(chromedp.CSS("#panel-nodes canvas")))
 	requireRange(0, 20)
 	b.drag("#plot-latency .u-over", .5, .75)
 	requireRange(10, 15)

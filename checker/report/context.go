@@ -75,12 +75,12 @@ func violationContext(d *Data, v *checker.Violation) []string {
 			all = append(all, fmt.Sprintf(more, n))
 		}
 	}
-	// The causal chain already lists the faults of the first violation.
+	regions := regionsOf(v)
+	// The steps already list the faults and the leaders of the first violation.
 	if len(d.Violations) == 0 || v != &d.Violations[0] {
 		add(faultsAround(d, from, to), "and %d more faults")
+		add(leadersAround(d, regions, from, to), "and %d more leader changes")
 	}
-	regions := regionsOf(v)
-	add(leadersAround(d, regions, from, to), "and %d more leader changes")
 	add(rangesAround(d, regions, from, to), "and %d more range changes")
 	return all
 }

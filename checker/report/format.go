@@ -57,3 +57,25 @@ func formatCount[N int | uint64](n N) string {
 func keyRange(start, end []byte) string {
 	return "[" + formatBoundary(start, "start") + ", " + formatBoundary(end, "end") + ")"
 }
+
+// tail returns the last n items, or all of them if there are fewer.
+func tail[T any](items []T, n int) []T { return items[max(0, len(items)-n):] }
+
+// itemAt returns items[i], or the zero value if items is shorter.
+func itemAt[T any](items []T, i int) (item T) {
+	if i < len(items) {
+		return items[i]
+	}
+	return item
+}
+
+// oneLine replaces each run of white space with one space.
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// plural formats a count with a regular noun.
+func plural(n int, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return strconv.Itoa(n) + " " + thing + "s"
+}

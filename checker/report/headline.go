@@ -1,6 +1,10 @@
 package report
 
-import "ordeal/checker"
+import (
+	"strings"
+
+	"ordeal/checker"
+)
 
 // headline returns a one-line summary of the outcome of a run.
 func headline(d *Data) string {
@@ -17,17 +21,8 @@ func headline(d *Data) string {
 		if len(d.Violations) == 0 {
 			return genericFailure
 		}
-		v := &d.Violations[0]
-		switch {
-		case v.Headline != "":
-			return clip(v.Headline)
-		case len(v.Events) > 0 || d.Cause != nil || (len(v.Ops) == 0 && v.At > 0):
-			// The causal chain has the details.
-			return checker.Capitalize(v.Check)
-		case len(v.Ops) > 0:
-			return clip(v.Title())
-		}
-		return genericFailure
+		name, _ := splitTitle(&d.Violations[0])
+		return name
 	case checker.INCONCLUSIVE:
 		return "No violation was found, but the run did not achieve its required coverage."
 	default:
@@ -37,3 +32,9 @@ func headline(d *Data) string {
 
 // genericFailure is the headline of a failed run about which nothing more specific is known.
 const genericFailure = "The system violated a property."
+
+// splitTitle returns the anomaly of a violation in a few words, and the rest of its title.
+func splitTitle(v *checker.Violation) (name, detail string) {
+	name, detail, _ = strings.Cut(v.Title(), ": ")
+	return clip(name), detail
+}

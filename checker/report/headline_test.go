@@ -64,9 +64,10 @@ func TestHeadlines(t *testing.T) {
 		h := &checker.History{Ops: c.ops}
 		r := checker.Check(h, checker.Options{})
 		require.Equal(t, checker.FAIL, r.Verdict)
-		require.Equal(t, c.want, headline(&Data{Verdict: checker.FAIL, Violations: r.Violations}), "%q", r.Reasons)
+		d := &Data{Verdict: checker.FAIL, Violations: r.Violations}
+		require.Equal(t, c.want, headline(d)+": "+newStory(d).Observed, "%q", r.Reasons)
 	}
-	require.Equal(t, genericFailure,
+	require.Equal(t, "One leader a term",
 		headline(&Data{
 			Verdict:    checker.FAIL,
 			Violations: []checker.Violation{{Check: "one leader a term", Message: "two"}},

@@ -21,9 +21,13 @@ const (
 	// logLineMax bounds the text of one line, in bytes.
 	logLineMax = 300
 	// logAroundMax is the maximum number of log lines listed with a violation.
-	logAroundMax = 25
+	logAroundMax = 8
 	// logAround is the maximum time between such a line and the violation.
 	logAround = 5 * time.Second
+	// logDelayMax is how long after a violation a line about it may arrive.
+	logDelayMax = 100 * time.Millisecond
+	// clueMin is the minimum length of a key or an error that is searched for in log lines.
+	clueMin = 4
 )
 
 // logRow is a log line that is listed with a violation.
@@ -31,7 +35,7 @@ type logRow struct {
 	At     string
 	Node   string
 	Region string
-	Text   string
+	logEntry
 }
 
 // logColumns holds the log lines of the timeline, sorted by time.
@@ -46,49 +50,104 @@ type logColumns struct {
 	Node []int `json:"node"`
 	// Region is an index into timelineData.Regions, or -1 if the line has no region.
 	Region []int `json:"region"`
-	// Text holds the messages, one per line.
+	// Text has a line for each entry: its level, message and fields, separated by tabs.
 	Text string `json:"text"`
 }
 
-// logsAround returns the log lines nearest to a violation, sorted by time. It selects the lines of
-// the violation's regions (or of its stores, if it has no region) and lines without a region. If
-// there are none, it uses all nearby lines.
+// logsAround returns the few log lines that are most relevant to a violation, sorted by time. It
+// prefers lines that mention its keys or errors, then errors and warnings, then lines of its regions
+// and nodes, and then the nearest. A node's repetitions of a message are omitted.
 func logsAround(d *Data, v *checker.Violation) []logRow {
 	if !isTimed(v) {
 		return nil
 	}
-	interval := span(v)
-	regions := regionsOf(v)
-	var nodes []string
-	if len(regions) == 0 {
-		nodes = xslices.Map(storesOf(v), storeName)
+	candidates := logCandidates(d, v)
+	slices.SortStableFunc(candidates, func(a, b logCandidate) int {
+		return cmp.Or(cmp.Compare(b.relevance, a.relevance), cmp.Compare(a.distance, b.distance))
+	})
+	var chosen []logCandidate
+	for _, c := range candidates {
+		repeats := func(o logCandidate) bool { return o.line.Node == c.line.Node && o.entry.Text == c.entry.Text }
+		if len(chosen) < logAroundMax && !slices.ContainsFunc(chosen, repeats) {
+			chosen = append(chosen, c)
+		}
 	}
+	slices.SortStableFunc(chosen, func(a, b logCandidate) int { return cmp.Compare(a.line.At, b.line.At) })
+	return xslices.Map(chosen, func(c logCandidate) logRow {
+		row := logRow{At: fmt.Sprintf("%.6f s", c.line.At.Seconds()), Node: clip(c.line.Node), logEntry: c.entry}
+		if c.line.Region != 0 {
+			row.Region = fmt.Sprintf("region %d", c.line.Region)
+		}
+		return row
+	})
+}
 
-	var near, others []int
+// logCandidate is a line that may be listed with a violation.
+type logCandidate struct {
+	line  *nodelog.Line
+	entry logEntry
+	// relevance is a sum of the weights below.
+	relevance int
+	// distance is the time between the line and the end of the violation.
+	distance time.Duration
+}
+
+// The weights of the reasons to list a log line.
+const (
+	nodeWeight    = 1
+	regionWeight  = 2
+	warningWeight = 2
+	errorWeight   = 4
+	clueWeight    = 6
+)
+
+// logCandidates rates the lines near a violation. It omits those that the steps or the stack show,
+// and those that the nodes logged while they started, before the first request.
+func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
+	interval := span(v)
+	from := interval.from.Add(-logAround)
+	if ops := d.ops(); len(ops) > 0 && ops[0].Invoke <= interval.from {
+		from = max(from, ops[0].Invoke)
+	}
+	regions := regionsOf(v)
+	nodes := slices.Concat(xslices.Map(storesOf(v), d.nodeName), namePattern.FindAllString(v.Title(), -1))
+	clues := cluesOf(v)
 	for i := range d.Logs {
 		l := &d.Logs[i]
-		switch {
-		case interval.distance(l.At) > logAround:
-		case l.Region == 0 || slices.Contains(regions, l.Region) || slices.Contains(nodes, l.Node):
-			near = append(near, i)
-		default:
-			others = append(others, i)
+		if l.At < from || l.At.Sub(interval.to) > logDelayMax || strings.Contains(v.Stack, l.Message()) {
+			continue
 		}
+		c := logCandidate{line: l, entry: parseLogLine(l), distance: l.At.Sub(interval.to).Abs()}
+		switch c.entry.Level {
+		case levelHarness:
+			continue
+		case levelWarn:
+			c.relevance = warningWeight
+		case levelError:
+			c.relevance = errorWeight
+		}
+		if slices.Contains(nodes, l.Node) {
+			c.relevance += nodeWeight
+		}
+		if l.Region == 0 || slices.Contains(regions, l.Region) {
+			c.relevance += regionWeight
+		}
+		if slices.ContainsFunc(clues, func(clue string) bool { return strings.Contains(l.Text, clue) }) {
+			c.relevance += clueWeight
+		}
+		all = append(all, c)
 	}
+	return all
+}
 
-	if len(near) == 0 {
-		near = others
+// cluesOf returns the keys of a violation, and the innermost causes of its operations' errors.
+func cluesOf(v *checker.Violation) []string {
+	clues := []string{v.Key}
+	for _, o := range head(v.Ops, opsMax) {
+		cause := o.Err[strings.LastIndex(o.Err, ":")+1:]
+		clues = append(clues, o.Key, strings.TrimSpace(cause))
 	}
-	var rows []logRow
-	for _, i := range nearestLines(d.Logs, near, []timeRange{interval}, logAroundMax) {
-		l := &d.Logs[i]
-		row := logRow{At: fmt.Sprintf("%.6f s", l.At.Seconds()), Node: clip(l.Node), Text: logText(l)}
-		if l.Region != 0 {
-			row.Region = fmt.Sprintf("region %d", l.Region)
-		}
-		rows = append(rows, row)
-	}
-	return rows
+	return slices.DeleteFunc(clues, func(clue string) bool { return len(clue) < clueMin })
 }
 
 // nearestLines returns at most limit of the given line indexes, preferring those nearest to any of
@@ -107,11 +166,6 @@ func nearestLines(all []nodelog.Line, indexes []int, ranges []timeRange, limit i
 	}
 	slices.SortFunc(indexes, func(a, b int) int { return cmp.Or(cmp.Compare(all[a].At, all[b].At), cmp.Compare(a, b)) })
 	return indexes
-}
-
-// logText returns the message of a line without line breaks, cut to logLineMax.
-func logText(l *nodelog.Line) string {
-	return clipTo(strings.Join(strings.Fields(l.Message()), " "), logLineMax)
 }
 
 // packLogs fills the columns with at most limit lines. If there is no violation, the last lines are
@@ -148,7 +202,8 @@ func (p *timelineData) packLogs(d *Data, limit int) {
 		c.At = append(c.At, micros(l.At-p.start))
 		c.Node = append(c.Node, c.Nodes.index(clip(l.Node)))
 		c.Region = append(c.Region, p.regions.index(l.Region))
-		text.WriteString(logText(l) + "\n")
+		e := parseLogLine(l)
+		text.WriteString(e.Level + "\t" + e.Text + "\t" + e.Fields + "\n")
 	}
 	c.Text = text.String()
 }

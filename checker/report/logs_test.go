@@ -33,19 +33,20 @@ func TestLogsAroundAViolation(t *testing.T) {
 	t.Parallel()
 	d := sampleWithLogs(checker.FAIL)
 	d.Logs = append(d.Logs,
-		nodelog.Line{Node: "pd", At: d.Violations[0].Ops[0].Invoke, Text: "of no region,\nin two lines"})
+		nodelog.Line{Node: "pd", At: d.Violations[0].Ops[0].Invoke, Text: "WARN of no region,\nin two lines"})
 	rows := logsAround(&d, &d.Violations[0])
 	require.Len(t, rows, logAroundMax)
 	at := checker.Clock(d.Violations[0].Ops[0].Invoke)
-	require.Contains(t, rows, logRow{At: at, Node: "pd", Text: "of no region, in two lines"})
+	warning := logEntry{Level: levelWarn, Text: "of no region, in two lines"}
+	require.Contains(t, rows, logRow{At: at, Node: "pd", logEntry: warning})
 	for _, r := range rows {
 		require.Contains(t, []string{"", "region 1003"}, r.Region, "only that region served the operations")
 	}
 
 	broken := checker.Violation{Check: "two leaders in one term", At: 7 * second}
 	rows = logsAround(&d, &broken)
-	require.Equal(t, "line 6988", rows[0].Text)
-	require.Equal(t, "line 7012", rows[len(rows)-1].Text)
+	require.Equal(t, "line 6996", rows[0].Text)
+	require.Equal(t, "line 7003", rows[len(rows)-1].Text)
 	broken.At = 0
 	require.Empty(t, logsAround(&d, &broken), "the violation has no time")
 }

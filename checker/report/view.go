@@ -65,11 +65,9 @@ type view struct {
 	Class string
 	// Headline summarizes the outcome in one line.
 	Headline string
-	// Lead is the message of a diagnosed first violation that has no events, or "".
-	Lead string
-	// Chain is the causal chain of a failure.
-	Chain []link
-	// DetectedBy names the check that found the failure.
+	// Story explains the first violation, or is nil.
+	Story *story
+	// DetectedBy names the check that found the failure. It is "" if the headline does.
 	DetectedBy string
 	// Reasons holds the reasons that the headline and the violations do not already state.
 	Reasons []string
@@ -138,7 +136,7 @@ type violation struct {
 	More int
 	// Noted is set if any row has a note.
 	Noted bool
-	// Traced is set if any row has a log position.
+	// Traced is set if any row has a node or a log position.
 	Traced bool
 	// Around describes concurrent faults and cluster changes.
 	Around []string
@@ -157,14 +155,20 @@ type violation struct {
 // opRow is an operation of a counterexample. Class is its CSS class.
 type opRow struct {
 	*checker.Op
-	Note  string
-	Class string
+	// Node names the node that received the operation, or is "".
+	Node string
+	// Request is the enclosing request, or "".
+	Request string
+	Note    string
+	Class   string
 }
 
 // faultRow is a fault and the index of the color of its kind.
 type faultRow struct {
 	world.FaultRecord
 	Color int
+	// Removed is set if shrinking has removed the fault.
+	Removed bool
 }
 
 // operatorRow summarizes PD's operators of one kind.
@@ -193,7 +197,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		Class:            strings.ToLower(string(d.Verdict)),
 		Headline:         headline(d),
 		Replay:           strings.TrimSpace(d.Replay),
-		Order:            opRows(&checker.Violation{Ops: d.Order}),
+		Order:            opRows(d, &checker.Violation{Ops: d.Order}),
 		Kinds:            kindRows(d.ops()),
 		OperatorKinds:    operatorRows(d.Operators),
 		Faults:           faultRows(head(d.Faults, faultRowsMax)),
@@ -202,9 +206,12 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		MoreFinalRegions: len(d.Regions) - regionRowsMax,
 	}
 
+	for i := range v.Faults {
+		v.Faults[i].Removed = d.isRemoved(i)
+	}
 	v.addFailure(d)
 	for _, full := range head(d.Reasons, reasonsMax) {
-		if r := clip(full); r != v.Lead && r != v.Headline && !isRedundantReason(d, full) {
+		if r := clip(full); r != v.Headline && !isRedundantReason(d, full) {
 			v.Reasons = append(v.Reasons, r)
 		}
 	}
@@ -216,18 +223,16 @@ func newView(d *Data, size pageLimits) (*view, error) {
 	return v, err
 }
 
-// addFailure fills in the top of the page: the causal chain of the first violation, and the check
-// that detected it.
+// addFailure fills in the top of the page: the story of the first violation, and the check that
+// detected it.
 func (v *view) addFailure(d *Data) {
 	if len(d.Violations) == 0 {
 		return
 	}
-	v.Chain = causalChain(d)
-	first := &d.Violations[0]
-	if len(first.Events) == 0 && first.Headline != "" {
-		v.Lead = clip(first.Message)
+	v.Story = newStory(d)
+	if check := cmp.Or(d.DetectedBy, d.Violations[0].Check); !strings.EqualFold(check, v.Headline) {
+		v.DetectedBy = check
 	}
-	v.DetectedBy = cmp.Or(d.DetectedBy, first.Check)
 }
 
 // addViolations adds the first violation of each property, with the number of occurrences.
@@ -328,8 +333,8 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 		Check:     cmp.Or(from.Anomaly, from.Check),
 		Message:   clip(from.Message),
 		Drawing:   newDrawing(from),
-		Rows:      opRows(from),
-		Guarantee: from.Guarantee,
+		Rows:      opRows(d, from),
+		Guarantee: guaranteeOf(d, from),
 		Stack:     clipTo(from.Stack, stackMax),
 		Around:    violationContext(d, from),
 		Logs:      logsAround(d, from),
@@ -337,7 +342,7 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 
 	v.More = len(from.Ops) - len(v.Rows)
 	v.Noted = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Note != "" })
-	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Region != 0 })
+	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Region != 0 || r.Node != "" })
 
 	switch {
 	case len(from.Picture) == 0:
@@ -355,11 +360,15 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 }
 
 // opRows returns the rows of the first opsMax operations of v, and marks the wrong one.
-func opRows(v *checker.Violation) []opRow {
+func opRows(d *Data, v *checker.Violation) []opRow {
 	var rows []opRow
 	for i := range head(v.Ops, opsMax) {
 		o := &v.Ops[i]
 		row := opRow{Op: o, Class: string(o.Outcome)}
+		row.Request = clipTo(itemAt(v.Requests, i), requestMax)
+		if o.Store != 0 {
+			row.Node = d.nodeName(world.NodeID(o.Store))
+		}
 		if i < len(v.Notes) {
 			row.Note = clip(v.Notes[i])
 		}

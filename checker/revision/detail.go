@@ -89,6 +89,9 @@ func resolveWrites(ops []Op) (first *checker.Violation) {
 
 	if first != nil {
 		first.Check = string(Store) + "s"
+		if first.Guarantee == "" {
+			first.Guarantee = Store.guarantee()
+		}
 	}
 	return first
 }

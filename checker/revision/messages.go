@@ -38,6 +38,7 @@ func (c *clock) newViolation(name string, wrong, other *Op, format string, facts
 		}
 	}
 	v.Check = string(c.scope) + "s"
+	v.Guarantee = c.scope.guarantee()
 	return v.Named(fmt.Sprintf(name, c.scope))
 }
 
@@ -79,4 +80,10 @@ func (c *clock) formatRevision(o *Op) string {
 // describe names an operation by its client, its request and its revision.
 func (c *clock) describe(o *Op) string {
 	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.ClientName(), o.Call(), c.formatRevision(o)))
+}
+
+// guarantee states what the numbers of a scope guarantee.
+func (s Scope) guarantee() string {
+	return fmt.Sprintf("Requests take effect atomically, in the order of their %[1]ss, which agrees with real time. "+
+		"Each change gets a new %[1]s, and each response shows the data as of its %[1]s.", s)
 }

@@ -19,7 +19,7 @@ func (c *Sim) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 		s.downSince = c.World.Now()
 	}
 	lost, err := c.World.CrashNode(n)
-	return nemesis.LostWrites{Count: lost, Unit: "commit"}, err
+	return nemesis.LostWrites{Count: lost, Unit: "commit", File: "the write-ahead log"}, err
 }
 
 // Restart implements nemesis.Target.

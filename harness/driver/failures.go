@@ -82,8 +82,8 @@ func (all Failures) Print(w io.Writer) {
 	}
 }
 
-// printReportPath prints the path of the report in dir. A run whose process crashed has no report,
-// but may have left its stacks, whose path is then printed instead.
+// printReportPath prints the paths of the issue and the report in dir. A run whose process crashed
+// has no report, but may have left its stacks, whose path is then printed instead.
 func printReportPath(w io.Writer, dir string) {
 	reportPath := filepath.Join(dir, harness.ReportFile)
 	crashPath := filepath.Join(dir, harness.CrashFile)
@@ -91,6 +91,9 @@ func printReportPath(w io.Writer, dir string) {
 		fmt.Fprintln(w, "stacks:", crashPath)
 	} else {
 		fmt.Fprintln(w, "report:", reportPath)
+	}
+	if issuePath := filepath.Join(dir, harness.IssueFile); exists(issuePath) {
+		fmt.Fprintln(w, "issue:", issuePath)
 	}
 }
 

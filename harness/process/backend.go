@@ -251,9 +251,7 @@ func (b *localBackend) settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	for _, note := range b.disk.Notes() {
 		b.log.note("this power loss may lose less than a real one: " + note)
 	}
-	if len(lost.Files) > 0 {
-		b.log.note("the power loss reverted unsynced changes of " + strings.Join(lost.Files, ", "))
-	}
+	b.log.noteLostFiles(lost.Files)
 	b.disk.Inject(f)
 	return nemesis.LostWrites{Count: uint64(lost.Pages), Unit: "page"}, err
 }

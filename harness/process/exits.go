@@ -120,7 +120,7 @@ const (
 func (m *machine) recordIncident(in harness.Incident) {
 	if in.Cause != "" {
 		in.Stack = ""
-		m.log.note(in.Kind + " explained by: " + in.Cause)
+		m.log.noteAction(in.Kind + " explained by: " + in.Cause)
 	}
 	m.incidents = append(m.incidents, in)
 }

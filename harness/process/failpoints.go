@@ -194,7 +194,7 @@ func (f *failpoints) handleEvent(at nodePoint, event string, started int64) {
 		}
 	}
 	if crash {
-		m.log.note("crash at failpoint " + at.point)
+		m.log.noteAction("crash at failpoint " + at.point)
 		powerLoss := !a.Process
 		if err := m.crashAndRestart(powerLoss); err != nil {
 			f.noteError(err)

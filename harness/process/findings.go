@@ -16,6 +16,8 @@ import (
 type findings struct {
 	// now returns the time of the run.
 	now func() world.Time
+	// actions holds what the checks have done to the nodes.
+	actions actionLog
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -47,7 +49,7 @@ func (f *findings) violate(v *Violation) {
 	text = strings.ToUpper(text[:1]) + text[1:]
 	in := harness.Incident{At: f.now(), Kind: v.Title, Guarantee: v.Text, Headline: driver.Clip(text, headlineMax)}
 	if in.Headline != text {
-		in.Details = " In full: " + v.Message
+		in.Details = checker.InFull + v.Message
 	}
 	f.violations = append(f.violations, in)
 }

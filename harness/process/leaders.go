@@ -101,7 +101,7 @@ func (l *leaderTracker) Leader() world.NodeID {
 // group.
 const singleRegion = 1
 
-// AddToReport implements harness.Reporter. It adds the history of leaders and the nodes' logs.
+// AddToReport implements harness.Reporter. It adds the leaders, the logs and the actions.
 func (s *System) AddToReport(page *report.Data) {
 	if s.leaders != nil {
 		page.Ranges = []report.Range{{Region: singleRegion, To: report.Open}}
@@ -109,5 +109,7 @@ func (s *System) AddToReport(page *report.Data) {
 	}
 	for _, m := range s.nodes {
 		page.Logs = append(page.Logs, m.log.Since(0)...)
+		m.log.actions.addToReport(page, world.NodeID(m.ID))
 	}
+	s.findings.actions.addToReport(page, 0)
 }

@@ -94,7 +94,7 @@ func (s *System) continueReplacement(admitter Admitter, m *machine) error {
 	err := withTimeout(memberChangeTimeout, func(ctx context.Context) error { return admitter.Admit(ctx, m.Node) })
 	if err == nil {
 		m.member.joining.Store(false)
-		m.log.note("replacement: admitted as a full member")
+		m.log.noteAction("replacement: admitted as a full member")
 	}
 	return err
 }

@@ -27,6 +27,8 @@ type nodeLog struct {
 	onHook func(report string)
 	// onLine, if not nil, receives each other line of output. It must not block.
 	onLine func(line string)
+	// actions holds the notes that reports list among the steps of a failure.
+	actions actionLog
 }
 
 const (
@@ -88,6 +90,19 @@ const notePrefix = "ordeal: "
 
 // note logs a message from Ordeal itself.
 func (l *nodeLog) note(text string) { l.print(notePrefix + text) }
+
+// noteAction is like note, for an action that a report lists among the steps of a failure.
+func (l *nodeLog) noteAction(text string) {
+	l.note(text)
+	l.actions.add(l.now(), text)
+}
+
+// noteLostFiles records the files whose contents or names a power loss has reverted, if any.
+func (l *nodeLog) noteLostFiles(files []string) {
+	if len(files) > 0 {
+		l.noteAction("the power loss reverted unsynced changes of " + strings.Join(files, ", "))
+	}
+}
 
 func (l *nodeLog) print(text string) { l.Add(nodelog.Line{At: l.now(), Node: l.node, Text: text}) }
 

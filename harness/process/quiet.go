@@ -142,10 +142,11 @@ func (q *quietChecks) checkRestart() error {
 	if err != nil {
 		return err
 	}
-	q.noteFault()
 	if q.rand.IntN(2) == 0 {
+		q.noteFault("stops all nodes with SIGTERM, and restarts them")
 		_, err = processes{q.sys}.StopGracefully(nemesis.NodesOf(q.sys, nemesis.RoleStore))
 	} else {
+		q.noteFault("kills all nodes with SIGKILL, and restarts them")
 		err = eachConcurrently(q.sys.stores(), (*machine).kill)
 	}
 	if err != nil {
@@ -170,7 +171,7 @@ func (q *quietChecks) checkUpgrade() error {
 	if err != nil {
 		return err
 	}
-	q.noteFault()
+	q.noteFault("upgrades the nodes one at a time")
 	if err := q.allowed.Upgrade(); err != nil {
 		return q.notRecovered("the upgrade cannot be completed", err)
 	}
@@ -184,7 +185,7 @@ func (q *quietChecks) checkUpgrade() error {
 // members.
 func (q *quietChecks) checkNewMember() error {
 	m := q.randomStore()
-	q.noteFault()
+	q.noteFault("removes " + m.Name + ", wipes its data, and adds it as a new member")
 	removals := m.Removals()
 	err := retry(q.validLimit(), q.retryInterval(), func() error {
 		m.repairMu.Lock()
@@ -237,7 +238,7 @@ func (q *quietChecks) checkOperations() error {
 // checkDegraded performs operations while one store is down, which must then catch up.
 func (q *quietChecks) checkDegraded() error {
 	down := q.randomStore()
-	q.noteFault()
+	q.noteFault("kills " + down.Name + " with SIGKILL")
 	if err := down.kill(); err != nil {
 		return err
 	}
@@ -259,6 +260,7 @@ func (q *quietChecks) checkDegraded() error {
 			return err
 		}
 	}
+	q.noteFault("restarts " + down.Name)
 	if err := down.start(); err != nil {
 		return err
 	}
@@ -391,8 +393,12 @@ func (q *quietChecks) notRecovered(text string, err error) error {
 	return &Violation{Property: recoveryProperty, Message: text + ": " + cause}
 }
 
-// noteFault records that a check is about to stop a node.
-func (q *quietChecks) noteFault() { q.disturbedAt.CompareAndSwap(0, int64(q.sys.findings.now())) }
+// noteFault records that a check is about to stop or start nodes. action begins with a verb.
+func (q *quietChecks) noteFault(action string) {
+	now := q.sys.findings.now()
+	q.disturbedAt.CompareAndSwap(0, int64(now))
+	q.sys.findings.actions.add(now, "after the workload and its faults have ended, the test "+action)
+}
 
 // randomStore returns one of the stores.
 func (q *quietChecks) randomStore() *machine { return q.sys.stores()[q.rand.IntN(q.sys.cfg.Nodes)] }

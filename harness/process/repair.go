@@ -213,7 +213,7 @@ func (d *dataFaults) watch(m *machine) {
 			m.log.note("repair: " + err.Error())
 			return ""
 		}
-		m.log.note("repair: " + method)
+		m.log.noteAction("repair: " + method)
 		return m.Name + " " + method
 	})
 }

@@ -94,6 +94,10 @@ func (b *simulatedBackend) cutPower(p program, acked func() time.Time) {
 	}
 	resp, _ := b.call(request{Do: doCutPower, Node: b.node.ID}) // cannot fail
 	b.lost = resp.Lost
+	for i, file := range resp.LostFiles {
+		resp.LostFiles[i] = strings.TrimPrefix(file, b.node.Dir+"/")
+	}
+	b.log.noteLostFiles(resp.LostFiles)
 }
 
 // awaitTrap implements backend. The path in its result is relative to the node's directory.

@@ -263,6 +263,7 @@ func (s *simulator) copyResults(dir string, t harness.Config, r *harness.Summary
 	err := harness.UpdateReport(dir, func(page *report.Data) {
 		page.System = t.Subject.String()
 		page.Replay = t.Replay
+		page.Reproduction = t.Reproduction()
 		page.Events = r.Events
 		page.TraceHash = r.TraceHash
 	})

@@ -148,6 +148,7 @@ func (h *simulationHost) do(r request, resp *response) error {
 		})
 	case doCutPower:
 		resp.Lost = n.CutPower()
+		resp.LostFiles = n.TakeLostFiles()
 	case doTrap:
 		n.SetTrap(r.Trap)
 	case doDisk:

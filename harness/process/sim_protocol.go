@@ -129,6 +129,8 @@ type response struct {
 	Counts world.LinkEffects
 	// Lost is the number of writes lost in a power cut.
 	Lost int `json:",omitempty"`
+	// LostFiles lists the files that the power cut has reverted.
+	LostFiles []string `json:",omitempty"`
 	// Node is the subject of a notification.
 	Node int `json:",omitempty"`
 	// Output is a part of the node's output, or the result of doReadFile.

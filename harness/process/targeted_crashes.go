@@ -127,7 +127,7 @@ func (c *targetedCrashes) StartTargetedCrashes(id world.NodeID, trigger nemesis.
 		if location == "" {
 			return ""
 		}
-		m.log.note("crash " + location)
+		m.log.noteAction("crash " + location)
 		if err := m.crashAndRestart(powerLoss); err != nil {
 			m.log.note(err.Error()) // healing restarts the node and reports any error
 		}

@@ -95,6 +95,7 @@ func (w *World) send(from *Node, b []byte) {
 	at := int64(binary.LittleEndian.Uint64(b[offsetTime:]))
 	if b[offsetKind] == kindLost {
 		from.lost = int(binary.LittleEndian.Uint64(b[headerSize:]))
+		from.lostPaths = string(b[headerSize+8:])
 		return
 	}
 	if b[offsetKind] == kindTrapped {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -48,6 +49,8 @@ type Node struct {
 	clockOffset time.Duration
 	// lost is the number of writes lost in the last power cut.
 	lost int
+	// lostPaths holds the paths that the last power cut reverted, each followed by NUL.
+	lostPaths string
 	// pendingConnects holds the connection attempts that wait for power to return.
 	pendingConnects []packet
 	// command is the command of the latest process.
@@ -351,6 +354,19 @@ func (n *Node) CutPower() (lost int) {
 	n.runLastTurn(kindPowerCut)
 	n.stop("power lost")
 	return n.lost
+}
+
+// TakeLostFiles returns the sorted paths whose contents or names were reverted by the latest power
+// loss, including that of a trap, and forgets them. Those in Dir are relative to it.
+func (n *Node) TakeLostFiles() (files []string) {
+	for path := range strings.SplitSeq(n.lostPaths, "\x00") {
+		if path != "" {
+			files = append(files, strings.TrimPrefix(path, n.dir+"/"))
+		}
+	}
+	n.lostPaths = ""
+	slices.Sort(files)
+	return slices.Compact(files)
 }
 
 // Pause stops the process as SIGSTOP does.

@@ -29,7 +29,7 @@ const (
 	kindSignal   = 'T' // port is the signal
 	kindPowerCut = 'P'
 	kindKill     = 'Q' // exit immediately and save the unsynced state
-	kindLost     = 'L' // response to a power cut; data: [8] lost writes
+	kindLost     = 'L' // response to a power cut; data: [8] lost writes, and paths that each end with NUL
 	kindJump     = 'J' // advance the clock to the packet's time after a pause
 	kindClock    = 'C' // data: [8] wall clock offset in ns
 	kindDisk     = 'I' // data: [8] extra sync latency in ns, [1] flags

@@ -1,4 +1,4 @@
-// The panels that draw intervals in lanes: faults, client operations and PD's operators.
+// The panels that draw intervals in lanes: nodes, client operations and PD's operators.
 
 // lanesOf assigns items to lanes by kind. Overlapping items share the height of their lane.
 function lanesOf(things, kind) {
@@ -63,17 +63,80 @@ function inkOn(hue) {
   return .3 * r + .59 * g + .11 * b > 125 ? '#000' : '#fff';
 }
 
-function faultsPanel(view, canvas) {
-  return lanesPanel(view, canvas, lanesOf(view.run.faults, (f) => f.kind), {
-    paint: ({g}, f, b, r) => {
-      g.fillStyle = g.strokeStyle = hueOf(r);
-      if (f.took_effect) { g.fillRect(b.x, b.y, b.w, b.h); return; }
-      g.setLineDash([3, 2]);
-      g.strokeRect(b.x + .5, b.y + .5, Math.max(b.w - 1, 1), b.h - 1);
-      g.setLineDash([]);
+// NODE_STYLES has the strip of a node's lane and the color for each style of item.
+const NODE_STYLES = {
+  leader: {strip: 0, hue: 'ok'},
+  fault: {strip: 1, hue: 'unknown'},
+  idle: {strip: 1, hue: 'unknown', outline: true},
+  removed: {strip: 1, hue: 'unknown', dimmed: true},
+  action: {strip: 2, hue: 'ink'},
+  request: {strip: 2, hue: 'write', numbered: true},
+  wrong: {strip: 2, hue: 'bad', numbered: true},
+};
+
+// layOutNodes returns the position of each lane and of each visible item. Items of a strip that would
+// overlap on the screen get separate rows.
+function layOutNodes(panel) {
+  const ROW = 16, LEADER_ROW = 6, GAP = 6, ROWS_MAX = 6, NUMBER_WIDTH = 20;
+  const {view} = panel, lanes = [], boxes = [], right = panel.left + panel.width;
+  let y = 0;
+  for (const lane of view.run.lanes) {
+    const top = y;
+    const visible = lane.items.filter((item) => item.to >= view.from && item.from <= view.to);
+    visible.sort((a, b) => a.from - b.from);
+    [LEADER_ROW, ROW, ROW].forEach((height, strip) => {
+      const ends = []; // the right edge of the last item in each row
+      for (const item of visible.filter((item) => NODE_STYLES[item.style].strip === strip)) {
+        const widthMin = NODE_STYLES[item.style].numbered ? NUMBER_WIDTH : 3;
+        const x = Math.min(Math.max(panel.x(item.from), panel.left), right - widthMin);
+        const w = Math.max(Math.min(panel.x(item.to), right) - x, widthMin);
+        let row = ends.findIndex((end) => end <= x);
+        if (row < 0) row = Math.min(ends.length, ROWS_MAX - 1);
+        ends[row] = x + w;
+        boxes.push({item, x, y: y + row * height, w, h: height - 1});
+      }
+      y += ends.length * height;
+    });
+    y = Math.max(y, top + ROW + LEADER_ROW);
+    lanes.push({name: lane.name, top, height: y - top});
+    y += GAP;
+  }
+  return {lanes, boxes, height: y};
+}
+
+// drawNodeItem draws an item of a node's lane, with its label if that fits.
+function drawNodeItem(g, {item, x, y, w, h}) {
+  const style = NODE_STYLES[item.style], hue = color(style.hue);
+  g.fillStyle = g.strokeStyle = hue;
+  g.globalAlpha = style.dimmed ? .22 : 1;
+  if (style.outline) g.strokeRect(x + .5, y + .5, w - 1, h - 1);
+  else g.fillRect(x, y, w - .5, h);
+  g.globalAlpha = 1;
+  if (g.measureText(item.label).width + 4 > w) return;
+  g.fillStyle = style.dimmed || style.outline ? color('soft') : inkOn(hue);
+  g.textAlign = 'left';
+  g.fillText(item.label, x + 3, y + h / 2 + .5);
+}
+
+function nodesPanel(view, canvas) {
+  let layout;
+  const panel = new Panel(view, canvas, {
+    height: (panel) => {
+      layout = layOutNodes(panel);
+      return layout.height;
     },
-    words: (f) => `${f.name}\n${seconds(f.from)} to ${seconds(f.to)}\n${f.evidence || 'no evidence'}${f.took_effect ? '' : ' (no effect)'}`,
+    draw: ({g, left, width}) => {
+      g.fillStyle = color('track');
+      for (const lane of layout.lanes) g.fillRect(left, lane.top, width, lane.height);
+      for (const box of layout.boxes) drawNodeItem(g, box);
+    },
+    hit: (panel, x, y) => {
+      const box = layout.boxes.findLast((b) => x >= b.x - 2 && x <= b.x + b.w + 2 && y >= b.y && y <= b.y + b.h + 1);
+      return box ? `${box.item.text}\n${seconds(box.item.from)} to ${seconds(box.item.to)}` : null;
+    },
   });
+  panel.labels = () => layout.lanes.forEach((lane) => panel.label(lane.name, lane.top + lane.height / 2));
+  return panel;
 }
 
 function movesPanel(view, canvas) {

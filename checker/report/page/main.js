@@ -5,6 +5,7 @@ const $ = (id) => document.getElementById(id);
 function copyButtons() {
   for (const button of document.querySelectorAll('.copy')) {
     button.hidden = false;
+    const label = button.textContent;
     button.addEventListener('click', async () => {
       const code = button.parentNode.querySelector('code');
       try {
@@ -12,10 +13,11 @@ function copyButtons() {
         button.textContent = 'Copied';
       } catch {
         // Without clipboard permission, select the text so that the user can copy it.
+        code.closest('details')?.setAttribute('open', '');
         getSelection().selectAllChildren(code);
         button.textContent = document.execCommand('copy') ? 'Copied' : 'Selected';
       }
-      setTimeout(() => { button.textContent = 'Copy'; }, 1500);
+      setTimeout(() => { button.textContent = label; }, 1500);
     });
   }
 }
@@ -105,6 +107,7 @@ function tools(view) {
     });
   }
   if (run.marks.length > 0) show(run.marks[0]);
+  if (run.marks.length > 0 && run.whole) view.zoom(0, run.marks[0].to * 1.05);
   const grouped = (n) => n.toString().replace(/\B(?=(\d{3})+$)/g, '\u202f');
   view.listeners.unshift(() => {
     let n = 0;
@@ -130,8 +133,9 @@ async function start() {
     if (box && shown) make(view, box.querySelector('canvas'));
     else box?.remove();
   };
-  panel('faults', faultsPanel, run.faults.length > 0);
-  panel('river', riverPanel, run.river.region.length > 0);
+  panel('nodes', nodesPanel, run.lanes.length > 0);
+  // The lanes of the nodes show the leaders of a single region.
+  panel('river', riverPanel, run.river.region.length > 0 && run.regions.length > 1);
   panel('clients', clientsPanel, run.Ops.n > 0);
   panel('moves', movesPanel, run.moves.length > 0);
   if (run.Ops.n > 0) charts(view);

@@ -106,6 +106,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 		Out:        c.Out,
 		Trace:      c.Trace,
 		Replay:     c.Replay,
+		Program:    c.Program,
 		Subject:    c.Subject,
 		FailedOnly: c.FailedOnly,
 	}

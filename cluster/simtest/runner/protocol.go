@@ -44,6 +44,7 @@ type job struct {
 	Out        string
 	Trace      string
 	Replay     string
+	Program    string
 	Subject    harness.Subject
 	FailedOnly bool
 }
@@ -132,6 +133,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	c.Out = j.Out
 	c.Trace = j.Trace
 	c.Replay = j.Replay
+	c.Program = j.Program
 	c.Subject = j.Subject
 	c.FailedOnly = j.FailedOnly
 	var last time.Time // the time of the last progress report

@@ -9,9 +9,9 @@ import (
 	"ordeal/world"
 )
 
-// TestChain checks the order of the causal chain: the latest faults, excluding those in other
-// regions, then the violated invariant, then the events that clients observed.
-func TestChain(t *testing.T) {
+// TestSteps checks the order of the steps: the latest faults, excluding those in other
+// regions, then the violated invariant, then the requests.
+func TestSteps(t *testing.T) {
 	t.Parallel()
 	fault := func(name string, at int, evidence string, effect bool, regions ...uint64) world.FaultRecord {
 		return world.FaultRecord{
@@ -33,23 +33,22 @@ func TestChain(t *testing.T) {
 		Violations: []checker.Violation{{
 			Check:    "linearizability",
 			Headline: "Stale read",
-			Ops:      []checker.Op{{Region: 7, Invoke: 6 * second, Return: 7 * second}},
-			Events: []checker.Event{
-				{At: 6 * second, Text: "store 1 acknowledged a put"},
-				{At: 7 * second, Text: "store 2 answered"},
-			},
+			Ops:      []checker.Op{{Kind: checker.Get, Key: "x", Region: 7, Invoke: 6 * second, Return: 7 * second}},
 		}},
 		Cause: &checker.Violation{Check: "two leaders", Message: "at 5.000 s: in region 7", At: 5 * second},
 	}
 	var got []string
-	for _, l := range causalChain(&d) {
-		got = append(got, l.At+" "+l.Kind+" "+l.Text)
+	steps, omissions := listSteps(&d)
+	for _, s := range steps {
+		got = append(got, s.When()+" "+s.Kind+" "+s.Code+s.Text)
 	}
 	require.Equal(t, []string{
-		"2.000 s fault kill store(2): s2 down",
-		"4.000 s fault merge: region 7 became part of region 9",
-		"5.000 s invariant Two leaders: in region 7", "6.000 s event store 1 acknowledged a put",
-		"7.000 s failure store 2 answered",
-	},
-		got)
+		"1.000–9.000 s fault net",
+		"2.000–9.000 s fault kill store(2)",
+		"4.000–9.000 s fault merge",
+		"5.000 s invariant Two leaders: in region 7",
+		"6.000–7.000 s request get x",
+	}, got)
+	require.Equal(t, "during steps 1, 2, 3", steps[4].During)
+	require.Equal(t, []string{"3 faults that came later or had no related effect"}, omissions)
 }

@@ -1,0 +1,36 @@
+package checker
+
+import "ordeal/checker/anomaly"
+
+// The guarantees of the weaker read levels.
+const (
+	ownWritesVisible  = "No client reads a value that is older than its own acknowledged writes."
+	readsAdvance      = "No client reads a value that is older than one that it has read before."
+	onlyWrittenValues = "A read returns a value that its key has held at some earlier time."
+)
+
+// expectations states for each anomaly of a key what a correct system would have done.
+var expectations = map[string]string{
+	anomaly.StaleRead:      "The read returns the acknowledged write, or a later one.",
+	anomaly.LostWrite:      "The acknowledged write stays visible until it is overwritten.",
+	anomaly.LostOrStale:    "The read reflects the acknowledged write.",
+	anomaly.LostUpdate:     "At most one of the conditional writes succeeds.",
+	anomaly.AbortedRead:    "The request that failed has no effect, so no read returns its value.",
+	anomaly.Resurrected:    "The deleted value is never returned again.",
+	anomaly.FromNowhere:    "The read returns a value that was written to its key.",
+	anomaly.FromFuture:     "The read returns a value whose write had been sent.",
+	anomaly.WrongRefusal:   "The conditional write succeeds, because its condition holds.",
+	anomaly.IncompleteScan: "The scan includes the key.",
+	anomaly.MalformedScan:  "The scan returns keys of its range, in order, and up to its limit.",
+	anomaly.Contradiction:  "One order of the requests explains all their responses.",
+}
+
+// Expected states what a correct system would have done. It returns "" if there is nothing to add
+// to the guarantee.
+func (v *Violation) Expected() string { return expectations[v.Anomaly] }
+
+// Breaks sets the guarantee of v, and returns v.
+func (v *Violation) Breaks(guarantee string) *Violation {
+	v.Guarantee = guarantee
+	return v
+}

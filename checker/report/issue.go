@@ -1,0 +1,230 @@
+package report
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/internal/xslices"
+)
+
+// issueStackLinesMax bounds the lines of a stack trace in an issue.
+const issueStackLinesMax = 30
+
+// Reproduction explains how to repeat a run on another machine.
+type Reproduction struct {
+	// Seed is a command that needs no file, or "" if flags do not determine the run.
+	Seed string
+	// Replay is the command that repeats the run whose summary is in the working directory, or "".
+	Replay string
+	// Summary is the path of that summary, relative to the issue.
+	Summary string
+	// Options lists the system's flags that differ from their defaults, each as name=value.
+	Options []string
+	// Build identifies the version of Ordeal, or is "".
+	Build string
+	// RealTime is set if the seed does not determine the timing.
+	RealTime bool
+}
+
+// Issue returns a bug report in Markdown, for a maintainer who has no other file of the run. It
+// returns d.Issue if that is set, and "" unless the verdict is FAIL.
+func Issue(d Data) string {
+	if d.Verdict != checker.FAIL || d.Issue != "" {
+		return d.Issue
+	}
+	d = d.withNodeNames()
+	if len(d.Violations) == 0 {
+		d.Violations = []checker.Violation{{Check: "failure", Message: strings.Join(d.Reasons, "; ")}}
+	}
+	w := &issueWriter{d: &d, v: &d.Violations[0], story: newStory(&d)}
+	w.writeSummary()
+	w.writeSetup()
+	w.writeSteps()
+	w.writeOutput()
+	w.writeReproduction()
+	return strings.ToValidUTF8(strings.Join(w.blocks, "\n\n"), "�") + "\n"
+}
+
+// issueWriter builds the issue for the violation v in d.
+type issueWriter struct {
+	d     *Data
+	v     *checker.Violation
+	story *story
+	// blocks holds the headings, paragraphs and lists so far.
+	blocks []string
+}
+
+// add appends a block.
+func (w *issueWriter) add(format string, args ...any) {
+	w.blocks = append(w.blocks, fmt.Sprintf(format, args...))
+}
+
+// addCode appends a block of preformatted lines.
+func (w *issueWriter) addCode(lines ...string) {
+	text := strings.Join(lines, "\n")
+	fence := fenceFor(text, "```")
+	w.add("%s\n%s\n%s", fence, text, fence)
+}
+
+// writeSummary writes the title, and the observed and the expected result.
+func (w *issueWriter) writeSummary() {
+	title, _ := splitTitle(w.v)
+	if w.d.System != "" {
+		title = w.d.System + ": " + title
+	}
+	w.add("# %s", prose(title))
+
+	text := observed(w.v)
+	if len(w.v.Ops) > 0 && !strings.Contains(w.v.Title(), w.v.Detail()) {
+		text += ". In detail: " + clip(w.v.Detail())
+	}
+	w.add("**Observed:** %s", prose(text))
+	if s := w.story; s.Expected != "" {
+		w.add("**Expected:** %s", prose(s.Expected))
+	}
+	if s := w.story; s.Guarantee != "" {
+		w.add("**%s:** %s", s.GuaranteeLabel(), prose(s.Guarantee))
+	}
+}
+
+// writeSetup writes the system and its settings.
+func (w *issueWriter) writeSetup() {
+	d := w.d
+	var lines []string
+	item := func(name string, values ...string) {
+		if text := strings.Join(values, ", "); text != "" {
+			lines = append(lines, "- "+name+": "+text)
+		}
+	}
+	isChanged := func(setting string) bool { return !strings.HasSuffix(setting, "=default") }
+	item("System", prose(d.System))
+	item("History", prose(d.Source))
+	item("Nodes", xslices.Map(d.Nodes, func(n Node) string { return prose(n.Name) })...)
+	item("Settings (others are defaults)", xslices.Select(d.Settings, isChanged, code)...)
+	item("Workload", prose(d.Workload))
+	item("Test options", xslices.Map(d.Reproduction.Options, code)...)
+	w.add("## Setup")
+	w.add("%s", strings.Join(lines, "\n"))
+}
+
+// writeSteps writes the numbered steps.
+func (w *issueWriter) writeSteps() {
+	w.add("## Steps")
+	w.add("%s", strings.Join(xslices.Map(w.story.Steps, formatStep), "\n"))
+	if len(w.story.Scope) > 0 {
+		w.add("%s", strings.Join(w.story.Scope, " "))
+	}
+	for _, warning := range w.d.Warnings {
+		w.add("Note: %s", prose(clip(warning)))
+	}
+}
+
+// formatStep formats a step as an item of a numbered list.
+func formatStep(s step) string {
+	var text string
+	var details []string
+	switch s.Kind {
+	case stepRequest:
+		text = prose(s.Actor) + ": " + code(s.Code)
+		label := "response: "
+		if s.Wrong {
+			label = "**WRONG response:** "
+		}
+		details = append(details, label+code(s.Result))
+	case stepFault:
+		text = strings.TrimSuffix("**Fault** "+code(s.Code)+": "+prose(s.Text), ": ")
+		if s.Result != "" {
+			details = append(details, "effect: "+prose(s.Result))
+		}
+	case stepInvariant:
+		text = "**Invariant violated:** " + prose(s.Text)
+	case stepFailure:
+		text = "**FAILURE:** " + prose(s.Text)
+	default:
+		text = prose(s.Text)
+	}
+	if when := strings.Trim(s.When()+", "+s.During, ", "); when != "" {
+		text = "(" + when + ") " + text
+	}
+	marker := fmt.Sprintf("%d. ", s.Number)
+	for _, detail := range append(details, xslices.Map(s.Notes, prose)...) {
+		text += "\n" + strings.Repeat(" ", len(marker)) + "- " + detail
+	}
+	return marker + text
+}
+
+// deepPath matches an absolute path with many directories, and captures its last three elements.
+// The others describe the tester's machine.
+var deepPath = regexp.MustCompile(`(^|[\s="])(?:/[^\s/"]+){3,}((?:/[^\s/"]+){3})`)
+
+// writeOutput writes the stack trace and the relevant log lines.
+func (w *issueWriter) writeOutput() {
+	shorten := func(line string) string { return clip(deepPath.ReplaceAllString(line, "$1…$2")) }
+	if w.v.Stack != "" {
+		lines := strings.Split(strings.TrimSpace(w.v.Stack), "\n")
+		if more := len(lines) - issueStackLinesMax; more > 0 {
+			lines = append(lines[:issueStackLinesMax], "… and "+plural(more, "more line"))
+		}
+		w.add("## Last output")
+		w.addCode(xslices.Map(lines, shorten)...)
+	}
+	if rows := logsAround(w.d, w.v); len(rows) > 0 {
+		w.add("## Selected log lines")
+		w.addCode(xslices.Map(rows, func(r logRow) string {
+			return shorten(oneLine(strings.Join([]string{r.At, r.Node, r.Region, r.Level, r.Text, r.Fields}, " ")))
+		})...)
+	}
+}
+
+// writeReproduction writes the commands that repeat the run.
+func (w *issueWriter) writeReproduction() {
+	r := w.d.Reproduction
+	if r.Seed == "" && r.Replay == "" {
+		return
+	}
+	w.add("## Reproduce")
+	tool := strings.TrimSpace("Ordeal " + r.Build)
+	if r.RealTime {
+		w.add("Found by %s in real time. The timing varies, so it may take several attempts.", tool)
+	} else {
+		w.add("Found by %s in a deterministic simulation, which the same build repeats exactly.", tool)
+	}
+	if w.d.Divergence != "" {
+		w.add("Warning: %s", prose(w.d.Divergence))
+	}
+	if r.Seed != "" {
+		w.add("To repeat the whole run from its seed:")
+		w.addCode(r.Seed)
+	}
+	if r.Replay != "" {
+		w.add("To replay the steps above, save %s (attach it to this issue) in an empty directory, and run there:",
+			code(r.Summary))
+		w.addCode(r.Replay)
+	}
+}
+
+// markup matches what Markdown would interpret within a line. An underscore within a word is plain.
+var markup = regexp.MustCompile("[\\\\`*<~$]|\\b_|\\]\\(")
+
+// prose returns text as one line of Markdown without markup.
+func prose(text string) string { return markup.ReplaceAllString(oneLine(text), `\$0`) }
+
+// code returns text as a code span on one line.
+func code(text string) string {
+	text = strings.NewReplacer("\n", " ", "\r", " ").Replace(text)
+	fence := fenceFor(text, "`")
+	if len(fence) > 1 {
+		text = " " + text + " "
+	}
+	return fence + text + fence
+}
+
+// fenceFor extends a run of backticks until text does not contain it.
+func fenceFor(text, fence string) string {
+	for strings.Contains(text, fence) {
+		fence += "`"
+	}
+	return fence
+}

@@ -1,0 +1,119 @@
+package report
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// Node is a server of the system under test.
+type Node struct {
+	ID world.NodeID
+	// Name is the name in the node's log lines, such as "n2".
+	Name string
+}
+
+// Action is something that the harness did to the nodes and that no fault's record describes, such
+// as one crash among many, a repair, or the restart of a check.
+type Action struct {
+	At world.Time
+	// Node is 0 if Text names the nodes.
+	Node world.NodeID
+	Text string
+}
+
+// nodeName returns the name of a node. The default is that of a store, such as "s2".
+func (d *Data) nodeName(id world.NodeID) string {
+	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+		return d.Nodes[i].Name
+	}
+	return storeName(id)
+}
+
+// Checkers and schedules know nodes only by their IDs. These patterns capture the ID. They also
+// match quoted strings, which hold the user's data and must stay as they are.
+var (
+	storeInMessage = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\bstore (\d+)\b`)
+	storeInFault   = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|/\S+|\bstore\((\d+)\)|\b(?:store |s)(\d+)\b`)
+	storeAsNoun    = regexp.MustCompile(`\bstore(s?)\b`)
+)
+
+// withNodeNames returns a copy of d whose texts call each node by its name.
+func (d Data) withNodeNames() Data {
+	if len(d.Nodes) == 0 {
+		return d
+	}
+	d.Reasons = xslices.Map(d.Reasons, func(r string) string { return d.rename(storeInMessage, r) })
+	d.Violations = xslices.Map(d.Violations, d.renameInViolation)
+	if d.Cause != nil {
+		d.Cause = new(d.renameInViolation(*d.Cause))
+	}
+	d.Faults = xslices.Map(d.Faults, func(f world.FaultRecord) world.FaultRecord {
+		f.Fault = d.rename(storeInFault, f.Fault)
+		f.Evidence = d.rename(storeInFault, f.Evidence)
+		return f
+	})
+	d.FaultDescriptions = xslices.Map(d.FaultDescriptions, func(text string) string {
+		return storeAsNoun.ReplaceAllString(d.rename(storeInFault, text), "node$1")
+	})
+	return d
+}
+
+// renameInViolation returns v with the names of nodes in place of their IDs.
+func (d *Data) renameInViolation(v checker.Violation) checker.Violation {
+	v.Headline = d.rename(storeInMessage, v.Headline)
+	v.Message = d.rename(storeInMessage, v.Message)
+	v.Events = xslices.Map(v.Events, func(e checker.Event) checker.Event {
+		return checker.Event{At: e.At, Text: d.rename(storeInMessage, e.Text)}
+	})
+	return v
+}
+
+// rename replaces each match of pattern that captures an ID with the name of that node.
+func (d *Data) rename(pattern *regexp.Regexp, text string) string {
+	return pattern.ReplaceAllStringFunc(text, func(match string) string {
+		id, err := strconv.Atoi(strings.Join(pattern.FindStringSubmatch(match)[1:], ""))
+		if err != nil {
+			return match
+		}
+		return d.nodeName(world.NodeID(id))
+	})
+}
+
+// isRemoved reports whether shrinking has removed d.Faults[i].
+func (d *Data) isRemoved(i int) bool {
+	return d.Shrinking != nil && slices.Contains(d.Shrinking.RemovedFaults, i)
+}
+
+// relevantLeaderships returns a step for each leadership in the regions of the first violation, or
+// in the only region.
+func relevantLeaderships(d *Data) (all []step) {
+	regions := distinct(d.Leaders, func(l *Leader) uint64 { return l.Region })
+	sharded := len(regions) > 1
+	if sharded && len(d.Violations) == 0 {
+		return nil
+	} else if sharded {
+		regions = regionsOf(&d.Violations[0])
+	}
+	for i, l := range d.Leaders {
+		if l.Store == 0 || !slices.Contains(regions, l.Region) {
+			continue
+		}
+		s := step{timeRange: timeRange{from: l.From, to: Open}, node: l.Store}
+		s.Text = d.nodeName(l.Store) + " is now the leader"
+		if sharded {
+			s.Text += fmt.Sprintf(" of region %d, in term %d", l.Region, l.Term)
+		}
+		if next := itemAt(d.Leaders, i+1); next.Region == l.Region {
+			s.to = next.From
+		}
+		all = append(all, s)
+	}
+	return all
+}

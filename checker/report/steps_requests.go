@@ -1,0 +1,127 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+const (
+	// requestStepsMax is the number of requests up to which all are listed.
+	requestStepsMax = 50
+	// latestRequestsMax is the number of requests that are listed from a larger run whose violation
+	// has no counterexample.
+	latestRequestsMax = 8
+	// requestMax bounds the text of a request or a response, in bytes.
+	requestMax = 1500
+)
+
+// addRequests adds the requests, and the operations of the counterexample that belong to none of
+// them, such as those of an imported history.
+func (l *stepList) addRequests() {
+	requests := l.selectRequests()
+	steps := xslices.Map(requests, l.requestStep)
+	for i := range l.v.Ops {
+		o := &l.v.Ops[i]
+		wrong := o.ID != 0 && o.ID == l.v.Wrong
+		if i >= opsMax && !wrong {
+			continue
+		}
+		at := slices.IndexFunc(requests, func(r Request) bool { return r.contains(o) })
+		if at < 0 {
+			at = len(steps)
+			steps = append(steps, l.requestStep(requestOf(o)))
+			if whole := itemAt(l.v.Requests, i); whole != "" {
+				steps[at].addNote("part of " + whole)
+			}
+		}
+
+		s := &steps[at]
+		s.Wrong = s.Wrong || wrong
+		if s.Code != clipTo(o.Call(), requestMax) && itemAt(l.v.Requests, i) != "" {
+			s.addNote("the part that matters: " + o.Call() + " → " + o.Response())
+		}
+		s.addNote(itemAt(l.v.Notes, i))
+		if o.Region != 0 {
+			s.addNote(fmt.Sprintf("region %d, term %d, index %d", o.Region, o.Term, o.ApplyIndex))
+		}
+	}
+	l.omit(len(l.v.Ops)-opsMax, "more operation", "of the counterexample")
+	l.steps = append(l.steps, steps...)
+}
+
+// selectRequests returns the requests to list, and records the omission of the others.
+func (l *stepList) selectRequests() []Request {
+	all := l.d.Requests
+	before := xslices.Filter(all, func(r Request) bool { return r.Involved || (r.Sent <= l.end && !r.Final) })
+	if len(before) <= requestStepsMax {
+		l.omit(len(all)-len(before), "request", "after the failure or of the final checks")
+		return before
+	}
+	if len(l.v.Ops) == 0 {
+		l.omit(len(all)-latestRequestsMax, "request", "other than the last before the failure")
+		return tail(before, latestRequestsMax)
+	}
+	involved := tail(xslices.Filter(before, func(r Request) bool { return r.Involved }), opsMax)
+	l.omit(len(all)-len(involved), "request", "outside the counterexample")
+	return involved
+}
+
+// contains reports whether an operation of the counterexample is a part of r.
+func (r Request) contains(o *checker.Op) bool {
+	return r.Involved && r.Client == o.ClientName() && r.Sent == o.Invoke
+}
+
+// requestOf returns an operation of the counterexample as a request of its own.
+func requestOf(o *checker.Op) Request {
+	return Request{
+		Client:   o.ClientName(),
+		Node:     world.NodeID(o.Store),
+		Sent:     o.Invoke,
+		Returned: o.Return,
+		Text:     o.Call(),
+		Response: responseOf(o),
+		Involved: true,
+	}
+}
+
+// responseOf returns the response of an operation, with its error.
+func responseOf(o *checker.Op) string {
+	if o.Err == "" {
+		return o.Response()
+	}
+	return o.Response() + ": " + oneLine(o.Err)
+}
+
+// requestStep returns the step of a request.
+func (l *stepList) requestStep(r Request) step {
+	s := step{
+		timeRange: timeRange{from: r.Sent, to: r.Returned},
+		node:      r.Node,
+		Kind:      stepRequest,
+		Actor:     r.Client,
+		Code:      clipTo(r.Text, requestMax),
+		Result:    clipTo(cmp.Or(r.Response, "no response"), requestMax),
+		Involved:  r.Involved,
+	}
+	if r.Node != 0 {
+		s.Actor += " to " + l.d.nodeName(r.Node)
+	}
+	if r.Final {
+		s.addNote("a final check, after all faults were healed")
+	}
+	return s
+}
+
+// addNote adds a note, unless it is empty or the step already has its text.
+func (s *step) addNote(note string) {
+	note = clipTo(note, requestMax)
+	if !strings.Contains(s.Result, note) && !slices.Contains(s.Notes, note) {
+		s.Notes = append(s.Notes, note)
+	}
+}

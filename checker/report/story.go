@@ -1,0 +1,104 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+)
+
+// story explains the first violation of a run. The page and the issue both show it.
+type story struct {
+	// Observed describes what went wrong. It is "" if the last steps already do.
+	Observed string
+	// Expected states the correct result, or is "" if Guarantee suffices.
+	Expected string
+	// Guarantee states the violated property.
+	Guarantee string
+	// Steps lists what led to the violation, in order.
+	Steps []step
+	// Scope has sentences about shrinking, and about what Steps omits.
+	Scope []string
+}
+
+// newStory returns the story of d, which must have a violation.
+func newStory(d *Data) *story {
+	v := &d.Violations[0]
+	s := &story{Expected: v.Expected(), Guarantee: guaranteeOf(d, v)}
+	if !isToldByEvents(v) {
+		s.Observed = observed(v)
+	}
+	steps, omissions := listSteps(d)
+	s.Steps = steps
+	if d.Source == "" {
+		s.Scope = append(s.Scope, describeShrinking(d))
+	}
+	if len(omissions) > 0 {
+		s.Scope = append(s.Scope, "Not listed: "+strings.Join(omissions, "; ")+".")
+	}
+	if d.NeedsNoFault {
+		s.Scope = append(s.Scope, "This failure needs no fault: none was injected.")
+	}
+	return s
+}
+
+// GuaranteeLabel introduces the guarantee, which may also have to state the expected result.
+func (s *story) GuaranteeLabel() string {
+	if s.Expected == "" {
+		return "Expected (the guarantee)"
+	}
+	return "Guarantee"
+}
+
+// observed describes a violation without the words of its headline.
+func observed(v *checker.Violation) string {
+	name, detail := splitTitle(v)
+	// The title of a long message is abbreviated, and the message then has both forms.
+	if _, full, ok := strings.Cut(v.Message, checker.InFull); ok {
+		detail = full
+	} else if len(v.Ops) == 0 && v.Message != "" {
+		detail = strings.TrimPrefix(v.Detail(), name+": ")
+	}
+	return clipTo(cmp.Or(detail, v.Detail()), requestMax)
+}
+
+// isToldByEvents reports whether the message of v merely joins several events.
+func isToldByEvents(v *checker.Violation) bool {
+	addsDetail := func(e checker.Event) bool { return !strings.Contains(v.Message, e.Text) }
+	return len(v.Ops) == 0 && len(v.Events) > 1 && !slices.ContainsFunc(v.Events, addsDetail)
+}
+
+// guaranteeOf returns the guarantee of v, or else the text of the check that found it, or "".
+func guaranteeOf(d *Data, v *checker.Violation) string {
+	for _, c := range d.Checked {
+		if c.Title == v.Check {
+			return cmp.Or(v.Guarantee, c.Text)
+		}
+	}
+	return v.Guarantee
+}
+
+// describeShrinking states how far a reader can trust that the steps are necessary.
+func describeShrinking(d *Data) string {
+	switch s := d.Shrinking; {
+	case d.Shrunk != nil:
+		return "These steps are from the original run; the shrunk run is shorter."
+	case s == nil:
+		return "The run was not shrunk, so some steps may be irrelevant."
+	case s.TimedOut:
+		return fmt.Sprintf("Shrinking ran out of time after %s, so some steps may be unnecessary.",
+			plural(s.Attempts, "attempt"))
+	default:
+		return fmt.Sprintf("Shrinking removed all that it could, in %s.", plural(s.Attempts, "attempt"))
+	}
+}
+
+// isRedundantReason reports whether a reason repeats one of the violations.
+func isRedundantReason(d *Data, reason string) bool {
+	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
+		return (v.Message != "" && strings.Contains(reason, v.Detail())) ||
+			(v.Headline != "" && strings.Contains(reason, v.Headline))
+	})
+}
