@@ -33,7 +33,7 @@ func (c Config) Reproduction() report.Reproduction {
 	if strings.HasPrefix(c.Program, "ordeal ") {
 		r.Replay = "ordeal replay ."
 	}
-	if c.Schedule == "" && !IsNestedRun(filepath.Base(c.Out)) {
+	if c.Schedule == "" && c.Script == nil {
 		r.Seed = c.Program + " " + strings.Join(c.Args(), " ")
 	}
 	return r

@@ -12,6 +12,9 @@ import (
 // issueStackLinesMax bounds the lines of a stack trace in an issue.
 const issueStackLinesMax = 30
 
+// issueSettingsMax is the number of settings beyond which an issue folds them away.
+const issueSettingsMax = 15
+
 // Reproduction explains how to repeat a run on another machine.
 type Reproduction struct {
 	// Seed is a command that needs no file, or "" if flags do not determine the run.
@@ -87,6 +90,9 @@ func (w *issueWriter) writeSummary() {
 	if s := w.story; s.Guarantee != "" {
 		w.add("**%s:** %s", s.GuaranteeLabel(), prose(s.Guarantee))
 	}
+	for _, k := range w.d.Known {
+		w.add("**Known failure (%s):** %s", k.Status, oneLine(prose(k.Name+". "+k.Note)+" "+k.Link))
+	}
 }
 
 // writeSetup writes the system and its settings.
@@ -102,11 +108,19 @@ func (w *issueWriter) writeSetup() {
 	item("System", prose(d.System))
 	item("History", prose(d.Source))
 	item("Nodes", xslices.Map(d.Nodes, func(n Node) string { return prose(n.Name) })...)
-	item("Settings (others are defaults)", xslices.Select(d.Settings, isChanged, code)...)
+	settings := xslices.Select(d.Settings, isChanged, code)
+	if len(settings) <= issueSettingsMax {
+		item("Settings (others are defaults)", settings...)
+	}
 	item("Workload", prose(d.Workload))
 	item("Test options", xslices.Map(d.Reproduction.Options, code)...)
 	w.add("## Setup")
 	w.add("%s", strings.Join(lines, "\n"))
+	if len(settings) > issueSettingsMax {
+		w.add("<details><summary>%d settings differ from their defaults</summary>", len(settings))
+		w.add("%s", strings.Join(settings, ", "))
+		w.add("</details>")
+	}
 }
 
 // writeSteps writes the numbered steps.

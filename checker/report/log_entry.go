@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"regexp"
@@ -38,6 +37,9 @@ var (
 	levelPrefix = regexp.MustCompile(`^(?:[\d\s\[\]/:.,+-]|\d[TZ]|UTC)*(?:\[(\w+)\]|([A-Z]+):?)\s+`)
 )
 
+// levelPrefixMax bounds a match of levelPrefix, in bytes.
+const levelPrefixMax = 64
+
 // logEntry is a log line in its parts. None of them has a line break or a tab.
 type logEntry struct {
 	// Level is one of the levels above, or "" if it is unknown.
@@ -51,7 +53,10 @@ type logEntry struct {
 // parseLogLine splits a line that is a JSON object, is in the format logfmt, or has a level after its
 // timestamp. Any other line is all message. Text and Fields have about logLineMax bytes in total.
 func parseLogLine(l *nodelog.Line) logEntry {
-	e := splitLogText(l.Message())
+	e := logEntry{Text: l.Message()}
+	if l.Event == "" {
+		e = splitLogText(l.Text)
+	}
 	e.Text = clipTo(oneLine(e.Text), logLineMax)
 	if e.Fields != "" {
 		e.Fields = clipTo(oneLine(e.Fields), max(0, logLineMax-len(e.Text)))
@@ -67,7 +72,7 @@ func splitLogText(text string) logEntry {
 	if fields := parseFields(text); fields != nil {
 		return structuredEntry(fields)
 	}
-	if m := levelPrefix.FindStringSubmatch(text); m != nil {
+	if m := levelPrefix.FindStringSubmatch(text[:min(len(text), levelPrefixMax)]); m != nil {
 		if level := levelNames[strings.ToLower(m[1]+m[2])]; level != "" {
 			return logEntry{Level: level, Text: text[len(m[0]):]}
 		}
@@ -116,7 +121,7 @@ func structuredEntry(fields map[string]json.RawMessage) (e logEntry) {
 				others = append(others, field)
 			}
 		case "msg", "message":
-			e.Text = cmp.Or(value, e.Text)
+			e.Text = value
 		case "error", "err":
 			failure = append(failure, field)
 		case "caller", "source", "stacktrace":

@@ -40,7 +40,11 @@ func TestPackKeepsEveryOperation(t *testing.T) {
 		require.Equal(t, o.Client, p.Ops.Clients[p.Ops.Client[i]])
 		require.Equal(t, o.Key, p.Ops.Keys[p.Ops.Key[i]])
 		require.Equal(t, o.Outcome, p.Ops.Outcomes[p.Ops.Outcome[i]])
-		require.Equal(t, o.Call()+" → "+o.Response(), lines[i])
+		node := ""
+		if o.Store != 0 {
+			node = " on " + storeName(world.NodeID(o.Store))
+		}
+		require.Equal(t, o.Call()+node+" → "+o.Response(), lines[i])
 	}
 	require.Len(t, p.Marks, 1)
 	for k, at := range p.Marks[0].Ops {

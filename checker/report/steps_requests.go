@@ -15,7 +15,7 @@ const (
 	// requestStepsMax is the number of requests up to which all are listed.
 	requestStepsMax = 50
 	// latestRequestsMax is the number of requests that are listed from a larger run whose violation
-	// has no counterexample.
+	// has neither a counterexample nor a sequence of events.
 	latestRequestsMax = 8
 	// requestMax bounds the text of a request or a response, in bytes.
 	requestMax = 1500
@@ -63,7 +63,7 @@ func (l *stepList) selectRequests() []Request {
 		l.omit(len(all)-len(before), "request", "after the failure or of the final checks")
 		return before
 	}
-	if len(l.v.Ops) == 0 {
+	if len(l.v.Ops) == 0 && len(l.v.Events) <= 1 {
 		l.omit(len(all)-latestRequestsMax, "request", "other than the last before the failure")
 		return tail(before, latestRequestsMax)
 	}

@@ -123,6 +123,8 @@ type generation struct {
 	disturbed bool
 	// snapshots holds the model at each of the timestamps.
 	snapshots []*apimodel.Model
+	// executed holds the calls that a store has executed, at most generationCallsMax.
+	executed []executedCall
 }
 
 // New returns a client that runs in p, on cluster.ProbeNode. In addition to its other calls, the
@@ -399,14 +401,11 @@ func (c *Client) check(step *apimodel.Step, got proto.Message, rejection string,
 	c.env.OnCheck()
 	executed, err := step.Check(got, rejection, more)
 	if err != nil && c.isPredictable() {
-		to := "kvclient"
-		if !c.library {
-			to = region.Format(c.region)
-		}
-		c.env.Violate("%s {%.500v} to %s: %v", c.call.ProtoReflect().Descriptor().Name(), c.call, to, err)
+		c.violate(step, err)
 	}
 	if executed {
 		c.model = step.Next
+		c.executed = append(c.executed, executedCall{at: c.p.Now(), call: c.call, step: step})
 	}
 	return err == nil && (executed || !step.InParts)
 }

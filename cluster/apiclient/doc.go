@@ -9,6 +9,7 @@
 package apiclient
 
 import (
+	"ordeal/checker"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simrpc"
 	"ordeal/internal/event"
@@ -33,6 +34,6 @@ type Env struct {
 	Violated func() bool
 	// OnCheck is called for each response that is compared with the model.
 	OnCheck func()
-	// Violate reports a response that contradicts the model.
-	Violate func(format string, args ...any)
+	// Violate reports a response that contradicts the model, and the calls that led to it, if known.
+	Violate func(calls []checker.Event, format string, args ...any)
 }

@@ -209,7 +209,7 @@ func (c *PDCaller) send(p world.Proc, req *ordealpb.PDRequest) bool {
 	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: to}, req, apiCallTimeout)
 	c.env.OnCheck()
 	if problem := c.step(req, resp); problem != "" {
-		c.env.Violate("%s; request to node %d: {%v}; response: {%v}", problem, to, req, resp)
+		c.env.Violate(nil, "%s; request to node %d: {%v}; response: {%v}", problem, to, req, resp)
 	}
 	return resp.GetBody() != nil
 }

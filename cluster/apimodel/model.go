@@ -122,6 +122,8 @@ type Step struct {
 
 	// before is the state before the call.
 	before *Model
+	// keys lists the keys that the call names, and the existing ones in its ranges.
+	keys []string
 	// call is the request.
 	call wire.Call
 	// want is the predicted response, if the store executes the call.
@@ -204,6 +206,7 @@ func (s *Step) forbidIf(cond bool) { s.Forbidden = s.Forbidden || cond }
 func (s *Step) key(key []byte) keyState {
 	s.require(s.isValidKey(key) && s.region.Has(string(key)))
 	s.touches = true
+	s.keys = append(s.keys, string(key))
 	s.forbidIf(!strings.HasPrefix(string(key), s.before.prefix))
 	return s.before.keys[string(key)]
 }
@@ -220,7 +223,16 @@ func (s *Step) isValidKey(key []byte) bool {
 func (s *Step) keysIn(span Span) []string {
 	outside := func(k string) bool { return !span.Has(k) || !s.region.Has(k) }
 	keys := slices.Sorted(maps.Keys(s.before.keys))
-	return slices.DeleteFunc(keys, outside)
+	keys = slices.DeleteFunc(keys, outside)
+	s.keys = append(s.keys, keys...)
+	return keys
+}
+
+// SharesKeys reports whether the call names or scans a key of an earlier call.
+func (s *Step) SharesKeys(earlier *Step) bool {
+	return slices.ContainsFunc(earlier.keys, func(key string) bool {
+		return slices.Contains(s.keys, key) || s.scanned.Has(key)
+	})
 }
 
 // Check returns an error if a response differs from the prediction, and reports whether the call
@@ -236,11 +248,11 @@ func (s *Step) Check(got proto.Message, rejection string, more bool) (executed b
 	}
 	switch {
 	case rejection != "" && s.mustBeAccepted():
-		return false, fmt.Errorf("a valid call was rejected: %.200s", rejection)
+		return false, fmt.Errorf("got the rejection %.200q, want {%.400v}", rejection, s.want)
 	case rejection != "" || regionErr != nil:
 		return false, nil
 	case s.invalid:
-		return true, fmt.Errorf("a call that must be rejected returned {%.300v}", got)
+		return true, fmt.Errorf("got {%.300v}, want a rejection", got)
 	}
 	s.normalize(got, more)
 	if !proto.Equal(got, s.want) {

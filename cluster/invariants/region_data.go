@@ -97,8 +97,8 @@ func (ob *Observer) compareData(c *check, format string) func(event.Data) {
 		if sum != want {
 			ob.fail(c,
 				untimedEvent(format, phrase.Store(e.Store), phrase.Region(e.Region), e.Index),
-				ob.eventNow("the data differs from the result of the log up to that index: "+
-					"its hash is %016x, want %016x", sum, want))
+				ob.eventNow("the data differs from the result of the log up to that index: %s",
+					ob.describeDifference(e, sum, want)))
 		}
 	}
 }

@@ -170,3 +170,20 @@ func TestLiveData(t *testing.T) {
 	s.v.DataInspected.Publish(event.Data{Store: 1, Region: 7, Index: 6, Pairs: pairsOf()})
 	require.Equal(t, checkLiveData.Title, s.v.Violations()[0].Check)
 }
+
+func TestChangedDataNamesTheKey(t *testing.T) {
+	t.Parallel()
+	for want, pairs := range map[string][]string{
+		`key "a" is missing`:                                  {"b", "1"},
+		`key "b" has a wrong value`:                           {"a", "1", "b", "2"},
+		`key "c" should not exist`:                            {"a", "1", "b", "1", "c", "1"},
+		`newest data, key "a" is missing (differing keys: 3)`: {},
+	} {
+		s := newDataTest(t)
+		s.put(1, 7, 6, "a", "1")
+		s.put(1, 7, 7, "b", "1")
+		s.put(1, 7, 8, "aa", "a later write")
+		require.False(t, s.acceptsRecovered(7, 7, pairs...))
+		require.Contains(t, s.v.Violations()[0].Message, want)
+	}
+}

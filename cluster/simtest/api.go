@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/cluster/apiclient"
 	"ordeal/cluster/apimodel"
@@ -43,7 +44,9 @@ func (rs *runState) apiEnv(c *check) apiclient.Env {
 		Stopped:      rs.Stopped,
 		Violated:     rs.Violated,
 		OnCheck:      func() { rs.countChecks(c, 1) },
-		Violate:      func(format string, args ...any) { rs.violate(c, format, args...) },
+		Violate: func(calls []checker.Event, format string, args ...any) {
+			rs.ViolateAfter(calls, c.Property, format, args...)
+		},
 	}
 }
 

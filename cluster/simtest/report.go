@@ -14,6 +14,7 @@ import (
 // AddToReport implements harness.Reporter.
 func (sys system) AddToReport(d *report.Data) {
 	r := sys.r
+	d.Settings = r.knobs.Changed(r.cfg.knobParams())
 	d.Ranges = r.observer.timeline.ranges
 	d.Operators = r.observer.timeline.operators
 	d.OperatorsLost = r.observer.timeline.dropped

@@ -16,6 +16,7 @@ package knobs
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -210,6 +211,18 @@ func (k *Knobs) All() iter.Seq2[string, any] {
 			}
 		}
 	}
+}
+
+// Changed returns the knobs that differ from their production values, each as name=value.
+func (k *Knobs) Changed(cfg Params) (changed []string) {
+	production := productionKnobs(cfg)
+	usual := maps.Collect(production.All())
+	for name, value := range k.All() {
+		if fmt.Sprint(value) != fmt.Sprint(usual[name]) {
+			changed = append(changed, fmt.Sprintf("%s=%+v", name, value))
+		}
+	}
+	return changed
 }
 
 // resolve applies the knobs that override other knobs.
