@@ -102,26 +102,35 @@ func (f Failure) reaches(l Loss) bool {
 
 // LostData describes the selected losses that can explain the failure, or returns "" if none can.
 // Such a loss has happened between Since and Seen. It has affected a node of the failure or a later
-// leader, unless a majority has lost data, which majority reports.
+// leader, unless a majority has lost data at once, which majority reports.
 func (f Failure) LostData(selects func(Loss) bool) (evidence string, majority bool) {
-	var texts []string
-	var nodes []*machine
-	for _, l := range f.losses {
-		if !selects(l) {
-			continue
-		}
-		if !slices.Contains(nodes, l.node) {
-			nodes = append(nodes, l.node)
-			texts = append(texts, l.String())
+	losses := slices.DeleteFunc(slices.Clone(f.losses), func(l Loss) bool { return !selects(l) })
+	for _, l := range losses {
+		if texts := describeSimultaneous(losses, l.At); 2*len(texts) > f.Nodes {
+			return strings.Join(texts, ", "), true
 		}
 		if f.reaches(l) {
 			evidence = l.String()
 		}
 	}
-	if 2*len(nodes) > f.Nodes {
-		return strings.Join(texts, ", "), true
-	}
 	return evidence, false
+}
+
+// simultaneousWindow bounds the time between losses that count as simultaneous. The nodes of a
+// blackout revert their writes one after another.
+const simultaneousWindow = 500 * time.Millisecond
+
+// describeSimultaneous describes one loss of each node that has any in the simultaneousWindow that
+// starts at from.
+func describeSimultaneous(losses []Loss, from world.Time) (texts []string) {
+	seen := map[*machine]bool{}
+	for _, l := range losses {
+		if l.At >= from && l.At.Sub(from) <= simultaneousWindow && !seen[l.node] {
+			seen[l.node] = true
+			texts = append(texts, l.String())
+		}
+	}
+	return texts
 }
 
 // Circumstances implements harness.Circumstantial. It returns what the nodes of a failure have logged

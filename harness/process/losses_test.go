@@ -2,6 +2,7 @@ package process
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,9 +12,10 @@ import (
 	"ordeal/world"
 )
 
-// TestLostData checks which losses explain a violation of n1 between the times 10 and 20.
+// TestLostData checks which losses explain a violation of n1 between the seconds 10 and 20.
 func TestLostData(t *testing.T) {
 	t.Parallel()
+	const second = world.Time(time.Second)
 	type losses = map[string]world.Time
 	for name, c := range map[string]struct {
 		losses   losses
@@ -26,18 +28,20 @@ func TestLostData(t *testing.T) {
 		"other node":          {losses: losses{"n2": 15}},
 		"later leader":        {losses: losses{"n2": 15}, leader: report.Leader{Store: 2, From: 16}, explains: true},
 		"earlier leader":      {losses: losses{"n2": 15}, leader: report.Leader{Store: 2, From: 14}},
-		"majority":            {losses: losses{"n2": 15, "n3": 16}, explains: true},
+		"majority":            {losses: losses{"n2": 15, "n3": 15}, explains: true},
+		"one after another":   {losses: losses{"n2": 12, "n3": 18}},
 	} {
+		c.leader.From *= second
 		s := &System{cfg: Config{Nodes: 3}, leaders: &leaderTracker{history: []report.Leader{c.leader}}}
 		for i, node := range []string{"n1", "n2", "n3"} {
 			m := &machine{Node: &Node{ID: i + 1, Name: node}}
 			if at, ok := c.losses[node]; ok {
-				m.losses = []Loss{{At: at, node: m}}
+				m.losses = []Loss{{At: at * second, node: m}}
 			}
 			s.nodes = append(s.nodes, m)
 		}
 		for _, v := range []checker.Violation{{Ops: []checker.Op{{Store: 1}}}, {Message: "n1 is empty"}} {
-			f := s.failure(harness.Observation{Violation: v, Since: 10, Seen: 20})
+			f := s.failure(harness.Observation{Violation: v, Since: 10 * second, Seen: 20 * second})
 			evidence, _ := f.LostData(func(Loss) bool { return true })
 			require.Equal(t, c.explains, evidence != "", name)
 		}

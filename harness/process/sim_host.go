@@ -119,8 +119,11 @@ func (h *simulationHost) do(r request, resp *response) error {
 		h.harnessNode.Reseed(h.seed)
 		return nil
 	}
+	return h.doOnNode(r, resp)
+}
 
-	// The remaining requests apply to a node.
+// doOnNode performs a request that applies to the node r.Node.
+func (h *simulationHost) doOnNode(r request, resp *response) error {
 	n := h.node(r.Node)
 	switch r.Do {
 	case doStart:

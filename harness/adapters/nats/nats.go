@@ -73,7 +73,8 @@ func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	lost, majority := f.LostData(func(l process.Loss) bool { return l.Power })
 	// NATS documents the loss of writes, but no panic, divergence or outage. Its own assertions notice
 	// the loss too, which Raft must prevent as long as a majority has kept its data.
-	noticed := majority && strings.HasPrefix(f.Name, "assertion") && strings.Contains(f.Name, " commits")
+	lostCommits := strings.Contains(f.Name, "lost commits") || strings.Contains(f.Name, "lose commits")
+	noticed := majority && strings.HasPrefix(f.Name, "assertion") && lostCommits
 	isLoss := noticed || (f.IsLoss() && !f.IsDivergence())
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:
