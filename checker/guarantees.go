@@ -11,7 +11,7 @@ const (
 
 // expectations states for each anomaly of a key what a correct system would have done.
 var expectations = map[string]string{
-	anomaly.StaleRead:      "The read returns the acknowledged write, or a later one.",
+	anomaly.StaleRead:      "The read reflects every write that was complete before it was sent.",
 	anomaly.LostWrite:      "The acknowledged write stays visible until it is overwritten.",
 	anomaly.LostOrStale:    "The read reflects the acknowledged write.",
 	anomaly.LostUpdate:     "At most one of the conditional writes succeeds.",

@@ -359,7 +359,9 @@ func TestBrowserCopies(t *testing.T) {
 	d := sampleRun(checker.FAIL)
 	b := openReport(t, render(t, d))
 	b.waitDrawn()
-	b.do(chromedp.Click(chromedp.CSS(".copy")))
+	b.do(chromedp.Click(chromedp.CSS(".issue .copy")))
+	b.await(`document.querySelector('.issue .copy').textContent === 'Copied'`)
+	b.do(chromedp.Click(chromedp.CSS(".replay .copy")))
 	b.await(`document.querySelector('.copy').textContent === 'Copied'`)
 	// Paste the copied text.
 	b.do(chromedp.Click(chromedp.CSS("#fit")), chromedp.Focus(chromedp.CSS("#key")),

@@ -129,6 +129,8 @@ func newDrawing(v *checker.Violation) *drawing {
 		}
 		if b.Open {
 			b.Width = right + instantGap - b.X
+		} else if o.Invoke == o.Return {
+			b.Width = textWidth(o)
 		} else {
 			b.Width = x[o.Return] - b.X
 		}

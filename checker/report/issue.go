@@ -219,8 +219,9 @@ func (w *issueWriter) writeReproduction() {
 	}
 }
 
-// markup matches what Markdown would interpret within a line. An underscore within a word is plain.
-var markup = regexp.MustCompile("[\\\\`*<~$]|\\b_|\\]\\(")
+// markup matches what Markdown would interpret within a line. An underscore within a word is plain,
+// and so is a backslash before a letter or a digit.
+var markup = regexp.MustCompile(`[\x60*<~$]|\\\B|\b_|\]\(`)
 
 // prose returns text as one line of Markdown without markup.
 func prose(text string) string { return markup.ReplaceAllString(oneLine(text), `\$0`) }

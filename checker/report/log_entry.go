@@ -82,10 +82,10 @@ func splitLogText(text string) logEntry {
 
 // parseFields returns the values of a structured line, still quoted, or nil for another line.
 func parseFields(text string) map[string]json.RawMessage {
-	fields := map[string]json.RawMessage{}
-	if strings.HasPrefix(text, "{") && json.Unmarshal([]byte(text), &fields) == nil {
-		return fields
+	if strings.HasPrefix(text, `{"`) {
+		return parseObject(text)
 	}
+	fields := map[string]json.RawMessage{}
 	for text != "" {
 		m := pairPattern.FindStringSubmatch(text)
 		if m == nil {
@@ -93,6 +93,26 @@ func parseFields(text string) map[string]json.RawMessage {
 		}
 		fields[m[1]] = []byte(m[2])
 		text = text[len(m[0]):]
+	}
+	return fields
+}
+
+// parseObject returns the members of a JSON object. If the object is malformed, as it is in a long
+// line that was split, the field "rest" has the remaining text.
+func parseObject(text string) map[string]json.RawMessage {
+	fields := map[string]json.RawMessage{}
+	decoder := json.NewDecoder(strings.NewReader(text))
+	_, _ = decoder.Token() // the opening brace
+	for decoder.More() {
+		rest := text[decoder.InputOffset():]
+		token, _ := decoder.Token() // nil on error
+		name, ok := token.(string)
+		var value json.RawMessage
+		if !ok || decoder.Decode(&value) != nil {
+			fields["rest"] = []byte(strings.TrimPrefix(rest, ","))
+			break
+		}
+		fields[name] = value
 	}
 	return fields
 }

@@ -56,7 +56,7 @@ type logColumns struct {
 
 // logsAround returns the few log lines that are most relevant to a violation, sorted by time. It
 // prefers lines that mention its keys or errors, then errors and warnings, then lines of its regions
-// and nodes, and then the nearest. A node's repetitions of a message are omitted.
+// and nodes, and then the nearest. Repetitions of a message are omitted.
 func logsAround(d *Data, v *checker.Violation) []logRow {
 	if !isTimed(v) {
 		return nil
@@ -67,7 +67,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	})
 	var chosen []logCandidate
 	for _, c := range candidates {
-		repeats := func(o logCandidate) bool { return o.line.Node == c.line.Node && o.entry.Text == c.entry.Text }
+		repeats := func(o logCandidate) bool { return o.entry.Text == c.entry.Text }
 		if len(chosen) < logAroundMax && !slices.ContainsFunc(chosen, repeats) {
 			chosen = append(chosen, c)
 		}

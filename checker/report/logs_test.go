@@ -87,5 +87,11 @@ func TestBrowserShowsLogs(t *testing.T) {
 	b.do(selectOption("region", "1003"), selectOption("node", "s2"))
 	b.await(`[...document.querySelectorAll('#lines li')].every((l) => l.textContent.includes('s2region 1003'))`)
 	b.requireFits("report-logs")
+	b.do(selectOption("log-text", "no such line"))
+	b.await(`!document.querySelector('#lines li')`)
+	b.do(selectOption("log-text", "LINE"))
+	b.await(`!!document.querySelector('#lines li')`)
+	b.do(selectOption("level", "error"))
+	b.await(`!document.querySelector('#lines li')`)
 	require.Empty(t, b.consoleErrors())
 }

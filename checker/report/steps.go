@@ -107,7 +107,7 @@ func listSteps(d *Data) (steps []step, omissions []string) {
 	l.addLeaders()
 	l.addRequests()
 	if d.Cause != nil {
-		l.steps = append(l.steps, eventStep(stepInvariant, d.Cause.At, d.Cause.Title()))
+		l.steps = append(l.steps, eventStep(stepInvariant, d.Cause.At, describeCause(d.Cause)))
 	}
 	if len(v.Ops) == 0 {
 		l.addOutage()
@@ -127,6 +127,15 @@ func listSteps(d *Data) (steps []step, omissions []string) {
 		l.steps[i].During = overlaps(l.steps[i], l.steps[:i])
 	}
 	return l.steps, l.omissions
+}
+
+// describeCause describes an earlier violation. One with a headline of its own is a separate finding
+// about a server, whose details belong in another bug report.
+func describeCause(v *checker.Violation) string {
+	if v.Headline != "" {
+		return v.Check + " (a separate finding, which may be unrelated)"
+	}
+	return v.Title()
 }
 
 // eventStep returns a step without a duration.
@@ -189,8 +198,8 @@ func (l *stepList) addFaults() {
 	l.omit(len(l.d.Faults)-removed-len(steps), "fault", "that came later or had no related effect")
 }
 
-// mayBeCause reports whether f preceded the violation, and either survived shrinking or had an
-// effect that was not confined to other regions.
+// mayBeCause reports whether f preceded the violation, and either survived shrinking or may have
+// had an effect that was not confined to other regions.
 func (l *stepList) mayBeCause(f world.FaultRecord) bool {
 	if f.From() > l.end {
 		return false
@@ -200,7 +209,9 @@ func (l *stepList) mayBeCause(f world.FaultRecord) bool {
 	}
 	regions := regionsOf(l.v)
 	shared := slices.ContainsFunc(f.Regions, func(id uint64) bool { return slices.Contains(regions, id) })
-	return f.TookEffect && (shared || len(f.Regions) == 0 || len(regions) == 0)
+	// Of overlapping faults, only one may be credited with the effect.
+	inForce := f.Evidence != "" && f.To() >= span(l.v).from
+	return (f.TookEffect || inForce) && (shared || len(f.Regions) == 0 || len(regions) == 0)
 }
 
 // addActions adds the actions that preceded the violation.

@@ -32,7 +32,7 @@ func (l *stepList) addRequests() {
 		if i >= opsMax && !wrong {
 			continue
 		}
-		at := slices.IndexFunc(requests, func(r Request) bool { return r.contains(o) })
+		at := enclosingRequest(requests, o)
 		if at < 0 {
 			at = len(steps)
 			steps = append(steps, l.requestStep(requestOf(o)))
@@ -43,7 +43,7 @@ func (l *stepList) addRequests() {
 
 		s := &steps[at]
 		s.Wrong = s.Wrong || wrong
-		if s.Code != clipTo(o.Call(), requestMax) && itemAt(l.v.Requests, i) != "" {
+		if !strings.HasPrefix(s.Code, clipTo(o.Call(), requestMax)) {
 			s.addNote("the part that matters: " + o.Call() + " → " + o.Response())
 		}
 		s.addNote(itemAt(l.v.Notes, i))
@@ -72,9 +72,17 @@ func (l *stepList) selectRequests() []Request {
 	return involved
 }
 
-// contains reports whether an operation of the counterexample is a part of r.
-func (r Request) contains(o *checker.Op) bool {
-	return r.Involved && r.Client == o.ClientName() && r.Sent == o.Invoke
+// enclosingRequest returns the index of the request that an operation of the counterexample is a part
+// of, or -1. The responses of a stream begin at any time during the request that receives them.
+func enclosingRequest(requests []Request, o *checker.Op) int {
+	for i, r := range slices.Backward(requests) {
+		sameTime := r.Sent == o.Invoke && (r.Returned >= o.Return || isOpenEnded(o))
+		within := r.Sent < o.Invoke && o.Return <= r.Returned
+		if r.Involved && r.Client == o.ClientName() && (sameTime || within) {
+			return i
+		}
+	}
+	return -1
 }
 
 // requestOf returns an operation of the counterexample as a request of its own.

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -52,6 +53,9 @@ func (s *story) GuaranteeLabel() string {
 	return "Guarantee"
 }
 
+// intervalPattern matches the times of an operation in a message, which the steps already show.
+var intervalPattern = regexp.MustCompile(` at \[[\d.]+ s, [\d.]+ s\]`)
+
 // observed describes a violation without the words of its headline.
 func observed(v *checker.Violation) string {
 	name, detail := splitTitle(v)
@@ -60,6 +64,9 @@ func observed(v *checker.Violation) string {
 		detail = full
 	} else if len(v.Ops) == 0 && v.Message != "" {
 		detail = strings.TrimPrefix(v.Detail(), name+": ")
+	}
+	if len(v.Ops) > 0 {
+		detail = intervalPattern.ReplaceAllString(detail, "")
 	}
 	return clipTo(cmp.Or(detail, v.Detail()), requestMax)
 }

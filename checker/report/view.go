@@ -340,6 +340,9 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 		Logs:      logsAround(d, from),
 	}
 
+	if len(from.Ops) == 0 && from.Headline != "" {
+		v.Message = clip(observed(from))
+	}
 	v.More = len(from.Ops) - len(v.Rows)
 	v.Noted = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Note != "" })
 	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Region != 0 || r.Node != "" })

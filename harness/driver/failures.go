@@ -92,6 +92,9 @@ func printReportPath(w io.Writer, dir string) {
 	} else {
 		fmt.Fprintln(w, "report:", reportPath)
 	}
+	if filepath.Base(dir) == harness.ShrunkDir {
+		dir = filepath.Dir(dir) // its issue has the same steps, and also the command with the seed
+	}
 	if issuePath := filepath.Join(dir, harness.IssueFile); exists(issuePath) {
 		fmt.Fprintln(w, "issue:", issuePath)
 	}

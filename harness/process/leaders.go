@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,8 @@ type leaderTracker struct {
 	current atomic.Int64
 	// history lists the leaders in time order. It may be read once the polling has ended.
 	history []report.Leader
+	// claimed holds the nodes' claims of leadership in the previous poll.
+	claimed []bool
 }
 
 // leaderPollInterval is the interval for polling the nodes for leadership.
@@ -75,14 +78,23 @@ func (l *leaderTracker) poll() {
 		m.member.leads.Store(m.ID == leader)
 	}
 	l.current.Store(int64(leader))
-	if len(l.history) == 0 || leader != last {
-		l.history = append(l.history, report.Leader{
-			Region: singleRegion,
-			Store:  world.NodeID(leader),
-			From:   l.now(),
-			Term:   uint64(len(l.history) + 1), // the real term is unknown
-		})
+	l.record(leader, isLeader)
+}
+
+// record adds the result of a poll to the history. While a deposed leader keeps its claim, polls
+// alternate between it and its successor, which is not a change of leadership.
+func (l *leaderTracker) record(leader int, claims []bool) {
+	sameClaims := slices.Equal(claims, l.claimed)
+	l.claimed = claims
+	if n := len(l.history); n > 0 && (sameClaims || l.history[n-1].Store == world.NodeID(leader)) {
+		return
 	}
+	l.history = append(l.history, report.Leader{
+		Region: singleRegion,
+		Store:  world.NodeID(leader),
+		From:   l.now(),
+		Term:   uint64(len(l.history) + 1), // the real term is unknown
+	})
 }
 
 // Leader implements nemesis.Leaders. It waits up to leaderTimeout for an election to finish.

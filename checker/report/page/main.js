@@ -107,7 +107,12 @@ function tools(view) {
     });
   }
   if (run.marks.length > 0) show(run.marks[0]);
-  if (run.marks.length > 0 && run.whole) view.zoom(0, run.marks[0].to * 1.05);
+  if (run.marks.length > 0 && run.wide) {
+    const items = run.lanes.flatMap((lane) => lane.items).filter((item) => item.style !== 'leader');
+    const from = items.reduce((first, item) => Math.min(first, item.from), view.from);
+    const margin = (view.to - from) * .05;
+    view.zoom(Math.max(from - margin, 0), view.to + margin);
+  }
   const grouped = (n) => n.toString().replace(/\B(?=(\d{3})+$)/g, '\u202f');
   view.listeners.unshift(() => {
     let n = 0;

@@ -1,0 +1,106 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/world"
+	"ordeal/world/nodelog"
+)
+
+// abortedRead returns a run in which a client reads a write of a failed transaction.
+func abortedRead() Data {
+	put := checker.Op{ID: 1, Client: 1, Kind: checker.Put, Key: "x", Value: "store 2", Store: 1,
+		Invoke: 2 * second, Return: 4 * second, Outcome: checker.Failed, Err: "too large"}
+	get := checker.Op{ID: 2, Client: 2, Kind: checker.Get, Key: "x", Found: true, Read: put.Value, Store: 2,
+		Invoke: 3 * second, Return: 5 * second, Outcome: checker.Ok}
+	transaction := requestOf(&put)
+	transaction.Text = "transaction {put x; put y}"
+	return Data{
+		System:     "db v1",
+		Verdict:    checker.FAIL,
+		Settings:   []string{"cache=default", "batch=4"},
+		Nodes:      []Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
+		Violations: []checker.Violation{*checker.NewUnwrittenValue(&get, get.Read, &put)},
+		Requests:   []Request{transaction, requestOf(&get)},
+		Faults: []world.FaultRecord{
+			{Fault: "pause store(1)", AtS: 0.1, HealS: 0.2, TookEffect: true},
+			{Fault: "kill store(2)", AtS: 1, HealS: 2, Evidence: "s2 down", TookEffect: true},
+		},
+		FaultDescriptions: []string{"pauses", "the stores lose power"},
+		Actions:           []Action{{At: second, Node: 2, Text: "lost wal/1"}, {At: 9 * second, Text: "too late"}},
+		Shrinking:         &Shrinking{Attempts: 7, TimedOut: true, RemovedFaults: []int{0}},
+		Known:             []Known{{Name: "aborted read", Status: "listed", Link: "https://example.com/1"}},
+	}
+}
+
+func TestIssue(t *testing.T) {
+	t.Parallel()
+	issue := strings.ReplaceAll(Issue(abortedRead()), "`", "'")
+	require.Contains(t, issue, `
+1. (1.000–2.000 s) **Fault** 'kill n2': the nodes lose power
+   - effect: n2 down
+2. (1.000 s, during step 1) n2: lost wal/1
+3. (2.000–4.000 s) c1 to n1: 'transaction {put x; put y}'
+   - response: 'failed: too large'
+   - the part that matters: put x = "store 2" → failed
+4. (3.000–5.000 s, during step 3) c2 to n2: 'get x'
+   - **WRONG response:** '"store 2"'
+
+Shrinking ran out of time after 7 attempts`)
+	for _, want := range []string{
+		"# db v1: Aborted read\n", `"store 2" was returned`, "**Expected:**", "**Guarantee:**", ": 'batch=4'\n",
+		"https://example.com/1",
+	} {
+		require.Contains(t, issue, want)
+	}
+	require.Empty(t, Issue(Data{Verdict: checker.OK}))
+}
+
+func TestIssueOfALargeRun(t *testing.T) {
+	t.Parallel()
+	d := abortedRead()
+	d.Requests = append(slices.Repeat([]Request{{Text: "unrelated"}}, 100), d.Requests...)
+	require.NotContains(t, Issue(d), "unrelated")
+	require.Contains(t, Issue(d), "100 requests outside the counterexample")
+}
+
+func TestMarkdownEscapes(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "`` a`b c ``", code("a`b\nc"))
+	require.Equal(t, `\<b> \* snake_case`, prose("<b> *\nsnake_case"))
+}
+
+func TestNodeLanes(t *testing.T) {
+	t.Parallel()
+	d := abortedRead().withNodeNames()
+	d.Leaders = []Leader{{Region: 1, Store: 1}}
+	styles := map[string][]string{}
+	for _, lane := range newTimeline(&d, pageLimits{operations: 1}).Lanes {
+		for _, item := range lane.Items {
+			styles[lane.Name] = append(styles[lane.Name], item.Style)
+		}
+	}
+	require.Equal(t, map[string][]string{
+		"n1":        {"leader", "removed", "request"},
+		"n2":        {"fault", "action", "wrong"},
+		clusterLane: {"action"},
+	}, styles)
+}
+
+func TestParseLogLine(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]logEntry{
+		`{"level":"warn","ts":1,"msg":"m","a":2,"error":"x y"}`: {Level: "warn", Text: "m", Fields: `error="x y" a=2`},
+		`{"msg":"m","a":"cut`:                {Text: "m", Fields: `rest="a":"cut`},
+		`time=1 level=ERROR msg="a b" n=1`:   {Level: "error", Text: "a b", Fields: "n=1"},
+		`[1] 2027/01/15 08:00:44.2 [INF] up`: {Level: "info", Text: "up"},
+		`a=1 is plain`:                       {Text: "a=1 is plain"},
+	} {
+		require.Equal(t, want, parseLogLine(&nodelog.Line{Text: text}))
+	}
+}

@@ -1,0 +1,38 @@
+package harness
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+)
+
+// TestIssueFollowsShrinking checks that even a run whose process died has an issue, which gets the
+// steps of the shrunk run and keeps its own seed.
+func TestIssueFollowsShrinking(t *testing.T) {
+	t.Parallel()
+	c := Config{Out: t.TempDir(), Program: "ordeal run", Seed: 7}.WithDefaults()
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join(c.Out, name))
+		require.NoError(t, err)
+		return string(text)
+	}
+	require.NoError(t, Runner{}.Record(c, Unfinished(checker.FAIL, "the worker died")))
+	require.Contains(t, read(IssueFile), "the worker died")
+
+	small := c.WithSchedule("+1s for 1s kill all")
+	small.Out = filepath.Join(c.Out, ShrunkDir)
+	require.NoError(t, os.Mkdir(small.Out, 0o755))
+	sum := Unfinished(checker.FAIL, "the worker died")
+	sum.Schedule = small.Schedule
+	require.NoError(t, Runner{}.Record(small, sum))
+	require.NoError(t, UpdateReport(c.Out, func(d *report.Data) { d.Shrunk = &report.Link{} }))
+	for _, want := range []string{"lose power at once", "-seed=7", "shrunk/summary.json", "ordeal replay ."} {
+		require.Contains(t, read(IssueFile), want)
+		require.Contains(t, read(ReportFile), want)
+	}
+}
