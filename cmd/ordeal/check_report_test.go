@@ -39,7 +39,7 @@ func TestCheckWeakerReads(t *testing.T) {
 	for page, words := range map[string][]string{
 		"bad": {
 			"<title>FAIL · register · h.edn · Ordeal</title>",
-			"Lost write or stale read: ",
+			"Lost write or stale read</h1>",
 			"ordeal check h.edn",
 			`id="timeline"`,
 		},
@@ -70,7 +70,7 @@ func TestCheckReportsTransactions(t *testing.T) {
 	require.Equal(t, 1, code, "%s%s", stdout, stderr)
 	html, err := os.ReadFile(filepath.Join(dir, "report.html"))
 	require.NoError(t, err)
-	require.Contains(t, string(html), "write skew")
+	require.Contains(t, string(html), "Write skew")
 	require.Contains(t, string(html), `class="arrow"`)
 }
 

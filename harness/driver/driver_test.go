@@ -123,6 +123,7 @@ UNKNOWN 1× register seed 3: too long
 detected by: linearizability
 replay: toy -replay=out/register-4
 report: out/register-4/report.html
+issue: out/register-4/issue.md
 $`, text)
 	for line := range strings.SplitSeq(text, "\n") {
 		require.LessOrEqual(t, len([]rune(line)), 100, line)
