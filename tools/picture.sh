@@ -13,7 +13,9 @@ PATH=$PWD/$out:$PATH
 shoot() { chromium --headless --no-sandbox --hide-scrollbars --screenshot="$1" --window-size="$2" "${@:3}" 2>/dev/null; }
 
 ordeal run -bug=stale-read -workload=register -until-fail -shrink=0 -out="$out" >/dev/null || (($? == 1))
-shoot docs/run.png 1280,860 --virtual-time-budget=5000 "file://$(ls "$PWD/$out"/*/report.html)"
+reports=("$out"/*/report.html)
+sed "s|$PWD/||g" "${reports[0]}" >"$out/run.html" # hides this machine's paths
+shoot docs/run.png 1280,1180 --virtual-time-budget=5000 "file://$PWD/$out/run.html"
 
 ordeal up -data="$out/data" -port=0 >"$out/up.log" &
 trap 'kill $!; wait' EXIT

@@ -47,7 +47,7 @@ func (p *timelineData) packLanes(d *Data) {
 		if d.isRemoved(i) {
 			item.Style = "removed"
 			item.Text += "\nremoved by shrinking"
-		} else if !f.TookEffect {
+		} else if !f.TookEffect && d.Shrinking == nil {
 			item.Style = "idle"
 			item.Text += "\nno effect"
 		}
