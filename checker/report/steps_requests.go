@@ -58,7 +58,11 @@ func (l *stepList) addRequests() {
 // selectRequests returns the requests to list, and records the omission of the others.
 func (l *stepList) selectRequests() []Request {
 	all := l.d.Requests
-	before := xslices.Filter(all, func(r Request) bool { return r.Involved || (r.Sent <= l.end && !r.Final) })
+	before := xslices.Filter(all, func(r Request) bool { return r.Involved || r.Sent <= l.end })
+	// Without a counterexample, a request of the final checks may be the cause.
+	if len(l.v.Ops) > 0 || len(before) > requestStepsMax {
+		before = slices.DeleteFunc(before, func(r Request) bool { return r.Final && !r.Involved })
+	}
 	if len(before) <= requestStepsMax {
 		l.omit(len(all)-len(before), "request", "after the failure or of the final checks")
 		return before

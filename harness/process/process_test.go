@@ -408,7 +408,7 @@ func TestPanicFailsTheRun(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, strings.HasPrefix(s.Kind, "panic"), s.Kind)
 	require.Empty(t, s.Also)
-	for _, name := range []string{harness.SummaryFile, harness.CrashFile, harness.ReportFile} {
+	for _, name := range []string{harness.SummaryFile, harness.CrashFile, harness.ReportFile, harness.IssueFile} {
 		content, err := os.ReadFile(filepath.Join(out, "register-1", name))
 		require.NoError(t, err)
 		require.Contains(t, string(content), "process_test.serve.func1", name)

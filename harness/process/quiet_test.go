@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -224,5 +225,16 @@ func TestHeldNodeReceivesNoOperations(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		require.Equal(t, held, s.node(1).log.Count())
 		require.Greater(t, s.node(2).log.Count(), other)
+	})
+}
+
+func TestQuietChecksReportTheirActions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, &counterSystem{quirk: "sends empty snapshots"})
+		s.CheckQuiet(harness.QuietFaults{Restart: true, Replace: true, Recovery: time.Minute})
+		page := report.Data{Verdict: checker.FAIL}
+		s.AddToReport(&page)
+		require.Regexp(t, `(?s)all nodes with SIG.*removes n\d, wipes its data.*FAILURE`, report.Issue(page))
 	})
 }
