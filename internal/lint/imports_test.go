@@ -54,6 +54,10 @@ var layers = []struct {
 	},
 }
 
+// genericHelpers is a package that every layer may import. It extends the standard library and must
+// import nothing of this module, so it cannot tie one layer to another.
+const genericHelpers = "internal/xslices"
+
 // restrictedLibraries restricts third-party libraries to specific packages. It also applies to
 // tests.
 var restrictedLibraries = []struct {
@@ -125,7 +129,8 @@ func TestImportLayering(t *testing.T) {
 		for _, imported := range importPaths(file) {
 			name, inModule := strings.CutPrefix(imported, module+"/")
 			lower, _, _ := strings.Cut(name, "/")
-			if inModule && !strings.Contains(allowedImports[dir], " "+lower+" ") {
+			allowed := name == genericHelpers || strings.Contains(allowedImports[dir], " "+lower+" ")
+			if inModule && (!allowed || file.pkg() == genericHelpers) {
 				t.Errorf("%s imports %s, which is not allowed in %s: see layers", file.path, name, dir)
 			}
 		}
