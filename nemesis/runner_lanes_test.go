@@ -83,6 +83,48 @@ func TestFaultsBeginAndEndDuringOthers(t *testing.T) {
 	requireSpan(t, records[3], 3, 4)
 }
 
+// slowDisks is a target that reports one affected disk operation, in a heal that takes commandTime.
+type slowDisks struct {
+	*serverTarget
+	// first is the proc of the first fault.
+	first world.Proc
+	// reported is set once the first heal has begun.
+	reported bool
+}
+
+func (s *slowDisks) Go(f func(world.Proc)) {
+	s.serverTarget.Go(func(p world.Proc) {
+		if s.first == nil {
+			s.first = p
+		}
+		f(p)
+	})
+}
+
+func (*slowDisks) InjectDiskFault(world.NodeID, DiskFault) error { return nil }
+
+func (s *slowDisks) HealDisks() uint64 {
+	if s.reported {
+		return 0
+	}
+	s.reported = true
+	s.first.Sleep(commandTime)
+	return 1
+}
+
+func TestOvertakenHealKeepsItsEvidence(t *testing.T) {
+	t.Parallel()
+	schedule, err := ParseSchedule("+1s for 2s disk store(1) stalls\n+2s for 2s disk store(2) stalls")
+	require.NoError(t, err)
+	s := &serverTarget{processTarget: newProcessTarget(3), w: sim.New(sim.Config{})}
+	defer s.w.Close()
+	var records []Record
+	s.Go(func(p world.Proc) { records = Run(p, &slowDisks{serverTarget: s}, schedule, time.Minute, nil) })
+	s.w.RunWhile(func() bool { return records == nil }, world.Time(time.Minute))
+	requireSpan(t, records[0], 1, 4)
+	requireSpan(t, records[1], 2, 4)
+}
+
 func TestReplicasAreDestroyedOneAtATime(t *testing.T) {
 	t.Parallel()
 	records := new(serverTarget).run(t, `+2s replace-member store(1)
