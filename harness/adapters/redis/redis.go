@@ -26,7 +26,10 @@ func (adapter) Documented(f process.Failure) *harness.Excuse {
 	// failoverMax bounds the time from the end of a fault to the end of the failover that it causes.
 	const failoverMax = 30 * time.Second
 	_, fault := f.RecentFaults(failoverMax)
-	if f.Nodes == 1 || !f.IsLoss() || (fault == "" && !f.IsStaleRead()) {
+	lags := f.IsStaleRead() && f.Settings.Read == replica
+	// A failover loses writes, but the replicas must then converge on the new master.
+	failedOver := fault != "" && f.IsLoss() && !f.IsDivergence()
+	if f.Nodes == 1 || !(lags || failedOver) {
 		return nil
 	}
 	return &harness.Excuse{

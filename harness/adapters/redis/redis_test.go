@@ -1,0 +1,30 @@
+package redis
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker/anomaly"
+	"ordeal/harness"
+	"ordeal/harness/process"
+)
+
+// TestDocumented checks that an excuse needs a fault or a read from a replica.
+func TestDocumented(t *testing.T) {
+	t.Parallel()
+	f := process.Failure{Nodes: 3}
+	f.Name = anomaly.StaleRead
+	f.Seen = 10
+	require.Nil(t, adapter{}.Documented(f), "the master without a fault")
+
+	f.Settings.Read = replica
+	require.NotNil(t, adapter{}.Documented(f), "a replica")
+
+	f.Settings.Read = ""
+	f.Faults = []harness.Fault{{Fault: "crash n1"}}
+	require.NotNil(t, adapter{}.Documented(f), "the master after a fault")
+
+	f.Name = harness.KindDiverged
+	require.Nil(t, adapter{}.Documented(f), "a lasting divergence")
+}
