@@ -21,7 +21,7 @@ const failedSuffix = ".failed"
 const (
 	// notFound means that the key was absent, or the queue or stack empty.
 	notFound = "notfound"
-	// mismatch means that a compare-and-set did not find the expected value.
+	// mismatch means that a conditional write did not find the expected value or version.
 	mismatch = "mismatch"
 )
 
@@ -55,7 +55,11 @@ var causePatterns = []struct {
 	cause   cause
 	pattern *regexp.Regexp
 }{
-	{cause: causeMissingKey, pattern: regexp.MustCompile(`no.?(such.?)?key|key.*(n.t.?(found|exist)|missing)`)},
+	{
+		cause: causeMissingKey,
+		pattern: regexp.MustCompile(`no.?(such.?)?key|\bno.?(such.?)?(value|row|record|object|item|document)|` +
+			`(key|\b(value|row|record|object|item|document)\b).*(n.t.?(found|exist)|missing|is unknown)`),
+	},
 	{
 		cause: causeUnavailable,
 		pattern: regexp.MustCompile(`time.{0,2}out|deadline|available|unreachable|conn|socket|network|\beof\b|` +
@@ -67,11 +71,13 @@ var causePatterns = []struct {
 		cause: causeMissing,
 		pattern: regexp.MustCompile(`n.t.?(be.)?(found|find|exist|present|set)|non.?exist|no.?such|absent|` +
 			`miss(ing|\b)|no.?(node|ent|value|row|record|doc|item|elem|data|message|result|object)|` +
-			`unknown.?key|key.?error|unset|empty|exhausted|: nil$|\b404\b|^20$`),
+			`unknown.?key|key.?error|unset|deleted|tombstone|^undefined$|empty|exhausted|: nil$|\b404\b|^20$`),
 	},
 	{
-		cause:   causeMismatch,
-		pattern: regexp.MustCompile(`mismatch|n.t.?(match|equal)|precondition|(compar|condition|cas).*fail|^(22|412)$`),
+		cause: causeMismatch,
+		pattern: regexp.MustCompile(`mismatch|n.t.?(match|equal)|precondition|(compar|condition|cas).*fail|` +
+			`(wrong|bad|stale|err|unexpected).?(value|version|revision)|(version|revision).?conflict|` +
+			`\bexpected.*\b(had|found|was|got|actual)\b|(already|key|node).?exists|^(21|22|412)$`),
 	},
 }
 
@@ -251,14 +257,7 @@ func (r *reader) interpretFailures() {
 		if c.failure == (failure{}) || c.returnPos.line == 0 || hasResult {
 			continue
 		}
-		op := c.word
-		if len(c.ops) == 1 && c.ops[0].Kind == microOps["r"] {
-			op = &word{f: c.f, kind: checker.Get}
-		}
-		if c.kind == checker.CAS && !c.in.isPair() && !c.in.isTriple() {
-			op = &word{f: c.f, kind: checker.Put} // it compares a revision, not a value
-		}
-		means := r.interpretFailure(op, c.failure, i, int(c.returnPos.line))
+		means := r.interpretFailure(r.failedOperation(c), c.failure, i, int(c.returnPos.line))
 		switch {
 		case means == "":
 		case observingKinds[means] == nil:
@@ -276,6 +275,38 @@ func (r *reader) interpretFailures() {
 		}
 	}
 }
+
+// failedOperation returns the operation that determines which observations a failure of c can make.
+func (r *reader) failedOperation(c *call) *word {
+	if len(c.ops) == 1 && c.ops[0].Kind == microOps["r"] {
+		return &word{f: c.f, kind: checker.Get}
+	}
+	op := c.word
+	if c.kind == checker.CAS && !c.in.isPair() && !c.in.isTriple() {
+		op = &word{f: c.f, kind: checker.Put} // it compares a revision, not a value
+	}
+	numbers := c.mergeRevisions()
+	_, onRevision := numbers[fieldAsOf]
+	_, onVersion := numbers[fieldIfVersion]
+	isWrite := op.kind == checker.Put || op.kind == checker.Delete
+	if !isWrite || !(onRevision || onVersion) {
+		return op
+	}
+	swap := &word{f: c.f, kind: checker.CAS}
+	_, declared := r.failureMapping(op)
+	name, declaredForSwap := r.failureMapping(swap)
+	if c.kind != checker.CAS && name != c.f+failedSuffix {
+		return op // the pair is meant for the cas operations
+	}
+	if declared == "" && (c.failure.cause == causeMismatch || declaredForSwap == mismatch) {
+		return swap
+	}
+	return op
+}
+
+// isRefusedWrite reports whether applyMeaning has marked o as a write whose condition on a revision
+// or version did not hold.
+func isRefusedWrite(o *checker.Op) bool { return o.ReadUnknown && !slices.Contains(swapKinds, o.Kind) }
 
 // errorName returns the first scalar of an error, by which -ops can map it, or "" if there is none.
 func errorName(v *value) string {
@@ -303,6 +334,9 @@ func applyMeaning(o *checker.Op, means string) {
 	o.Read = ""
 	o.Swapped = false
 	o.ReadUnknown = means == mismatch
+	if isRefusedWrite(o) {
+		o.Outcome = checker.Failed // File.revisions checks the condition
+	}
 	if means == notFound && !slices.Contains(observerKinds, o.Kind) {
 		o.Kind = checker.Get
 		o.Value = ""

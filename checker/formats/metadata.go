@@ -33,6 +33,8 @@ var (
 	tagPattern = regexp.MustCompile(`^#\pL[\w./-]*$`)
 	// fragmentPattern matches a remnant of a map or of a call such as r(1,2,0,7).
 	fragmentPattern = regexp.MustCompile(`[{}]|"\s*:|(^|\s):\w|\d,-?\d+\)|^\w\(`)
+	// columnsPattern matches a list of column names.
+	columnsPattern = regexp.MustCompile(`^\[(\s*"\pL[\w-]*",?)+\s*\]$`)
 	// prosePattern matches several words, a setting, or a word that ends a test's output.
 	prosePattern = regexp.MustCompile(`(?i)\pL\pL.*[\s=]\S|\s\pL\pL|^(pass|fail|done|end|eof)\W*$`)
 )
@@ -42,6 +44,17 @@ var labelWords = []string{"header", "footer", "meta", "metadata", "comment", "no
 
 // titleFields lists the fields in which a header may have a word such as "set" or "append".
 var titleFields = []string{"name", "workload", "model", "test", "scenario", "checker", "datatype", "mode", "phase"}
+
+// runFields lists the fields that describe a whole run, unless the operations have them too.
+var runFields = []string{"scenario", "workload", "seed", "nodes", "clients", "concurrency", "faults", "schema"}
+
+// operationWordsMax bounds the words of a text before the first map that may be an operation.
+const operationWordsMax = 6
+
+// describesRun reports whether a name, in lower case, introduces a description of the run.
+func describesRun(name string) bool {
+	return slices.Contains(runFields, name) || slices.Contains(labelWords, name)
+}
 
 // namesOperation reports whether v is the name of an operation, taking -ops into account.
 func (r *reader) namesOperation(v *value) bool {
@@ -59,7 +72,9 @@ func (r *reader) namesOperation(v *value) bool {
 func (r *reader) skipText(line string, n int) bool {
 	line = strings.TrimSpace(line)
 	isBinary := func(c rune) bool { return c == utf8.RuneError || (unicode.IsControl(c) && c != '\t') }
-	if dataPattern.MatchString(line) || strings.ContainsFunc(line, isBinary) {
+	precedesMaps := r.rows+r.count == 0 && r.Format != Log && r.Format != Sessions
+	isData := dataPattern.MatchString(line) && !(precedesMaps && columnsPattern.MatchString(line))
+	if isData || strings.ContainsFunc(line, isBinary) {
 		return false
 	}
 	words := strings.FieldsFunc(line, func(c rune) bool { return strings.ContainsRune(" \t,:=\"()[]{}", c) })
@@ -70,7 +85,9 @@ func (r *reader) skipText(line string, n int) bool {
 		return false
 	case strings.HasPrefix(line, ";"), strings.HasPrefix(line, "# "), strings.HasPrefix(line, "//"):
 		// An operation in such a comment was disabled on purpose.
-	case commentPattern.MatchString(line):
+	case precedesMaps && !isFragment && (!hasOperation || len(words) > operationWordsMax):
+		// The remnant of a map would have its closing brace.
+	case commentPattern.MatchString(line), len(words) > 1 && describesRun(strings.ToLower(words[0])):
 		if hasOperation && isFragment {
 			return false
 		}
@@ -94,7 +111,10 @@ const headersMax = 1000
 // skipMetadata reports whether v is a map that is not an operation. The maps before the first
 // operation are kept for reviewHeaders, and the others are counted.
 func (r *reader) skipMetadata(v *value, source string, line int) bool {
-	if v.kind != kindMap || (r.Format == JSONL && v.get("invoke_ns") != nil) || r.hasOperation(v) {
+	if v.kind != kindMap || (r.Format == JSONL && v.get("invoke_ns") != nil) {
+		return false
+	}
+	if !r.declaresMetadata(v) && r.hasOperation(v, false /* nested */) {
 		return false
 	}
 	if r.rows+r.count == 0 {
@@ -111,8 +131,44 @@ func (r *reader) skipMetadata(v *value, source string, line int) bool {
 	return true
 }
 
-// hasOperation reports whether v is or contains an operation, regardless of the rest of the file.
-func (r *reader) hasOperation(v *value) bool {
+// declaresMetadata reports whether the map v has a label or a field that describes the run, and too
+// little of an operation to be one. Such a map may mention a client, a key or an operation's name.
+func (r *reader) declaresMetadata(v *value) bool {
+	var has [fieldCount]bool
+	declared := false
+	hasRequest := false
+	for i := 0; i < len(v.items); i += 2 {
+		name := r.lookupField(&v.items[i])
+		item := &v.items[i+1]
+		has[name.field] = true
+		switch name.field {
+		case fieldValue, fieldRead, fieldExpect, fieldNew, fieldInput, fieldOutput:
+			return false
+		case fieldKind, fieldOutcome:
+			isLabel := slices.Contains(labelWords, item.text) && !r.namesOperation(item)
+			declared = declared || isLabel
+			hasRequest = hasRequest || !isLabel
+		case fieldUnknown:
+			isOwn := !name.used && r.opFields[name.name] == nil
+			declared = declared || (isOwn && describesRun(strings.ToLower(name.name)))
+		}
+		hasClient := has[fieldClient] || has[fieldThread]
+		isRequest := hasRequest && (hasClient || has[fieldCall] || has[fieldKey])
+		if isRequest || (hasClient && has[fieldReturn]) || r.containsOperation(item) {
+			return false
+		}
+	}
+	return declared
+}
+
+// containsOperation reports whether an item of a map or a list is a collection with an operation.
+func (r *reader) containsOperation(item *value) bool {
+	return len(item.items) > 0 && (item.isMicroOps() || r.hasOperation(item, true /* nested */))
+}
+
+// hasOperation reports whether v is or contains an operation, regardless of the rest of the file. In
+// a nested map, times and a value do not suffice, since the faults in a header have them too.
+func (r *reader) hasOperation(v *value, nested bool) bool {
 	var has [fieldCount]bool
 	named := false
 	for i := 0; v.kind == kindMap && i < len(v.items); i += 2 {
@@ -125,6 +181,7 @@ func (r *reader) hasOperation(v *value) bool {
 		hasData := has[fieldKey] || has[fieldValue] || has[fieldInput]
 		named = named || (f == fieldKind && v.items[i].text != "name")
 		isWhole := has[fieldCall] && hasData && (has[fieldKind] || has[fieldInput] || has[fieldReturn])
+		isWhole = isWhole && (!nested || hasClient || has[fieldKey] || has[fieldInput])
 		if isWhole || (hasClient && (has[fieldOutcome] || (named && (hasData || has[fieldCall])))) {
 			return true
 		}
@@ -136,7 +193,7 @@ func (r *reader) hasOperation(v *value) bool {
 				return true
 			}
 		}
-		if len(item.items) > 0 && (item.isMicroOps() || r.hasOperation(item)) {
+		if r.containsOperation(item) {
 			return true
 		}
 	}
@@ -146,6 +203,9 @@ func (r *reader) hasOperation(v *value) bool {
 // resemblesOperations compares a map with the operations that were read. It reports whether the map
 // has their client or value, two of their other essential fields, or no field of its own.
 func (r *reader) resemblesOperations(v *value) bool {
+	if r.declaresMetadata(v) {
+		return false
+	}
 	shared := 0
 	hasData := false
 	hasOwn := false

@@ -87,7 +87,8 @@ func (r *reader) readRevisions() {
 		}
 		r.versioned = !store
 		c.setRevision(store)
-		if c.observation != "" && c.revision.Current() {
+		comparesRevision := c.observation == mismatch && c.kind != checker.CAS
+		if c.observation != "" && c.revision.Current() && !comparesRevision {
 			c.revision = nil // the condition did not hold, and the failure has no revision
 			continue
 		}
@@ -251,6 +252,11 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		if c.revision.Kind != "" {
 			o.Kind = c.revision.Kind
 			o.Swapped = c.revision.Swapped
+		}
+		if o.If != nil && isRefusedWrite(&plain) {
+			*o = revision.Op{Op: plain, If: o.If}
+			o.Kind = checker.Compare
+			o.Outcome = checker.Ok
 		}
 	}
 	return ops, scope
