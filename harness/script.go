@@ -82,7 +82,7 @@ func requestsOf(script *workloads.Script) (all []report.Request) {
 			Text:     l.Result.Request,
 			Response: l.Result.Response,
 			Involved: l.Result.Involved,
-			Final:    l.Phase == workloads.FinalPhase,
+			Final:    l.Phase == workloads.FinalPhase || l.Phase == workloads.QuietPhase,
 		}
 		if l.Kind == workloads.CallGenerated {
 			r.Client = fmt.Sprint("g", l.Client)

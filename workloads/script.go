@@ -2,6 +2,7 @@ package workloads
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"ordeal/checker"
@@ -30,6 +31,9 @@ const (
 	SetupPhase Phase = "setup"
 	// MainPhase lasts from the first fault until the system is healed.
 	MainPhase Phase = ""
+	// QuietPhase holds the generated operations of a healed system. They are made one after another,
+	// without pauses. Line.Client is the index of the store that receives the operation.
+	QuietPhase Phase = "quiet"
 	// FinalPhase checks the healed system. A scripted run generates these calls as usual.
 	FinalPhase Phase = "final"
 )
@@ -47,6 +51,9 @@ type Line struct {
 	// Timeout limits each request; 0 selects the default.
 	Timeout time.Duration `json:"timeout_ns,omitempty"`
 	Call
+	// Random is the state of a simulated client's random numbers, from rand.PCG.MarshalBinary, or nil.
+	// It repeats the choices of the client library, such as a replica or a commit protocol.
+	Random []byte `json:"random,omitempty"`
 	// Latest is the highest revision that any client had seen when the call was made. Here and
 	// below, the offsets of a stream count as its revisions.
 	Latest int64 `json:"latest,omitempty"`
@@ -157,6 +164,17 @@ type Call struct {
 	Seed uint64 `json:"seed,omitempty"`
 }
 
+// Name returns the kind of the call or, if that kind has many forms, the form, such as "compact".
+func (c Call) Name() string {
+	switch {
+	case c.Kind == CallGenerated:
+		return c.Key
+	case c.Kind == callExecute && !c.Request.Txn:
+		return string(c.Request.Then[0].Kind)
+	}
+	return string(c.Kind)
+}
+
 // Validate returns an error if a run with the given number of clients cannot follow the script. It
 // does not verify that the calls are a subset of recorded ones.
 func (s *Script) Validate(clients int) error {
@@ -166,11 +184,13 @@ func (s *Script) Validate(clients int) error {
 	}
 	for i, l := range s.Lines {
 		switch {
-		case l.Kind == CallGenerated:
-		case performers[l.Kind] == nil:
+		case l.Kind == CallGenerated && l.Client >= 0:
+		case l.Kind != CallGenerated && performers[l.Kind] == nil:
 			return fmt.Errorf("script, call %d: unknown kind %q", i+1, l.Kind)
 		case l.Client < 0 || l.Client >= clients:
 			return fmt.Errorf("script, call %d: client %d, want 0 to %d", i+1, l.Client, clients-1)
+		case l.Random != nil && new(rand.PCG).UnmarshalBinary(l.Random) != nil:
+			return fmt.Errorf("script, call %d: invalid random state", i+1)
 		case l.Slot < 0 || l.Slot > feedWatchesCrowded:
 			return fmt.Errorf("script, call %d: slot %d, want 0 to %d", i+1, l.Slot, feedWatchesCrowded)
 		case (l.Kind == callExecute && l.Request == nil) || (l.Kind == callStartWatch && l.Watch == nil):

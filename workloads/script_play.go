@@ -71,6 +71,9 @@ func (p *player) perform(l Line) {
 		return max(1, translated) // 0 would select the current revision
 	})
 	p.timeout = l.Timeout
+	if proc, ok := p.Proc.(rewindable); ok && l.Random != nil {
+		_ = proc.RandSource().UnmarshalBinary(l.Random) // Validate has checked it
+	}
 	index := len(p.Transcript.calls)
 	performers[l.Kind](p, call)
 	if l.Produced == 0 {

@@ -2,6 +2,7 @@ package workloads
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 
@@ -29,12 +30,20 @@ type recordedCall struct {
 	line Line
 	// sent is the time of the invocation.
 	sent world.Time
+	// random is the state for Line.Random, or zero.
+	random rand.PCG
 	// rec is the recorder of the client.
 	rec *checker.Recorder
 	// firstOp is the index in rec of the call's first operation.
 	firstOp int
 	// response, if not nil, describes a response that the operations do not show in full.
 	response func() string
+}
+
+// rewindable is implemented by a world.Proc whose random numbers can be repeated.
+type rewindable interface {
+	// RandSource returns the generator behind Proc.Rand.
+	RandSource() *rand.PCG
 }
 
 // NewTranscript returns an empty transcript. script is nil if the clients generate their calls.
@@ -62,6 +71,9 @@ func (c *Ctx) beginCall(call Call) *recordedCall {
 		sent:    c.Proc.Now(),
 		rec:     c.Rec,
 		firstOp: c.Rec.Len(),
+	}
+	if p, ok := c.Proc.(rewindable); ok {
+		c.current.random = *p.RandSource()
 	}
 	t.calls = append(t.calls, c.current)
 	return c.current
@@ -141,6 +153,9 @@ func (t *Transcript) Lines(origin, now world.Time, evidence []checker.Op) []Line
 		ops := r.ops()
 		l := r.line
 		l.At = r.sent.Sub(origin)
+		if r.random != (rand.PCG{}) {
+			l.Random, _ = r.random.MarshalBinary() // cannot fail
+		}
 		if l.Result.Open {
 			l.Result.Took = now.Sub(r.sent)
 		}

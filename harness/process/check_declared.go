@@ -97,7 +97,7 @@ func (d *declaredCheck) checkOperations() error {
 				continue
 			}
 			o := byName[op.Name]
-			switch err := d.sys.operations.perform(m, op); {
+			switch err := d.sys.operations.perform(workloads.Line{Phase: workloads.FinalPhase}, m, op); {
 			case err == nil:
 				o.succeeded = true
 			case errors.Is(err, workloads.ErrNoEffect):

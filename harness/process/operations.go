@@ -112,6 +112,8 @@ type operations struct {
 	rand *rand.Rand
 	// generator is nil if the run has no operations.
 	generator Generator
+	// script is nil unless the run follows one.
+	script *workloads.Script
 	// callers runs the callers during the faults.
 	callers repeater
 	// held is the ID of the store whose callers are suspended, or 0.
@@ -142,6 +144,7 @@ func (o *operations) newRand() *rand.Rand {
 // StartOperations implements harness.Operated.
 func (s *System) StartOperations(script *workloads.Script) {
 	o := s.operations
+	o.script = script
 	if a, ok := As[Generated](s.cfg.Adapter); ok {
 		o.generator = a.NewGenerator(s.Stores(), o.newRand())
 	}
@@ -236,9 +239,8 @@ func (o *operations) next(turn Turn) (op Operation, err error) {
 	return op, err
 }
 
-// perform performs an operation of a check once.
-func (o *operations) perform(m *machine, op Operation) error {
-	line := workloads.Line{Phase: workloads.FinalPhase}
+// perform performs an operation of a check once. line is its origin, for the script.
+func (o *operations) perform(line workloads.Line, m *machine, op Operation) error {
 	return o.performIn(performed{line: line, began: o.sys.findings.now()}, m, op)
 }
 

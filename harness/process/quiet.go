@@ -3,11 +3,13 @@ package process
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -212,14 +214,17 @@ func (q *quietChecks) checkNewMember() error {
 // checkOperations performs operations one at a time, and compares the views after each.
 func (q *quietChecks) checkOperations() error {
 	before, err := q.stableViews("the faults")
-	for i := 0; i < quietOperations && err == nil; i++ {
-		m := q.randomStore()
-		op, nextErr := q.next(Turn{Node: m.Node, Rand: q.rand, Quiet: true})
+	for _, turn := range q.turns(quietOperations) {
+		if err != nil {
+			return err
+		}
+		m := q.storeOf(turn)
+		op, nextErr := q.generate(turn)
 		if nextErr != nil {
 			continue
 		}
 		event := fmt.Sprintf("%v on %s", op, m.Name)
-		err = q.attempt(m, op, "all nodes were healthy")
+		err = q.attempt(turn, op, "all nodes were healthy")
 		if errors.Is(err, workloads.ErrNoEffect) {
 			event += fmt.Sprintf(", which was rejected with %q", err)
 			err = q.expectUnchanged(rejectionProperty, event, func(after viewSet) string {
@@ -243,16 +248,15 @@ func (q *quietChecks) checkDegraded() error {
 		return err
 	}
 	time.Sleep(electionMax(q.sys.cfg.Adapter))
-	for range degradedOperations {
-		m := q.randomStore()
-		if m == down {
+	for _, turn := range q.turns(degradedOperations) {
+		if q.storeOf(turn) == down {
 			continue
 		}
-		op, err := q.next(Turn{Node: m.Node, Rand: q.rand, Quiet: true})
+		op, err := q.generate(turn)
 		if err != nil {
 			continue
 		}
-		err = q.attempt(m, op, "only "+down.Name+" was down")
+		err = q.attempt(turn, op, "only "+down.Name+" was down")
 		if errors.Is(err, errUnknownOutcome) {
 			break // the generator cannot tell anymore which operations are valid
 		}
@@ -275,9 +279,36 @@ func (q *quietChecks) checkDegraded() error {
 	return err
 }
 
+// turns returns the quiet turns of the script or, without a script, n random ones.
+func (q *quietChecks) turns(n int) (all []workloads.Line) {
+	if q.script != nil {
+		return xslices.Filter(q.script.Lines, func(l workloads.Line) bool { return l.Phase == workloads.QuietPhase })
+	}
+	for range n {
+		all = append(all, workloads.Line{
+			Phase:  workloads.QuietPhase,
+			Client: q.rand.IntN(q.sys.cfg.Nodes),
+			Call:   workloads.Call{Seed: q.rand.Uint64()},
+		})
+	}
+	return all
+}
+
+// storeOf returns the store that receives the operation of a turn.
+func (q *quietChecks) storeOf(turn workloads.Line) *machine {
+	return q.sys.stores()[turn.Client%q.sys.cfg.Nodes]
+}
+
+// generate returns the operation of a turn.
+func (q *quietChecks) generate(turn workloads.Line) (Operation, error) {
+	r := rand.New(rand.NewPCG(turn.Seed, operationsStream))
+	return q.next(Turn{Node: q.storeOf(turn).Node, Rand: r, Quiet: true})
+}
+
 // attempt performs an operation, and repeats it until it succeeds if it is valid. It returns nil, a
 // rejection, a *Violation or errUnknownOutcome. health describes the cluster.
-func (q *quietChecks) attempt(m *machine, op Operation, health string) error {
+func (q *quietChecks) attempt(turn workloads.Line, op Operation, health string) error {
+	m := q.storeOf(turn)
 	// A slow operation must not fail because Ordeal has canceled it.
 	op.Timeout = max(op.Timeout, commandTimeout, electionMax(q.sys.cfg.Adapter))
 	deadline := time.Now().Add(q.validLimit())
@@ -286,7 +317,8 @@ func (q *quietChecks) attempt(m *machine, op Operation, health string) error {
 	}
 	uncertain := false // set once any attempt may have taken effect, or may yet do so
 	for {
-		err := q.perform(m, op)
+		err := q.perform(turn, m, op)
+		turn.Phase = workloads.FinalPhase // a script must not list the retries as turns
 		rejected := errors.Is(err, workloads.ErrNoEffect)
 		_, violated := errors.AsType[*Violation](err) // perform has recorded it
 		definite := err == nil || rejected

@@ -19,8 +19,10 @@ type proc struct {
 	name string
 	// rng depends only on the seed, the node, the name and the number of earlier procs with that
 	// name.
-	rng  *rand.Rand
-	body func(world.Proc)
+	rng *rand.Rand
+	// source is the generator behind rng.
+	source *rand.PCG
+	body   func(world.Proc)
 
 	next  func() (struct{}, bool) // runs the proc until it parks; nil before it starts
 	stop  func()                  // terminates the parked proc
@@ -69,8 +71,9 @@ func (w *World) Go(id world.NodeID, name string, f func(world.Proc)) {
 		name:      name,
 		body:      f,
 		timeoutAt: never,
-		rng:       newStream(w.cfg.Seed, "proc "+name, uint64(id), ordinal),
+		source:    newSource(w.cfg.Seed, "proc "+name, uint64(id), ordinal),
 	}
+	p.rng = rand.New(p.source)
 	w.procs = append(w.procs, p)
 	w.queue.push(w.now, &event{kind: KindStart, to: home, actor: procActor, ref: p.id})
 }
@@ -130,6 +133,9 @@ func (p *proc) Now() world.Time { return p.w.now }
 
 // Rand implements world.Proc.
 func (p *proc) Rand() *rand.Rand { return p.rng }
+
+// RandSource returns the generator behind Rand, so that a script can save and restore its state.
+func (p *proc) RandSource() *rand.PCG { return p.source }
 
 // Sleep implements world.Proc.
 func (p *proc) Sleep(d time.Duration) {

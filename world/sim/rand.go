@@ -25,8 +25,13 @@ func deriveSeed(seed uint64, purpose string, ids ...uint64) uint64 {
 
 // newStream returns an independent random source for one purpose.
 func newStream(seed uint64, purpose string, ids ...uint64) *rand.Rand {
+	return rand.New(newSource(seed, purpose, ids...))
+}
+
+// newSource returns the generator behind newStream.
+func newSource(seed uint64, purpose string, ids ...uint64) *rand.PCG {
 	s := deriveSeed(seed, purpose, ids...)
-	return rand.New(rand.NewPCG(s, deriveSeed(s, purpose)))
+	return rand.NewPCG(s, deriveSeed(s, purpose))
 }
 
 // withProbability returns true with probability p. It consumes no randomness if p is 0.
