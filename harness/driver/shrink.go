@@ -6,20 +6,26 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
 // wallTries is how often a smaller run is attempted in real time. One failure is enough to accept
 // it.
 const wallTries = 3
 
+// retryFactor multiplies a budget that was too short, for the suggested next one.
+const retryFactor = 4
+
 // Shrink searches for the smallest run that fails in the same way as s, which Run must have
-// returned. A smaller run has fewer faults and clients, a shorter duration, and simpler options.
+// returned. A smaller run has fewer faults and calls, a shorter duration, and simpler options.
 // The search takes at most the budget plus a few runs. Shrink returns the summary of the smaller
 // run, whose files are in the subdirectory ShrunkDir of the original run, or s if it finds no
 // smaller run.
@@ -69,11 +75,52 @@ func (d *Driver) shrinkWith(
 	}
 	small, err := d.confirm(ctx, budgetCtx, c, search.summary)
 	if err == nil && s.RunDir != "" {
-		err = harness.UpdateReport(s.RunDir, func(page *report.Data) {
-			page.Shrunk = &report.Link{Address: harness.ShrunkDir + "/" + harness.ReportFile, Text: sizeOf(small)}
-		})
+		err = search.updateReports(s, small)
 	}
 	return small, err
+}
+
+// updateReports describes the search in the reports and issues of the original and the shrunk run.
+func (s *shrinker) updateReports(original, small *harness.Summary) error {
+	search := report.Shrinking{Attempts: s.runs, TimedOut: s.timedOut}
+	// The issue of the original run is built from the data of the shrunk one.
+	err := harness.UpdateReport(filepath.Join(original.RunDir, harness.ShrunkDir), func(page *report.Data) {
+		page.Shrinking = &search
+	})
+	if err != nil {
+		return err
+	}
+	return harness.UpdateReport(original.RunDir, func(page *report.Data) {
+		search.RemovedFaults = removedFaults(page.Faults, small.Faults, failureTime(original))
+		page.Shrinking = &search
+		page.Shrunk = &report.Link{Address: harness.ShrunkDir + "/" + harness.ReportFile, Text: sizeOf(small)}
+	})
+}
+
+// failureTime returns the time of a failure in seconds on the run's clock. If that is unknown, it
+// returns the end of the run.
+func failureTime(s *harness.Summary) float64 {
+	if s.FailedS == 0 || s.Script == nil {
+		return s.VirtualS
+	}
+	return s.Script.Origin.Seconds() + s.FailedS
+}
+
+// removedFaults returns the indexes of the original faults that were not kept. Shrinking moves faults
+// in time, so among equal faults, the last ones before the failure count as kept.
+func removedFaults(original, kept []harness.Fault, failedS float64) (removed []int) {
+	left := map[string]int{}
+	for _, f := range kept {
+		left[f.Fault]++
+	}
+	for i, f := range slices.Backward(original) {
+		if f.AtS <= failedS && left[f.Fault] > 0 {
+			left[f.Fault]--
+		} else {
+			removed = append(removed, i)
+		}
+	}
+	return removed
 }
 
 // hasTimeFor reports whether a run may start. A run in real time cannot be canceled, so it must be
@@ -139,12 +186,37 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) {
 		}
 		Failures{{Summary: small, Count: 1}}.Print(d.Stdout)
 	}
+	if err == nil && search.timedOut && ctx.Err() == nil {
+		fmt.Fprintf(d.Stdout, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
+			plural(search.runs, "attempt"), retryFactor*d.ShrinkBudget)
+	}
 }
 
 // sizeOf describes the size of a run, such as "40 operations of 1 client and 2 faults in 300ms".
 func sizeOf(s *harness.Summary) string {
-	return fmt.Sprintf("%s of %s and %s in %v", plural(s.Ops.All(), "operation"), plural(s.Config.Clients, "client"),
-		plural(len(s.Faults), "fault"), s.Config.Duration.Round(time.Millisecond))
+	return fmt.Sprintf("%s of %s and %s in %v", plural(operationsOf(s), "operation"),
+		plural(clientsOf(s.Config), "client"), plural(len(s.Faults), "fault"), s.Config.Duration.Round(time.Millisecond))
+}
+
+// operationsOf returns the number of operations of a failed run, including the generated ones.
+func operationsOf(s *harness.Summary) int {
+	if s.Script == nil {
+		return s.Ops.All()
+	}
+	isGenerated := func(l workloads.Line) bool { return l.Kind == workloads.CallGenerated }
+	return s.Ops.All() + len(xslices.Filter(s.Script.Lines, isGenerated))
+}
+
+// clientsOf returns the number of clients that make calls.
+func clientsOf(c harness.Config) int {
+	if c.Script == nil {
+		return c.Clients
+	}
+	active := map[string]bool{}
+	for _, l := range c.Script.Lines {
+		active[fmt.Sprint(l.Workload, l.Client)] = true
+	}
+	return len(active)
 }
 
 // plural returns a count with its noun, such as "1 run" or "2 runs".

@@ -6,6 +6,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
 // Each pass proposes smaller variants of the best run, and never performs them. Where a pass takes
@@ -65,6 +66,9 @@ func (s *shrinker) simplifyingPasses(secondSeed uint64) (all []pass) {
 		return []candidate{s.with(func(c *candidate) { c.SecondSeed = secondSeed })}
 	}
 	all = append(all, pass{parts: fixedParts(1), smaller: restoreSeed, seeds: 1})
+	all = append(all, pass{parts: fixedParts(1), smaller: s.truncatedAtFailure, seeds: 1})
+	all = append(all, pass{parts: fixedParts(1), smaller: s.withoutIdleClients, seeds: 1})
+	all = append(all, pass{parts: fixedParts(1), smaller: s.withoutLateFaults, seeds: 1})
 	for _, p := range s.driver.Passes {
 		smaller := func(n int) (all []candidate) {
 			for _, config := range p.Smaller(s.best.Config, n) {
@@ -98,6 +102,10 @@ func (s *shrinker) with(change func(*candidate)) candidate {
 // withoutFaults returns very short runs without faults, in the original system and in the smallest
 // systems. Clients usually perform the fewest operations in the original one.
 func (s *shrinker) withoutFaults() []candidate {
+	isMinimal := s.runs > 0 && len(s.best.faults) == 0 && s.best.Duration <= noFaultsDuration
+	if isMinimal || s.best.Script != nil {
+		return nil
+	}
 	c := s.with(func(c *candidate) {
 		c.faults = nil
 		c.Duration = min(c.Duration, noFaultsDuration)
@@ -142,7 +150,21 @@ func (s *shrinker) truncatedAtFailure(int) []candidate {
 	}
 	c := s.window(0, min(d, s.best.Duration))
 	c.Unhealed = true
+	if c.Script != nil {
+		isLate := func(l workloads.Line) bool { return l.At > c.Duration }
+		c = c.withLines(slices.DeleteFunc(slices.Clone(c.Script.Lines), isLate))
+	}
 	return []candidate{c}
+}
+
+// withoutLateFaults removes the faults that the seed adds after the workload. It returns nil if there
+// are none.
+func (s *shrinker) withoutLateFaults(int) []candidate {
+	const none = "none"
+	if len(s.summary.Faults) <= len(s.best.faults) || s.best.Nemesis == none {
+		return nil
+	}
+	return []candidate{s.with(func(c *candidate) { c.Nemesis = none })}
 }
 
 // withoutIneffective removes the faults that had no effect. It returns nil if there are none.

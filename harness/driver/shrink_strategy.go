@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"math"
 	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
 const (
@@ -17,22 +20,27 @@ const (
 	DurationMin = 20 * time.Millisecond
 	// noFaultsDuration is the duration of a run without faults.
 	noFaultsDuration = 100 * time.Millisecond
+	// serialAttempts is the number of candidates that tryEach runs one at a time.
+	serialAttempts = 2
 )
 
 // A shrinker minimizes a failing run of any system. It tries smaller runs and keeps each one that
 // fails in the same way as the original. A smaller run has a shorter fault phase, fewer or shorter
-// faults, fewer clients, or less of a system-specific setting (see [ShrinkPass]).
+// faults, fewer or simpler calls, or less of a system-specific setting (see [ShrinkPass]).
 //
 // A smaller run behaves differently, so it may miss a timing-dependent failure. Each candidate is
 // therefore also tried with other second seeds, which leave its faults unchanged. The result has
 // been observed to fail, and a simulated run fails again on every replay.
 //
-// The search first tries a run without faults, since the final checks alone may trigger the
-// failure. It then truncates the run at the failure, which avoids healing. Next, it builds short
-// runs from parts of the original, shortest first, because each attempt on a long run is expensive
-// and rarely fails in the same way once a fault is removed. Finally, it applies delta debugging
-// (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002) to each
-// dimension in turn, until a round gains little or time runs out.
+// The search first tries a run without faults, and truncates the run at the failure, which avoids
+// healing. It then repeats subsets of the recorded calls and faults, as a script. Most failures need
+// only a few, and such runs are cheap.
+//
+// A failure that depends on timing rarely survives that. The search then lets the clients generate
+// their calls again, in short runs that it builds from the original faults, and applies delta
+// debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002) to each
+// dimension in turn. The result is short enough for many attempts with scripts. Runs in real time
+// always generate their calls.
 type shrinker struct {
 	// driver performs the runs.
 	driver *Driver
@@ -46,6 +54,8 @@ type shrinker struct {
 	runs int
 	// round counts the reduction rounds. Each uses different second seeds.
 	round int
+	// timedOut is set if the search was cut short by its deadline.
+	timedOut bool
 	// err is the first error of a run. No runs follow it.
 	err error
 }
@@ -57,6 +67,8 @@ type candidate struct {
 	faults nemesis.Schedule
 	// allowMoreOps is set for short runs, which may have more operations than the best run.
 	allowMoreOps bool
+	// parts holds the calls and faults with their estimates, for removeParts.
+	parts []part
 	// position tells exhaust where to continue if the candidate is adopted.
 	position position
 }
@@ -64,17 +76,55 @@ type candidate struct {
 // shrink improves s.best until no further reduction is possible or ctx ends.
 func (s *shrinker) shrink(ctx context.Context) {
 	secondSeed := s.best.SecondSeed
-	// The largest reductions come first: a minimal run without faults, or truncation at the
-	// failure.
-	failsWithoutFaults := s.tryCandidates(ctx, s.withoutFaults(), manySeeds)
-	if !failsWithoutFaults {
-		s.tryCandidates(ctx, s.truncatedAtFailure(0), 1)
-		s.halve(ctx)
+	s.tryCandidates(ctx, s.withoutFaults(), 1)
+	s.tryCandidates(ctx, s.truncatedAtFailure(0), 1)
+	generated := s.best
+	generatedSummary := s.summary
+	s.reduceScript(ctx)
+	if !s.isReadable() && generated.Script == nil {
+		s.restartFrom(ctx, generated, generatedSummary)
 	}
-	s.reduce(ctx)
+
 	s.round = 0 // simplification keeps the second seed
+	if simplified := s.simplifyCalls(ctx); simplified {
+		s.reduceScript(ctx) // simpler calls depend on fewer others
+	}
 	s.exhaust(ctx, s.simplifyingPasses(secondSeed)...)
+	s.timedOut = s.timedOut || ctx.Err() != nil
 	s.removeUnusedFaults(ctx)
+}
+
+// restartFrom reduces a run with generated calls, and then its script. It keeps the current best run
+// if that remains the smaller one.
+func (s *shrinker) restartFrom(ctx context.Context, generated candidate, summary *harness.Summary) {
+	scripted := s.best
+	scriptedSummary := s.summary
+	s.best = generated
+	s.summary = summary
+
+	if !s.best.Wall {
+		otherSeeds := s.withoutFaults()
+		for i := range otherSeeds {
+			otherSeeds[i].SecondSeed++
+		}
+		s.tryCandidates(ctx, otherSeeds, defaultSeeds)
+	}
+	s.halve(ctx)
+	if s.canScript() {
+		s.searchShortRuns(ctx)
+		s.exhaust(ctx, s.passes()...)
+	} else {
+		s.reduce(ctx)
+	}
+	if s.summary != summary {
+		s.reduceScript(ctx)
+	}
+
+	size := func(sum *harness.Summary) int { return operationsOf(sum) + len(sum.Faults) }
+	if scripted.Script != nil && size(scriptedSummary) < size(s.summary) {
+		s.best = scripted
+		s.summary = scriptedSummary
+	}
 }
 
 // failedAfter returns the time from the start of the fault phase to the failure of the best run, or
@@ -182,24 +232,52 @@ func (p pass) candidatesFrom(from position) (all []candidate) {
 // tryCandidates tries each candidate with the given number of second seeds. It adopts the first
 // that fails in the same way, and reports whether there is one.
 func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int) (found bool) {
-	if len(all) == 0 || s.err != nil {
-		return false
-	}
 	if s.best.Wall {
 		seeds = wallTries
 	}
-	// tried lists the candidates in the order of configs, with the second seeds that they were
-	// given.
-	var tried []candidate
-	configs := func(yield func(harness.Config) bool) {
+	return s.tryEach(ctx, func(yield func(candidate) bool) {
 		// Try all candidates with one second seed before moving on to the next.
 		for i := range seeds * len(all) {
 			c := all[i%len(all)]
+			c.SecondSeed += uint64(s.round*seeds + i/len(all))
+			if !yield(c) {
+				return
+			}
+		}
+	})
+}
+
+// tryEach adopts the first candidate that fails in the same way, and reports whether there is one.
+// The first candidates often do, which would waste a concurrent run, so they run one at a time.
+func (s *shrinker) tryEach(ctx context.Context, all iter.Seq[candidate]) (found bool) {
+	next, stop := iter.Pull(all)
+	defer stop()
+	for range serialAttempts {
+		if s.tryConcurrently(ctx, next, 1) {
+			return true
+		}
+	}
+	return s.tryConcurrently(ctx, next, math.MaxInt)
+}
+
+// tryConcurrently implements tryEach for at most the next n candidates.
+func (s *shrinker) tryConcurrently(ctx context.Context, next func() (candidate, bool), n int) (found bool) {
+	if s.err != nil {
+		return false
+	}
+	// tried lists the candidates in the order of configs.
+	var tried []candidate
+	configs := func(yield func(harness.Config) bool) {
+		for range n {
+			c, more := next()
+			if !more {
+				return
+			}
 			if !s.hasTimeFor(ctx, c.Config) {
+				s.timedOut = true
 				continue
 			}
 			c.Config = c.WithSchedule(c.faults.String())
-			c.SecondSeed += uint64(s.round*seeds + i/len(all))
 			tried = append(tried, c)
 			if !yield(c.Config) {
 				return
@@ -208,7 +286,7 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 	}
 
 	s.err = s.driver.Each(ctx, configs, func(i int, sum *harness.Summary) bool {
-		found = failsAlike(sum, s.summary) && (all[0].allowMoreOps || s.isSmaller(sum))
+		found = failsAlike(sum, s.summary) && (tried[i].allowMoreOps || s.isSmaller(sum))
 		if found {
 			s.best = tried[i]
 			s.summary = sum
@@ -223,15 +301,20 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 // failsAlike reports whether run a has failed in the same way as the failed run b. An unknown
 // failure must not shrink to a known one.
 func failsAlike(a, b *harness.Summary) bool {
-	kind := func(s *harness.Summary) string {
-		if slices.Contains(s.Also, harness.KindNoRecovery) {
-			// Which liveness check detects a stuck system first varies between runs of the same
-			// bug.
-			return harness.KindNoRecovery
-		}
-		return s.Kind
+	if a.Verdict != checker.FAIL || a.Known != b.Known {
+		return false
 	}
-	return a.Verdict == checker.FAIL && kind(a) == kind(b) && a.Known == b.Known
+	// Which liveness check detects a stuck system first varies between runs of the same bug.
+	return (isStuck(a) && isStuck(b)) || (a.Kind == b.Kind && a.Anomaly == b.Anomaly)
+}
+
+// isStuck reports whether the system has failed to recover, while its history is correct.
+func isStuck(s *harness.Summary) bool {
+	isEvidence := func(l workloads.Line) bool { return l.Result.Involved }
+	if s.Script != nil && slices.ContainsFunc(s.Script.Lines, isEvidence) {
+		return false
+	}
+	return s.Kind == harness.KindNoRecovery || slices.Contains(s.Also, harness.KindNoRecovery)
 }
 
 // isSmaller reports whether a run has fewer faults than the best one, or at most 10% more

@@ -37,7 +37,11 @@ func TestShrink(t *testing.T) {
 			require.Equal(t, checker.FAIL, found.Verdict)
 			require.Equal(t, large.Nemesis == "kill", len(found.Faults) > 0, "only the data loss requires a fault")
 			require.LessOrEqual(t, len(found.Faults), 3)
-			require.Less(t, found.Ops.All(), 100)
+			require.Less(t, found.Ops.All(), 10)
+			require.Equal(t, r.Anomaly, found.Anomaly)
+			issue, err := os.ReadFile(filepath.Join(large.Out, harness.IssueFile))
+			require.NoError(t, err)
+			require.Contains(t, string(issue), "Shrinking removed all that it could")
 			for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.ScheduleFile} {
 				require.FileExists(t, filepath.Join(large.Out, harness.ShrunkDir, f))
 			}
@@ -98,7 +102,7 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	out := t.TempDir()
 	text := run("-out="+out, "-seeds=2", "-duration=3s", "-shrink=1m")
 	t.Log(text)
-	require.Regexp(t, `shrunk to \d\d operations of 1 client and 1 fault in \d+ms, `+
+	require.Regexp(t, `shrunk to \d operations of [12] clients? and 1 fault in \d+ms, `+
 		`from \d+ operations of 5 clients and \d+ faults in 3s`, text)
 	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
 	small, err := os.ReadFile(filepath.Join(out, "register-1", harness.ShrunkDir, harness.SummaryFile))
@@ -150,4 +154,12 @@ func TestTestShrinksFirstFailure(t *testing.T) {
 	}))
 
 	require.Contains(t, run("^TestLosesData$", "-clients=many"), `-clients=many: want an integer`)
+}
+
+func TestShrinkReportsTimeout(t *testing.T) {
+	t.Parallel()
+	code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"},
+		"-out="+t.TempDir(), "-seeds=1", "-duration=3s", "-shrink=1ns")
+	require.Equal(t, driver.ExitFail, code, text)
+	require.Regexp(t, `shrinking ran out of time after \d+ attempt`, text)
 }
