@@ -448,7 +448,7 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 	require.NoError(t, err)
 	browsertest.Await(t, ctx, `document.querySelector('#lines li') !== null`)
 	browsertest.OnScreens(t, ctx, "report-invariant", func(browsertest.Screen) {
-		require.Equal(t, "two leaders in one term", text(".first .check"))
+		require.Equal(t, "FAIL Two leaders in one term", text("h1"))
 		require.Equal(t, "7", browsertest.Eval[string](t, ctx, "document.querySelector('#region').value"))
 		require.Equal(t, "elected", text("#lines span"))
 	})

@@ -35,8 +35,8 @@ function logsSection(view) {
     list.replaceChildren(...shown.slice(first, first + LINES).map((i) => {
       const line = document.createElement('li');
       const [level, message, fields] = entries[i];
-      const body = part('span', message + ' ');
-      body.append(part('small', fields));
+      const body = part('span', message);
+      if (fields) body.append(' ', part('small', fields));
       line.dataset.level = level;
       const about = logs.region[i] >= 0 ? `region ${regions[logs.region[i]]}` : level;
       line.append(part('time', seconds(logs.at[i], 1)), part('b', logs.nodes[logs.node[i]]), part('i', about), body);
