@@ -97,9 +97,21 @@ func runPowerLossCase(t *testing.T, program string, seed uint64, c *disktest.Cas
 		}
 	}
 	require.True(t, n.Up(), n.ExitStatus())
-	n.CutPower()
+	before, err := disktest.Describe(n.Dir())
+	require.NoError(t, err)
+	lost := n.CutPower()
 	left, err := disktest.Describe(n.Dir())
 	require.NoError(t, err)
+	files := n.TakeLostFiles()
+	if lost == 0 {
+		require.Empty(t, files)
+	}
+	for _, entry := range strings.Fields(before) {
+		if name, _, isFile := strings.Cut(entry, "="); isFile && !slices.Contains(strings.Fields(left), entry) {
+			covers := func(path string) bool { return strings.HasPrefix(name+"/", path+"/") }
+			require.True(t, slices.ContainsFunc(files, covers), "%s has changed, but is not among %q", name, files)
+		}
+	}
 	return left
 }
 

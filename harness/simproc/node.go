@@ -357,7 +357,8 @@ func (n *Node) CutPower() (lost int) {
 }
 
 // TakeLostFiles returns the sorted paths whose contents or names were reverted by the latest power
-// loss, including that of a trap, and forgets them. Those in Dir are relative to it.
+// loss, including that of a trap, and forgets them. Those in the working directory or in Dir are
+// relative to it.
 func (n *Node) TakeLostFiles() (files []string) {
 	for path := range strings.SplitSeq(n.lostPaths, "\x00") {
 		if path != "" {

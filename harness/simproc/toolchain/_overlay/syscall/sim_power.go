@@ -2,28 +2,54 @@ package syscall
 
 import "unsafe"
 
-// simCrash simulates a power loss, reports the number of lost writes and exits. It reverts the real
-// files in place, so the node's next process finds what a disk would have kept. Contents are
-// reverted before names, because a removed file is restored from its content.
+// simCrash simulates a power loss, reports the number of lost writes and their paths, and exits. It
+// reverts the real files in place, so the node's next process finds what a disk would have kept.
+// Contents are reverted before names, because a removed file is restored from its content.
 func simCrash() {
 	simHold(true)
 	if path := simUnknownFile(); path != "" {
 		simFatal("a power loss while C code writes " + path + " (try building with CGO_ENABLED=0)")
 	}
+	var paths []byte
 	lost, journal := simLoseNames()
 	for _, f := range simWritten {
 		f.drop(max(f.writtenBack(), f.journaled(journal)))
-		lost += f.crash()
+		if reverted := f.crash(); reverted > 0 {
+			lost += reverted
+			paths = simAppendPath(paths, f.currentPath())
+		}
 	}
 	for i := len(simNames) - 1; i >= 0; i-- {
 		simNames[i].undo()
+		paths = simAppendPath(paths, simNames[i].path)
+		paths = simAppendPath(paths, simNames[i].new)
 	}
 
 	var data [8]byte
 	simPut64(data[:], uint64(lost))
-	simSend(simLost, 0, 0, simAddress{ip: SimIP}, 0, data[:])
+	simSend(simLost, 0, 0, simAddress{ip: SimIP}, 0, append(data[:], paths...))
 	simReport(simNext())
 	Exit(simExitKilled)
+}
+
+// simAppendPath appends a path and a NUL to a list, unless the path is empty. A path in the working
+// directory becomes relative, so that the trace hash does not depend on where that directory is.
+func simAppendPath(list []byte, path string) []byte {
+	if path == "" {
+		return list
+	}
+	if dir := simPathOf(simCurrentDir) + "/"; len(path) > len(dir) && path[:len(dir)] == dir {
+		path = path[len(dir):]
+	}
+	return append(append(list, path...), 0)
+}
+
+// currentPath returns the path of the file after any renames, or "" if it has been removed.
+func (f *simFile) currentPath() string {
+	if path := simPathOf(f.fd); simExists(path) {
+		return path
+	}
+	return ""
 }
 
 const (
