@@ -193,11 +193,32 @@ func (s *Script) Validate(clients int) error {
 			return fmt.Errorf("script, call %d: invalid random state", i+1)
 		case l.Slot < 0 || l.Slot > feedWatchesCrowded:
 			return fmt.Errorf("script, call %d: slot %d, want 0 to %d", i+1, l.Slot, feedWatchesCrowded)
-		case (l.Kind == callExecute && l.Request == nil) || (l.Kind == callStartWatch && l.Watch == nil):
+		case l.Phase != SetupPhase && l.Phase != MainPhase && l.Phase != FinalPhase:
+			return fmt.Errorf("script, call %d: unknown phase %q", i+1, l.Phase)
+		case !l.hasArguments():
 			return fmt.Errorf("script, call %d: missing arguments of %q", i+1, l.Kind)
 		}
 	}
 	return nil
+}
+
+// hasArguments reports whether the call has the arguments without which it cannot be made.
+func (c Call) hasArguments() bool {
+	switch c.Kind {
+	case callExecute:
+		return c.Request != nil && (c.Request.Txn || len(c.Request.Then) == 1)
+	case callStartWatch:
+		return c.Watch != nil
+	case callTransact:
+		return c.Count >= 0 && c.Count <= len(c.Keys)
+	case callDeleteRange:
+		return len(c.Keys) > 0
+	case callCommit:
+		return len(c.Writes) > 0
+	case callCompareAndDelete:
+		return c.Expect != nil
+	}
+	return true
 }
 
 // LinesOf returns the lines of one client in one phase.
