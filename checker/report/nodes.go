@@ -65,6 +65,14 @@ func (d Data) withNodeNames() Data {
 	return d
 }
 
+// NameNodes returns a checker's message with the names that a report gives to the nodes.
+func NameNodes(message string, nodes []Node) string {
+	if len(nodes) == 0 {
+		return message
+	}
+	return (&Data{Nodes: nodes}).rename(storeInMessage, message)
+}
+
 // renameInViolation returns v with the names of nodes in place of their IDs.
 func (d *Data) renameInViolation(v checker.Violation) checker.Violation {
 	v.Headline = d.rename(storeInMessage, v.Headline)
