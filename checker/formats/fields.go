@@ -191,6 +191,8 @@ type fieldName struct {
 	unit int64
 	// name is the name in the file, without a leading colon.
 	name string
+	// declared is set if -fields gives the meaning.
+	declared bool
 	// used is set once an operation has had the field.
 	used bool
 }
@@ -252,6 +254,7 @@ func (r *reader) lookupField(key *value) *fieldName {
 	name := strings.Clone(strings.TrimPrefix(key.text, ":"))
 	found := fieldOf(name)
 	found.name = name
+	found.declared = r.declared[name] != fieldUnknown
 	found.field = cmp.Or(r.declared[name], found.field)
 	r.fieldCache[strings.Clone(key.text)] = &found
 	return &found

@@ -117,7 +117,10 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 	hasReadField := w.values[fieldRead] != nil && valueIsResult
 	hasNewField := w.kind == checker.CAS && w.values[fieldNew] != nil
 	if hasReadField || hasNewField {
-		w.dropZero(fieldValue)
+		// Outside a request, a zero may itself be the result, and the other field something else.
+		if hasNewField || in != nil || w.isDeclared(fieldRead) {
+			w.dropZero(fieldValue)
+		}
 		w.markUnknown(fieldValue)
 	}
 
@@ -237,8 +240,11 @@ func (r *reader) addFields(w *row, fields *value) {
 	}
 }
 
+// isDeclared reports whether -fields has given the meaning f to a field of the row.
+func (w *row) isDeclared(f field) bool { return w.fieldNames[f] != nil && w.fieldNames[f].declared }
+
 // set stores a field in the row. If the row already has a different value with the same meaning,
-// set records the new value as an unknown field.
+// set records the new value as an unknown field. A zero yields to a field that -fields declares.
 func (w *row) set(f field, name *fieldName, v *value) {
 	switch {
 	case f <= fieldExpiry:
@@ -252,7 +258,13 @@ func (w *row) set(f field, name *fieldName, v *value) {
 			w.values[f] = v
 			w.fieldNames[f] = name
 		}
-	case !w.values[f].equal(v):
+	case w.values[f].equal(v):
+	case name.declared && !w.isDeclared(f) && w.values[f].isZero():
+		w.dropZero(f)
+		w.set(f, name, v)
+	case !name.declared && w.isDeclared(f) && v.isZero():
+		w.padding = append(w.padding, extraField{name: name.name, meaning: f, value: v})
+	default:
 		w.extra = append(w.extra, extraField{name: name.name, meaning: fieldUnknown, value: v})
 	}
 }

@@ -208,6 +208,12 @@ func (c *call) returnsVersionZero() bool {
 	return has && n == 0 && c.outcome == checker.Ok
 }
 
+// hasNonzeroCondition reports whether c requests a revision or a version other than 0.
+func (c *call) hasNonzeroCondition() bool {
+	numbers := c.mergeRevisions()
+	return numbers[fieldAsOf] > 0 || numbers[fieldIfVersion] > 0
+}
+
 // dropZeroRevisions removes the revisions and versions that are padding, and marks the conditions
 // that may be.
 func (r *reader) dropZeroRevisions() {
@@ -216,6 +222,8 @@ func (r *reader) dropZeroRevisions() {
 	padded := false
 	comparesValues := false
 	writesZero := false
+	// refusesZero is set if a condition of zero has failed, so that it cannot mean "no condition".
+	refusesZero := false
 	for _, c := range r.calls {
 		numbers := c.mergeRevisions()
 		for f := fieldRevision; f <= fieldIfVersion; f++ {
@@ -227,6 +235,7 @@ func (r *reader) dropZeroRevisions() {
 				padded = padded || (n == 0 && c.kind == checker.Get) || (n > 0 && c.kind == checker.CAS)
 			}
 		}
+		refusesZero = refusesZero || (c.failure.cause == causeMismatch && !c.hasNonzeroCondition())
 		writesZero = writesZero || (c.kind == checker.Put && c.returnsVersionZero())
 		comparesValues = comparesValues || (c.kind == checker.CAS && !c.in.item(0).isZero())
 	}
@@ -252,7 +261,9 @@ func (r *reader) dropZeroRevisions() {
 		maps.DeleteFunc(c.requestRevisions, func(f field, n int64) bool {
 			return n == 0 && conditional && !uses(cmp.Or(requestFields[f], f))
 		})
-		c.zeroCondition = padded && !conditional && (c.kind != checker.CAS || c.in.isPair())
+		// Only some puts may be conditional.
+		optional := c.kind == checker.Put && !refusesZero && !c.hasNonzeroCondition()
+		c.zeroCondition = padded && (!conditional || optional) && (c.kind != checker.CAS || c.in.isPair())
 		if c.zeroCondition && c.kind.Writes() {
 			r.applyDeclared(c.f+".condition", fieldIgnored)
 			c.zeroCondition = !r.applyDeclared(c.f+".condition", fieldIfVersion)
@@ -268,7 +279,7 @@ func (r *reader) dropZeroRevisions() {
 	}
 }
 
-// checkConditions checks ops. A condition that is always 0 either requires an absent key or is
+// checkConditions checks ops. A condition of 0 either requires an absent key or is
 // padding, so a violation that depends on it counts as unchecked input, unless -fields decides.
 // Such conditions may be removed from ops.
 func (f *File) checkConditions(ops []revision.Op, scope revision.Scope, opts checker.Options) checker.Result {
@@ -290,7 +301,7 @@ func (f *File) checkConditions(ops []revision.Op, scope revision.Scope, opts che
 	for _, c := range doubtful {
 		u := Unchecked{CouldHide: true}
 		if name := c.f + ".condition"; f.declared[name] != fieldIgnored {
-			u.Reason = "it is always 0, so it may be unused; to check it: " + f.command("-fields=ifversion="+name)
+			u.Reason = "it is 0, so it may be unused; to check it: " + f.command("-fields=ifversion="+name)
 		}
 		f.skipPart(c, "condition", u)
 	}
