@@ -35,6 +35,7 @@ func (s *Session) recoverPanic() {
 	s.stack = stack
 	if systemPanicked(stack) {
 		s.Violate(NoPanic, "%s", message)
+		s.failures[len(s.failures)-1].Stack = stack
 	} else {
 		s.kind = KindInternal
 		reason := fmt.Sprintf("%v: panic: %s (see %s for the stack trace)", ErrInternal, message, CrashFile)

@@ -135,8 +135,8 @@ func (s *Session) summarizeKnown(sum *Summary) {
 
 // knownForReport returns the known failures of a run as its report shows them.
 func (s *Summary) knownForReport() (all []report.Known) {
-	for _, f := range s.Failures {
-		known := report.Known{Name: f.Name, Status: f.Known, Link: f.Link}
+	for i, f := range s.Failures {
+		known := report.Known{Name: f.Name, Status: f.Known, Other: i > 0, Link: f.Link}
 		if f.Excuse != nil {
 			known.Note = f.Excuse.String()
 		}

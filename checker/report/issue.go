@@ -91,7 +91,7 @@ func (w *issueWriter) writeSummary() {
 		w.add("**%s:** %s", s.GuaranteeLabel(), prose(s.Guarantee))
 	}
 	for _, k := range w.d.Known {
-		w.add("**Known failure (%s):** %s", k.Status, oneLine(prose(k.Name+". "+k.Note)+" "+k.Link))
+		w.add("**%s:** %s", k.Label(), oneLine(prose(k.Name+". "+k.Note)+" "+k.Link))
 	}
 }
 

@@ -6,8 +6,18 @@ type Known struct {
 	Name string
 	// Status is "listed" or "documented".
 	Status string
+	// Other is set if the failure is not the main one of its run.
+	Other bool
 	// Note cites the system's documentation with the evidence that it applies, or is "".
 	Note string
 	// Link is the URL or the path of a bug report, or "".
 	Link string
+}
+
+// Label introduces the failure, such as "Known failure (listed)".
+func (k Known) Label() string {
+	if k.Other {
+		return "Another failure of this run (" + k.Status + ")"
+	}
+	return "Known failure (" + k.Status + ")"
 }
