@@ -64,6 +64,8 @@ type Driver struct {
 	Workers int
 	// Passes shrink the system's own options.
 	Passes []ShrinkPass
+	// Traits, if not nil, describes the plan of a simulated run without performing it; see Steering.
+	Traits func(harness.Config) Traits
 	// States describes the states that Summary.Reached counts, by name.
 	States map[string]string
 	// Suffix is appended to the names of the runs' directories.

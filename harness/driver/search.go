@@ -58,15 +58,20 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 		}
 	}
 
+	steering := d.NewSteering()
 	var reportErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
 		d.Configs(func(c harness.Config) bool {
+			if !steering.Selects(c) {
+				return true
+			}
 			// Save an earlier failure before the new run replaces its directory.
 			preserveErr = d.preserveFailure(c.Out)
 			return preserveErr == nil && yield(c)
 		})
 	}
 	err = d.Each(ctx, configs, func(_ int, s *harness.Summary) bool {
+		steering.Learn(s)
 		reportErr = d.addRun(ctx, r, s)
 		found := s.Verdict == checker.FAIL && s.Known == ""
 		return reportErr == nil && !(d.UntilFail && found)

@@ -153,10 +153,12 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	}
 
 	var saveErr error
+	steering := c.NewSteering()
 	pending := map[int]uint64{} // the number of each run in progress, by its position in configs
-	err = c.Each(ctx, s.configs(pending), func(i int, sum *harness.Summary) bool {
+	err = c.Each(ctx, s.configs(pending, steering), func(i int, sum *harness.Summary) bool {
 		number := pending[i]
 		delete(pending, i)
+		steering.Learn(sum)
 		printErr := c.PrintRun(sum)
 		addErr := s.add(ctx, number, sum)
 		saveErr = cmp.Or(printErr, addErr)
@@ -193,7 +195,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 //
 // Each call of yield gets the next position, from 0, which is the key in pending. The limits of
 // -runs, -seeds and -for include what the shard did before an interruption.
-func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) {
+func (s *shard) configs(pending map[int]uint64, steering *driver.Steering) func(func(harness.Config) bool) {
 	return func(yield func(harness.Config) bool) {
 		left := cmp.Or(s.c.runs, math.MaxInt)
 		if driver.IsSet(s.c.FlagSet, "seeds") {
@@ -203,16 +205,26 @@ func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) 
 
 		number := s.Next
 		for i := 0; i < left && time.Since(s.resumed) < s.c.For; i++ {
-			// Skip the runs that had finished before an interruption.
-			for number < s.Next || slices.Contains(s.Ahead, number) {
-				number++
-			}
+			number = s.nextSelected(number, steering)
 			pending[i] = number
 			if !yield(s.config(number)) {
 				return
 			}
 			number++
 		}
+	}
+}
+
+// nextSelected returns the first number from the given one whose run is to be performed.
+func (s *shard) nextSelected(number uint64, steering *driver.Steering) uint64 {
+	for ; ; number++ {
+		if number < s.Next || slices.Contains(s.Ahead, number) {
+			continue // the run had finished before an interruption
+		}
+		if steering.Selects(s.config(number)) {
+			return number
+		}
+		s.markDone(number)
 	}
 }
 
@@ -253,8 +265,8 @@ func (s *shard) add(ctx context.Context, number uint64, sum *harness.Summary) (e
 	return err
 }
 
-// countRun marks a run as finished, and closes the failures that have not occurred for long enough.
-func (s *shard) countRun(number uint64, sum *harness.Summary) {
+// markDone records that a run has finished, or was passed over.
+func (s *shard) markDone(number uint64) {
 	// Runs finish out of order. Next advances only over an unbroken sequence of finished ones.
 	s.Ahead = append(s.Ahead, number)
 	slices.Sort(s.Ahead)
@@ -262,7 +274,11 @@ func (s *shard) countRun(number uint64, sum *harness.Summary) {
 		s.Ahead = s.Ahead[1:]
 		s.Next++
 	}
+}
 
+// countRun marks a run as finished, and closes the failures that have not occurred for long enough.
+func (s *shard) countRun(number uint64, sum *harness.Summary) {
+	s.markDone(number)
 	s.Tally.Add(sum)
 	for state, times := range sum.Reached {
 		if times > 0 {

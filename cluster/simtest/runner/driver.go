@@ -39,6 +39,7 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	d.SetDefault("seeds", defaultSeeds)
 	d.ReplayCommand = ReplayCommand
 	d.Passes = simtest.Passes
+	d.Traits = simtest.Traits
 	d.States = map[string]string{}
 	for _, s := range clustersim.States() {
 		d.States[s.Name] = s.About

@@ -1,0 +1,73 @@
+package simtest
+
+import (
+	"reflect"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world/sim"
+)
+
+// Traits implements driver.Driver.Traits. It describes what Explain prints, and returns nil for an
+// invalid configuration, whose run reports the error.
+func Traits(h harness.Config) driver.Traits {
+	cfg, err := Decode(h)
+	if err != nil {
+		return nil
+	}
+	r := plannedRun(cfg)
+	traits := driver.Traits{"stores": float64(r.cfg.Stores), "replicas": float64(r.cfg.Replicas)}
+	for name, value := range r.knobs.All() {
+		traits["knob "+name] = magnitude(reflect.ValueOf(value))
+	}
+	for _, e := range r.Plan.Episodes {
+		traits["pattern "+string(e.Pattern)]++
+	}
+	for _, e := range r.Plan.Schedule {
+		traits["faults"]++
+		traits["family "+nemesis.FamilyOf(e.Fault)]++
+	}
+	for _, p := range r.phases() {
+		if p.selected {
+			traits["phase "+p.name] = 1
+		}
+	}
+	return traits
+}
+
+// plannedRun returns a run that has its knobs and its Plan. Unlike Prepare, it creates no cluster,
+// which would take most of the time.
+func plannedRun(cfg Config) *run {
+	r := newRun(cfg)
+	r.Load, _ = workloads.ByName(cfg.Workload)      // Decode has checked it
+	families, _ := nemesis.ParseFamilies(r.Nemesis) // likewise
+	system{r}.Configure(r.Session, new(sim.Config))
+	r.Plan = nemesis.GeneratePlan(r.FaultRand, families, cfg.Duration, cfg.Stores, *r.FaultOptions)
+	return r
+}
+
+// magnitude returns a non-negative number for the value of a knob. That of a composite value is the
+// sum of its parts.
+func magnitude(v reflect.Value) (sum float64) {
+	switch {
+	case v.CanInt():
+		return max(0, float64(v.Int()))
+	case v.CanUint():
+		return float64(v.Uint())
+	case v.CanFloat():
+		return max(0, v.Float())
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			sum += magnitude(v.Field(i))
+		}
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			sum += magnitude(v.Index(i))
+		}
+	case !v.IsZero():
+		return 1
+	}
+	return sum
+}

@@ -1,0 +1,25 @@
+package simtest
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+)
+
+func TestTraitsDescribeTheRun(t *testing.T) {
+	t.Parallel()
+	h := harness.Config{Workload: "txn", Seed: 7}.WithDefaults()
+	cfg, err := Decode(h)
+	require.NoError(t, err)
+	prepared := newRun(cfg)
+	defer prepared.Close()
+	require.NoError(t, prepared.Prepare())
+
+	require.Equal(t, prepared.Schedule.String(), plannedRun(cfg).Plan.Schedule.String())
+	traits := Traits(h)
+	require.EqualValues(t, len(prepared.Schedule), traits["faults"])
+	require.EqualValues(t, prepared.knobs.PDs, traits["knob pd.members"])
+	require.EqualValues(t, 1, traits["phase races"])
+}

@@ -1,0 +1,202 @@
+package driver
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"ordeal/harness"
+)
+
+// A seed determines the plan of a run: its settings, faults and phases. Computing the plan costs far
+// less than the run, so a search can pass over the seeds whose plans promise little. It learns from its
+// own runs which traits of a plan lead to rare states. The runs themselves are unchanged, so
+// each is still reproducible from its seed.
+const (
+	// learnEvery is the number of runs between two updates of the weights, and before the first.
+	learnEvery = 20
+	// lessonsMax bounds the recent runs from which the weights are derived.
+	lessonsMax = 1000
+	// A plan is chosen if its score is among the best 1/selectivity of the last scoresMax.
+	selectivity = 6
+	scoresMax   = 120
+	// skipsMax bounds the consecutive seeds that are passed over.
+	skipsMax = 5 * selectivity
+	// One seed in exploreEvery is run whatever its score, since a bug may need no rare state. It is a
+	// prime, so that every workload gets such seeds.
+	exploreEvery = 17
+	// noiseLevel is the squared z-score of a correlation at which half of it is believed.
+	noiseLevel = 4
+)
+
+// Traits describes the plan of a run by non-negative numbers, such as the value of a setting or the
+// number of faults of a family. A missing trait is 0.
+type Traits map[string]float64
+
+// A Steering selects the runs of a search. It is not safe for concurrent use. A nil Steering selects
+// all runs.
+type Steering struct {
+	// traitsOf is Driver.Traits.
+	traitsOf func(harness.Config) Traits
+	// lessons describes the recent runs, oldest first.
+	lessons []lesson
+	// reachedBy counts, for each goal, the runs that have reached it.
+	reachedBy map[string]int
+	// runs counts the finished runs.
+	runs int
+	// weights holds the estimated gain per unit of each scaled trait. It is nil at first.
+	weights map[string]float64
+	// candidates holds the scaled traits of the recent candidates, oldest first.
+	candidates []Traits
+	// scores holds their scores.
+	scores []float64
+	// offered counts all candidates.
+	offered int
+	// skips counts the candidates that were passed over since the last selected one.
+	skips int
+}
+
+// lesson describes a finished run.
+type lesson struct {
+	// traits holds the scaled traits.
+	traits Traits
+	// goals lists the states that the run has reached, and the guards that have refused something.
+	goals []string
+}
+
+// NewSteering returns the steering for a search, or nil if the system has no Traits, or if the user
+// has asked for certain seeds or faults.
+func (d *Driver) NewSteering() *Steering {
+	if d.Traits == nil || !d.IsOpenEnded() || d.Schedule != "" || d.Repetitions > 1 {
+		return nil
+	}
+	return &Steering{traitsOf: d.Traits, reachedBy: map[string]int{}}
+}
+
+// scaledTraits returns the traits of a run on a logarithmic scale, since settings span many orders of
+// magnitude.
+func (s *Steering) scaledTraits(c harness.Config) Traits {
+	scaled := Traits{"workload " + c.Workload: 1}
+	for name, value := range s.traitsOf(c) {
+		scaled[name] = math.Log1p(value)
+	}
+	return scaled
+}
+
+// Selects reports whether the search should perform a run.
+func (s *Steering) Selects(c harness.Config) bool {
+	if s == nil || s.weights == nil {
+		return true
+	}
+	traits := s.scaledTraits(c)
+	score := s.score(traits)
+	better := 0
+	for _, other := range s.scores {
+		if other > score {
+			better++
+		}
+	}
+	s.candidates = appendRecent(s.candidates, traits, scoresMax)
+	s.scores = appendRecent(s.scores, score, scoresMax)
+	s.offered++
+
+	promising := better*selectivity < len(s.scores)
+	if promising || s.offered%exploreEvery == 0 || s.skips == skipsMax {
+		s.skips = 0
+		return true
+	}
+	s.skips++
+	return false
+}
+
+// score returns the estimated gain of a run, apart from a constant.
+func (s *Steering) score(traits Traits) (sum float64) {
+	for _, name := range slices.Sorted(maps.Keys(traits)) { // equal plans must round equally
+		sum += s.weights[name] * traits[name]
+	}
+	return sum
+}
+
+// Learn adds the outcome of a run.
+func (s *Steering) Learn(sum *harness.Summary) {
+	if s == nil {
+		return
+	}
+	l := lesson{traits: s.scaledTraits(sum.Config), goals: goalsOf(sum)}
+	for _, goal := range l.goals {
+		s.reachedBy[goal]++
+	}
+	s.lessons = appendRecent(s.lessons, l, lessonsMax)
+	s.runs++
+	if s.runs%learnEvery != 0 {
+		return
+	}
+	s.weights = regress(s.lessons, s.gains())
+	for i, traits := range s.candidates {
+		s.scores[i] = s.score(traits)
+	}
+}
+
+// goalsOf returns the goals that a run has reached.
+func goalsOf(sum *harness.Summary) (goals []string) {
+	for _, state := range slices.Sorted(maps.Keys(sum.Reached)) {
+		if sum.Reached[state] > 0 {
+			goals = append(goals, state)
+		}
+	}
+	return goals
+}
+
+// gains returns, for each lesson, the difference between its reward and the mean. Each goal has the
+// same reward, which is divided among the runs that have reached it.
+func (s *Steering) gains() []float64 {
+	gains := make([]float64, len(s.lessons))
+	total := 0.0
+	for i, l := range s.lessons {
+		for _, goal := range l.goals {
+			gains[i] += 1 / float64(s.reachedBy[goal])
+		}
+		total += gains[i]
+	}
+	for i := range gains {
+		gains[i] -= total / float64(len(gains))
+	}
+	return gains
+}
+
+// regress returns the slope of the gains, whose mean must be 0, against each trait alone. There are
+// more traits than runs at first, so slopes that chance could explain are damped.
+func regress(lessons []lesson, gains []float64) map[string]float64 {
+	type sums struct{ values, squares, products float64 }
+	byTrait := map[string]sums{}
+	gainSquares := 0.0
+	for i, l := range lessons {
+		gainSquares += gains[i] * gains[i]
+		for name, value := range l.traits {
+			t := byTrait[name]
+			t.values += value
+			t.squares += value * value
+			t.products += value * gains[i]
+			byTrait[name] = t
+		}
+	}
+
+	const roundingError = 1e-6
+	n := float64(len(lessons))
+	slopes := map[string]float64{}
+	for name, t := range byTrait {
+		spread := t.squares - t.values*t.values/n
+		if spread < roundingError || gainSquares == 0 {
+			continue
+		}
+		zSquared := n * t.products * t.products / (spread * gainSquares)
+		slopes[name] = t.products / spread * zSquared / (zSquared + noiseLevel)
+	}
+	return slopes
+}
+
+// appendRecent appends an element, and drops the oldest ones beyond the limit.
+func appendRecent[T any](list []T, element T, limit int) []T {
+	list = append(list, element)
+	return list[max(0, len(list)-limit):]
+}
