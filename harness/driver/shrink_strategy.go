@@ -305,7 +305,11 @@ func failsAlike(a, b *harness.Summary) bool {
 		return false
 	}
 	// Which liveness check detects a stuck system first varies between runs of the same bug.
-	return (isStuck(a) && isStuck(b)) || (a.Kind == b.Kind && a.Anomaly == b.Anomaly)
+	if isStuck(a) && isStuck(b) {
+		return true
+	}
+	// In real time, even the repetitions of one run differ in the anomaly that comes first.
+	return a.Kind == b.Kind && (a.Anomaly == b.Anomaly || b.Config.Wall)
 }
 
 // isStuck reports whether the system has failed to recover, while its history is correct.
