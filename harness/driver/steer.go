@@ -144,6 +144,11 @@ func goalsOf(sum *harness.Summary) (goals []string) {
 			goals = append(goals, state)
 		}
 	}
+	for _, b := range sum.Coverage.Blocks {
+		if b.Guard != "" && b.Runs > 0 {
+			goals = append(goals, b.Guard)
+		}
+	}
 	return goals
 }
 

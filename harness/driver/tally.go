@@ -212,6 +212,9 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		t.Headline(elapsed), t.Ops.OK, t.Ops.Failed, t.Ops.Unknown, t.VirtualS)
 	d.printFaults(t)
 	d.printStates(t)
+	if g := t.Coverage.Guards(); len(g.Blocks) > 0 {
+		fmt.Fprintf(w, "guards: %d of %d refused something\n", g.Refused, len(g.Blocks))
+	}
 	for _, p := range t.Coverage.Packages() {
 		fmt.Fprintf(w, "coverage: %6s of %4d statements in %s\n", p.Percent(), p.Statements, p.Path)
 	}

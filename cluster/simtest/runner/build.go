@@ -44,7 +44,7 @@ type tree struct {
 	// cache is the directory for the tree's workers, in the user's cache. Each tree has its own, so
 	// that several checkouts do not overwrite each other's workers.
 	cache string
-	// sources caches the result of readLines.
+	// sources caches the result of readSource.
 	sources sync.Map
 }
 

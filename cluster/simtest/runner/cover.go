@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"fmt"
+	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -59,28 +60,59 @@ func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 	_, profile, _ = strings.Cut(profile, "\n") // the mode
 	for line := range strings.Lines(profile) {
 		var b harness.Block
-		var first, last, column int
+		var start, end token.Position
 		b.File, line, _ = strings.Cut(line, ":")
 		b.Range, _, _ = strings.Cut(line, " ")
-		_, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d", &first, &column, &last, &column, &b.Statements, &b.Runs)
+		_, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d",
+			&start.Line, &start.Column, &end.Line, &end.Column, &b.Statements, &b.Runs)
 		if err != nil {
 			return c, fmt.Errorf("invalid cover profile line %q: %w", line, err)
 		}
-		if lines := t.readLines(b.File); last <= len(lines) {
-			b.Source = strings.Join(lines[first-1:last], "\n")
+		source, err := t.readSource(b.File)
+		if err != nil {
+			return c, err
+		}
+		if end.Line <= len(source.lines) {
+			b.Source = strings.Join(source.lines[start.Line-1:end.Line], "\n")
+		}
+		for _, g := range source.guards {
+			if !precedes(g.body, start) && precedes(g.body, end) {
+				b.Guard = g.function + ": " + g.condition
+			}
 		}
 		c.Blocks = append(c.Blocks, b)
 	}
 	return c, nil
 }
 
-// readLines returns the lines of a file that a profile names. Each file is read once, so that edits
-// during a search do not affect its result.
-func (t *tree) readLines(file string) []string {
-	lines, ok := t.sources.Load(file)
-	if !ok {
-		text, _ := os.ReadFile(filepath.Join(t.root, strings.TrimPrefix(file, modulePrefix))) // the source is optional
-		lines, _ = t.sources.LoadOrStore(file, strings.Split(string(text), "\n"))
+// precedes reports whether a comes before b in their file.
+func precedes(a, b token.Position) bool {
+	return a.Line < b.Line || (a.Line == b.Line && a.Column < b.Column)
+}
+
+// sourceFile is a file that a profile names.
+type sourceFile struct {
+	// lines is empty if the file cannot be read.
+	lines []string
+	// guards is empty unless the file matches guardedFile.
+	guards []guard
+}
+
+// readSource returns a file that a profile names. Each file is read once, so that edits during a
+// search do not affect its result.
+func (t *tree) readSource(file string) (source sourceFile, err error) {
+	if cached, ok := t.sources.Load(file); ok {
+		return cached.(sourceFile), nil
 	}
-	return lines.([]string)
+	name := strings.TrimPrefix(file, modulePrefix)
+	text, _ := os.ReadFile(filepath.Join(t.root, name)) // the source is optional
+	source.lines = strings.Split(string(text), "\n")
+	if len(text) > 0 && guardedFile.MatchString(name) {
+		source.guards, err = findGuards(string(text))
+		if err != nil {
+			return source, fmt.Errorf("find the guards of %s: %w", name, err)
+		}
+	}
+	cached, _ := t.sources.LoadOrStore(file, source)
+	return cached.(sourceFile), nil
 }
