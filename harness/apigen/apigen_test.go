@@ -56,3 +56,19 @@ func TestPools(t *testing.T) {
 		require.True(t, m.GetKeyOnly())
 	}
 }
+
+// TestMutate checks that a mutation changes at most one field, and that nested fields change too.
+func TestMutate(t *testing.T) {
+	t.Parallel()
+	g := New(rand.New(rand.NewPCG(1, 0)))
+	nestedChanges := 0
+	for range 50 {
+		m := &kvrpcpb.GetRequest{Version: 9, Context: &kvrpcpb.Context{RegionId: 9, Term: 9}}
+		g.Mutate(m)
+		require.True(t, m.GetVersion() == 9 || m.GetContext().GetRegionId() == 9)
+		if m.GetContext().GetTerm() == 9 && m.GetContext().GetRegionId() != 9 {
+			nestedChanges++
+		}
+	}
+	require.Positive(t, nestedChanges)
+}
