@@ -20,6 +20,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
 	"ordeal/world"
@@ -57,6 +58,12 @@ const (
 	timestampOdds = 8
 	// misaddressOdds applies to each of the ways in which a hostile call may be misaddressed.
 	misaddressOdds = 12
+	// onePhaseOdds applies to a prewrite that requests one-phase commit.
+	onePhaseOdds = 4
+	// repeatOdds applies to the repetition of an earlier write of a transaction, as by a retry.
+	repeatOdds = 8
+	// oversizeOdds applies to a hostile prewrite that exceeds a limit on whole requests.
+	oversizeOdds = 40
 )
 
 // frequentCalls returns the calls of the transactional or the raw API that the others depend on or
@@ -177,7 +184,8 @@ func (c *Client) Run(base string, proceed func() bool) {
 		c.model = apimodel.New(c.prefix, c.env.Transactions && !c.library)
 		for calls := 1; ; calls++ {
 			accurate := c.step()
-			if !accurate || calls >= generationCallsMax || !proceed() {
+			resolvedByOthers := c.disturbed && !c.library
+			if !accurate || resolvedByOthers || calls >= generationCallsMax || !proceed() {
 				break
 			}
 		}
@@ -192,6 +200,13 @@ func (c *Client) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
 
 // step makes one call, and reports whether the model is still accurate.
 func (c *Client) step() bool {
+	if probe := c.model.Probe(); probe != nil {
+		c.hostile = false
+		c.focus = string(probe.StartKey)
+		c.call = probe
+		return !c.locate() || c.callStore()
+	}
+
 	c.hostile = c.oneIn(hostileOdds)
 	if c.focus == "" || c.oneIn(refocusOdds) {
 		c.focus = c.ownKey()
@@ -232,6 +247,17 @@ func (c *Client) chooseKind() protoreflect.MessageType {
 // generate generates the next call. Most random calls do nothing, so it often picks the candidate
 // for which the model predicts the greatest effect.
 func (c *Client) generate() {
+	if c.env.Transactions && !c.library && c.oneIn(repeatOdds) {
+		writes := xslices.Filter(c.executed, func(e executedCall) bool {
+			return !apimodel.IsRead(e.call) && e.step.Effect() > 0
+		})
+		if len(writes) > 0 {
+			earlier := apigen.OneOf(c.p.Rand(), writes[len(writes)-1], apigen.OneOf(c.p.Rand(), writes...))
+			c.call = proto.CloneOf(earlier.call)
+			return
+		}
+	}
+
 	kind := c.chooseKind()
 	var best wire.Call
 	bestEffect := math.MinInt
@@ -254,6 +280,21 @@ func (c *Client) generate() {
 		}
 	}
 	c.call = best
+	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && c.hostile && c.oneIn(oversizeOdds) {
+		c.oversize(r)
+	}
+}
+
+// oversize gives a prewrite too many keys or too many bytes, although each key and value is valid.
+func (c *Client) oversize(r *kvrpcpb.PrewriteRequest) {
+	key := []byte(c.focus)
+	if c.oneIn(2) {
+		r.Secondaries = slices.Repeat([][]byte{key}, apimodel.KeysMax+1)
+		return
+	}
+	largest := &kvrpcpb.Mutation{Key: key, Value: make([]byte, region.MaxValueSize)}
+	r.Mutations = slices.Repeat([]*kvrpcpb.Mutation{largest}, region.BatchBytesMax/region.MaxValueSize)
+	r.ForUpdateTs = 0 // a pessimistic prewrite would also lack actions
 }
 
 // advanceTime occasionally obtains a timestamp and switches to another transaction. It reports
@@ -265,6 +306,9 @@ func (c *Client) advanceTime() bool {
 		return true
 	}
 	if ts, err := c.cl.Timestamp(); err == nil {
+		if err := c.model.CheckTimestamp(ts); err != nil && c.isPredictable() {
+			c.env.Violate(nil, "%v", err)
+		}
 		c.timestamps = append(c.timestamps, ts)
 		c.snapshots = append(c.snapshots, c.model)
 	}

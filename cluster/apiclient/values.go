@@ -46,7 +46,7 @@ func (c *Client) pools() []apigen.Pool {
 
 	return []apigen.Pool{
 		always("context|mutations|pairs|ranges|pessimistic_actions", nil),
-		always("key|keys|primary_key|primary_lock", c.key),
+		always("key|keys|primary_key|primary_lock|secondaries", c.key),
 		always("start_key|end_key", c.bound),
 		always("value|previous_value", c.value),
 		always("start_version|lock_ts|txn", c.startTimestamp),
@@ -55,10 +55,12 @@ func (c *Client) pools() []apigen.Pool {
 		always("version|max_version|current_ts|caller_start_ts", func() any {
 			return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
 		}),
-		// The model cannot predict a timestamp that the store chooses. Calls through kvclient use
-		// these.
-		optional("use_async_commit|try_one_pc", func() any { return false }),
-		optional("secondaries", func() any { return []byte(c.focus) }),
+		always("use_async_commit|force_sync_commit", func() any { return c.oneIn(2) }),
+		always("try_one_pc", func() any { return c.oneIn(onePhaseOdds) }),
+		// A recent timestamp usually makes the store fall back to two phases.
+		optional("max_commit_ts", func() any {
+			return apigen.OneOf[any](c.p.Rand(), c.anyTimestamp(), c.recentTimestamp()+farFuture)
+		}),
 		always("commit_version|status", c.commitTimestamp),
 		optional(`\w+_ts`, c.anyTimestamp),
 		always("op", c.op),
@@ -176,10 +178,15 @@ func (c *Client) anyTimestamp() any {
 }
 
 // commitTimestamp returns a recent timestamp or, one time in eight, 0, which means a rollback.
+// It also tries both sides of the bound in the lock of the focus key.
 func (c *Client) commitTimestamp() any {
 	ts := c.recentTimestamp()
 	if c.oneIn(8) {
 		return uint64(0)
+	}
+	bound := c.model.Lock(c.focus).GetMinCommitTs()
+	if bound != 0 && bound != math.MaxUint64 && c.oneIn(2) {
+		return apigen.OneOf(c.p.Rand(), bound, bound, bound-1)
 	}
 	return ts
 }

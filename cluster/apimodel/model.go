@@ -4,7 +4,7 @@
 //
 // For each call, the client gets a prediction from [Model.Step], sends the call unless it is
 // [Step.Forbidden], and passes the response to [Step.Check]. If the call was executed, the client
-// continues with [Step.Next].
+// continues with [Step.Next], and first sends the call of [Model.Probe] if there is one.
 //
 // To model a new call, add a case to Step.raw or Step.transactional. Read the state with Step.key,
 // which also validates the key, and write the new state to Step.Next.
@@ -42,6 +42,11 @@ type Model struct {
 	commits map[uint64]uint64
 	// lastCommit is the highest of those commit timestamps.
 	lastCommit uint64
+	// readAt holds the highest timestamp at which the client has read each key.
+	readAt map[string]uint64
+	// impliedRead is the highest timestamp that some client must have read at, or PD must have
+	// allocated, to explain the timestamps that stores have chosen.
+	impliedRead uint64
 }
 
 // keyState is the state of a key. Its fields are replaced, never modified in place.
@@ -52,6 +57,8 @@ type keyState struct {
 	committedAt uint64
 	// lock is the key's lock, or nil.
 	lock *kv.LockInfo
+	// boundUnknown is true if the lock's minimum commit timestamp may be higher; see Model.Probe.
+	boundUnknown bool
 	// pending is the value that the lock's transaction will write.
 	pending []byte
 	// outcomes holds the commit timestamp of each finished transaction, or 0 for a rollback.
@@ -85,6 +92,7 @@ func New(prefix string, txn bool) *Model {
 		txn:     txn,
 		keys:    map[string]keyState{},
 		commits: map[uint64]uint64{},
+		readAt:  map[string]uint64{},
 	}
 }
 
@@ -126,6 +134,8 @@ type Step struct {
 	keys []string
 	// call is the request.
 	call wire.Call
+	// choice is the decision that the prediction of a prewrite assumes.
+	choice choice
 	// want is the predicted response, if the store executes the call.
 	want proto.Message
 	// region is the range of the addressed region.
@@ -144,6 +154,11 @@ type Step struct {
 // Step predicts the result of a call to the region with the given range. If misaddressed is true,
 // the call has the wrong epoch, peer or cluster.
 func (m *Model) Step(call wire.Call, region Span, misaddressed bool) *Step {
+	return m.predict(call, region, misaddressed, choice{})
+}
+
+// predict is like Step, for a given choice of the store.
+func (m *Model) predict(call wire.Call, region Span, misaddressed bool, chosen choice) *Step {
 	next := *m
 	next.keys = maps.Clone(m.keys)
 	next.commits = maps.Clone(m.commits)
@@ -151,6 +166,7 @@ func (m *Model) Step(call wire.Call, region Span, misaddressed bool) *Step {
 		Next:    &next,
 		before:  m,
 		call:    call,
+		choice:  chosen,
 		region:  region,
 		scanned: Span{Start: m.prefix, End: m.prefix},
 		invalid: misaddressed,
@@ -161,6 +177,7 @@ func (m *Model) Step(call wire.Call, region Span, misaddressed bool) *Step {
 	s.require(m.txn == isTxnCall) // a cluster serves only one API
 	if isTxnCall {
 		s.want = s.transactional()
+		s.recordRead()
 	}
 
 	if !s.touches {
@@ -237,7 +254,7 @@ func (s *Step) SharesKeys(earlier *Step) bool {
 
 // Check returns an error if a response differs from the prediction, and reports whether the call
 // was executed. The envelope's error and its flag for a truncated result are passed as rejection
-// and more. Check modifies got.
+// and more. Check modifies got, and updates s.Next with the timestamps that the store has chosen.
 func (s *Step) Check(got proto.Message, rejection string, more bool) (executed bool, err error) {
 	rejection += wire.Rejection(got)
 	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
@@ -254,6 +271,7 @@ func (s *Step) Check(got proto.Message, rejection string, more bool) (executed b
 	case s.invalid:
 		return true, fmt.Errorf("got {%.300v}, want a rejection", got)
 	}
+	s.adoptChoices(got)
 	s.normalize(got, more)
 	if !proto.Equal(got, s.want) {
 		return true, fmt.Errorf("got {%.400v}, want {%.400v}", got, s.want)

@@ -112,3 +112,46 @@ func TestForbidden(t *testing.T) {
 	require.False(t, forbidden(prewrite(5, key)), "a delayed duplicate")
 	require.True(t, forbidden(prewrite(5, []byte("p/b"))), "a new key after the commit")
 }
+
+// TestChosenTimestamps checks the bounds on the timestamp that a store chooses for a key that was
+// read at 20, if the client's limit is 30 and PD later allocates 25.
+func TestChosenTimestamps(t *testing.T) {
+	t.Parallel()
+	key := []byte("p/a")
+	read := &kv.GetRequest{Key: key, Version: 20}
+	m := New("p/", true /* txn */).Step(read, Span{}, false /* misaddressed */).Next
+	prewrite := &kv.PrewriteRequest{
+		StartVersion:   10,
+		PrimaryLock:    key,
+		Mutations:      []*kv.Mutation{{Key: key}},
+		UseAsyncCommit: true,
+		MaxCommitTs:    30,
+	}
+	for name, c := range map[string]struct {
+		got *kv.PrewriteResponse
+		// wrong is true if the model must reject the response.
+		wrong bool
+		// future is true if PD's timestamp must expose the response.
+		future bool
+		// probe is true if the response conceals the lock's timestamp.
+		probe bool
+	}{
+		"lowest":          {got: &kv.PrewriteResponse{MinCommitTs: 21}},
+		"highest":         {got: &kv.PrewriteResponse{MinCommitTs: 26}},
+		"fallback":        {got: &kv.PrewriteResponse{}, probe: true},
+		"ahead of PD":     {got: &kv.PrewriteResponse{MinCommitTs: 27}, future: true},
+		"at the read":     {got: &kv.PrewriteResponse{MinCommitTs: 20}, wrong: true},
+		"above the limit": {got: &kv.PrewriteResponse{MinCommitTs: 31}, wrong: true},
+		"other protocol":  {got: &kv.PrewriteResponse{OnePcCommitTs: 21}, wrong: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := m.Step(prewrite, Span{}, false /* misaddressed */)
+			_, err := s.Check(c.got, "", false /* more */)
+			require.Equal(t, c.wrong, err != nil, err)
+			if !c.wrong {
+				require.Equal(t, c.future, s.Next.CheckTimestamp(25) != nil)
+				require.Equal(t, c.probe, s.Next.Probe() != nil)
+			}
+		})
+	}
+}

@@ -165,10 +165,10 @@ func (s *Step) read(keys [][]byte, ts uint64, c *kv.Context, needCommitTS bool) 
 		start := k.lock.GetLockVersion()
 		// A lock matters if its transaction may still commit at or before ts. A read of the latest
 		// version ignores the lock of a primary key, which shows that the transaction has not
-		// committed.
+		// committed, unless it uses async commit.
 		mayCommitFirst := k.writes() && max(start, k.lock.MinCommitTs) <= ts
 		resolved := slices.Contains(c.GetResolvedLocks(), start)
-		latestOfPrimary := ts == latest && bytes.Equal(k.lock.GetPrimaryLock(), key)
+		latestOfPrimary := ts == latest && bytes.Equal(k.lock.GetPrimaryLock(), key) && !k.lock.GetUseAsyncCommit()
 		readCommitted := c.GetIsolationLevel() == kv.IsolationLevel_RC
 		ignoresLock := resolved || latestOfPrimary || readCommitted
 		if mayCommitFirst && !ignoresLock {
@@ -202,17 +202,23 @@ func (s *Step) setLock(key []byte, lock *kv.LockInfo, pending []byte) {
 // transaction's start and all earlier commits, unless the transaction has already committed with
 // it.
 func (s *Step) finish(key []byte, start, commit uint64) {
-	k := s.key(key)
+	if commit != 0 {
+		// A client obtains its commit timestamp after it has locked all keys.
+		stale := commit <= max(start, s.before.lastCommit)
+		repeated := commit == s.before.commits[start]
+		s.forbidIf(stale && !repeated)
+	}
+	s.Next.keys[string(key)] = s.recordOutcome(s.key(key), start, commit)
+}
+
+// recordOutcome is like finish, but permits any timestamp, and returns the key's new state.
+func (s *Step) recordOutcome(k keyState, start, commit uint64) keyState {
 	// The old map belongs to the state before the call.
 	outcomes := map[uint64]uint64{}
 	maps.Copy(outcomes, k.outcomes)
 	outcomes[start] = commit
 	k.outcomes = outcomes
 	if commit != 0 {
-		// A client obtains its commit timestamp after it has locked all keys.
-		stale := commit <= max(start, s.before.lastCommit)
-		repeated := commit == s.before.commits[start]
-		s.forbidIf(stale && !repeated)
 		s.Next.commits[start] = commit
 		s.Next.lastCommit = max(commit, s.Next.lastCommit)
 	}
@@ -230,7 +236,7 @@ func (s *Step) finish(key []byte, start, commit uint64) {
 		k.lock = nil
 		k.pending = nil
 	}
-	s.Next.keys[string(key)] = k
+	return k
 }
 
 // checkSecondaryLocks returns the transaction's locks if it has prewritten all keys. Otherwise the
@@ -323,6 +329,9 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_LockNotExistRollback}
 	case r.VerifyIsPrimary && !bytes.Equal(k.lock.PrimaryLock, r.PrimaryKey):
 		return &kv.CheckTxnStatusResponse{Error: failure("primary_mismatch")}
+	case k.lock.UseAsyncCommit && !r.ForceSyncCommit:
+		// The transaction may have committed, so it can be neither rolled back nor pushed.
+		return &kv.CheckTxnStatusResponse{LockTtl: k.lock.LockTtl, LockInfo: k.lock}
 	case expired && r.ResolvingPessimisticLock && k.isPessimistic():
 		s.setLock(r.PrimaryKey, nil, nil)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_TTLExpirePessimisticRollback, LockInfo: k.lock}

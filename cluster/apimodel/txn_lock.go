@@ -1,7 +1,9 @@
 package apimodel
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -9,22 +11,21 @@ import (
 	"ordeal/internal/proto/region"
 )
 
+// KeysMax is the maximum number of keys in a list of a transactional call.
+const KeysMax = 16 << 10
+
 // prewrite locks all keys of the request or none. Failed assertions are reported only if there is
 // no other error. If the transaction has already committed one of the keys, the call succeeds
 // without an effect.
 func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
-	s.require(s.isValidKey(r.PrimaryLock))
-	// A pessimistic transaction has an action for each mutation.
-	s.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations))
-
+	s.validatePrewrite(r)
 	var errs, assertions []*kv.KeyError
-	committed := false
+	var fresh []string      // the keys that this call locks
+	var held []*kv.LockInfo // the locks that were already prewritten
+	var committedAt uint64
 	for i, m := range r.Mutations {
 		k := s.key(m.Key)
 		op := m.Op
-		s.require(len(m.Value) <= region.MaxValueSize)
-		_, knownOp := kv.Op_name[int32(op)]
-		s.require(knownOp && op != kv.Op_PessimisticLock)
 		if op == kv.Op_Insert {
 			op = kv.Op_Put
 		}
@@ -33,9 +34,9 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 
 		switch {
 		case k.isLockedBy(r.StartVersion) && !k.isPessimistic():
-			// The key was already prewritten.
+			held = append(held, k.lock)
 		case k.outcomes[r.StartVersion] != 0:
-			committed = true
+			committedAt = cmp.Or(committedAt, k.outcomes[r.StartVersion])
 		case err != nil:
 			errs = append(errs, err)
 		case exists && (m.Op == kv.Op_Insert || m.Op == kv.Op_CheckNotExists):
@@ -45,6 +46,7 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 		case op != kv.Op_CheckNotExists:
 			// A client never locks further keys after it has committed one.
 			s.forbidIf(s.before.commits[r.StartVersion] != 0)
+			fresh = append(fresh, string(m.Key))
 			s.setLock(m.Key, &kv.LockInfo{
 				Key:             m.Key,
 				PrimaryLock:     r.PrimaryLock,
@@ -61,11 +63,35 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 	if errs == nil {
 		errs = assertions
 	}
-	s.undoIf(errs != nil || committed)
-	if committed {
-		errs = nil
+	s.undoIf(errs != nil || committedAt != 0)
+	if committedAt != 0 {
+		return granted(r.TryOnePc, r.UseAsyncCommit, committedAt)
 	}
-	return &kv.PrewriteResponse{Errors: errs}
+	resp := &kv.PrewriteResponse{Errors: errs}
+	if errs == nil && (r.TryOnePc || r.UseAsyncCommit) {
+		resp = s.chooseCommit(r, fresh, held)
+	}
+	s.forbidIf(errs == nil && s.Next.mayCommitOutOfOrder(r.StartVersion))
+	return resp
+}
+
+// validatePrewrite validates the parts of a prewrite that do not depend on the state.
+func (s *Step) validatePrewrite(r *kv.PrewriteRequest) {
+	s.require(s.isValidKey(r.PrimaryLock))
+	// A pessimistic transaction has an action for each mutation.
+	s.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations))
+	for _, key := range r.Secondaries {
+		s.require(s.isValidKey(key))
+		s.forbidIf(!strings.HasPrefix(string(key), s.before.prefix))
+	}
+	size := 0
+	for _, m := range r.Mutations {
+		size += len(m.Key) + len(m.Value)
+		s.require(len(m.Value) <= region.MaxValueSize)
+		_, knownOp := kv.Op_name[int32(m.Op)]
+		s.require(knownOp && m.Op != kv.Op_PessimisticLock)
+	}
+	s.require(size <= region.BatchBytesMax && len(r.Secondaries) <= KeysMax)
 }
 
 // assertionHolds reports whether a mutation's assertion agrees with the existence of its key.

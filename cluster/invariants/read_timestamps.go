@@ -109,7 +109,7 @@ func (w *readWatcher) onWrote(e event.Wrote) {
 func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 	req, _ := e.Request.(*kvrpcpb.PrewriteRequest)
 	requested := req.GetTryOnePc() || req.GetUseAsyncCommit()
-	chosen := requested && req.GetMaxCommitTs() > 1 // 1 if declined
+	chosen := requested && req.GetMaxCommitTs() != 1 // 1 if declined
 	// Check only the first store to apply the entry. A later one may follow reads that have seen
 	// it.
 	if !chosen || e.Index <= w.checked[e.Region] {
