@@ -26,6 +26,8 @@ type Env struct {
 	StoreEvents *event.Bus
 	// Transactions is true if the cluster serves the transactional API instead of the raw one.
 	Transactions bool
+	// Merging is true if PD's configuration enables merges.
+	Merging bool
 	// StreamFaults configures the faults of the streams that carry TiKV's protocol.
 	StreamFaults simrpc.Faults
 	// Stopped reports whether the run has stopped its clients, after which streams have no faults.

@@ -6,11 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/cluster"
 	"ordeal/harness/apigen"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
@@ -22,9 +25,13 @@ const (
 	pdCallEvery = 20 * time.Millisecond
 	// pdUndoAfter is the number of calls after which changes are undone.
 	pdUndoAfter = 32
-	// generateTries is the number of requests that are generated in search of one that changes the
-	// model.
+	// generateTries is the number of requests that are generated in search of one that has many
+	// rules.
 	generateTries = 3
+	// mutateTries is the number of mutations that are tried in search of one that may be sent.
+	mutateTries = 8
+	// barrierPrefix begins the IDs of the caller's barriers.
+	barrierPrefix = "generated-"
 	// anyMemberOdds sends one request in this many to a random member instead of the leader.
 	anyMemberOdds = 8
 	// UnknownID exceeds the ID of every store and PD member.
@@ -33,7 +40,7 @@ const (
 
 // PDCaller sends PD requests of every kind with generated fields, and checks the responses against
 // a model. PD trusts the requests of stores, so a forged one would corrupt its view. Such requests,
-// and those that the nemesis must know of, are generated in forms that PD must reject.
+// and those that the nemesis must know of, are sent only in forms that PD must reject.
 type PDCaller struct {
 	// env is the run that the caller belongs to.
 	env Env
@@ -43,7 +50,9 @@ type PDCaller struct {
 }
 
 // NewPDCaller returns a caller that has made no changes yet.
-func NewPDCaller(env Env) *PDCaller { return &PDCaller{env: env} }
+func NewPDCaller(env Env) *PDCaller {
+	return &PDCaller{env: env, pdModel: pdModel{mergesConfigured: env.Merging}}
+}
 
 // Run sends requests from p, which must run on cluster.ProbeNode, until the run has stopped its
 // clients or has failed. Some changes to PD may remain afterward; see Undo.
@@ -56,7 +65,7 @@ func (c *PDCaller) Run(p world.Proc) {
 		// During an outage, only read, because a change without a response weakens the model.
 		req := policyRequest(&ordealpb.PolicyRequest{})
 		if served {
-			req = c.generate(gen)
+			req = c.generate(p, gen)
 		}
 		responded := c.send(p, req)
 		served = responded && c.initial != nil
@@ -87,28 +96,34 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 	// A value that is listed several times is more likely.
 	number := func(values ...uint64) uint64 { return apigen.OneOf(rng, values...) }
 	store := func() uint64 { return uint64(apigen.OneOf(rng, c.env.Cluster.Stores()...)) }
-	known := func() *metapb.Region { return apigen.OneOf(rng, append(c.regions, &metapb.Region{})...) }
+	storeID := func() uint64 { return number(store(), store(), c.knownStore(p).GetId(), number(0, UnknownID)) }
+	known := func() *metapb.Region { return c.knownRegion(p) }
+	// upTo draws numbers on both sides of a limit.
+	upTo := func(limit uint64) func() any {
+		return func() any { return number(0, 1, 2, rng.Uint64N(limit), limit, limit+1) }
+	}
 	return []apigen.Pool{
 		// These messages are always set, and are filled field by field.
 		pool(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|`+
-			`\w+Request\.(store|leader)|Region\.region_epoch`, nil),
+			`\w+Request\.(store|leader)|Region\.region_epoch|Store\.state`, nil),
 		pool(`RequestHeader\.cluster_id`, func() any {
 			return number(0, 0, 0, c.clusterID, c.clusterID, c.clusterID, UnknownID)
 		}),
-		// These IDs never name anything that exists, so PD must reject the request; see mustReject.
-		pool(`Region\.id|StoreStats\.store_id|RemoveStoreRequest\.store_id|`+
-			`StoreIDs\.ids|ChangePDMemberRequest\.remove`,
-			func() any { return number(0, UnknownID) }),
-		pool(`Store\.id`, func() any { return number(append(c.stores, 0)...) }),
+		pool(`Region\.id|ChangePDMemberRequest\.remove`, func() any { return number(0, UnknownID) }),
 		pool(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.env.Cluster.PDLeader())) }),
-		pool(`store_id|lead_from|from_store|to_store`, func() any { return number(store(), store(), 0, UnknownID) }),
+		pool(`Store\.id|StoreIDs\.ids|store_id|lead_from|from_store|to_store`, func() any { return storeID() }),
 		pool(`region_id|merge_into`, func() any { return known().GetId() }),
-		pool(`AskBatchSplitRequest\.region`, func() any { return known() }),
 		pool(`region_key|start_key|end_key`, func() any {
 			return apigen.OneOf(rng, known().GetStartKey(), slices.Concat(known().GetEndKey(), []byte{0}))
 		}),
-		pool(`count|split_count`, func() any { return number(0, 1, 2, 1<<rng.IntN(18), 1<<rng.IntN(18)+1) }),
-		pool(`milliseconds|tolerance_percent|hot_bytes`, func() any { return number(0, 1, 100, 101, 1000, 1<<40) }),
+		pool(`AllocIDRequest\.count`, upTo(idCountMax)),
+		pool(`count`, upTo(timestampCountMax)),
+		pool(`split_count`, upTo(region.SplitKeysMax)),
+		pool(`tolerance_percent`, upTo(tolerancePercentMax)),
+		pool(`milliseconds|hot_bytes`, func() any { return number(0, 1, 100, 1000, pauseMillisMax+1, 1<<40) }),
+		pool(`barrier_id`, func() any {
+			return []byte(apigen.OneOf(rng, "", barrierPrefix+"a", barrierPrefix+"b", barrierPrefix+"c"))
+		}),
 		pool(`ttl_seconds`, func() any { return number(0, 1, 1<<40, 1<<63-1) }),
 		pool(`location_labels`, func() any { return []byte(apigen.OneOf(rng, "zone", "rack", "")) }),
 		pool(`PolicyRequest\.(add|remove)|SchedulerPause\.name`, func() any {
@@ -127,26 +142,82 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 		// A barrier is at most about two seconds of timestamps ahead, so that garbage collection
 		// reaches it.
 		pool(`barrier_ts`, func() any {
-			return c.points.GetTxnSafePoint() + number(0, 1, rng.Uint64N(1<<28), rng.Uint64N(1<<29))
+			justBelow := max(c.points.GetTxnSafePoint(), 1) - 1
+			return justBelow + number(0, 1, 2, rng.Uint64N(1<<28), rng.Uint64N(1<<29))
 		}),
 	}
 }
 
-// generate returns a request, and records how to undo it.
-// It requires that the initial policy is known.
-func (c *PDCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
+// knownRegion returns a region from the latest scan, or an empty one.
+func (c *PDCaller) knownRegion(p world.Proc) *metapb.Region {
+	return apigen.OneOf(p.Rand(), append(c.regions, &metapb.Region{})...)
+}
+
+// knownStore returns a store from the latest list, or an empty one.
+func (c *PDCaller) knownStore(p world.Proc) *metapb.Store {
+	return apigen.OneOf(p.Rand(), append(c.stores, &metapb.Store{})...)
+}
+
+// template returns a request of the same kind as req that PD would accept, if random fields would
+// hardly ever yield one. Otherwise it returns nil.
+func (c *PDCaller) template(p world.Proc, req *ordealpb.PDRequest) proto.Message {
+	r := proto.CloneOf(c.knownRegion(p))
+	r.RegionEpoch = &metapb.RegionEpoch{Version: farFuture, ConfVer: farFuture}
+	switch req.GetBody().(type) {
+	case *ordealpb.PDRequest_AskBatchSplit:
+		return &pdpb.AskBatchSplitRequest{Region: r, SplitCount: req.GetAskBatchSplit().GetSplitCount()}
+	case *ordealpb.PDRequest_RegionHeartbeat:
+		leader := &metapb.Peer{Id: UnknownID, StoreId: UnknownID}
+		r.Id = UnknownID
+		r.Peers = append(r.Peers, proto.CloneOf(leader))
+		return &pdpb.RegionHeartbeatRequest{Region: r, Leader: leader, Term: 1}
+	case *ordealpb.PDRequest_PutStore:
+		known := proto.CloneOf(c.knownStore(p))
+		added := &metapb.Store{Id: UnknownID, Address: "generated", Labels: known.GetLabels()}
+		return &pdpb.PutStoreRequest{Store: apigen.OneOf(p.Rand(), known, known, added)}
+	case *ordealpb.PDRequest_Bootstrap:
+		store := &metapb.Store{Id: UnknownID, Address: "generated", Labels: c.knownStore(p).GetLabels()}
+		peers := []*metapb.Peer{{Id: farFuture, StoreId: UnknownID}}
+		first := &metapb.Region{Id: farFuture, RegionEpoch: r.RegionEpoch, Peers: peers}
+		return &pdpb.BootstrapRequest{Store: proto.CloneOf(store), Region: first}
+	}
+	return nil
+}
+
+// candidate returns a random request, which may be forbidden.
+func (c *PDCaller) candidate(p world.Proc, gen *apigen.Generator) *ordealpb.PDRequest {
 	var req *ordealpb.PDRequest
-	// Favor the requests that change the state of the model.
 	for range generateTries {
 		req = &ordealpb.PDRequest{}
 		gen.Fill(req)
-		if req.GetPolicy() != nil || req.GetSafePoints() != nil {
+		changesModel := req.GetPolicy() != nil || req.GetSafePoints() != nil
+		if changesModel || req.GetOperator() != nil || c.template(p, req) != nil {
 			break
 		}
 	}
 	req.PdPacket = nil
-	if hb := req.GetRegionHeartbeat(); hb.GetLeader() != nil {
-		hb.Leader = &metapb.Peer{Id: UnknownID, StoreId: UnknownID} // not a peer
+	for range mutateTries {
+		body := c.template(p, req)
+		if body == nil {
+			break
+		}
+		gen.Mutate(body)
+		req = wire.Wrap(req, body)
+		if c.classify(req) != forbidden {
+			break
+		}
+	}
+	return req
+}
+
+// generate returns a request, and records how to undo it.
+// It requires that the initial policy is known.
+func (c *PDCaller) generate(p world.Proc, gen *apigen.Generator) *ordealpb.PDRequest {
+	req := c.candidate(p, gen)
+	// Most requests need known stores and regions, so lookups replace the forbidden ones.
+	if len(c.stores) == 0 || len(c.regions) == 0 || c.classify(req) == forbidden {
+		lookup := apigen.OneOf[proto.Message](p.Rand(), &pdpb.GetAllStoresRequest{}, &pdpb.ScanRegionsRequest{})
+		return wire.Wrap(&ordealpb.PDRequest{}, lookup)
 	}
 	if r := req.GetPolicy().GetRules(); r != nil {
 		// Other sizes would change the number of regions for the rest of the run.

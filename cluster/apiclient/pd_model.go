@@ -30,8 +30,8 @@ type pdModel struct {
 	points *pdpb.GCState
 	// clusterID is the ID in the header of the latest response.
 	clusterID uint64
-	// stores holds the IDs in the latest list of all stores, including tombstones.
-	stores []uint64
+	// stores is the latest list of all stores, including tombstones.
+	stores []*metapb.Store
 	// regions is the result of the latest scan that found any.
 	regions []*metapb.Region
 	// policyUnknown is set once a change of the policy had an unknown outcome. The change may take
@@ -39,6 +39,15 @@ type pdModel struct {
 	policyUnknown bool
 	// barriersUnknown is the same for a change of a barrier.
 	barriersUnknown bool
+	// mergesConfigured is true if PD's configuration enables merges.
+	mergesConfigured bool
+	// rejectedBarrier is the last well-formed barrier that PD has rejected, or nil. Later responses
+	// must show that the safe point has passed it.
+	rejectedBarrier *pdpb.GCBarrierInfo
+	// lastID is the highest ID that PD has allocated for the caller.
+	lastID uint64
+	// lastTimestamp is the same for timestamps.
+	lastTimestamp uint64
 }
 
 // step applies a call to the model, and returns what is wrong with its response, or "". resp is
@@ -58,32 +67,92 @@ func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (prob
 	}
 
 	header := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }).GetHeader()
-	m.clusterID = header.GetClusterId()
-	if header.GetError() != nil {
-		return ""
+	if header.GetClusterId() == 0 && req.GetGetMembers() != nil {
+		return "" // a joining member cannot recognize requests for another cluster
 	}
+	m.clusterID = header.GetClusterId()
+	verdict := m.classify(req)
 	switch {
-	case mustReject(req) && m.clusterID != 0:
+	case header.GetError() != nil:
+		return m.checkRejection(req, verdict, header.GetError().GetType())
+	case verdict == invalid:
 		return "PD accepted an invalid request"
 	case req.GetPolicy() != nil:
 		return m.checkPolicy(req.GetPolicy(), resp.GetPolicy().GetPolicy())
 	case req.GetSafePoints() != nil:
-		return m.checkSafePoints(req.GetSafePoints().GetBarrier(), resp.GetSafePoints().GetGcState())
+		return m.checkSafePoints(req.GetSafePoints(), resp.GetSafePoints().GetGcState())
 	}
-	return m.checkLookup(req, resp)
+	return cmp.Or(m.checkAllocation(req, resp), m.checkStores(req, resp), m.checkRegions(req, resp))
 }
 
-// mustReject reports whether a generated request is invalid in every state; see PDCaller.pools.
-func mustReject(req *ordealpb.PDRequest) bool {
-	header := wire.Inner(req).(interface{ GetHeader() *pdpb.RequestHeader }).GetHeader()
-	fromStore := req.GetBootstrap() != nil || req.GetPutStore() != nil ||
-		req.GetStoreHeartbeat() != nil || req.GetRegionHeartbeat() != nil
-	removesStores := req.GetRemoveStore() != nil ||
-		req.GetRecovery().GetBegin() != nil || req.GetRecovery().GetCommit() != nil
-	return header.GetClusterId() == UnknownID || fromStore || removesStores
+// checkRejection checks that PD had a reason to reject a request. The model keeps its state, so
+// later responses show if the request has changed anything.
+func (m *pdModel) checkRejection(req *ordealpb.PDRequest, verdict validity, kind pdpb.ErrorType) string {
+	if verdict == undecided && req.GetSafePoints() != nil {
+		m.rejectedBarrier = req.GetSafePoints().GetBarrier()
+	}
+	// Any region may vanish from PD's view, because of a split, a merge or a new leader.
+	needsRegion := req.GetAskBatchSplit() != nil || req.GetOperator() != nil
+	regionUnknown := needsRegion && kind == pdpb.ErrorType_REGION_NOT_FOUND
+	if verdict == valid && !regionUnknown {
+		return "PD rejected a valid request"
+	}
+	return ""
 }
 
-// checkPolicy checks that a policy includes the requested change, or is unchanged after a read.
+// checkAllocation checks that PD allocates as many IDs or timestamps as requested, and that they
+// exceed all earlier ones.
+func (m *pdModel) checkAllocation(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) string {
+	const logicalBits = 18
+	fresh := true
+	// take records count consecutive numbers, given the last of them. A count of 0 means 1.
+	take := func(highest *uint64, last uint64, count uint32) {
+		fresh = fresh && last >= *highest+uint64(max(count, 1))
+		*highest = last
+	}
+	if r := req.GetAllocId(); r != nil {
+		take(&m.lastID, resp.GetAllocId().GetId(), r.GetCount())
+	}
+	if r := req.GetTso(); r != nil {
+		ts := resp.GetTso().GetTimestamp()
+		if ts.GetLogical() >= 1<<logicalBits || ts.GetLogical()+1 < int64(r.GetCount()) {
+			return "the timestamps do not fit in one millisecond"
+		}
+		take(&m.lastTimestamp, uint64(ts.GetPhysical()<<logicalBits+ts.GetLogical()), r.GetCount())
+	}
+
+	split := req.GetAskBatchSplit()
+	children := resp.GetAskBatchSplit().GetIds()
+	complete := len(children) == int(split.GetSplitCount())
+	for _, child := range children {
+		complete = complete && len(child.GetNewPeerIds()) == len(split.GetRegion().GetPeers())
+		take(&m.lastID, child.GetNewRegionId(), 1)
+		for _, id := range child.GetNewPeerIds() {
+			take(&m.lastID, id, 1)
+		}
+	}
+	if !fresh || !complete {
+		return "the allocation is incomplete, or does not exceed an earlier one"
+	}
+	return ""
+}
+
+// untouchedPolicy returns the parts of a policy that a request must not change.
+func untouchedPolicy(p *ordealpb.PlacementPolicy, req *ordealpb.PolicyRequest) *ordealpb.PlacementPolicy {
+	rest := proto.CloneOf(p)
+	rest.Schedulers = slices.DeleteFunc(rest.Schedulers, func(name string) bool {
+		return name == req.GetAdd() || name == req.GetRemove()
+	})
+	rest.Pauses = slices.DeleteFunc(rest.Pauses, func(pause *ordealpb.SchedulerPause) bool {
+		return pause.GetName() == req.GetPause().GetName() || pause.GetName() == req.GetRemove()
+	})
+	if req.GetRules() != nil {
+		rest.Rules = nil
+	}
+	return rest
+}
+
+// checkPolicy checks that a policy includes the requested change, and is otherwise unchanged.
 func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.PlacementPolicy) string {
 	// The nemesis adds and removes these schedulers concurrently.
 	evicts := func(name string) bool { return strings.HasPrefix(name, string(schedule.KindEvictLeader)) }
@@ -102,7 +171,7 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 	wrongPause := pause.GetMilliseconds() != req.GetPause().GetMilliseconds()
 	wrongRules := req.GetRules() != nil && !proto.Equal(req.GetRules(), now.GetRules())
 	switch {
-	case req.GetChange() == nil && !m.policyUnknown && !proto.Equal(before, now):
+	case !m.policyUnknown && !proto.Equal(untouchedPolicy(before, req), untouchedPolicy(now, req)):
 		return fmt.Sprintf("the policy changed from {%v}", before)
 	case notAdded || notRemoved || wrongPause || wrongRules:
 		return "the policy lacks the change"
@@ -110,15 +179,15 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 	return ""
 }
 
-// checkSafePoints checks the safe points and barriers after a request that sets or deletes a
-// barrier. changed is nil if it does neither.
-func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState) string {
+// checkSafePoints checks the safe points and barriers after a request.
+func (m *pdModel) checkSafePoints(req *ordealpb.SafePointsRequest, now *pdpb.GCState) string {
+	changed := req.GetBarrier()
 	before := m.points
 	txn := now.GetTxnSafePoint()
 	m.points = now
 
-	hasBarrier := func(want *pdpb.GCBarrierInfo) bool {
-		return slices.ContainsFunc(now.GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool {
+	hasBarrier := func(state *pdpb.GCState, want *pdpb.GCBarrierInfo) bool {
+		return slices.ContainsFunc(state.GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool {
 			return b.GetBarrierId() == want.GetBarrierId() && b.GetBarrierTs() == want.GetBarrierTs()
 		})
 	}
@@ -126,35 +195,67 @@ func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState
 		// Clock jumps can expire any barrier whose TTL is not many years.
 		lasts := b.GetTtlSeconds() > math.MaxInt32/2
 		untouched := changed == nil || b.GetBarrierId() != changed.GetBarrierId()
-		return lasts && untouched && !hasBarrier(b)
+		return lasts && untouched && !hasBarrier(now, b)
 	}
+	appeared := func(b *pdpb.GCBarrierInfo) bool {
+		return strings.HasPrefix(b.GetBarrierId(), barrierPrefix) &&
+			b.GetBarrierId() != changed.GetBarrierId() && !hasBarrier(before, b)
+	}
+	differs := slices.ContainsFunc(before.GetGcBarriers(), lost) || slices.ContainsFunc(now.GetGcBarriers(), appeared)
+	reached := func(b *pdpb.GCBarrierInfo) bool { return b.GetBarrierTs() == txn }
 	passed := func(b *pdpb.GCBarrierInfo) bool { return b.GetBarrierTs() < txn }
 	// A request with a TTL sets its barrier, and one without deletes it.
-	ignored := changed != nil && hasBarrier(changed) != (changed.GetTtlSeconds() > 0)
+	ignored := changed != nil && hasBarrier(now, changed) != (changed.GetTtlSeconds() > 0)
 	switch {
 	case txn < before.GetTxnSafePoint() || now.GetGcSafePoint() < before.GetGcSafePoint():
 		return fmt.Sprintf("the safe points regressed from {%v}", before)
 	case now.GetGcSafePoint() > txn || slices.ContainsFunc(now.GetGcBarriers(), passed):
 		return "a safe point passed a barrier or the transaction safe point"
-	case ignored, !m.barriersUnknown && slices.ContainsFunc(before.GetGcBarriers(), lost):
+	case txn < req.GetRaise().GetTxnSafePoint() && !slices.ContainsFunc(now.GetGcBarriers(), reached):
+		return "the safe point is lower than requested, although no barrier holds it"
+	case m.rejectedBarrier != nil && !passed(m.rejectedBarrier):
+		return fmt.Sprintf("PD rejected the valid barrier {%v}", m.rejectedBarrier)
+	case ignored, !m.barriersUnknown && differs:
 		return fmt.Sprintf("the barriers do not follow from {%v}", before)
 	}
 	return ""
 }
 
-// checkLookup checks that a response describes the requested stores or regions.
-// It also remembers them, so that later requests can name stores and regions that exist.
-func (m *pdModel) checkLookup(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) string {
-	if all := req.GetGetAllStores(); all != nil && !all.GetExcludeTombstoneStores() {
-		before := m.stores
-		m.stores = xslices.Map(resp.GetGetAllStores().GetStores(), (*metapb.Store).GetId)
-		// PD never forgets a store. A removed one stays listed as a tombstone.
-		missing := func(id uint64) bool { return !slices.Contains(m.stores, id) }
-		if slices.ContainsFunc(before, missing) {
-			return fmt.Sprintf("one of the stores %v is missing", before)
+// checkStores checks that a response describes the requested stores. It also remembers them, so
+// that later requests can name stores that exist.
+func (m *pdModel) checkStores(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) string {
+	if resp.GetGetStore().GetStore().GetId() != req.GetGetStore().GetStoreId() {
+		return "the store has another ID"
+	}
+	listed := resp.GetGetAllStores().GetStores()
+	isTombstone := func(s *metapb.Store) bool { return s.GetState() == metapb.StoreState_Tombstone }
+	if all := req.GetGetAllStores(); all == nil || all.GetExcludeTombstoneStores() {
+		if slices.ContainsFunc(listed, isTombstone) {
+			return "the list includes a tombstone"
 		}
+		return ""
 	}
 
+	before := m.stores
+	m.stores = listed
+	if m.store(0) != nil || m.store(UnknownID) != nil {
+		return "the list includes a store that PD has rejected"
+	}
+	// PD never forgets a store. A removed one stays listed as a tombstone.
+	for _, old := range before {
+		now := m.store(old.GetId())
+		if now == nil || now.GetAddress() != old.GetAddress() || (isTombstone(old) && !isTombstone(now)) {
+			return fmt.Sprintf("the store {%v} is missing, has moved, or is no longer a tombstone", old)
+		}
+	}
+	return ""
+}
+
+// checkRegions is like checkStores, for regions.
+func (m *pdModel) checkRegions(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) string {
+	if r := resp.GetGetRegionById().GetRegion(); r != nil && r.GetId() != req.GetGetRegionById().GetRegionId() {
+		return "the region has another ID"
+	}
 	if r := resp.GetGetRegion().GetRegion(); r != nil && !region.Contains(r, req.GetGetRegion().GetRegionKey()) {
 		return "the region does not contain the key"
 	}

@@ -16,6 +16,7 @@ func TestPDModel(t *testing.T) {
 	const (
 		read     = `policy {}`
 		add      = `policy {add: "scatter"}`
+		bad      = `policy {header {cluster_id: 7} add: "scatter"}`
 		without  = `policy {header {} policy {}}`
 		with     = `policy {header {} policy {schedulers: "scatter"}}`
 		rejected = `policy {header {error {type: INVALID_VALUE}}}`
@@ -34,7 +35,9 @@ func TestPDModel(t *testing.T) {
 	}{
 		"change is kept":           {calls: []string{add, with, read, with}, problem: ""},
 		"change is lost":           {calls: []string{add, with, read, without}, problem: "policy changed"},
-		"rejected change is kept":  {calls: []string{add, rejected, read, with}, problem: "policy changed"},
+		"rejected change is kept":  {calls: []string{bad, rejected, read, with}, problem: "policy changed"},
+		"valid change is rejected": {calls: []string{add, rejected}, problem: "rejected a valid"},
+		"change has a side effect": {calls: []string{`policy {remove: "split"}`, with}, problem: "policy changed"},
 		"redirected change":        {calls: []string{add, `not_leader {}`, read, with}, problem: "policy changed"},
 		"change by deposed leader": {calls: []string{add, `not_leader {deposed: true}`, read, with}, problem: ""},
 		"change is ignored":        {calls: []string{add, without}, problem: "lacks"},
@@ -56,6 +59,21 @@ func TestPDModel(t *testing.T) {
 		"invalid request": {
 			calls:   []string{`bootstrap {}`, `bootstrap {header {cluster_id: 1}}`},
 			problem: "invalid",
+		},
+		"valid barrier is rejected": {
+			calls:   []string{long, `safe_points {header {error {type: INVALID_VALUE}}}`, points, none},
+			problem: "valid barrier",
+		},
+		"IDs overlap": {
+			calls:   []string{`alloc_id {}`, `alloc_id {id: 5}`, `alloc_id {count: 2}`, `alloc_id {id: 6}`},
+			problem: "allocation",
+		},
+		"tombstone returns": {
+			calls: []string{
+				`get_all_stores {}`, `get_all_stores {stores {id: 1 state: Tombstone}}`,
+				`get_all_stores {}`, `get_all_stores {stores {id: 1}}`,
+			},
+			problem: "tombstone",
 		},
 		"wrong region": {
 			calls:   []string{`get_region {region_key: "b"}`, `get_region {header {} region {end_key: "b"}}`},

@@ -40,6 +40,7 @@ func (rs *runState) apiEnv(c *check) apiclient.Env {
 		Cluster:      rs.cluster,
 		StoreEvents:  rs.observer.stores,
 		Transactions: rs.Load.Transactions,
+		Merging:      rs.knobs.PD.Merging.Enabled(),
 		StreamFaults: rs.knobs.RPCFaults,
 		Stopped:      rs.Stopped,
 		Violated:     rs.Violated,

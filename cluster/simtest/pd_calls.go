@@ -6,7 +6,8 @@ import (
 )
 
 var checkPDCalls = phaseCheck("PD's response contradicts its API",
-	"Every PD leader retains accepted changes, rejected calls change nothing, lookups return the requested regions, "+
+	"Every PD leader accepts valid calls, rejects invalid ones and retains accepted changes. "+
+		"Rejected calls change nothing, lookups return the requested regions, "+
 		"and safe points never regress or pass a barrier.")
 
 // pdChecks checks PD. During the faults it observes PD (pd_observer.go) and sends it generated
