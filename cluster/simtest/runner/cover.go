@@ -3,13 +3,13 @@ package runner
 import (
 	"context"
 	"fmt"
-	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
 
+	"ordeal/cluster/simtest/guards"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 )
@@ -60,11 +60,11 @@ func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 	_, profile, _ = strings.Cut(profile, "\n") // the mode
 	for line := range strings.Lines(profile) {
 		var b harness.Block
-		var start, end token.Position
+		var block guards.Span
 		b.File, line, _ = strings.Cut(line, ":")
 		b.Range, _, _ = strings.Cut(line, " ")
 		_, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d",
-			&start.Line, &start.Column, &end.Line, &end.Column, &b.Statements, &b.Runs)
+			&block.Start.Line, &block.Start.Column, &block.End.Line, &block.End.Column, &b.Statements, &b.Runs)
 		if err != nil {
 			return c, fmt.Errorf("invalid cover profile line %q: %w", line, err)
 		}
@@ -72,12 +72,12 @@ func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 		if err != nil {
 			return c, err
 		}
-		if end.Line <= len(source.lines) {
-			b.Source = strings.Join(source.lines[start.Line-1:end.Line], "\n")
+		if block.End.Line <= len(source.lines) {
+			b.Source = strings.Join(source.lines[block.Start.Line-1:block.End.Line], "\n")
 		}
 		for _, g := range source.guards {
-			if !precedes(g.body, start) && precedes(g.body, end) {
-				b.Guard = g.function + ": " + g.condition
+			if g.StartsIn(block) {
+				b.Guard = g.Function + ": " + g.Text
 			}
 		}
 		c.Blocks = append(c.Blocks, b)
@@ -85,17 +85,12 @@ func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 	return c, nil
 }
 
-// precedes reports whether a comes before b in their file.
-func precedes(a, b token.Position) bool {
-	return a.Line < b.Line || (a.Line == b.Line && a.Column < b.Column)
-}
-
 // sourceFile is a file that a profile names.
 type sourceFile struct {
 	// lines is empty if the file cannot be read.
 	lines []string
-	// guards is empty unless the file matches guardedFile.
-	guards []guard
+	// guards lists the guards of the file.
+	guards []guards.Guard
 }
 
 // readSource returns a file that a profile names. Each file is read once, so that edits during a
@@ -107,8 +102,8 @@ func (t *tree) readSource(file string) (source sourceFile, err error) {
 	name := strings.TrimPrefix(file, modulePrefix)
 	text, _ := os.ReadFile(filepath.Join(t.root, name)) // the source is optional
 	source.lines = strings.Split(string(text), "\n")
-	if len(text) > 0 && guardedFile.MatchString(name) {
-		source.guards, err = findGuards(string(text))
+	if len(text) > 0 {
+		source.guards, err = guards.Find(name, string(text))
 		if err != nil {
 			return source, fmt.Errorf("find the guards of %s: %w", name, err)
 		}
