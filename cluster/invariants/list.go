@@ -55,6 +55,10 @@ var registry = []struct {
 	{watch: watchReads, checks: []*check{checkReadIndex, checkOwnTerm}},
 	{watch: watchPDRequests, checks: []*check{checkRequestID}},
 	{watch: watchStaleWaiters, checks: []*check{checkStaleWaiters}},
+	{watch: watchPreconditions, checks: []*check{
+		checkProposal, checkEntryEffect, checkMergeMessage, checkTransfer, checkDestruction, checkHibernation,
+		checkReadable,
+	}},
 }
 
 // watchNothing is the watcher for invariants that are checked only on request.

@@ -53,6 +53,8 @@ type logSlot struct {
 	known bool
 	// hasSum is true if sum is valid.
 	hasSum bool
+	// size is the largest payload size among the entries that were appended at this index.
+	size uint32
 	// sum is the checksum of the region's data as of this index.
 	sum uint64
 }
@@ -130,6 +132,7 @@ func (ob *Observer) onAppended(e event.Appended) {
 		return
 	}
 	appended := entry{term: e.Term, hash: e.Hash}
+	s.size = max(s.size, uint32(len(e.Payload.Data)))
 	ob.countCheck(checkLogMatch)
 	other, differs := s.observe(appended)
 	if differs {

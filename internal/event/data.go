@@ -153,6 +153,7 @@ type GarbageScanned struct {
 // GarbageRemoved reports that the deletions of the entry at Index were garbage collection, and that
 // the region now serves reads at SafePoint and later.
 type GarbageRemoved struct {
+	Store     world.NodeID
 	Region    uint64
 	Index     uint64
 	SafePoint uint64

@@ -38,4 +38,5 @@ type Bus struct {
 	GroupTopics
 	DataTopics
 	RegionTopics
+	DecisionTopics
 }

@@ -38,6 +38,8 @@ type Started struct {
 	Vote uint64
 	// Commit is the commit index.
 	Commit uint64
+	// Truncated is the index of the last compacted entry.
+	Truncated uint64
 }
 
 // Loaded reports that a store has started.

@@ -86,6 +86,8 @@ type Appended struct {
 	Term   uint64
 	// Hash is the hash of the entry's payload.
 	Hash uint64
+	// Payload is the entry's content. PD's members leave it empty.
+	Payload Payload
 }
 
 // Applied reports that a peer is about to apply an entry.

@@ -28,11 +28,12 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 	if bus.Appended.HasSubscribers() {
 		for _, e := range rd.Appended {
 			bus.Appended.Publish(event.Appended{
-				Store:  s.id(),
-				Region: id,
-				Index:  e.GetIndex(),
-				Term:   e.GetTerm(),
-				Hash:   xxhash.Sum64(e.GetData()),
+				Store:   s.id(),
+				Region:  id,
+				Index:   e.GetIndex(),
+				Term:    e.GetTerm(),
+				Hash:    xxhash.Sum64(e.GetData()),
+				Payload: payloadOf(e),
 			})
 		}
 	}
@@ -116,11 +117,12 @@ func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
 func (s *Store) publishApplied(p *peer, e *raft.Entry) {
 	if s.cfg.Events.Applied.HasSubscribers() {
 		s.cfg.Events.Applied.Publish(event.Applied{
-			Store:  s.id(),
-			Region: p.region.GetId(),
-			Index:  p.applied.Index,
-			Term:   p.applied.Term,
-			Hash:   xxhash.Sum64(e.GetData()),
+			Store:   s.id(),
+			Region:  p.region.GetId(),
+			Index:   p.applied.Index,
+			Term:    p.applied.Term,
+			Hash:    xxhash.Sum64(e.GetData()),
+			Payload: payloadOf(e),
 		})
 	}
 }
@@ -210,4 +212,39 @@ func (s *Store) publishRegionState(p *peer, changed bool) {
 		Changed: changed,
 		State:   state,
 	})
+}
+
+// payloadOf returns the content of an entry.
+func payloadOf(e *raft.Entry) event.Payload {
+	return event.Payload{Data: e.GetData(), ConfChange: raft.IsConfChange(e)}
+}
+
+// publishConfig publishes the settings on which the store's decisions depend.
+func (s *Store) publishConfig() {
+	s.cfg.Events.Configured.Publish(event.Configured{
+		Store:         s.id(),
+		ElectionTicks: uint64(s.cfg.ElectionTicks),
+		LogEntriesMax: s.cfg.LogEntriesMax,
+		LogBytesMax:   s.cfg.LogBytesMax,
+		MergeBytesMax: uint64(s.cfg.MergeBytesMax),
+	})
+}
+
+// publishFinished publishes p's state after an entry.
+func (s *Store) publishFinished(p *peer) {
+	s.cfg.Events.EntryFinished.Publish(event.EntryFinished{
+		Store:     s.id(),
+		Region:    p.region,
+		Truncated: p.group.Truncated().Index,
+	})
+}
+
+// streamEvent returns the event that describes o.
+func (s *Store) streamEvent(o *outgoingSnapshot) event.SnapshotStream {
+	return event.SnapshotStream{Store: s.id(), Region: o.p.region.GetId(), Index: o.src.at.Index, To: o.to.GetId()}
+}
+
+// hibernationEvent returns the event for the start or the end of p's hibernation.
+func (s *Store) hibernationEvent(p *peer) event.Hibernation {
+	return event.Hibernation{Store: s.id(), Region: p.region.GetId(), Leader: p.group.IsLeader()}
 }

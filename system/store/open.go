@@ -35,6 +35,7 @@ func New(cfg Config, env world.Env, eng *engine.Engine) (_ *Store, err error) {
 	if err := s.recovery.load(); err != nil {
 		return nil, err
 	}
+	s.publishConfig()
 	s.loadPeers()
 	s.snapshots.dropSpools()
 	return s, nil

@@ -1,0 +1,314 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+	"ordeal/world/phrase"
+)
+
+// A store that skips a precondition often does damage only after further faults. The files
+// precondition*.go therefore check each decision when it is made. They keep their own model of the
+// replicas, and share no logic with the store's guards. Where the model cannot know what a leader
+// knows, it assumes the best case. See docs/decisions/0071-preconditions.md.
+
+// preconditions is the model against which decisions are checked.
+type preconditions struct {
+	*Observer
+	// stores holds the current incarnation of each store. PD's members have none.
+	stores map[world.NodeID]*storeModel
+	// lineages holds the committed history of each region.
+	lineages map[uint64]*lineage
+	// extents holds the high-water marks of each region on each store.
+	extents map[peerKey]*extent
+	// commands caches decoded payloads by their hash.
+	commands map[uint64]*command
+}
+
+// storeModel is the state of a store since its last start.
+type storeModel struct {
+	event.Configured
+	// ticks is the store's logical clock.
+	ticks uint64
+	// replicas holds the initialized peers that are in service, by region.
+	replicas map[uint64]*replica
+	// droppedSources lists the merged regions whose replicas were destroyed in this turn.
+	droppedSources []*replica
+}
+
+// lineage is the committed history of a region.
+type lineage struct {
+	// latest is the newest descriptor.
+	latest *metapb.Region
+	// freezes holds the recent merge attempts, by the version at which the region was frozen.
+	freezes boundedMap[*freeze]
+	// merged is the attempt that committed, or nil.
+	merged *freeze
+}
+
+// extent holds upper bounds on all states that a region has had on a store. Crashes do not lower
+// them, because a leader may still act on an earlier acknowledgment.
+type extent struct {
+	// peer is the highest ID of a peer that was initialized.
+	peer uint64
+	// removed is the highest ID of a peer that was removed. Adding that ID again does not revive it.
+	removed uint64
+	// last is the highest log index.
+	last uint64
+	// truncated is the highest compacted index.
+	truncated uint64
+}
+
+// replica is the state of an initialized peer.
+type replica struct {
+	// store hosts the replica.
+	store *storeModel
+	// lineage is shared by all replicas of the region.
+	lineage *lineage
+	// extent outlives the replica.
+	extent *extent
+	// region is the descriptor at the applied index.
+	region *metapb.Region
+	// applied is the last applied entry. Its term is 0 until the replica applies an entry.
+	applied logPosition
+	// last is the index of the entry that was appended last, or 0 if it is unknown.
+	last uint64
+	// truncated is the index of the last compacted entry.
+	truncated uint64
+	// confChange is the membership change that was appended last.
+	confChange logPosition
+	// lastComplex is the index of the last applied admin command or range deletion, or 0.
+	lastComplex uint64
+	// snapshot is the index of the snapshot that was built last, or 0.
+	snapshot uint64
+	// prediction describes the entry that is being applied.
+	prediction prediction
+	// activeSince is the tick of the last election or wake-up, from which silence counts.
+	activeSince uint64
+	// contacts holds the replica's knowledge of other peers, by peer ID.
+	contacts map[uint64]*contact
+}
+
+// contact is the knowledge that a replica has of another peer.
+type contact struct {
+	// tick is the time of the peer's last message, or of the last change of its role.
+	tick uint64
+	// quarantined is true if the peer has reported its quarantine.
+	quarantined bool
+	// stream is the index of the snapshot that is being sent to the peer, and the sender's term.
+	stream logPosition
+	// streamNeeded is the sender's truncated index at the start of that stream. A peer whose log
+	// ends before it depends on the snapshot.
+	streamNeeded uint64
+}
+
+// watchPreconditions checks the decisions of the stores.
+func watchPreconditions(ob *Observer) { newPreconditions(ob) }
+
+// newPreconditions returns an empty model that subscribes to the events of ob.
+func newPreconditions(ob *Observer) *preconditions {
+	pc := &preconditions{
+		Observer: ob,
+		stores:   map[world.NodeID]*storeModel{},
+		lineages: map[uint64]*lineage{},
+		extents:  map[peerKey]*extent{},
+		commands: map[uint64]*command{},
+	}
+	pc.trackReplicas()
+	pc.trackLogs()
+	pc.trackContacts()
+	pc.watchProposals()
+	pc.watchEntries()
+	pc.watchMergeMessages()
+	pc.watchDestruction()
+	pc.watchService()
+	return pc
+}
+
+// verify counts a check of r's decision, and records a violation if the objection is not empty.
+func (pc *preconditions) verify(c *check, r *replica, decision, objection string) {
+	pc.countCheck(c)
+	if objection == "" {
+		return
+	}
+	pc.fail(c,
+		untimedEvent("%s had %s as %s at applied index %d", phrase.Store(r.store.Store),
+			phrase.Region(r.region.GetId()), region.Format(r.region), r.applied.index),
+		pc.eventNow("the store %s, although %s", decision, objection))
+}
+
+// replica returns a region's replica on a store, or nil.
+func (pc *preconditions) replica(store world.NodeID, id uint64) *replica {
+	if s := pc.stores[store]; s != nil {
+		return s.replicas[id]
+	}
+	return nil
+}
+
+// getOrCreate returns the value of a key, which it first sets to a zero value if it is absent.
+func getOrCreate[K comparable, V any](m map[K]*V, key K) *V {
+	v := m[key]
+	if v == nil {
+		v = new(V)
+		m[key] = v
+	}
+	return v
+}
+
+// extentOf returns the high-water marks of a region on the store of m.
+func (pc *preconditions) extentOf(id uint64, m *metapb.Peer) *extent {
+	return getOrCreate(pc.extents, peerKey{store: world.NodeID(m.GetStoreId()), region: id})
+}
+
+// term returns r's current term.
+func (pc *preconditions) term(r *replica) uint64 {
+	return pc.peer(r.store.Store, r.region.GetId()).hard.term
+}
+
+// self returns r's entry in its descriptor, or nil if r was removed from the region.
+func (r *replica) self() *metapb.Peer { return region.FindPeer(r.region, uint64(r.store.Store)) }
+
+// truncate records that r's log starts after index.
+func (r *replica) truncate(index uint64) {
+	r.truncated = index
+	r.extent.truncated = max(r.extent.truncated, index)
+	r.extent.last = max(r.extent.last, index)
+}
+
+// advance records a committed descriptor.
+func (l *lineage) advance(desc *metapb.Region) {
+	if !epochOf(desc).Before(epochOf(l.latest)) {
+		l.latest = desc
+	}
+}
+
+// adopt records a store's descriptor of a region and returns the replica, or nil on PD's bus.
+func (pc *preconditions) adopt(store world.NodeID, desc *metapb.Region) *replica {
+	s := pc.stores[store]
+	if s == nil {
+		return nil
+	}
+	id := desc.GetId()
+	r := s.replicas[id]
+	if r == nil {
+		r = &replica{
+			store:    s,
+			lineage:  getOrCreate(pc.lineages, id),
+			extent:   getOrCreate(pc.extents, peerKey{store: store, region: id}),
+			applied:  logPosition{index: firstIndex},
+			contacts: map[uint64]*contact{},
+		}
+		r.truncate(firstIndex)
+		s.replicas[id] = r
+	}
+	r.region = desc
+	r.lineage.advance(desc)
+	r.extent.peer = max(r.extent.peer, r.self().GetId())
+	return r
+}
+
+// trackReplicas maintains the stores and the descriptors of their replicas.
+func (pc *preconditions) trackReplicas() {
+	pc.Configured.On(func(e event.Configured) {
+		pc.stores[e.Store] = &storeModel{Configured: e, replicas: map[uint64]*replica{}}
+	})
+	pc.Ticked.On(func(e event.Ticked) { pc.stores[e.Store].ticks++ })
+	pc.Started.On(func(e event.Started) {
+		if r := pc.adopt(e.Store, e.Region); r != nil {
+			r.applied.index = e.Applied
+			r.truncate(e.Truncated)
+		}
+	})
+	pc.RegionChanged.On(func(e event.RegionChanged) { pc.adopt(e.Store, e.Region) })
+	pc.Quarantined.On(func(e event.Quarantined) {
+		if s := pc.stores[e.Store]; s != nil {
+			delete(s.replicas, e.Region.GetId())
+		}
+	})
+}
+
+// trackLogs maintains the bounds of the replicas' logs, and the snapshots that they send.
+func (pc *preconditions) trackLogs() {
+	pc.Appended.On(func(e event.Appended) {
+		r := pc.replica(e.Store, e.Region)
+		if r == nil {
+			return
+		}
+		r.last = e.Index
+		r.extent.last = max(r.extent.last, e.Index)
+		if e.Payload.ConfChange {
+			r.confChange = logPosition{index: e.Index, term: e.Term}
+		}
+	})
+	pc.SnapshotApplied.On(func(e event.SnapshotApplied) {
+		if r := pc.replica(e.Store, e.Region.GetId()); r != nil {
+			r.applied = logPosition{index: e.Index, term: e.Term}
+			r.last = e.Index
+			r.truncate(e.Index)
+		}
+	})
+	// A leader publishes its unchanged state whenever it builds a snapshot.
+	pc.RegionState.On(func(e event.RegionState) {
+		if r := pc.replica(e.Store, e.Region); r != nil && !e.Changed {
+			r.snapshot = e.Index
+		}
+	})
+	pc.StreamOpened.On(func(e event.SnapshotStream) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			c := getOrCreate(r.contacts, e.To)
+			c.stream = logPosition{index: e.Index, term: pc.term(r)}
+			c.streamNeeded = r.truncated
+		}
+	})
+	pc.StreamClosed.On(func(e event.SnapshotStream) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			getOrCreate(r.contacts, e.To).stream = logPosition{}
+		}
+	})
+}
+
+// trackContacts records the messages that each replica receives from the members of its region.
+func (pc *preconditions) trackContacts() {
+	activate := func(store world.NodeID, id uint64) {
+		if r := pc.replica(store, id); r != nil {
+			r.activeSince = r.store.ticks
+		}
+	}
+	pc.Elected.On(func(e event.Elected) { activate(e.Store, e.Region) })
+	pc.Woke.On(func(e event.Hibernation) { activate(e.Store, e.Region) })
+	pc.PacketReceived.On(func(e event.PacketReceived) {
+		s := pc.stores[e.Store]
+		for _, m := range e.Packet.GetRaft() {
+			c := s.recordContact(m.GetRegionId(), m.GetFromPeer())
+			if c != nil && m.GetExtra().GetQuarantined() != nil && m.GetToPeer().GetStoreId() == uint64(e.Store) {
+				c.quarantined = true
+			}
+		}
+		for _, chunk := range e.Packet.GetSnapshotChunks() {
+			s.recordContact(chunk.GetRegionId(), chunk.GetFromPeer())
+		}
+		for _, ack := range e.Packet.GetSnapshotAcks() {
+			s.recordContact(ack.GetRegionId(), ack.GetFromPeer())
+		}
+	})
+}
+
+// recordContact records a message for a region. It returns nil if the sender is not a member.
+func (s *storeModel) recordContact(id uint64, from *metapb.Peer) *contact {
+	r := s.replicas[id]
+	if r == nil || region.FindPeerByID(r.region, from.GetId()) == nil {
+		return nil
+	}
+	c := getOrCreate(r.contacts, from.GetId())
+	c.tick = s.ticks
+	return c
+}
+
+// silence returns the number of ticks for which the leader r has expected a message from m.
+func (r *replica) silence(m *metapb.Peer) uint64 {
+	if m.GetId() == r.self().GetId() {
+		return 0
+	}
+	return r.store.ticks - max(r.activeSince, getOrCreate(r.contacts, m.GetId()).tick)
+}

@@ -1,0 +1,326 @@
+package invariants
+
+import (
+	"testing"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// The regions of a fixture, in key order. The peer of region r on store s has the ID 10*r+s.
+const (
+	leftID   = 1
+	middleID = 2
+	rightID  = 3
+)
+
+// fixture is a cluster of three stores and three regions, whose leaders on store 1 have applied
+// entry 6. Only the preconditions are enforced.
+type fixture struct{ *preconditions }
+
+func newFixture() fixture {
+	ob := New(nil, &event.Bus{})
+	ob.Bus = &event.Bus{}
+	f := fixture{preconditions: newPreconditions(ob)}
+	bounds := [][]byte{nil, keyA, keyB, nil}
+	for s := world.NodeID(1); s <= 3; s++ {
+		f.Configured.Publish(event.Configured{Store: s, ElectionTicks: 10, LogEntriesMax: 4, LogBytesMax: 1 << 20})
+		for id := uint64(leftID); id <= rightID; id++ {
+			members := []*metapb.Peer{peerOn(1, 10*id+1), peerOn(2, 10*id+2), peerOn(3, 10*id+3)}
+			desc := regionAt(id, bounds[id-1], bounds[id], 1, 1, members)
+			f.RegionChanged.Publish(event.RegionChanged{Store: s, Region: desc})
+			f.peer(s, id).hard.term = 6
+			f.Appended.Publish(event.Appended{Store: s, Region: id, Index: 6, Term: 6})
+			f.Applied.Publish(event.Applied{Store: s, Region: id, Index: 6, Term: 6})
+		}
+	}
+	return f
+}
+
+// action publishes events in a fixture.
+type action func(fixture)
+
+// payload encodes an admin command for the current epoch of a region.
+func (f fixture) payload(id uint64, body proto.Message) event.Payload {
+	admin := wire.Wrap(&ordealpb.AdminCommand{}, body)
+	data := wire.Marshal(&ordealpb.Command{Epoch: f.replica(1, id).region.GetRegionEpoch(), Admin: admin})
+	if admin.GetChangePeerV2() == nil {
+		return event.Payload{Data: data}
+	}
+	const contextField = 3 // of the Raft library's ConfChangeV2
+	tag := protowire.AppendTag(nil, contextField, protowire.BytesType)
+	return event.Payload{Data: protowire.AppendBytes(tag, data), ConfChange: true}
+}
+
+// begin appends an entry on store 1 and starts to apply it.
+func (f fixture) begin(id uint64, p event.Payload) {
+	index := f.replica(1, id).applied.index + 1
+	e := event.Appended{Store: 1, Region: id, Index: index, Term: 6, Hash: xxhash.Sum64(p.Data), Payload: p}
+	f.onAppended(e)
+	f.Appended.Publish(e)
+	f.Applied.Publish(event.Applied(e))
+}
+
+func proposes(id uint64, body proto.Message) action {
+	return func(f fixture) {
+		f.EntryProposed.Publish(event.EntryProposed{Store: 1, Region: id, Payload: f.payload(id, body)})
+	}
+}
+
+func applies(id uint64, body proto.Message) action {
+	return func(f fixture) {
+		f.begin(id, f.payload(id, body))
+		f.adopt(1, f.replica(1, id).prediction.region)
+	}
+}
+
+// prepares proposes or applies a PrepareMerge.
+func prepares(how func(uint64, proto.Message) action, source, target uint64) action {
+	return func(f fixture) {
+		how(source, &ordealpb.PrepareMergeCommand{MinIndex: 6, Target: f.replica(1, target).region})(f)
+	}
+}
+
+// commits proposes or applies a CommitMerge of the left region that carries the given entries.
+func commits(how func(uint64, proto.Message) action, indexes ...uint64) action {
+	return func(f fixture) {
+		c := &ordealpb.CommitMergeCommand{Source: f.replica(1, leftID).region, CommitIndex: 7}
+		for _, index := range indexes {
+			c.Entries = append(c.Entries, wire.Marshal(&raft.Entry{Index: &index}))
+		}
+		how(middleID, c)(f)
+	}
+}
+
+func receives(p *ordealpb.StorePacket) action {
+	return func(f fixture) { f.PacketReceived.Publish(event.PacketReceived{Store: 1, Packet: p}) }
+}
+
+func destroys(store world.NodeID) action {
+	return func(f fixture) {
+		f.TombstoneWritten.Publish(event.TombstoneWritten{Store: store, Region: leftID, Peer: 10 + uint64(store)})
+		f.Load.Publish(event.Load{Store: store})
+	}
+}
+
+func waits(ticks int) action {
+	return func(f fixture) {
+		for range ticks {
+			f.Ticked.Publish(event.Ticked{Store: 1})
+		}
+	}
+}
+
+// changeOf returns a change of the given peers, which is joint if there are several.
+func changeOf(kind pdpb.ConfChangeType, ids ...uint64) *ordealpb.ChangePeerV2Request {
+	c := &ordealpb.ChangePeerV2Request{}
+	for _, id := range ids {
+		c.Changes = append(c.Changes, &ordealpb.ChangePeerRequest{ChangeType: kind, Peer: peerOn(id%10, id)})
+	}
+	return c
+}
+
+func compactTo(index uint64) proto.Message { return &ordealpb.CompactLogCommand{CompactIndex: index} }
+
+const (
+	addVoter   = pdpb.ConfChangeType_AddNode
+	addLearner = pdpb.ConfChangeType_AddLearnerNode
+	removePeer = pdpb.ConfChangeType_RemoveNode
+)
+
+// These actions concern the left region.
+var (
+	freezes            = prepares(applies, leftID, middleID)
+	becomesJoint       = applies(leftID, changeOf(addLearner, 12, 13))
+	advances           = applies(leftID, &ordealpb.ComputeHashCommand{})
+	isReelected        = func(f fixture) { f.peer(1, leftID).hard.term++ }
+	learnsOfQuarantine = receives(&ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{{
+		RegionId: leftID,
+		FromPeer: peerOn(2, 12),
+		ToPeer:   peerOn(1, 11),
+		Extra:    &ordealpb.ExtraMessage{Body: &ordealpb.ExtraMessage_Quarantined{Quarantined: &ordealpb.Quarantined{}}},
+	}}})
+)
+
+// expectObjection checks that only the last action causes a violation, whose message contains want.
+// If want is empty, no action may cause one.
+func expectObjection(t *testing.T, want string, actions ...action) {
+	t.Run(want, func(t *testing.T) {
+		f := newFixture()
+		for _, do := range actions {
+			require.Empty(t, f.Violations())
+			do(f)
+		}
+		if want == "" {
+			require.Empty(t, f.Violations())
+			return
+		}
+		require.Len(t, f.Violations(), 1)
+		require.Contains(t, f.Violations()[0].Message, want)
+		requireWellFormed(t, f.Violations()[0])
+	})
+}
+
+func TestPrepareMergePreconditions(t *testing.T) {
+	t.Parallel()
+	prepare := prepares(proposes, leftID, middleID)
+	grows := applies(middleID, changeOf(addLearner, 24))
+	expectObjection(t, "", prepare)
+	expectObjection(t, "no replica of the target", proposes(leftID, &ordealpb.PrepareMergeCommand{}))
+	expectObjection(t, "region is frozen", freezes, prepare)
+	expectObjection(t, "itself frozen", prepares(applies, middleID, rightID), prepare)
+	expectObjection(t, "not adjacent", prepares(proposes, rightID, leftID))
+	expectObjection(t, "joint", becomesJoint, prepare)
+	expectObjection(t, "number of peers", grows, prepare)
+	expectObjection(t, "no counterpart", applies(middleID, changeOf(addLearner, 23)), prepare)
+	expectObjection(t, "uninitialized", grows, applies(leftID, changeOf(addLearner, 14)), prepare)
+	expectObjection(t, "is compacted", advances, applies(leftID, compactTo(7)), prepare)
+	expectObjection(t, "quarantine", learnsOfQuarantine, prepare)
+	expectObjection(t, "no entry of its term", isReelected, prepare)
+	expectObjection(t, "an admin command", advances, freezes)
+}
+
+func TestMergeOutcomePreconditions(t *testing.T) {
+	t.Parallel()
+	declines := applies(middleID, &ordealpb.RefuseMergeCommand{})
+	expectObjection(t, "", freezes, commits(proposes, 7))
+	expectObjection(t, "did not freeze", commits(proposes))
+	expectObjection(t, "prepared for", freezes, declines, commits(proposes))
+	expectObjection(t, "lacks entry 7", freezes, commits(proposes, 6))
+	expectObjection(t, "carries more", freezes, commits(proposes, 6, 7))
+	expectObjection(t, "uninitialized", applies(middleID, changeOf(addLearner, 24)), freezes, commits(proposes))
+
+	rollback := proposes(leftID, &ordealpb.RollbackMergeCommand{CommitIndex: 7})
+	expectObjection(t, "", freezes, declines, rollback)
+	expectObjection(t, "not frozen by", rollback)
+	expectObjection(t, "can still commit", freezes, rollback)
+	expectObjection(t, "has committed", freezes, commits(applies), rollback)
+
+	learns := func(outcome ordealpb.MergeAnswer_Outcome) action {
+		a := &ordealpb.MergeAnswer{SourceId: leftID, CommitIndex: 7, Outcome: outcome}
+		return receives(&ordealpb.StorePacket{MergeAnswers: []*ordealpb.MergeAnswer{a}})
+	}
+	expectObjection(t, "did not freeze", learns(ordealpb.MergeAnswer_NOT_MERGED))
+	expectObjection(t, "can still commit", freezes, learns(ordealpb.MergeAnswer_NOT_MERGED))
+	expectObjection(t, "no merge has committed", freezes, learns(ordealpb.MergeAnswer_MERGED))
+	expectObjection(t, "record differs", freezes, commits(applies), learns(ordealpb.MergeAnswer_MERGED))
+	queries := []*ordealpb.MergeQuery{{SourceId: leftID, CommitIndex: 7, FromPeer: peerOn(1, 11)}}
+	expectObjection(t, "has all entries", freezes, receives(&ordealpb.StorePacket{MergeQueries: queries}))
+}
+
+func TestConfChangePreconditions(t *testing.T) {
+	t.Parallel()
+	remove := proposes(leftID, changeOf(removePeer, 13))
+	appendsChange := func(f fixture) {
+		change := event.Payload{ConfChange: true}
+		f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Payload: change})
+	}
+	expectObjection(t, "", waits(10), remove)
+	expectObjection(t, "no healthy quorum", waits(11), remove)
+	expectObjection(t, "no healthy quorum", learnsOfQuarantine, remove)
+	expectObjection(t, "no healthy quorum", advances, applies(leftID, compactTo(7)), remove)
+	expectObjection(t, "empty change", becomesJoint, remove)
+	expectObjection(t, "is pending", appendsChange, remove)
+	expectObjection(t, "no entry of its term", isReelected, remove)
+	expectObjection(t, "lose its vote", proposes(leftID, changeOf(addLearner, 11)))
+	expectObjection(t, "no peer in a joint role", proposes(leftID, changeOf(addLearner, 14, 15)))
+	expectObjection(t, "shares its ID", proposes(leftID, changeOf(addLearner, 93)))
+	expectObjection(t, "not a member", proposes(leftID, changeOf(removePeer, 14)))
+	expectObjection(t, "already has", proposes(leftID, changeOf(addVoter, 13)))
+	replace := changeOf(addVoter, 13, 14)
+	replace.Changes[0].ChangeType = removePeer
+	expectObjection(t, "must be demoted", proposes(leftID, replace))
+
+	demoted := applies(leftID, changeOf(addLearner, 13))
+	promote := proposes(leftID, changeOf(addVoter, 13))
+	expectObjection(t, "", demoted, waits(6), promote)
+	expectObjection(t, "learner 13 is silent", demoted, waits(7), promote)
+
+	transfer := func(f fixture) {
+		f.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: leftID, Peer: 13})
+	}
+	expectObjection(t, "", transfer)
+	expectObjection(t, "not a voter", demoted, transfer)
+	expectObjection(t, "lost contact", waits(11), transfer)
+	expectObjection(t, "no entry of its term", isReelected, transfer)
+}
+
+func TestSplitAndCompactionPreconditions(t *testing.T) {
+	t.Parallel()
+	split := func(key string, ids ...uint64) action {
+		children := []*ordealpb.NewRegion{{SplitKey: []byte(key), PeerIds: ids}}
+		return proposes(leftID, &ordealpb.SplitCommand{Regions: children})
+	}
+	expectObjection(t, "", split("0", 41, 42, 43))
+	expectObjection(t, "joint", becomesJoint, split("0", 41, 42, 43))
+	expectObjection(t, "not strictly inside", split("a", 41, 42, 43))
+	expectObjection(t, "2 peer IDs", split("0", 41, 42))
+	expectObjection(t, "no entry of its term", isReelected, proposes(leftID, &ordealpb.CollectGarbageCommand{}))
+
+	compacted := applies(leftID, compactTo(7))
+	compact := proposes(leftID, compactTo(8))
+	sends := func(f fixture) {
+		f.StreamOpened.Publish(event.SnapshotStream{Store: 1, Region: leftID, Index: 7, To: 12})
+	}
+	expectObjection(t, "not applied", compact)
+	expectObjection(t, "which is recent", advances, compacted, compact)
+	expectObjection(t, "", advances, compacted, advances, advances, compact)
+	expectObjection(t, "after its snapshot", advances, compacted, sends, advances, advances, compact)
+}
+
+func TestEntryEffects(t *testing.T) {
+	t.Parallel()
+	bump := &ordealpb.RefuseMergeCommand{}
+	begins := func(f fixture) { f.begin(leftID, f.payload(leftID, bump)) }
+	beginsStale := func(f fixture) {
+		stale := f.payload(leftID, &ordealpb.CollectGarbageCommand{})
+		applies(leftID, bump)(f)
+		f.begin(leftID, stale)
+	}
+	finishesUnchanged := func(f fixture) {
+		f.EntryFinished.Publish(event.EntryFinished{Store: 1, Region: f.replica(2, leftID).region, Truncated: firstIndex})
+	}
+	writes := func(f fixture) { f.Wrote.Publish(event.Wrote{Store: 1, Region: leftID}) }
+	expectObjection(t, "", advances, writes, finishesUnchanged)
+	expectObjection(t, "must result in", begins, finishesUnchanged)
+	expectObjection(t, "must have no effect", beginsStale, finishesUnchanged)
+	expectObjection(t, "must be compacted", applies(leftID, compactTo(6)), finishesUnchanged)
+	expectObjection(t, "is for version 1", beginsStale, writes)
+	expectObjection(t, "frozen", freezes, begins, writes)
+	expectObjection(t, "was removed", applies(leftID, changeOf(removePeer, 11)), begins, writes)
+}
+
+func TestPeerPreconditions(t *testing.T) {
+	t.Parallel()
+	removed := applies(leftID, changeOf(removePeer, 11))
+	expectObjection(t, "", removed, destroys(1))
+	expectObjection(t, "which is a member", freezes, destroys(1))
+	expectObjection(t, "yet to absorb", freezes, commits(applies), destroys(1), destroys(2))
+
+	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Leader: true}) }
+	appends := func(f fixture) { f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7}) }
+	expectObjection(t, "frozen", hibernates, freezes, hibernates)
+	expectObjection(t, "not applied", appends, hibernates)
+	expectObjection(t, "joint", becomesJoint, hibernates)
+	expectObjection(t, "lacks entry", advances, hibernates)
+	expectObjection(t, "no entry of its term", isReelected, hibernates)
+
+	reads := func(f fixture) {
+		get := &kvrpcpb.RawGetRequest{Context: &kvrpcpb.Context{RegionEpoch: &metapb.RegionEpoch{Version: 1}}}
+		f.ReadExecuted.Publish(event.ReadExecuted{Store: 1, Region: leftID, Request: wire.Wrap(&ordealpb.Request{}, get)})
+	}
+	expectObjection(t, "is for version 1", reads, freezes, reads)
+	expectObjection(t, "was removed", removed, reads)
+	expectObjection(t, "no replica", removed, destroys(1), reads)
+}
