@@ -13,7 +13,8 @@ import (
 //     pattern, such as a chain or a repetition (generate_patterns.go).
 //  2. Faults for which the runner would have no time are dropped (generate_fit.go).
 //  3. Power losses of all stores, and faults that outlast leases, are added (generate_systems.go).
-//  4. A rolling upgrade is added (generate_rollout.go).
+//  4. A rolling upgrade (generate_rollout.go) and interruptions of clients
+//     (generate_interruptions.go) are added.
 //
 // The target's capabilities decide which faults are generated. Its election time only stretches
 // durations.
@@ -88,13 +89,19 @@ func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, sto
 		return Plan{}
 	}
 	enabled := filter(families, func(f Family) bool { return f.Unavailable(stores, opts) == "" })
-	plan := g.plan(filter(enabled, func(f Family) bool { return f.Name != upgrades.Name }))
-	// The upgrade comes last, so that the other faults are the same as without it.
+	plan := g.plan(filter(enabled, Family.isEpisodic))
+	// These two families come last, so that the other faults are the same as without them.
 	if includes(enabled, upgrades.Name) {
 		plan.Schedule = append(plan.Schedule, g.rollout(enabled)...)
 	}
+	if includes(enabled, interruptions.Name) && (len(enabled) <= fewFamilies || !g.oneIn(uninterruptedOdds)) {
+		plan.Schedule = append(plan.Schedule, g.interruptions()...)
+	}
 	return plan
 }
+
+// isEpisodic reports whether the family's faults take part in episodes and patterns.
+func (f Family) isEpisodic() bool { return f.Name != upgrades.Name && f.Name != interruptions.Name }
 
 // newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash
 // points, so that their order does not affect the schedule.

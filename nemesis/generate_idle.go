@@ -61,6 +61,6 @@ func GenerateOutages(rng *rand.Rand, families []Family, duration time.Duration, 
 // idleFamilies returns the available families that leave every store with its data and its build.
 func (g *generator) idleFamilies(all []Family) []Family {
 	return filter(all, func(f Family) bool {
-		return f.Unavailable(g.stores, g.opts) == "" && f.traits&losesReplicas == 0 && f.Name != upgrades.Name
+		return f.Unavailable(g.stores, g.opts) == "" && f.traits&losesReplicas == 0 && f.isEpisodic()
 	})
 }

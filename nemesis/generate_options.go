@@ -27,6 +27,9 @@ type Options struct {
 	// Lease is the duration of the leases that clients hold, or 0 if they hold none. Some faults
 	// then outlast it.
 	Lease time.Duration
+	// InterruptionGap is the typical time between two interruptions of clients. Zero selects a default
+	// that suits operations of few steps.
+	InterruptionGap time.Duration
 	// Light selects only independent faults, four times less frequent than usual, for behavior that
 	// takes time to develop.
 	Light bool

@@ -97,7 +97,13 @@ func (r *runner) onMatch(p world.Proc, at int, c Condition, seen Match) {
 	}
 
 	r.records[at].AppliedAt = p.Now()
-	inject := func(p world.Proc) bool { return r.inject(p, matchTarget{r.t, seen}, at, f.Fault, known) }
+	inject := func(p world.Proc) bool {
+		lasts := r.inject(p, matchTarget{r.t, seen}, at, f.Fault, known)
+		if seen.Call != nil {
+			seen.Call.Release(nil) // the client must not wait for the heal
+		}
+		return lasts
+	}
 	if has[Concurrent](r.t) {
 		r.enqueue(queuedFault{record: at, inject: inject})
 	} else if inject(p) {

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"bytes"
 	"slices"
 
 	"ordeal/world"
@@ -27,6 +28,11 @@ func regionByID(t Target, id uint64) (Region, bool) {
 		}
 	}
 	return Region{}, false
+}
+
+// contains reports whether key lies in the region's range.
+func (r Region) contains(key []byte) bool {
+	return bytes.Compare(r.Start, key) <= 0 && (len(r.End) == 0 || bytes.Compare(key, r.End) < 0)
 }
 
 // storesWhere returns, in ascending order, the stores of the region's replicas that satisfy match.

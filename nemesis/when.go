@@ -31,13 +31,16 @@ var conditionalFaults = Family{
 }
 
 // Condition is the trigger of a conditional fault: a state that a store reaches in one of its
-// regions, or a failpoint.
+// regions, a failpoint, or a step of a client.
 type Condition struct {
 	// State is one of StateWatch.States or, if AtFailpoint is set, one of
 	// FailpointControl.Failpoints.
 	State string
 	// AtFailpoint makes State the name of a failpoint.
 	AtFailpoint bool
+	// AtClient makes State one of ClientCalls.ClientSteps. The client that takes the step is held
+	// until the fault has been injected.
+	AtClient bool
 	// SingleRegion restricts the condition to one region.
 	SingleRegion bool
 	// Region is the index of that region, in order of start key, at the time when the wait begins.
@@ -55,6 +58,9 @@ func (c Condition) String() string {
 	if c.AtFailpoint {
 		text = "at " + text
 	}
+	if c.AtClient {
+		text = "client " + text
+	}
 	if c.SingleRegion {
 		text += fmt.Sprintf(" region(%d)", c.Region)
 	}
@@ -67,14 +73,14 @@ func (c Condition) String() string {
 	return text
 }
 
-// read parses a condition such as "merging", "merging region(2)" or "at POINT".
+// read parses a condition such as "merging", "merging region(2)", "at POINT" or "client STEP".
 func (c *Condition) read(s *scanner) bool {
 	start := s.pos
 	c.State = s.word()
-	if c.State == "at" {
+	if kind := c.State; kind == "at" || kind == "client" {
 		s.skipSpace()
 		start = s.pos
-		*c = Condition{State: s.word(), AtFailpoint: true}
+		*c = Condition{State: s.word(), AtFailpoint: kind == "at", AtClient: kind == "client"}
 	}
 	if c.State == "" || c.State == "within" || c.AtFailpoint && strings.Contains(c.State, "-") {
 		s.pos = start
@@ -118,6 +124,9 @@ func (c Condition) needs() []Capability {
 	if c.AtFailpoint {
 		return []Capability{needFailpoints}
 	}
+	if c.AtClient {
+		return []Capability{needClientCalls}
+	}
 	return nil
 }
 
@@ -132,6 +141,8 @@ type Match struct {
 	Other uint64
 	// Detail is more specific than the awaited state, such as the name of an operation. It may be "".
 	Detail string
+	// Call is the call at which a client is held, or nil if the condition is not a client's step.
+	Call HeldCall
 }
 
 // String returns a phrase to follow the state's name, such as "of region 7 on s2", or "" for the
@@ -177,6 +188,9 @@ func (c Condition) UnsupportedReason(t Target) string {
 	names, what := statesOf(t), "state"
 	if c.AtFailpoint {
 		names, what = failpointsOf(t), "failpoint"
+	}
+	if c.AtClient {
+		names, what = callOptional(t, ClientCalls.ClientSteps), "client step"
 	}
 	switch {
 	case slices.Contains(names, c.State) && c.Then != "":

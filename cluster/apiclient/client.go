@@ -140,7 +140,7 @@ func New(p world.Proc, env Env, splits int) *Client {
 	c := &Client{
 		env:    env,
 		p:      p,
-		cl:     env.Cluster.Client(p),
+		cl:     env.Cluster.InterruptibleClient(p),
 		app:    env.Cluster.NewApp(cluster.ProbeNode, p.Rand().Uint64(), env.StreamFaults, env.Stopped),
 		splits: splits,
 	}

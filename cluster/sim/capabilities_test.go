@@ -33,6 +33,7 @@ var (
 	_ nemesis.PDMembers        = (*Sim)(nil)
 	_ nemesis.PDFaults         = (*Sim)(nil)
 	_ nemesis.PDOperators      = (*Sim)(nil)
+	_ nemesis.ClientCalls      = (*Sim)(nil)
 	_ nemesis.OtherClusters    = (*Sim)(nil)
 )
 

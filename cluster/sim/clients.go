@@ -14,6 +14,11 @@ func (c *Sim) Client(p world.Proc) *kvclient.Client {
 	return kvclient.New(p, c.cfg.PDAddrs(), c.cfg.Client)
 }
 
+// InterruptibleClient is like Client, but faults may hold the client at any of its steps.
+func (c *Sim) InterruptibleClient(p world.Proc) *kvclient.Client {
+	return c.ClientWith(kvclient.ProcCaller(p), c.cfg.Client, Habits{})
+}
+
 // KV returns a workload client that reads from the given kind of replica.
 func (c *Sim) KV(p world.Proc, from kvclient.ReadFrom) workloads.KV {
 	opts := c.cfg.Client

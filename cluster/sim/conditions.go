@@ -61,7 +61,7 @@ func (cs *conditions) removeWaiter(w *conditionWaiter) {
 func (cs *conditions) notifyWaiters(cond nemesis.Condition, seen nemesis.Match) {
 	// The loop removes waiters, so it runs over a copy.
 	for _, w := range slices.Clone(cs.waiters) {
-		sameState := w.cond.AtFailpoint == cond.AtFailpoint && w.cond.State == cond.State
+		sameState := !w.cond.AtClient && w.cond.AtFailpoint == cond.AtFailpoint && w.cond.State == cond.State
 		sameRegion := w.region == 0 || w.region == seen.Region
 		if !sameState || !sameRegion {
 			continue

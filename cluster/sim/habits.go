@@ -5,10 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"ordeal/cluster/internal/admin"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/system/kvclient/multiplex"
 	"ordeal/system/mvcc"
@@ -27,10 +30,13 @@ type Habits struct {
 	Cold func(key []byte) bool
 }
 
-// ClientWith returns a client of the cluster that has the given habits.
+// ClientWith returns a client of the cluster that has the given habits. Faults may hold it at any
+// of its steps.
 func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits Habits) *kvclient.Client {
-	h := &habitCaller{Caller: caller, Habits: habits, admin: c.Admin}
+	steps := &stepCaller{Caller: caller, sim: c, positions: map[protoreflect.FullName]position{}}
+	h := &habitCaller{Caller: steps, Habits: habits, admin: c.Admin}
 	h.client = kvclient.NewCaller(h, c.cfg.PDAddrs(), opts)
+	steps.client = h.client
 	return h.client
 }
 
@@ -88,7 +94,9 @@ func keysOfCall(call wire.Call) [][]byte {
 	case interface{ GetStartKey() []byte }:
 		return [][]byte{c.GetStartKey()}
 	case *kvrpcpb.RawBatchPutRequest:
-		return [][]byte{c.GetPairs()[0].GetKey()}
+		return xslices.Map(c.GetPairs(), (*kvrpcpb.KvPair).GetKey)
+	case *kvrpcpb.RawBatchGetRequest:
+		return c.GetKeys()
 	}
 	return mvcc.Keys(call)
 }

@@ -38,6 +38,8 @@ type Sim struct {
 	failpoints
 	// conditions lets a nemesis wait until a node reaches a coverage state.
 	conditions
+	// clientSteps lets it wait until a client makes a certain call.
+	clientSteps
 	// messageHolds holds back selected messages between stores.
 	messageHolds
 	// confChanges tracks the membership changes that may still take effect.
@@ -72,6 +74,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.machineFaults = machineFaults{sim: c, faults: map[world.NodeID]faultState{}}
 	c.failpoints = failpoints{sim: c}
 	c.conditions = conditions{sim: c}
+	c.clientSteps = clientSteps{sim: c, lastCall: map[callShape]world.Time{}, pairs: map[string]uint64{}}
 	c.messageHolds = messageHolds{sim: c}
 	c.confChanges = confChanges{sim: c, inFlight: map[uint64]int{}, expires: map[uint64]world.Time{}}
 	c.comparisons = comparisons{sim: c, compared: map[world.NodeID]comparison{}}

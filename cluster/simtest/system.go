@@ -3,6 +3,7 @@ package simtest
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -96,6 +97,9 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 		PDs:             k.PDs,
 		States:          awaitedStates,
 		Light:           cfg.Join > 0,
+	}
+	if s.Load.Transactions {
+		opts.InterruptionGap = txnInterruptionGap
 	}
 	// The store's failpoints let faults strike at chosen lines of its code.
 	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(clustersim.Failpoints())
@@ -276,6 +280,10 @@ type Details struct {
 func (sys system) AddToSummary(s *harness.Summary) {
 	r := sys.r
 	s.Reached = r.observer.reached
+	pairs := r.cluster.InterruptedSteps()
+	for _, name := range slices.Sorted(maps.Keys(pairs)) {
+		s.Reached[harness.InterruptionPrefix+name] = pairs[name]
+	}
 	s.Costs = r.costs.highest
 	details := Details{
 		Stores:      r.cfg.Stores,

@@ -30,6 +30,9 @@ var checkTimestampsAdvance = phaseCheck("PD's timestamps stall",
 	"Timestamps track the clock, so that locks expire.").countedAs(checkTimestamps)
 
 const (
+	// txnInterruptionGap is the typical time between two interruptions of clients. It is short because
+	// transactions have many more steps than raw operations.
+	txnInterruptionGap = 100 * ms
 	// lockTTLMax exceeds the lock TTL of every client.
 	lockTTLMax = 5 * time.Second
 	// timestampStallMax is how long PD's timestamps may stall. Each leader change can add several
@@ -126,7 +129,7 @@ func (tx *transactions) commitGarbage(p world.Proc, rng *rand.Rand, writes []*kv
 		Protocol: kvclient.Protocol(rng.IntN(int(kvclient.TwoPhase) + 1)),
 		Crash:    func() bool { return rng.IntN(garbageCrashEvery) == 0 },
 	}
-	t, err := tx.cluster.Client(p).Begin(opts)
+	t, err := tx.cluster.InterruptibleClient(p).Begin(opts)
 	if err != nil {
 		return
 	}

@@ -288,6 +288,7 @@ func (d *Driver) printFaults(t *Tally) {
 func (d *Driver) printStates(t *Tally) {
 	w := d.Stdout
 	var states, unreached []string
+	var pairs, unreachedPairs []string
 	var failpoints, failpointsReached int
 	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
 		// Failpoints are counted like states, but get a line of their own.
@@ -295,6 +296,13 @@ func (d *Driver) printStates(t *Tally) {
 			failpoints++
 			if t.Reached[name] > 0 {
 				failpointsReached++
+			}
+			continue
+		}
+		if pair, ok := strings.CutPrefix(name, harness.InterruptionPrefix); ok {
+			pairs = append(pairs, pair)
+			if t.Reached[name] == 0 {
+				unreachedPairs = append(unreachedPairs, pair)
 			}
 			continue
 		}
@@ -311,6 +319,10 @@ func (d *Driver) printStates(t *Tally) {
 		for _, state := range states {
 			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], plural(t.Count(), "run"))
 		}
+	}
+	if len(pairs) > 0 {
+		line := fmt.Sprintf("client interruptions: %d of %d reached", len(pairs)-len(unreachedPairs), len(pairs))
+		printWithNames(w, line, "never", unreachedPairs)
 	}
 	if failpoints > 0 {
 		fmt.Fprintf(w, "failpoints: %d of %d reached\n", failpointsReached, failpoints)

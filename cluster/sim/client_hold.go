@@ -1,0 +1,219 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/cluster"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+const (
+	// clientHoldMax is how long a client waits for a fault, before and again after its request.
+	clientHoldMax = time.Second
+	// lateRequestTimeout is how long a fault waits for the response to a late request.
+	lateRequestTimeout = 100 * time.Millisecond
+)
+
+// stepCaller holds a client at the steps that faults are waiting for.
+type stepCaller struct {
+	kvclient.Caller
+	sim *Sim
+	// client is the client that makes its calls through this caller.
+	client *kvclient.Client
+	// opStart is the start of the client's current operation.
+	opStart world.Time
+	// positions holds the position of that operation's next call of each type.
+	positions map[protoreflect.FullName]position
+	// lastStoreCall is the latest call to a store, or nil. Its keys stand in for a call without any.
+	lastStoreCall wire.Call
+}
+
+// CallStore implements kvclient.Caller.
+func (s *stepCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	s.lastStoreCall = call
+	var resp *ordealpb.Response
+	match := nemesis.Match{Store: to.Node, Region: call.GetContext().GetRegionId()}
+	err := s.step(to, call, match, func() (err error) {
+		resp, err = s.Caller.CallStore(to, call, timeout)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if regionErr, _, _ := wire.Errors(call, resp); regionErr == nil {
+		s.positions[proto.MessageName(call)] = nextCall
+	}
+	return resp, nil
+}
+
+// CallPD implements kvclient.Caller.
+func (s *stepCaller) CallPD(
+	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
+) (*ordealpb.PDResponse, error) {
+	var resp *ordealpb.PDResponse
+	body := wire.Inner(req)
+	err := s.step(to, body, nemesis.Match{}, func() (err error) {
+		resp, err = s.Caller.CallPD(to, req, timeout)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if resp.GetNotLeader() == nil {
+		s.positions[proto.MessageName(body)] = nextCall
+	}
+	return resp, nil
+}
+
+// step makes a call with send, under the control of a fault if one is waiting for it.
+func (s *stepCaller) step(to world.Addr, request proto.Message, match nemesis.Match, send func() error) error {
+	if start := s.Now().Add(-s.client.LastOpStats().Took); start != s.opStart {
+		s.opStart = start
+		clear(s.positions)
+	}
+	name := proto.MessageName(request)
+	shape := shapeOf(request, s.positions[name])
+	s.positions[name] = retryCall // until the call has succeeded
+	waiter := s.sim.takeWaiter(shape, match.Region)
+	if waiter == nil {
+		return send()
+	}
+
+	w := s.sim.World
+	held := &heldCall{caller: s, proc: w.Current(), step: shape.step(), to: to, request: proto.Clone(request)}
+	match.Detail = held.step
+	match.Call = held
+	w.Go(cluster.NemesisNode, "when", func(p world.Proc) {
+		waiter.onMatch(p, match)
+		held.Release(nil)
+	})
+	return held.block(send)
+}
+
+// heldCall implements nemesis.HeldCall. The client's proc runs block, and the fault's proc calls the
+// other methods.
+type heldCall struct {
+	caller *stepCaller
+	// proc is the client's proc.
+	proc world.Proc
+	// step is the name of the call's step.
+	step string
+	// to is the callee.
+	to world.Addr
+	// request is a copy of a call to a store, or of the body of a request to PD.
+	request proto.Message
+	// sender is the proc that has called Send, or nil.
+	sender world.Proc
+	// responded is set once the request of Send has had a response.
+	responded bool
+	// released is set once the client may continue.
+	released bool
+	// err, if not nil, replaces the result of the call.
+	err error
+}
+
+// block blocks the client until it is released, and returns the call's error.
+func (h *heldCall) block(send func() error) error {
+	w := h.caller.sim.World
+	w.Park(clientHoldMax)
+	if h.sender == nil {
+		h.released = true
+		if h.err != nil {
+			return h.err
+		}
+		return send()
+	}
+
+	err := send()
+	h.responded = err == nil
+	if !h.released {
+		w.Wake(h.sender)
+		if h.responded {
+			w.Park(clientHoldMax)
+		}
+	}
+	h.released = true
+	if err != nil {
+		return err
+	}
+	return h.err
+}
+
+// Send implements nemesis.HeldCall. Without a response, it releases the client.
+func (h *heldCall) Send() bool {
+	if h.released {
+		return false
+	}
+	w := h.caller.sim.World
+	h.sender = w.Current()
+	w.Wake(h.proc)
+	w.Park(clientHoldMax)
+	// The client may still be parked in its transport, where Release must not wake it.
+	h.released = !h.responded
+	return h.responded
+}
+
+// SendCopy implements nemesis.HeldCall.
+func (h *heldCall) SendCopy(p world.Proc) bool {
+	var err error
+	if call, ok := h.request.(wire.Call); ok {
+		_, err = kvclient.ProcCaller(p).CallStore(h.to, call, lateRequestTimeout)
+	} else {
+		_, err = kvclient.ProcCaller(p).CallPD(h.to, wire.Wrap(&ordealpb.PDRequest{}, h.request), lateRequestTimeout)
+	}
+	return err == nil
+}
+
+// Expire implements nemesis.HeldCall.
+func (h *heldCall) Expire() {
+	if !h.released {
+		h.caller.client.Abandon()
+	}
+}
+
+// Release implements nemesis.HeldCall.
+func (h *heldCall) Release(err error) bool {
+	if h.released {
+		return false
+	}
+	h.released = true
+	h.err = err
+	h.caller.sim.World.Wake(h.proc)
+	return true
+}
+
+// Count implements nemesis.HeldCall.
+func (h *heldCall) Count(name string) { h.caller.sim.countPair(h.step, name, 1) }
+
+// Keys implements nemesis.HeldCall.
+func (h *heldCall) Keys() (keys [][]byte, isRange bool) {
+	if lookup, ok := h.request.(interface{ GetRegionKey() []byte }); ok {
+		return [][]byte{lookup.GetRegionKey()}, false
+	}
+	call := h.caller.lastStoreCall
+	if call == nil {
+		return [][]byte{nil}, true
+	}
+	keys = keysOfCall(call)
+	bounded, isRange := call.(interface{ GetEndKey() []byte })
+	if isRange && len(bounded.GetEndKey()) > 0 {
+		keys = append(keys, bounded.GetEndKey())
+	}
+	if len(keys) == 0 {
+		// The call concerns its whole region.
+		return [][]byte{h.caller.sim.region(call.GetContext().GetRegionId()).GetStartKey()}, true
+	}
+	keys = xslices.Map(keys, h.caller.sim.Boundary)
+	slices.SortFunc(keys, bytes.Compare)
+	return keys, isRange
+}

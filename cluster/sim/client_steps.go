@@ -1,0 +1,154 @@
+package sim
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// A step of a client is the type of a request together with its position in the operation. For
+// example, "commit" is a transaction's first commit request, "commit-retry" follows one that failed,
+// and "commit-next" follows one that succeeded. Steps are observed at the transport, so a new kind of
+// call or operation needs no declaration.
+
+// position is the suffix of a step's name.
+type position string
+
+const (
+	firstCall position = ""
+	retryCall position = "-retry"
+	nextCall  position = "-next"
+)
+
+// These are the mean times between two calls of one callShape that match the step "any".
+const (
+	// stepPeriod applies to most calls to stores.
+	stepPeriod = time.Second
+	// partPeriod applies to calls that are, or may become, one of several parts. The client has the
+	// most state to get wrong there.
+	partPeriod = 250 * time.Millisecond
+	// pdPeriod applies to calls to PD.
+	pdPeriod = 8 * time.Second
+)
+
+// callShape is a class of similar calls. It is finer than a step: it distinguishes a reverse scan
+// from a forward one, and the prewrite of an async commit's primary from that of a secondary.
+type callShape struct {
+	// request is the name of the request's type.
+	request protoreflect.Name
+	// position relates the call to the operation's previous one of that type.
+	position position
+	// fields has a bit for each field of the request that is set.
+	fields uint64
+	// multiple is true if a repeated field has several elements.
+	multiple bool
+}
+
+// shapeOf returns the shape of a request at the given position.
+func shapeOf(request proto.Message, at position) callShape {
+	m := request.ProtoReflect()
+	shape := callShape{request: m.Descriptor().Name(), position: at}
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		shape.fields |= 1 << f.Index()
+		shape.multiple = shape.multiple || f.IsList() && v.List().Len() > 1
+		return true
+	})
+	return shape
+}
+
+// wordBoundary matches the end of a word and the start of the next in a type's name.
+var wordBoundary = regexp.MustCompile(`([a-z])([A-Z])`)
+
+// step returns the name of the shape's step, such as "raw-scan-next".
+func (s callShape) step() string {
+	name := strings.TrimSuffix(string(s.request), "Request")
+	return strings.ToLower(wordBoundary.ReplaceAllString(name, "$1-$2")) + string(s.position)
+}
+
+// clientSteps is the component of [Sim] that matches the calls of clients with waiting faults.
+type clientSteps struct {
+	sim *Sim
+	// lastCall holds the time of the latest call of each shape.
+	lastCall map[callShape]world.Time
+	// pairs is the result of InterruptedSteps.
+	pairs map[string]uint64
+}
+
+// ClientSteps implements nemesis.ClientCalls.
+func (cs *clientSteps) ClientSteps() []string { return stepNames }
+
+// stepNames lists the steps of all requests to stores and to PD.
+var stepNames = listSteps()
+
+func listSteps() []string {
+	var requests []protoreflect.Name
+	for _, kind := range wire.Kinds {
+		requests = append(requests, kind.Call.Descriptor().Name())
+	}
+	bodies := (&ordealpb.PDRequest{}).ProtoReflect().Descriptor().Oneofs().Get(0).Fields()
+	for i := range bodies.Len() {
+		requests = append(requests, bodies.Get(i).Message().Name())
+	}
+	names := []string{nemesis.AnyState}
+	for _, request := range requests {
+		for _, at := range []position{firstCall, retryCall, nextCall} {
+			names = append(names, callShape{request: request, position: at}.step())
+		}
+	}
+	return names
+}
+
+// InterruptedSteps counts the pairs of step and interruption, by names such as "commit/split". It
+// has all pairs, even with a count of 0, of each step at which a client has been held.
+func (cs *clientSteps) InterruptedSteps() map[string]uint64 { return maps.Clone(cs.pairs) }
+
+// countPair adds n to the count of a pair.
+func (cs *clientSteps) countPair(step, interruption string, n uint64) {
+	cs.pairs[step+"/"+interruption] += n
+}
+
+// takeWaiter records a call of the running proc, and removes and returns the oldest waiter that it
+// matches, or nil. region is 0 for a call to PD.
+//
+// A call matches the step "any" with a probability proportional to the time since the previous call
+// of its shape. Frequent shapes are thus interrupted no more often than infrequent ones.
+func (cs *clientSteps) takeWaiter(shape callShape, region uint64) *conditionWaiter {
+	p := cs.sim.World.Current()
+	gap := p.Now().Sub(cs.lastCall[shape])
+	cs.lastCall[shape] = p.Now()
+	period := stepPeriod
+	if region == 0 {
+		period = pdPeriod
+	} else if shape.multiple || shape.position == nextCall {
+		period = partPeriod
+	}
+	i := slices.IndexFunc(cs.sim.waiters, func(w *conditionWaiter) bool {
+		switch {
+		case !w.cond.AtClient || w.region != 0 && w.region != region:
+			return false
+		case w.cond.State == nemesis.AnyState:
+			return time.Duration(p.Rand().Int64N(int64(period))) < gap
+		}
+		return w.cond.State == shape.step()
+	})
+	if i < 0 {
+		return nil
+	}
+	step := shape.step()
+	for _, name := range nemesis.InterruptionNames() {
+		cs.countPair(step, name, 0)
+	}
+	w := cs.sim.waiters[i]
+	cs.sim.removeWaiter(w)
+	return w
+}

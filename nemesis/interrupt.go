@@ -1,0 +1,262 @@
+package nemesis
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/world"
+)
+
+// A client operation consists of calls: lookups, attempts, pages, and the phases of a commit. They
+// are about a millisecond apart, so a fault at a random time rarely falls between two of them. A
+// condition on a client's step holds the client until its fault has been injected. For example:
+//
+//	+1.000s when client prewrite within 0.500s: interrupt lose-response and split
+//
+// The store executes the prewrite, the region splits between its keys, and only then does the client
+// get an error and retry.
+
+var interruptions = Family{
+	Name:      "interrupt",
+	About:     "a client is held mid-operation while its call fails or its region changes",
+	Weight:    1,
+	storesMin: 1,
+	needs: []Capability{
+		needClientCalls, needStates, needRegions, needTransfers, needSplits, needBatchSplits, needMerges, needMembers,
+	},
+	generate: randomInterruption,
+	forms: []form{
+		{
+			text:      interruptForm + " [wait {Wait}]",
+			prototype: Interrupt{},
+			about:     "follows `when client STEP`. TIME delays the client, or its late request",
+		},
+		{
+			text:      interruptForm + " and {Event:" + strings.Join(clientEventNames, "|") + "} [wait {Wait}]",
+			prototype: Interrupt{},
+			about:     "also holds the client until the event is complete",
+		},
+	},
+}
+
+// interruptForm is the start of both forms.
+var interruptForm = "interrupt {Call:" + strings.Join(callFaultNames, "|") + "}"
+
+// ClientCalls is implemented by targets whose StateWatch accepts conditions on the steps of clients.
+type ClientCalls interface {
+	// ClientSteps returns the names of the steps, including AnyState.
+	ClientSteps() []string
+}
+
+var needClientCalls = CapabilityOf[ClientCalls]("holding the calls of clients")
+
+// HeldCall is a call whose client is blocked until Release. The target may limit that time.
+type HeldCall interface {
+	// Keys returns the keys that the client is working on, sorted and encoded like region
+	// boundaries. There is at least one. If isRange is true, they are the bounds of a range, of
+	// which the upper one may be missing.
+	Keys() (keys [][]byte, isRange bool)
+	// Send makes the client send the request, and waits for the response, which the client does not
+	// see yet. It reports whether there was one.
+	Send() bool
+	// SendCopy sends the request from p, and reports whether there was a response.
+	SendCopy(p world.Proc) bool
+	// Expire ends the time limit of the client's operation.
+	Expire()
+	// Release lets the client continue, and reports whether it was still blocked. If err is nil, the
+	// call proceeds normally. Otherwise it returns err.
+	Release(err error) bool
+	// Count records that one of InterruptionNames has happened at this call's step.
+	Count(name string)
+}
+
+// CallFault is the fate of an interrupted call. None duplicates a request without the client's
+// knowledge, because no transport does. It is the client's retry that repeats the request.
+type CallFault uint8
+
+// The kinds of CallFault.
+const (
+	// HoldRequest sends the request after the event.
+	HoldRequest CallFault = iota + 1
+	// HoldResponse sends the request before the event, and delivers the response after it.
+	HoldResponse
+	// LoseResponse sends the request before the event, and resets the call after it.
+	LoseResponse
+	// LateRequest times the call out after the event, and delivers the request later still.
+	LateRequest
+)
+
+var callFaultNames = []string{"hold-request", "hold-response", "lose-response", "late-request"}
+
+// ClientEvent is an event that happens while a client is held.
+type ClientEvent uint8
+
+// The kinds of ClientEvent. The zero value is no event.
+const (
+	// EventTransfer moves the leadership of the call's region, or of PD for a call to PD.
+	EventTransfer ClientEvent = iota + 1
+	// EventSplit splits the region, between the call's keys if possible.
+	EventSplit
+	// EventMerge merges the region with a neighbor.
+	EventMerge
+	// EventConfChange removes the replica that the client has called, or else adds one.
+	EventConfChange
+	// EventDeadline makes the operation run out of time.
+	EventDeadline
+)
+
+var clientEventNames = []string{"transfer", "split", "merge", "conf-change", "deadline"}
+
+// InterruptionNames returns the names of all call faults and client events.
+func InterruptionNames() []string { return slices.Concat(callFaultNames, clientEventNames) }
+
+// Interrupt disturbs the call that has triggered a conditional fault.
+type Interrupt struct {
+	// Call is the fate of the call.
+	Call CallFault
+	// Event, if not 0, completes before the client continues.
+	Event ClientEvent
+	// Wait is the delay of a late request. Otherwise it is the time for which the client stays blocked
+	// after the event, during which others may overwrite its keys or resolve its locks.
+	Wait time.Duration
+}
+
+// IsInterruption reports whether f is an Interrupt, with or without its condition.
+func IsInterruption(f Fault) bool {
+	_, ok := unwrapWhen(f).(Interrupt)
+	return ok
+}
+
+// apply disturbs the call even if the event is impossible.
+func (f Interrupt) apply(p world.Proc, t Target) (Evidence, error) {
+	matched, _ := As[matchTarget](t)
+	call := matched.match.Call
+	if call == nil {
+		skipf("interrupt is only valid with a \"when client\" condition")
+	}
+	if f.Call == HoldResponse || f.Call == LoseResponse {
+		if !call.Send() {
+			return withoutEffect("the call failed by itself"), nil
+		}
+	}
+	event, err := Apply(p, matched.Target, eventAtCall{event: f.Event, match: matched.match})
+	if event.Skipped != "" {
+		event = withoutEffect("%s", event.Skipped)
+	}
+	outcome := f.finishCall(p, call)
+	if outcome.TookEffect {
+		call.Count(callFaultNames[f.Call-1])
+		if event.TookEffect {
+			call.Count(clientEventNames[f.Event-1])
+		}
+	}
+	return event.merge(outcome), err
+}
+
+// finishCall releases the client, and delivers its request if that is late.
+func (f Interrupt) finishCall(p world.Proc, call HeldCall) Evidence {
+	var result error
+	switch f.Call {
+	case LoseResponse:
+		result = world.ErrReset
+	case LateRequest:
+		result = world.ErrTimeout
+	}
+	if f.Call != LateRequest {
+		p.Sleep(f.Wait)
+	}
+	if !call.Release(result) {
+		return withoutEffect("the client had stopped waiting")
+	}
+	if f.Call != LateRequest {
+		return withEffect("the client continued")
+	}
+	p.Sleep(f.Wait)
+	if !call.SendCopy(p) {
+		return withEffect("the late request got no response")
+	}
+	return withEffect("the late request arrived")
+}
+
+// eventAtCall is the event of an Interrupt. It is a fault so that it can be skipped by itself.
+type eventAtCall struct {
+	// event may be 0.
+	event ClientEvent
+	// match holds the call.
+	match Match
+}
+
+// apply aims the event at the region that currently holds the call's first key.
+func (f eventAtCall) apply(p world.Proc, t Target) (Evidence, error) {
+	call := f.match.Call
+	switch {
+	case f.event == 0:
+		return Evidence{}, nil
+	case f.event == EventDeadline:
+		call.Expire()
+		return withEffect("the operation ran out of time"), nil
+	case f.event == EventTransfer && f.match.Store == 0:
+		skipFor(Missing(TransferPD{}, t))
+		return TransferPD{}.apply(p, t)
+	}
+
+	keys, _ := call.Keys()
+	regions := regionsOf(t)
+	i := slices.IndexFunc(regions, func(r Region) bool { return r.contains(keys[0]) })
+	if i < 0 {
+		skipf("no known region holds the call's key")
+	}
+	r := regions[i]
+	switch f.event {
+	case EventTransfer:
+		return TransferLeader{Region: uint64(i), To: r.Term}.apply(p, t)
+	case EventSplit:
+		return splitAt(p, t, r, splitKeyOfCall(p, t, r, call), len(regions))
+	case EventMerge:
+		return mergeWithNeighbor(p, t, regions, i)
+	}
+	if called := slices.Index(r.stores(), f.match.Store); called >= 0 && len(r.voters()) > replicasMin {
+		return ConfChange{Kind: RemoveReplica, Region: uint64(i), From: uint64(called)}.apply(p, t)
+	}
+	return ConfChange{Kind: AddReplica, Region: uint64(i), To: r.Term}.apply(p, t)
+}
+
+// splitKeyOfCall returns a key of r that divides the call's keys, or the data in its range. A single
+// key becomes the boundary itself.
+func splitKeyOfCall(p world.Proc, t Target, r Region, call HeldCall) []byte {
+	keys, isRange := call.Keys()
+	if isRange {
+		span := Region{Start: keys[0]}
+		if len(keys) > 1 {
+			span.End = keys[1]
+		}
+		if data := filter(capability[BatchSplits](t).SplitKeys(p, r.ID, splitChoices), span.contains); len(data) > 0 {
+			keys = data
+		}
+	}
+	keys = filter(keys, func(key []byte) bool { return r.contains(key) && !bytes.Equal(key, r.Start) })
+	if len(keys) == 0 {
+		skipf("region %d already starts at the call's key", r.ID)
+	}
+	return keys[len(keys)/2]
+}
+
+// mergeWithNeighbor merges the i-th region with a neighbor on the same stores. The side and the
+// direction vary with the region's term and version.
+func mergeWithNeighbor(p world.Proc, t Target, regions []Region, i int) (Evidence, error) {
+	source := regions[i]
+	neighbors := filter(regions[max(i-1, 0):min(i+2, len(regions))], func(r Region) bool {
+		return r.ID != source.ID && slices.Equal(r.stores(), source.stores())
+	})
+	if len(neighbors) == 0 {
+		skipf("region %d has no neighbor on the same stores", source.ID)
+	}
+	target := pick(neighbors, source.Term)
+	if source.Version%2 == 0 {
+		source, target = target, source
+	}
+	err := requestMerge(p, t, source, target)
+	return Merge{}.awaitOutcome(p, t, source, target, len(regions), err)
+}
