@@ -21,6 +21,8 @@ const (
 	interruptionWaitMax = 800 * time.Millisecond
 	// One in interruptionWaitOdds interruptions has a wait although it would have an effect without.
 	interruptionWaitOdds = 3
+	// One in singleKeyOdds splits and merges may hit a call that has a single key.
+	singleKeyOdds = 4
 )
 
 // interruptions generates the interruptions of clients for the whole run. They belong to no episode:
@@ -38,19 +40,23 @@ func (g *generator) interruptions() (s Schedule) {
 	return s
 }
 
-// randomInterruption returns an interruption at any step, because only the target knows which steps
+// randomInterruption returns an interruption at no particular step, because only the target knows which steps
 // its clients take.
 func randomInterruption(g *generator) Fault {
-	calls := []CallFault{HoldRequest, HoldResponse, LoseResponse, LoseResponse, LateRequest}
+	calls := []CallFault{HoldRequest, HoldResponse, LoseResponse, LoseResponse, LateRequest, LateRequest}
 	f := Interrupt{Call: calls[g.rng.IntN(len(calls))]}
 	events := []ClientEvent{0, 0, EventDeadline, EventDeadline}
-	// After a change of the region, the store would merely reject a late request.
-	if !g.opts.Light && f.Call != LateRequest {
+	if !g.opts.Light {
 		events = append(events, EventTransfer, EventSplit, EventSplit, EventSplit, EventMerge, EventMerge, EventConfChange)
 	}
 	f.Event = events[g.rng.IntN(len(events))]
 	if f.Event == 0 || f.Call == LateRequest || g.oneIn(interruptionWaitOdds) {
 		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)
 	}
-	return When{Cond: Condition{State: AnyState, AtClient: true}, Within: interruptionWithin, Fault: f}
+	step := AnyState
+	changesRange := f.Event == EventSplit || f.Event == EventMerge
+	if changesRange && !g.oneIn(singleKeyOdds) {
+		step = MultiKeyStep
+	}
+	return When{Cond: Condition{State: step, AtClient: true}, Within: interruptionWithin, Fault: f}
 }

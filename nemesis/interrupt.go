@@ -46,9 +46,12 @@ var interruptForm = "interrupt {Call:" + strings.Join(callFaultNames, "|") + "}"
 
 // ClientCalls is implemented by targets whose StateWatch accepts conditions on the steps of clients.
 type ClientCalls interface {
-	// ClientSteps returns the names of the steps, including AnyState.
+	// ClientSteps returns the names of the steps, including AnyState and MultiKeyStep.
 	ClientSteps() []string
 }
+
+// MultiKeyStep matches the calls that have several keys or a range, which a split can divide.
+const MultiKeyStep = "multi-key"
 
 var needClientCalls = CapabilityOf[ClientCalls]("holding the calls of clients")
 

@@ -50,7 +50,7 @@ type callShape struct {
 	position position
 	// fields has a bit for each field of the request that is set.
 	fields uint64
-	// multiple is true if a repeated field has several elements.
+	// multiple is true if the request has a range, or a repeated field with several elements.
 	multiple bool
 }
 
@@ -58,6 +58,7 @@ type callShape struct {
 func shapeOf(request proto.Message, at position) callShape {
 	m := request.ProtoReflect()
 	shape := callShape{request: m.Descriptor().Name(), position: at}
+	_, shape.multiple = request.(interface{ GetEndKey() []byte })
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		shape.fields |= 1 << f.Index()
 		shape.multiple = shape.multiple || f.IsList() && v.List().Len() > 1
@@ -99,7 +100,7 @@ func listSteps() []string {
 	for i := range bodies.Len() {
 		requests = append(requests, bodies.Get(i).Message().Name())
 	}
-	names := []string{nemesis.AnyState}
+	names := []string{nemesis.AnyState, nemesis.MultiKeyStep}
 	for _, request := range requests {
 		for _, at := range []position{firstCall, retryCall, nextCall} {
 			names = append(names, callShape{request: request, position: at}.step())
@@ -120,8 +121,8 @@ func (cs *clientSteps) countPair(step, interruption string, n uint64) {
 // takeWaiter records a call of the running proc, and removes and returns the oldest waiter that it
 // matches, or nil. region is 0 for a call to PD.
 //
-// A call matches the step "any" with a probability proportional to the time since the previous call
-// of its shape. Frequent shapes are thus interrupted no more often than infrequent ones.
+// A call matches "any" or "multi-key" with a probability proportional to the time since the previous
+// call of its shape. Frequent shapes are thus interrupted no more often than infrequent ones.
 func (cs *clientSteps) takeWaiter(shape callShape, region uint64) *conditionWaiter {
 	p := cs.sim.World.Current()
 	gap := p.Now().Sub(cs.lastCall[shape])
@@ -136,7 +137,7 @@ func (cs *clientSteps) takeWaiter(shape callShape, region uint64) *conditionWait
 		switch {
 		case !w.cond.AtClient || w.region != 0 && w.region != region:
 			return false
-		case w.cond.State == nemesis.AnyState:
+		case w.cond.State == nemesis.AnyState, w.cond.State == nemesis.MultiKeyStep && shape.multiple:
 			return time.Duration(p.Rand().Int64N(int64(period))) < gap
 		}
 		return w.cond.State == shape.step()
