@@ -140,9 +140,10 @@ func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 func (k *TxnKV) begin() (*kvclient.Txn, error) {
 	odds := crashEvery
 	opts := kvclient.TxnOptions{
-		LockTTL:  lockTTLs[k.rand.IntN(len(lockTTLs))],
-		Protocol: protocols[k.rand.IntN(len(protocols))],
-		Crash:    func() bool { return k.mayCrash && k.oneIn(odds) },
+		LockTTL:      lockTTLs[k.rand.IntN(len(lockTTLs))],
+		Protocol:     protocols[k.rand.IntN(len(protocols))],
+		PrimaryFirst: k.mayCrash && k.oneIn(2),
+		Crash:        func() bool { return k.mayCrash && k.oneIn(odds) },
 	}
 	if k.mayCrash && k.oneIn(fragileEvery) {
 		odds = fragileCrashEvery

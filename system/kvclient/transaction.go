@@ -73,6 +73,9 @@ type TxnOptions struct {
 	// CommitAheadMax bounds how far ahead of PD's time a store may choose a commit timestamp. The
 	// default is 2s. If it is negative, stores decline in regions that were read since the start.
 	CommitAheadMax time.Duration
+	// PrimaryFirst prewrites the region of the primary key before the others instead of after them.
+	// TiKV's clients prewrite all regions concurrently, so the protocol must allow both orders.
+	PrimaryFirst bool
 	// Crash, if not nil, is called before each request. If it returns true, the transaction
 	// simulates a client crash: it fails with ErrClientCrashed and leaves its locks in place.
 	Crash func() bool

@@ -257,7 +257,8 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 			req.MaxCommitTs = t.startTS + uint64(ahead/time.Millisecond)<<logicalBits
 		}
 		// The primary's lock lists the other keys, so that any client can decide the outcome.
-		if req.UseAsyncCommit && bytes.Equal(p.keys[len(p.keys)-1], t.primary) {
+		isPrimary := func(key []byte) bool { return bytes.Equal(key, t.primary) }
+		if req.UseAsyncCommit && slices.ContainsFunc(p.keys, isPrimary) {
 			req.Secondaries = keys[:len(keys)-1]
 		}
 		for _, k := range p.keys {
@@ -275,7 +276,11 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 		// A store declines by returning neither timestamp.
 		found.twoPhase = t.commitTS == 0 && (found.twoPhase || resp.GetMinCommitTs() == 0)
 	}
-	rest, err := t.write(keys, build, onLocked, nil)
+	order := keys
+	if t.opts.PrimaryFirst {
+		order = slices.Concat([][]byte{t.primary}, keys[:len(keys)-1])
+	}
+	rest, err := t.write(order, build, onLocked, nil)
 	if err == nil || !mayCommit || !t.unanswered || errors.Is(err, ErrConflict) {
 		return found, t.rollback(err, keys)
 	}
