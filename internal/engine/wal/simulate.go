@@ -6,16 +6,45 @@ import (
 	"fmt"
 )
 
+// One in tornHeaderOdds torn writes is the first write of a segment.
+const tornHeaderOdds = 3
+
 // SimulateCrash simulates a power failure. It writes the records whose sequence numbers are at most
 // keep, plus half of the next record if torn is set, and closes the files. It panics if a later
 // record has already been written.
+//
+// Few records start a segment, but any might have, had it been larger. Some torn writes therefore
+// leave half of a new segment's header instead.
 func (l *Log) SimulateCrash(keep uint64, torn bool) error {
-	if remaining := l.truncateTail(keep, torn); len(remaining) > 0 {
+	tornHeader := torn && len(l.free) > 0 && keep%tornHeaderOdds == 0
+	if remaining := l.truncateTail(keep, torn && !tornHeader); len(remaining) > 0 {
 		if err := l.write(remaining, keep); err != nil {
 			return err
 		}
 	}
+	if tornHeader {
+		if err := l.tearHeader(keep + 1); err != nil {
+			return err
+		}
+	}
 	return errors.Join(l.mark.file.Sync(), l.closeFiles())
+}
+
+// tearHeader acquires the file for a segment that starts at the given record, and writes half of its
+// header. A new file stays empty.
+func (l *Log) tearHeader(first uint64) error {
+	s, created, err := l.acquireSlot()
+	if err != nil {
+		return err
+	}
+	if created {
+		return s.Close()
+	}
+	encoded := make([]byte, headerBytes)
+	h := header{number: l.newest + 1, first: first, oldest: l.oldestNeeded}
+	h.encode(encoded)
+	_, err = s.WriteAt(encoded[:headerBytes/2], 0)
+	return errors.Join(err, s.Sync(), s.Close())
 }
 
 // SyncUpTo makes the records with sequence numbers of at most upTo durable, and leaves the rest in
