@@ -71,6 +71,32 @@ func TestHealAllAddsReplacements(t *testing.T) {
 	require.Equal(t, Evidence{Text: "s4 joined"}, r)
 }
 
+// lateRemovalTarget is a target on which an earlier removal of store 2 takes effect just before the
+// next request. Like PD, it refuses a removal that would leave too few stores.
+type lateRemovalTarget struct{ *fakeTarget }
+
+func (t lateRemovalTarget) Decommission(p world.Proc, n world.NodeID) error {
+	if len(t.leaving) == 0 {
+		t.leaving = []world.NodeID{2}
+	}
+	if t.joined <= len(t.leaving) {
+		return errors.New("add a store first")
+	}
+	return t.fakeTarget.Decommission(p, n)
+}
+
+// TestHealReplacesStoreRemovedLate checks that healing also replaces a store whose removal takes
+// effect after the first count.
+func TestHealReplacesStoreRemovedLate(t *testing.T) {
+	t.Parallel()
+	f := newFake(3)
+	f.lost = []world.NodeID{3}
+	_, err := decommissionLost(f.p, lateRemovalTarget{f}, healAllTimeout)
+	require.NoError(t, err)
+	require.Equal(t, 2, f.joined)
+	require.Equal(t, []world.NodeID{2, 3}, f.leaving)
+}
+
 // TestDecommissionWithoutReplacement checks that no store is decommissioned if no replacement can join.
 func TestDecommissionWithoutReplacement(t *testing.T) {
 	t.Parallel()

@@ -223,6 +223,13 @@ func (d *disaster) failStores() {
 	d.cluster.HealNetwork()
 }
 
+// settleLimit returns the time within which the recovered cluster must become quiescent.
+func (d *disaster) settleLimit() time.Duration {
+	// With slow snapshots, the ledger's own writes may take longer to copy than all earlier data.
+	copyTime := d.copyTime + d.sendTime(d.ledger.size())
+	return settleTimeout + 2*copyTime // regions may have moved since, and streams may restart
+}
+
 // settleAfterDisaster adds stores in place of the lost ones, waits until the cluster is quiescent,
 // and checks its regions.
 func (d *disaster) settleAfterDisaster() {
@@ -232,9 +239,7 @@ func (d *disaster) settleAfterDisaster() {
 		d.must(err, "add a store")
 	}
 
-	// With slow snapshots, the ledger's own writes may take longer to copy than all earlier data.
-	copyTime := d.copyTime + d.sendTime(d.ledger.size())
-	limit := settleTimeout + 2*copyTime // regions may have moved since, and streams may restart
+	limit := d.settleLimit()
 	blocker := ""
 	d.poll(limit, idlePollInterval, func() bool {
 		blocker = cmp.Or(d.cluster.QuiescenceBlocker(), d.cluster.PDViewDiff())

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -34,6 +35,16 @@ func TestDisasters(t *testing.T) {
 			delete(unreached, c)
 		}
 	}
+}
+
+// TestDisasterLimitCoversItsOwnWrites checks that slow snapshots get the time to copy the ledger.
+func TestDisasterLimitCoversItsOwnWrites(t *testing.T) {
+	r := shortRun(t, 3)
+	r.knobs.Store.SnapshotBytesPerTick = 1
+	const keyBytes = 1 << 20
+	written := &ledgerEntry{key: strings.Repeat("k", keyBytes)}
+	d := &disaster{script: r.script, ledger: &ledger{entries: []*ledgerEntry{written}}}
+	require.Greater(t, d.settleLimit(), keyBytes*r.knobs.Store.TickInterval)
 }
 
 func TestGapOrOverlap(t *testing.T) {

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // TestEveryPhaseIsSelected verifies that phases have unique names, and that no condition is so
@@ -33,6 +35,34 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 	for name, ok := range selected {
 		require.True(t, ok, name)
 	}
+}
+
+// TestOutagesAvoidCorruptDisks checks that no phase takes a replica away while a corrupt block may
+// take another.
+func TestOutagesAvoidCorruptDisks(t *testing.T) {
+	r := shortRun(t, 3)
+	require.NoError(t, r.start())
+	outages := 0
+	outage := r.outage(func() { outages++ })
+	outage()
+	require.Equal(t, 1, outages)
+
+	r.do("fill", time.Minute, func(p world.Proc) {
+		cl := r.cluster.Client(p)
+		for i := range 32 {
+			_, err := cl.Put(fmt.Appendf(nil, "a%d", i), make([]byte, 1<<10))
+			require.NoError(t, err)
+		}
+	})
+	var regions []uint64
+	for _, g := range r.cluster.Regions() {
+		regions = append(regions, g.ID)
+	}
+	block, err := r.cluster.CorruptBlock(1, regions, 0)
+	require.NoError(t, err)
+	require.NotEmpty(t, block)
+	outage()
+	require.Equal(t, 1, outages)
 }
 
 // TestStepsReportProblems verifies that steps notice a fault, its healing, and a violation.
