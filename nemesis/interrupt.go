@@ -226,6 +226,10 @@ func (f eventAtCall) apply(p world.Proc, t Target) (Evidence, error) {
 	return ConfChange{Kind: AddReplica, Region: uint64(i), To: r.Term}.apply(p, t)
 }
 
+// rangeSplitChoices is the number of a range's first keys among which it is split. A scan with a
+// limit may never reach later ones.
+const rangeSplitChoices = 4
+
 // splitKeyOfCall returns a key of r that divides the call's keys, or the data in its range. A single
 // key becomes the boundary itself.
 func splitKeyOfCall(p world.Proc, t Target, r Region, call HeldCall) []byte {
@@ -235,13 +239,14 @@ func splitKeyOfCall(p world.Proc, t Target, r Region, call HeldCall) []byte {
 		if len(keys) > 1 {
 			span.End = keys[1]
 		}
-		if data := filter(capability[BatchSplits](t).SplitKeys(p, r.ID, splitChoices), span.contains); len(data) > 0 {
-			keys = data
-		}
+		// A bound is no candidate. It may be the immediate successor of a key, and a region of that one
+		// key would have no unused key for a probe.
+		keys = filter(capability[BatchSplits](t).SplitKeys(p, r.ID, splitChoices), span.contains)
+		keys = keys[:min(len(keys), rangeSplitChoices)]
 	}
 	keys = filter(keys, func(key []byte) bool { return r.contains(key) && !bytes.Equal(key, r.Start) })
 	if len(keys) == 0 {
-		skipf("region %d already starts at the call's key", r.ID)
+		skipf("region %d has no split key among the call's keys", r.ID)
 	}
 	return keys[len(keys)/2]
 }

@@ -198,7 +198,7 @@ func (h *heldCall) Count(name string) { h.caller.sim.countPair(h.step, name, 1) 
 // Keys implements nemesis.HeldCall.
 func (h *heldCall) Keys() (keys [][]byte, isRange bool) {
 	if lookup, ok := h.request.(interface{ GetRegionKey() []byte }); ok {
-		return [][]byte{lookup.GetRegionKey()}, false
+		return [][]byte{lookup.GetRegionKey()}, true
 	}
 	call := h.caller.lastStoreCall
 	if call == nil {
