@@ -48,7 +48,7 @@ func (d *disaster) removal(p world.Proc) *recovery.Removal {
 	members := xslices.Map(d.cluster.PDs(), func(n world.NodeID) world.Addr { return world.Addr{Node: n} })
 	return &recovery.Removal{
 		Proc:         p,
-		Client:       kvclient.New(p, members, opts),
+		Client:       kvclient.NewCaller(d.newPlanMutator(p), members, opts),
 		Failed:       xslices.Map(d.failed, func(n world.NodeID) uint64 { return uint64(n) }),
 		MessageBytes: removalMessageSizes[p.Rand().IntN(len(removalMessageSizes))],
 	}
