@@ -5,7 +5,8 @@
 //
 // A [Client] calls stores, and checks them against package apimodel. A [PDCaller] calls PD, and
 // checks it against a model in this package. Both run in procs of the simulator, draw all random
-// numbers from their procs, and tolerate any fault.
+// numbers from their procs, and tolerate any fault. An [AdminCaller] requests splits, merges,
+// membership changes and leader transfers.
 package apiclient
 
 import (

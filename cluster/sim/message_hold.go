@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math/rand/v2"
 	"slices"
 
 	"ordeal/internal/event"
@@ -15,6 +16,8 @@ type messageHolds struct {
 	sim *Sim
 	// holds lists the active holds. Each sees only the messages that the earlier ones let pass.
 	holds []*messageHold
+	// garbleRand chooses the packets to garble. It is nil unless GarbleMessages is in effect.
+	garbleRand *rand.Rand
 }
 
 // messageHold is an active message hold and the packets that it has caught.
@@ -66,6 +69,7 @@ func (mh *messageHolds) ReleaseMessages() {
 		}
 	}
 	mh.holds = nil
+	mh.garbleRand = nil
 }
 
 // CanDeliver implements event.View. It applies the rules that drop and hold real messages: those of
@@ -89,6 +93,7 @@ func (mh *messageHolds) isFilteredLink(from, to world.NodeID) bool {
 
 // filterPacket removes the held and dropped messages from a packet. It returns nil if none is left.
 func (mh *messageHolds) filterPacket(from, to world.Addr, payload []byte) []byte {
+	payload = mh.garble(from, to, payload)
 	for _, h := range mh.holds {
 		if payload == nil || !mh.isFilteredLink(from.Node, to.Node) {
 			break

@@ -62,6 +62,9 @@ func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 		add(current, "to split the region at its end key", split(r.End))
 	}
 	add(current, "to transfer leadership to a nonexistent peer", &ordealpb.TransferLeaderRequest{Peer: nonMember})
+	otherStore := contextOf(r, 0, 0)
+	otherStore.Peer.StoreId += farFuture
+	add(otherStore, "that was addressed to another store", &ordealpb.StatusRequest{})
 
 	follower := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader })
 	if follower < 0 {

@@ -33,12 +33,13 @@ type phase struct {
 // These random streams first decide whether a run has a phase, and then supply the phase's own
 // choices.
 const (
-	removalStream  = 0x4e30
-	raceStream     = 0x4ace
-	outageStream   = 0x07a6e
-	shortageStream = 0x5407
-	bulkStream     = 0xb01c
-	disasterStream = 0xd15a
+	removalStream    = 0x4e30
+	raceStream       = 0x4ace
+	contentionStream = 0xc047
+	outageStream     = 0x07a6e
+	shortageStream   = 0x5407
+	bulkStream       = 0xb01c
+	disasterStream   = 0xd15a
 )
 
 const (
@@ -48,6 +49,8 @@ const (
 	outageOdds = 3
 	// One run in shortageOdds has a sustained fault.
 	shortageOdds = 5
+	// One in contentionOdds of the runs whose faults change regions has competing admin requests.
+	contentionOdds = 2
 	// One in bulkOdds of the runs whose knobs allow large regions has them.
 	bulkOdds = 5
 )
@@ -102,6 +105,9 @@ func (r *run) outagePhases() []phase {
 	shortageRand := r.cfg.rand(shortageStream)
 	testsShortage := shortageRand.IntN(shortageOdds) == 0 || r.shortages.forced != nil
 	shortage := func() { r.shortages.runSustainedFault(shortageRand) }
+	contentionRand := r.cfg.rand(contentionStream)
+	testsContention := small && len(r.adminKinds()) > 0 && contentionRand.IntN(contentionOdds) == 0
+	contend := func() { runContention(r.script, contentionRand) }
 	return []phase{
 		{name: "leader-removal", selected: testsRemoval, run: r.outage(func() { r.prober.removeLeader(removalRand) })},
 		{
@@ -117,6 +123,7 @@ func (r *run) outagePhases() []phase {
 			faults:   func() nemesis.Schedule { return r.idleFaults.outageFaults(outageRand) },
 		},
 		{name: "shortage", selected: testsShortage, run: r.outage(shortage)},
+		{name: contentionName, selected: testsContention, run: r.outage(contend)},
 		{name: "restart", selected: small, run: func() { r.cluster.CompareMemory(true) }},
 		{name: "compare", selected: true, run: func() { r.observer.inv.CheckHashes(r.cluster.Replicas()) }},
 	}
