@@ -22,6 +22,24 @@ func allHealthy(s *core.Snapshot, r *core.RegionInfo) bool {
 	return !slices.ContainsFunc(r.Region.GetPeers(), func(p *metapb.Peer) bool { return !isHealthy(s, r, p) })
 }
 
+// The results of quorumWorth, from lowest to highest.
+const (
+	worthUnhealthyVoter = iota // enlarges the quorum, but does not help to reach it
+	worthLearner
+	worthHealthyVoter
+)
+
+// quorumWorth ranks p by its effect on the number of failures that r can survive.
+func quorumWorth(s *core.Snapshot, r *core.RegionInfo, p *metapb.Peer) uint64 {
+	switch {
+	case isHealthy(s, r, p):
+		return worthHealthyVoter
+	case p.GetRole() == metapb.PeerRole_Learner:
+		return worthLearner
+	}
+	return worthUnhealthyVoter
+}
+
 // quorum returns the size of a majority of the voters.
 func quorum(voters int) int { return voters/2 + 1 }
 
