@@ -1,11 +1,15 @@
 package pd
 
 import (
+	"slices"
+	"time"
+
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/raft"
@@ -20,14 +24,79 @@ type Events struct {
 	RegionHeartbeat event.Topic[event.RegionReported]
 	// TookOver is published when a member becomes the leader, with its view of the cluster.
 	// Unfinished operators of the previous leader are dropped.
-	TookOver event.Topic[*core.Snapshot]
+	TookOver event.Topic[TookOver]
 	// StoreChanged is published when the leader changes the state of a store.
-	StoreChanged event.Topic[core.StoreInfo]
+	StoreChanged event.Topic[StoreChanged]
+	// StoreHeartbeat is published when the leader accepts a store heartbeat.
+	StoreHeartbeat event.Topic[StoreHeartbeat]
+	// Paused is published when a member notices that it did not run for a while.
+	Paused event.Topic[Paused]
+	// RegionHandled is published when the leader has accepted or rejected the state of a region.
+	RegionHandled event.Topic[RegionHandled]
+	// Dispatched is published when the leader has chosen the response to a region heartbeat.
+	Dispatched event.Topic[Dispatched]
 	// OperatorStarted is published when the leader accepts an operator.
 	OperatorStarted event.Topic[OperatorStarted]
 	// OperatorEnded is published with an operator's outcome, but not for the operators that a
 	// deposed leader drops.
 	OperatorEnded event.Topic[OperatorEnded]
+}
+
+// Source identifies the member that publishes an event, and its state.
+type Source struct {
+	Member world.NodeID
+	// Now is the time on the member's clock.
+	Now world.Time
+	// Cluster is the member's view. It must not be modified, and is valid only during the callback.
+	Cluster *core.Cluster
+}
+
+// TookOver reports a new leader.
+type TookOver struct {
+	Source
+	// Config is the leader's configuration.
+	Config Config
+}
+
+// StoreChanged reports the new administrative state of a store.
+type StoreChanged struct {
+	Source
+	Store core.StoreInfo
+	// Failed is true if a running recovery names the store as failed.
+	Failed bool
+}
+
+// StoreHeartbeat reports the content of a store heartbeat.
+type StoreHeartbeat struct {
+	Source
+	Stats *pdpb.StoreStats
+}
+
+// Paused reports a time that does not count toward the heartbeat timeouts of stores.
+type Paused struct {
+	Source
+	Duration time.Duration
+}
+
+// RegionHandled reports the outcome of a region heartbeat. The first region of a cluster is
+// reported as a heartbeat without a leader.
+type RegionHandled struct {
+	Source
+	Heartbeat *pdpb.RegionHeartbeatRequest
+	// Err is the reason for a rejection, or nil.
+	Err error
+}
+
+// Dispatched reports the response to an accepted region heartbeat.
+type Dispatched struct {
+	Source
+	Region uint64
+	// Stores holds the states of the stores on which the response is based.
+	Stores []core.StoreInfo
+	// Command is the command for the region's leader, or nil.
+	Command *pdpb.RegionHeartbeatResponse
+	// RepairPaused is true if the policy holds a pause of the replica checker, even an expired one.
+	RepairPaused bool
 }
 
 // OperatorStarted is published when an operator is accepted.
@@ -37,14 +106,32 @@ type OperatorStarted struct {
 	Operator *schedule.Operator
 	// Input is the input of the next scheduling decision. It is valid only during the callback.
 	Input schedule.Input
-	// Running lists all operators, including this one.
-	Running []*schedule.Operator
 }
 
 // OperatorEnded is published when an operator finishes, expires or is canceled.
 type OperatorEnded struct {
 	Member world.NodeID
 	schedule.OperatorRecord
+}
+
+// source returns the Source of the member's events.
+func (m *Member) source() Source { return Source{Member: m.rep.id(), Now: m.now, Cluster: m.cluster} }
+
+// publishStoreChanged publishes the new state of a store.
+func (m *Member) publishStoreChanged(s core.StoreInfo) {
+	failed := m.recovery.attempt != 0 && slices.Contains(m.recovery.failed, s.ID())
+	m.cfg.Events.StoreChanged.Publish(StoreChanged{Source: m.source(), Store: s, Failed: failed})
+}
+
+// publishDispatched publishes the command for a region, which may be nil.
+func (m *Member) publishDispatched(snap *core.Snapshot, region uint64, cmd *pdpb.RegionHeartbeatResponse) {
+	m.cfg.Events.Dispatched.Publish(Dispatched{
+		Source:       m.source(),
+		Region:       region,
+		Stores:       snap.Stores(),
+		Command:      cmd,
+		RepairPaused: m.pauses[string(schedule.KindReplica)] > 0,
+	})
 }
 
 // id returns the node ID that identifies the member in events.

@@ -3,6 +3,7 @@ package simtest
 import (
 	"ordeal/cluster"
 	"ordeal/cluster/apiclient"
+	"ordeal/cluster/pdcheck"
 )
 
 var checkPDCalls = phaseCheck("PD's response contradicts its API",
@@ -34,4 +35,15 @@ func (pc *pdChecks) undoPDCalls() {
 	if pc.caller != nil {
 		pc.verifyPDServes(pc.caller.Undo)
 	}
+}
+
+// exerciseWithMockStores checks the decisions of a separate PD, to which mock stores report states
+// that real ones rarely reach. It does not affect the run's cluster.
+func (pc *pdChecks) exerciseWithMockStores() {
+	err := pdcheck.Exercise(pc.cfg.rand(mockStream), func(v pdcheck.Violation) {
+		if !pc.hasViolation() {
+			pc.violate(decisionChecks[v.Subject], "in a separate cluster of mock stores, %s", v.Text)
+		}
+	})
+	pc.must(err, "run PD against mock stores")
 }

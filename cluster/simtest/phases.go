@@ -40,6 +40,7 @@ const (
 	shortageStream   = 0x5407
 	bulkStream       = 0xb01c
 	disasterStream   = 0xd15a
+	mockStream       = 0x30c4
 )
 
 const (
@@ -89,6 +90,7 @@ func (r *run) pdPhases() []phase {
 		{name: "pd-isolated-member", selected: r.cfg.isEveryThirdSeed(), run: r.pd.isolatePDMember},
 		{name: "pd-lost-responses", selected: clientsGiveUp, run: r.pd.changePolicyWithLostResponses},
 		{name: "pd-rotation", selected: true, run: r.pd.rotatePDLeader},
+		{name: "pd-mock-stores", selected: len(r.cfg.Nemesis) > 0, run: r.pd.exerciseWithMockStores},
 		{name: "pd-compare", selected: true, run: func() { r.observer.comparePDMembers(r.cluster) }},
 	}
 }

@@ -1,10 +1,9 @@
 package simtest
 
 import (
-	"fmt"
-	"slices"
 	"time"
 
+	"ordeal/cluster/pdcheck"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
@@ -15,15 +14,18 @@ import (
 
 // This file checks PD's operators while they happen, in two ways.
 //
-// Safety is checked when an operator starts, against the view that PD itself had. That view may be
-// stale, so comparing an operator with the true state of the cluster would accuse a correct PD.
+// Safety is checked by package pdcheck, against what PD was told.
 //
 // Efficiency is checked against the changes that stores really apply, and only in runs in which
 // stores join; see joining.go.
 
 var (
 	checkSafeOperators = phaseCheck("unsafe PD operator",
-		"An operator relies only on stores that are up, and leaves every region a healthy quorum.")
+		"An operator and each of its commands meet their preconditions, and no alternative is safer.")
+	checkRepairs = phaseCheck("PD omits a repair",
+		"PD starts to repair a region as soon as it can.").countedAs(checkPDView)
+	checkPDKnowledge = phaseCheck("PD's view contradicts its heartbeats",
+		"PD rejects exactly the stale heartbeats, and its view follows from the others.").countedAs(checkPDView)
 	checkMovesBack = phaseCheck("PD moves a region back and forth",
 		"PD does not reverse its own balancing moves.").countedAs(checkSafeOperators)
 	checkTombstones = phaseCheck("store with peers becomes a tombstone",
@@ -136,17 +138,21 @@ func (p *placement) onNewLeader(s *core.Snapshot) {
 	}
 }
 
-// onStoreChanged checks that a store is empty, as far as PD knows, when it becomes a tombstone.
-func (p *placement) onStoreChanged(s core.StoreInfo) {
-	if s.State == core.StoreTombstone && s.Counts.Regions > 0 {
-		p.fail(checkTombstones.newFinding("%s became a tombstone, but PD knows of %d peers on it",
-			phrase.Store(s.ID()), s.Counts.Regions))
-	}
+// decisionChecks maps each subject of package pdcheck to the check that reports its violations.
+var decisionChecks = map[pdcheck.Subject]*check{
+	pdcheck.View:         checkPDKnowledge,
+	pdcheck.Operator:     checkSafeOperators,
+	pdcheck.Repair:       checkRepairs,
+	pdcheck.StoreRemoval: checkTombstones,
 }
 
-// onOperatorStarted records a new operator and checks it against PD's own view of the cluster. The
-// all argument lists the running operators, including o.
-func (p *placement) onOperatorStarted(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) {
+// onViolation records a decision that contradicts what PD was told.
+func (p *placement) onViolation(v pdcheck.Violation) {
+	p.fail(decisionChecks[v.Subject].newFinding("%s", v.Text))
+}
+
+// onOperatorStarted records a new operator.
+func (p *placement) onOperatorStarted(o *schedule.Operator) {
 	p.operatorsByKind[o.Kind]++
 	p.operators++
 	if isBalanceOperator(o) {
@@ -154,35 +160,13 @@ func (p *placement) onOperatorStarted(o *schedule.Operator, in schedule.Input, a
 	}
 	started := startedOperator{Operator: o, at: p.now()}
 	for _, step := range o.Steps {
-		peer, _, delta := peerChange(step)
+		peer, delta := peerChange(step)
 		if delta > 0 {
 			p.adds[peer] = started
 		} else if delta < 0 {
 			p.removes[peer] = started
 		}
 	}
-	if why := operatorProblem(o, in, all); why != "" {
-		p.fail(checkSafeOperators.newFinding("operator %s: %s", o, why))
-	}
-}
-
-// operatorProblem returns the first reason why PD should not have started an operator, or "".
-func operatorProblem(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) string {
-	if why := unsafeReason(o, in.Snapshot); why != "" {
-		return why
-	}
-	if why := leadsEvictedStore(o, in.Rules.EvictLeaderStores); why != "" {
-		return why
-	}
-	// The region is known, because unsafeReason rejects an unknown one.
-	peers := len(in.Snapshot.Region(o.Region).Region.GetPeers())
-	if why := underReplicates(o, peers, in.Replicas); why != "" {
-		return why
-	}
-	if isBalanceOperator(o) || o.Kind == schedule.KindBalanceLeader {
-		return overshootReason(o, in.Snapshot, all)
-	}
-	return ""
 }
 
 // onOperatorEnded counts a balancing operator that ended without finishing.
@@ -267,135 +251,16 @@ func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
 	p.movedOffAt[peerKey{store: world.NodeID(m.GetStoreId()), region: region}] = planned.at
 }
 
-// peerChange returns the peer that a step adds or removes, and that peer's store. The delta is 1 if
-// the peer is added and -1 if it is removed. All results are 0 for other steps.
-func peerChange(step schedule.Step) (peer, store uint64, delta int) {
+// peerChange returns the peer that a step adds or removes. The delta is 1 if the peer is added and
+// -1 if it is removed. Both results are 0 for other steps.
+func peerChange(step schedule.Step) (peer uint64, delta int) {
 	switch step := step.(type) {
 	case schedule.AddPeer:
-		return step.PeerID, step.Store, 1
+		return step.PeerID, 1
 	case schedule.AddLearner:
-		return step.PeerID, step.Store, 1
+		return step.PeerID, 1
 	case schedule.RemovePeer:
-		return step.PeerID, step.Store, -1
+		return step.PeerID, -1
 	}
-	return 0, 0, 0
-}
-
-// unsafeReason returns the reason why an operator is unsafe according to PD's own view, or "". An
-// operator must not rely on stores that are not up, must not move an unhealthy region for balance,
-// and must leave each region with a healthy quorum.
-func unsafeReason(o *schedule.Operator, s *core.Snapshot) string {
-	r := s.Region(o.Region)
-	if r == nil {
-		return "unknown region"
-	}
-	added := 0
-	gone := map[uint64]bool{} // the IDs of the peers that the operator removes
-	for _, step := range o.Steps {
-		peer, target, delta := peerChange(step)
-		transfer, leads := step.(schedule.TransferLeader)
-		switch {
-		case delta > 0:
-			added++
-		case delta < 0:
-			gone[peer] = true
-			continue
-		case leads:
-			target = transfer.To
-		default:
-			continue
-		}
-
-		existing := region.FindPeer(r.Region, target)
-		if existing == nil {
-			// The step relies on a store that does not host the region yet.
-			if why := unsafeTargetReason(o, s, target); why != "" {
-				return why
-			}
-		} else if leads && !isHealthyVoter(s, r, existing) {
-			return fmt.Sprintf("it transfers leadership to peer %s, which is not healthy", region.FormatPeer(existing))
-		}
-	}
-
-	// The peers that the operator adds count as healthy voters, since their stores are up.
-	voters := added
-	healthyVoters := added
-	for _, m := range r.Region.GetPeers() {
-		if gone[m.GetId()] {
-			continue
-		}
-		healthy := isHealthyVoter(s, r, m)
-		if isBalanceOperator(o) && !healthy {
-			return fmt.Sprintf("peer %s is not healthy", region.FormatPeer(m))
-		}
-		if region.IsVoter(m) {
-			voters++
-		}
-		if healthy {
-			healthyVoters++
-		}
-	}
-	if len(gone) > 0 && healthyVoters < voters/2+1 {
-		return fmt.Sprintf("only %d of %d voters would be healthy", healthyVoters, voters)
-	}
-	return ""
-}
-
-// unsafeTargetReason returns the reason why an operator must not put a new peer on a store, or "".
-func unsafeTargetReason(o *schedule.Operator, s *core.Snapshot, id uint64) string {
-	store := s.Store(id)
-	if store == nil || store.State != core.StoreUp {
-		return fmt.Sprintf("store %d is not up", id)
-	}
-	// A capacity of 0 means that the store has not reported its disk.
-	full := store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0
-	if full && isBalanceOperator(o) {
-		return fmt.Sprintf("store %d has reported a full disk", id)
-	}
-	return ""
-}
-
-// leadsEvictedStore returns a description if an operator transfers leadership to a store whose
-// leaders are being evicted, or "". Operators that move a peer are exempt: if the leader's own peer
-// moves, there may be no other candidate.
-func leadsEvictedStore(o *schedule.Operator, evicted []uint64) string {
-	movesPeer := slices.ContainsFunc(o.Steps, func(s schedule.Step) bool {
-		_, removes := s.(schedule.RemovePeer)
-		return removes
-	})
-	choosesLeader := o.Kind == schedule.KindBalanceLeader || o.Kind == schedule.KindHotRegion ||
-		o.Kind == schedule.KindGrantLeader
-	if movesPeer || !choosesLeader {
-		return ""
-	}
-	for _, step := range o.Steps {
-		if t, leads := step.(schedule.TransferLeader); leads && slices.Contains(evicted, t.To) {
-			return fmt.Sprintf("leaders are being evicted from store %d", t.To)
-		}
-	}
-	return ""
-}
-
-// underReplicates describes the first step after which a region has too few peers, or returns "".
-// Too few means fewer than the region has now and also fewer than the configured number. A new peer
-// must be added before the peer that it replaces is removed.
-// peers is the current number of peers, and wanted the configured number.
-func underReplicates(o *schedule.Operator, peers, wanted int) string {
-	least := min(peers, wanted)
-	for i, step := range o.Steps {
-		_, _, delta := peerChange(step)
-		peers += delta
-		if peers < least {
-			return fmt.Sprintf("step %d, %s, leaves %d of %d peers", i+1, step, peers, least)
-		}
-	}
-	return ""
-}
-
-// isHealthyVoter reports whether a peer is a voter that is up and not lagging.
-func isHealthyVoter(s *core.Snapshot, r *core.RegionInfo, m *metapb.Peer) bool {
-	store := s.Store(m.GetStoreId())
-	alive := store != nil && store.Alive
-	current := !r.IsPending(m.GetId()) && !r.IsDown(m.GetId())
-	return region.IsVoter(m) && alive && current
+	return 0, 0
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
@@ -39,7 +38,7 @@ func (p *placementFixture) move(kind schedule.Kind, from *metapb.Peer, to *metap
 	p.onOperatorStarted(&schedule.Operator{Region: 7, Kind: kind, Start: p.at, Steps: []schedule.Step{
 		schedule.AddPeer{Store: to.GetStoreId(), PeerID: to.GetId()},
 		schedule.RemovePeer{Store: from.GetStoreId(), PeerID: from.GetId()},
-	}}, schedule.Input{Snapshot: p.snapshot(nil, nil)}, nil)
+	}})
 	next := func(peers []*metapb.Peer) {
 		p.at = p.at.Add(time.Second)
 		e := p.region.GetRegionEpoch()
@@ -58,43 +57,6 @@ func (p *placementFixture) move(kind schedule.Kind, from *metapb.Peer, to *metap
 		}
 	}
 	next(rest)
-}
-
-// snapshot returns PD's view of five stores and the region. The stores in down are unresponsive,
-// and the peers in pending lag.
-func (p *placementFixture) snapshot(down []uint64, pending []*metapb.Peer) *core.Snapshot {
-	c := core.NewCluster(core.Liveness{DisconnectAfter: time.Second, DownAfter: time.Minute})
-	now := world.Time(time.Hour)
-	for id := uint64(1); id <= 5; id++ {
-		if err := c.PutStore(&metapb.Store{Id: id, Address: string(rune('a' + id))}, now); err != nil {
-			panic(err)
-		}
-		if err := c.HeartbeatStore(&pdpb.StoreStats{StoreId: id}, now); err != nil {
-			panic(err)
-		}
-	}
-	later := now.Add(2 * time.Second)
-	for id := uint64(1); id <= 5; id++ {
-		alive := true
-		for _, d := range down {
-			alive = alive && d != id
-		}
-		if !alive {
-			continue
-		}
-		if err := c.HeartbeatStore(&pdpb.StoreStats{StoreId: id}, later); err != nil {
-			panic(err)
-		}
-	}
-	if _, err := c.ProcessHeartbeat(&core.RegionInfo{
-		Region:  p.region,
-		Leader:  p.region.GetPeers()[0],
-		Term:    1,
-		Pending: pending,
-	}); err != nil {
-		panic(err)
-	}
-	return c.View(later)
 }
 
 func peerOn(id, store uint64) *metapb.Peer { return &metapb.Peer{Id: id, StoreId: store} }
@@ -125,66 +87,6 @@ func TestPlacementIgnoresOtherMoves(t *testing.T) {
 	require.Equal(t, 4, p.others)
 }
 
-func TestPlacementFindsUnsafeOperators(t *testing.T) {
-	t.Parallel()
-	p := newPlacementFixture()
-	peers := p.region.GetPeers()
-	plan := func(kind schedule.Kind, steps ...schedule.Step) *schedule.Operator {
-		return &schedule.Operator{Region: 7, Kind: kind, Steps: steps}
-	}
-	add := schedule.AddPeer{Store: 4, PeerID: 21}
-	remove := schedule.RemovePeer{Store: 3, PeerID: 13}
-	for _, c := range []struct {
-		plan    *schedule.Operator
-		down    []uint64
-		pending []*metapb.Peer
-		want    string
-	}{
-		{plan: plan(schedule.KindBalanceRegion, add, remove)},
-		{plan: plan(schedule.KindBalanceRegion, add, remove), pending: peers[2:]},
-		{plan: plan(schedule.KindBalanceRegion, add, remove), pending: peers[1:2], want: "peer s2:12 is not healthy"},
-		{plan: plan(schedule.KindReplica, add, remove), pending: peers[1:2]},
-		{plan: plan(schedule.KindReplica, add, remove), down: []uint64{4}, want: "store 4 is not up"},
-		{plan: plan(schedule.KindReplica, remove), down: []uint64{2}, want: "only 1 of 2 voters would be healthy"},
-		{
-			plan: plan(schedule.KindBalanceLeader, schedule.TransferLeader{From: 1, To: 2}),
-			down: []uint64{2},
-			want: "it transfers leadership to peer s2:12, which is not healthy",
-		},
-		{plan: &schedule.Operator{Region: 8, Steps: []schedule.Step{add}}, want: "unknown region"},
-	} {
-		require.Equal(t, c.want, unsafeReason(c.plan, p.snapshot(c.down, c.pending)))
-	}
-}
-
-// TestPlacementCountsRunningOperators checks that running operators count as finished, so that a
-// second region does not follow the first to the emptier store.
-func TestPlacementCountsRunningOperators(t *testing.T) {
-	t.Parallel()
-	p := newPlacementFixture()
-	s := p.snapshot(nil, nil)
-	move := &schedule.Operator{Region: 7, Kind: schedule.KindBalanceRegion, Steps: []schedule.Step{
-		schedule.AddPeer{Store: 4, PeerID: 21}, schedule.RemovePeer{Store: 3, PeerID: 13},
-	}}
-	require.Empty(t, overshootReason(move, s, nil))
-	require.Equal(t, "after all running operators finish, store 3 would have 0 MiB and store 4 would have 1",
-		overshootReason(move, s, []*schedule.Operator{move}))
-	back := &schedule.Operator{
-		Region: 7,
-		Kind:   schedule.KindReplica,
-		Steps:  []schedule.Step{schedule.AddPeer{Store: 3, PeerID: 22}},
-	}
-	require.Empty(t, overshootReason(move, s, []*schedule.Operator{move, back}))
-	lead := &schedule.Operator{
-		Region: 7,
-		Kind:   schedule.KindBalanceLeader,
-		Steps:  []schedule.Step{schedule.TransferLeader{From: 1, To: 2}},
-	}
-	require.Equal(t, "after all running operators finish, store 1 would have 0 leaders and store 2 would have 1",
-		overshootReason(lead, s, []*schedule.Operator{lead}))
-	require.Empty(t, overshootReason(lead, s, nil))
-}
-
 func TestUnevenStores(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, describeImbalance([]int{45, 45, 49, 41, 45, 45}, nil))
@@ -212,31 +114,4 @@ func TestPlacementChecksNewLeaders(t *testing.T) {
 	require.Same(t, checkNewPDLeader, p.violations[0].check)
 	require.EqualValues(t, "a new leader considers store 1 down before it could receive a heartbeat",
 		p.violations[0].why.String())
-}
-
-func TestOperatorsForEvictedStores(t *testing.T) {
-	t.Parallel()
-	hand := schedule.TransferLeader{From: 1, To: 2}
-	plan := func(kind schedule.Kind, steps ...schedule.Step) string {
-		return leadsEvictedStore(&schedule.Operator{Region: 7, Kind: kind, Steps: steps}, []uint64{2})
-	}
-	require.Equal(t, "leaders are being evicted from store 2", plan(schedule.KindBalanceLeader, hand))
-	require.Empty(t, plan(schedule.KindBalanceLeader, schedule.TransferLeader{From: 2, To: 1}))
-	require.Empty(t, plan(schedule.KindReplica, hand), "a replica operator may have no other candidate")
-	require.Empty(t,
-		plan(schedule.KindHotRegion, schedule.AddPeer{Store: 4, PeerID: 21}, hand,
-			schedule.RemovePeer{Store: 1, PeerID: 11}))
-}
-
-func TestOperatorsThatRemoveFirst(t *testing.T) {
-	t.Parallel()
-	add := schedule.AddPeer{Store: 4, PeerID: 21}
-	remove := schedule.RemovePeer{Store: 1, PeerID: 11}
-	plan := func(peers int, steps ...schedule.Step) string {
-		return underReplicates(&schedule.Operator{Region: 7, Steps: steps}, peers, 3)
-	}
-	require.Empty(t, plan(3, add, remove))
-	require.Contains(t, plan(3, remove, add), "leaves 2 of 3 peers")
-	require.Empty(t, plan(4, remove), "the region has a surplus peer")
-	require.Contains(t, plan(2, remove, add), "leaves 1 of 2 peers")
 }

@@ -5,11 +5,11 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/apiclient"
 	"ordeal/cluster/invariants"
+	"ordeal/cluster/pdcheck"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/pd"
-	"ordeal/pd/core"
 	"ordeal/world"
 	"ordeal/world/phrase"
 	"ordeal/world/sim"
@@ -127,13 +127,13 @@ func (ob *observer) subscribe() {
 		}
 	})
 
-	ob.pds.TookOver.On(func(s *core.Snapshot) {
-		ob.placement.onNewLeader(s)
+	ob.pds.TookOver.On(func(e pd.TookOver) {
+		ob.placement.onNewLeader(e.Cluster.View(e.Now))
 		ob.timeline.onNewLeader()
 	})
-	ob.pds.StoreChanged.On(ob.placement.onStoreChanged)
+	pdcheck.Watch(ob.pds, ob.placement.onViolation)
 	ob.pds.OperatorStarted.On(func(e pd.OperatorStarted) {
-		ob.placement.onOperatorStarted(e.Operator, e.Input, e.Running)
+		ob.placement.onOperatorStarted(e.Operator)
 		ob.timeline.onOperatorStarted(e.Operator)
 	})
 	ob.pds.OperatorEnded.On(func(e pd.OperatorEnded) {

@@ -1,0 +1,195 @@
+package pdcheck
+
+import (
+	"fmt"
+	"math/rand/v2"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/pd/schedule"
+)
+
+const (
+	// spareStoresMax bounds the number of initial stores beyond the number of replicas.
+	spareStoresMax = 4
+	// mockStoresMax bounds the number of stores, including removed ones.
+	mockStoresMax = 10
+	// domainsPerLabel is the number of values of a location label.
+	domainsPerLabel = 3
+	// mockCapacity is the capacity of a store, in bytes.
+	mockCapacity = 100 << 30
+	// faultRoundsMax bounds the duration of a store's fault.
+	faultRoundsMax = 16
+	// flapRounds is the interval between the heartbeats of a slow store.
+	flapRounds = 3
+	// One in lossOdds region heartbeats and commands is lost.
+	lossOdds = 4
+	// delayedMax is the number of recent region heartbeats that may be delivered again.
+	delayedMax = 64
+)
+
+// mockLabels are the location labels of the stores, widest first.
+var mockLabels = []string{"zone", "rack"}
+
+// mockCluster generates the messages of stores and of an administrator. It has no data and no Raft
+// groups: a region is only its next heartbeat.
+type mockCluster struct {
+	rng *rand.Rand
+	// round counts the rounds so far.
+	round int
+	// changesMax bounds the number of random changes in a round.
+	changesMax int
+	// stores holds the store with ID n at index n-1.
+	stores []*mockStore
+	// regions holds the regions in key order.
+	regions []*mockRegion
+	// lastID is the last ID given to a region or peer that PD did not request.
+	lastID uint64
+	// outbox holds the messages of the next round.
+	outbox []proto.Message
+	// delayed holds the most recent region heartbeats.
+	delayed []proto.Message
+	// undo maps a round to the requests that revert earlier ones of the administrator.
+	undo map[int][]proto.Message
+}
+
+// storeFault is a condition that a store's heartbeats reveal.
+type storeFault int
+
+const (
+	silent storeFault = iota
+	slow
+	full
+	busy
+	receiving
+)
+
+// mockStore is a store that has at most one fault at a time.
+type mockStore struct {
+	id    uint64
+	fault storeFault
+	// faultEnd is the round in which the fault ends.
+	faultEnd int
+}
+
+// newMockCluster returns a cluster whose regions are all on the first stores.
+func newMockCluster(rng *rand.Rand, replicas int) *mockCluster {
+	c := &mockCluster{rng: rng, changesMax: pick(rng, 2, 4, 6), lastID: firstMockID, undo: map[int][]proto.Message{}}
+	firstStore := c.addStore()
+	for range replicas + rng.IntN(spareStoresMax) {
+		c.addStore()
+	}
+	first := c.addFirstRegion(replicas)
+	c.send(&pdpb.BootstrapRequest{Store: firstStore, Region: proto.CloneOf(first.Region)})
+	for range mockRegionsMax / 2 {
+		c.split(pick(rng, c.regions...))
+	}
+	return c
+}
+
+func (c *mockCluster) send(req proto.Message) { c.outbox = append(c.outbox, req) }
+
+// addStore registers a store at a random location, and returns its metadata.
+func (c *mockCluster) addStore() *metapb.Store {
+	id := uint64(len(c.stores) + 1)
+	meta := &metapb.Store{Id: id, Address: fmt.Sprintf("%d/0", id)}
+	for _, key := range mockLabels {
+		meta.Labels = append(meta.Labels, &metapb.StoreLabel{Key: key, Value: fmt.Sprint(c.rng.IntN(domainsPerLabel))})
+	}
+	c.stores = append(c.stores, &mockStore{id: id})
+	c.send(&pdpb.PutStoreRequest{Store: meta})
+	return meta
+}
+
+// anyStore returns a random store ID. The highest one is not registered.
+func (c *mockCluster) anyStore() uint64 { return uint64(1 + c.rng.IntN(len(c.stores)+1)) }
+
+// nextRound changes the cluster at random, and returns the messages of one round. They are valid
+// until the next call of a method.
+func (c *mockCluster) nextRound() []proto.Message {
+	c.round++
+	for range c.rng.IntN(c.changesMax + 1) {
+		change := pick(c.rng, c.changeStore, c.changeRegion, c.changeRegion, c.changeRegion, c.orderOperator, c.orderOperator)
+		change()
+	}
+	for _, s := range c.stores {
+		c.sendStoreHeartbeat(s)
+	}
+	for _, r := range c.regions {
+		c.progress(r)
+		if c.rng.IntN(lossOdds) > 0 {
+			c.send(r)
+		}
+	}
+	c.delayed = append(c.delayed, proto.CloneOf(pick(c.rng, c.regions...)))
+	c.delayed = c.delayed[max(0, len(c.delayed)-delayedMax):]
+	c.send(pick(c.rng, c.delayed...))
+
+	messages := append(c.outbox, c.undo[c.round]...)
+	c.outbox = nil
+	return messages
+}
+
+// sendStoreHeartbeat sends the heartbeat that the store's fault, if any, calls for.
+func (c *mockCluster) sendStoreHeartbeat(s *mockStore) {
+	has := func(f storeFault) bool { return s.fault == f && c.round < s.faultEnd }
+	if has(silent) || (has(slow) && c.round%flapRounds != 0) {
+		return
+	}
+	stats := &pdpb.StoreStats{StoreId: s.id, Capacity: mockCapacity, Available: mockCapacity, IsBusy: has(busy)}
+	if has(full) {
+		stats.Available = c.rng.Uint64N(2 * newStoreBytes)
+	}
+	if has(receiving) {
+		stats.ReceivingSnapCount = c.rng.Uint32N(2 * snapshotsMax)
+	}
+	c.send(&pdpb.StoreHeartbeatRequest{Stats: stats})
+}
+
+// changeStore starts a fault of a random store, or a temporary measure of the administrator.
+func (c *mockCluster) changeStore() {
+	s := pick(c.rng, c.stores...)
+	end := c.round + 1 + c.rng.IntN(faultRoundsMax)
+	switch c.rng.IntN(6) {
+	case 0:
+		c.send(&ordealpb.RemoveStoreRequest{StoreId: s.id})
+		c.undo[end] = append(c.undo[end], &ordealpb.RemoveStoreRequest{StoreId: s.id, Cancel: true})
+		if len(c.stores) < mockStoresMax && c.rng.IntN(2) == 0 {
+			c.addStore()
+		}
+	case 1, 2:
+		evict := fmt.Sprintf("%s-%d", schedule.KindEvictLeader, s.id)
+		grant := fmt.Sprintf("%s-%d", schedule.KindGrantLeader, s.id)
+		name := pick(c.rng, evict, evict, grant, string(schedule.KindScatter))
+		c.send(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
+		c.undo[end] = append(c.undo[end], &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
+	default:
+		s.fault = pick(c.rng, silent, silent, silent, slow, slow, full, busy, receiving)
+		s.faultEnd = end
+	}
+}
+
+// orderOperator requests a random operator, which need not be valid.
+func (c *mockCluster) orderOperator() {
+	at := c.rng.IntN(len(c.regions))
+	req := &ordealpb.OperatorRequest{RegionId: c.regions[at].Region.GetId()}
+	switch c.rng.IntN(9) {
+	case 0:
+		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: c.anyStore()}
+	case 1, 2:
+		req.What = &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: c.anyStore(), ToStore: c.anyStore()}}
+	case 3:
+		req.What = &ordealpb.OperatorRequest_Split{Split: true}
+	case 4, 5, 6:
+		target := (len(c.regions) + at + pick(c.rng, -1, -1, 0, 1, 1, 2)) % len(c.regions)
+		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: c.regions[target].Region.GetId()}
+	case 7:
+		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
+	default:
+		req.What = &ordealpb.OperatorRequest_Cancel{Cancel: true}
+	}
+	c.send(req)
+}

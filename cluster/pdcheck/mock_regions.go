@@ -1,0 +1,267 @@
+package pdcheck
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
+)
+
+const (
+	// mockRegionsMax bounds the number of regions.
+	mockRegionsMax = 10
+	// firstMockID is above all IDs that PD allocates during an exercise.
+	firstMockID = 1_000_000
+	// amountBits bounds sizes in MiB, key counts and loads, which are powers of 2.
+	amountBits = 6
+	// One in progressOdds rounds lets the peers of a region catch up, and ends its joint
+	// configuration.
+	progressOdds = 2
+)
+
+// mockRegion is the state of a region, in the form of its next heartbeat.
+type mockRegion = pdpb.RegionHeartbeatRequest
+
+func (c *mockCluster) nextID() uint64 {
+	c.lastID++
+	return c.lastID
+}
+
+// addFirstRegion adds a region with all keys. Its IDs are small, since PD allocates above them.
+func (c *mockCluster) addFirstRegion(replicas int) *mockRegion {
+	r := &mockRegion{
+		Region:   &metapb.Region{Id: 1, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}},
+		Interval: &pdpb.TimeInterval{EndTimestamp: 1},
+	}
+	for _, s := range c.stores[:replicas] {
+		r.Region.Peers = append(r.Region.Peers, &metapb.Peer{Id: 1 + s.id, StoreId: s.id})
+	}
+	c.elect(r)
+	c.regions = append(c.regions, r)
+	return r
+}
+
+// changeRegion changes a random region without a command from PD.
+func (c *mockCluster) changeRegion() {
+	r := pick(c.rng, c.regions...)
+	p := pick(c.rng, r.Region.Peers...)
+	switch c.rng.IntN(10) {
+	case 0:
+		c.elect(r)
+	case 1:
+		c.split(r)
+	case 2, 3:
+		c.resize(r)
+	case 4:
+		r.PendingPeers = append(r.PendingPeers, p)
+	case 5:
+		r.DownPeers = append(r.DownPeers, &pdpb.PeerStats{Peer: p})
+	case 6:
+		changePeers(r, c.randomChange(r), c.randomChange(r))
+	default:
+		// PD does not see the states between several changes.
+		for range pick(c.rng, 1, 1, 2, 3) {
+			changePeers(r, c.randomChange(r))
+		}
+	}
+}
+
+// randomChange returns a change of r's peer on a random store.
+func (c *mockCluster) randomChange(r *mockRegion) *pdpb.ChangePeer {
+	store := c.anyStore()
+	p := region.FindPeer(r.Region, store)
+	if p == nil {
+		p = &metapb.Peer{Id: c.nextID(), StoreId: store}
+	}
+	kind := pick(c.rng, pdpb.ConfChangeType_AddNode, pdpb.ConfChangeType_AddLearnerNode, pdpb.ConfChangeType_RemoveNode)
+	return &pdpb.ChangePeer{Peer: p, ChangeType: kind}
+}
+
+// elect makes a random voter the leader of r.
+func (c *mockCluster) elect(r *mockRegion) {
+	r.Leader = pick(c.rng, xslices.Filter(r.Region.Peers, isVoter)...)
+	r.Term++
+}
+
+// resize gives r a random size, which may be unknown, and a random load.
+func (c *mockCluster) resize(r *mockRegion) {
+	amount := func() uint64 { return 1 << min(c.rng.IntN(amountBits), c.rng.IntN(2*amountBits)) }
+	isMeasured := pick[uint64](c.rng, 0, 1, 1, 1, 1)
+	r.ApproximateSize = isMeasured * amount() * mebibyte
+	r.ApproximateKeys = isMeasured * amount()
+	r.BytesRead = amount()
+	r.BytesWritten = amount()
+	r.KeysRead = amount()
+	r.KeysWritten = amount()
+}
+
+// progress lets r recover by itself at random. A leader never reports itself as lagging.
+func (c *mockCluster) progress(r *mockRegion) {
+	recovers := c.rng.IntN(progressOdds) == 0
+	isCurrent := func(p *metapb.Peer) bool {
+		return recovers || p.GetId() == r.Leader.GetId() || region.FindPeerByID(r.Region, p.GetId()) == nil
+	}
+	r.PendingPeers = slices.DeleteFunc(r.PendingPeers, isCurrent)
+	r.DownPeers = slices.DeleteFunc(r.DownPeers, func(s *pdpb.PeerStats) bool { return isCurrent(s.GetPeer()) })
+	if recovers {
+		c.leaveJoint(r)
+	}
+}
+
+// execute executes a command of PD, unless it is lost or stale.
+func (c *mockCluster) execute(cmd *pdpb.RegionHeartbeatResponse) {
+	r := c.find(cmd.GetRegionId(), cmd.GetRegionEpoch())
+	if r == nil || c.rng.IntN(lossOdds) == 0 {
+		return
+	}
+	switch {
+	case cmd.GetChangePeer() != nil:
+		changePeers(r, cmd.GetChangePeer())
+	case len(cmd.GetChangePeerV2().GetChanges()) > 0:
+		changePeers(r, cmd.GetChangePeerV2().GetChanges()...)
+	case cmd.GetChangePeerV2() != nil:
+		c.leaveJoint(r)
+	case cmd.GetTransferLeader() != nil:
+		r.Leader = cmd.GetTransferLeader().GetPeer()
+		r.Term++
+	case cmd.GetSplitRegion() != nil:
+		c.split(r)
+	case cmd.GetMerge() != nil:
+		c.merge(r, cmd.GetMerge().GetTarget())
+	}
+}
+
+// find returns the region with an ID if it has the given epoch, or nil.
+func (c *mockCluster) find(id uint64, epoch *metapb.RegionEpoch) *mockRegion {
+	return xslices.Find(c.regions, func(r *mockRegion) bool {
+		return r.Region.GetId() == id && region.SameEpoch(r.Region.GetRegionEpoch(), epoch)
+	})
+}
+
+// changePeers applies the valid ones of some changes. Several changes enter a joint configuration.
+func changePeers(r *mockRegion, changes ...*pdpb.ChangePeer) {
+	if region.IsJoint(r.Region) {
+		return
+	}
+	isJoint := len(changes) > 1
+	for _, change := range changes {
+		if change.GetPeer().GetId() != r.Leader.GetId() && changePeer(r, change, isJoint) {
+			r.Region.RegionEpoch.ConfVer++
+		}
+	}
+}
+
+// changePeer applies a change to a follower or a new peer, and reports whether it was valid.
+func changePeer(r *mockRegion, change *pdpb.ChangePeer, isJoint bool) bool {
+	store := change.GetPeer().GetStoreId()
+	p := region.FindPeer(r.Region, store)
+	if change.GetChangeType() == pdpb.ConfChangeType_RemoveNode {
+		return !isJoint && region.RemovePeer(r.Region, store) != nil
+	}
+	isNew := p == nil
+	if isNew {
+		if len(r.Region.Peers) == region.PeersMax {
+			return false
+		}
+		p = &metapb.Peer{Id: change.GetPeer().GetId(), StoreId: store, Role: metapb.PeerRole_Learner}
+		r.Region.Peers = append(r.Region.Peers, p)
+		r.PendingPeers = append(r.PendingPeers, p)
+	}
+	promotes := change.GetChangeType() == pdpb.ConfChangeType_AddNode
+	switch {
+	case promotes && p.Role == metapb.PeerRole_Learner:
+		p.Role = metapb.PeerRole_IncomingVoter
+	case !promotes && p.Role == metapb.PeerRole_Voter:
+		p.Role = metapb.PeerRole_DemotingVoter
+	default:
+		return isNew
+	}
+	if !isJoint {
+		p.Role = finalRole(p)
+	}
+	return true
+}
+
+// finalRole returns the role that p has after a joint configuration.
+func finalRole(p *metapb.Peer) metapb.PeerRole {
+	if region.IsVoter(p) {
+		return metapb.PeerRole_Voter
+	}
+	return metapb.PeerRole_Learner
+}
+
+// leaveJoint ends the joint configuration of r, if any.
+func (c *mockCluster) leaveJoint(r *mockRegion) {
+	for _, p := range r.Region.Peers {
+		if p.Role != finalRole(p) {
+			p.Role = finalRole(p)
+			r.Region.RegionEpoch.ConfVer++
+		}
+	}
+	if !isVoter(region.FindPeerByID(r.Region, r.Leader.GetId())) {
+		c.elect(r)
+	}
+}
+
+// split splits r in the middle. Either half may keep the ID. If r cannot split, it only changes its
+// size.
+func (c *mockCluster) split(r *mockRegion) {
+	c.resize(r)
+	start := keyNumber(r.Region.GetStartKey(), 0)
+	end := keyNumber(r.Region.GetEndKey(), math.MaxUint16)
+	middle := start + (end-start)/2
+	if len(c.regions) == mockRegionsMax || middle == start || region.IsJoint(r.Region) {
+		return
+	}
+	r.Region.RegionEpoch.Version++
+	right := proto.CloneOf(r)
+	r.Region.EndKey = binary.BigEndian.AppendUint16(nil, middle)
+	right.Region.StartKey = r.Region.EndKey
+	c.regions = slices.Insert(c.regions, slices.Index(c.regions, r)+1, right)
+
+	created := pick(c.rng, r, right)
+	created.Region.Id = c.nextID()
+	for _, p := range created.Region.Peers {
+		p.Id = c.nextID()
+	}
+	c.elect(created)
+	c.resize(created)
+}
+
+// keyNumber returns the number that a key encodes, or unbounded for the empty key.
+func keyNumber(key []byte, unbounded uint16) uint16 {
+	if len(key) == 0 {
+		return unbounded
+	}
+	return binary.BigEndian.Uint16(key)
+}
+
+// merge prepares the merge of source, and then commits it or rolls it back.
+func (c *mockCluster) merge(source *mockRegion, planned *metapb.Region) {
+	epoch := source.Region.RegionEpoch
+	epoch.Version++
+	epoch.ConfVer++
+	c.send(proto.CloneOf(source))
+	c.delayed = append(c.delayed, proto.CloneOf(source))
+
+	target := c.find(planned.GetId(), planned.GetRegionEpoch())
+	at := slices.Index(c.regions, source)
+	commits := target != nil && c.rng.IntN(lossOdds) > 0
+	switch {
+	case commits && slices.Index(c.regions, target) == at-1:
+		target.Region.EndKey = source.Region.EndKey
+	case commits && slices.Index(c.regions, target) == at+1:
+		target.Region.StartKey = source.Region.StartKey
+	default:
+		epoch.Version++
+		return
+	}
+	target.Region.RegionEpoch.Version = max(target.Region.RegionEpoch.Version, epoch.Version) + 1
+	c.regions = slices.Delete(c.regions, at, at+1)
+}

@@ -1,0 +1,223 @@
+package pdcheck
+
+import (
+	"testing"
+	"time"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/pd/schedule"
+)
+
+func TestAdmission(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "unknown region", do: func(f *fixture) { f.startOperator(&schedule.Operator{Region: 9}) }},
+		{want: "no live leader", do: func(f *fixture) {
+			f.fail(1)
+			f.start(schedule.KindAdmin, transfer(2))
+		}},
+		{want: "must be left first", do: func(f *fixture) {
+			f.setRole(3, metapb.PeerRole_IncomingVoter)
+			f.start(schedule.KindAdmin, transfer(2))
+		}},
+		{want: "being demoted", do: func(f *fixture) {
+			f.setRole(1, metapb.PeerRole_DemotingVoter)
+			f.start(schedule.KindJointState, schedule.LeaveJoint{})
+		}},
+		{want: "no more urgent", do: func(f *fixture) {
+			f.startRight(schedule.KindAdmin, transfer(2))
+			f.startMerge()
+		}},
+		{want: "", do: func(f *fixture) {
+			f.start(schedule.KindScatter, transfer(2))
+			f.start(schedule.KindAdmin, add(5), remove(3))
+		}},
+		{want: "total limit", do: func(f *fixture) {
+			f.cfg.Limits.LeaderTransfersMax = 1
+			f.startRight(schedule.KindAdmin, transfer(2))
+			f.start(schedule.KindAdmin, transfer(3))
+		}},
+		{want: "limit of 1 on store 5", do: func(f *fixture) {
+			f.cfg.Limits.OperatorsPerStoreMax = 1
+			f.startRight(schedule.KindAdmin, add(5), remove(2))
+			f.start(schedule.KindAdmin, add(5), remove(3))
+		}},
+	})
+}
+
+func TestNewPeers(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "already has a peer", do: func(f *fixture) {
+			f.start(schedule.KindAdmin, schedule.AddPeer{Store: 2, PeerID: 9}, remove(3))
+		}},
+		{want: "store 5 is not up", do: func(f *fixture) {
+			f.fail(5)
+			f.start(schedule.KindAdmin, add(5), remove(3))
+		}},
+		{want: "low on space", do: func(f *fixture) {
+			f.stats[5].Capacity = 1000
+			f.start(schedule.KindAdmin, add(5), remove(3))
+		}},
+		{want: "overloaded", do: func(f *fixture) {
+			f.stats[5].IsBusy = true
+			f.start(schedule.KindAdmin, add(5), remove(3))
+		}},
+		{want: "slow store", do: func(f *fixture) {
+			f.slowDown()
+			f.start(schedule.KindScatter, add(5), remove(3))
+		}},
+		{want: "receives two peers", do: func(f *fixture) { f.start(schedule.KindScatter, add(5), add(5)) }},
+	})
+}
+
+func TestMembership(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "too few voters", do: func(f *fixture) { f.start(schedule.KindReplica, remove(3)) }},
+		{want: "too few peers", do: func(f *fixture) {
+			f.setRole(3, metapb.PeerRole_Learner)
+			f.start(schedule.KindReplica, remove(3))
+		}},
+		{want: "too many peers", do: func(f *fixture) { f.start(schedule.KindReplica, add(5)) }},
+		{want: "may stay", do: func(f *fixture) { f.start(schedule.KindReplica, add(5), remove(3)) }},
+		{want: "removes the leader", do: func(f *fixture) { f.start(schedule.KindAdmin, add(5), remove(1)) }},
+		{want: "has no healthy quorum", do: func(f *fixture) {
+			f.lag(2, 3)
+			f.start(schedule.KindAdmin, add(5), remove(3))
+		}},
+		{want: "leaves no healthy quorum", do: func(f *fixture) {
+			f.cfg.Replicas = 2
+			f.fail(2)
+			f.start(schedule.KindReplica, remove(3))
+		}},
+		{want: "s2:2 is not healthy", do: func(f *fixture) {
+			f.lag(2)
+			f.start(schedule.KindBalanceRegion, add(5), remove(3))
+		}},
+		{want: "", do: func(f *fixture) {
+			f.lag(3)
+			f.start(schedule.KindBalanceRegion, add(5), remove(3))
+		}},
+		{want: "moves a region that needs repair", do: func(f *fixture) {
+			f.drop(2)
+			f.start(schedule.KindScatter, add(5), remove(3))
+		}},
+		{want: "reduces the isolation", do: func(f *fixture) { f.start(schedule.KindScatter, add(4), remove(3)) }},
+		{want: "does not improve", do: func(f *fixture) { f.start(schedule.KindIsolation, add(5), remove(3)) }},
+	})
+}
+
+func TestNewLeader(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "already leads", do: func(f *fixture) { f.start(schedule.KindAdmin, transfer(1)) }},
+		{want: "store is not up", do: func(f *fixture) {
+			f.fail(2)
+			f.start(schedule.KindBalanceLeader, transfer(2))
+		}},
+		{want: "not a healthy voter", do: func(f *fixture) {
+			f.lag(2)
+			f.start(schedule.KindAdmin, transfer(2))
+		}},
+		{want: "evicts leaders", do: func(f *fixture) {
+			f.rules.EvictLeaderStores = []uint64{2}
+			f.start(schedule.KindBalanceLeader, transfer(2))
+		}},
+		{want: "evicts leaders", do: func(f *fixture) {
+			f.rules.EvictLeaderStores = []uint64{2}
+			f.start(schedule.KindAdmin, add(5), transfer(2), remove(1))
+		}},
+		{want: "", do: func(f *fixture) {
+			f.rules.EvictLeaderStores = []uint64{2, 3}
+			f.start(schedule.KindAdmin, add(5), transfer(2), remove(1))
+		}},
+		{want: "is slow", do: func(f *fixture) {
+			f.slowDown()
+			f.start(schedule.KindBalanceLeader, transfer(2))
+		}},
+		{want: "of an unhealthy region", do: func(f *fixture) {
+			f.lag(3)
+			f.start(schedule.KindBalanceLeader, transfer(2))
+		}},
+	})
+}
+
+func TestSplitsAndMerges(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "too little to split", do: func(f *fixture) {
+			f.start(schedule.KindSplit, schedule.SplitRegion{})
+		}},
+		{want: "", do: func(f *fixture) { f.startMerge() }},
+		{want: "does not reserve", do: func(f *fixture) { f.start(schedule.KindAdmin, schedule.MergeInto{}) }},
+		{want: "target has no live leader", do: func(f *fixture) {
+			f.right.Leader = peer(2)
+			f.fail(2)
+			f.startMerge()
+		}},
+		{want: "not adjacent", do: func(f *fixture) {
+			f.right.Region.StartKey = []byte("n")
+			f.startMerge()
+		}},
+		{want: "on other stores", do: func(f *fixture) {
+			f.drop(3)
+			f.startMerge()
+		}},
+		{want: "has an unhealthy peer", do: func(f *fixture) {
+			f.lag(3)
+			f.startMerge()
+		}},
+		{want: "disabled", do: func(f *fixture) {
+			f.rules.MergeBytes = 0
+			f.startMerge()
+		}},
+		{want: "size is unknown", do: func(f *fixture) {
+			f.right.Region.EndKey = []byte("z")
+			f.right.ApproximateSize = 0
+			f.startMerge()
+		}},
+		{want: "too large", do: func(f *fixture) {
+			f.left.ApproximateSize = 11
+			f.startMerge()
+		}},
+		{want: "half of the split threshold", do: func(f *fixture) {
+			f.right.ApproximateSize = 49
+			f.startMerge()
+		}},
+		{want: "region 1 needs repair", do: func(f *fixture) {
+			f.cfg.Replicas = 5
+			f.startMerge()
+		}},
+		{want: "may have been split", do: func(f *fixture) {
+			f.rules.SplitMergeInterval = time.Second
+			f.startMerge()
+		}},
+		{want: "keys per second", do: func(f *fixture) {
+			f.rules.MergeLoadMax = 1
+			f.right.KeysRead = 2
+			f.startMerge()
+		}},
+	})
+}
+
+func TestBalance(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "exactly one peer", do: func(f *fixture) { f.start(schedule.KindBalanceRegion, transfer(2)) }},
+		{want: "not hot", do: func(f *fixture) { f.start(schedule.KindHotRegion, transfer(2)) }},
+		{want: "", do: func(f *fixture) { f.start(schedule.KindBalanceLeader, transfer(2)) }},
+		{want: "store 1 would have a load of 0 and store 2 of 2", do: func(f *fixture) {
+			f.startRight(schedule.KindBalanceLeader, transfer(2))
+			f.start(schedule.KindBalanceLeader, transfer(2))
+		}},
+		{want: "store 3 would have a load of 0 and store 5 of 2", do: func(f *fixture) {
+			f.startRight(schedule.KindBalanceRegion, add(5), remove(3))
+			f.start(schedule.KindBalanceRegion, add(5), remove(3))
+		}},
+		{want: "tolerance of 1", do: func(f *fixture) {
+			f.rules.TolerancePercent = 100
+			f.start(schedule.KindBalanceRegion, add(5), remove(3))
+		}},
+	})
+}

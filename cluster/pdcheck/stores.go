@@ -1,0 +1,185 @@
+package pdcheck
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/xslices"
+	"ordeal/pd"
+	"ordeal/pd/core"
+	"ordeal/world"
+)
+
+// These bounds repeat PD's conditions for a store that receives a peer.
+const (
+	// freePercentMin is the share of its capacity that the store must have free.
+	freePercentMin = 20
+	// newStorePeers is the number of peers below which newStoreBytes suffice instead.
+	newStorePeers = 30
+	// newStoreBytes is the free space that suffices for such a store.
+	newStoreBytes = 8 << 30
+	// snapshotsMax is the number of incoming snapshots at which the store is overloaded.
+	snapshotsMax = 4
+)
+
+// storeState records what a PD leader was told about a store.
+type storeState struct {
+	// admin is the administrative state.
+	admin metapb.StoreState
+	// adminSince is the time at which this leader changed that state, or 0.
+	adminSince world.Time
+	// stats is the content of the last heartbeat, or nil.
+	stats *pdpb.StoreStats
+	// silentSince is the time of that heartbeat, or else of the election, plus PD's later pauses.
+	silentSince world.Time
+	// peers counts the store's peers.
+	peers int
+	// load holds the totals of those peers.
+	load [measureCount]int64
+}
+
+// store returns the record of a store, which it creates if necessary.
+func (l *leader) store(id uint64) *storeState {
+	if l.stores[id] == nil {
+		l.stores[id] = &storeState{silentSince: l.electedAt}
+	}
+	return l.stores[id]
+}
+
+func (l *leader) onStoreHeartbeat(stats *pdpb.StoreStats) {
+	s := l.store(stats.GetStoreId())
+	s.stats = stats
+	s.silentSince = l.now
+}
+
+func (l *leader) onPaused(d time.Duration) {
+	for _, id := range slices.Sorted(maps.Keys(l.stores)) {
+		l.stores[id].silentSince = l.stores[id].silentSince.Add(d)
+	}
+}
+
+// adoptStores checks the states that PD has derived for the stores, and makes them the basis of the
+// current decision. The record only bounds those states: after a disk stall, PD rightly considers
+// every store neither alive nor down.
+func (l *leader) adoptStores(view []core.StoreInfo) {
+	l.view = view
+	for i := range view {
+		l.verify(View, l.storeProblem(&view[i]), "PD sees %s", &view[i])
+	}
+}
+
+// storeProblem describes how PD's view of a store contradicts the record, or returns "".
+func (l *leader) storeProblem(got *core.StoreInfo) string {
+	s := l.store(got.ID())
+	silence := l.now.Sub(s.silentSince)
+	load := [measureCount]int64{
+		weight:  got.Counts.Weight,
+		writes:  int64(got.Counts.WriteLoad),
+		leaders: int64(got.Counts.Leaders),
+		reads:   int64(got.Counts.ReadLoad),
+	}
+	isRemoved := got.State == core.StoreOffline || got.State == core.StoreTombstone
+	switch {
+	case got.Meta.GetState() != s.admin || isRemoved != (s.admin != metapb.StoreState_Up):
+		return fmt.Sprintf("its administrative state is %s", s.admin)
+	case (got.Alive || got.State == core.StoreUp) && (s.stats == nil || silence >= l.cfg.StoreDisconnectAfter):
+		return "it has sent no recent heartbeat"
+	case got.State == core.StoreDown && silence < l.cfg.StoreDownAfter:
+		return fmt.Sprintf("it has been silent for only %v", silence)
+	case got.Counts.Regions != s.peers || load != s.load:
+		return fmt.Sprintf("the heartbeats add up to %d peers and the loads %v, not %v", s.peers, s.load, load)
+	}
+	return ""
+}
+
+// info returns the state of a store. An unknown store counts as down.
+func (l *leader) info(store uint64) *core.StoreInfo {
+	for i := range l.view {
+		if l.view[i].ID() == store {
+			return &l.view[i]
+		}
+	}
+	return &core.StoreInfo{State: core.StoreDown}
+}
+
+// isUp reports whether a store sends heartbeats and stays in the cluster.
+func (l *leader) isUp(store uint64) bool { return l.info(store).State == core.StoreUp }
+
+// keepsPeers reports whether the peers on a store may stay there.
+func (l *leader) keepsPeers(store uint64) bool {
+	return l.isUp(store) || l.info(store).State == core.StoreDisconnected
+}
+
+// targetProblem returns the reason why a store must not be chosen for a new peer of r, or "".
+func (l *leader) targetProblem(r *regionState, store uint64) string {
+	s := l.store(store)
+	free := s.stats.GetAvailable()
+	hasSpace := free >= s.stats.GetCapacity()/100*freePercentMin || (s.peers < newStorePeers && free > newStoreBytes)
+	switch {
+	case r.peerOn(store) != nil:
+		return "already has a peer"
+	case !l.isUp(store):
+		return "is not up"
+	case !hasSpace:
+		return "is low on space"
+	case s.stats.GetIsBusy() || s.stats.GetReceivingSnapCount() >= snapshotsMax:
+		return "is overloaded"
+	}
+	return ""
+}
+
+// onStoreChanged checks and records the new administrative state of a store.
+func (l *leader) onStoreChanged(e pd.StoreChanged) {
+	l.view = e.Cluster.Stores(e.Now)
+	id := e.Store.ID()
+	next := e.Store.Meta.GetState()
+	l.verify(StoreRemoval, l.transitionProblem(id, next, e.Failed), "store %d entered the state %s", id, next)
+	l.store(id).admin = next
+	l.store(id).adminSince = e.Now
+}
+
+// transitionProblem returns the reason why a store must not enter an administrative state, or "".
+// failed is true if a recovery names the store.
+func (l *leader) transitionProblem(id uint64, next metapb.StoreState, failed bool) string {
+	s := l.store(id)
+	others := xslices.Count(l.view, func(other core.StoreInfo) bool {
+		return other.ID() != id && l.keepsPeers(other.ID())
+	})
+	switch {
+	case s.admin == metapb.StoreState_Tombstone:
+		return "it was a tombstone"
+	case next == metapb.StoreState_Offline && others < l.cfg.Replicas:
+		return fmt.Sprintf("only %d stores remain for %d replicas", others, l.cfg.Replicas)
+	case next != metapb.StoreState_Tombstone:
+		return ""
+	case failed && l.now.Sub(s.silentSince) >= l.cfg.StoreDisconnectAfter:
+		return ""
+	case s.admin != metapb.StoreState_Offline:
+		return "it was neither offline nor failed"
+	case s.peers > 0:
+		return fmt.Sprintf("PD knows of %d peers on it", s.peers)
+	}
+	if key, found := l.firstUnreported(s.adminSince); found {
+		return fmt.Sprintf("no region has reported key %q to this leader since the store went offline", key)
+	}
+	return ""
+}
+
+// firstUnreported returns the first key whose region has sent no heartbeat after the given time.
+func (l *leader) firstUnreported(since world.Time) (key []byte, found bool) {
+	for _, r := range l.byStart.Values() {
+		if !bytes.Equal(r.GetStartKey(), key) || r.leaderStore() == 0 || r.at <= since {
+			break
+		}
+		key = r.GetEndKey()
+		if len(key) == 0 {
+			return nil, false
+		}
+	}
+	return key, true
+}

@@ -1,0 +1,53 @@
+package pdcheck
+
+import (
+	"testing"
+	"time"
+
+	"ordeal/internal/proto/metapb"
+)
+
+func TestStoreStates(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "administrative state is Offline", do: func(f *fixture) {
+			f.setState(5, metapb.StoreState_Offline)
+			f.respond(nil)
+		}},
+		{want: "no recent heartbeat", do: func(f *fixture) {
+			f.now = f.now.Add(time.Hour)
+			f.adoptStores(f.cluster.Stores(0))
+		}},
+		{want: "silent for only", do: func(f *fixture) { f.adoptStores(f.cluster.Stores(f.now.Add(time.Hour))) }},
+		{want: "add up to 3 peers", do: func(f *fixture) {
+			f.store(1).peers++
+			f.respond(nil)
+		}},
+	})
+}
+
+func TestStoreRemoval(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "only 5 stores remain", do: func(f *fixture) {
+			f.cfg.Replicas = 6
+			f.setState(5, metapb.StoreState_Offline)
+		}},
+		{want: "neither offline nor failed", do: func(f *fixture) { f.setState(5, metapb.StoreState_Tombstone) }},
+		{want: "2 peers on it", do: func(f *fixture) {
+			f.setState(3, metapb.StoreState_Offline)
+			f.setState(3, metapb.StoreState_Tombstone)
+		}},
+		{want: "no region has reported", do: func(f *fixture) {
+			f.setState(5, metapb.StoreState_Offline)
+			f.setState(5, metapb.StoreState_Tombstone)
+		}},
+		{want: "was a tombstone", do: func(f *fixture) {
+			f.setState(5, metapb.StoreState_Offline)
+			f.now++
+			f.sendHeartbeats()
+			f.setState(5, metapb.StoreState_Tombstone)
+			f.setState(5, metapb.StoreState_Up)
+		}},
+	})
+}

@@ -1,0 +1,121 @@
+// Package pdcheck checks each decision of PD at the moment when it is made.
+//
+// PD's knowledge is always stale, so a comparison with the true state of the cluster would accuse a
+// correct PD. [Watch] instead keeps its own record of what each PD leader was told, and evaluates
+// the preconditions of a decision on that record. It calls none of PD's predicates, so a bug in one
+// of them cannot hide itself.
+//
+// A cluster of real stores reaches few of the states that those preconditions are about. [Exercise]
+// therefore runs a PD against mock stores, which report arbitrary states at almost no cost.
+package pdcheck
+
+import (
+	"fmt"
+
+	"github.com/tidwall/btree"
+
+	"ordeal/pd"
+	"ordeal/pd/core"
+	"ordeal/world"
+)
+
+// Subject is a class of decisions.
+type Subject int
+
+const (
+	// View covers the acceptance of heartbeats, and the state that PD derives from them.
+	View Subject = iota
+	// Operator covers the start of an operator, its commands and its end.
+	Operator
+	// Repair covers the decision to leave a region as it is.
+	Repair
+	// StoreRemoval covers the administrative states of stores.
+	StoreRemoval
+)
+
+// Violation describes a wrong decision.
+type Violation struct {
+	Subject Subject
+	// Text names the decision and the precondition that did not hold.
+	Text string
+}
+
+// leader records what one PD member was told, and has decided, since it became the leader.
+type leader struct {
+	cfg pd.Config
+	// report receives the violations.
+	report func(Violation)
+	// now is the time of the current decision, on the member's clock.
+	now world.Time
+
+	// regions holds the last accepted state of each region, by ID.
+	regions map[uint64]*regionState
+	// byStart holds the same states by start key.
+	byStart btree.Map[string, *regionState]
+	// superseded holds the last version of each region that an overlapping region has replaced.
+	superseded map[uint64]uint64
+	// loadedVersion is the highest version among the regions that the leader loaded from disk.
+	loadedVersion uint64
+
+	// stores holds the record of each store, by ID.
+	stores map[uint64]*storeState
+	// electedAt is the time of the election.
+	electedAt world.Time
+	// view holds the states that PD has derived for the stores; see adoptStores.
+	view []core.StoreInfo
+
+	// running lists the running operators, oldest first.
+	running []*operator
+}
+
+// newLeader returns the record of a leader that knows only the regions on its disk.
+func newLeader(e pd.TookOver, report func(Violation)) *leader {
+	l := &leader{
+		cfg:        e.Config,
+		report:     report,
+		regions:    map[uint64]*regionState{},
+		superseded: map[uint64]uint64{},
+		stores:     map[uint64]*storeState{},
+		electedAt:  e.Now,
+	}
+	for _, r := range e.Cluster.Scan(nil, nil, 0) {
+		loaded := &regionState{Region: r.Region}
+		l.insert(loaded)
+		l.loadedVersion = max(l.loadedVersion, loaded.version())
+	}
+	for _, s := range e.Cluster.Stores(e.Now) {
+		l.store(s.ID()).admin = s.Meta.GetState()
+	}
+	return l
+}
+
+// Watch checks the decisions that are published on events, and calls report for each wrong one. It
+// must be called before any member starts.
+func Watch(events *pd.Events, report func(Violation)) {
+	// A deposed leader continues to decide until it learns of its successor.
+	byMember := map[world.NodeID]*leader{}
+	at := func(member world.NodeID, now world.Time) *leader {
+		l := byMember[member]
+		l.now = now
+		return l
+	}
+	events.TookOver.On(func(e pd.TookOver) { byMember[e.Member] = newLeader(e, report) })
+	events.Paused.On(func(e pd.Paused) {
+		if l := byMember[e.Member]; l != nil {
+			l.onPaused(e.Duration)
+		}
+	})
+	events.StoreHeartbeat.On(func(e pd.StoreHeartbeat) { at(e.Member, e.Now).onStoreHeartbeat(e.Stats) })
+	events.StoreChanged.On(func(e pd.StoreChanged) { at(e.Member, e.Now).onStoreChanged(e) })
+	events.RegionHandled.On(func(e pd.RegionHandled) { at(e.Member, e.Now).onRegionHandled(e) })
+	events.OperatorStarted.On(func(e pd.OperatorStarted) { at(e.Member, e.Input.Snapshot.Now()).onStarted(e) })
+	events.Dispatched.On(func(e pd.Dispatched) { at(e.Member, e.Now).onDispatched(e) })
+	events.OperatorEnded.On(func(e pd.OperatorEnded) { at(e.Member, e.At).onEnded(e.OperatorRecord) })
+}
+
+// verify reports a violation unless problem is empty. The format describes the decision.
+func (l *leader) verify(subject Subject, problem, format string, args ...any) {
+	if problem != "" {
+		l.report(Violation{Subject: subject, Text: fmt.Sprintf(format, args...) + ": " + problem})
+	}
+}
