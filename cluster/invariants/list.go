@@ -54,6 +54,7 @@ var registry = []struct {
 	{watch: watchMemory, checks: []*check{checkMemoryMatchesDisk, checkLeftoverData}},
 	{watch: watchReads, checks: []*check{checkReadIndex, checkOwnTerm}},
 	{watch: watchPDRequests, checks: []*check{checkRequestID}},
+	{watch: watchPDPolling, checks: []*check{checkPDPolling}},
 	{watch: watchStaleWaiters, checks: []*check{checkStaleWaiters}},
 	{watch: watchPreconditions, checks: []*check{
 		checkProposal, checkEntryEffect, checkMergeMessage, checkTransfer, checkDestruction, checkHibernation,

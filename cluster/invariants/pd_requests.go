@@ -46,3 +46,43 @@ func watchPDRequests(ob *Observer) {
 		all[e.Store] = appendBounded(ranges, requestIDRange{first: e.ID, last: e.ID}, incarnationsMax)
 	})
 }
+
+var checkPDPolling = newCheck("store polls PD on every tick",
+	"A store spaces out its lookups of a region, so that an outage of many regions does not overload PD.")
+
+// pollingTicksMax is the number of consecutive ticks in which a store may look up one region. Each
+// reason for a lookup recurs only after many ticks, but different reasons may follow each other.
+const pollingTicksMax = 8
+
+// watchPDPolling checks that no store looks up the same region in every tick.
+func watchPDPolling(ob *Observer) {
+	// streaks holds the lookups of a store's latest two ticks. Its maps give, for each region, the
+	// number of consecutive ticks with a lookup.
+	type streaks struct {
+		tick     uint64
+		current  map[uint64]int
+		previous map[uint64]int
+	}
+	all := map[world.NodeID]streaks{}
+	ob.PDRequestSent.On(func(e event.PDRequestSent) {
+		if e.Lookup == 0 {
+			return
+		}
+		ob.countCheck(checkPDPolling)
+		s, known := all[e.Store]
+		if !known || e.Tick != s.tick {
+			next := streaks{tick: e.Tick, current: map[uint64]int{}}
+			if e.Tick == s.tick+1 {
+				next.previous = s.current
+			}
+			s = next
+			all[e.Store] = s
+		}
+		s.current[e.Lookup] = s.previous[e.Lookup] + 1
+		if s.current[e.Lookup] > pollingTicksMax {
+			ob.fail(checkPDPolling,
+				untimedEvent("%s looked up %s in each of %d ticks", phrase.Store(e.Store), phrase.Region(e.Lookup), pollingTicksMax),
+				ob.eventNow("the store repeated the lookup in the next tick"))
+		}
+	})
+}
