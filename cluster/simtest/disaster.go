@@ -82,6 +82,7 @@ func runDisaster(sc script, rng *rand.Rand) {
 		func() { sc.settle(nil, "before a disaster") },
 		d.checkRefusesLiveStores,
 		loss.prepare,
+		d.spreadRegion,
 		func() { awaitLoad = d.startLoad() },
 		d.awaitMoment,
 		// The disaster strikes PD and the stores at the same instant, while the load continues.

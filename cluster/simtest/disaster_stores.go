@@ -8,8 +8,11 @@ import (
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/pd"
+	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
 	"ordeal/system/recovery"
 	"ordeal/system/store"
@@ -33,6 +36,10 @@ const (
 	removalTimeout = 8 * pd.RecoveryTimeout
 	// interruptAfterMax bounds the number of calls after which the administrator is interrupted.
 	interruptAfterMax = 60
+	// spreadVoters is the number of voters that spreadRegion ensures on each side of a disaster.
+	spreadVoters = 2
+	// spreadTime bounds the time for adding them. Repairs pause for twice as long.
+	spreadTime = time.Second
 )
 
 // removalMessageSizes are the values of recovery.Removal.MessageBytes to choose from. Zero selects
@@ -76,6 +83,36 @@ func (d *disaster) checkRefusesLiveStores() {
 		}
 	})
 	d.cluster.HealNetwork()
+}
+
+// spreadRegion gives the recovery a choice between replicas. A region with three voters that loses
+// its majority has only one left. The step therefore adds voters to a region until it has two on
+// the surviving stores and two on the others, and then lets one of the survivors lag.
+func (d *disaster) spreadRegion() {
+	survivors := d.storesInService()
+	regions := d.cluster.Regions()
+	if d.losesPD || min(len(survivors), len(d.failed)) < spreadVoters || len(regions) == 0 {
+		return
+	}
+	g := regions[d.rng.IntN(len(regions))]
+	hasPeer := func(n world.NodeID) bool {
+		return slices.ContainsFunc(g.Peers, func(p nemesis.Peer) bool { return p.Store == n })
+	}
+	missingOn := func(stores []world.NodeID) []world.NodeID {
+		free := slices.DeleteFunc(slices.Clone(stores), hasPeer)
+		return free[:max(0, spreadVoters-xslices.Count(stores, hasPeer))]
+	}
+	wait := d.spawn(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
+		// If a request fails, the disaster strikes a region with fewer voters, which is valid too.
+		pause := &ordealpb.SchedulerPause{Name: string(schedule.KindReplica), Milliseconds: uint64(2 * spreadTime / ms)}
+		_, _ = d.cluster.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
+		for _, n := range slices.Concat(missingOn(survivors), missingOn(d.failed)) {
+			_ = d.cluster.AddPeer(p, g.ID, n)
+		}
+	})
+	wait(spreadTime)
+	holders := append(xslices.Filter(survivors, hasPeer), missingOn(survivors)...)
+	d.partition(holders[d.rng.IntN(len(holders))], d.cluster.Stores()...)
 }
 
 // interruptedProc is a proc whose process is killed after a number of calls.
