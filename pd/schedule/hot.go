@@ -54,10 +54,10 @@ func (in Input) balanceReads() *Operator {
 	read := func(r *core.RegionInfo) uint64 { return r.Load.ReadBytes }
 	targets := in.rankStores(in.readLoad, filterNotUp, filterTransferLimit, filterSlow, filterEvicting)
 	sources := in.rankStores(in.readLoad, filterNotUp, filterTransferLimit)
-	if len(targets) == 0 || len(sources) == 0 {
+	if len(targets) == 0 {
 		return nil
 	}
-	from := sources[len(sources)-1]
+	from := sources[len(sources)-1] // not empty, since every target is a source too
 	slack := in.tolerance(in.readLoad)
 	for _, r := range in.hotRegions(from.ID(), []core.Role{core.RoleLeader}, read) {
 		for _, to := range targets {
@@ -81,10 +81,10 @@ func (in Input) balanceWrites() *Operator {
 	written := func(r *core.RegionInfo) uint64 { return r.Load.WriteBytes }
 	targets := in.rankStores(in.writeLoad, balanceFilters...)
 	sources := in.rankStores(in.writeLoad, filterNotUp, filterMoveLimit)
-	if len(targets) == 0 || len(sources) == 0 {
+	if len(targets) == 0 {
 		return nil
 	}
-	from := sources[len(sources)-1]
+	from := sources[len(sources)-1] // not empty, since every target is a source too
 	slack := in.tolerance(in.writeLoad)
 	for _, r := range in.hotRegions(from.ID(), []core.Role{core.RoleFollower, core.RoleLeader}, written) {
 		for _, to := range targets {

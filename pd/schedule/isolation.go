@@ -68,6 +68,7 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 			gain = improvement
 		}
 	}
+	// This guard is redundant: without a gain there is no target, and planMove refuses.
 	if gain == 0 {
 		return nil
 	}
