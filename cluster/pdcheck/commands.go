@@ -26,6 +26,8 @@ func (l *leader) onDispatched(e pd.Dispatched) {
 		l.verify(Operator, "no operator is running", "PD sent a command to %s", r)
 	case e.Command != nil:
 		l.verify(Operator, l.commandProblem(o, r, e.Command), "operator %s sent a command to %s", o, r)
+	case o != nil && o.Region == e.Region && o.isRolledBack(r):
+		l.verify(Operator, "the merge was rolled back", "operator %s still occupies %s", o, r)
 	case !e.RepairPaused:
 		l.verify(Repair, l.omittedRepair(r), "PD started no operator for %s", r)
 	}

@@ -33,20 +33,20 @@ const (
 )
 
 // Exercise runs a PD with a random configuration against mock stores, and calls report for each
-// wrong decision. The result depends only on rng. The error reports a failure of PD's disk or start.
+// wrong decision. The result depends only on rng. It returns an error if PD cannot run.
 func Exercise(rng *rand.Rand, report func(Violation)) (err error) {
-	d := &driver{cfg: randomConfig(rng), rng: rng, disk: engine.NewSimDisk()}
-	defer func() { err = errors.Join(err, d.disk.Close()) }()
-	Watch(d.cfg.Events, report)
-	mock := newMockCluster(rng, d.cfg.Replicas)
+	st := &stepper{cfg: randomConfig(rng), rng: rng, disk: engine.NewSimDisk()}
+	defer func() { err = errors.Join(err, st.disk.Close()) }()
+	Watch(st.cfg.Events, report)
+	mock := newMockCluster(rng, st.cfg.Replicas)
 	for range rounds {
-		d.now = d.now.Add(roundTime)
-		if d.member == nil || rng.IntN(restartOdds) == 0 {
-			if err := d.restart(); err != nil {
+		st.now = st.now.Add(roundTime)
+		if st.member == nil || rng.IntN(restartOdds) == 0 {
+			if err := st.restart(); err != nil {
 				return fmt.Errorf("start PD: %w", err)
 			}
 		}
-		for _, cmd := range d.deliver(mock.nextRound()) {
+		for _, cmd := range st.deliver(mock.nextRound()) {
 			mock.execute(cmd)
 		}
 	}
@@ -66,7 +66,7 @@ func randomConfig(rng *rand.Rand) pd.Config {
 	cfg.Replicas = pick(rng, 1, 2, 3, 3, 3, 3, 4, 5)
 	cfg.StoreDisconnectAfter = 2 * roundTime
 	cfg.StoreDownAfter = pick[time.Duration](rng, 3, 8) * roundTime
-	cfg.OperatorTimeout = pick[time.Duration](rng, 6, 20) * roundTime
+	cfg.OperatorTimeout = pick[time.Duration](rng, 6, 30, 30) * roundTime
 	cfg.Limits = schedule.Limits{
 		OperatorsMax:               pick(rng, 3, 16, 16),
 		OperatorsPerStoreMax:       pick(rng, 2, 8, 8),
@@ -74,7 +74,7 @@ func randomConfig(rng *rand.Rand) pd.Config {
 		LeaderTransfersPerStoreMax: pick(rng, 1, 4),
 	}
 	cfg.Rules = schedule.Rules{
-		LocationLabels:     mockLabels[:rng.IntN(len(mockLabels)+1)],
+		LocationLabels:     mockLabels[:pick(rng, 0, 0, 1, 2)],
 		TolerancePercent:   pick(rng, 0, 0, 20),
 		SplitBytes:         pick[uint64](rng, 0, 24*mebibyte),
 		SplitKeys:          pick[uint64](rng, 0, 24),
@@ -94,8 +94,8 @@ func randomConfig(rng *rand.Rand) pd.Config {
 	return cfg
 }
 
-// driver steps a single PD member without a simulator. Its disk syncs at once.
-type driver struct {
+// stepper runs a single PD member without a simulator. Its disk syncs at once.
+type stepper struct {
 	cfg  pd.Config
 	rng  *rand.Rand
 	disk *engine.SimDisk
@@ -114,21 +114,21 @@ type timer struct {
 }
 
 // restart replaces the member with one that knows only what is on the disk.
-func (d *driver) restart() (err error) {
-	if d.engine == nil {
-		d.engine, err = d.disk.Open()
+func (st *stepper) restart() (err error) {
+	if st.engine == nil {
+		st.engine, err = st.disk.Open()
 		if err != nil {
 			return err
 		}
 	}
-	env := world.Env{Addr: world.Addr{Node: memberNode}, Rand: d.rng, Nonce: d.rng.Uint64()}
-	d.member, err = pd.New(d.cfg, env, d.engine)
+	env := world.Env{Addr: world.Addr{Node: memberNode}, Rand: st.rng, Nonce: st.rng.Uint64()}
+	st.member, err = pd.New(st.cfg, env, st.engine)
 	if err != nil {
 		return err
 	}
-	d.timers = nil
-	d.step(nil)
-	if d.member.Term() == 0 {
+	st.timers = nil
+	st.step(nil)
+	if st.member.Term() == 0 {
 		return errors.New("the only member was not elected")
 	}
 	return nil
@@ -136,31 +136,33 @@ func (d *driver) restart() (err error) {
 
 // deliver passes requests to the member, with the expired timers at random positions among them. It
 // returns the commands in the responses.
-func (d *driver) deliver(requests []proto.Message) []*pdpb.RegionHeartbeatResponse {
+func (st *stepper) deliver(requests []proto.Message) []*pdpb.RegionHeartbeatResponse {
+	from := world.Addr{Node: mockNode}
 	var events []world.Event
 	for _, req := range requests {
 		payload := wire.Marshal(wire.Wrap(&ordealpb.PDRequest{}, req))
-		events = append(events, world.Event{Kind: world.EventMessage, From: world.Addr{Node: mockNode}, Payload: payload})
+		events = append(events, world.Event{Kind: world.EventMessage, From: from, Payload: payload})
 	}
 	var pending []timer
-	for _, t := range d.timers {
-		if t.at > d.now {
+	for _, t := range st.timers {
+		if t.at > st.now {
 			pending = append(pending, t)
 			continue
 		}
-		events = slices.Insert(events, d.rng.IntN(len(events)+1), world.Event{Kind: world.EventTimer, Token: t.token})
+		position := st.rng.IntN(len(events) + 1)
+		events = slices.Insert(events, position, world.Event{Kind: world.EventTimer, Token: t.token})
 	}
-	d.timers = pending
-	return d.step(events)
+	st.timers = pending
+	return st.step(events)
 }
 
 // step runs the member until it waits for no sync, and returns the commands that it has sent.
-func (d *driver) step(events []world.Event) (commands []*pdpb.RegionHeartbeatResponse) {
+func (st *stepper) step(events []world.Event) (commands []*pdpb.RegionHeartbeatResponse) {
 	for {
 		var out world.Effects
-		d.member.Step(d.now, events, &out)
+		st.member.Step(st.now, events, &out)
 		for _, t := range out.Timers {
-			d.timers = append(d.timers, timer{at: d.now.Add(t.Delay), token: t.Token})
+			st.timers = append(st.timers, timer{at: st.now.Add(t.Delay), token: t.Token})
 		}
 		for _, send := range out.Sends {
 			cmd := wire.MustDecode[ordealpb.StorePacket](send.Payload).GetPd().GetRegionHeartbeat()

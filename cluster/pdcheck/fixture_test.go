@@ -58,9 +58,11 @@ func runScenarios(t *testing.T, scenarios []scenario) {
 
 func newFixture(t *testing.T) *fixture {
 	cfg := pd.DefaultConfig()
+	cfg.OperatorTimeout = time.Minute
+	liveness := core.Liveness{DisconnectAfter: cfg.StoreDisconnectAfter, DownAfter: cfg.StoreDownAfter}
 	f := &fixture{
 		t:       t,
-		cluster: core.NewCluster(core.Liveness{DisconnectAfter: cfg.StoreDisconnectAfter, DownAfter: cfg.StoreDownAfter}),
+		cluster: core.NewCluster(liveness),
 		rules:   schedule.Rules{LocationLabels: []string{"zone"}, MergeBytes: 10, SplitBytes: 100},
 		left:    newRegion(1, "", "m"),
 		right:   newRegion(2, "m", ""),
@@ -87,7 +89,8 @@ func newRegion(id uint64, start, end string) *mockRegion {
 		RegionEpoch: &metapb.RegionEpoch{ConfVer: 5, Version: 5},
 		Peers:       []*metapb.Peer{peer(1), peer(2), peer(3)},
 	}
-	return &mockRegion{Region: r, Leader: peer(1), Term: 5, ApproximateSize: 1, Interval: &pdpb.TimeInterval{EndTimestamp: 1}}
+	second := &pdpb.TimeInterval{EndTimestamp: 1}
+	return &mockRegion{Region: r, Leader: peer(1), Term: 5, ApproximateSize: 1, Interval: second}
 }
 
 // peer returns a voter whose ID is that of its store.
@@ -191,5 +194,6 @@ func (f *fixture) end(outcome schedule.Outcome) {
 
 // setState publishes the state of a store without changing PD's view.
 func (f *fixture) setState(store uint64, state metapb.StoreState) {
-	f.onStoreChanged(pd.StoreChanged{Source: f.source(), Store: core.StoreInfo{Meta: &metapb.Store{Id: store, State: state}}})
+	meta := &metapb.Store{Id: store, State: state}
+	f.onStoreChanged(pd.StoreChanged{Source: f.source(), Store: core.StoreInfo{Meta: meta}})
 }

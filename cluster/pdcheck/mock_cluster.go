@@ -3,6 +3,7 @@ package pdcheck
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,8 +26,10 @@ const (
 	faultRoundsMax = 16
 	// flapRounds is the interval between the heartbeats of a slow store.
 	flapRounds = 3
-	// One in lossOdds region heartbeats and commands is lost.
+	// One in lossOdds region heartbeats is lost.
 	lossOdds = 4
+	// One in unknownStoreOdds random store IDs is not registered.
+	unknownStoreOdds = 20
 	// delayedMax is the number of recent region heartbeats that may be delivered again.
 	delayedMax = 64
 )
@@ -46,14 +49,16 @@ type mockCluster struct {
 	stores []*mockStore
 	// regions holds the regions in key order.
 	regions []*mockRegion
+	// focus is the region that changed last, or nil.
+	focus *mockRegion
 	// lastID is the last ID given to a region or peer that PD did not request.
 	lastID uint64
 	// outbox holds the messages of the next round.
 	outbox []proto.Message
 	// delayed holds the most recent region heartbeats.
 	delayed []proto.Message
-	// undo maps a round to the requests that revert earlier ones of the administrator.
-	undo map[int][]proto.Message
+	// later maps a future round to the messages that are sent at its end.
+	later map[int][]proto.Message
 }
 
 // storeFault is a condition that a store's heartbeats reveal.
@@ -77,7 +82,7 @@ type mockStore struct {
 
 // newMockCluster returns a cluster whose regions are all on the first stores.
 func newMockCluster(rng *rand.Rand, replicas int) *mockCluster {
-	c := &mockCluster{rng: rng, changesMax: pick(rng, 2, 4, 6), lastID: firstMockID, undo: map[int][]proto.Message{}}
+	c := &mockCluster{rng: rng, changesMax: pick(rng, 1, 2, 3), lastID: firstMockID, later: map[int][]proto.Message{}}
 	firstStore := c.addStore()
 	for range replicas + rng.IntN(spareStoresMax) {
 		c.addStore()
@@ -104,16 +109,41 @@ func (c *mockCluster) addStore() *metapb.Store {
 	return meta
 }
 
-// anyStore returns a random store ID. The highest one is not registered.
-func (c *mockCluster) anyStore() uint64 { return uint64(1 + c.rng.IntN(len(c.stores)+1)) }
+// anyStore returns a random store ID. It is occasionally one that is not registered.
+func (c *mockCluster) anyStore() uint64 {
+	if c.rng.IntN(unknownStoreOdds) == 0 {
+		return uint64(len(c.stores) + 1)
+	}
+	return pick(c.rng, c.stores...).id
+}
+
+// storeFor returns a random store ID, which is usually that of one of r's peers.
+func (c *mockCluster) storeFor(r *mockRegion) uint64 {
+	member := pick(c.rng, r.Region.Peers...).GetStoreId()
+	return pick(c.rng, member, member, c.anyStore())
+}
+
+// disturb makes one random change that concerns r.
+func (c *mockCluster) disturb(r *mockRegion) {
+	c.focus = r
+	change := pick(c.rng, c.changeStore, c.changeRegion, c.changeRegion, c.changeRegion)
+	change(r)
+}
+
+// anyRegion returns a random region. It favors the one that changed last, so that changes combine.
+func (c *mockCluster) anyRegion() *mockRegion {
+	if slices.Contains(c.regions, c.focus) && c.rng.IntN(2) == 0 {
+		return c.focus
+	}
+	return pick(c.rng, c.regions...)
+}
 
 // nextRound changes the cluster at random, and returns the messages of one round. They are valid
 // until the next call of a method.
 func (c *mockCluster) nextRound() []proto.Message {
 	c.round++
 	for range c.rng.IntN(c.changesMax + 1) {
-		change := pick(c.rng, c.changeStore, c.changeRegion, c.changeRegion, c.changeRegion, c.orderOperator, c.orderOperator)
-		change()
+		c.disturb(c.anyRegion())
 	}
 	for _, s := range c.stores {
 		c.sendStoreHeartbeat(s)
@@ -127,8 +157,9 @@ func (c *mockCluster) nextRound() []proto.Message {
 	c.delayed = append(c.delayed, proto.CloneOf(pick(c.rng, c.regions...)))
 	c.delayed = c.delayed[max(0, len(c.delayed)-delayedMax):]
 	c.send(pick(c.rng, c.delayed...))
+	c.orderOperator(c.anyRegion())
 
-	messages := append(c.outbox, c.undo[c.round]...)
+	messages := append(c.outbox, c.later[c.round]...)
 	c.outbox = nil
 	return messages
 }
@@ -149,23 +180,24 @@ func (c *mockCluster) sendStoreHeartbeat(s *mockStore) {
 	c.send(&pdpb.StoreHeartbeatRequest{Stats: stats})
 }
 
-// changeStore starts a fault of a random store, or a temporary measure of the administrator.
-func (c *mockCluster) changeStore() {
-	s := pick(c.rng, c.stores...)
+// changeStore starts a fault of a store, or a temporary measure of the administrator.
+func (c *mockCluster) changeStore(r *mockRegion) {
+	s := c.stores[min(int(c.storeFor(r)), len(c.stores))-1]
 	end := c.round + 1 + c.rng.IntN(faultRoundsMax)
 	switch c.rng.IntN(6) {
 	case 0:
 		c.send(&ordealpb.RemoveStoreRequest{StoreId: s.id})
-		c.undo[end] = append(c.undo[end], &ordealpb.RemoveStoreRequest{StoreId: s.id, Cancel: true})
+		c.later[end] = append(c.later[end], &ordealpb.RemoveStoreRequest{StoreId: s.id, Cancel: true})
 		if len(c.stores) < mockStoresMax && c.rng.IntN(2) == 0 {
 			c.addStore()
 		}
 	case 1, 2:
 		evict := fmt.Sprintf("%s-%d", schedule.KindEvictLeader, s.id)
-		grant := fmt.Sprintf("%s-%d", schedule.KindGrantLeader, s.id)
+		grant := fmt.Sprintf("%s-%d", schedule.KindGrantLeader, c.anyStore())
 		name := pick(c.rng, evict, evict, grant, string(schedule.KindScatter))
 		c.send(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
-		c.undo[end] = append(c.undo[end], &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
+		remove := &ordealpb.PolicyRequest_Remove{Remove: name}
+		c.later[end] = append(c.later[end], &ordealpb.PolicyRequest{Change: remove})
 	default:
 		s.fault = pick(c.rng, silent, silent, silent, slow, slow, full, busy, receiving)
 		s.faultEnd = end
@@ -173,20 +205,21 @@ func (c *mockCluster) changeStore() {
 }
 
 // orderOperator requests a random operator, which need not be valid.
-func (c *mockCluster) orderOperator() {
-	at := c.rng.IntN(len(c.regions))
-	req := &ordealpb.OperatorRequest{RegionId: c.regions[at].Region.GetId()}
-	switch c.rng.IntN(9) {
+func (c *mockCluster) orderOperator(r *mockRegion) {
+	at := slices.Index(c.regions, r)
+	req := &ordealpb.OperatorRequest{RegionId: r.Region.GetId()}
+	switch c.rng.IntN(10) {
 	case 0:
-		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: c.anyStore()}
+		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: c.storeFor(r)}
 	case 1, 2:
-		req.What = &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: c.anyStore(), ToStore: c.anyStore()}}
+		move := &ordealpb.PeerMove{FromStore: c.storeFor(r), ToStore: c.anyStore()}
+		req.What = &ordealpb.OperatorRequest_Move{Move: move}
 	case 3:
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
 	case 4, 5, 6:
 		target := (len(c.regions) + at + pick(c.rng, -1, -1, 0, 1, 1, 2)) % len(c.regions)
 		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: c.regions[target].Region.GetId()}
-	case 7:
+	case 7, 8:
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
 	default:
 		req.What = &ordealpb.OperatorRequest_Cancel{Cancel: true}

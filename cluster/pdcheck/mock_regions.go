@@ -1,6 +1,7 @@
 package pdcheck
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -23,6 +24,10 @@ const (
 	// One in progressOdds rounds lets the peers of a region catch up, and ends its joint
 	// configuration.
 	progressOdds = 2
+	// One in overtakeOdds commands is lost while its region or a store changes.
+	overtakeOdds = 10
+	// One in rollbackOdds merges is rolled back.
+	rollbackOdds = 4
 )
 
 // mockRegion is the state of a region, in the form of its next heartbeat.
@@ -47,9 +52,8 @@ func (c *mockCluster) addFirstRegion(replicas int) *mockRegion {
 	return r
 }
 
-// changeRegion changes a random region without a command from PD.
-func (c *mockCluster) changeRegion() {
-	r := pick(c.rng, c.regions...)
+// changeRegion changes r at random, without a command from PD.
+func (c *mockCluster) changeRegion(r *mockRegion) {
 	p := pick(c.rng, r.Region.Peers...)
 	switch c.rng.IntN(10) {
 	case 0:
@@ -74,7 +78,7 @@ func (c *mockCluster) changeRegion() {
 
 // randomChange returns a change of r's peer on a random store.
 func (c *mockCluster) randomChange(r *mockRegion) *pdpb.ChangePeer {
-	store := c.anyStore()
+	store := pick(c.rng, c.storeFor(r), c.anyStore())
 	p := region.FindPeer(r.Region, store)
 	if p == nil {
 		p = &metapb.Peer{Id: c.nextID(), StoreId: store}
@@ -114,10 +118,18 @@ func (c *mockCluster) progress(r *mockRegion) {
 	}
 }
 
-// execute executes a command of PD, unless it is lost or stale.
+// execute executes a command of PD, unless it is stale. A change may overtake the command,
+// so that PD must check the step again. This favors the commands that are rare.
 func (c *mockCluster) execute(cmd *pdpb.RegionHeartbeatResponse) {
 	r := c.find(cmd.GetRegionId(), cmd.GetRegionEpoch())
-	if r == nil || c.rng.IntN(lossOdds) == 0 {
+	if r == nil {
+		return
+	}
+	isRare := cmd.GetChangePeerV2() != nil || cmd.GetMerge() != nil
+	if c.rng.IntN(overtakeOdds) == 0 || (isRare && c.rng.IntN(2) == 0) {
+		target := cmd.GetMerge().GetTarget()
+		other := cmp.Or(c.find(target.GetId(), target.GetRegionEpoch()), r)
+		c.disturb(pick(c.rng, r, other))
 		return
 	}
 	switch {
@@ -248,11 +260,11 @@ func (c *mockCluster) merge(source *mockRegion, planned *metapb.Region) {
 	epoch.Version++
 	epoch.ConfVer++
 	c.send(proto.CloneOf(source))
-	c.delayed = append(c.delayed, proto.CloneOf(source))
+	c.later[c.round+1] = append(c.later[c.round+1], proto.CloneOf(source))
 
 	target := c.find(planned.GetId(), planned.GetRegionEpoch())
 	at := slices.Index(c.regions, source)
-	commits := target != nil && c.rng.IntN(lossOdds) > 0
+	commits := target != nil && c.rng.IntN(rollbackOdds) > 0
 	switch {
 	case commits && slices.Index(c.regions, target) == at-1:
 		target.Region.EndKey = source.Region.EndKey
@@ -264,4 +276,8 @@ func (c *mockCluster) merge(source *mockRegion, planned *metapb.Region) {
 	}
 	target.Region.RegionEpoch.Version = max(target.Region.RegionEpoch.Version, epoch.Version) + 1
 	c.regions = slices.Delete(c.regions, at, at+1)
+
+	// A split keeps up the number of regions, and may open a gap for the source's late heartbeat.
+	c.send(proto.CloneOf(target))
+	c.split(pick(c.rng, target, c.anyRegion()))
 }

@@ -144,16 +144,22 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 	}
 	o := newOperator(e.Operator, r, e.Input.Rules)
 	l.verify(Operator, l.planProblem(o), "operator %s, for %s", o, r)
+	for _, preempted := range xslices.Filter(l.running, o.conflictsWith) {
+		l.recordEnd(preempted, schedule.OutcomeCanceled)
+	}
 	l.running = append(slices.DeleteFunc(l.running, o.conflictsWith), o)
 }
 
 // admissionProblem returns the reason why o must not run alongside the running operators, or "".
 func (l *leader) admissionProblem(o *operator) string {
+	mayPreempt := o.is(schedule.KindAdmin) || (o.is(schedule.KindReplica) && l.misplacedPeer(o.origin) != nil)
 	var group []*operator // the operators that continue, and share their limits with o
 	for _, other := range l.running {
 		switch {
 		case o.conflictsWith(other) && other.urgency() >= o.urgency():
 			return fmt.Sprintf("it is no more urgent than the running operator %s", other)
+		case o.conflictsWith(other) && !mayPreempt:
+			return fmt.Sprintf("it could wait for the running operator %s", other)
 		case !o.conflictsWith(other) && other.onlyTransfers() == o.onlyTransfers():
 			group = append(group, other)
 		}
@@ -192,6 +198,7 @@ func (l *leader) onEnded(e schedule.OperatorRecord) {
 		return // it was preempted, which onStarted has checked
 	}
 	l.verify(Operator, l.outcomeProblem(l.running[i], e.Outcome), "operator %s has %s", e.Operator, e.Outcome)
+	l.recordEnd(l.running[i], e.Outcome)
 	l.running = slices.Delete(l.running, i, i+1)
 }
 

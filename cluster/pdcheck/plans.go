@@ -26,6 +26,7 @@ func (l *leader) planProblem(o *operator) string {
 		l.mergePlanProblem(o),
 		l.saferAlternative(o),
 		l.balanceProblem(o),
+		l.repetitionProblem(o),
 	)
 }
 

@@ -32,6 +32,10 @@ func TestAdmission(t *testing.T) {
 			f.start(schedule.KindScatter, transfer(2))
 			f.start(schedule.KindAdmin, add(5), remove(3))
 		}},
+		{want: "could wait", do: func(f *fixture) {
+			f.start(schedule.KindScatter, transfer(2))
+			f.startMerge()
+		}},
 		{want: "total limit", do: func(f *fixture) {
 			f.cfg.Limits.LeaderTransfersMax = 1
 			f.startRight(schedule.KindAdmin, transfer(2))

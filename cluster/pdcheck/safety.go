@@ -151,12 +151,17 @@ func (l *leader) saferPromotion(o *operator) string {
 	return ""
 }
 
+// misplacedPeer returns a peer of r that must leave its store, or nil.
+func (l *leader) misplacedPeer(r *regionState) *metapb.Peer {
+	return xslices.Find(r.GetPeers(), func(p *metapb.Peer) bool { return !l.keepsPeers(p.GetStoreId()) })
+}
+
 // omittedRepair describes a repair of r that nothing prevents, or returns "". It compares doing
 // nothing with its alternatives.
 func (l *leader) omittedRepair(r *regionState) string {
 	peers := r.GetPeers()
 	voters := xslices.Count(peers, isVoter)
-	misplaced := xslices.Find(peers, func(p *metapb.Peer) bool { return !l.keepsPeers(p.GetStoreId()) })
+	misplaced := l.misplacedPeer(r)
 	isIntact := misplaced == nil && voters == l.cfg.Replicas && voters == len(peers)
 	if isIntact || !l.canRepair(r) {
 		return ""

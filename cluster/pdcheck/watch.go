@@ -66,6 +66,8 @@ type leader struct {
 
 	// running lists the running operators, oldest first.
 	running []*operator
+	// ended lists the operators that ended last, oldest first; see history.go.
+	ended []endedOperator
 }
 
 // newLeader returns the record of a leader that knows only the regions on its disk.

@@ -1,0 +1,41 @@
+package pdcheck
+
+import (
+	"testing"
+	"time"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/pd/schedule"
+)
+
+func TestRepetitions(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "still occupies", do: func(f *fixture) {
+			f.startMerge()
+			f.left.Region.RegionEpoch.Version += 2
+			f.respond(nil)
+		}},
+		{want: "rolled back only", do: func(f *fixture) {
+			f.startMerge()
+			f.left.Region.RegionEpoch.Version += 2
+			f.end(schedule.OutcomeCanceled)
+			f.startMerge()
+		}},
+		{want: "instead of 2m", do: func(f *fixture) {
+			f.start(schedule.KindAdmin, add(5), remove(3))
+			f.now = f.now.Add(time.Minute)
+			f.end(schedule.OutcomeExpired)
+			f.start(schedule.KindAdmin, add(5), remove(3))
+		}},
+		{want: "reverses a move", do: func(f *fixture) {
+			f.start(schedule.KindBalanceRegion, add(5), remove(3))
+			f.setRole(5, metapb.PeerRole_Voter)
+			f.drop(3)
+			f.right.Region.Peers[2] = peer(5)
+			f.sendHeartbeats()
+			f.end(schedule.OutcomeFinished)
+			f.start(schedule.KindBalanceRegion, add(3), remove(5))
+		}},
+	})
+}
