@@ -11,6 +11,7 @@ import (
 	"ordeal/cluster/apiclient"
 	"ordeal/harness/apigen"
 	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
@@ -37,10 +38,14 @@ const (
 	reactionsMax = 100
 	// contentionWrites is the number of writes, each of which is followed by a read.
 	contentionWrites = 40
-	// contentionPeriodsMax bounds the number of periods with different faults.
-	contentionPeriodsMax = 16
+	// contentionPeriodScales is the number of powers of two from which the number of periods with
+	// different faults is chosen.
+	contentionPeriodScales = 5
 	// Each fault of a store occurs in one of storeFaultOdds periods.
 	storeFaultOdds = 6
+	// If logs are short, one write in writeBurstOdds is repeated until a lagging replica needs a
+	// snapshot.
+	writeBurstOdds = 8
 	// One in lagOdds proposals makes a replica lag.
 	lagOdds = 3
 	// contentionSyncDelay is the extra latency of a slow disk.
@@ -101,7 +106,7 @@ func runContention(sc script, rng *rand.Rand) {
 	bus.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) { c.react(e.Region) })
 	c.repeat(contentionVolleys, c.sendVolley)
 	c.repeat(contentionWrites, c.writeAndRead)
-	c.repeat(1+rng.IntN(contentionPeriodsMax), c.changeFaults)
+	c.repeat(1<<rng.IntN(contentionPeriodScales), c.changeFaults)
 	sc.advance(c.length)
 	c.finish()
 }
@@ -116,10 +121,27 @@ func (c *contention) finish() {
 			c.admin.LeaveJoints(p)
 		}
 	})
+	c.interruptChange()
 	c.WaitWhile(func() bool { return c.pending > 0 }, drainTimeout)
 	c.advance(progressStep) // a request that has timed out may still take effect
 	c.settle(checkSettles, "after competing admin requests")
 	settled = true
+}
+
+// interruptChange crashes the leader of a region that is in the middle of a change, if there is one.
+// The store stays down until the others have completed the change, or the limits of the liveness
+// invariants have passed.
+func (c *contention) interruptChange() {
+	isChanging := func(p event.Peer) bool { return p.Merging || region.IsJoint(p.Region) }
+	leader := xslices.Find(c.admin.Peers(), func(p event.Peer) bool { return p.Leader && isChanging(p) })
+	if leader.Store == 0 || !c.hasFamily("kill") {
+		return
+	}
+	restart := c.crash(leader.Store)
+	c.poll(c.knobs.Elections(outageElections), progressStep, func() bool {
+		return !slices.ContainsFunc(c.admin.Peers(), isChanging)
+	})
+	restart()
 }
 
 // repeat schedules n calls of f at random times of the phase.
@@ -166,9 +188,18 @@ func (c *contention) writeAndRead() {
 	}
 	r := apigen.OneOf(c.rng, peers...).Region
 	key := c.cluster.FirstKey(nemesis.Region{Start: r.GetStartKey(), End: r.GetEndKey()})
+	writes := uint64(1)
+	if entries := c.knobs.Store.LogEntriesMax; entries <= shortLogEntries && c.rng.IntN(writeBurstOdds) == 0 {
+		writes = entries
+	}
 	c.start(func(p world.Proc) {
 		kv := c.cluster.KV(p, kvclient.Leader)
-		_ = kv.Put(context.Background(), key, uniqueValue(p))
+		for range writes {
+			value := fmt.Sprint(uniqueValue(p), " ", p.Rand().Uint64()) // several procs may write at once
+			if err := kv.Put(context.Background(), key, value); err != nil || c.ended {
+				break
+			}
+		}
 		_, _ = kv.Get(context.Background(), key)
 	})
 }
@@ -217,6 +248,14 @@ func (c *contention) changeFaults() {
 	if occurs("net") {
 		c.cluster.GarbleMessages(c.rng)
 	}
+	if occurs("delay-messages") {
+		id := apigen.OneOf(c.rng, peers...).Region.GetId()
+		c.cluster.HoldMessages(nemesis.MessageSelector{Kind: nemesis.HeldSnapshot, Region: id})
+	}
+	if occurs("crash-at") {
+		point := apigen.OneOf(c.rng, c.FaultOptions.ErrorPoints...)
+		c.must(c.cluster.Arm(point, victim(), nemesis.Act{Kind: nemesis.ActError}), "arm %s", point)
+	}
 	if occurs("restart") {
 		c.powerCycle(victim())
 	}
@@ -232,6 +271,7 @@ func (c *contention) changeFaults() {
 func (c *contention) heal() {
 	c.cluster.HealNetwork()
 	c.cluster.HealDisks()
+	c.cluster.Disarm()
 	c.cluster.ReleaseMessages()
 	c.cluster.RestoreLinks(contentionName)
 }
