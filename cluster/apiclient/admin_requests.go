@@ -39,7 +39,7 @@ const (
 	unusualOdds = 6
 	// adminListMax is the usual bound on the keys of a split and the changes of a joint request.
 	adminListMax = 3
-	// splitInfix separates a region's start key from the letter that makes it a split key.
+	// splitInfix separates a region's start key from the character that makes it a split key.
 	splitInfix = "~cut"
 )
 
@@ -88,8 +88,8 @@ func (g *adminGenerator) body(kind AdminKind) proto.Message {
 func (g *adminGenerator) splitKeys() (keys [][]byte) {
 	start := g.region.GetStartKey()
 	for range 1 + g.rng.IntN(adminListMax) {
-		letter := 'a' + g.rng.Int32N('z'-'a')
-		keys = append(keys, g.extendKey(start, splitInfix+string(letter)))
+		character := 'a' + g.rng.Int32N('z'-'a')
+		keys = append(keys, g.extendKey(start, splitInfix+string(character)))
 	}
 	slices.SortFunc(keys, bytes.Compare)
 	if g.isUnusual() {
