@@ -96,6 +96,8 @@ type txnWatcher struct {
 	*Observer
 	// ends holds the first outcome of each recent transaction, by start timestamp.
 	ends boundedMap[txnEnd]
+	// prewritten holds the keys that each recent transaction has tried to prewrite.
+	prewritten boundedMap[map[string]bool]
 	// safePoint is the maximum over all regions, since that of the primary key may be ahead.
 	safePoint uint64
 }
@@ -120,6 +122,7 @@ func (w *txnWatcher) onTxnApplied(e event.TxnApplied) {
 		}
 	}
 
+	w.checkPrewrite(e)
 	w.safePoint = max(w.safePoint, e.SafePoint)
 	if start, commit, ended := txnOutcome(e.Request, e.Response); ended {
 		w.recordOutcome(e, start, commit)
@@ -127,6 +130,32 @@ func (w *txnWatcher) onTxnApplied(e event.TxnApplied) {
 	resolve, _ := e.Request.(*kvrpcpb.ResolveLockRequest)
 	for _, txn := range resolve.GetTxnInfos() {
 		w.recordOutcome(e, txn.GetTxn(), txn.GetStatus())
+	}
+}
+
+// checkPrewrite checks that a transaction prewrites no further key after its commit. Had its client
+// crashed in between, the transaction would have committed only some of its keys.
+func (w *txnWatcher) checkPrewrite(e event.TxnApplied) {
+	req, ok := e.Request.(*kvrpcpb.PrewriteRequest)
+	if !ok {
+		return
+	}
+	start := req.GetStartVersion()
+	keys, _ := w.prewritten.put(start, map[string]bool{}, txnOutcomesMax, w.clock())
+	i, ended := w.ends.find(start)
+	// A committed transaction has no keys only if they have been forgotten.
+	committed := ended && w.ends.values[i].commit != 0
+	if committed && len(keys) == 0 {
+		return
+	}
+	for _, key := range mvcc.Keys(req) {
+		if committed && !keys[string(key)] {
+			w.fail(checkOneOutcome,
+				untimedEvent("transaction %d: %s", start, w.ends.values[i].describe()),
+				w.eventNow("entry %d of %s is its first prewrite of key %q", e.Index, phrase.Region(e.Region), key))
+			return
+		}
+		keys[string(key)] = true
 	}
 }
 

@@ -13,7 +13,31 @@ import (
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	commit := func(at uint64) proto.Message { return &kvrpcpb.CommitRequest{StartVersion: 5, CommitVersion: at} }
+	commitInOnePhase := func(v *Observer, key string) {
+		v.TxnApplied.Publish(event.TxnApplied{
+			Region:   1,
+			Index:    7,
+			Request:  &kvrpcpb.PrewriteRequest{StartVersion: 5, Mutations: []*kvrpcpb.Mutation{{Key: []byte(key)}}},
+			Response: &kvrpcpb.PrewriteResponse{OnePcCommitTs: 9},
+		})
+	}
 	runScenarios(t, []scenario{
+		{
+			name:  "a further key is prewritten after the commit",
+			check: checkOneOutcome,
+			do: func(v *Observer) {
+				commitInOnePhase(v, "a")
+				commitInOnePhase(v, "b")
+			},
+		},
+		{
+			name:  "a prewrite is repeated after the commit",
+			check: nil,
+			do: func(v *Observer) {
+				commitInOnePhase(v, "a")
+				commitInOnePhase(v, "a")
+			},
+		},
 		{
 			name:  "a key of a committed transaction is rolled back",
 			check: checkOneOutcome,
