@@ -34,9 +34,12 @@ const (
 const (
 	// stepPeriod applies to most calls to stores.
 	stepPeriod = time.Second
-	// partPeriod applies to calls that are, or may become, one of several parts. The client has the
-	// most state to get wrong there.
-	partPeriod = 250 * time.Millisecond
+	// pagePeriod applies to ranges, and to the later parts of an operation.
+	pagePeriod = 500 * time.Millisecond
+	// batchPeriod applies to calls with several keys, where the client has the most to get wrong.
+	batchPeriod = 50 * time.Millisecond
+	// retryPeriod applies to retries. Most go to an unavailable region, where events fail too.
+	retryPeriod = 3 * time.Second
 	// pdPeriod applies to calls to PD.
 	pdPeriod = 8 * time.Second
 )
@@ -50,21 +53,36 @@ type callShape struct {
 	position position
 	// fields has a bit for each field of the request that is set.
 	fields uint64
-	// multiple is true if the request has a range, or a repeated field with several elements.
+	// multiple is true if a repeated field has several elements.
 	multiple bool
+	// isRange is true if the request has a key range.
+	isRange bool
 }
 
 // shapeOf returns the shape of a request at the given position.
 func shapeOf(request proto.Message, at position) callShape {
 	m := request.ProtoReflect()
 	shape := callShape{request: m.Descriptor().Name(), position: at}
-	_, shape.multiple = request.(interface{ GetEndKey() []byte })
+	_, shape.isRange = request.(interface{ GetEndKey() []byte })
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		shape.fields |= 1 << f.Index()
 		shape.multiple = shape.multiple || f.IsList() && v.List().Len() > 1
 		return true
 	})
 	return shape
+}
+
+// period returns the mean time between two matches of a shape of calls to stores.
+func (s callShape) period() time.Duration {
+	switch {
+	case s.position == retryCall:
+		return retryPeriod
+	case s.multiple:
+		return batchPeriod
+	case s.isRange || s.position == nextCall:
+		return pagePeriod
+	}
+	return stepPeriod
 }
 
 // wordBoundary matches the end of a word and the start of the next in a type's name.
@@ -127,17 +145,15 @@ func (cs *clientSteps) takeWaiter(shape callShape, region uint64) *conditionWait
 	p := cs.sim.World.Current()
 	gap := p.Now().Sub(cs.lastCall[shape])
 	cs.lastCall[shape] = p.Now()
-	period := stepPeriod
+	period := shape.period()
 	if region == 0 {
 		period = pdPeriod
-	} else if shape.multiple || shape.position == nextCall {
-		period = partPeriod
 	}
 	i := slices.IndexFunc(cs.sim.waiters, func(w *conditionWaiter) bool {
 		switch {
 		case !w.cond.AtClient || w.region != 0 && w.region != region:
 			return false
-		case w.cond.State == nemesis.AnyState, w.cond.State == nemesis.MultiKeyStep && shape.multiple:
+		case w.cond.State == nemesis.AnyState, w.cond.State == nemesis.MultiKeyStep && (shape.multiple || shape.isRange):
 			return time.Duration(p.Rand().Int64N(int64(period))) < gap
 		}
 		return w.cond.State == shape.step()

@@ -32,7 +32,7 @@ var checkTimestampsAdvance = phaseCheck("PD's timestamps stall",
 const (
 	// txnInterruptionGap is the typical time between two interruptions of clients. It is short because
 	// transactions have many more steps than raw operations.
-	txnInterruptionGap = 100 * ms
+	txnInterruptionGap = 150 * ms
 	// lockTTLMax exceeds the lock TTL of every client.
 	lockTTLMax = 5 * time.Second
 	// timestampStallMax is how long PD's timestamps may stall. Each leader change can add several
@@ -136,10 +136,15 @@ func (tx *transactions) commitGarbage(p world.Proc, rng *rand.Rand, writes []*kv
 	_ = t.Commit(writes) // any outcome leaves garbage or nothing
 }
 
-// garbageWrites returns mutations for an eighth of the garbage keys. A third of them are puts, and
-// the others deletions. bucket, from 0 to 255, places the keys among those of the workload.
+// garbageWrites returns mutations for two or an eighth of the garbage keys. A third of them are
+// puts, and the others deletions. bucket, from 0 to 255, places the keys among those of the workload.
 func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
-	for _, n := range rng.Perm(garbageKeys)[:garbageKeys/8] {
+	numbers := rng.Perm(garbageKeys)[:garbageKeys/8]
+	if rng.IntN(2) == 0 {
+		// Neighbors share a region even after many splits, so they can commit in one phase.
+		numbers = []int{numbers[0], (numbers[0] + 1) % garbageKeys}
+	}
+	for _, n := range numbers {
 		m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: fmt.Appendf(nil, "k%02x/garbage/%d", bucket, n)}
 		if rng.IntN(3) == 0 {
 			m.Op = kvrpcpb.Op_Put
