@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"ordeal/internal/proto/metapb"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
 )
@@ -179,4 +180,14 @@ func (m *model) step() {
 		r.term++
 	}
 	m.history = append(m.history, r.info())
+}
+
+// TestTombstoneHoldsNoAddress loads stores in the order of their IDs, as a new leader does, after a
+// store has taken over the address of a tombstone with a higher ID.
+func TestTombstoneHoldsNoAddress(t *testing.T) {
+	t.Parallel()
+	c := core.NewCluster(core.Liveness{})
+	require.NoError(t, c.PutStore(&metapb.Store{Id: 1, Address: "a"}, 0))
+	require.NoError(t, c.PutStore(&metapb.Store{Id: 2, Address: "a", State: metapb.StoreState_Tombstone}, 0))
+	require.ErrorIs(t, c.PutStore(&metapb.Store{Id: 3, Address: "a"}, 0), core.ErrDuplicateStore)
 }
