@@ -16,7 +16,7 @@ import (
 	"ordeal/world/sim"
 )
 
-var clusters = flag.Uint64("clusters", 1, "number of clusters that TestModelsAgreeWithCluster calls")
+var clusters = flag.Uint64("clusters", 1, "multiplies the number of clusters that each test calls")
 
 // TestModelsAgreeWithCluster runs both clients against one store without faults, which is far
 // cheaper per call than a whole run.

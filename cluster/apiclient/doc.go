@@ -6,7 +6,8 @@
 // A [Client] calls stores, and checks them against package apimodel. A [PDCaller] calls PD, and
 // checks it against a model in this package. Both run in procs of the simulator, draw all random
 // numbers from their procs, and tolerate any fault. An [AdminCaller] requests splits, merges,
-// membership changes and leader transfers.
+// membership changes and leader transfers. [CheckRegistry] sends the requests that would damage a
+// cluster to a PD of its own.
 package apiclient
 
 import (

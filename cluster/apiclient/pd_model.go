@@ -66,7 +66,7 @@ func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (prob
 		return ""
 	}
 
-	header := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }).GetHeader()
+	header := responseHeader(resp)
 	if header.GetClusterId() == 0 && req.GetGetMembers() != nil {
 		return "" // a joining member cannot recognize requests for another cluster
 	}
@@ -83,6 +83,11 @@ func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (prob
 		return m.checkSafePoints(req.GetSafePoints(), resp.GetSafePoints().GetGcState())
 	}
 	return cmp.Or(m.checkAllocation(req, resp), m.checkStores(req, resp), m.checkRegions(req, resp))
+}
+
+// responseHeader returns the header of a response that has a body.
+func responseHeader(resp *ordealpb.PDResponse) *pdpb.ResponseHeader {
+	return wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }).GetHeader()
 }
 
 // checkRejection checks that PD had a reason to reject a request. The model keeps its state, so

@@ -30,6 +30,14 @@ func (pc *pdChecks) callPD() {
 	pc.GoTracked(cluster.ProbeNode, "pd calls", pc.caller.Run)
 }
 
+// checkRegistry sends the requests that callPD must avoid to a separate PD.
+func (pc *pdChecks) checkRegistry() {
+	pc.countChecks(checkPDCalls, 1)
+	if err := apiclient.CheckRegistry(pc.cfg.rand(registryStream)); err != nil {
+		pc.violate(checkPDCalls, "in a separate PD without real stores: %v", err)
+	}
+}
+
 // undoPDCalls reverts the changes of callPD, because later checks assume the initial policy.
 func (pc *pdChecks) undoPDCalls() {
 	if pc.caller != nil {

@@ -1,0 +1,235 @@
+package apiclient
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/cluster"
+	"ordeal/harness/apigen"
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/pd"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+const (
+	// registryCalls is the number of requests that CheckRegistry generates.
+	registryCalls = 150
+	// registryStores is the highest store ID in these requests.
+	registryStores = 5
+	// registryPause is the length of the client's pauses, and the silence after which a store counts
+	// as stopped. An attempt to remove failed stores outlasts one pause, but not two.
+	registryPause = pd.RecoveryTimeout * 2 / 3
+	// registryCallTime bounds the total duration of the calls, which the model neglects.
+	registryCallTime = registryPause / 4
+	// registrySettleTime is the time within which the member would respond to a message.
+	registrySettleTime = 5 * time.Millisecond
+	// registryEventOdds precedes one request in this many with each kind of event; see disturb.
+	registryEventOdds = 20
+	// registryMutateOdds mutates one request in this many.
+	registryMutateOdds = 2
+)
+
+// registryCaller is the state of CheckRegistry.
+type registryCaller struct {
+	registry
+	// w holds only the member and the caller.
+	w *sim.World
+	// rng supplies all random numbers.
+	rng *rand.Rand
+	// gen mutates requests.
+	gen *apigen.Generator
+	// cfg is the member's configuration.
+	cfg pd.Config
+}
+
+// CheckRegistry tests the requests that a PDCaller must not send, because they would change its
+// cluster: those that bootstrap it, and that add or remove stores and members. It starts an empty
+// PD in a world of its own, where a model can predict every outcome. It returns an error that
+// describes the first difference from the model.
+func CheckRegistry(rng *rand.Rand) error { return newRegistryCaller(rng).run() }
+
+// newRegistryCaller returns a caller whose member has not started.
+func newRegistryCaller(rng *rand.Rand) *registryCaller {
+	c := &registryCaller{rng: rng, cfg: pd.DefaultConfig()}
+	c.replicas = apigen.OneOf(rng, 1, 3)
+	c.lastSeen = map[uint64]time.Duration{}
+	c.lastMember = uint64(cluster.PDNode)
+	c.cfg.Replicas = c.replicas
+	c.cfg.StoreDisconnectAfter = registryPause
+	c.cfg.StoreDownAfter = time.Hour
+	// Long intervals make the pauses cheap.
+	c.cfg.Tick = time.Second
+	c.cfg.ScheduleEvery = registryPause
+	c.cfg.Jitter = func(_, _ uint64) int { return 0 }
+	c.gen = apigen.New(rng,
+		apigen.Pool{Fields: matchFields(`PDMember\.id|remove`), Draw: func() any { return c.memberID() }},
+		apigen.Pool{Fields: matchFields(`id|ids|store_id`), Draw: func() any { return c.storeID() }},
+		apigen.Pool{Fields: matchFields(`address`), Draw: func() any { return []byte(fmt.Sprint(c.storeID())) }},
+		apigen.Pool{Fields: matchFields(`start_key|end_key|state|peers`), Always: true})
+	c.gen.DeclaredEnums = true
+	return c
+}
+
+// run starts the member and makes all calls.
+func (c *registryCaller) run() error {
+	reliable := sim.NetConfig{LatencyMin: time.Microsecond, LatencyMax: time.Millisecond}
+	c.w = sim.New(sim.Config{Seed: c.rng.Uint64(), Net: reliable})
+	disk := engine.NewSimDisk()
+	boot := func(envs []world.Env) ([]world.Actor, error) {
+		eng, err := disk.Open()
+		if err != nil {
+			return nil, err
+		}
+		member, err := pd.New(c.cfg, envs[0], eng)
+		if err != nil {
+			return nil, err
+		}
+		other := c.cfg
+		other.ClusterID++
+		if _, err := pd.New(other, envs[0], eng.Inert()); err == nil {
+			return nil, errors.New("a member of another cluster accepted the disk")
+		}
+		return []world.Actor{member}, nil
+	}
+	err := c.w.AddNode(world.Node{ID: cluster.PDNode, Name: "pd", Disk: disk, Actors: 1, Boot: boot})
+	done := false
+	c.w.Go(cluster.ProbeNode, "registry", func(p world.Proc) {
+		start := p.Now()
+		for n := 0; n < registryCalls && err == nil && p.Now().Sub(start)-c.now < registryCallTime; n++ {
+			err = errors.Join(c.disturb(p), c.check(p, c.generate()))
+		}
+		done = true
+	})
+	c.w.RunWhile(func() bool { return !done }, c.w.Now().Add(time.Hour))
+	return errors.Join(err, c.w.Close())
+}
+
+// storeID returns the ID of a store that may be registered.
+func (c *registryCaller) storeID() uint64 { return 1 + c.rng.Uint64N(registryStores) }
+
+// memberID returns the ID of the voter, or an ID at or next to the highest one.
+func (c *registryCaller) memberID() uint64 {
+	return apigen.OneOf(c.rng, uint64(cluster.PDNode), c.lastMember-1, c.lastMember, c.lastMember+1)
+}
+
+// newStore returns a well-formed store.
+func (c *registryCaller) newStore() *metapb.Store {
+	id := c.storeID()
+	address := apigen.OneOf(c.rng, id, id, c.storeID())
+	disk := &metapb.StoreLabel{Key: region.DiskLabel, Value: "disk"}
+	return &metapb.Store{Id: id, Address: fmt.Sprint(address), Labels: []*metapb.StoreLabel{disk}}
+}
+
+// generate returns the body of a request that is well-formed, or has one mutated field.
+func (c *registryCaller) generate() proto.Message {
+	store := c.newStore()
+	peer := &metapb.Peer{Id: 1, StoreId: store.GetId()}
+	epoch := &metapb.RegionEpoch{Version: 1, ConfVer: 1}
+	first := &metapb.Region{Id: 1, RegionEpoch: epoch, Peers: []*metapb.Peer{peer}}
+	failed := &ordealpb.StoreIDs{Ids: apigen.OneOf(c.rng, []uint64{c.storeID()}, c.survivors([]uint64{c.storeID()}))}
+	commit := &ordealpb.RecoveryCommit{Attempt: c.attempt, PreparedStores: c.survivors(c.failed)}
+	member := &ordealpb.PDMember{Id: c.memberID()}
+	req := apigen.OneOf[proto.Message](c.rng,
+		&pdpb.BootstrapRequest{Store: store, Region: first},
+		&pdpb.PutStoreRequest{Store: store},
+		&pdpb.StoreHeartbeatRequest{Stats: &pdpb.StoreStats{StoreId: store.GetId()}},
+		&ordealpb.RemoveStoreRequest{StoreId: store.GetId(), Cancel: c.rng.IntN(2) == 0},
+		&ordealpb.RecoveryRequest{Step: &ordealpb.RecoveryRequest_Check{Check: failed}},
+		&ordealpb.RecoveryRequest{Step: &ordealpb.RecoveryRequest_Begin{Begin: failed}},
+		&ordealpb.RecoveryRequest{Step: &ordealpb.RecoveryRequest_Commit{Commit: commit}},
+		&ordealpb.RecoveryRequest{Step: &ordealpb.RecoveryRequest_Abort{Abort: c.attempt}},
+		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Add{Add: member}},
+		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Remove{Remove: member.GetId()}},
+		&pdpb.GetRegionRequest{})
+	if !c.bootstrapped {
+		heartbeat := &pdpb.RegionHeartbeatRequest{Region: first, Leader: peer, Term: 1}
+		req = apigen.OneOf[proto.Message](c.rng, req, req, req, heartbeat)
+	}
+	// The first valid bootstrap hides the validation of all later ones, so it should come late.
+	if _, bootstraps := req.(*pdpb.BootstrapRequest); bootstraps || c.rng.IntN(registryMutateOdds) == 0 {
+		c.gen.Mutate(req)
+	}
+	return req
+}
+
+// disturb occasionally pauses, crashes the member, or sends it a message that must have no effect.
+func (c *registryCaller) disturb(p world.Proc) error {
+	send := func(req *ordealpb.PDRequest) {
+		c.w.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: cluster.PDNode}, wire.Marshal(req))
+	}
+	future := &ordealpb.NodeVersions{
+		Oldest:  farFuture,
+		Newest:  farFuture,
+		Cluster: apigen.OneOf[uint32](c.rng, 0, farFuture),
+	}
+	switch c.rng.IntN(registryEventOdds) {
+	case 0:
+		p.Sleep(registryPause)
+		c.now += registryPause
+	case 1:
+		c.restart()
+		return errors.Join(c.w.Crash(cluster.PDNode), c.w.Restart(cluster.PDNode))
+	case 2:
+		// A store of an incompatible build registers.
+		send(wire.Wrap(&ordealpb.PDRequest{SenderVersions: future}, &pdpb.PutStoreRequest{Store: c.newStore()}))
+	case 3:
+		// A member of another cluster sends a query.
+		before, _ := c.w.Sent(cluster.PDNode, cluster.ProbeNode)
+		query := &ordealpb.PDPacket{ClusterId: c.cfg.ClusterID + 1, Question: 1}
+		send(&ordealpb.PDRequest{SenderVersions: future, PdPacket: query})
+		p.Sleep(registrySettleTime)
+		if after, _ := c.w.Sent(cluster.PDNode, cluster.ProbeNode); after != before {
+			return errors.New("the member responded to a member of another cluster")
+		}
+	}
+	return nil
+}
+
+// call sends a request. It repeats the request while the member has not elected itself.
+func (c *registryCaller) call(p world.Proc, body proto.Message) (*ordealpb.PDResponse, error) {
+	req := wire.Wrap(&ordealpb.PDRequest{}, body)
+	for deadline := p.Now().Add(apiCallTimeout); p.Now() < deadline; p.Sleep(time.Millisecond) {
+		resp, err := kvclient.ProcCaller(p).CallPD(world.Addr{Node: cluster.PDNode}, req, registryCallTime/2)
+		if err != nil {
+			return nil, fmt.Errorf("no response to {%v}: %w", req, err)
+		}
+		if resp.GetBody() != nil {
+			return resp, nil
+		}
+	}
+	return nil, fmt.Errorf("no leader for {%v}", req)
+}
+
+// check sends a request, and compares its outcome and the resulting stores with the model.
+func (c *registryCaller) check(p world.Proc, req proto.Message) error {
+	resp, err := c.call(p, req)
+	if err != nil {
+		return err
+	}
+	accepted := responseHeader(resp).GetError() == nil
+	if want := c.apply(req, resp); accepted != want {
+		return fmt.Errorf("wrong outcome of %T {%v}: got {%v}, want accepted=%t", req, req, resp, want)
+	}
+
+	resp, err = c.call(p, &pdpb.GetAllStoresRequest{})
+	if err != nil {
+		return err
+	}
+	got := resp.GetGetAllStores().GetStores()
+	if !slices.EqualFunc(got, c.stores, func(a, b *metapb.Store) bool { return proto.Equal(a, b) }) {
+		return fmt.Errorf("wrong stores after %T {%v}: got %v, want %v", req, req, got, c.stores)
+	}
+	return nil
+}
