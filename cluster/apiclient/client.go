@@ -2,13 +2,11 @@ package apiclient
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/cluster"
 	"ordeal/cluster/apimodel"
@@ -20,7 +18,6 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
 	"ordeal/world"
@@ -66,15 +63,6 @@ const (
 	oversizeOdds = 40
 )
 
-// frequentCalls returns the calls of the transactional or the raw API that the others depend on or
-// that reveal the most.
-func frequentCalls(txn bool) []wire.Call {
-	if txn {
-		return []wire.Call{&kvrpcpb.PrewriteRequest{}, &kvrpcpb.CommitRequest{}}
-	}
-	return []wire.Call{&kvrpcpb.RawBatchPutRequest{}, &kvrpcpb.RawScanRequest{}}
-}
-
 // Client generates calls of the key-value API and checks their responses. It sends them to stores
 // directly, through TiKV's protocol, or through package kvclient. Only the proc that was passed to
 // New may use it.
@@ -104,6 +92,8 @@ type Client struct {
 	splits int
 	// values counts the generated values, which makes them unique.
 	values int
+	// refusals lists the results of apimodel.Step.Refusal for the calls generated so far.
+	refusals []string
 	// call is the call that is being generated.
 	call wire.Call
 	// hostile is true if call may get invalid values on purpose.
@@ -222,79 +212,6 @@ func (c *Client) step() bool {
 		return c.callLibrary()
 	}
 	return c.callStore()
-}
-
-// chooseKind returns the type of the next call.
-func (c *Client) chooseKind() protoreflect.MessageType {
-	// The library takes only raw calls. A few direct calls are for the API that the cluster does
-	// not serve.
-	txn := false
-	if !c.library {
-		otherAPI := c.oneIn(otherAPIOdds)
-		txn = c.env.Transactions != otherAPI
-	}
-	kinds := c.rawKinds
-	if txn {
-		kinds = c.txnKinds
-	}
-	kind := apigen.OneOf(c.p.Rand(), kinds...).Call
-	if c.oneIn(frequentOdds) {
-		kind = apigen.OneOf(c.p.Rand(), frequentCalls(txn)...).ProtoReflect().Type()
-	}
-	return kind
-}
-
-// generate generates the next call. Most random calls do nothing, so it often picks the candidate
-// for which the model predicts the greatest effect.
-func (c *Client) generate() {
-	if c.env.Transactions && !c.library && c.oneIn(repeatOdds) {
-		writes := xslices.Filter(c.executed, func(e executedCall) bool {
-			return !apimodel.IsRead(e.call) && e.step.Effect() > 0
-		})
-		if len(writes) > 0 {
-			earlier := apigen.OneOf(c.p.Rand(), writes[len(writes)-1], apigen.OneOf(c.p.Rand(), writes...))
-			c.call = proto.CloneOf(earlier.call)
-			return
-		}
-	}
-
-	kind := c.chooseKind()
-	var best wire.Call
-	bestEffect := math.MinInt
-	for range candidatesMax {
-		c.call = kind.New().Interface().(wire.Call)
-		c.gen.Fill(c.call)
-		// A valid prewrite has either no actions or one for each mutation.
-		if r, ok := c.call.(*kvrpcpb.PrewriteRequest); ok && len(r.PessimisticActions) > 0 && !c.hostile {
-			r.PessimisticActions = slices.Repeat(r.PessimisticActions, len(r.Mutations))[:len(r.Mutations)]
-		}
-		effect := c.model.Step(c.call, c.span(), false /* misaddressed */).Effect()
-		if effect > bestEffect {
-			best = c.call
-			bestEffect = effect
-		}
-		// A hostile call is not meant to have an effect.
-		effective := bestEffect > 0 && !apimodel.IsRead(best)
-		if c.oneIn(candidatesMax) || c.hostile || effective {
-			break
-		}
-	}
-	c.call = best
-	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && c.hostile && c.oneIn(oversizeOdds) {
-		c.oversize(r)
-	}
-}
-
-// oversize gives a prewrite too many keys or too many bytes, although each key and value is valid.
-func (c *Client) oversize(r *kvrpcpb.PrewriteRequest) {
-	key := []byte(c.focus)
-	if c.oneIn(2) {
-		r.Secondaries = slices.Repeat([][]byte{key}, apimodel.KeysMax+1)
-		return
-	}
-	largest := &kvrpcpb.Mutation{Key: key, Value: make([]byte, region.MaxValueSize)}
-	r.Mutations = slices.Repeat([]*kvrpcpb.Mutation{largest}, region.BatchBytesMax/region.MaxValueSize)
-	r.ForUpdateTs = 0 // a pessimistic prewrite would also lack actions
 }
 
 // advanceTime occasionally obtains a timestamp and switches to another transaction. It reports

@@ -45,7 +45,7 @@ func (c *Client) pools() []apigen.Pool {
 	}
 
 	return []apigen.Pool{
-		always("context|mutations|pairs|ranges|pessimistic_actions", nil),
+		always("context|mutations|pairs|ranges|pessimistic_actions|assertion", nil),
 		always("key|keys|primary_key|primary_lock|secondaries", c.key),
 		always("start_key|end_key", c.bound),
 		always("value|previous_value", c.value),
@@ -55,7 +55,7 @@ func (c *Client) pools() []apigen.Pool {
 		always("version|max_version|current_ts|caller_start_ts", func() any {
 			return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
 		}),
-		always("use_async_commit|force_sync_commit", func() any { return c.oneIn(2) }),
+		always("use_async_commit|force_sync_commit|verify_is_primary", func() any { return c.oneIn(2) }),
 		always("try_one_pc", func() any { return c.oneIn(onePhaseOdds) }),
 		// A recent timestamp usually makes the store fall back to two phases.
 		optional("max_commit_ts", func() any {

@@ -12,6 +12,7 @@ package apimodel
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -211,6 +212,22 @@ func (s *Step) Effect() int {
 		return 1
 	}
 	return 0
+}
+
+// Refusal names the kind of the call and of its first predicted key error. It returns "" if there
+// is no such error, or if the call is invalid or forbidden.
+func (s *Step) Refusal() string {
+	var first *kv.KeyError
+	switch want := s.want.(type) {
+	case interface{ GetError() *kv.KeyError }:
+		first = want.GetError()
+	case interface{ GetErrors() []*kv.KeyError }:
+		first = cmp.Or(want.GetErrors()...)
+	}
+	if first == nil || s.invalid || s.Forbidden {
+		return ""
+	}
+	return fmt.Sprintf("%T: %s", s.call, cmp.Or(first.Abort, "locked"))
 }
 
 // require marks the call as invalid unless ok is true.
