@@ -21,6 +21,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	if e.GetTerm() < p.group.Term() && p.group.IsLeader() {
 		s.recordPeerState(p, stateConfChangeInherited)
 	}
+	// This test is redundant with the next one, because freezing increments conf_ver.
 	if !p.acceptsConfChanges() {
 		s.ops.failProposal(p, pr, region.ProposalInMergingMode(p.region.GetId()))
 		return

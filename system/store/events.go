@@ -171,7 +171,8 @@ func (s *Store) publishStateHash(p *peer) {
 	if s.cfg.Events.StateHash.HasSubscribers() {
 		hash, pairs, err := s.HashRegion(p.region)
 		if err != nil {
-			s.quarantines.handleReadError(p, err)
+			// Only observed stores compute this hash. Handling the error here would hide the
+			// corruption from the code that has to detect it in production.
 			return
 		}
 		s.cfg.Events.StateHash.Publish(event.StateHash{
