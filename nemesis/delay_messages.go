@@ -172,6 +172,7 @@ func randomDelayMessages(g *generator) Fault {
 			BatchSplit{Keys: 2},
 			Split{},
 			Merge{Right: g.rng.IntN(2) == 0},
+			Absorb{},
 			ConfChange{Kind: AddReplica},
 		)
 	case HeldSnapshot:

@@ -35,6 +35,10 @@ const (
 	// After one in raceRestartOdds operations, the region's leader loses power, and must recover the
 	// operation's result.
 	raceRestartOdds = 3
+	// In one of raceLagOdds merges, a replica of the target lags for raceLagElections election times.
+	// That lets the source's replica on its store learn of the merge from other stores first.
+	raceLagOdds      = 3
+	raceLagElections = 3
 )
 
 // races generates one race after another, each in a random region.
@@ -85,7 +89,14 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 		add(interruption, at, g.logUniform(length, raceInterruptionMax*g.election()))
 	}
 	start := at + g.pace.scale(raceLead)
-	add(g.cause(state.By), start, 0 /* lasts */)
+	accompanying := len(s)
+	if state.By == merges.Name && g.oneIn(raceLagOdds) {
+		lagging := DelayMessages{What: HeldLog, Region: region, On: g.ordinal(), Fault: Absorb{}}
+		add(lagging, start, raceLagElections*g.election())
+	}
+	if len(s) == accompanying {
+		add(g.cause(state.By), start, 0 /* lasts */)
+	}
 	if g.oneIn(raceRestartOdds) {
 		// The runner injects it as soon as the operation has returned.
 		add(Restart{Nodes: g.leader(), Times: 1}, start, 0 /* lasts */)

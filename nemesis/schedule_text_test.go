@@ -303,6 +303,7 @@ func TestFaultText(t *testing.T) {
 		"batch-split region(1) keys(3) left":                                       BatchSplit{Region: 1, Keys: 3},
 		"batch-split region(1) keys(3) right":                                      BatchSplit{Region: 1, Keys: 3, Right: true},
 		"merge region(9) left":                                                     Merge{Region: 9},
+		"merge into region(9)":                                                     Absorb{Region: 9},
 		"deposed-leader transfer region(4)":                                        DeposedLeader{Region: 4, Transfer: true},
 		"deposed-leader merge region(4) right":                                     DeposedLeader{Region: 4, Merge: true, Right: true},
 		"deposed-leader merge region(4) left after 1.200s long":                    DeposedLeader{Region: 4, Merge: true, After: 1200 * time.Millisecond, Long: true},
