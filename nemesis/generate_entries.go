@@ -172,7 +172,7 @@ func (g *generator) sampleFault(families []Family, n int, want func(Fault) bool)
 func (g *generator) withCause(e Entry) Schedule {
 	s := Schedule{e}
 	causeOf := formOf(e.Fault).family.cause
-	if causeOf == nil {
+	if causeOf == nil || IsInterruption(e.Fault) { // clients reach their steps unaided
 		return s
 	}
 	f := g.cause(causeOf(g, e.Fault))
