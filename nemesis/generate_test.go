@@ -30,7 +30,7 @@ func TestGenerateIsDeterministic(t *testing.T) {
 
 func TestGenerateIsVariedAndBounded(t *testing.T) {
 	t.Parallel()
-	const seeds = 200
+	const seeds = 400 // nearly every run has a kill, so a smaller sample may have no exception
 	runsWith := map[string]int{}
 	several := 0
 	for seed := range uint64(seeds) {
