@@ -22,7 +22,7 @@ const (
 	domainsPerLabel = 3
 	// mockCapacity is the capacity of a store, in bytes.
 	mockCapacity = 100 << 30
-	// faultRoundsMax bounds the duration of a store's fault.
+	// faultRoundsMax bounds the duration of a store's fault, and of a region's hibernation.
 	faultRoundsMax = 16
 	// flapRounds is the interval between the heartbeats of a slow store.
 	flapRounds = 3
@@ -51,6 +51,8 @@ type mockCluster struct {
 	regions []*mockRegion
 	// focus is the region that changed last, or nil.
 	focus *mockRegion
+	// quietUntil maps the ID of a hibernating region to the round in which it reports again.
+	quietUntil map[uint64]int
 	// lastID is the last ID given to a region or peer that PD did not request.
 	lastID uint64
 	// outbox holds the messages of the next round.
@@ -82,7 +84,13 @@ type mockStore struct {
 
 // newMockCluster returns a cluster whose regions are all on the first stores.
 func newMockCluster(rng *rand.Rand, replicas int) *mockCluster {
-	c := &mockCluster{rng: rng, changesMax: pick(rng, 1, 2, 3), lastID: firstMockID, later: map[int][]proto.Message{}}
+	c := &mockCluster{
+		rng:        rng,
+		changesMax: pick(rng, 1, 2, 3),
+		quietUntil: map[uint64]int{},
+		lastID:     firstMockID,
+		later:      map[int][]proto.Message{},
+	}
 	firstStore := c.addStore()
 	for range replicas + rng.IntN(spareStoresMax) {
 		c.addStore()
@@ -150,7 +158,7 @@ func (c *mockCluster) nextRound() []proto.Message {
 	}
 	for _, r := range c.regions {
 		c.progress(r)
-		if c.rng.IntN(lossOdds) > 0 {
+		if c.round >= c.quietUntil[r.Region.GetId()] && c.rng.IntN(lossOdds) > 0 {
 			c.send(r)
 		}
 	}
@@ -186,11 +194,13 @@ func (c *mockCluster) changeStore(r *mockRegion) {
 	end := c.round + 1 + c.rng.IntN(faultRoundsMax)
 	switch c.rng.IntN(6) {
 	case 0:
-		c.send(&ordealpb.RemoveStoreRequest{StoreId: s.id})
-		c.later[end] = append(c.later[end], &ordealpb.RemoveStoreRequest{StoreId: s.id, Cancel: true})
 		if len(c.stores) < mockStoresMax && c.rng.IntN(2) == 0 {
 			c.addStore()
 		}
+		// The newest store has the fewest peers, so its removal may finish before it is canceled.
+		id := pick(c.rng, s.id, uint64(len(c.stores)))
+		c.send(&ordealpb.RemoveStoreRequest{StoreId: id})
+		c.later[end] = append(c.later[end], &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: true})
 	case 1, 2:
 		evict := fmt.Sprintf("%s-%d", schedule.KindEvictLeader, s.id)
 		grant := fmt.Sprintf("%s-%d", schedule.KindGrantLeader, c.anyStore())

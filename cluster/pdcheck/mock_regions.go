@@ -55,9 +55,11 @@ func (c *mockCluster) addFirstRegion(replicas int) *mockRegion {
 // changeRegion changes r at random, without a command from PD.
 func (c *mockCluster) changeRegion(r *mockRegion) {
 	p := pick(c.rng, r.Region.Peers...)
-	switch c.rng.IntN(10) {
+	switch c.rng.IntN(11) {
 	case 0:
+		// A new leader reports its followers as pending until they respond.
 		c.elect(r)
+		r.PendingPeers = slices.Clone(r.Region.Peers)
 	case 1:
 		c.split(r)
 	case 2, 3:
@@ -68,6 +70,9 @@ func (c *mockCluster) changeRegion(r *mockRegion) {
 		r.DownPeers = append(r.DownPeers, &pdpb.PeerStats{Peer: p})
 	case 6:
 		changePeers(r, c.randomChange(r), c.randomChange(r))
+		c.elect(r) // the winner may be a voter that is being demoted
+	case 7:
+		c.quietUntil[r.Region.GetId()] = c.round + c.rng.IntN(faultRoundsMax)
 	default:
 		// PD does not see the states between several changes.
 		for range pick(c.rng, 1, 1, 2, 3) {
