@@ -59,8 +59,8 @@ const (
 	onePhaseOdds = 4
 	// repeatOdds applies to the repetition of an earlier write of a transaction, as by a retry.
 	repeatOdds = 8
-	// oversizeOdds applies to a hostile prewrite that exceeds a limit on whole requests.
-	oversizeOdds = 40
+	// oversizeOdds applies to an otherwise valid prewrite that exceeds a limit on whole requests.
+	oversizeOdds = 100
 )
 
 // Client generates calls of the key-value API and checks their responses. It sends them to stores

@@ -85,7 +85,7 @@ func (c *Client) generate() {
 		}
 	}
 	c.call = best
-	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && c.hostile && c.oneIn(oversizeOdds) {
+	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && bestEffect >= 0 && c.oneIn(oversizeOdds) {
 		c.oversize(r)
 	}
 }

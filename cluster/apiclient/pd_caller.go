@@ -30,6 +30,8 @@ const (
 	generateTries = 3
 	// mutateTries is the number of mutations that are tried in search of one that may be sent.
 	mutateTries = 8
+	// crowdedOdds gives one region in this many the maximum number of peers, or more.
+	crowdedOdds = 8
 	// barrierPrefix begins the IDs of the caller's barriers.
 	barrierPrefix = "generated-"
 	// anyMemberOdds sends one request in this many to a random member instead of the leader.
@@ -159,10 +161,17 @@ func (c *PDCaller) knownStore(p world.Proc) *metapb.Store {
 }
 
 // template returns a request of the same kind as req that PD would accept, if random fields would
-// hardly ever yield one. Otherwise it returns nil.
+// hardly ever yield one. Otherwise it returns nil. Since no mutation adds distinct peers, a few
+// templates already have too many.
 func (c *PDCaller) template(p world.Proc, req *ordealpb.PDRequest) proto.Message {
 	r := proto.CloneOf(c.knownRegion(p))
 	r.RegionEpoch = &metapb.RegionEpoch{Version: farFuture, ConfVer: farFuture}
+	if p.Rand().IntN(crowdedOdds) == 0 {
+		for peers := region.PeersMax + p.Rand().IntN(2); len(r.Peers) < peers; {
+			id := farFuture + uint64(len(r.Peers))
+			r.Peers = append(r.Peers, &metapb.Peer{Id: id, StoreId: id})
+		}
+	}
 	switch req.GetBody().(type) {
 	case *ordealpb.PDRequest_AskBatchSplit:
 		return &pdpb.AskBatchSplitRequest{Region: r, SplitCount: req.GetAskBatchSplit().GetSplitCount()}
