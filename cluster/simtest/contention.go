@@ -46,6 +46,11 @@ const (
 	// If logs are short, one write in writeBurstOdds is repeated until a lagging replica needs a
 	// snapshot.
 	writeBurstOdds = 8
+	// One phase in stragglerOdds has a straggler instead of changing faults.
+	stragglerOdds = 3
+	// stragglerElections is how long a straggler lags after the last volley, in election timeouts.
+	// Replicas that have lost their leaders time out meanwhile.
+	stragglerElections = 2
 	// One in lagOdds proposals makes a replica lag.
 	lagOdds = 3
 	// contentionSyncDelay is the extra latency of a slow disk.
@@ -66,6 +71,8 @@ type contention struct {
 	length time.Duration
 	// reactionsLeft is the number of steps to which a request may still react.
 	reactionsLeft int
+	// hasStraggler is set if the phase has no other fault; see runWithStraggler.
+	hasStraggler bool
 	// ended is set once the phase starts no more requests or faults.
 	ended bool
 	// requests counts the requests that were started.
@@ -106,9 +113,21 @@ func runContention(sc script, rng *rand.Rand) {
 	bus.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) { c.react(e.Region) })
 	c.repeat(contentionVolleys, c.sendVolley)
 	c.repeat(contentionWrites, c.writeAndRead)
-	c.repeat(1<<rng.IntN(contentionPeriodScales), c.changeFaults)
-	sc.advance(c.length)
+	if rng.IntN(stragglerOdds) == 0 {
+		c.runWithStraggler()
+	} else {
+		c.repeat(1<<rng.IntN(contentionPeriodScales), c.changeFaults)
+		sc.advance(c.length)
+	}
 	c.finish()
+}
+
+// runWithStraggler runs the phase with a single fault: one follower receives no log. It thus misses
+// several changes in a row, while its neighbors on the same store take part in them.
+func (c *contention) runWithStraggler() {
+	c.hasStraggler = true
+	c.delayLog(xslices.Filter(c.admin.Peers(), func(p event.Peer) bool { return !p.Leader }))
+	c.advance(c.length + c.knobs.Elections(stragglerElections))
 }
 
 // finish heals the faults, and waits until the cluster is quiescent.
@@ -209,7 +228,7 @@ func (c *contention) writeAndRead() {
 func (c *contention) onProposed(e event.Proposed) {
 	regions := []uint64{e.Region.GetId(), e.Command.GetPrepareMerge().GetTarget().GetId()}
 	c.react(regions...)
-	if c.ended || c.rng.IntN(lagOdds) > 0 {
+	if c.ended || c.hasStraggler || c.rng.IntN(lagOdds) > 0 {
 		return
 	}
 	involved := func(p event.Peer) bool { return slices.Contains(regions, p.Region.GetId()) }
