@@ -18,7 +18,7 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 	t.Parallel()
 	selected := map[string]bool{}
 	for seed := range uint64(200) {
-		cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue}}
+		cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill", "split"}, Defaults: []string{randomValue}}
 		if seed == 0 {
 			cfg.Join = 1
 		}
