@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"ordeal/harness"
 )
@@ -137,10 +138,11 @@ func (s *Steering) Learn(sum *harness.Summary) {
 	}
 }
 
-// goalsOf returns the goals that a run has reached.
+// goalsOf returns the goals that a run has reached. Interruptions of clients are not goals: there
+// are several times as many pairs as other states, and they would decide every score.
 func goalsOf(sum *harness.Summary) (goals []string) {
 	for _, state := range slices.Sorted(maps.Keys(sum.Reached)) {
-		if sum.Reached[state] > 0 {
+		if sum.Reached[state] > 0 && !strings.HasPrefix(state, harness.InterruptionPrefix) {
 			goals = append(goals, state)
 		}
 	}
