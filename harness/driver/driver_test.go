@@ -181,6 +181,30 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	require.Contains(t, text, "1 run in 0s: 1 OK\n")
 }
 
+func TestSearchCancelsOtherRunsBeforeTheReplay(t *testing.T) {
+	t.Parallel()
+	d, out := newDriver(harness.Config{Out: t.TempDir()})
+	d.Workers = 2
+	started := make(chan context.Context, 1)
+	var other context.Context
+	var errDuringReplay error
+	d.Executor = fakeExecutor(func(ctx context.Context, c harness.Config, s *harness.Summary) error {
+		if c.Seed == 1 {
+			started <- ctx
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		if other == nil {
+			other = <-started
+		} else {
+			errDuringReplay = other.Err()
+		}
+		return failingExecutor(ctx, c, s)
+	})
+	require.Equal(t, driver.ExitFail, d.Main([]string{"-until-fail", "-shrink=0"}), out)
+	require.ErrorIs(t, errDuringReplay, context.Canceled)
+}
+
 func TestErrorKeepsFinishedRuns(t *testing.T) {
 	t.Parallel()
 	code, text, dir := fakeExecutor(func(_ context.Context, c harness.Config, _ *harness.Summary) error {

@@ -70,12 +70,20 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 			return preserveErr == nil && yield(c)
 		})
 	}
+	var found *harness.Summary
 	err = d.Each(ctx, configs, func(_ int, s *harness.Summary) bool {
+		if d.UntilFail && s.Verdict == checker.FAIL && s.Known == "" {
+			found = s
+			return false
+		}
 		steering.Learn(s)
 		reportErr = d.addRun(ctx, r, s)
-		found := s.Verdict == checker.FAIL && s.Known == ""
-		return reportErr == nil && !(d.UntilFail && found)
+		return reportErr == nil
 	})
+	// The other runs are canceled first, since they would continue in vain during the replay.
+	if found != nil {
+		reportErr = d.addRun(ctx, r, found)
+	}
 	d.Console.Done()
 	err = cmp.Or(err, reportErr, preserveErr)
 	if err != nil && r.tally.Count() == 0 {
