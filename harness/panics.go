@@ -29,7 +29,9 @@ var modulePrefix = path.Dir(reflect.TypeFor[Session]().PkgPath()) + "/"
 // forward calls. Server code counts only within a node's step or boot. Outside of those, it runs
 // because the harness inspects the node, and may panic because the harness passed a nil receiver.
 func systemPanicked(stack string) bool {
-	inTurn := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").bootGuarded(")
+	// A check may also call the Step method of an actor itself, without a simulator.
+	inStep := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").Step(")
+	inTurn := inStep || strings.Contains(stack, ").bootGuarded(")
 	external := false // whether the panic came through code outside Ordeal and the standard library
 	for _, f := range panicFrames(stack) {
 		dir, inModule := strings.CutPrefix(f.pkg, modulePrefix)

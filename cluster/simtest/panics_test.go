@@ -40,6 +40,17 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 	}
 }
 
+// TestPanicInStepWithoutSimulator checks that PD is blamed for a panic in a step, even if a check
+// has called the step directly.
+func TestPanicInStepWithoutSimulator(t *testing.T) {
+	r := shortRun(t, 3)
+	r.Hooks.OnPoll = func() { new(pd.Member).Step(0, nil, &world.Effects{}) }
+	r.Play()
+	_, err := r.Finish()
+	require.NoError(t, err)
+	require.Equal(t, checker.FAIL, r.Verdict())
+}
+
 func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	r := newRun(Config{
 		Workload: "register",
