@@ -29,7 +29,7 @@ func TestSchedulerSetChanges(t *testing.T) {
 	require.Equal(t, []string{"evict-leader-3", "balance-region", "balance-leader"}, running(world.Time(time.Minute)))
 	require.NoError(t, p.Pause("balance-region", 0))
 	require.Len(t, running(world.Time(time.Second)), 3)
-	require.NoError(t, p.Remove("evict-leader-3"))
+	p.Remove("evict-leader-3")
 	require.Empty(t, p.EvictLeaderStores())
 	require.NoError(t, p.Add("grant-leader-2"))
 	require.Equal(t, []string{"grant-leader-2", "balance-region", "balance-leader"}, running(0))
@@ -39,7 +39,6 @@ func TestSchedulerSetChanges(t *testing.T) {
 		p.Add("evict-leader"),    // missing store ID
 		p.Add("evict-leader-x"),  // malformed store ID
 		p.Add("evict-leader-0"),  // invalid store ID
-		p.Remove("hot-region"),   // not present
 		p.Pause("hot-region", 0), // not present
 	} {
 		require.ErrorIs(t, err, ErrScheduler)
