@@ -22,6 +22,12 @@ func TestRepetitions(t *testing.T) {
 			f.end(schedule.OutcomeCanceled)
 			f.startMerge()
 		}},
+		{want: "is not running", do: func(f *fixture) {
+			f.startMerge()
+			end := schedule.OperatorRecord{Operator: f.running[0].Operator, Outcome: schedule.OutcomeCanceled}
+			f.onEnded(end)
+			f.onEnded(end)
+		}},
 		{want: "instead of 2m", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, add(5), remove(3))
 			f.now = f.now.Add(time.Minute)

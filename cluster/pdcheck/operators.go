@@ -146,6 +146,7 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 	l.verify(Operator, l.planProblem(o), "operator %s, for %s", o, r)
 	for _, preempted := range xslices.Filter(l.running, o.conflictsWith) {
 		l.recordEnd(preempted, schedule.OutcomeCanceled)
+		l.preempted = append(l.preempted, preempted)
 	}
 	l.running = append(slices.DeleteFunc(l.running, o.conflictsWith), o)
 }
@@ -193,9 +194,15 @@ func countOn(operators []*operator, store uint64) int {
 
 // onEnded checks the outcome of an operator, and forgets the operator.
 func (l *leader) onEnded(e schedule.OperatorRecord) {
-	i := slices.IndexFunc(l.running, func(o *operator) bool { return o.Operator == e.Operator })
+	hasEnded := func(o *operator) bool { return o.Operator == e.Operator }
+	if slices.ContainsFunc(l.preempted, hasEnded) {
+		l.preempted = slices.DeleteFunc(l.preempted, hasEnded)
+		return // onStarted has checked the preemption
+	}
+	i := slices.IndexFunc(l.running, hasEnded)
 	if i < 0 {
-		return // it was preempted, which onStarted has checked
+		l.verify(Operator, "it is not running", "operator %s has ended", e.Operator)
+		return
 	}
 	l.verify(Operator, l.outcomeProblem(l.running[i], e.Outcome), "operator %s has %s", e.Operator, e.Outcome)
 	l.recordEnd(l.running[i], e.Outcome)

@@ -184,8 +184,10 @@ func (l *leader) omittedRepair(r *regionState) string {
 
 // canRepair reports whether r can change its members, and no operator or limit is in the way.
 func (l *leader) canRepair(r *regionState) bool {
-	limit := min(l.cfg.Limits.OperatorsMax, l.cfg.Limits.OperatorsPerStoreMax)
-	if l.operatorOn(r.GetId()) != nil || len(l.moves()) >= limit || region.IsJoint(r.Region) {
+	moves := l.moves()
+	isAtLimit := func(p *metapb.Peer) bool { return countOn(moves, p.GetStoreId()) >= l.cfg.Limits.OperatorsPerStoreMax }
+	isLimited := len(moves) >= l.cfg.Limits.OperatorsMax || slices.ContainsFunc(r.GetPeers(), isAtLimit)
+	if l.operatorOn(r.GetId()) != nil || isLimited || region.IsJoint(r.Region) {
 		return false
 	}
 	return l.isHealthy(r, r.peerOn(r.leaderStore())) && l.tolerance(r, r.GetPeers()) >= 0

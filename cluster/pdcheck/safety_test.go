@@ -53,6 +53,12 @@ func TestOmittedRepairs(t *testing.T) {
 			f.drop(3)
 			f.respond(nil)
 		}},
+		{want: "a peer can be added", do: func(f *fixture) {
+			f.cfg.Limits.OperatorsPerStoreMax = 1
+			f.startRight(schedule.KindAdmin, add(5), remove(3))
+			f.drop(3)
+			f.respond(nil)
+		}},
 		{want: "can be removed", do: func(f *fixture) {
 			f.setRole(5, metapb.PeerRole_Voter)
 			f.respond(nil)

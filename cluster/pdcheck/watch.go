@@ -7,6 +7,7 @@
 //
 // A cluster of real stores reaches few of the states that those preconditions are about. [Exercise]
 // therefore runs a PD against mock stores, which report arbitrary states at almost no cost.
+// [ExerciseGroup] does the same with mock members of PD's own group.
 package pdcheck
 
 import (
@@ -31,6 +32,10 @@ const (
 	Repair
 	// StoreRemoval covers the administrative states of stores.
 	StoreRemoval
+	// Membership covers the changes of PD's own group, and the packets between its members.
+	Membership
+	// Traffic covers the decision to send a message to a store.
+	Traffic
 )
 
 // Violation describes a wrong decision.
@@ -66,6 +71,8 @@ type leader struct {
 
 	// running lists the running operators, oldest first.
 	running []*operator
+	// preempted lists the operators that others have replaced, until PD reports their end.
+	preempted []*operator
 	// ended lists the operators that ended last, oldest first; see history.go.
 	ended []endedOperator
 }
