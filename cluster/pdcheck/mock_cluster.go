@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -51,6 +52,8 @@ type mockCluster struct {
 	regions []*mockRegion
 	// focus is the region that changed last, or nil.
 	focus *mockRegion
+	// focusStore is the store that changed last, or 0.
+	focusStore uint64
 	// quietUntil maps the ID of a hibernating region to the round in which it reports again.
 	quietUntil map[uint64]int
 	// lastID is the last ID given to a region or peer that PD did not request.
@@ -192,7 +195,8 @@ func (c *mockCluster) sendStoreHeartbeat(s *mockStore) {
 func (c *mockCluster) changeStore(r *mockRegion) {
 	s := c.stores[min(int(c.storeFor(r)), len(c.stores))-1]
 	end := c.round + 1 + c.rng.IntN(faultRoundsMax)
-	switch c.rng.IntN(6) {
+	c.focusStore = s.id
+	switch c.rng.IntN(7) {
 	case 0:
 		if len(c.stores) < mockStoresMax && c.rng.IntN(2) == 0 {
 			c.addStore()
@@ -208,28 +212,39 @@ func (c *mockCluster) changeStore(r *mockRegion) {
 		c.send(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
 		remove := &ordealpb.PolicyRequest_Remove{Remove: name}
 		c.later[end] = append(c.later[end], &ordealpb.PolicyRequest{Change: remove})
+	case 3:
+		// Without repairs, the other schedulers see regions with too few or too many peers.
+		duration := time.Duration(end-c.round) * roundTime
+		c.send(pauseRepairs(duration))
+		c.later[end] = append(c.later[end], pauseRepairs(0))
 	default:
 		s.fault = pick(c.rng, silent, silent, silent, slow, slow, full, busy, receiving)
 		s.faultEnd = end
 	}
 }
 
+// pauseRepairs returns a request that pauses the replica checker. A duration of 0 resumes it.
+func pauseRepairs(d time.Duration) *ordealpb.PolicyRequest {
+	pause := &ordealpb.SchedulerPause{Name: string(schedule.KindReplica), Milliseconds: uint64(d.Milliseconds())}
+	return &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}}
+}
+
 // orderOperator requests a random operator, which need not be valid.
 func (c *mockCluster) orderOperator(r *mockRegion) {
 	at := slices.Index(c.regions, r)
 	req := &ordealpb.OperatorRequest{RegionId: r.Region.GetId()}
-	switch c.rng.IntN(10) {
-	case 0:
-		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: c.storeFor(r)}
-	case 1, 2:
-		move := &ordealpb.PeerMove{FromStore: c.storeFor(r), ToStore: c.anyStore()}
+	switch c.rng.IntN(11) {
+	case 0, 1:
+		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: pick(c.rng, c.storeFor(r), c.focusStore)}
+	case 2, 3:
+		move := &ordealpb.PeerMove{FromStore: c.storeFor(r), ToStore: pick(c.rng, c.anyStore(), c.focusStore)}
 		req.What = &ordealpb.OperatorRequest_Move{Move: move}
-	case 3:
+	case 4:
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
-	case 4, 5, 6:
+	case 5, 6, 7:
 		target := (len(c.regions) + at + pick(c.rng, -1, -1, 0, 1, 1, 2)) % len(c.regions)
 		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: c.regions[target].Region.GetId()}
-	case 7, 8:
+	case 8, 9:
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
 	default:
 		req.What = &ordealpb.OperatorRequest_Cancel{Cancel: true}

@@ -71,6 +71,7 @@ func (c *mockCluster) changeRegion(r *mockRegion) {
 	case 6:
 		changePeers(r, c.randomChange(r), c.randomChange(r))
 		c.elect(r) // the winner may be a voter that is being demoted
+		c.resize(r)
 	case 7:
 		c.quietUntil[r.Region.GetId()] = c.round + c.rng.IntN(faultRoundsMax)
 	default:
