@@ -4,18 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/engine"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/wire"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
-	"ordeal/world"
 )
 
 const (
@@ -26,27 +19,29 @@ const (
 	roundTime = 200 * time.Millisecond
 	// One in restartOdds rounds restarts PD.
 	restartOdds = 40
-	// memberNode is the node of the only PD member.
+	// memberNode is the node of the only real PD member.
 	memberNode = 100
-	// mockNode is the sender of all messages.
+	// mockNode is the sender of all requests.
 	mockNode = 1
 )
 
 // Exercise runs a PD with a random configuration against mock stores, and calls report for each
 // wrong decision. The result depends only on rng. It returns an error if PD cannot run.
 func Exercise(rng *rand.Rand, report func(Violation)) (err error) {
-	st := &stepper{cfg: randomConfig(rng), rng: rng, disk: engine.NewSimDisk()}
+	link := &storeLink{report: report}
+	st := &stepper{cfg: randomConfig(rng), rng: rng, disk: engine.NewSimDisk(), afterStep: link.receive}
 	defer func() { err = errors.Join(err, st.disk.Close()) }()
 	Watch(st.cfg.Events, report)
 	mock := newMockCluster(rng, st.cfg.Replicas)
-	for range rounds {
-		st.now = st.now.Add(roundTime)
-		if st.member == nil || rng.IntN(restartOdds) == 0 {
-			if err := st.restart(); err != nil {
-				return fmt.Errorf("start PD: %w", err)
-			}
+	for round := range rounds {
+		if err := st.nextRound(); err != nil {
+			return fmt.Errorf("start PD: %w", err)
 		}
-		for _, cmd := range st.deliver(mock.nextRound()) {
+		if st.member.Term() == 0 {
+			return errors.New("start PD: the only member was not elected")
+		}
+		st.deliver(link.beginRound(round, mock.nextRound()))
+		for _, cmd := range link.commands {
 			mock.execute(cmd)
 		}
 	}
@@ -69,7 +64,7 @@ func randomConfig(rng *rand.Rand) pd.Config {
 	cfg.OperatorTimeout = pick[time.Duration](rng, 6, 30, 30) * roundTime
 	cfg.Limits = schedule.Limits{
 		OperatorsMax:               pick(rng, 3, 16, 16),
-		OperatorsPerStoreMax:       pick(rng, 2, 8, 8),
+		OperatorsPerStoreMax:       pick(rng, 1, 2, 8, 8, 8),
 		LeaderTransfersMax:         pick(rng, 1, 4),
 		LeaderTransfersPerStoreMax: pick(rng, 1, 4),
 	}
@@ -92,90 +87,4 @@ func randomConfig(rng *rand.Rand) pd.Config {
 		}
 	}
 	return cfg
-}
-
-// stepper runs a single PD member without a simulator. Its disk syncs at once.
-type stepper struct {
-	cfg  pd.Config
-	rng  *rand.Rand
-	disk *engine.SimDisk
-	// engine is nil until the first start.
-	engine *engine.Engine
-	member *pd.Member
-	now    world.Time
-	// timers holds the member's pending timers.
-	timers []timer
-}
-
-// timer is a pending timer of the member.
-type timer struct {
-	at    world.Time
-	token uint64
-}
-
-// restart replaces the member with one that knows only what is on the disk.
-func (st *stepper) restart() (err error) {
-	if st.engine == nil {
-		st.engine, err = st.disk.Open()
-		if err != nil {
-			return err
-		}
-	}
-	env := world.Env{Addr: world.Addr{Node: memberNode}, Rand: st.rng, Nonce: st.rng.Uint64()}
-	st.member, err = pd.New(st.cfg, env, st.engine)
-	if err != nil {
-		return err
-	}
-	st.timers = nil
-	st.step(nil)
-	if st.member.Term() == 0 {
-		return errors.New("the only member was not elected")
-	}
-	return nil
-}
-
-// deliver passes requests to the member, with the expired timers at random positions among them. It
-// returns the commands in the responses.
-func (st *stepper) deliver(requests []proto.Message) []*pdpb.RegionHeartbeatResponse {
-	from := world.Addr{Node: mockNode}
-	var events []world.Event
-	for _, req := range requests {
-		payload := wire.Marshal(wire.Wrap(&ordealpb.PDRequest{}, req))
-		events = append(events, world.Event{Kind: world.EventMessage, From: from, Payload: payload})
-	}
-	var pending []timer
-	for _, t := range st.timers {
-		if t.at > st.now {
-			pending = append(pending, t)
-			continue
-		}
-		position := st.rng.IntN(len(events) + 1)
-		events = slices.Insert(events, position, world.Event{Kind: world.EventTimer, Token: t.token})
-	}
-	st.timers = pending
-	return st.step(events)
-}
-
-// step runs the member until it waits for no sync, and returns the commands that it has sent.
-func (st *stepper) step(events []world.Event) (commands []*pdpb.RegionHeartbeatResponse) {
-	for {
-		var out world.Effects
-		st.member.Step(st.now, events, &out)
-		for _, t := range out.Timers {
-			st.timers = append(st.timers, timer{at: st.now.Add(t.Delay), token: t.Token})
-		}
-		for _, send := range out.Sends {
-			cmd := wire.MustDecode[ordealpb.StorePacket](send.Payload).GetPd().GetRegionHeartbeat()
-			if cmd.GetTargetPeer() != nil {
-				commands = append(commands, cmd)
-			}
-		}
-		if len(out.Barriers) == 0 {
-			return commands
-		}
-		events = nil
-		for _, b := range out.Barriers {
-			events = append(events, world.Event{Kind: world.EventSynced, Token: b.Token})
-		}
-	}
 }

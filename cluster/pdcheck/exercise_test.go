@@ -10,14 +10,19 @@ import (
 // TestExercise checks that PD passes, and that an exercise draws the same numbers when repeated.
 func TestExercise(t *testing.T) {
 	t.Parallel()
-	run := func(seed uint64) (next uint64) {
-		rng := rand.New(rand.NewPCG(seed, 0))
-		err := Exercise(rng, func(v Violation) { t.Errorf("seed %d: %s", seed, v.Text) })
-		require.NoError(t, err)
-		return rng.Uint64()
-	}
-	for seed := range uint64(4) {
-		first := run(seed)
-		require.Equal(t, first, run(seed))
+	for name, exercise := range map[string]func(*rand.Rand, func(Violation)) error{
+		"stores":  Exercise,
+		"members": ExerciseGroup,
+	} {
+		run := func(seed uint64) (next uint64) {
+			rng := rand.New(rand.NewPCG(seed, 0))
+			err := exercise(rng, func(v Violation) { t.Errorf("%s, seed %d: %s", name, seed, v.Text) })
+			require.NoError(t, err, name)
+			return rng.Uint64()
+		}
+		for seed := range uint64(4) {
+			first := run(seed)
+			require.Equal(t, first, run(seed), name)
+		}
 	}
 }

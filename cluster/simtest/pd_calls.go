@@ -55,3 +55,14 @@ func (pc *pdChecks) exerciseWithMockStores() {
 	})
 	pc.must(err, "run PD against mock stores")
 }
+
+// exerciseWithMockMembers checks the membership changes of a separate PD. The nemesis requests only
+// changes that the run's cluster survives.
+func (pc *pdChecks) exerciseWithMockMembers() {
+	err := pdcheck.ExerciseGroup(pc.cfg.rand(mockGroupStream), func(v pdcheck.Violation) {
+		if !pc.hasViolation() {
+			pc.violate(decisionChecks[v.Subject], "in a separate group of mock members, %s", v.Text)
+		}
+	})
+	pc.must(err, "run PD against mock members")
+}

@@ -41,6 +41,7 @@ const (
 	bulkStream       = 0xb01c
 	disasterStream   = 0xd15a
 	mockStream       = 0x30c4
+	mockGroupStream  = 0x30c5
 	registryStream   = 0x4e615
 )
 
@@ -92,6 +93,7 @@ func (r *run) pdPhases() []phase {
 		{name: "pd-lost-responses", selected: clientsGiveUp, run: r.pd.changePolicyWithLostResponses},
 		{name: "pd-rotation", selected: true, run: r.pd.rotatePDLeader},
 		{name: "pd-mock-stores", selected: len(r.cfg.Nemesis) > 0, run: r.pd.exerciseWithMockStores},
+		{name: "pd-mock-members", selected: len(r.cfg.Nemesis) > 0, run: r.pd.exerciseWithMockMembers},
 		{name: "pd-registry", selected: r.knobs.PDCalls, run: r.pd.checkRegistry},
 		{name: "pd-compare", selected: true, run: func() { r.observer.comparePDMembers(r.cluster) }},
 	}

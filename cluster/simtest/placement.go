@@ -30,6 +30,10 @@ var (
 		"PD does not reverse its own balancing moves.").countedAs(checkSafeOperators)
 	checkTombstones = phaseCheck("store with peers becomes a tombstone",
 		"No region has a peer on a tombstone store, so it can be wiped safely.").countedAs(checkSafeOperators)
+	checkPDMembership = phaseCheck("PD breaks a rule of its own membership",
+		"PD changes its members only with confirmed majorities, and ignores removed ones.").countedAs(checkPDView)
+	checkPDTraffic = phaseCheck("PD sends a needless message",
+		"PD sends stores neither empty commands nor checkpoints that they have.").countedAs(checkPDView)
 	checkNewPDLeader = phaseCheck("new PD leader considers a store down too early",
 		"PD counts a store's missed heartbeats only from the time when the current member became leader.")
 )
@@ -144,6 +148,8 @@ var decisionChecks = map[pdcheck.Subject]*check{
 	pdcheck.Operator:     checkSafeOperators,
 	pdcheck.Repair:       checkRepairs,
 	pdcheck.StoreRemoval: checkTombstones,
+	pdcheck.Membership:   checkPDMembership,
+	pdcheck.Traffic:      checkPDTraffic,
 }
 
 // onViolation records a decision that contradicts what PD was told.

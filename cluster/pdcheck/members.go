@@ -1,0 +1,330 @@
+package pdcheck
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// The limits of PD's group. They repeat those in package pd, so that a change there is noticed.
+const (
+	// membersMax is the maximum number of members.
+	membersMax = 7
+	// changesMax is the maximum number of pending requests for a membership change.
+	changesMax = 16
+	// changeTimeoutTicks is how long such a request waits, and how long its retries then fail.
+	changeTimeoutTicks = 5
+	// singleMemberTicks is the number of ticks per timer of a member that is alone.
+	singleMemberTicks = 5
+)
+
+// groupModel checks the membership changes of the PD member on memberNode. It knows the member
+// lists that the member applies, and all of its inputs and outputs. It assumes that packets arrive
+// in order, and that the member's disk syncs before its next step.
+type groupModel struct {
+	// report receives the violations.
+	report func(Violation)
+	// list is the applied member list, in the form of a region. It is nil while the disk is empty.
+	list *metapb.Region
+	// lastID is the highest ID that any member has had.
+	lastID uint64
+	// step counts the member's steps.
+	step int
+	// ticks counts the member's Raft ticks.
+	ticks int
+	// queriedAt maps the number of a quorum query to the step that sent it.
+	queriedAt map[uint64]int
+	// contacts holds the record of each other member, by ID.
+	contacts map[uint64]*contact
+	// requests holds the requests that have no response yet.
+	requests map[world.CallID]*changeRequest
+	// pending lists those whose outcome is still open, oldest first.
+	pending []*changeRequest
+	// open lists the requests that were pending at any time in this step.
+	open []*changeRequest
+	// timedOut is the last request that timed out, or nil.
+	timedOut *changeRequest
+}
+
+// contact records what another member has sent. A step of 0 means never.
+type contact struct {
+	// confirmedAt is the step that sent the last query to which the member has responded.
+	confirmedAt int
+	// version is the version of the list on the member's disk, according to that response.
+	version uint64
+	// match is the highest log index that the member has acknowledged.
+	match uint64
+	// solicitedAt is the last step in which a packet from the member called for a response.
+	solicitedAt int
+	// removedAt is the step that applied the member's removal.
+	removedAt int
+}
+
+// changeRequest is the record of a request for a membership change.
+type changeRequest struct {
+	*ordealpb.ChangePDMemberRequest
+	// arrivedAt is the step that received the request.
+	arrivedAt int
+	// deadline is the tick at which the request times out. After that, it is the tick until which
+	// retries fail in the same way.
+	deadline int
+	// outcome is the correct response, once the request is not pending.
+	outcome pdpb.ErrorType
+}
+
+func newGroupModel(report func(Violation)) *groupModel {
+	return &groupModel{
+		report:    report,
+		queriedAt: map[uint64]int{},
+		contacts:  map[uint64]*contact{},
+		requests:  map[world.CallID]*changeRequest{},
+	}
+}
+
+// fail reports a violation.
+func (g *groupModel) fail(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	members := xslices.Join(g.list.GetPeers(), ",", region.FormatPeer)
+	g.report(Violation{Subject: Membership, Text: fmt.Sprintf("%s (members: %s)", text, members)})
+}
+
+// contact returns the record of a member, which it creates if necessary.
+func (g *groupModel) contact(id uint64) *contact {
+	if g.contacts[id] == nil {
+		g.contacts[id] = &contact{}
+	}
+	return g.contacts[id]
+}
+
+// version returns the version of the member list.
+func (g *groupModel) version() uint64 { return max(g.list.GetRegionEpoch().GetConfVer(), 1) - 1 }
+
+// onApplied records a new member list.
+func (g *groupModel) onApplied(e event.RegionChanged) {
+	for _, p := range g.list.GetPeers() {
+		if region.FindPeerByID(e.Region, p.GetId()) == nil {
+			g.contact(p.GetId()).removedAt = g.step
+		}
+	}
+	g.list = e.Region
+	for _, p := range g.list.GetPeers() {
+		g.lastID = max(g.lastID, p.GetId())
+	}
+}
+
+// beforeStep records the inputs of a step, and determines the outcomes that follow from them.
+func (g *groupModel) beforeStep(events []world.Event, isLeader bool) {
+	g.step++
+	for _, ev := range events {
+		req := wire.MustDecode[ordealpb.PDRequest](ev.Payload)
+		switch {
+		case ev.Kind == world.EventTimer && len(g.list.GetPeers()) == 1:
+			g.ticks += singleMemberTicks
+		case ev.Kind == world.EventTimer:
+			g.ticks++
+		case req.GetPdPacket() != nil:
+			g.onReceived(uint64(ev.From.Node), req.GetPdPacket())
+		case req.GetChangePdMember() != nil:
+			g.onRequest(ev.Call, req.GetChangePdMember())
+		}
+	}
+	if !isLeader {
+		clear(g.requests)
+		g.pending = nil
+		g.timedOut = nil
+	}
+	g.open = slices.Clone(g.pending)
+	g.pending = slices.DeleteFunc(g.pending, g.decide)
+}
+
+// onReceived records a packet from another member.
+func (g *groupModel) onReceived(from uint64, p *ordealpb.PDPacket) {
+	c := g.contact(from)
+	if p.GetAnswer() != 0 {
+		c.confirmedAt = g.queriedAt[p.GetAnswer()]
+		c.version = p.GetMembersVersion()
+	}
+	if p.GetQuestion() != 0 || (c.removedAt != 0 && len(p.GetRaft()) > 0) {
+		c.solicitedAt = g.step
+	}
+	for _, raw := range p.GetRaft() {
+		if m := wire.MustDecode[raft.Message](raw); raft.IsAppendAck(m) {
+			c.match = max(c.match, m.GetIndex())
+		}
+	}
+}
+
+// onSent checks and records a packet to another member.
+func (g *groupModel) onSent(to uint64, p *ordealpb.PDPacket) {
+	c := g.contact(to)
+	hasRaft := len(p.GetRaft()) > 0
+	switch {
+	case hasRaft && c.removedAt != 0 && c.removedAt < g.step:
+		g.fail("PD sent a Raft message to the removed member %d", to)
+	case p.GetAnswer() != 0 && g.list == nil:
+		g.fail("a PD member with an empty disk responded to a query of member %d", to)
+	case !hasRaft && p.GetQuestion() == 0 && c.solicitedAt != g.step:
+		g.fail("PD responded to member %d, which had sent no query", to)
+	}
+	if p.GetQuestion() != 0 {
+		g.queriedAt[p.GetQuestion()] = g.step
+	}
+}
+
+// onRequest records a request for a membership change.
+func (g *groupModel) onRequest(call world.CallID, req *ordealpb.ChangePDMemberRequest) {
+	r := &changeRequest{ChangePDMemberRequest: req, arrivedAt: g.step, deadline: g.ticks + changeTimeoutTicks}
+	g.requests[call] = r
+	last := g.timedOut
+	switch {
+	case len(g.pending) >= changesMax:
+		r.outcome = pdpb.ErrorType_UNKNOWN
+	case last != nil && g.ticks < last.deadline && proto.Equal(last.ChangePDMemberRequest, req):
+		r.outcome = last.outcome
+	default:
+		g.pending = append(g.pending, r)
+	}
+}
+
+// resultOf returns the members after a request, or the error with which PD must reject it.
+func (g *groupModel) resultOf(r *changeRequest) ([]*metapb.Peer, pdpb.ErrorType) {
+	members := g.list.GetPeers()
+	learner := xslices.Find(members, func(p *metapb.Peer) bool { return !isVoter(p) })
+	if add := r.GetAdd(); add != nil {
+		switch {
+		case region.FindPeerByID(g.list, add.GetId()) != nil:
+			return members, pdpb.ErrorType_OK
+		case add.GetId() <= g.lastID || len(members) >= membersMax:
+			return nil, pdpb.ErrorType_INVALID_VALUE
+		case learner != nil:
+			return nil, pdpb.ErrorType_UNKNOWN
+		}
+		added := &metapb.Peer{Id: add.GetId(), StoreId: add.GetId(), Role: metapb.PeerRole_Learner}
+		return append(slices.Clone(members), added), pdpb.ErrorType_OK
+	}
+
+	removed := region.FindPeerByID(g.list, r.GetRemove())
+	switch {
+	case r.GetRemove() > g.lastID:
+		return nil, pdpb.ErrorType_ENTRY_NOT_FOUND
+	case removed == nil:
+		return members, pdpb.ErrorType_OK
+	case learner != nil && learner != removed:
+		return nil, pdpb.ErrorType_UNKNOWN
+	case len(members) == 1:
+		return nil, pdpb.ErrorType_INVALID_VALUE
+	}
+	return xslices.Filter(members, func(p *metapb.Peer) bool { return p != removed }), pdpb.ErrorType_OK
+}
+
+// isConfirmed reports whether a majority of the current voters, and one of the resulting voters,
+// have reported the current list on their disks. Only queries since the given step count.
+func (g *groupModel) isConfirmed(result []*metapb.Peer, since int) bool {
+	confirms := func(p *metapb.Peer) bool {
+		c := g.contact(p.GetId())
+		return p.GetId() == memberNode || (c.confirmedAt >= since && c.version >= g.version())
+	}
+	hasMajority := func(members []*metapb.Peer) bool {
+		voters := xslices.Filter(members, isVoter)
+		return xslices.Count(voters, confirms) > len(voters)/2
+	}
+	return hasMajority(g.list.GetPeers()) && hasMajority(result)
+}
+
+// decide reports whether a pending request ends in this step, and sets its outcome if so.
+func (g *groupModel) decide(r *changeRequest) (ends bool) {
+	result, rejection := g.resultOf(r)
+	confirmed := g.isConfirmed(result, r.arrivedAt)
+	switch {
+	case rejection != pdpb.ErrorType_OK:
+		r.outcome = rejection
+	case confirmed && slices.Equal(result, g.list.GetPeers()):
+		r.outcome = pdpb.ErrorType_OK
+	case confirmed && r.GetRemove() == memberNode:
+		r.outcome = pdpb.ErrorType_UNKNOWN // the client must retry with the next leader
+	case g.ticks < r.deadline:
+		return false
+	default:
+		// Clients retry after UNKNOWN, which is worthwhile only with a majority.
+		r.outcome = pdpb.ErrorType_INVALID_VALUE
+		if confirmed {
+			r.outcome = pdpb.ErrorType_UNKNOWN
+		}
+		r.deadline = g.ticks + changeTimeoutTicks
+		g.timedOut = r
+	}
+	return true
+}
+
+// onResponse checks the response to a request for a membership change.
+func (g *groupModel) onResponse(call world.CallID, got pdpb.ErrorType) {
+	r := g.requests[call]
+	delete(g.requests, call)
+	switch {
+	case r == nil:
+		g.fail("PD responded %s to a request that its current leader does not hold", got)
+	case slices.Contains(g.pending, r):
+		g.fail("PD responded %s to the request to %s before a majority had confirmed the result", got, r)
+	case got != r.outcome:
+		g.fail("PD responded %s to the request to %s, want %s", got, r, r.outcome)
+	}
+}
+
+// String describes the requested change.
+func (r *changeRequest) String() string {
+	if add := r.GetAdd(); add != nil {
+		return fmt.Sprintf("add member %d", add.GetId())
+	}
+	return fmt.Sprintf("remove member %d", r.GetRemove())
+}
+
+// onProposed checks the preconditions of a membership change.
+func (g *groupModel) onProposed(e event.ConfChangeProposed) {
+	if problem := g.proposalProblem(e); problem != "" {
+		g.fail("PD proposed the members %s: %s", xslices.Join(e.After.GetPeers(), ",", region.FormatPeer), problem)
+	}
+}
+
+// proposalProblem returns the first reason why a change must not be proposed, or "".
+func (g *groupModel) proposalProblem(e event.ConfChangeProposed) string {
+	proposed := e.After.GetPeers()
+	if region.FindPeerByID(e.After, memberNode) == nil {
+		return "the leader removes itself"
+	}
+
+	// A promotion needs no request.
+	promoted := xslices.Find(g.list.GetPeers(), func(p *metapb.Peer) bool {
+		return !isVoter(p) && isVoter(region.FindPeerByID(e.After, p.GetId()))
+	})
+	if promoted != nil {
+		match := g.contact(promoted.GetId()).match
+		switch {
+		case match == 0 || match+e.PromoteLagMax < e.Applied:
+			return "the learner has not caught up"
+		case !g.isConfirmed(proposed, 0 /* since */):
+			return "the previous change is not durable on a majority"
+		}
+		return ""
+	}
+
+	// PD may propose a change in the step in which its request times out.
+	for _, r := range g.open {
+		result, _ := g.resultOf(r)
+		isRequested := slices.EqualFunc(result, proposed, func(a, b *metapb.Peer) bool { return proto.Equal(a, b) })
+		if isRequested && g.isConfirmed(proposed, r.arrivedAt) {
+			return ""
+		}
+	}
+	return "no valid request for them was confirmed by majorities of the current and the resulting voters"
+}

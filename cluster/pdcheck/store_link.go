@@ -1,0 +1,64 @@
+package pdcheck
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/world"
+)
+
+// checkpointRounds is the interval between the messages that name the stores' checkpoint.
+const checkpointRounds = 10
+
+// storeLink carries the messages between the mock stores and PD. It checks that PD sends nothing
+// that is of no use to a store, since such traffic grows with the number of regions.
+type storeLink struct {
+	// report receives the violations.
+	report func(Violation)
+	// checkpoint is the index of the last checkpoint that PD has sent, or 0.
+	checkpoint uint64
+	// commands holds the commands that PD has sent in this round.
+	commands []*pdpb.RegionHeartbeatResponse
+}
+
+// beginRound returns the messages that carry the requests of a round.
+func (l *storeLink) beginRound(round int, requests []proto.Message) (messages []world.Event) {
+	l.commands = nil
+	from := world.Addr{Node: mockNode}
+	for i, body := range requests {
+		req := wire.Wrap(&ordealpb.PDRequest{}, body)
+		if i == 0 && round%checkpointRounds == 0 {
+			req.Checkpoint = &ordealpb.PDCheckpoint{Index: l.checkpoint}
+		}
+		messages = append(messages, world.Event{Kind: world.EventMessage, From: from, Payload: wire.Marshal(req)})
+	}
+	return messages
+}
+
+// receive checks and records the outputs of a step of PD.
+func (l *storeLink) receive(out *world.Effects) {
+	for _, send := range out.Sends {
+		l.onResponse(wire.MustDecode[ordealpb.StorePacket](send.Payload).GetPd())
+	}
+}
+
+// onResponse checks and records one message from PD.
+func (l *storeLink) onResponse(resp *ordealpb.PDResponse) {
+	if c := resp.GetCheckpoint(); c != nil {
+		if c.GetIndex() == l.checkpoint {
+			l.report(Violation{Subject: Traffic, Text: "PD sent a store the checkpoint that it already has"})
+		}
+		l.checkpoint = c.GetIndex()
+	}
+
+	// A message that names a region but no peer requests a heartbeat.
+	cmd := resp.GetRegionHeartbeat()
+	switch {
+	case cmd.GetTargetPeer() != nil:
+		l.commands = append(l.commands, cmd)
+	case cmd != nil && cmd.GetRegionId() == 0:
+		l.report(Violation{Subject: Traffic, Text: "PD responded to a region heartbeat without a command"})
+	}
+}
