@@ -24,6 +24,8 @@ const (
 	pauseMillisMax = uint64(time.Hour / time.Millisecond)
 	// tolerancePercentMax is the highest tolerance for imbalance.
 	tolerancePercentMax = 100
+	// schedulersMax is the maximum number of enabled checkers and schedulers.
+	schedulersMax = 256
 )
 
 // validity is the model's verdict on a generated request. It rests only on facts that faults and

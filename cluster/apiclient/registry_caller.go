@@ -18,6 +18,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/pd"
+	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -25,7 +26,7 @@ import (
 
 const (
 	// registryCalls is the number of requests that CheckRegistry generates.
-	registryCalls = 150
+	registryCalls = 180
 	// registryStores is the highest store ID in these requests.
 	registryStores = 5
 	// registryPause is the length of the client's pauses, and the silence after which a store counts
@@ -39,6 +40,8 @@ const (
 	registryEventOdds = 20
 	// registryMutateOdds mutates one request in this many.
 	registryMutateOdds = 2
+	// registryFillOdds ends one check in this many with fillPolicy, which is costly.
+	registryFillOdds = 3
 )
 
 // registryCaller is the state of CheckRegistry.
@@ -52,6 +55,8 @@ type registryCaller struct {
 	gen *apigen.Generator
 	// cfg is the member's configuration.
 	cfg pd.Config
+	// schedulersMax is the number of schedulers at which the member must reject another.
+	schedulersMax int
 }
 
 // CheckRegistry tests the requests that a PDCaller must not send, because they would change its
@@ -62,7 +67,7 @@ func CheckRegistry(rng *rand.Rand) error { return newRegistryCaller(rng).run() }
 
 // newRegistryCaller returns a caller whose member has not started.
 func newRegistryCaller(rng *rand.Rand) *registryCaller {
-	c := &registryCaller{rng: rng, cfg: pd.DefaultConfig()}
+	c := &registryCaller{rng: rng, cfg: pd.DefaultConfig(), schedulersMax: schedulersMax}
 	c.replicas = apigen.OneOf(rng, 1, 3)
 	c.lastSeen = map[uint64]time.Duration{}
 	c.lastMember = uint64(cluster.PDNode)
@@ -74,7 +79,7 @@ func newRegistryCaller(rng *rand.Rand) *registryCaller {
 	c.cfg.ScheduleEvery = registryPause
 	c.cfg.Jitter = func(_, _ uint64) int { return 0 }
 	c.gen = apigen.New(rng,
-		apigen.Pool{Fields: matchFields(`PDMember\.id|remove`), Draw: func() any { return c.memberID() }},
+		apigen.Pool{Fields: matchFields(`PDMember\.id|remove|member_id`), Draw: func() any { return c.memberID() }},
 		apigen.Pool{Fields: matchFields(`id|ids|store_id`), Draw: func() any { return c.storeID() }},
 		apigen.Pool{Fields: matchFields(`address`), Draw: func() any { return []byte(fmt.Sprint(c.storeID())) }},
 		apigen.Pool{Fields: matchFields(`start_key|end_key|state|peers`), Always: true})
@@ -109,6 +114,9 @@ func (c *registryCaller) run() error {
 		start := p.Now()
 		for n := 0; n < registryCalls && err == nil && p.Now().Sub(start)-c.now < registryCallTime; n++ {
 			err = errors.Join(c.disturb(p), c.check(p, c.generate()))
+		}
+		if err == nil && c.rng.IntN(registryFillOdds) == 0 {
+			err = c.fillPolicy(p)
 		}
 		done = true
 	})
@@ -152,16 +160,35 @@ func (c *registryCaller) generate() proto.Message {
 		&ordealpb.RecoveryRequest{Step: &ordealpb.RecoveryRequest_Abort{Abort: c.attempt}},
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Add{Add: member}},
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Remove{Remove: member.GetId()}},
+		&ordealpb.TransferPDLeaderRequest{MemberId: member.GetId()},
+		&pdpb.GetStoreRequest{StoreId: store.GetId()},
 		&pdpb.GetRegionRequest{})
 	if !c.bootstrapped {
 		heartbeat := &pdpb.RegionHeartbeatRequest{Region: first, Leader: peer, Term: 1}
 		req = apigen.OneOf[proto.Message](c.rng, req, req, req, heartbeat)
 	}
-	// The first valid bootstrap hides the validation of all later ones, so it should come late.
-	if _, bootstraps := req.(*pdpb.BootstrapRequest); bootstraps || c.rng.IntN(registryMutateOdds) == 0 {
+	if bootstrap, ok := req.(*pdpb.BootstrapRequest); ok {
+		// The first valid bootstrap hides the validation of all later ones, so it should come late.
+		c.mutateBootstrap(bootstrap)
+	} else if c.rng.IntN(registryMutateOdds) == 0 {
 		c.gen.Mutate(req)
 	}
 	return req
+}
+
+// mutateBootstrap changes one field of req. It favors the changes that leave the region and the
+// store well-formed, which are few among all mutations.
+func (c *registryCaller) mutateBootstrap(req *pdpb.BootstrapRequest) {
+	switch c.rng.IntN(8) {
+	case 0:
+		req.Region.StartKey = []byte("m")
+	case 1:
+		req.Region.EndKey = []byte("m")
+	case 2:
+		req.Region.Peers[0].StoreId = c.storeID()
+	default:
+		c.gen.Mutate(req)
+	}
 }
 
 // disturb occasionally pauses, crashes the member, or sends it a message that must have no effect.
@@ -218,9 +245,8 @@ func (c *registryCaller) check(p world.Proc, req proto.Message) error {
 	if err != nil {
 		return err
 	}
-	accepted := responseHeader(resp).GetError() == nil
-	if want := c.apply(req, resp); accepted != want {
-		return fmt.Errorf("wrong outcome of %T {%v}: got {%v}, want accepted=%t", req, req, resp, want)
+	if err := c.checkOutcome(req, resp); err != nil {
+		return err
 	}
 
 	resp, err = c.call(p, &pdpb.GetAllStoresRequest{})
@@ -230,6 +256,39 @@ func (c *registryCaller) check(p world.Proc, req proto.Message) error {
 	got := resp.GetGetAllStores().GetStores()
 	if !slices.EqualFunc(got, c.stores, func(a, b *metapb.Store) bool { return proto.Equal(a, b) }) {
 		return fmt.Errorf("wrong stores after %T {%v}: got %v, want %v", req, req, got, c.stores)
+	}
+	return nil
+}
+
+// checkOutcome applies a request to the model, and checks the error in its response, if any.
+func (c *registryCaller) checkOutcome(req proto.Message, resp *ordealpb.PDResponse) error {
+	rejection := responseHeader(resp).GetError()
+	accepted := rejection == nil
+	if want := c.apply(req, resp); accepted != want {
+		return fmt.Errorf("wrong outcome of %T {%v}: got {%v}, want accepted=%t", req, req, resp, want)
+	}
+	if want, known := c.errorType(req); !accepted && known && rejection.GetType() != want {
+		return fmt.Errorf("wrong error for %T {%v}: got {%v}, want %s", req, req, rejection, want)
+	}
+	return nil
+}
+
+// fillPolicy adds schedulers until the member rejects one, which it must do exactly at the limit.
+func (c *registryCaller) fillPolicy(p world.Proc) error {
+	enabled := 0
+	for store := range c.schedulersMax + 1 {
+		name := fmt.Sprint(schedule.KindGrantLeader, "-", store+1)
+		resp, err := c.call(p, &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
+		if err != nil {
+			return err
+		}
+		if responseHeader(resp).GetError() != nil {
+			break
+		}
+		enabled = len(resp.GetPolicy().GetPolicy().GetSchedulers())
+	}
+	if enabled != c.schedulersMax {
+		return fmt.Errorf("wrong limit: the member enabled %d schedulers, want %d", enabled, c.schedulersMax)
 	}
 	return nil
 }

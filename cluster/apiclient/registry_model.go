@@ -53,6 +53,10 @@ func (m *registry) apply(req proto.Message, resp *ordealpb.PDResponse) bool {
 	case *pdpb.StoreHeartbeatRequest:
 		m.lastSeen[r.GetStats().GetStoreId()] = m.now
 		return m.isRegistered(r.GetStats().GetStoreId())
+	case *pdpb.GetStoreRequest:
+		return m.store(r.GetStoreId()) != nil
+	case *ordealpb.TransferPDLeaderRequest:
+		return false // the leader is the only voter
 	case *ordealpb.RemoveStoreRequest:
 		return m.removeStore(r)
 	case *ordealpb.RecoveryRequest:
@@ -64,6 +68,42 @@ func (m *registry) apply(req proto.Message, resp *ordealpb.PDResponse) bool {
 		return m.removeMember(r.GetRemove())
 	}
 	return m.bootstrapped // all other requests are about regions
+}
+
+// errorType returns the type of the error for a request that PD must reject. Clients act on the
+// type, for example by retrying. known is false for the kinds of requests that can have several
+// defects, of which PD may report any.
+func (m *registry) errorType(req proto.Message) (kind pdpb.ErrorType, known bool) {
+	switch r := req.(type) {
+	case *pdpb.GetStoreRequest:
+		return m.storeErrorType(r.GetStoreId()), true
+	case *pdpb.StoreHeartbeatRequest:
+		return m.storeErrorType(r.GetStats().GetStoreId()), true
+	case *ordealpb.RemoveStoreRequest:
+		return m.storeErrorType(r.GetStoreId()), !m.isGone(r.GetStoreId())
+	case *ordealpb.TransferPDLeaderRequest:
+		isLearner := m.learner != nil && m.learner.GetId() == r.GetMemberId()
+		if isLearner || r.GetMemberId() == uint64(cluster.PDNode) {
+			return pdpb.ErrorType_INVALID_VALUE, true
+		}
+		return pdpb.ErrorType_ENTRY_NOT_FOUND, true
+	case *pdpb.BootstrapRequest:
+		return pdpb.ErrorType_ALREADY_BOOTSTRAPPED, m.bootstrapped
+	case *pdpb.GetRegionRequest:
+		return pdpb.ErrorType_NOT_BOOTSTRAPPED, true
+	}
+	return pdpb.ErrorType_OK, false
+}
+
+// storeErrorType is like errorType, for a request about one store.
+func (m *registry) storeErrorType(id uint64) pdpb.ErrorType {
+	switch {
+	case m.store(id) == nil:
+		return pdpb.ErrorType_ENTRY_NOT_FOUND
+	case m.isGone(id):
+		return pdpb.ErrorType_STORE_TOMBSTONE
+	}
+	return pdpb.ErrorType_INVALID_VALUE
 }
 
 // restart forgets what only a leader's memory holds.
