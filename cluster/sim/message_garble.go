@@ -3,6 +3,8 @@ package sim
 import (
 	"math/rand/v2"
 
+	"github.com/cespare/xxhash/v2"
+
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/world"
@@ -41,8 +43,10 @@ func (mh *messageHolds) garble(from, to world.Addr, payload []byte) []byte {
 		switch {
 		case len(c.Data) > 0 && rng.IntN(2) == 0:
 			c.Data[rng.IntN(len(c.Data))]++
-		case c.Last && rng.IntN(2) == 0:
-			c.StreamChecksum++
+		case rng.IntN(3) > 0:
+			// The chunk loses its pairs but remains valid. Only the stream's checksum reveals that.
+			c.Data = nil
+			c.Checksum = xxhash.Sum64(c.Header)
 		default:
 			c.Id = rng.Uint64()
 		}
