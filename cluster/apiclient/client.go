@@ -61,6 +61,8 @@ const (
 	repeatOdds = 8
 	// oversizeOdds applies to an otherwise valid prewrite that exceeds a limit on whole requests.
 	oversizeOdds = 100
+	// wrongOpOdds applies to an otherwise valid call with an unsupported operation in one mutation.
+	wrongOpOdds = 12
 )
 
 // Client generates calls of the key-value API and checks their responses. It sends them to stores

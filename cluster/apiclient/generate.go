@@ -88,6 +88,20 @@ func (c *Client) generate() {
 	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && bestEffect >= 0 && c.oneIn(oversizeOdds) {
 		c.oversize(r)
 	}
+	// A hostile call usually has several defects, of which one would hide a missing check of another.
+	r, hasMutations := best.(interface{ GetMutations() []*kvrpcpb.Mutation })
+	if hasMutations && bestEffect > 0 && c.oneIn(wrongOpOdds) {
+		setWrongOp(apigen.OneOf(c.p.Rand(), r.GetMutations()...))
+	}
+}
+
+// setWrongOp gives a valid mutation an operation that its call does not support.
+func setWrongOp(m *kvrpcpb.Mutation) {
+	if m.Op == kvrpcpb.Op_PessimisticLock {
+		m.Op = kvrpcpb.Op_Put
+	} else {
+		m.Op = kvrpcpb.Op_PessimisticLock
+	}
 }
 
 // oversize gives a prewrite too many keys or too many bytes, although each key and value is valid.
