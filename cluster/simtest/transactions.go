@@ -101,6 +101,7 @@ func (tx *transactions) collectGarbage() {
 	tx.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {
 		rng := p.Rand()
 		bucket := rng.IntN(256)
+		tx.callBelowSafePoints(bucket)
 		took := ms // the duration of the last pass
 		for !tx.Stopped() {
 			writes := garbageWrites(rng, bucket)

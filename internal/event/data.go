@@ -157,6 +157,8 @@ type GarbageRemoved struct {
 	Region    uint64
 	Index     uint64
 	SafePoint uint64
+	// Descriptor describes the region at Index.
+	Descriptor *metapb.Region
 }
 
 // MemoryCompared reports a comparison of a node's in-memory state with its disk.

@@ -145,10 +145,11 @@ func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.C
 		}
 	}
 	s.cfg.Events.GarbageRemoved.Publish(event.GarbageRemoved{
-		Store:     s.id(),
-		Region:    p.region.GetId(),
-		Index:     p.applied.Index,
-		SafePoint: p.garbage.safePoint,
+		Store:      s.id(),
+		Region:     p.region.GetId(),
+		Index:      p.applied.Index,
+		SafePoint:  p.garbage.safePoint,
+		Descriptor: p.region,
 	})
 	if pr != nil {
 		s.replyToProposal(p, pr, pr.response)
