@@ -1,6 +1,10 @@
 package event
 
 import (
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/world"
@@ -9,17 +13,23 @@ import (
 // DecisionTopics groups the topics about a store's inputs and its decisions. A decision is
 // published where it is carried out, after all guards, so that a faulty guard cannot hide it.
 type DecisionTopics struct {
-	Configured       Topic[Configured]
-	Ticked           Topic[Ticked]
-	PacketReceived   Topic[PacketReceived]
-	EntryProposed    Topic[EntryProposed]
-	EntryFinished    Topic[EntryFinished]
-	StreamOpened     Topic[SnapshotStream]
-	StreamClosed     Topic[SnapshotStream]
-	TombstoneWritten Topic[TombstoneWritten]
-	Hibernated       Topic[Hibernation]
-	Woke             Topic[Hibernation]
-	ReadExecuted     Topic[ReadExecuted]
+	Configured         Topic[Configured]
+	Ticked             Topic[Ticked]
+	TurnEnded          Topic[TurnEnded]
+	PacketReceived     Topic[PacketReceived]
+	EntryProposed      Topic[EntryProposed]
+	EntryFinished      Topic[EntryFinished]
+	StreamOpened       Topic[SnapshotStream]
+	StreamClosed       Topic[SnapshotStream]
+	TombstoneWritten   Topic[TombstoneWritten]
+	Hibernated         Topic[Hibernation]
+	Woke               Topic[Hibernation]
+	ReadExecuted       Topic[ReadExecuted]
+	RequestStarted     Topic[RequestStarted]
+	RequestFailed      Topic[RequestFailed]
+	MessageCreatedPeer Topic[PeerMessage]
+	MessageAccepted    Topic[PeerMessage]
+	MessageSent        Topic[PeerMessage]
 }
 
 // Configured reports the settings of a starting store, before it loads its peers.
@@ -33,10 +43,27 @@ type Configured struct {
 	LogBytesMax uint64
 	// MergeBytesMax limits the size of the entries that a CommitMerge may have to carry.
 	MergeBytesMax uint64
+	// MessagesPerTurnMax limits the Raft messages that a peer sends in one turn.
+	MessagesPerTurnMax uint64
+	// RequestTicksMax is the longest timeout of a client request.
+	RequestTicksMax uint64
+	// LeaseReads is true if peers withhold their votes to protect leases.
+	LeaseReads bool
+	// Txn is true if the store serves the transactional API.
+	Txn bool
 }
 
 // Ticked reports that a store's logical clock advanced by one tick.
 type Ticked struct{ Store world.NodeID }
+
+// TurnEnded reports the input and the responses of an iteration of a store's event loop.
+type TurnEnded struct {
+	Store   world.NodeID
+	Input   []world.Event
+	Replies []world.Reply
+	// Pending counts the requests to which the store still intends to respond.
+	Pending int
+}
 
 // PacketReceived reports that a store is about to handle a packet from its own cluster.
 type PacketReceived struct {
@@ -94,4 +121,40 @@ type ReadExecuted struct {
 	Store   world.NodeID
 	Region  uint64
 	Request *ordealpb.Request
+}
+
+// RequestStarted reports that a peer has accepted a client's request, other than for its status.
+type RequestStarted struct {
+	Store   world.NodeID
+	Request *ordealpb.Request
+	// Context is the context of Request.
+	Context *kvrpcpb.Context
+	// Read is true if the request only reads data.
+	Read bool
+	// Pending counts the region's requests that await a response, including this one.
+	Pending uint64
+	// PendingMax is the limit of Pending.
+	PendingMax uint64
+}
+
+// RequestFailed reports that a store responded to a request with a region error.
+type RequestFailed struct {
+	Store   world.NodeID
+	Request *ordealpb.Request
+	// Read is true if the request only reads data.
+	Read bool
+	// Error is the region error.
+	Error *errorpb.Error
+}
+
+// PeerMessage reports that a peer was created by a message, accepted a Raft message, or sent a
+// message.
+type PeerMessage struct {
+	Store world.NodeID
+	// Peer is the ID of the local peer.
+	Peer uint64
+	// Envelope names the region, the sender and the recipient.
+	Envelope *ordealpb.RaftMessage
+	// Raft is the decoded *raft.Message. It is nil if the message is not part of Raft.
+	Raft proto.Message
 }

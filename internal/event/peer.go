@@ -21,6 +21,7 @@ type StoreTopics struct {
 	StoreRemoved        Topic[StoreRemoved]
 	Suspended           Topic[Suspended]
 	PlanPrepared        Topic[PlanPrepared]
+	RecoveryConfirmed   Topic[RecoveryConfirmed]
 	Resumed             Topic[Resumed]
 	Load                Topic[Load]
 	Reached             Topic[Reached]
@@ -117,6 +118,10 @@ type PlanPrepared struct {
 	Plan  *ordealpb.RecoveryPlan
 }
 
+// RecoveryConfirmed reports that the store is about to confirm its suspension or its plan to the
+// coordinator of a recovery.
+type RecoveryConfirmed struct{ Store world.NodeID }
+
 // Resumed reports that the attempt for which the store was suspended has ended.
 type Resumed struct {
 	Store   world.NodeID
@@ -146,6 +151,9 @@ type Load struct {
 	// Votes counts the buffered vote requests for regions that do not exist yet.
 	Votes    uint64
 	VotesMax uint64
+	// Snapshots counts the snapshots that the store is receiving.
+	Snapshots    uint64
+	SnapshotsMax uint64
 }
 
 // Reached reports that a node reached one of its coverage states.

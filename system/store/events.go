@@ -5,8 +5,10 @@ import (
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/raft"
@@ -223,11 +225,15 @@ func payloadOf(e *raft.Entry) event.Payload {
 // publishConfig publishes the settings on which the store's decisions depend.
 func (s *Store) publishConfig() {
 	s.cfg.Events.Configured.Publish(event.Configured{
-		Store:         s.id(),
-		ElectionTicks: uint64(s.cfg.ElectionTicks),
-		LogEntriesMax: s.cfg.LogEntriesMax,
-		LogBytesMax:   s.cfg.LogBytesMax,
-		MergeBytesMax: uint64(s.cfg.MergeBytesMax),
+		Store:              s.id(),
+		ElectionTicks:      uint64(s.cfg.ElectionTicks),
+		LogEntriesMax:      s.cfg.LogEntriesMax,
+		LogBytesMax:        s.cfg.LogBytesMax,
+		MergeBytesMax:      uint64(s.cfg.MergeBytesMax),
+		MessagesPerTurnMax: uint64(s.cfg.MessagesPerTurnMax),
+		RequestTicksMax:    uint64(max(writeElections*s.cfg.ElectionTicks, pdCallTicks)),
+		LeaseReads:         s.cfg.LeaseReads,
+		Txn:                s.cfg.Txn,
 	})
 }
 
@@ -248,4 +254,23 @@ func (s *Store) streamEvent(o *outgoingSnapshot) event.SnapshotStream {
 // hibernationEvent returns the event for the start or the end of p's hibernation.
 func (s *Store) hibernationEvent(p *peer) event.Hibernation {
 	return event.Hibernation{Store: s.id(), Region: p.region.GetId(), Leader: p.group.IsLeader()}
+}
+
+// messageEvent returns the event for a message to or from p. msg is the Raft message in m, or nil.
+func (s *Store) messageEvent(p *peer, m *ordealpb.RaftMessage, msg proto.Message) event.PeerMessage {
+	return event.PeerMessage{Store: s.id(), Peer: p.meta.GetId(), Envelope: m, Raft: msg}
+}
+
+// publishRequest publishes a request that p has accepted.
+func (s *Store) publishRequest(p *peer, req *request, ctx *kvrpcpb.Context) {
+	if s.cfg.Events.RequestStarted.HasSubscribers() {
+		s.cfg.Events.RequestStarted.Publish(event.RequestStarted{
+			Store:      s.id(),
+			Request:    req.body,
+			Context:    ctx,
+			Read:       isRead(req.body),
+			Pending:    uint64(p.load.requests),
+			PendingMax: uint64(max(1, s.cfg.WaitingMax/RegionShare)),
+		})
+	}
 }

@@ -163,17 +163,29 @@ func (s *operations) rejectWhileStalled(ev *world.Event) {
 // publishLoad publishes the store's queue lengths and their limits.
 func (s *operations) publishLoad() {
 	s.cfg.Events.Load.Publish(event.Load{
-		Store:       s.id(),
-		Requests:    uint64(s.load.requests),
-		RequestsMax: uint64(s.cfg.WaitingMax),
-		Bytes:       s.load.bytes,
-		BytesMax:    s.cfg.WaitingBytesMax,
-		Barriers:    s.turn.numPendingBarriers(),
-		BarriersMax: uint64(s.cfg.BarriersMax),
-		DiskStalled: s.turn.diskStalled(),
-		PDCalls:     s.pd.numPendingCalls(),
-		PDCallsMax:  MaxPDCalls,
-		Votes:       s.splits.bufferedVotes(),
-		VotesMax:    uint64(s.cfg.PendingVotesMax),
+		Store:        s.id(),
+		Requests:     uint64(s.load.requests),
+		RequestsMax:  uint64(s.cfg.WaitingMax),
+		Bytes:        s.load.bytes,
+		BytesMax:     s.cfg.WaitingBytesMax,
+		Barriers:     s.turn.numPendingBarriers(),
+		BarriersMax:  uint64(s.cfg.BarriersMax),
+		DiskStalled:  s.turn.diskStalled(),
+		PDCalls:      s.pd.numPendingCalls(),
+		PDCallsMax:   MaxPDCalls,
+		Votes:        s.splits.bufferedVotes(),
+		VotesMax:     uint64(s.cfg.PendingVotesMax),
+		Snapshots:    s.snapshots.numReceiving(),
+		SnapshotsMax: uint64(s.cfg.SnapshotsReceivingMax),
+	})
+}
+
+// publishTurn publishes the end of a turn with the given input.
+func (s *operations) publishTurn(in []world.Event) {
+	s.cfg.Events.TurnEnded.Publish(event.TurnEnded{
+		Store:   s.id(),
+		Input:   in,
+		Replies: s.out.Replies,
+		Pending: s.load.requests,
 	})
 }
