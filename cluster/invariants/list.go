@@ -58,7 +58,7 @@ var registry = []struct {
 	{watch: watchStaleWaiters, checks: []*check{checkStaleWaiters}},
 	{watch: watchPreconditions, checks: []*check{
 		checkProposal, checkEntryEffect, checkMergeMessage, checkTransfer, checkDestruction, checkHibernation,
-		checkReadable,
+		checkReadable, checkRequest, checkRetryable, checkMessage, checkGarbageScan,
 	}},
 }
 

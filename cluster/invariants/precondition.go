@@ -35,6 +35,14 @@ type storeModel struct {
 	replicas map[uint64]*replica
 	// droppedSources lists the merged regions whose replicas were destroyed in this turn.
 	droppedSources []*replica
+	// turn counts the completed turns.
+	turn uint64
+	// turnTick is the value of ticks at the start of the current turn.
+	turnTick uint64
+	// staleTarget is the target of the merge request being handled, if the local replica differs.
+	staleTarget *metapb.Region
+	// endpoints holds the message state of all peers, including uninitialized ones, by region.
+	endpoints map[uint64]*endpoint
 }
 
 // lineage is the committed history of a region.
@@ -88,6 +96,14 @@ type replica struct {
 	activeSince uint64
 	// contacts holds the replica's knowledge of other peers, by peer ID.
 	contacts map[uint64]*contact
+	// leaderTerm is the last term in which the replica was elected, or 0.
+	leaderTerm uint64
+	// hibernating is true while the replica hibernates.
+	hibernating bool
+	// transfer is the leader transfer that the replica started last.
+	transfer transfer
+	// choices lists the unapplied entries in which the replica, as leader, chose commit timestamps.
+	choices []timestampChoice
 }
 
 // contact is the knowledge that a replica has of another peer.
@@ -123,6 +139,9 @@ func newPreconditions(ob *Observer) *preconditions {
 	pc.watchMergeMessages()
 	pc.watchDestruction()
 	pc.watchService()
+	pc.watchRequests()
+	pc.watchMessages()
+	pc.watchGarbageScans()
 	return pc
 }
 
@@ -164,6 +183,11 @@ func (pc *preconditions) extentOf(id uint64, m *metapb.Peer) *extent {
 // term returns r's current term.
 func (pc *preconditions) term(r *replica) uint64 {
 	return pc.peer(r.store.Store, r.region.GetId()).hard.term
+}
+
+// mayLead reports whether r was elected in its current term. It may have stepped down since.
+func (pc *preconditions) mayLead(r *replica) bool {
+	return r.leaderTerm != 0 && r.leaderTerm == pc.term(r)
 }
 
 // self returns r's entry in its descriptor, or nil if r was removed from the region.
@@ -211,7 +235,11 @@ func (pc *preconditions) adopt(store world.NodeID, desc *metapb.Region) *replica
 // trackReplicas maintains the stores and the descriptors of their replicas.
 func (pc *preconditions) trackReplicas() {
 	pc.Configured.On(func(e event.Configured) {
-		pc.stores[e.Store] = &storeModel{Configured: e, replicas: map[uint64]*replica{}}
+		pc.stores[e.Store] = &storeModel{
+			Configured: e,
+			replicas:   map[uint64]*replica{},
+			endpoints:  map[uint64]*endpoint{},
+		}
 	})
 	pc.Ticked.On(func(e event.Ticked) { pc.stores[e.Store].ticks++ })
 	pc.Started.On(func(e event.Started) {
@@ -221,6 +249,12 @@ func (pc *preconditions) trackReplicas() {
 		}
 	})
 	pc.RegionChanged.On(func(e event.RegionChanged) { pc.adopt(e.Store, e.Region) })
+	pc.Elected.On(func(e event.Elected) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			r.leaderTerm = e.Term
+			r.choices = nil
+		}
+	})
 	pc.Quarantined.On(func(e event.Quarantined) {
 		if s := pc.stores[e.Store]; s != nil {
 			delete(s.replicas, e.Region.GetId())

@@ -32,6 +32,8 @@ type command struct {
 	autoLeave bool
 	// deletesRange is true if an operation deletes a range.
 	deletesRange bool
+	// maxTS is the read timestamp above which the operations choose commit timestamps, or 0.
+	maxTS uint64
 }
 
 // prediction is the expected outcome of an entry.
@@ -64,6 +66,9 @@ func (pc *preconditions) decode(p event.Payload, hash uint64) *command {
 	c.deletesRange = slices.ContainsFunc(decoded.GetOps(), func(op *ordealpb.Op) bool {
 		return op.GetKind() == ordealpb.Op_DELETE_RANGE
 	})
+	for _, op := range decoded.GetOps() {
+		c.maxTS = max(c.maxTS, op.GetMaxTs())
+	}
 	pc.commands[hash] = c
 	return c
 }

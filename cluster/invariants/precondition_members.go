@@ -69,20 +69,35 @@ func afterConfChange(desc *metapb.Region, c *ordealpb.ChangePeerV2Request) *meta
 
 // objectToConfChange returns the reason that the leader r must not propose c, or "".
 func (pc *preconditions) objectToConfChange(r *replica, c *ordealpb.ChangePeerV2Request) string {
+	if objection := objectToInvalidChange(r.region, c); objection != "" {
+		return objection
+	}
 	next := afterConfChange(r.region, c)
 	self := region.FindPeerByID(next, r.self().GetId())
-	leaves := len(c.GetChanges()) == 0
 	switch {
-	case leaves != region.IsJoint(r.region):
-		return "an empty change is required in a joint configuration, and invalid outside of one"
 	case r.confChange.term == pc.term(r) && r.confChange.index > r.applied.index:
 		return fmt.Sprintf("the change at index %d is pending", r.confChange.index)
 	case self == nil || !region.IsVoter(self):
 		return "the leader would lose its vote"
+	}
+	return cmp.Or(pc.objectToNewLeader(r), pc.objectToVoters(r, next))
+}
+
+// objectToInvalidChange returns the reason that no leader may ever apply c to desc, or "".
+func objectToInvalidChange(desc *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
+	next := afterConfChange(desc, c)
+	leaves := len(c.GetChanges()) == 0
+	switch {
+	case leaves != region.IsJoint(desc):
+		return "an empty change is required in a joint configuration, and invalid outside of one"
 	case !leaves && entersJoint(c) && !region.IsJoint(next):
 		return "the joint change leaves no peer in a joint role"
+	case region.CountVoters(next) == 0:
+		return "no voter would remain"
+	case max(len(c.GetChanges()), len(next.GetPeers())) > region.PeersMax:
+		return fmt.Sprintf("the change involves more than %d peers", region.PeersMax)
 	}
-	return cmp.Or(pc.objectToNewLeader(r), objectToPeerChanges(r.region, c), pc.objectToVoters(r, next))
+	return objectToPeerChanges(desc, c)
 }
 
 // objectToPeerChanges returns the reason that one of the changes in c does not fit desc, or "".
@@ -96,6 +111,8 @@ func objectToPeerChanges(desc *metapb.Region, c *ordealpb.ChangePeerV2Request) s
 		removes := change.GetChangeType() == pdpb.ConfChangeType_RemoveNode
 		votes := change.GetChangeType() == pdpb.ConfChangeType_AddNode
 		switch {
+		case m.GetId() == 0 || m.GetStoreId() == 0:
+			return "a peer lacks an ID or a store"
 		case mentions > 1 || old != region.FindPeerByID(desc, m.GetId()):
 			return fmt.Sprintf("peer %d shares its ID or its store with another peer or change", m.GetId())
 		case removes && old == nil:
@@ -139,6 +156,31 @@ func hasQuorum(desc *metapb.Region, counts func(*metapb.Peer) bool) bool {
 	return xslices.Count(incoming, counts) > len(incoming)/2 && xslices.Count(outgoing, counts) > len(outgoing)/2
 }
 
+// transferPauseElections is the least number of election timeouts from the start of a failed
+// transfer to the next one to the same peer. Each attempt blocks writes for one timeout.
+const transferPauseElections = 5
+
+// transfer is an attempt to transfer leadership.
+type transfer struct {
+	// to is the ID of the transferee.
+	to uint64
+	// term is the leader's term.
+	term uint64
+	// tick is the time of the attempt.
+	tick uint64
+}
+
+// repeatsFailedTransfer reports whether a transfer from r to a peer has recently timed out.
+func (pc *preconditions) repeatsFailedTransfer(r *replica, to uint64) bool {
+	// A removed leader has no writes to block, and a transfer to the leader only cancels another.
+	if r.self() == nil || r.self().GetId() == to {
+		return false
+	}
+	age := r.store.ticks - r.transfer.tick
+	timedOut := r.transfer.term == pc.term(r) && age > r.store.ElectionTicks
+	return r.transfer.to == to && timedOut && age < transferPauseElections*r.store.ElectionTicks
+}
+
 // objectToTransfer returns the reason that r must not transfer its leadership to a peer, or "".
 func (pc *preconditions) objectToTransfer(r *replica, to uint64) string {
 	if m := region.FindPeerByID(r.region, to); m == nil || !region.IsVoter(m) {
@@ -147,6 +189,9 @@ func (pc *preconditions) objectToTransfer(r *replica, to uint64) string {
 	responsive := func(m *metapb.Peer) bool { return r.silence(m) <= r.store.ElectionTicks }
 	if !region.IsJoint(r.region) && !hasQuorum(r.region, responsive) {
 		return "it has lost contact with a quorum"
+	}
+	if pc.repeatsFailedTransfer(r, to) {
+		return fmt.Sprintf("a transfer to peer %d has just timed out", to)
 	}
 	return pc.objectToNewLeader(r)
 }

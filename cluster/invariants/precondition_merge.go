@@ -85,6 +85,8 @@ func (pc *preconditions) objectToPrepare(r *replica, c *ordealpb.PrepareMergeCom
 	switch {
 	case local == nil || !proto.Equal(local.region, target):
 		return "it has no replica of the target " + region.Format(target)
+	case r.store.staleTarget != nil:
+		return "the request was for the target " + region.Format(r.store.staleTarget)
 	case local.frozen() != nil:
 		return "the target is itself frozen"
 	case !directlyPrecedes(r.region, target) && !directlyPrecedes(target, r.region):
@@ -176,6 +178,13 @@ func (pc *preconditions) watchMergeMessages() {
 				pc.eventNow("%s received the message", phrase.Store(store)))
 		}
 	}
+	pc.TurnEnded.On(func(e event.TurnEnded) {
+		for i := range e.Input {
+			for _, q := range ownQueries(e.Store, &e.Input[i]) {
+				verify(e.Store, q.GetSourceId(), "itself a query", "that query could circulate forever")
+			}
+		}
+	})
 	pc.PacketReceived.On(func(e event.PacketReceived) {
 		for _, q := range e.Packet.GetMergeQueries() {
 			verify(e.Store, q.GetSourceId(), "a query without a CommitMerge", pc.objectToQuery(q))
@@ -184,6 +193,14 @@ func (pc *preconditions) watchMergeMessages() {
 			verify(e.Store, a.GetSourceId(), a.GetOutcome().String(), pc.objectToMergeOutcome(a))
 		}
 	})
+}
+
+// ownQueries returns the merge queries in an input that a store has sent to itself.
+func ownQueries(store world.NodeID, in *world.Event) []*ordealpb.MergeQuery {
+	if in.Kind != world.EventMessage || in.From.Node != store {
+		return nil
+	}
+	return wire.MustDecode[ordealpb.StorePacket](in.Payload).GetMergeQueries()
 }
 
 // objectToQuery objects if a frozen leader withholds a CommitMerge that it could build.

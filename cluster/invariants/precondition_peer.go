@@ -29,6 +29,7 @@ func (pc *preconditions) watchDestruction() {
 		s := pc.stores[e.Store]
 		r := s.replicas[e.Region]
 		delete(s.replicas, e.Region)
+		delete(s.endpoints, e.Region)
 		l := getOrCreate(pc.lineages, e.Region)
 		m := region.FindPeerByID(l.latest, e.Peer)
 		switch {
@@ -72,12 +73,19 @@ func (pc *preconditions) watchService() {
 	pc.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			pc.verify(checkTransfer, r, "started a leader transfer", pc.objectToTransfer(r, e.Peer))
+			r.transfer = transfer{to: e.Peer, term: e.Term, tick: r.store.ticks}
 		}
 	})
 	pc.Hibernated.On(func(e event.Hibernation) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			objection := cmp.Or(r.objectToService(), pc.objectToHibernation(r, e.Leader))
 			pc.verify(checkHibernation, r, "let the peer hibernate", objection)
+			r.hibernating = true
+		}
+	})
+	pc.Woke.On(func(e event.Hibernation) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			r.hibernating = false
 		}
 	})
 	pc.ReadExecuted.On(func(e event.ReadExecuted) {

@@ -56,10 +56,13 @@ func (pc *preconditions) objectToProposal(r *replica, c *command) (decision, obj
 	return "proposed a command", ""
 }
 
-// objectToNewLeader objects if the leader r may have unapplied entries of earlier leaders.
+// objectToNewLeader objects unless r is the leader and has applied all entries of earlier leaders.
 func (pc *preconditions) objectToNewLeader(r *replica) string {
 	if term := pc.term(r); r.applied.term != term {
 		return fmt.Sprintf("it has applied no entry of its term %d", term)
+	}
+	if !pc.mayLead(r) {
+		return "it is not the leader"
 	}
 	return ""
 }
@@ -68,6 +71,9 @@ func (pc *preconditions) objectToNewLeader(r *replica) string {
 func objectToSplit(desc *metapb.Region, c *ordealpb.SplitCommand) string {
 	if region.IsJoint(desc) {
 		return "the region is in a joint configuration"
+	}
+	if len(c.GetRegions()) == 0 {
+		return "the command creates no region"
 	}
 	rest := keysOf(desc)
 	for _, child := range c.GetRegions() {

@@ -35,12 +35,21 @@ func newFixture() fixture {
 	f := fixture{preconditions: newPreconditions(ob)}
 	bounds := [][]byte{nil, keyA, keyB, nil}
 	for s := world.NodeID(1); s <= 3; s++ {
-		f.Configured.Publish(event.Configured{Store: s, ElectionTicks: 10, LogEntriesMax: 4, LogBytesMax: 1 << 20})
+		f.Configured.Publish(event.Configured{
+			Store:              s,
+			ElectionTicks:      10,
+			LogEntriesMax:      4,
+			LogBytesMax:        1 << 20,
+			MessagesPerTurnMax: 2,
+			LeaseReads:         true,
+			Txn:                true,
+		})
 		for id := uint64(leftID); id <= rightID; id++ {
 			members := []*metapb.Peer{peerOn(1, 10*id+1), peerOn(2, 10*id+2), peerOn(3, 10*id+3)}
 			desc := regionAt(id, bounds[id-1], bounds[id], 1, 1, members)
 			f.RegionChanged.Publish(event.RegionChanged{Store: s, Region: desc})
 			f.peer(s, id).hard.term = 6
+			f.Elected.Publish(event.Elected{Store: 1, Region: id, Term: 6})
 			f.Appended.Publish(event.Appended{Store: s, Region: id, Index: 6, Term: 6})
 			f.Applied.Publish(event.Applied{Store: s, Region: id, Index: 6, Term: 6})
 		}
@@ -145,6 +154,7 @@ var (
 	becomesJoint       = applies(leftID, changeOf(addLearner, 12, 13))
 	advances           = applies(leftID, &ordealpb.ComputeHashCommand{})
 	isReelected        = func(f fixture) { f.peer(1, leftID).hard.term++ }
+	follows            = func(f fixture) { f.replica(1, leftID).leaderTerm = 0 }
 	learnsOfQuarantine = receives(&ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{{
 		RegionId: leftID,
 		FromPeer: peerOn(2, 12),
@@ -189,6 +199,8 @@ func TestPrepareMergePreconditions(t *testing.T) {
 	expectObjection(t, "quarantine", learnsOfQuarantine, prepare)
 	expectObjection(t, "no entry of its term", isReelected, prepare)
 	expectObjection(t, "an admin command", advances, freezes)
+	namesStaleTarget := func(f fixture) { f.stores[1].recordMergeTarget(regionOf(middleID)) }
+	expectObjection(t, "request was for the target", namesStaleTarget, prepare)
 }
 
 func TestMergeOutcomePreconditions(t *testing.T) {
@@ -217,6 +229,11 @@ func TestMergeOutcomePreconditions(t *testing.T) {
 	expectObjection(t, "record differs", freezes, commits(applies), learns(ordealpb.MergeAnswer_MERGED))
 	queries := []*ordealpb.MergeQuery{{SourceId: leftID, CommitIndex: 7, FromPeer: peerOn(1, 11)}}
 	expectObjection(t, "has all entries", freezes, receives(&ordealpb.StorePacket{MergeQueries: queries}))
+	expectObjection(t, "itself a query", func(f fixture) {
+		payload := wire.Marshal(&ordealpb.StorePacket{MergeQueries: queries})
+		in := world.Event{Kind: world.EventMessage, From: world.Addr{Node: 1}, Payload: payload}
+		f.TurnEnded.Publish(event.TurnEnded{Store: 1, Input: []world.Event{in}})
+	})
 }
 
 func TestConfChangePreconditions(t *testing.T) {
@@ -248,12 +265,16 @@ func TestConfChangePreconditions(t *testing.T) {
 	expectObjection(t, "learner 13 is silent", demoted, waits(7), promote)
 
 	transfer := func(f fixture) {
-		f.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: leftID, Peer: 13})
+		f.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: leftID, Term: 6, Peer: 13})
 	}
 	expectObjection(t, "", transfer)
 	expectObjection(t, "not a voter", demoted, transfer)
 	expectObjection(t, "lost contact", waits(11), transfer)
 	expectObjection(t, "no entry of its term", isReelected, transfer)
+	expectObjection(t, "not the leader", follows, transfer)
+	hasContact := receives(&ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{envelope(12, 11)}})
+	expectObjection(t, "just timed out", transfer, waits(10), transfer, waits(11), hasContact, transfer)
+	expectObjection(t, "", transfer, waits(50), hasContact, transfer)
 }
 
 func TestSplitAndCompactionPreconditions(t *testing.T) {
@@ -265,6 +286,7 @@ func TestSplitAndCompactionPreconditions(t *testing.T) {
 	expectObjection(t, "", split("0", 41, 42, 43))
 	expectObjection(t, "joint", becomesJoint, split("0", 41, 42, 43))
 	expectObjection(t, "not strictly inside", split("a", 41, 42, 43))
+	expectObjection(t, "creates no region", proposes(leftID, &ordealpb.SplitCommand{}))
 	expectObjection(t, "2 peer IDs", split("0", 41, 42))
 	expectObjection(t, "no entry of its term", isReelected, proposes(leftID, &ordealpb.CollectGarbageCommand{}))
 

@@ -18,6 +18,10 @@ func watchQueues(ob *Observer) {
 		ob.CheckQueue(e.Store, "barriers", e.Barriers, e.BarriersMax)
 		ob.CheckQueue(e.Store, "requests to PD", e.PDCalls, e.PDCallsMax)
 		ob.CheckQueue(e.Store, "early vote requests", e.Votes, e.VotesMax)
+		ob.CheckQueue(e.Store, "incoming snapshots", e.Snapshots, e.SnapshotsMax)
+	})
+	ob.RequestStarted.On(func(e event.RequestStarted) {
+		ob.CheckQueue(e.Store, "client requests for one region", e.Pending, e.PendingMax)
 	})
 }
 

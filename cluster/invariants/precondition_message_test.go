@@ -1,0 +1,58 @@
+package invariants
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/raft"
+)
+
+// envelope returns an empty message between two peers of the left region.
+func envelope(from, to uint64) *ordealpb.RaftMessage {
+	return &ordealpb.RaftMessage{RegionId: leftID, FromPeer: peerOn(from%10, from), ToPeer: peerOn(to%10, to)}
+}
+
+func TestMessagePreconditions(t *testing.T) {
+	t.Parallel()
+	message := func(from, to uint64, text string) event.PeerMessage {
+		msg := &raft.Message{}
+		require.NoError(t, prototext.Unmarshal([]byte(text), msg))
+		return event.PeerMessage{Store: 1, Peer: 11, Envelope: envelope(from, to), Raft: msg}
+	}
+	accepts := func(from, to uint64, text string) action {
+		return func(f fixture) { f.MessageAccepted.Publish(message(from, to, text)) }
+	}
+	sends := func(text string) action {
+		return func(f fixture) { f.MessageSent.Publish(message(11, 12, text)) }
+	}
+	creates := func(f fixture) { f.MessageCreatedPeer.Publish(message(12, 11, "type: MsgApp")) }
+	expectObjection(t, "lacks the region's range", creates)
+	expectObjection(t, "not addressed", accepts(12, 1, "type: MsgApp"))
+	expectObjection(t, "was removed", accepts(14, 11, "type: MsgApp"), accepts(14, 11, "type: MsgVote"))
+	expectObjection(t, "no snapshot", sends("type: MsgSnap"))
+
+	endsTurn := func(f fixture) { f.Load.Publish(event.Load{Store: 1}) }
+	isSolicited := accepts(12, 11, "type: MsgVote")
+	grants := sends("type: MsgVoteResp")
+	promises := sends("type: MsgHeartbeatResp context: 'round'")
+	expectObjection(t, "promise", waits(8), isSolicited, grants)
+	expectObjection(t, "", waits(8), isSolicited, waits(1), isSolicited, grants)
+	expectObjection(t, "promise", waits(9), endsTurn, promises, waits(9), isSolicited, grants)
+	expectObjection(t, "", waits(9), endsTurn, promises, waits(10), isSolicited, grants)
+	expectObjection(t, "", accepts(12, 11, "type: MsgVote context: 'CampaignTransfer'"), grants)
+	expectObjection(t, "per turn", grants, endsTurn, grants, grants, grants)
+
+	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID}) }
+	requestsHibernation := func(f fixture) {
+		m := envelope(11, 12)
+		m.Extra = wire.Wrap(&ordealpb.ExtraMessage{}, &ordealpb.Hibernate{})
+		f.MessageSent.Publish(event.PeerMessage{Store: 1, Peer: 11, Envelope: m})
+	}
+	expectObjection(t, "sender hibernates", hibernates, grants)
+	expectObjection(t, "lacks entry", requestsHibernation, advances, requestsHibernation)
+}

@@ -1,0 +1,76 @@
+package invariants
+
+import (
+	"fmt"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+)
+
+var checkRequest = newCheck("request accepted by an unfit replica",
+	"Only a leader accepts requests other than replica reads, and a frozen region accepts no reads or writes.")
+
+var checkRetryable = newCheck("futile retry requested",
+	"A region reports that it is busy only if the same request to the same peer can succeed later.")
+
+// watchRequests checks which requests a replica accepts, and how it rejects the others.
+func (pc *preconditions) watchRequests() {
+	pc.RequestStarted.On(func(e event.RequestStarted) {
+		if r := pc.replica(e.Store, e.Context.GetRegionId()); r != nil {
+			pc.verify(checkRequest, r, "accepted a request", pc.objectToRequest(r, e))
+			r.store.recordMergeTarget(e.Request.GetAdmin().GetMerge().GetTarget())
+		}
+	})
+	pc.RequestFailed.On(func(e event.RequestFailed) {
+		pc.stores[e.Store].staleTarget = nil
+		// An overloaded store, which suggests a backoff, has not examined the request.
+		if busy := e.Error.GetServerIsBusy(); busy == nil || busy.GetBackoffMs() > 0 {
+			return
+		}
+		if r := pc.replica(e.Store, wire.Context(e.Request).GetRegionId()); r != nil {
+			pc.verify(checkRetryable, r, "responded that it is busy", pc.objectToRetry(r, e))
+		}
+	})
+}
+
+// recordMergeTarget records the target of a request, which is nil unless it requests a merge.
+func (s *storeModel) recordMergeTarget(target *metapb.Region) {
+	s.staleTarget = nil
+	if local := s.replicas[target.GetId()]; local != nil && epochOf(local.region) != epochOf(target) {
+		s.staleTarget = target
+	}
+}
+
+// objectToRequest returns the reason that r must reject a request, or "".
+func (pc *preconditions) objectToRequest(r *replica, e event.RequestStarted) string {
+	replicaRead := e.Read && e.Context.GetReplicaRead()
+	version := e.Context.GetRegionEpoch().GetVersion()
+	switch {
+	case e.Context.GetPeer().GetId() != r.self().GetId():
+		return fmt.Sprintf("the request is for peer %d", e.Context.GetPeer().GetId())
+	case !replicaRead && !pc.mayLead(r):
+		return "it is not the leader"
+	case e.Request.GetAdmin() != nil:
+		return "" // each command has its own preconditions
+	case version != epochOf(r.region).Version:
+		return fmt.Sprintf("the request is for version %d", version)
+	}
+	return r.objectToService()
+}
+
+// objectToRetry returns the reason that a client must not repeat a failed request to r, or "".
+func (pc *preconditions) objectToRetry(r *replica, e event.RequestFailed) string {
+	admin := e.Request.GetAdmin()
+	switch {
+	case admin == nil && !e.Read && !pc.mayLead(r):
+		return "it is not the leader, and must redirect the write"
+	case admin.GetChangePeerV2() != nil:
+		return objectToInvalidChange(r.region, admin.GetChangePeerV2())
+	case admin.GetChangePeer() != nil:
+		changes := []*ordealpb.ChangePeerRequest{admin.GetChangePeer()}
+		return objectToInvalidChange(r.region, &ordealpb.ChangePeerV2Request{Changes: changes})
+	}
+	return ""
+}

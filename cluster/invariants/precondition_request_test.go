@@ -1,0 +1,63 @@
+package invariants
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+)
+
+func TestRequestPreconditions(t *testing.T) {
+	t.Parallel()
+	accepts := func(peer, version uint64) action {
+		epoch := &metapb.RegionEpoch{Version: version}
+		ctx := &kvrpcpb.Context{RegionId: leftID, Peer: peerOn(1, peer), RegionEpoch: epoch}
+		return func(f fixture) { f.RequestStarted.Publish(event.RequestStarted{Store: 1, Context: ctx}) }
+	}
+	expectObjection(t, "not the leader", accepts(11, 1), follows, accepts(11, 1))
+	expectObjection(t, "for peer 1", accepts(1, 1))
+	expectObjection(t, "for version 2", accepts(11, 2))
+	expectObjection(t, "frozen", freezes, accepts(11, 2))
+}
+
+func TestRetryPreconditions(t *testing.T) {
+	t.Parallel()
+	ctx := &kvrpcpb.Context{RegionId: leftID}
+	delays := func(call proto.Message) action {
+		e := event.RequestFailed{Store: 1, Request: wire.Wrap(&ordealpb.Request{}, call), Error: region.ServerIsBusy("")}
+		return func(f fixture) { f.RequestFailed.Publish(e) }
+	}
+	delaysWrite := delays(&kvrpcpb.RawPutRequest{Context: ctx})
+	expectObjection(t, "must redirect", delaysWrite, follows, delaysWrite)
+
+	delaysChange := func(c proto.Message) action { return delays(wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, c)) }
+	expectObjection(t, "", delaysChange(changeOf(removePeer, 11)))
+	expectObjection(t, "no voter", delaysChange(changeOf(addLearner, 11, 12, 13)))
+	expectObjection(t, "lacks an ID", delaysChange(changeOf(addLearner, 0).Changes[0]))
+	expectObjection(t, "more than", delaysChange(changeOf(addVoter, make([]uint64, region.PeersMax+1)...)))
+}
+
+func TestGarbageScanPreconditions(t *testing.T) {
+	t.Parallel()
+	scans := func(start []byte, locksUntil uint64) action {
+		req := &ordealpb.CollectGarbageRequest{StartKey: start, LocksUntil: locksUntil}
+		return func(f fixture) {
+			f.GarbageScanned.Publish(event.GarbageScanned{Store: 1, Region: regionOf(leftID), Request: req})
+		}
+	}
+	prewrites := func(f fixture) {
+		p := event.Payload{Data: wire.Marshal(&ordealpb.Command{Ops: []*ordealpb.Op{{MaxTs: 8}}})}
+		f.Appended.Publish(event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Hash: 1, Payload: p})
+	}
+	isRaw := func(f fixture) { f.stores[1].Txn = false }
+	expectObjection(t, "may commit at timestamp 9", prewrites, scans(nil, 8), scans(nil, 9))
+	expectObjection(t, "", prewrites, advances, scans(nil, 9))
+	expectObjection(t, "malformed", scans(keyA, 0))
+	expectObjection(t, "not transactional", isRaw, scans(nil, 0))
+}
