@@ -32,6 +32,7 @@ var registry = []struct {
 	{watch: watchTransactions, checks: []*check{checkOneOutcome}},
 	// This row must precede watchRegionData, which records the write.
 	{watch: watchReadTimestamps, checks: []*check{checkCommitAboveReads}},
+	{watch: watchPessimisticLocks, checks: []*check{checkLockConflict}},
 	{watch: watchNotExecuted, checks: []*check{checkNotExecuted}},
 	{watch: watchNothing, checks: []*check{checkMisdirected}},
 	{watch: watchHashes, checks: []*check{checkHashes, checkMajority}},

@@ -1,0 +1,41 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/system/mvcc"
+	"ordeal/world/phrase"
+)
+
+var checkLockConflict = newCheck("pessimistic lock despite a conflict",
+	"Unless it is forced, a pessimistic lock fails if its key was committed after its for_update_ts.")
+
+// watchPessimisticLocks compares the first successful lock request of each entry with the tracked
+// state of its keys.
+func watchPessimisticLocks(ob *Observer) {
+	checked := map[uint64]uint64{} // the index of the last checked entry, by region
+	ob.TxnApplied.On(func(e event.TxnApplied) {
+		resp, ok := e.Response.(*kvrpcpb.PessimisticLockResponse)
+		// Only the first store to apply an entry has the tracked state.
+		if !ok || len(resp.GetErrors()) > 0 || e.Index <= checked[e.Region] {
+			return
+		}
+		checked[e.Region] = e.Index
+		req := e.Request.(*kvrpcpb.PessimisticLockRequest)
+		forced := req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
+		if forced || ob.region(e.Region).data.lost {
+			return
+		}
+
+		ob.countCheck(checkLockConflict)
+		for _, key := range mvcc.Keys(req) {
+			state, _ := ob.pairs.Get(string(mvcc.Encode(key)) + stateSuffix)
+			if commit := decodeState(state.value).GetCommitTs(); commit > req.GetForUpdateTs() {
+				ob.fail(checkLockConflict,
+					untimedEvent("key %q was committed at timestamp %d", key, commit),
+					ob.eventNow("entry %d of %s locked it as of timestamp %d",
+						e.Index, phrase.Region(e.Region), req.GetForUpdateTs()))
+			}
+		}
+	})
+}
