@@ -57,6 +57,7 @@ var registry = []struct {
 	{watch: watchPDRequests, checks: []*check{checkRequestID}},
 	{watch: watchPDPolling, checks: []*check{checkPDPolling}},
 	{watch: watchStaleWaiters, checks: []*check{checkStaleWaiters}},
+	{watch: watchResponses, checks: []*check{checkResponse}},
 	{watch: watchPreconditions, checks: []*check{
 		checkProposal, checkEntryEffect, checkMergeMessage, checkTransfer, checkDestruction, checkHibernation,
 		checkReadable, checkRequest, checkRetryable, checkMessage, checkGarbageScan,

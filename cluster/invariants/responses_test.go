@@ -1,0 +1,30 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+func TestResponses(t *testing.T) {
+	t.Parallel()
+	// handles receives one request, ends the turn as given, and waits for a number of ticks.
+	handles := func(turn event.TurnEnded, ticks int) func(*Observer) {
+		return func(v *Observer) {
+			v.Configured.Publish(event.Configured{Store: 1, ElectionTicks: 10, RequestTicksMax: 80})
+			turn.Store = 1
+			turn.Input = []world.Event{{Kind: world.EventRequest, Call: 7}}
+			v.TurnEnded.Publish(turn)
+			for range ticks {
+				v.Ticked.Publish(event.Ticked{Store: 1})
+			}
+		}
+	}
+	runScenarios(t, []scenario{
+		{name: "dropped", check: checkResponse, do: handles(event.TurnEnded{}, 0)},
+		{name: "overdue", check: checkResponse, do: handles(event.TurnEnded{Pending: 1}, 110)},
+		{name: "pending", check: nil, do: handles(event.TurnEnded{Pending: 1}, 100)},
+		{name: "completed", check: nil, do: handles(event.TurnEnded{Replies: []world.Reply{{Call: 7}}}, 110)},
+	})
+}
