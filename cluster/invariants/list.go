@@ -58,6 +58,7 @@ var registry = []struct {
 	{watch: watchPDPolling, checks: []*check{checkPDPolling}},
 	{watch: watchStaleWaiters, checks: []*check{checkStaleWaiters}},
 	{watch: watchResponses, checks: []*check{checkResponse}},
+	{watch: watchRecoveries, checks: []*check{checkRecoveryDurable}},
 	{watch: watchPreconditions, checks: []*check{
 		checkProposal, checkEntryEffect, checkMergeMessage, checkTransfer, checkDestruction, checkHibernation,
 		checkReadable, checkRequest, checkRetryable, checkMessage, checkGarbageScan,
