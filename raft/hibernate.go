@@ -22,9 +22,6 @@ func (g *Group) CanHibernate() bool {
 	if st.RaftState != etcd.StateLeader || st.LeadTransferee != etcd.None {
 		return false
 	}
-	if st.HardState.GetCommit() != last || st.Applied != last {
-		return false
-	}
 
 	caughtUp := true
 	g.rn.WithProgress(func(id uint64, _ etcd.ProgressType, pr tracker.Progress) {
