@@ -84,12 +84,14 @@ func DecodeConfChange(e *Entry) ConfChange {
 // current term is applied. It returns ErrRefused if the group is in a joint configuration and cc
 // does not leave it, or if cc leaves a joint configuration that the group is not in.
 func (g *Group) ProposeConfChange(token uint64, cc ConfChange) error {
+	// This test is redundant with the one in propose, but gives a follower the right error.
 	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
 		return ErrNotLeader
 	}
 	if !g.hasAppliedCurrentTerm() || g.hasPendingConfChange() {
 		return ErrBusy
 	}
+	// This test is redundant for an owner that validates its changes, as the store does.
 	if cc.LeavesJoint() != g.Joint() {
 		return ErrRefused
 	}

@@ -257,6 +257,7 @@ func (s *membership) transferRecentlyFailed(p *peer, id uint64) bool {
 // the leader's first report to PD.
 func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	m := region.FindPeerByID(p.region, to.GetId())
+	// This test is redundant with the group's test for a voter, but gives the more useful error.
 	if m == nil {
 		return errors.New("transfer leader: no such peer in " + region.Format(p.region))
 	}
