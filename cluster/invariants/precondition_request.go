@@ -24,14 +24,13 @@ func (pc *preconditions) watchRequests() {
 		}
 	})
 	pc.RequestFailed.On(func(e event.RequestFailed) {
-		pc.stores[e.Store].staleTarget = nil
 		// An overloaded store, which suggests a backoff, has not examined the request.
-		if busy := e.Error.GetServerIsBusy(); busy == nil || busy.GetBackoffMs() > 0 {
-			return
+		if busy := e.Error.GetServerIsBusy(); busy != nil && busy.GetBackoffMs() == 0 {
+			if r := pc.replica(e.Store, wire.Context(e.Request).GetRegionId()); r != nil {
+				pc.verify(checkRetryable, r, "responded that it is busy", pc.objectToRetry(r, e))
+			}
 		}
-		if r := pc.replica(e.Store, wire.Context(e.Request).GetRegionId()); r != nil {
-			pc.verify(checkRetryable, r, "responded that it is busy", pc.objectToRetry(r, e))
-		}
+		pc.stores[e.Store].staleTarget = nil
 	})
 }
 
@@ -66,6 +65,8 @@ func (pc *preconditions) objectToRetry(r *replica, e event.RequestFailed) string
 	switch {
 	case admin == nil && !e.Read && !pc.mayLead(r):
 		return "it is not the leader, and must redirect the write"
+	case r.store.staleTarget != nil:
+		return "its replica of the merge's target has another epoch"
 	case admin.GetChangePeerV2() != nil:
 		return objectToInvalidChange(r.region, admin.GetChangePeerV2())
 	case admin.GetChangePeer() != nil:

@@ -38,6 +38,7 @@ func TestRetryPreconditions(t *testing.T) {
 
 	delaysChange := func(c proto.Message) action { return delays(wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, c)) }
 	expectObjection(t, "", delaysChange(changeOf(removePeer, 11)))
+	expectObjection(t, "another epoch", namesStaleTarget, delaysChange(&ordealpb.MergeRequest{}))
 	expectObjection(t, "no voter", delaysChange(changeOf(addLearner, 11, 12, 13)))
 	expectObjection(t, "lacks an ID", delaysChange(changeOf(addLearner, 0).Changes[0]))
 	expectObjection(t, "more than", delaysChange(changeOf(addVoter, make([]uint64, region.PeersMax+1)...)))

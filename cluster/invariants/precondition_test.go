@@ -155,6 +155,7 @@ var (
 	advances           = applies(leftID, &ordealpb.ComputeHashCommand{})
 	isReelected        = func(f fixture) { f.peer(1, leftID).hard.term++ }
 	follows            = func(f fixture) { f.replica(1, leftID).leaderTerm = 0 }
+	namesStaleTarget   = func(f fixture) { f.stores[1].recordMergeTarget(regionOf(middleID)) }
 	learnsOfQuarantine = receives(&ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{{
 		RegionId: leftID,
 		FromPeer: peerOn(2, 12),
@@ -199,7 +200,6 @@ func TestPrepareMergePreconditions(t *testing.T) {
 	expectObjection(t, "quarantine", learnsOfQuarantine, prepare)
 	expectObjection(t, "no entry of its term", isReelected, prepare)
 	expectObjection(t, "an admin command", advances, freezes)
-	namesStaleTarget := func(f fixture) { f.stores[1].recordMergeTarget(regionOf(middleID)) }
 	expectObjection(t, "request was for the target", namesStaleTarget, prepare)
 }
 
