@@ -53,6 +53,18 @@ func (pc *preconditions) watchMessages() {
 	})
 	// A suspended store publishes no ticks, so the model no longer knows when its promises end.
 	pc.Resumed.On(func(e event.Resumed) { pc.stores[e.Store].LeaseReads = false })
+	// The child of a split may replace an uninitialized peer with its ID, and has its own allowance.
+	pc.Split.On(func(e event.Split) {
+		s := pc.stores[e.Store]
+		if s == nil {
+			return
+		}
+		for _, part := range e.Parts {
+			if p := s.endpoints[part.GetId()]; p != nil {
+				p.sent = 0
+			}
+		}
+	})
 	pc.MessageCreatedPeer.On(func(e event.PeerMessage) {
 		pc.verifyMessage(e, "created the recipient", objectToCreation(e.Raft.(*raft.Message)))
 	})

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/raft"
@@ -46,6 +47,8 @@ func TestMessagePreconditions(t *testing.T) {
 	expectObjection(t, "", waits(9), endsTurn, promises, waits(10), isSolicited, grants)
 	expectObjection(t, "", accepts(12, 11, "type: MsgVote context: 'CampaignTransfer'"), grants)
 	expectObjection(t, "per turn", grants, endsTurn, grants, grants, grants)
+	splits := func(f fixture) { f.Split.Publish(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(leftID)}}) }
+	expectObjection(t, "", grants, grants, splits, grants)
 
 	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID}) }
 	requestsHibernation := func(f fixture) {
