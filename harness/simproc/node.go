@@ -47,7 +47,7 @@ type Node struct {
 	disk world.DiskFault
 	// clockOffset is how far the node's wall clock is ahead of simulated time.
 	clockOffset time.Duration
-	// lost is the number of writes lost in the last power cut.
+	// lost is the number of writes lost in the last power cut, until CutPower returns it.
 	lost int
 	// lostPaths holds the paths that the last power cut reverted, each followed by NUL.
 	lostPaths string
@@ -345,15 +345,18 @@ func (n *Node) Signal(s syscall.Signal) {
 
 // CutPower kills the process as a power failure does, losing some or all unsynced writes, and
 // returns the number of lost writes. Peers are not notified until the next Start.
+//
+// If a trap has already cut the power, the first call returns the number of writes lost then.
 func (n *Node) CutPower() (lost int) {
-	if n.run == nil {
-		return 0
+	if n.run != nil {
+		n.poweredOff = true
+		n.lost = 0
+		n.runLastTurn(kindPowerCut)
+		n.stop("power lost")
 	}
-	n.poweredOff = true
+	lost = n.lost
 	n.lost = 0
-	n.runLastTurn(kindPowerCut)
-	n.stop("power lost")
-	return n.lost
+	return lost
 }
 
 // TakeLostFiles returns the sorted paths whose contents or names were reverted by the latest power
