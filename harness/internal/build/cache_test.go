@@ -54,3 +54,11 @@ func TestBuildIsMarkedAsUsed(t *testing.T) {
 	require.NoError(t, err)
 	require.Greater(t, used.ModTime(), made.Add(time.Minute))
 }
+
+func TestGoVersionsDoNotShareAGuest(t *testing.T) {
+	t.Parallel()
+	name := guestName("/a/guest", "go1.26.0-01")
+	require.NotEqual(t, name, guestName("/a/guest", "go1.27.0-02"))
+	require.NotEqual(t, name, guestName("/b/guest", "go1.26.0-01"))
+	require.Equal(t, name, guestName("/a/guest", "go1.26.0-03"), "outdated guests must not accumulate")
+}

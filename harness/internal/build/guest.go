@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -24,14 +25,20 @@ func Guest(dir string, env []string, status io.Writer) (string, error) {
 	if err := cmp.Or(cacheErr, idErr); err != nil {
 		return "", err
 	}
-	// Each checkout of the source gets its own executable.
-	path := filepath.Join(programs, fmt.Sprintf("%s-%x", filepath.Base(dir), xxhash.Sum64String(dir)))
+	path := filepath.Join(programs, guestName(dir, id))
 	o := toolchain.Options{Dir: dir, Package: ".", Out: path, Env: env}
 	err := toolchain.IfChanged(o, id, func() error {
 		fmt.Fprintln(status, "building the harness for simulated time (takes a minute the first time)")
 		return toolchain.Build(context.Background(), o)
 	})
 	return path, err
+}
+
+// guestName returns the file name of a guest, given the ID of its toolchain. Each checkout and each
+// version of Go gets its own file, because a search in progress executes the file for every run.
+func guestName(dir, id string) string {
+	goVersion, _, _ := strings.Cut(id, "-")
+	return fmt.Sprintf("%s-%x-%s", filepath.Base(dir), xxhash.Sum64String(dir), goVersion)
 }
 
 // MainDir returns the source directory of this program's package main. It must be called from the
