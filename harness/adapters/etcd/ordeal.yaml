@@ -76,8 +76,8 @@ known:
     match: '^lock held by two clients$ && ^during: disk .*stalls && ^system: \S+ v3\.[67]\.'
   - link: findings/etcd-member-diverges-after-losing-a-snapshot-rename.sh
     match: >-
-      ^(replicas diverged|stale (read|response)|lost write.*|revision (decreased|reused)|two commits at one revision|a consumer does not catch up)$
-      && ^before a power loss: .*closed old backend && ^system: \S+ v3\.[67]\.
+      ^(linearizability|replicas diverged|stale (read|response)|lost write.*|revision (decreased|reused)|two commits at one revision|a consumer does not catch up)$
+      && ^before a power loss: .*reverted unsynced changes of .*\.snap\.db, \S+/snap/db\b && ^system: \S+ v3\.[67]\.
 reached:
   snapshot taken: '"saved snapshot'
   snapshot sent: '"sent database snapshot"'
