@@ -68,6 +68,9 @@ known:
       - ^stale comparison$
       - ^panic in \S+:processInternalRaftRequestOnce$ && nil pointer
       - ^panic in \S+/cluster\.go:UpdateAttributes$
+      - ^panic in \S+:downgradeCancel$ && nil pointer
+      - '^panic in \S+/bbolt/tx\.go:Bucket$ && nil pointer && ^system: \S+ v3\.7\.'
+      - '^revoked lease renewed$ && ^system: \S+ v3\.7\.'
   - link: https://github.com/etcd-io/etcd/issues/21966
     match: ^panic in \S+:IsLocalMemberLearner$
   - link: https://github.com/etcd-io/etcd/issues/20426
@@ -78,6 +81,10 @@ known:
     match: >-
       ^(linearizability|replicas diverged|stale (read|response)|lost write.*|revision (decreased|reused)|two commits at one revision|a consumer does not catch up)$
       && ^before a power loss: .*reverted unsynced changes of .*\.snap\.db, \S+/snap/db\b && ^system: \S+ v3\.[67]\.
+  - link: findings/etcd-new-watch-omits-previous-values.sh
+    match: '^missing previous value$ && ^system: \S+ v3\.7\.'
+  - link: findings/etcd-range-stream-omits-keys.sh
+    match: ^wrong result of a request$ && for RangeStream\(.* limit:\d+ (revision:\S+ )?sort_target:\w
 reached:
   snapshot taken: '"saved snapshot'
   snapshot sent: '"sent database snapshot"'
