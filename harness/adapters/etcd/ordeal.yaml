@@ -68,6 +68,7 @@ known:
       - ^stale comparison$
       - ^panic in \S+:processInternalRaftRequestOnce$ && nil pointer
       - ^panic in \S+/cluster\.go:UpdateAttributes$
+      - ^the system does not recover$ && failed to update; member unknown
       - ^panic in \S+:downgradeCancel$ && nil pointer
       - '^panic in \S+/bbolt/tx\.go:Bucket$ && nil pointer && ^system: \S+ v3\.7\.'
       - '^revoked lease renewed$ && ^system: \S+ v3\.7\.'
