@@ -39,6 +39,8 @@ type groupModel struct {
 	list *metapb.Region
 	// lastID is the highest ID that any member has had.
 	lastID uint64
+	// allocated is the highest ID that a client has received.
+	allocated uint64
 	// step counts the member's steps.
 	step int
 	// ticks counts the member's Raft ticks.
@@ -67,6 +69,8 @@ type contact struct {
 	match uint64
 	// solicitedAt is the last step in which a packet from the member called for a response.
 	solicitedAt int
+	// outdatedAt is the last step in which a query showed that the member has an older list.
+	outdatedAt int
 	// removedAt is the step that applied the member's removal.
 	removedAt int
 }
@@ -158,6 +162,9 @@ func (g *groupModel) onReceived(from uint64, p *ordealpb.PDPacket) {
 	if p.GetQuestion() != 0 || (c.removedAt != 0 && len(p.GetRaft()) > 0) {
 		c.solicitedAt = g.step
 	}
+	if p.GetQuestion() != 0 && p.GetMembersVersion() < g.version() {
+		c.outdatedAt = g.step
+	}
 	for _, raw := range p.GetRaft() {
 		if m := wire.MustDecode[raft.Message](raw); raft.IsAppendAck(m) {
 			c.match = max(c.match, m.GetIndex())
@@ -176,6 +183,8 @@ func (g *groupModel) onSent(to uint64, p *ordealpb.PDPacket) {
 		g.fail("a PD member with an empty disk responded to a query of member %d", to)
 	case !hasRaft && p.GetQuestion() == 0 && c.solicitedAt != g.step:
 		g.fail("PD responded to member %d, which had sent no query", to)
+	case p.GetAnswer() != 0 && c.outdatedAt == g.step && p.GetMembers() == nil:
+		g.fail("PD responded without the member list to member %d, which has an older one", to)
 	}
 	if p.GetQuestion() != 0 {
 		g.queriedAt[p.GetQuestion()] = g.step
@@ -279,6 +288,21 @@ func (g *groupModel) onResponse(call world.CallID, got pdpb.ErrorType) {
 	case got != r.outcome:
 		g.fail("PD responded %s to the request to %s, want %s", got, r, r.outcome)
 	}
+}
+
+// onAllocated checks an ID that a client has received. reserved is the limit in the applied log.
+// Allocations stand for all writes: no response may precede the entry on which it depends.
+func (g *groupModel) onAllocated(id, reserved uint64) {
+	fail := func(format string, args ...any) {
+		g.report(Violation{Subject: Allocation, Text: fmt.Sprintf(format, args...)})
+	}
+	switch {
+	case id <= g.allocated:
+		fail("ID %d was allocated after ID %d", id, g.allocated)
+	case id > reserved:
+		fail("ID %d was allocated, but the log reserves IDs only up to %d", id, reserved)
+	}
+	g.allocated = id
 }
 
 // String describes the requested change.

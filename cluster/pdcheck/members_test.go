@@ -105,6 +105,23 @@ func TestMemberPackets(t *testing.T) {
 			g.list = nil
 			g.onSent(102, &ordealpb.PDPacket{Answer: 1})
 		})},
+		{want: "without the member list", do: inGroup(func(g groupFixture) {
+			g.apply(100, 101)
+			g.onReceived(102, &ordealpb.PDPacket{Question: 1})
+			g.onSent(102, &ordealpb.PDPacket{Answer: 1})
+		})},
 		{want: "no query", do: inGroup(func(g groupFixture) { g.onSent(102, &ordealpb.PDPacket{}) })},
+	})
+}
+
+func TestAllocations(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, []scenario{
+		{want: "", do: inGroup(func(g groupFixture) { g.onAllocated(4, 4) })},
+		{want: "only up to 4", do: inGroup(func(g groupFixture) { g.onAllocated(5, 4) })},
+		{want: "after ID 4", do: inGroup(func(g groupFixture) {
+			g.onAllocated(4, 8)
+			g.onAllocated(4, 8)
+		})},
 	})
 }

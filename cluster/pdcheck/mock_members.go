@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/pd"
 	"ordeal/raft"
@@ -77,14 +80,15 @@ type mockGroup struct {
 	lastCall world.CallID
 }
 
-// ExerciseGroup runs one PD member in a group of mock members, requests random membership changes,
-// and calls report for each wrong decision. The result depends only on rng. It returns an error if
-// PD cannot run.
+// ExerciseGroup runs one PD member in a group of mock members, requests IDs and random membership
+// changes, and calls report for each wrong decision. The result depends only on rng. It returns an
+// error if PD cannot run.
 func ExerciseGroup(rng *rand.Rand, report func(Violation)) (err error) {
 	g := &mockGroup{rng: rng, model: newGroupModel(report)}
-	st := &stepper{cfg: g.configure(), rng: rng, disk: engine.NewSimDisk(), afterStep: g.receive}
+	st := &stepper{cfg: g.configure(), rng: rng, disk: engine.NewSimDisk()}
 	defer func() { err = errors.Join(err, st.disk.Close()) }()
 	st.beforeStep = func(events []world.Event) { g.model.beforeStep(events, st.member.Term() != 0) }
+	st.afterStep = func(out *world.Effects) { g.receive(st.member, out) }
 	for range groupRounds {
 		g.round++
 		if err := st.nextRound(); err != nil {
@@ -93,7 +97,7 @@ func ExerciseGroup(rng *rand.Rand, report func(Violation)) (err error) {
 		g.disturb()
 		st.deliver(append(g.takePackets(), g.nextRequests()...))
 		for range exchangesPerRound - 1 {
-			st.deliver(g.takePackets())
+			st.deliver(append(g.takePackets(), g.newCall(&pdpb.AllocIDRequest{})))
 		}
 	}
 	return nil
@@ -105,6 +109,7 @@ func (g *mockGroup) configure() pd.Config {
 	cfg.Tick = roundTime
 	cfg.ScheduleEvery = 2 * groupRounds * roundTime // the model takes every timer for a Raft tick
 	cfg.Jitter = func(_, _ uint64) int { return 0 }
+	cfg.IDBatch = pick(g.rng, 1, 4, cfg.IDBatch)
 	cfg.Join = g.rng.IntN(joinOdds) == 0
 	cfg.Members = []world.Addr{{Node: memberNode}}
 	for i := range pick[uint64](g.rng, 1, 2, 2, 3, 4, membersMax-1) {
@@ -160,13 +165,21 @@ func (g *mockGroup) nextRequests() (calls []world.Event) {
 	if g.rng.IntN(burstOdds) == 0 {
 		copies = changesMax + 1
 	}
-	payload := wire.Marshal(wire.Wrap(&ordealpb.PDRequest{}, g.request))
-	from := world.Addr{Node: mockNode}
 	for range copies {
-		g.lastCall++
-		calls = append(calls, world.Event{Kind: world.EventRequest, From: from, Call: g.lastCall, Payload: payload})
+		calls = append(calls, g.newCall(g.request))
 	}
 	return calls
+}
+
+// newCall returns the event that delivers a request to the real member.
+func (g *mockGroup) newCall(req proto.Message) world.Event {
+	g.lastCall++
+	return world.Event{
+		Kind:    world.EventRequest,
+		From:    world.Addr{Node: mockNode},
+		Call:    g.lastCall,
+		Payload: wire.Marshal(wire.Wrap(&ordealpb.PDRequest{}, req)),
+	}
 }
 
 // takePackets returns the packets that reach the real member now.
@@ -181,10 +194,15 @@ func (g *mockGroup) takePackets() (packets []world.Event) {
 }
 
 // receive passes the outputs of the real member to the model and to the mock members.
-func (g *mockGroup) receive(out *world.Effects) {
+func (g *mockGroup) receive(member *pd.Member, out *world.Effects) {
 	for _, reply := range out.Replies {
-		if resp := wire.MustDecode[ordealpb.PDResponse](reply.Payload).GetChangePdMember(); resp != nil {
-			g.model.onResponse(reply.Call, resp.GetHeader().GetError().GetType())
+		resp := wire.MustDecode[ordealpb.PDResponse](reply.Payload)
+		if change := resp.GetChangePdMember(); change != nil {
+			g.model.onResponse(reply.Call, change.GetHeader().GetError().GetType())
+		}
+		if id := resp.GetAllocId().GetId(); id != 0 {
+			reserved, _ := member.Reserved()
+			g.model.onAllocated(id, reserved)
 		}
 	}
 	for _, send := range out.Sends {

@@ -36,6 +36,8 @@ const (
 	Membership
 	// Traffic covers the decision to send a message to a store.
 	Traffic
+	// Allocation covers the IDs that clients receive.
+	Allocation
 )
 
 // Violation describes a wrong decision.

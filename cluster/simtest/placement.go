@@ -150,6 +150,7 @@ var decisionChecks = map[pdcheck.Subject]*check{
 	pdcheck.StoreRemoval: checkTombstones,
 	pdcheck.Membership:   checkPDMembership,
 	pdcheck.Traffic:      checkPDTraffic,
+	pdcheck.Allocation:   checkIDs,
 }
 
 // onViolation records a decision that contradicts what PD was told.
