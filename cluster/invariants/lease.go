@@ -40,6 +40,12 @@ func watchLeases(ob *Observer) {
 					free, voters),
 				readEvent())
 		}
+		// A lease that is too long is unsafe even if it is always renewed in time.
+		if limit := ob.Limits.Lease; limit > 0 && e.Remaining > limit {
+			ob.fail(checkPromise,
+				untimedEvent("the lease had %v left, but the voters' promises may end within %v", e.Remaining, limit),
+				readEvent())
+		}
 		// Voters may elect the target of a leader transfer despite their promise to the old leader,
 		// and the transfer message may arrive late.
 		if transferred[id] == e.Term {

@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"testing"
+	"time"
 
 	"ordeal/internal/event"
 	"ordeal/world"
@@ -52,6 +53,22 @@ func TestLeases(t *testing.T) {
 				v.View = fakeView{mayElect: []uint64{2, 3}}
 				v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, newVoters(1, 2, 3, 4)...), Term: 5})
 				v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, newVoters(1)...), Term: 5})
+			},
+		},
+		{
+			name:  "lease that outlasts the promises",
+			check: checkPromise,
+			do: func(v *Observer) {
+				v.Limits.Lease = time.Second
+				v.LeaseRead.Publish(event.LeaseRead{Region: regionOf(7, peers...), Term: 5, Remaining: 2 * time.Second})
+			},
+		},
+		{
+			name:  "lease that ends with the promises",
+			check: nil,
+			do: func(v *Observer) {
+				v.Limits.Lease = time.Second
+				v.LeaseRead.Publish(event.LeaseRead{Region: regionOf(7, peers...), Term: 5, Remaining: time.Second})
 			},
 		},
 		{

@@ -20,6 +20,8 @@ import (
 type Limits struct {
 	// Election is the election timeout.
 	Election time.Duration
+	// Lease is the least time for which a promise not to vote lasts, on any other store's clock.
+	Lease time.Duration
 	// Late is how long after a message the network may deliver a duplicate of it. Each duplicate
 	// from a former leader restarts a follower's election timeout.
 	Late time.Duration

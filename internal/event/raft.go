@@ -1,6 +1,8 @@
 package event
 
 import (
+	"time"
+
 	"ordeal/internal/proto/metapb"
 	"ordeal/world"
 )
@@ -123,6 +125,8 @@ type LeaseRead struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Term   uint64
+	// Remaining is the time until the lease expires, on the store's clock.
+	Remaining time.Duration
 }
 
 // ReadReceived reports that a peer received a read.

@@ -45,6 +45,8 @@ func (k *Knobs) LivenessLimits() invariants.Limits {
 		LogEntries: d.LogEntriesMax,
 		Late:       k.Net.Late,
 	}
+	// The first tick of a promise may follow at once, and the others come from the fastest clock.
+	l.Lease = time.Duration(float64(k.Ticks(d.ElectionTicks-1)) / (1 + d.ClockDrift))
 	report := d.RegionHeartbeatTicks
 	if d.HibernateTicks > 0 {
 		// A leader does not count ticks while it waits for its followers to agree to hibernate.
