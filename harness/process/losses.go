@@ -1,7 +1,9 @@
 package process
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -133,11 +135,21 @@ func describeSimultaneous(losses []Loss, from world.Time) (texts []string) {
 	return texts
 }
 
-// Circumstances implements harness.Circumstantial. It returns what the nodes of a failure have logged
-// just before a power loss took data from them, and the generated operations on the objects that the
-// failure names.
+// Circumstances implements harness.Circumstantial. The topics of its lines are:
+//
+//   - "setting": a setting of the run, as NAME=VALUE
+//   - "power loss of a majority": the writes that a majority has lost at once
+//   - "before a power loss": a line that a node of the failure logged just before it lost writes
+//   - "log": a line that any node logged during the failure or shortly before it
+//   - "operation": a generated operation on an object that the failure names
 func (s *System) Circumstances(o harness.Observation) (lines []string) {
 	f := s.failure(o)
+	for _, name := range slices.Sorted(maps.Keys(f.Settings.Values)) {
+		lines = append(lines, "setting: "+name+"="+f.Settings.Values[name])
+	}
+	if evidence, majority := f.LostData(func(l Loss) bool { return l.Power }); majority {
+		lines = append(lines, "power loss of a majority: "+evidence)
+	}
 	for _, l := range f.losses {
 		if !l.Power || !f.reaches(l) {
 			continue
@@ -146,7 +158,24 @@ func (s *System) Circumstances(o harness.Observation) (lines []string) {
 			lines = append(lines, "before a power loss: "+line)
 		}
 	}
-	return append(lines, s.operationsOn(o)...)
+	return slices.Concat(lines, s.recentLogs(o), s.operationsOn(o))
+}
+
+// recentLogWindow is the time before a failure in which the nodes' logs are related to it.
+const recentLogWindow = 10 * time.Second
+
+// recentLogs returns the lines that the nodes have logged during a failure's operations, or at most
+// recentLogWindow before them.
+func (s *System) recentLogs(o harness.Observation) (lines []string) {
+	from := cmp.Or(o.Since, o.Seen).Add(-recentLogWindow)
+	for _, m := range s.nodes {
+		for _, line := range m.log.Since(0) {
+			if line.At >= from && line.At <= o.Seen {
+				lines = append(lines, "log: "+line.Text)
+			}
+		}
+	}
+	return lines
 }
 
 // operationsOn returns a line for each generated operation that precedes a failure, and shares the

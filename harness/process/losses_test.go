@@ -1,6 +1,7 @@
 package process
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/world"
+	"ordeal/world/nodelog"
 )
 
 // TestLostData checks which losses explain a violation of n1 between the seconds 10 and 20.
@@ -46,4 +48,32 @@ func TestLostData(t *testing.T) {
 			require.Equal(t, c.explains, evidence != "", name)
 		}
 	}
+}
+
+// TestCircumstances checks the lines for a violation at second 20 in a cluster of three nodes.
+func TestCircumstances(t *testing.T) {
+	t.Parallel()
+	const second = world.Time(time.Second)
+	s := &System{cfg: Config{Nodes: 3}}
+	s.settings.Values = map[string]string{"sync": "never"}
+	for i, name := range []string{"n1", "n2"} {
+		w, err := nodelog.Create(filepath.Join(t.TempDir(), name), logLinesMax)
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, w.Close()) })
+		s.nodes = append(s.nodes, &machine{Node: &Node{ID: i + 1, Name: name}, log: &nodeLog{Writer: w}})
+	}
+	n1, n2 := s.nodes[0], s.nodes[1]
+	n2.log.Add(nodelog.Line{At: 9 * second, Text: "early"})
+	n2.log.Add(nodelog.Line{At: 15 * second, Text: "recent"})
+	n2.log.Add(nodelog.Line{At: 21 * second, Text: "late"})
+	o := harness.Observation{Seen: 20 * second}
+
+	n1.losses = []Loss{{At: second, Power: true, node: n1}}
+	require.Equal(t, []string{"setting: sync=never", "log: recent"}, s.Circumstances(o))
+
+	n2.losses = []Loss{{At: second, Power: true, node: n2}}
+	require.Contains(t, s.Circumstances(o)[1], "power loss of a majority: n1 ")
+
+	o.Since = 12 * second
+	require.Equal(t, []string{"setting: sync=never", "log: early", "log: recent"}, s.Circumstances(o))
 }
