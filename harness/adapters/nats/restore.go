@@ -155,7 +155,7 @@ func (g *generator) updateConsumers(ctx context.Context, c *client, n *process.N
 		d := &draw{generator: g, Turn: turn, stream: s, consumer: consumer}
 		update := d.renewConsumer()
 		err := update.do(ctx, c)
-		n.Note(fmt.Sprintf("final ConsumerUpdate(%s): %v", update.parameters, cmp.Or[any](err, "ok")))
+		n.Note(fmt.Sprintf("operation ConsumerUpdate(%s), after the faults: %v", update.parameters, cmp.Or[any](err, "ok")))
 		if err != nil && !isRejection(err) {
 			return err
 		}
