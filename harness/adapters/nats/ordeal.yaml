@@ -44,14 +44,26 @@ known:
   - link: docs/bugs.md#in-other-systems
     match:
       - ^panic in .*:(recoverAEK|decryptMeta)$
+      - '^panic in .*:processSnapshot$ && nil pointer'
       - 'failed to start.*(slice bounds out of range \[(16|24):0\]|Unlock of unlocked RWMutex)'
       - 'view end of stream GEN\d+_MIRROR: last_seq is'
       - (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
       - "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
       - "is not current: (stream|consumer) assignment error"
       - view backlog of last_per_subject consumer .*num_pending
+      - Stream encountered write error.*"insufficient resources
+      - 'WAL truncate lost commits && ^log: .*Wrong index, ae is && ^system: \S+ v2\.15\.'
+      - >-
+        ^the system does not recover$ && (not serving \(nats: \w+ has no leader|not current: stream catching up)
+        && ^log: .*catchup aborted, no leader && ^system: \S+ v2\.15\.
+  - link: findings/nats-replica-skips-new-messages-after-a-power-loss.sh
+    match: >-
+      view (end|contents|state) of .* on n\d+ but|last sequence mismatch
+      && ^power loss of a majority: && ^setting: sync_interval=(default|2s)$ && ^system: \S+ v2\.15\.
   - link: findings/nats-refused-write-takes-effect.sh
-    match: '^aborted read$ && ^error: .*wrong last sequence && ^during: disk '
+    match:
+      - '^aborted read$ && ^error: .*wrong last sequence && ^during: (when .*)?disk '
+      - '^aborted read$ && ^error: .*wrong last sequence && ^log: .*Detected another leader'
   - link: findings/nats-compressed-stream-is-corrupted-by-a-restart.sh
     match: 'error reading compression reader: s2: '
   - link: findings/nats-replica-loses-messages-if-power-fails-in-a-catchup.sh
