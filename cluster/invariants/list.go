@@ -39,6 +39,7 @@ var registry = []struct {
 	{watch: watchRegionData, checks: []*check{checkRecovered, checkSnapshot, checkLiveData}},
 	{watch: watchGarbage, checks: []*check{checkGarbageInvisible, checkGarbageComplete}},
 	{watch: watchRegionStates, checks: []*check{checkState}},
+	{watch: watchBatches, checks: []*check{checkAtomic}},
 	{watch: watchQueues, checks: []*check{checkQueues}},
 	{watch: watchLongLogs}, // reported as checkQueues
 	{watch: watchQuarantines, checks: []*check{checkIntact, checkRepaired}},

@@ -3,6 +3,10 @@ package engine
 import (
 	"bytes"
 	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 )
 
 // Batch collects writes that are applied atomically and in order: a later write to a key overrides
@@ -116,4 +120,37 @@ func (b *Batch) Reset() {
 	b.payloadBytes = 0
 	b.pebbleBytes = 0
 	b.dataOps = 0
+}
+
+// BatchVisitor receives the operations of a batch that change replicated state. The arguments are
+// valid until the batch changes.
+type BatchVisitor struct {
+	// RegionState receives each value that is put under a RegionStateKey.
+	RegionState func(value []byte)
+	// ApplyState receives each value that is put under an ApplyStateKey.
+	ApplyState func(region uint64, value []byte)
+	// Data receives the range of user keys of each put or deletion. An empty end means no bound.
+	Data func(start, end []byte)
+}
+
+// Visit passes the operations of the batch to v, in order.
+func (b *Batch) Visit(v BatchVisitor) {
+	for reader := batchrepr.Read(b.batch.Repr()); len(reader) > 0; {
+		kind, key, value, _, err := reader.Next()
+		if err != nil {
+			panic(fmt.Sprintf("engine: read batch: %v", err))
+		}
+		isPut := kind == pebble.InternalKeyKindSet
+		region, isRaftKey := DecodeRaftKey(key)
+		switch {
+		case key[0] == spaceData && kind == pebble.InternalKeyKindRangeDelete:
+			v.Data(UserKey(key), value[1:]) // the end of the key space has a single byte
+		case key[0] == spaceData:
+			v.Data(UserKey(key), slices.Concat(UserKey(key), []byte{0}))
+		case isPut && key[0] == spaceRegionState:
+			v.RegionState(value)
+		case isPut && isRaftKey && key[raftKeyLen-1] == raftApplyState:
+			v.ApplyState(region, value)
+		}
+	}
 }

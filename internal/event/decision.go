@@ -22,6 +22,7 @@ type DecisionTopics struct {
 	StreamOpened       Topic[SnapshotStream]
 	StreamClosed       Topic[SnapshotStream]
 	TombstoneWritten   Topic[TombstoneWritten]
+	BatchCommitted     Topic[BatchCommitted]
 	Hibernated         Topic[Hibernation]
 	Woke               Topic[Hibernation]
 	ReadExecuted       Topic[ReadExecuted]
@@ -107,6 +108,26 @@ type SnapshotStream struct {
 // TombstoneWritten reports that a store is destroying a peer. PeerDestroyed follows once that is
 // durable.
 type TombstoneWritten PeerCreated
+
+// BatchCommitted describes an atomic write to a store's disk. A crash may keep this batch and lose
+// all later ones. Subscribers must not retain the keys.
+type BatchCommitted struct {
+	Store world.NodeID
+	// Suspended is set during the removal of failed stores, which changes data outside of the logs.
+	Suspended bool
+	// States holds the region states that the batch writes, in order.
+	States []*ordealpb.RegionLocalState
+	// Applied holds the applied indexes that it writes, in order.
+	Applied []AppliedIndex
+	// Data holds the user keys that it writes or deletes.
+	Data []KeyRange
+}
+
+// AppliedIndex is the index of the last entry that a region's replica has applied.
+type AppliedIndex struct{ Region, Index uint64 }
+
+// KeyRange holds the user keys in [Start, End). An empty End means no upper bound.
+type KeyRange struct{ Start, End []byte }
 
 // Hibernation reports that a peer started or stopped hibernating.
 type Hibernation struct {

@@ -7,10 +7,12 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -273,4 +275,23 @@ func (s *Store) publishRequest(p *peer, req *request, ctx *kvrpcpb.Context) {
 			PendingMax: uint64(max(1, s.cfg.WaitingMax/RegionShare)),
 		})
 	}
+}
+
+// publishBatch publishes the contents of the batch that is about to be committed.
+func (s *Store) publishBatch() {
+	if !s.cfg.Events.BatchCommitted.HasSubscribers() {
+		return
+	}
+	e := event.BatchCommitted{Store: s.id(), Suspended: s.recovery.isSuspended()}
+	s.batch.Visit(engine.BatchVisitor{
+		RegionState: func(value []byte) {
+			e.States = append(e.States, wire.MustDecode[ordealpb.RegionLocalState](value))
+		},
+		ApplyState: func(id uint64, value []byte) {
+			index := wire.MustDecode[ordealpb.ApplyState](value).GetAppliedIndex()
+			e.Applied = append(e.Applied, event.AppliedIndex{Region: id, Index: index})
+		},
+		Data: func(start, end []byte) { e.Data = append(e.Data, event.KeyRange{Start: start, End: end}) },
+	})
+	s.cfg.Events.BatchCommitted.Publish(e)
 }
