@@ -62,7 +62,7 @@ var registry = []struct {
 	{watch: watchRecoveries, checks: []*check{checkRecoveryDurable}},
 	{watch: watchPreconditions, checks: []*check{
 		checkProposal, checkEntryEffect, checkMergeMessage, checkTransfer, checkDestruction, checkHibernation,
-		checkReadable, checkRequest, checkRetryable, checkMessage, checkGarbageScan,
+		checkReadable, checkRequest, checkRetryable, checkMessage, checkGarbageScan, checkRecoveryStep,
 	}},
 }
 

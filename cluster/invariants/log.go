@@ -55,6 +55,8 @@ type logSlot struct {
 	hasSum bool
 	// size is the largest payload size among the entries that were appended at this index.
 	size uint32
+	// minSize is the smallest such size.
+	minSize uint32
 	// sum is the checksum of the region's data as of this index.
 	sum uint64
 }
@@ -132,7 +134,11 @@ func (ob *Observer) onAppended(e event.Appended) {
 		return
 	}
 	appended := entry{term: e.Term, hash: e.Hash}
-	s.size = max(s.size, uint32(len(e.Payload.Data)))
+	size := uint32(len(e.Payload.Data))
+	s.size = max(s.size, size)
+	if s.seen.term == 0 || size < s.minSize {
+		s.minSize = size
+	}
 	ob.countCheck(checkLogMatch)
 	other, differs := s.observe(appended)
 	if differs {

@@ -122,7 +122,7 @@ func (ob *Observer) WatchDisks(commits func(world.NodeID) (made, durable uint64)
 func (ob *Observer) AllowLostHistory() {
 	ob.enforced = []*check{
 		checkLeader, checkLogMatch, checkOrder, checkHardState, checkTombstone, checkEpoch, checkRange, checkMembers,
-		checkIDs, checkHashes, checkMemoryMatchesDisk, checkLeftoverData, checkRecoveryDurable,
+		checkIDs, checkHashes, checkMemoryMatchesDisk, checkLeftoverData, checkRecoveryDurable, checkRecoveryStep,
 	}
 }
 

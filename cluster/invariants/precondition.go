@@ -43,6 +43,14 @@ type storeModel struct {
 	staleTarget *metapb.Region
 	// endpoints holds the message state of all peers, including uninitialized ones, by region.
 	endpoints map[uint64]*endpoint
+	// corruptPeers holds the IDs of the peers whose data was found to be corrupt, by region.
+	corruptPeers map[uint64]uint64
+	// diskLow is true if the free space was below the reserve when the store last measured it.
+	diskLow bool
+	// removed is true if the store has learned that it was removed as failed.
+	removed bool
+	// checkpointTick is the store's own clock when it adopted its latest checkpoint.
+	checkpointTick uint64
 }
 
 // lineage is the committed history of a region.
@@ -94,6 +102,10 @@ type replica struct {
 	prediction prediction
 	// activeSince is the tick of the last election or wake-up, from which silence counts.
 	activeSince uint64
+	// lastMessage is the tick at which the replica was initialized or last accepted a Raft message.
+	lastMessage uint64
+	// proposingUntil is the first turn after that of the replica's last proposal, or 0.
+	proposingUntil uint64
 	// contacts holds the replica's knowledge of other peers, by peer ID.
 	contacts map[uint64]*contact
 	// leaderTerm is the last term in which the replica was elected, or 0.
@@ -134,6 +146,7 @@ func newPreconditions(ob *Observer) *preconditions {
 	pc.trackReplicas()
 	pc.trackLogs()
 	pc.trackContacts()
+	pc.trackRecoveries()
 	pc.watchProposals()
 	pc.watchEntries()
 	pc.watchMergeMessages()
@@ -142,6 +155,7 @@ func newPreconditions(ob *Observer) *preconditions {
 	pc.watchRequests()
 	pc.watchMessages()
 	pc.watchGarbageScans()
+	pc.watchRecoverySteps()
 	return pc
 }
 
@@ -154,6 +168,17 @@ func (pc *preconditions) verify(c *check, r *replica, decision, objection string
 	pc.fail(c,
 		untimedEvent("%s had %s as %s at applied index %d", phrase.Store(r.store.Store),
 			phrase.Region(r.region.GetId()), region.Format(r.region), r.applied.index),
+		pc.eventNow("the store %s, although %s", decision, objection))
+}
+
+// verifyStore is like verify, for a decision that needs no initialized replica.
+func (pc *preconditions) verifyStore(c *check, s *storeModel, decision, objection string) {
+	pc.countCheck(c)
+	if objection == "" {
+		return
+	}
+	pc.fail(c,
+		untimedEvent("%s was in recovery generation %d", phrase.Store(s.Store), s.Generation),
 		pc.eventNow("the store %s, although %s", decision, objection))
 }
 
@@ -217,11 +242,12 @@ func (pc *preconditions) adopt(store world.NodeID, desc *metapb.Region) *replica
 	r := s.replicas[id]
 	if r == nil {
 		r = &replica{
-			store:    s,
-			lineage:  getOrCreate(pc.lineages, id),
-			extent:   getOrCreate(pc.extents, peerKey{store: store, region: id}),
-			applied:  logPosition{index: firstIndex},
-			contacts: map[uint64]*contact{},
+			store:       s,
+			lineage:     getOrCreate(pc.lineages, id),
+			extent:      getOrCreate(pc.extents, peerKey{store: store, region: id}),
+			applied:     logPosition{index: firstIndex},
+			contacts:    map[uint64]*contact{},
+			lastMessage: s.ticks,
 		}
 		r.truncate(firstIndex)
 		s.replicas[id] = r
@@ -236,9 +262,10 @@ func (pc *preconditions) adopt(store world.NodeID, desc *metapb.Region) *replica
 func (pc *preconditions) trackReplicas() {
 	pc.Configured.On(func(e event.Configured) {
 		pc.stores[e.Store] = &storeModel{
-			Configured: e,
-			replicas:   map[uint64]*replica{},
-			endpoints:  map[uint64]*endpoint{},
+			Configured:   e,
+			replicas:     map[uint64]*replica{},
+			endpoints:    map[uint64]*endpoint{},
+			corruptPeers: map[uint64]uint64{},
 		}
 	})
 	pc.Ticked.On(func(e event.Ticked) { pc.stores[e.Store].ticks++ })
@@ -255,9 +282,11 @@ func (pc *preconditions) trackReplicas() {
 			r.choices = nil
 		}
 	})
+	pc.PeerSuspected.On(func(e event.PeerSuspected) { pc.stores[e.Store].corruptPeers[e.Region] = e.Peer })
 	pc.Quarantined.On(func(e event.Quarantined) {
 		if s := pc.stores[e.Store]; s != nil {
 			delete(s.replicas, e.Region.GetId())
+			s.corruptPeers[e.Region.GetId()] = e.Peer
 		}
 	})
 }

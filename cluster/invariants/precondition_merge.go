@@ -97,6 +97,8 @@ func (pc *preconditions) objectToPrepare(r *replica, c *ordealpb.PrepareMergeCom
 		return "the number of peers differs from that of " + region.Format(target)
 	case c.GetMinIndex() < r.truncated:
 		return fmt.Sprintf("entry %d, which a peer may lack, is compacted", r.truncated)
+	case pc.bytesAfter(r, c.GetMinIndex()) > r.store.MergeBytesMax:
+		return fmt.Sprintf("a peer may lack more than %d B of entries", r.store.MergeBytesMax)
 	}
 	for _, m := range r.region.GetPeers() {
 		if other := region.FindPeer(target, m.GetStoreId()); other == nil || other.GetRole() != m.GetRole() {
@@ -107,6 +109,18 @@ func (pc *preconditions) objectToPrepare(r *replica, c *ordealpb.PrepareMergeCom
 		}
 	}
 	return cmp.Or(pc.objectToUninitialized(r.region), pc.objectToNewLeader(r))
+}
+
+// bytesAfter returns a lower bound on the size of the leader r's log after index.
+func (pc *preconditions) bytesAfter(r *replica, index uint64) uint64 {
+	log := &pc.region(r.region.GetId()).log
+	size := uint64(0)
+	for i := index + 1; i <= r.last; i++ {
+		if slot := log.peek(i); slot != nil {
+			size += uint64(slot.minSize)
+		}
+	}
+	return size
 }
 
 // objectToMergeGap objects if a CommitMerge could not carry the entries that precede the

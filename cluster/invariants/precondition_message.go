@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/raft"
 	"ordeal/world/phrase"
 )
@@ -70,6 +72,9 @@ func (pc *preconditions) watchMessages() {
 	})
 	pc.MessageAccepted.On(pc.onMessageAccepted)
 	pc.MessageSent.On(pc.onMessageSent)
+	pc.StreamAccepted.On(func(e event.StreamAccepted) {
+		pc.verifyStore(checkMessage, pc.stores[e.Store], "started to receive a snapshot", objectToStream(e.Chunk))
+	})
 }
 
 // verifyMessage counts a check of a message, and records a violation if the objection is not empty.
@@ -93,10 +98,24 @@ func objectToCreation(msg *raft.Message) string {
 	return ""
 }
 
+// objectToStream returns the reason that a chunk must not start a stream, or "".
+func objectToStream(c *ordealpb.SnapshotChunk) string {
+	header := wire.MustDecode[ordealpb.RaftMessage](c.GetHeader())
+	msg := wire.MustDecode[raft.Message](header.GetMessage())
+	data := wire.MustDecode[ordealpb.SnapshotData](msg.GetSnapshot().GetData())
+	if data.GetId() != c.GetId() {
+		return fmt.Sprintf("the first chunk of stream %d describes snapshot %d", c.GetId(), data.GetId())
+	}
+	return ""
+}
+
 // onMessageAccepted checks an incoming Raft message, and records whether a vote may be granted.
 func (pc *preconditions) onMessageAccepted(e event.PeerMessage) {
 	msg := e.Raft.(*raft.Message)
 	pc.verifyMessage(e, "accepted it", pc.objectToAccepting(e, msg))
+	if r := pc.replica(e.Store, e.Envelope.GetRegionId()); r != nil {
+		r.lastMessage = r.store.ticks
+	}
 	if raft.KindOf(msg) != raft.KindVote {
 		return
 	}
@@ -154,6 +173,10 @@ func (pc *preconditions) onMessageSent(e event.PeerMessage) {
 	switch {
 	case grants && slices.Contains(p.barred, to) && !slices.Contains(p.eligible, to):
 		objection = "a lease may rely on the sender's promise not to vote"
+	case e.Envelope.GetToPeer() == nil:
+		objection = "the recipient is unknown"
+	case s.corruptPeers[e.Envelope.GetRegionId()] == e.Peer:
+		objection = "the sender's data is corrupt"
 	case r != nil && r.hibernating:
 		objection = "the sender hibernates"
 	case raft.KindOf(msg) == raft.KindSnapshot && len(msg.GetSnapshot().GetData()) == 0:

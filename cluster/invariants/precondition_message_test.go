@@ -58,4 +58,25 @@ func TestMessagePreconditions(t *testing.T) {
 	}
 	expectObjection(t, "sender hibernates", hibernates, grants)
 	expectObjection(t, "lacks entry", requestsHibernation, advances, requestsHibernation)
+	compacts := proposes(leftID, compactTo(5))
+	expectObjection(t, "just proposed", compacts, endsTurn, requestsHibernation, compacts, requestsHibernation)
+	expectObjection(t, "silent for 12", waits(12), hibernates)
+	expectObjection(t, "", waits(12), accepts(12, 11, "type: MsgApp"), waits(11), hibernates)
+	abandonsClient := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Pending: 1}) }
+	expectObjection(t, "client awaits", abandonsClient)
+
+	suspects := func(f fixture) { f.PeerSuspected.Publish(event.PeerSuspected{Store: 1, Region: leftID, Peer: 11}) }
+	expectObjection(t, "corrupt", grants, suspects, grants)
+	unaddressed := message(11, 12, "type: MsgApp")
+	unaddressed.Envelope.ToPeer = nil
+	expectObjection(t, "recipient is unknown", func(f fixture) { f.MessageSent.Publish(unaddressed) })
+}
+
+func TestStreamPreconditions(t *testing.T) {
+	t.Parallel()
+	accepts := func(id uint64) action {
+		e := event.StreamAccepted{Store: 1, Chunk: &ordealpb.SnapshotChunk{Id: id}}
+		return func(f fixture) { f.StreamAccepted.Publish(e) }
+	}
+	expectObjection(t, "describes snapshot 0", accepts(0), accepts(1))
 }

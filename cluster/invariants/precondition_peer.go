@@ -30,6 +30,7 @@ func (pc *preconditions) watchDestruction() {
 		r := s.replicas[e.Region]
 		delete(s.replicas, e.Region)
 		delete(s.endpoints, e.Region)
+		delete(s.corruptPeers, e.Region)
 		l := getOrCreate(pc.lineages, e.Region)
 		m := region.FindPeerByID(l.latest, e.Peer)
 		switch {
@@ -79,6 +80,9 @@ func (pc *preconditions) watchService() {
 	pc.Hibernated.On(func(e event.Hibernation) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			objection := cmp.Or(r.objectToService(), pc.objectToHibernation(r, e.Leader))
+			if e.Pending > 0 {
+				objection = "a client awaits its response"
+			}
 			pc.verify(checkHibernation, r, "let the peer hibernate", objection)
 			r.hibernating = true
 		}
@@ -112,7 +116,9 @@ func (pc *preconditions) objectToHibernation(r *replica, leader bool) string {
 	case region.IsJoint(r.region):
 		return "the region is in a joint configuration"
 	case !leader:
-		return ""
+		return r.objectToSilentLeader()
+	case r.store.turn < r.proposingUntil:
+		return "it has just proposed an entry"
 	}
 	for _, m := range r.region.GetPeers() {
 		if pc.extentOf(r.region.GetId(), m).last < r.applied.index {
@@ -120,4 +126,15 @@ func (pc *preconditions) objectToHibernation(r *replica, leader bool) string {
 		}
 	}
 	return pc.objectToNewLeader(r)
+}
+
+// objectToSilentLeader objects if the follower r has been awake without a Raft message for more than
+// an election timeout. A request to hibernate may then be from a leader that has since failed.
+func (r *replica) objectToSilentLeader() string {
+	silence := r.store.ticks - max(r.activeSince, r.lastMessage)
+	// The peer may not count a tick in the same turn as the message or the wake-up.
+	if silence > r.store.ElectionTicks+1 {
+		return fmt.Sprintf("its leader has been silent for %d ticks", silence)
+	}
+	return ""
 }

@@ -29,6 +29,7 @@ func (pc *preconditions) watchProposals() {
 		if r == nil {
 			return
 		}
+		r.proposingUntil = r.store.turn + 1
 		c := pc.decode(e.Payload, xxhash.Sum64(e.Payload.Data))
 		decision, objection := pc.objectToProposal(r, c)
 		pc.verify(checkProposal, r, decision, cmp.Or(r.objectToCommand(c), objection))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
@@ -17,6 +18,7 @@ var checkRetryable = newCheck("futile retry requested",
 
 // watchRequests checks which requests a replica accepts, and how it rejects the others.
 func (pc *preconditions) watchRequests() {
+	pc.DiskMeasured.On(func(e event.DiskMeasured) { pc.stores[e.Store].diskLow = e.FreeBytes < e.ReserveBytes })
 	pc.RequestStarted.On(func(e event.RequestStarted) {
 		if r := pc.replica(e.Store, e.Context.GetRegionId()); r != nil {
 			pc.verify(checkRequest, r, "accepted a request", pc.objectToRequest(r, e))
@@ -55,8 +57,21 @@ func (pc *preconditions) objectToRequest(r *replica, e event.RequestStarted) str
 		return "" // each command has its own preconditions
 	case version != epochOf(r.region).Version:
 		return fmt.Sprintf("the request is for version %d", version)
+	case r.store.diskLow && storesValues(e.Request):
+		return "the request adds data to a nearly full disk"
 	}
 	return r.objectToService()
+}
+
+// storesValues reports whether a request may write values that the client supplies.
+func storesValues(req *ordealpb.Request) bool {
+	switch call := wire.Inner(req).(type) {
+	case *kvrpcpb.RawPutRequest, *kvrpcpb.RawBatchPutRequest:
+		return true
+	case *kvrpcpb.RawCASRequest:
+		return !call.GetDelete()
+	}
+	return req.GetTxn().GetPrewrite() != nil
 }
 
 // objectToRetry returns the reason that a client must not repeat a failed request to r, or "".

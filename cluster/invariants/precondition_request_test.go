@@ -26,6 +26,23 @@ func TestRequestPreconditions(t *testing.T) {
 	expectObjection(t, "frozen", freezes, accepts(11, 2))
 }
 
+func TestDiskSpacePreconditions(t *testing.T) {
+	t.Parallel()
+	measures := func(free uint64) action {
+		return func(f fixture) {
+			f.DiskMeasured.Publish(event.DiskMeasured{Store: 1, FreeBytes: free, ReserveBytes: 8})
+		}
+	}
+	ctx := &kvrpcpb.Context{RegionId: leftID, Peer: peerOn(1, 11), RegionEpoch: &metapb.RegionEpoch{Version: 1}}
+	accepts := func(call proto.Message) action {
+		e := event.RequestStarted{Store: 1, Context: ctx, Request: wire.Wrap(&ordealpb.Request{}, call)}
+		return func(f fixture) { f.RequestStarted.Publish(e) }
+	}
+	puts := accepts(&kvrpcpb.RawBatchPutRequest{})
+	deletes := accepts(&kvrpcpb.RawCASRequest{Delete: true})
+	expectObjection(t, "nearly full", measures(8), puts, measures(7), deletes, puts)
+}
+
 func TestRetryPreconditions(t *testing.T) {
 	t.Parallel()
 	ctx := &kvrpcpb.Context{RegionId: leftID}

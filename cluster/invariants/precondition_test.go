@@ -40,6 +40,7 @@ func newFixture() fixture {
 			ElectionTicks:      10,
 			LogEntriesMax:      4,
 			LogBytesMax:        1 << 20,
+			MergeBytesMax:      1 << 20,
 			MessagesPerTurnMax: 2,
 			LeaseReads:         true,
 			Txn:                true,
@@ -121,6 +122,10 @@ func destroys(store world.NodeID) action {
 		f.TombstoneWritten.Publish(event.TombstoneWritten{Store: store, Region: leftID, Peer: 10 + uint64(store)})
 		f.Load.Publish(event.Load{Store: store})
 	}
+}
+
+func limitsMerges(size uint64) action {
+	return func(f fixture) { f.stores[1].MergeBytesMax = size }
 }
 
 func waits(ticks int) action {
@@ -210,7 +215,7 @@ func TestMergeOutcomePreconditions(t *testing.T) {
 	expectObjection(t, "did not freeze", commits(proposes))
 	expectObjection(t, "prepared for", freezes, declines, commits(proposes))
 	expectObjection(t, "lacks entry 7", freezes, commits(proposes, 6))
-	expectObjection(t, "carries more", freezes, commits(proposes, 6, 7))
+	expectObjection(t, "carries more", limitsMerges(0), freezes, commits(proposes, 6, 7))
 	expectObjection(t, "uninitialized", applies(middleID, changeOf(addLearner, 24)), freezes, commits(proposes))
 
 	rollback := proposes(leftID, &ordealpb.RollbackMergeCommand{CommitIndex: 7})
@@ -345,4 +350,10 @@ func TestPeerPreconditions(t *testing.T) {
 	expectObjection(t, "is for version 1", reads, freezes, reads)
 	expectObjection(t, "was removed", removed, reads)
 	expectObjection(t, "no replica", removed, destroys(1), reads)
+}
+
+func TestMergeGapSize(t *testing.T) {
+	t.Parallel()
+	merges := prepares(proposes, leftID, middleID)
+	expectObjection(t, "more than 1 B", advances, limitsMerges(100), merges, limitsMerges(1), merges)
 }

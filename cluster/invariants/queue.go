@@ -20,6 +20,9 @@ func watchQueues(ob *Observer) {
 		ob.CheckQueue(e.Store, "early vote requests", e.Votes, e.VotesMax)
 		ob.CheckQueue(e.Store, "incoming snapshots", e.Snapshots, e.SnapshotsMax)
 	})
+	ob.ReadReceived.On(func(e event.ReadReceived) {
+		ob.CheckQueue(e.Store, "unconfirmed reads of one region", e.Waiting, e.WaitingMax)
+	})
 	ob.RequestStarted.On(func(e event.RequestStarted) {
 		ob.CheckQueue(e.Store, "client requests for one region", e.Pending, e.PendingMax)
 	})

@@ -31,6 +31,12 @@ type DecisionTopics struct {
 	MessageCreatedPeer Topic[PeerMessage]
 	MessageAccepted    Topic[PeerMessage]
 	MessageSent        Topic[PeerMessage]
+	StreamAccepted     Topic[StreamAccepted]
+	PeerSuspected      Topic[PeerSuspected]
+	DiskMeasured       Topic[DiskMeasured]
+	CheckpointAdopted  Topic[CheckpointAdopted]
+	Bootstrapped       Topic[Bootstrapped]
+	EntrySalvaged      Topic[EntrySalvaged]
 }
 
 // Configured reports the settings of a starting store, before it loads its peers.
@@ -52,6 +58,10 @@ type Configured struct {
 	LeaseReads bool
 	// Txn is true if the store serves the transactional API.
 	Txn bool
+	// Generation is the recovery generation on the store's disk.
+	Generation uint64
+	// Attempt is the recovery attempt for which the store is still suspended, or 0.
+	Attempt uint64
 }
 
 // Ticked reports that a store's logical clock advanced by one tick.
@@ -135,6 +145,8 @@ type Hibernation struct {
 	Region uint64
 	// Leader is true if the peer is the leader.
 	Leader bool
+	// Pending is the number of the peer's client requests that have no response yet.
+	Pending int
 }
 
 // ReadExecuted reports that a peer is reading its data for a client.
@@ -178,4 +190,45 @@ type PeerMessage struct {
 	Envelope *ordealpb.RaftMessage
 	// Raft is the decoded *raft.Message. It is nil if the message is not part of Raft.
 	Raft proto.Message
+}
+
+// StreamAccepted reports that a store started to receive a snapshot.
+type StreamAccepted struct {
+	Store world.NodeID
+	// Chunk is the first chunk of the stream.
+	Chunk *ordealpb.SnapshotChunk
+}
+
+// PeerSuspected reports that a store found a peer's data to be corrupt, and will quarantine it.
+type PeerSuspected PeerCreated
+
+// DiskMeasured reports the result of a store's periodic check of its disk space.
+type DiskMeasured struct {
+	Store world.NodeID
+	// FreeBytes is the unused space.
+	FreeBytes uint64
+	// ReserveBytes is the space that client data must not use.
+	ReserveBytes uint64
+}
+
+// CheckpointAdopted reports that a store is about to act on a newer checkpoint from PD.
+type CheckpointAdopted struct {
+	Store world.NodeID
+	// Checkpoint replaces the stored one.
+	Checkpoint *ordealpb.PDCheckpoint
+	// Tick is the store's logical clock.
+	Tick uint64
+}
+
+// Bootstrapped reports that a store is creating the cluster's first region.
+type Bootstrapped struct{ Store world.NodeID }
+
+// EntrySalvaged reports that a recovery is applying the writes, if any, of an entry that is not
+// known to be committed.
+type EntrySalvaged struct {
+	Store  world.NodeID
+	Region *metapb.Region
+	Index  uint64
+	// Projected is the descriptor that Region would have had after the entry.
+	Projected *metapb.Region
 }

@@ -236,6 +236,8 @@ func (s *Store) publishConfig() {
 		RequestTicksMax:    uint64(max(writeElections*s.cfg.ElectionTicks, pdCallTicks)),
 		LeaseReads:         s.cfg.LeaseReads,
 		Txn:                s.cfg.Txn,
+		Generation:         s.recovery.generation(),
+		Attempt:            s.recovery.attempt(),
 	})
 }
 
@@ -255,7 +257,7 @@ func (s *Store) streamEvent(o *outgoingSnapshot) event.SnapshotStream {
 
 // hibernationEvent returns the event for the start or the end of p's hibernation.
 func (s *Store) hibernationEvent(p *peer) event.Hibernation {
-	return event.Hibernation{Store: s.id(), Region: p.region.GetId(), Leader: p.group.IsLeader()}
+	return event.Hibernation{Store: s.id(), Region: p.region.GetId(), Leader: p.group.IsLeader(), Pending: p.load.requests}
 }
 
 // messageEvent returns the event for a message to or from p. msg is the Raft message in m, or nil.

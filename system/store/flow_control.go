@@ -42,7 +42,13 @@ const (
 // tick periodically checks the free disk space.
 func (s *operations) tick() {
 	if s.ticks%uint64(s.cfg.StoreHeartbeatTicks) == 0 {
-		s.diskLow = s.eng.FreeBytes() < s.cfg.ReserveBytes
+		free := s.eng.FreeBytes()
+		s.cfg.Events.DiskMeasured.Publish(event.DiskMeasured{
+			Store:        s.id(),
+			FreeBytes:    free,
+			ReserveBytes: s.cfg.ReserveBytes,
+		})
+		s.diskLow = free < s.cfg.ReserveBytes
 	}
 }
 

@@ -82,6 +82,9 @@ func (s *recovery) isRemovedIn(c *ordealpb.PDCheckpoint) bool {
 // generation returns the last committed attempt that this store knows of, or 0.
 func (s *recovery) generation() uint64 { return s.state.GetCheckpoint().GetRecovery().GetGeneration() }
 
+// attempt returns the attempt for which the store is suspended, or 0.
+func (s *recovery) attempt() uint64 { return s.state.GetAttempt() }
+
 // Removed reports whether the store has learned that it was removed as failed.
 func (s *Store) Removed() bool { return s.recovery.removed }
 
@@ -131,6 +134,7 @@ func (s *recovery) onCheckpoint(c *ordealpb.PDCheckpoint) {
 		return
 	}
 	s.state.Checkpoint = c
+	s.cfg.Events.CheckpointAdopted.Publish(event.CheckpointAdopted{Store: s.id(), Checkpoint: c, Tick: s.ticks})
 	switch {
 	case s.isRemovedIn(c):
 		s.removed = true

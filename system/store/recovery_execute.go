@@ -158,6 +158,12 @@ func (s *recovery) applyRemainingWrites(p *peer) {
 		if cmd.GetAdmin().GetCommitMerge() != nil {
 			return
 		}
+		s.cfg.Events.EntrySalvaged.Publish(event.EntrySalvaged{
+			Store:     s.id(),
+			Region:    p.region,
+			Index:     e.GetIndex(),
+			Projected: future.region,
+		})
 		ops := cmd.GetOps()
 		if gc := cmd.GetAdmin().GetCollectGarbage(); gc != nil {
 			p.garbage.safePoint = max(p.garbage.safePoint, gc.GetSafePoint())

@@ -1,0 +1,86 @@
+package invariants
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+)
+
+var checkRecoveryStep = newCheck("store ignores the state of a recovery",
+	"A store works only in its own generation, pauses while suspended or removed, and recovers only data that it holds.")
+
+// trackRecoveries maintains each store's generation, suspension and removal.
+func (pc *preconditions) trackRecoveries() {
+	pc.Suspended.On(func(e event.Suspended) { pc.stores[e.Store].Attempt = e.Attempt })
+	pc.Resumed.On(func(e event.Resumed) { pc.stores[e.Store].Attempt = 0 })
+	pc.CheckpointAdopted.On(func(e event.CheckpointAdopted) {
+		s := pc.stores[e.Store]
+		record := e.Checkpoint.GetRecovery()
+		s.Generation = record.GetGeneration()
+		s.removed = slices.Contains(record.GetRemovedStores(), uint64(e.Store))
+		s.checkpointTick = e.Tick
+	})
+}
+
+// watchRecoverySteps checks the decisions that depend on a recovery. The checks use only the state
+// of one store, so they hold even after committed entries were lost.
+func (pc *preconditions) watchRecoverySteps() {
+	pc.PacketReceived.On(func(e event.PacketReceived) {
+		if hasStoreMessages(e.Packet) {
+			s := pc.stores[e.Store]
+			pc.verifyStore(checkRecoveryStep, s, "accepted a packet", s.objectToWork(e.Packet.GetGeneration()))
+		}
+	})
+	pc.Ticked.On(func(e event.Ticked) {
+		s := pc.stores[e.Store]
+		pc.verifyStore(checkRecoveryStep, s, "ticked its peers", s.objectToWork(s.Generation))
+	})
+	pc.Bootstrapped.On(func(e event.Bootstrapped) {
+		s := pc.stores[e.Store]
+		pc.verifyStore(checkRecoveryStep, s, "created the first region", s.objectToWork(0 /* generation */))
+	})
+	// A removed store may finish the work in progress, but its clock stops.
+	pc.PDRequestSent.On(func(e event.PDRequestSent) {
+		if s := pc.stores[e.Store]; s != nil && s.removed && e.Tick > s.checkpointTick {
+			pc.verifyStore(checkRecoveryStep, s, "kept sending requests to PD", "it was removed")
+		}
+	})
+	pc.EntrySalvaged.On(func(e event.EntrySalvaged) {
+		pc.verifyStore(checkRecoveryStep, pc.stores[e.Store], "recovered an unapplied entry", objectToSalvage(e))
+	})
+}
+
+// hasStoreMessages reports whether a packet holds messages from another store.
+func hasStoreMessages(p *ordealpb.StorePacket) bool {
+	snapshots := len(p.GetSnapshotChunks()) + len(p.GetSnapshotAcks())
+	merges := len(p.GetMergeQueries()) + len(p.GetMergeAnswers())
+	return p.GetAlive() != nil || len(p.GetRaft())+snapshots+merges > 0
+}
+
+// objectToWork returns the reason that s must not do work that belongs to a generation, or "".
+func (s *storeModel) objectToWork(generation uint64) string {
+	switch {
+	case s.removed:
+		return "it was removed"
+	case s.Attempt != 0:
+		return fmt.Sprintf("it is suspended for attempt %d", s.Attempt)
+	case generation != s.Generation:
+		return fmt.Sprintf("that belongs to generation %d", generation)
+	}
+	return ""
+}
+
+// objectToSalvage objects if a replica lacks the data on which an entry's writes may depend.
+func objectToSalvage(e event.EntrySalvaged) string {
+	holdsRange := region.Contains(e.Region, e.Projected.GetStartKey()) && region.EndsIn(e.Region, e.Projected.GetEndKey())
+	switch {
+	case region.FindPeer(e.Region, uint64(e.Store)) == nil:
+		return "its peer was removed from " + region.Format(e.Region)
+	case !holdsRange:
+		return fmt.Sprintf("entry %d is for %s, and it holds only %s", e.Index, keysOf(e.Projected), keysOf(e.Region))
+	}
+	return ""
+}

@@ -1,0 +1,50 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/world"
+)
+
+func TestRecoveryPreconditions(t *testing.T) {
+	t.Parallel()
+	learnsOfRemoval := func(store uint64) action {
+		c := &ordealpb.PDCheckpoint{Recovery: &ordealpb.RecoveryRecord{Generation: 7, RemovedStores: []uint64{store}}}
+		return func(f fixture) {
+			f.AllowLostHistory()
+			f.CheckpointAdopted.Publish(event.CheckpointAdopted{Store: 1, Checkpoint: c, Tick: 3})
+		}
+	}
+	accepts := func(generation uint64) action {
+		return receives(&ordealpb.StorePacket{Generation: generation, Alive: &ordealpb.StoreAlive{}})
+	}
+	expectObjection(t, "to generation 0", accepts(0), learnsOfRemoval(2), accepts(7), accepts(0))
+	expectObjection(t, "was removed", learnsOfRemoval(1), accepts(7))
+
+	suspends := func(f fixture) { f.Suspended.Publish(event.Suspended{Store: 1, Attempt: 7}) }
+	resumes := func(f fixture) { f.Resumed.Publish(event.Resumed{Store: 1, Attempt: 7}) }
+	bootstraps := func(f fixture) { f.Bootstrapped.Publish(event.Bootstrapped{Store: 1}) }
+	expectObjection(t, "suspended", suspends, receives(&ordealpb.StorePacket{}), accepts(0))
+	expectObjection(t, "ticked", suspends, resumes, waits(1), suspends, waits(1))
+	expectObjection(t, "first region", bootstraps, learnsOfRemoval(2), bootstraps)
+
+	callsPD := func(tick uint64) action {
+		return func(f fixture) { f.PDRequestSent.Publish(event.PDRequestSent{Store: 1, Tick: tick}) }
+	}
+	expectObjection(t, "requests to PD", learnsOfRemoval(1), callsPD(3), callsPD(4))
+
+	salvages := func(store world.NodeID, end []byte) action {
+		members := []*metapb.Peer{peerOn(1, 11)}
+		e := event.EntrySalvaged{
+			Store:     store,
+			Region:    regionAt(leftID, nil, keyB, 1, 1, members),
+			Projected: regionAt(leftID, nil, end, 1, 1, members),
+		}
+		return func(f fixture) { f.EntrySalvaged.Publish(e) }
+	}
+	expectObjection(t, "holds only", salvages(1, keyA), salvages(1, keyB), salvages(1, nil))
+	expectObjection(t, "peer was removed", salvages(2, keyB))
+}
