@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// readmeWordsMax limits the README, and docsWordsMax the total of docs/*.md.
-const readmeWordsMax, docsWordsMax = 600, 26_000
+// readmeWordsMax limits the length of the README.
+const readmeWordsMax = 600
 
 func TestReadmeIsShort(t *testing.T) {
 	t.Parallel()
@@ -21,19 +21,6 @@ func TestReadmeIsShort(t *testing.T) {
 	require.NoError(t, err)
 	require.LessOrEqual(t, len(strings.Fields(string(text))), readmeWordsMax,
 		"words in README.md; move details to docs")
-}
-
-func TestDocsAreShort(t *testing.T) {
-	t.Parallel()
-	found, err := filepath.Glob("docs/*.md")
-	require.NoError(t, err)
-	words := 0
-	for _, page := range found {
-		text, err := os.ReadFile(page)
-		require.NoError(t, err)
-		words += len(strings.Fields(string(text)))
-	}
-	require.LessOrEqual(t, words, docsWordsMax, "words in docs/*.md")
 }
 
 var (
