@@ -29,13 +29,16 @@ type Version uint32
 const (
 	// V1 is the first negotiated version. Earlier builds count as version 0, and are refused.
 	V1 Version = 1
+	// V2 enables the following changes:
+	//   - Stores ingest snapshots as tables, and record an unfinished ingestion on their disks.
+	V2 Version = 2
 )
 
 const (
 	// Oldest is the lowest cluster version at which this build can run.
 	Oldest = V1
 	// Current is the highest cluster version at which this build can run.
-	Current = V1
+	Current = V2
 )
 
 // ErrIncompatible is wrapped by the errors of a node that must stop, because its cluster or its
