@@ -68,6 +68,7 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 	*w = sim.Config{
 		Seed:       harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed),
 		Net:        k.Net,
+		Bandwidth:  k.Bandwidth,
 		Disk:       k.Disk,
 		TurnDelay:  k.TurnDelay,
 		ClockDrift: k.Store.ClockDrift,

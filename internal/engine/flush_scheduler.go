@@ -64,6 +64,8 @@ type flushScheduler struct {
 	// the last compaction. The value depends only on the commits. Like the flush counter, it
 	// belongs to the disk.
 	tableBytes *int
+	// writtenBytes is the disk's counter for SimDisk.WrittenBytes.
+	writtenBytes *uint64
 	// shrink is SimDisk.Shrink.
 	shrink int
 	// reclaimed is set if nothing was committed since reclaim compacted the tables.
@@ -96,6 +98,7 @@ func (s *flushScheduler) beforeCommit(b *Batch) {
 		s.flush()
 	}
 	s.reclaimed = false
+	*s.writtenBytes += uint64(b.payloadBytes)
 	s.pendingBytes += b.payloadBytes + b.Count()*entryBytes
 	s.memTableBytes += b.pebbleBytes + pebbleEntries*entryBytes
 }

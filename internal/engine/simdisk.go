@@ -32,6 +32,8 @@ type SimDisk struct {
 	flushes int
 	// tableBytes is the approximate size of all tables in bytes.
 	tableBytes int
+	// writtenBytes is the size of all commits so far, across incarnations.
+	writtenBytes uint64
 	// firstUnflushed is the sequence number of the first log record that was not flushed when the
 	// last incarnation ended.
 	firstUnflushed uint64
@@ -40,6 +42,7 @@ type SimDisk struct {
 var (
 	_ Disk             = (*SimDisk)(nil)
 	_ world.SyncFailer = (*SimDisk)(nil)
+	_ world.WriteMeter = (*SimDisk)(nil)
 )
 
 // NewSimDisk returns an empty disk. It uses almost no memory until it is opened.
@@ -61,6 +64,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 		committed:      &d.committed,
 		flushes:        &d.flushes,
 		tableBytes:     &d.tableBytes,
+		writtenBytes:   &d.writtenBytes,
 		flushesStarted: &atomic.Uint64{},
 		shrink:         d.Shrink,
 	}
@@ -119,6 +123,10 @@ func (d *SimDisk) recover(flusher *flushScheduler) (err error) {
 
 // Position implements world.Disk. A crash resets it to the number of surviving commits.
 func (d *SimDisk) Position() uint64 { return d.committed.Load() }
+
+// WrittenBytes implements world.WriteMeter. It counts the keys, values and Raft entries of commits,
+// for which a sync has to wait, but not flushes and compactions, which run in the background.
+func (d *SimDisk) WrittenBytes() uint64 { return d.writtenBytes }
 
 // Durable returns the number of durable commits. Commits become durable through Sync and through
 // flushes, which a simulated disk performs after fixed amounts of data.

@@ -12,6 +12,9 @@ type Config struct {
 	Seed uint64
 	// Net is the initial network. The zero value selects DefaultNet.
 	Net NetConfig
+	// Bandwidth is the rate at which each node can send, and also receive, in bytes of payload per
+	// second. The default is no limit. World.SetBandwidth changes it for one node.
+	Bandwidth uint64
 	// Disk describes the disks. The zero value selects DefaultDisk.
 	Disk DiskConfig
 	// TurnDelay models scheduling latency. It is the time from the first event in an empty inbox to
@@ -68,6 +71,9 @@ type DiskConfig struct {
 	Stall float64
 	// StallMax bounds the additional duration, which is uniformly distributed.
 	StallMax time.Duration
+	// Bandwidth is the rate at which an fsync writes, in bytes per second, or 0 for no limit. The
+	// time adds to the normal duration. It applies only to a disk that is a world.WriteMeter.
+	Bandwidth uint64
 }
 
 const defaultTurnDelay = 50 * time.Microsecond
@@ -140,9 +146,12 @@ func (c NetConfig) latency(rng *rand.Rand) time.Duration {
 	return uniformDuration(rng, c.LatencyMin, c.LatencyMax)
 }
 
-// sync samples the duration of one fsync.
-func (c DiskConfig) sync(rng *rand.Rand) time.Duration {
+// sync samples the duration of one fsync that writes the given number of bytes.
+func (c DiskConfig) sync(rng *rand.Rand, bytes uint64) time.Duration {
 	d := uniformDuration(rng, c.SyncMin, c.SyncMax)
+	if c.Bandwidth > 0 {
+		d += time.Duration(float64(bytes) / float64(c.Bandwidth) * float64(time.Second))
+	}
 	if withProbability(rng, c.Stall) {
 		d += uniformDuration(rng, 0, c.StallMax)
 	}

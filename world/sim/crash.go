@@ -79,6 +79,7 @@ func (w *World) endIncarnation(n *node, lost uint64, torn bool) {
 	n.syncs.held = false
 	n.syncs.running.reset()
 	n.syncs.waiting.reset()
+	n.syncs.charged = n.writtenBytes()
 
 	kept := n.position() // a disk may have persisted more than was requested
 	n.syncs.durable = kept

@@ -14,6 +14,12 @@
 // The same binary, seed and inputs therefore produce the same events. TraceHash hashes them, and
 // Config.OnEvent receives them.
 //
+// # Time for bytes
+//
+// With Config.Bandwidth, messages queue on their link as on a TCP connection, and the links of a
+// node share its bandwidth. With DiskConfig.Bandwidth, an fsync takes longer the more bytes were
+// written since the previous one.
+//
 // # Data loss in a crash
 //
 // Commits reach a disk immediately and become durable when a subsequent fsync completes. A crash

@@ -26,6 +26,8 @@ type node struct {
 	// linkRand is the random source that all of the node's DegradeLinks faults share.
 	linkRand *rand.Rand
 	links    []*link // by index of the destination; nil if never used
+	// port limits the rate of the links from and to the node.
+	port port
 
 	// The remaining fields are valid only after AddNode. added is set by AddNode, and stays set
 	// after RemoveNode.
@@ -84,6 +86,7 @@ func (w *World) node(id world.NodeID) *node {
 		n = &node{
 			id:           id,
 			index:        len(w.nodes),
+			port:         port{bandwidth: w.cfg.Bandwidth},
 			procCounts:   map[string]uint64{},
 			pendingCalls: map[world.CallID]struct{}{},
 		}
@@ -117,6 +120,7 @@ func (w *World) AddNode(spec world.Node) error {
 	n.crashRand = newStream(w.cfg.Seed, "crash", uint64(n.id))
 	n.syncs.rng = newStream(w.cfg.Seed, "disk", uint64(n.id))
 	n.syncs.durable = n.position() // data that predates the world is durable
+	n.syncs.charged = n.writtenBytes()
 	return w.boot(n)
 }
 

@@ -13,7 +13,7 @@ type event struct {
 	actor uint16 // number of the destination actor
 	// src is the sending node if the event crosses a link, and nil otherwise.
 	src *node
-	// to is the destination node. It is nil only for a callback.
+	// to is the destination node. It is nil only for a callback or a segment.
 	to *node
 	// incarnation is the destination's incarnation that the event is for, or 0 if the event
 	// survives crashes.
@@ -25,7 +25,7 @@ type event struct {
 	payload []byte
 	// sum is the hash of payload at the time of sending. It is set only with Config.CheckPayloads.
 	sum uint64
-	// fn is the function of a KindCallback event.
+	// fn is the function of a KindCallback or kindSegment event.
 	fn func()
 }
 

@@ -68,6 +68,8 @@ type Knobs struct {
 	cluster.Config
 	// Net is the network's behavior until the faults end.
 	Net sim.NetConfig
+	// Bandwidth is the simulator's sim.Config.Bandwidth.
+	Bandwidth uint64
 	// Disk is the behavior of every disk that has no injected fault.
 	Disk sim.DiskConfig
 	// TurnDelay is the simulator's sim.Config.TurnDelay.

@@ -9,6 +9,7 @@ import (
 // generalStreams returns the knobs of the environment and the read path.
 func (k *Knobs) generalStreams(cfg Params) []knobStream {
 	s := &k.Store
+	bandwidth := when(cfg.AllowsProductionValues(), doubled[uint64](256<<20, 4))
 	return []knobStream{
 		{id: 0x0b5e55ed, rows: slices.Concat(k.environmentRows(cfg), k.readRows(cfg))},
 		// With a short timeout, clients often have to report that an operation was not executed.
@@ -27,6 +28,19 @@ func (k *Knobs) generalStreams(cfg Params) []knobStream {
 				group: "reads",
 				set:   "leases",
 				knob:  newKnob(&s.LeasePromise, fixed(time.Duration(0))).withSimplest(0),
+			},
+		}},
+		// Links and disks carry 256 MiB to 2 GiB per second, so large messages and batches take time.
+		{id: 0xba2d, rows: []row{
+			{
+				name:  "net.bandwidth",
+				group: "net",
+				knob:  newKnob(&k.Bandwidth, bandwidth),
+			},
+			{
+				name:  "disk.bandwidth",
+				group: "disk",
+				knob:  newKnob(&k.Disk.Bandwidth, bandwidth),
 			},
 		}},
 	}
