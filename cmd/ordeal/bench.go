@@ -51,7 +51,7 @@ func (o *benchOptions) register(fs *flag.FlagSet) {
 	fs.Float64Var(&o.reads, "reads", 0.5, "bench: `fraction` of operations that are reads, 0 to 1")
 	fs.IntVar(&o.keys, "keys", 100_000,
 		"bench: `number` of keys; they have the prefix "+benchPrefix+" and are deleted afterwards")
-	fs.IntVar(&o.bytes, "bytes", 100, "bench: value `size` in bytes")
+	fs.IntVar(&o.bytes, "bytes", 100, "bench: `size` of the random values in bytes")
 }
 
 // validate returns a usage error for the first flag that is out of range.
@@ -175,11 +175,31 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
 }
 
+// valueSource generates incompressible values. Values that compress well, or that repeat, would
+// leave the disks and the links almost idle. It is not safe for concurrent use.
+type valueSource struct{ random *rand.ChaCha8 }
+
+// newValueSource returns a source whose values differ from those of all other sources.
+func newValueSource() valueSource {
+	var seed [32]byte
+	for i := range seed {
+		seed[i] = byte(rand.Uint32())
+	}
+	return valueSource{random: rand.NewChaCha8(seed)}
+}
+
+// next returns a new value of the given size in bytes.
+func (s valueSource) next(size int) []byte {
+	value := make([]byte, size)
+	_, _ = s.random.Read(value) // never fails
+	return value
+}
+
 // runBenchClient runs one client until end and adds its measurements to all. The load is a closed
 // loop: a slow response delays the next request, so the quantiles understate what clients with a
 // fixed rate would see.
 func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end time.Time, all *benchResult) {
-	value := make([]byte, o.bytes)
+	values := newValueSource()
 	for began := time.Now(); ctx.Err() == nil && began.Before(end); began = time.Now() {
 		key := fmt.Appendf(nil, "%s%08d", benchPrefix, rand.IntN(o.keys))
 		var err error
@@ -188,7 +208,7 @@ func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end t
 			_, _, err = c.Get(ctx, key)
 		} else {
 			latencies = all.took["put"]
-			err = c.Put(ctx, key, value)
+			err = c.Put(ctx, key, values.next(o.bytes))
 		}
 		took := time.Since(began)
 
