@@ -83,6 +83,8 @@ type Paused struct {
 type RegionHandled struct {
 	Source
 	Heartbeat *pdpb.RegionHeartbeatRequest
+	// Progress holds the reports that accompanied the heartbeat.
+	Progress []*ordealpb.PeerProgress
 	// Err is the reason for a rejection, or nil.
 	Err error
 }

@@ -52,16 +52,30 @@ type OperatorView struct {
 	Steps string `json:"steps"`
 	// Began is when the operator started, on the PD leader's clock.
 	Began time.Time `json:"began"`
+	// Progress describes the current step of a running operator, for people.
+	Progress string `json:"progress,omitempty"`
+	// Stalled is the time since a running operator last made progress, in nanoseconds in JSON.
+	Stalled time.Duration `json:"stalled,omitempty"`
 	// Ended is zero while the operator runs.
 	Ended time.Time `json:"ended,omitzero"`
 	// Outcome is empty while the operator runs. It may end with a reason in parentheses.
 	Outcome string `json:"outcome,omitempty"`
 }
 
+// stalledAfter is the time without progress after which an operator is reported as stalled. It is
+// well above the interval of region heartbeats, and below the time at which operators expire.
+const stalledAfter = 10 * time.Second
+
 // String formats the operator as a single line.
 func (o OperatorView) String() string {
 	began := o.Began.Local().Format(time.TimeOnly)
 	text := fmt.Sprintf("%s r%d %s (%s): %s", began, o.Region, o.Kind, o.Reason, o.Steps)
+	if o.Progress != "" {
+		text += "; at " + o.Progress
+	}
+	if o.Stalled >= stalledAfter {
+		text += fmt.Sprintf("; no progress for %v", o.Stalled.Round(time.Second))
+	}
 	if o.Outcome != "" {
 		text += fmt.Sprintf(": %s after %v", o.Outcome, o.Ended.Sub(o.Began).Round(time.Millisecond))
 	}
@@ -170,7 +184,10 @@ func (n *node) viewOf(m *pd.Member) *View {
 	v.Regions = append(v.Regions, xslices.Map(m.Regions(), regionView)...)
 
 	for _, o := range m.Operators() {
-		v.Operators = append(v.Operators, operatorView(o, wall(o.Start)))
+		running := operatorView(o, wall(o.Start))
+		running.Progress = o.ProgressText(m.Region(o.Region))
+		running.Stalled = max(0, n.instance.World.Now().Sub(o.LastProgress()))
+		v.Operators = append(v.Operators, running)
 	}
 	ends := m.History()
 	for i := len(ends) - 1; i >= 0 && len(v.Ended) < endedOperatorsMax; i-- {

@@ -39,7 +39,7 @@ func (l *leader) commandProblem(o *operator, r *regionState, cmd *pdpb.RegionHea
 	switch {
 	case !isCurrent || cmd.GetTargetPeer().GetStoreId() != r.leaderStore():
 		return "the command is for another epoch or leader"
-	case l.now.Sub(o.Start) >= o.Timeout:
+	case l.now.Sub(max(o.Start, o.progress.possible)) >= o.Timeout:
 		return "the operator has timed out"
 	case r.version() != o.origin.version():
 		return "the range has changed since the operator started"

@@ -30,6 +30,8 @@ type operator struct {
 	stores []uint64
 	// done is the number of steps whose effect heartbeats have shown, in order.
 	done int
+	// progress bounds the time of the operator's last progress.
+	progress progressBounds
 }
 
 // newOperator returns the record of an operator that starts on r.
@@ -212,8 +214,9 @@ func (l *leader) onEnded(e schedule.OperatorRecord) {
 // outcomeProblem returns the reason why o must not end with an outcome, or "". A cancellation is
 // always safe.
 func (l *leader) outcomeProblem(o *operator, outcome schedule.Outcome) string {
-	if outcome == schedule.OutcomeExpired && l.now.Sub(o.Start) < max(o.Timeout, l.cfg.OperatorTimeout) {
-		return fmt.Sprintf("it has run for only %v", l.now.Sub(o.Start))
+	stalled := l.now.Sub(max(o.Start, o.progress.certain))
+	if outcome == schedule.OutcomeExpired && stalled < max(o.Timeout, l.cfg.OperatorTimeout) {
+		return fmt.Sprintf("it has run for only %v without progress", stalled)
 	}
 	if outcome != schedule.OutcomeFinished || o.done == len(o.Steps) {
 		return ""

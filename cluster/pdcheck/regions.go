@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -20,6 +21,8 @@ type regionState struct {
 	*metapb.Region
 	// heartbeat is nil for a region that was loaded from disk.
 	heartbeat *pdpb.RegionHeartbeatRequest
+	// progress holds the reports that accompanied the heartbeat.
+	progress []*ordealpb.PeerProgress
 	// at is the arrival time of the heartbeat.
 	at world.Time
 	// splitAt is the latest time at which the region may have been split.
@@ -74,6 +77,7 @@ func (l *leader) onRegionHandled(e pd.RegionHandled) {
 	r := &regionState{
 		Region:    e.Heartbeat.GetRegion(),
 		heartbeat: e.Heartbeat,
+		progress:  e.Progress,
 		at:        e.Now,
 		splitAt:   e.Now,
 		size:      e.Heartbeat.GetApproximateSize(),
@@ -155,6 +159,7 @@ func (l *leader) accept(r *regionState) {
 	l.insert(r)
 	if o := l.operatorOn(r.GetId()); o != nil && o.Region == r.GetId() {
 		o.advance(r)
+		o.observeProgress(r)
 	}
 }
 

@@ -29,6 +29,7 @@ func (l *storeLink) beginRound(round int, requests []proto.Message) (messages []
 	from := world.Addr{Node: mockNode}
 	for i, body := range requests {
 		req := wire.Wrap(&ordealpb.PDRequest{}, body)
+		req.PeerProgress = mockProgress(req.GetRegionHeartbeat(), round)
 		if i == 0 && round%checkpointRounds == 0 {
 			req.Checkpoint = &ordealpb.PDCheckpoint{Index: l.checkpoint}
 		}

@@ -38,6 +38,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 		c.recordHeartbeatTime(r)
 		r.inheritSize(old)
 		r.setLastSplit(old)
+		c.trackProgress(old, r)
 		if sameState(old, r) {
 			return HeartbeatResult{Old: old, New: old}, nil
 		}
@@ -66,6 +67,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	c.recordHeartbeatTime(r)
 	r.inheritSize(old)
 	r.setLastSplit(old)
+	c.trackProgress(old, r)
 	c.put(old, r)
 	return HeartbeatResult{Old: old, New: r, Evicted: evicted}, nil
 }
@@ -179,8 +181,12 @@ func sameRange(a, b *metapb.Region) bool {
 	return bytes.Equal(a.GetStartKey(), b.GetStartKey()) && bytes.Equal(a.GetEndKey(), b.GetEndKey())
 }
 
-// sameState reports whether two heartbeats are equal in the fields that sameMeta ignores.
+// sameState reports whether two heartbeats are equal in the fields that sameMeta ignores. A report
+// of progress always counts as a change, because its time matters.
 func sameState(a, b *RegionInfo) bool {
+	if len(a.Progress)+len(b.Progress) > 0 {
+		return false
+	}
 	sameLeader := a.Leader.GetId() == b.Leader.GetId() && (a.Leader == nil) == (b.Leader == nil)
 	sameSize := a.ApproximateSize == b.ApproximateSize && a.ApproximateKeys == b.ApproximateKeys
 	if a.Term != b.Term || !sameLeader || !sameSize || a.Load != b.Load {

@@ -26,6 +26,8 @@ type RegionInfo struct {
 	Down []*pdpb.PeerStats `restart:"volatile"`
 	// Pending are the peers that lag so far behind that they need a snapshot.
 	Pending []*metapb.Peer `restart:"volatile"`
+	// Progress describes how the pending peers and the learners catch up.
+	Progress []*Progress `restart:"volatile"`
 	// ApproximateSize is the size in bytes, or 0 if unknown.
 	ApproximateSize uint64 `restart:"volatile"`
 	// ApproximateKeys is the number of keys. It is meaningful only if the size is known.

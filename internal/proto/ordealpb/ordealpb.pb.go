@@ -136,6 +136,62 @@ func (MergeAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{9, 0}
 }
 
+type PeerProgress_Phase int32
+
+const (
+	// The peer has not responded yet, or needs a snapshot that has not started.
+	PeerProgress_STARTING PeerProgress_Phase = 0
+	// The snapshot waits because one of the two stores is at its limit of concurrent snapshots.
+	PeerProgress_QUEUED PeerProgress_Phase = 1
+	// The snapshot is being sent.
+	PeerProgress_SNAPSHOT PeerProgress_Phase = 2
+	// The peer replicates the log.
+	PeerProgress_LOG PeerProgress_Phase = 3
+)
+
+// Enum value maps for PeerProgress_Phase.
+var (
+	PeerProgress_Phase_name = map[int32]string{
+		0: "STARTING",
+		1: "QUEUED",
+		2: "SNAPSHOT",
+		3: "LOG",
+	}
+	PeerProgress_Phase_value = map[string]int32{
+		"STARTING": 0,
+		"QUEUED":   1,
+		"SNAPSHOT": 2,
+		"LOG":      3,
+	}
+)
+
+func (x PeerProgress_Phase) Enum() *PeerProgress_Phase {
+	p := new(PeerProgress_Phase)
+	*p = x
+	return p
+}
+
+func (x PeerProgress_Phase) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PeerProgress_Phase) Descriptor() protoreflect.EnumDescriptor {
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[2].Descriptor()
+}
+
+func (PeerProgress_Phase) Type() protoreflect.EnumType {
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[2]
+}
+
+func (x PeerProgress_Phase) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PeerProgress_Phase.Descriptor instead.
+func (PeerProgress_Phase) EnumDescriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27, 0}
+}
+
 type Op_Kind int32
 
 const (
@@ -184,11 +240,11 @@ func (x Op_Kind) String() string {
 }
 
 func (Op_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[2].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[3].Descriptor()
 }
 
 func (Op_Kind) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[2]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[3]
 }
 
 func (x Op_Kind) Number() protoreflect.EnumNumber {
@@ -197,7 +253,7 @@ func (x Op_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op_Kind.Descriptor instead.
 func (Op_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59, 0}
 }
 
 // RaftMessage is a message from one peer of a Raft group to another.
@@ -2637,7 +2693,9 @@ type PDRequest struct {
 	SenderVersions *NodeVersions `protobuf:"bytes,20,opt,name=sender_versions,json=senderVersions,proto3" json:"sender_versions,omitempty"`
 	// The checkpoint that the sending store has. It is complete in a registration, and otherwise has
 	// only its index. Clients omit it.
-	Checkpoint    *PDCheckpoint `protobuf:"bytes,30,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	Checkpoint *PDCheckpoint `protobuf:"bytes,30,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	// Accompanies a region heartbeat, with one element for each pending peer and each learner.
+	PeerProgress  []*PeerProgress `protobuf:"bytes,50,rep,name=peer_progress,json=peerProgress,proto3" json:"peer_progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2921,6 +2979,13 @@ func (x *PDRequest) GetCheckpoint() *PDCheckpoint {
 	return nil
 }
 
+func (x *PDRequest) GetPeerProgress() []*PeerProgress {
+	if x != nil {
+		return x.PeerProgress
+	}
+	return nil
+}
+
 type isPDRequest_Body interface {
 	isPDRequest_Body()
 }
@@ -3064,6 +3129,77 @@ func (*PDRequest_Versions) isPDRequest_Body() {}
 
 func (*PDRequest_Recovery) isPDRequest_Body() {}
 
+// PeerProgress is a leader's report about a peer that is catching up.
+type PeerProgress struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	PeerId uint64                 `protobuf:"varint,1,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
+	Phase  PeerProgress_Phase     `protobuf:"varint,2,opt,name=phase,proto3,enum=ordeal.ordealpb.PeerProgress_Phase" json:"phase,omitempty"`
+	// In phase SNAPSHOT, the bytes that the peer has acknowledged. Each attempt starts at 0.
+	SnapshotBytes uint64 `protobuf:"varint,3,opt,name=snapshot_bytes,json=snapshotBytes,proto3" json:"snapshot_bytes,omitempty"`
+	// In phase LOG, the number of the leader's entries that the peer lacks.
+	EntriesBehind uint64 `protobuf:"varint,4,opt,name=entries_behind,json=entriesBehind,proto3" json:"entries_behind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerProgress) Reset() {
+	*x = PeerProgress{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerProgress) ProtoMessage() {}
+
+func (x *PeerProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
+func (*PeerProgress) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *PeerProgress) GetPeerId() uint64 {
+	if x != nil {
+		return x.PeerId
+	}
+	return 0
+}
+
+func (x *PeerProgress) GetPhase() PeerProgress_Phase {
+	if x != nil {
+		return x.Phase
+	}
+	return PeerProgress_STARTING
+}
+
+func (x *PeerProgress) GetSnapshotBytes() uint64 {
+	if x != nil {
+		return x.SnapshotBytes
+	}
+	return 0
+}
+
+func (x *PeerProgress) GetEntriesBehind() uint64 {
+	if x != nil {
+		return x.EntriesBehind
+	}
+	return 0
+}
+
 // NodeVersions is a node's report of its versions; see package internal/version.
 type NodeVersions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3078,7 +3214,7 @@ type NodeVersions struct {
 
 func (x *NodeVersions) Reset() {
 	*x = NodeVersions{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +3226,7 @@ func (x *NodeVersions) String() string {
 func (*NodeVersions) ProtoMessage() {}
 
 func (x *NodeVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +3239,7 @@ func (x *NodeVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVersions.ProtoReflect.Descriptor instead.
 func (*NodeVersions) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodeVersions) GetOldest() uint32 {
@@ -3141,7 +3277,7 @@ type ClusterVersion struct {
 
 func (x *ClusterVersion) Reset() {
 	*x = ClusterVersion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3153,7 +3289,7 @@ func (x *ClusterVersion) String() string {
 func (*ClusterVersion) ProtoMessage() {}
 
 func (x *ClusterVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3166,7 +3302,7 @@ func (x *ClusterVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterVersion.ProtoReflect.Descriptor instead.
 func (*ClusterVersion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ClusterVersion) GetVersion() uint32 {
@@ -3197,7 +3333,7 @@ type VersionsRequest struct {
 
 func (x *VersionsRequest) Reset() {
 	*x = VersionsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3345,7 @@ func (x *VersionsRequest) String() string {
 func (*VersionsRequest) ProtoMessage() {}
 
 func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3358,7 @@ func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsRequest.ProtoReflect.Descriptor instead.
 func (*VersionsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VersionsRequest) GetHeader() *pdpb.RequestHeader {
@@ -3272,7 +3408,7 @@ type VersionsResponse struct {
 
 func (x *VersionsResponse) Reset() {
 	*x = VersionsResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3284,7 +3420,7 @@ func (x *VersionsResponse) String() string {
 func (*VersionsResponse) ProtoMessage() {}
 
 func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3297,7 +3433,7 @@ func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsResponse.ProtoReflect.Descriptor instead.
 func (*VersionsResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VersionsResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3339,7 +3475,7 @@ type VersionReport struct {
 
 func (x *VersionReport) Reset() {
 	*x = VersionReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3351,7 +3487,7 @@ func (x *VersionReport) String() string {
 func (*VersionReport) ProtoMessage() {}
 
 func (x *VersionReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3364,7 +3500,7 @@ func (x *VersionReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionReport.ProtoReflect.Descriptor instead.
 func (*VersionReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VersionReport) GetId() uint64 {
@@ -3402,7 +3538,7 @@ type PDPacket struct {
 
 func (x *PDPacket) Reset() {
 	*x = PDPacket{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3414,7 +3550,7 @@ func (x *PDPacket) String() string {
 func (*PDPacket) ProtoMessage() {}
 
 func (x *PDPacket) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3427,7 +3563,7 @@ func (x *PDPacket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDPacket.ProtoReflect.Descriptor instead.
 func (*PDPacket) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PDPacket) GetClusterId() uint64 {
@@ -3488,7 +3624,7 @@ type PDMember struct {
 
 func (x *PDMember) Reset() {
 	*x = PDMember{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3500,7 +3636,7 @@ func (x *PDMember) String() string {
 func (*PDMember) ProtoMessage() {}
 
 func (x *PDMember) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3513,7 +3649,7 @@ func (x *PDMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMember.ProtoReflect.Descriptor instead.
 func (*PDMember) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PDMember) GetId() uint64 {
@@ -3559,7 +3695,7 @@ type PDMembers struct {
 
 func (x *PDMembers) Reset() {
 	*x = PDMembers{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3571,7 +3707,7 @@ func (x *PDMembers) String() string {
 func (*PDMembers) ProtoMessage() {}
 
 func (x *PDMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3584,7 +3720,7 @@ func (x *PDMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMembers.ProtoReflect.Descriptor instead.
 func (*PDMembers) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PDMembers) GetMembers() []*PDMember {
@@ -3623,7 +3759,7 @@ type ChangePDMemberRequest struct {
 
 func (x *ChangePDMemberRequest) Reset() {
 	*x = ChangePDMemberRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3635,7 +3771,7 @@ func (x *ChangePDMemberRequest) String() string {
 func (*ChangePDMemberRequest) ProtoMessage() {}
 
 func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3648,7 +3784,7 @@ func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ChangePDMemberRequest) GetHeader() *pdpb.RequestHeader {
@@ -3711,7 +3847,7 @@ type ChangePDMemberResponse struct {
 
 func (x *ChangePDMemberResponse) Reset() {
 	*x = ChangePDMemberResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3723,7 +3859,7 @@ func (x *ChangePDMemberResponse) String() string {
 func (*ChangePDMemberResponse) ProtoMessage() {}
 
 func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3736,7 +3872,7 @@ func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ChangePDMemberResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3758,7 +3894,7 @@ type TransferPDLeaderRequest struct {
 
 func (x *TransferPDLeaderRequest) Reset() {
 	*x = TransferPDLeaderRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3770,7 +3906,7 @@ func (x *TransferPDLeaderRequest) String() string {
 func (*TransferPDLeaderRequest) ProtoMessage() {}
 
 func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3783,7 +3919,7 @@ func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TransferPDLeaderRequest) GetHeader() *pdpb.RequestHeader {
@@ -3810,7 +3946,7 @@ type TransferPDLeaderResponse struct {
 
 func (x *TransferPDLeaderResponse) Reset() {
 	*x = TransferPDLeaderResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3822,7 +3958,7 @@ func (x *TransferPDLeaderResponse) String() string {
 func (*TransferPDLeaderResponse) ProtoMessage() {}
 
 func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3835,7 +3971,7 @@ func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TransferPDLeaderResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3859,7 +3995,7 @@ type RemoveStoreRequest struct {
 
 func (x *RemoveStoreRequest) Reset() {
 	*x = RemoveStoreRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3871,7 +4007,7 @@ func (x *RemoveStoreRequest) String() string {
 func (*RemoveStoreRequest) ProtoMessage() {}
 
 func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3884,7 +4020,7 @@ func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreRequest.ProtoReflect.Descriptor instead.
 func (*RemoveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RemoveStoreRequest) GetHeader() *pdpb.RequestHeader {
@@ -3917,7 +4053,7 @@ type RemoveStoreResponse struct {
 
 func (x *RemoveStoreResponse) Reset() {
 	*x = RemoveStoreResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3929,7 +4065,7 @@ func (x *RemoveStoreResponse) String() string {
 func (*RemoveStoreResponse) ProtoMessage() {}
 
 func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3942,7 +4078,7 @@ func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreResponse.ProtoReflect.Descriptor instead.
 func (*RemoveStoreResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RemoveStoreResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3994,7 +4130,7 @@ type PDResponse struct {
 
 func (x *PDResponse) Reset() {
 	*x = PDResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4142,7 @@ func (x *PDResponse) String() string {
 func (*PDResponse) ProtoMessage() {}
 
 func (x *PDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4155,7 @@ func (x *PDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDResponse.ProtoReflect.Descriptor instead.
 func (*PDResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PDResponse) GetId() uint64 {
@@ -4420,7 +4556,7 @@ type NotPDLeader struct {
 
 func (x *NotPDLeader) Reset() {
 	*x = NotPDLeader{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4432,7 +4568,7 @@ func (x *NotPDLeader) String() string {
 func (*NotPDLeader) ProtoMessage() {}
 
 func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4445,7 +4581,7 @@ func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotPDLeader.ProtoReflect.Descriptor instead.
 func (*NotPDLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *NotPDLeader) GetLeader() string {
@@ -4472,7 +4608,7 @@ type PDWrites struct {
 
 func (x *PDWrites) Reset() {
 	*x = PDWrites{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4620,7 @@ func (x *PDWrites) String() string {
 func (*PDWrites) ProtoMessage() {}
 
 func (x *PDWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4633,7 @@ func (x *PDWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrites.ProtoReflect.Descriptor instead.
 func (*PDWrites) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PDWrites) GetWrites() []*PDWrite {
@@ -4519,7 +4655,7 @@ type PDWrite struct {
 
 func (x *PDWrite) Reset() {
 	*x = PDWrite{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4531,7 +4667,7 @@ func (x *PDWrite) String() string {
 func (*PDWrite) ProtoMessage() {}
 
 func (x *PDWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4544,7 +4680,7 @@ func (x *PDWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrite.ProtoReflect.Descriptor instead.
 func (*PDWrite) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PDWrite) GetKey() []byte {
@@ -4583,7 +4719,7 @@ type PDIdentity struct {
 
 func (x *PDIdentity) Reset() {
 	*x = PDIdentity{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4595,7 +4731,7 @@ func (x *PDIdentity) String() string {
 func (*PDIdentity) ProtoMessage() {}
 
 func (x *PDIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4608,7 +4744,7 @@ func (x *PDIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDIdentity.ProtoReflect.Descriptor instead.
 func (*PDIdentity) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PDIdentity) GetClusterId() uint64 {
@@ -4653,7 +4789,7 @@ type SafePointsRequest struct {
 
 func (x *SafePointsRequest) Reset() {
 	*x = SafePointsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4665,7 +4801,7 @@ func (x *SafePointsRequest) String() string {
 func (*SafePointsRequest) ProtoMessage() {}
 
 func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4678,7 +4814,7 @@ func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafePointsRequest.ProtoReflect.Descriptor instead.
 func (*SafePointsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SafePointsRequest) GetHeader() *pdpb.RequestHeader {
@@ -4714,7 +4850,7 @@ type WaitForRequest struct {
 
 func (x *WaitForRequest) Reset() {
 	*x = WaitForRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4726,7 +4862,7 @@ func (x *WaitForRequest) String() string {
 func (*WaitForRequest) ProtoMessage() {}
 
 func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4739,7 +4875,7 @@ func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForRequest.ProtoReflect.Descriptor instead.
 func (*WaitForRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WaitForRequest) GetHeader() *pdpb.RequestHeader {
@@ -4775,7 +4911,7 @@ type WaitForResponse struct {
 
 func (x *WaitForResponse) Reset() {
 	*x = WaitForResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4787,7 +4923,7 @@ func (x *WaitForResponse) String() string {
 func (*WaitForResponse) ProtoMessage() {}
 
 func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4800,7 +4936,7 @@ func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForResponse.ProtoReflect.Descriptor instead.
 func (*WaitForResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *WaitForResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4835,7 +4971,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4847,7 +4983,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4860,7 +4996,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PolicyRequest) GetHeader() *pdpb.RequestHeader {
@@ -4954,7 +5090,7 @@ type PolicyResponse struct {
 
 func (x *PolicyResponse) Reset() {
 	*x = PolicyResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4966,7 +5102,7 @@ func (x *PolicyResponse) String() string {
 func (*PolicyResponse) ProtoMessage() {}
 
 func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4979,7 +5115,7 @@ func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyResponse.ProtoReflect.Descriptor instead.
 func (*PolicyResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PolicyResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5007,7 +5143,7 @@ type SchedulerPause struct {
 
 func (x *SchedulerPause) Reset() {
 	*x = SchedulerPause{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5019,7 +5155,7 @@ func (x *SchedulerPause) String() string {
 func (*SchedulerPause) ProtoMessage() {}
 
 func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5032,7 +5168,7 @@ func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchedulerPause.ProtoReflect.Descriptor instead.
 func (*SchedulerPause) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SchedulerPause) GetName() string {
@@ -5062,7 +5198,7 @@ type PlacementPolicy struct {
 
 func (x *PlacementPolicy) Reset() {
 	*x = PlacementPolicy{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5210,7 @@ func (x *PlacementPolicy) String() string {
 func (*PlacementPolicy) ProtoMessage() {}
 
 func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5223,7 @@ func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementPolicy.ProtoReflect.Descriptor instead.
 func (*PlacementPolicy) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PlacementPolicy) GetSchedulers() []string {
@@ -5129,7 +5265,7 @@ type PlacementRules struct {
 
 func (x *PlacementRules) Reset() {
 	*x = PlacementRules{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5141,7 +5277,7 @@ func (x *PlacementRules) String() string {
 func (*PlacementRules) ProtoMessage() {}
 
 func (x *PlacementRules) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5154,7 +5290,7 @@ func (x *PlacementRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementRules.ProtoReflect.Descriptor instead.
 func (*PlacementRules) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PlacementRules) GetLocationLabels() []string {
@@ -5226,7 +5362,7 @@ type OperatorRequest struct {
 
 func (x *OperatorRequest) Reset() {
 	*x = OperatorRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5238,7 +5374,7 @@ func (x *OperatorRequest) String() string {
 func (*OperatorRequest) ProtoMessage() {}
 
 func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5251,7 +5387,7 @@ func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorRequest.ProtoReflect.Descriptor instead.
 func (*OperatorRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *OperatorRequest) GetHeader() *pdpb.RequestHeader {
@@ -5385,7 +5521,7 @@ type OperatorResponse struct {
 
 func (x *OperatorResponse) Reset() {
 	*x = OperatorResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5533,7 @@ func (x *OperatorResponse) String() string {
 func (*OperatorResponse) ProtoMessage() {}
 
 func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5546,7 @@ func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse.ProtoReflect.Descriptor instead.
 func (*OperatorResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OperatorResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5438,7 +5574,7 @@ type PeerMove struct {
 
 func (x *PeerMove) Reset() {
 	*x = PeerMove{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5450,7 +5586,7 @@ func (x *PeerMove) String() string {
 func (*PeerMove) ProtoMessage() {}
 
 func (x *PeerMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5463,7 +5599,7 @@ func (x *PeerMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerMove.ProtoReflect.Descriptor instead.
 func (*PeerMove) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PeerMove) GetFromStore() uint64 {
@@ -5494,7 +5630,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5506,7 +5642,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5519,7 +5655,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Command) GetEpoch() *metapb.RegionEpoch {
@@ -5561,7 +5697,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5573,7 +5709,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5586,7 +5722,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Op) GetKind() Op_Kind {
@@ -5659,7 +5795,7 @@ type AdminCommand struct {
 
 func (x *AdminCommand) Reset() {
 	*x = AdminCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5671,7 +5807,7 @@ func (x *AdminCommand) String() string {
 func (*AdminCommand) ProtoMessage() {}
 
 func (x *AdminCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5684,7 +5820,7 @@ func (x *AdminCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminCommand.ProtoReflect.Descriptor instead.
 func (*AdminCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AdminCommand) GetBody() isAdminCommand_Body {
@@ -5860,7 +5996,7 @@ type CollectGarbageCommand struct {
 
 func (x *CollectGarbageCommand) Reset() {
 	*x = CollectGarbageCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5872,7 +6008,7 @@ func (x *CollectGarbageCommand) String() string {
 func (*CollectGarbageCommand) ProtoMessage() {}
 
 func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5885,7 +6021,7 @@ func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageCommand.ProtoReflect.Descriptor instead.
 func (*CollectGarbageCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CollectGarbageCommand) GetSafePoint() uint64 {
@@ -5914,7 +6050,7 @@ type SplitCommand struct {
 
 func (x *SplitCommand) Reset() {
 	*x = SplitCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5926,7 +6062,7 @@ func (x *SplitCommand) String() string {
 func (*SplitCommand) ProtoMessage() {}
 
 func (x *SplitCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5939,7 +6075,7 @@ func (x *SplitCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitCommand.ProtoReflect.Descriptor instead.
 func (*SplitCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SplitCommand) GetRegions() []*NewRegion {
@@ -5969,7 +6105,7 @@ type NewRegion struct {
 
 func (x *NewRegion) Reset() {
 	*x = NewRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5981,7 +6117,7 @@ func (x *NewRegion) String() string {
 func (*NewRegion) ProtoMessage() {}
 
 func (x *NewRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5994,7 +6130,7 @@ func (x *NewRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewRegion.ProtoReflect.Descriptor instead.
 func (*NewRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *NewRegion) GetSplitKey() []byte {
@@ -6030,7 +6166,7 @@ type PrepareMergeCommand struct {
 
 func (x *PrepareMergeCommand) Reset() {
 	*x = PrepareMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6178,7 @@ func (x *PrepareMergeCommand) String() string {
 func (*PrepareMergeCommand) ProtoMessage() {}
 
 func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6191,7 @@ func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareMergeCommand.ProtoReflect.Descriptor instead.
 func (*PrepareMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PrepareMergeCommand) GetMinIndex() uint64 {
@@ -6088,7 +6224,7 @@ type CommitMergeCommand struct {
 
 func (x *CommitMergeCommand) Reset() {
 	*x = CommitMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6100,7 +6236,7 @@ func (x *CommitMergeCommand) String() string {
 func (*CommitMergeCommand) ProtoMessage() {}
 
 func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6113,7 +6249,7 @@ func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMergeCommand.ProtoReflect.Descriptor instead.
 func (*CommitMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CommitMergeCommand) GetSource() *metapb.Region {
@@ -6155,7 +6291,7 @@ type RollbackMergeCommand struct {
 
 func (x *RollbackMergeCommand) Reset() {
 	*x = RollbackMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6167,7 +6303,7 @@ func (x *RollbackMergeCommand) String() string {
 func (*RollbackMergeCommand) ProtoMessage() {}
 
 func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6180,7 +6316,7 @@ func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMergeCommand.ProtoReflect.Descriptor instead.
 func (*RollbackMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RollbackMergeCommand) GetCommitIndex() uint64 {
@@ -6202,7 +6338,7 @@ type RefuseMergeCommand struct {
 
 func (x *RefuseMergeCommand) Reset() {
 	*x = RefuseMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6214,7 +6350,7 @@ func (x *RefuseMergeCommand) String() string {
 func (*RefuseMergeCommand) ProtoMessage() {}
 
 func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6227,7 +6363,7 @@ func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMergeCommand.ProtoReflect.Descriptor instead.
 func (*RefuseMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RefuseMergeCommand) GetSourceId() uint64 {
@@ -6246,7 +6382,7 @@ type ComputeHashCommand struct {
 
 func (x *ComputeHashCommand) Reset() {
 	*x = ComputeHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6394,7 @@ func (x *ComputeHashCommand) String() string {
 func (*ComputeHashCommand) ProtoMessage() {}
 
 func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6407,7 @@ func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHashCommand.ProtoReflect.Descriptor instead.
 func (*ComputeHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
 }
 
 // VerifyHashCommand gives every replica the hash that a majority of voters computed for the
@@ -6286,7 +6422,7 @@ type VerifyHashCommand struct {
 
 func (x *VerifyHashCommand) Reset() {
 	*x = VerifyHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6298,7 +6434,7 @@ func (x *VerifyHashCommand) String() string {
 func (*VerifyHashCommand) ProtoMessage() {}
 
 func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6311,7 +6447,7 @@ func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyHashCommand.ProtoReflect.Descriptor instead.
 func (*VerifyHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *VerifyHashCommand) GetIndex() uint64 {
@@ -6338,7 +6474,7 @@ type CompactLogCommand struct {
 
 func (x *CompactLogCommand) Reset() {
 	*x = CompactLogCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6350,7 +6486,7 @@ func (x *CompactLogCommand) String() string {
 func (*CompactLogCommand) ProtoMessage() {}
 
 func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6363,7 +6499,7 @@ func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactLogCommand.ProtoReflect.Descriptor instead.
 func (*CompactLogCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CompactLogCommand) GetCompactIndex() uint64 {
@@ -6395,7 +6531,7 @@ type TxnKey struct {
 
 func (x *TxnKey) Reset() {
 	*x = TxnKey{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6407,7 +6543,7 @@ func (x *TxnKey) String() string {
 func (*TxnKey) ProtoMessage() {}
 
 func (x *TxnKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +6556,7 @@ func (x *TxnKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnKey.ProtoReflect.Descriptor instead.
 func (*TxnKey) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *TxnKey) GetLock() *kvrpcpb.LockInfo {
@@ -6493,7 +6629,7 @@ type StoreIdent struct {
 
 func (x *StoreIdent) Reset() {
 	*x = StoreIdent{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6505,7 +6641,7 @@ func (x *StoreIdent) String() string {
 func (*StoreIdent) ProtoMessage() {}
 
 func (x *StoreIdent) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6518,7 +6654,7 @@ func (x *StoreIdent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIdent.ProtoReflect.Descriptor instead.
 func (*StoreIdent) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StoreIdent) GetClusterId() uint64 {
@@ -6578,7 +6714,7 @@ type MergeState struct {
 
 func (x *MergeState) Reset() {
 	*x = MergeState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6590,7 +6726,7 @@ func (x *MergeState) String() string {
 func (*MergeState) ProtoMessage() {}
 
 func (x *MergeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6603,7 +6739,7 @@ func (x *MergeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeState.ProtoReflect.Descriptor instead.
 func (*MergeState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *MergeState) GetMinIndex() uint64 {
@@ -6648,7 +6784,7 @@ type Merged struct {
 
 func (x *Merged) Reset() {
 	*x = Merged{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6660,7 +6796,7 @@ func (x *Merged) String() string {
 func (*Merged) ProtoMessage() {}
 
 func (x *Merged) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6673,7 +6809,7 @@ func (x *Merged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merged.ProtoReflect.Descriptor instead.
 func (*Merged) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Merged) GetRegions() []*MergedRegion {
@@ -6706,7 +6842,7 @@ type MergedRegion struct {
 
 func (x *MergedRegion) Reset() {
 	*x = MergedRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6718,7 +6854,7 @@ func (x *MergedRegion) String() string {
 func (*MergedRegion) ProtoMessage() {}
 
 func (x *MergedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6731,7 +6867,7 @@ func (x *MergedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedRegion.ProtoReflect.Descriptor instead.
 func (*MergedRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MergedRegion) GetId() uint64 {
@@ -6789,7 +6925,7 @@ type RegionLocalState struct {
 
 func (x *RegionLocalState) Reset() {
 	*x = RegionLocalState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +6937,7 @@ func (x *RegionLocalState) String() string {
 func (*RegionLocalState) ProtoMessage() {}
 
 func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +6950,7 @@ func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionLocalState.ProtoReflect.Descriptor instead.
 func (*RegionLocalState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RegionLocalState) GetState() PeerState {
@@ -6875,7 +7011,7 @@ type ApplyState struct {
 
 func (x *ApplyState) Reset() {
 	*x = ApplyState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6887,7 +7023,7 @@ func (x *ApplyState) String() string {
 func (*ApplyState) ProtoMessage() {}
 
 func (x *ApplyState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6900,7 +7036,7 @@ func (x *ApplyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyState.ProtoReflect.Descriptor instead.
 func (*ApplyState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ApplyState) GetAppliedIndex() uint64 {
@@ -6948,7 +7084,7 @@ type KeyValue struct {
 
 func (x *KeyValue) Reset() {
 	*x = KeyValue{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6960,7 +7096,7 @@ func (x *KeyValue) String() string {
 func (*KeyValue) ProtoMessage() {}
 
 func (x *KeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6973,7 +7109,7 @@ func (x *KeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValue.ProtoReflect.Descriptor instead.
 func (*KeyValue) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *KeyValue) GetKey() []byte {
@@ -7007,7 +7143,7 @@ type SnapshotData struct {
 
 func (x *SnapshotData) Reset() {
 	*x = SnapshotData{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7019,7 +7155,7 @@ func (x *SnapshotData) String() string {
 func (*SnapshotData) ProtoMessage() {}
 
 func (x *SnapshotData) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7032,7 +7168,7 @@ func (x *SnapshotData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotData.ProtoReflect.Descriptor instead.
 func (*SnapshotData) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SnapshotData) GetRegion() *metapb.Region {
@@ -7088,7 +7224,7 @@ type RecoveryRequest struct {
 
 func (x *RecoveryRequest) Reset() {
 	*x = RecoveryRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7100,7 +7236,7 @@ func (x *RecoveryRequest) String() string {
 func (*RecoveryRequest) ProtoMessage() {}
 
 func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7113,7 +7249,7 @@ func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RecoveryRequest) GetHeader() *pdpb.RequestHeader {
@@ -7206,7 +7342,7 @@ type StoreIDs struct {
 
 func (x *StoreIDs) Reset() {
 	*x = StoreIDs{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7218,7 +7354,7 @@ func (x *StoreIDs) String() string {
 func (*StoreIDs) ProtoMessage() {}
 
 func (x *StoreIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7231,7 +7367,7 @@ func (x *StoreIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIDs.ProtoReflect.Descriptor instead.
 func (*StoreIDs) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *StoreIDs) GetIds() []uint64 {
@@ -7253,7 +7389,7 @@ type RecoveryCommit struct {
 
 func (x *RecoveryCommit) Reset() {
 	*x = RecoveryCommit{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7265,7 +7401,7 @@ func (x *RecoveryCommit) String() string {
 func (*RecoveryCommit) ProtoMessage() {}
 
 func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7278,7 +7414,7 @@ func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryCommit.ProtoReflect.Descriptor instead.
 func (*RecoveryCommit) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RecoveryCommit) GetAttempt() uint64 {
@@ -7309,7 +7445,7 @@ type RecoveryResponse struct {
 
 func (x *RecoveryResponse) Reset() {
 	*x = RecoveryResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7321,7 +7457,7 @@ func (x *RecoveryResponse) String() string {
 func (*RecoveryResponse) ProtoMessage() {}
 
 func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7334,7 +7470,7 @@ func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RecoveryResponse) GetHeader() *pdpb.ResponseHeader {
@@ -7378,7 +7514,7 @@ type RecoveryRecord struct {
 
 func (x *RecoveryRecord) Reset() {
 	*x = RecoveryRecord{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7390,7 +7526,7 @@ func (x *RecoveryRecord) String() string {
 func (*RecoveryRecord) ProtoMessage() {}
 
 func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7403,7 +7539,7 @@ func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRecord.ProtoReflect.Descriptor instead.
 func (*RecoveryRecord) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RecoveryRecord) GetGeneration() uint64 {
@@ -7434,7 +7570,7 @@ type ReportReplicasRequest struct {
 
 func (x *ReportReplicasRequest) Reset() {
 	*x = ReportReplicasRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7446,7 +7582,7 @@ func (x *ReportReplicasRequest) String() string {
 func (*ReportReplicasRequest) ProtoMessage() {}
 
 func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7459,7 +7595,7 @@ func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicasRequest.ProtoReflect.Descriptor instead.
 func (*ReportReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ReportReplicasRequest) GetAttempt() uint64 {
@@ -7497,7 +7633,7 @@ type ReplicaReports struct {
 
 func (x *ReplicaReports) Reset() {
 	*x = ReplicaReports{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7509,7 +7645,7 @@ func (x *ReplicaReports) String() string {
 func (*ReplicaReports) ProtoMessage() {}
 
 func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7522,7 +7658,7 @@ func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
 func (*ReplicaReports) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReplicaReports) GetGeneration() uint64 {
@@ -7571,7 +7707,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7583,7 +7719,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7596,7 +7732,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ReplicaReport) GetRegion() *metapb.Region {
@@ -7665,7 +7801,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7677,7 +7813,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7690,7 +7826,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *LogPosition) GetIndex() uint64 {
@@ -7721,7 +7857,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7733,7 +7869,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7746,7 +7882,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RecoveryPlan) GetAttempt() uint64 {
@@ -7781,7 +7917,7 @@ type RecoveredRegion struct {
 
 func (x *RecoveredRegion) Reset() {
 	*x = RecoveredRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7793,7 +7929,7 @@ func (x *RecoveredRegion) String() string {
 func (*RecoveredRegion) ProtoMessage() {}
 
 func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7806,7 +7942,7 @@ func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredRegion.ProtoReflect.Descriptor instead.
 func (*RecoveredRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RecoveredRegion) GetRegion() *metapb.Region {
@@ -7843,7 +7979,7 @@ type PDCheckpoint struct {
 
 func (x *PDCheckpoint) Reset() {
 	*x = PDCheckpoint{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7855,7 +7991,7 @@ func (x *PDCheckpoint) String() string {
 func (*PDCheckpoint) ProtoMessage() {}
 
 func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7868,7 +8004,7 @@ func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDCheckpoint.ProtoReflect.Descriptor instead.
 func (*PDCheckpoint) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PDCheckpoint) GetIndex() uint64 {
@@ -7929,7 +8065,7 @@ type StoreRecoveryState struct {
 
 func (x *StoreRecoveryState) Reset() {
 	*x = StoreRecoveryState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7941,7 +8077,7 @@ func (x *StoreRecoveryState) String() string {
 func (*StoreRecoveryState) ProtoMessage() {}
 
 func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7954,7 +8090,7 @@ func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRecoveryState.ProtoReflect.Descriptor instead.
 func (*StoreRecoveryState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *StoreRecoveryState) GetCheckpoint() *PDCheckpoint {
@@ -8174,7 +8310,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\rapplied_index\x18\x03 \x01(\x04R\fappliedIndex\x12!\n" +
 	"\fcommit_index\x18\x04 \x01(\x04R\vcommitIndex\x12'\n" +
 	"\x0ftruncated_index\x18\x05 \x01(\x04R\x0etruncatedIndex\x12)\n" +
-	"\x10approximate_size\x18\x06 \x01(\x04R\x0fapproximateSize\"\xc0\x0e\n" +
+	"\x10approximate_size\x18\x06 \x01(\x04R\x0fapproximateSize\"\x84\x0f\n" +
 	"\tPDRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12=\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1d.ordeal.pdpb.BootstrapRequestH\x00R\tbootstrap\x12M\n" +
@@ -8209,8 +8345,20 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x0fsender_versions\x18\x14 \x01(\v2\x1d.ordeal.ordealpb.NodeVersionsR\x0esenderVersions\x12=\n" +
 	"\n" +
 	"checkpoint\x18\x1e \x01(\v2\x1d.ordeal.ordealpb.PDCheckpointR\n" +
-	"checkpointB\x06\n" +
-	"\x04body\"X\n" +
+	"checkpoint\x12B\n" +
+	"\rpeer_progress\x182 \x03(\v2\x1d.ordeal.ordealpb.PeerProgressR\fpeerProgressB\x06\n" +
+	"\x04body\"\xea\x01\n" +
+	"\fPeerProgress\x12\x17\n" +
+	"\apeer_id\x18\x01 \x01(\x04R\x06peerId\x129\n" +
+	"\x05phase\x18\x02 \x01(\x0e2#.ordeal.ordealpb.PeerProgress.PhaseR\x05phase\x12%\n" +
+	"\x0esnapshot_bytes\x18\x03 \x01(\x04R\rsnapshotBytes\x12%\n" +
+	"\x0eentries_behind\x18\x04 \x01(\x04R\rentriesBehind\"8\n" +
+	"\x05Phase\x12\f\n" +
+	"\bSTARTING\x10\x00\x12\n" +
+	"\n" +
+	"\x06QUEUED\x10\x01\x12\f\n" +
+	"\bSNAPSHOT\x10\x02\x12\a\n" +
+	"\x03LOG\x10\x03\"X\n" +
 	"\fNodeVersions\x12\x16\n" +
 	"\x06oldest\x18\x01 \x01(\rR\x06oldest\x12\x16\n" +
 	"\x06newest\x18\x02 \x01(\rR\x06newest\x12\x18\n" +
@@ -8595,372 +8743,376 @@ func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescData
 }
 
-var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
 var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(PeerState)(0),                                // 0: ordeal.ordealpb.PeerState
 	(MergeAnswer_Outcome)(0),                      // 1: ordeal.ordealpb.MergeAnswer.Outcome
-	(Op_Kind)(0),                                  // 2: ordeal.ordealpb.Op.Kind
-	(*RaftMessage)(nil),                           // 3: ordeal.ordealpb.RaftMessage
-	(*ExtraMessage)(nil),                          // 4: ordeal.ordealpb.ExtraMessage
-	(*Hibernate)(nil),                             // 5: ordeal.ordealpb.Hibernate
-	(*Wake)(nil),                                  // 6: ordeal.ordealpb.Wake
-	(*Quarantined)(nil),                           // 7: ordeal.ordealpb.Quarantined
-	(*HashReport)(nil),                            // 8: ordeal.ordealpb.HashReport
-	(*SnapshotChunk)(nil),                         // 9: ordeal.ordealpb.SnapshotChunk
-	(*SnapshotAck)(nil),                           // 10: ordeal.ordealpb.SnapshotAck
-	(*MergeQuery)(nil),                            // 11: ordeal.ordealpb.MergeQuery
-	(*MergeAnswer)(nil),                           // 12: ordeal.ordealpb.MergeAnswer
-	(*StorePacket)(nil),                           // 13: ordeal.ordealpb.StorePacket
-	(*StoreAlive)(nil),                            // 14: ordeal.ordealpb.StoreAlive
-	(*Request)(nil),                               // 15: ordeal.ordealpb.Request
-	(*Response)(nil),                              // 16: ordeal.ordealpb.Response
-	(*ServedAt)(nil),                              // 17: ordeal.ordealpb.ServedAt
-	(*AdminRequest)(nil),                          // 18: ordeal.ordealpb.AdminRequest
-	(*SplitRequest)(nil),                          // 19: ordeal.ordealpb.SplitRequest
-	(*ChangePeerV2Request)(nil),                   // 20: ordeal.ordealpb.ChangePeerV2Request
-	(*MergeRequest)(nil),                          // 21: ordeal.ordealpb.MergeRequest
-	(*ConsistencyCheckRequest)(nil),               // 22: ordeal.ordealpb.ConsistencyCheckRequest
-	(*CollectGarbageRequest)(nil),                 // 23: ordeal.ordealpb.CollectGarbageRequest
-	(*ChangePeerRequest)(nil),                     // 24: ordeal.ordealpb.ChangePeerRequest
-	(*TransferLeaderRequest)(nil),                 // 25: ordeal.ordealpb.TransferLeaderRequest
-	(*StatusRequest)(nil),                         // 26: ordeal.ordealpb.StatusRequest
-	(*AdminResponse)(nil),                         // 27: ordeal.ordealpb.AdminResponse
-	(*RegionStatus)(nil),                          // 28: ordeal.ordealpb.RegionStatus
-	(*PDRequest)(nil),                             // 29: ordeal.ordealpb.PDRequest
-	(*NodeVersions)(nil),                          // 30: ordeal.ordealpb.NodeVersions
-	(*ClusterVersion)(nil),                        // 31: ordeal.ordealpb.ClusterVersion
-	(*VersionsRequest)(nil),                       // 32: ordeal.ordealpb.VersionsRequest
-	(*VersionsResponse)(nil),                      // 33: ordeal.ordealpb.VersionsResponse
-	(*VersionReport)(nil),                         // 34: ordeal.ordealpb.VersionReport
-	(*PDPacket)(nil),                              // 35: ordeal.ordealpb.PDPacket
-	(*PDMember)(nil),                              // 36: ordeal.ordealpb.PDMember
-	(*PDMembers)(nil),                             // 37: ordeal.ordealpb.PDMembers
-	(*ChangePDMemberRequest)(nil),                 // 38: ordeal.ordealpb.ChangePDMemberRequest
-	(*ChangePDMemberResponse)(nil),                // 39: ordeal.ordealpb.ChangePDMemberResponse
-	(*TransferPDLeaderRequest)(nil),               // 40: ordeal.ordealpb.TransferPDLeaderRequest
-	(*TransferPDLeaderResponse)(nil),              // 41: ordeal.ordealpb.TransferPDLeaderResponse
-	(*RemoveStoreRequest)(nil),                    // 42: ordeal.ordealpb.RemoveStoreRequest
-	(*RemoveStoreResponse)(nil),                   // 43: ordeal.ordealpb.RemoveStoreResponse
-	(*PDResponse)(nil),                            // 44: ordeal.ordealpb.PDResponse
-	(*NotPDLeader)(nil),                           // 45: ordeal.ordealpb.NotPDLeader
-	(*PDWrites)(nil),                              // 46: ordeal.ordealpb.PDWrites
-	(*PDWrite)(nil),                               // 47: ordeal.ordealpb.PDWrite
-	(*PDIdentity)(nil),                            // 48: ordeal.ordealpb.PDIdentity
-	(*SafePointsRequest)(nil),                     // 49: ordeal.ordealpb.SafePointsRequest
-	(*WaitForRequest)(nil),                        // 50: ordeal.ordealpb.WaitForRequest
-	(*WaitForResponse)(nil),                       // 51: ordeal.ordealpb.WaitForResponse
-	(*PolicyRequest)(nil),                         // 52: ordeal.ordealpb.PolicyRequest
-	(*PolicyResponse)(nil),                        // 53: ordeal.ordealpb.PolicyResponse
-	(*SchedulerPause)(nil),                        // 54: ordeal.ordealpb.SchedulerPause
-	(*PlacementPolicy)(nil),                       // 55: ordeal.ordealpb.PlacementPolicy
-	(*PlacementRules)(nil),                        // 56: ordeal.ordealpb.PlacementRules
-	(*OperatorRequest)(nil),                       // 57: ordeal.ordealpb.OperatorRequest
-	(*OperatorResponse)(nil),                      // 58: ordeal.ordealpb.OperatorResponse
-	(*PeerMove)(nil),                              // 59: ordeal.ordealpb.PeerMove
-	(*Command)(nil),                               // 60: ordeal.ordealpb.Command
-	(*Op)(nil),                                    // 61: ordeal.ordealpb.Op
-	(*AdminCommand)(nil),                          // 62: ordeal.ordealpb.AdminCommand
-	(*CollectGarbageCommand)(nil),                 // 63: ordeal.ordealpb.CollectGarbageCommand
-	(*SplitCommand)(nil),                          // 64: ordeal.ordealpb.SplitCommand
-	(*NewRegion)(nil),                             // 65: ordeal.ordealpb.NewRegion
-	(*PrepareMergeCommand)(nil),                   // 66: ordeal.ordealpb.PrepareMergeCommand
-	(*CommitMergeCommand)(nil),                    // 67: ordeal.ordealpb.CommitMergeCommand
-	(*RollbackMergeCommand)(nil),                  // 68: ordeal.ordealpb.RollbackMergeCommand
-	(*RefuseMergeCommand)(nil),                    // 69: ordeal.ordealpb.RefuseMergeCommand
-	(*ComputeHashCommand)(nil),                    // 70: ordeal.ordealpb.ComputeHashCommand
-	(*VerifyHashCommand)(nil),                     // 71: ordeal.ordealpb.VerifyHashCommand
-	(*CompactLogCommand)(nil),                     // 72: ordeal.ordealpb.CompactLogCommand
-	(*TxnKey)(nil),                                // 73: ordeal.ordealpb.TxnKey
-	(*StoreIdent)(nil),                            // 74: ordeal.ordealpb.StoreIdent
-	(*MergeState)(nil),                            // 75: ordeal.ordealpb.MergeState
-	(*Merged)(nil),                                // 76: ordeal.ordealpb.Merged
-	(*MergedRegion)(nil),                          // 77: ordeal.ordealpb.MergedRegion
-	(*RegionLocalState)(nil),                      // 78: ordeal.ordealpb.RegionLocalState
-	(*ApplyState)(nil),                            // 79: ordeal.ordealpb.ApplyState
-	(*KeyValue)(nil),                              // 80: ordeal.ordealpb.KeyValue
-	(*SnapshotData)(nil),                          // 81: ordeal.ordealpb.SnapshotData
-	(*RecoveryRequest)(nil),                       // 82: ordeal.ordealpb.RecoveryRequest
-	(*StoreIDs)(nil),                              // 83: ordeal.ordealpb.StoreIDs
-	(*RecoveryCommit)(nil),                        // 84: ordeal.ordealpb.RecoveryCommit
-	(*RecoveryResponse)(nil),                      // 85: ordeal.ordealpb.RecoveryResponse
-	(*RecoveryRecord)(nil),                        // 86: ordeal.ordealpb.RecoveryRecord
-	(*ReportReplicasRequest)(nil),                 // 87: ordeal.ordealpb.ReportReplicasRequest
-	(*ReplicaReports)(nil),                        // 88: ordeal.ordealpb.ReplicaReports
-	(*ReplicaReport)(nil),                         // 89: ordeal.ordealpb.ReplicaReport
-	(*LogPosition)(nil),                           // 90: ordeal.ordealpb.LogPosition
-	(*RecoveryPlan)(nil),                          // 91: ordeal.ordealpb.RecoveryPlan
-	(*RecoveredRegion)(nil),                       // 92: ordeal.ordealpb.RecoveredRegion
-	(*PDCheckpoint)(nil),                          // 93: ordeal.ordealpb.PDCheckpoint
-	(*StoreRecoveryState)(nil),                    // 94: ordeal.ordealpb.StoreRecoveryState
-	(*metapb.Peer)(nil),                           // 95: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                    // 96: ordeal.metapb.RegionEpoch
-	(*metapb.Region)(nil),                         // 97: ordeal.metapb.Region
-	(*kvrpcpb.RawGetRequest)(nil),                 // 98: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),                 // 99: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),              // 100: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawCASRequest)(nil),                 // 101: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawScanRequest)(nil),                // 102: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),            // 103: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),            // 104: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 105: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 106: ordeal.tikvpb.BatchCommandsRequest.Request
-	(*kvrpcpb.RawGetResponse)(nil),                // 107: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),                // 108: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),             // 109: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawCASResponse)(nil),                // 110: ordeal.kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawScanResponse)(nil),               // 111: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),           // 112: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),           // 113: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 114: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*tikvpb.BatchCommandsResponse_Response)(nil), // 115: ordeal.tikvpb.BatchCommandsResponse.Response
-	(*kvrpcpb.Context)(nil),                       // 116: ordeal.kvrpcpb.Context
-	(pdpb.ConfChangeType)(0),                      // 117: ordeal.pdpb.ConfChangeType
-	(*errorpb.Error)(nil),                         // 118: ordeal.errorpb.Error
-	(*kvrpcpb.LockInfo)(nil),                      // 119: ordeal.kvrpcpb.LockInfo
-	(*pdpb.BootstrapRequest)(nil),                 // 120: ordeal.pdpb.BootstrapRequest
-	(*pdpb.IsBootstrappedRequest)(nil),            // 121: ordeal.pdpb.IsBootstrappedRequest
-	(*pdpb.AllocIDRequest)(nil),                   // 122: ordeal.pdpb.AllocIDRequest
-	(*pdpb.PutStoreRequest)(nil),                  // 123: ordeal.pdpb.PutStoreRequest
-	(*pdpb.StoreHeartbeatRequest)(nil),            // 124: ordeal.pdpb.StoreHeartbeatRequest
-	(*pdpb.RegionHeartbeatRequest)(nil),           // 125: ordeal.pdpb.RegionHeartbeatRequest
-	(*pdpb.GetRegionRequest)(nil),                 // 126: ordeal.pdpb.GetRegionRequest
-	(*pdpb.GetRegionByIDRequest)(nil),             // 127: ordeal.pdpb.GetRegionByIDRequest
-	(*pdpb.GetStoreRequest)(nil),                  // 128: ordeal.pdpb.GetStoreRequest
-	(*pdpb.GetAllStoresRequest)(nil),              // 129: ordeal.pdpb.GetAllStoresRequest
-	(*pdpb.AskBatchSplitRequest)(nil),             // 130: ordeal.pdpb.AskBatchSplitRequest
-	(*pdpb.ScanRegionsRequest)(nil),               // 131: ordeal.pdpb.ScanRegionsRequest
-	(*pdpb.TsoRequest)(nil),                       // 132: ordeal.pdpb.TsoRequest
-	(*pdpb.GetMembersRequest)(nil),                // 133: ordeal.pdpb.GetMembersRequest
-	(*pdpb.RequestHeader)(nil),                    // 134: ordeal.pdpb.RequestHeader
-	(*pdpb.ResponseHeader)(nil),                   // 135: ordeal.pdpb.ResponseHeader
-	(*pdpb.BootstrapResponse)(nil),                // 136: ordeal.pdpb.BootstrapResponse
-	(*pdpb.IsBootstrappedResponse)(nil),           // 137: ordeal.pdpb.IsBootstrappedResponse
-	(*pdpb.AllocIDResponse)(nil),                  // 138: ordeal.pdpb.AllocIDResponse
-	(*pdpb.PutStoreResponse)(nil),                 // 139: ordeal.pdpb.PutStoreResponse
-	(*pdpb.StoreHeartbeatResponse)(nil),           // 140: ordeal.pdpb.StoreHeartbeatResponse
-	(*pdpb.RegionHeartbeatResponse)(nil),          // 141: ordeal.pdpb.RegionHeartbeatResponse
-	(*pdpb.GetRegionResponse)(nil),                // 142: ordeal.pdpb.GetRegionResponse
-	(*pdpb.GetStoreResponse)(nil),                 // 143: ordeal.pdpb.GetStoreResponse
-	(*pdpb.GetAllStoresResponse)(nil),             // 144: ordeal.pdpb.GetAllStoresResponse
-	(*pdpb.AskBatchSplitResponse)(nil),            // 145: ordeal.pdpb.AskBatchSplitResponse
-	(*pdpb.ScanRegionsResponse)(nil),              // 146: ordeal.pdpb.ScanRegionsResponse
-	(*pdpb.TsoResponse)(nil),                      // 147: ordeal.pdpb.TsoResponse
-	(*pdpb.GetMembersResponse)(nil),               // 148: ordeal.pdpb.GetMembersResponse
-	(*pdpb.GetGCStateResponse)(nil),               // 149: ordeal.pdpb.GetGCStateResponse
-	(*pdpb.GCState)(nil),                          // 150: ordeal.pdpb.GCState
-	(*pdpb.GCBarrierInfo)(nil),                    // 151: ordeal.pdpb.GCBarrierInfo
-	(*kvrpcpb.WaitForEntry)(nil),                  // 152: ordeal.kvrpcpb.WaitForEntry
+	(PeerProgress_Phase)(0),                       // 2: ordeal.ordealpb.PeerProgress.Phase
+	(Op_Kind)(0),                                  // 3: ordeal.ordealpb.Op.Kind
+	(*RaftMessage)(nil),                           // 4: ordeal.ordealpb.RaftMessage
+	(*ExtraMessage)(nil),                          // 5: ordeal.ordealpb.ExtraMessage
+	(*Hibernate)(nil),                             // 6: ordeal.ordealpb.Hibernate
+	(*Wake)(nil),                                  // 7: ordeal.ordealpb.Wake
+	(*Quarantined)(nil),                           // 8: ordeal.ordealpb.Quarantined
+	(*HashReport)(nil),                            // 9: ordeal.ordealpb.HashReport
+	(*SnapshotChunk)(nil),                         // 10: ordeal.ordealpb.SnapshotChunk
+	(*SnapshotAck)(nil),                           // 11: ordeal.ordealpb.SnapshotAck
+	(*MergeQuery)(nil),                            // 12: ordeal.ordealpb.MergeQuery
+	(*MergeAnswer)(nil),                           // 13: ordeal.ordealpb.MergeAnswer
+	(*StorePacket)(nil),                           // 14: ordeal.ordealpb.StorePacket
+	(*StoreAlive)(nil),                            // 15: ordeal.ordealpb.StoreAlive
+	(*Request)(nil),                               // 16: ordeal.ordealpb.Request
+	(*Response)(nil),                              // 17: ordeal.ordealpb.Response
+	(*ServedAt)(nil),                              // 18: ordeal.ordealpb.ServedAt
+	(*AdminRequest)(nil),                          // 19: ordeal.ordealpb.AdminRequest
+	(*SplitRequest)(nil),                          // 20: ordeal.ordealpb.SplitRequest
+	(*ChangePeerV2Request)(nil),                   // 21: ordeal.ordealpb.ChangePeerV2Request
+	(*MergeRequest)(nil),                          // 22: ordeal.ordealpb.MergeRequest
+	(*ConsistencyCheckRequest)(nil),               // 23: ordeal.ordealpb.ConsistencyCheckRequest
+	(*CollectGarbageRequest)(nil),                 // 24: ordeal.ordealpb.CollectGarbageRequest
+	(*ChangePeerRequest)(nil),                     // 25: ordeal.ordealpb.ChangePeerRequest
+	(*TransferLeaderRequest)(nil),                 // 26: ordeal.ordealpb.TransferLeaderRequest
+	(*StatusRequest)(nil),                         // 27: ordeal.ordealpb.StatusRequest
+	(*AdminResponse)(nil),                         // 28: ordeal.ordealpb.AdminResponse
+	(*RegionStatus)(nil),                          // 29: ordeal.ordealpb.RegionStatus
+	(*PDRequest)(nil),                             // 30: ordeal.ordealpb.PDRequest
+	(*PeerProgress)(nil),                          // 31: ordeal.ordealpb.PeerProgress
+	(*NodeVersions)(nil),                          // 32: ordeal.ordealpb.NodeVersions
+	(*ClusterVersion)(nil),                        // 33: ordeal.ordealpb.ClusterVersion
+	(*VersionsRequest)(nil),                       // 34: ordeal.ordealpb.VersionsRequest
+	(*VersionsResponse)(nil),                      // 35: ordeal.ordealpb.VersionsResponse
+	(*VersionReport)(nil),                         // 36: ordeal.ordealpb.VersionReport
+	(*PDPacket)(nil),                              // 37: ordeal.ordealpb.PDPacket
+	(*PDMember)(nil),                              // 38: ordeal.ordealpb.PDMember
+	(*PDMembers)(nil),                             // 39: ordeal.ordealpb.PDMembers
+	(*ChangePDMemberRequest)(nil),                 // 40: ordeal.ordealpb.ChangePDMemberRequest
+	(*ChangePDMemberResponse)(nil),                // 41: ordeal.ordealpb.ChangePDMemberResponse
+	(*TransferPDLeaderRequest)(nil),               // 42: ordeal.ordealpb.TransferPDLeaderRequest
+	(*TransferPDLeaderResponse)(nil),              // 43: ordeal.ordealpb.TransferPDLeaderResponse
+	(*RemoveStoreRequest)(nil),                    // 44: ordeal.ordealpb.RemoveStoreRequest
+	(*RemoveStoreResponse)(nil),                   // 45: ordeal.ordealpb.RemoveStoreResponse
+	(*PDResponse)(nil),                            // 46: ordeal.ordealpb.PDResponse
+	(*NotPDLeader)(nil),                           // 47: ordeal.ordealpb.NotPDLeader
+	(*PDWrites)(nil),                              // 48: ordeal.ordealpb.PDWrites
+	(*PDWrite)(nil),                               // 49: ordeal.ordealpb.PDWrite
+	(*PDIdentity)(nil),                            // 50: ordeal.ordealpb.PDIdentity
+	(*SafePointsRequest)(nil),                     // 51: ordeal.ordealpb.SafePointsRequest
+	(*WaitForRequest)(nil),                        // 52: ordeal.ordealpb.WaitForRequest
+	(*WaitForResponse)(nil),                       // 53: ordeal.ordealpb.WaitForResponse
+	(*PolicyRequest)(nil),                         // 54: ordeal.ordealpb.PolicyRequest
+	(*PolicyResponse)(nil),                        // 55: ordeal.ordealpb.PolicyResponse
+	(*SchedulerPause)(nil),                        // 56: ordeal.ordealpb.SchedulerPause
+	(*PlacementPolicy)(nil),                       // 57: ordeal.ordealpb.PlacementPolicy
+	(*PlacementRules)(nil),                        // 58: ordeal.ordealpb.PlacementRules
+	(*OperatorRequest)(nil),                       // 59: ordeal.ordealpb.OperatorRequest
+	(*OperatorResponse)(nil),                      // 60: ordeal.ordealpb.OperatorResponse
+	(*PeerMove)(nil),                              // 61: ordeal.ordealpb.PeerMove
+	(*Command)(nil),                               // 62: ordeal.ordealpb.Command
+	(*Op)(nil),                                    // 63: ordeal.ordealpb.Op
+	(*AdminCommand)(nil),                          // 64: ordeal.ordealpb.AdminCommand
+	(*CollectGarbageCommand)(nil),                 // 65: ordeal.ordealpb.CollectGarbageCommand
+	(*SplitCommand)(nil),                          // 66: ordeal.ordealpb.SplitCommand
+	(*NewRegion)(nil),                             // 67: ordeal.ordealpb.NewRegion
+	(*PrepareMergeCommand)(nil),                   // 68: ordeal.ordealpb.PrepareMergeCommand
+	(*CommitMergeCommand)(nil),                    // 69: ordeal.ordealpb.CommitMergeCommand
+	(*RollbackMergeCommand)(nil),                  // 70: ordeal.ordealpb.RollbackMergeCommand
+	(*RefuseMergeCommand)(nil),                    // 71: ordeal.ordealpb.RefuseMergeCommand
+	(*ComputeHashCommand)(nil),                    // 72: ordeal.ordealpb.ComputeHashCommand
+	(*VerifyHashCommand)(nil),                     // 73: ordeal.ordealpb.VerifyHashCommand
+	(*CompactLogCommand)(nil),                     // 74: ordeal.ordealpb.CompactLogCommand
+	(*TxnKey)(nil),                                // 75: ordeal.ordealpb.TxnKey
+	(*StoreIdent)(nil),                            // 76: ordeal.ordealpb.StoreIdent
+	(*MergeState)(nil),                            // 77: ordeal.ordealpb.MergeState
+	(*Merged)(nil),                                // 78: ordeal.ordealpb.Merged
+	(*MergedRegion)(nil),                          // 79: ordeal.ordealpb.MergedRegion
+	(*RegionLocalState)(nil),                      // 80: ordeal.ordealpb.RegionLocalState
+	(*ApplyState)(nil),                            // 81: ordeal.ordealpb.ApplyState
+	(*KeyValue)(nil),                              // 82: ordeal.ordealpb.KeyValue
+	(*SnapshotData)(nil),                          // 83: ordeal.ordealpb.SnapshotData
+	(*RecoveryRequest)(nil),                       // 84: ordeal.ordealpb.RecoveryRequest
+	(*StoreIDs)(nil),                              // 85: ordeal.ordealpb.StoreIDs
+	(*RecoveryCommit)(nil),                        // 86: ordeal.ordealpb.RecoveryCommit
+	(*RecoveryResponse)(nil),                      // 87: ordeal.ordealpb.RecoveryResponse
+	(*RecoveryRecord)(nil),                        // 88: ordeal.ordealpb.RecoveryRecord
+	(*ReportReplicasRequest)(nil),                 // 89: ordeal.ordealpb.ReportReplicasRequest
+	(*ReplicaReports)(nil),                        // 90: ordeal.ordealpb.ReplicaReports
+	(*ReplicaReport)(nil),                         // 91: ordeal.ordealpb.ReplicaReport
+	(*LogPosition)(nil),                           // 92: ordeal.ordealpb.LogPosition
+	(*RecoveryPlan)(nil),                          // 93: ordeal.ordealpb.RecoveryPlan
+	(*RecoveredRegion)(nil),                       // 94: ordeal.ordealpb.RecoveredRegion
+	(*PDCheckpoint)(nil),                          // 95: ordeal.ordealpb.PDCheckpoint
+	(*StoreRecoveryState)(nil),                    // 96: ordeal.ordealpb.StoreRecoveryState
+	(*metapb.Peer)(nil),                           // 97: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                    // 98: ordeal.metapb.RegionEpoch
+	(*metapb.Region)(nil),                         // 99: ordeal.metapb.Region
+	(*kvrpcpb.RawGetRequest)(nil),                 // 100: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),                 // 101: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),              // 102: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawCASRequest)(nil),                 // 103: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawScanRequest)(nil),                // 104: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),            // 105: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),            // 106: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 107: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 108: ordeal.tikvpb.BatchCommandsRequest.Request
+	(*kvrpcpb.RawGetResponse)(nil),                // 109: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),                // 110: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),             // 111: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawCASResponse)(nil),                // 112: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawScanResponse)(nil),               // 113: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),           // 114: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),           // 115: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 116: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*tikvpb.BatchCommandsResponse_Response)(nil), // 117: ordeal.tikvpb.BatchCommandsResponse.Response
+	(*kvrpcpb.Context)(nil),                       // 118: ordeal.kvrpcpb.Context
+	(pdpb.ConfChangeType)(0),                      // 119: ordeal.pdpb.ConfChangeType
+	(*errorpb.Error)(nil),                         // 120: ordeal.errorpb.Error
+	(*kvrpcpb.LockInfo)(nil),                      // 121: ordeal.kvrpcpb.LockInfo
+	(*pdpb.BootstrapRequest)(nil),                 // 122: ordeal.pdpb.BootstrapRequest
+	(*pdpb.IsBootstrappedRequest)(nil),            // 123: ordeal.pdpb.IsBootstrappedRequest
+	(*pdpb.AllocIDRequest)(nil),                   // 124: ordeal.pdpb.AllocIDRequest
+	(*pdpb.PutStoreRequest)(nil),                  // 125: ordeal.pdpb.PutStoreRequest
+	(*pdpb.StoreHeartbeatRequest)(nil),            // 126: ordeal.pdpb.StoreHeartbeatRequest
+	(*pdpb.RegionHeartbeatRequest)(nil),           // 127: ordeal.pdpb.RegionHeartbeatRequest
+	(*pdpb.GetRegionRequest)(nil),                 // 128: ordeal.pdpb.GetRegionRequest
+	(*pdpb.GetRegionByIDRequest)(nil),             // 129: ordeal.pdpb.GetRegionByIDRequest
+	(*pdpb.GetStoreRequest)(nil),                  // 130: ordeal.pdpb.GetStoreRequest
+	(*pdpb.GetAllStoresRequest)(nil),              // 131: ordeal.pdpb.GetAllStoresRequest
+	(*pdpb.AskBatchSplitRequest)(nil),             // 132: ordeal.pdpb.AskBatchSplitRequest
+	(*pdpb.ScanRegionsRequest)(nil),               // 133: ordeal.pdpb.ScanRegionsRequest
+	(*pdpb.TsoRequest)(nil),                       // 134: ordeal.pdpb.TsoRequest
+	(*pdpb.GetMembersRequest)(nil),                // 135: ordeal.pdpb.GetMembersRequest
+	(*pdpb.RequestHeader)(nil),                    // 136: ordeal.pdpb.RequestHeader
+	(*pdpb.ResponseHeader)(nil),                   // 137: ordeal.pdpb.ResponseHeader
+	(*pdpb.BootstrapResponse)(nil),                // 138: ordeal.pdpb.BootstrapResponse
+	(*pdpb.IsBootstrappedResponse)(nil),           // 139: ordeal.pdpb.IsBootstrappedResponse
+	(*pdpb.AllocIDResponse)(nil),                  // 140: ordeal.pdpb.AllocIDResponse
+	(*pdpb.PutStoreResponse)(nil),                 // 141: ordeal.pdpb.PutStoreResponse
+	(*pdpb.StoreHeartbeatResponse)(nil),           // 142: ordeal.pdpb.StoreHeartbeatResponse
+	(*pdpb.RegionHeartbeatResponse)(nil),          // 143: ordeal.pdpb.RegionHeartbeatResponse
+	(*pdpb.GetRegionResponse)(nil),                // 144: ordeal.pdpb.GetRegionResponse
+	(*pdpb.GetStoreResponse)(nil),                 // 145: ordeal.pdpb.GetStoreResponse
+	(*pdpb.GetAllStoresResponse)(nil),             // 146: ordeal.pdpb.GetAllStoresResponse
+	(*pdpb.AskBatchSplitResponse)(nil),            // 147: ordeal.pdpb.AskBatchSplitResponse
+	(*pdpb.ScanRegionsResponse)(nil),              // 148: ordeal.pdpb.ScanRegionsResponse
+	(*pdpb.TsoResponse)(nil),                      // 149: ordeal.pdpb.TsoResponse
+	(*pdpb.GetMembersResponse)(nil),               // 150: ordeal.pdpb.GetMembersResponse
+	(*pdpb.GetGCStateResponse)(nil),               // 151: ordeal.pdpb.GetGCStateResponse
+	(*pdpb.GCState)(nil),                          // 152: ordeal.pdpb.GCState
+	(*pdpb.GCBarrierInfo)(nil),                    // 153: ordeal.pdpb.GCBarrierInfo
+	(*kvrpcpb.WaitForEntry)(nil),                  // 154: ordeal.kvrpcpb.WaitForEntry
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
-	95,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
-	95,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
-	96,  // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	4,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
-	5,   // 4: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
-	6,   // 5: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
-	7,   // 6: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
-	8,   // 7: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
-	95,  // 8: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
-	95,  // 9: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
-	95,  // 10: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
-	95,  // 11: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
-	95,  // 12: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
-	95,  // 13: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
-	97,  // 14: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
-	67,  // 15: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
-	95,  // 16: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
+	97,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
+	97,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
+	98,  // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	5,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
+	6,   // 4: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
+	7,   // 5: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
+	8,   // 6: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
+	9,   // 7: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
+	97,  // 8: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
+	97,  // 9: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
+	97,  // 10: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
+	97,  // 11: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
+	97,  // 12: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
+	97,  // 13: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
+	99,  // 14: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
+	69,  // 15: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
+	97,  // 16: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
 	1,   // 17: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
-	97,  // 18: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
-	77,  // 19: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
-	3,   // 20: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
-	44,  // 21: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
-	9,   // 22: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
-	10,  // 23: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
-	11,  // 24: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
-	12,  // 25: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
-	14,  // 26: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
-	98,  // 27: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
-	99,  // 28: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
-	100, // 29: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	101, // 30: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
-	102, // 31: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
-	18,  // 32: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
-	103, // 33: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	104, // 34: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	105, // 35: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	106, // 36: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
-	107, // 37: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
-	108, // 38: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
-	109, // 39: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	110, // 40: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
-	111, // 41: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
-	27,  // 42: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
-	112, // 43: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	113, // 44: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	114, // 45: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	115, // 46: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
-	17,  // 47: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
-	96,  // 48: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	116, // 49: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
-	19,  // 50: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
-	24,  // 51: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
-	25,  // 52: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
-	26,  // 53: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
-	20,  // 54: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	21,  // 55: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
-	22,  // 56: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
-	23,  // 57: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
-	87,  // 58: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
-	91,  // 59: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
-	24,  // 60: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
-	97,  // 61: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
-	117, // 62: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	95,  // 63: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
-	95,  // 64: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
-	118, // 65: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
-	97,  // 66: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
-	28,  // 67: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
-	119, // 68: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	88,  // 69: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
-	95,  // 70: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
-	120, // 71: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
-	121, // 72: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
-	122, // 73: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
-	123, // 74: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
-	124, // 75: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
-	125, // 76: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
-	126, // 77: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
-	127, // 78: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
-	128, // 79: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
-	129, // 80: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
-	130, // 81: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
-	131, // 82: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
-	132, // 83: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
-	42,  // 84: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
-	133, // 85: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
-	40,  // 86: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
-	52,  // 87: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
-	57,  // 88: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
-	38,  // 89: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
-	49,  // 90: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
-	50,  // 91: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
-	32,  // 92: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
-	82,  // 93: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
-	35,  // 94: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
-	30,  // 95: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
-	93,  // 96: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	134, // 97: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	135, // 98: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	31,  // 99: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
-	34,  // 100: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
-	34,  // 101: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
-	30,  // 102: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
-	37,  // 103: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
-	36,  // 104: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
-	134, // 105: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	36,  // 106: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
-	135, // 107: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	134, // 108: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	135, // 109: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	134, // 110: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	135, // 111: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	136, // 112: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
-	137, // 113: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
-	138, // 114: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
-	139, // 115: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
-	140, // 116: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
-	141, // 117: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
-	142, // 118: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
-	142, // 119: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
-	143, // 120: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
-	144, // 121: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
-	145, // 122: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
-	146, // 123: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
-	147, // 124: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
-	43,  // 125: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
-	148, // 126: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
-	41,  // 127: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
-	53,  // 128: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
-	58,  // 129: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
-	39,  // 130: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
-	149, // 131: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
-	51,  // 132: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
-	33,  // 133: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
-	85,  // 134: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
-	45,  // 135: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
-	37,  // 136: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
-	93,  // 137: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	47,  // 138: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
-	134, // 139: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	150, // 140: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
-	151, // 141: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
-	134, // 142: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	152, // 143: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
-	135, // 144: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	152, // 145: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	134, // 146: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	54,  // 147: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
-	56,  // 148: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
-	135, // 149: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	55,  // 150: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
-	54,  // 151: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
-	56,  // 152: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
-	134, // 153: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	59,  // 154: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
-	135, // 155: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	96,  // 156: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	61,  // 157: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	62,  // 158: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	2,   // 159: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	80,  // 160: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	64,  // 161: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	72,  // 162: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	20,  // 163: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	66,  // 164: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	67,  // 165: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	68,  // 166: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	70,  // 167: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	71,  // 168: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	69,  // 169: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	63,  // 170: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	61,  // 171: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	65,  // 172: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	97,  // 173: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	97,  // 174: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	119, // 175: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	97,  // 176: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	77,  // 177: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	0,   // 178: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	97,  // 179: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	95,  // 180: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	75,  // 181: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	76,  // 182: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	97,  // 183: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	75,  // 184: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	76,  // 185: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	134, // 186: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	83,  // 187: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
-	83,  // 188: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
-	84,  // 189: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
-	135, // 190: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	86,  // 191: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
-	89,  // 192: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
-	97,  // 193: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
-	90,  // 194: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
-	90,  // 195: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
-	97,  // 196: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
-	92,  // 197: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
-	97,  // 198: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
-	46,  // 199: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
-	86,  // 200: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
-	93,  // 201: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	91,  // 202: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
-	203, // [203:203] is the sub-list for method output_type
-	203, // [203:203] is the sub-list for method input_type
-	203, // [203:203] is the sub-list for extension type_name
-	203, // [203:203] is the sub-list for extension extendee
-	0,   // [0:203] is the sub-list for field type_name
+	99,  // 18: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
+	79,  // 19: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
+	4,   // 20: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
+	46,  // 21: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
+	10,  // 22: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
+	11,  // 23: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
+	12,  // 24: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
+	13,  // 25: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
+	15,  // 26: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
+	100, // 27: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
+	101, // 28: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
+	102, // 29: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	103, // 30: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
+	104, // 31: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	19,  // 32: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
+	105, // 33: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	106, // 34: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	107, // 35: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	108, // 36: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
+	109, // 37: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
+	110, // 38: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
+	111, // 39: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	112, // 40: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
+	113, // 41: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	28,  // 42: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
+	114, // 43: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	115, // 44: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	116, // 45: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	117, // 46: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
+	18,  // 47: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
+	98,  // 48: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	118, // 49: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
+	20,  // 50: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
+	25,  // 51: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
+	26,  // 52: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
+	27,  // 53: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
+	21,  // 54: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	22,  // 55: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
+	23,  // 56: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
+	24,  // 57: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
+	89,  // 58: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
+	93,  // 59: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
+	25,  // 60: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
+	99,  // 61: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
+	119, // 62: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	97,  // 63: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
+	97,  // 64: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
+	120, // 65: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
+	99,  // 66: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
+	29,  // 67: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
+	121, // 68: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	90,  // 69: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
+	97,  // 70: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
+	122, // 71: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
+	123, // 72: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
+	124, // 73: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
+	125, // 74: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
+	126, // 75: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
+	127, // 76: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
+	128, // 77: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
+	129, // 78: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
+	130, // 79: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
+	131, // 80: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
+	132, // 81: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
+	133, // 82: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
+	134, // 83: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
+	44,  // 84: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
+	135, // 85: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
+	42,  // 86: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
+	54,  // 87: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
+	59,  // 88: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
+	40,  // 89: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
+	51,  // 90: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
+	52,  // 91: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
+	34,  // 92: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
+	84,  // 93: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
+	37,  // 94: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
+	32,  // 95: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
+	95,  // 96: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	31,  // 97: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
+	2,   // 98: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
+	136, // 99: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	137, // 100: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	33,  // 101: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
+	36,  // 102: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
+	36,  // 103: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
+	32,  // 104: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
+	39,  // 105: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
+	38,  // 106: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
+	136, // 107: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	38,  // 108: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
+	137, // 109: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	136, // 110: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	137, // 111: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	136, // 112: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	137, // 113: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	138, // 114: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
+	139, // 115: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
+	140, // 116: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
+	141, // 117: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
+	142, // 118: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
+	143, // 119: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
+	144, // 120: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
+	144, // 121: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
+	145, // 122: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
+	146, // 123: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
+	147, // 124: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
+	148, // 125: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
+	149, // 126: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
+	45,  // 127: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
+	150, // 128: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
+	43,  // 129: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
+	55,  // 130: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
+	60,  // 131: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
+	41,  // 132: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
+	151, // 133: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
+	53,  // 134: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
+	35,  // 135: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
+	87,  // 136: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
+	47,  // 137: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
+	39,  // 138: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
+	95,  // 139: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	49,  // 140: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
+	136, // 141: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	152, // 142: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
+	153, // 143: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
+	136, // 144: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	154, // 145: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
+	137, // 146: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	154, // 147: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	136, // 148: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	56,  // 149: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
+	58,  // 150: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
+	137, // 151: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	57,  // 152: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
+	56,  // 153: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
+	58,  // 154: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
+	136, // 155: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	61,  // 156: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
+	137, // 157: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	98,  // 158: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	63,  // 159: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	64,  // 160: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	3,   // 161: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	82,  // 162: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	66,  // 163: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	74,  // 164: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	21,  // 165: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	68,  // 166: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	69,  // 167: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	70,  // 168: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	72,  // 169: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	73,  // 170: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	71,  // 171: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	65,  // 172: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	63,  // 173: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	67,  // 174: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	99,  // 175: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	99,  // 176: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	121, // 177: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	99,  // 178: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	79,  // 179: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	0,   // 180: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	99,  // 181: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	97,  // 182: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	77,  // 183: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	78,  // 184: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	99,  // 185: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	77,  // 186: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	78,  // 187: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	136, // 188: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	85,  // 189: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	85,  // 190: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	86,  // 191: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	137, // 192: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	88,  // 193: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	91,  // 194: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	99,  // 195: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	92,  // 196: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	92,  // 197: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	99,  // 198: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	94,  // 199: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	99,  // 200: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	48,  // 201: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	88,  // 202: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	95,  // 203: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	93,  // 204: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	205, // [205:205] is the sub-list for method output_type
+	205, // [205:205] is the sub-list for method input_type
+	205, // [205:205] is the sub-list for extension type_name
+	205, // [205:205] is the sub-list for extension extendee
+	0,   // [0:205] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -9035,14 +9187,14 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDRequest_Versions)(nil),
 		(*PDRequest_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[29].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[30].OneofWrappers = []any{
 		(*VersionsRequest_Hold)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[35].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[36].OneofWrappers = []any{
 		(*ChangePDMemberRequest_Add)(nil),
 		(*ChangePDMemberRequest_Remove)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[41].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[42].OneofWrappers = []any{
 		(*PDResponse_Bootstrap)(nil),
 		(*PDResponse_IsBootstrapped)(nil),
 		(*PDResponse_AllocId)(nil),
@@ -9067,13 +9219,13 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDResponse_Versions)(nil),
 		(*PDResponse_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[49].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[50].OneofWrappers = []any{
 		(*PolicyRequest_Add)(nil),
 		(*PolicyRequest_Remove)(nil),
 		(*PolicyRequest_Pause)(nil),
 		(*PolicyRequest_Rules)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[54].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[55].OneofWrappers = []any{
 		(*OperatorRequest_LeadFrom)(nil),
 		(*OperatorRequest_Move)(nil),
 		(*OperatorRequest_Split)(nil),
@@ -9081,7 +9233,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*OperatorRequest_Scatter)(nil),
 		(*OperatorRequest_Cancel)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[59].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[60].OneofWrappers = []any{
 		(*AdminCommand_Split)(nil),
 		(*AdminCommand_CompactLog)(nil),
 		(*AdminCommand_ChangePeerV2)(nil),
@@ -9093,7 +9245,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminCommand_RefuseMerge)(nil),
 		(*AdminCommand_CollectGarbage)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[79].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[80].OneofWrappers = []any{
 		(*RecoveryRequest_Check)(nil),
 		(*RecoveryRequest_Begin)(nil),
 		(*RecoveryRequest_Commit)(nil),
@@ -9104,8 +9256,8 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   92,
+			NumEnums:      4,
+			NumMessages:   93,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
