@@ -4,6 +4,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/raft"
 	"ordeal/world"
 	"ordeal/world/phrase"
 )
@@ -98,6 +99,8 @@ type replica struct {
 	lastComplex uint64
 	// snapshot is the index of the snapshot that was built last, or 0.
 	snapshot uint64
+	// overBudget is the index of the last compaction that the store's budget for logs has forced.
+	overBudget uint64
 	// prediction describes the entry that is being applied.
 	prediction prediction
 	// activeSince is the tick of the last election or wake-up, from which silence counts.
@@ -129,6 +132,9 @@ type contact struct {
 	// streamNeeded is the sender's truncated index at the start of that stream. A peer whose log
 	// ends before it depends on the snapshot.
 	streamNeeded uint64
+	// abandoned is the last compaction that was allowed to drop entries which the peer needs, and the
+	// leader's term. It is reset when the peer acknowledges that index.
+	abandoned logPosition
 }
 
 // watchPreconditions checks the decisions of the stores.
@@ -315,6 +321,21 @@ func (pc *preconditions) trackLogs() {
 	pc.RegionState.On(func(e event.RegionState) {
 		if r := pc.replica(e.Store, e.Region); r != nil && !e.Changed {
 			r.snapshot = e.Index
+		}
+	})
+	pc.LogOverBudget.On(func(e event.LogOverBudget) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			r.overBudget = e.Index
+		}
+	})
+	pc.MessageAccepted.On(func(e event.PeerMessage) {
+		r := pc.replica(e.Store, e.Envelope.GetRegionId())
+		m, _ := e.Raft.(*raft.Message)
+		if r == nil || !raft.IsAppendAck(m) {
+			return
+		}
+		if c := r.contacts[m.GetFrom()]; c != nil && m.GetTerm() == c.abandoned.term && m.GetIndex() >= c.abandoned.index {
+			c.abandoned = logPosition{}
 		}
 	})
 	pc.StreamOpened.On(func(e event.SnapshotStream) {

@@ -91,7 +91,8 @@ func objectToSplit(desc *metapb.Region, c *ordealpb.SplitCommand) string {
 }
 
 // objectToCompaction returns the reason that the leader r must keep the entry at index, or "". A
-// leader may drop an entry that a follower needs only if it keeps half of a log limit.
+// leader may drop an entry that a follower needs only if it keeps half of a log limit, if its
+// store's logs exceed their budget, or if that follower already needs a snapshot.
 func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
 	if index > r.applied.index {
 		return fmt.Sprintf("entry %d is not applied", index)
@@ -102,6 +103,10 @@ func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
 	for _, m := range r.region.GetPeers() {
 		last := pc.extentOf(r.region.GetId(), m).last
 		c := getOrCreate(r.contacts, m.GetId())
+		abandoned := c.abandoned.term == pc.term(r) && c.abandoned.index > c.stream.index
+		if abandoned {
+			continue
+		}
 		receiving := c.stream.term == pc.term(r) && last < c.streamNeeded
 		if receiving && index > c.stream.index && !pc.retainsEnough(r, index, snapshotRetention) {
 			return fmt.Sprintf("peer %d needs entry %d after its snapshot at index %d", m.GetId(), index, c.stream.index)
@@ -110,13 +115,18 @@ func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
 			return fmt.Sprintf("peer %d lacks entry %d, which is recent", m.GetId(), index)
 		}
 	}
+	if pc.retainsEnough(r, index, 1) {
+		for _, m := range r.region.GetPeers() {
+			r.contacts[m.GetId()].abandoned = logPosition{index: index, term: pc.term(r)}
+		}
+	}
 	return ""
 }
 
 // retainsEnough reports whether r's log from index on may reach half of a log limit that is
-// multiplied by factor.
+// multiplied by factor, or is all that the store's budget allows.
 func (pc *preconditions) retainsEnough(r *replica, index, factor uint64) bool {
-	if r.applied.index-index >= factor*r.store.LogEntriesMax/2 {
+	if index == r.overBudget || r.applied.index-index >= factor*r.store.LogEntriesMax/2 {
 		return true
 	}
 	log := &pc.region(r.region.GetId()).log
@@ -128,5 +138,5 @@ func (pc *preconditions) retainsEnough(r *replica, index, factor uint64) bool {
 		}
 		size += uint64(slot.size) + entryOverheadMax
 	}
-	return size >= factor*r.store.LogBytesMax/2
+	return size >= factor*r.store.LogRetainBytes/2
 }

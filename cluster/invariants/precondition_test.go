@@ -39,7 +39,7 @@ func newFixture() fixture {
 			Store:              s,
 			ElectionTicks:      10,
 			LogEntriesMax:      4,
-			LogBytesMax:        1 << 20,
+			LogRetainBytes:     1 << 20,
 			MergeBytesMax:      1 << 20,
 			MessagesPerTurnMax: 2,
 			LeaseReads:         true,
@@ -304,6 +304,17 @@ func TestSplitAndCompactionPreconditions(t *testing.T) {
 	expectObjection(t, "which is recent", advances, compacted, compact)
 	expectObjection(t, "", advances, compacted, advances, advances, compact)
 	expectObjection(t, "after its snapshot", advances, compacted, sends, advances, advances, compact)
+
+	overBudget := func(f fixture) { f.LogOverBudget.Publish(event.LogOverBudget{Store: 1, Region: leftID, Index: 8}) }
+	expectObjection(t, "", advances, compacted, overBudget, compact)
+	abandons := func(f fixture) {
+		for _, act := range []action{advances, compacted, advances, advances, compact} {
+			act(f)
+		}
+	}
+	compactAll := proposes(leftID, compactTo(10))
+	expectObjection(t, "", abandons, compactAll)
+	expectObjection(t, "which is recent", abandons, isReelected, compactAll)
 }
 
 func TestEntryEffects(t *testing.T) {

@@ -34,6 +34,7 @@ type DecisionTopics struct {
 	StreamAccepted     Topic[StreamAccepted]
 	PeerSuspected      Topic[PeerSuspected]
 	DiskMeasured       Topic[DiskMeasured]
+	LogOverBudget      Topic[LogOverBudget]
 	CheckpointAdopted  Topic[CheckpointAdopted]
 	Bootstrapped       Topic[Bootstrapped]
 	EntrySalvaged      Topic[EntrySalvaged]
@@ -44,10 +45,11 @@ type Configured struct {
 	Store world.NodeID
 	// ElectionTicks is the election timeout.
 	ElectionTicks uint64
-	// LogEntriesMax is the number of entries at which a log is compacted.
+	// LogEntriesMax is the number of entries that a follower may lack before they are dropped.
 	LogEntriesMax uint64
-	// LogBytesMax is the size at which a log is compacted.
-	LogBytesMax uint64
+	// LogRetainBytes is the size of the entries that a follower may always lack, unless the store's
+	// logs exceed their budget.
+	LogRetainBytes uint64
 	// MergeBytesMax limits the size of the entries that a CommitMerge may have to carry.
 	MergeBytesMax uint64
 	// MessagesPerTurnMax limits the Raft messages that a peer sends in one turn.
@@ -209,6 +211,15 @@ type DiskMeasured struct {
 	FreeBytes uint64
 	// ReserveBytes is the space that client data must not use.
 	ReserveBytes uint64
+}
+
+// LogOverBudget reports that a leader is about to compact its log regardless of lagging followers,
+// because the logs of its store exceed their budget.
+type LogOverBudget struct {
+	Store  world.NodeID
+	Region uint64
+	// Index is the last entry to be dropped.
+	Index uint64
 }
 
 // CheckpointAdopted reports that a store is about to act on a newer checkpoint from PD.

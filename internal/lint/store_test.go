@@ -15,6 +15,7 @@ var storeComponents = map[string][]string{
 	"applier":     {"apply.go", "overlay.go"},
 	"hashes":      {"integrity.go"},
 	"hibernator":  {"liveness.go"},
+	"logs":        {"compact*.go"},
 	"membership":  {"confchange*.go"},
 	"merges":      {"merge*.go"},
 	"operations":  {"request.go", "read.go", "flow_control.go"},

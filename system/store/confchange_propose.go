@@ -150,7 +150,7 @@ func (s *membership) confChangeDelayReason(p *peer, c *ordealpb.ChangePeerV2Requ
 			continue
 		}
 		f := followers[m.GetId()]
-		if !s.isHealthyFollower(p, f) || f.Match+s.cfg.PromoteLagMax < p.group.LastIndex() {
+		if !s.isHealthyFollower(p, f) || f.Match+s.logs.promoteLagMax(p) < p.group.LastIndex() {
 			return fmt.Sprintf("learner %s has not caught up", region.FormatPeer(m))
 		}
 		// A quarantined peer notifies the leader, but that message may be lost, and a sole voter
@@ -185,12 +185,13 @@ func (s *membership) checkQuorumAfter(p *peer, after *metapb.Region, followers m
 }
 
 // isHealthyFollower reports whether a follower responded within the last election timeout, is not
-// quarantined, and needs no snapshot.
+// quarantined, needs no snapshot, and does not lag far behind.
 func (s *membership) isHealthyFollower(p *peer, f raft.PeerProgress) bool {
 	last, ok := p.lastContact[f.Peer]
 	responsive := ok && s.ticks-last <= uint64(s.cfg.ElectionTicks)
 	needsSnapshot := f.Snapshotting || f.Match < p.group.Truncated().Index
-	return responsive && !needsSnapshot && !slices.Contains(p.quarantinedMembers, f.Peer)
+	caughtUp := !needsSnapshot && !s.logs.isLagging(p, f)
+	return responsive && caughtUp && !slices.Contains(p.quarantinedMembers, f.Peer)
 }
 
 // transferBeforeRemoval transfers leadership from a leader that is about to lose its vote to the
@@ -266,6 +267,11 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	}
 	if s.transferRecentlyFailed(p, m.GetId()) {
 		return regionError{err: region.ServerIsBusy("a recent transfer to this peer failed")}
+	}
+	// Writes are blocked until the transferee has the whole log.
+	lags := func(f raft.PeerProgress) bool { return f.Peer == m.GetId() && s.logs.isLagging(p, f) }
+	if region.IsVoter(m) && slices.ContainsFunc(p.group.Followers(), lags) {
+		return regionError{err: region.ServerIsBusy("the peer is still catching up")}
 	}
 
 	err := p.group.TransferLeader(m.GetId())

@@ -111,7 +111,7 @@ func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
 				Index:         e.GetIndex(),
 				Term:          e.GetTerm(),
 				Applied:       p.applied.Index,
-				PromoteLagMax: s.cfg.PromoteLagMax,
+				PromoteLagMax: s.logs.promoteLagMax(p),
 			})
 		}
 	}
@@ -230,7 +230,7 @@ func (s *Store) publishConfig() {
 		Store:              s.id(),
 		ElectionTicks:      uint64(s.cfg.ElectionTicks),
 		LogEntriesMax:      s.cfg.LogEntriesMax,
-		LogBytesMax:        s.cfg.LogBytesMax,
+		LogRetainBytes:     s.cfg.LogRetainBytes,
 		MergeBytesMax:      uint64(s.cfg.MergeBytesMax),
 		MessagesPerTurnMax: uint64(s.cfg.MessagesPerTurnMax),
 		RequestTicksMax:    uint64(max(writeElections*s.cfg.ElectionTicks, pdCallTicks)),

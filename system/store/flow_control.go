@@ -101,6 +101,9 @@ func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	if s.diskLow && addsData(req.body) {
 		return region.BusyWithBackoff("disk is nearly full", regionBackoff)
 	}
+	if s.splits.isOvergrown(p, cost) && addsData(req.body) {
+		return region.BusyWithBackoff("region is too large and waits for its split", regionBackoff)
+	}
 	err := s.checkOverload(p, cost)
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ func TestSizeScansAreFair(t *testing.T) {
 		return s.run(t, &datadriven.TestData{Cmd: cmd, CmdArgs: parsed})
 	}
 	const value = "vvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvv"
-	do("cluster stores=1 split-bytes=1000 look=30")
+	do("cluster stores=1 look=30")
 	do("split region=1 key=(e,m)")
 	for i := range 18 {
 		do("put s1 a%02d %s", i, value)
@@ -29,6 +29,7 @@ func TestSizeScansAreFair(t *testing.T) {
 	for i := range 100 {
 		do("put s1 m%02d %s", i, value)
 	}
+	s.machine(1).node.cfg.RegionSplitBytes = 1000
 	start := s.machine(1).node.ranges.len()
 	for tick := range 1000 {
 		do("put s1 a%02d %s", tick%18, value)

@@ -65,7 +65,7 @@ func TestSplitKeySelection(t *testing.T) {
 		l := scanSizes(c.bytes, c.keys, c.sizes...)
 		var got []string
 		for _, k := range l.splitKeys(c.bytes, c.keys) {
-			got = append(got, string(k))
+			got = append(got, string(k.key))
 		}
 		if c.wantCount > 0 {
 			require.Len(t, got, c.wantCount, c.name)
@@ -87,8 +87,8 @@ func TestSplitKeysLeaveNoPartEmpty(t *testing.T) {
 		cuts := l.splitKeys(bytes, keys)
 		last := "k00000"
 		for _, k := range cuts {
-			require.Greater(t, string(k), last)
-			last = string(k)
+			require.Greater(t, string(k.key), last)
+			last = string(k.key)
 		}
 		require.LessOrEqual(t, len(cuts), region.SplitKeysMax)
 		require.LessOrEqual(t, len(l.splitCandidates), l.candidatesMax)
@@ -106,8 +106,8 @@ func TestSplitCandidatesAreBounded(t *testing.T) {
 	require.LessOrEqual(t, len(l.splitCandidates), l.candidatesMax)
 	cuts := l.splitKeys(32, 0)
 	require.Len(t, cuts, region.SplitKeysMax)
-	require.InDelta(t, 100_000/65, parseKeyIndex(t, string(cuts[0])), 500)
-	require.InDelta(t, 100_000*64/65, parseKeyIndex(t, string(cuts[63])), 500)
+	require.InDelta(t, 100_000/65, parseKeyIndex(t, string(cuts[0].key)), 500)
+	require.InDelta(t, 100_000*64/65, parseKeyIndex(t, string(cuts[63].key)), 500)
 }
 
 func parseKeyIndex(t *testing.T, key string) int {
@@ -126,7 +126,7 @@ func TestRepeatedPDSplitCommand(t *testing.T) {
 	s.splits.splitByPDCommand(p, nil)
 	require.True(t, p.size.splitRequested)
 	p.size.splitRequested = false
-	p.size.splitKeys = [][]byte{[]byte("m")}
+	p.size.cuts = []splitCandidate{{key: []byte("m")}}
 	s.splits.splitByPDCommand(p, nil)
 	require.False(t, p.size.splitRequested)
 }

@@ -100,7 +100,7 @@ func (k *Knobs) peerSizeRows() []row {
 			name:  "sizes.log-bytes",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.LogBytesMax, oneIn(3, doubled[uint64](1<<10, 5))),
+			knob:  newKnob(&s.LogRetainBytes, oneIn(3, doubled[uint64](1<<10, 5))),
 		},
 		// With a small cache, entries for lagging followers are read back from disk.
 		{
@@ -183,6 +183,7 @@ func (k *Knobs) bufferStreams() []knobStream {
 	s := &k.Store
 	return []knobStream{
 		{id: 0xb0ffe25, rows: k.bufferRows()},
+		{id: 0x106e7a1, rows: k.logRetentionRows()},
 		// With short periods, stores reclaim space between the faults of a run.
 		{id: 0x59ace, rows: []row{
 			{
@@ -198,6 +199,39 @@ func (k *Knobs) bufferStreams() []knobStream {
 				knob:  newKnob(&s.LogIdleBytes, oneIn(2, doubled[uint64](256, 4))),
 			},
 		}},
+	}
+}
+
+// logRetentionRows returns the knobs with which leaders retain entries for lagging followers.
+func (k *Knobs) logRetentionRows() []row {
+	s := &k.Store
+	return []row{
+		{
+			name:  "buffers.compact-entries",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.LogCompactEntries, oneIn(4, doubled[uint64](16, 3))),
+		},
+		{
+			name:  "buffers.compact-bytes",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.LogCompactBytes, oneIn(4, doubled[uint64](2<<10, 5))),
+		},
+		// After a short grace period, sizes.log-bytes limits the log for a follower that is down.
+		{
+			name:  "buffers.log-grace",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.LogGraceTicks, doubled(1, 6)),
+		},
+		// The budget holds 32 to 512 entries.
+		{
+			name:  "buffers.log-budget",
+			group: "buffers",
+			set:   "buffers",
+			knob:  newKnob(&s.LogStoreBytesMax, oneIn(4, doubled[uint64](32<<10, 5))),
+		},
 	}
 }
 
