@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/core"
+	"ordeal/world"
 )
 
 // Unbalanced describes two stores whose region weights differ by more than twice the heaviest
@@ -17,14 +18,7 @@ import (
 // between the two stores without reducing its region's isolation.
 func Unbalanced(m *pd.Member, tolerancePercent int64, labels []string) string {
 	stores := activeStores(m)
-	heaviest := int64(1)
-	for _, r := range m.Regions() {
-		heaviest = max(heaviest, core.Weight(r.ApproximateSize))
-	}
-	sum := xslices.Sum(stores, func(s core.StoreInfo) int64 { return s.Counts.Weight })
-	mean := sum / int64(max(len(stores), 1))
-	allowed := 2*heaviest + mean*tolerancePercent/100
-
+	allowed := allowedDifference(m, stores, tolerancePercent)
 	for _, hi := range stores {
 		for _, lo := range stores {
 			if hi.Counts.Weight-lo.Counts.Weight > allowed && canMovePeer(m, stores, &hi, &lo, labels) {
@@ -33,6 +27,28 @@ func Unbalanced(m *pd.Member, tolerancePercent int64, labels []string) string {
 		}
 	}
 	return ""
+}
+
+// IsUnderfilled reports whether PD does not know a store yet, or whether that store is the lighter
+// one of a pair that Unbalanced would describe, without labels.
+func IsUnderfilled(m *pd.Member, store world.NodeID, tolerancePercent int64) bool {
+	stores := activeStores(m)
+	lo := storeInfo(stores, uint64(store))
+	allowed := allowedDifference(m, stores, tolerancePercent)
+	return lo.Meta == nil || slices.ContainsFunc(stores, func(hi core.StoreInfo) bool {
+		return hi.Counts.Weight-lo.Counts.Weight > allowed && canMovePeer(m, stores, &hi, lo, nil)
+	})
+}
+
+// allowedDifference returns the difference in weight up to which two of the stores are balanced.
+func allowedDifference(m *pd.Member, stores []core.StoreInfo, tolerancePercent int64) int64 {
+	heaviest := int64(1)
+	for _, r := range m.Regions() {
+		heaviest = max(heaviest, core.Weight(r.ApproximateSize))
+	}
+	sum := xslices.Sum(stores, func(s core.StoreInfo) int64 { return s.Counts.Weight })
+	mean := sum / int64(max(len(stores), 1))
+	return 2*heaviest + mean*tolerancePercent/100
 }
 
 // PoorlyIsolated describes a region with a peer that would be better isolated on another store,

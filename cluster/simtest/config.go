@@ -76,6 +76,8 @@ type Config struct {
 	// Defaults lists the groups of knobs, from knobs.Groups, that get their simplest values. If it
 	// contains "random", the seed also gives some other knobs their production values.
 	Defaults []string
+	// Size is knobs.SizeReal or knobs.SizeSmall, or "" to let the seed choose.
+	Size string
 	// Checker selects the history checker. The empty value means checker.Auto.
 	Checker checker.Engine
 }
@@ -127,6 +129,11 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 		strings.Join(knobs.Groups(), ", "), randomValue, knobs.ProductionOdds, knobs.ProductionEvery)
 	driver.DefineFlag(fs, "defaults", randomValue, defaultsUsage, c.setDefaults)
 
+	sizeUsage := fmt.Sprintf("`size` of the store's limits: %s keeps the production ratios and ends each run under "+
+		"continuous load, %s never does; %s picks %[1]s for 1 in %[4]d runs with faults",
+		knobs.SizeReal, knobs.SizeSmall, randomValue, knobs.RealSizeEvery)
+	driver.DefineFlag(fs, "size", randomValue, sizeUsage, c.setSize)
+
 	driver.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)
 		return err
@@ -177,6 +184,9 @@ func Decode(h harness.Config) (Config, error) {
 		return c, harness.Usagef("-joining-stores=%d: want an integer from 0 to %d", c.Join, joinMax)
 	}
 	c.generateShape()
+	if c.Size == knobs.SizeReal && !c.knobParams().IsRealSize() {
+		return c, harness.Usagef("-size=%s: want 3 to 5 replicas, at most 16 regions, and no joining stores", c.Size)
+	}
 	return c, nil
 }
 
@@ -197,6 +207,7 @@ func (c Config) Encode() harness.Config {
 			"regions":        fmt.Sprint(c.Regions),
 			"joining-stores": fmt.Sprint(c.Join),
 			"bug":            c.Bug,
+			"size":           c.Size,
 			"checker":        string(c.Checker),
 			"defaults":       cmp.Or(strings.Join(c.Defaults, ","), noNames),
 		},
@@ -243,6 +254,19 @@ func (c *Config) setDefaults(list string) error {
 		if !slices.Contains(valid, name) {
 			return fmt.Errorf("unknown group %q: want all, none, or a list of %s", name, strings.Join(valid, ","))
 		}
+	}
+	return nil
+}
+
+// setSize parses the value of -size.
+func (c *Config) setSize(size string) error {
+	switch size {
+	case randomValue:
+		c.Size = ""
+	case knobs.SizeReal, knobs.SizeSmall:
+		c.Size = size
+	default:
+		return fmt.Errorf("want %s, %s or %s", knobs.SizeReal, knobs.SizeSmall, randomValue)
 	}
 	return nil
 }
@@ -328,5 +352,6 @@ func (c Config) knobParams() knobs.Params {
 		Clients:  c.Clients,
 		Faults:   len(c.Nemesis) > 0,
 		Defaults: c.Defaults,
+		Size:     c.Size,
 	}
 }

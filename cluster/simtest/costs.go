@@ -132,8 +132,7 @@ type costMeter struct {
 //
 // If the configuration is not bounded, the cost appears in the summary but is not checked.
 func (cm *costMeter) recordCost(c *cost, value float64, subject string) {
-	rounded := math.Round(value*100) / 100
-	cm.highest[c.name] = max(cm.highest[c.name], rounded)
+	cm.recordRatio(c.name, value, 1)
 	if !cm.cfg.bounded() || cm.hasViolation() { // costs are meaningless after a violation
 		return
 	}
@@ -141,4 +140,10 @@ func (cm *costMeter) recordCost(c *cost, value float64, subject string) {
 	if value > c.bound {
 		cm.violate(c.check, "%s: %.3g %s; the bound is %g", subject, value, c.unit, c.bound)
 	}
+}
+
+// recordRatio records a measurement for the summary, as a multiple of a reference value.
+func (cm *costMeter) recordRatio(name string, value, reference float64) {
+	rounded := math.Round(value/reference*100) / 100
+	cm.highest[name] = max(cm.highest[name], rounded)
 }

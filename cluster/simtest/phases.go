@@ -39,6 +39,7 @@ const (
 	outageStream     = 0x07a6e
 	shortageStream   = 0x5407
 	bulkStream       = 0xb01c
+	realSizeStream   = 0x4ea15
 	disasterStream   = 0xd15a
 	mockStream       = 0x30c4
 	mockGroupStream  = 0x30c5
@@ -136,7 +137,8 @@ func (r *run) outagePhases() []phase {
 }
 
 // finalPhases returns the phases that must come last. The first three write values that are too
-// large for the slow snapshots of some runs, and the disaster loses data.
+// large for the slow snapshots of some runs. Of the other two, a run has at most one: the real-size
+// phase leaves slow links behind, and the disaster loses data.
 func (r *run) finalPhases() []phase {
 	k := &r.knobs
 	bounded := r.cfg.bounded()
@@ -151,11 +153,14 @@ func (r *run) finalPhases() []phase {
 
 	small := r.cfg.Regions <= knobs.ManyRegions
 	disasterRand := r.cfg.rand(disasterStream)
-	testsDisaster := small && (r.forcedDisaster || disasterRand.IntN(disasterOdds) == 0)
+	realSize := k.RealSize.Enabled
+	underLoad := func() { r.realSize.runUnderLoad(r.cfg.rand(realSizeStream), r.outage) }
+	testsDisaster := small && !realSize && (r.forcedDisaster || disasterRand.IntN(disasterOdds) == 0)
 	return []phase{
 		{name: "write-costs", selected: bounded, run: r.costs.measureWrites},
 		{name: "idle-disks", selected: testsIdleDisks, run: r.outage(r.costs.measureIdleDisks)},
 		{name: "bulk", selected: testsBulk, run: func() { r.bulk.fillRegions(bulkRand) }},
+		{name: "real-size", selected: realSize, run: underLoad},
 		{name: "disaster", selected: testsDisaster, run: r.outage(func() { runDisaster(r.script, disasterRand) })},
 	}
 }

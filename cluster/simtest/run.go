@@ -62,6 +62,8 @@ type run struct {
 	shortages *shortages
 	// bulk runs the phase with large regions.
 	bulk *bulk
+	// realSize runs the phase under continuous load.
+	realSize *realSize
 
 	// log keeps the lines that the nodes log. It is nil until the system has started.
 	log *nodelog.Writer
@@ -97,6 +99,7 @@ func assembleRun(cfg Config) *run {
 	r.idleFaults = &idleFaults{script: sc, pd: r.pd}
 	r.shortages = &shortages{script: sc, costs: r.costs, quiescence: r.quiescence}
 	r.bulk = &bulk{script: sc, quiescence: r.quiescence}
+	r.realSize = &realSize{script: sc, costs: r.costs, quiescence: r.quiescence}
 	return r
 }
 

@@ -56,6 +56,12 @@ func (c *Config) generateShape() {
 		replicas = defaultReplicas
 	}
 
+	if c.knobParams().PrefersRealSize() {
+		// A new store then gets most regions, including the full ones, and the run stays cheap.
+		stores = defaultReplicas + stores%2
+		replicas = defaultReplicas
+	}
+
 	if c.Replicas == 0 {
 		most := cmp.Or(c.Stores, stores)
 		c.Replicas = replicas

@@ -146,12 +146,9 @@ func (c NetConfig) latency(rng *rand.Rand) time.Duration {
 	return uniformDuration(rng, c.LatencyMin, c.LatencyMax)
 }
 
-// sync samples the duration of one fsync that writes the given number of bytes.
-func (c DiskConfig) sync(rng *rand.Rand, bytes uint64) time.Duration {
+// sync samples the duration of one fsync, without the time for its bytes.
+func (c DiskConfig) sync(rng *rand.Rand) time.Duration {
 	d := uniformDuration(rng, c.SyncMin, c.SyncMax)
-	if c.Bandwidth > 0 {
-		d += time.Duration(float64(bytes) / float64(c.Bandwidth) * float64(time.Second))
-	}
 	if withProbability(rng, c.Stall) {
 		d += uniformDuration(rng, 0, c.StallMax)
 	}

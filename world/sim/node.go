@@ -120,6 +120,7 @@ func (w *World) AddNode(spec world.Node) error {
 	n.crashRand = newStream(w.cfg.Seed, "crash", uint64(n.id))
 	n.syncs.rng = newStream(w.cfg.Seed, "disk", uint64(n.id))
 	n.syncs.durable = n.position() // data that predates the world is durable
+	n.syncs.bandwidth = w.cfg.Disk.Bandwidth
 	n.syncs.charged = n.writtenBytes()
 	return w.boot(n)
 }

@@ -53,6 +53,8 @@ type Params struct {
 	Faults bool
 	// Defaults lists the Groups that get their simplest values. It may also contain Random.
 	Defaults []string
+	// Size is SizeReal or SizeSmall. With any other value, the seed chooses between the two.
+	Size string
 }
 
 // Rand returns a new generator for one of the independent random streams of a run. Each use must
@@ -104,6 +106,8 @@ type Knobs struct {
 	// GCFinishes collects all garbage before the final reads. Otherwise those reads resolve the
 	// remaining locks.
 	GCFinishes bool
+	// RealSize describes the last phase of a real-size run.
+	RealSize RealSize
 
 	// The remaining fields only affect other knobs.
 
@@ -189,8 +193,9 @@ func Generate(cfg Params) Knobs {
 	for _, s := range k.table(cfg) {
 		rng := cfg.Rand(s.id)
 		for _, row := range s.rows {
-			useSimplest := slices.Contains(cfg.Defaults, row.group)
 			useProduction := slices.Contains(production, row.set)
+			// The bounds of a real-size run hold only for the production values.
+			useSimplest := slices.Contains(cfg.Defaults, row.group) && !(useProduction && cfg.IsRealSize())
 			row.apply(rng, useSimplest, useProduction)
 		}
 	}
@@ -198,6 +203,9 @@ func Generate(cfg Params) Knobs {
 	k.resolve(cfg, production)
 	k.limitForSize(cfg)
 	k.resolvePD(cfg)
+	if k.RealSize.Enabled {
+		k.scaleDown()
+	}
 	return k
 }
 

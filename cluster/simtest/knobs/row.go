@@ -37,11 +37,11 @@ const productionStream = 0x960d
 
 // pickProductionSets returns the sets that have their production values in a run.
 func pickProductionSets(cfg Params) (picked []string) {
+	if cfg.IsRealSize() || cfg.isProductionSeed() {
+		return slices.Clone(productionSets)
+	}
 	if !cfg.AllowsProductionValues() {
 		return nil
-	}
-	if cfg.Seed%ProductionEvery == ProductionEvery-1 {
-		return slices.Clone(productionSets)
 	}
 	rng := cfg.Rand(productionStream)
 	for _, set := range productionSets {
@@ -50,6 +50,11 @@ func pickProductionSets(cfg Params) (picked []string) {
 		}
 	}
 	return picked
+}
+
+// isProductionSeed reports whether the seed gives all sets their production values.
+func (p Params) isProductionSeed() bool {
+	return p.AllowsProductionValues() && p.Seed%ProductionEvery == ProductionEvery-1
 }
 
 // AllowsProductionValues reports whether the seed may select production values. It is false in the

@@ -51,5 +51,6 @@ func (k *Knobs) table(cfg Params) []knobStream {
 		k.schedulingStreams(cfg),
 		k.mergeStreams(cfg),
 		k.backgroundStreams(cfg),
+		k.realSizeStreams(cfg),
 	)
 }

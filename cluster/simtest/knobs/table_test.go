@@ -51,6 +51,7 @@ func TestGroupsAreIndependent(t *testing.T) {
 		var simplest map[string]any
 		for seed := range uint64(20) {
 			cfg := Params{Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random}}.with("scan", seed)
+			cfg.Size = SizeSmall // real-size runs keep their production values
 			drawn := Generate(cfg)
 			if drawn.pdSplits {
 				continue // PD takes over some of the sizes

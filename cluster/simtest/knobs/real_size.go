@@ -1,0 +1,160 @@
+package knobs
+
+import (
+	"reflect"
+	"regexp"
+	"slices"
+	"time"
+
+	"ordeal/workloads"
+)
+
+// Most runs choose each limit independently, so they cannot tell whether the production values fit
+// together: whether a region is copied before its operator expires, for example. A real-size run
+// keeps all production times, and divides all production amounts of data by one factor, Scale. The
+// ratios between region size, bandwidth, write rate and timeouts are then those of production.
+
+// Scale is the number of production bytes for which one byte of a real-size run stands. A region of
+// 96 MiB becomes one of 768 KiB. Headers and heartbeats do not shrink, so with a much larger factor
+// they would fill the links.
+const Scale = 128
+
+// These are the values of Params.Size, in addition to Random.
+const (
+	// SizeReal makes every run a real-size run.
+	SizeReal = "real"
+	// SizeSmall makes no run a real-size run.
+	SizeSmall = "small"
+)
+
+// RealSizeEvery is the number of seeds after which a workload has its next real-size run.
+const RealSizeEvery = 9
+
+// seedsChooseRealSize is false until the store passes real-size runs.
+const seedsChooseRealSize = false
+
+// KeyOrder is the order in which a load writes new keys.
+type KeyOrder string
+
+// Key orders.
+const (
+	Ascending  KeyOrder = "ascending"
+	Descending KeyOrder = "descending"
+	Shuffled   KeyOrder = "shuffled"
+)
+
+// RealSize describes the hardware and the load of a real-size run. Rates are in production bytes
+// per second, and sizes of values in simulated bytes.
+type RealSize struct {
+	// Enabled is true in a real-size run. In other runs, all fields are zero.
+	Enabled bool
+	// Bandwidth is that of the stores' links.
+	Bandwidth uint64
+	// DiskBandwidth is that of their disks.
+	DiskBandwidth uint64
+	// NewStoreBandwidth is that of the store that joins.
+	NewStoreBandwidth uint64
+	// Order is the order of the keys.
+	Order KeyOrder
+	// FillRate is the write rate while the first region fills and splits.
+	FillRate uint64
+	// JoinRate is the write rate while the new store is filled.
+	JoinRate uint64
+	// ValueBytes is the size of the values at these two rates. One value stands for a batch.
+	ValueBytes int
+	// SmallPutsPerSecond is the rate of puts while a store restarts.
+	SmallPutsPerSecond int
+	// SmallValueBytes is the size of their values.
+	SmallValueBytes int
+	// Downtime is how long that store is down.
+	Downtime time.Duration
+}
+
+// megabit is a bandwidth of 1 Mbit/s, in bytes per second.
+const megabit = 1_000_000 / 8
+
+// realSizeStreams returns the knobs of a real-size run.
+func (k *Knobs) realSizeStreams(cfg Params) []knobStream {
+	r := &k.RealSize
+	on := cfg.IsRealSize()
+	return []knobStream{{id: 0x4ea1, rows: []row{
+		{name: "real-size", knob: newKnob(&r.Enabled, fixed(on))},
+		{name: "real-size.bandwidth", knob: newKnob(&r.Bandwidth, when(on, doubled[uint64](1000*megabit, 3)))},
+		{name: "real-size.disk", knob: newKnob(&r.DiskBandwidth, when(on, doubled[uint64](256<<20, 3)))},
+		// At 100 Mbit/s, copying one full region takes half of an operator's timeout.
+		{
+			name: "real-size.new-store",
+			knob: newKnob(&r.NewStoreBandwidth, when(on, oneOf[uint64](100*megabit, 100*megabit, 200*megabit))),
+		},
+		{name: "real-size.order", knob: newKnob(&r.Order, when(on, oneOf(Ascending, Descending, Shuffled)))},
+		// A leader sends each byte to up to four followers, which the slowest link just allows.
+		{name: "real-size.fill-rate", knob: newKnob(&r.FillRate, when(on, multiple[uint64](4<<20, 6)))},
+		// This load takes at most a sixth of the new store's link, and twice that if it leads.
+		{name: "real-size.join-rate", knob: newKnob(&r.JoinRate, when(on, doubled[uint64](512<<10, 3)))},
+		{name: "real-size.value", knob: newKnob(&r.ValueBytes, when(on, between(700, 2000)))},
+		// Each put is a log entry, so a store misses hundreds of entries, but only a fraction of a
+		// region in bytes.
+		{name: "real-size.small-puts", knob: newKnob(&r.SmallPutsPerSecond, when(on, between(60, 120)))},
+		{name: "real-size.small-value", knob: newKnob(&r.SmallValueBytes, when(on, between(16, 100)))},
+		{
+			name: "real-size.downtime",
+			knob: newKnob(&r.Downtime, when(on, oneOf(3*time.Second, 4*time.Second, 5*time.Second))),
+		},
+	}}}
+}
+
+// IsRealSize reports whether the run is a real-size run.
+func (p Params) IsRealSize() bool {
+	return p.PrefersRealSize() && p.Replicas >= 3 && p.Replicas <= 5
+}
+
+// PrefersRealSize reports whether the run is a real-size run if it has 3 to 5 replicas. Such runs
+// are spaced evenly rather than at random, so that even a short search has some. They leave the
+// seeds alone whose knobs all have their production values.
+func (p Params) PrefersRealSize() bool {
+	if p.Size == SizeSmall || p.Regions > fewRegions || p.Join > 0 {
+		return false
+	}
+	eligible := seedsChooseRealSize && p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
+	// The workloads take turns.
+	offset := 2 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
+	return p.Size == SizeReal || (eligible && (p.Seed+offset)%RealSizeEvery == 1)
+}
+
+// amountOfData matches the names of the settings that limit an amount of data, or its rate.
+var amountOfData = regexp.MustCompile(`Bytes|Keys`)
+
+// unscaled lists the settings that keep their production values although amountOfData matches them,
+// with the reason.
+var unscaled = map[string]string{
+	"Store.WaitingBytesMax": "must hold the largest entry",
+	"Store.CapacityBytes":   "describes a disk that never fills",
+	"Store.ReserveBytes":    "is compared with the free space of that disk",
+	"Store.LogIdleBytes":    "holds a few entries, whose headers do not shrink",
+	"PD.LogBytesMax":        "limits metadata, which does not shrink",
+	"PD.LogCacheBytes":      "limits metadata, which does not shrink",
+}
+
+// scaleDown divides every amount of data in the configurations of stores and PD by Scale. It finds
+// the settings by their names, so it follows new settings and changed defaults.
+func (k *Knobs) scaleDown() {
+	scaleFields("Store", reflect.ValueOf(&k.Store).Elem())
+	scaleFields("PD", reflect.ValueOf(&k.PD).Elem())
+	k.Traffic.PageBytes = k.Store.ScanBytesMax
+}
+
+// scaleFields scales v, the setting with the given path, or all of its fields. A limit never
+// becomes 0, which would disable it.
+func scaleFields(path string, v reflect.Value) {
+	switch {
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			scaleFields(path+"."+v.Type().Field(i).Name, v.Field(i))
+		}
+	case !amountOfData.MatchString(path) || unscaled[path] != "" || v.IsZero():
+	case v.CanInt():
+		v.SetInt(max(1, v.Int()/Scale))
+	case v.CanUint():
+		v.SetUint(max(1, v.Uint()/Scale))
+	}
+}
