@@ -17,6 +17,8 @@ type Batch struct {
 	// entries holds the encoded operations on Raft entries, which are not stored in Pebble; see
 	// entryops.go.
 	entries []byte
+	// sources holds the entries that the batch applies, in order; see log_references.go.
+	sources []source
 	// count is the total number of operations.
 	count int
 	// dataOps is the number of puts and point deletions of user data.
@@ -116,6 +118,7 @@ func (b *Batch) Size() int { return b.batch.Len() + len(b.entries) }
 func (b *Batch) Reset() {
 	b.batch.Reset()
 	b.entries = b.entries[:0]
+	b.sources = b.sources[:0]
 	b.count = 0
 	b.payloadBytes = 0
 	b.pebbleBytes = 0

@@ -4,11 +4,15 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/version"
 )
 
 func openSim(t testing.TB) (*SimDisk, *Engine) {
@@ -97,6 +101,48 @@ func BenchmarkBusyDisk(b *testing.B) {
 	}
 	b.ReportMetric(float64(cpuTime(b)-begin)/float64(b.N*writes), "cpu-ns/write")
 	require.NoError(b, d.Close())
+}
+
+// BenchmarkLoad loads random keys with values that cannot be compressed, as a store would. It
+// reports the bytes that Pebble writes per byte loaded, and the cost of a scan of the result. An
+// iteration is one MiB, so run it with, for example, -benchtime=1500x.
+func BenchmarkLoad(b *testing.B) {
+	for _, valueBytes := range []int{100, 256, 1 << 10, 16 << 10} {
+		b.Run(fmt.Sprint(valueBytes), func(b *testing.B) {
+			d := NewDirDisk(b.TempDir())
+			e, err := d.Open()
+			require.NoError(b, err)
+			e.UseVersion(version.Current)
+			random := rand.NewChaCha8([32]byte{})
+			batch, key, entry := e.NewBatch(), make([]byte, 0, 16), make([]byte, 1<<20)
+			begin := cpuTime(b)
+			for index := uint64(1); b.Loop(); index++ {
+				batch.BeginEntry(1, index-1)
+				for value := range slices.Chunk(entry, valueBytes) {
+					key = benchKey(key, int(random.Uint64()))
+					batch.Put(key, value)
+				}
+				_, _ = random.Read(entry) // never fails
+				batch.Put(RaftLogKey(1, index), entry)
+				batch.Delete(RaftLogKey(1, index-1))
+				e.Commit(batch)
+				require.NoError(b, d.Sync())
+			}
+			for d.db.(*pebble.DB).Metrics().Compact.NumInProgress > 0 {
+				time.Sleep(rewritePoll)
+			}
+			loaded := cpuTime(b)
+			e.Scan(nil, nil, func(_, _ []byte) bool { return true })
+
+			total := d.db.(*pebble.DB).Metrics().Total()
+			flushed := total.TableBytesFlushed - total.TableBytesIn + total.BlobBytesFlushed
+			written := flushed + total.TableBytesCompacted + total.BlobBytesCompacted
+			b.ReportMetric(float64(written)/float64(b.N*len(entry)), "written/loaded")
+			b.ReportMetric(float64(loaded-begin)/float64(b.N), "load-cpu-ns/MiB")
+			b.ReportMetric(float64(cpuTime(b)-loaded)/float64(b.N), "scan-cpu-ns/MiB")
+			require.NoError(b, d.Close())
+		})
+	}
 }
 
 // cpuTime returns the CPU time that this process has used.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -161,13 +162,14 @@ func TestExciseAfterExcisedBlock(t *testing.T) {
 	for i := range 500 {
 		b.Put(DataKey(fmt.Appendf(nil, "k%03d", i)), bytes.Repeat([]byte{byte(i)}, 40))
 	}
-	b.Put(DataKey([]byte("k5")), make([]byte, 10_000)) // last key of its block
+	large := "k5" + strings.Repeat("x", 10_000) // last key of its block
+	b.Put(DataKey([]byte(large)), nil)
 	b.Put(DataKey([]byte("q")), []byte("stays"))
 	lo, hi := DataRange([]byte("l"), []byte("q"))
 	b.DeleteRange(lo, hi)
 	e.Commit(b)
 	require.NoError(t, d.Close())
-	last, err := d.CorruptBlock(0, func(b *Block) bool { return string(UserKey(b.Last)) == "k5" })
+	last, err := d.CorruptBlock(0, func(b *Block) bool { return string(UserKey(b.Last)) == large })
 	require.NoError(t, err)
 	require.NotNil(t, last)
 	e = open(t, d)

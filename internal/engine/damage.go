@@ -12,7 +12,8 @@ import (
 )
 
 // Damage identifies a table with a corrupt block. The block's keys are unknown, but
-// [Engine.Affects] reports whether it prevents reading a given range.
+// [Engine.Affects] reports whether it prevents reading a given range. A Damage may instead hold the
+// keys of corrupt values in blob files.
 type Damage struct {
 	// table is the table's file name, or "" if it is unknown.
 	table string
@@ -20,6 +21,9 @@ type Damage struct {
 	start []byte
 	// last is the inclusive upper bound of the table's keys.
 	last []byte
+	// keys holds the keys of corrupt values in ascending order, or nil for a table. If it is set,
+	// table is blobSuffix.
+	keys [][]byte
 }
 
 // Known reports whether the table was identified. Not every corruption error names a table.
@@ -135,6 +139,9 @@ func (e *Engine) TakeDamages() []Damage {
 // Affects reports whether a corrupt block of d prevents reading [start, end). It reads all of the
 // table's keys in that range. It returns false if the table no longer exists.
 func (e *Engine) Affects(d Damage, start, end []byte) bool {
+	if d.keys != nil {
+		return e.hasCorruptValue(d.keys, start, end)
+	}
 	path := e.fs.PathJoin(e.dir, d.table)
 	if _, err := e.fs.Stat(path); err != nil {
 		return false
@@ -153,6 +160,21 @@ func (e *Engine) Affects(d Damage, start, end []byte) bool {
 	}
 	err := readTable(e.fs, path, start, end)
 	return pebble.IsCorruptionError(err)
+}
+
+// hasCorruptValue reports whether one of the sorted keys is in [start, end) and is still
+// unreadable. An empty end means no upper bound.
+func (e *Engine) hasCorruptValue(keys [][]byte, start, end []byte) bool {
+	first, _ := slices.BinarySearchFunc(keys, start, bytes.Compare)
+	for _, key := range keys[first:] {
+		if len(end) > 0 && bytes.Compare(key, end) >= 0 {
+			break
+		}
+		if _, _, err := get(e.db, key); err != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // readTable reads the keys of a table in [start, end), bypassing Pebble's cache.

@@ -120,6 +120,7 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 			l.unflushedDataOps.Store(0)
 		}
 	}
+	blobs := newBlobKeeper(d.path, o, tracker)
 	db, err := pebble.Open(d.path, o)
 	if err != nil {
 		return err
@@ -141,9 +142,11 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		fs:     guard,
 		views:  d.views,
 		reads:  &readCache{bytesMax: dirReadCacheBytes},
+		blobs:  blobs,
 		blocks: o.Cache,
 	}
 	d.reclaimer.ctx, d.reclaimer.cancel = context.WithCancel(context.Background())
+	blobs.start(d.reclaimer.ctx, d.db)
 	if replayed {
 		// Flush, so that the log does not keep growing across short-lived incarnations.
 		_, err = d.db.(*pebble.DB).AsyncFlush()
@@ -216,12 +219,13 @@ func (d *DirDisk) Close() error {
 // dirLogSizes configures the log of a real disk. Files are preallocated 1 MiB at a time, so that a
 // small store uses little space.
 var dirLogSizes = logSizes{
-	Options:      wal.Options{SegmentBytes: 16 << 20, PreallocBytes: 1 << 20, FreeMax: 16},
-	GarbageBytes: 64 << 20,
-	MoveBytes:    1 << 20,
-	FlushBytes:   128 << 20,
-	BufferBytes:  8 << 20,
-	IdleBytes:    1 << 20,
+	Options:        wal.Options{SegmentBytes: 16 << 20, PreallocBytes: 1 << 20, FreeMax: 16},
+	GarbageBytes:   64 << 20,
+	MoveBytes:      1 << 20,
+	FlushBytes:     128 << 20,
+	BufferBytes:    8 << 20,
+	IdleBytes:      1 << 20,
+	ReferenceBytes: 64,
 }
 
 const (
@@ -232,20 +236,25 @@ const (
 	dirReadCacheBytes = 16 << 20
 	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
 	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
-	// the CPU caches; see BenchmarkBusyDisk. For writes alone, twice this size is no faster.
-	dirMemTableBytes = 4 << 20
+	// the CPU caches; see BenchmarkBusyDisk. Memtables are charged to the block cache.
+	dirMemTableBytes = 8 << 20
 	// readMemTableFactor enlarges the memtables for ReadsBeforeWrites. Each flush adds an L0 table
 	// that reads must search.
-	readMemTableFactor = 4
+	readMemTableFactor = 2
 	// dirMemTables is the number of memtables that may await a flush before commits stall.
-	dirMemTables = 16
+	dirMemTables = 8
 	// dirCompactions is the maximum number of concurrent compactions.
 	dirCompactions = 2
 	// dirL0Compact is the number of overlapping L0 tables that triggers a compaction.
-	dirL0Compact = 8
+	dirL0Compact = 16
 	// dirL0Stop is the number of such tables at which commits stall.
 	dirL0Stop = 100
 )
+
+// dirFileBytes holds the target sizes of a table with its values: in L0, in the base level, and in
+// the levels below. A flush writes few files, each of which needs a sync. The largest size bounds the
+// free space that a compaction or the rewrite of a blob file needs.
+var dirFileBytes = [...]int64{16 << 20, 16 << 20, 32 << 20, 32 << 20, 32 << 20, 32 << 20, 32 << 20}
 
 // dirOptions returns the Pebble options for a store that shares its machine with a few others. The
 // caller must set the file system, because Pebble's default starts goroutines that outlive a failed
@@ -261,6 +270,7 @@ func dirOptions(tracker *damageTracker) *pebble.Options {
 		L0StopWritesThreshold:       dirL0Stop,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, dirCompactions },
 	}
+	o.TargetFileSizes = dirFileBytes
 	setCommonOptions(o, tracker)
 	return o
 }

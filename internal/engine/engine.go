@@ -14,7 +14,8 @@
 // all batches, and recovery replays those that Pebble had not flushed. Raft entries are stored only
 // in that log and located through an in-memory index (engine_log.go, release.go). Callers see a
 // single key space. [Engine.Reclaim] returns the space and memory that an idle engine does not
-// need.
+// need. After [Engine.UseVersion], the log holds each value only once (log_references.go), and
+// Pebble keeps large values out of its tables (blobs.go).
 //
 // # Disks
 //
@@ -41,10 +42,6 @@ import (
 
 	"ordeal/world"
 )
-
-// formatVersion is the on-disk format. It is pinned so that upgrading Pebble does not silently
-// change the format; raising it is irreversible for existing disks.
-const formatVersion = pebble.FormatTableFormatV6
 
 // Disk is a node's persistent storage. Each node has one, and it survives crashes of the node.
 type Disk interface {

@@ -27,10 +27,11 @@ type engineLog struct {
 	// that segment consult checkReadable.
 	lastRecoveredSegment uint32
 
-	// mu guards entries and applying. It is held during an append, so that the index changes in the
-	// order of the records.
+	// mu guards entries, refs and applying. It is held during an append, so that the index changes
+	// in the order of the records.
 	mu      sync.RWMutex
 	entries *entries
+	refs    references
 	// applying holds the sequence numbers, in ascending order, of the records whose batches are
 	// being applied to Pebble.
 	applying []uint64
@@ -64,6 +65,8 @@ type logSizes struct {
 	// BufferBytes is the amount of data buffered in memory beyond which a commit syncs the log.
 	// Zero means no limit.
 	BufferBytes int
+	// ReferenceBytes is the size of the smallest value that a record replaces by a reference.
+	ReferenceBytes int
 }
 
 // markerKey is the key of the replay marker, and lies outside all key spaces. Each Pebble batch
@@ -93,7 +96,11 @@ func (l *engineLog) commit(db database, b *Batch) error {
 	if err := b.batch.Set(markerKey, marker[:], nil); err != nil {
 		panic(fmt.Sprintf("engine: set marker in a batch of %d bytes: %v", b.Size(), err))
 	}
-	l.append(b.entries, b.batch.Repr())
+	if pieces := l.encodeReferences(b, seq); pieces != nil {
+		l.appendWithFlags(hasReferences, b.entries, pieces)
+	} else {
+		l.append(b.entries, b.batch.Repr())
+	}
 	l.mu.Unlock()
 	l.writtenBytes.Add(int64(b.Size()))
 	l.unflushedDataOps.Add(int64(b.dataOps))
@@ -114,9 +121,12 @@ func (l *engineLog) commit(db database, b *Batch) error {
 const opsOffset = 4
 
 // append appends a record. The caller must hold the lock.
-func (l *engineLog) append(ops, batch []byte) {
+func (l *engineLog) append(ops, batch []byte) { l.appendWithFlags(0, ops, batch) }
+
+// appendWithFlags is like append, and sets flags in the length of the entry operations.
+func (l *engineLog) appendWithFlags(flags uint32, ops, batch []byte) {
 	var length [opsOffset]byte
-	binary.LittleEndian.PutUint32(length[:], uint32(len(ops)))
+	binary.LittleEndian.PutUint32(length[:], uint32(len(ops))|flags)
 	_, at := l.log.Append(length[:], ops, batch)
 	at.Offset += opsOffset
 	l.entries.apply(ops, at)
@@ -131,7 +141,10 @@ func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (l *engineL
 		return nil, false, err
 	}
 	l = &engineLog{sizes: sizes, entries: newEntries()}
-	replay := func(r wal.Record) error {
+	l.refs = references{enabled: hasFormat2(db), lastReferrer: map[uint32]uint64{}}
+	// A batch may refer to earlier records, which can be read only once the log is open.
+	var unflushed []loggedBatch
+	index := func(r wal.Record) error {
 		ops, batch := splitRecord(r.Body)
 		r.At.Offset += opsOffset
 		// Every record rebuilds the index of entries, but only those after the marker are applied
@@ -140,15 +153,15 @@ func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (l *engineL
 		if r.Seq <= marker || len(batch) == 0 {
 			return nil
 		}
-		replayed = true
-		l.writtenBytes.Add(int64(len(batch)))
-		b := db.(*pebble.DB).NewBatch()
-		if err := b.SetRepr(slices.Clone(batch)); err != nil {
-			return fmt.Errorf("replay log record %d: %w", r.Seq, err)
-		}
-		return db.(*pebble.DB).Apply(b, pebble.NoSync)
+		unflushed = append(unflushed, loggedBatch{
+			seq:           r.Seq,
+			at:            wal.Addr{Segment: r.At.Segment, Offset: r.At.Offset + uint32(len(ops))},
+			size:          len(batch),
+			hasReferences: binary.LittleEndian.Uint32(r.Body)&hasReferences != 0,
+		})
+		return nil
 	}
-	l.log, err = wal.Open(logDir{fs: fs, path: dirPath}, sizes.Options, replay)
+	l.log, err = wal.Open(logDir{fs: fs, path: dirPath}, sizes.Options, index)
 	if err != nil {
 		return nil, false, err
 	}
@@ -165,12 +178,46 @@ func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (l *engineL
 	if segs := l.log.Segments(); len(segs) > 0 {
 		l.lastRecoveredSegment = segs[len(segs)-1].Number
 	}
-	return l, replayed, nil
+	for _, b := range unflushed {
+		if err := l.replay(db, b); err != nil {
+			return nil, false, errors.Join(fmt.Errorf("replay log record %d: %w", b.seq, err), l.log.Close())
+		}
+	}
+	return l, len(unflushed) > 0, nil
+}
+
+// loggedBatch locates the Pebble batch of a record.
+type loggedBatch struct {
+	// seq is the record's sequence number.
+	seq uint64
+	at  wal.Addr
+	// size is the length of the batch in the log, in bytes.
+	size int
+	// hasReferences is set if the batch is stored as pieces; see log_references.go.
+	hasReferences bool
+}
+
+// replay reads a batch from the log and applies it to db.
+func (l *engineLog) replay(db database, logged loggedBatch) error {
+	repr := make([]byte, logged.size)
+	err := l.log.Read(logged.at, repr)
+	if err == nil && logged.hasReferences {
+		repr, err = l.resolveReferences(repr, logged.seq)
+	}
+	if err != nil {
+		return err
+	}
+	l.writtenBytes.Add(int64(len(repr)))
+	b := db.(*pebble.DB).NewBatch()
+	if err := b.SetRepr(repr); err != nil {
+		return err
+	}
+	return db.(*pebble.DB).Apply(b, pebble.NoSync)
 }
 
 // splitRecord splits a record into its entry operations and its Pebble batch.
 func splitRecord(body []byte) (ops, batch []byte) {
-	n := opsOffset + int(binary.LittleEndian.Uint32(body))
+	n := opsOffset + int(binary.LittleEndian.Uint32(body)&^hasReferences)
 	return body[opsOffset:n], body[n:]
 }
 
@@ -220,12 +267,11 @@ func (l *engineLog) read(region uint64, e entry, dst []byte) ([]byte, error) {
 func (l *engineLog) get(at position) (value []byte, ok bool, err error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	all := l.entries.byRegion[at.region]
-	i := searchEntries(all, at.index)
-	if i == len(all) || all[i].index != at.index {
+	e, ok := l.entries.find(at)
+	if !ok {
 		return nil, false, nil
 	}
-	value, err = l.read(at.region, all[i], []byte{})
+	value, err = l.read(at.region, e, []byte{})
 	return value, err == nil, err
 }
 

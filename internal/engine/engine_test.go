@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
 	"go.uber.org/goleak"
+	"ordeal/internal/version"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -30,6 +32,7 @@ func open(t *testing.T, d Disk) *Engine {
 	t.Helper()
 	e, err := d.Open()
 	require.NoError(t, err)
+	e.UseVersion(version.Current)
 	return e
 }
 

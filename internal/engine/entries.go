@@ -93,6 +93,15 @@ func searchEntries(all []entry, index uint64) int {
 	return i
 }
 
+// find returns the entry at a position, and whether it exists.
+func (es *entries) find(at position) (entry, bool) {
+	all := es.byRegion[at.region]
+	if i := searchEntries(all, at.index); i < len(all) && all[i].index == at.index {
+		return all[i], true
+	}
+	return entry{}, false
+}
+
 // untrack subtracts the dropped entries from the live sizes.
 func (es *entries) untrack(dropped []entry) {
 	for _, e := range dropped {

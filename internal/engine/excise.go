@@ -130,6 +130,7 @@ func withTable(
 		return err
 	}
 	defer r.Close()
+	bounds.BlobContext = sstable.DebugHandlesBlobContext // yields the addresses of values in blob files
 	it, err := r.NewPointIter(context.Background(), bounds)
 	if err != nil {
 		return err

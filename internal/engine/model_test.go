@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"ordeal/internal/version"
 )
 
 // op is one operation of a batch: a put, a delete (no value), or a range delete (end set).
@@ -148,6 +150,20 @@ func (m *modelRun) burst() {
 	}
 }
 
+// replicate stores the values of some operations in a Raft entry, and then applies them. The entry
+// may lack some values, or be overwritten or removed by the operations.
+func (m *modelRun) replicate() {
+	ops := randomOps(m.intN)
+	entry := []byte("header")
+	for _, o := range ops[m.intN("missing", 2):] {
+		entry = append(entry, o.value...)
+	}
+	index := uint64(m.intN("index", 40))
+	m.commitOps([]op{{key: RaftLogKey(1, index), value: entry}})
+	m.batch.BeginEntry(1, index)
+	m.commitOps(ops)
+}
+
 func (m *modelRun) commitOps(ops []op) {
 	m.model.pending = append(m.model.pending, ops)
 	commitOps(m.e, m.batch, ops)
@@ -224,6 +240,10 @@ func (m *modelRun) step() {
 		m.check()
 	case 5:
 		m.burst()
+	case 6, 7, 8:
+		m.e.UseVersion(version.Current)
+	case 9, 10, 11, 12, 13, 14, 15, 16:
+		m.replicate()
 	default:
 		m.commit()
 	}

@@ -41,10 +41,11 @@ const SimIdleBytes = 16 << 10
 // simLogSizes configures the log of a simulated disk. The sizes are small, so that runs use many
 // segments.
 var simLogSizes = logSizes{
-	Options:      wal.Options{SegmentBytes: 64 << 10, FreeMax: 4},
-	GarbageBytes: 128 << 10,
-	MoveBytes:    2 << 10,
-	IdleBytes:    SimIdleBytes,
+	Options:        wal.Options{SegmentBytes: 64 << 10, FreeMax: 4},
+	GarbageBytes:   128 << 10,
+	MoveBytes:      2 << 10,
+	IdleBytes:      SimIdleBytes,
+	ReferenceBytes: 4,
 }
 
 // simOptions returns Pebble options that disable automatic flushes, compactions and statistics.
@@ -92,9 +93,11 @@ func setCommonOptions(o *pebble.Options, tracker *damageTracker) {
 
 // separateDataPolicy splits tables between metadata and user data. A read may load the next block
 // of a table regardless of its bounds. If that were a corrupt block of user data, reading metadata
-// would fail and the whole store would be lost.
+// would fail and the whole store would be lost. For the same reason, metadata stays out of blob
+// files.
 func separateDataPolicy(start []byte) (p pebble.SpanPolicy, end []byte, err error) {
 	if data := []byte{spaceData}; bytes.Compare(start, data) < 0 {
+		p.ValueStoragePolicy = pebble.ValueStorageLowReadLatency
 		end = data
 	}
 	return p, end, nil

@@ -21,6 +21,7 @@ func differentOptions() map[string]string {
 	reasons := map[string]string{
 		"Log.GarbageBytes":                           reasonScale,
 		"Log.IdleBytes":                              reasonScale,
+		"Log.ReferenceBytes":                         reasonScale,
 		"Log.MoveBytes":                              reasonScale,
 		"Log.Options.FreeMax":                        reasonScale,
 		"Log.Options.SegmentBytes":                   reasonScale,
@@ -44,6 +45,7 @@ func differentOptions() map[string]string {
 	}
 	for level := range len(pebble.Options{}.Levels) {
 		prefix := fmt.Sprintf("Pebble.Levels[%d].", level)
+		reasons[fmt.Sprintf("Pebble.TargetFileSizes[%d]", level)] = reasonScale
 		reasons[prefix+"BlockSize"] = reasonScale
 		reasons[prefix+"Compression"] = "compression would slow down every run"
 	}

@@ -224,7 +224,7 @@ func iterBounds(start, end []byte) (lower, upper []byte) {
 	return start, end
 }
 
-// CorruptError reports a checksum mismatch in a table block or Raft entry.
+// CorruptError reports a checksum mismatch in a table block, blob file or Raft entry.
 type CorruptError struct {
 	// Op describes the failed read, such as "entry 12 of region 7".
 	Op string
@@ -232,7 +232,8 @@ type CorruptError struct {
 	Cause error
 	// Damage is the corrupt table, if known. The block may be outside the range that was read,
 	// because Pebble seeks to the end of a range tombstone in lower-level tables. [Engine.Affects]
-	// reports whether the block overlaps a range.
+	// reports whether the block overlaps a range. Damage is unknown for a corrupt blob file, whose
+	// values are read only if they are in the range.
 	Damage Damage
 }
 
@@ -247,7 +248,7 @@ func (e *CorruptError) Unwrap() error { return e.Cause }
 // corruptionOrPanic converts a Pebble corruption error, which affects only a known range, to a
 // *CorruptError. It panics with a *FailedError on any other error.
 func corruptionOrPanic(err error, format string, args ...any) *CorruptError {
-	if pebble.IsCorruptionError(err) {
+	if isCorruption(err) {
 		return &CorruptError{Op: fmt.Sprintf(format, args...), Cause: err, Damage: damageFromError(err)}
 	}
 	panic(&FailedError{Op: fmt.Sprintf(format, args...), Cause: err})

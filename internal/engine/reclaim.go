@@ -9,7 +9,8 @@ import "ordeal/internal/engine/wal"
 //  1. The log's free files are removed, which needs no space.
 //  2. The memtable is flushed, and the log is cut down to at most twice its live Raft entries plus
 //     logSizes.IdleBytes.
-//  3. Tables are compacted where that frees enough to justify the rewrite (reclaim_tables.go).
+//  3. Tables are compacted where that frees enough to justify the rewrite (reclaim_tables.go),
+//     and then blob files (blobs_real.go).
 //  4. Caches and free memory are returned to the operating system (reclaim_real.go).
 //
 // Each step decides from the state on the disk, so it resumes after a restart, and does nothing
@@ -87,8 +88,14 @@ func (l *engineLog) shrink(db database, hasSpace func() bool) error {
 	if err := db.Flush(); err != nil {
 		return err
 	}
+	marker, err := readMarker(db)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	l.refs.forgetFlushed(marker)
+	l.mu.Unlock()
 	for more := true; more; {
-		var err error
 		more, err = l.shrinkStep(flushedSeq, hasSpace())
 		if err != nil {
 			return err

@@ -45,6 +45,7 @@ type reclaimer struct {
 	fs    *spaceGuardFS
 	views *viewSet
 	reads *readCache
+	blobs *blobKeeper
 	// blocks is Pebble's block cache.
 	blocks blockCache
 	// ctx ends when stop is called.
@@ -68,7 +69,7 @@ type reclaimer struct {
 
 // failedPass records the circumstances of a failure. Until they change, a retry would fail too.
 type failedPass struct {
-	// tableBytes is the total size of the live tables.
+	// tableBytes is the total size of the live tables and blob files.
 	tableBytes uint64
 	// freeBytes is the free space of the file system.
 	freeBytes uint64
@@ -97,6 +98,7 @@ func (r *reclaimer) runAndUnlock(held *sync.Mutex, run func(pass) error, p pass)
 // stop ends the running pass after its current compaction, and prevents further passes.
 func (r *reclaimer) stop() {
 	r.cancel()
+	<-r.blobs.stopped
 	r.running.Lock()
 	defer r.running.Unlock()
 	r.shrinking.Lock()
@@ -111,7 +113,7 @@ func (r *reclaimer) run(p pass) error {
 	r.shrinking.Lock()
 	err := r.shrinkLog(p)
 	r.shrinking.Unlock()
-	err = errors.Join(err, r.compactTables(p))
+	err = errors.Join(err, r.compactTables(p), r.rewriteBlobs(p))
 	if p.memory {
 		err = errors.Join(err, r.releaseMemory())
 	}
@@ -128,7 +130,7 @@ func (r *reclaimer) shrinkLog(p pass) error {
 	if err := r.log.log.RemoveFree(); err != nil {
 		return err
 	}
-	levels, err := r.db.(*pebble.DB).SSTables()
+	levels, err := listTables(r.db)
 	if err != nil {
 		return err
 	}
@@ -161,7 +163,7 @@ func (r *reclaimer) compactTables(p pass) (failures error) {
 	}
 	var after []byte // the start of the last span that was attempted
 	for r.ctx.Err() == nil {
-		levels, err := r.db.(*pebble.DB).SSTables()
+		levels, err := listTables(r.db)
 		if err != nil {
 			return err
 		}
@@ -210,9 +212,10 @@ func (r *reclaimer) shouldCompact(p pass) bool {
 	return p.lowSpace || r.views.count() == 0
 }
 
-// tableBytes returns the total size of the live tables.
+// tableBytes returns the total size of the live tables and blob files.
 func (r *reclaimer) tableBytes() uint64 {
-	return r.db.(*pebble.DB).Metrics().Table.Local.LiveSize
+	m := r.db.(*pebble.DB).Metrics()
+	return m.Table.Local.LiveSize + m.BlobFiles.LiveSize
 }
 
 // compact merges all tables of a span into the bottom level, and waits until the old files are
@@ -248,7 +251,7 @@ func (r *reclaimer) releaseMemory() (err error) {
 	unreserve := r.blocks.Reserve(dirCacheBytes) // evicts all blocks
 	unreserve()
 	r.reads.clear()
-	r.log.log.ReleaseBuffers()
+	r.log.releaseBuffers()
 	osmem.Release()
 	r.changed.Store(false)
 	r.retained = osmem.Retained()

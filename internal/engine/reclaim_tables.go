@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"sort"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Overwritten and deleted values disappear when the tables of the upper levels are merged into the
@@ -27,8 +25,10 @@ type span struct {
 	start []byte
 	// last is their inclusive upper bound.
 	last []byte
-	// bytes is the size of the bottom table.
+	// bytes is the size of the bottom table, including its values in blob files.
 	bytes float64
+	// tableBytes is the size without those values.
+	tableBytes float64
 	// entries is the number of entries in the bottom table.
 	entries float64
 	// garbage is the number of bytes that the upper levels may supersede, or 0 if they do not
@@ -38,16 +38,17 @@ type span struct {
 
 // findSpans returns the spans of the tables in levels, in key order. If the bottom level is empty,
 // it returns a single span.
-func findSpans(levels [][]pebble.SSTableInfo) []span {
+func findSpans(levels [][]table) []span {
 	bottom := levels[len(levels)-1]
 	upper := slices.Concat(levels[:len(levels)-1]...)
 	spans := make([]span, max(len(bottom), 1))
 	for i, t := range bottom {
 		spans[i] = span{
-			start:   t.Smallest.UserKey,
-			last:    t.Largest.UserKey,
-			bytes:   float64(t.Size),
-			entries: float64(t.TableStats.NumEntries),
+			start:      t.Smallest.UserKey,
+			last:       t.Largest.UserKey,
+			bytes:      float64(t.bytes),
+			tableBytes: float64(t.Size),
+			entries:    float64(t.TableStats.NumEntries),
 		}
 	}
 	// The first span starts at the lowest key, so that every key belongs to a span.
@@ -71,17 +72,19 @@ func findSpans(levels [][]pebble.SSTableInfo) []span {
 
 // addGarbage distributes the garbage that an upper table may cause over the spans that it overlaps.
 // Each of its entries may supersede one of the same size or one of the spans' average size.
-func addGarbage(spans []span, t pebble.SSTableInfo) {
-	var size, entries float64
+func addGarbage(spans []span, t table) {
+	var size, tableBytes, entries float64
 	for _, s := range spans {
+		tableBytes += s.tableBytes
 		size += s.bytes
 		entries += s.entries
 	}
-	garbage := float64(t.Size)
+	garbage := float64(t.bytes)
 	if entries > 0 { // Pebble loads the statistics in the background
 		garbage = max(garbage, float64(t.TableStats.NumEntries)*size/entries)
 	}
-	garbage += float64(t.TableStats.RangeDeletionsBytesEstimate)
+	// Pebble's estimate for range deletions omits the values in blob files.
+	garbage += float64(t.TableStats.RangeDeletionsBytesEstimate) * max(1, size/max(tableBytes, 1))
 	// Each span gets a share in proportion to its size, plus one byte so that an empty span counts.
 	for i := range spans {
 		spans[i].garbage += garbage * (spans[i].bytes + 1) / (size + float64(len(spans)))
@@ -92,11 +95,11 @@ func addGarbage(spans []span, t pebble.SSTableInfo) {
 func (s span) end() []byte { return append(slices.Clone(s.last), 0) }
 
 // dataEntryBytes returns the average size of an entry in the tables, or 0 if there are none.
-func dataEntryBytes(levels [][]pebble.SSTableInfo) int64 {
+func dataEntryBytes(levels [][]table) int64 {
 	var size, entries uint64
 	for _, t := range slices.Concat(levels...) {
 		if t.TableStats.NumEntries > 0 && bytes.Compare(t.Largest.UserKey, []byte{spaceData}) >= 0 {
-			size += t.Size
+			size += t.bytes
 			entries += t.TableStats.NumEntries
 		}
 	}

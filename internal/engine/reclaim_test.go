@@ -32,11 +32,14 @@ func commitEach(e *Engine, write func(b *Batch, i int)) {
 	}
 }
 
-// putRandom writes a value that cannot be compressed.
-func putRandom(b *Batch, i int) {
+// putRandom writes randomValue(i).
+func putRandom(b *Batch, i int) { b.Put(reclaimKey(i), randomValue(i)) }
+
+// randomValue returns a value that cannot be compressed.
+func randomValue(i int) []byte {
 	value := make([]byte, reclaimValueBytes)
 	_, _ = rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}).Read(value) // never fails
-	b.Put(reclaimKey(i), value)
+	return value
 }
 
 // filledDisk returns a real disk whose data is all in the bottom level.
@@ -167,15 +170,16 @@ func TestCompactDuringCommits(t *testing.T) {
 	require.ErrorContains(t, d.Compact(), "not open")
 }
 
-// shrinkingFS reports enough free space until a compaction creates a table.
+// shrinkingFS reports enough free space until a file of the given category is created.
 type shrinkingFS struct {
 	vfs.FS
+	category vfs.DiskWriteCategory
 	// full is closed at that point.
 	full chan struct{}
 }
 
 func (fs shrinkingFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if c == compactionWrites && freeBytes(fs, "") > 0 {
+	if c == fs.category && freeBytes(fs, "") > 0 {
 		close(fs.full)
 	}
 	return fs.FS.Create(path, c)
@@ -193,8 +197,9 @@ func (fs shrinkingFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 func TestCompactFailsBeforeTheDiskIsFull(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())
-	d.baseFS = shrinkingFS{FS: vfs.Default, full: make(chan struct{})}
-	e := open(t, d)
+	d.baseFS = shrinkingFS{FS: vfs.Default, category: compactionWrites, full: make(chan struct{})}
+	e, err := d.Open() // at version 1, which keeps the values in the tables
+	require.NoError(t, err)
 	for range 2 { // two tables, so that Pebble cannot just move one
 		b := e.NewBatch()
 		for i := range 2 * spaceCheckBytes / reclaimValueBytes {
@@ -207,6 +212,27 @@ func TestCompactFailsBeforeTheDiskIsFull(t *testing.T) {
 	require.ErrorIs(t, d.Compact(), errLowSpace)
 	require.Equal(t, want, dump(e, "", ""))
 	require.NoError(t, d.Close())
+}
+
+func TestBlobRewriteFailsBeforeTheDiskIsFull(t *testing.T) {
+	t.Parallel()
+	d := NewDirDisk(t.TempDir())
+	d.baseFS = shrinkingFS{FS: vfs.Default, category: blobRewrites, full: make(chan struct{})}
+	e := open(t, d)
+	b := e.NewBatch()
+	for i := range 4 * spaceCheckBytes / reclaimValueBytes {
+		putRandom(b, i)
+	}
+	e.Commit(b)
+	require.NoError(t, d.Compact())
+	files := blobFiles(t, d)
+	b.Delete(reclaimKey(0))
+	e.Commit(b)
+	want := dump(e, "", "")
+	require.ErrorIs(t, d.Compact(), errLowSpace)
+	require.Equal(t, want, dump(e, "", ""))
+	require.NoError(t, d.Close())
+	require.Equal(t, files, blobFiles(t, d))
 }
 
 func TestReclaimWaitsUntilQuietOrNearlyFull(t *testing.T) {

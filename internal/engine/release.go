@@ -36,6 +36,7 @@ func (l *engineLog) release(db database) (more bool, err error) {
 		l.flushed.Store(true) // retry after the next sync
 		return false, nil
 	}
+	l.refs.forgetFlushed(marker)
 	flushed := l.releaseFlushed(marker)
 	usedSize := func(s wal.Segment) int64 { return s.Bytes }
 	if l.excessBytes(flushed, usedSize) <= l.sizes.GarbageBytes {
@@ -46,14 +47,17 @@ func (l *engineLog) release(db database) (more bool, err error) {
 
 // releaseFlushed releases the oldest segments that are flushed and have no live entries, and
 // updates unflushedBytes. A segment is flushed if it ends at or before marker, the last record that
-// Pebble has flushed. releaseFlushed returns the flushed segments that remain, except for the
-// active one. The caller must hold the lock.
+// Pebble has flushed. releaseFlushed returns the flushed segments that remain, up to the active one
+// or the first one to which an unflushed record refers. The caller must hold the lock.
 func (l *engineLog) releaseFlushed(marker uint64) []wal.Segment {
 	segs := l.log.Segments()
 	if len(segs) == 0 {
 		return nil
 	}
-	last := len(segs) - 1 // the active segment
+	last := 0 // the first segment that is needed even without live entries
+	for last < len(segs)-1 && l.refs.lastReferrer[segs[last].Number] == 0 {
+		last++
+	}
 	oldest := 0
 	for oldest < last && segs[oldest].Last <= marker && l.entries.liveBytes[segs[oldest].Number] == 0 {
 		oldest++
@@ -61,7 +65,7 @@ func (l *engineLog) releaseFlushed(marker uint64) []wal.Segment {
 	l.log.Release(segs[oldest].Number)
 
 	unflushed := int64(0)
-	for i := last; i >= 0 && segs[i].Last > marker; i-- {
+	for i := len(segs) - 1; i >= 0 && segs[i].Last > marker; i-- {
 		unflushed += segs[i].Bytes
 	}
 	l.unflushedBytes.Store(unflushed)

@@ -68,8 +68,11 @@ func (d *SimDisk) Open() (*Engine, error) {
 		flushesStarted: &atomic.Uint64{},
 		shrink:         d.Shrink,
 	}
-	db, err := pebble.Open(simDir, simOptions(d.fs, tracker, flusher.flushesStarted))
+	o := simOptions(d.fs, tracker, flusher.flushesStarted)
+	separation := newValueSeparation(o)
+	db, err := pebble.Open(simDir, o)
 	if err == nil {
+		separation.rewritesAll.Store(true)
 		flusher.db = db
 		err = d.recover(flusher)
 	}

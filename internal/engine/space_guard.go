@@ -15,6 +15,8 @@ var errLowSpace = errors.New("too little free space to rewrite the data; delete 
 const (
 	// compactionWrites is the category of the tables that Pebble's compactions write.
 	compactionWrites vfs.DiskWriteCategory = "pebble-compaction"
+	// blobRewrites is the category of the blob files that Pebble rewrites to remove garbage.
+	blobRewrites vfs.DiskWriteCategory = "pebble-blob-file-rewrite"
 	// spaceCheckBytes is the amount that a compaction writes to a table before each check of the
 	// free space. A smaller table is always written: it may be all that is left of deleted data.
 	spaceCheckBytes = 256 << 10
@@ -55,11 +57,12 @@ func freeBytes(fs vfs.FS, dir string) uint64 {
 
 // Create implements vfs.FS.
 func (fs *spaceGuardFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if c == compactionWrites && fs.failed.Swap(false) {
+	isCompaction := c == compactionWrites || c == blobRewrites
+	if isCompaction && fs.failed.Swap(false) {
 		time.Sleep(lowSpacePause)
 	}
 	f, err := fs.FS.Create(path, c)
-	if err != nil || c != compactionWrites {
+	if err != nil || !isCompaction {
 		return f, err
 	}
 	return &compactionOutput{File: f, fs: fs, unchecked: spaceCheckBytes}, nil

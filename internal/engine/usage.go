@@ -29,10 +29,12 @@ func (d *SimDisk) Usage() (used, live uint64) {
 // the key and the value: a sequence number, offsets, and a share of the index and the filter.
 const pairOverheadBytes = 16
 
-// Footprint returns two sizes of an open disk, in bytes: files is the size of all tables and log
-// files, and pairs is the space that the key-value pairs need, except for Raft entries.
+// Footprint returns two sizes of an open disk, in bytes: files is the size of all tables, blob files
+// and log files, and pairs is the space that the key-value pairs need, except for Raft entries.
 func (d *SimDisk) Footprint() (files, pairs uint64) {
-	tables, err := fileBytes(d.fs, simDir, func(name string) bool { return strings.HasSuffix(name, ".sst") })
+	tables, err := fileBytes(d.fs, simDir, func(name string) bool {
+		return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, blobSuffix)
+	})
 	panicIfFailed(err, "list tables")
 	_ = scan(d.db, nil, nil, false /* reverse */, func(k, v []byte) bool { // stops at the first corrupt block
 		pairs += uint64(len(k) + len(v) + pairOverheadBytes)

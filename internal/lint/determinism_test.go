@@ -55,6 +55,7 @@ var exemptFiles = []struct{ files, why string }{
 	{files: "cluster/remote.go", why: "queries a real cluster"},
 	{files: "cluster/single_node.go", why: "exposes the state of a real node"},
 	{files: "internal/engine/reclaim_real.go", why: "compacts a real disk in the background"},
+	{files: "internal/engine/blobs_real.go", why: "repairs a real disk in the background"},
 	{files: "internal/engine/space_guard.go", why: "delays the compactions of a real disk"},
 	{files: "checker/parallel.go", why: "checks the histories of finished runs in parallel"},
 	{files: "harness/wall.go", why: "executes runs in real time and measures the duration of simulated ones"},

@@ -23,6 +23,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/version"
 	"ordeal/pd"
 	"ordeal/system/backup"
 	"ordeal/system/mvcc"
@@ -214,7 +215,7 @@ func describeTransactionRecords(t *testing.T) (lines []string) {
 	return lines
 }
 
-// describeDisk returns Pebble's format version and the files of the WAL, after one commit.
+// describeDisk returns Pebble's format version and the files of the WAL, after a few commits.
 func describeDisk(t *testing.T) (lines []string) {
 	dir := t.TempDir()
 	disk := engine.NewDirDisk(dir)
@@ -225,6 +226,13 @@ func describeDisk(t *testing.T) (lines []string) {
 	batch.Put(engine.RaftLogKey(7, 9), []byte("entry"))
 	batch.DeleteRange(engine.RaftLogRange(7, 1, 8))
 	batch.Put(engine.DataKey([]byte("a")), []byte("value"))
+	eng.Commit(batch)
+	eng.UseVersion(version.Current)
+	value := bytes.Repeat([]byte("v"), 512) // large enough for the WAL to refer to its first copy
+	batch.Put(engine.RaftLogKey(7, 10), value)
+	eng.Commit(batch)
+	batch.BeginEntry(7, 10)
+	batch.Put(engine.DataKey([]byte("b")), value)
 	eng.Commit(batch)
 	require.NoError(t, disk.Sync())
 

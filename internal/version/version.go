@@ -31,6 +31,8 @@ const (
 	V1 Version = 1
 	// V2 enables the following changes:
 	//   - Stores ingest snapshots as tables, and record an unfinished ingestion on their disks.
+	//   - Stores keep large values in Pebble's blob files, and a WAL record may refer to a value in
+	//     an earlier record.
 	V2 Version = 2
 )
 

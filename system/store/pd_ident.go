@@ -41,7 +41,12 @@ func (s *pdClient) loadIdent() error {
 			s.cfg.StoreID, apiName(id.GetTxn()), apiName(s.cfg.Txn))
 	}
 	s.ident = id
-	return s.checkDiskVersion()
+	if err := s.checkDiskVersion(); err != nil {
+		return err
+	}
+	// The store may have stopped just after it recorded the version.
+	s.eng.UseVersion(s.ClusterVersion())
+	return nil
 }
 
 // saveIdent replaces the disk's identity and commits the batch. It does not wait for a sync.
@@ -49,6 +54,7 @@ func (s *pdClient) saveIdent(id *ordealpb.StoreIdent) {
 	s.ident = id
 	s.batch.Put(engine.StoreIdentKey(), wire.Marshal(id))
 	s.commit()
+	s.eng.UseVersion(s.ClusterVersion())
 }
 
 // ClusterID returns the ID of the store's cluster, or 0 if the store has not joined one yet.
