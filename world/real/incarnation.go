@@ -84,10 +84,12 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 	inc.local.timer = time.AfterFunc(math.MaxInt64, inc.local.expire) // idle until the first call
 	for i, impl := range impls {
 		a := &actor{inc: inc, addr: envs[i].Addr, impl: impl, inbox: newMailbox(w.cfg.InboxMax)}
+		a.tasks = newQueue[task](math.MaxInt, math.MaxInt) // and its own tasks
 		inc.actors = append(inc.actors, a)
 	}
 	for _, a := range inc.actors {
 		inc.wg.Go(a.run)
+		inc.wg.Go(func() { a.tasks.drain(inc.ctx.Done(), a.runTasks) })
 	}
 	inc.wg.Go(func() { inc.barriers.drain(inc.ctx.Done(), inc.sync) })
 	inc.wg.Go(inc.accept)

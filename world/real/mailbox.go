@@ -7,9 +7,9 @@ import (
 	"ordeal/world"
 )
 
-// mailbox queues an actor's events in arrival order. Messages and requests are bounded, but barrier
-// completions are not. Blocking the disk on the inbox of an actor that waits for the disk would
-// deadlock, and the actor itself bounds its open barriers.
+// mailbox queues an actor's events in arrival order. Messages and requests are bounded, but the
+// completions of barriers and tasks are not. Blocking the disk on the inbox of an actor that waits
+// for the disk would deadlock, and the actor itself bounds its open barriers and tasks.
 type mailbox struct {
 	// boundedMax is the maximum number of messages and requests.
 	boundedMax int

@@ -73,6 +73,7 @@ type DiskConfig struct {
 	StallMax time.Duration
 	// Bandwidth is the rate at which an fsync writes, in bytes per second, or 0 for no limit. The
 	// time adds to the normal duration. It applies only to a disk that is a world.WriteMeter.
+	// Tasks read and write at the same rate.
 	Bandwidth uint64
 }
 

@@ -38,7 +38,8 @@ type node struct {
 	crashRand   *rand.Rand // decides which commits survive a crash
 	disk        world.Disk // nil if the node has no disk
 	syncs       syncQueue
-	incarnation uint64 // counts boots
+	taskRand    *rand.Rand // determines the durations of tasks
+	incarnation uint64     // counts boots
 	// up is set from a successful boot until the next crash.
 	up bool
 	// paused is set during a pause. The node still counts as up.
@@ -64,6 +65,8 @@ type actor struct {
 	sums   []uint64 // hashes of the inbox's payloads, under Config.CheckPayloads
 	queued bool     // a turn is in the queue, or held
 	held   bool     // a turn waits for the end of a pause
+	// tasksEnd is the time at which the actor's last task ends.
+	tasksEnd world.Time
 }
 
 // accepts reports whether the actor that ev is addressed to is running in the intended incarnation.
@@ -119,6 +122,7 @@ func (w *World) AddNode(spec world.Node) error {
 	n.clock = newNodeClock(w.cfg.Seed, n.id, w.cfg.ClockDrift)
 	n.crashRand = newStream(w.cfg.Seed, "crash", uint64(n.id))
 	n.syncs.rng = newStream(w.cfg.Seed, "disk", uint64(n.id))
+	n.taskRand = newStream(w.cfg.Seed, "task", uint64(n.id))
 	n.syncs.durable = n.position() // data that predates the world is durable
 	n.syncs.bandwidth = w.cfg.Disk.Bandwidth
 	n.syncs.charged = n.writtenBytes()
@@ -366,6 +370,9 @@ func (w *World) applyEffects(n *node, actorID uint16, out *world.Effects) {
 	}
 	if len(out.Barriers) > 0 {
 		w.sync(n, actorID, out.Barriers)
+	}
+	for _, t := range out.Tasks {
+		w.startTask(n, actorID, t)
 	}
 }
 
