@@ -20,8 +20,8 @@ import (
 // log also overwrites existing bytes, but only with writes that all become durable. The durable
 // part of a file is therefore always a prefix, and a sync only has to record its length.
 type crashFS struct {
-	// FS is nil. It stands for the methods that only ingestion, checkpoints and the WAL of Pebble
-	// call, none of which the engine uses.
+	// FS is nil. It stands for the methods that only the checkpoints and the WAL of Pebble call,
+	// neither of which the engine uses.
 	vfs.FS
 	// mu guards the fields below and all inodes. Pebble's goroutines use the file system too.
 	mu sync.Mutex
@@ -185,6 +185,18 @@ func (fs *crashFS) Rename(oldPath, newPath string) error {
 		delete(fs.names, name)
 	}
 	_, err = fs.linkInode("rename", newPath, n)
+	return err
+}
+
+// Link implements vfs.FS.
+func (fs *crashFS) Link(oldPath, newPath string) error {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	n, _, err := fs.lookup("link", oldPath)
+	if err != nil {
+		return err
+	}
+	_, err = fs.linkInode("link", newPath, n)
 	return err
 }
 

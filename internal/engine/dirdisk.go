@@ -74,7 +74,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 		err = errors.Join(err, d.release())
 		return nil, fmt.Errorf("open disk %s: %w", d.path, err)
 	}
-	return &Engine{
+	e := &Engine{
 		db:        d.db,
 		log:       d.log,
 		fs:        d.baseFS,
@@ -84,7 +84,12 @@ func (d *DirDisk) Open() (*Engine, error) {
 		damages:   tracker,
 		cache:     d.reclaimer.reads,
 		reclaimer: d.reclaimer,
-	}, nil
+	}
+	if err := e.recoverIngestion(); err != nil {
+		err = errors.Join(err, d.release())
+		return nil, fmt.Errorf("open disk %s: %w", d.path, err)
+	}
+	return e, nil
 }
 
 // acquire locks and opens the directory. If it fails, the caller must call release.

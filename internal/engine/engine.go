@@ -74,6 +74,8 @@ type Engine struct {
 	damages *damageTracker
 	// cache serves ReadCached. Commit keeps it up to date.
 	cache *readCache
+	// lastStaging is the number of the last Staging that was created.
+	lastStaging uint64
 	// writers records the function that last wrote each key. It is nil on a real disk.
 	writers writers
 	// claimed holds the [start, end) ranges that have an owner. It is nil unless the engine is

@@ -43,3 +43,9 @@ type blockCache interface {
 	Size() int64
 	Reserve(n int) (release func())
 }
+
+// tableWriter is a *sstable.Writer.
+type tableWriter interface {
+	Set(key, value []byte) error
+	Close() error
+}

@@ -9,12 +9,13 @@ import (
 //
 //	0x01 0x01               store identity
 //	0x01 0x02               a store's state for disaster recovery
+//	0x01 0x03               the tables of an unfinished ingestion
 //	0x02 region 0x01 index  Raft log entry
 //	0x02 region 0x02        Raft hard state
 //	0x02 region 0x03        apply state
 //	0x03 region             region state: range, epoch and peers, or a tombstone
 //	0x04 name               PD data
-//	0x05 region seq         chunk of an incoming snapshot
+//	0x05 region seq         chunk of an incoming snapshot, written only by builds of version 1
 //	'z'  user key           user data
 //
 // Numbers are encoded as 8 big-endian bytes, so that keys sort numerically.
@@ -26,8 +27,9 @@ const (
 	spaceSpool       = 0x05
 	spaceData        = 'z'
 
-	storeIdent    = 0x01
-	storeRecovery = 0x02
+	storeIdent     = 0x01
+	storeRecovery  = 0x02
+	storeIngestion = 0x03
 
 	raftLog        = 0x01
 	raftHardState  = 0x02
@@ -52,6 +54,9 @@ func StoreIdentKey() []byte { return []byte{spaceStore, storeIdent} }
 
 // StoreRecoveryKey returns the key of the store's state for disaster recovery.
 func StoreRecoveryKey() []byte { return []byte{spaceStore, storeRecovery} }
+
+// IngestionKey returns the key that lists the tables of an unfinished ingestion; see ingest.go.
+func IngestionKey() []byte { return []byte{spaceStore, storeIngestion} }
 
 // RaftLogKey returns the key of an entry in a region's Raft log.
 func RaftLogKey(region, index uint64) []byte {
@@ -95,18 +100,14 @@ func PDRange(prefix string) (start, end []byte) {
 	return PDKey(prefix), successor(PDKey(prefix))
 }
 
-// SpoolKey returns the key of chunk seq of a region's incoming snapshot.
+// SpoolKey returns the key under which builds of version 1 keep chunk seq of a region's incoming
+// snapshot.
 func SpoolKey(region, seq uint64) []byte {
 	k := binary.BigEndian.AppendUint64([]byte{spaceSpool}, region)
 	return binary.BigEndian.AppendUint64(k, seq)
 }
 
-// SpoolRange returns the key range of the chunks [lo, hi) of a region's incoming snapshot.
-func SpoolRange(region, lo, hi uint64) (start, end []byte) {
-	return SpoolKey(region, lo), SpoolKey(region, hi)
-}
-
-// AllSpoolsRange returns the key range of all incoming snapshots.
+// AllSpoolsRange returns the range of all keys of SpoolKey.
 func AllSpoolsRange() (start, end []byte) { return []byte{spaceSpool}, []byte{spaceSpool + 1} }
 
 // DataKey returns the engine key for a user key. Any user key is valid, including the empty one.

@@ -85,6 +85,8 @@ func setCommonOptions(o *pebble.Options, tracker *damageTracker) {
 		DataCorruption: func(pebble.DataCorruptionInfo) {},
 		CompactionEnd:  tracker.onCompactionEnd,
 	}
+	// Without its WAL, Pebble would lose the tables that it has only queued; see ingest.go.
+	o.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	o.Experimental.SpanPolicyFunc = separateDataPolicy
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)

@@ -82,7 +82,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 	d.db = db
 	d.flusher = flusher
 	d.views = &viewSet{}
-	return &Engine{
+	e := &Engine{
 		db:        db,
 		log:       flusher.log,
 		fs:        d.fs,
@@ -93,7 +93,12 @@ func (d *SimDisk) Open() (*Engine, error) {
 		damages:   tracker,
 		writers:   writers{},
 		cache:     &readCache{bytesMax: simReadCacheBytes},
-	}, nil
+	}
+	if err := e.recoverIngestion(); err != nil {
+		d.Crash(d.committed.Load(), false /* torn */)
+		return nil, fmt.Errorf("open simulated disk after %d commits: %w", d.committed.Load(), err)
+	}
+	return e, nil
 }
 
 // recover opens the log and replays it into the newly opened database. This may trigger a

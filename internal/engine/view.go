@@ -28,10 +28,12 @@ type View struct {
 	excised []keyRange
 }
 
-// viewSet tracks the open views of one engine.
+// viewSet tracks the open views of one engine, and the tables that are being staged.
 type viewSet struct {
 	mu   sync.Mutex
 	open []*View
+	// writing holds the stagings with an open table, whose writer runs a goroutine.
+	writing []*Staging
 }
 
 // View returns a snapshot of all committed data. The caller must close it. View panics if MaxViews
@@ -73,10 +75,24 @@ func (v *View) closeSnapshot() {
 	}
 }
 
-// closeAll closes all views. It must be called before the database is closed.
+// setWriting records whether s has an open table.
+func (vs *viewSet) setWriting(s *Staging, writing bool) {
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	vs.writing = slices.DeleteFunc(vs.writing, func(o *Staging) bool { return o == s })
+	if writing {
+		vs.writing = append(vs.writing, s)
+	}
+}
+
+// closeAll closes all views and staged tables. It must be called before the database is closed.
 func (vs *viewSet) closeAll() {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
+	for _, s := range vs.writing {
+		_ = s.writer.Close() // the next Open deletes the table
+	}
+	vs.writing = nil
 	for _, v := range vs.open {
 		v.closeSnapshot()
 	}
