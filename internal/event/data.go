@@ -21,6 +21,7 @@ type DataTopics struct {
 	SnapshotBuilt       Topic[Data] // of the new snapshot
 	SnapshotDataApplied Topic[Data] // of a peer that has just applied a snapshot
 	SnapshotApplied     Topic[SnapshotApplied]
+	SnapshotFailed      Topic[SnapshotFailed]
 	StateHash           Topic[StateHash]
 	HashAgreed          Topic[HashAgreed]
 	Inconsistent        Topic[Inconsistent]
@@ -104,6 +105,13 @@ type SnapshotApplied struct {
 	Region *metapb.Region
 	Index  uint64
 	Term   uint64
+}
+
+// SnapshotFailed reports that a store could not write or delete the tables of an incoming snapshot.
+type SnapshotFailed struct {
+	Store  world.NodeID
+	Region uint64
+	Err    error
 }
 
 // StateHash reports the hash and the number of the peer's pairs at Index. It is published for each

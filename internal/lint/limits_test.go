@@ -22,11 +22,11 @@ var constantLimits = map[string]string{
 		KeySizeMax keysMax requestSizeMax shortValueMax groupSize MaxMerged logicalMax
 		peersMax membersMax allocCountMax tsoCountMax SlowScoreMax`,
 	"validates a setting or a request": `
-		SnapshotsSendingMax SnapshotChunkBytesMax messageBytesMax clockDriftMax labelsMax
+		SnapshotsSendingMax SnapshotWindowMax SnapshotChunkBytesMax messageBytesMax clockDriftMax labelsMax
 		pauseMax policyMax gcBarriersMax`,
 	"bounds a message for the real transport": `packetMax scanRegionsMax scanBytesMax`,
 	"protects memory by dropping work, so a tiny value breaks liveness by design": `
-		MaxPDCalls confirmationsMax MaxNonMembers MaxSnapshotBytes maxHashing readiesMax
+		MaxPDCalls confirmationsMax MaxNonMembers batchedSnapshotBytesMax maxHashing readiesMax
 		heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax versionReportsMax`,
 	"an estimate, threshold or retry count that divides no work into parts": `
 		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax

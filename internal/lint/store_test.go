@@ -24,6 +24,7 @@ var storeComponents = map[string][]string{
 	"recovery":    {"recovery*.go"},
 	"snapshots":   {"snap*.go"},
 	"splits":      {"split*.go"},
+	"tasks":       {"tasks.go"},
 	"transport":   {"transport.go"},
 	"turn":        {"turn.go", "unsynced.go"},
 }

@@ -134,6 +134,7 @@ func (s *randomScript) startCluster() {
 		"receiving=1",
 		"sending=1",
 		"chunk=5 window=2",
+		"ingest=10 table=20",
 		"in-flight=3",
 	} {
 		if s.oneIn(3) {
@@ -564,7 +565,7 @@ func (s *randomScript) randomMessageFault() {
 	kinds := []string{
 		"MsgApp", "MsgAppResp", "MsgHeartbeat", "MsgHeartbeatResp",
 		"MsgPreVote", "MsgVote", "MsgVoteResp", "MsgTimeoutNow",
-		"Chunk", "ChunkAck", "MergeQuery", "MergeAnswer", "Tombstone",
+		"Chunk", "ChunkAck", "FinalAck", "Probe", "MergeQuery", "MergeAnswer", "Tombstone",
 	}
 	how := []string{"hold", "copy", "drop", "drop-next"}[s.rng.IntN(4)]
 	kind := kinds[s.rng.IntN(len(kinds))]

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/datadriven"
@@ -15,8 +16,8 @@ import (
 // inflightMessage is one message in flight between two stores, alone in its packet.
 type inflightMessage struct {
 	from, to world.NodeID
-	// kind is the message type: a Raft type such as MsgHeartbeat, or Tombstone, Chunk, ChunkAck,
-	// Hibernate, Consent, Wake or Alive.
+	// kind is the message type: a Raft type such as MsgHeartbeat, or Tombstone, Chunk, Probe,
+	// ChunkAck, FinalAck, Hibernate, Consent, Wake or Alive.
 	kind   string
 	region uint64
 	// seq is the sequence number of a chunk, or the next one expected by an ack.
@@ -45,20 +46,28 @@ func splitPacket(from, to world.NodeID, pkt *ordealpb.StorePacket) []inflightMes
 		})
 	}
 	for _, c := range pkt.GetSnapshotChunks() {
+		kind := "Chunk"
+		if c.GetSeq() == probeSeq {
+			kind = "Probe"
+		}
 		ls = append(ls, inflightMessage{
 			from:   from,
 			to:     to,
-			kind:   "Chunk",
+			kind:   kind,
 			region: c.GetRegionId(),
 			seq:    c.GetSeq(),
 			pkt:    &ordealpb.StorePacket{SnapshotChunks: []*ordealpb.SnapshotChunk{c}},
 		})
 	}
 	for _, a := range pkt.GetSnapshotAcks() {
+		kind := "ChunkAck"
+		if a.GetDone() {
+			kind = "FinalAck"
+		}
 		ls = append(ls, inflightMessage{
 			from:   from,
 			to:     to,
-			kind:   "ChunkAck",
+			kind:   kind,
 			region: a.GetRegionId(),
 			seq:    a.GetNext(),
 			pkt:    &ordealpb.StorePacket{SnapshotAcks: []*ordealpb.SnapshotAck{a}},
@@ -92,6 +101,12 @@ func (m inflightMessage) String() string {
 		what += fmt.Sprintf(" %d", m.seq)
 	}
 	return fmt.Sprintf("%s of region %d, s%d to s%d", what, m.region, m.from, m.to)
+}
+
+// repeats reports whether m is a retransmission of the chunk in earlier.
+func (m inflightMessage) repeats(earlier inflightMessage) bool {
+	return m.kind == "Chunk" && earlier.kind == "Chunk" && m.to == earlier.to && m.seq == earlier.seq &&
+		m.pkt.GetSnapshotChunks()[0].GetId() == earlier.pkt.GetSnapshotChunks()[0].GetId()
 }
 
 // messageFilter intercepts messages of one type.
@@ -167,6 +182,9 @@ func (s *script) applyFilters(l inflightMessage) bool {
 	for i, t := range s.filters {
 		if !t.matches(l) {
 			continue
+		}
+		if t.action == "hold" && slices.ContainsFunc(s.held, l.repeats) {
+			return false
 		}
 		if t.once {
 			s.filters = append(s.filters[:i:i], s.filters[i+1:]...)

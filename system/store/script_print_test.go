@@ -7,7 +7,7 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-// printState prints one aspect of a store's state: regions, data, logs, sizes, spooled chunks or outgoing
+// printState prints one aspect of a store's state: regions, data, logs, sizes, staged tables or outgoing
 // snapshots.
 func (s *script) printState(m *machine, what string) {
 	switch what {
@@ -17,14 +17,10 @@ func (s *script) printState(m *machine, what string) {
 		s.printLog(m)
 	case "sizes":
 		s.printSizes(m)
-	case "spools":
-		pieces := 0
-		lo, hi := engine.AllSpoolsRange()
-		m.eng.Scan(lo, hi, func(_, _ []byte) bool {
-			pieces++
-			return true
-		})
-		s.printf("s%d: %d snapshot chunks", m.id, pieces)
+	case "staged":
+		names, err := m.eng.StagedTables()
+		s.must(err)
+		s.printf("s%d: %d staged tables", m.id, len(names))
 	case "streams":
 		s.printf("s%d is sending %d snapshots", m.id, len(m.node.snapshots.sending))
 	default:

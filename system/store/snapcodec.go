@@ -2,11 +2,16 @@ package store
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/internal/proto/ordealpb"
 )
+
+// probeSeq is the sequence number of a probe. Builds of version 1 take a probe for a chunk after a
+// gap, and likewise acknowledge it.
+const probeSeq = math.MaxUint32
 
 // appendPair appends a pair in chunk format: the key and the value, each prefixed with its varint
 // length.

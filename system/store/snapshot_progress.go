@@ -11,10 +11,12 @@ import (
 // the peer's store is at its limit of concurrent snapshots.
 func (s *snapshots) progressOf(p *peer, to uint64) (acked uint64, open, queued bool) {
 	o := s.findOutgoing(p, to)
-	if o == nil {
-		return 0, false, len(s.sending) >= s.cfg.SnapshotsSendingMax
+	if o != nil && o.window.acked > 0 {
+		return o.ackedBytes, true, false
 	}
-	return uint64(o.acked()) * uint64(s.cfg.SnapshotChunkBytes), true, false
+	// A snapshot that has to wait is requested again after each heartbeat.
+	deferredAt := p.snapshots.deferredAt
+	return 0, o != nil, deferredAt > 0 && s.ticks-deferredAt < uint64(s.cfg.ElectionTicks)
 }
 
 // describeProgress returns the leader p's report to PD about a follower that is catching up.

@@ -12,6 +12,9 @@ type peerSnapshots struct {
 	source *snapshotSource `restart:"volatile"`
 	// lastApplied is the ID of the last snapshot applied.
 	lastApplied uint64 `restart:"volatile"`
+	// deferredAt is the last tick at which a snapshot had to wait for other streams, at this store
+	// or at its receiver. It is 0 if none has.
+	deferredAt uint64 `restart:"volatile"`
 }
 
 // snapshotSource is the state from which a snapshot is read. Streams to several followers can share
@@ -23,20 +26,20 @@ type snapshotSource struct {
 	data *ordealpb.SnapshotData
 	// view holds the pairs as of at. It counts toward engine.MaxViews until the source is released.
 	view *engine.View
-	// streams is the number of streams that read from this source.
-	streams int
+	// users counts the streams and the tasks that read from this source. The peer counts too, until
+	// the end of the turn.
+	users int
 }
 
 // incomingPhase is the state of an incoming snapshot. The phases occur in order.
 type incomingPhase uint8
 
 const (
-	// snapshotReceiving means that some chunks have been spooled to disk.
+	// snapshotReceiving means that chunks have yet to arrive, or to be stored.
 	snapshotReceiving incomingPhase = iota
 	// snapshotReceived means that all chunks are verified and the group may apply the snapshot.
 	snapshotReceived
-	// snapshotApplied means that the snapshot has replaced the peer's data and its chunks are
-	// deleted.
+	// snapshotApplied means that the snapshot has replaced the peer's data.
 	snapshotApplied
 )
 
@@ -54,14 +57,30 @@ type incomingSnapshot struct {
 	term uint64
 	// at is the snapshot's log position.
 	at raft.ID
+	// generation is the store's recovery generation at the start of the stream.
+	generation uint64
+	// lastChunk is the tick at which the last chunk or probe arrived.
+	lastChunk uint64
+
 	// next is the next expected sequence number.
 	next uint32
-	// sum covers the chunks accepted so far.
+	// early holds the chunks that have arrived after a gap, in order.
+	early []*ordealpb.SnapshotChunk
+	// sum covers the chunks before next.
 	sum streamSum
-	// bytes is the size of their data, which MaxSnapshotBytes limits.
+	// bytes is the size of their data.
 	bytes int
-	// lastChunk is the tick at which the last chunk arrived.
-	lastChunk uint64
+	// complete is set once they include the last chunk.
+	complete bool
+
+	// buffered holds the data of those chunks that has not been passed to tables.
+	buffered [][]byte
+	// tables is nil while the snapshot is kept in memory. Only tasks may call its methods.
+	tables *engine.Staging
+	// writing is set while a task writes to tables.
+	writing bool
+	// stored is the number of chunks that may be acknowledged.
+	stored uint32
 }
 
 // advance moves the snapshot to the next phase. It panics if to is any other phase.

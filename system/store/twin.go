@@ -29,6 +29,9 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 		}
 	}()
 
+	if err := s.snapshots.checkStaged(); err != nil {
+		return nil, err
+	}
 	cfg := s.cfg
 	eng := s.eng.Inert()
 	cfg.Events = nil
@@ -62,7 +65,7 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 		p.group.ReleaseCache() // as an idle peer does
 	}
 
-	// Record the owners of the data, of the logs of quarantined peers, and of snapshot chunks.
+	// Record the owners of the data and of the logs of quarantined peers.
 	for _, r := range loaded.ranges.allOverlapping(0, nil, nil) {
 		t.Members += len(r.GetPeers())
 		eng.Claim(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
@@ -70,6 +73,5 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 	for _, id := range loaded.Quarantined() {
 		eng.Claim(engine.RegionRaftRange(id))
 	}
-	s.snapshots.claimSpools(eng)
 	return t, nil
 }

@@ -68,6 +68,19 @@ func (k *Knobs) snapshotStreams(cfg Params) []knobStream {
 				knob: newKnob(&k.snapshotTicks, when(mayBeSlow, oneIn(3, between(30, 79)))),
 			},
 		}},
+		// With these sizes, even a region of a few keys is ingested, often as several tables.
+		{id: 0x1269e57, rows: []row{
+			{
+				name: "snapshots.ingest",
+				set:  "snapshots",
+				knob: newKnob(&s.SnapshotIngestBytes, doubled(32, 9)),
+			},
+			{
+				name: "snapshots.table",
+				set:  "snapshots",
+				knob: newKnob(&s.SnapshotTableBytes, doubled(1<<10, 8)),
+			},
+		}},
 		{id: 0x1a7e5, rows: []row{
 			{
 				name: "snapshots.late",

@@ -133,7 +133,7 @@ func (x MergeAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MergeAnswer_Outcome.Descriptor instead.
 func (MergeAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{9, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type PeerProgress_Phase int32
@@ -189,7 +189,7 @@ func (x PeerProgress_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PeerProgress_Phase.Descriptor instead.
 func (PeerProgress_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28, 0}
 }
 
 type Op_Kind int32
@@ -253,7 +253,7 @@ func (x Op_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op_Kind.Descriptor instead.
 func (Op_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60, 0}
 }
 
 // RaftMessage is a message from one peer of a Raft group to another.
@@ -697,7 +697,8 @@ type SnapshotChunk struct {
 	RegionId uint64       `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	FromPeer *metapb.Peer `protobuf:"bytes,3,opt,name=from_peer,json=fromPeer,proto3" json:"from_peer,omitempty"`
 	ToPeer   *metapb.Peer `protobuf:"bytes,4,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`
-	// The chunk's sequence number, starting at 0.
+	// The chunk's sequence number, starting at 0. The highest value marks a probe, which has no data
+	// and only requests an acknowledgment.
 	Seq  uint32 `protobuf:"varint,5,opt,name=seq,proto3" json:"seq,omitempty"`
 	Last bool   `protobuf:"varint,6,opt,name=last,proto3" json:"last,omitempty"`
 	// xxhash64 over header and data.
@@ -710,6 +711,16 @@ type SnapshotChunk struct {
 	// Set in the last chunk: xxhash64 over the checksums of all chunks, in order, as 8 big-endian
 	// bytes each.
 	StreamChecksum uint64 `protobuf:"varint,10,opt,name=stream_checksum,json=streamChecksum,proto3" json:"stream_checksum,omitempty"`
+	// Counts from 1, and increases whenever the sender repairs a loss. It is 0 from builds of
+	// version 1.
+	Round uint32 `protobuf:"varint,11,opt,name=round,proto3" json:"round,omitempty"`
+	// Set in a probe: the number of chunks that were sent before it.
+	Sent uint32 `protobuf:"varint,12,opt,name=sent,proto3" json:"sent,omitempty"`
+	// Set in the first chunk: the approximate size of the snapshot's keys and values, or 0.
+	ApproximateBytes uint64 `protobuf:"varint,13,opt,name=approximate_bytes,json=approximateBytes,proto3" json:"approximate_bytes,omitempty"`
+	// Set in the first chunk if the snapshot is only sent because the receiver is not known to have
+	// this index, after which the sender's log starts.
+	TruncatedIndex uint64 `protobuf:"varint,14,opt,name=truncated_index,json=truncatedIndex,proto3" json:"truncated_index,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -814,6 +825,34 @@ func (x *SnapshotChunk) GetStreamChecksum() uint64 {
 	return 0
 }
 
+func (x *SnapshotChunk) GetRound() uint32 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+func (x *SnapshotChunk) GetSent() uint32 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
+func (x *SnapshotChunk) GetApproximateBytes() uint64 {
+	if x != nil {
+		return x.ApproximateBytes
+	}
+	return 0
+}
+
+func (x *SnapshotChunk) GetTruncatedIndex() uint64 {
+	if x != nil {
+		return x.TruncatedIndex
+	}
+	return 0
+}
+
 // SnapshotAck reports the progress of a snapshot transfer, or rejects the snapshot.
 type SnapshotAck struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -821,12 +860,16 @@ type SnapshotAck struct {
 	RegionId uint64                 `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	FromPeer *metapb.Peer           `protobuf:"bytes,3,opt,name=from_peer,json=fromPeer,proto3" json:"from_peer,omitempty"`
 	ToPeer   *metapb.Peer           `protobuf:"bytes,4,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`
-	// The next chunk that the receiver expects, or 0 if the snapshot is unknown to it.
+	// The number of chunks that the receiver has stored.
 	Next uint32 `protobuf:"varint,5,opt,name=next,proto3" json:"next,omitempty"`
 	// The receiver cannot accept the snapshot now.
 	Refused bool `protobuf:"varint,6,opt,name=refused,proto3" json:"refused,omitempty"`
 	// The receiver has delivered the complete snapshot to its group, or no longer needs it.
-	Done          bool `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`
+	Done bool `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`
+	// Set with refused if the snapshot only has to wait for others that the receiver is receiving.
+	Busy bool `protobuf:"varint,8,opt,name=busy,proto3" json:"busy,omitempty"`
+	// Set if chunks have not arrived, although a later chunk or probe has.
+	Gap           *SnapshotGap `protobuf:"bytes,9,opt,name=gap,proto3" json:"gap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -910,6 +953,82 @@ func (x *SnapshotAck) GetDone() bool {
 	return false
 }
 
+func (x *SnapshotAck) GetBusy() bool {
+	if x != nil {
+		return x.Busy
+	}
+	return false
+}
+
+func (x *SnapshotAck) GetGap() *SnapshotGap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
+// SnapshotGap describes the missing chunks [from, to) of a snapshot.
+type SnapshotGap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	From  uint32                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To    uint32                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	// The round of the chunk or probe that revealed the gap.
+	Round         uint32 `protobuf:"varint,3,opt,name=round,proto3" json:"round,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotGap) Reset() {
+	*x = SnapshotGap{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotGap) ProtoMessage() {}
+
+func (x *SnapshotGap) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotGap.ProtoReflect.Descriptor instead.
+func (*SnapshotGap) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SnapshotGap) GetFrom() uint32 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *SnapshotGap) GetTo() uint32 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *SnapshotGap) GetRound() uint32 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
 // MergeQuery asks a peer of the target region for the outcome of a merge.
 type MergeQuery struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -931,7 +1050,7 @@ type MergeQuery struct {
 
 func (x *MergeQuery) Reset() {
 	*x = MergeQuery{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[8]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1062,7 @@ func (x *MergeQuery) String() string {
 func (*MergeQuery) ProtoMessage() {}
 
 func (x *MergeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[8]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1075,7 @@ func (x *MergeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeQuery.ProtoReflect.Descriptor instead.
 func (*MergeQuery) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{8}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MergeQuery) GetRegionId() uint64 {
@@ -1032,7 +1151,7 @@ type MergeAnswer struct {
 
 func (x *MergeAnswer) Reset() {
 	*x = MergeAnswer{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[9]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1163,7 @@ func (x *MergeAnswer) String() string {
 func (*MergeAnswer) ProtoMessage() {}
 
 func (x *MergeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[9]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1176,7 @@ func (x *MergeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeAnswer.ProtoReflect.Descriptor instead.
 func (*MergeAnswer) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{9}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MergeAnswer) GetSourceId() uint64 {
@@ -1127,7 +1246,7 @@ type StorePacket struct {
 
 func (x *StorePacket) Reset() {
 	*x = StorePacket{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[10]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1258,7 @@ func (x *StorePacket) String() string {
 func (*StorePacket) ProtoMessage() {}
 
 func (x *StorePacket) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[10]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1271,7 @@ func (x *StorePacket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorePacket.ProtoReflect.Descriptor instead.
 func (*StorePacket) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{10}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StorePacket) GetRaft() []*RaftMessage {
@@ -1247,7 +1366,7 @@ type StoreAlive struct {
 
 func (x *StoreAlive) Reset() {
 	*x = StoreAlive{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[11]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1378,7 @@ func (x *StoreAlive) String() string {
 func (*StoreAlive) ProtoMessage() {}
 
 func (x *StoreAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[11]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1391,7 @@ func (x *StoreAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreAlive.ProtoReflect.Descriptor instead.
 func (*StoreAlive) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{11}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StoreAlive) GetStoreId() uint64 {
@@ -1339,7 +1458,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[12]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1470,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[12]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1483,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{12}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Request) GetBody() isRequest_Body {
@@ -1563,7 +1682,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1694,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1707,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{13}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Response) GetBody() isResponse_Body {
@@ -1795,7 +1914,7 @@ type ServedAt struct {
 
 func (x *ServedAt) Reset() {
 	*x = ServedAt{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1926,7 @@ func (x *ServedAt) String() string {
 func (*ServedAt) ProtoMessage() {}
 
 func (x *ServedAt) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1939,7 @@ func (x *ServedAt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedAt.ProtoReflect.Descriptor instead.
 func (*ServedAt) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{14}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ServedAt) GetRegionId() uint64 {
@@ -1881,7 +2000,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +2012,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +2025,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{15}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AdminRequest) GetContext() *kvrpcpb.Context {
@@ -2092,7 +2211,7 @@ type SplitRequest struct {
 
 func (x *SplitRequest) Reset() {
 	*x = SplitRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2104,7 +2223,7 @@ func (x *SplitRequest) String() string {
 func (*SplitRequest) ProtoMessage() {}
 
 func (x *SplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2236,7 @@ func (x *SplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRequest.ProtoReflect.Descriptor instead.
 func (*SplitRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{16}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SplitRequest) GetSplitKeys() [][]byte {
@@ -2147,7 +2266,7 @@ type ChangePeerV2Request struct {
 
 func (x *ChangePeerV2Request) Reset() {
 	*x = ChangePeerV2Request{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2159,7 +2278,7 @@ func (x *ChangePeerV2Request) String() string {
 func (*ChangePeerV2Request) ProtoMessage() {}
 
 func (x *ChangePeerV2Request) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2172,7 +2291,7 @@ func (x *ChangePeerV2Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerV2Request.ProtoReflect.Descriptor instead.
 func (*ChangePeerV2Request) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{17}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChangePeerV2Request) GetChanges() []*ChangePeerRequest {
@@ -2200,7 +2319,7 @@ type MergeRequest struct {
 
 func (x *MergeRequest) Reset() {
 	*x = MergeRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2331,7 @@ func (x *MergeRequest) String() string {
 func (*MergeRequest) ProtoMessage() {}
 
 func (x *MergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2344,7 @@ func (x *MergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeRequest.ProtoReflect.Descriptor instead.
 func (*MergeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{18}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MergeRequest) GetTarget() *metapb.Region {
@@ -2244,7 +2363,7 @@ type ConsistencyCheckRequest struct {
 
 func (x *ConsistencyCheckRequest) Reset() {
 	*x = ConsistencyCheckRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2256,7 +2375,7 @@ func (x *ConsistencyCheckRequest) String() string {
 func (*ConsistencyCheckRequest) ProtoMessage() {}
 
 func (x *ConsistencyCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2269,7 +2388,7 @@ func (x *ConsistencyCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsistencyCheckRequest.ProtoReflect.Descriptor instead.
 func (*ConsistencyCheckRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20}
 }
 
 // CollectGarbageRequest removes the versions that only transactions before safe_point could read,
@@ -2288,7 +2407,7 @@ type CollectGarbageRequest struct {
 
 func (x *CollectGarbageRequest) Reset() {
 	*x = CollectGarbageRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2419,7 @@ func (x *CollectGarbageRequest) String() string {
 func (*CollectGarbageRequest) ProtoMessage() {}
 
 func (x *CollectGarbageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2432,7 @@ func (x *CollectGarbageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageRequest.ProtoReflect.Descriptor instead.
 func (*CollectGarbageRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CollectGarbageRequest) GetSafePoint() uint64 {
@@ -2348,7 +2467,7 @@ type ChangePeerRequest struct {
 
 func (x *ChangePeerRequest) Reset() {
 	*x = ChangePeerRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +2479,7 @@ func (x *ChangePeerRequest) String() string {
 func (*ChangePeerRequest) ProtoMessage() {}
 
 func (x *ChangePeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +2492,7 @@ func (x *ChangePeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerRequest.ProtoReflect.Descriptor instead.
 func (*ChangePeerRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ChangePeerRequest) GetChangeType() pdpb.ConfChangeType {
@@ -2399,7 +2518,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2411,7 +2530,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2424,7 +2543,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TransferLeaderRequest) GetPeer() *metapb.Peer {
@@ -2444,7 +2563,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2575,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2588,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{23}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{24}
 }
 
 type AdminResponse struct {
@@ -2492,7 +2611,7 @@ type AdminResponse struct {
 
 func (x *AdminResponse) Reset() {
 	*x = AdminResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2504,7 +2623,7 @@ func (x *AdminResponse) String() string {
 func (*AdminResponse) ProtoMessage() {}
 
 func (x *AdminResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2517,7 +2636,7 @@ func (x *AdminResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminResponse.ProtoReflect.Descriptor instead.
 func (*AdminResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{24}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AdminResponse) GetRegionError() *errorpb.Error {
@@ -2583,7 +2702,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2595,7 +2714,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2608,7 +2727,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{25}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RegionStatus) GetLeader() *metapb.Peer {
@@ -2702,7 +2821,7 @@ type PDRequest struct {
 
 func (x *PDRequest) Reset() {
 	*x = PDRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2833,7 @@ func (x *PDRequest) String() string {
 func (*PDRequest) ProtoMessage() {}
 
 func (x *PDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2846,7 @@ func (x *PDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDRequest.ProtoReflect.Descriptor instead.
 func (*PDRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{26}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PDRequest) GetId() uint64 {
@@ -3144,7 +3263,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +3275,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +3288,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PeerProgress) GetPeerId() uint64 {
@@ -3214,7 +3333,7 @@ type NodeVersions struct {
 
 func (x *NodeVersions) Reset() {
 	*x = NodeVersions{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3345,7 @@ func (x *NodeVersions) String() string {
 func (*NodeVersions) ProtoMessage() {}
 
 func (x *NodeVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3358,7 @@ func (x *NodeVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVersions.ProtoReflect.Descriptor instead.
 func (*NodeVersions) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NodeVersions) GetOldest() uint32 {
@@ -3277,7 +3396,7 @@ type ClusterVersion struct {
 
 func (x *ClusterVersion) Reset() {
 	*x = ClusterVersion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3408,7 @@ func (x *ClusterVersion) String() string {
 func (*ClusterVersion) ProtoMessage() {}
 
 func (x *ClusterVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +3421,7 @@ func (x *ClusterVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterVersion.ProtoReflect.Descriptor instead.
 func (*ClusterVersion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ClusterVersion) GetVersion() uint32 {
@@ -3333,7 +3452,7 @@ type VersionsRequest struct {
 
 func (x *VersionsRequest) Reset() {
 	*x = VersionsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3345,7 +3464,7 @@ func (x *VersionsRequest) String() string {
 func (*VersionsRequest) ProtoMessage() {}
 
 func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3358,7 +3477,7 @@ func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsRequest.ProtoReflect.Descriptor instead.
 func (*VersionsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VersionsRequest) GetHeader() *pdpb.RequestHeader {
@@ -3408,7 +3527,7 @@ type VersionsResponse struct {
 
 func (x *VersionsResponse) Reset() {
 	*x = VersionsResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3420,7 +3539,7 @@ func (x *VersionsResponse) String() string {
 func (*VersionsResponse) ProtoMessage() {}
 
 func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3433,7 +3552,7 @@ func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsResponse.ProtoReflect.Descriptor instead.
 func (*VersionsResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VersionsResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3475,7 +3594,7 @@ type VersionReport struct {
 
 func (x *VersionReport) Reset() {
 	*x = VersionReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3487,7 +3606,7 @@ func (x *VersionReport) String() string {
 func (*VersionReport) ProtoMessage() {}
 
 func (x *VersionReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3500,7 +3619,7 @@ func (x *VersionReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionReport.ProtoReflect.Descriptor instead.
 func (*VersionReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VersionReport) GetId() uint64 {
@@ -3538,7 +3657,7 @@ type PDPacket struct {
 
 func (x *PDPacket) Reset() {
 	*x = PDPacket{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3550,7 +3669,7 @@ func (x *PDPacket) String() string {
 func (*PDPacket) ProtoMessage() {}
 
 func (x *PDPacket) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3563,7 +3682,7 @@ func (x *PDPacket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDPacket.ProtoReflect.Descriptor instead.
 func (*PDPacket) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PDPacket) GetClusterId() uint64 {
@@ -3624,7 +3743,7 @@ type PDMember struct {
 
 func (x *PDMember) Reset() {
 	*x = PDMember{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3636,7 +3755,7 @@ func (x *PDMember) String() string {
 func (*PDMember) ProtoMessage() {}
 
 func (x *PDMember) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3649,7 +3768,7 @@ func (x *PDMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMember.ProtoReflect.Descriptor instead.
 func (*PDMember) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PDMember) GetId() uint64 {
@@ -3695,7 +3814,7 @@ type PDMembers struct {
 
 func (x *PDMembers) Reset() {
 	*x = PDMembers{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3707,7 +3826,7 @@ func (x *PDMembers) String() string {
 func (*PDMembers) ProtoMessage() {}
 
 func (x *PDMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3720,7 +3839,7 @@ func (x *PDMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMembers.ProtoReflect.Descriptor instead.
 func (*PDMembers) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PDMembers) GetMembers() []*PDMember {
@@ -3759,7 +3878,7 @@ type ChangePDMemberRequest struct {
 
 func (x *ChangePDMemberRequest) Reset() {
 	*x = ChangePDMemberRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3771,7 +3890,7 @@ func (x *ChangePDMemberRequest) String() string {
 func (*ChangePDMemberRequest) ProtoMessage() {}
 
 func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3784,7 +3903,7 @@ func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ChangePDMemberRequest) GetHeader() *pdpb.RequestHeader {
@@ -3847,7 +3966,7 @@ type ChangePDMemberResponse struct {
 
 func (x *ChangePDMemberResponse) Reset() {
 	*x = ChangePDMemberResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3859,7 +3978,7 @@ func (x *ChangePDMemberResponse) String() string {
 func (*ChangePDMemberResponse) ProtoMessage() {}
 
 func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3872,7 +3991,7 @@ func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ChangePDMemberResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3894,7 +4013,7 @@ type TransferPDLeaderRequest struct {
 
 func (x *TransferPDLeaderRequest) Reset() {
 	*x = TransferPDLeaderRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +4025,7 @@ func (x *TransferPDLeaderRequest) String() string {
 func (*TransferPDLeaderRequest) ProtoMessage() {}
 
 func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3919,7 +4038,7 @@ func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TransferPDLeaderRequest) GetHeader() *pdpb.RequestHeader {
@@ -3946,7 +4065,7 @@ type TransferPDLeaderResponse struct {
 
 func (x *TransferPDLeaderResponse) Reset() {
 	*x = TransferPDLeaderResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3958,7 +4077,7 @@ func (x *TransferPDLeaderResponse) String() string {
 func (*TransferPDLeaderResponse) ProtoMessage() {}
 
 func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3971,7 +4090,7 @@ func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TransferPDLeaderResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3995,7 +4114,7 @@ type RemoveStoreRequest struct {
 
 func (x *RemoveStoreRequest) Reset() {
 	*x = RemoveStoreRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4126,7 @@ func (x *RemoveStoreRequest) String() string {
 func (*RemoveStoreRequest) ProtoMessage() {}
 
 func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4139,7 @@ func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreRequest.ProtoReflect.Descriptor instead.
 func (*RemoveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RemoveStoreRequest) GetHeader() *pdpb.RequestHeader {
@@ -4053,7 +4172,7 @@ type RemoveStoreResponse struct {
 
 func (x *RemoveStoreResponse) Reset() {
 	*x = RemoveStoreResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4065,7 +4184,7 @@ func (x *RemoveStoreResponse) String() string {
 func (*RemoveStoreResponse) ProtoMessage() {}
 
 func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4078,7 +4197,7 @@ func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreResponse.ProtoReflect.Descriptor instead.
 func (*RemoveStoreResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoveStoreResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4130,7 +4249,7 @@ type PDResponse struct {
 
 func (x *PDResponse) Reset() {
 	*x = PDResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4142,7 +4261,7 @@ func (x *PDResponse) String() string {
 func (*PDResponse) ProtoMessage() {}
 
 func (x *PDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4155,7 +4274,7 @@ func (x *PDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDResponse.ProtoReflect.Descriptor instead.
 func (*PDResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PDResponse) GetId() uint64 {
@@ -4556,7 +4675,7 @@ type NotPDLeader struct {
 
 func (x *NotPDLeader) Reset() {
 	*x = NotPDLeader{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4568,7 +4687,7 @@ func (x *NotPDLeader) String() string {
 func (*NotPDLeader) ProtoMessage() {}
 
 func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4581,7 +4700,7 @@ func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotPDLeader.ProtoReflect.Descriptor instead.
 func (*NotPDLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *NotPDLeader) GetLeader() string {
@@ -4608,7 +4727,7 @@ type PDWrites struct {
 
 func (x *PDWrites) Reset() {
 	*x = PDWrites{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4620,7 +4739,7 @@ func (x *PDWrites) String() string {
 func (*PDWrites) ProtoMessage() {}
 
 func (x *PDWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4633,7 +4752,7 @@ func (x *PDWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrites.ProtoReflect.Descriptor instead.
 func (*PDWrites) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PDWrites) GetWrites() []*PDWrite {
@@ -4655,7 +4774,7 @@ type PDWrite struct {
 
 func (x *PDWrite) Reset() {
 	*x = PDWrite{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +4786,7 @@ func (x *PDWrite) String() string {
 func (*PDWrite) ProtoMessage() {}
 
 func (x *PDWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +4799,7 @@ func (x *PDWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrite.ProtoReflect.Descriptor instead.
 func (*PDWrite) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PDWrite) GetKey() []byte {
@@ -4719,7 +4838,7 @@ type PDIdentity struct {
 
 func (x *PDIdentity) Reset() {
 	*x = PDIdentity{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4731,7 +4850,7 @@ func (x *PDIdentity) String() string {
 func (*PDIdentity) ProtoMessage() {}
 
 func (x *PDIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4744,7 +4863,7 @@ func (x *PDIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDIdentity.ProtoReflect.Descriptor instead.
 func (*PDIdentity) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PDIdentity) GetClusterId() uint64 {
@@ -4789,7 +4908,7 @@ type SafePointsRequest struct {
 
 func (x *SafePointsRequest) Reset() {
 	*x = SafePointsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4801,7 +4920,7 @@ func (x *SafePointsRequest) String() string {
 func (*SafePointsRequest) ProtoMessage() {}
 
 func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4814,7 +4933,7 @@ func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafePointsRequest.ProtoReflect.Descriptor instead.
 func (*SafePointsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SafePointsRequest) GetHeader() *pdpb.RequestHeader {
@@ -4850,7 +4969,7 @@ type WaitForRequest struct {
 
 func (x *WaitForRequest) Reset() {
 	*x = WaitForRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4862,7 +4981,7 @@ func (x *WaitForRequest) String() string {
 func (*WaitForRequest) ProtoMessage() {}
 
 func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4875,7 +4994,7 @@ func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForRequest.ProtoReflect.Descriptor instead.
 func (*WaitForRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *WaitForRequest) GetHeader() *pdpb.RequestHeader {
@@ -4911,7 +5030,7 @@ type WaitForResponse struct {
 
 func (x *WaitForResponse) Reset() {
 	*x = WaitForResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4923,7 +5042,7 @@ func (x *WaitForResponse) String() string {
 func (*WaitForResponse) ProtoMessage() {}
 
 func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4936,7 +5055,7 @@ func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForResponse.ProtoReflect.Descriptor instead.
 func (*WaitForResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WaitForResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4971,7 +5090,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5102,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5115,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PolicyRequest) GetHeader() *pdpb.RequestHeader {
@@ -5090,7 +5209,7 @@ type PolicyResponse struct {
 
 func (x *PolicyResponse) Reset() {
 	*x = PolicyResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5102,7 +5221,7 @@ func (x *PolicyResponse) String() string {
 func (*PolicyResponse) ProtoMessage() {}
 
 func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5115,7 +5234,7 @@ func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyResponse.ProtoReflect.Descriptor instead.
 func (*PolicyResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PolicyResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5143,7 +5262,7 @@ type SchedulerPause struct {
 
 func (x *SchedulerPause) Reset() {
 	*x = SchedulerPause{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5155,7 +5274,7 @@ func (x *SchedulerPause) String() string {
 func (*SchedulerPause) ProtoMessage() {}
 
 func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5168,7 +5287,7 @@ func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchedulerPause.ProtoReflect.Descriptor instead.
 func (*SchedulerPause) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SchedulerPause) GetName() string {
@@ -5198,7 +5317,7 @@ type PlacementPolicy struct {
 
 func (x *PlacementPolicy) Reset() {
 	*x = PlacementPolicy{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5210,7 +5329,7 @@ func (x *PlacementPolicy) String() string {
 func (*PlacementPolicy) ProtoMessage() {}
 
 func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5223,7 +5342,7 @@ func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementPolicy.ProtoReflect.Descriptor instead.
 func (*PlacementPolicy) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PlacementPolicy) GetSchedulers() []string {
@@ -5265,7 +5384,7 @@ type PlacementRules struct {
 
 func (x *PlacementRules) Reset() {
 	*x = PlacementRules{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5277,7 +5396,7 @@ func (x *PlacementRules) String() string {
 func (*PlacementRules) ProtoMessage() {}
 
 func (x *PlacementRules) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5290,7 +5409,7 @@ func (x *PlacementRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementRules.ProtoReflect.Descriptor instead.
 func (*PlacementRules) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PlacementRules) GetLocationLabels() []string {
@@ -5362,7 +5481,7 @@ type OperatorRequest struct {
 
 func (x *OperatorRequest) Reset() {
 	*x = OperatorRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5374,7 +5493,7 @@ func (x *OperatorRequest) String() string {
 func (*OperatorRequest) ProtoMessage() {}
 
 func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +5506,7 @@ func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorRequest.ProtoReflect.Descriptor instead.
 func (*OperatorRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OperatorRequest) GetHeader() *pdpb.RequestHeader {
@@ -5521,7 +5640,7 @@ type OperatorResponse struct {
 
 func (x *OperatorResponse) Reset() {
 	*x = OperatorResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5533,7 +5652,7 @@ func (x *OperatorResponse) String() string {
 func (*OperatorResponse) ProtoMessage() {}
 
 func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5546,7 +5665,7 @@ func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse.ProtoReflect.Descriptor instead.
 func (*OperatorResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *OperatorResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5574,7 +5693,7 @@ type PeerMove struct {
 
 func (x *PeerMove) Reset() {
 	*x = PeerMove{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5586,7 +5705,7 @@ func (x *PeerMove) String() string {
 func (*PeerMove) ProtoMessage() {}
 
 func (x *PeerMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5599,7 +5718,7 @@ func (x *PeerMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerMove.ProtoReflect.Descriptor instead.
 func (*PeerMove) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PeerMove) GetFromStore() uint64 {
@@ -5630,7 +5749,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5642,7 +5761,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5655,7 +5774,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Command) GetEpoch() *metapb.RegionEpoch {
@@ -5697,7 +5816,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5709,7 +5828,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5722,7 +5841,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Op) GetKind() Op_Kind {
@@ -5795,7 +5914,7 @@ type AdminCommand struct {
 
 func (x *AdminCommand) Reset() {
 	*x = AdminCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5807,7 +5926,7 @@ func (x *AdminCommand) String() string {
 func (*AdminCommand) ProtoMessage() {}
 
 func (x *AdminCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5820,7 +5939,7 @@ func (x *AdminCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminCommand.ProtoReflect.Descriptor instead.
 func (*AdminCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AdminCommand) GetBody() isAdminCommand_Body {
@@ -5996,7 +6115,7 @@ type CollectGarbageCommand struct {
 
 func (x *CollectGarbageCommand) Reset() {
 	*x = CollectGarbageCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6008,7 +6127,7 @@ func (x *CollectGarbageCommand) String() string {
 func (*CollectGarbageCommand) ProtoMessage() {}
 
 func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6021,7 +6140,7 @@ func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageCommand.ProtoReflect.Descriptor instead.
 func (*CollectGarbageCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CollectGarbageCommand) GetSafePoint() uint64 {
@@ -6050,7 +6169,7 @@ type SplitCommand struct {
 
 func (x *SplitCommand) Reset() {
 	*x = SplitCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6062,7 +6181,7 @@ func (x *SplitCommand) String() string {
 func (*SplitCommand) ProtoMessage() {}
 
 func (x *SplitCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6075,7 +6194,7 @@ func (x *SplitCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitCommand.ProtoReflect.Descriptor instead.
 func (*SplitCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SplitCommand) GetRegions() []*NewRegion {
@@ -6105,7 +6224,7 @@ type NewRegion struct {
 
 func (x *NewRegion) Reset() {
 	*x = NewRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6117,7 +6236,7 @@ func (x *NewRegion) String() string {
 func (*NewRegion) ProtoMessage() {}
 
 func (x *NewRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6130,7 +6249,7 @@ func (x *NewRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewRegion.ProtoReflect.Descriptor instead.
 func (*NewRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *NewRegion) GetSplitKey() []byte {
@@ -6166,7 +6285,7 @@ type PrepareMergeCommand struct {
 
 func (x *PrepareMergeCommand) Reset() {
 	*x = PrepareMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6178,7 +6297,7 @@ func (x *PrepareMergeCommand) String() string {
 func (*PrepareMergeCommand) ProtoMessage() {}
 
 func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6191,7 +6310,7 @@ func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareMergeCommand.ProtoReflect.Descriptor instead.
 func (*PrepareMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PrepareMergeCommand) GetMinIndex() uint64 {
@@ -6224,7 +6343,7 @@ type CommitMergeCommand struct {
 
 func (x *CommitMergeCommand) Reset() {
 	*x = CommitMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6236,7 +6355,7 @@ func (x *CommitMergeCommand) String() string {
 func (*CommitMergeCommand) ProtoMessage() {}
 
 func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6249,7 +6368,7 @@ func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMergeCommand.ProtoReflect.Descriptor instead.
 func (*CommitMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CommitMergeCommand) GetSource() *metapb.Region {
@@ -6291,7 +6410,7 @@ type RollbackMergeCommand struct {
 
 func (x *RollbackMergeCommand) Reset() {
 	*x = RollbackMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6303,7 +6422,7 @@ func (x *RollbackMergeCommand) String() string {
 func (*RollbackMergeCommand) ProtoMessage() {}
 
 func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6316,7 +6435,7 @@ func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMergeCommand.ProtoReflect.Descriptor instead.
 func (*RollbackMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RollbackMergeCommand) GetCommitIndex() uint64 {
@@ -6338,7 +6457,7 @@ type RefuseMergeCommand struct {
 
 func (x *RefuseMergeCommand) Reset() {
 	*x = RefuseMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6350,7 +6469,7 @@ func (x *RefuseMergeCommand) String() string {
 func (*RefuseMergeCommand) ProtoMessage() {}
 
 func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6363,7 +6482,7 @@ func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMergeCommand.ProtoReflect.Descriptor instead.
 func (*RefuseMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RefuseMergeCommand) GetSourceId() uint64 {
@@ -6382,7 +6501,7 @@ type ComputeHashCommand struct {
 
 func (x *ComputeHashCommand) Reset() {
 	*x = ComputeHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6394,7 +6513,7 @@ func (x *ComputeHashCommand) String() string {
 func (*ComputeHashCommand) ProtoMessage() {}
 
 func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6407,7 +6526,7 @@ func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHashCommand.ProtoReflect.Descriptor instead.
 func (*ComputeHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
 }
 
 // VerifyHashCommand gives every replica the hash that a majority of voters computed for the
@@ -6422,7 +6541,7 @@ type VerifyHashCommand struct {
 
 func (x *VerifyHashCommand) Reset() {
 	*x = VerifyHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6434,7 +6553,7 @@ func (x *VerifyHashCommand) String() string {
 func (*VerifyHashCommand) ProtoMessage() {}
 
 func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6447,7 +6566,7 @@ func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyHashCommand.ProtoReflect.Descriptor instead.
 func (*VerifyHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *VerifyHashCommand) GetIndex() uint64 {
@@ -6474,7 +6593,7 @@ type CompactLogCommand struct {
 
 func (x *CompactLogCommand) Reset() {
 	*x = CompactLogCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6486,7 +6605,7 @@ func (x *CompactLogCommand) String() string {
 func (*CompactLogCommand) ProtoMessage() {}
 
 func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6499,7 +6618,7 @@ func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactLogCommand.ProtoReflect.Descriptor instead.
 func (*CompactLogCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CompactLogCommand) GetCompactIndex() uint64 {
@@ -6531,7 +6650,7 @@ type TxnKey struct {
 
 func (x *TxnKey) Reset() {
 	*x = TxnKey{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6543,7 +6662,7 @@ func (x *TxnKey) String() string {
 func (*TxnKey) ProtoMessage() {}
 
 func (x *TxnKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6556,7 +6675,7 @@ func (x *TxnKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnKey.ProtoReflect.Descriptor instead.
 func (*TxnKey) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *TxnKey) GetLock() *kvrpcpb.LockInfo {
@@ -6629,7 +6748,7 @@ type StoreIdent struct {
 
 func (x *StoreIdent) Reset() {
 	*x = StoreIdent{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6641,7 +6760,7 @@ func (x *StoreIdent) String() string {
 func (*StoreIdent) ProtoMessage() {}
 
 func (x *StoreIdent) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6654,7 +6773,7 @@ func (x *StoreIdent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIdent.ProtoReflect.Descriptor instead.
 func (*StoreIdent) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StoreIdent) GetClusterId() uint64 {
@@ -6714,7 +6833,7 @@ type MergeState struct {
 
 func (x *MergeState) Reset() {
 	*x = MergeState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6726,7 +6845,7 @@ func (x *MergeState) String() string {
 func (*MergeState) ProtoMessage() {}
 
 func (x *MergeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6739,7 +6858,7 @@ func (x *MergeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeState.ProtoReflect.Descriptor instead.
 func (*MergeState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *MergeState) GetMinIndex() uint64 {
@@ -6784,7 +6903,7 @@ type Merged struct {
 
 func (x *Merged) Reset() {
 	*x = Merged{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6796,7 +6915,7 @@ func (x *Merged) String() string {
 func (*Merged) ProtoMessage() {}
 
 func (x *Merged) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6809,7 +6928,7 @@ func (x *Merged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merged.ProtoReflect.Descriptor instead.
 func (*Merged) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Merged) GetRegions() []*MergedRegion {
@@ -6842,7 +6961,7 @@ type MergedRegion struct {
 
 func (x *MergedRegion) Reset() {
 	*x = MergedRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6854,7 +6973,7 @@ func (x *MergedRegion) String() string {
 func (*MergedRegion) ProtoMessage() {}
 
 func (x *MergedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6867,7 +6986,7 @@ func (x *MergedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedRegion.ProtoReflect.Descriptor instead.
 func (*MergedRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MergedRegion) GetId() uint64 {
@@ -6925,7 +7044,7 @@ type RegionLocalState struct {
 
 func (x *RegionLocalState) Reset() {
 	*x = RegionLocalState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6937,7 +7056,7 @@ func (x *RegionLocalState) String() string {
 func (*RegionLocalState) ProtoMessage() {}
 
 func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6950,7 +7069,7 @@ func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionLocalState.ProtoReflect.Descriptor instead.
 func (*RegionLocalState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RegionLocalState) GetState() PeerState {
@@ -7011,7 +7130,7 @@ type ApplyState struct {
 
 func (x *ApplyState) Reset() {
 	*x = ApplyState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7023,7 +7142,7 @@ func (x *ApplyState) String() string {
 func (*ApplyState) ProtoMessage() {}
 
 func (x *ApplyState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7036,7 +7155,7 @@ func (x *ApplyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyState.ProtoReflect.Descriptor instead.
 func (*ApplyState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ApplyState) GetAppliedIndex() uint64 {
@@ -7084,7 +7203,7 @@ type KeyValue struct {
 
 func (x *KeyValue) Reset() {
 	*x = KeyValue{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7096,7 +7215,7 @@ func (x *KeyValue) String() string {
 func (*KeyValue) ProtoMessage() {}
 
 func (x *KeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7109,7 +7228,7 @@ func (x *KeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValue.ProtoReflect.Descriptor instead.
 func (*KeyValue) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *KeyValue) GetKey() []byte {
@@ -7143,7 +7262,7 @@ type SnapshotData struct {
 
 func (x *SnapshotData) Reset() {
 	*x = SnapshotData{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7274,7 @@ func (x *SnapshotData) String() string {
 func (*SnapshotData) ProtoMessage() {}
 
 func (x *SnapshotData) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7287,7 @@ func (x *SnapshotData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotData.ProtoReflect.Descriptor instead.
 func (*SnapshotData) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SnapshotData) GetRegion() *metapb.Region {
@@ -7224,7 +7343,7 @@ type RecoveryRequest struct {
 
 func (x *RecoveryRequest) Reset() {
 	*x = RecoveryRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7236,7 +7355,7 @@ func (x *RecoveryRequest) String() string {
 func (*RecoveryRequest) ProtoMessage() {}
 
 func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7249,7 +7368,7 @@ func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RecoveryRequest) GetHeader() *pdpb.RequestHeader {
@@ -7342,7 +7461,7 @@ type StoreIDs struct {
 
 func (x *StoreIDs) Reset() {
 	*x = StoreIDs{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7354,7 +7473,7 @@ func (x *StoreIDs) String() string {
 func (*StoreIDs) ProtoMessage() {}
 
 func (x *StoreIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7367,7 +7486,7 @@ func (x *StoreIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIDs.ProtoReflect.Descriptor instead.
 func (*StoreIDs) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *StoreIDs) GetIds() []uint64 {
@@ -7389,7 +7508,7 @@ type RecoveryCommit struct {
 
 func (x *RecoveryCommit) Reset() {
 	*x = RecoveryCommit{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7401,7 +7520,7 @@ func (x *RecoveryCommit) String() string {
 func (*RecoveryCommit) ProtoMessage() {}
 
 func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7414,7 +7533,7 @@ func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryCommit.ProtoReflect.Descriptor instead.
 func (*RecoveryCommit) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RecoveryCommit) GetAttempt() uint64 {
@@ -7445,7 +7564,7 @@ type RecoveryResponse struct {
 
 func (x *RecoveryResponse) Reset() {
 	*x = RecoveryResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7457,7 +7576,7 @@ func (x *RecoveryResponse) String() string {
 func (*RecoveryResponse) ProtoMessage() {}
 
 func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7470,7 +7589,7 @@ func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RecoveryResponse) GetHeader() *pdpb.ResponseHeader {
@@ -7514,7 +7633,7 @@ type RecoveryRecord struct {
 
 func (x *RecoveryRecord) Reset() {
 	*x = RecoveryRecord{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7526,7 +7645,7 @@ func (x *RecoveryRecord) String() string {
 func (*RecoveryRecord) ProtoMessage() {}
 
 func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7539,7 +7658,7 @@ func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRecord.ProtoReflect.Descriptor instead.
 func (*RecoveryRecord) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RecoveryRecord) GetGeneration() uint64 {
@@ -7570,7 +7689,7 @@ type ReportReplicasRequest struct {
 
 func (x *ReportReplicasRequest) Reset() {
 	*x = ReportReplicasRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7582,7 +7701,7 @@ func (x *ReportReplicasRequest) String() string {
 func (*ReportReplicasRequest) ProtoMessage() {}
 
 func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7595,7 +7714,7 @@ func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicasRequest.ProtoReflect.Descriptor instead.
 func (*ReportReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReportReplicasRequest) GetAttempt() uint64 {
@@ -7633,7 +7752,7 @@ type ReplicaReports struct {
 
 func (x *ReplicaReports) Reset() {
 	*x = ReplicaReports{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7645,7 +7764,7 @@ func (x *ReplicaReports) String() string {
 func (*ReplicaReports) ProtoMessage() {}
 
 func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7658,7 +7777,7 @@ func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
 func (*ReplicaReports) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ReplicaReports) GetGeneration() uint64 {
@@ -7707,7 +7826,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7719,7 +7838,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7732,7 +7851,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReplicaReport) GetRegion() *metapb.Region {
@@ -7801,7 +7920,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7813,7 +7932,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7826,7 +7945,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LogPosition) GetIndex() uint64 {
@@ -7857,7 +7976,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7869,7 +7988,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7882,7 +8001,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RecoveryPlan) GetAttempt() uint64 {
@@ -7917,7 +8036,7 @@ type RecoveredRegion struct {
 
 func (x *RecoveredRegion) Reset() {
 	*x = RecoveredRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8048,7 @@ func (x *RecoveredRegion) String() string {
 func (*RecoveredRegion) ProtoMessage() {}
 
 func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8061,7 @@ func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredRegion.ProtoReflect.Descriptor instead.
 func (*RecoveredRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RecoveredRegion) GetRegion() *metapb.Region {
@@ -7979,7 +8098,7 @@ type PDCheckpoint struct {
 
 func (x *PDCheckpoint) Reset() {
 	*x = PDCheckpoint{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7991,7 +8110,7 @@ func (x *PDCheckpoint) String() string {
 func (*PDCheckpoint) ProtoMessage() {}
 
 func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8004,7 +8123,7 @@ func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDCheckpoint.ProtoReflect.Descriptor instead.
 func (*PDCheckpoint) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PDCheckpoint) GetIndex() uint64 {
@@ -8065,7 +8184,7 @@ type StoreRecoveryState struct {
 
 func (x *StoreRecoveryState) Reset() {
 	*x = StoreRecoveryState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8077,7 +8196,7 @@ func (x *StoreRecoveryState) String() string {
 func (*StoreRecoveryState) ProtoMessage() {}
 
 func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8090,7 +8209,7 @@ func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRecoveryState.ProtoReflect.Descriptor instead.
 func (*StoreRecoveryState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *StoreRecoveryState) GetCheckpoint() *PDCheckpoint {
@@ -8155,7 +8274,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
 	"HashReport\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\x04R\x04hash\"\xb3\x02\n" +
+	"\x04hash\x18\x02 \x01(\x04R\x04hash\"\xb3\x03\n" +
 	"\rSnapshotChunk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\x04R\bregionId\x120\n" +
@@ -8167,7 +8286,11 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x04data\x18\b \x01(\fR\x04data\x12\x16\n" +
 	"\x06header\x18\t \x01(\fR\x06header\x12'\n" +
 	"\x0fstream_checksum\x18\n" +
-	" \x01(\x04R\x0estreamChecksum\"\xdc\x01\n" +
+	" \x01(\x04R\x0estreamChecksum\x12\x14\n" +
+	"\x05round\x18\v \x01(\rR\x05round\x12\x12\n" +
+	"\x04sent\x18\f \x01(\rR\x04sent\x12+\n" +
+	"\x11approximate_bytes\x18\r \x01(\x04R\x10approximateBytes\x12'\n" +
+	"\x0ftruncated_index\x18\x0e \x01(\x04R\x0etruncatedIndex\"\xa0\x02\n" +
 	"\vSnapshotAck\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\x04R\bregionId\x120\n" +
@@ -8175,7 +8298,13 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\ato_peer\x18\x04 \x01(\v2\x13.ordeal.metapb.PeerR\x06toPeer\x12\x12\n" +
 	"\x04next\x18\x05 \x01(\rR\x04next\x12\x18\n" +
 	"\arefused\x18\x06 \x01(\bR\arefused\x12\x12\n" +
-	"\x04done\x18\a \x01(\bR\x04done\"\xdc\x02\n" +
+	"\x04done\x18\a \x01(\bR\x04done\x12\x12\n" +
+	"\x04busy\x18\b \x01(\bR\x04busy\x12.\n" +
+	"\x03gap\x18\t \x01(\v2\x1c.ordeal.ordealpb.SnapshotGapR\x03gap\"G\n" +
+	"\vSnapshotGap\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\rR\x02to\x12\x14\n" +
+	"\x05round\x18\x03 \x01(\rR\x05round\"\xdc\x02\n" +
 	"\n" +
 	"MergeQuery\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x12,\n" +
@@ -8744,7 +8873,7 @@ func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
 }
 
 var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
+var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(PeerState)(0),                                // 0: ordeal.ordealpb.PeerState
 	(MergeAnswer_Outcome)(0),                      // 1: ordeal.ordealpb.MergeAnswer.Outcome
@@ -8758,361 +8887,363 @@ var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(*HashReport)(nil),                            // 9: ordeal.ordealpb.HashReport
 	(*SnapshotChunk)(nil),                         // 10: ordeal.ordealpb.SnapshotChunk
 	(*SnapshotAck)(nil),                           // 11: ordeal.ordealpb.SnapshotAck
-	(*MergeQuery)(nil),                            // 12: ordeal.ordealpb.MergeQuery
-	(*MergeAnswer)(nil),                           // 13: ordeal.ordealpb.MergeAnswer
-	(*StorePacket)(nil),                           // 14: ordeal.ordealpb.StorePacket
-	(*StoreAlive)(nil),                            // 15: ordeal.ordealpb.StoreAlive
-	(*Request)(nil),                               // 16: ordeal.ordealpb.Request
-	(*Response)(nil),                              // 17: ordeal.ordealpb.Response
-	(*ServedAt)(nil),                              // 18: ordeal.ordealpb.ServedAt
-	(*AdminRequest)(nil),                          // 19: ordeal.ordealpb.AdminRequest
-	(*SplitRequest)(nil),                          // 20: ordeal.ordealpb.SplitRequest
-	(*ChangePeerV2Request)(nil),                   // 21: ordeal.ordealpb.ChangePeerV2Request
-	(*MergeRequest)(nil),                          // 22: ordeal.ordealpb.MergeRequest
-	(*ConsistencyCheckRequest)(nil),               // 23: ordeal.ordealpb.ConsistencyCheckRequest
-	(*CollectGarbageRequest)(nil),                 // 24: ordeal.ordealpb.CollectGarbageRequest
-	(*ChangePeerRequest)(nil),                     // 25: ordeal.ordealpb.ChangePeerRequest
-	(*TransferLeaderRequest)(nil),                 // 26: ordeal.ordealpb.TransferLeaderRequest
-	(*StatusRequest)(nil),                         // 27: ordeal.ordealpb.StatusRequest
-	(*AdminResponse)(nil),                         // 28: ordeal.ordealpb.AdminResponse
-	(*RegionStatus)(nil),                          // 29: ordeal.ordealpb.RegionStatus
-	(*PDRequest)(nil),                             // 30: ordeal.ordealpb.PDRequest
-	(*PeerProgress)(nil),                          // 31: ordeal.ordealpb.PeerProgress
-	(*NodeVersions)(nil),                          // 32: ordeal.ordealpb.NodeVersions
-	(*ClusterVersion)(nil),                        // 33: ordeal.ordealpb.ClusterVersion
-	(*VersionsRequest)(nil),                       // 34: ordeal.ordealpb.VersionsRequest
-	(*VersionsResponse)(nil),                      // 35: ordeal.ordealpb.VersionsResponse
-	(*VersionReport)(nil),                         // 36: ordeal.ordealpb.VersionReport
-	(*PDPacket)(nil),                              // 37: ordeal.ordealpb.PDPacket
-	(*PDMember)(nil),                              // 38: ordeal.ordealpb.PDMember
-	(*PDMembers)(nil),                             // 39: ordeal.ordealpb.PDMembers
-	(*ChangePDMemberRequest)(nil),                 // 40: ordeal.ordealpb.ChangePDMemberRequest
-	(*ChangePDMemberResponse)(nil),                // 41: ordeal.ordealpb.ChangePDMemberResponse
-	(*TransferPDLeaderRequest)(nil),               // 42: ordeal.ordealpb.TransferPDLeaderRequest
-	(*TransferPDLeaderResponse)(nil),              // 43: ordeal.ordealpb.TransferPDLeaderResponse
-	(*RemoveStoreRequest)(nil),                    // 44: ordeal.ordealpb.RemoveStoreRequest
-	(*RemoveStoreResponse)(nil),                   // 45: ordeal.ordealpb.RemoveStoreResponse
-	(*PDResponse)(nil),                            // 46: ordeal.ordealpb.PDResponse
-	(*NotPDLeader)(nil),                           // 47: ordeal.ordealpb.NotPDLeader
-	(*PDWrites)(nil),                              // 48: ordeal.ordealpb.PDWrites
-	(*PDWrite)(nil),                               // 49: ordeal.ordealpb.PDWrite
-	(*PDIdentity)(nil),                            // 50: ordeal.ordealpb.PDIdentity
-	(*SafePointsRequest)(nil),                     // 51: ordeal.ordealpb.SafePointsRequest
-	(*WaitForRequest)(nil),                        // 52: ordeal.ordealpb.WaitForRequest
-	(*WaitForResponse)(nil),                       // 53: ordeal.ordealpb.WaitForResponse
-	(*PolicyRequest)(nil),                         // 54: ordeal.ordealpb.PolicyRequest
-	(*PolicyResponse)(nil),                        // 55: ordeal.ordealpb.PolicyResponse
-	(*SchedulerPause)(nil),                        // 56: ordeal.ordealpb.SchedulerPause
-	(*PlacementPolicy)(nil),                       // 57: ordeal.ordealpb.PlacementPolicy
-	(*PlacementRules)(nil),                        // 58: ordeal.ordealpb.PlacementRules
-	(*OperatorRequest)(nil),                       // 59: ordeal.ordealpb.OperatorRequest
-	(*OperatorResponse)(nil),                      // 60: ordeal.ordealpb.OperatorResponse
-	(*PeerMove)(nil),                              // 61: ordeal.ordealpb.PeerMove
-	(*Command)(nil),                               // 62: ordeal.ordealpb.Command
-	(*Op)(nil),                                    // 63: ordeal.ordealpb.Op
-	(*AdminCommand)(nil),                          // 64: ordeal.ordealpb.AdminCommand
-	(*CollectGarbageCommand)(nil),                 // 65: ordeal.ordealpb.CollectGarbageCommand
-	(*SplitCommand)(nil),                          // 66: ordeal.ordealpb.SplitCommand
-	(*NewRegion)(nil),                             // 67: ordeal.ordealpb.NewRegion
-	(*PrepareMergeCommand)(nil),                   // 68: ordeal.ordealpb.PrepareMergeCommand
-	(*CommitMergeCommand)(nil),                    // 69: ordeal.ordealpb.CommitMergeCommand
-	(*RollbackMergeCommand)(nil),                  // 70: ordeal.ordealpb.RollbackMergeCommand
-	(*RefuseMergeCommand)(nil),                    // 71: ordeal.ordealpb.RefuseMergeCommand
-	(*ComputeHashCommand)(nil),                    // 72: ordeal.ordealpb.ComputeHashCommand
-	(*VerifyHashCommand)(nil),                     // 73: ordeal.ordealpb.VerifyHashCommand
-	(*CompactLogCommand)(nil),                     // 74: ordeal.ordealpb.CompactLogCommand
-	(*TxnKey)(nil),                                // 75: ordeal.ordealpb.TxnKey
-	(*StoreIdent)(nil),                            // 76: ordeal.ordealpb.StoreIdent
-	(*MergeState)(nil),                            // 77: ordeal.ordealpb.MergeState
-	(*Merged)(nil),                                // 78: ordeal.ordealpb.Merged
-	(*MergedRegion)(nil),                          // 79: ordeal.ordealpb.MergedRegion
-	(*RegionLocalState)(nil),                      // 80: ordeal.ordealpb.RegionLocalState
-	(*ApplyState)(nil),                            // 81: ordeal.ordealpb.ApplyState
-	(*KeyValue)(nil),                              // 82: ordeal.ordealpb.KeyValue
-	(*SnapshotData)(nil),                          // 83: ordeal.ordealpb.SnapshotData
-	(*RecoveryRequest)(nil),                       // 84: ordeal.ordealpb.RecoveryRequest
-	(*StoreIDs)(nil),                              // 85: ordeal.ordealpb.StoreIDs
-	(*RecoveryCommit)(nil),                        // 86: ordeal.ordealpb.RecoveryCommit
-	(*RecoveryResponse)(nil),                      // 87: ordeal.ordealpb.RecoveryResponse
-	(*RecoveryRecord)(nil),                        // 88: ordeal.ordealpb.RecoveryRecord
-	(*ReportReplicasRequest)(nil),                 // 89: ordeal.ordealpb.ReportReplicasRequest
-	(*ReplicaReports)(nil),                        // 90: ordeal.ordealpb.ReplicaReports
-	(*ReplicaReport)(nil),                         // 91: ordeal.ordealpb.ReplicaReport
-	(*LogPosition)(nil),                           // 92: ordeal.ordealpb.LogPosition
-	(*RecoveryPlan)(nil),                          // 93: ordeal.ordealpb.RecoveryPlan
-	(*RecoveredRegion)(nil),                       // 94: ordeal.ordealpb.RecoveredRegion
-	(*PDCheckpoint)(nil),                          // 95: ordeal.ordealpb.PDCheckpoint
-	(*StoreRecoveryState)(nil),                    // 96: ordeal.ordealpb.StoreRecoveryState
-	(*metapb.Peer)(nil),                           // 97: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                    // 98: ordeal.metapb.RegionEpoch
-	(*metapb.Region)(nil),                         // 99: ordeal.metapb.Region
-	(*kvrpcpb.RawGetRequest)(nil),                 // 100: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),                 // 101: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),              // 102: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawCASRequest)(nil),                 // 103: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawScanRequest)(nil),                // 104: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),            // 105: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),            // 106: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 107: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 108: ordeal.tikvpb.BatchCommandsRequest.Request
-	(*kvrpcpb.RawGetResponse)(nil),                // 109: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),                // 110: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),             // 111: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawCASResponse)(nil),                // 112: ordeal.kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawScanResponse)(nil),               // 113: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),           // 114: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),           // 115: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 116: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*tikvpb.BatchCommandsResponse_Response)(nil), // 117: ordeal.tikvpb.BatchCommandsResponse.Response
-	(*kvrpcpb.Context)(nil),                       // 118: ordeal.kvrpcpb.Context
-	(pdpb.ConfChangeType)(0),                      // 119: ordeal.pdpb.ConfChangeType
-	(*errorpb.Error)(nil),                         // 120: ordeal.errorpb.Error
-	(*kvrpcpb.LockInfo)(nil),                      // 121: ordeal.kvrpcpb.LockInfo
-	(*pdpb.BootstrapRequest)(nil),                 // 122: ordeal.pdpb.BootstrapRequest
-	(*pdpb.IsBootstrappedRequest)(nil),            // 123: ordeal.pdpb.IsBootstrappedRequest
-	(*pdpb.AllocIDRequest)(nil),                   // 124: ordeal.pdpb.AllocIDRequest
-	(*pdpb.PutStoreRequest)(nil),                  // 125: ordeal.pdpb.PutStoreRequest
-	(*pdpb.StoreHeartbeatRequest)(nil),            // 126: ordeal.pdpb.StoreHeartbeatRequest
-	(*pdpb.RegionHeartbeatRequest)(nil),           // 127: ordeal.pdpb.RegionHeartbeatRequest
-	(*pdpb.GetRegionRequest)(nil),                 // 128: ordeal.pdpb.GetRegionRequest
-	(*pdpb.GetRegionByIDRequest)(nil),             // 129: ordeal.pdpb.GetRegionByIDRequest
-	(*pdpb.GetStoreRequest)(nil),                  // 130: ordeal.pdpb.GetStoreRequest
-	(*pdpb.GetAllStoresRequest)(nil),              // 131: ordeal.pdpb.GetAllStoresRequest
-	(*pdpb.AskBatchSplitRequest)(nil),             // 132: ordeal.pdpb.AskBatchSplitRequest
-	(*pdpb.ScanRegionsRequest)(nil),               // 133: ordeal.pdpb.ScanRegionsRequest
-	(*pdpb.TsoRequest)(nil),                       // 134: ordeal.pdpb.TsoRequest
-	(*pdpb.GetMembersRequest)(nil),                // 135: ordeal.pdpb.GetMembersRequest
-	(*pdpb.RequestHeader)(nil),                    // 136: ordeal.pdpb.RequestHeader
-	(*pdpb.ResponseHeader)(nil),                   // 137: ordeal.pdpb.ResponseHeader
-	(*pdpb.BootstrapResponse)(nil),                // 138: ordeal.pdpb.BootstrapResponse
-	(*pdpb.IsBootstrappedResponse)(nil),           // 139: ordeal.pdpb.IsBootstrappedResponse
-	(*pdpb.AllocIDResponse)(nil),                  // 140: ordeal.pdpb.AllocIDResponse
-	(*pdpb.PutStoreResponse)(nil),                 // 141: ordeal.pdpb.PutStoreResponse
-	(*pdpb.StoreHeartbeatResponse)(nil),           // 142: ordeal.pdpb.StoreHeartbeatResponse
-	(*pdpb.RegionHeartbeatResponse)(nil),          // 143: ordeal.pdpb.RegionHeartbeatResponse
-	(*pdpb.GetRegionResponse)(nil),                // 144: ordeal.pdpb.GetRegionResponse
-	(*pdpb.GetStoreResponse)(nil),                 // 145: ordeal.pdpb.GetStoreResponse
-	(*pdpb.GetAllStoresResponse)(nil),             // 146: ordeal.pdpb.GetAllStoresResponse
-	(*pdpb.AskBatchSplitResponse)(nil),            // 147: ordeal.pdpb.AskBatchSplitResponse
-	(*pdpb.ScanRegionsResponse)(nil),              // 148: ordeal.pdpb.ScanRegionsResponse
-	(*pdpb.TsoResponse)(nil),                      // 149: ordeal.pdpb.TsoResponse
-	(*pdpb.GetMembersResponse)(nil),               // 150: ordeal.pdpb.GetMembersResponse
-	(*pdpb.GetGCStateResponse)(nil),               // 151: ordeal.pdpb.GetGCStateResponse
-	(*pdpb.GCState)(nil),                          // 152: ordeal.pdpb.GCState
-	(*pdpb.GCBarrierInfo)(nil),                    // 153: ordeal.pdpb.GCBarrierInfo
-	(*kvrpcpb.WaitForEntry)(nil),                  // 154: ordeal.kvrpcpb.WaitForEntry
+	(*SnapshotGap)(nil),                           // 12: ordeal.ordealpb.SnapshotGap
+	(*MergeQuery)(nil),                            // 13: ordeal.ordealpb.MergeQuery
+	(*MergeAnswer)(nil),                           // 14: ordeal.ordealpb.MergeAnswer
+	(*StorePacket)(nil),                           // 15: ordeal.ordealpb.StorePacket
+	(*StoreAlive)(nil),                            // 16: ordeal.ordealpb.StoreAlive
+	(*Request)(nil),                               // 17: ordeal.ordealpb.Request
+	(*Response)(nil),                              // 18: ordeal.ordealpb.Response
+	(*ServedAt)(nil),                              // 19: ordeal.ordealpb.ServedAt
+	(*AdminRequest)(nil),                          // 20: ordeal.ordealpb.AdminRequest
+	(*SplitRequest)(nil),                          // 21: ordeal.ordealpb.SplitRequest
+	(*ChangePeerV2Request)(nil),                   // 22: ordeal.ordealpb.ChangePeerV2Request
+	(*MergeRequest)(nil),                          // 23: ordeal.ordealpb.MergeRequest
+	(*ConsistencyCheckRequest)(nil),               // 24: ordeal.ordealpb.ConsistencyCheckRequest
+	(*CollectGarbageRequest)(nil),                 // 25: ordeal.ordealpb.CollectGarbageRequest
+	(*ChangePeerRequest)(nil),                     // 26: ordeal.ordealpb.ChangePeerRequest
+	(*TransferLeaderRequest)(nil),                 // 27: ordeal.ordealpb.TransferLeaderRequest
+	(*StatusRequest)(nil),                         // 28: ordeal.ordealpb.StatusRequest
+	(*AdminResponse)(nil),                         // 29: ordeal.ordealpb.AdminResponse
+	(*RegionStatus)(nil),                          // 30: ordeal.ordealpb.RegionStatus
+	(*PDRequest)(nil),                             // 31: ordeal.ordealpb.PDRequest
+	(*PeerProgress)(nil),                          // 32: ordeal.ordealpb.PeerProgress
+	(*NodeVersions)(nil),                          // 33: ordeal.ordealpb.NodeVersions
+	(*ClusterVersion)(nil),                        // 34: ordeal.ordealpb.ClusterVersion
+	(*VersionsRequest)(nil),                       // 35: ordeal.ordealpb.VersionsRequest
+	(*VersionsResponse)(nil),                      // 36: ordeal.ordealpb.VersionsResponse
+	(*VersionReport)(nil),                         // 37: ordeal.ordealpb.VersionReport
+	(*PDPacket)(nil),                              // 38: ordeal.ordealpb.PDPacket
+	(*PDMember)(nil),                              // 39: ordeal.ordealpb.PDMember
+	(*PDMembers)(nil),                             // 40: ordeal.ordealpb.PDMembers
+	(*ChangePDMemberRequest)(nil),                 // 41: ordeal.ordealpb.ChangePDMemberRequest
+	(*ChangePDMemberResponse)(nil),                // 42: ordeal.ordealpb.ChangePDMemberResponse
+	(*TransferPDLeaderRequest)(nil),               // 43: ordeal.ordealpb.TransferPDLeaderRequest
+	(*TransferPDLeaderResponse)(nil),              // 44: ordeal.ordealpb.TransferPDLeaderResponse
+	(*RemoveStoreRequest)(nil),                    // 45: ordeal.ordealpb.RemoveStoreRequest
+	(*RemoveStoreResponse)(nil),                   // 46: ordeal.ordealpb.RemoveStoreResponse
+	(*PDResponse)(nil),                            // 47: ordeal.ordealpb.PDResponse
+	(*NotPDLeader)(nil),                           // 48: ordeal.ordealpb.NotPDLeader
+	(*PDWrites)(nil),                              // 49: ordeal.ordealpb.PDWrites
+	(*PDWrite)(nil),                               // 50: ordeal.ordealpb.PDWrite
+	(*PDIdentity)(nil),                            // 51: ordeal.ordealpb.PDIdentity
+	(*SafePointsRequest)(nil),                     // 52: ordeal.ordealpb.SafePointsRequest
+	(*WaitForRequest)(nil),                        // 53: ordeal.ordealpb.WaitForRequest
+	(*WaitForResponse)(nil),                       // 54: ordeal.ordealpb.WaitForResponse
+	(*PolicyRequest)(nil),                         // 55: ordeal.ordealpb.PolicyRequest
+	(*PolicyResponse)(nil),                        // 56: ordeal.ordealpb.PolicyResponse
+	(*SchedulerPause)(nil),                        // 57: ordeal.ordealpb.SchedulerPause
+	(*PlacementPolicy)(nil),                       // 58: ordeal.ordealpb.PlacementPolicy
+	(*PlacementRules)(nil),                        // 59: ordeal.ordealpb.PlacementRules
+	(*OperatorRequest)(nil),                       // 60: ordeal.ordealpb.OperatorRequest
+	(*OperatorResponse)(nil),                      // 61: ordeal.ordealpb.OperatorResponse
+	(*PeerMove)(nil),                              // 62: ordeal.ordealpb.PeerMove
+	(*Command)(nil),                               // 63: ordeal.ordealpb.Command
+	(*Op)(nil),                                    // 64: ordeal.ordealpb.Op
+	(*AdminCommand)(nil),                          // 65: ordeal.ordealpb.AdminCommand
+	(*CollectGarbageCommand)(nil),                 // 66: ordeal.ordealpb.CollectGarbageCommand
+	(*SplitCommand)(nil),                          // 67: ordeal.ordealpb.SplitCommand
+	(*NewRegion)(nil),                             // 68: ordeal.ordealpb.NewRegion
+	(*PrepareMergeCommand)(nil),                   // 69: ordeal.ordealpb.PrepareMergeCommand
+	(*CommitMergeCommand)(nil),                    // 70: ordeal.ordealpb.CommitMergeCommand
+	(*RollbackMergeCommand)(nil),                  // 71: ordeal.ordealpb.RollbackMergeCommand
+	(*RefuseMergeCommand)(nil),                    // 72: ordeal.ordealpb.RefuseMergeCommand
+	(*ComputeHashCommand)(nil),                    // 73: ordeal.ordealpb.ComputeHashCommand
+	(*VerifyHashCommand)(nil),                     // 74: ordeal.ordealpb.VerifyHashCommand
+	(*CompactLogCommand)(nil),                     // 75: ordeal.ordealpb.CompactLogCommand
+	(*TxnKey)(nil),                                // 76: ordeal.ordealpb.TxnKey
+	(*StoreIdent)(nil),                            // 77: ordeal.ordealpb.StoreIdent
+	(*MergeState)(nil),                            // 78: ordeal.ordealpb.MergeState
+	(*Merged)(nil),                                // 79: ordeal.ordealpb.Merged
+	(*MergedRegion)(nil),                          // 80: ordeal.ordealpb.MergedRegion
+	(*RegionLocalState)(nil),                      // 81: ordeal.ordealpb.RegionLocalState
+	(*ApplyState)(nil),                            // 82: ordeal.ordealpb.ApplyState
+	(*KeyValue)(nil),                              // 83: ordeal.ordealpb.KeyValue
+	(*SnapshotData)(nil),                          // 84: ordeal.ordealpb.SnapshotData
+	(*RecoveryRequest)(nil),                       // 85: ordeal.ordealpb.RecoveryRequest
+	(*StoreIDs)(nil),                              // 86: ordeal.ordealpb.StoreIDs
+	(*RecoveryCommit)(nil),                        // 87: ordeal.ordealpb.RecoveryCommit
+	(*RecoveryResponse)(nil),                      // 88: ordeal.ordealpb.RecoveryResponse
+	(*RecoveryRecord)(nil),                        // 89: ordeal.ordealpb.RecoveryRecord
+	(*ReportReplicasRequest)(nil),                 // 90: ordeal.ordealpb.ReportReplicasRequest
+	(*ReplicaReports)(nil),                        // 91: ordeal.ordealpb.ReplicaReports
+	(*ReplicaReport)(nil),                         // 92: ordeal.ordealpb.ReplicaReport
+	(*LogPosition)(nil),                           // 93: ordeal.ordealpb.LogPosition
+	(*RecoveryPlan)(nil),                          // 94: ordeal.ordealpb.RecoveryPlan
+	(*RecoveredRegion)(nil),                       // 95: ordeal.ordealpb.RecoveredRegion
+	(*PDCheckpoint)(nil),                          // 96: ordeal.ordealpb.PDCheckpoint
+	(*StoreRecoveryState)(nil),                    // 97: ordeal.ordealpb.StoreRecoveryState
+	(*metapb.Peer)(nil),                           // 98: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                    // 99: ordeal.metapb.RegionEpoch
+	(*metapb.Region)(nil),                         // 100: ordeal.metapb.Region
+	(*kvrpcpb.RawGetRequest)(nil),                 // 101: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),                 // 102: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),              // 103: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawCASRequest)(nil),                 // 104: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawScanRequest)(nil),                // 105: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),            // 106: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),            // 107: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 108: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 109: ordeal.tikvpb.BatchCommandsRequest.Request
+	(*kvrpcpb.RawGetResponse)(nil),                // 110: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),                // 111: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),             // 112: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawCASResponse)(nil),                // 113: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawScanResponse)(nil),               // 114: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),           // 115: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),           // 116: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 117: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*tikvpb.BatchCommandsResponse_Response)(nil), // 118: ordeal.tikvpb.BatchCommandsResponse.Response
+	(*kvrpcpb.Context)(nil),                       // 119: ordeal.kvrpcpb.Context
+	(pdpb.ConfChangeType)(0),                      // 120: ordeal.pdpb.ConfChangeType
+	(*errorpb.Error)(nil),                         // 121: ordeal.errorpb.Error
+	(*kvrpcpb.LockInfo)(nil),                      // 122: ordeal.kvrpcpb.LockInfo
+	(*pdpb.BootstrapRequest)(nil),                 // 123: ordeal.pdpb.BootstrapRequest
+	(*pdpb.IsBootstrappedRequest)(nil),            // 124: ordeal.pdpb.IsBootstrappedRequest
+	(*pdpb.AllocIDRequest)(nil),                   // 125: ordeal.pdpb.AllocIDRequest
+	(*pdpb.PutStoreRequest)(nil),                  // 126: ordeal.pdpb.PutStoreRequest
+	(*pdpb.StoreHeartbeatRequest)(nil),            // 127: ordeal.pdpb.StoreHeartbeatRequest
+	(*pdpb.RegionHeartbeatRequest)(nil),           // 128: ordeal.pdpb.RegionHeartbeatRequest
+	(*pdpb.GetRegionRequest)(nil),                 // 129: ordeal.pdpb.GetRegionRequest
+	(*pdpb.GetRegionByIDRequest)(nil),             // 130: ordeal.pdpb.GetRegionByIDRequest
+	(*pdpb.GetStoreRequest)(nil),                  // 131: ordeal.pdpb.GetStoreRequest
+	(*pdpb.GetAllStoresRequest)(nil),              // 132: ordeal.pdpb.GetAllStoresRequest
+	(*pdpb.AskBatchSplitRequest)(nil),             // 133: ordeal.pdpb.AskBatchSplitRequest
+	(*pdpb.ScanRegionsRequest)(nil),               // 134: ordeal.pdpb.ScanRegionsRequest
+	(*pdpb.TsoRequest)(nil),                       // 135: ordeal.pdpb.TsoRequest
+	(*pdpb.GetMembersRequest)(nil),                // 136: ordeal.pdpb.GetMembersRequest
+	(*pdpb.RequestHeader)(nil),                    // 137: ordeal.pdpb.RequestHeader
+	(*pdpb.ResponseHeader)(nil),                   // 138: ordeal.pdpb.ResponseHeader
+	(*pdpb.BootstrapResponse)(nil),                // 139: ordeal.pdpb.BootstrapResponse
+	(*pdpb.IsBootstrappedResponse)(nil),           // 140: ordeal.pdpb.IsBootstrappedResponse
+	(*pdpb.AllocIDResponse)(nil),                  // 141: ordeal.pdpb.AllocIDResponse
+	(*pdpb.PutStoreResponse)(nil),                 // 142: ordeal.pdpb.PutStoreResponse
+	(*pdpb.StoreHeartbeatResponse)(nil),           // 143: ordeal.pdpb.StoreHeartbeatResponse
+	(*pdpb.RegionHeartbeatResponse)(nil),          // 144: ordeal.pdpb.RegionHeartbeatResponse
+	(*pdpb.GetRegionResponse)(nil),                // 145: ordeal.pdpb.GetRegionResponse
+	(*pdpb.GetStoreResponse)(nil),                 // 146: ordeal.pdpb.GetStoreResponse
+	(*pdpb.GetAllStoresResponse)(nil),             // 147: ordeal.pdpb.GetAllStoresResponse
+	(*pdpb.AskBatchSplitResponse)(nil),            // 148: ordeal.pdpb.AskBatchSplitResponse
+	(*pdpb.ScanRegionsResponse)(nil),              // 149: ordeal.pdpb.ScanRegionsResponse
+	(*pdpb.TsoResponse)(nil),                      // 150: ordeal.pdpb.TsoResponse
+	(*pdpb.GetMembersResponse)(nil),               // 151: ordeal.pdpb.GetMembersResponse
+	(*pdpb.GetGCStateResponse)(nil),               // 152: ordeal.pdpb.GetGCStateResponse
+	(*pdpb.GCState)(nil),                          // 153: ordeal.pdpb.GCState
+	(*pdpb.GCBarrierInfo)(nil),                    // 154: ordeal.pdpb.GCBarrierInfo
+	(*kvrpcpb.WaitForEntry)(nil),                  // 155: ordeal.kvrpcpb.WaitForEntry
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
-	97,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
-	97,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
-	98,  // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	98,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
+	98,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
+	99,  // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
 	5,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
 	6,   // 4: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
 	7,   // 5: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
 	8,   // 6: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
 	9,   // 7: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
-	97,  // 8: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
-	97,  // 9: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
-	97,  // 10: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
-	97,  // 11: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
-	97,  // 12: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
-	97,  // 13: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
-	99,  // 14: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
-	69,  // 15: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
-	97,  // 16: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
-	1,   // 17: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
-	99,  // 18: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
-	79,  // 19: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
-	4,   // 20: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
-	46,  // 21: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
-	10,  // 22: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
-	11,  // 23: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
-	12,  // 24: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
-	13,  // 25: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
-	15,  // 26: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
-	100, // 27: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
-	101, // 28: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
-	102, // 29: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	103, // 30: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
-	104, // 31: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
-	19,  // 32: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
-	105, // 33: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	106, // 34: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	107, // 35: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	108, // 36: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
-	109, // 37: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
-	110, // 38: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
-	111, // 39: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	112, // 40: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
-	113, // 41: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
-	28,  // 42: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
-	114, // 43: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	115, // 44: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	116, // 45: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	117, // 46: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
-	18,  // 47: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
-	98,  // 48: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	118, // 49: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
-	20,  // 50: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
-	25,  // 51: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
-	26,  // 52: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
-	27,  // 53: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
-	21,  // 54: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	22,  // 55: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
-	23,  // 56: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
-	24,  // 57: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
-	89,  // 58: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
-	93,  // 59: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
-	25,  // 60: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
-	99,  // 61: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
-	119, // 62: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	97,  // 63: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
-	97,  // 64: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
-	120, // 65: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
-	99,  // 66: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
-	29,  // 67: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
-	121, // 68: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	90,  // 69: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
-	97,  // 70: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
-	122, // 71: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
-	123, // 72: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
-	124, // 73: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
-	125, // 74: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
-	126, // 75: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
-	127, // 76: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
-	128, // 77: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
-	129, // 78: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
-	130, // 79: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
-	131, // 80: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
-	132, // 81: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
-	133, // 82: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
-	134, // 83: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
-	44,  // 84: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
-	135, // 85: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
-	42,  // 86: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
-	54,  // 87: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
-	59,  // 88: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
-	40,  // 89: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
-	51,  // 90: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
-	52,  // 91: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
-	34,  // 92: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
-	84,  // 93: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
-	37,  // 94: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
-	32,  // 95: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
-	95,  // 96: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	31,  // 97: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
-	2,   // 98: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
-	136, // 99: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	137, // 100: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	33,  // 101: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
-	36,  // 102: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
-	36,  // 103: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
-	32,  // 104: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
-	39,  // 105: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
-	38,  // 106: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
-	136, // 107: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	38,  // 108: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
-	137, // 109: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	136, // 110: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	137, // 111: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	136, // 112: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	137, // 113: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	138, // 114: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
-	139, // 115: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
-	140, // 116: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
-	141, // 117: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
-	142, // 118: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
-	143, // 119: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
-	144, // 120: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
-	144, // 121: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
-	145, // 122: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
-	146, // 123: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
-	147, // 124: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
-	148, // 125: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
-	149, // 126: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
-	45,  // 127: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
-	150, // 128: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
-	43,  // 129: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
-	55,  // 130: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
-	60,  // 131: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
-	41,  // 132: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
-	151, // 133: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
-	53,  // 134: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
-	35,  // 135: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
-	87,  // 136: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
-	47,  // 137: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
-	39,  // 138: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
-	95,  // 139: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	49,  // 140: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
-	136, // 141: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	152, // 142: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
-	153, // 143: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
-	136, // 144: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	154, // 145: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
-	137, // 146: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	154, // 147: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	136, // 148: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	56,  // 149: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
-	58,  // 150: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
-	137, // 151: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	57,  // 152: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
-	56,  // 153: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
-	58,  // 154: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
-	136, // 155: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	61,  // 156: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
-	137, // 157: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	98,  // 158: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	63,  // 159: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	64,  // 160: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	3,   // 161: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	82,  // 162: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	66,  // 163: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	74,  // 164: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	21,  // 165: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	68,  // 166: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	69,  // 167: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	70,  // 168: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	72,  // 169: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	73,  // 170: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	71,  // 171: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	65,  // 172: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	63,  // 173: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	67,  // 174: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	99,  // 175: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	99,  // 176: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	121, // 177: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	99,  // 178: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	79,  // 179: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	0,   // 180: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	99,  // 181: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	97,  // 182: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	77,  // 183: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	78,  // 184: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	99,  // 185: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	77,  // 186: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	78,  // 187: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	136, // 188: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	85,  // 189: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
-	85,  // 190: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
-	86,  // 191: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
-	137, // 192: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	88,  // 193: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
-	91,  // 194: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
-	99,  // 195: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
-	92,  // 196: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
-	92,  // 197: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
-	99,  // 198: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
-	94,  // 199: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
-	99,  // 200: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
-	48,  // 201: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
-	88,  // 202: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
-	95,  // 203: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	93,  // 204: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
-	205, // [205:205] is the sub-list for method output_type
-	205, // [205:205] is the sub-list for method input_type
-	205, // [205:205] is the sub-list for extension type_name
-	205, // [205:205] is the sub-list for extension extendee
-	0,   // [0:205] is the sub-list for field type_name
+	98,  // 8: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
+	98,  // 9: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
+	98,  // 10: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
+	98,  // 11: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
+	12,  // 12: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
+	98,  // 13: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
+	98,  // 14: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
+	100, // 15: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
+	70,  // 16: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
+	98,  // 17: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
+	1,   // 18: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
+	100, // 19: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
+	80,  // 20: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
+	4,   // 21: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
+	47,  // 22: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
+	10,  // 23: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
+	11,  // 24: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
+	13,  // 25: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
+	14,  // 26: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
+	16,  // 27: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
+	101, // 28: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
+	102, // 29: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
+	103, // 30: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	104, // 31: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
+	105, // 32: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	20,  // 33: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
+	106, // 34: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	107, // 35: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	108, // 36: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	109, // 37: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
+	110, // 38: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
+	111, // 39: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
+	112, // 40: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	113, // 41: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
+	114, // 42: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	29,  // 43: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
+	115, // 44: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	116, // 45: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	117, // 46: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	118, // 47: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
+	19,  // 48: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
+	99,  // 49: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	119, // 50: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
+	21,  // 51: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
+	26,  // 52: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
+	27,  // 53: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
+	28,  // 54: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
+	22,  // 55: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	23,  // 56: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
+	24,  // 57: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
+	25,  // 58: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
+	90,  // 59: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
+	94,  // 60: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
+	26,  // 61: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
+	100, // 62: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
+	120, // 63: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	98,  // 64: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
+	98,  // 65: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
+	121, // 66: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
+	100, // 67: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
+	30,  // 68: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
+	122, // 69: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	91,  // 70: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
+	98,  // 71: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
+	123, // 72: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
+	124, // 73: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
+	125, // 74: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
+	126, // 75: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
+	127, // 76: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
+	128, // 77: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
+	129, // 78: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
+	130, // 79: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
+	131, // 80: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
+	132, // 81: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
+	133, // 82: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
+	134, // 83: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
+	135, // 84: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
+	45,  // 85: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
+	136, // 86: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
+	43,  // 87: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
+	55,  // 88: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
+	60,  // 89: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
+	41,  // 90: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
+	52,  // 91: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
+	53,  // 92: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
+	35,  // 93: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
+	85,  // 94: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
+	38,  // 95: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
+	33,  // 96: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
+	96,  // 97: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	32,  // 98: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
+	2,   // 99: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
+	137, // 100: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	138, // 101: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	34,  // 102: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
+	37,  // 103: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
+	37,  // 104: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
+	33,  // 105: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
+	40,  // 106: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
+	39,  // 107: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
+	137, // 108: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	39,  // 109: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
+	138, // 110: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	137, // 111: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	138, // 112: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	137, // 113: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	138, // 114: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	139, // 115: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
+	140, // 116: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
+	141, // 117: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
+	142, // 118: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
+	143, // 119: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
+	144, // 120: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
+	145, // 121: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
+	145, // 122: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
+	146, // 123: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
+	147, // 124: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
+	148, // 125: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
+	149, // 126: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
+	150, // 127: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
+	46,  // 128: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
+	151, // 129: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
+	44,  // 130: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
+	56,  // 131: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
+	61,  // 132: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
+	42,  // 133: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
+	152, // 134: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
+	54,  // 135: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
+	36,  // 136: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
+	88,  // 137: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
+	48,  // 138: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
+	40,  // 139: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
+	96,  // 140: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	50,  // 141: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
+	137, // 142: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	153, // 143: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
+	154, // 144: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
+	137, // 145: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	155, // 146: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
+	138, // 147: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	155, // 148: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	137, // 149: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	57,  // 150: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
+	59,  // 151: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
+	138, // 152: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	58,  // 153: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
+	57,  // 154: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
+	59,  // 155: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
+	137, // 156: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	62,  // 157: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
+	138, // 158: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	99,  // 159: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	64,  // 160: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	65,  // 161: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	3,   // 162: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	83,  // 163: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	67,  // 164: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	75,  // 165: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	22,  // 166: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	69,  // 167: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	70,  // 168: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	71,  // 169: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	73,  // 170: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	74,  // 171: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	72,  // 172: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	66,  // 173: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	64,  // 174: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	68,  // 175: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	100, // 176: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	100, // 177: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	122, // 178: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	100, // 179: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	80,  // 180: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	0,   // 181: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	100, // 182: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	98,  // 183: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	78,  // 184: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	79,  // 185: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	100, // 186: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	78,  // 187: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	79,  // 188: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	137, // 189: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	86,  // 190: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	86,  // 191: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	87,  // 192: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	138, // 193: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	89,  // 194: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	92,  // 195: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	100, // 196: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	93,  // 197: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	93,  // 198: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	100, // 199: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	95,  // 200: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	100, // 201: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	49,  // 202: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	89,  // 203: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	96,  // 204: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	94,  // 205: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	206, // [206:206] is the sub-list for method output_type
+	206, // [206:206] is the sub-list for method input_type
+	206, // [206:206] is the sub-list for extension type_name
+	206, // [206:206] is the sub-list for extension extendee
+	0,   // [0:206] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -9126,7 +9257,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*ExtraMessage_Quarantined)(nil),
 		(*ExtraMessage_HashReport)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[12].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[13].OneofWrappers = []any{
 		(*Request_Get)(nil),
 		(*Request_Put)(nil),
 		(*Request_Delete)(nil),
@@ -9138,7 +9269,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*Request_DeleteRange)(nil),
 		(*Request_Txn)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[13].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[14].OneofWrappers = []any{
 		(*Response_Get)(nil),
 		(*Response_Put)(nil),
 		(*Response_Delete)(nil),
@@ -9150,7 +9281,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*Response_DeleteRange)(nil),
 		(*Response_Txn)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[15].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[16].OneofWrappers = []any{
 		(*AdminRequest_Split)(nil),
 		(*AdminRequest_ChangePeer)(nil),
 		(*AdminRequest_TransferLeader)(nil),
@@ -9162,7 +9293,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminRequest_ReportReplicas)(nil),
 		(*AdminRequest_PrepareRecovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[26].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[27].OneofWrappers = []any{
 		(*PDRequest_Bootstrap)(nil),
 		(*PDRequest_IsBootstrapped)(nil),
 		(*PDRequest_AllocId)(nil),
@@ -9187,14 +9318,14 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDRequest_Versions)(nil),
 		(*PDRequest_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[30].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[31].OneofWrappers = []any{
 		(*VersionsRequest_Hold)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[36].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[37].OneofWrappers = []any{
 		(*ChangePDMemberRequest_Add)(nil),
 		(*ChangePDMemberRequest_Remove)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[42].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[43].OneofWrappers = []any{
 		(*PDResponse_Bootstrap)(nil),
 		(*PDResponse_IsBootstrapped)(nil),
 		(*PDResponse_AllocId)(nil),
@@ -9219,13 +9350,13 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDResponse_Versions)(nil),
 		(*PDResponse_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[50].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[51].OneofWrappers = []any{
 		(*PolicyRequest_Add)(nil),
 		(*PolicyRequest_Remove)(nil),
 		(*PolicyRequest_Pause)(nil),
 		(*PolicyRequest_Rules)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[55].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[56].OneofWrappers = []any{
 		(*OperatorRequest_LeadFrom)(nil),
 		(*OperatorRequest_Move)(nil),
 		(*OperatorRequest_Split)(nil),
@@ -9233,7 +9364,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*OperatorRequest_Scatter)(nil),
 		(*OperatorRequest_Cancel)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[60].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[61].OneofWrappers = []any{
 		(*AdminCommand_Split)(nil),
 		(*AdminCommand_CompactLog)(nil),
 		(*AdminCommand_ChangePeerV2)(nil),
@@ -9245,7 +9376,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminCommand_RefuseMerge)(nil),
 		(*AdminCommand_CollectGarbage)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[80].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[81].OneofWrappers = []any{
 		(*RecoveryRequest_Check)(nil),
 		(*RecoveryRequest_Begin)(nil),
 		(*RecoveryRequest_Commit)(nil),
@@ -9257,7 +9388,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   93,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
