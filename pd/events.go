@@ -95,6 +95,8 @@ type Dispatched struct {
 	Region uint64
 	// Stores holds the states of the stores on which the response is based.
 	Stores []core.StoreInfo
+	// Rules are the placement rules in effect.
+	Rules schedule.Rules
 	// Command is the command for the region's leader, or nil.
 	Command *pdpb.RegionHeartbeatResponse
 	// RepairPaused is true if the policy holds a pause of the replica checker, even an expired one.
@@ -131,6 +133,7 @@ func (m *Member) publishDispatched(snap *core.Snapshot, region uint64, cmd *pdpb
 		Source:       m.source(),
 		Region:       region,
 		Stores:       snap.Stores(),
+		Rules:        m.cfg.Rules,
 		Command:      cmd,
 		RepairPaused: m.pauses[string(schedule.KindReplica)] > 0,
 	})

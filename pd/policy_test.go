@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 )
@@ -56,8 +57,9 @@ func TestPolicyChangesArePersisted(t *testing.T) {
 	setRules := policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: rules}})
 	got := h.call(setRules).GetPolicy().GetPolicy()
 	want := &ordealpb.PlacementPolicy{
-		Schedulers: []string{"replica", "evict-leader-3", "balance-region", "hot-region", "scatter"}, Rules: rules,
-		Pauses: []*ordealpb.SchedulerPause{{Name: "balance-region", Milliseconds: 60_000}},
+		Schedulers: []string{"replica", "isolation", "evict-leader-3", "balance-region", "hot-region", "scatter"},
+		Rules:      rules,
+		Pauses:     []*ordealpb.SchedulerPause{{Name: "balance-region", Milliseconds: 60_000}},
 	}
 	require.True(t, proto.Equal(want, got), "%v", got)
 	require.Equal(t, []uint64{3}, h.m.schedulers.EvictLeaderStores())
@@ -82,16 +84,39 @@ func TestPolicyChangesArePersisted(t *testing.T) {
 	require.Empty(t, h.call(policyRequest(&ordealpb.PolicyRequest{})).GetPolicy().GetPolicy().GetPauses())
 }
 
+// TestPolicyOfVersion1 checks that a policy that an old build has stored does not disable the
+// schedulers and rules that are now on by default, and that they can still be removed.
+func TestPolicyOfVersion1(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t)
+	h.bootstrapCluster(3)
+	old := &ordealpb.PlacementPolicy{
+		Schedulers: []string{"replica", "isolation", "balance-region"},
+		Rules:      &ordealpb.PlacementRules{},
+	}
+	h.m.outbox.put(engine.PDKey(keyPolicy), marshal(old))
+	h.call(allocID(allocCountMax)) // a write, which commits the policy too
+	h.crash(0)
+	require.Equal(t, []string{"replica", "isolation", "balance-region", "hot-region"}, h.m.schedulers.Names())
+	require.Equal(t, DefaultConfig().Rules, h.m.Rules())
+
+	h.call(removeSchedulerRequest("hot-region"))
+	h.cfg.Rules.HotBytes = 7
+	h.crash(0)
+	require.Equal(t, []string{"replica", "isolation", "balance-region"}, h.m.schedulers.Names())
+	require.EqualValues(t, 7, h.m.Rules().HotBytes, "a change of the schedulers must not freeze the rules")
+}
+
 // TestPolicyIsDurableBeforeResponse checks that a policy change is not acknowledged while a crash
 // can still undo it.
 func TestPolicyIsDurableBeforeResponse(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
-	call := h.startCall(addSchedulerRequest("hot-region"))
+	call := h.startCall(addSchedulerRequest("scatter"))
 	require.NotContains(t, h.replies, call)
 	h.crash(0)
-	require.False(t, h.m.schedulers.Has("hot-region"))
+	require.False(t, h.m.schedulers.Has("scatter"))
 }
 
 func TestInvalidPolicyChanges(t *testing.T) {
@@ -99,14 +124,15 @@ func TestInvalidPolicyChanges(t *testing.T) {
 	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
 	for _, req := range []*ordealpb.PDRequest{
-		addSchedulerRequest("shuffle"), removeSchedulerRequest("replica"), pauseSchedulerRequest("hot-region",
+		addSchedulerRequest("shuffle"), removeSchedulerRequest("replica"), pauseSchedulerRequest("scatter",
 			time.Second), pauseSchedulerRequest("replica", 2*time.Hour),
 		policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: &ordealpb.PlacementRules{TolerancePercent: 101}}}),
 	} {
 		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, req)
 	}
 	h.crash(0)
-	require.Equal(t, []string{"replica", "balance-region", "balance-leader"}, h.m.schedulers.Names())
+	require.Equal(t, []string{"replica", "isolation", "balance-region", "balance-leader", "hot-region"},
+		h.m.schedulers.Names())
 }
 
 // TestAdminOperators checks that an administrator can start and cancel one operator per region at a

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ordeal/internal/proto/metapb"
+	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 )
 
@@ -14,12 +15,12 @@ type measure int
 const (
 	// weight is the size of a store's regions in MiB, with at least 1 for each.
 	weight measure = iota
-	// writes is the write traffic of a store's peers, in bytes per second.
+	// writes is the write load of a store's peers, in bytes per second.
 	writes
 	// leaders is the number of a store's leaders.
 	leaders
-	// reads is the read traffic of those leaders, in bytes per second.
-	reads
+	// requests is the read and write load of those leaders, in bytes per second.
+	requests
 	measureCount
 )
 
@@ -27,7 +28,7 @@ const (
 const mebibyte = 1 << 20
 
 // followsLeader reports whether m counts only for the store of a region's leader.
-func (m measure) followsLeader() bool { return m == leaders || m == reads }
+func (m measure) followsLeader() bool { return m == leaders || m == requests }
 
 // load returns the contribution of r to a measure.
 func (r *regionState) load(m measure) int64 {
@@ -35,16 +36,17 @@ func (r *regionState) load(m measure) int64 {
 	case weight:
 		return int64(max(r.size/mebibyte, 1))
 	case writes:
-		return int64(r.perSecond(r.heartbeat.GetBytesWritten()))
-	case reads:
-		return int64(r.perSecond(r.heartbeat.GetBytesRead()))
+		return int64(r.perSecond(r.traffic.GetBytesWritten()) + core.KeyCost*r.perSecond(r.traffic.GetKeysWritten()))
+	case requests:
+		reads := r.perSecond(r.traffic.GetBytesRead()) + core.KeyCost*r.perSecond(r.traffic.GetKeysRead())
+		return int64(reads) + r.load(writes)
 	}
 	return 1
 }
 
-// perSecond converts a count in r's heartbeat to a rate. It returns 0 if there is no interval.
+// perSecond converts a count in r.traffic to a rate. It returns 0 if there is no interval.
 func (r *regionState) perSecond(count uint64) uint64 {
-	interval := r.heartbeat.GetInterval()
+	interval := r.traffic.GetInterval()
 	if interval.GetEndTimestamp() <= interval.GetStartTimestamp() {
 		return 0
 	}
@@ -59,7 +61,7 @@ func (o *operator) balancedMeasure() (m measure, balances bool) {
 	case o.is(schedule.KindBalanceLeader):
 		return leaders, true
 	case o.onlyTransfers():
-		return reads, o.is(schedule.KindHotRegion)
+		return requests, o.is(schedule.KindHotRegion)
 	}
 	return writes, o.is(schedule.KindHotRegion)
 }
@@ -86,8 +88,11 @@ func (l *leader) balanceProblem(o *operator) string {
 		to = o.added[0].GetStoreId()
 	}
 	moved := o.origin.load(m)
-	if o.is(schedule.KindHotRegion) && !reaches(uint64(moved), o.rules.HotBytes) {
-		return fmt.Sprintf("a region with %d B/s is not hot", moved)
+	if o.is(schedule.KindHotRegion) {
+		return l.hotProblem(o, from, to, m)
+	}
+	if problem := l.concentrationProblem(o, from, to); problem != "" {
+		return problem
 	}
 	source := l.plannedLoad(from, m) - moved
 	target := l.plannedLoad(to, m) + moved
@@ -97,6 +102,36 @@ func (l *leader) balanceProblem(o *operator) string {
 	}
 	return fmt.Sprintf("after all running operators finish, store %d would have a load of %d and store %d of %d, "+
 		"with a tolerance of %d", from, source, to, target, tolerance)
+}
+
+// hotProblem checks an operator that moves the load m of a hot region between two stores. The
+// target must end up with at most four fifths of the load that the source had.
+func (l *leader) hotProblem(o *operator, from, to uint64, m measure) string {
+	moved := o.origin.load(m)
+	if !reaches(uint64(moved), o.rules.HotBytes) {
+		return fmt.Sprintf("a region with %d B/s is not hot", moved)
+	}
+	source := l.plannedLoad(from, m)
+	if target := l.plannedLoad(to, m) + moved; target > source-source/5 {
+		return fmt.Sprintf("store %d would have a load of %d, and store %d had only %d", to, target, from, source)
+	}
+	return ""
+}
+
+// concentrationProblem checks that an operator that balances sizes or leader counts between two
+// stores does not undo the spreading of hot regions. Only a lack of space justifies that.
+func (l *leader) concentrationProblem(o *operator, from, to uint64) string {
+	concentrates := func(m measure, to uint64) bool {
+		moved := o.origin.load(m)
+		return reaches(uint64(moved), o.rules.HotBytes) && l.plannedLoad(to, m)+moved > l.plannedLoad(from, m)
+	}
+	if !o.onlyTransfers() && l.info(from).IsLowSpace() {
+		return ""
+	}
+	if (!o.onlyTransfers() && concentrates(writes, to)) || (o.newLeader != 0 && concentrates(requests, o.newLeader)) {
+		return "it moves a hot region to a store that would then be busier than its old one"
+	}
+	return ""
 }
 
 // meanLoad returns the mean planned load of the stores that are up.

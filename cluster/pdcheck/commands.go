@@ -17,6 +17,7 @@ import (
 // runs, so the preconditions of a step must hold each time that its command is sent.
 func (l *leader) onDispatched(e pd.Dispatched) {
 	l.adoptStores(e.Stores)
+	l.rules = e.Rules
 	r := l.regions[e.Region]
 	o := l.operatorOn(e.Region)
 	switch {

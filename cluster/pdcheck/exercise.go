@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/engine"
 	"ordeal/pd"
+	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 )
 
@@ -77,7 +78,7 @@ func randomConfig(rng *rand.Rand) pd.Config {
 		MergeKeys:          pick[uint64](rng, 0, 4),
 		SplitMergeInterval: pick(rng, 0, 5*roundTime),
 		MergeLoadMax:       pick[uint64](rng, 0, 16),
-		HotBytes:           pick[uint64](rng, 0, 4, 4),
+		HotBytes:           pick[uint64](rng, 0, 4, 16) * core.KeyCost,
 	}
 	cfg.Schedulers = nil
 	for _, s := range schedule.Schedulers() {

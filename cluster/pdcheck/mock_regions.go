@@ -42,7 +42,7 @@ func (c *mockCluster) nextID() uint64 {
 func (c *mockCluster) addFirstRegion(replicas int) *mockRegion {
 	r := &mockRegion{
 		Region:   &metapb.Region{Id: 1, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}},
-		Interval: &pdpb.TimeInterval{EndTimestamp: 1},
+		Interval: oneSecond(),
 	}
 	for _, s := range c.stores[:replicas] {
 		r.Region.Peers = append(r.Region.Peers, &metapb.Peer{Id: 1 + s.id, StoreId: s.id})
@@ -51,6 +51,9 @@ func (c *mockCluster) addFirstRegion(replicas int) *mockRegion {
 	c.regions = append(c.regions, r)
 	return r
 }
+
+// oneSecond returns the interval over which a mock region measures its traffic.
+func oneSecond() *pdpb.TimeInterval { return &pdpb.TimeInterval{EndTimestamp: 1} }
 
 // changeRegion changes r at random, without a command from PD.
 func (c *mockCluster) changeRegion(r *mockRegion) {
@@ -99,7 +102,7 @@ func (c *mockCluster) elect(r *mockRegion) {
 	r.Term++
 }
 
-// resize gives r a random size, which may be unknown, and a random load.
+// resize gives r a random size and a random load. Either may be unknown.
 func (c *mockCluster) resize(r *mockRegion) {
 	amount := func() uint64 { return 1 << min(c.rng.IntN(amountBits), c.rng.IntN(2*amountBits)) }
 	isMeasured := pick[uint64](c.rng, 0, 1, 1, 1, 1)
@@ -109,6 +112,7 @@ func (c *mockCluster) resize(r *mockRegion) {
 	r.BytesWritten = amount()
 	r.KeysRead = amount()
 	r.KeysWritten = amount()
+	r.Interval = pick(c.rng, nil, oneSecond(), oneSecond(), oneSecond())
 }
 
 // progress lets r recover by itself at random. A leader never reports itself as lagging.

@@ -210,12 +210,14 @@ func mergedSizeProblem(rules schedule.Rules, source, target *regionState) string
 
 // mergePartProblem checks one of two regions that PD has chosen to merge.
 func (l *leader) mergePartProblem(rules schedule.Rules, r *regionState) string {
-	load := r.perSecond(r.heartbeat.GetKeysRead()) + r.perSecond(r.heartbeat.GetKeysWritten())
+	load := r.perSecond(r.traffic.GetKeysRead()) + r.perSecond(r.traffic.GetKeysWritten())
 	switch {
 	case len(r.GetPeers()) != l.cfg.Replicas:
 		return fmt.Sprintf("region %d needs repair", r.GetId())
 	case l.now.Sub(r.splitAt) < rules.SplitMergeInterval:
 		return fmt.Sprintf("region %d may have been split only %v ago", r.GetId(), l.now.Sub(r.splitAt))
+	case reaches(uint64(r.load(requests)), rules.HotBytes):
+		return fmt.Sprintf("region %d is hot", r.GetId())
 	case exceeds(load, rules.MergeLoadMax):
 		return fmt.Sprintf("region %d serves %d keys per second", r.GetId(), load)
 	}

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/pd"
 	"ordeal/pd/schedule"
 )
 
@@ -209,6 +211,32 @@ func TestBalance(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
 		{want: "exactly one peer", do: func(f *fixture) { f.start(schedule.KindBalanceRegion, transfer(2)) }},
+		{want: "store 1 had only 100", do: func(f *fixture) {
+			f.rules.HotBytes = 100
+			f.left.BytesRead = 100
+			f.start(schedule.KindHotRegion, transfer(2))
+		}},
+		{want: "busier than its old one", do: func(f *fixture) {
+			f.rules.HotBytes = 100
+			f.left.BytesWritten = 100
+			f.right.BytesWritten = 100
+			f.right.Region.Peers[2] = peer(5)
+			f.start(schedule.KindBalanceRegion, add(5), remove(3))
+		}},
+		{want: "only 59s without progress", do: func(f *fixture) {
+			f.start(schedule.KindAdmin, add(5), remove(3))
+			f.now = f.now.Add(time.Hour)
+			f.setRole(5, metapb.PeerRole_Learner)
+			f.sendHeartbeats()
+			sent := &ordealpb.PeerProgress{PeerId: 5, Phase: ordealpb.PeerProgress_SNAPSHOT, SnapshotBytes: 1}
+			f.onRegionHandled(pd.RegionHandled{
+				Source:    f.source(),
+				Heartbeat: f.left,
+				Progress:  []*ordealpb.PeerProgress{sent},
+			})
+			f.now = f.now.Add(59 * time.Second)
+			f.end(schedule.OutcomeExpired)
+		}},
 		{want: "not hot", do: func(f *fixture) { f.start(schedule.KindHotRegion, transfer(2)) }},
 		{want: "", do: func(f *fixture) { f.start(schedule.KindBalanceLeader, transfer(2)) }},
 		{want: "store 1 would have a load of 0 and store 2 of 2", do: func(f *fixture) {

@@ -21,6 +21,8 @@ type regionState struct {
 	*metapb.Region
 	// heartbeat is nil for a region that was loaded from disk.
 	heartbeat *pdpb.RegionHeartbeatRequest
+	// traffic is the last heartbeat that measured the traffic of this range, or nil.
+	traffic *pdpb.RegionHeartbeatRequest
 	// progress holds the reports that accompanied the heartbeat.
 	progress []*ordealpb.PeerProgress
 	// at is the arrival time of the heartbeat.
@@ -77,6 +79,7 @@ func (l *leader) onRegionHandled(e pd.RegionHandled) {
 	r := &regionState{
 		Region:    e.Heartbeat.GetRegion(),
 		heartbeat: e.Heartbeat,
+		traffic:   e.Heartbeat,
 		progress:  e.Progress,
 		at:        e.Now,
 		splitAt:   e.Now,
@@ -153,6 +156,9 @@ func (l *leader) accept(r *regionState) {
 		if r.size == 0 && r.covers(old) && old.covers(r) {
 			r.size = old.size
 			r.keys = old.keys
+		}
+		if r.heartbeat.GetInterval() == nil && r.covers(old) && old.covers(r) {
+			r.traffic = old.traffic
 		}
 		l.remove(old)
 	}

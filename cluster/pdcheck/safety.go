@@ -112,12 +112,14 @@ func (l *leader) saferRemoval(o *operator) string {
 	return ""
 }
 
-// saferTarget describes a store that should receive o's new peer instead, or returns "".
+// saferTarget describes a store that should receive o's new peer instead, or returns "". A store
+// that is only busy counts too, since PD must wait for it.
 func (l *leader) saferTarget(o *operator) string {
-	if len(o.added) != 1 {
-		return ""
-	}
-	for _, store := range l.targets(o.origin) {
+	for i := range l.view {
+		store := l.view[i].ID()
+		if len(o.added) != 1 || !l.isUp(store) || o.origin.peerOn(store) != nil || l.info(store).IsLowSpace() {
+			continue
+		}
 		other := replaced(o.origin, o.removed, []*metapb.Peer{{StoreId: store}})
 		if l.compareIsolation(o.rules, other, o.result()) > 0 {
 			return fmt.Sprintf("the new peer would be better isolated on store %d", store)
@@ -166,7 +168,7 @@ func (l *leader) omittedRepair(r *regionState) string {
 	if isIntact || !l.canRepair(r) {
 		return ""
 	}
-	hasTarget := len(l.targets(r)) > 0
+	hasTarget := len(l.targets(r)) > 0 && !l.mayAwaitTarget(r)
 	switch {
 	case misplaced != nil && len(peers) <= l.cfg.Replicas && hasTarget:
 		return fmt.Sprintf("the peer %s can be replaced", region.FormatPeer(misplaced))
@@ -180,6 +182,31 @@ func (l *leader) omittedRepair(r *regionState) string {
 		return "a peer can be removed"
 	}
 	return ""
+}
+
+// mayAwaitTarget reports whether PD may be waiting for a store that cannot receive a peer of r now,
+// because that store would isolate the peer better than all that can.
+func (l *leader) mayAwaitTarget(r *regionState) bool {
+	// The new peer may replace any peer that must leave, and otherwise replaces none.
+	choices := xslices.Select(r.GetPeers(), func(p *metapb.Peer) bool { return !l.keepsPeers(p.GetStoreId()) },
+		(*metapb.Peer).GetStoreId)
+	if len(choices) == 0 {
+		choices = []uint64{0}
+	}
+	targets := l.targets(r)
+	for _, removed := range choices {
+		with := func(store uint64) []*metapb.Peer {
+			return replaced(r, []uint64{removed}, []*metapb.Peer{{StoreId: store}})
+		}
+		for i := range l.view {
+			store := l.view[i].ID()
+			isAsGood := func(target uint64) bool { return l.compareIsolation(l.rules, with(target), with(store)) >= 0 }
+			if l.keepsPeers(store) && r.peerOn(store) == nil && !slices.ContainsFunc(targets, isAsGood) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // canRepair reports whether r can change its members, and no operator or limit is in the way.

@@ -78,10 +78,10 @@ func (l *leader) storeProblem(got *core.StoreInfo) string {
 	s := l.store(got.ID())
 	silence := l.now.Sub(s.silentSince)
 	load := [measureCount]int64{
-		weight:  got.Counts.Weight,
-		writes:  int64(got.Counts.WriteLoad),
-		leaders: int64(got.Counts.Leaders),
-		reads:   int64(got.Counts.ReadLoad),
+		weight:   got.Counts.Weight,
+		writes:   int64(got.Counts.WriteLoad),
+		leaders:  int64(got.Counts.Leaders),
+		requests: int64(got.Counts.LeaderLoad),
 	}
 	isRemoved := got.State == core.StoreOffline || got.State == core.StoreTombstone
 	switch {

@@ -17,6 +17,7 @@ import (
 
 	"ordeal/pd"
 	"ordeal/pd/core"
+	"ordeal/pd/schedule"
 	"ordeal/world"
 )
 
@@ -52,6 +53,8 @@ type leader struct {
 	cfg pd.Config
 	// report receives the violations.
 	report func(Violation)
+	// rules are the placement rules at the last response to a region heartbeat.
+	rules schedule.Rules
 	// now is the time of the current decision, on the member's clock.
 	now world.Time
 

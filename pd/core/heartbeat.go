@@ -37,6 +37,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	if old != nil && onlyRefreshes(r, old) {
 		c.recordHeartbeatTime(r)
 		r.inheritSize(old)
+		r.inheritLoad(old)
 		r.setLastSplit(old)
 		c.trackProgress(old, r)
 		if sameState(old, r) {
@@ -66,6 +67,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	}
 	c.recordHeartbeatTime(r)
 	r.inheritSize(old)
+	r.inheritLoad(old)
 	r.setLastSplit(old)
 	c.trackProgress(old, r)
 	c.put(old, r)
@@ -87,6 +89,15 @@ func (r *RegionInfo) inheritSize(old *RegionInfo) {
 	if r.ApproximateSize == 0 && old != nil && sameRange(old.Region, r.Region) {
 		r.ApproximateSize = old.ApproximateSize
 		r.ApproximateKeys = old.ApproximateKeys
+	}
+}
+
+// inheritLoad retains the last known load of a range until a new leader has measured it. Otherwise
+// the store that has just received a hot leader would appear idle, and receive more.
+func (r *RegionInfo) inheritLoad(old *RegionInfo) {
+	if r.Unmeasured && old != nil && old.Leader != nil && sameRange(old.Region, r.Region) {
+		r.Load = old.Load
+		r.Unmeasured = old.Unmeasured
 	}
 }
 
@@ -189,7 +200,7 @@ func sameState(a, b *RegionInfo) bool {
 	}
 	sameLeader := a.Leader.GetId() == b.Leader.GetId() && (a.Leader == nil) == (b.Leader == nil)
 	sameSize := a.ApproximateSize == b.ApproximateSize && a.ApproximateKeys == b.ApproximateKeys
-	if a.Term != b.Term || !sameLeader || !sameSize || a.Load != b.Load {
+	if a.Term != b.Term || !sameLeader || !sameSize || a.Load != b.Load || a.Unmeasured != b.Unmeasured {
 		return false
 	}
 	return slices.EqualFunc(a.Pending, b.Pending, samePeer) && slices.EqualFunc(a.Down, b.Down, sameDownPeer)

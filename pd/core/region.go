@@ -34,6 +34,9 @@ type RegionInfo struct {
 	ApproximateKeys uint64 `restart:"volatile"`
 	// Load is the client traffic of the region.
 	Load Load `restart:"volatile"`
+	// Unmeasured is true if Load is zero only because no leader has measured this range yet, as
+	// after a split.
+	Unmeasured bool `restart:"volatile"`
 	// Reported is the arrival time of the heartbeat, or 0 if there was none since this PD leader
 	// was elected. Later heartbeats that change nothing do not update it; see
 	// Cluster.LastHeartbeat.
@@ -52,6 +55,16 @@ type Load struct {
 	WriteKeys  uint64
 }
 
+// KeyCost is the load of reading or writing a key in addition to its size, in bytes. Without it,
+// small values would count for nothing, although each request costs processor time.
+const KeyCost = 512
+
+// Writes returns the load of the writes in bytes per second, including the KeyCost.
+func (l Load) Writes() uint64 { return l.WriteBytes + KeyCost*l.WriteKeys }
+
+// Total is like Writes, for both reads and writes.
+func (l Load) Total() uint64 { return l.Writes() + l.ReadBytes + KeyCost*l.ReadKeys }
+
 // FromHeartbeat converts a heartbeat to a RegionInfo. The result shares the messages in req, so the
 // caller must not modify them afterward.
 func FromHeartbeat(req *pdpb.RegionHeartbeatRequest) *RegionInfo {
@@ -64,6 +77,7 @@ func FromHeartbeat(req *pdpb.RegionHeartbeatRequest) *RegionInfo {
 		ApproximateSize: req.GetApproximateSize(),
 		ApproximateKeys: req.GetApproximateKeys(),
 		Load:            loadFromHeartbeat(req),
+		Unmeasured:      req.GetInterval() == nil,
 	}
 }
 

@@ -165,12 +165,15 @@ func checkInvariants(c *core.Cluster, now world.Time) error {
 			n.Regions++
 			n.Size += r.ApproximateSize
 			n.Weight += core.Weight(r.ApproximateSize)
-			n.WriteLoad += r.Load.WriteBytes
+			n.WriteLoad += r.Load.Writes()
+			if r.Unmeasured || r.Leader == nil {
+				n.Unmeasured++
+			}
 			role := core.RoleFollower
 			switch {
 			case r.Leader.GetId() == p.GetId():
 				n.Leaders++
-				n.ReadLoad += r.Load.ReadBytes
+				n.LeaderLoad += r.Load.Total()
 				role = core.RoleLeader
 			case p.GetRole() == metapb.PeerRole_Learner:
 				n.Learners++

@@ -2,7 +2,9 @@ package schedule
 
 import (
 	"fmt"
+	"slices"
 
+	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 )
 
@@ -40,13 +42,34 @@ func (in Input) isolationScore(r *core.RegionInfo, store, ignoredStore uint64) i
 	return sum
 }
 
+// LabelsInUse returns those of the location labels that some store has.
+func LabelsInUse(labels []string, s *core.Snapshot) []string {
+	return xslices.Filter(labels, func(label string) bool {
+		return slices.ContainsFunc(s.Stores(), func(store core.StoreInfo) bool { return store.Label(label) != "" })
+	})
+}
+
+// isFullyIsolated reports whether all peers of r differ in the widest location label, of which
+// there must be one. The peers' stores must be known.
+func (in Input) isFullyIsolated(r *core.RegionInfo) bool {
+	var seen []string
+	for _, p := range r.Region.GetPeers() {
+		value := in.Snapshot.Store(p.GetStoreId()).Label(in.Rules.LocationLabels[0])
+		if value == "" || slices.Contains(seen, value) {
+			return false
+		}
+		seen = append(seen, value)
+	}
+	return true
+}
+
 // CheckIsolation returns an operator that moves one peer of a healthy region to a store more
 // isolated from the other peers, or nil.
 func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 	if len(in.Rules.LocationLabels) == 0 || in.Running.Has(r.ID()) || !in.hasLiveLeader(r) {
 		return nil
 	}
-	if len(r.Region.GetPeers()) != in.Replicas || !allHealthy(in.Snapshot, r) {
+	if !in.isFullyReplicated(r) || in.isFullyIsolated(r) {
 		return nil
 	}
 

@@ -9,14 +9,14 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )
 
 const (
-	// replicas is the number of peers per region. The model needs at least three times as many
-	// stores.
+	// replicas is the number of peers per region.
 	replicas = 3
 	// catchUpTicks is the number of ticks that a new peer needs to catch up.
 	catchUpTicks = 3
@@ -33,12 +33,18 @@ const (
 type scale struct {
 	seed                   uint64
 	stores, empty, regions int
+	// zones, if not 0, is the number of zones, to which the stores are assigned in turn.
+	zones int
+	// production selects PD's default limits and rules, and regions of at least half the maximum
+	// size that are all written to. The peers of new regions catch up at different speeds.
+	production bool
 }
 
 // model runs the real schedulers and controller on a simulated cluster of any size, in virtual
 // time. Regions execute commands immediately, a new peer needs a few ticks to catch up, and only
 // changes are reported. There are no clients or faults. One tick is one second.
 type model struct {
+	scale      scale
 	rng        *rand.Rand
 	now        world.Time
 	cluster    *core.Cluster
@@ -54,12 +60,15 @@ type model struct {
 	movedOff         map[[2]uint64]bool
 	moves, moveBacks int
 	transfers        int
+	// movedBytes is the total size of the moved regions.
+	movedBytes uint64
 }
 
 // newModel places regions of 1 to regionMiBMax MiB on all stores except the empty ones. The first
 // peer of each region is its leader.
 func newModel(o scale) (*model, error) {
 	m := &model{
+		scale:    o,
 		rng:      rand.New(rand.NewPCG(o.seed, 5)),
 		cluster:  core.NewCluster(core.Liveness{DisconnectAfter: 3 * time.Second, DownAfter: time.Hour}),
 		ctl:      schedule.NewController(limits(o.stores)),
@@ -71,11 +80,15 @@ func newModel(o scale) (*model, error) {
 	var err error
 	m.schedulers, err = schedule.NewSchedulerSet(string(schedule.KindReplica), string(schedule.KindBalanceRegion),
 		string(schedule.KindBalanceLeader))
+	if o.production {
+		m.ctl = schedule.NewController(pd.DefaultConfig().Limits)
+		m.schedulers, err = schedule.NewSchedulerSet(append(pd.DefaultConfig().Schedulers, "replica")...)
+	}
 	if err != nil {
 		return nil, err
 	}
 	for id := uint64(1); id <= m.stores; id++ {
-		if err := m.cluster.PutStore(&metapb.Store{Id: id, Address: fmt.Sprintf("%d/0", id)}, m.now); err != nil {
+		if err := m.putStore(id, metapb.StoreState_Up); err != nil {
 			return nil, err
 		}
 	}
@@ -97,11 +110,26 @@ func newModel(o scale) (*model, error) {
 			at = (at + 1 + m.rng.IntN(full/replicas)) % full
 		}
 		size := uint64(1+m.rng.IntN(regionMiBMax)) << 20
-		if err := m.report(&core.RegionInfo{Region: r, Leader: r.Peers[0], Term: 1, ApproximateSize: size}); err != nil {
+		info := &core.RegionInfo{Region: r, Leader: r.Peers[0], Term: 1, ApproximateSize: size}
+		if o.production {
+			info.ApproximateSize = (size + regionMiBMax<<20) / 2
+			// The load is uniform over the keys, with a measuring error of up to 10%.
+			info.Load.WriteBytes = info.ApproximateSize / 40_000 * uint64(90+m.rng.IntN(21))
+		}
+		if err := m.report(info); err != nil {
 			return nil, err
 		}
 	}
 	return m, nil
+}
+
+// putStore registers a store, or changes its state.
+func (m *model) putStore(id uint64, state metapb.StoreState) error {
+	meta := &metapb.Store{Id: id, Address: fmt.Sprintf("%d/0", id), State: state}
+	if m.scale.zones > 0 {
+		meta.Labels = []*metapb.StoreLabel{{Key: "zone", Value: fmt.Sprint(int(id) % m.scale.zones)}}
+	}
+	return m.cluster.PutStore(meta, m.now)
 }
 
 // limits returns equal limits for moves and leader transfers.
@@ -131,6 +159,10 @@ func (m *model) heartbeats() error {
 
 func (m *model) input() schedule.Input {
 	view := m.cluster.View(m.now)
+	rules := schedule.Rules{TolerancePercent: 1}
+	if m.scale.production {
+		rules = pd.DefaultConfig().Rules
+	}
 	return schedule.Input{
 		Snapshot: view,
 		Running:  m.ctl.Running(view),
@@ -141,7 +173,7 @@ func (m *model) input() schedule.Input {
 			m.lastID++
 			return m.lastID
 		},
-		Rules: schedule.Rules{TolerancePercent: 1},
+		Rules: rules,
 	}
 }
 
@@ -155,6 +187,11 @@ func (m *model) tick() (started int, err error) {
 	for _, o := range m.ctl.Operators() {
 		if err := m.advance(o.Region); err != nil {
 			return 0, err
+		}
+	}
+	for i := 0; m.scale.production && i < m.cluster.RegionCount(); i++ {
+		if o := m.schedulers.Check(m.input(), m.cluster.At(i)); o != nil && m.ctl.Add(o) == "" {
+			started++
 		}
 	}
 	for _, scheduler := range m.schedulers.Running(m.now) {
@@ -202,7 +239,11 @@ func (m *model) execute(old *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse)
 		r.Region.Peers = append(r.Region.Peers, p)
 		r.Pending = []*metapb.Peer{p}
 		m.catchUp[r.ID()] = m.ticks + catchUpTicks
+		if m.scale.production {
+			m.catchUp[r.ID()] += m.rng.IntN(catchUpTicks * int(p.GetStoreId()))
+		}
 		m.moves++
+		m.movedBytes += r.ApproximateSize
 		if m.movedOff[[2]uint64{r.ID(), p.GetStoreId()}] {
 			m.moveBacks++
 		}
@@ -222,6 +263,7 @@ func copyOf(r *core.RegionInfo) *core.RegionInfo {
 		Leader:          r.Leader,
 		Term:            r.Term,
 		ApproximateSize: r.ApproximateSize,
+		Load:            r.Load,
 	}
 }
 

@@ -305,18 +305,10 @@ func (k *Knobs) resolvePD(cfg Params) {
 			k.PD.Schedulers = append(k.PD.Schedulers, string(kind))
 		}
 	}
-	enable(schedule.KindHotRegion, rules.HotBytes > 0)
 	enable(schedule.KindJointState, k.jointChanges)
-	enable(schedule.KindIsolation, k.zones > 0)
 	enable(schedule.KindSplit, k.pdSplits)
 	enable(schedule.KindMerge, k.pdSplits)
 
-	if k.zones > 0 {
-		rules.LocationLabels = append(rules.LocationLabels, zoneLabel)
-	}
-	if k.racks > 0 {
-		rules.LocationLabels = append(rules.LocationLabels, rackLabel)
-	}
 	if k.pdSplits {
 		rules.SplitBytes = s.RegionSplitBytes
 		rules.SplitKeys = s.RegionSplitKeys
@@ -375,12 +367,11 @@ func (k Knobs) ClusterConfig(params Params) cluster.Config {
 // within each zone to racks.
 func (k Knobs) labelsOf(id world.NodeID) (labels []store.Label) {
 	index := int(id - 1)
-	for _, key := range k.PD.Rules.LocationLabels {
-		value := index % k.zones
-		if key == rackLabel {
-			value = index / k.zones % max(k.racks, 1)
-		}
-		labels = append(labels, store.Label{Key: key, Value: fmt.Sprint(value)})
+	if k.zones > 0 {
+		labels = append(labels, store.Label{Key: zoneLabel, Value: fmt.Sprint(index % k.zones)})
+	}
+	if k.zones > 0 && k.racks > 0 {
+		labels = append(labels, store.Label{Key: rackLabel, Value: fmt.Sprint(index / k.zones % k.racks)})
 	}
 	return labels
 }

@@ -107,7 +107,7 @@ func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
 			{
 				name: "scheduling.hot-bytes",
 				set:  "scheduling",
-				knob: newKnob(&p.Rules.HotBytes, oneIn(2, doubled[uint64](256, 6))),
+				knob: newKnob(&p.Rules.HotBytes, oneIn(2, doubled[uint64](256, 6))).withSimplest(0),
 			},
 			{
 				name: "scheduling.joint",

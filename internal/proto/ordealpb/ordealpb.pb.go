@@ -5187,6 +5187,7 @@ type PolicyRequest_Pause struct {
 }
 
 type PolicyRequest_Rules struct {
+	// Empty rules restore those of PD's configuration.
 	Rules *PlacementRules `protobuf:"bytes,5,opt,name=rules,proto3,oneof"`
 }
 
