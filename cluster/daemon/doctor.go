@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"ordeal/internal/xslices"
 )
@@ -37,6 +38,9 @@ func (c *StatusClient) Diagnose(
 	// Stores may have joined, left or moved.
 	nodes.Stores = xslices.Map(v.Stores, func(s StoreView) NodeAddrs { return NodeAddrs{ID: s.ID, Clients: s.Clients} })
 	seen := c.checkNodes(ctx, nodes)
+	isDown := func(at NodeAddrs) bool { return slices.Contains(seen.downStores, at.ID) }
+	seen.splitBytes = c.splitSizes(ctx, slices.DeleteFunc(nodes.Stores, isDown))
+	seen.now = time.Now()
 	if probe != nil {
 		seen.readErrors = probe(v.Regions)
 	}
@@ -51,6 +55,10 @@ type findings struct {
 	downStores []uint64
 	// readErrors holds the read errors by region ID. It is nil if no region was probed.
 	readErrors map[uint64]error
+	// splitBytes holds the size at which each reachable store splits regions, or 0, by store ID.
+	splitBytes map[uint64]uint64
+	// now is the time of the checks.
+	now time.Time
 }
 
 // checkNodes returns the nodes that fail their health check. It checks them concurrently because
@@ -175,6 +183,7 @@ func diagnose(v *View, seen findings) (found []string) {
 		"Check that a store without a replica is available to host one.", v.Replicas))
 	add(p.lagging, "available, with a replica that lags far behind. If this persists, its store is too slow "+
 		"or unreachable from the leader.")
+	found = append(found, diagnosePlacement(v, seen)...)
 
 	for _, s := range v.Stores {
 		if !s.Alive && !slices.Contains(seen.downStores, s.ID) {

@@ -60,6 +60,8 @@ type LocalOptions struct {
 	GCLifeTime time.Duration
 	// Merging holds the values of the flags of [RegisterMerging]. Nil means their defaults.
 	Merging *pd.Merging
+	// Overrides changes tunables of the stores and of PD. It must pass [Overrides.CheckLocal].
+	Overrides Overrides
 	// Replicas is the number of replicas per region, from 1 to 3. Zero keeps the number of an
 	// existing cluster, and otherwise means 3.
 	Replicas int
@@ -179,6 +181,9 @@ func (c *LocalCluster) writeSettings(o LocalOptions, role Role, at NodeAddrs) (p
 		"pd-clients": clients,
 		"stores":     stores,
 		"tick":       localTick.String(),
+	}
+	if overrides := o.Overrides.forRole(role); len(overrides) > 0 {
+		settings[setFlag] = overrides
 	}
 	if role == Store && o.API != "" {
 		settings["api"] = o.API

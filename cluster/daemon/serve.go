@@ -169,6 +169,9 @@ func (n *node) httpHandler() http.Handler {
 		topo.Cluster = n.instance.World.ClusterID()
 		writeJSON(w, topo)
 	})
+	mux.HandleFunc("GET "+tunablesPath, func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, Tunables(n.ClusterConfig(), n.Role))
+	})
 	mux.HandleFunc("GET "+ViewPath, leaderHandler(n.view))
 	mux.HandleFunc("GET "+heatPath, leaderHandler(n.heatMap))
 	mux.HandleFunc("GET "+doctorPath, func(w http.ResponseWriter, r *http.Request) {

@@ -23,6 +23,10 @@ type View struct {
 	Regions []RegionView `json:"regions"`
 	// Replicas is the configured number of replicas per region.
 	Replicas int `json:"replicas"`
+	// LocationLabels lists the labels by which PD separates replicas, from widest to narrowest.
+	LocationLabels []string `json:"location_labels,omitempty"`
+	// SplitBytes is the size at which PD splits regions, or 0 if it leaves that to the stores.
+	SplitBytes uint64 `json:"split_bytes,omitempty"`
 	// Operators lists the running operators.
 	Operators []OperatorView `json:"operators"`
 	// Ended lists up to endedOperatorsMax operators that have ended, newest first.
@@ -88,6 +92,8 @@ type StoreView struct {
 	ID uint64 `json:"id"`
 	// Clients is the client address that the store advertises.
 	Clients string `json:"clients"`
+	// Labels holds the store's values of View.LocationLabels. It omits those that the store lacks.
+	Labels map[string]string `json:"labels,omitempty"`
 	// State is the store's state in PD, such as up or down.
 	State string `json:"state"`
 	// Alive is true if the store sends heartbeats.
@@ -159,6 +165,8 @@ func (n *node) viewOf(m *pd.Member) *View {
 		Operators: []OperatorView{},
 		Ended:     []OperatorView{},
 	}
+	v.LocationLabels = m.Rules().LocationLabels
+	v.SplitBytes = m.Rules().SplitBytes
 	for _, s := range m.Stores() {
 		if s.State == core.StoreTombstone {
 			continue
@@ -166,6 +174,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 		v.Stores = append(v.Stores, StoreView{
 			ID:        s.ID(),
 			Clients:   StoreAddrs(s.Meta).Clients,
+			Labels:    locationOf(&s, v.LocationLabels),
 			State:     s.State.String(),
 			Alive:     s.Alive,
 			Leaders:   s.Counts.Leaders,
@@ -201,6 +210,17 @@ func (n *node) viewOf(m *pd.Member) *View {
 		v.Ended = append(v.Ended, o)
 	}
 	return v
+}
+
+// locationOf returns a store's values of the given labels, without those that it lacks.
+func locationOf(s *core.StoreInfo, labels []string) map[string]string {
+	values := map[string]string{}
+	for _, label := range labels {
+		if value := s.Label(label); value != "" {
+			values[label] = value
+		}
+	}
+	return values
 }
 
 // operatorView describes an operator as if it were still running.

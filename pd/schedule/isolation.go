@@ -13,6 +13,9 @@ import (
 // a region.
 const isolationBase = 100
 
+// LocationLevels is the number of location labels up to which scores cannot overflow.
+const LocationLevels = 8
+
 // isolationScore returns a score for the distance between a store and the stores of r's other
 // peers. It ignores the peer on ignoredStore, which may be 0. A missing label counts as equal to
 // any value.

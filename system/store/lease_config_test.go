@@ -31,5 +31,5 @@ func TestLeaseWithinPromise(t *testing.T) {
 	cfg.StoreID = 1
 	cfg.PD = []world.Addr{{Node: 100}}
 	cfg.LeasePromise = time.Second
-	require.ErrorContains(t, cfg.validate(), "LeasePromise")
+	require.ErrorContains(t, cfg.Validate(), "LeasePromise")
 }

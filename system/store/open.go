@@ -24,7 +24,7 @@ func New(cfg Config, env world.Env, eng *engine.Engine) (_ *Store, err error) {
 		}
 	}()
 	cfg.Events = cmp.Or(cfg.Events, &event.Bus{})
-	if err := cfg.validate(); err != nil {
+	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 

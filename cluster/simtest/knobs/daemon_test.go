@@ -31,17 +31,21 @@ var differentFields = map[string]string{
 	"Store.CapacityBytes": "the daemon measures the disk when it starts",
 }
 
+// daemonSettings returns the settings of a node with the given command line.
+func daemonSettings(t *testing.T, role daemon.Role, args ...string) *daemon.Settings {
+	s := &daemon.Settings{}
+	fs := flag.NewFlagSet(string(role), flag.ContinueOnError)
+	s.Register(fs, role)
+	require.NoError(t, fs.Parse(args))
+	require.NoError(t, s.Complete(), "%q", args)
+	return s
+}
+
 // daemonKnobs returns the knobs with the values that `ordeal store` and `ordeal pd` use if they are
 // given no settings. Knobs that describe the environment or the clients are taken from base.
 func daemonKnobs(t *testing.T, base Knobs) Knobs {
-	defaults := func(role daemon.Role) *daemon.Settings {
-		s := &daemon.Settings{}
-		s.Register(flag.NewFlagSet(string(role), flag.ContinueOnError), role)
-		require.NoError(t, s.Complete())
-		return s
-	}
-	member := defaults(daemon.RolePD)
-	base.Store = defaults(daemon.Store).ClusterConfig().Store
+	member := daemonSettings(t, daemon.RolePD)
+	base.Store = daemonSettings(t, daemon.Store).ClusterConfig().Store
 	base.PD = member.ClusterConfig().PD
 	base.Replicas = member.ClusterConfig().Replicas
 	base.merging = member.Merging

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"time"
 
 	"ordeal/harness"
 	"ordeal/internal/proto/metapb"
@@ -141,7 +142,7 @@ func movePeer(inv *invocation, r *metapb.Region, from uint64, rest []string) err
 	})
 }
 
-// schedulers optionally adds or removes a scheduler of PD, and prints the resulting list.
+// schedulers optionally adds, removes or pauses a scheduler of PD, and prints the resulting list.
 func schedulers(inv *invocation, args []string) error {
 	req := &ordealpb.PolicyRequest{}
 	switch {
@@ -151,8 +152,15 @@ func schedulers(inv *invocation, args []string) error {
 		req.Change = &ordealpb.PolicyRequest_Add{Add: args[1]}
 	case len(args) == 2 && args[0] == "remove":
 		req.Change = &ordealpb.PolicyRequest_Remove{Remove: args[1]}
+	case len(args) == 3 && args[0] == "pause":
+		d, err := time.ParseDuration(args[2])
+		if err != nil || d < 0 {
+			return harness.Usagef("invalid duration %q: want one such as 10m, or 0 to resume", args[2])
+		}
+		pause := &ordealpb.SchedulerPause{Name: args[1], Milliseconds: uint64(d.Milliseconds())}
+		req.Change = &ordealpb.PolicyRequest_Pause{Pause: pause}
 	default:
-		return harness.Usagef("usage: ordeal ctl schedulers [add|remove NAME]")
+		return harness.Usagef("usage: ordeal ctl schedulers [add NAME | remove NAME | pause NAME DURATION]")
 	}
 	policy, err := inv.c.Policy(req)
 	if err != nil {

@@ -111,7 +111,7 @@ var subcommands = []subcommand{
 	},
 	{
 		name: "operators",
-		help: "show the placement driver's running and finished operators",
+		help: "show the placement driver's operators and their progress",
 		run:  operators,
 	},
 	{
@@ -220,9 +220,9 @@ var subcommands = []subcommand{
 	},
 	{
 		name:    "schedulers",
-		args:    "[add|remove NAME]",
-		help:    "list, add or remove the placement driver's schedulers",
-		maxArgs: 2,
+		args:    "[add|remove|pause NAME [FOR]]",
+		help:    "list, add, remove or pause the placement driver's schedulers",
+		maxArgs: 3,
 		run:     schedulers,
 	},
 }
