@@ -87,8 +87,12 @@ func (o Overrides) apply(c *cluster.Config, role Role) error {
 // checkNames returns an error for each override that none of the roles accepts.
 func (o Overrides) checkNames(roles ...Role) error {
 	var errs []error
+	accepted := map[Role]Overrides{Store: o.forRole(Store), RolePD: o.forRole(RolePD)}
 	for _, name := range slices.Sorted(maps.Keys(o)) {
-		accepts := func(role Role) bool { _, found := o.forRole(role)[name]; return found }
+		accepts := func(role Role) bool {
+			_, found := accepted[role][name]
+			return found
+		}
 		switch {
 		case slices.ContainsFunc(roles, accepts):
 		case reservedTunables[name] != "":
