@@ -227,8 +227,8 @@ func (n *node) inspect(ctx context.Context, f func(*store.Store, *pd.Member)) er
 }
 
 // checkReady returns an error unless the node can serve clients. Once the node is ready, it is safe
-// to stop another node. A store is ready if each of its replicas is initialized and knows a leader,
-// and a PD member if it is a voter. Both also need a reachable PD leader.
+// to stop another node. A store is ready if its replicas have caught up with their leaders, and a PD
+// member if it is a voter. Both also need a reachable PD leader.
 func (n *node) checkReady(ctx context.Context) error {
 	if n.stopping.Load() {
 		return errors.New("shutting down")
@@ -241,13 +241,7 @@ func (n *node) checkReady(ctx context.Context) error {
 			cause = checkVoter(m, n.id())
 			return
 		}
-		for _, v := range s.Peers() {
-			knowsLeader := v.Leader || v.LeaderStore != 0
-			if !v.Initialized || !knowsLeader {
-				cause = fmt.Errorf("region %d has no known leader", v.Region.GetId())
-				return
-			}
-		}
+		cause = s.CheckCaughtUp()
 	})
 	if err := cmp.Or(err, cause); err != nil {
 		return err

@@ -37,6 +37,8 @@ var (
 		"a region split while a snapshot of its old range was being sent")
 	stateSplit = states.Declare("split",
 		"a region was split")
+	stateSplitByLoad = states.Declare("split-by-load",
+		"a leader began to split a region that had most of its store's load")
 	stateChildBeforeSplit = states.Declare("child-before-split",
 		"a split found that a message had already created the new region's peer")
 	stateVoteBeforeSplit = states.Declare("vote-before-split",

@@ -53,9 +53,6 @@ const (
 	scanOverhead = 64
 )
 
-// tick resets the scan budget.
-func (s *splits) tick() { s.budget = s.cfg.SplitCheckBytesPerTick }
-
 // scanSize starts or continues a scan of p's region within its credit and the tick's budget. It
 // reports whether the scan is complete.
 func (s *splits) scanSize(p *peer) bool {

@@ -196,6 +196,7 @@ func (k *Knobs) bufferStreams() []knobStream {
 	s := &k.Store
 	return []knobStream{
 		{id: 0xb0ffe25, rows: k.bufferRows()},
+		{id: 0x10ad5917, rows: k.loadSplitRows()},
 		{id: 0x106e7a1, rows: k.logRetentionRows()},
 		// With short periods, stores reclaim space between the faults of a run.
 		{id: 0x59ace, rows: []row{
@@ -212,6 +213,31 @@ func (k *Knobs) bufferStreams() []knobStream {
 				knob:  newKnob(&s.LogIdleBytes, oneIn(2, doubled[uint64](256, 4))),
 			},
 		}},
+	}
+}
+
+// loadSplitRows returns the knobs with which stores split hot regions.
+func (k *Knobs) loadSplitRows() []row {
+	s := &k.Store
+	return []row{
+		{
+			name:  "sizes.load-requests",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.LoadSplitRequests, oneIn(4, doubled[uint64](5, 5))).withSimplest(0),
+		},
+		{
+			name:  "sizes.load-bytes",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.LoadSplitBytes, oneIn(8, doubled[uint64](4<<10, 4))),
+		},
+		{
+			name:  "sizes.load-window",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.LoadSplitTicks, doubled(5, 3)),
+		},
 	}
 }
 

@@ -276,7 +276,9 @@ type RaftMessage struct {
 	// A message outside the Raft protocol. message is empty.
 	Extra *ExtraMessage `protobuf:"bytes,9,opt,name=extra,proto3" json:"extra,omitempty"`
 	// In a ReadIndex request: the highest timestamp of the reads that it is for.
-	MaxTs         uint64 `protobuf:"varint,10,opt,name=max_ts,json=maxTs,proto3" json:"max_ts,omitempty"`
+	MaxTs uint64 `protobuf:"varint,10,opt,name=max_ts,json=maxTs,proto3" json:"max_ts,omitempty"`
+	// In a heartbeat: the leader's commit index, from which the receiver learns how far behind it is.
+	LeaderCommit  uint64 `protobuf:"varint,20,opt,name=leader_commit,json=leaderCommit,proto3" json:"leader_commit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -377,6 +379,13 @@ func (x *RaftMessage) GetExtra() *ExtraMessage {
 func (x *RaftMessage) GetMaxTs() uint64 {
 	if x != nil {
 		return x.MaxTs
+	}
+	return 0
+}
+
+func (x *RaftMessage) GetLeaderCommit() uint64 {
+	if x != nil {
+		return x.LeaderCommit
 	}
 	return 0
 }
@@ -8245,7 +8254,7 @@ var File_ordeal_ordealpb_ordealpb_proto protoreflect.FileDescriptor
 
 const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
-	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\x88\x03\n" +
+	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xad\x03\n" +
 	"\vRaftMessage\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x120\n" +
 	"\tfrom_peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\bfromPeer\x12,\n" +
@@ -8257,7 +8266,8 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\amessage\x18\b \x01(\fR\amessage\x123\n" +
 	"\x05extra\x18\t \x01(\v2\x1d.ordeal.ordealpb.ExtraMessageR\x05extra\x12\x15\n" +
 	"\x06max_ts\x18\n" +
-	" \x01(\x04R\x05maxTs\"\x81\x02\n" +
+	" \x01(\x04R\x05maxTs\x12#\n" +
+	"\rleader_commit\x18\x14 \x01(\x04R\fleaderCommit\"\x81\x02\n" +
 	"\fExtraMessage\x12:\n" +
 	"\thibernate\x18\x01 \x01(\v2\x1a.ordeal.ordealpb.HibernateH\x00R\thibernate\x12+\n" +
 	"\x04wake\x18\x02 \x01(\v2\x15.ordeal.ordealpb.WakeH\x00R\x04wake\x12@\n" +

@@ -1,0 +1,73 @@
+package store
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/internal/xslices"
+)
+
+// TestLoadSplit sends 20 requests per tick to a store that splits at 10, and checks the regions
+// after ten windows.
+func TestLoadSplit(t *testing.T) {
+	t.Parallel()
+	const ticks, perTick = 30, 20
+	for _, c := range []struct {
+		name    string
+		options string
+		// request returns the command for the i-th request.
+		request func(i int) string
+		// want holds the start keys of the regions.
+		want []string
+	}{
+		{
+			name:    "reads are halved once",
+			request: func(i int) string { return fmt.Sprintf("get s1 k%d", i%10) },
+			want:    []string{"", "k5"},
+		},
+		{
+			name:    "writes are halved by load and not by keys",
+			request: func(i int) string { return fmt.Sprintf("put s1 k%d v", max(i%10-4, 0)) },
+			want:    []string{"", "k1"},
+		},
+		{
+			name:    "busy parts are not merged",
+			options: "merge-bytes=1000 rest=1",
+			request: func(i int) string { return fmt.Sprintf("get s1 k%d", i%10) },
+			want:    []string{"", "k5"},
+		},
+		{
+			name:    "a single hot key",
+			request: func(i int) string { return fmt.Sprintf("get s1 k%d", max(i%20-17, 0)) },
+			want:    []string{""},
+		},
+		{
+			name:    "ascending keys",
+			request: func(i int) string { return fmt.Sprintf("put s1 k%04d v", i) },
+			want:    []string{""},
+		},
+		{
+			name:    "too little load",
+			options: "load=30",
+			request: func(i int) string { return fmt.Sprintf("get s1 k%d", i%10) },
+			want:    []string{""},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			s := &script{t: t}
+			s.do("cluster stores=1 " + c.options + " split-bytes=1000000 load=10 load-window=3")
+			for i := range ticks * perTick {
+				s.do(c.request(i))
+				if i%perTick == perTick-1 {
+					s.do("tick")
+				}
+			}
+			startKey := func(p event.Peer) string { return string(p.Region.GetStartKey()) }
+			require.Equal(t, c.want, xslices.Map(s.machine(1).node.Peers(), startKey))
+		})
+	}
+}
