@@ -33,8 +33,9 @@ type slot struct {
 	fileSize int64
 }
 
-// zeros is used to preallocate files.
-var zeros [64 << 10]byte
+// zeros is used to preallocate files, one page at a time. Linux may cache a larger write as one unit
+// (a folio), and then counts all of it as dirty and written whenever a later sync changes a byte.
+var zeros [4 << 10]byte
 
 // preallocate extends the file with zeros up to offset upTo.
 func (s *slot) preallocate(upTo int64) error {

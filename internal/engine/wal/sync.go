@@ -99,18 +99,16 @@ func (l *Log) write(chunks []chunk, upTo uint64) error {
 // Preallocation rounds up to a multiple of PreallocBytes, but not beyond the segment's size.
 func (l *Log) writeChunk(s *slot, c chunk) error {
 	end := c.off + int64(len(c.data))
+	if fill := int64(l.opts.PreallocBytes); fill > 0 && end > s.fileSize {
+		rounded := (end + fill - 1) / fill * fill
+		if err := s.preallocate(min(rounded, c.seg.size)); err != nil {
+			return err
+		}
+	}
 	if _, err := s.WriteAt(c.data, c.off); err != nil {
 		return err
 	}
-	if end > s.fileSize {
-		s.fileSize = end
-		if fill := int64(l.opts.PreallocBytes); fill > 0 {
-			rounded := (end + fill - 1) / fill * fill
-			if err := s.preallocate(min(rounded, c.seg.size)); err != nil {
-				return err
-			}
-		}
-	}
+	s.fileSize = max(s.fileSize, end)
 	return s.Sync()
 }
 
