@@ -107,6 +107,33 @@ jobs:
         with:
           name: upgrade
           path: out/upgrade*
+  # Real processes with the default settings and regions of real size. The baseline is the last build
+  # before snapshots were streamed. See tools/bench/README.md.
+  real-size:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        flags:
+          - -scenarios=fill,grow,puts,small-puts
+          # Each byte takes about five on the disk, and a hosted runner promises only 14 GB.
+          - -scenarios=lifecycle -lifecycle-size=2GiB -value-size=32KiB
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: mkdir -p out/real-size
+      - run: go -C tools/bench run ./realsize -baseline=5cd345a0 -dir="$PWD/out/real-size" ${{ matrix.flags }} | tee out/real-size/report.txt
+        shell: bash # enables pipefail
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: real-size-${{ strategy.job-index }}
+          path: out/real-size
   fuzz:
     runs-on: ubuntu-latest
     timeout-minutes: 90

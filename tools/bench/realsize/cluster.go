@@ -1,0 +1,370 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+
+	"ordeal/system/client"
+)
+
+const (
+	// replicas is the default number of replicas per region, and the initial number of stores.
+	replicas = 3
+	// pdMembers is the number of PD members.
+	pdMembers = 3
+	// pollInterval is the time between two requests for a node's state.
+	pollInterval = 250 * time.Millisecond
+	// httpTimeout limits one such request.
+	httpTimeout = 3 * time.Second
+	// startTimeout limits the time from the start of a node until it is ready.
+	startTimeout = 3 * time.Minute
+	// stopTimeout limits the time from SIGTERM until a node exits.
+	stopTimeout = time.Minute
+)
+
+// The ports of a node are these numbers plus its ID.
+const (
+	pdClientPorts    = 7400
+	storeClientPorts = 7410
+	pdPeerPorts      = 7450
+	storePeerPorts   = 7460
+	relayPorts       = 7470
+)
+
+// cluster is a set of `ordeal pd` and `ordeal store` processes with default settings.
+type cluster struct {
+	// program is the executable with which nodes are started.
+	program string
+	// dir holds the data directory and the log of each node.
+	dir string
+	// host is a loopback address that only this cluster uses.
+	host string
+	// fail ends the scenario with an error, such as the unexpected exit of a node.
+	fail   context.CancelCauseFunc
+	pds    []*node
+	stores []*node
+	client *client.Client
+}
+
+// node is a PD member or a store, which may be stopped and started again.
+type node struct {
+	id uint64
+	// name is also the name of the data directory, such as store2.
+	name string
+	// zone is the store's label, or "" if it has none.
+	zone string
+	// clients is the address for clients and HTTP.
+	clients string
+	args    []string
+	// relay carries the traffic from other nodes, or is nil.
+	relay *relay
+	// process is nil while the node is stopped.
+	process *os.Process
+	// stopping is closed before the process is stopped on purpose.
+	stopping chan struct{}
+	// exited is closed when the process has exited.
+	exited chan struct{}
+}
+
+// storeOptions describes a store that is added to a cluster.
+type storeOptions struct {
+	// zoned assigns the zones a, b and c in turn.
+	zoned bool
+	// relayed makes other nodes connect through a relay.
+	relayed bool
+	// bytesPerSecond limits each direction of that relay. Zero means no limit.
+	bytesPerSecond float64
+}
+
+func (c *cluster) address(ports int, id uint64) string {
+	return fmt.Sprintf("%s:%d", c.host, ports+int(id))
+}
+
+func (c *cluster) pdAddresses(ports int) (all []string) {
+	for id := uint64(1); id <= pdMembers; id++ {
+		all = append(all, c.address(ports, id))
+	}
+	return all
+}
+
+// newNode returns a node that does not run yet.
+func (c *cluster) newNode(role string, id uint64, clientPorts, peerPorts int) *node {
+	n := &node{id: id, name: fmt.Sprint(role, id), clients: c.address(clientPorts, id)}
+	n.args = []string{
+		role, fmt.Sprint("-id=", id), "-data=" + filepath.Join(c.dir, n.name), "-parent", "-log-format=json",
+		"-listen=" + c.address(peerPorts, id), "-clients=" + n.clients,
+		"-pd=" + strings.Join(c.pdAddresses(pdPeerPorts), ","),
+		"-pd-clients=" + strings.Join(c.pdAddresses(pdClientPorts), ","),
+	}
+	return n
+}
+
+// bootstrap starts PD and three stores, and waits until the first region has all its replicas.
+func (c *cluster) bootstrap(ctx context.Context, o storeOptions) (err error) {
+	for id := uint64(1); id <= pdMembers; id++ {
+		n := c.newNode("pd", id, pdClientPorts, pdPeerPorts)
+		c.pds = append(c.pds, n)
+		if err := c.start(n); err != nil {
+			return err
+		}
+	}
+	if _, err := c.addStores(replicas, o); err != nil {
+		return err
+	}
+	c.client, err = client.New(c.pdAddresses(pdClientPorts), client.Options{})
+	if err != nil {
+		return err
+	}
+	return poll(ctx, startTimeout, "start the cluster", func() error {
+		v, err := c.view(ctx)
+		if err != nil {
+			return err
+		}
+		return v.checkReplicated()
+	})
+}
+
+// addStores starts count stores with the next IDs, and does not wait for them.
+func (c *cluster) addStores(count int, o storeOptions) (added []*node, err error) {
+	for range count {
+		id := uint64(len(c.stores) + 1)
+		n := c.newNode("store", id, storeClientPorts, storePeerPorts)
+		c.stores = append(c.stores, n)
+		added = append(added, n)
+		if o.zoned {
+			n.zone = string(rune('a' + (id-1)%replicas))
+			n.args = append(n.args, "-labels=zone="+n.zone)
+		}
+		if o.relayed {
+			advertised := c.address(relayPorts, id)
+			n.args = append(n.args, "-advertise="+advertised)
+			n.relay, err = startRelay(advertised, c.address(storePeerPorts, id), o.bytesPerSecond)
+			if err != nil {
+				return nil, err
+			}
+		}
+		if err := c.start(n); err != nil {
+			return nil, err
+		}
+	}
+	return added, nil
+}
+
+func (c *cluster) logPath(n *node) string { return filepath.Join(c.dir, n.name+".log") }
+
+// start starts a node's process. If the process exits on its own, the scenario fails.
+func (c *cluster) start(n *node) error {
+	log, err := os.OpenFile(c.logPath(n), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(c.program, n.args...)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	// The node stops when this pipe is closed, so it cannot outlive this process.
+	if _, err := cmd.StdinPipe(); err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("start %s: %w", n.name, err)
+	}
+	stopping, exited := make(chan struct{}), make(chan struct{})
+	n.process, n.stopping, n.exited = cmd.Process, stopping, exited
+	go func() {
+		defer close(exited)
+		err := cmd.Wait()
+		select {
+		case <-stopping:
+		default:
+			c.fail(fmt.Errorf("%s exited (%v); see %s", n.name, err, c.logPath(n)))
+		}
+	}()
+	return nil
+}
+
+// stop sends a signal to a node, and waits for it to exit. It does nothing if the node is stopped.
+func (n *node) stop(signal syscall.Signal) error {
+	process := n.process
+	if process == nil {
+		return nil
+	}
+	n.process = nil
+	close(n.stopping)
+	_ = process.Signal(signal) // the process may have exited
+	select {
+	case <-n.exited:
+		return nil
+	case <-time.After(stopTimeout):
+		return errors.Join(fmt.Errorf("%s still runs %v after signal %d", n.name, stopTimeout, signal), process.Kill())
+	}
+}
+
+// restart follows the documented procedure: SIGTERM, a start, and a wait for /readyz.
+func (c *cluster) restart(ctx context.Context, n *node) error {
+	if err := n.stop(syscall.SIGTERM); err != nil {
+		return err
+	}
+	if err := c.start(n); err != nil {
+		return err
+	}
+	return n.awaitReady(ctx, startTimeout)
+}
+
+func (n *node) awaitReady(ctx context.Context, timeout time.Duration) error {
+	return poll(ctx, timeout, "wait for "+n.name, func() error {
+		_, err := n.get(ctx, "/readyz")
+		return err
+	})
+}
+
+// close kills all nodes.
+func (c *cluster) close() {
+	if c.client != nil {
+		_ = c.client.Close() // the scenario is over
+	}
+	for _, n := range slices.Concat(c.stores, c.pds) {
+		_ = n.stop(syscall.SIGKILL) // nothing else can be done
+		if n.relay != nil {
+			n.relay.close()
+		}
+	}
+}
+
+// get returns the body of an HTTP response, or an error with that body unless the status is OK.
+func (n *node) get(ctx context.Context, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, httpTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.clients+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s of %s: %s", path, n.name, strings.TrimSpace(string(body)))
+	}
+	return body, err
+}
+
+// view returns the PD leader's view of the cluster.
+func (c *cluster) view(ctx context.Context) (v view, err error) {
+	for _, n := range c.pds {
+		var body []byte
+		if body, err = n.get(ctx, "/cluster.json"); err == nil {
+			return v, json.Unmarshal(body, &v)
+		}
+	}
+	return v, err
+}
+
+// ctl runs a command of `ordeal ctl`.
+func (c *cluster) ctl(ctx context.Context, args ...string) error {
+	args = append([]string{"ctl", "-at=" + c.pds[0].clients}, args...)
+	if out, err := exec.CommandContext(ctx, c.program, args...).CombinedOutput(); err != nil {
+		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+		return fmt.Errorf("ordeal %s: %w: %s", strings.Join(args, " "), err, lines[len(lines)-1])
+	}
+	return nil
+}
+
+// usage holds the resources that processes have used since they started.
+type usage struct {
+	// cpuSeconds is the total user and system time.
+	cpuSeconds float64
+	// writtenBytes is the total that the kernel has accounted as written to storage.
+	writtenBytes float64
+	// peakBytes is the highest resident memory that any of the processes has had.
+	peakBytes float64
+}
+
+// usageOf returns the usage of running nodes.
+func usageOf(nodes []*node) (u usage, err error) {
+	for _, n := range nodes {
+		p, err := procfs.NewProc(n.process.Pid)
+		if err != nil {
+			return u, err
+		}
+		stat, statErr := p.Stat()
+		counts, countsErr := p.IO()
+		status, statusErr := p.NewStatus()
+		if err := errors.Join(statErr, countsErr, statusErr); err != nil {
+			return u, fmt.Errorf("measure %s: %w", n.name, err)
+		}
+		u.cpuSeconds += stat.CPUTime()
+		u.writtenBytes += float64(counts.WriteBytes)
+		u.peakBytes = max(u.peakBytes, float64(status.VmHWM))
+	}
+	return u, nil
+}
+
+// deviceWrittenBytes returns the total that all programs have written to the block device of a
+// directory. It returns false if the directory has no such device.
+func deviceWrittenBytes(dir string) (float64, bool) {
+	const sectorsField, sectorBytes = 6, 512 // see the kernel's Documentation/block/stat.rst
+	var info unix.Stat_t
+	if unix.Stat(dir, &info) != nil {
+		return 0, false
+	}
+	stat, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(info.Dev), unix.Minor(info.Dev)))
+	fields := strings.Fields(string(stat))
+	if err != nil || len(fields) <= sectorsField {
+		return 0, false
+	}
+	sectors, err := strconv.ParseFloat(fields[sectorsField], 64)
+	return sectors * sectorBytes, err == nil
+}
+
+// errNotFinished is wrapped by the error of a step that has missed its deadline.
+var errNotFinished = errors.New("not finished")
+
+// poll calls check until it returns nil. After the timeout, it returns an error that wraps
+// errNotFinished and includes the last error of check.
+func poll(ctx context.Context, timeout time.Duration, step string, check func() error) error {
+	begin := time.Now()
+	reported := begin
+	for {
+		err := check()
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err == nil:
+			return nil
+		case time.Since(begin) > timeout:
+			return fmt.Errorf("%s: %w after %v: %v", step, errNotFinished, timeout.Round(time.Second), err)
+		case time.Since(reported) > progressInterval:
+			reported = time.Now()
+			progress("%s: %v", step, err)
+		}
+		time.Sleep(pollInterval)
+	}
+}
+
+// sleep waits for d, or returns the cause if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// loadClientsMax is the number of concurrent puts of a load.
+	loadClientsMax = 128
+	// loadBytesMax limits the total size of their values, so that large values have fewer clients.
+	loadBytesMax = 4 << 20
+	// steadyClients bounds the concurrent puts of the continuous writes.
+	steadyClients = 64
+	// steadyValueBytes is the size of their values.
+	steadyValueBytes = 1 << 10
+	// putTimeout is the longest time for which a put may fail before the scenario does.
+	putTimeout = 2 * time.Minute
+)
+
+// parallel runs n calls of f at once. The first error ends the context of the others, and is returned.
+func parallel(ctx context.Context, n int, f func(ctx context.Context, i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var wg sync.WaitGroup
+	for i := range n {
+		wg.Go(func() {
+			if err := f(ctx, i); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	wg.Wait()
+	return context.Cause(ctx)
+}
+
+// put writes a new key, and repeats the write until it is acknowledged.
+func (t *trial) put(ctx context.Context, valueBytes int) error {
+	key := t.ledger.begin(valueBytes)
+	for begin := time.Now(); ; time.Sleep(pollInterval) {
+		err := t.client.Put(ctx, key, valueOf(key))
+		switch {
+		case err == nil:
+			t.ledger.acknowledge(key)
+			return nil
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case time.Since(begin) > putTimeout:
+			return fmt.Errorf("a put has failed for %v: %w", putTimeout, err)
+		}
+		t.failedPuts.Add(1)
+	}
+}
+
+// putWhile writes as fast as the cluster allows, for as long as more returns true.
+func (t *trial) putWhile(ctx context.Context, valueBytes int, more func() bool) error {
+	return parallel(ctx, min(loadClientsMax, loadBytesMax/valueBytes), func(ctx context.Context, _ int) error {
+		for more() {
+			if err := t.put(ctx, valueBytes); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// load writes the given number of bytes, and prints its progress.
+func (t *trial) load(ctx context.Context, size byteSize) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, t.deadline, fmt.Errorf("load: %w after %v", errNotFinished, t.deadline))
+	defer cancel()
+	var begun atomic.Int64
+	begin := time.Now()
+	report := func() {
+		done := float64(min(begun.Load(), int64(size))) / mib
+		progress("load: %.0f of %d MiB at %.1f MiB/s, %d failed puts",
+			done, size/mib, done/time.Since(begin).Seconds(), t.failedPuts.Load())
+	}
+	go func() {
+		for sleep(ctx, progressInterval) == nil {
+			report()
+		}
+	}()
+	defer report()
+	pairBytes := int64(keyBytes + t.valueBytes)
+	return t.putWhile(ctx, int(t.valueBytes), func() bool { return begun.Add(pairBytes)-pairBytes < int64(size) })
+}
+
+// steadyWriter writes at a constant rate. A put's latency counts from the time at which it was due,
+// so a stall shows in all the puts that it delays.
+type steadyWriter struct {
+	// stop ends the writes, and waits for those in progress.
+	stop func()
+
+	mu sync.Mutex
+	// puts holds the acknowledged puts.
+	puts []timedPut
+}
+
+// timedPut is an acknowledged put.
+type timedPut struct {
+	due     time.Time
+	latency time.Duration
+}
+
+// writeSteadily starts continuous writes. If one fails permanently, so does the scenario.
+func (t *trial) writeSteadily(ctx context.Context) *steadyWriter {
+	var stopped atomic.Bool
+	var slots atomic.Int64
+	done := make(chan struct{})
+	w := &steadyWriter{stop: func() {
+		stopped.Store(true)
+		<-done
+	}}
+	begin := time.Now()
+	write := func(ctx context.Context, _ int) error {
+		for {
+			due := begin.Add(time.Duration(slots.Add(1)) * time.Second / time.Duration(t.writeRate))
+			if err := sleep(ctx, time.Until(due)); err != nil || stopped.Load() {
+				return err
+			}
+			if err := t.put(ctx, steadyValueBytes); err != nil {
+				return err
+			}
+			w.mu.Lock()
+			w.puts = append(w.puts, timedPut{due: due, latency: time.Since(due)})
+			w.mu.Unlock()
+		}
+	}
+	go func() {
+		defer close(done)
+		if err := parallel(ctx, steadyClients, write); err != nil {
+			t.fail(fmt.Errorf("continuous writes: %w", err))
+		}
+	}()
+	return w
+}
+
+// latencies returns the 99th percentile and the maximum for the puts that were due in [from, to).
+func (w *steadyWriter) latencies(from, to time.Time) (p99, longest time.Duration, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var all []time.Duration
+	for _, p := range w.puts {
+		if !p.due.Before(from) && p.due.Before(to) {
+			all = append(all, p.latency)
+		}
+	}
+	if len(all) == 0 {
+		return 0, 0, errors.New("no put was acknowledged")
+	}
+	slices.Sort(all)
+	return all[len(all)*99/100], all[len(all)-1], nil
+}

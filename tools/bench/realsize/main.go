@@ -1,0 +1,241 @@
+// Command realsize measures how the store splits, moves and writes regions of real size, and compares
+// a build with a baseline.
+//
+// Each scenario starts `ordeal pd` and `ordeal store` processes with their default settings, and
+// writes values that cannot be compressed. The exit code is 1 if the build fails a scenario, does not
+// finish it, or misses a limit. ../README.md explains the figures. The command runs only on Linux.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+const mib = 1 << 20
+
+// options holds the command-line flags, which parseOptions describes.
+type options struct {
+	scenarios, build, baseline, dir      string
+	fillBytes, growBytes, lifecycleBytes byteSize
+	valueBytes                           byteSize
+	sequential, list                     bool
+	linkMbits                            float64
+	writeRate                            int
+	window, deadline                     time.Duration
+}
+
+// trial is one run of a scenario with one build.
+type trial struct {
+	options
+	*cluster
+	result
+	ledger *ledger
+	// failedPuts counts the attempts that were repeated.
+	failedPuts atomic.Int64
+}
+
+// byteSize is a flag for a number of bytes with an optional unit, such as 1.5GiB.
+type byteSize int64
+
+// String implements flag.Value.
+func (s byteSize) String() string {
+	if s >= mib {
+		return fmt.Sprintf("%gMiB", float64(s)/mib)
+	}
+	return fmt.Sprint(int64(s))
+}
+
+// Set implements flag.Value.
+func (s *byteSize) Set(text string) error {
+	unit := 1.0
+	for suffix, bytes := range map[string]float64{"KiB": 1 << 10, "MiB": mib, "GiB": 1 << 30} {
+		if number, ok := strings.CutSuffix(text, suffix); ok {
+			text, unit = number, bytes
+		}
+	}
+	n, err := strconv.ParseFloat(text, 64)
+	if err != nil || n*unit < 1 {
+		return errors.New("expected a positive size such as 4096, 16KiB, 280MiB or 1.5GiB")
+	}
+	*s = byteSize(n * unit)
+	return nil
+}
+
+// parseOptions exits the process on -help or a malformed flag.
+func parseOptions() options {
+	o := options{fillBytes: 280 * mib, growBytes: 1536 * mib, lifecycleBytes: 10 << 30, valueBytes: 4 << 10}
+	flag.StringVar(&o.scenarios, "scenarios", "", "comma-separated `names` of the scenarios (default all but lifecycle)")
+	flag.BoolVar(&o.list, "list", false, "list the scenarios and exit")
+	flag.StringVar(&o.build, "build", "", "executable or git `revision` to measure (default the working copy)")
+	flag.StringVar(&o.baseline, "baseline", "",
+		"executable or git `revision` to compare with; lifecycle starts on it and upgrades to the build")
+	flag.StringVar(&o.dir, "dir", "", "`directory` for temporary data, and the logs of failed runs (default $TMPDIR)")
+	flag.Var(&o.fillBytes, "fill-size", "`size` of the data in fill")
+	flag.Var(&o.growBytes, "grow-size", "`size` of the data in grow")
+	flag.Var(&o.lifecycleBytes, "lifecycle-size", "`size` of the data in lifecycle")
+	flag.Var(&o.valueBytes, "value-size", "`size` of the values of loads")
+	flag.BoolVar(&o.sequential, "sequential", false, "write ascending keys instead of scattered ones")
+	flag.Float64Var(&o.linkMbits, "link", 100, "bandwidth of the link in fill, in Mbit/s")
+	flag.IntVar(&o.writeRate, "write-rate", 200, "continuous puts of 1 KiB per second, in grow and lifecycle")
+	flag.DurationVar(&o.window, "window", 30*time.Second,
+		"duration of a measurement of puts, and of the loss of a zone")
+	flag.DurationVar(&o.deadline, "deadline", 10*time.Minute,
+		"time after which a step, such as a load or the moves after it, counts as not finished")
+	flag.Parse()
+	return o
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, parseOptions())
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "realsize:", err)
+		os.Exit(1)
+	}
+}
+
+// run runs the chosen scenarios, and prints a table after each.
+func run(ctx context.Context, o options) (err error) {
+	switch {
+	case flag.NArg() > 0:
+		return fmt.Errorf("unexpected arguments %q; see -help", flag.Args())
+	case o.valueBytes > valueBytesMax:
+		return errors.New("-value-size must be at most 1MiB")
+	case o.linkMbits <= 0 || o.writeRate <= 0 || o.window <= 0 || o.deadline <= 0:
+		return errors.New("-link, -write-rate, -window and -deadline must be positive")
+	case o.list:
+		for _, s := range scenarios {
+			fmt.Printf("%-12s %s\n", s.name, s.description)
+		}
+		return nil
+	}
+	chosen, err := selectScenarios(o.scenarios)
+	if err != nil {
+		return err
+	}
+	programs, err := os.MkdirTemp(o.dir, "realsize-programs-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(programs)
+	if o.build, err = findProgram(ctx, o.build, filepath.Join(programs, "build")); err != nil {
+		return fmt.Errorf("-build: %w", err)
+	}
+	if o.baseline != "" {
+		if o.baseline, err = findProgram(ctx, o.baseline, filepath.Join(programs, "baseline")); err != nil {
+			return fmt.Errorf("-baseline: %w", err)
+		}
+	}
+
+	var failed []string
+	for _, s := range chosen {
+		progress("%s: build", s.name)
+		build, baseline := runTrial(ctx, o, s, o.build), &result{}
+		if o.baseline != "" && !s.optional && ctx.Err() == nil {
+			progress("%s: baseline", s.name)
+			baseline = runTrial(ctx, o, s, o.baseline)
+		}
+		if !report(os.Stdout, s.name, build, baseline) {
+			failed = append(failed, s.name)
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	if len(failed) > 0 {
+		return fmt.Errorf("failed scenarios: %s", strings.Join(failed, ", "))
+	}
+	return nil
+}
+
+// selectScenarios returns the scenarios in a comma-separated list, or the default ones for "".
+func selectScenarios(list string) (chosen []scenario, err error) {
+	if list == "" {
+		return slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool { return s.optional }), nil
+	}
+	for name := range strings.SplitSeq(list, ",") {
+		i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("unknown scenario %q; see -list", name)
+		}
+		chosen = append(chosen, scenarios[i])
+	}
+	return chosen, nil
+}
+
+// findProgram returns the path of an ordeal executable. Unless name is a file, it builds one in the
+// new directory dir: from the git revision name, or from the working copy if name is "".
+func findProgram(ctx context.Context, name, dir string) (string, error) {
+	if info, err := os.Stat(name); err == nil && !info.IsDir() {
+		return filepath.Abs(name)
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return "", err
+	}
+	root, err := exec.CommandContext(ctx, "git", "rev-parse", "--show-toplevel").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the repository: %w", err)
+	}
+	source, program := strings.TrimSpace(string(root)), filepath.Join(dir, "ordeal")
+	commands := [][]string{{"mkdir", dir}}
+	if name != "" {
+		archive := filepath.Join(dir, "source.tar")
+		commands = append(commands,
+			[]string{"git", "-C", source, "archive", "-o", archive, name},
+			[]string{"tar", "-C", dir, "-xf", archive})
+		source = dir
+	}
+	for _, args := range append(commands, []string{"go", "-C", source, "build", "-o", program, "./cmd/ordeal"}) {
+		if out, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, out)
+		}
+	}
+	return program, nil
+}
+
+// runTrial runs a scenario with a program, and removes the data afterward. It keeps the nodes' logs
+// if the scenario fails.
+func runTrial(ctx context.Context, o options, s scenario, program string) *result {
+	dir, err := os.MkdirTemp(o.dir, "realsize-"+s.name+"-")
+	if err != nil {
+		return &result{err: err}
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	host := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250))
+	c := &cluster{program: program, dir: dir, host: host, fail: fail}
+	t := &trial{options: o, cluster: c, ledger: &ledger{sequential: o.sequential}}
+	t.err = s.run(t, ctx)
+	if t.err == nil {
+		t.err = context.Cause(ctx)
+	}
+	fail(nil)
+	c.close()
+
+	garbage := []string{dir}
+	if t.err != nil {
+		progress("%s: %v; the logs are in %s", s.name, t.err, dir)
+		garbage = nil
+		for _, n := range slices.Concat(c.pds, c.stores) {
+			garbage = append(garbage, filepath.Join(dir, n.name))
+		}
+	}
+	for _, path := range garbage {
+		t.err = errors.Join(t.err, os.RemoveAll(path))
+	}
+	return &t.result
+}
