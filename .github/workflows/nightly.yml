@@ -107,8 +107,7 @@ jobs:
         with:
           name: upgrade
           path: out/upgrade*
-  # Real processes with the default settings and regions of real size. The baseline is the last build
-  # before snapshots were streamed. See tools/bench/README.md.
+  # Real processes with the default settings and regions of real size; see tools/bench/README.md.
   real-size:
     runs-on: ubuntu-latest
     timeout-minutes: 120
@@ -126,9 +125,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: mkdir -p out/real-size
-      - run: go -C tools/bench run ./realsize -baseline=5cd345a0 -dir="$PWD/out/real-size" ${{ matrix.flags }} | tee out/real-size/report.txt
-        shell: bash # enables pipefail
+      - run: bash tools/real-size.sh ${{ matrix.flags }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
