@@ -190,7 +190,12 @@ func diagnose(v *View, seen findings) (found []string) {
 			found = append(found, fmt.Sprintf("Store %d is up, but PD has received no recent heartbeat from it. "+
 				"If this persists, check its log and its connection to PD.", s.ID))
 		}
-		if s.LowSpace {
+		switch {
+		case s.Capacity > 0 && s.Available == 0:
+			found = append(found, fmt.Sprintf("Store %d is full. It serves reads and deletes, but its regions accept "+
+				"new data only while a majority of their stores have space. Delete data, free some space, "+
+				"or add a store.", s.ID))
+		case s.LowSpace:
 			found = append(found, fmt.Sprintf("Store %d is low on space and receives no new regions. "+
 				"Free some space, or add a store.", s.ID))
 		}

@@ -19,6 +19,9 @@ type preconditions struct {
 	*Observer
 	// stores holds the current incarnation of each store. PD's members have none.
 	stores map[world.NodeID]*storeModel
+	// wasFull holds the stores that have ever measured less than three quarters of their reserve.
+	// Other stores may not have learned that this has ended.
+	wasFull map[world.NodeID]bool
 	// lineages holds the committed history of each region.
 	lineages map[uint64]*lineage
 	// extents holds the high-water marks of each region on each store.
@@ -145,6 +148,7 @@ func newPreconditions(ob *Observer) *preconditions {
 	pc := &preconditions{
 		Observer: ob,
 		stores:   map[world.NodeID]*storeModel{},
+		wasFull:  map[world.NodeID]bool{},
 		lineages: map[uint64]*lineage{},
 		extents:  map[peerKey]*extent{},
 		commands: map[uint64]*command{},

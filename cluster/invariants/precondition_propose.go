@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/world"
 )
 
 var checkProposal = newCheck("command proposed without its precondition",
@@ -104,7 +105,8 @@ func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
 		last := pc.extentOf(r.region.GetId(), m).last
 		c := getOrCreate(r.contacts, m.GetId())
 		abandoned := c.abandoned.term == pc.term(r) && c.abandoned.index > c.stream.index
-		if abandoned {
+		// A follower that is full may need a snapshot to learn of deletes.
+		if abandoned || pc.wasFull[world.NodeID(m.GetStoreId())] {
 			continue
 		}
 		receiving := c.stream.term == pc.term(r) && last < c.streamNeeded

@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"fmt"
+	"slices"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
@@ -18,7 +19,12 @@ var checkRetryable = newCheck("futile retry requested",
 
 // watchRequests checks which requests a replica accepts, and how it rejects the others.
 func (pc *preconditions) watchRequests() {
-	pc.DiskMeasured.On(func(e event.DiskMeasured) { pc.stores[e.Store].diskLow = e.FreeBytes < e.ReserveBytes })
+	pc.DiskMeasured.On(func(e event.DiskMeasured) {
+		pc.stores[e.Store].diskLow = e.FreeBytes < e.ReserveBytes
+		if e.FreeBytes < e.ReserveBytes/4*3 {
+			pc.wasFull[e.Store] = true
+		}
+	})
 	pc.RequestStarted.On(func(e event.RequestStarted) {
 		if r := pc.replica(e.Store, e.Context.GetRegionId()); r != nil {
 			pc.verify(checkRequest, r, "accepted a request", pc.objectToRequest(r, e))
@@ -71,7 +77,9 @@ func storesValues(req *ordealpb.Request) bool {
 	case *kvrpcpb.RawCASRequest:
 		return !call.GetDelete()
 	}
-	return req.GetTxn().GetPrewrite() != nil
+	return slices.ContainsFunc(req.GetTxn().GetPrewrite().GetMutations(), func(m *kvrpcpb.Mutation) bool {
+		return m.GetOp() == kvrpcpb.Op_Put || m.GetOp() == kvrpcpb.Op_Insert
+	})
 }
 
 // objectToRetry returns the reason that a client must not repeat a failed request to r, or "".

@@ -36,6 +36,8 @@ type crashFS struct {
 	locked bool
 	// fault is the injected fault, if any; see disk_fault.go.
 	fault diskFault
+	// freeBytes, if not 0, overrides the reported free space.
+	freeBytes uint64
 	// syncsFail makes every sync fail without writing anything.
 	syncsFail bool
 }
@@ -266,14 +268,24 @@ func (fs *crashFS) PathDir(p string) string { return path.Dir(p) }
 // simCapacityBytes is the size that a simulated disk reports. No run comes close to filling it.
 const simCapacityBytes = 1 << 40
 
-// GetDiskUsage implements vfs.FS. It reports either ample free space or none.
+// simLowBytes is the free space of a simulated disk that is low on space. It is slightly less than
+// the default reserve of a store.
+const simLowBytes = 56 << 20
+
+// GetDiskUsage implements vfs.FS. It reports ample free space unless the disk has a fault.
 func (fs *crashFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	u := vfs.DiskUsage{AvailBytes: simCapacityBytes, TotalBytes: simCapacityBytes}
 	if fs.fault.OutOfSpace() {
 		fs.fault.failedOps++
+		u.AvailBytes = simLowBytes
+	}
+	if fs.fault.Full {
 		u.AvailBytes = 0
+	}
+	if fs.freeBytes != 0 {
+		u.AvailBytes = fs.freeBytes
 	}
 	return u, nil
 }

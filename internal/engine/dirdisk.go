@@ -21,6 +21,9 @@ type DirDisk struct {
 	// ReadsBeforeWrites tunes the disk for a node that reads most keys before it writes them, at
 	// the cost of memory. It must be set before Open.
 	ReadsBeforeWrites bool
+	// ReserveFileBytes is the size of the reserve file, or 0 for none; see space.go. It must be set
+	// before Open.
+	ReserveFileBytes uint64
 
 	path string
 	// dbMu guards db. Sync holds it for reading, so that it never uses a database that is being
@@ -37,8 +40,8 @@ type DirDisk struct {
 	lock *pebble.Lock
 	// sizes configures the log.
 	sizes logSizes
-	// onDiskFull is called when a write fails with ENOSPC, before Pebble retries. It may run on any
-	// of Pebble's goroutines.
+	// onDiskFull is called when a write fails with ENOSPC and no reserve file is left, before Pebble
+	// retries. It may run on any of Pebble's goroutines.
 	onDiskFull func()
 	// baseFS is the underlying file system.
 	baseFS vfs.FS
@@ -84,6 +87,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 		damages:   tracker,
 		cache:     d.reclaimer.reads,
 		reclaimer: d.reclaimer,
+		space:     d.reclaimer.fs.space,
 	}
 	if err := e.recoverIngestion(); err != nil {
 		err = errors.Join(err, d.release())
@@ -111,7 +115,7 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		o.MemTableSize = dirMemTableBytes * readMemTableFactor
 		o.MemTableStopWritesThreshold = dirMemTables / readMemTableFactor
 	}
-	guard := &spaceGuardFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull), dir: d.path, memTableBytes: o.MemTableSize}
+	guard := d.guardSpace(o.MemTableSize)
 	fs := &orderedFS{FS: guard}
 	d.compactions = newScheduler()
 	o.FS = fs
@@ -119,7 +123,11 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	o.Experimental.CompactionScheduler = d.compactions
 	// The log is opened after the database, which may flush in the meantime.
 	var openedLog atomic.Pointer[engineLog]
-	o.EventListener.FlushEnd = func(pebble.FlushInfo) {
+	o.EventListener.FlushBegin = func(pebble.FlushInfo) { guard.space.onFlushBegin() }
+	o.EventListener.FlushEnd = func(info pebble.FlushInfo) {
+		if info.Err == nil {
+			guard.space.onFlushed()
+		}
 		if l := openedLog.Load(); l != nil {
 			l.flushed.Store(true)
 			l.unflushedDataOps.Store(0)
@@ -157,6 +165,21 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		_, err = d.db.(*pebble.DB).AsyncFlush()
 	}
 	return err
+}
+
+// guardSpace creates or removes the reserve file, and returns the file system for Pebble and the
+// log.
+func (d *DirDisk) guardSpace(memTableBytes uint64) *spaceGuardFS {
+	space := &diskSpace{fs: d.baseFS, dir: d.path, reserveBytes: d.ReserveFileBytes}
+	onFull := func() {
+		if freed := space.releaseReserve(); !freed {
+			d.onDiskFull()
+		}
+	}
+	guard := &spaceGuardFS{FS: vfs.OnDiskFull(d.baseFS, onFull), dir: d.path, memTableBytes: memTableBytes, space: space}
+	space.measureReserve()
+	guard.adjustReserve()
+	return guard
 }
 
 // release closes everything that acquire opened.

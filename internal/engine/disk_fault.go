@@ -69,12 +69,20 @@ type diskFault struct {
 }
 
 // InjectFault injects a fault; the zero value clears it. Full makes commits and Open fail. Low
-// makes the disk report no free space. Unreadable fails reads of uncached table blocks and of Raft
+// makes the disk report little space. Unreadable fails reads of uncached table blocks and of Raft
 // entries written by earlier incarnations. Fsync faults are handled by the simulator.
 func (d *SimDisk) InjectFault(f world.DiskFault) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	d.fs.fault.DiskFault = f
+}
+
+// SetFreeBytes makes the disk report the given free space, regardless of its content. Zero restores
+// the default.
+func (d *SimDisk) SetFreeBytes(n uint64) {
+	d.fs.mu.Lock()
+	defer d.fs.mu.Unlock()
+	d.fs.freeBytes = n
 }
 
 // FailPermanently makes all reads and writes fail with EIO. Only Wipe clears this fault;

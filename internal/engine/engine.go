@@ -66,6 +66,8 @@ type Engine struct {
 	flusher *flushScheduler
 	// reclaimer runs the passes of Reclaim. It is nil on a simulated disk.
 	reclaimer *reclaimer
+	// space accounts for the reserve file and the memtables. It is nil on a simulated disk.
+	space *diskSpace
 	// writtenAtReclaim is the value of engineLog.writtenBytes at the last call of Reclaim.
 	writtenAtReclaim int64
 	// views are closed with the disk.
@@ -93,8 +95,24 @@ func (e *Engine) UsedBytes() uint64 {
 	return n
 }
 
-// FreeBytes returns the free space of the file system in bytes, or math.MaxUint64 if it is unknown.
-func (e *Engine) FreeBytes() uint64 { return freeBytes(e.fs, e.dir) }
+// FreeBytes returns the space in bytes that the engine can still use, or math.MaxUint64 if it is
+// unknown. It includes the reserve file, and excludes the space that pending flushes will need.
+func (e *Engine) FreeBytes() uint64 {
+	if e.space != nil {
+		return e.space.freeBytes()
+	}
+	return freeBytes(e.fs, e.dir)
+}
+
+// RangeBytes returns the approximate size in bytes of the tables' parts that hold the keys in
+// [start, end].
+func (e *Engine) RangeBytes(start, end []byte) uint64 {
+	n, err := e.db.EstimateDiskUsage(start, end)
+	if err != nil {
+		return 0 // a table is corrupt or unreadable, which the next read reports
+	}
+	return n
+}
 
 // NewBatch returns an empty batch for this engine. Commit resets the batch, so it can be reused.
 func (e *Engine) NewBatch() *Batch {
@@ -132,6 +150,9 @@ func (e *Engine) Commit(b *Batch) {
 		})
 	}
 	e.cache.update(written)
+	if e.space != nil {
+		e.space.appliedBytes.Add(uint64(len(written)))
+	}
 	e.committed.Add(1)
 	if e.flusher != nil {
 		e.flusher.afterCommit(b)

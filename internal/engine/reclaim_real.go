@@ -130,6 +130,7 @@ func (r *reclaimer) shrinkLog(p pass) error {
 	if err := r.log.log.RemoveFree(); err != nil {
 		return err
 	}
+	r.fs.adjustReserve()
 	levels, err := listTables(r.db)
 	if err != nil {
 		return err

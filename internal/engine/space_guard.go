@@ -20,9 +20,8 @@ const (
 	// spaceCheckBytes is the amount that a compaction writes to a table before each check of the
 	// free space. A smaller table is always written: it may be all that is left of deleted data.
 	spaceCheckBytes = 256 << 10
-	// floorMemTables is the free space that compactions leave for flushes and the log, in
-	// memtables.
-	floorMemTables = 3
+	// floorLogBytes is the free space that compactions leave for the log.
+	floorLogBytes = 8 << 20
 	// lowSpacePause delays the compaction after one that did not fit, because Pebble retries at
 	// once.
 	lowSpacePause = time.Second
@@ -37,6 +36,8 @@ type spaceGuardFS struct {
 	dir string
 	// memTableBytes is the size of a memtable, and thus of the largest flush.
 	memTableBytes uint64
+	// space accounts for the reserve file and the memtables.
+	space *diskSpace
 	// failed is set if a compaction has failed and no other has paused since.
 	failed atomic.Bool
 }
@@ -45,6 +46,16 @@ type spaceGuardFS struct {
 func (fs *spaceGuardFS) Unwrap() vfs.FS { return fs.FS }
 
 func (fs *spaceGuardFS) freeBytes() uint64 { return freeBytes(fs, fs.dir) }
+
+// floorBytes returns the free space that compactions leave for the log, for the pending flushes,
+// and for the next one.
+func (fs *spaceGuardFS) floorBytes() uint64 {
+	return floorLogBytes + fs.space.unflushedBytes() + fs.memTableBytes
+}
+
+// adjustReserve removes the reserve file if a flush might not fit, and restores it once there is
+// space. Compactions stop earlier, so they never cause its removal.
+func (fs *spaceGuardFS) adjustReserve() { fs.space.adjustReserve(fs.memTableBytes + floorLogBytes/2) }
 
 // freeBytes returns the free space of the file system of dir, or math.MaxUint64 if it is unknown.
 func freeBytes(fs vfs.FS, dir string) uint64 {
@@ -80,7 +91,7 @@ type compactionOutput struct {
 func (f *compactionOutput) Write(p []byte) (int, error) {
 	f.unchecked -= len(p)
 	if f.unchecked < 0 {
-		if f.fs.freeBytes() < floorMemTables*f.fs.memTableBytes+uint64(len(p)) {
+		if f.fs.freeBytes() < f.fs.floorBytes()+uint64(len(p)) {
 			f.fs.failed.Store(true)
 			return 0, errLowSpace
 		}

@@ -23,6 +23,7 @@ var storeComponents = map[string][]string{
 	"quarantines": {"quarantine.go"},
 	"recovery":    {"recovery*.go"},
 	"snapshots":   {"snap*.go"},
+	"space":       {"space.go"},
 	"splits":      {"split*.go"},
 	"tasks":       {"tasks.go"},
 	"transport":   {"transport.go"},

@@ -7,12 +7,13 @@ import (
 )
 
 // A leader retains the log entries that a follower still needs, because a snapshot costs as much as
-// the whole region. It abandons the follower, which then needs a snapshot, in three cases:
+// the whole region. It abandons the follower, which then needs a snapshot, in four cases:
 //
 //   - The follower has made no progress for LogGraceTicks, and lacks more bytes than the snapshots
 //     would have that replace them. LogRetainBytes is the minimum of this allowance.
 //   - The follower lacks LogEntriesMax entries.
 //   - The logs of the store exceed their budget, and this log is the largest that the store leads.
+//   - The follower's disk stays full; see space.isStuck.
 //
 // An abandoned follower holds back no entries until its snapshot starts. See
 // docs/decisions/0079-log-retention.md.
@@ -78,8 +79,7 @@ func (f *followerLog) isAbandoned() bool { return f.has() < f.abandonedAt }
 // Hibernating regions have short logs, and are not counted.
 func (s *logs) tick() {
 	if s.ticks == 1 || s.ticks%uint64(s.cfg.StoreHeartbeatTicks) == 0 {
-		available := s.availableBytes()
-		s.freeBytes = available - min(available, s.cfg.ReserveBytes)
+		s.freeBytes = s.space.availableBytes()
 	}
 
 	var totalBytes, totalCost, largest uint64
@@ -158,7 +158,7 @@ func sameFollowers(records []followerLog, progress []raft.PeerProgress) bool {
 func (s *logs) droppableIndex(p *peer, f *followerLog) uint64 {
 	applied := p.applied.Index
 	to := f.has()
-	if f.isAbandoned() || to >= applied {
+	if f.isAbandoned() || to >= applied || (f.snapshot <= f.match && s.space.isStuck(p, f.peer)) {
 		return applied
 	}
 

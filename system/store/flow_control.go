@@ -39,24 +39,8 @@ const (
 	storeBackoff  = 20 * time.Millisecond
 )
 
-// tick periodically checks the free disk space.
-func (s *operations) tick() {
-	if s.ticks%uint64(s.cfg.StoreHeartbeatTicks) == 0 {
-		free := s.eng.FreeBytes()
-		s.cfg.Events.DiskMeasured.Publish(event.DiskMeasured{
-			Store:        s.id(),
-			FreeBytes:    free,
-			ReserveBytes: s.cfg.ReserveBytes,
-		})
-		s.diskLow = free < s.cfg.ReserveBytes
-	}
-}
-
 const (
-	// reclaimReserves is the multiple of ReserveBytes below which the available space makes a store
-	// nearly full. The store thus reclaims space before it has to reject writes.
-	reclaimReserves = 2
-	// reclaimDivisor also makes a store nearly full if less than 1/reclaimDivisor of its capacity
+	// reclaimDivisor makes a store nearly full if less than 1/reclaimDivisor of its capacity
 	// is available. The store thus reclaims space while a compaction of its largest tables still
 	// fits.
 	reclaimDivisor = 100
@@ -72,8 +56,9 @@ func (s *operations) reclaim() {
 		return
 	}
 
-	wanted := max(reclaimReserves*s.cfg.ReserveBytes, s.cfg.CapacityBytes/reclaimDivisor)
-	demand := engine.Demand{LowSpace: s.availableBytes() < wanted}
+	// The store reclaims space well before it has to reject writes.
+	wanted := max(s.cfg.ReserveBytes, s.cfg.CapacityBytes/reclaimDivisor)
+	demand := engine.Demand{LowSpace: s.space.availableBytes() < wanted}
 	if due {
 		demand.FewReads = s.admitted <= fewRequestsPerTick*period
 		s.admitted = 0
@@ -83,23 +68,14 @@ func (s *operations) reclaim() {
 	}
 }
 
-// availableBytes returns the space that the store may still use, within its disk and its capacity.
-func (s *Store) availableBytes() uint64 {
-	capacity := s.cfg.CapacityBytes
-	if capacity == 0 {
-		return s.eng.FreeBytes()
-	}
-	return min(capacity-min(s.eng.UsedBytes(), capacity), s.eng.FreeBytes())
-}
-
 // admit charges a request of size bytes to its region and to the store, or returns an error if
 // either is at capacity. Reads and writes count equally, because both hold memory until they
-// complete. While the disk is nearly full, it also rejects requests that add data. The charge lasts
-// until request.release.
+// complete. It also rejects requests that add data while disks are nearly full; see space.go. The
+// charge lasts until request.release.
 func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	cost := requestCost(req.body, size)
-	if s.diskLow && addsData(req.body) {
-		return region.BusyWithBackoff("disk is nearly full", regionBackoff)
+	if addsData(req.body) && s.space.rejectsData(p) {
+		return s.space.reject(p)
 	}
 	if s.splits.isOvergrown(p, cost) && addsData(req.body) {
 		return region.BusyWithBackoff("region is too large and waits for its split", regionBackoff)

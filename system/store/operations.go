@@ -30,12 +30,6 @@ func isMultiKeyRead(body *ordealpb.Request) bool {
 		txn.GetScan() != nil || txn.GetBatchGet() != nil || txn.GetScanLock() != nil
 }
 
-// addsData reports whether a request adds persistent data.
-func addsData(body *ordealpb.Request) bool {
-	return body.GetPut() != nil || body.GetBatchPut() != nil || (body.GetCas() != nil && !body.GetCas().GetDelete()) ||
-		body.GetTxn().GetPrewrite() != nil
-}
-
 // validateRequest validates a data request independently of its region. It rejects non-default
 // column families, TTLs, and invalid keys, values and ranges. A reverse scan has its upper bound in
 // StartKey.

@@ -29,6 +29,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// DiskState classifies the free space of a store.
+type DiskState int32
+
+const (
+	// The store accepts all writes. Builds of version 1 always report this state.
+	DiskState_AMPLE DiskState = 0
+	// The store has reached its reserve, and leaders must not rely on it for new data.
+	DiskState_LOW DiskState = 1
+	// The store also drops the appends that add data, unless they are marked as needed.
+	DiskState_FULL DiskState = 2
+)
+
+// Enum value maps for DiskState.
+var (
+	DiskState_name = map[int32]string{
+		0: "AMPLE",
+		1: "LOW",
+		2: "FULL",
+	}
+	DiskState_value = map[string]int32{
+		"AMPLE": 0,
+		"LOW":   1,
+		"FULL":  2,
+	}
+)
+
+func (x DiskState) Enum() *DiskState {
+	p := new(DiskState)
+	*p = x
+	return p
+}
+
+func (x DiskState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DiskState) Descriptor() protoreflect.EnumDescriptor {
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[0].Descriptor()
+}
+
+func (DiskState) Type() protoreflect.EnumType {
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[0]
+}
+
+func (x DiskState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DiskState.Descriptor instead.
+func (DiskState) EnumDescriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{0}
+}
+
 type PeerState int32
 
 const (
@@ -68,11 +121,11 @@ func (x PeerState) String() string {
 }
 
 func (PeerState) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[0].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[1].Descriptor()
 }
 
 func (PeerState) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[0]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[1]
 }
 
 func (x PeerState) Number() protoreflect.EnumNumber {
@@ -81,7 +134,7 @@ func (x PeerState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PeerState.Descriptor instead.
 func (PeerState) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{1}
 }
 
 type MergeAnswer_Outcome int32
@@ -120,11 +173,11 @@ func (x MergeAnswer_Outcome) String() string {
 }
 
 func (MergeAnswer_Outcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[1].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[2].Descriptor()
 }
 
 func (MergeAnswer_Outcome) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[1]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[2]
 }
 
 func (x MergeAnswer_Outcome) Number() protoreflect.EnumNumber {
@@ -176,11 +229,11 @@ func (x PeerProgress_Phase) String() string {
 }
 
 func (PeerProgress_Phase) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[2].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[3].Descriptor()
 }
 
 func (PeerProgress_Phase) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[2]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[3]
 }
 
 func (x PeerProgress_Phase) Number() protoreflect.EnumNumber {
@@ -240,11 +293,11 @@ func (x Op_Kind) String() string {
 }
 
 func (Op_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[3].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[4].Descriptor()
 }
 
 func (Op_Kind) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[3]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[4]
 }
 
 func (x Op_Kind) Number() protoreflect.EnumNumber {
@@ -278,7 +331,12 @@ type RaftMessage struct {
 	// In a ReadIndex request: the highest timestamp of the reads that it is for.
 	MaxTs uint64 `protobuf:"varint,10,opt,name=max_ts,json=maxTs,proto3" json:"max_ts,omitempty"`
 	// In a heartbeat: the leader's commit index, from which the receiver learns how far behind it is.
-	LeaderCommit  uint64 `protobuf:"varint,20,opt,name=leader_commit,json=leaderCommit,proto3" json:"leader_commit,omitempty"`
+	LeaderCommit uint64 `protobuf:"varint,20,opt,name=leader_commit,json=leaderCommit,proto3" json:"leader_commit,omitempty"`
+	// The free space of the sender's store, in a message that has a raftpb.Message.
+	Disk DiskState `protobuf:"varint,30,opt,name=disk,proto3,enum=ordeal.ordealpb.DiskState" json:"disk,omitempty"`
+	// In an append: the leader accepts no further data, and asks a full follower for its help in
+	// committing the rest of the log.
+	Needed        bool `protobuf:"varint,31,opt,name=needed,proto3" json:"needed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -388,6 +446,20 @@ func (x *RaftMessage) GetLeaderCommit() uint64 {
 		return x.LeaderCommit
 	}
 	return 0
+}
+
+func (x *RaftMessage) GetDisk() DiskState {
+	if x != nil {
+		return x.Disk
+	}
+	return DiskState_AMPLE
+}
+
+func (x *RaftMessage) GetNeeded() bool {
+	if x != nil {
+		return x.Needed
+	}
+	return false
 }
 
 // ExtraMessage is a message between the peers of a region outside the Raft protocol.
@@ -8254,7 +8326,7 @@ var File_ordeal_ordealpb_ordealpb_proto protoreflect.FileDescriptor
 
 const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
-	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xad\x03\n" +
+	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xf5\x03\n" +
 	"\vRaftMessage\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x120\n" +
 	"\tfrom_peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\bfromPeer\x12,\n" +
@@ -8267,7 +8339,9 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x05extra\x18\t \x01(\v2\x1d.ordeal.ordealpb.ExtraMessageR\x05extra\x12\x15\n" +
 	"\x06max_ts\x18\n" +
 	" \x01(\x04R\x05maxTs\x12#\n" +
-	"\rleader_commit\x18\x14 \x01(\x04R\fleaderCommit\"\x81\x02\n" +
+	"\rleader_commit\x18\x14 \x01(\x04R\fleaderCommit\x12.\n" +
+	"\x04disk\x18\x1e \x01(\x0e2\x1a.ordeal.ordealpb.DiskStateR\x04disk\x12\x16\n" +
+	"\x06needed\x18\x1f \x01(\bR\x06needed\"\x81\x02\n" +
 	"\fExtraMessage\x12:\n" +
 	"\thibernate\x18\x01 \x01(\v2\x1a.ordeal.ordealpb.HibernateH\x00R\thibernate\x12+\n" +
 	"\x04wake\x18\x02 \x01(\v2\x15.ordeal.ordealpb.WakeH\x00R\x04wake\x12@\n" +
@@ -8863,7 +8937,11 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"checkpoint\x12'\n" +
 	"\x0ftimestamp_bound\x18\x02 \x01(\x04R\x0etimestampBound\x12\x18\n" +
 	"\aattempt\x18\x03 \x01(\x04R\aattempt\x121\n" +
-	"\x04plan\x18\x04 \x01(\v2\x1d.ordeal.ordealpb.RecoveryPlanR\x04plan*D\n" +
+	"\x04plan\x18\x04 \x01(\v2\x1d.ordeal.ordealpb.RecoveryPlanR\x04plan*)\n" +
+	"\tDiskState\x12\t\n" +
+	"\x05AMPLE\x10\x00\x12\a\n" +
+	"\x03LOW\x10\x01\x12\b\n" +
+	"\x04FULL\x10\x02*D\n" +
 	"\tPeerState\x12\n" +
 	"\n" +
 	"\x06NORMAL\x10\x00\x12\r\n" +
@@ -8883,378 +8961,380 @@ func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescData
 }
 
-var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
 var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
-	(PeerState)(0),                                // 0: ordeal.ordealpb.PeerState
-	(MergeAnswer_Outcome)(0),                      // 1: ordeal.ordealpb.MergeAnswer.Outcome
-	(PeerProgress_Phase)(0),                       // 2: ordeal.ordealpb.PeerProgress.Phase
-	(Op_Kind)(0),                                  // 3: ordeal.ordealpb.Op.Kind
-	(*RaftMessage)(nil),                           // 4: ordeal.ordealpb.RaftMessage
-	(*ExtraMessage)(nil),                          // 5: ordeal.ordealpb.ExtraMessage
-	(*Hibernate)(nil),                             // 6: ordeal.ordealpb.Hibernate
-	(*Wake)(nil),                                  // 7: ordeal.ordealpb.Wake
-	(*Quarantined)(nil),                           // 8: ordeal.ordealpb.Quarantined
-	(*HashReport)(nil),                            // 9: ordeal.ordealpb.HashReport
-	(*SnapshotChunk)(nil),                         // 10: ordeal.ordealpb.SnapshotChunk
-	(*SnapshotAck)(nil),                           // 11: ordeal.ordealpb.SnapshotAck
-	(*SnapshotGap)(nil),                           // 12: ordeal.ordealpb.SnapshotGap
-	(*MergeQuery)(nil),                            // 13: ordeal.ordealpb.MergeQuery
-	(*MergeAnswer)(nil),                           // 14: ordeal.ordealpb.MergeAnswer
-	(*StorePacket)(nil),                           // 15: ordeal.ordealpb.StorePacket
-	(*StoreAlive)(nil),                            // 16: ordeal.ordealpb.StoreAlive
-	(*Request)(nil),                               // 17: ordeal.ordealpb.Request
-	(*Response)(nil),                              // 18: ordeal.ordealpb.Response
-	(*ServedAt)(nil),                              // 19: ordeal.ordealpb.ServedAt
-	(*AdminRequest)(nil),                          // 20: ordeal.ordealpb.AdminRequest
-	(*SplitRequest)(nil),                          // 21: ordeal.ordealpb.SplitRequest
-	(*ChangePeerV2Request)(nil),                   // 22: ordeal.ordealpb.ChangePeerV2Request
-	(*MergeRequest)(nil),                          // 23: ordeal.ordealpb.MergeRequest
-	(*ConsistencyCheckRequest)(nil),               // 24: ordeal.ordealpb.ConsistencyCheckRequest
-	(*CollectGarbageRequest)(nil),                 // 25: ordeal.ordealpb.CollectGarbageRequest
-	(*ChangePeerRequest)(nil),                     // 26: ordeal.ordealpb.ChangePeerRequest
-	(*TransferLeaderRequest)(nil),                 // 27: ordeal.ordealpb.TransferLeaderRequest
-	(*StatusRequest)(nil),                         // 28: ordeal.ordealpb.StatusRequest
-	(*AdminResponse)(nil),                         // 29: ordeal.ordealpb.AdminResponse
-	(*RegionStatus)(nil),                          // 30: ordeal.ordealpb.RegionStatus
-	(*PDRequest)(nil),                             // 31: ordeal.ordealpb.PDRequest
-	(*PeerProgress)(nil),                          // 32: ordeal.ordealpb.PeerProgress
-	(*NodeVersions)(nil),                          // 33: ordeal.ordealpb.NodeVersions
-	(*ClusterVersion)(nil),                        // 34: ordeal.ordealpb.ClusterVersion
-	(*VersionsRequest)(nil),                       // 35: ordeal.ordealpb.VersionsRequest
-	(*VersionsResponse)(nil),                      // 36: ordeal.ordealpb.VersionsResponse
-	(*VersionReport)(nil),                         // 37: ordeal.ordealpb.VersionReport
-	(*PDPacket)(nil),                              // 38: ordeal.ordealpb.PDPacket
-	(*PDMember)(nil),                              // 39: ordeal.ordealpb.PDMember
-	(*PDMembers)(nil),                             // 40: ordeal.ordealpb.PDMembers
-	(*ChangePDMemberRequest)(nil),                 // 41: ordeal.ordealpb.ChangePDMemberRequest
-	(*ChangePDMemberResponse)(nil),                // 42: ordeal.ordealpb.ChangePDMemberResponse
-	(*TransferPDLeaderRequest)(nil),               // 43: ordeal.ordealpb.TransferPDLeaderRequest
-	(*TransferPDLeaderResponse)(nil),              // 44: ordeal.ordealpb.TransferPDLeaderResponse
-	(*RemoveStoreRequest)(nil),                    // 45: ordeal.ordealpb.RemoveStoreRequest
-	(*RemoveStoreResponse)(nil),                   // 46: ordeal.ordealpb.RemoveStoreResponse
-	(*PDResponse)(nil),                            // 47: ordeal.ordealpb.PDResponse
-	(*NotPDLeader)(nil),                           // 48: ordeal.ordealpb.NotPDLeader
-	(*PDWrites)(nil),                              // 49: ordeal.ordealpb.PDWrites
-	(*PDWrite)(nil),                               // 50: ordeal.ordealpb.PDWrite
-	(*PDIdentity)(nil),                            // 51: ordeal.ordealpb.PDIdentity
-	(*SafePointsRequest)(nil),                     // 52: ordeal.ordealpb.SafePointsRequest
-	(*WaitForRequest)(nil),                        // 53: ordeal.ordealpb.WaitForRequest
-	(*WaitForResponse)(nil),                       // 54: ordeal.ordealpb.WaitForResponse
-	(*PolicyRequest)(nil),                         // 55: ordeal.ordealpb.PolicyRequest
-	(*PolicyResponse)(nil),                        // 56: ordeal.ordealpb.PolicyResponse
-	(*SchedulerPause)(nil),                        // 57: ordeal.ordealpb.SchedulerPause
-	(*PlacementPolicy)(nil),                       // 58: ordeal.ordealpb.PlacementPolicy
-	(*PlacementRules)(nil),                        // 59: ordeal.ordealpb.PlacementRules
-	(*OperatorRequest)(nil),                       // 60: ordeal.ordealpb.OperatorRequest
-	(*OperatorResponse)(nil),                      // 61: ordeal.ordealpb.OperatorResponse
-	(*PeerMove)(nil),                              // 62: ordeal.ordealpb.PeerMove
-	(*Command)(nil),                               // 63: ordeal.ordealpb.Command
-	(*Op)(nil),                                    // 64: ordeal.ordealpb.Op
-	(*AdminCommand)(nil),                          // 65: ordeal.ordealpb.AdminCommand
-	(*CollectGarbageCommand)(nil),                 // 66: ordeal.ordealpb.CollectGarbageCommand
-	(*SplitCommand)(nil),                          // 67: ordeal.ordealpb.SplitCommand
-	(*NewRegion)(nil),                             // 68: ordeal.ordealpb.NewRegion
-	(*PrepareMergeCommand)(nil),                   // 69: ordeal.ordealpb.PrepareMergeCommand
-	(*CommitMergeCommand)(nil),                    // 70: ordeal.ordealpb.CommitMergeCommand
-	(*RollbackMergeCommand)(nil),                  // 71: ordeal.ordealpb.RollbackMergeCommand
-	(*RefuseMergeCommand)(nil),                    // 72: ordeal.ordealpb.RefuseMergeCommand
-	(*ComputeHashCommand)(nil),                    // 73: ordeal.ordealpb.ComputeHashCommand
-	(*VerifyHashCommand)(nil),                     // 74: ordeal.ordealpb.VerifyHashCommand
-	(*CompactLogCommand)(nil),                     // 75: ordeal.ordealpb.CompactLogCommand
-	(*TxnKey)(nil),                                // 76: ordeal.ordealpb.TxnKey
-	(*StoreIdent)(nil),                            // 77: ordeal.ordealpb.StoreIdent
-	(*MergeState)(nil),                            // 78: ordeal.ordealpb.MergeState
-	(*Merged)(nil),                                // 79: ordeal.ordealpb.Merged
-	(*MergedRegion)(nil),                          // 80: ordeal.ordealpb.MergedRegion
-	(*RegionLocalState)(nil),                      // 81: ordeal.ordealpb.RegionLocalState
-	(*ApplyState)(nil),                            // 82: ordeal.ordealpb.ApplyState
-	(*KeyValue)(nil),                              // 83: ordeal.ordealpb.KeyValue
-	(*SnapshotData)(nil),                          // 84: ordeal.ordealpb.SnapshotData
-	(*RecoveryRequest)(nil),                       // 85: ordeal.ordealpb.RecoveryRequest
-	(*StoreIDs)(nil),                              // 86: ordeal.ordealpb.StoreIDs
-	(*RecoveryCommit)(nil),                        // 87: ordeal.ordealpb.RecoveryCommit
-	(*RecoveryResponse)(nil),                      // 88: ordeal.ordealpb.RecoveryResponse
-	(*RecoveryRecord)(nil),                        // 89: ordeal.ordealpb.RecoveryRecord
-	(*ReportReplicasRequest)(nil),                 // 90: ordeal.ordealpb.ReportReplicasRequest
-	(*ReplicaReports)(nil),                        // 91: ordeal.ordealpb.ReplicaReports
-	(*ReplicaReport)(nil),                         // 92: ordeal.ordealpb.ReplicaReport
-	(*LogPosition)(nil),                           // 93: ordeal.ordealpb.LogPosition
-	(*RecoveryPlan)(nil),                          // 94: ordeal.ordealpb.RecoveryPlan
-	(*RecoveredRegion)(nil),                       // 95: ordeal.ordealpb.RecoveredRegion
-	(*PDCheckpoint)(nil),                          // 96: ordeal.ordealpb.PDCheckpoint
-	(*StoreRecoveryState)(nil),                    // 97: ordeal.ordealpb.StoreRecoveryState
-	(*metapb.Peer)(nil),                           // 98: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                    // 99: ordeal.metapb.RegionEpoch
-	(*metapb.Region)(nil),                         // 100: ordeal.metapb.Region
-	(*kvrpcpb.RawGetRequest)(nil),                 // 101: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),                 // 102: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),              // 103: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawCASRequest)(nil),                 // 104: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawScanRequest)(nil),                // 105: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),            // 106: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),            // 107: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 108: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 109: ordeal.tikvpb.BatchCommandsRequest.Request
-	(*kvrpcpb.RawGetResponse)(nil),                // 110: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),                // 111: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),             // 112: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawCASResponse)(nil),                // 113: ordeal.kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawScanResponse)(nil),               // 114: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),           // 115: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),           // 116: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 117: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*tikvpb.BatchCommandsResponse_Response)(nil), // 118: ordeal.tikvpb.BatchCommandsResponse.Response
-	(*kvrpcpb.Context)(nil),                       // 119: ordeal.kvrpcpb.Context
-	(pdpb.ConfChangeType)(0),                      // 120: ordeal.pdpb.ConfChangeType
-	(*errorpb.Error)(nil),                         // 121: ordeal.errorpb.Error
-	(*kvrpcpb.LockInfo)(nil),                      // 122: ordeal.kvrpcpb.LockInfo
-	(*pdpb.BootstrapRequest)(nil),                 // 123: ordeal.pdpb.BootstrapRequest
-	(*pdpb.IsBootstrappedRequest)(nil),            // 124: ordeal.pdpb.IsBootstrappedRequest
-	(*pdpb.AllocIDRequest)(nil),                   // 125: ordeal.pdpb.AllocIDRequest
-	(*pdpb.PutStoreRequest)(nil),                  // 126: ordeal.pdpb.PutStoreRequest
-	(*pdpb.StoreHeartbeatRequest)(nil),            // 127: ordeal.pdpb.StoreHeartbeatRequest
-	(*pdpb.RegionHeartbeatRequest)(nil),           // 128: ordeal.pdpb.RegionHeartbeatRequest
-	(*pdpb.GetRegionRequest)(nil),                 // 129: ordeal.pdpb.GetRegionRequest
-	(*pdpb.GetRegionByIDRequest)(nil),             // 130: ordeal.pdpb.GetRegionByIDRequest
-	(*pdpb.GetStoreRequest)(nil),                  // 131: ordeal.pdpb.GetStoreRequest
-	(*pdpb.GetAllStoresRequest)(nil),              // 132: ordeal.pdpb.GetAllStoresRequest
-	(*pdpb.AskBatchSplitRequest)(nil),             // 133: ordeal.pdpb.AskBatchSplitRequest
-	(*pdpb.ScanRegionsRequest)(nil),               // 134: ordeal.pdpb.ScanRegionsRequest
-	(*pdpb.TsoRequest)(nil),                       // 135: ordeal.pdpb.TsoRequest
-	(*pdpb.GetMembersRequest)(nil),                // 136: ordeal.pdpb.GetMembersRequest
-	(*pdpb.RequestHeader)(nil),                    // 137: ordeal.pdpb.RequestHeader
-	(*pdpb.ResponseHeader)(nil),                   // 138: ordeal.pdpb.ResponseHeader
-	(*pdpb.BootstrapResponse)(nil),                // 139: ordeal.pdpb.BootstrapResponse
-	(*pdpb.IsBootstrappedResponse)(nil),           // 140: ordeal.pdpb.IsBootstrappedResponse
-	(*pdpb.AllocIDResponse)(nil),                  // 141: ordeal.pdpb.AllocIDResponse
-	(*pdpb.PutStoreResponse)(nil),                 // 142: ordeal.pdpb.PutStoreResponse
-	(*pdpb.StoreHeartbeatResponse)(nil),           // 143: ordeal.pdpb.StoreHeartbeatResponse
-	(*pdpb.RegionHeartbeatResponse)(nil),          // 144: ordeal.pdpb.RegionHeartbeatResponse
-	(*pdpb.GetRegionResponse)(nil),                // 145: ordeal.pdpb.GetRegionResponse
-	(*pdpb.GetStoreResponse)(nil),                 // 146: ordeal.pdpb.GetStoreResponse
-	(*pdpb.GetAllStoresResponse)(nil),             // 147: ordeal.pdpb.GetAllStoresResponse
-	(*pdpb.AskBatchSplitResponse)(nil),            // 148: ordeal.pdpb.AskBatchSplitResponse
-	(*pdpb.ScanRegionsResponse)(nil),              // 149: ordeal.pdpb.ScanRegionsResponse
-	(*pdpb.TsoResponse)(nil),                      // 150: ordeal.pdpb.TsoResponse
-	(*pdpb.GetMembersResponse)(nil),               // 151: ordeal.pdpb.GetMembersResponse
-	(*pdpb.GetGCStateResponse)(nil),               // 152: ordeal.pdpb.GetGCStateResponse
-	(*pdpb.GCState)(nil),                          // 153: ordeal.pdpb.GCState
-	(*pdpb.GCBarrierInfo)(nil),                    // 154: ordeal.pdpb.GCBarrierInfo
-	(*kvrpcpb.WaitForEntry)(nil),                  // 155: ordeal.kvrpcpb.WaitForEntry
+	(DiskState)(0),                                // 0: ordeal.ordealpb.DiskState
+	(PeerState)(0),                                // 1: ordeal.ordealpb.PeerState
+	(MergeAnswer_Outcome)(0),                      // 2: ordeal.ordealpb.MergeAnswer.Outcome
+	(PeerProgress_Phase)(0),                       // 3: ordeal.ordealpb.PeerProgress.Phase
+	(Op_Kind)(0),                                  // 4: ordeal.ordealpb.Op.Kind
+	(*RaftMessage)(nil),                           // 5: ordeal.ordealpb.RaftMessage
+	(*ExtraMessage)(nil),                          // 6: ordeal.ordealpb.ExtraMessage
+	(*Hibernate)(nil),                             // 7: ordeal.ordealpb.Hibernate
+	(*Wake)(nil),                                  // 8: ordeal.ordealpb.Wake
+	(*Quarantined)(nil),                           // 9: ordeal.ordealpb.Quarantined
+	(*HashReport)(nil),                            // 10: ordeal.ordealpb.HashReport
+	(*SnapshotChunk)(nil),                         // 11: ordeal.ordealpb.SnapshotChunk
+	(*SnapshotAck)(nil),                           // 12: ordeal.ordealpb.SnapshotAck
+	(*SnapshotGap)(nil),                           // 13: ordeal.ordealpb.SnapshotGap
+	(*MergeQuery)(nil),                            // 14: ordeal.ordealpb.MergeQuery
+	(*MergeAnswer)(nil),                           // 15: ordeal.ordealpb.MergeAnswer
+	(*StorePacket)(nil),                           // 16: ordeal.ordealpb.StorePacket
+	(*StoreAlive)(nil),                            // 17: ordeal.ordealpb.StoreAlive
+	(*Request)(nil),                               // 18: ordeal.ordealpb.Request
+	(*Response)(nil),                              // 19: ordeal.ordealpb.Response
+	(*ServedAt)(nil),                              // 20: ordeal.ordealpb.ServedAt
+	(*AdminRequest)(nil),                          // 21: ordeal.ordealpb.AdminRequest
+	(*SplitRequest)(nil),                          // 22: ordeal.ordealpb.SplitRequest
+	(*ChangePeerV2Request)(nil),                   // 23: ordeal.ordealpb.ChangePeerV2Request
+	(*MergeRequest)(nil),                          // 24: ordeal.ordealpb.MergeRequest
+	(*ConsistencyCheckRequest)(nil),               // 25: ordeal.ordealpb.ConsistencyCheckRequest
+	(*CollectGarbageRequest)(nil),                 // 26: ordeal.ordealpb.CollectGarbageRequest
+	(*ChangePeerRequest)(nil),                     // 27: ordeal.ordealpb.ChangePeerRequest
+	(*TransferLeaderRequest)(nil),                 // 28: ordeal.ordealpb.TransferLeaderRequest
+	(*StatusRequest)(nil),                         // 29: ordeal.ordealpb.StatusRequest
+	(*AdminResponse)(nil),                         // 30: ordeal.ordealpb.AdminResponse
+	(*RegionStatus)(nil),                          // 31: ordeal.ordealpb.RegionStatus
+	(*PDRequest)(nil),                             // 32: ordeal.ordealpb.PDRequest
+	(*PeerProgress)(nil),                          // 33: ordeal.ordealpb.PeerProgress
+	(*NodeVersions)(nil),                          // 34: ordeal.ordealpb.NodeVersions
+	(*ClusterVersion)(nil),                        // 35: ordeal.ordealpb.ClusterVersion
+	(*VersionsRequest)(nil),                       // 36: ordeal.ordealpb.VersionsRequest
+	(*VersionsResponse)(nil),                      // 37: ordeal.ordealpb.VersionsResponse
+	(*VersionReport)(nil),                         // 38: ordeal.ordealpb.VersionReport
+	(*PDPacket)(nil),                              // 39: ordeal.ordealpb.PDPacket
+	(*PDMember)(nil),                              // 40: ordeal.ordealpb.PDMember
+	(*PDMembers)(nil),                             // 41: ordeal.ordealpb.PDMembers
+	(*ChangePDMemberRequest)(nil),                 // 42: ordeal.ordealpb.ChangePDMemberRequest
+	(*ChangePDMemberResponse)(nil),                // 43: ordeal.ordealpb.ChangePDMemberResponse
+	(*TransferPDLeaderRequest)(nil),               // 44: ordeal.ordealpb.TransferPDLeaderRequest
+	(*TransferPDLeaderResponse)(nil),              // 45: ordeal.ordealpb.TransferPDLeaderResponse
+	(*RemoveStoreRequest)(nil),                    // 46: ordeal.ordealpb.RemoveStoreRequest
+	(*RemoveStoreResponse)(nil),                   // 47: ordeal.ordealpb.RemoveStoreResponse
+	(*PDResponse)(nil),                            // 48: ordeal.ordealpb.PDResponse
+	(*NotPDLeader)(nil),                           // 49: ordeal.ordealpb.NotPDLeader
+	(*PDWrites)(nil),                              // 50: ordeal.ordealpb.PDWrites
+	(*PDWrite)(nil),                               // 51: ordeal.ordealpb.PDWrite
+	(*PDIdentity)(nil),                            // 52: ordeal.ordealpb.PDIdentity
+	(*SafePointsRequest)(nil),                     // 53: ordeal.ordealpb.SafePointsRequest
+	(*WaitForRequest)(nil),                        // 54: ordeal.ordealpb.WaitForRequest
+	(*WaitForResponse)(nil),                       // 55: ordeal.ordealpb.WaitForResponse
+	(*PolicyRequest)(nil),                         // 56: ordeal.ordealpb.PolicyRequest
+	(*PolicyResponse)(nil),                        // 57: ordeal.ordealpb.PolicyResponse
+	(*SchedulerPause)(nil),                        // 58: ordeal.ordealpb.SchedulerPause
+	(*PlacementPolicy)(nil),                       // 59: ordeal.ordealpb.PlacementPolicy
+	(*PlacementRules)(nil),                        // 60: ordeal.ordealpb.PlacementRules
+	(*OperatorRequest)(nil),                       // 61: ordeal.ordealpb.OperatorRequest
+	(*OperatorResponse)(nil),                      // 62: ordeal.ordealpb.OperatorResponse
+	(*PeerMove)(nil),                              // 63: ordeal.ordealpb.PeerMove
+	(*Command)(nil),                               // 64: ordeal.ordealpb.Command
+	(*Op)(nil),                                    // 65: ordeal.ordealpb.Op
+	(*AdminCommand)(nil),                          // 66: ordeal.ordealpb.AdminCommand
+	(*CollectGarbageCommand)(nil),                 // 67: ordeal.ordealpb.CollectGarbageCommand
+	(*SplitCommand)(nil),                          // 68: ordeal.ordealpb.SplitCommand
+	(*NewRegion)(nil),                             // 69: ordeal.ordealpb.NewRegion
+	(*PrepareMergeCommand)(nil),                   // 70: ordeal.ordealpb.PrepareMergeCommand
+	(*CommitMergeCommand)(nil),                    // 71: ordeal.ordealpb.CommitMergeCommand
+	(*RollbackMergeCommand)(nil),                  // 72: ordeal.ordealpb.RollbackMergeCommand
+	(*RefuseMergeCommand)(nil),                    // 73: ordeal.ordealpb.RefuseMergeCommand
+	(*ComputeHashCommand)(nil),                    // 74: ordeal.ordealpb.ComputeHashCommand
+	(*VerifyHashCommand)(nil),                     // 75: ordeal.ordealpb.VerifyHashCommand
+	(*CompactLogCommand)(nil),                     // 76: ordeal.ordealpb.CompactLogCommand
+	(*TxnKey)(nil),                                // 77: ordeal.ordealpb.TxnKey
+	(*StoreIdent)(nil),                            // 78: ordeal.ordealpb.StoreIdent
+	(*MergeState)(nil),                            // 79: ordeal.ordealpb.MergeState
+	(*Merged)(nil),                                // 80: ordeal.ordealpb.Merged
+	(*MergedRegion)(nil),                          // 81: ordeal.ordealpb.MergedRegion
+	(*RegionLocalState)(nil),                      // 82: ordeal.ordealpb.RegionLocalState
+	(*ApplyState)(nil),                            // 83: ordeal.ordealpb.ApplyState
+	(*KeyValue)(nil),                              // 84: ordeal.ordealpb.KeyValue
+	(*SnapshotData)(nil),                          // 85: ordeal.ordealpb.SnapshotData
+	(*RecoveryRequest)(nil),                       // 86: ordeal.ordealpb.RecoveryRequest
+	(*StoreIDs)(nil),                              // 87: ordeal.ordealpb.StoreIDs
+	(*RecoveryCommit)(nil),                        // 88: ordeal.ordealpb.RecoveryCommit
+	(*RecoveryResponse)(nil),                      // 89: ordeal.ordealpb.RecoveryResponse
+	(*RecoveryRecord)(nil),                        // 90: ordeal.ordealpb.RecoveryRecord
+	(*ReportReplicasRequest)(nil),                 // 91: ordeal.ordealpb.ReportReplicasRequest
+	(*ReplicaReports)(nil),                        // 92: ordeal.ordealpb.ReplicaReports
+	(*ReplicaReport)(nil),                         // 93: ordeal.ordealpb.ReplicaReport
+	(*LogPosition)(nil),                           // 94: ordeal.ordealpb.LogPosition
+	(*RecoveryPlan)(nil),                          // 95: ordeal.ordealpb.RecoveryPlan
+	(*RecoveredRegion)(nil),                       // 96: ordeal.ordealpb.RecoveredRegion
+	(*PDCheckpoint)(nil),                          // 97: ordeal.ordealpb.PDCheckpoint
+	(*StoreRecoveryState)(nil),                    // 98: ordeal.ordealpb.StoreRecoveryState
+	(*metapb.Peer)(nil),                           // 99: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                    // 100: ordeal.metapb.RegionEpoch
+	(*metapb.Region)(nil),                         // 101: ordeal.metapb.Region
+	(*kvrpcpb.RawGetRequest)(nil),                 // 102: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),                 // 103: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),              // 104: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawCASRequest)(nil),                 // 105: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawScanRequest)(nil),                // 106: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),            // 107: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),            // 108: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 109: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 110: ordeal.tikvpb.BatchCommandsRequest.Request
+	(*kvrpcpb.RawGetResponse)(nil),                // 111: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),                // 112: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),             // 113: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawCASResponse)(nil),                // 114: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawScanResponse)(nil),               // 115: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),           // 116: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),           // 117: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 118: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*tikvpb.BatchCommandsResponse_Response)(nil), // 119: ordeal.tikvpb.BatchCommandsResponse.Response
+	(*kvrpcpb.Context)(nil),                       // 120: ordeal.kvrpcpb.Context
+	(pdpb.ConfChangeType)(0),                      // 121: ordeal.pdpb.ConfChangeType
+	(*errorpb.Error)(nil),                         // 122: ordeal.errorpb.Error
+	(*kvrpcpb.LockInfo)(nil),                      // 123: ordeal.kvrpcpb.LockInfo
+	(*pdpb.BootstrapRequest)(nil),                 // 124: ordeal.pdpb.BootstrapRequest
+	(*pdpb.IsBootstrappedRequest)(nil),            // 125: ordeal.pdpb.IsBootstrappedRequest
+	(*pdpb.AllocIDRequest)(nil),                   // 126: ordeal.pdpb.AllocIDRequest
+	(*pdpb.PutStoreRequest)(nil),                  // 127: ordeal.pdpb.PutStoreRequest
+	(*pdpb.StoreHeartbeatRequest)(nil),            // 128: ordeal.pdpb.StoreHeartbeatRequest
+	(*pdpb.RegionHeartbeatRequest)(nil),           // 129: ordeal.pdpb.RegionHeartbeatRequest
+	(*pdpb.GetRegionRequest)(nil),                 // 130: ordeal.pdpb.GetRegionRequest
+	(*pdpb.GetRegionByIDRequest)(nil),             // 131: ordeal.pdpb.GetRegionByIDRequest
+	(*pdpb.GetStoreRequest)(nil),                  // 132: ordeal.pdpb.GetStoreRequest
+	(*pdpb.GetAllStoresRequest)(nil),              // 133: ordeal.pdpb.GetAllStoresRequest
+	(*pdpb.AskBatchSplitRequest)(nil),             // 134: ordeal.pdpb.AskBatchSplitRequest
+	(*pdpb.ScanRegionsRequest)(nil),               // 135: ordeal.pdpb.ScanRegionsRequest
+	(*pdpb.TsoRequest)(nil),                       // 136: ordeal.pdpb.TsoRequest
+	(*pdpb.GetMembersRequest)(nil),                // 137: ordeal.pdpb.GetMembersRequest
+	(*pdpb.RequestHeader)(nil),                    // 138: ordeal.pdpb.RequestHeader
+	(*pdpb.ResponseHeader)(nil),                   // 139: ordeal.pdpb.ResponseHeader
+	(*pdpb.BootstrapResponse)(nil),                // 140: ordeal.pdpb.BootstrapResponse
+	(*pdpb.IsBootstrappedResponse)(nil),           // 141: ordeal.pdpb.IsBootstrappedResponse
+	(*pdpb.AllocIDResponse)(nil),                  // 142: ordeal.pdpb.AllocIDResponse
+	(*pdpb.PutStoreResponse)(nil),                 // 143: ordeal.pdpb.PutStoreResponse
+	(*pdpb.StoreHeartbeatResponse)(nil),           // 144: ordeal.pdpb.StoreHeartbeatResponse
+	(*pdpb.RegionHeartbeatResponse)(nil),          // 145: ordeal.pdpb.RegionHeartbeatResponse
+	(*pdpb.GetRegionResponse)(nil),                // 146: ordeal.pdpb.GetRegionResponse
+	(*pdpb.GetStoreResponse)(nil),                 // 147: ordeal.pdpb.GetStoreResponse
+	(*pdpb.GetAllStoresResponse)(nil),             // 148: ordeal.pdpb.GetAllStoresResponse
+	(*pdpb.AskBatchSplitResponse)(nil),            // 149: ordeal.pdpb.AskBatchSplitResponse
+	(*pdpb.ScanRegionsResponse)(nil),              // 150: ordeal.pdpb.ScanRegionsResponse
+	(*pdpb.TsoResponse)(nil),                      // 151: ordeal.pdpb.TsoResponse
+	(*pdpb.GetMembersResponse)(nil),               // 152: ordeal.pdpb.GetMembersResponse
+	(*pdpb.GetGCStateResponse)(nil),               // 153: ordeal.pdpb.GetGCStateResponse
+	(*pdpb.GCState)(nil),                          // 154: ordeal.pdpb.GCState
+	(*pdpb.GCBarrierInfo)(nil),                    // 155: ordeal.pdpb.GCBarrierInfo
+	(*kvrpcpb.WaitForEntry)(nil),                  // 156: ordeal.kvrpcpb.WaitForEntry
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
-	98,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
-	98,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
-	99,  // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	5,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
-	6,   // 4: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
-	7,   // 5: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
-	8,   // 6: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
-	9,   // 7: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
-	98,  // 8: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
-	98,  // 9: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
-	98,  // 10: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
-	98,  // 11: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
-	12,  // 12: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
-	98,  // 13: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
-	98,  // 14: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
-	100, // 15: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
-	70,  // 16: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
-	98,  // 17: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
-	1,   // 18: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
-	100, // 19: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
-	80,  // 20: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
-	4,   // 21: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
-	47,  // 22: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
-	10,  // 23: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
-	11,  // 24: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
-	13,  // 25: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
-	14,  // 26: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
-	16,  // 27: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
-	101, // 28: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
-	102, // 29: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
-	103, // 30: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	104, // 31: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
-	105, // 32: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
-	20,  // 33: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
-	106, // 34: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	107, // 35: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	108, // 36: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	109, // 37: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
-	110, // 38: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
-	111, // 39: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
-	112, // 40: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	113, // 41: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
-	114, // 42: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
-	29,  // 43: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
-	115, // 44: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	116, // 45: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	117, // 46: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	118, // 47: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
-	19,  // 48: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
-	99,  // 49: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	119, // 50: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
-	21,  // 51: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
-	26,  // 52: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
-	27,  // 53: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
-	28,  // 54: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
-	22,  // 55: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	23,  // 56: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
-	24,  // 57: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
-	25,  // 58: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
-	90,  // 59: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
-	94,  // 60: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
-	26,  // 61: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
-	100, // 62: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
-	120, // 63: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	98,  // 64: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
-	98,  // 65: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
-	121, // 66: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
-	100, // 67: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
-	30,  // 68: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
-	122, // 69: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	91,  // 70: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
-	98,  // 71: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
-	123, // 72: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
-	124, // 73: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
-	125, // 74: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
-	126, // 75: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
-	127, // 76: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
-	128, // 77: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
-	129, // 78: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
-	130, // 79: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
-	131, // 80: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
-	132, // 81: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
-	133, // 82: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
-	134, // 83: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
-	135, // 84: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
-	45,  // 85: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
-	136, // 86: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
-	43,  // 87: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
-	55,  // 88: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
-	60,  // 89: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
-	41,  // 90: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
-	52,  // 91: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
-	53,  // 92: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
-	35,  // 93: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
-	85,  // 94: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
-	38,  // 95: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
-	33,  // 96: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
-	96,  // 97: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	32,  // 98: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
-	2,   // 99: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
-	137, // 100: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	138, // 101: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	34,  // 102: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
-	37,  // 103: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
-	37,  // 104: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
-	33,  // 105: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
-	40,  // 106: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
-	39,  // 107: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
-	137, // 108: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	39,  // 109: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
-	138, // 110: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	137, // 111: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	138, // 112: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	137, // 113: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	138, // 114: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	139, // 115: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
-	140, // 116: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
-	141, // 117: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
-	142, // 118: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
-	143, // 119: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
-	144, // 120: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
-	145, // 121: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
-	145, // 122: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
-	146, // 123: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
-	147, // 124: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
-	148, // 125: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
-	149, // 126: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
-	150, // 127: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
-	46,  // 128: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
-	151, // 129: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
-	44,  // 130: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
-	56,  // 131: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
-	61,  // 132: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
-	42,  // 133: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
-	152, // 134: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
-	54,  // 135: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
-	36,  // 136: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
-	88,  // 137: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
-	48,  // 138: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
-	40,  // 139: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
-	96,  // 140: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	50,  // 141: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
-	137, // 142: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	153, // 143: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
-	154, // 144: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
-	137, // 145: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	155, // 146: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
-	138, // 147: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	155, // 148: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	137, // 149: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	57,  // 150: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
-	59,  // 151: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
-	138, // 152: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	58,  // 153: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
-	57,  // 154: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
-	59,  // 155: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
-	137, // 156: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	62,  // 157: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
-	138, // 158: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	99,  // 159: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	64,  // 160: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	65,  // 161: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	3,   // 162: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	83,  // 163: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	67,  // 164: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	75,  // 165: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	22,  // 166: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	69,  // 167: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	70,  // 168: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	71,  // 169: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	73,  // 170: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	74,  // 171: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	72,  // 172: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	66,  // 173: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	64,  // 174: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	68,  // 175: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	100, // 176: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	100, // 177: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	122, // 178: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	100, // 179: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	80,  // 180: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	0,   // 181: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	100, // 182: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	98,  // 183: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	78,  // 184: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	79,  // 185: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	100, // 186: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	78,  // 187: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	79,  // 188: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	137, // 189: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	86,  // 190: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
-	86,  // 191: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
-	87,  // 192: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
-	138, // 193: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	89,  // 194: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
-	92,  // 195: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
-	100, // 196: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
-	93,  // 197: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
-	93,  // 198: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
-	100, // 199: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
-	95,  // 200: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
-	100, // 201: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
-	49,  // 202: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
-	89,  // 203: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
-	96,  // 204: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	94,  // 205: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
-	206, // [206:206] is the sub-list for method output_type
-	206, // [206:206] is the sub-list for method input_type
-	206, // [206:206] is the sub-list for extension type_name
-	206, // [206:206] is the sub-list for extension extendee
-	0,   // [0:206] is the sub-list for field type_name
+	99,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
+	99,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
+	100, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	6,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
+	0,   // 4: ordeal.ordealpb.RaftMessage.disk:type_name -> ordeal.ordealpb.DiskState
+	7,   // 5: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
+	8,   // 6: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
+	9,   // 7: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
+	10,  // 8: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
+	99,  // 9: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
+	99,  // 10: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
+	99,  // 11: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
+	99,  // 12: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
+	13,  // 13: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
+	99,  // 14: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
+	99,  // 15: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
+	101, // 16: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
+	71,  // 17: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
+	99,  // 18: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
+	2,   // 19: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
+	101, // 20: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
+	81,  // 21: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
+	5,   // 22: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
+	48,  // 23: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
+	11,  // 24: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
+	12,  // 25: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
+	14,  // 26: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
+	15,  // 27: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
+	17,  // 28: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
+	102, // 29: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
+	103, // 30: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
+	104, // 31: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	105, // 32: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
+	106, // 33: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	21,  // 34: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
+	107, // 35: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	108, // 36: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	109, // 37: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	110, // 38: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
+	111, // 39: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
+	112, // 40: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
+	113, // 41: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	114, // 42: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
+	115, // 43: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	30,  // 44: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
+	116, // 45: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	117, // 46: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	118, // 47: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	119, // 48: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
+	20,  // 49: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
+	100, // 50: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	120, // 51: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
+	22,  // 52: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
+	27,  // 53: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
+	28,  // 54: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
+	29,  // 55: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
+	23,  // 56: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	24,  // 57: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
+	25,  // 58: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
+	26,  // 59: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
+	91,  // 60: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
+	95,  // 61: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
+	27,  // 62: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
+	101, // 63: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
+	121, // 64: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	99,  // 65: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
+	99,  // 66: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
+	122, // 67: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
+	101, // 68: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
+	31,  // 69: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
+	123, // 70: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	92,  // 71: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
+	99,  // 72: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
+	124, // 73: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
+	125, // 74: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
+	126, // 75: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
+	127, // 76: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
+	128, // 77: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
+	129, // 78: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
+	130, // 79: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
+	131, // 80: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
+	132, // 81: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
+	133, // 82: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
+	134, // 83: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
+	135, // 84: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
+	136, // 85: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
+	46,  // 86: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
+	137, // 87: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
+	44,  // 88: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
+	56,  // 89: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
+	61,  // 90: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
+	42,  // 91: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
+	53,  // 92: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
+	54,  // 93: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
+	36,  // 94: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
+	86,  // 95: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
+	39,  // 96: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
+	34,  // 97: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
+	97,  // 98: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	33,  // 99: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
+	3,   // 100: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
+	138, // 101: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	139, // 102: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	35,  // 103: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
+	38,  // 104: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
+	38,  // 105: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
+	34,  // 106: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
+	41,  // 107: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
+	40,  // 108: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
+	138, // 109: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	40,  // 110: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
+	139, // 111: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	138, // 112: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	139, // 113: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	138, // 114: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	139, // 115: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	140, // 116: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
+	141, // 117: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
+	142, // 118: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
+	143, // 119: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
+	144, // 120: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
+	145, // 121: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
+	146, // 122: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
+	146, // 123: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
+	147, // 124: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
+	148, // 125: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
+	149, // 126: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
+	150, // 127: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
+	151, // 128: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
+	47,  // 129: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
+	152, // 130: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
+	45,  // 131: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
+	57,  // 132: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
+	62,  // 133: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
+	43,  // 134: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
+	153, // 135: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
+	55,  // 136: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
+	37,  // 137: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
+	89,  // 138: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
+	49,  // 139: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
+	41,  // 140: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
+	97,  // 141: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	51,  // 142: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
+	138, // 143: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	154, // 144: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
+	155, // 145: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
+	138, // 146: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	156, // 147: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
+	139, // 148: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	156, // 149: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	138, // 150: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	58,  // 151: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
+	60,  // 152: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
+	139, // 153: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	59,  // 154: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
+	58,  // 155: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
+	60,  // 156: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
+	138, // 157: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	63,  // 158: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
+	139, // 159: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	100, // 160: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	65,  // 161: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	66,  // 162: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	4,   // 163: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	84,  // 164: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	68,  // 165: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	76,  // 166: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	23,  // 167: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	70,  // 168: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	71,  // 169: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	72,  // 170: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	74,  // 171: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	75,  // 172: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	73,  // 173: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	67,  // 174: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	65,  // 175: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	69,  // 176: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	101, // 177: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	101, // 178: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	123, // 179: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	101, // 180: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	81,  // 181: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	1,   // 182: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	101, // 183: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	99,  // 184: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	79,  // 185: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	80,  // 186: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	101, // 187: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	79,  // 188: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	80,  // 189: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	138, // 190: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	87,  // 191: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	87,  // 192: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	88,  // 193: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	139, // 194: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	90,  // 195: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	93,  // 196: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	101, // 197: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	94,  // 198: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	94,  // 199: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	101, // 200: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	96,  // 201: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	101, // 202: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	50,  // 203: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	90,  // 204: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	97,  // 205: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	95,  // 206: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	207, // [207:207] is the sub-list for method output_type
+	207, // [207:207] is the sub-list for method input_type
+	207, // [207:207] is the sub-list for extension type_name
+	207, // [207:207] is the sub-list for extension extendee
+	0,   // [0:207] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -9398,7 +9478,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
-			NumEnums:      4,
+			NumEnums:      5,
 			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   0,

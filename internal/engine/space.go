@@ -1,0 +1,136 @@
+package engine
+
+import (
+	"errors"
+	"log/slog"
+	"math"
+	"os"
+	"sync"        //tidy:sync Pebble's goroutines release the reserve when a write fails
+	"sync/atomic" //tidy:sync see engine.go
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A node that stops adding data in time can still run out of space, because other programs share
+// its file system. It would then be unable to start, and even to delete. A real disk therefore
+// keeps a reserve file, which it removes when it needs the space, and creates again once the space
+// is back. The file has allocated blocks but no content, so its length is 0.
+
+const (
+	// reserveFile is the name of the reserve file. Pebble and the log ignore it.
+	reserveFile = "reserve"
+	// reserveFileBytesMax is enough to flush the memtables that a start replays, and to log deletes.
+	reserveFileBytesMax = 32 << 20
+	// reserveFileDivisor is the ratio of a node's whole reserve to its reserve file.
+	reserveFileDivisor = 4
+	// statBlockBytes is the unit in which stat counts the blocks of a file.
+	statBlockBytes = 512
+)
+
+// ReserveFileBytes returns the size of the reserve file for a node that stops adding data when the
+// given number of bytes are free.
+func ReserveFileBytes(reserveBytes uint64) uint64 {
+	return min(reserveBytes/reserveFileDivisor, reserveFileBytesMax)
+}
+
+// diskSpace accounts for the space of a real disk. It is safe for concurrent use.
+type diskSpace struct {
+	// fs is the underlying file system, whose writes do not wait for free space.
+	fs vfs.FS
+	// dir is the disk's directory.
+	dir string
+	// reserveBytes is the size that the reserve file should have. It may be 0.
+	reserveBytes uint64
+
+	// mu serializes the creation and the removal of the reserve file.
+	mu sync.Mutex
+	// heldBytes is the space that the reserve file occupies.
+	heldBytes atomic.Uint64
+
+	// appliedBytes is the total size of the batches that were written to memtables.
+	appliedBytes atomic.Uint64
+	// flushingBytes is the value of appliedBytes when the last flush began.
+	flushingBytes atomic.Uint64
+	// flushedBytes is the same for the last flush that has succeeded.
+	flushedBytes atomic.Uint64
+}
+
+// onFlushBegin records that the memtables are about to be flushed.
+func (s *diskSpace) onFlushBegin() { s.flushingBytes.Store(s.appliedBytes.Load()) }
+
+// onFlushed records that the flush has succeeded.
+func (s *diskSpace) onFlushed() { s.flushedBytes.Store(s.flushingBytes.Load()) }
+
+// unflushedBytes returns the approximate space that the memtables will need when they are flushed.
+func (s *diskSpace) unflushedBytes() uint64 {
+	flushed := s.flushedBytes.Load() // first, so that it cannot exceed appliedBytes
+	return s.appliedBytes.Load() - flushed
+}
+
+// freeBytes implements [Engine.FreeBytes].
+func (s *diskSpace) freeBytes() uint64 {
+	free := freeBytes(s.fs, s.dir)
+	if free == math.MaxUint64 {
+		return free
+	}
+	free += s.heldBytes.Load()
+	return free - min(free, s.unflushedBytes())
+}
+
+// adjustReserve removes the reserve file if the file system has at most neededBytes free, and
+// creates it if the node has its whole reserve again. A failure is only logged, because the disk
+// works without the file.
+func (s *diskSpace) adjustReserve(neededBytes uint64) {
+	free := freeBytes(s.fs, s.dir)
+	switch {
+	case free <= neededBytes:
+		s.releaseReserve()
+	case s.heldBytes.Load() < s.reserveBytes && free >= max(reserveFileDivisor*s.reserveBytes, neededBytes+s.reserveBytes):
+		if err := s.createReserve(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			slog.Warn("engine: create the reserve file: " + err.Error())
+		}
+	}
+}
+
+// createReserve allocates the blocks of the reserve file.
+func (s *diskSpace) createReserve() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f, err := s.fs.OpenReadWrite(s.reservePath(), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	err = f.Preallocate(0, int64(s.reserveBytes))
+	err = errors.Join(err, f.Close())
+	s.measureReserve()
+	return err
+}
+
+// measureReserve updates heldBytes. A copy of the file has no blocks, and some file systems cannot
+// allocate any.
+func (s *diskSpace) measureReserve() {
+	var held uint64
+	if info, err := os.Stat(s.reservePath()); err == nil {
+		held = uint64(info.Sys().(*syscall.Stat_t).Blocks) * statBlockBytes
+	}
+	s.heldBytes.Store(held)
+}
+
+// releaseReserve removes the reserve file, and reports whether that has freed any space.
+func (s *diskSpace) releaseReserve() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.heldBytes.Load() == 0 {
+		return false
+	}
+	if err := s.fs.Remove(s.reservePath()); err != nil {
+		slog.Warn("engine: remove the reserve file: " + err.Error())
+		return false
+	}
+	s.heldBytes.Store(0)
+	slog.Warn("engine: the disk is full, so the reserve file was removed", "path", s.reservePath())
+	return true
+}
+
+func (s *diskSpace) reservePath() string { return s.fs.PathJoin(s.dir, reserveFile) }
