@@ -23,8 +23,12 @@ const (
 // advanceSafePoints advances the safe points and returns their new values. The GC safe point never
 // exceeds the transaction safe point, since transactions may still read older versions, and neither
 // advances past a barrier. A barrier in the request replaces the one with the same ID, or deletes
-// it if its TTL is not positive. An invalid barrier is an error, and nothing is changed.
+// it if its TTL is not positive. An invalid barrier or a timestamp in the future is an error, and
+// nothing is changed.
 func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
+	if err := m.checkNotInFuture(req); err != nil {
+		return nil, err
+	}
 	old := m.safePoints
 	nowSeconds := int64(time.Duration(m.now.Add(m.cfg.ClockOrigin)) / time.Second)
 	ttlStart := nowSeconds + 1 // exclude the current second, so that a barrier lasts its full TTL
@@ -68,4 +72,23 @@ func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGC
 		b.TtlSeconds -= ttlStart
 	}
 	return &pdpb.GetGCStateResponse{GcState: result}, nil
+}
+
+// checkNotInFuture returns an error if req has a timestamp that PD has not allocated. A safe point
+// never decreases, so one in the future would fail every transaction until then.
+func (m *Member) checkNotInFuture(req *ordealpb.SafePointsRequest) error {
+	ts := max(req.GetRaise().GetTxnSafePoint(), req.GetRaise().GetGcSafePoint())
+	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
+		ts = max(ts, b.GetBarrierTs())
+	}
+	if ts <= m.oracle.last() {
+		return nil
+	}
+	// Clients may derive a past timestamp from a clock, and an idle oracle lags behind the clock.
+	m.oracle.allocate(1, m.now.Add(m.cfg.ClockOrigin), m.saveTSO)
+	if last := m.oracle.last(); ts > last {
+		return requestErrorf(pdpb.ErrorType_INVALID_VALUE,
+			"invalid safe point or GC barrier %d: PD has not allocated that timestamp, its latest is %d", ts, last)
+	}
+	return nil
 }

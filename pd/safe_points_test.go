@@ -3,6 +3,7 @@ package pd
 import (
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,9 +14,12 @@ import (
 	"ordeal/pd/internal/pdtest"
 )
 
+// startedAnHourAgo sets the clock so that small timestamps lie in the past.
+func startedAnHourAgo(c *Config) { c.ClockOrigin = time.Hour }
+
 func TestSafePointsAreMonotonic(t *testing.T) {
 	t.Parallel()
-	h := newMemberHarness(t)
+	h := newMemberHarness(t, startedAnHourAgo)
 	type safePoints struct{ txn, gc uint64 }
 	raise := func(txn, gc uint64) safePoints {
 		now := h.call(&ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: &ordealpb.SafePointsRequest{
@@ -35,7 +39,7 @@ func TestSafePointsAreMonotonic(t *testing.T) {
 // a restart, until that barrier is removed.
 func TestGCBarriersLimitSafePoints(t *testing.T) {
 	t.Parallel()
-	h := newMemberHarness(t)
+	h := newMemberHarness(t, startedAnHourAgo)
 	newRequest := func(req *ordealpb.SafePointsRequest) *ordealpb.PDRequest {
 		return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: req}}
 	}
@@ -79,4 +83,31 @@ func TestStoresMustShareOneAPI(t *testing.T) {
 	h.call(putStoreAs(txn(1)))
 	h.call(putStoreAs(txn(2)))
 	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, putStore(3))
+}
+
+func TestFutureSafePointsAreRejected(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t, startedAnHourAgo)
+	requests := func(ts uint64) (all []*ordealpb.PDRequest) {
+		for _, req := range []*ordealpb.SafePointsRequest{
+			{Barrier: &pdpb.GCBarrierInfo{BarrierId: "backup", BarrierTs: ts, TtlSeconds: 100}},
+			{Raise: &pdpb.GCState{TxnSafePoint: ts}},
+			{Raise: &pdpb.GCState{GcSafePoint: ts}},
+		} {
+			all = append(all, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: req}})
+		}
+		return all
+	}
+	now := uint64(time.Hour.Milliseconds()) << logicalBits
+
+	// The present is accepted, although no client has requested a timestamp yet.
+	for _, req := range requests(now) {
+		require.Nil(t, h.call(req).GetSafePoints().GetHeader().GetError())
+	}
+	for _, req := range append(requests(now+1000<<logicalBits), requests(math.MaxUint64)...) {
+		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, req)
+	}
+	state := h.call(requests(0)[1]).GetSafePoints().GetGcState()
+	require.Equal(t, now, state.GetTxnSafePoint())
+	require.Equal(t, now, state.GetGcSafePoint())
 }

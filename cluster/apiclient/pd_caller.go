@@ -3,12 +3,14 @@ package apiclient
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
+	"ordeal/cluster/apimodel"
 	"ordeal/harness/apigen"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -36,6 +38,8 @@ const (
 	barrierPrefix = "generated-"
 	// anyMemberOdds sends one request in this many to a random member instead of the leader.
 	anyMemberOdds = 8
+	// unallocatedOdds puts one safe point or barrier in this many into the far future.
+	unallocatedOdds = 8
 	// UnknownID exceeds the ID of every store and PD member.
 	UnknownID = 1<<62 - 1
 )
@@ -104,6 +108,12 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 	upTo := func(limit uint64) func() any {
 		return func() any { return number(0, 1, 2, rng.Uint64N(limit), limit, limit+1) }
 	}
+	orUnallocated := func(ts uint64) uint64 {
+		if rng.IntN(unallocatedOdds) == 0 {
+			return number(apimodel.Unallocated, math.MaxUint64)
+		}
+		return ts
+	}
 	return []apigen.Pool{
 		// These messages are always set, and are filled field by field.
 		pool(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|`+
@@ -137,15 +147,15 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 			return []byte(name)
 		}),
 		// Only a garbage collector that has resolved the locks may raise the GC safe point.
-		pool(`gc_safe_point`, func() any { return number(0, c.points.GetGcSafePoint()) }),
+		pool(`gc_safe_point`, func() any { return orUnallocated(number(0, c.points.GetGcSafePoint())) }),
 		pool(`txn_safe_point`, func() any {
-			return number(0, c.points.GetTxnSafePoint(), c.points.GetTxnSafePoint()+2)
+			return orUnallocated(number(0, c.points.GetTxnSafePoint(), c.points.GetTxnSafePoint()+2))
 		}),
 		// A barrier is at most about two seconds of timestamps ahead, so that garbage collection
 		// reaches it.
 		pool(`barrier_ts`, func() any {
 			justBelow := max(c.points.GetTxnSafePoint(), 1) - 1
-			return justBelow + number(0, 1, 2, rng.Uint64N(1<<28), rng.Uint64N(1<<29))
+			return orUnallocated(justBelow + number(0, 1, 2, rng.Uint64N(1<<28), rng.Uint64N(1<<29)))
 		}),
 	}
 }

@@ -93,8 +93,8 @@ func responseHeader(resp *ordealpb.PDResponse) *pdpb.ResponseHeader {
 // checkRejection checks that PD had a reason to reject a request. The model keeps its state, so
 // later responses show if the request has changed anything.
 func (m *pdModel) checkRejection(req *ordealpb.PDRequest, verdict validity, kind pdpb.ErrorType) string {
-	if verdict == undecided && req.GetSafePoints() != nil {
-		m.rejectedBarrier = req.GetSafePoints().GetBarrier()
+	if r := req.GetSafePoints(); verdict == undecided && r != nil && m.isAllocated(highestTimestamp(r)) {
+		m.rejectedBarrier = r.GetBarrier()
 	}
 	// Any region may vanish from PD's view, because of a split, a merge or a new leader.
 	needsRegion := req.GetAskBatchSplit() != nil || req.GetOperator() != nil

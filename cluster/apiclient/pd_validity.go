@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/cluster/apimodel"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -101,14 +102,40 @@ func (m *pdModel) classifyBody(req *ordealpb.PDRequest) validity {
 	case *ordealpb.PolicyRequest:
 		return m.classifyPolicy(r)
 	case *ordealpb.SafePointsRequest:
-		// The safe point may have passed the barrier by now; see pdModel.rejectedBarrier.
-		if b := r.GetBarrier(); b.GetTtlSeconds() > 0 {
-			return invalidIf(b.GetBarrierId() == "" || b.GetBarrierTs() < m.points.GetTxnSafePoint(), undecided)
-		}
+		return m.classifySafePoints(r)
 	case *ordealpb.RecoveryRequest:
 		return classifyRecovery(r)
 	}
 	return valid
+}
+
+// classifySafePoints returns the validity of a request that reads or changes the safe points.
+func (m *pdModel) classifySafePoints(req *ordealpb.SafePointsRequest) validity {
+	b := req.GetBarrier()
+	switch {
+	case highestTimestamp(req) >= apimodel.Unallocated:
+		return invalid
+	case b.GetTtlSeconds() > 0:
+		// The safe point may have passed the barrier by now; see pdModel.rejectedBarrier.
+		return invalidIf(b.GetBarrierId() == "" || b.GetBarrierTs() < m.points.GetTxnSafePoint(), undecided)
+	case !m.isAllocated(highestTimestamp(req)):
+		return undecided
+	}
+	return valid
+}
+
+// highestTimestamp returns the highest timestamp that req would set.
+func highestTimestamp(req *ordealpb.SafePointsRequest) uint64 {
+	ts := max(req.GetRaise().GetTxnSafePoint(), req.GetRaise().GetGcSafePoint())
+	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
+		return max(ts, b.GetBarrierTs())
+	}
+	return ts
+}
+
+// isAllocated reports whether PD's timestamps are known to have reached ts.
+func (m *pdModel) isAllocated(ts uint64) bool {
+	return ts <= max(m.lastTimestamp, m.points.GetTxnSafePoint())
 }
 
 // store returns a store from the latest list of all stores, or nil.

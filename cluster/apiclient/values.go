@@ -6,6 +6,7 @@ import (
 	"math"
 	"regexp"
 
+	"ordeal/cluster/apimodel"
 	"ordeal/harness/apigen"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
@@ -51,10 +52,13 @@ func (c *Client) pools() []apigen.Pool {
 		always("value|previous_value", c.value),
 		always("start_version|lock_ts|txn", c.startTimestamp),
 		optional("resolved_locks|committed_locks", c.startTimestamp),
-		// A read beyond PD's timestamps would push the commits of other clients into the future.
-		always("version|max_version|current_ts|caller_start_ts", func() any {
-			return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
+		always("version|max_version|current_ts", func() any {
+			if !c.library && c.hostile && c.oneIn(2) {
+				return apigen.OneOf[uint64](c.p.Rand(), apimodel.Unallocated, math.MaxUint64-1)
+			}
+			return c.readTimestamp()
 		}),
+		always("caller_start_ts", c.readTimestamp),
 		always("use_async_commit|force_sync_commit|verify_is_primary", func() any { return c.oneIn(2) }),
 		always("try_one_pc", func() any { return c.oneIn(onePhaseOdds) }),
 		// A recent timestamp usually makes the store fall back to two phases.
@@ -164,6 +168,12 @@ func (c *Client) recentTimestamp() uint64 {
 	age := apigen.OneOf(c.p.Rand(), 0, 0, 0, 0, 1, 2, 5)
 	newest := len(c.timestamps) - 1
 	return c.timestamps[max(0, newest-age)]
+}
+
+// readTimestamp returns a valid timestamp for a read: a recent one, or the one for the latest
+// version.
+func (c *Client) readTimestamp() any {
+	return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
 }
 
 // startTimestamp usually returns the current transaction's timestamp, and otherwise a recent one.

@@ -30,6 +30,10 @@ import (
 // Marker is part of every prefix. Checks that assume well-behaved clients ignore such keys.
 const Marker = "/api/"
 
+// Unallocated is a timestamp more than a thousand years in the future. PD allocates none from there
+// on in any run, whatever happens to its clock.
+const Unallocated = 1<<63 - 1
+
 // Model is the state of the keys with one prefix. It is immutable.
 type Model struct {
 	// prefix starts every key that the client owns.

@@ -25,6 +25,18 @@ const latest = math.MaxUint64
 // transactional returns the response to a call of the transactional API. The keys of one command
 // are evaluated against the state before the command, even if they repeat.
 func (s *Step) transactional() proto.Message {
+	// The only valid read timestamp in the future is the one that stands for the latest version.
+	var ts uint64
+	switch r := s.call.(type) {
+	case interface{ GetVersion() uint64 }:
+		ts = r.GetVersion()
+	case *kv.ScanLockRequest:
+		ts = r.MaxVersion
+	case *kv.CheckTxnStatusRequest:
+		ts = r.CurrentTs
+	}
+	s.require(ts < Unallocated || ts == latest)
+
 	switch r := s.call.(type) {
 	case *kv.GetRequest:
 		return s.get(r)

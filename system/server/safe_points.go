@@ -169,6 +169,9 @@ func (svc *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*p
 			"unsupported put: the key must be %s and the value a timestamp", savedSafePoint)
 	}
 	state, err := svc.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
+	if refusal := state.GetHeader().GetError(); refusal != nil { // etcd's header cannot carry it
+		return nil, status.Error(codes.InvalidArgument, refusal.GetMessage())
+	}
 	return &pdpb.EtcdPutResponse{Header: svc.etcdHeader(state.GetHeader())}, err
 }
 

@@ -61,8 +61,11 @@ func (s *pdClient) resyncMaxTimestamp(p *peer) {
 
 // requestTimestamp requests a timestamp if a peer needs one and no request is pending. After a
 // failure, the next tick calls it again.
-func (s *pdClient) requestTimestamp() {
-	r := &s.rounds
+func (s *pdClient) requestTimestamp() { s.requestRound(&s.rounds, func() {}) }
+
+// requestRound sends the next request of r, if one is wanted and none is pending. It calls onDone
+// when the timestamp has arrived.
+func (s *pdClient) requestRound(r *timestampRounds, onDone func()) {
 	if r.pending || r.done >= r.wanted {
 		return
 	}
@@ -72,7 +75,8 @@ func (s *pdClient) requestTimestamp() {
 		if ts := resp.GetTso().GetTimestamp(); ts != nil {
 			r.done = r.sent
 			r.ts = uint64(ts.GetPhysical())<<logicalBits + uint64(ts.GetLogical())
-			s.requestTimestamp()
+			s.requestRound(r, onDone)
+			onDone()
 		}
 	}
 	onFailure := func() { r.pending = false }

@@ -35,7 +35,12 @@ type fakePD struct {
 	dropKind string
 	// dropAll drops every response of dropKind instead of only the next one.
 	dropAll bool
+	// timestamps counts the allocated timestamps. It is the logical part of the last one.
+	timestamps int64
 }
+
+// fakePDMillis is the physical part of all timestamps of a fakePD.
+const fakePDMillis = 1000
 
 func (f *fakePD) allocID() uint64 {
 	if len(f.forcedIDs) > 0 {
@@ -127,6 +132,11 @@ func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 			split.Ids = append(split.Ids, ids)
 		}
 		resp.Body = &ordealpb.PDResponse_AskBatchSplit{AskBatchSplit: split}
+	case *ordealpb.PDRequest_Tso:
+		kind = "timestamp"
+		f.timestamps++
+		ts := &pdpb.Timestamp{Physical: fakePDMillis, Logical: f.timestamps}
+		resp.Body = &ordealpb.PDResponse_Tso{Tso: &pdpb.TsoResponse{Count: 1, Timestamp: ts}}
 	case *ordealpb.PDRequest_RegionHeartbeat:
 		s.messageCounts["report to PD"]++
 		f.update(b.RegionHeartbeat.GetRegion())
@@ -154,7 +164,7 @@ func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 //	knows          print the regions known to PD
 //	sizes          print the region sizes reported to PD
 //
-// KIND is register, bootstrap, region (a lookup by ID or key) or split.
+// KIND is register, bootstrap, region (a lookup by ID or key), split or timestamp.
 func (s *script) pdCommand(d *datadriven.TestData) {
 	for _, a := range d.CmdArgs {
 		switch a.Key {

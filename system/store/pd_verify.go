@@ -1,0 +1,154 @@
+package store
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/mvcc"
+	"ordeal/world"
+)
+
+// A read at a timestamp that PD has not allocated would push later commits into the future, where
+// other clients miss them. A safe point in the future would end all transactions. A store therefore
+// holds a request with a timestamp above the last one that it has obtained from PD, obtains
+// another, and rejects the request if its timestamp is still higher. One request to PD serves all
+// requests that are held when it is sent.
+//
+// Nearly every transaction starts above the store's last timestamp, so that alone would add a round
+// trip to each. Timestamps follow PD's clock, however. For a short time after a response, the store
+// presumes that a read is valid if it is not ahead of that clock.
+//
+// If PD does not respond, the leader serves a read unverified, and does not record its timestamp.
+// It chooses no commit timestamps until PD has returned a new timestamp, which exceeds that of the
+// read if the read was valid. See docs/decisions/0056-fast-commits.md.
+
+const (
+	// presumeFor is the time after a response of PD during which the store extrapolates PD's clock.
+	presumeFor = 100 * time.Millisecond
+	// presumeSlack covers the rounding of timestamps to milliseconds, and the jitter of a response.
+	presumeSlack = 2 * time.Millisecond
+)
+
+// verifier holds the requests whose timestamps are being verified.
+type verifier struct {
+	// rounds tracks the requests to PD for that purpose.
+	rounds timestampRounds
+	// respondedAt is the time at which rounds.ts arrived.
+	respondedAt world.Time
+	// unreachable is set from the timeout of a held request until PD's next response. Requests are
+	// not held meanwhile.
+	unreachable bool
+	// held holds the waiting requests, oldest first. They count as pending; see admit.
+	held []heldRequest
+}
+
+// heldRequest is a request that waits for a timestamp from PD.
+type heldRequest struct {
+	req request
+	// ts is the timestamp to verify.
+	ts uint64
+	// round is the first request to PD that was sent after req had arrived.
+	round uint64
+}
+
+// claimedTimestamp returns the highest timestamp in a request that PD must have allocated, or 0.
+func claimedTimestamp(body *ordealpb.Request) uint64 {
+	if call := body.GetTxn(); call != nil {
+		return mvcc.ReadTimestamp(wire.Inner(call))
+	}
+	gc := body.GetAdmin().GetCollectGarbage()
+	return max(gc.GetSafePoint(), gc.GetLocksUntil())
+}
+
+// holdUnlessVerified reports whether it has taken over an admitted request, whose timestamp has to
+// be verified. It later rejects the request, or starts it again.
+func (s *pdClient) holdUnlessVerified(req *request) bool {
+	if !s.cfg.Txn || req.unverified {
+		return false
+	}
+	v := &s.verifier
+	ts := claimedTimestamp(req.body)
+	if ts <= v.rounds.ts {
+		return false
+	}
+
+	age := s.now.Sub(v.respondedAt)
+	isRecent := v.rounds.done > 0 && age >= 0 && age <= presumeFor
+	clock := v.rounds.ts>>logicalBits + uint64((age+presumeSlack)/time.Millisecond)
+	if isRecent && ts>>logicalBits <= clock && req.body.GetAdmin() == nil {
+		// Renew the timestamp early, so that a busy store holds no requests.
+		if age > presumeFor/2 && !v.rounds.pending {
+			s.requestVerification()
+		}
+		return false
+	}
+
+	v.held = append(v.held, heldRequest{req: *req, ts: ts, round: v.rounds.sent + 1})
+	s.requestVerification()
+	if v.unreachable {
+		s.releaseHeld()
+	}
+	return true
+}
+
+// requestVerification requests a timestamp now, or after the pending request has ended.
+func (s *pdClient) requestVerification() {
+	s.verifier.rounds.wanted = s.verifier.rounds.sent + 1
+	s.requestRound(&s.verifier.rounds, s.onVerification)
+}
+
+// onVerification handles a new timestamp from PD.
+func (s *pdClient) onVerification() {
+	s.verifier.respondedAt = s.now
+	s.verifier.unreachable = false
+	s.releaseHeld()
+}
+
+// tickVerifier repeats a failed request to PD, and stops waiting after half an election timeout.
+func (s *pdClient) tickVerifier() {
+	v := &s.verifier
+	s.requestRound(&v.rounds, s.onVerification)
+	if len(v.held) > 0 && s.ticks-v.held[0].req.admittedTick >= uint64(s.cfg.ElectionTicks/2) {
+		v.unreachable = true
+		s.releaseHeld()
+	}
+}
+
+// releaseHeld starts or rejects the held requests that need not wait any longer.
+func (s *pdClient) releaseHeld() {
+	v := &s.verifier
+	held := v.held
+	v.held = nil
+	for i := range held {
+		h := &held[i]
+		switch {
+		case h.ts <= v.rounds.ts:
+			s.ops.restart(h.req)
+		case h.round <= v.rounds.done:
+			reason := fmt.Sprintf("timestamp %d has not been allocated by PD, whose latest is %d: "+
+				"obtain timestamps from PD", h.ts, v.rounds.ts)
+			s.ops.reply(&h.req, wire.RejectRequest(h.req.body, nil, reason))
+		case !v.unreachable:
+			v.held = append(v.held, *h)
+		case h.req.body.GetAdmin() != nil || h.ts>>logicalBits >= physicalYear2200:
+			busy := region.BusyWithBackoff("cannot reach PD to verify the timestamp", storeBackoff)
+			s.ops.replyError(&h.req, nil, busy)
+		default:
+			h.req.unverified = true
+			s.ops.restart(h.req)
+		}
+	}
+}
+
+// observeUnverifiedRead is like peer.observeRead for a read at a leader whose timestamp could not be
+// verified.
+func (s *pdClient) observeUnverifiedRead(p *peer) (index uint64) {
+	// PD is known to be slow, so prewrites fall back to two phases without a wait.
+	since := p.reads.staleSince
+	s.resyncMaxTimestamp(p)
+	p.reads.staleSince = since
+	return p.reads.lastChosen
+}
