@@ -1,10 +1,16 @@
 package interop
 
 import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/pingcap/kvproto/pkg/pdpb"
 	"github.com/stretchr/testify/require"
+	"github.com/tikv/client-go/v2/txnkv"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -33,4 +39,29 @@ func TestPDSplitsRegions(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 100, resp.GetFinishedPercentage(), "repeating a completed split must succeed")
 	require.Empty(t, resp.GetRegionsId())
+}
+
+// TestClientSplitsAtManyKeys checks a split of one region at more keys than fit in one log entry.
+func TestClientSplitsAtManyKeys(t *testing.T) {
+	t.Parallel()
+	c, err := start(filepath.Join(t.TempDir(), "data"), "-api=txn")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.stop()) })
+	client, err := txnkv.NewClient(c.pdMembers)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, client.Close()) })
+
+	var keys [][]byte
+	for _, i := range rand.Perm(130) {
+		keys = append(keys, fmt.Appendf(nil, "k%03d", i))
+	}
+	ids, err := client.SplitRegions(t.Context(), keys, false /* scatter */, nil)
+	require.NoError(t, err)
+	require.NotEmpty(t, ids)
+	for _, key := range keys {
+		require.Eventually(t, func() bool {
+			r, err := client.GetPDClient().GetRegion(t.Context(), key)
+			return err == nil && r != nil && bytes.Equal(r.Meta.GetStartKey(), key)
+		}, time.Minute, 10*time.Millisecond, "no region starts at %s", key)
+	}
 }

@@ -12,12 +12,10 @@ import (
 
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
-	"ordeal/system/mvcc"
 )
 
 // This file implements the transactional calls that need several requests to the store. The
@@ -141,26 +139,6 @@ func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest
 		return nil
 	})
 	return &kvrpcpb.ResolveLockResponse{RegionError: regionErr}
-}
-
-// splitRegion splits a region at the request's keys, encoding them unless they are raw keys.
-func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest) *kvrpcpb.SplitRegionResponse {
-	split := &ordealpb.SplitRequest{}
-	for _, key := range req.GetSplitKeys() {
-		if !req.GetIsRawKv() {
-			key = mvcc.Encode(key)
-		}
-		split.SplitKeys = append(split.SplitKeys, key)
-	}
-	resp := s.sendAndWait(ctx, &ordealpb.AdminRequest{
-		Context: req.GetContext(),
-		Body:    &ordealpb.AdminRequest_Split{Split: split},
-	}).GetAdmin()
-	result := &kvrpcpb.SplitRegionResponse{RegionError: resp.GetRegionError(), Regions: resp.GetRegions()}
-	if resp.GetError() != "" {
-		result.RegionError = region.Invalid(req.GetContext().GetRegionId(), resp.GetError())
-	}
-	return result
 }
 
 // pessimisticRollback releases a transaction's pessimistic locks, either on the request's keys or
