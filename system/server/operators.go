@@ -170,11 +170,11 @@ func (svc *pdService) pauseScheduler(r *http.Request) (any, error) {
 
 // transferLeader transfers PD's leadership to the named member.
 func (svc *pdService) transferLeader(r *http.Request) (any, error) {
-	var id uint64
-	if _, err := fmt.Sscanf(r.PathValue("name"), "pd-%d", &id); err != nil {
+	id, ok := wire.ParsePDMemberName(r.PathValue("name"))
+	if !ok {
 		return nil, &httpError{
 			status: http.StatusBadRequest,
-			text:   "invalid member name " + r.PathValue("name") + " (example: pd-100)",
+			text:   "invalid member name " + r.PathValue("name") + " (example: pd1)",
 		}
 	}
 	_, err := svc.command(r.Context(), &ordealpb.TransferPDLeaderRequest{MemberId: id})
