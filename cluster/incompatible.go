@@ -4,15 +4,22 @@ import (
 	"errors"
 
 	"ordeal/internal/version"
+	"ordeal/raft"
 	"ordeal/world"
 )
 
-// stoppingActor wraps a store or a PD member, and turns its panic at an incompatible version into
-// an error. Other panics continue.
+// ErrOutdated is wrapped by the error of a node whose disk lacks writes that the node has
+// acknowledged.
+var ErrOutdated = raft.ErrEntriesLost
+
+// stoppingActor wraps a store or a PD member, and turns its panic at an incompatible version or
+// at an outdated disk into an error. Other panics continue.
 type stoppingActor struct {
 	world.Actor
 	// onStop receives the error.
 	onStop func(error)
+	// stopsIfOutdated is Config.StopIfOutdated.
+	stopsIfOutdated bool
 	// stopped is set after the panic. The actor's memory is then inconsistent, so it must never run
 	// again.
 	stopped bool
@@ -29,7 +36,8 @@ func (a *stoppingActor) Step(now world.Time, in []world.Event, out *world.Effect
 			return
 		}
 		err, _ := panicked.(error)
-		if !errors.Is(err, version.ErrIncompatible) {
+		outdated := a.stopsIfOutdated && errors.Is(err, ErrOutdated)
+		if !outdated && !errors.Is(err, version.ErrIncompatible) {
 			panic(panicked)
 		}
 		a.stopped = true
@@ -44,5 +52,9 @@ func (c Config) stopIfIncompatible(id world.NodeID, actor world.Actor) world.Act
 	if c.OnIncompatible == nil {
 		return actor
 	}
-	return &stoppingActor{Actor: actor, onStop: func(err error) { c.OnIncompatible(id, err) }}
+	return &stoppingActor{
+		Actor:           actor,
+		onStop:          func(err error) { c.OnIncompatible(id, err) },
+		stopsIfOutdated: c.StopIfOutdated,
+	}
 }

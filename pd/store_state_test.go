@@ -97,6 +97,8 @@ func TestStoresStayUpAfterDiskStall(t *testing.T) {
 	for range diskStallElections * electionTicks {
 		h.step(world.Event{Kind: world.EventTimer, Token: raftTickToken})
 	}
+	require.NotZero(t, h.m.Term())
+	require.False(t, h.m.Leads(), "the member would not notice a successor")
 	for until := h.now.Add(h.cfg.StoreDownAfter); h.now < until; h.step() {
 		h.now = h.now.Add(h.cfg.Tick)
 	}

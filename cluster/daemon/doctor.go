@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/internal/xslices"
+	"ordeal/pd"
 )
 
 // ErrNotProbed is the probe result for a region that was not read.
@@ -80,8 +81,11 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 			role = "Store "
 			seen.downStores = append(seen.downStores, at.ID)
 		}
-		seen.down = append(seen.down,
-			fmt.Sprintf("%s%d is unreachable at %s: %v. Start it, or check its log.", role, at.ID, at.Clients, errs[i]))
+		format := "%s%d is unreachable at %s: %v. Start it, or check its log."
+		if _, responded := errors.AsType[statusError](errs[i]); responded {
+			format = "%s%d is unhealthy at %s: %v. Check its disk and its log."
+		}
+		seen.down = append(seen.down, fmt.Sprintf(format, role, at.ID, at.Clients, errs[i]))
 	}
 	return seen
 }
@@ -173,6 +177,11 @@ func diagnose(v *View, seen findings) (found []string) {
 	add(p.unprobed, "not checked because too many other regions are unreadable.")
 	if problem := diagnoseGaps(v, seen.downStores); problem != "" {
 		found = append(found, problem)
+	}
+	if v.OtherCluster != 0 {
+		found = append(found, fmt.Sprintf("Nodes of cluster %d are calling PD, which belongs to cluster %d. "+
+			"Correct their -pd, or stop them. If PD was started without their cluster's data, stop all writes, "+
+			"because a rebuild of PD discards them, and %s", v.OtherCluster, v.Cluster, adviseRebuild(pd.Rebuild{})))
 	}
 	found = append(found, seen.down...)
 	found = append(found, v.Versions.problems()...)

@@ -45,6 +45,12 @@ func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *Vi
 			"Check the members' data directories. If PD's data is lost, %s",
 			next.ClusterID, v.Cluster, adviseRebuild(next))
 	}
+	if v.OtherCluster != 0 && !v.Rebuilding {
+		return fmt.Sprintf("PD is empty, but nodes of cluster %d are calling it, so it admits no stores. "+
+			"Check the members' data directories. If PD's data is lost, rebuild PD from the stores: for the value "+
+			"of -rebuild, %s To abandon that cluster instead, stop its nodes and wait %v.",
+			v.OtherCluster, adviseRebuild(pd.Rebuild{}), callersFor)
+	}
 	if v.Rebuilding {
 		return "PD is being rebuilt, but no store has reported yet. Start the stores with PD's addresses in -pd. " +
 			"If they are running, check the value of -rebuild with `ordeal ctl -at=STORE doctor`."
@@ -68,8 +74,9 @@ func diagnoseGaps(v *View, down []uint64) string {
 	case len(down) > 0:
 		return problem + " Start the stores that are down. If they are lost permanently, " + adviseRemoval(down)
 	case len(v.Regions) == 0:
-		return "PD has no regions. Start a store, or check its log. " +
-			"If PD has lost its data, run `ordeal ctl -at=STORE doctor` with the client address of a store."
+		return "PD has no regions. If the cluster had data, PD has lost its own, and must be rebuilt: add no store, " +
+			"keep the existing ones running, and " + adviseRebuild(pd.Rebuild{}) +
+			" Only a new cluster needs its first store; check the log of that store if it is running."
 	}
 	return "" // after a split, the parts report one after the other
 }

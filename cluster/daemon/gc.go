@@ -74,7 +74,7 @@ func (n *node) collectGarbage(p world.Proc) {
 func (n *node) isTxnPDLeader() (leads bool) {
 	// A member that does not respond counts as a follower.
 	_ = n.inspect(context.Background(), func(_ *store.Store, m *pd.Member) {
-		if m == nil || m.Term() == 0 {
+		if m == nil || !m.Leads() {
 			return
 		}
 		leads = slices.ContainsFunc(m.Stores(), func(s core.StoreInfo) bool { return ServesTxn(s.Meta) })

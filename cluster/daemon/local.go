@@ -190,6 +190,9 @@ func (c *LocalCluster) writeSettings(o LocalOptions, role Role, at NodeAddrs) (p
 	}
 	if role == RolePD {
 		settings["replicas"] = c.replicas
+		if c.Topology.Cluster == 0 {
+			settings["bootstrap-delay"] = "0s" // resume has found no earlier cluster
+		}
 		if o.Merging != nil {
 			addMergeSettings(settings, *o.Merging)
 		}

@@ -23,7 +23,7 @@ import (
 // A node answers HTTP requests on its client address:
 //
 //	GET  /              the status page
-//	GET  /healthz       200 if the event loop makes progress; otherwise restart the node
+//	GET  /healthz       200 if the event loop and the disk make progress
 //	GET  /readyz        200 if the node can serve clients; then another node may be stopped
 //	GET  /metrics       Prometheus metrics
 //	GET  /places.json   the nodes that this node knows
@@ -150,11 +150,13 @@ func clientsMax() int {
 // registerMonitoring registers the endpoints that reveal no user data.
 func (n *node) registerMonitoring(mux *http.ServeMux) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
-		err := n.inspect(r.Context(), func(*store.Store, *pd.Member) {})
+		err := n.withDiskCheck(r.Context(), func(ctx context.Context) error {
+			return n.inspect(ctx, func(*store.Store, *pd.Member) {})
+		})
 		writeStatus(w, err)
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		err := n.checkReady(r.Context())
+		err := n.withDiskCheck(r.Context(), n.checkReady)
 		writeStatus(w, err)
 	})
 	mux.Handle("GET /metrics", n.metrics())
@@ -274,7 +276,7 @@ func (n *node) view(ctx context.Context, forward bool) (*View, error) {
 	var v *View
 	// A member that does not respond counts as a follower.
 	_ = n.inspect(ctx, func(_ *store.Store, m *pd.Member) {
-		if m != nil && m.Term() > 0 {
+		if m != nil && m.Leads() {
 			v = n.viewOf(m)
 		}
 	})

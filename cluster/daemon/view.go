@@ -35,6 +35,8 @@ type View struct {
 	Versions VersionsView `json:"versions"`
 	// Cluster is the ID of PD's cluster.
 	Cluster uint64 `json:"cluster_id,string"`
+	// OtherCluster is the ID of another cluster whose nodes are calling PD, or 0.
+	OtherCluster uint64 `json:"other_cluster_id,omitempty,string"`
 	// Outdated is true if PD has lost data that the stores have seen, and therefore refuses
 	// requests.
 	Outdated bool `json:"outdated,omitempty"`
@@ -188,6 +190,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 
 	v.Versions = n.versionsOf(m)
 	v.Cluster = m.ClusterID()
+	v.OtherCluster = m.OtherCluster()
 	v.Outdated = m.Outdated()
 	v.Rebuilding, v.AwaitedStores = m.Rebuilding()
 	v.Regions = append(v.Regions, xslices.Map(m.Regions(), regionView)...)
