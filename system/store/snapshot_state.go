@@ -70,6 +70,8 @@ type incomingSnapshot struct {
 	sum streamSum
 	// bytes is the size of their data.
 	bytes int
+	// announced is the sender's estimate of the size of all chunks, or 0.
+	announced uint64
 	// complete is set once they include the last chunk.
 	complete bool
 

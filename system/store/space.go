@@ -82,8 +82,8 @@ func (s *space) measure() {
 	})
 }
 
-// onCommitted accounts for a batch of the given size in bytes.
-func (s *space) onCommitted(size int) {
+// onWritten accounts for a batch or a snapshot chunk of the given size in bytes.
+func (s *space) onWritten(size int) {
 	s.committed += uint64(size)
 	if s.cfg.ReserveBytes > 0 && s.committed >= s.cfg.ReserveBytes/measureDivisor {
 		s.measure()
@@ -98,6 +98,9 @@ func (s *space) freeBytes() uint64 {
 
 // fullBytes returns the free space below which the store is full.
 func (s *space) fullBytes() uint64 { return s.cfg.ReserveBytes / 4 * fullQuarters }
+
+// exhaustedBytes returns the free space below which the store is exhausted.
+func (s *space) exhaustedBytes() uint64 { return engine.ReserveFileBytes(s.cfg.ReserveBytes) / 2 }
 
 // state returns the state that the store reports in its messages.
 func (s *space) state() ordealpb.DiskState {
@@ -114,9 +117,7 @@ func (s *space) state() ordealpb.DiskState {
 func (s *space) isLow() bool { return s.state() != ordealpb.DiskState_AMPLE }
 
 // isExhausted reports whether the store must keep all of its remaining space for deletes.
-func (s *space) isExhausted() bool {
-	return s.freeBytes() < engine.ReserveFileBytes(s.cfg.ReserveBytes)/2
-}
+func (s *space) isExhausted() bool { return s.freeBytes() < s.exhaustedBytes() }
 
 // availableBytes returns the space that clients may still use, within the disk and the capacity.
 func (s *space) availableBytes() uint64 {
@@ -139,7 +140,8 @@ func (s *space) fitsSnapshot(r *metapb.Region, size uint64) bool {
 		return true
 	}
 	lo, hi := engine.DataRange(r.GetStartKey(), r.GetEndKey())
-	return size <= s.eng.RangeBytes(lo, hi) && left >= engine.ReserveFileBytes(s.cfg.ReserveBytes)/2
+	replaced := s.eng.RangeBytes(lo, hi) + s.cfg.ReserveBytes/measureDivisor // both sizes are estimates
+	return size <= replaced && left >= s.exhaustedBytes()
 }
 
 // onReport records the state in a message of another store.
