@@ -8,8 +8,8 @@ import (
 
 // A PD that has lost its data looks like a new one. If a new store bootstrapped it, clients would
 // find no keys, and the rebuild would later discard their writes. The difference is that the stores
-// of the lost PD keep calling. An empty PD therefore admits no store while they call, nor during
-// Config.BootstrapDelay, in which it listens for them. A new store joins after the rebuild.
+// of the lost PD keep calling. An empty PD therefore listens for them during Config.BootstrapDelay,
+// and admits no store while they call. A new store then joins the cluster after the rebuild.
 
 // OtherCluster returns the ID of another cluster whose nodes are calling this member, or 0.
 func (m *Member) OtherCluster() uint64 {
@@ -28,7 +28,9 @@ func (m *Member) checkMayBootstrap(req *ordealpb.PDRequest) error {
 		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver is empty, but nodes of cluster %d "+
 			"are calling it, so it must be rebuilt; see `ordeal ctl doctor`", other)
 	}
-	if m.now.Sub(m.startedAt) < m.cfg.BootstrapDelay {
+	// Stores may register meanwhile. Until they have, PD cannot respond to them, and their search for
+	// its leader would take several seconds.
+	if req.GetBootstrap() != nil && m.now.Sub(m.startedAt) < m.cfg.BootstrapDelay {
 		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver has just started, and listens for "+
 			"the stores of an earlier cluster")
 	}

@@ -19,7 +19,7 @@ func TestNoBootstrapWhileAnotherClusterCalls(t *testing.T) {
 	isCreated := func() bool { return h.call(isBootstrapped()).GetIsBootstrapped().GetBootstrapped() }
 
 	// The new store calls first.
-	requireErrorType(t, h, pdpb.ErrorType_UNKNOWN, putStore(4))
+	h.send(4, putStore(4))
 	h.send(4, bootstrap(4))
 	require.False(t, isCreated())
 

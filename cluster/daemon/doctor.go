@@ -180,7 +180,8 @@ func diagnose(v *View, seen findings) (found []string) {
 	}
 	if v.OtherCluster != 0 {
 		found = append(found, fmt.Sprintf("Nodes of cluster %d are calling PD, which belongs to cluster %d. "+
-			"Correct their -pd, or stop them. If PD was started without their cluster's data, stop all writes, "+
+			"Correct their -pd, or stop them. A store that has never held data can start again with an empty "+
+			"directory. If PD was started without their cluster's data, stop all writes, "+
 			"because a rebuild of PD discards them, and %s", v.OtherCluster, v.Cluster, adviseRebuild(pd.Rebuild{})))
 	}
 	found = append(found, seen.down...)

@@ -39,9 +39,13 @@ const doctorCommand = "doctor"
 // doctor prints the cluster's problems, most severe first. The result is negative if there are any.
 func doctor(inv *invocation, _ []string) error {
 	found, v := inv.status.Diagnose(inv.ctx, inv.Topology, inv.probe)
-	// Without a view, the diagnosis blames PD. If PD answers at its peer addresses, only its client
-	// addresses are wrong.
-	if v == nil && inv.hasPDLeader() {
+	// Without a view, the diagnosis blames PD. If PD answers at its peer addresses, either an election
+	// has just ended, or only its client addresses are wrong.
+	answers := v == nil && inv.hasPDLeader()
+	if answers {
+		found, v = inv.status.Diagnose(inv.ctx, inv.Topology, inv.probe)
+	}
+	if answers && v == nil {
 		found = []string{fmt.Sprintf("PD has a leader, but it does not respond at the members' client addresses (%s), "+
 			"so the cluster was not checked. Start each node with the right addresses in -pd-clients.",
 			xslices.Join(inv.Topology.PD, ", ", func(at daemon.NodeAddrs) string { return at.Clients }))}
