@@ -126,6 +126,10 @@ func failedStores(v *View, seen findings) []uint64 {
 
 // classifyRegions sorts the regions of v by their problems. failed is the result of failedStores.
 func classifyRegions(v *View, seen findings, failed []uint64) (p regionProblems) {
+	moving := map[uint64]bool{}
+	for _, o := range v.Operators {
+		moving[o.Region] = true
+	}
 	for _, r := range v.Regions {
 		reachableVoters := xslices.Count(r.Voters, func(id uint64) bool {
 			return !slices.Contains(seen.downStores, id)
@@ -147,7 +151,7 @@ func classifyRegions(v *View, seen findings, failed []uint64) (p regionProblems)
 			p.unreadable = append(p.unreadable, r.ID)
 		case reachableVoters < len(r.Voters):
 			p.degraded = append(p.degraded, r.ID)
-		case len(r.Pending)+len(r.Down) > 0:
+		case hasLaggingReplica(r, moving[r.ID]):
 			p.lagging = append(p.lagging, r.ID)
 		}
 		if len(r.Voters) < v.Replicas {
@@ -155,6 +159,14 @@ func classifyRegions(v *View, seen findings, failed []uint64) (p regionProblems)
 		}
 	}
 	return p
+}
+
+// hasLaggingReplica reports whether r has a replica that is pending or down. It ignores the learners
+// of a region that is being moved, which start empty; diagnoseStalls covers those.
+func hasLaggingReplica(r RegionView, isMoving bool) bool {
+	return slices.ContainsFunc(slices.Concat(r.Pending, r.Down), func(store uint64) bool {
+		return !isMoving || !slices.Contains(r.Learners, store)
+	})
 }
 
 // diagnose describes the problems of the regions and stores in v, most severe first.

@@ -44,6 +44,18 @@ func TestDiagnose(t *testing.T) {
 			want: []string{"2 regions (2 3): unavailable", "1 region (1): available"},
 		},
 		{
+			name: "a learner that is being filled, and one that is not",
+			view: View{
+				Stores: []StoreView{store(1, true), store(2, true), store(3, true), store(4, true)},
+				Regions: []RegionView{
+					{ID: 1, Voters: []uint64{1, 2, 3}, Learners: []uint64{4}, Pending: []uint64{4}},
+					{ID: 2, Voters: []uint64{1, 2, 3}, Learners: []uint64{4}, Pending: []uint64{4}},
+				},
+				Operators: []OperatorView{{Region: 1}},
+			},
+			want: []string{"1 region (2): available, with a replica that lags"},
+		},
+		{
 			name: "too few stores",
 			view: View{
 				Stores: []StoreView{store(1, true)}, Regions: []RegionView{region(1, 1)},

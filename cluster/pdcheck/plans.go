@@ -135,6 +135,8 @@ func (l *leader) newLeaderProblem(o *operator) string {
 		return "the new leader's store evicts leaders"
 	case balances && l.info(o.newLeader).SlowScore >= core.SlowScoreThreshold:
 		return "the new leader's store is slow"
+	case balances && l.store(o.newLeader).stats.GetIsBusy():
+		return "the new leader's store is busy"
 	case balances && !l.allHealthy(r):
 		return "it balances the leader of an unhealthy region"
 	}

@@ -237,6 +237,10 @@ func TestBalance(t *testing.T) {
 			f.now = f.now.Add(59 * time.Second)
 			f.end(schedule.OutcomeExpired)
 		}},
+		{want: "leader's store is busy", do: func(f *fixture) {
+			f.stats[2].IsBusy = true
+			f.start(schedule.KindBalanceLeader, transfer(2))
+		}},
 		{want: "not hot", do: func(f *fixture) { f.start(schedule.KindHotRegion, transfer(2)) }},
 		{want: "", do: func(f *fixture) { f.start(schedule.KindBalanceLeader, transfer(2)) }},
 		{want: "store 1 would have a load of 0 and store 2 of 2", do: func(f *fixture) {

@@ -165,6 +165,9 @@ func checkInvariants(c *core.Cluster, now world.Time) error {
 			n.Regions++
 			n.Size += r.ApproximateSize
 			n.Weight += core.Weight(r.ApproximateSize)
+			if r.ApproximateSize == 0 {
+				n.Unsized++
+			}
 			n.WriteLoad += r.Load.Writes()
 			if r.Unmeasured || r.Leader == nil {
 				n.Unmeasured++

@@ -94,7 +94,7 @@ func (in Input) busiestStores(load func(*core.StoreInfo) int64, filters ...Filte
 // balanceLeaderLoad transfers the hottest leader that it can from a busy store to the least loaded
 // eligible store. It returns nil if no transfer relieves a store.
 func (in Input) balanceLeaderLoad() *Operator {
-	targets := in.rankStores(in.leaderLoad, filterNotUp, filterTransferLimit, filterSlow, filterEvicting, filterFull)
+	targets := in.rankStores(in.leaderLoad, leaderFilters...)
 	for _, from := range in.busiestStores(in.leaderLoad, filterNotUp, filterTransferLimit) {
 		for _, r := range in.hotRegions(from.ID(), core.Load.Total, core.RoleLeader) {
 			for _, to := range targets {
