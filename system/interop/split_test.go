@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/pingcap/kvproto/pkg/pdpb"
 	"github.com/stretchr/testify/require"
-	"github.com/tikv/client-go/v2/txnkv"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -44,13 +42,7 @@ func TestPDSplitsRegions(t *testing.T) {
 // TestClientSplitsAtManyKeys checks a split of one region at more keys than fit in one log entry.
 func TestClientSplitsAtManyKeys(t *testing.T) {
 	t.Parallel()
-	c, err := start(filepath.Join(t.TempDir(), "data"), "-api=txn")
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.stop()) })
-	client, err := txnkv.NewClient(c.pdMembers)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, client.Close()) })
-
+	client := startTxnCluster(t)
 	var keys [][]byte
 	for _, i := range rand.Perm(130) {
 		keys = append(keys, fmt.Appendf(nil, "k%03d", i))
