@@ -11,19 +11,30 @@ import (
 // starts while others fill the link never measures the true value.
 const baseDelayTicks = 2
 
+// initialChunks is the number of chunks that a stream may send before it has measured the link.
+const initialChunks = 2
+
 // sendWindow holds the unacknowledged chunks of a stream, and limits their number. Snapshots share
 // their connections with Raft messages, so chunks that queue up on a slow link would delay
-// heartbeats and cause elections. As in TCP Vegas, the limit therefore shrinks while round trips take
-// longer than the shortest one, here by more than half a tick.
+// heartbeats and cause elections.
+//
+// As in TCP BBR, the limit is the number of chunks that the best recent rate delivers in the shortest
+// round trip, here plus half a tick. A slow link caps that rate. A busy store delays only some round
+// trips, and so does not reduce the limit.
 type sendWindow struct {
 	// chunks holds the chunks in flight, in order.
 	chunks []sentChunk
 	// acked is the number of acknowledged chunks, and thus the sequence number of chunks[0].
 	acked uint32
-	// limit is the current limit of chunks in flight. It is at least 1.
-	limit int
-	// baseDelay is the shortest round trip so far, capped by baseDelayTicks.
+	// baseDelay is the shortest round trip of a chunk with data, capped by baseDelayTicks.
 	baseDelay time.Duration
+	// limit is the limit of chunks in flight: the highest that any round trip has supported in this
+	// period or the previous one. A period lasts an election timeout.
+	limit int
+	// periodLimit is the highest limit that a round trip has supported in this period.
+	periodLimit int
+	// periodStart is the start of this period.
+	periodStart world.Time
 }
 
 // sentChunk is a chunk in flight.
@@ -31,10 +42,18 @@ type sentChunk struct {
 	chunk *ordealpb.SnapshotChunk
 	// at is the time at which the chunk was first sent.
 	at world.Time
+	// inFlight is the number of chunks that were then in flight, including this one.
+	inFlight int
 }
 
-func newSendWindow(cfg *Config) sendWindow {
-	return sendWindow{limit: 1, baseDelay: baseDelayTicks * cfg.TickInterval}
+// newSendWindow returns a window that admits only the chunk that offers the snapshot.
+func newSendWindow(now world.Time, cfg *Config) sendWindow {
+	return sendWindow{limit: 1, baseDelay: baseDelayTicks * cfg.TickInterval, periodStart: now}
+}
+
+// add adds a chunk that is being sent.
+func (w *sendWindow) add(c *ordealpb.SnapshotChunk, now world.Time) {
+	w.chunks = append(w.chunks, sentChunk{chunk: c, at: now, inFlight: len(w.chunks) + 1})
 }
 
 // sent returns the number of chunks that were sent, which is the next sequence number.
@@ -50,17 +69,27 @@ func (w *sendWindow) advance(next uint32, now world.Time, cfg *Config) bool {
 		return false
 	}
 	count := int(next - w.acked)
-	delay := now.Sub(w.chunks[count-1].at)
+	last := w.chunks[count-1]
 	clear(w.chunks[:count])
 	w.chunks = w.chunks[count:]
 	w.acked = next
 
-	w.baseDelay = min(w.baseDelay, delay)
-	if delay > w.baseDelay+cfg.TickInterval/2 {
-		w.limit = max(w.limit-count, 1)
-	} else {
-		w.limit = min(w.limit+count, cfg.SnapshotWindow)
+	// The offer has no data, so its round trip reveals nothing about the rate.
+	supported := initialChunks
+	if next > 1 {
+		delay := max(now.Sub(last.at), 1)
+		w.baseDelay = min(w.baseDelay, delay)
+		target := w.baseDelay + cfg.TickInterval/2
+		supported = int((time.Duration(last.inFlight)*target + delay - 1) / delay) // rounded up
 	}
+	supported = min(supported, cfg.SnapshotWindow)
+	if now.Sub(w.periodStart) >= time.Duration(cfg.ElectionTicks)*cfg.TickInterval {
+		w.limit = w.periodLimit
+		w.periodLimit = 0
+		w.periodStart = now
+	}
+	w.periodLimit = max(w.periodLimit, supported)
+	w.limit = max(w.limit, supported)
 	return true
 }
 
