@@ -21,7 +21,8 @@ var (
 	checkMoveBytes = phaseCheck("move sends too many bytes",
 		"On a reliable network, copying a replica sends at most 1.25 times the size of its region.")
 	checkMoveAbandoned = phaseCheck("PD abandons a move that makes progress",
-		"An operator does not expire while the snapshot that it waits for is arriving.").countedAs(checkMoveBytes)
+		"An operator does not expire while its snapshot, or one that it is queued behind, is arriving.").
+		countedAs(checkMoveBytes)
 )
 
 const (
@@ -48,12 +49,14 @@ type transfers struct {
 	all []*transfer
 	// chunkBytes is the size of all chunks that each store has received.
 	chunkBytes map[world.NodeID]uint64
+	// lastData is the time at which each store last received a chunk with data.
+	lastData map[world.NodeID]world.Time
 }
 
 // transfer is the copying of one region to one store, over all attempts.
 type transfer struct {
 	peerKey
-	// streams holds the IDs of the snapshots of which chunks have arrived.
+	// streams holds the IDs of the snapshots of which data has arrived.
 	streams []uint64
 	// origin describes the latest of them.
 	origin transferOrigin
@@ -64,7 +67,7 @@ type transfer struct {
 	received uint64
 	// began is the time at which the first chunk arrived.
 	began world.Time
-	// lastChunk is the time at which the last chunk arrived.
+	// lastChunk is the time at which the last chunk arrived, even if it only offered the snapshot.
 	lastChunk world.Time
 	// applied is set once the store has applied a snapshot.
 	applied bool
@@ -85,6 +88,7 @@ func watchTransfers(sc script, costs *costMeter) *transfers {
 		disruptions: map[uint64]int{},
 		current:     map[peerKey]*transfer{},
 		chunkBytes:  map[world.NodeID]uint64{},
+		lastData:    map[world.NodeID]world.Time{},
 	}
 	stores := sc.observer.stores
 	stores.SnapshotBuilt.On(ts.onBuilt)
@@ -131,15 +135,19 @@ func (ts *transfers) onChunk(store world.NodeID, c *ordealpb.SnapshotChunk) {
 		ts.all = append(ts.all, t)
 		ts.countChecks(checkMoveBytes, 1)
 	}
+	t.lastChunk = ts.w.Now()
+	if len(c.GetData()) == 0 {
+		return // an offer or a probe
+	}
+	ts.lastData[store] = ts.w.Now()
 	if !slices.Contains(t.streams, c.GetId()) {
 		t.streams = append(t.streams, c.GetId())
 		ts.onNewStream(t, world.NodeID(c.GetFromPeer().GetStoreId()))
 	}
 	t.received += uint64(len(c.GetData()))
-	t.lastChunk = ts.w.Now()
 	ts.chunkBytes[store] += uint64(len(c.GetData()))
 
-	// A sender may fill its window before it learns that the receiver is busy.
+	// A sender may fill its window before it learns that the receiver has ended the stream.
 	s := &ts.knobs.Store
 	window := uint64(s.SnapshotWindow * s.SnapshotChunkBytes)
 	ts.costs.recordRatio("move-bytes", float64(t.received), float64(t.needed+window))
@@ -162,16 +170,18 @@ func (ts *transfers) onNewStream(t *transfer, sender world.NodeID) {
 	t.needed = max(t.needed, size) // the region has grown since an attempt that was refused
 }
 
-// onOperatorEnded checks that an expired operator was not waiting for a snapshot that is arriving.
+// onOperatorEnded checks that an expired operator was not waiting for a snapshot that is arriving,
+// or that is queued behind others that are arriving.
 func (ts *transfers) onOperatorEnded(e pd.OperatorEnded) {
 	if e.Outcome != schedule.OutcomeExpired {
 		return
 	}
 	recent := ts.w.Now().Add(-ts.knobs.Ticks(progressHeartbeats * ts.knobs.Store.RegionHeartbeatTicks))
 	for _, t := range ts.all {
-		if t.region == e.Operator.Region && !t.applied && t.began < recent && t.lastChunk > recent {
-			ts.violate(checkMoveAbandoned, "operator %v expired while %s was receiving %s, with %s of %s done",
-				e.Operator, phrase.Store(t.store), phrase.Region(t.region), realBytes(t.received), realBytes(t.needed))
+		waits := t.region == e.Operator.Region && !t.applied && t.began < recent && t.lastChunk > recent
+		if waits && ts.lastData[t.store] > recent {
+			ts.violate(checkMoveAbandoned, "operator %v expired although %s is receiving snapshots, and has %s of %s",
+				e.Operator, phrase.Store(t.store), realBytes(t.received), phrase.Region(t.region))
 		}
 	}
 }
