@@ -22,9 +22,6 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 		if seed == 0 {
 			cfg.Join = 1
 		}
-		if seed == 1 {
-			cfg.Size = knobs.SizeReal
-		}
 		r := newRun(cfg.For([]string{"register", "register", "txn"}[seed%7%3], seed))
 		var err error
 		r.Load, err = workloads.ByName(r.cfg.Workload)

@@ -54,8 +54,9 @@ const (
 	// occupy the link. The rest is for round trips and for the unequal progress of streams.
 	transferPercent = 150
 	// moveHeartbeats is the time that the steps of a move may take in addition to the transfer, in
-	// region heartbeats. PD adds a learner, promotes it, transfers the leader and removes a peer.
-	moveHeartbeats = 4
+	// region heartbeats. A leader reports each step at once, but PD may have to wait for one
+	// periodic heartbeat to start the move, and for another to see that the learner has caught up.
+	moveHeartbeats = 2
 	// joinHeartbeats is the time until PD uses a new store and sees the result, in store heartbeats.
 	joinHeartbeats = 5
 	// realSizePoll is the interval at which the phase checks its bounds.

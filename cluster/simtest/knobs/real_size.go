@@ -30,9 +30,6 @@ const (
 // RealSizeEvery is the number of seeds after which a workload has its next real-size run.
 const RealSizeEvery = 9
 
-// seedsChooseRealSize is false until the store passes real-size runs.
-const seedsChooseRealSize = false
-
 // KeyOrder is the order in which a load writes new keys.
 type KeyOrder string
 
@@ -115,7 +112,7 @@ func (p Params) PrefersRealSize() bool {
 	if p.Size == SizeSmall || p.Regions > fewRegions || p.Join > 0 {
 		return false
 	}
-	eligible := seedsChooseRealSize && p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
+	eligible := p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
 	// The workloads take turns.
 	offset := 2 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
 	return p.Size == SizeReal || (eligible && (p.Seed+offset)%RealSizeEvery == 1)
