@@ -130,8 +130,8 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	driver.DefineFlag(fs, "defaults", randomValue, defaultsUsage, c.setDefaults)
 
 	sizeUsage := fmt.Sprintf("`size` of the store's limits: %s keeps the production ratios and ends each run under "+
-		"continuous load, %s never does; %s picks %[1]s for 1 in %[4]d runs with faults",
-		knobs.SizeReal, knobs.SizeSmall, randomValue, knobs.RealSizeEvery)
+		"continuous load, %s never does; %s picks %[1]s for a tenth of the runs with faults",
+		knobs.SizeReal, knobs.SizeSmall, randomValue)
 	driver.DefineFlag(fs, "size", randomValue, sizeUsage, c.setSize)
 
 	driver.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {

@@ -1,6 +1,7 @@
 package knobs
 
 import (
+	"math/rand/v2"
 	"reflect"
 	"regexp"
 	"slices"
@@ -27,8 +28,8 @@ const (
 	SizeSmall = "small"
 )
 
-// RealSizeEvery is the number of seeds after which a workload has its next real-size run.
-const RealSizeEvery = 9
+// realSizeEvery is the number of seeds after which a workload has its next real-size run.
+const realSizeEvery = 9
 
 // KeyOrder is the order in which a load writes new keys.
 type KeyOrder string
@@ -74,20 +75,22 @@ const megabit = 1_000_000 / 8
 func (k *Knobs) realSizeStreams(cfg Params) []knobStream {
 	r := &k.RealSize
 	on := cfg.IsRealSize()
+	slowLink := oneOf[uint64](50*megabit, 50*megabit, 100*megabit, 200*megabit)
+	joinRate := func(rng *rand.Rand, _ uint64) uint64 { return r.NewStoreBandwidth / 6 >> rng.IntN(3) }
 	return []knobStream{{id: 0x4ea1, rows: []row{
 		{name: "real-size", knob: newKnob(&r.Enabled, fixed(on))},
 		{name: "real-size.bandwidth", knob: newKnob(&r.Bandwidth, when(on, doubled[uint64](1000*megabit, 3)))},
 		{name: "real-size.disk", knob: newKnob(&r.DiskBandwidth, when(on, doubled[uint64](256<<20, 3)))},
-		// At 100 Mbit/s, copying one full region takes half of an operator's timeout.
+		// At 50 Mbit/s, copying one full region takes longer than an operator's timeout.
 		{
 			name: "real-size.new-store",
-			knob: newKnob(&r.NewStoreBandwidth, when(on, oneOf[uint64](100*megabit, 100*megabit, 200*megabit))),
+			knob: newKnob(&r.NewStoreBandwidth, when(on, slowLink)),
 		},
 		{name: "real-size.order", knob: newKnob(&r.Order, when(on, oneOf(Ascending, Descending, Shuffled)))},
 		// A leader sends each byte to up to four followers, which the slowest link just allows.
 		{name: "real-size.fill-rate", knob: newKnob(&r.FillRate, when(on, multiple[uint64](4<<20, 6)))},
-		// This load takes at most a sixth of the new store's link, and twice that if it leads.
-		{name: "real-size.join-rate", knob: newKnob(&r.JoinRate, when(on, doubled[uint64](512<<10, 3)))},
+		// This load takes at most a sixth of the new store's link, and a third if that store leads.
+		{name: "real-size.join-rate", knob: newKnob(&r.JoinRate, when(on, joinRate))},
 		{name: "real-size.value", knob: newKnob(&r.ValueBytes, when(on, between(700, 2000)))},
 		// Each put is a log entry, so a store misses hundreds of entries, but only a fraction of a
 		// region in bytes.
@@ -115,7 +118,7 @@ func (p Params) PrefersRealSize() bool {
 	eligible := p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
 	// The workloads take turns.
 	offset := 2 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
-	return p.Size == SizeReal || (eligible && (p.Seed+offset)%RealSizeEvery == 1)
+	return p.Size == SizeReal || (eligible && (p.Seed+offset)%realSizeEvery == 1)
 }
 
 // amountOfData matches the names of the settings that limit an amount of data, or its rate.

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/testutil"
+	"ordeal/workloads"
 )
 
 // TestRealSizeKeepsProductionRatios checks that a real-size run differs from a run with the
@@ -40,4 +41,24 @@ func TestScalingKeepsLimitsEnabled(t *testing.T) {
 	scaleFields("", reflect.ValueOf(&limits).Elem())
 	require.Equal(t, testutil.Fields(struct{ SmallBytes, DisabledBytes, LargeBytes, Ticks int }{1, 0, 3, 1000}),
 		testutil.Fields(limits))
+}
+
+// TestRealSizeRunsAreEvenlySpaced checks that a tenth of the runs are real-size runs, and that any 20
+// consecutive runs of the default workloads include one.
+func TestRealSizeRunsAreEvenlySpaced(t *testing.T) {
+	t.Parallel()
+	cfg := Params{Stores: 4, Replicas: 3, Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random}}
+	runs, realSize, gap := 0, 0, 0
+	for seed := range uint64(realSizeEvery * ProductionEvery) {
+		for _, w := range workloads.Defaults() {
+			runs++
+			gap++
+			if cfg.with(w, seed).IsRealSize() {
+				realSize++
+				gap = 0
+			}
+			require.Less(t, gap, 20, "%s, seed %d", w, seed)
+		}
+	}
+	require.Equal(t, runs/10, realSize)
 }
