@@ -167,8 +167,10 @@ func (rs *realSize) restartStore(rng *rand.Rand) {
 	a := rs.watchAbsence(peers[rng.IntN(len(peers))].Store)
 	defer func() { a.ended = true }()
 	restart := rs.crash(a.store)
+	rs.transfers.outages++
 	ok := rs.awaitTime(k.Downtime)
 	restart()
+	rs.transfers.outages++
 	if !ok {
 		return
 	}

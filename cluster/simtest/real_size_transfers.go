@@ -43,6 +43,8 @@ type transfers struct {
 	built map[peerKey]uint64
 	// disruptions counts the elections and splits of each region.
 	disruptions map[uint64]int
+	// outages counts the crashes and restarts of stores. Either may end a stream, or its operator.
+	outages int
 	// current holds the transfers to replicas that still exist or were never completed.
 	current map[peerKey]*transfer
 	// all holds every transfer, in the order in which they began.
@@ -60,8 +62,8 @@ type transfer struct {
 	streams []uint64
 	// origin describes the latest of them.
 	origin transferOrigin
-	// needed is the size of the copies that were necessary: one, and another whenever an election or
-	// a split has made the last one useless.
+	// needed is the size of the copies that were necessary: one, and another whenever an election, a
+	// split or an outage has made the last one useless.
 	needed uint64
 	// received is the size of the chunks that have arrived, whether or not they were accepted.
 	received uint64
@@ -75,7 +77,8 @@ type transfer struct {
 
 // transferOrigin identifies the circumstances under which a stream began.
 type transferOrigin struct {
-	sender      world.NodeID
+	sender world.NodeID
+	// disruptions is the number of the region's elections and splits, plus all outages.
 	disruptions int
 }
 
@@ -160,7 +163,7 @@ func (ts *transfers) onChunk(store world.NodeID, c *ordealpb.SnapshotChunk) {
 // onNewStream raises the bytes that t needs, if its new stream is justified.
 func (ts *transfers) onNewStream(t *transfer, sender world.NodeID) {
 	size := ts.built[peerKey{store: sender, region: t.region}]
-	origin := transferOrigin{sender: sender, disruptions: ts.disruptions[t.region]}
+	origin := transferOrigin{sender: sender, disruptions: ts.disruptions[t.region] + ts.outages}
 	if origin != t.origin {
 		// Only what has arrived of the earlier copies was needed.
 		t.needed = min(t.needed, t.received) + size
