@@ -27,6 +27,8 @@ func TestPDModel(t *testing.T) {
 			`gc_barriers {barrier_id: "a" barrier_ts: 5 ttl_seconds: 9000000000}}}`
 		short = `safe_points {barrier {barrier_id: "a" barrier_ts: 5 ttl_seconds: 1}}`
 		long  = `safe_points {barrier {barrier_id: "a" barrier_ts: 5 ttl_seconds: 9000000000}}`
+
+		refused = `safe_points {header {error {type: INVALID_VALUE}}}`
 	)
 	for name, c := range map[string]struct {
 		// calls alternates between requests and responses.
@@ -61,8 +63,13 @@ func TestPDModel(t *testing.T) {
 			problem: "invalid",
 		},
 		"valid barrier is rejected": {
-			calls:   []string{long, `safe_points {header {error {type: INVALID_VALUE}}}`, points, none},
+			calls:   []string{`tso {}`, `tso {timestamp {logical: 5}}`, long, refused, points, none},
 			problem: "valid barrier",
+		},
+		"barrier may be in the future": {calls: []string{long, refused, points, none}, problem: ""},
+		"future safe point is accepted": {
+			calls:   []string{`safe_points {raise {gc_safe_point: 18446744073709551615}}`, none},
+			problem: "invalid",
 		},
 		"IDs overlap": {
 			calls:   []string{`alloc_id {}`, `alloc_id {id: 5}`, `alloc_id {count: 2}`, `alloc_id {id: 6}`},
