@@ -37,8 +37,8 @@ type valueSeparation struct {
 	rewritesAll atomic.Bool
 	// suspended keeps compactions from reading any blob file, unless rewritesAll is set.
 	suspended atomic.Bool
-	// isSpaceLow reports whether the disk is too full to rewrite values for the sake of scans. It is
-	// nil on a simulated disk.
+	// isSpaceLow reports whether the disk is too full to rewrite values for the sake of scans. It
+	// is nil on a simulated disk.
 	isSpaceLow func() bool
 }
 

@@ -28,8 +28,9 @@ func isCorruption(err error) bool {
 
 // blobCheckFS keeps Pebble 2.1 away from three of its error paths for blob files:
 //
-//   - It panics if it finds corruption while it opens or rewrites a file, which would stop the store
-//     at every start. The file system therefore verifies the data first, and returns its own error.
+//   - It panics if it finds corruption while it opens or rewrites a file, which would stop the
+//     store at every start. The file system therefore verifies the data first, and returns its own
+//     error.
 //   - It leaks the reader of a rewrite that fails to read, and panics when it later removes the
 //     file. The input is therefore read once before the rewrite starts.
 //   - It does not remove a file that it has failed to write, which would fill a nearly full disk.
@@ -170,7 +171,8 @@ func (f *checkedBlob) checkFooter() error {
 	return err
 }
 
-// ReadAt implements vfs.File. Pebble reads either the footer, or exactly one block with its trailer.
+// ReadAt implements vfs.File. Pebble reads either the footer, or exactly one block with its
+// trailer.
 func (f *checkedBlob) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(p, off)
 	if isFooter := off+int64(len(p)) == f.size; err != nil || isFooter {

@@ -32,15 +32,21 @@ const (
 	// reorderFreeBytes is the free space below which compactions ignore blobDepthMax. They then
 	// write only keys, and so can still remove deleted ones.
 	reorderFreeBytes = 256 << 20
-	// damagedKeyBytesMax bounds the total size of the keys in one report of corrupt values. The next
-	// search finds the rest.
+	// damagedKeyBytesMax bounds the total size of the keys in one report of corrupt values. The
+	// next search finds the rest.
 	damagedKeyBytesMax = 4 << 20
 	// rewritePoll is the interval at which a pass checks whether Pebble has finished its rewrites.
 	rewritePoll = 10 * time.Millisecond
 	// idlePollsMax is the number of consecutive polls without a compaction after which a pass
 	// concludes that Pebble will rewrite no more blob files.
 	idlePollsMax = 10
+	// rewriteWaitMax is the time without less garbage after which a pass ends. Other compactions
+	// take precedence over rewrites, and may never end on a busy disk.
+	rewriteWaitMax = 30 * time.Second
 )
+
+// errRepairing reports that blob files cannot be rewritten now.
+var errRepairing = errors.New("blob files are being repaired; try again in a minute")
 
 // blobKeeper removes garbage from the blob files of a real disk, and repairs them.
 type blobKeeper struct {
@@ -79,8 +85,8 @@ func newBlobKeeper(dir string, o *pebble.Options, damages *damageTracker) *blobK
 	return k
 }
 
-// onCompactionEnd records the corrupt table, or requests a repair of the corrupt blob file, that has
-// made a compaction fail.
+// onCompactionEnd records the corrupt table, or requests a repair of the corrupt blob file, that
+// has made a compaction fail.
 func (k *blobKeeper) onCompactionEnd(info pebble.CompactionInfo) {
 	k.damages.onCompactionEnd(info)
 	if errors.Is(info.Err, errCorruptBlob) {
@@ -202,7 +208,8 @@ func rewriteTables(ctx context.Context, db database, matches func(pebble.SSTable
 			return err
 		}
 		// An earlier compaction may have replaced the table.
-		if !matches(t) || !slices.ContainsFunc(live, func(o pebble.SSTableInfo) bool { return o.FileNum == t.FileNum }) {
+		isLive := slices.ContainsFunc(live, func(o pebble.SSTableInfo) bool { return o.FileNum == t.FileNum })
+		if !isLive || !matches(t) {
 			continue
 		}
 		// Pebble does not compact a bottom table on its own. The engine has no range keys, so their
@@ -239,7 +246,13 @@ func (r *reclaimer) rewriteBlobs(p pass) error {
 	}
 	garbage, excessive, _ := measure()
 	negligible := !p.all && garbage < r.log.sizes.IdleBytes/idleDivisor
-	if !excessive || negligible || r.blobs.suspended.Load() || !r.hasSpace() {
+	if !excessive || negligible || !r.hasSpace() {
+		return nil
+	}
+	if r.blobs.suspended.Load() {
+		if p.all {
+			return errRepairing
+		}
 		return nil
 	}
 
@@ -252,17 +265,24 @@ func (r *reclaimer) rewriteBlobs(p pass) error {
 	}
 	defer r.db.TestOnlyWaitForCleaning() // see flushScheduler.waitAndReleaseLog
 	// Pebble is briefly idle between two compactions, so a single idle sample proves nothing.
-	for idle := 0; excessive && idle < idlePollsMax && r.ctx.Err() == nil; idle++ {
+	progress := time.Now()
+	for idle := 0; excessive && idle < idlePollsMax && time.Since(progress) < rewriteWaitMax; idle++ {
 		time.Sleep(rewritePoll)
+		if err := r.ctx.Err(); err != nil {
+			return err
+		}
 		if r.fs.failed.Load() {
 			return errLowSpace
 		}
 		before := garbage
 		var compacting bool
 		garbage, excessive, compacting = measure()
+		if garbage < before {
+			progress = time.Now()
+		}
 		if compacting || garbage != before {
 			idle = 0
 		}
 	}
-	return r.ctx.Err()
+	return nil
 }

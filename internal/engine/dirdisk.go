@@ -40,8 +40,8 @@ type DirDisk struct {
 	lock *pebble.Lock
 	// sizes configures the log.
 	sizes logSizes
-	// onDiskFull is called when a write fails with ENOSPC and no reserve file is left, before Pebble
-	// retries. It may run on any of Pebble's goroutines.
+	// onDiskFull is called when a write fails with ENOSPC and no reserve file is left, before
+	// Pebble retries. It may run on any of Pebble's goroutines.
 	onDiskFull func()
 	// baseFS is the underlying file system.
 	baseFS vfs.FS
@@ -108,13 +108,14 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 
 	osmem.MapLargeAllocations()
 	o := dirOptions(tracker)
-	o.Cache = pebble.NewCache(dirCacheBytes)
-	defer o.Cache.Unref() // the database has its own reference
 	if d.ReadsBeforeWrites {
 		// Fewer and larger memtables, so that their total size stays the same.
 		o.MemTableSize = dirMemTableBytes * readMemTableFactor
 		o.MemTableStopWritesThreshold = dirMemTables / readMemTableFactor
 	}
+	// Pebble charges its memtables to the cache: the current one, and one that it keeps for reuse.
+	o.Cache = pebble.NewCache(dirCacheBytes + 2*int64(o.MemTableSize))
+	defer o.Cache.Unref() // the database has its own reference
 	guard := d.guardSpace(o.MemTableSize)
 	fs := &orderedFS{FS: guard}
 	d.compactions = newScheduler()
@@ -257,14 +258,16 @@ var dirLogSizes = logSizes{
 }
 
 const (
-	// dirCacheBytes is the size of Pebble's block cache.
-	dirCacheBytes = 64 << 20
+	// dirCacheBytes is the size of the blocks in Pebble's cache. Any scan of a region fills it, so
+	// it adds to the peak memory of every store. A miss is usually served by the kernel's page
+	// cache.
+	dirCacheBytes = 32 << 20
 	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about
 	// 100,000 transactional keys.
 	dirReadCacheBytes = 16 << 20
 	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
 	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
-	// the CPU caches; see BenchmarkBusyDisk. Memtables are charged to the block cache.
+	// the CPU caches; see BenchmarkBusyDisk.
 	dirMemTableBytes = 8 << 20
 	// readMemTableFactor enlarges the memtables for ReadsBeforeWrites. Each flush adds an L0 table
 	// that reads must search.
@@ -280,8 +283,8 @@ const (
 )
 
 // dirFileBytes holds the target sizes of a table with its values: in L0, in the base level, and in
-// the levels below. A flush writes few files, each of which needs a sync. The largest size bounds the
-// free space that a compaction or the rewrite of a blob file needs.
+// the levels below. A flush writes few files, each of which needs a sync. The largest size bounds
+// the free space that a compaction or the rewrite of a blob file needs.
 var dirFileBytes = [...]int64{16 << 20, 16 << 20, 32 << 20, 32 << 20, 32 << 20, 32 << 20, 32 << 20}
 
 // dirOptions returns the Pebble options for a store that shares its machine with a few others. The

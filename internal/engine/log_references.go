@@ -26,9 +26,11 @@ import (
 // reference is correct whatever the caller declares with [Batch.BeginEntry].
 
 const (
-	// hasReferences is set in a record's length of entry operations if its batch consists of pieces.
+	// hasReferences is set in a record's length of entry operations if its batch consists of
+	// pieces.
 	hasReferences = 1 << 31
-	// sourceFactor × logSizes.ReferenceBytes is the size of the smallest entry that is worth a read.
+	// sourceFactor × logSizes.ReferenceBytes is the size of the smallest entry that is worth a
+	// read.
 	sourceFactor = 8
 	// missesMax bounds the failed searches in one entry, each of which may read all of it.
 	missesMax = 4
@@ -93,9 +95,9 @@ func appendLiteral(pieces, literal []byte) []byte {
 	return append(binary.AppendUvarint(pieces, uint64(len(literal))), literal...)
 }
 
-// findValues calls found, in order, for the values in ops that also occur in an entry. ops is a part
-// of a Pebble batch. found receives the value's offset in ops, its size, and its address in the log.
-// The caller must hold the lock.
+// findValues calls found, in order, for the values in ops that also occur in an entry. ops is a
+// part of a Pebble batch. found receives the value's offset in ops, its size, and its address in
+// the log. The caller must hold the lock.
 func (l *engineLog) findValues(at position, ops []byte, found func(offset, size int, at wal.Addr)) {
 	e, exists := l.entries.find(at)
 	if !exists || int(e.size) < sourceFactor*l.sizes.ReferenceBytes {

@@ -38,14 +38,15 @@ var pool = sync.OnceValue(func() []byte {
 	return data
 })
 
-// ledger numbers the writes to a cluster, and records those that were acknowledged. Each write has a
-// key of its own, which determines its value. It is safe for concurrent use.
+// ledger numbers the writes to a cluster, and records those that were acknowledged. Each write has
+// a key of its own, which determines its value. It is safe for concurrent use.
 type ledger struct {
 	// sequential makes the keys ascend. Otherwise they are spread evenly.
 	sequential bool
 
 	mu sync.Mutex
-	// acknowledged holds the value size of each write that has begun, or 0 until it is acknowledged.
+	// acknowledged holds the value size of each write that has begun, or 0 until it is
+	// acknowledged.
 	acknowledged []uint32
 	// bytes holds the sizes of the acknowledged pairs.
 	bytes histogram
@@ -137,12 +138,13 @@ func (h *histogram) total() float64 { return h.bytesIn(nil, nil) }
 // scanFunc is the signature of client.Client.Scan.
 type scanFunc func(ctx context.Context, start, end []byte, limit int) ([]client.Pair, error)
 
-// verify reads all pairs. It returns an error if one has a wrong value, or if a write is missing that
-// was acknowledged before the call. Otherwise it returns the number of those writes.
+// verify reads all pairs. It returns an error if one has a wrong value, or if a write is missing
+// that was acknowledged before the call. Otherwise it returns the number of those writes.
 func (l *ledger) verify(ctx context.Context, scan scanFunc, valueBytes int) (int, error) {
 	missing := l.snapshot()
 	acknowledged, _ := countNonzero(missing)
-	// Each reader scans the keys with some first bytes, so they clear different elements of missing.
+	// Each reader scans the keys with some first bytes, so they clear different elements of
+	// missing.
 	const readers = 4
 	err := parallel(ctx, readers, func(ctx context.Context, i int) error {
 		start, end := []byte{byte(i * 256 / readers)}, []byte{byte((i + 1) * 256 / readers)}

@@ -23,7 +23,8 @@ const (
 	putTimeout = 2 * time.Minute
 )
 
-// parallel runs n calls of f at once. The first error ends the context of the others, and is returned.
+// parallel runs n calls of f at once. The first error ends the context of the others, and is
+// returned.
 func parallel(ctx context.Context, n int, f func(ctx context.Context, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -40,28 +41,28 @@ func parallel(ctx context.Context, n int, f func(ctx context.Context, i int) err
 }
 
 // put writes a new key, and repeats the write until it is acknowledged.
-func (t *trial) put(ctx context.Context, valueBytes int) error {
-	key := t.ledger.begin(valueBytes)
+func (e *experiment) put(ctx context.Context, valueBytes int) error {
+	key := e.ledger.begin(valueBytes)
 	for begin := time.Now(); ; time.Sleep(pollInterval) {
-		err := t.client.Put(ctx, key, valueOf(key))
+		err := e.client.Put(ctx, key, valueOf(key))
 		switch {
 		case err == nil:
-			t.ledger.acknowledge(key)
+			e.ledger.acknowledge(key)
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case time.Since(begin) > putTimeout:
 			return fmt.Errorf("a put has failed for %v: %w", putTimeout, err)
 		}
-		t.failedPuts.Add(1)
+		e.failedPuts.Add(1)
 	}
 }
 
 // putWhile writes as fast as the cluster allows, for as long as more returns true.
-func (t *trial) putWhile(ctx context.Context, valueBytes int, more func() bool) error {
+func (e *experiment) putWhile(ctx context.Context, valueBytes int, more func() bool) error {
 	return parallel(ctx, min(loadClientsMax, loadBytesMax/valueBytes), func(ctx context.Context, _ int) error {
 		for more() {
-			if err := t.put(ctx, valueBytes); err != nil {
+			if err := e.put(ctx, valueBytes); err != nil {
 				return err
 			}
 		}
@@ -70,15 +71,16 @@ func (t *trial) putWhile(ctx context.Context, valueBytes int, more func() bool) 
 }
 
 // load writes the given number of bytes, and prints its progress.
-func (t *trial) load(ctx context.Context, size byteSize) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, t.deadline, fmt.Errorf("load: %w after %v", errNotFinished, t.deadline))
+func (e *experiment) load(ctx context.Context, size byteSize) error {
+	late := fmt.Errorf("load: %w after %v", errNotFinished, e.deadline)
+	ctx, cancel := context.WithTimeoutCause(ctx, e.deadline, late)
 	defer cancel()
 	var begun atomic.Int64
 	begin := time.Now()
 	report := func() {
 		done := float64(min(begun.Load(), int64(size))) / mib
 		progress("load: %.0f of %d MiB at %.1f MiB/s, %d failed puts",
-			done, size/mib, done/time.Since(begin).Seconds(), t.failedPuts.Load())
+			done, size/mib, done/time.Since(begin).Seconds(), e.failedPuts.Load())
 	}
 	go func() {
 		for sleep(ctx, progressInterval) == nil {
@@ -86,8 +88,8 @@ func (t *trial) load(ctx context.Context, size byteSize) error {
 		}
 	}()
 	defer report()
-	pairBytes := int64(keyBytes + t.valueBytes)
-	return t.putWhile(ctx, int(t.valueBytes), func() bool { return begun.Add(pairBytes)-pairBytes < int64(size) })
+	pairBytes := int64(keyBytes + e.valueBytes)
+	return e.putWhile(ctx, int(e.valueBytes), func() bool { return begun.Add(pairBytes)-pairBytes < int64(size) })
 }
 
 // steadyWriter writes at a constant rate. A put's latency counts from the time at which it was due,
@@ -108,7 +110,7 @@ type timedPut struct {
 }
 
 // writeSteadily starts continuous writes. If one fails permanently, so does the scenario.
-func (t *trial) writeSteadily(ctx context.Context) *steadyWriter {
+func (e *experiment) writeSteadily(ctx context.Context) *steadyWriter {
 	var stopped atomic.Bool
 	var slots atomic.Int64
 	done := make(chan struct{})
@@ -119,11 +121,11 @@ func (t *trial) writeSteadily(ctx context.Context) *steadyWriter {
 	begin := time.Now()
 	write := func(ctx context.Context, _ int) error {
 		for {
-			due := begin.Add(time.Duration(slots.Add(1)) * time.Second / time.Duration(t.writeRate))
+			due := begin.Add(time.Duration(slots.Add(1)) * time.Second / time.Duration(e.writeRate))
 			if err := sleep(ctx, time.Until(due)); err != nil || stopped.Load() {
 				return err
 			}
-			if err := t.put(ctx, steadyValueBytes); err != nil {
+			if err := e.put(ctx, steadyValueBytes); err != nil {
 				return err
 			}
 			w.mu.Lock()
@@ -134,7 +136,7 @@ func (t *trial) writeSteadily(ctx context.Context) *steadyWriter {
 	go func() {
 		defer close(done)
 		if err := parallel(ctx, steadyClients, write); err != nil {
-			t.fail(fmt.Errorf("continuous writes: %w", err))
+			e.fail(fmt.Errorf("continuous writes: %w", err))
 		}
 	}()
 	return w

@@ -1,9 +1,10 @@
-// Command realsize measures how the store splits, moves and writes regions of real size, and compares
-// a build with a baseline.
+// Command realsize measures how the store splits, moves and writes regions of real size, and
+// compares a build with a baseline.
 //
 // Each scenario starts `ordeal pd` and `ordeal store` processes with their default settings, and
-// writes values that cannot be compressed. The exit code is 1 if the build fails a scenario, does not
-// finish it, or misses a limit. ../README.md explains the figures. The command runs only on Linux.
+// writes values that cannot be compressed. The exit code is 1 if the build fails a scenario, does
+// not finish it, or misses a limit. ../README.md explains the figures. The command runs only on
+// Linux.
 package main
 
 import (
@@ -37,8 +38,8 @@ type options struct {
 	window, deadline                     time.Duration
 }
 
-// trial is one run of a scenario with one build.
-type trial struct {
+// experiment is one run of a scenario with one build.
+type experiment struct {
 	options
 	*cluster
 	result
@@ -77,7 +78,8 @@ func (s *byteSize) Set(text string) error {
 // parseOptions exits the process on -help or a malformed flag.
 func parseOptions() options {
 	o := options{fillBytes: 280 * mib, growBytes: 1536 * mib, lifecycleBytes: 10 << 30, valueBytes: 4 << 10}
-	flag.StringVar(&o.scenarios, "scenarios", "", "comma-separated `names` of the scenarios (default all but lifecycle)")
+	flag.StringVar(&o.scenarios, "scenarios", "",
+		"comma-separated `names` of the scenarios (default all but lifecycle)")
 	flag.BoolVar(&o.list, "list", false, "list the scenarios and exit")
 	flag.StringVar(&o.build, "build", "", "executable or git `revision` to measure (default the working copy)")
 	flag.StringVar(&o.baseline, "baseline", "",
@@ -144,10 +146,10 @@ func run(ctx context.Context, o options) (err error) {
 	var failed []string
 	for _, s := range chosen {
 		progress("%s: build", s.name)
-		build, baseline := runTrial(ctx, o, s, o.build), &result{}
+		build, baseline := runExperiment(ctx, o, s, o.build), &result{}
 		if o.baseline != "" && !s.optional && ctx.Err() == nil {
 			progress("%s: baseline", s.name)
-			baseline = runTrial(ctx, o, s, o.baseline)
+			baseline = runExperiment(ctx, o, s, o.baseline)
 		}
 		if !report(os.Stdout, s.name, build, baseline) {
 			failed = append(failed, s.name)
@@ -208,9 +210,9 @@ func findProgram(ctx context.Context, name, dir string) (string, error) {
 	return program, nil
 }
 
-// runTrial runs a scenario with a program, and removes the data afterward. It keeps the nodes' logs
-// if the scenario fails.
-func runTrial(ctx context.Context, o options, s scenario, program string) *result {
+// runExperiment runs a scenario with a program, and removes the data afterward. It keeps the nodes'
+// logs if the scenario fails.
+func runExperiment(ctx context.Context, o options, s scenario, program string) *result {
 	dir, err := os.MkdirTemp(o.dir, "realsize-"+s.name+"-")
 	if err != nil {
 		return &result{err: err}
@@ -218,24 +220,24 @@ func runTrial(ctx context.Context, o options, s scenario, program string) *resul
 	ctx, fail := context.WithCancelCause(ctx)
 	host := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250))
 	c := &cluster{program: program, dir: dir, host: host, fail: fail}
-	t := &trial{options: o, cluster: c, ledger: &ledger{sequential: o.sequential}}
-	t.err = s.run(t, ctx)
-	if t.err == nil {
-		t.err = context.Cause(ctx)
+	e := &experiment{options: o, cluster: c, ledger: &ledger{sequential: o.sequential}}
+	e.err = s.run(e, ctx)
+	if e.err == nil {
+		e.err = context.Cause(ctx)
 	}
 	fail(nil)
 	c.close()
 
 	garbage := []string{dir}
-	if t.err != nil {
-		progress("%s: %v; the logs are in %s", s.name, t.err, dir)
+	if e.err != nil {
+		progress("%s: %v; the logs are in %s", s.name, e.err, dir)
 		garbage = nil
 		for _, n := range slices.Concat(c.pds, c.stores) {
 			garbage = append(garbage, filepath.Join(dir, n.name))
 		}
 	}
 	for _, path := range garbage {
-		t.err = errors.Join(t.err, os.RemoveAll(path))
+		e.err = errors.Join(e.err, os.RemoveAll(path))
 	}
-	return &t.result
+	return &e.result
 }

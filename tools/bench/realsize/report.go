@@ -83,7 +83,10 @@ func report(out io.Writer, name string, build, baseline *result) (ok bool) {
 		} else if m.relative {
 			measured = false
 		}
-		verdict, met := m.judge(figure, measured)
+		verdict, met := m.check(figure, measured)
+		if met && build.err != nil {
+			verdict, _ = m.check(figure, false /* measured */) // an unfinished run may still miss the limit
+		}
 		ok = ok && met
 		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\n", m.name, build.format(m), baseline.format(m), ratio, verdict)
 	}
@@ -98,9 +101,9 @@ func report(out io.Writer, name string, build, baseline *result) (ok bool) {
 	return ok
 }
 
-// judge describes the limit of m and whether figure meets it. It returns false only if a measured
+// check describes the limit of m and whether figure meets it. It returns false only if a measured
 // figure misses the limit.
-func (m metric) judge(figure float64, measured bool) (verdict string, met bool) {
+func (m metric) check(figure float64, measured bool) (verdict string, met bool) {
 	switch {
 	case m.atMost > 0:
 		verdict, met = fmt.Sprint("≤ ", m.atMost), figure <= m.atMost

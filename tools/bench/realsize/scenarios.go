@@ -11,21 +11,22 @@ import (
 type scenario struct {
 	name        string
 	description string
-	// run records figures in the trial. It records those that it can even if it does not finish.
-	run func(*trial, context.Context) error
+	// run records figures in the experiment. It records those that it can even if it does not
+	// finish.
+	run func(*experiment, context.Context) error
 	// optional excludes the scenario unless -scenarios names it. The baseline does not run it.
 	optional bool
 }
 
 var scenarios = []scenario{
-	{name: "fill", description: "add a fourth store behind a slow link", run: (*trial).fill},
-	{name: "grow", description: "load data, then grow from 3 to 5 stores under light writes", run: (*trial).grow},
-	{name: "puts", description: "write new keys as fast as possible", run: (*trial).largePuts},
-	{name: "small-puts", description: "the same with values of 128 B", run: (*trial).smallPuts},
+	{name: "fill", description: "add a fourth store behind a slow link", run: (*experiment).fill},
+	{name: "grow", description: "load data, then grow from 3 to 5 stores under light writes", run: (*experiment).grow},
+	{name: "puts", description: "write new keys as fast as possible", run: (*experiment).largePuts},
+	{name: "small-puts", description: "the same with values of 128 B", run: (*experiment).smallPuts},
 	{
 		name:        "lifecycle",
 		description: "load, grow, restart, lose a zone and shrink, and verify all writes",
-		run:         (*trial).lifecycle,
+		run:         (*experiment).lifecycle,
 		optional:    true,
 	},
 }
@@ -41,7 +42,8 @@ var (
 )
 
 const (
-	// fillDeadlineFactor is the deadline of fill, as a multiple of the link's time for a fair share.
+	// fillDeadlineFactor is the deadline of fill, as a multiple of the link's time for a fair
+	// share.
 	fillDeadlineFactor = 10
 	// smallValueBytes is the size of the values of small-puts.
 	smallValueBytes = 128
@@ -50,87 +52,87 @@ const (
 )
 
 // fill measures how long a new store takes to receive its share through a limited link.
-func (t *trial) fill(ctx context.Context) error {
-	if err := t.bootstrap(ctx, storeOptions{}); err != nil {
+func (e *experiment) fill(ctx context.Context) error {
+	if err := e.bootstrap(ctx, storeOptions{}); err != nil {
 		return err
 	}
-	if err := t.load(ctx, t.fillBytes); err != nil {
+	if err := e.load(ctx, e.fillBytes); err != nil {
 		return err
 	}
-	if err := t.awaitSplits(ctx); err != nil {
+	if err := e.awaitSplits(ctx); err != nil {
 		return err
 	}
 
-	bytesPerSecond := t.linkMbits * 1e6 / 8
-	sizes := t.ledger.sizes()
+	bytesPerSecond := e.linkMbits * 1e6 / 8
+	sizes := e.ledger.sizes()
 	share := sizes.total() * replicas / (replicas + 1)
 	deadline := time.Duration(fillDeadlineFactor * share / bytesPerSecond * float64(time.Second))
 	begin := time.Now()
-	added, err := t.addStores(1, storeOptions{relayed: true, bytesPerSecond: bytesPerSecond})
+	added, err := e.addStores(1, storeOptions{relayed: true, bytesPerSecond: bytesPerSecond})
 	if err != nil {
 		return err
 	}
-	v, end, err := t.awaitBalance(ctx, t.stores, deadline)
+	v, end, err := e.awaitBalance(ctx, e.stores, deadline)
 	held := v.heldBytes(sizes, added...)
 	if err == nil {
-		t.record(fillTime, end.Sub(begin).Seconds()/(held/bytesPerSecond))
-		t.note("time, s", end.Sub(begin).Seconds())
+		e.record(fillTime, end.Sub(begin).Seconds()/(held/bytesPerSecond))
+		e.note("time, s", end.Sub(begin).Seconds())
 	}
-	t.note("data on the new store, MiB", held/mib)
-	t.note("bytes through the link, MiB", relayedBytes(added)/mib)
+	e.note("data on the new store, MiB", held/mib)
+	e.note("bytes through the link, MiB", relayedBytes(added)/mib)
 	return err
 }
 
 // grow measures the disk writes of a load, and then the cost of adding two stores.
-func (t *trial) grow(ctx context.Context) error {
-	if err := t.bootstrap(ctx, storeOptions{relayed: true}); err != nil {
+func (e *experiment) grow(ctx context.Context) error {
+	if err := e.bootstrap(ctx, storeOptions{relayed: true}); err != nil {
 		return err
 	}
-	deviceBefore, _ := deviceWrittenBytes(t.cluster.dir)
-	if err := t.load(ctx, t.growBytes); err != nil {
+	deviceBefore, _ := deviceWrittenBytes(e.cluster.dir)
+	if err := e.load(ctx, e.growBytes); err != nil {
 		return err
 	}
 	// The wait for the splits includes the compactions that the load has caused.
-	splitErr := t.awaitSplits(ctx)
-	loaded, err := usageOf(t.stores)
+	splitErr := e.awaitSplits(ctx)
+	loaded, err := usageOf(e.stores)
 	if err != nil {
 		return err
 	}
-	t.record(diskWrites, loaded.writtenBytes/replicas/t.ledger.sizes().total())
-	if device, known := deviceWrittenBytes(t.cluster.dir); known {
-		t.note("the same for the whole device", (device-deviceBefore)/replicas/t.ledger.sizes().total())
+	e.record(diskWrites, loaded.writtenBytes/replicas/e.ledger.sizes().total())
+	if device, known := deviceWrittenBytes(e.cluster.dir); known {
+		e.note("the same for the whole device", (device-deviceBefore)/replicas/e.ledger.sizes().total())
 	}
-	t.note("CPU of the load, s", loaded.cpuSeconds)
-	t.note("peak memory in the load, MiB", loaded.peakBytes/mib)
+	e.note("CPU of the load, s", loaded.cpuSeconds)
+	e.note("peak memory in the load, MiB", loaded.peakBytes/mib)
 	if splitErr != nil {
 		return splitErr
 	}
 
-	writer := t.writeSteadily(ctx)
+	writer := e.writeSteadily(ctx)
 	defer writer.stop()
 	quiet := time.Now()
-	if err := sleep(ctx, t.window); err != nil {
+	if err := sleep(ctx, e.window); err != nil {
 		return err
 	}
-	begin, before, relayed := time.Now(), t.ledger.sizes(), relayedBytes(t.stores)
-	added, err := t.addStores(2, storeOptions{relayed: true})
+	begin, before, relayed := time.Now(), e.ledger.sizes(), relayedBytes(e.stores)
+	added, err := e.addStores(2, storeOptions{relayed: true})
 	if err != nil {
 		return err
 	}
-	v, end, balanceErr := t.awaitBalance(ctx, t.stores, t.deadline)
+	v, end, balanceErr := e.awaitBalance(ctx, e.stores, e.deadline)
 	writer.stop()
 
 	// Unfinished moves are compared with the fair share, so their figure is a lower bound.
-	moved := before.total() * replicas * float64(len(added)) / float64(len(t.stores))
+	moved := before.total() * replicas * float64(len(added)) / float64(len(e.stores))
 	if balanceErr == nil {
 		moved = v.heldBytes(before, added...)
-		t.note("time of the moves, s", end.Sub(begin).Seconds())
+		e.note("time of the moves, s", end.Sub(begin).Seconds())
 	} else {
 		end = time.Now()
 	}
-	replicated := (t.ledger.sizes().total() - before.total()) * (replicas - 1)
-	t.record(bytesSent, (relayedBytes(t.stores)-relayed)/(moved+replicated))
-	t.note("data on the new stores, MiB", v.heldBytes(before, added...)/mib)
+	replicated := (e.ledger.sizes().total() - before.total()) * (replicas - 1)
+	e.record(bytesSent, (relayedBytes(e.stores)-relayed)/(moved+replicated))
+	e.note("data on the new stores, MiB", v.heldBytes(before, added...)/mib)
 
 	receivers, usageErr := usageOf(added)
 	without, _, quietErr := writer.latencies(quiet, begin)
@@ -138,42 +140,45 @@ func (t *trial) grow(ctx context.Context) error {
 	if err := errors.Join(usageErr, quietErr, movesErr); err != nil {
 		return errors.Join(balanceErr, err)
 	}
-	t.record(peakMemory, receivers.peakBytes/mib)
-	t.record(movesLatency, float64(with)/float64(without))
-	t.note("p99 without moves, ms", without.Seconds()*1e3)
-	t.note("p99 with moves, ms", with.Seconds()*1e3)
+	e.record(peakMemory, receivers.peakBytes/mib)
+	e.record(movesLatency, float64(with)/float64(without))
+	e.note("p99 without moves, ms", without.Seconds()*1e3)
+	e.note("p99 with moves, ms", with.Seconds()*1e3)
 	return balanceErr
 }
 
-func (t *trial) largePuts(ctx context.Context) error { return t.measurePuts(ctx, int(t.valueBytes)) }
+func (e *experiment) largePuts(ctx context.Context) error {
+	return e.measurePuts(ctx, int(e.valueBytes))
+}
 
-func (t *trial) smallPuts(ctx context.Context) error { return t.measurePuts(ctx, smallValueBytes) }
+func (e *experiment) smallPuts(ctx context.Context) error { return e.measurePuts(ctx, smallValueBytes) }
 
 // measurePuts measures the rate and the cost of puts in a new cluster.
-func (t *trial) measurePuts(ctx context.Context, valueBytes int) error {
-	if err := t.bootstrap(ctx, storeOptions{}); err != nil {
+func (e *experiment) measurePuts(ctx context.Context, valueBytes int) error {
+	if err := e.bootstrap(ctx, storeOptions{}); err != nil {
 		return err
 	}
 	var puts atomic.Int64
 	putFor := func(d time.Duration) error {
 		puts.Store(0)
 		end := time.Now().Add(d)
-		return t.putWhile(ctx, valueBytes, func() bool { return time.Now().Before(end) && puts.Add(1) > 0 })
+		return e.putWhile(ctx, valueBytes, func() bool { return time.Now().Before(end) && puts.Add(1) > 0 })
 	}
 	if err := putFor(warmUp); err != nil {
 		return err
 	}
 	begin := time.Now()
-	before, beforeErr := usageOf(t.stores)
-	putErr := putFor(t.window)
-	after, afterErr := usageOf(t.stores)
+	before, beforeErr := usageOf(e.stores)
+	putErr := putFor(e.window)
+	after, afterErr := usageOf(e.stores)
 	if err := errors.Join(putErr, beforeErr, afterErr); err != nil {
 		return err
 	}
 	count := float64(puts.Load())
-	t.record(putRate, count/time.Since(begin).Seconds())
-	t.note("CPU of the stores, µs/put", (after.cpuSeconds-before.cpuSeconds)*1e6/count)
-	t.note("disk writes / bytes put", (after.writtenBytes-before.writtenBytes)/replicas/count/float64(keyBytes+valueBytes))
-	t.note("peak memory of a store, MiB", after.peakBytes/mib)
+	e.record(putRate, count/time.Since(begin).Seconds())
+	e.note("CPU of the stores, µs/put", (after.cpuSeconds-before.cpuSeconds)*1e6/count)
+	writtenPerStore := (after.writtenBytes - before.writtenBytes) / replicas
+	e.note("disk writes / bytes put", writtenPerStore/count/float64(keyBytes+valueBytes))
+	e.note("peak memory of a store, MiB", after.peakBytes/mib)
 	return nil
 }

@@ -104,14 +104,16 @@ func (v view) checkZones(stores []*node) error {
 	return nil
 }
 
-// awaitBalance waits until each of the given stores holds at least half of its share of the data, and
-// no region has split or moved for settleTime. It returns the last view, even after an error, and the
-// time of the last change. The timeout applies to that change.
-func (t *trial) awaitBalance(ctx context.Context, stores []*node, timeout time.Duration) (view, time.Time, error) {
+// awaitBalance waits until each of the given stores holds at least half of its share of the data,
+// and no region has split or moved for settleTime. It returns the last view, even after an error,
+// and the time of the last change. The timeout applies to that change.
+func (e *experiment) awaitBalance(
+	ctx context.Context, stores []*node, timeout time.Duration,
+) (view, time.Time, error) {
 	var last view
 	changed := time.Now()
 	err := poll(ctx, timeout+settleTime, "balance", func() error {
-		v, err := t.view(ctx)
+		v, err := e.view(ctx)
 		if err != nil {
 			return err
 		}
@@ -120,7 +122,7 @@ func (t *trial) awaitBalance(ctx context.Context, stores []*node, timeout time.D
 		}
 		last = v
 
-		sizes := t.ledger.sizes()
+		sizes := e.ledger.sizes()
 		share := sizes.total() * replicas / float64(len(stores))
 		var held []int
 		for _, n := range stores {
@@ -135,26 +137,27 @@ func (t *trial) awaitBalance(ctx context.Context, stores []*node, timeout time.D
 		case err == nil:
 			return nil
 		}
-		return fmt.Errorf("%d regions, %d operators, stores hold %d MiB: %w", len(v.Regions), len(v.Operators), held, err)
+		return fmt.Errorf("%d regions, %d operators, stores hold %d MiB: %w",
+			len(v.Regions), len(v.Operators), held, err)
 	})
 	return last, changed, err
 }
 
 // awaitSplits waits until the regions have split after a load, and have then stayed unchanged.
-func (t *trial) awaitSplits(ctx context.Context) error {
-	err := poll(ctx, t.deadline, "split", func() error {
-		v, err := t.view(ctx)
+func (e *experiment) awaitSplits(ctx context.Context) error {
+	err := poll(ctx, e.deadline, "split", func() error {
+		v, err := e.view(ctx)
 		if err != nil {
 			return err
 		}
 		// A store may accept a region that is somewhat above the limit.
-		if id, size := v.largestRegion(t.ledger.sizes()); size > regionLimitBytes*3/2 {
+		if id, size := v.largestRegion(e.ledger.sizes()); size > regionLimitBytes*3/2 {
 			return fmt.Errorf("region %d has %.0f MiB", id, size/mib)
 		}
 		return nil
 	})
 	if err == nil {
-		_, _, err = t.awaitBalance(ctx, t.stores, t.deadline)
+		_, _, err = e.awaitBalance(ctx, e.stores, e.deadline)
 	}
 	return err
 }
