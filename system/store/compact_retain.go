@@ -3,6 +3,7 @@ package store
 import (
 	"slices"
 
+	"ordeal/internal/proto/region"
 	"ordeal/raft"
 )
 
@@ -13,6 +14,7 @@ import (
 //     would have that replace them. LogRetainBytes is the minimum of this allowance.
 //   - The follower lacks LogEntriesMax entries.
 //   - The logs of the store exceed their budget, and this log is the largest that the store leads.
+//     Or another follower, which stores the same log, is low on space.
 //   - The follower's disk stays full; see space.isStuck.
 //
 // An abandoned follower holds back no entries until its snapshot starts. See
@@ -82,7 +84,7 @@ func (s *logs) tick() {
 		s.freeBytes = s.space.availableBytes()
 	}
 
-	var totalBytes, totalCost, largest uint64
+	var totalBytes, totalCost, largest, burden uint64
 	s.victim = 0
 	for _, p := range s.activePeers {
 		if p.destroyed {
@@ -96,13 +98,25 @@ func (s *logs) tick() {
 			largest = cost
 			s.victim = p.region.GetId()
 		}
+		if s.burdensLowFollower(p) && s.canShorten(p) {
+			burden = p.region.GetId()
+		}
 	}
 	// The logs may use half of the space that would be free without them.
 	withinBudget := totalCost <= s.cfg.LogStoreBytesMax && logSpaceFactor*totalBytes <= s.freeBytes
 	// Dropping a log that is shorter than the average would cost a snapshot and gain little.
 	if withinBudget || largest*uint64(len(s.activePeers)) < totalCost {
-		s.victim = 0
+		s.victim = burden
 	}
+}
+
+// burdensLowFollower reports whether p's log is stored by an up-to-date follower that is low on
+// space. A follower never compacts its log on its own.
+func (s *logs) burdensLowFollower(p *peer) bool {
+	return slices.ContainsFunc(p.retention.followers, func(f followerLog) bool {
+		store := region.FindPeerByID(p.region, f.peer).GetStoreId()
+		return f.match >= p.retention.recentIndexes[0] && s.space.isReportedLow(store)
+	})
 }
 
 // canShorten reports whether p is a leader that retains a long log for a lagging follower.

@@ -22,15 +22,15 @@ import (
 //  3. A second sample must confirm that the key leaves a good part of the load on each side.
 //
 // No key is confirmed if the load is on a single key, or if it moves, as with ascending keys. The
-// number of splits is bounded under any load: once a store leads two equally busy regions, neither
-// has most of its load. See docs/decisions/0079-splitting.md.
+// number of splits is bounded under any load: once a store has two equally busy regions, neither has
+// most of its load. See docs/decisions/0079-splitting.md.
 
 const (
 	// hotPercent is the share of its store's load from which a region is hot. It is well above half,
 	// so that one of two equally busy regions does not reach it by chance.
 	hotPercent = 60
 	// loadSamples is the number of keys in a sample.
-	loadSamples = 128
+	loadSamples = 256
 	// sideDivisor requires each side of a split key to have 1/sideDivisor of the sampled load.
 	sideDivisor = 4
 	// busyDivisor keeps the store from merging a region that has 1/busyDivisor of the load at which
@@ -56,14 +56,28 @@ type loadSampler struct {
 // loadSplitEnabled reports whether the store splits regions by load.
 func (c *Config) loadSplitEnabled() bool { return c.splitEnabled() && c.LoadSplitRequests > 0 }
 
-// recordLoad counts a request that a leader serves, and samples one of its keys if the region is hot.
-// size is the size of the data written or read. A request's weight is 1/LoadSplitRequests plus
+// requestWeight returns the load of a request with size bytes of data: 1/LoadSplitRequests plus
 // size/LoadSplitBytes, multiplied by both to make it an integer.
+func (c *Config) requestWeight(size uint64) uint64 {
+	return c.LoadSplitBytes + size*c.LoadSplitRequests
+}
+
+// recordFollowerLoad counts a write that a follower applies toward the load of its store. Parts that
+// share their stores thus stop splitting: more parts would not relieve any store, and would batch
+// fewer writes in each entry.
+func (s *splits) recordFollowerLoad(p *peer, op *ordealpb.Op) {
+	if s.cfg.loadSplitEnabled() && !p.group.IsLeader() {
+		p.loadWeight += s.cfg.requestWeight(uint64(opSize(op)))
+	}
+}
+
+// recordLoad counts a request that a leader serves, and samples one of its keys if the region is hot.
+// size is the size of the data written or read.
 func (s *splits) recordLoad(p *peer, body *ordealpb.Request, size uint64) {
 	if !s.cfg.loadSplitEnabled() || !p.group.IsLeader() {
 		return
 	}
-	weight := s.cfg.LoadSplitBytes + size*s.cfg.LoadSplitRequests
+	weight := s.cfg.requestWeight(size)
 	p.loadWeight += weight
 	hot := &s.sampler
 	if hot.region != p.region.GetId() {

@@ -71,3 +71,20 @@ func TestLoadSplit(t *testing.T) {
 		})
 	}
 }
+
+// TestLoadSplitCountsFollowers checks that a write load is split only once while the parts share
+// their stores, although each store then leads only one busy region.
+func TestLoadSplitCountsFollowers(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=3 split-bytes=1000000 load=2 load-window=2", "split region=1 key=m",
+		"transfer region=1 to=s2")
+	for range 10 {
+		s.do("put s2 a 1", "put s2 b 1", "put s2 c 1", "put s1 x 1", "put s1 y 1", "put s1 z 1", "tick")
+	}
+	require.Len(t, s.machine(1).node.Peers(), 2)
+	for range 10 {
+		s.do("put s2 a 1", "put s2 b 1", "put s2 c 1", "tick")
+	}
+	require.Len(t, s.machine(1).node.Peers(), 3)
+}
