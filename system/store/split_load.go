@@ -26,9 +26,6 @@ import (
 // most of its load. See docs/decisions/0079-splitting.md.
 
 const (
-	// hotPercent is the share of its store's load from which a region is hot. It is well above half,
-	// so that one of two equally busy regions does not reach it by chance.
-	hotPercent = 60
 	// loadSamples is the number of keys in a sample.
 	loadSamples = 256
 	// sideDivisor requires each side of a split key to have 1/sideDivisor of the sampled load.
@@ -138,7 +135,7 @@ func startKeyOf(call any) []byte {
 func (s *splits) endLoadWindow() {
 	previous := s.sampler
 	s.sampler = loadSampler{}
-	p := s.takeHotRegion()
+	p := s.takeHotRegion(previous.region)
 	if p == nil {
 		return
 	}
@@ -160,29 +157,31 @@ func (s *splits) endLoadWindow() {
 	}
 }
 
-// takeHotRegion returns the leader that was hot in the window that has just ended, or nil. It resets
-// the load of all regions, and postpones the merges of the busy ones.
-func (s *splits) takeHotRegion() *peer {
+// takeHotRegion returns a leader that was hot in the window that has just ended, or nil. It prefers
+// the region that is being sampled. It resets the load of all regions, and postpones the merges of
+// the busy ones.
+func (s *splits) takeHotRegion(sampled uint64) *peer {
 	window := time.Duration(s.cfg.LoadSplitTicks) * s.cfg.TickInterval
 	threshold := uint64(float64(s.cfg.LoadSplitRequests) * float64(s.cfg.LoadSplitBytes) * window.Seconds())
-	var hottest *peer
-	var highest, total uint64
+	total := uint64(0)
+	for _, p := range s.activePeers {
+		total += p.loadWeight
+	}
+
+	var hot *peer
 	for _, p := range s.activePeers {
 		weight := p.loadWeight
 		p.loadWeight = 0
-		total += weight
 		if weight > threshold/busyDivisor {
 			p.size.mergeAfter = s.ticks + uint64(s.cfg.MergeRestTicks+s.cfg.LoadSplitTicks)
 		}
-		if weight > highest && !p.destroyed && p.isMember() && p.group.IsLeader() {
-			hottest = p
-			highest = weight
+		leads := !p.destroyed && p.isMember() && p.group.IsLeader()
+		isHot := weight >= max(threshold, total/100*s.cfg.LoadSplitPercent, 1)
+		if leads && isHot && (hot == nil || p.region.GetId() == sampled) {
+			hot = p
 		}
 	}
-	if highest < threshold || highest < total/100*hotPercent {
-		return nil
-	}
-	return hottest
+	return hot
 }
 
 // chooseLoadKey returns the key of a sorted sample that divides it most evenly, or nil if no key

@@ -224,13 +224,20 @@ func (k *Knobs) loadSplitRows() []row {
 			name:  "sizes.load-requests",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.LoadSplitRequests, oneIn(4, doubled[uint64](5, 5))).withSimplest(0),
+			knob:  newKnob(&s.LoadSplitRequests, oneIn(4, doubled[uint64](5, 4))).withSimplest(0),
 		},
 		{
 			name:  "sizes.load-bytes",
 			group: "sizes",
 			set:   "sizes",
 			knob:  newKnob(&s.LoadSplitBytes, oneIn(8, doubled[uint64](4<<10, 4))),
+		},
+		// The workloads spread their requests, so no region would reach the production share.
+		{
+			name:  "sizes.load-percent",
+			group: "sizes",
+			set:   "sizes",
+			knob:  newKnob(&s.LoadSplitPercent, doubled[uint64](10, 2)),
 		},
 		{
 			name:  "sizes.load-window",
