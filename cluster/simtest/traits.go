@@ -22,6 +22,9 @@ func Traits(h harness.Config) driver.Traits {
 	for name, value := range r.knobs.All() {
 		traits["knob "+name] = magnitude(reflect.ValueOf(value))
 	}
+	if r.knobs.RealSize.Enabled {
+		traits[driver.Reserved] = 1
+	}
 	for _, e := range r.Plan.Episodes {
 		traits["pattern "+string(e.Pattern)]++
 	}

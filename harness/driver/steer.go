@@ -26,6 +26,8 @@ const (
 	// One seed in exploreEvery is run whatever its score, since a bug may need no rare state. It is a
 	// prime, so that every workload gets such seeds.
 	exploreEvery = 17
+	// One selected run in reservedEvery has the trait Reserved, if the seeds offer enough of them.
+	reservedEvery = 10
 	// noiseLevel is the squared z-score of a correlation at which half of it is believed.
 	noiseLevel = 4
 )
@@ -33,6 +35,10 @@ const (
 // Traits describes the plan of a run by non-negative numbers, such as the value of a setting or the
 // number of faults of a family. A missing trait is 0.
 type Traits map[string]float64
+
+// Reserved is the trait of plans whose worth is not in rare states, such as those that check bounds
+// under load. Their scores are ignored, and they get a fixed share of the runs.
+const Reserved = "reserved"
 
 // A Steering selects the runs of a search. It is not safe for concurrent use. A nil Steering selects
 // all runs.
@@ -55,6 +61,10 @@ type Steering struct {
 	offered int
 	// skips counts the candidates that were passed over since the last selected one.
 	skips int
+	// sinceReserved counts the runs that were selected since the last one with the trait Reserved.
+	sinceReserved int
+	// reservedInRow counts the plans with that trait that were passed over since any other was offered.
+	reservedInRow int
 }
 
 // lesson describes a finished run.
@@ -90,6 +100,10 @@ func (s *Steering) Selects(c harness.Config) bool {
 		return true
 	}
 	traits := s.scaledTraits(c)
+	if traits[Reserved] > 0 {
+		return s.selectsReserved()
+	}
+	s.reservedInRow = 0
 	score := s.score(traits)
 	better := 0
 	for _, other := range s.scores {
@@ -104,10 +118,22 @@ func (s *Steering) Selects(c harness.Config) bool {
 	promising := better*selectivity < len(s.scores)
 	if promising || s.offered%exploreEvery == 0 || s.skips == skipsMax {
 		s.skips = 0
+		s.sinceReserved++
 		return true
 	}
 	s.skips++
 	return false
+}
+
+// selectsReserved reports whether the search should perform a run with the trait Reserved.
+func (s *Steering) selectsReserved() bool {
+	// A search that is offered only such plans must not pass over all of them.
+	if s.sinceReserved < reservedEvery-1 && s.reservedInRow < skipsMax {
+		s.reservedInRow++
+		return false
+	}
+	s.sinceReserved = 0
+	return true
 }
 
 // score returns the estimated gain of a run, apart from a constant.

@@ -51,3 +51,32 @@ func TestSteeringSelectsAllEqualPlans(t *testing.T) {
 		s.Learn(&harness.Summary{})
 	}
 }
+
+// TestSteeringKeepsReservedShare has reserved plans that never reach a rare state.
+func TestSteeringKeepsReservedShare(t *testing.T) {
+	t.Parallel()
+	const runs = 300
+	countReserved := func(every uint64) (reserved int) {
+		traitsOf := func(c harness.Config) Traits {
+			if c.Seed%every == 0 {
+				return Traits{Reserved: 1}
+			}
+			return Traits{"noise": float64(rand.New(rand.NewPCG(c.Seed, 1)).IntN(100))}
+		}
+		s := &Steering{traitsOf: traitsOf, reachedBy: map[string]int{}}
+		for c := (harness.Config{}); s.runs < runs; c.Seed++ {
+			if !s.Selects(c) {
+				continue
+			}
+			reached := map[string]uint64{fmt.Sprint("rare ", c.Seed): 1}
+			if c.Seed%every == 0 {
+				reserved++
+				reached = nil
+			}
+			s.Learn(&harness.Summary{Config: c, Reached: reached})
+		}
+		return reserved
+	}
+	require.InDelta(t, runs/reservedEvery, countReserved(10), runs/reservedEvery/3)
+	require.Equal(t, runs, countReserved(1))
+}
