@@ -71,6 +71,21 @@ func TestBusyRegionsAreNotMerged(t *testing.T) {
 	require.True(t, h.mergesWithin(5*time.Second, splitRegion, testMerging.LoadMax))
 }
 
+// TestUnmeasuredRegionsAreNotMerged checks that the parts of a split by load are not merged before
+// their leaders have reported that load.
+func TestUnmeasuredRegionsAreNotMerged(t *testing.T) {
+	t.Parallel()
+	h := newMergingHarness(t, testMerging)
+	for range 2 * testMerging.SplitInterval / time.Second {
+		for _, line := range splitRegion {
+			h.send(1, heartbeat(line+" size=10"))
+		}
+		h.advance(time.Second, 1, 2, 3)
+		require.Empty(t, h.m.Operators())
+	}
+	require.True(t, h.mergesWithin(5*time.Second, splitRegion, 0))
+}
+
 // TestMergingIgnoresStoredPolicy checks that the configuration decides whether regions merge, even
 // if the policy was stored under another configuration.
 func TestMergingIgnoresStoredPolicy(t *testing.T) {

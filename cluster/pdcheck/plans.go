@@ -220,6 +220,8 @@ func (l *leader) mergePartProblem(rules schedule.Rules, r *regionState) string {
 		return fmt.Sprintf("region %d may have been split only %v ago", r.GetId(), l.now.Sub(r.splitAt))
 	case reaches(uint64(r.load(requests)), rules.HotBytes):
 		return fmt.Sprintf("region %d is hot", r.GetId())
+	case rules.MergeLoadMax > 0 && r.traffic.GetInterval() == nil:
+		return fmt.Sprintf("the load of region %d is unknown", r.GetId())
 	case exceeds(load, rules.MergeLoadMax):
 		return fmt.Sprintf("region %d serves %d keys per second", r.GetId(), load)
 	}
