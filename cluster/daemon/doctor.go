@@ -161,8 +161,8 @@ func classifyRegions(v *View, seen findings, failed []uint64) (p regionProblems)
 	return p
 }
 
-// hasLaggingReplica reports whether r has a replica that is pending or down. It ignores the learners
-// of a region that is being moved, which start empty; diagnoseStalls covers those.
+// hasLaggingReplica reports whether r has a replica that is pending or down. It ignores the
+// learners of a region that is being moved, which start empty; diagnoseStalls covers those.
 func hasLaggingReplica(r RegionView, isMoving bool) bool {
 	return slices.ContainsFunc(slices.Concat(r.Pending, r.Down), func(store uint64) bool {
 		return !isMoving || !slices.Contains(r.Learners, store)

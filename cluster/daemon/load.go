@@ -103,8 +103,8 @@ func flagValue(value any) string {
 	return xslices.Join(list, ",", func(v any) string { return fmt.Sprint(v) })
 }
 
-// assignments formats a TOML table as NAME=VALUE, separated by spaces. Each name starts with prefix,
-// and includes the keys of the nested tables.
+// assignments formats a TOML table as NAME=VALUE, separated by spaces. Each name starts with
+// prefix, and includes the keys of the nested tables.
 func assignments(prefix string, table map[string]any) string {
 	return xslices.Join(slices.Sorted(maps.Keys(table)), " ", func(key string) string {
 		if nested, ok := table[key].(map[string]any); ok {

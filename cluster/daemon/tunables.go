@@ -140,7 +140,8 @@ func (t tunable) set(text string) error {
 	return nil
 }
 
-// setValue parses text into v, which is the field or one of its elements. No number may be negative.
+// setValue parses text into v, which is the field or one of its elements. No number may be
+// negative.
 func (t tunable) setValue(v reflect.Value, text string) error {
 	switch {
 	case v.Type() == reflect.TypeFor[time.Duration]():
