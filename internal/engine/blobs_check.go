@@ -133,10 +133,12 @@ func (f *blobOutput) Close() error {
 
 // Open implements vfs.FS. It verifies the footer of a blob file.
 func (fs blobCheckFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
-	f, err := fs.FS.Open(path, opts...)
 	if !strings.HasSuffix(path, blobSuffix) {
-		return f, err
+		return fs.FS.Open(path, opts...)
 	}
+	// Pebble's options would turn off the kernel's readahead. A scan reads each blob file in order,
+	// but alternates between more files than Pebble's own readahead can follow.
+	f, err := fs.FS.Open(path)
 	checked := &checkedBlob{File: f, name: fs.PathBase(path)}
 	if err == nil {
 		if err = checked.checkFooter(); err != nil {
