@@ -8,7 +8,7 @@ import (
 	"ordeal/raft"
 )
 
-// A follower cannot tell from Raft alone how far behind it is, because the commit index in a
+// Raft alone does not show a follower how far behind it is, because the commit index in a
 // heartbeat never exceeds the follower's own log. Leaders therefore add their commit index to the
 // heartbeat's envelope. The follower takes that index as a target, and measures how long it needs
 // to apply it. Comparing the two indexes directly would not work, because a busy follower is always

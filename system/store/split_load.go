@@ -22,8 +22,8 @@ import (
 //  3. A second sample must confirm that the key leaves a good part of the load on each side.
 //
 // No key is confirmed if the load is on a single key, or if it moves, as with ascending keys. The
-// number of splits is bounded under any load: once a store has two equally busy regions, neither has
-// most of its load. See docs/decisions/0079-splitting.md.
+// number of splits is bounded under any load: once a store has two equally busy regions, neither
+// has most of its load. See docs/decisions/0079-splitting.md.
 
 const (
 	// loadSamples is the number of keys in a sample.
@@ -59,17 +59,17 @@ func (c *Config) requestWeight(size uint64) uint64 {
 	return c.LoadSplitBytes + size*c.LoadSplitRequests
 }
 
-// recordFollowerLoad counts a write that a follower applies toward the load of its store. Parts that
-// share their stores thus stop splitting: more parts would not relieve any store, and would batch
-// fewer writes in each entry.
+// recordFollowerLoad counts a write that a follower applies toward the load of its store. Parts
+// that share their stores thus stop splitting: more parts would not relieve any store, and would
+// batch fewer writes in each entry.
 func (s *splits) recordFollowerLoad(p *peer, op *ordealpb.Op) {
 	if s.cfg.loadSplitEnabled() && !p.group.IsLeader() {
 		p.loadWeight += s.cfg.requestWeight(uint64(opSize(op)))
 	}
 }
 
-// recordLoad counts a request that a leader serves, and samples one of its keys if the region is hot.
-// size is the size of the data written or read.
+// recordLoad counts a request that a leader serves, and samples one of its keys if the region is
+// hot. size is the size of the data written or read.
 func (s *splits) recordLoad(p *peer, body *ordealpb.Request, size uint64) {
 	if !s.cfg.loadSplitEnabled() || !p.group.IsLeader() {
 		return
