@@ -67,7 +67,7 @@ func TestPermanentDiskFailure(t *testing.T) {
 	require.Zero(t, d.FailedOps())
 	for _, access := range []func(){
 		func() { writeNumbered(e, 100, 101, 10) },
-		func() { e.Get([]byte("000007")) },
+		func() { e.Get([]byte("000057")) },
 	} {
 		bad := requireFailedError(t, access)
 		require.ErrorIs(t, bad, syscall.EIO)
@@ -89,13 +89,13 @@ func TestUnreadableDisk(t *testing.T) {
 	commit(e, [2]string{string(RaftLogKey(1, 1)), "old"})
 	writeNumbered(e, 0, 100, 100)
 	require.NoError(t, d.Close())
-	e = open(t, d) // no table blocks are cached
+	e = open(t, d) // only the first block of the table is cached
 	commit(e, [2]string{string(RaftLogKey(1, 2)), "new"})
 	d.InjectFault(world.DiskFault{Unreadable: true})
 	for name, read := range map[string]func(){
-		"get":  func() { e.Get([]byte("000007")) },
-		"read": func() { _, _, _ = e.Read([]byte("000008")) },
-		"many": func() { _ = e.ReadMany([][]byte{[]byte("000009")}, func(int, []byte, bool) bool { return true }) },
+		"get":  func() { e.Get([]byte("000057")) },
+		"read": func() { _, _, _ = e.Read([]byte("000058")) },
+		"many": func() { _ = e.ReadMany([][]byte{[]byte("000059")}, func(int, []byte, bool) bool { return true }) },
 		"scan": func() { e.Scan(nil, nil, func(_, _ []byte) bool { return true }) },
 		"back": func() { _ = e.ReverseReadRange(nil, nil, func(_, _ []byte) bool { return true }) },
 		"hash": func() { e.Hash(nil, nil) },
@@ -239,7 +239,7 @@ func TestCrashAfterInterruptedFlush(t *testing.T) {
 	e := open(t, d)
 	writeNumbered(e, 0, 100, 100)
 	require.NoError(t, d.Close())
-	e = open(t, d) // no table blocks are cached
+	e = open(t, d) // only the first block of the table is cached
 	writeNumbered(e, 0, 100, 100)
 	*d.flusher.flushes = compactFlushes // the flush will compact, which reads the tables
 	d.InjectFault(world.DiskFault{Unreadable: true})
