@@ -116,9 +116,9 @@ func (p Params) PrefersRealSize() bool {
 		return false
 	}
 	eligible := p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
-	// The workloads take turns.
+	// The workloads take turns. The first run of a search is small, because those find most bugs.
 	offset := 2 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
-	return p.Size == SizeReal || (eligible && (p.Seed+offset)%realSizeEvery == 1)
+	return p.Size == SizeReal || (eligible && (p.Seed+offset)%realSizeEvery == 2)
 }
 
 // amountOfData matches the names of the settings that limit an amount of data, or its rate.
