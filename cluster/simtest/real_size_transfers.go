@@ -226,7 +226,8 @@ type linkMeter struct {
 // meterLink returns a meter for a store whose link has the given bandwidth.
 func (ts *transfers) meterLink(store world.NodeID, bandwidth uint64) *linkMeter {
 	s := &ts.knobs.Store
-	sendRate := uint64(time.Duration(s.SnapshotBytesPerTick) * time.Second / s.TickInterval)
+	perTick := min(s.SnapshotBytesPerTick, s.SnapshotBusyBytesPerTick)
+	sendRate := uint64(time.Duration(perTick) * time.Second / s.TickInterval)
 	m := &linkMeter{transfers: ts, store: store, bandwidth: min(bandwidth, sendRate), began: ts.w.Now()}
 	m.before = m.otherBytes()
 	return m

@@ -52,7 +52,8 @@ func (rs *runState) snapshotTime() time.Duration {
 
 // sendTime is like snapshotTime for the given amount of data.
 func (rs *runState) sendTime(bytes uint64) time.Duration {
-	ticks := bytes * uint64(rs.cfg.Replicas) / uint64(rs.knobs.Store.SnapshotBytesPerTick)
+	s := &rs.knobs.Store
+	ticks := bytes * uint64(rs.cfg.Replicas) / uint64(min(s.SnapshotBytesPerTick, s.SnapshotBusyBytesPerTick))
 	return time.Duration(ticks) * rs.knobs.Store.TickInterval
 }
 

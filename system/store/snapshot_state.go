@@ -61,6 +61,8 @@ type incomingSnapshot struct {
 	generation uint64
 	// lastChunk is the tick at which the last chunk or probe arrived.
 	lastChunk uint64
+	// senderBusy is set if that chunk reported that its sender serves clients.
+	senderBusy bool
 
 	// next is the next expected sequence number.
 	next uint32

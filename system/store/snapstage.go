@@ -26,7 +26,7 @@ func (s *snapshots) stage(in *incomingSnapshot) {
 	}
 	switch {
 	case in.tables != nil:
-		s.startWriting(in)
+		// writeBuffered continues at the end of the turn.
 	case in.bytes > batchedSnapshotBytesMax:
 		s.refuse(in)
 	default:
@@ -44,12 +44,24 @@ func (s *snapshots) onStored(in *incomingSnapshot, count uint32, all bool) {
 	s.acknowledge(in.newAck())
 }
 
-// startWriting starts a task that adds the buffered chunks to the tables. If a task is running, the
-// next one starts after it.
-func (s *snapshots) startWriting(in *incomingSnapshot) {
-	if in.writing || len(in.buffered) == 0 {
-		return
+// writeBuffered starts to write the buffered chunks of each stream that has no running task. The
+// stream of a busy sender also waits for the budget, which delays its acknowledgments and thereby the
+// sender.
+func (s *snapshots) writeBuffered() {
+	for _, in := range slices.Clone(s.receiving) {
+		if in.tables == nil || in.writing || len(in.buffered) == 0 {
+			continue
+		}
+		if in.senderBusy && s.busyBudget.available(s.now) <= 0 {
+			continue
+		}
+		s.startWriting(in)
+		moveToEnd(s.receiving, in)
 	}
+}
+
+// startWriting starts a task that adds the buffered chunks to the tables.
+func (s *snapshots) startWriting(in *incomingSnapshot) {
 	w := &chunkWrite{tables: in.tables, chunks: in.buffered, last: in.complete}
 	count := in.next
 	in.buffered = nil
@@ -57,6 +69,9 @@ func (s *snapshots) startWriting(in *incomingSnapshot) {
 	task := world.Task{Run: w.run, Syncs: w.last}
 	for _, data := range w.chunks {
 		task.Bytes += len(data)
+	}
+	if in.senderBusy {
+		s.busyBudget.spend(task.Bytes)
 	}
 	s.tasks.start(task, func() {
 		in.writing = false
@@ -68,7 +83,6 @@ func (s *snapshots) startWriting(in *incomingSnapshot) {
 			s.refuse(in)
 		default:
 			s.onStored(in, count, w.last)
-			s.startWriting(in)
 		}
 	})
 }

@@ -802,8 +802,10 @@ type SnapshotChunk struct {
 	// Set in the first chunk if the snapshot is only sent because the receiver is not known to have
 	// this index, after which the sender's log starts.
 	TruncatedIndex uint64 `protobuf:"varint,14,opt,name=truncated_index,json=truncatedIndex,proto3" json:"truncated_index,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The sender has recently served clients, so the receiver should keep to a lower rate.
+	SenderBusy    bool `protobuf:"varint,15,opt,name=sender_busy,json=senderBusy,proto3" json:"sender_busy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotChunk) Reset() {
@@ -932,6 +934,13 @@ func (x *SnapshotChunk) GetTruncatedIndex() uint64 {
 		return x.TruncatedIndex
 	}
 	return 0
+}
+
+func (x *SnapshotChunk) GetSenderBusy() bool {
+	if x != nil {
+		return x.SenderBusy
+	}
+	return false
 }
 
 // SnapshotAck reports the progress of a snapshot transfer, or rejects the snapshot.
@@ -8359,7 +8368,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
 	"HashReport\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\x04R\x04hash\"\xb3\x03\n" +
+	"\x04hash\x18\x02 \x01(\x04R\x04hash\"\xd4\x03\n" +
 	"\rSnapshotChunk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\x04R\bregionId\x120\n" +
@@ -8375,7 +8384,9 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x05round\x18\v \x01(\rR\x05round\x12\x12\n" +
 	"\x04sent\x18\f \x01(\rR\x04sent\x12+\n" +
 	"\x11approximate_bytes\x18\r \x01(\x04R\x10approximateBytes\x12'\n" +
-	"\x0ftruncated_index\x18\x0e \x01(\x04R\x0etruncatedIndex\"\xa0\x02\n" +
+	"\x0ftruncated_index\x18\x0e \x01(\x04R\x0etruncatedIndex\x12\x1f\n" +
+	"\vsender_busy\x18\x0f \x01(\bR\n" +
+	"senderBusy\"\xa0\x02\n" +
 	"\vSnapshotAck\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\x04R\bregionId\x120\n" +
