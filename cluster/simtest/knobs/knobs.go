@@ -322,6 +322,8 @@ func (k *Knobs) resolvePD(cfg Params) {
 		s.SnapshotBytesPerTick = max(s.SnapshotBytesPerTick, 16<<10)
 		s.SnapshotChunkBytes = max(s.SnapshotChunkBytes, 4<<10)
 	}
+	// With slow snapshots, a receiver reaches its limit if several busy stores send to it.
+	s.SnapshotBusyBytesPerTick = min(s.SnapshotBusyBytesPerTick, 2*s.SnapshotBytesPerTick)
 
 	if cfg.Join > 0 {
 		*rules = schedule.Rules{} // such runs count moves, and every rule causes more of them
