@@ -119,7 +119,9 @@ func (l *leader) keepsPeers(store uint64) bool {
 func (l *leader) targetProblem(r *regionState, store uint64) string {
 	s := l.store(store)
 	free := s.stats.GetAvailable()
-	hasSpace := free >= s.stats.GetCapacity()/100*freePercentMin || (s.peers < newStorePeers && free > newStoreBytes)
+	used := s.stats.GetUsedSize()
+	othersFillDisk := s.peers < newStorePeers || (used > 0 && free >= (used+free)/100*freePercentMin)
+	hasSpace := free >= s.stats.GetCapacity()/100*freePercentMin || (othersFillDisk && free > newStoreBytes)
 	switch {
 	case r.peerOn(store) != nil:
 		return "already has a peer"

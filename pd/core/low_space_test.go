@@ -30,3 +30,13 @@ func TestLowSpace(t *testing.T) {
 		require.Equal(t, c.low, s.IsLowSpace(), "%+v", c)
 	}
 }
+
+func TestSpaceOfOtherProgramsDoesNotCount(t *testing.T) {
+	t.Parallel()
+	const gib = 1 << 30
+	s := StoreInfo{Stats: &pdpb.StoreStats{Capacity: 250 * gib, Available: 20 * gib, UsedSize: 10 * gib}}
+	s.Counts.Regions = 100
+	require.False(t, s.IsLowSpace())
+	s.Stats.UsedSize = 200 * gib
+	require.True(t, s.IsLowSpace())
+}
