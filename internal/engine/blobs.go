@@ -24,7 +24,7 @@ const (
 	blobDepthMax = 200
 	// busyGarbagePercent is the share of garbage in blob files above which they are rewritten,
 	// unless a pass of Reclaim has lowered it.
-	busyGarbagePercent = 40
+	busyGarbagePercent = 25
 )
 
 // valueSeparation is the part of Pebble's policy for blob files that changes while a disk is open.
