@@ -262,6 +262,9 @@ const (
 	// it adds to the peak memory of every store. A miss is usually served by the kernel's page
 	// cache.
 	dirCacheBytes = 32 << 20
+	// dirBlockBytes is the size of a table's blocks. Flushes, compactions and scans make a system
+	// call for each block, so Pebble's default of 4 KiB makes small puts a few percent slower.
+	dirBlockBytes = 16 << 10
 	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about
 	// 100,000 transactional keys.
 	dirReadCacheBytes = 16 << 20
@@ -302,6 +305,9 @@ func dirOptions(tracker *damageTracker) *pebble.Options {
 		CompactionConcurrencyRange:  func() (int, int) { return 1, dirCompactions },
 	}
 	o.TargetFileSizes = dirFileBytes
+	for i := range o.Levels {
+		o.Levels[i].BlockSize = dirBlockBytes
+	}
 	setCommonOptions(o, tracker)
 	return o
 }
