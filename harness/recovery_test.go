@@ -63,7 +63,9 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	require.Equal(t, harness.KindNoRecovery, r.Kind)
 	require.Contains(t, r.Reasons, "active at the time: kill store(2)")
 	var printed strings.Builder
-	driver.Failures{{Summary: r}}.Print(&printed)
+	var findings driver.Findings
+	findings.Add(r)
+	findings.Print(&printed)
 	require.Contains(t, printed.String(), "active at the time: kill store(2)\n")
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // nightlyUsage is the help for `ordeal nightly`.
-const nightlyUsage = `Run new seeds on all cores for a given duration, and keep the fastest reproduction of each kind of failure
+const nightlyUsage = `Run new seeds on all cores for a given duration, and keep the fastest reproduction of each finding
 
 Usage:
   ordeal nightly [flags]

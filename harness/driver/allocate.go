@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/workloads"
 )
@@ -150,40 +149,41 @@ func (d *Driver) loads() (all []workloads.Workload) {
 	return all
 }
 
-// allocate sets d.shares if the search is open-ended and has several workloads. If a run of the
-// survey has a failure that is not known, allocate returns that run.
-func (d *Driver) allocate(ctx context.Context) (failed *harness.Summary, err error) {
-	loads := d.loads()
-	if !d.IsOpenEnded() || len(loads) == 1 {
-		return nil, nil
+// allocate sets the shares if the search is open-ended and has several workloads. It reports whether a
+// run of the survey has a new failure.
+func (s *search) allocate(ctx context.Context) (failed bool, err error) {
+	loads := s.loads()
+	if !s.IsOpenEnded() || len(loads) == 1 {
+		return false, nil
 	}
-	d.shares = newAllocation(weighByInterface(loads))
-	if !d.Surveys {
-		return nil, nil
+	s.shares = newAllocation(weighByInterface(loads))
+	if !s.Surveys {
+		return false, nil
 	}
 
 	var configs []harness.Config
 	for _, load := range loads {
-		c := d.withoutFaults(load.Name, surveyDuration, "-survey")
+		c := s.withoutFaults(load.Name, surveyDuration, "-survey")
 		c.Survey = true
 		c.Unhealed = true
 		c.Companions = nil
 		configs = append(configs, c)
 	}
 	entered := make([][]byte, len(loads))
-	d.Console.Status("measuring the code that each workload reaches")
-	err = d.Each(ctx, slices.Values(configs), func(i int, s *harness.Summary) bool {
-		entered[i] = s.Entered
-		if failed == nil && s.Verdict == checker.FAIL && s.Known == "" {
-			failed = s
-		}
-		return len(s.Entered) > 0 // otherwise the server does not record its blocks
+	s.Console.Status("measuring the code that each workload reaches")
+	var addErr error
+	err = s.Each(ctx, slices.Values(configs), func(i int, sum *harness.Summary) bool {
+		entered[i] = sum.Entered
+		failed = failed || isNewFailure(sum)
+		addErr = s.addPreliminary(ctx, sum, isNewFailure(sum))
+		recordsBlocks := len(sum.Entered) > 0
+		return addErr == nil && recordsBlocks && !(failed && s.UntilFail)
 	})
 	if !slices.ContainsFunc(entered, func(blocks []byte) bool { return len(blocks) == 0 }) {
-		d.shares = newAllocation(weighByBlocks(entered))
-		d.printShares()
+		s.shares = newAllocation(weighByBlocks(entered))
+		s.printShares()
 	}
-	return failed, err
+	return failed, cmp.Or(err, addErr)
 }
 
 // printShares prints the result of the survey.

@@ -49,6 +49,10 @@ type Driver struct {
 	ChoosesWorkload bool
 	// DefaultSearch, if not 0, is how long to search for a failure unless flags select the runs.
 	DefaultSearch time.Duration
+	// Stride is the distance between two seeds of a workload; 0 means 1.
+	Stride uint64
+	// RunsMax, if not 0, bounds the runs that a search starts, apart from those without faults.
+	RunsMax int
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
@@ -102,7 +106,7 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	c.Workload = workload
 	c.Seed = seed
 	c.ConfirmExcuses = true
-	c.FailedOnly = seed-d.Seed >= uint64(d.Keep)
+	c.FailedOnly = (seed-d.Seed)/max(1, d.Stride) >= uint64(d.Keep)
 	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, d.Suffix))
 	}
@@ -128,7 +132,7 @@ func (d *Driver) Configs(yield func(harness.Config) bool) {
 		if d.shares != nil {
 			i = d.shares.next(used)
 		}
-		seed := d.Seed + used[i]
+		seed := d.Seed + used[i]*max(1, d.Stride)
 		used[i]++
 		for n := range d.Repetitions {
 			c := d.repetition(names[i], seed, n)
@@ -178,48 +182,61 @@ var errStopped = errors.New("no more runs are needed")
 func (d *Driver) Each(
 	ctx context.Context, configs iter.Seq[harness.Config], take func(int, *harness.Summary) bool,
 ) error {
+	return d.each(ctx, configs, directly, take)
+}
+
+// directly performs a run without anything around it; see each.
+func directly(_ harness.Config, perform func()) { perform() }
+
+// each implements Each. It passes each configuration to around, with a function that performs the run
+// and calls take. around omits the run by not calling that function.
+func (d *Driver) each(
+	ctx context.Context, configs iter.Seq[harness.Config], around func(harness.Config, func()),
+	take func(int, *harness.Summary) bool,
+) error {
 	runCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	next, stop := iter.Pull(configs)
 	defer stop()
 
 	var mu sync.Mutex // held except while a run is performed
+	perform := func(i int, c harness.Config) {
+		mu.Unlock()
+		s, err := d.Run(runCtx, c)
+		mu.Lock()
+		// Once take has returned false, the results of the remaining runs are dropped. After an
+		// error or a signal, runs that still finish are passed to it.
+		if err != nil {
+			cancel(err)
+		} else if context.Cause(runCtx) != errStopped && !take(i, s) {
+			cancel(errStopped)
+		}
+	}
 	started := 0
-	work := func() {
+	startRuns := func() (err error) {
 		mu.Lock()
 		defer mu.Unlock()
+		defer harness.RecoverInternal(&err) // in a goroutine, the panic would end the process
 		for runCtx.Err() == nil {
 			c, more := next()
 			if !more {
-				return
+				break
 			}
 			i := started
 			started++
-			mu.Unlock()
-			s, err := d.Run(runCtx, c)
-			mu.Lock()
-			if err != nil {
-				cancel(err)
-				continue
-			}
-			// Once take has returned false, the results of the remaining runs are dropped. After an
-			// error or a signal, runs that still finish are passed to it.
-			if context.Cause(runCtx) == errStopped {
-				continue
-			}
-			if proceed := take(i, s); !proceed {
-				cancel(errStopped)
-			}
+			around(c, func() { perform(i, c) })
+		}
+		return nil
+	}
+	work := func() {
+		if err := startRuns(); err != nil {
+			cancel(err)
 		}
 	}
 
-	workers := 1
-	if d.Executor != nil {
-		workers = cmp.Or(d.Workers, Parallel())
-	}
 	// The calling goroutine is one of the workers.
 	var wg sync.WaitGroup
-	for range workers - 1 {
+	for range d.workers() - 1 {
 		wg.Go(work)
 	}
 	work()
@@ -228,6 +245,14 @@ func (d *Driver) Each(
 		return err
 	}
 	return nil
+}
+
+// workers returns the number of runs that are performed at a time.
+func (d *Driver) workers() int {
+	if d.Executor == nil {
+		return 1
+	}
+	return cmp.Or(d.Workers, Parallel())
 }
 
 // Parallel returns the number of runs that an Executor performs at a time. It respects the

@@ -87,8 +87,7 @@ var failingExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *
 		s.Reasons = []string{"too long"}
 	case c.Seed >= 4:
 		s.Verdict = checker.FAIL
-		s.Kind = "stale"
-		s.DetectedBy = "linearizability"
+		s.Kind = "linearizability"
 		s.Headline = strings.Repeat("c4 read an old value ", 50)
 	}
 	return nil
@@ -116,7 +115,12 @@ func TestOutputOfFailures(t *testing.T) {
 	code, text, _ := failingExecutor.main(t, "-seeds=6", "-shrink=0")
 	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, "6 runs in 0s: 1 OK, 4 FAIL, 1 UNKNOWN\n")
-	require.Regexp(t, `(?s)verdict: FAIL
+	require.Regexp(t, `(?s)
+ runs  verdict  status  example     finding
+    3  FAIL     new     register-4  linearizability
+    1  FAIL     new     register-2  the run has not finished
+    1  UNKNOWN  new     register-3  the run has not finished
+verdict: FAIL
 FAIL 3× register seed 4: c4 read an old value .*…
 FAIL 1× register seed 2: c4 read "x" < y; two; three; and 2 more
 UNKNOWN 1× register seed 3: too long
@@ -162,7 +166,9 @@ func TestAnnotationsAreOneLine(t *testing.T) {
 		Reasons: []string{"100 %"},
 		Replay:  "replay",
 	}
-	driver.Failures{{Summary: s, Count: 1}}.Print(&out)
+	var findings driver.Findings
+	findings.Add(s)
+	findings.Print(&out)
 	require.Contains(t, out.String(), "\n::error title=stale read%3A c4%2C c5::100 %25%0Areplay\n")
 }
 
@@ -255,7 +261,13 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 
 func TestNoRunIsNotOK(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, checker.INCONCLUSIVE, new(driver.Tally).Verdict())
+	d, out := newDriver(harness.Config{Out: t.TempDir()})
+	d.Prepare = func(context.Context) error {
+		d.Seeds = 0
+		return nil
+	}
+	require.Equal(t, driver.ExitUnknown, d.Main(nil))
+	require.Contains(t, out.String(), "verdict: INCONCLUSIVE")
 }
 
 func TestReplay(t *testing.T) {

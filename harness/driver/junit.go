@@ -4,7 +4,9 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"ordeal/checker"
@@ -23,7 +25,7 @@ type JUnit struct {
 	Failures int `xml:"failures,attr"`
 	// Errors counts the cases of AddError.
 	Errors int `xml:"errors,attr"`
-	// Skipped counts the cases that are UNKNOWN or INCONCLUSIVE.
+	// Skipped counts the cases that are UNKNOWN, INCONCLUSIVE, known or documented.
 	Skipped int `xml:"skipped,attr"`
 	// Time is seconds as text. Write sets it.
 	Time string `xml:"time,attr"`
@@ -45,7 +47,7 @@ type junitCase struct {
 	Failure *junitResult `xml:"failure"`
 	// Error is set for work that was not completed.
 	Error *junitResult `xml:"error"`
-	// Skipped is set for UNKNOWN and INCONCLUSIVE.
+	// Skipped is set for UNKNOWN and INCONCLUSIVE, and for a known or documented failure.
 	Skipped *junitResult `xml:"skipped"`
 }
 
@@ -72,6 +74,35 @@ func (j *JUnit) Add(class, name string, seconds float64, v checker.Verdict, reas
 	j.Cases = append(j.Cases, c)
 }
 
+// addPassed adds a test case for each workload with runs that are OK.
+func (j *JUnit) addPassed(t *Tally) {
+	for _, workload := range slices.Sorted(maps.Keys(t.Runs)) {
+		if t.Runs[workload][checker.OK] > 0 {
+			j.Add("workloads", workload, 0, checker.OK, "", "")
+		}
+	}
+}
+
+// AddFindings adds a test case for each finding that is not fixed. Only a new FAIL is a failure; the
+// other findings are skipped, with the reason.
+func (j *JUnit) AddFindings(all Findings) {
+	for _, f := range all.Sorted() {
+		if f.IsFixed() {
+			continue
+		}
+		e := f.Example
+		name := strings.TrimSpace(f.Name + " " + f.Link)
+		reason := fmt.Sprintf("%s, %s, such as %s: %s", f.Label(), plural(f.Runs, "run"), e.Title, e.Reason)
+		if f.AffectsVerdict() {
+			j.Add("findings", name, 0, f.Verdict, reason, e.Replay)
+			continue
+		}
+		j.Add("findings."+string(f.Status), name, 0, checker.OK, "", "")
+		j.Skipped++
+		j.Cases[len(j.Cases)-1].Skipped = &junitResult{Message: reason, Text: e.Replay}
+	}
+}
+
 // AddError adds a test case for work that was not completed.
 func (j *JUnit) AddError(class, name, reason string) {
 	j.Add(class, name, 0, checker.OK, "", "")
@@ -92,17 +123,17 @@ func (j *JUnit) Write(file string) error {
 	})
 }
 
-// annotate prints a failure as a workflow command when the program runs in GitHub Actions.
-func annotate(w io.Writer, s *harness.Summary) {
+// annotate prints a finding as a workflow command when the program runs in GitHub Actions.
+func annotate(w io.Writer, f *Finding) {
 	if os.Getenv("GITHUB_ACTIONS") != "true" {
 		return
 	}
 	level := "warning"
-	if s.Verdict == checker.FAIL {
+	if f.Verdict == checker.FAIL {
 		level = "error"
 	}
 	// A workflow command is one line, in which ":" and "," delimit the properties.
 	escape := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace
-	title := strings.NewReplacer(":", "%3A", ",", "%2C").Replace(escape(s.Kind))
-	fmt.Fprintf(w, "::%s title=%s::%s\n", level, title, escape(s.Reason()+"\n"+s.Replay))
+	title := strings.NewReplacer(":", "%3A", ",", "%2C").Replace(escape(f.Name))
+	fmt.Fprintf(w, "::%s title=%s::%s\n", level, title, escape(f.Example.Reason+"\n"+f.Example.Replay))
 }

@@ -2,6 +2,9 @@ package driver_test
 
 import (
 	"context"
+	"encoding/xml"
+	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -12,48 +15,79 @@ import (
 	"ordeal/harness/driver"
 )
 
-// TestSearchPassesOverKnownFailures checks that -until-fail continues to the first new failure.
-// Seeds 1 to 3 fail as listed by -known, seed 4 as documented, and seed 5 in a new way.
+// knownExecutor fails every run. Seeds 1 to 3 have a failure named "old", seed 4 a documented one,
+// and the others a new one that is followed by a known one.
+var knownExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
+	s.Verdict = checker.FAIL
+	s.Kind = "old"
+	if c.Seed == 4 {
+		s.Kind = "manual"
+		s.Known = harness.KnownDocumented
+	} else if c.Seed > 4 {
+		s.Kind = "new"
+		s.Failures = []harness.FailureKind{
+			{Name: "new", Suggested: []string{`^new \(P1\)$`}},
+			{Name: "second", Known: harness.KnownListed, Link: "https://example.com/1"},
+		}
+	}
+	return nil
+}
+
+// TestSearchPassesOverKnownFailures checks that -until-fail continues to the first new failure, and
+// that each run is in exactly one row of the table.
 func TestSearchPassesOverKnownFailures(t *testing.T) {
 	t.Parallel()
-	executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
-		s.Verdict = checker.FAIL
-		s.Kind = "old"
-		if c.Seed == 4 {
-			s.Kind = "manual"
-			s.Known = harness.KnownDocumented
-		} else if c.Seed > 4 {
-			s.Kind = "new"
-			s.Failures = []harness.FailureKind{
-				{Name: "new", Suggested: []string{`^new \(P1\)$`}},
-				{Name: "second", Known: harness.KnownListed, Link: "https://example.com/1"},
-			}
-		}
-		return nil
-	})
-	code, text, dir := executor.main(t, "-until-fail", "-known=^old$", "-known=other", "-shrink=0", "-keep=0")
+	code, text, dir := knownExecutor.main(t, "-until-fail", "-known=^old$", "-known=other", "-shrink=0", "-keep=0")
 	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, `known failure: ^old$: 3 runs
 known failure: other: never matched
- runs  status      first run   failure
-    1  new         register-5  new
-    1  documented  register-4  manual
-    3  listed      register-1  old
-    1  listed      register-5  second
-                               https://example.com/1
-to pass over the first failure below: -known='^new \(P1\)$'
+ runs  verdict  status      example     finding
+    1  FAIL     new         register-5  new
+    3  FAIL     known       register-1  old
+    1  FAIL     documented  register-4  manual
+known, documented and fixed failures do not affect the verdict
 verdict: FAIL
 FAIL 1× register seed 5`)
+	require.Contains(t, text, `-known='^new \(P1\)$'`)
 	kept, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)
-	require.Len(t, kept, 3, "the first run of each failure")
+	require.Len(t, kept, 3, "the first run of each finding")
+}
 
-	for args, want := range map[string]int{
-		"-seeds=3": driver.ExitOK,
-		"-seeds=4": driver.ExitFail,
-		"-known=(": driver.ExitUsage,
+func TestOnlyNewFailuresFailSearch(t *testing.T) {
+	t.Parallel()
+	for seeds, want := range map[int]struct{ code, failures, skipped int }{
+		3: {code: driver.ExitOK, skipped: 1},
+		4: {code: driver.ExitOK, skipped: 2},
+		6: {code: driver.ExitFail, failures: 1, skipped: 2},
 	} {
-		code, _, _ = executor.main(t, "-known=old", "-shrink=0", args)
-		require.Equal(t, want, code, args)
+		file := filepath.Join(t.TempDir(), "junit.xml")
+		code, text, _ := knownExecutor.main(t, "-known=old", "-shrink=0", fmt.Sprint("-seeds=", seeds), "-junit="+file)
+		require.Equal(t, want.code, code, text)
+		report, err := os.ReadFile(file)
+		require.NoError(t, err)
+		var j driver.JUnit
+		require.NoError(t, xml.Unmarshal(report, &j))
+		require.Equal(t, want.failures, j.Failures)
+		require.Equal(t, want.skipped, j.Skipped)
 	}
+	code, _, _ := knownExecutor.main(t, "-known=(")
+	require.Equal(t, driver.ExitUsage, code)
+}
+
+func TestFindingsAreBounded(t *testing.T) {
+	t.Parallel()
+	var all driver.Findings
+	for i := range driver.FindingsMax + 12 {
+		all.Merge(driver.Finding{
+			Signature: harness.Signature{Verdict: checker.FAIL, Name: fmt.Sprint(i), Status: harness.StatusKnown},
+			Runs:      1,
+		})
+	}
+	require.Len(t, all, driver.FindingsMax+1)
+	require.Equal(t, 12, all[driver.FindingsMax].Runs)
+	require.Equal(t, checker.OK, all.Verdict())
+
+	all.Add(&harness.Summary{Verdict: checker.FAIL, Kind: "stale read"})
+	require.Equal(t, checker.FAIL, all.Verdict(), "a new failure does not join the known ones")
 }

@@ -107,7 +107,7 @@ func (d *Driver) main(args []string) (err error) {
 	d.interrupted = ctx.Done()
 
 	// Listing and replaying take precedence over the program's own job.
-	job := d.search
+	job := d.searchAndReport
 	switch {
 	case d.Nemesis == ListValue:
 		job = d.listFamilies

@@ -76,7 +76,8 @@ func builtinSystem(program string) string {
 // verdict differs, it sets s.Divergence, adds that to the run's summary and report, and keeps the
 // files of the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if
 // ctx ends first. It returns an error only if it cannot update the files.
-func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) error {
+func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) (err error) {
+	defer harness.RecoverInternal(&err)
 	c := s.Config
 	if c.Wall {
 		return nil
@@ -104,7 +105,9 @@ func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) error {
 		return harness.RemoveRun(c.Out)
 	}
 	summaryErr := harness.WriteSummary(s.RunDir, s)
-	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Divergence = s.DivergenceWarning() })
+	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) {
+		page.Divergence = harness.DivergenceWarning(s.Divergence)
+	})
 	return errors.Join(summaryErr, reportErr)
 }
 
@@ -219,9 +222,7 @@ func (d *Driver) printComparison(c Comparison) error {
 	}
 	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
 	s.Replay = d.ReplayCommand(d.ReplayPath) // not a replay of the replay
-	var failures Failures
-	failures.Add(s)
-	failures.Print(w)
+	printRun(w, s)
 	switch {
 	case recorded.TraceHash == "":
 		fmt.Fprintf(w,

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,105 +15,185 @@ import (
 	"ordeal/harness"
 )
 
-// barWidth is the width of the progress bar, in characters.
-const barWidth = 16
+// internalErrorsMax is the number of consecutive internal errors that ends a search, because the
+// remaining runs would only repeat them.
+const internalErrorsMax = 25
 
-// search performs the runs that the flags select, replays the first failure of each kind, prints
-// the results, and shrinks the most frequent of the worst failures. Failures that -known lists do
-// not affect the verdict. After an error or a signal, it still reports the runs that have finished.
-func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
-	r := &searchResults{
-		junit:   JUnit{Name: d.Name},
+// Results holds the outcome of any number of runs, in bounded space. The zero value is empty.
+type Results struct {
+	// Tally counts all runs.
+	Tally Tally `json:"tally"`
+	// Findings groups the runs that are not OK.
+	Findings Findings `json:"findings"`
+}
+
+// A Series follows the runs of a search, and can thereby continue it in a later process. Its methods
+// are never called concurrently. A run is identified by its workload and its seed.
+type Series interface {
+	// IsDone reports whether an earlier search has performed or passed over a run.
+	IsDone(c harness.Config) bool
+	// PassOver records that the search will not perform a run, because others promise more.
+	PassOver(c harness.Config)
+	// Record is called once a run has been added to the Results. f is its finding, or nil if the run
+	// is OK. If Record removes the directory of the run, it must clear s.RunDir. An error ends the
+	// search.
+	Record(ctx context.Context, s *harness.Summary, f *Finding) error
+}
+
+// noSeries is the Series of a search that begins and ends in this process.
+type noSeries struct{}
+
+func (noSeries) IsDone(harness.Config) bool { return false }
+
+func (noSeries) PassOver(harness.Config) {}
+
+func (noSeries) Record(context.Context, *harness.Summary, *Finding) error { return nil }
+
+// search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
+type search struct {
+	*Driver
+	// results receives the runs. It may already hold those of earlier searches.
+	results *Results
+	series  Series
+	// around is the parameter of each, for the runs of seeds.
+	around func(harness.Config, func())
+	// verdicts counts the runs of this search, by their verdicts alone.
+	verdicts Tally
+	// examples holds the summaries of the findings' first runs, or is nil if none will be shrunk.
+	examples map[*Finding]*harness.Summary
+	// matches counts the runs by the names of the rules of Config.Known that match them.
+	matches map[string]int
+	// unavailable has the reasons for the fault families that were unavailable in every run.
+	unavailable []string
+	// began is the start of the search.
+	began time.Time
+	// planned is the number of runs that the flags select.
+	planned int
+	// kept is the number of runs whose directories remain.
+	kept int
+	// internalErrors counts the latest consecutive runs that have ended with an internal error.
+	internalErrors int
+}
+
+// newSearch returns a search that has not begun.
+func (d *Driver) newSearch(results *Results, series Series) *search {
+	s := &search{
+		Driver:  d,
+		results: results,
+		series:  series,
+		around:  directly,
+		matches: map[string]int{},
 		began:   time.Now(),
 		planned: d.Seeds * len(d.Workloads()) * d.Repetitions,
 	}
-	// The progress within a run is shown only if runs do not overlap.
-	if d.Executor == nil || r.planned == 1 {
-		d.OnProgress = func(p harness.Progress) {
-			d.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s",
-				r.tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
-		}
+	if d.RunsMax > 0 {
+		s.planned = min(s.planned, d.RunsMax)
 	}
-
-	baseline, err := d.failWithoutFaults(ctx)
-	if err != nil {
-		return "", err
-	}
-	if baseline != nil {
-		r.planned = 1
-		err := d.addRun(ctx, r, baseline)
-		d.Console.Done()
-		return d.finishSearch(ctx, r, err)
-	}
-
-	failed, err := d.allocate(ctx)
-	if err != nil {
-		return "", err
-	}
-	if failed != nil {
-		if err := d.addRun(ctx, r, failed); err != nil || d.UntilFail {
-			d.Console.Done()
-			return d.finishSearch(ctx, r, err)
-		}
-	}
-
-	steering := d.NewSteering()
-	var reportErr, preserveErr error
-	configs := func(yield func(harness.Config) bool) {
-		d.Configs(func(c harness.Config) bool {
-			if !steering.Selects(c) {
-				return true
-			}
-			// Save an earlier failure before the new run replaces its directory.
-			preserveErr = d.preserveFailure(c.Out)
-			return preserveErr == nil && yield(c)
-		})
-	}
-	var found *harness.Summary
-	err = d.Each(ctx, configs, func(_ int, s *harness.Summary) bool {
-		if d.UntilFail && s.Verdict == checker.FAIL && s.Known == "" {
-			found = s
-			return false
-		}
-		steering.Learn(s)
-		reportErr = d.addRun(ctx, r, s)
-		return reportErr == nil
-	})
-	// The other runs are canceled first, since they would continue in vain during the replay.
-	if found != nil {
-		reportErr = d.addRun(ctx, r, found)
-	}
-	d.Console.Done()
-	err = cmp.Or(err, reportErr, preserveErr)
-	if err != nil && r.tally.Count() == 0 {
-		return "", err
-	}
-	return d.finishSearch(ctx, r, err)
+	return s
 }
 
-// failWithoutFaults performs the runs of Baseline, and returns the first with a failure that is not
-// known, or nil. In a run with faults, such a failure would be attributed to whichever fault was
-// active at the time. It also returns a run whose client does not work.
-func (d *Driver) failWithoutFaults(ctx context.Context) (failed *harness.Summary, err error) {
-	if d.Baseline == 0 || d.Nemesis == "none" || d.Schedule != "" {
-		return nil, nil
+// Search performs the runs that the flags select and that series has not done, and adds them to
+// results. It returns notes for PrintResults. Cancellation of ctx is not an error.
+func (d *Driver) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
+	s := d.newSearch(results, series)
+	err = s.run(ctx)
+	return s.notes(), err
+}
+
+// run performs the runs without faults, the survey and the seeds, in this order. It returns the error
+// that has ended the search, or nil.
+func (s *search) run(ctx context.Context) error {
+	defer s.Console.Done()
+	// The progress within a run is shown only if runs do not overlap.
+	if s.workers() == 1 || s.planned == 1 {
+		s.OnProgress = func(p harness.Progress) {
+			s.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s",
+				s.verdicts.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
+		}
+	}
+	if failed, err := s.runBaseline(ctx); err != nil || failed {
+		return err
+	}
+	if failed, err := s.allocate(ctx); err != nil || (failed && s.UntilFail) {
+		return err
+	}
+	return s.runSeeds(ctx)
+}
+
+// isNewFailure reports whether a run has a failure that is neither known nor documented.
+func isNewFailure(sum *harness.Summary) bool {
+	return sum.Verdict == checker.FAIL && sum.Signature().Status == harness.StatusNew
+}
+
+// runSeeds performs the runs of Configs that the steering selects.
+func (s *search) runSeeds(ctx context.Context) error {
+	steering := s.newSteering()
+	var addErr, preserveErr error
+	configs := func(yield func(harness.Config) bool) {
+		started := 0
+		for c := range s.Configs {
+			if s.series.IsDone(c) {
+				continue
+			}
+			if !steering.Selects(c) {
+				s.series.PassOver(c)
+				continue
+			}
+			// Save an earlier failure before the new run replaces its directory.
+			preserveErr = s.preserveFailure(c.Out)
+			started++
+			if preserveErr != nil || !yield(c) || started == s.RunsMax {
+				return
+			}
+		}
+	}
+
+	var last *harness.Summary
+	err := s.each(ctx, configs, s.around, func(_ int, sum *harness.Summary) bool {
+		ends := s.UntilFail && isNewFailure(sum)
+		if ends && s.workers() > 1 {
+			last = sum // the other runs are canceled first, since they would delay the replay
+			return false
+		}
+		steering.Learn(sum)
+		addErr = s.add(ctx, sum)
+		return addErr == nil && !ends
+	})
+	if last != nil {
+		addErr = s.add(ctx, last)
+	}
+	return cmp.Or(err, addErr, preserveErr)
+}
+
+// runBaseline performs the runs of Baseline, and reports whether one has a new failure or a client
+// that does not work. In a run with faults, such a failure would be attributed to whichever fault was
+// active at the time.
+func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
+	if s.Baseline == 0 || s.Nemesis == "none" || s.Schedule != "" {
+		return false, nil
 	}
 	var configs []harness.Config
-	for _, workload := range d.Workloads() {
-		c := d.withoutFaults(workload, d.Baseline, "-no-faults")
-		if err := d.preserveFailure(c.Out); err != nil {
-			return nil, err
+	for _, workload := range s.Workloads() {
+		c := s.withoutFaults(workload, s.Baseline, "-no-faults")
+		if s.series.IsDone(c) {
+			continue
+		}
+		if err := s.preserveFailure(c.Out); err != nil {
+			return false, err
 		}
 		configs = append(configs, c)
 	}
-	err = d.Each(ctx, slices.Values(configs), func(_ int, s *harness.Summary) bool {
-		found := s.Verdict == checker.FAIL && s.Known == ""
-		if found || s.Kind == harness.KindInvalidSetup {
-			failed = s
-		}
-		return failed == nil
+	var addErr error
+	err = s.Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
+		failed = isNewFailure(sum) || sum.Kind == harness.KindInvalidSetup
+		addErr = s.addPreliminary(ctx, sum, failed)
+		return addErr == nil && !failed
 	})
-	return failed, err
+	if failed {
+		s.planned = s.verdicts.Count()
+		s.Console.Line("the search ends, because a run without faults was not OK")
+	}
+	return failed, cmp.Or(err, addErr)
 }
 
 // withoutFaults returns a run of the first seed without faults that lasts at most limit. Its
@@ -129,152 +208,66 @@ func (d *Driver) withoutFaults(workload string, limit time.Duration, suffix stri
 	return c
 }
 
-// searchResults accumulates the runs of a search.
-type searchResults struct {
-	// tally counts all runs.
-	tally Tally
-	// unlisted counts only verdicts, and takes a run with only listed failures as OK.
-	unlisted Tally
-	// kinds counts the failures of all runs by kind.
-	kinds kindTable
-	// failures groups the runs that are not OK in unlisted.
-	failures Failures
-	// unavailable has the reasons for the fault families that were unavailable in every run.
-	unavailable []string
-	// junit has a case for each run if -junit is set.
-	junit JUnit
-	// began is the start of the search.
-	began time.Time
-	// planned is the number of runs that the flags select.
-	planned int
-	// kept is the number of runs whose directories remain.
-	kept int
+// addPreliminary counts a run of the baseline or the survey if it has failed or has met an internal
+// error. Other such runs are too short to mean anything, and leave no directory.
+func (s *search) addPreliminary(ctx context.Context, sum *harness.Summary, failed bool) error {
+	if failed || sum.Kind == harness.KindInternal {
+		s.planned++
+		return s.add(ctx, sum)
+	}
+	if sum.RunDir == "" {
+		return nil
+	}
+	return harness.RemoveRun(sum.RunDir)
 }
 
-// addRun counts and prints a finished run, and replays it if it is the first failure of its kind.
-// An error does not stop the remaining steps; addRun returns the first one.
-func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summary) error {
-	r.tally.Add(s)
-	// Keep the intersection of the unavailable families of all runs.
-	if r.tally.Count() == 1 {
-		r.unavailable = slices.Clone(s.Unavailable)
-	}
-	r.unavailable = slices.DeleteFunc(r.unavailable, func(reason string) bool {
-		return !slices.Contains(s.Unavailable, reason)
-	})
-
-	verdict := s.Verdict
-	err := r.kinds.add(d, s)
-	if s.Known == harness.KnownListed {
-		verdict = checker.OK
-	} else {
-		first := r.failures.Add(s)
-		if first && s.Verdict == checker.FAIL {
-			replayErr := d.CheckReplay(ctx, s)
-			err = cmp.Or(err, replayErr)
+// add counts, records and prints a finished run. An error does not stop the remaining steps; add
+// returns the first one.
+func (s *search) add(ctx context.Context, sum *harness.Summary) error {
+	s.results.Tally.Add(sum)
+	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict})
+	s.noteUnavailable(sum)
+	f := s.results.Findings.Add(sum)
+	if f != nil && f.Runs == 1 {
+		s.SetExample(ctx, f, sum)
+		if s.examples != nil {
+			s.examples[f] = sum
 		}
 	}
-	r.unlisted.Add(&harness.Summary{Verdict: verdict})
-	if s.RunDir != "" {
-		r.kept++
-	}
-	if d.JUnit != "" {
-		r.junit.Add(s.Workload, s.Title(), s.WallS, verdict, s.Reason(), s.Replay)
-	}
 
-	printErr := d.PrintRun(s)
-	d.Console.Status(d.progress(&r.tally, r.planned, time.Since(r.began)))
-	return cmp.Or(err, printErr)
+	recordErr := s.series.Record(ctx, sum, f)
+	knownErr := s.noteKnown(sum, f)
+	if sum.RunDir != "" {
+		s.kept++
+	}
+	printErr := s.printSummary(sum)
+	s.Console.Status(s.progress())
+	return cmp.Or(recordErr, knownErr, printErr, s.countInternalErrors(sum))
 }
 
-// finishSearch prints and writes the results, and shrinks the first of the failures. err is the
-// error that ended the search, or nil; it takes precedence over later errors.
-//
-// If runs that were planned did not finish, the verdict is at best INCONCLUSIVE.
-func (d *Driver) finishSearch(ctx context.Context, r *searchResults, err error) (checker.Verdict, error) {
-	verdict := r.unlisted.Verdict()
-	notes := slices.Concat(d.describeUnavailable(r.unavailable), r.kinds.notes(d, r.failures))
-	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
-	openEnded := d.UntilFail || d.For > 0
-	cutShort := err != nil || (ctx.Err() != nil && !openEnded)
-	if left := r.planned - r.tally.Count(); left > 0 && cutShort {
-		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
-		note := fmt.Sprintf("%d of %d runs did not finish", left, r.planned)
-		notes = append(notes, note)
-		r.junit.AddError("runs", "unfinished", note)
-	} else if ctx.Err() != nil {
-		notes = append(notes, "the search was interrupted")
+// SetExample makes a run the example of its finding. It first replays a new failure; see CheckReplay.
+// An error is printed instead of returned, so that it does not end a search.
+func (d *Driver) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
+	if isNewFailure(sum) {
+		if err := d.CheckReplay(ctx, sum); err != nil {
+			d.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
+		}
 	}
-	notes = append(notes, d.describeFiles(&r.tally, r.failures, r.kept)...)
-
-	coverageErr := r.tally.Coverage.Write(d.Out)
-	err = cmp.Or(err, coverageErr)
-	if !d.JSON {
-		d.PrintTally(&r.tally, time.Since(r.began), verdict, notes...)
-		r.failures.Print(d.Stdout)
-	}
-	if d.JUnit != "" {
-		junitErr := r.junit.Write(d.JUnit)
-		err = cmp.Or(err, junitErr)
-	}
-	if err == nil && verdict == checker.FAIL {
-		d.ShrinkAndPrint(ctx, r.failures[0].Summary)
-	}
-	return verdict, err
+	f.Example = exampleOf(sum)
 }
 
-// describeFiles returns lines about the files that a search has written. kept is the number of runs
-// whose directories remain.
-func (d *Driver) describeFiles(t *Tally, failures Failures, kept int) (lines []string) {
-	if len(failures) == 0 && kept > 0 {
-		pattern := filepath.Join(d.Out, "*", harness.ReportFile)
-		lines = append(lines, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), pattern))
+// countInternalErrors returns an error if sum is the last of internalErrorsMax consecutive runs that
+// have ended with an internal error.
+func (s *search) countInternalErrors(sum *harness.Summary) error {
+	if sum.Kind != harness.KindInternal {
+		s.internalErrors = 0
+		return nil
 	}
-	if t.Coverage.Runs > 0 && d.Out != "" {
-		lines = append(lines, "coverage: "+filepath.Join(d.Out, harness.CoveragePage))
+	s.internalErrors++
+	if s.internalErrors < internalErrorsMax {
+		return nil
 	}
-	return lines
-}
-
-// PrintRun prints a summary if -json or -v is set. It first clears the status line, which would
-// otherwise mix with the output.
-func (d *Driver) PrintRun(s *harness.Summary) (err error) {
-	if d.JSON {
-		d.Console.Done()
-		return harness.WriteJSON(d.Stdout, s)
-	}
-	if d.Verbose {
-		d.Console.Done()
-		_, err = fmt.Fprintln(d.Stdout, s)
-	}
-	return err
-}
-
-// progress returns the status line of a search. It has a bar and an estimate of the remaining time,
-// unless the search has no fixed end. At least one run must have finished.
-func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
-	share := float64(t.Count()) / float64(planned)
-	if d.For > 0 {
-		// The search ends with its runs or its time, whichever is used up first.
-		share = min(1, max(share, elapsed.Seconds()/d.For.Seconds()))
-	} else if d.UntilFail && !IsSet(d.FlagSet, "seeds") {
-		return t.Headline(elapsed)
-	}
-	bar := strings.Repeat("#", int(share*barWidth))
-	left := time.Duration(float64(elapsed) * (1 - share) / share)
-	return fmt.Sprintf("[%-*s] %s; %v left", barWidth, bar, t.Headline(elapsed), left.Round(time.Second))
-}
-
-// describeUnavailable returns lines about the requested faults that the system does not support.
-// Unless -v is set, it may replace the reasons with a count.
-func (d *Driver) describeUnavailable(reasons []string) []string {
-	const listedMax = 3
-	// The reasons are listed only on request, or for a few families that the user has named.
-	countOnly := d.Nemesis == harness.DefaultNemesis || len(reasons) > listedMax
-	if len(reasons) > 0 && countOnly && !d.Verbose {
-		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
-	}
-	return reasons
+	return fmt.Errorf("the search ends, because %d consecutive runs had an %w", s.internalErrors, harness.ErrInternal)
 }
 
 // preserveFailure renames dir if it holds a run that failed in real time, which cannot be

@@ -184,7 +184,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) {
 		for _, f := range small.Faults {
 			fmt.Fprintln(d.Stdout, Clip(fmt.Sprintf("  %6.3f s  %s: %s", f.AtS, f.Fault, f.Evidence), lineWidth))
 		}
-		Failures{{Summary: small, Count: 1}}.Print(d.Stdout)
+		printRun(d.Stdout, small)
 	}
 	if err == nil && search.timedOut && ctx.Err() == nil {
 		fmt.Fprintf(d.Stdout, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",

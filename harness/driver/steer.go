@@ -75,9 +75,9 @@ type lesson struct {
 	goals []string
 }
 
-// NewSteering returns the steering for a search, or nil if the system has no Traits, or if the user
+// newSteering returns the steering for a search, or nil if the system has no Traits, or if the user
 // has asked for certain seeds or faults.
-func (d *Driver) NewSteering() *Steering {
+func (d *Driver) newSteering() *Steering {
 	if d.Traits == nil || !d.IsOpenEnded() || d.Schedule != "" || d.Repetitions > 1 {
 		return nil
 	}

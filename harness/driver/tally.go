@@ -15,8 +15,6 @@ import (
 )
 
 const (
-	// failuresPrinted bounds the kinds of failure that are printed.
-	failuresPrinted = 20
 	// statesListedMax is the number of states without descriptions up to which each has its own
 	// line.
 	statesListedMax = 12
@@ -166,16 +164,6 @@ func (t *Tally) Count(verdicts ...checker.Verdict) (runs int) {
 	return runs
 }
 
-// Verdict returns the worst verdict, or INCONCLUSIVE if there are no runs.
-func (t *Tally) Verdict() checker.Verdict {
-	for _, v := range []checker.Verdict{checker.FAIL, checker.UNKNOWN, checker.INCONCLUSIVE, checker.OK} {
-		if t.Count(v) > 0 {
-			return v
-		}
-	}
-	return checker.INCONCLUSIVE
-}
-
 // Headline returns a line such as "12 runs in 3s: 11 OK, 1 FAIL". Verdicts without runs are
 // omitted.
 func (t *Tally) Headline(elapsed time.Duration) string {
@@ -200,10 +188,9 @@ func (t *Tally) RarestStates() []string {
 	})
 }
 
-// PrintTally prints a few lines about a series of runs, the notes, and the verdict. With -v, tables
-// of faults and states come first. The verdict is a parameter because it can differ from t.Verdict,
-// as when failures are known or the search is incomplete.
-func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Verdict, notes ...string) {
+// printTally prints a few lines about a series of runs. With -v, tables of faults and states come
+// first.
+func (d *Driver) printTally(t *Tally, elapsed time.Duration) {
 	w := d.Stdout
 	if d.Verbose {
 		d.printTables(t)
@@ -225,10 +212,6 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		n := t.Warnings[topic]
 		fmt.Fprintln(w, Wrap("warning in "+plural(n.Runs, "run")+": "+n.Example, lineWidth, 2))
 	}
-	for _, note := range notes {
-		fmt.Fprintln(w, note)
-	}
-	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
 }
 
 // printTables prints a table of the fault families, and one of the states with the rarest first. It

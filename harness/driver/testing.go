@@ -23,12 +23,12 @@ const FlagsVariable = "ORDEAL_FLAGS"
 // testShrinkBudget is the default of -shrink in Test.
 const testShrinkBudget = 5 * time.Second
 
-// Test performs one run per seed, each as a subtest: `go test -run 'TestStore/seed=7$'` repeats
-// one. A run that is not OK fails its subtest and leaves its files below out/TESTNAME in the
-// package's directory. The first failure is shrunk for a few seconds.
+// Test performs a search in which each run is a subtest: `go test -run 'TestStore/seed=7$'` repeats
+// one. A run that is not OK leaves its files below out/TESTNAME in the package's directory, and fails
+// its subtest unless its failure is known or documented. The first finding is shrunk for a few seconds.
 //
 // The flags in [FlagsVariable] override c and seeds. They are split at white space, without
-// quoting, and -json, -junit and -known are rejected.
+// quoting, and -json and -junit are rejected.
 func Test(t *testing.T, c harness.Config, seeds int) {
 	t.Helper()
 	if seeds < 1 {
@@ -48,20 +48,14 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	d.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
 
 	d.Job = func(ctx context.Context) (checker.Verdict, error) {
-		for c := range d.Configs {
-			name := fmt.Sprintf("seed=%d", c.Seed)
-			if c.Workload != d.Workload { // several workloads are selected
-				name += "," + c.Workload
-			}
-			passed := t.Run(name, func(t *testing.T) { d.test(t, c) })
-			if !passed && (d.UntilFail || ctx.Err() != nil) {
-				break
-			}
-		}
-		return checker.OK, nil // the subtests have reported the failures
+		tests := &subtests{parent: t, workload: d.Workload}
+		s := d.newSearch(new(Results), tests)
+		s.around = tests.run
+		_, err := s.runAndReport(ctx)
+		return checker.OK, err // the subtests have reported the failures
 	}
 	d.Prepare = func(context.Context) error {
-		return RejectFlags(d.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit", "known")
+		return RejectFlags(d.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit")
 	}
 
 	flags := os.Getenv(FlagsVariable)
@@ -71,22 +65,33 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	}
 }
 
-// test performs one run of Test. It clears ShrinkBudget after a failure, so that only the first one
-// is shrunk.
-func (d *Driver) test(t *testing.T, c harness.Config) {
-	s, err := d.Run(t.Context(), c)
-	if err == nil && s.Verdict == checker.FAIL {
-		err = d.CheckReplay(t.Context(), s)
+// subtests is the Series of Test. It reports each run in a subtest.
+type subtests struct {
+	noSeries
+	parent *testing.T
+	// workload is the value of -workload.
+	workload string
+	// current is the subtest of the run in progress.
+	current *testing.T
+}
+
+// run performs a run in a subtest, unless the flag -run of `go test` excludes that subtest.
+func (s *subtests) run(c harness.Config, perform func()) {
+	name := fmt.Sprintf("seed=%d", c.Seed)
+	if c.Workload != s.workload { // several workloads are selected
+		name += "," + c.Workload
 	}
-	if err != nil {
-		t.Fatal(err)
+	s.parent.Run(name, func(t *testing.T) {
+		s.current = t
+		perform()
+	})
+}
+
+// Record implements Series.
+func (s *subtests) Record(_ context.Context, sum *harness.Summary, f *Finding) error {
+	s.current.Log(sum)
+	if f != nil && f.AffectsVerdict() {
+		s.current.Error(sum.Err())
 	}
-	t.Log(s)
-	if s.Err() != nil {
-		t.Error(s.Err())
-	}
-	if s.Verdict == checker.FAIL {
-		d.ShrinkAndPrint(t.Context(), s)
-		d.ShrinkBudget = 0
-	}
+	return nil
 }

@@ -1,5 +1,5 @@
 // Package nightly runs fresh seeds for hours, on one machine or on many, and keeps the fastest run
-// of each kind of failure.
+// of each finding. A nightly run is the search of package driver, with sharded seeds and a saved state.
 //
 // Shard i of n takes every n-th seed and writes only to the directory shard-i under -out, where it
 // holds a lock and saves its state. An interrupted shard resumes from that state. A finished one
@@ -98,7 +98,7 @@ func (c *command) defineFlags(now time.Time) {
 		driver.Number(&c.runs, 0, math.MaxInt32))
 	fs.BoolVar(&c.merge, "merge", false,
 		"merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
-	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on stdin "+
+	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new finding, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 
 	year, month, day := now.UTC().Date()
@@ -138,8 +138,7 @@ func (c *command) open(inner bool) error {
 	err := cmp.Or(
 		driver.RejectFlags(c.FlagSet, c.merge, "with -merge",
 			driver.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
-		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "repeat"),
-		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which records the failures that it has seen", "known"))
+		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "repeat"))
 	switch {
 	case err != nil:
 		return err
@@ -239,7 +238,8 @@ func (c *command) page() *results.Page {
 //
 // p.Nightly must not be nil. A file that cannot be written does not prevent the others.
 func (c *command) publish(p *results.Page) error {
-	junit := p.Nightly.JUnit(c.replayCommand)
+	p.Nightly.SetReplayCommands(c.replayCommand)
+	junit := p.Nightly.JUnit()
 	pageErr := harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write)
 	junitErr := junit.Write(filepath.Join(c.root, results.JUnitFile))
 	coverageErr := p.Nightly.Tally.Coverage.Write(c.root)
@@ -287,33 +287,16 @@ func describeNightlyRun(n results.NightlyRun) string {
 	return fmt.Sprintf("nightly run %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
 }
 
-// print prints a report in the form of any other series of runs. It leaves out the failures that
-// are fixed.
+// print prints a report in the form of any other search. It changes the directories of the examples.
 func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...string) {
-	var open driver.Failures
-	for _, f := range r.Failures {
-		if f.Fixed != "" {
-			continue
-		}
-		if f.Run.Differs != "" {
-			notes = append(notes, fmt.Sprintf("the replay of %s differs: %s", f.Run.Dir, f.Run.Differs))
-		}
-		open = append(open, driver.Failure{Count: f.Count, Summary: &harness.Summary{
-			Verdict:    f.Verdict,
-			Kind:       f.Kind,
-			Workload:   f.Run.Workload,
-			Seed:       f.Run.Seed,
-			DetectedBy: f.Run.DetectedBy,
-			Reasons:    []string{"(" + r.Status(f) + ") " + f.Run.Reason},
-			RunDir:     filepath.Join(c.root, f.Run.Dir),
-			Replay:     c.replayCommand(f.Run.Dir),
-		}})
+	r.SetReplayCommands(c.replayCommand)
+	for _, f := range r.Findings {
+		f.Example.Dir = filepath.Join(c.root, f.Example.Dir)
 	}
 	c.States = r.States
 	if len(r.NightlyRuns) > 1 {
 		notes = append([]string{"totals include earlier nightly runs"}, notes...)
 	}
-	c.PrintTally(&r.Tally, r.Elapsed(), verdict, notes...)
-	open.Print(c.Stdout)
+	c.PrintResults(&r.Results, r.Elapsed(), verdict, notes...)
 	fmt.Fprintln(c.Stdout, "page:", filepath.Join(c.root, results.IndexFile))
 }

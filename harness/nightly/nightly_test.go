@@ -42,7 +42,9 @@ type fixture struct {
 	kinds map[uint64]string
 	// hook, if not nil, is called during each run.
 	hook func(harness.Config, *harness.Summary) error
-	wall bool
+	// prepare, if not nil, changes the driver as a system does.
+	prepare func(*driver.Driver)
+	wall    bool
 	// performed lists the runs that had a directory.
 	performed []string
 }
@@ -83,6 +85,9 @@ func (f *fixture) driver() (*driver.Driver, *bytes.Buffer) {
 	d.Executor = f
 	d.Workers = 1
 	d.Prepare = func(context.Context) error { return nil }
+	if f.prepare != nil {
+		f.prepare(d)
+	}
 	return d, out
 }
 
@@ -187,7 +192,7 @@ func TestOneRunOfEachKindIsKept(t *testing.T) {
 	text := s.main(driver.ExitFail, "-runs=8")
 	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
 	require.Contains(t, text,
-		"verdict: FAIL\nFAIL 2× register seed 104: (new) stale read of k1\nFAIL 1× register seed 102")
+		"verdict: FAIL\nFAIL 2× register seed 104: stale read of k1\nFAIL 1× register seed 102")
 	kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
 	require.NoError(t, err)
 	require.Equal(t, []string{
@@ -218,8 +223,8 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.hook = func(c harness.Config, sum *harness.Summary) error { sum.TraceHash = c.Out; return nil }
-	require.Contains(t, s.main(driver.ExitFail, "-runs=1"), "differs: recorded trace")
-	require.Contains(t, s.read(results.IndexFile), "its replay differs")
+	require.Contains(t, s.main(driver.ExitFail, "-runs=1"), "replay diverged: recorded trace")
+	require.Contains(t, s.read(results.IndexFile), "replay diverged: recorded trace")
 }
 
 // TestInterruptedShardResumes checks that a resumed shard performs only its unfinished runs, and
@@ -237,14 +242,13 @@ func TestInterruptedShardResumes(t *testing.T) {
 	require.Equal(t, results.Interrupted, s.report().Shards[0].Status)
 	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
 	s.edit("shard-0", func(state *results.Shard) {
-		state.Next = 2
-		state.Ahead = []uint64{3}
+		state.Done["register"] = results.SeedSet{Next: 2, Ahead: []uint64{3}}
 	})
 	s.hook = nil
 	s.performed = nil
 	require.Contains(t, s.main(driver.ExitOK, "-runs=6"), "nightly run 1: 6 runs")
 	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
-	require.Empty(t, s.report().Shards[0].Ahead)
+	require.Empty(t, s.report().Shards[0].Done["register"].Ahead)
 
 	require.Contains(t, s.main(driver.ExitOK, "-runs=1"), "nightly run 2: 1 run;")
 	require.Equal(t, "register-106", s.performed[3], "the next nightly run continues with the following seeds")
@@ -254,9 +258,9 @@ func TestInterruptedShardResumes(t *testing.T) {
 	require.Equal(t, 1, r.Latest().States)
 }
 
-// TestFailuresBecomeKnownAndFixed checks that a failure stays open as long as its saved run fails,
+// TestFindingsBecomeSeenBeforeAndFixed checks that a failure stays open as long as its saved run fails,
 // however rarely it recurs.
-func TestFailuresBecomeKnownAndFixed(t *testing.T) {
+func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 102: "stale read"})
 	notified := filepath.Join(t.TempDir(), "told")
@@ -266,15 +270,15 @@ func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 		text, err := os.ReadFile(notified)
 		require.NoError(t, err)
 		require.Regexp(t, `^stale read \{"kind":"stale read",.*"replay":"toy -replay=.*register-100"`, string(text))
-		require.Equal(t, status, s.report().Status(s.report().Failures[0]))
+		require.Equal(t, status, s.report().Findings[0].Label())
 		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
 	night(driver.ExitFail, 100, "new", 1)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"), "the run of the notification")
-	night(driver.ExitFail, 1, "known", 1)
+	night(driver.ExitFail, 1, "seen before", 1)
 	s.kinds = map[uint64]string{202: "stale read"}
 	night(driver.ExitOK, 1, "fixed", 1)
-	require.Equal(t, "its saved run now passes", s.report().Failures[0].Fixed)
+	require.Equal(t, "its saved run now passes", s.report().Findings[0].History.Fixed)
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
 	night(driver.ExitFail, 1, "new", 2)
 }
@@ -289,26 +293,21 @@ func TestFailuresExpireInRealTime(t *testing.T) {
 	s.main(driver.ExitFail, "-runs=40")
 	s.main(driver.ExitFail, "-runs=119")
 	s.main(driver.ExitOK, "-runs=1")
-	require.Equal(t, "not seen in the last 120 runs (it took 40 runs to find)", s.report().Failures[0].Fixed)
+	require.Equal(t, "not seen in the last 120 runs (it took 40 runs to find)", s.report().Findings[0].History.Fixed)
 }
 
 func TestStateIsBounded(t *testing.T) {
 	t.Parallel()
-	d, _ := newFixture(t, nil).driver()
-	s := &shard{Shard: &results.Shard{}, c: &command{Driver: d}}
+	s := &shard{Shard: &results.Shard{Count: 1}}
 	for i := range results.NightlyRunsMax + 5 {
 		s.startNightlyRun(i+1, time.Now())
 	}
 	require.Len(t, s.NightlyRuns, results.NightlyRunsMax)
-	for i := range uint64(kindsMax + 12) {
-		sum := &harness.Summary{Verdict: checker.FAIL, Kind: fmt.Sprint("kind ", i), Config: harness.Config{Wall: true}}
-		s.addFailure(t.Context(), sum)
-		s.countRun(i^7, sum)
+	for i := range uint64(512) {
+		s.PassOver(harness.Config{Workload: "register", Seed: i ^ 7})
 	}
-	require.Len(t, s.Failures, kindsMax)
-	require.Equal(t, 12, s.Others)
-	require.Empty(t, s.Ahead)
-	require.Equal(t, uint64(kindsMax+12), s.Next)
+	require.Empty(t, s.Done["register"].Ahead)
+	require.Equal(t, uint64(512), s.Done["register"].Next)
 }
 
 // TestMergeCountsEachFailureOnce merges shards that were copied from separate machines.
@@ -322,7 +321,7 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 		require.NoError(t, os.CopyFS(filepath.Join(all.dir, fmt.Sprint("machine-", shard)), os.DirFS(own.dir)))
 	}
 	text := all.main(driver.ExitFail, "-merge")
-	require.Contains(t, text, "FAIL 2× register seed 101: (new) stale read of k1\nFAIL 1× register seed 104")
+	require.Contains(t, text, "FAIL 2× register seed 101: stale read of k1\nFAIL 1× register seed 104")
 	require.Contains(t, text, "replay: toy -replay="+filepath.Join(all.dir, "machine-2/shard-2/runs/register-101"))
 	require.Equal(t, 2, strings.Count(all.read(results.IndexFile), `<tr class="new">`))
 	var j driver.JUnit
@@ -480,20 +479,18 @@ func failureReport(t *testing.T) []byte {
 	return text.Bytes()
 }
 
-// TestShardWithFormerKeys checks that a shard continues from a state in format 2.
-func TestShardWithFormerKeys(t *testing.T) {
+// TestStateOfEarlierBuildIsRefused uses format 3, whose groups may hide new failures.
+func TestStateOfEarlierBuildIsRefused(t *testing.T) {
 	t.Parallel()
-	s := newFixture(t, map[uint64]string{101: "stale read"})
-	s.main(driver.ExitFail, "-runs=3")
-	want := s.report()
-
-	file := filepath.Join("shard-0", results.StateFile)
-	former := strings.NewReplacer(`"format":3`, `"format":2`, `"nightly_runs"`, `"nights"`,
-		`"nightly_run"`, `"night"`, `"by_nightly_run"`, `"by_night"`).Replace(s.read(file))
-	require.NotContains(t, former, `nightly_run"`)
-	require.NoError(t, os.WriteFile(filepath.Join(s.dir, file), []byte(former), 0o644))
-	require.Equal(t, want, s.report())
-
-	require.Contains(t, s.main(driver.ExitFail, "-runs=1"), "nightly run 2: 1 run;")
-	require.Contains(t, s.read(file), `"by_nightly_run":{"1":1}`)
+	s := newFixture(t, nil)
+	const former = `{"format":3,"program":"toy","shards":1,"shard":0,"next":3,"status":"finished","failures":[]}`
+	require.NoError(t, os.MkdirAll(filepath.Join(s.dir, "shard-0"), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "shard-0", results.StateFile), []byte(former), 0o644))
+	before := s.files()
+	for _, args := range []string{"-runs=1", "-merge"} {
+		text := s.main(driver.ExitUsage, args)
+		require.Contains(t, text, "unsupported format version 3, want 4")
+		require.Contains(t, text, "elsewhere")
+	}
+	require.Equal(t, before, s.files())
 }

@@ -27,10 +27,10 @@ const (
 	outputMax = 300
 )
 
-// startNotifier runs the -notify command for each failure that appears in the shard's saved state,
-// unless another shard found it earlier. stop performs a final check and waits for it. Failures
-// that were found before the call, as in a resumed run, are not announced. stop must be called
-// exactly once.
+// startNotifier runs the -notify command for each finding that appears in the shard's saved state,
+// unless it is known or documented, or another shard found it earlier. stop performs a final check and
+// waits for it. Findings that were found before the call, as in a resumed run, are not announced.
+// stop must be called exactly once.
 func (c *command) startNotifier() (stop func()) {
 	if c.notify == "" {
 		return func() {}
@@ -64,12 +64,13 @@ func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	if err != nil {
 		return latest // the state is missing, or corrupt and reported elsewhere
 	}
-	for _, f := range s.Failures {
-		if !f.Found.After(since) {
+	for _, f := range s.Findings {
+		found := f.History.Found
+		if !found.After(since) || f.Status != harness.StatusNew {
 			continue
 		}
-		if f.Found.After(latest) {
-			latest = f.Found
+		if found.After(latest) {
+			latest = found
 		}
 		if !c.foundEarlier(f) {
 			c.announce(f)
@@ -78,30 +79,30 @@ func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	return latest
 }
 
-// foundEarlier reports whether another visible shard found the same kind of failure before f. It
+// foundEarlier reports whether another visible shard has had the same finding before f. It
 // returns false if there are no merged results, since a duplicate notification is better than a
 // lost one.
-func (c *command) foundEarlier(f *results.Failure) bool {
+func (c *command) foundEarlier(f *driver.Finding) bool {
 	merged := c.page().Nightly
 	if merged == nil {
 		return false
 	}
-	first := results.Find(merged.Failures, f.Verdict, f.Kind)
-	return first != nil && first.Found.Before(f.Found)
+	first := merged.Findings.Find(f.Signature)
+	return first != nil && first.History.Found.Before(f.History.Found)
 }
 
 // announce runs the -notify command. A failure is printed and does not end the nightly run. The
 // command gets a JSON object on stdin with the keys verdict, kind, reason, workload, seed, replay
 // and report. The kind and the replay command are also in the environment variables ORDEAL_KIND and
 // ORDEAL_REPLAY. The command is killed after notifyTimeout.
-func (c *command) announce(f *results.Failure) {
-	dir := filepath.Join(c.name, f.Run.Dir)
+func (c *command) announce(f *driver.Finding) {
+	dir := filepath.Join(c.name, f.Example.Dir)
 	input, _ := json.Marshal(map[string]any{ // cannot fail
 		"verdict":  f.Verdict,
-		"kind":     f.Kind,
-		"reason":   f.Run.Reason,
-		"workload": f.Run.Workload,
-		"seed":     f.Run.Seed,
+		"kind":     f.Name,
+		"reason":   f.Example.Reason,
+		"workload": f.Example.Workload,
+		"seed":     f.Example.Seed,
 		"replay":   c.replayCommand(dir),
 		"report":   filepath.Join(c.root, dir, harness.ReportFile),
 	})
@@ -111,7 +112,7 @@ func (c *command) announce(f *results.Failure) {
 	cmd := exec.CommandContext(ctx, "sh", "-c", c.notify)
 	cmd.Stdin = bytes.NewReader(input)
 	cmd.WaitDelay = time.Second // a child of the shell may keep the output open
-	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Kind, "ORDEAL_REPLAY="+c.replayCommand(dir))
+	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Name, "ORDEAL_REPLAY="+c.replayCommand(dir))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		c.Console.Line("-notify failed: %v: %s", err, driver.Clip(string(out), outputMax))
 	}

@@ -4,7 +4,6 @@
 package results
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -30,14 +29,11 @@ type Report struct {
 	Flags string
 	// NightlyRuns lists the latest nightly runs, oldest first, with the runs of all shards.
 	NightlyRuns []NightlyRun
-	// Tally is the sum of the shards' tallies.
-	Tally driver.Tally
+	// Results is the sum of the shards' results. Its findings are sorted, and the directories of their
+	// examples are relative to the one that was loaded.
+	driver.Results
 	// States describes the states in Tally, by name.
 	States map[string]string
-	// Failures has each kind of failure once: new ones first, then known and fixed ones.
-	Failures []*Failure
-	// Others is the sum of Shard.Others.
-	Others int
 }
 
 // FindShards returns the shards in a directory, and an error for each state that cannot be read. It
@@ -98,15 +94,10 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		}
 	}
 
-	order := []string{"new", "known", "fixed"}
-	slices.SortStableFunc(r.Failures, func(a, b *Failure) int {
-		return cmp.Or(
-			slices.Index(order, r.Status(a))-slices.Index(order, r.Status(b)),
-			checker.CompareWorst(a.Verdict, b.Verdict),
-			b.Count-a.Count,
-			cmp.Compare(a.Kind, b.Kind),
-		)
-	})
+	for _, f := range r.Findings {
+		f.History.SeenBefore = f.History.NightlyRun != r.Latest().Number
+	}
+	r.Findings = r.Findings.Sorted()
 	return r, problems
 }
 
@@ -114,7 +105,6 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 func (r *Report) add(s *Shard, shift int) {
 	s = new(*s) // the caller's shard must not change
 	r.Shards[s.Index] = s
-	r.Others += s.Others
 	s.NightlyRuns = slices.Clone(s.NightlyRuns)
 	r.Tally.Merge(s.Tally)
 	maps.Copy(r.States, s.States)
@@ -138,47 +128,40 @@ func (r *Report) add(s *Shard, shift int) {
 		}
 	}
 
-	for _, own := range s.Failures {
+	for _, own := range s.Findings {
 		f := *own
-		f.ByNightlyRun = map[int]int{}
-		f.NightlyRun += shift
-		f.Run.Dir = path.Join(s.Dir, f.Run.Dir)
-		for number, n := range own.ByNightlyRun {
-			f.ByNightlyRun[number+shift] = n
+		f.Example.Dir = path.Join(s.Dir, f.Example.Dir)
+		f.History.NightlyRun += shift
+		f.History.ByNightlyRun = map[int]int{}
+		for number, n := range own.History.ByNightlyRun {
+			f.History.ByNightlyRun[number+shift] = n
 		}
-		if sum := Find(r.Failures, f.Verdict, f.Kind); sum != nil {
-			sum.merge(f)
-		} else {
-			r.Failures = append(r.Failures, &f)
+		if sum, isFirst := r.Findings.Merge(f); !isFirst {
+			mergeHistory(sum, f)
 		}
 	}
 }
 
-// Find returns the failure with the given verdict and kind, or nil.
-func Find(all []*Failure, v checker.Verdict, kind string) *Failure {
-	if i := slices.IndexFunc(all, func(f *Failure) bool { return f.Verdict == v && f.Kind == kind }); i >= 0 {
-		return all[i]
+// mergeHistory adds the history of the same finding in another shard to f, and chooses the better
+// example. The result is fixed only if both are.
+func mergeHistory(f *driver.Finding, other driver.Finding) {
+	for number, n := range other.History.ByNightlyRun {
+		f.History.ByNightlyRun[number] += n
 	}
-	return nil
-}
-
-// merge adds the same failure from another shard. The result is fixed only if both are.
-func (f *Failure) merge(o Failure) {
-	// The origin and the kept run come from a shard in which the failure is still open, if any.
-	if o.Fixed == "" && (f.Fixed != "" || o.Found.Before(f.Found)) {
-		f.Found = o.Found
-		f.NightlyRun = o.NightlyRun
-		f.Revision = o.Revision
+	// The origin and the example come from a shard in which the finding is still open, if any.
+	if other.IsFixed() {
+		return
+	}
+	if f.IsFixed() || other.History.Found.Before(f.History.Found) {
+		f.History.Found = other.History.Found
+		f.History.NightlyRun = other.History.NightlyRun
+		f.History.Revision = other.History.Revision
 	}
 	// Prefer a run whose replay diverged, and then the faster one.
-	betterRun := f.Run.Differs == "" && (o.Run.Differs != "" || o.Run.WallS < f.Run.WallS)
-	if o.Fixed == "" && (f.Fixed != "" || betterRun) {
-		f.Run = o.Run
-		f.Fixed = ""
-	}
-	f.Count += o.Count
-	for number, n := range o.ByNightlyRun {
-		f.ByNightlyRun[number] += n
+	better := f.Example.Divergence == "" && (other.Example.Divergence != "" || other.Example.WallS < f.Example.WallS)
+	if f.IsFixed() || better {
+		f.Example = other.Example
+		f.History.Fixed = ""
 	}
 }
 
@@ -193,43 +176,18 @@ func (r *Report) Elapsed() (d time.Duration) {
 	return d
 }
 
-// Status returns "new" for a failure that first appeared in the latest nightly run, and otherwise
-// "known" or "fixed".
-func (r *Report) Status(f *Failure) string {
-	if f.Fixed != "" {
-		return "fixed"
-	}
-	if f.NightlyRun == r.Latest().Number {
-		return "new"
-	}
-	return "known"
-}
-
 // Incomplete returns the shards that have not finished the latest nightly run.
 func (r *Report) Incomplete() []*Shard {
 	return slices.DeleteFunc(slices.Clone(r.Shards), func(s *Shard) bool { return s.Status == Finished })
 }
 
-// Found returns the worst verdict of the failures that are not fixed, or INCONCLUSIVE if the latest
-// nightly run had no runs. A replay that diverged makes it at best UNKNOWN, and failures beyond the
-// shards' limit of kinds make it FAIL.
+// Found returns the verdict of the findings, or at best INCONCLUSIVE if the latest nightly run had no
+// runs.
 func (r *Report) Found() checker.Verdict {
-	if r.Others > 0 {
-		return checker.FAIL
-	}
-	v := checker.OK
 	if r.Latest().Runs == 0 {
-		v = checker.INCONCLUSIVE
+		return checker.Worst(r.Findings.Verdict(), checker.INCONCLUSIVE)
 	}
-	for _, f := range r.Failures {
-		if f.Fixed == "" {
-			v = checker.Worst(v, f.Verdict)
-			if f.Run.Differs != "" {
-				v = checker.Worst(v, checker.UNKNOWN)
-			}
-		}
-	}
-	return v
+	return r.Findings.Verdict()
 }
 
 // Verdict is like Found, but at best INCONCLUSIVE unless all shards have finished.
@@ -240,9 +198,17 @@ func (r *Report) Verdict() checker.Verdict {
 	return r.Found()
 }
 
-// JUnit returns the report as test cases: one for each shard, and one for each failure that is not
-// fixed. replay returns the command that repeats a kept run.
-func (r *Report) JUnit(replay func(dir string) string) *driver.JUnit {
+// SetReplayCommands sets the command of each example. replay returns the command that repeats the run
+// in a directory.
+func (r *Report) SetReplayCommands(replay func(dir string) string) {
+	for _, f := range r.Findings {
+		f.Example.Replay = replay(f.Example.Dir)
+	}
+}
+
+// JUnit returns the report as test cases: one for each shard, and one for each finding that is not
+// fixed.
+func (r *Report) JUnit() *driver.JUnit {
 	j := &driver.JUnit{Name: "ordeal nightly"}
 	for _, s := range r.Shards {
 		name := fmt.Sprint("shard ", s.Index)
@@ -252,11 +218,6 @@ func (r *Report) JUnit(replay func(dir string) string) *driver.JUnit {
 			j.AddError("shards", name, s.Status)
 		}
 	}
-	for _, f := range r.Failures {
-		if f.Fixed == "" {
-			reason := fmt.Sprintf("%s, %d×: %s", r.Status(f), f.Count, f.Run.Reason)
-			j.Add("failures", f.Kind, 0, f.Verdict, reason, replay(f.Run.Dir))
-		}
-	}
+	j.AddFindings(r.Findings)
 	return j
 }

@@ -26,6 +26,8 @@ var (
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"css":      func() template.CSS { return template.CSS(report.BaseCSS() + pageCSS) },
 	"class":    func(v checker.Verdict) string { return strings.ToLower(string(v)) },
+	"slug":     func(label string) string { return strings.ReplaceAll(label, " ", "-") },
+	"isURL":    func(link string) bool { return strings.Contains(link, "://") },
 	"round":    func(d time.Duration) time.Duration { return d.Round(time.Second) },
 	"clock":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") },
 	"verdicts": func() []checker.Verdict { return harness.Verdicts },
@@ -73,7 +75,7 @@ func (p *Page) Write(w io.Writer) error {
 	}
 	found := slices.DeleteFunc(slices.Clone(all), func(r Run) bool { return !r.matches(p.Query) })
 	outsideShards := slices.DeleteFunc(slices.Clone(found), p.isInShard)
-	failures := groupFailures(outsideShards)
+	findings := findingsOf(outsideShards)
 	var filters []filter
 	for _, name := range filterNames {
 		filters = append(filters, newFilter(name, all))
@@ -85,7 +87,7 @@ func (p *Page) Write(w io.Writer) error {
 		"Broken":   broken,
 		"Filters":  filters,
 		"Runs":     found[:min(len(found), rowsMax)],
-		"Failures": failures[:min(len(failures), rowsMax)],
+		"Findings": findings[:min(len(findings), rowsMax)],
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 )
@@ -98,44 +97,56 @@ func (r Run) matches(q url.Values) bool {
 			return false
 		}
 	}
-	searched := append([]string{r.Path, r.System.String(), r.Kind, r.DetectedBy}, r.Reasons...)
+	searched := append([]string{r.Path, r.System.String(), r.Kind, r.Signature().Name}, r.Reasons...)
 	text := strings.ToLower(strings.Join(searched, "\n"))
 	want := strings.ToLower(strings.TrimSpace(q.Get("q")))
 	return strings.Contains(text, want)
 }
 
-// failureGroup is a group of runs with the same system, verdict and kind.
-type failureGroup struct {
-	// Run is the group's fastest run that has a report.
-	Run
-	// Times is the number of runs in the group.
-	Times int
+// systemFinding is a finding among the runs of one system.
+type systemFinding struct {
+	*driver.Finding
+	System harness.Subject
 }
 
-// groupFailures groups the runs that are not OK, ordered by severity and then
-// frequency. Shrunk and replayed runs are not counted.
-func groupFailures(all []Run) (groups []failureGroup) {
-	for _, r := range all {
-		if r.Verdict == checker.OK || r.Recorded || harness.IsNestedRun(path.Base(r.Path)) {
-			continue
+// findingsOf returns the findings of each system. The example of a finding is its fastest run that
+// has a report. Shrunk and replayed runs are not counted.
+func findingsOf(all []Run) (rows []systemFinding) {
+	runs := slices.DeleteFunc(slices.Clone(all), func(r Run) bool {
+		return r.Recorded || harness.IsNestedRun(path.Base(r.Path))
+	})
+	slices.SortStableFunc(runs, func(a, b Run) int {
+		switch {
+		case a.HasReport == b.HasReport:
+			return cmp.Compare(a.WallS, b.WallS)
+		case a.HasReport:
+			return -1
 		}
-		i := slices.IndexFunc(groups, func(g failureGroup) bool {
-			return g.System == r.System && g.Verdict == r.Verdict && g.Kind == r.Kind
-		})
-		if i < 0 {
-			i = len(groups)
-			groups = append(groups, failureGroup{Run: r})
+		return 1
+	})
+
+	var systems []harness.Subject
+	bySystem := map[harness.Subject]*driver.Findings{}
+	for _, r := range runs {
+		if bySystem[r.System] == nil {
+			bySystem[r.System] = new(driver.Findings)
+			systems = append(systems, r.System)
 		}
-		groups[i].Times++
-		if r.HasReport && (!groups[i].HasReport || r.WallS < groups[i].WallS) {
-			groups[i].Run = r
+		if f := bySystem[r.System].Add(r.Summary); f != nil && f.Runs == 1 {
+			f.Example.Dir = r.Path // the directory may have moved since the run
 		}
 	}
-	slices.SortStableFunc(groups, func(a, b failureGroup) int {
-		return cmp.Or(checker.CompareWorst(a.Verdict, b.Verdict), cmp.Compare(b.Times, a.Times))
-	})
-	return groups
+	slices.SortFunc(systems, func(a, b harness.Subject) int { return cmp.Compare(a.String(), b.String()) })
+	for _, system := range systems {
+		for _, f := range bySystem[system].Sorted() {
+			rows = append(rows, systemFinding{Finding: f, System: system})
+		}
+	}
+	return rows
 }
+
+// Why returns the reason of the example, truncated for display.
+func (f systemFinding) Why() string { return driver.Clip(f.Example.Reason, shownMax) }
 
 // Why returns the failure's headline or first reason, truncated for display.
 func (r Run) Why() string { return driver.Clip(cmp.Or(r.Headline, r.Reason()), shownMax) }

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -33,10 +32,9 @@ const (
 )
 
 const (
-	// Format is the version of StateFile.
-	Format = 3
-	// formerFormat differs from Format only in the names of three keys; see decodeShard.
-	formerFormat = 2
+	// Format is the version of StateFile. Earlier versions cannot be converted, because their groups
+	// mix new failures with known ones.
+	Format = 4
 	// ShardsMax bounds the number of shards.
 	ShardsMax = 10_000
 	// NightlyRunsMax bounds the history of nightly runs in a shard's state and on the page.
@@ -63,21 +61,22 @@ const (
 type Shard struct {
 	// Format is the version of the file.
 	Format int `json:"format"`
-	// Program is the command without flags. All shards of a directory must agree on Program, Config
-	// and Count.
-	Program string `json:"program"`
-	// Config is the template of the runs. It has a list of workloads and no seed.
-	Config harness.Config `json:"config"`
+	// Command is the command line of the runs, without a seed. All shards of a directory must agree on
+	// Command, Schedule and Count.
+	Command string `json:"command"`
+	// Schedule is the text of the faults that the user has chosen, or "".
+	Schedule string `json:"schedule,omitempty"`
 	// Count is the number of shards.
 	Count int `json:"shards"`
 	// Index is the number of this shard, from 0 to Count-1.
 	Index int `json:"shard"`
 	// Base is the first seed of the series.
 	Base uint64 `json:"base"`
-	// Next is the number of the shard's first unfinished run. Runs are numbered from 0.
-	Next uint64 `json:"next"`
-	// Ahead lists the finished runs above Next, in ascending order.
-	Ahead []uint64 `json:"ahead"`
+	// First is the shard's first seed in the current nightly run. Its others follow at a distance of
+	// Count.
+	First uint64 `json:"first"`
+	// Done holds, by workload, the seeds of the current nightly run that need no more runs.
+	Done map[string]SeedSet `json:"done"`
 
 	// Status is Running, Interrupted or Finished in the file. Readers may infer another.
 	Status string `json:"status"`
@@ -87,12 +86,8 @@ type Shard struct {
 	NightlyRuns []NightlyRun `json:"nightly_runs"`
 	// Seen is the set of states reached in the current nightly run.
 	Seen map[string]bool `json:"seen"`
-	// Tally covers all nightly runs.
-	Tally driver.Tally `json:"tally"`
-	// Failures has each kind of failure of all nightly runs.
-	Failures []*Failure `json:"failures"`
-	// Others counts the failed runs of new kinds after Failures became full.
-	Others int `json:"others"`
+	// Results covers all nightly runs. The directories of its examples are relative to Dir.
+	driver.Results
 	// States describes the states in Tally, by name.
 	States map[string]string `json:"states"`
 
@@ -115,69 +110,54 @@ type NightlyRun struct {
 	Runs int `json:"runs"`
 	// States is the number of declared states that were reached.
 	States int `json:"states"`
-	// FirstFailure is the time until the first run that was not OK; 0 if there was none.
+	// FirstFailure is the time until the first run that was neither OK, known nor documented, or 0 if
+	// there was none.
 	FirstFailure time.Duration `json:"first_failure_ns"`
 }
 
-// Failure describes the runs with the same verdict and kind.
-type Failure struct {
-	// Verdict is any verdict but OK.
-	Verdict checker.Verdict `json:"verdict"`
-	// Kind is the Summary.Kind of the runs.
-	Kind string `json:"kind"`
-	// Count is the number of such runs in all nightly runs.
-	Count int `json:"count"`
-	// ByNightlyRun counts the runs in each of the latest nightly runs, by nightly run number.
-	ByNightlyRun map[int]int `json:"by_nightly_run"`
-	// Found is when the failure first appeared, or reappeared after a fix.
-	Found time.Time `json:"found"`
-	// NightlyRun is the number of the nightly run at the time of Found.
-	NightlyRun int `json:"nightly_run"`
-	// Revision is the version of the code at the time of Found.
-	Revision string `json:"revision,omitempty"`
-	// Confirmed is the latest nightly run in which the failure occurred or its saved run still
-	// failed.
-	Confirmed int `json:"confirmed"`
-	// Last is the shard's run count at the latest occurrence of the failure.
-	Last int `json:"last"`
-	// Gap is the largest number of runs between two occurrences.
-	Gap int `json:"gap"`
-	// Fixed is the reason why the failure counts as fixed; "" if it does not.
-	Fixed string `json:"fixed,omitempty"`
-	// Run is the fastest of the runs, and the only one whose directory is kept.
-	Run KeptRun `json:"run"`
+// SeedSet is a set of a shard's seeds, which it identifies by their distances from Shard.First, in
+// steps of Shard.Count. It is small if seeds are added roughly in order. The zero value is empty.
+type SeedSet struct {
+	// Next is the lowest step that is not in the set.
+	Next uint64 `json:"next"`
+	// Ahead lists the steps above Next that are in the set, in ascending order.
+	Ahead []uint64 `json:"ahead,omitempty"`
 }
 
-// KeptRun describes a run whose directory is kept.
-type KeptRun struct {
-	// Workload is the name of the run's workload.
-	Workload string `json:"workload"`
-	// Seed is the run's seed.
-	Seed uint64 `json:"seed"`
-	// WallS is its real duration in seconds, by which the fastest run is chosen.
-	WallS float64 `json:"wall_s"`
-	// Reason is its headline, or else its first reasons.
-	Reason string `json:"reason"`
-	// DetectedBy names the check that found the failure, or is "".
-	DetectedBy string `json:"detected_by,omitempty"`
-	// Dir is relative to the directory of the shard; in a Report, to the one that was loaded.
-	Dir string `json:"dir"`
-	// Differs describes how a repetition of the run differed; "" if it did not.
-	Differs string `json:"differs,omitempty"`
+// Contains reports whether the set has a step.
+func (s SeedSet) Contains(step uint64) bool { return step < s.Next || slices.Contains(s.Ahead, step) }
+
+// With returns the union of the set and a step. The receiver must not be used afterward.
+func (s SeedSet) With(step uint64) SeedSet {
+	if s.Contains(step) {
+		return s
+	}
+	s.Ahead = append(s.Ahead, step)
+	slices.Sort(s.Ahead)
+	for len(s.Ahead) > 0 && s.Ahead[0] == s.Next {
+		s.Ahead = s.Ahead[1:]
+		s.Next++
+	}
+	return s
+}
+
+// End returns the step after the highest one in the set, or 0 if the set is empty.
+func (s SeedSet) End() uint64 {
+	if len(s.Ahead) > 0 {
+		return s.Ahead[len(s.Ahead)-1] + 1
+	}
+	return s.Next
 }
 
 // Latest returns the shard's current nightly run.
 func (s *Shard) Latest() *NightlyRun { return &s.NightlyRuns[len(s.NightlyRuns)-1] }
 
 // Flags returns the command line that all shards of a directory share.
-func (s *Shard) Flags() string {
-	args := slices.Delete(s.Config.Args(), 1, 3) // the seed and the number of seeds
-	return fmt.Sprintf("%s %s (shards: %d)", s.Program, strings.Join(args, " "), s.Count)
-}
+func (s *Shard) Flags() string { return fmt.Sprintf("%s (shards: %d)", s.Command, s.Count) }
 
 // Compatible returns an error unless the shard belongs to the same series of nightly runs as o.
 func (s *Shard) Compatible(o *Shard) error {
-	if s.Flags() != o.Flags() || s.Config.Schedule != o.Config.Schedule {
+	if s.Flags() != o.Flags() || s.Schedule != o.Schedule {
 		return fmt.Errorf("%s belongs to a series of nightly runs with different flags (%s, not %s)",
 			path.Join(s.Dir, StateFile), s.Flags(), o.Flags())
 	}
@@ -205,75 +185,49 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 	return s, nil
 }
 
-// storedShard is a Shard with the additional keys of formerFormat.
-type storedShard struct {
-	Shard
-	// FormerRuns is Shard.NightlyRuns in formerFormat.
-	FormerRuns []NightlyRun `json:"nights"`
-	// Failures hides Shard.Failures.
-	Failures []*storedFailure `json:"failures"`
-}
-
-// storedFailure is a Failure with the additional keys of formerFormat.
-type storedFailure struct {
-	Failure
-	// FormerCounts is Failure.ByNightlyRun in formerFormat.
-	FormerCounts map[int]int `json:"by_night"`
-	// FormerRun is Failure.NightlyRun in formerFormat.
-	FormerRun int `json:"night"`
-}
-
-// decodeShard parses and checks the text of a StateFile. It converts formerFormat to Format, so the
-// shard's next save upgrades the file. An unknown key is an error, since that save would drop it.
+// decodeShard parses and checks the text of a StateFile. An unknown key is an error, since the shard's
+// next save would drop it.
 func decodeShard(text []byte) (*Shard, error) {
-	var stored storedShard
-	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(&stored); err != nil {
+	var header struct{ Format int }
+	if err := json.Unmarshal(text, &header); err != nil {
 		return nil, err
 	}
-	if dec.More() {
-		return nil, errors.New("unexpected data after the shard state")
+	if header.Format != Format {
+		return nil, fmt.Errorf("unsupported format version %d, want %d", header.Format, Format)
 	}
-	s := &stored.Shard
-	former := s.Format == formerFormat
-	if former {
-		s.Format = Format
-		s.NightlyRuns = stored.FormerRuns
-	}
-	for _, f := range stored.Failures {
-		if f == nil {
-			return nil, errors.New("invalid failure record")
-		}
-		if former {
-			f.ByNightlyRun = f.FormerCounts
-			f.NightlyRun = f.FormerRun
-		}
-		s.Failures = append(s.Failures, &f.Failure)
+	s := &Shard{}
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(s); err != nil {
+		return nil, err
 	}
 	return s, s.check()
 }
 
+// isValid reports whether a shard can use a finding of its saved state.
+func isValid(f *driver.Finding) bool {
+	if f == nil {
+		return false
+	}
+	statuses := []harness.Status{harness.StatusNew, harness.StatusKnown, harness.StatusDocumented}
+	validVerdict := f.Verdict != checker.OK && slices.Contains(harness.Verdicts, f.Verdict)
+	// The shard may later remove this directory, so it must not lead outside of RunsDir.
+	validDir := path.Dir(f.Example.Dir) == RunsDir && fs.ValidPath(f.Example.Dir)
+	return f.History.ByNightlyRun != nil && validVerdict && validDir && slices.Contains(statuses, f.Status)
+}
+
 // check returns an error if the state is invalid.
 func (s *Shard) check() error {
-	invalid := func(f *Failure) bool {
-		validVerdict := f.Verdict != checker.OK && slices.Contains(harness.Verdicts, f.Verdict)
-		// The shard may later remove this directory, so it must not lead outside of RunsDir.
-		validDir := path.Dir(f.Run.Dir) == RunsDir && fs.ValidPath(f.Run.Dir)
-		return f.ByNightlyRun == nil || !validVerdict || !validDir
-	}
 	hasTally := s.Tally.Runs != nil && s.Tally.Faults != nil && s.Tally.Reached != nil
 	switch {
-	case s.Format != Format:
-		return fmt.Errorf("unsupported format version %d, want %d", s.Format, Format)
 	case s.Index < 0 || s.Index >= s.Count || s.Count > ShardsMax:
 		return fmt.Errorf("invalid shard %d/%d", s.Index, s.Count)
 	case !slices.Contains([]string{Running, Interrupted, Finished}, s.Status):
 		return fmt.Errorf("invalid status %q", s.Status)
-	case len(s.NightlyRuns) == 0 || s.Seen == nil || !hasTally:
+	case len(s.NightlyRuns) == 0 || s.Seen == nil || s.Done == nil || !hasTally:
 		return errors.New("missing fields")
-	case slices.ContainsFunc(s.Failures, invalid):
-		return errors.New("invalid failure record")
+	case slices.ContainsFunc(s.Findings, func(f *driver.Finding) bool { return !isValid(f) }):
+		return errors.New("invalid finding")
 	}
 	return nil
 }

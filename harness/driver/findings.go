@@ -1,0 +1,185 @@
+package driver
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+const (
+	// FindingsMax is the number of findings after which further signatures share one finding for each
+	// verdict and status.
+	FindingsMax = 500
+	// overflowName is the name of such a finding.
+	overflowName = "further failures, beyond the limit of findings"
+)
+
+// Labels of the findings of nightly runs, in addition to the statuses of package harness.
+const (
+	// LabelSeenBefore replaces harness.StatusNew once a later nightly run has begun.
+	LabelSeenBefore = "seen before"
+	// LabelFixed marks a finding that no longer occurs.
+	LabelFixed = "fixed"
+)
+
+// A Finding is a group of runs with one signature, and therefore with one verdict and one status.
+type Finding struct {
+	harness.Signature
+	// Runs is the number of runs in the group.
+	Runs int `json:"runs"`
+	// Example describes the run that represents the group.
+	Example Example `json:"example"`
+	// History is zero except in a nightly run.
+	History History `json:"history,omitzero"`
+}
+
+// Example holds the parts of a run's summary that lists of findings show.
+type Example struct {
+	// Workload is the name of the run's main workload.
+	Workload string `json:"workload"`
+	// Seed is the run's seed.
+	Seed uint64 `json:"seed"`
+	// Title is Summary.Title.
+	Title string `json:"title"`
+	// WallS is the run's real duration in seconds.
+	WallS float64 `json:"wall_s"`
+	// Reason is the run's headline, or else its first reasons.
+	Reason string `json:"reason"`
+	// Kind is Summary.Kind.
+	Kind string `json:"kind"`
+	// Context is Summary.Context.
+	Context []string `json:"context,omitempty"`
+	// Advice is Summary.Advice.
+	Advice []string `json:"advice,omitempty"`
+	// Divergence is Summary.Divergence.
+	Divergence string `json:"divergence,omitempty"`
+	// Dir is the run's directory, or "".
+	Dir string `json:"dir"`
+	// Replay is the command that repeats the run. It is not saved, because Dir may move.
+	Replay string `json:"-"`
+}
+
+// History records when a finding has occurred in a series of nightly runs.
+type History struct {
+	// ByNightlyRun counts the runs in each of the latest nightly runs, by nightly run number.
+	ByNightlyRun map[int]int `json:"by_nightly_run"`
+	// Found is when the finding first appeared, or reappeared after a fix.
+	Found time.Time `json:"found"`
+	// NightlyRun is the number of the nightly run at the time of Found.
+	NightlyRun int `json:"nightly_run"`
+	// Revision is the version of the code at the time of Found.
+	Revision string `json:"revision,omitempty"`
+	// Confirmed is the latest nightly run in which the finding occurred or its example still failed.
+	Confirmed int `json:"confirmed"`
+	// Last is the shard's run count at the latest occurrence.
+	Last int `json:"last"`
+	// Gap is the largest number of runs between two occurrences.
+	Gap int `json:"gap"`
+	// Fixed is the reason why the finding counts as fixed, or "" if it does not.
+	Fixed string `json:"fixed,omitempty"`
+	// SeenBefore is set if NightlyRun is not the latest one. Merging the shards determines it.
+	SeenBefore bool `json:"-"`
+}
+
+// exampleOf returns the description of a run.
+func exampleOf(s *harness.Summary) Example {
+	return Example{
+		Workload:   s.Workload,
+		Seed:       s.Seed,
+		Title:      s.Title(),
+		WallS:      s.WallS,
+		Reason:     cmp.Or(s.Headline, s.Reason()),
+		Kind:       s.Kind,
+		Context:    s.Context(),
+		Advice:     s.Advice(),
+		Divergence: s.Divergence,
+		Dir:        s.RunDir,
+		Replay:     s.Replay,
+	}
+}
+
+// IsFixed reports whether a nightly run has found that the failure no longer occurs.
+func (f *Finding) IsFixed() bool { return f.History.Fixed != "" }
+
+// AffectsVerdict reports whether the finding is neither known, documented nor fixed.
+func (f *Finding) AffectsVerdict() bool { return f.Status == harness.StatusNew && !f.IsFixed() }
+
+// Label returns the status of the finding, LabelSeenBefore or LabelFixed.
+func (f *Finding) Label() string {
+	switch {
+	case f.IsFixed():
+		return LabelFixed
+	case f.Status == harness.StatusNew && f.History.SeenBefore:
+		return LabelSeenBefore
+	}
+	return string(f.Status)
+}
+
+// Findings groups runs for the console, JUnit reports, pages, Go tests and nightly runs. Each run that
+// is not OK belongs to exactly one finding. The findings are in the order of their first runs.
+type Findings []*Finding
+
+// Add counts a run, and returns its finding, or nil if the run is OK. The first run of a finding
+// becomes its example.
+func (all *Findings) Add(s *harness.Summary) *Finding {
+	if s.Verdict == checker.OK {
+		return nil
+	}
+	f, _ := all.Merge(Finding{Signature: s.Signature(), Runs: 1, Example: exampleOf(s)})
+	return f
+}
+
+// Merge adds the runs of other to the finding with the same signature, which keeps its example and
+// its history. If there is no such finding, Merge appends a copy of other and sets isFirst.
+func (all *Findings) Merge(other Finding) (f *Finding, isFirst bool) {
+	if len(*all) >= FindingsMax && all.Find(other.Signature) == nil {
+		other.Signature = harness.Signature{Verdict: other.Verdict, Status: other.Status, Name: overflowName}
+	}
+	if f := all.Find(other.Signature); f != nil {
+		f.Runs += other.Runs
+		return f, false
+	}
+	*all = append(*all, &other)
+	return &other, true
+}
+
+// Find returns the finding with the given signature, or nil.
+func (all Findings) Find(signature harness.Signature) *Finding {
+	if i := slices.IndexFunc(all, func(f *Finding) bool { return f.Signature == signature }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// labelOrder lists the labels by their importance to the reader.
+var labelOrder = []string{
+	string(harness.StatusNew), LabelSeenBefore, string(harness.StatusKnown), string(harness.StatusDocumented),
+	LabelFixed,
+}
+
+// Sorted returns the findings in the order in which they are shown. Those that affect the verdict come
+// first, the worst verdict before the others. Ties are ordered by label, and then by frequency.
+func (all Findings) Sorted() Findings {
+	verdictOf := func(f *Finding) checker.Verdict { return Findings{f}.Verdict() }
+	return slices.SortedStableFunc(slices.Values(all), func(a, b *Finding) int {
+		return cmp.Or(
+			checker.CompareWorst(verdictOf(a), verdictOf(b)),
+			slices.Index(labelOrder, a.Label())-slices.Index(labelOrder, b.Label()),
+			b.Runs-a.Runs,
+		)
+	})
+}
+
+// Verdict returns the worst verdict of the findings that affect the verdict, or OK if there are none.
+func (all Findings) Verdict() checker.Verdict {
+	verdict := checker.OK
+	for _, f := range all {
+		if f.AffectsVerdict() {
+			verdict = checker.Worst(verdict, f.Verdict)
+		}
+	}
+	return verdict
+}

@@ -1,0 +1,182 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// barWidth is the width of the progress bar, in characters.
+const barWidth = 16
+
+// searchAndReport is the default job of a Driver.
+func (d *Driver) searchAndReport(ctx context.Context) (checker.Verdict, error) {
+	return d.newSearch(new(Results), noSeries{}).runAndReport(ctx)
+}
+
+// runAndReport performs the search, prints and writes the results, and shrinks the first of the
+// findings. After an error or a signal, it still reports the runs that have finished, and the verdict
+// is at best INCONCLUSIVE if planned runs are missing.
+func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
+	s.examples = map[*Finding]*harness.Summary{}
+	err := s.run(ctx)
+	runs := s.verdicts.Count()
+	if err != nil && runs == 0 {
+		return "", err
+	}
+
+	verdict := s.results.Findings.Verdict()
+	if runs == 0 {
+		verdict = checker.INCONCLUSIVE
+	}
+	notes := s.notes()
+	junit := JUnit{Name: s.Name}
+	junit.addPassed(&s.results.Tally)
+	junit.AddFindings(s.results.Findings)
+	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
+	openEnded := s.UntilFail || s.For > 0
+	cutShort := err != nil || (ctx.Err() != nil && !openEnded)
+	if left := s.planned - runs; left > 0 && cutShort {
+		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
+		note := fmt.Sprintf("%d of %d runs did not finish", left, s.planned)
+		notes = append(notes, note)
+		junit.AddError("runs", "unfinished", note)
+	} else if ctx.Err() != nil {
+		notes = append(notes, "the search was interrupted")
+	}
+
+	coverageErr := s.results.Tally.Coverage.Write(s.Out)
+	err = cmp.Or(err, coverageErr)
+	if !s.JSON {
+		s.PrintResults(s.results, time.Since(s.began), verdict, append(notes, s.describeFiles()...)...)
+	}
+	if s.JUnit != "" {
+		junit.seconds = time.Since(s.began).Seconds()
+		junitErr := junit.Write(s.JUnit)
+		err = cmp.Or(err, junitErr)
+	}
+	if err == nil && verdict == checker.FAIL {
+		s.ShrinkAndPrint(ctx, s.examples[s.results.Findings.Sorted()[0]])
+	}
+	return verdict, err
+}
+
+// notes returns lines about the unavailable faults, and one line for each -known flag.
+func (s *search) notes() []string {
+	lines := s.describeUnavailable(s.unavailable)
+	for _, name := range s.knownFlags {
+		if s.matches[name] == 0 {
+			lines = append(lines, "known failure: "+name+": never matched")
+		} else {
+			lines = append(lines, "known failure: "+name+": "+plural(s.matches[name], "run"))
+		}
+	}
+	return lines
+}
+
+// noteUnavailable keeps the fault families that were unavailable in all runs so far.
+func (s *search) noteUnavailable(sum *harness.Summary) {
+	if s.verdicts.Count() == 1 {
+		s.unavailable = slices.Clone(sum.Unavailable)
+	}
+	s.unavailable = slices.DeleteFunc(s.unavailable, func(reason string) bool {
+		return !slices.Contains(sum.Unavailable, reason)
+	})
+}
+
+// noteKnown prints a line for the first run that each rule matches, and for the first run of a
+// documented finding. f is the finding of the run, or nil.
+//
+// To bound the disk space, noteKnown removes the directory of a run that only repeats a known or
+// documented failure, as if the run had passed. The error is that of the removal.
+func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
+	if f == nil {
+		return nil
+	}
+	where := sum.Title()
+	if sum.RunDir != "" {
+		where += " (" + filepath.Join(sum.RunDir, harness.ReportFile) + ")"
+	}
+	needed := f.Status == harness.StatusNew || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
+	for _, name := range sum.Rules() {
+		s.matches[name]++
+		if s.matches[name] == 1 {
+			needed = true
+			s.Console.Line("known failure: %s: first in %s", name, where)
+		}
+	}
+	if f.Status == harness.StatusDocumented && f.Runs == 1 {
+		s.Console.Line("documented failure: %s: first in %s", f.Name, where)
+		for _, reason := range f.Example.Context {
+			s.Console.Line("  %s", Wrap(Clip(reason, headlineMax), lineWidth, 2))
+		}
+	}
+
+	if !needed && sum.Config.FailedOnly && sum.RunDir != "" {
+		err = harness.RemoveRun(sum.RunDir)
+		sum.RunDir = ""
+	}
+	return err
+}
+
+// describeFiles returns lines about the files that the search has written.
+func (s *search) describeFiles() (lines []string) {
+	if s.results.Findings.Verdict() == checker.OK && s.kept > 0 {
+		pattern := filepath.Join(s.Out, "*", harness.ReportFile)
+		lines = append(lines, fmt.Sprintf("reports for %s: %s", plural(s.kept, "run"), pattern))
+	}
+	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
+		lines = append(lines, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
+	}
+	return lines
+}
+
+// printSummary prints a summary if -json or -v is set. It first clears the status line, which would
+// otherwise mix with the output.
+func (d *Driver) printSummary(s *harness.Summary) (err error) {
+	if d.JSON {
+		d.Console.Done()
+		return harness.WriteJSON(d.Stdout, s)
+	}
+	if d.Verbose {
+		d.Console.Done()
+		_, err = fmt.Fprintln(d.Stdout, s)
+	}
+	return err
+}
+
+// progress returns the status line. It has a bar and an estimate of the remaining time, unless the
+// search has no fixed end. At least one run must have finished.
+func (s *search) progress() string {
+	elapsed := time.Since(s.began)
+	headline := s.verdicts.Headline(elapsed)
+	share := min(1, float64(s.verdicts.Count())/float64(s.planned))
+	if s.For > 0 {
+		// The search ends with its runs or its time, whichever is used up first.
+		share = min(1, max(share, elapsed.Seconds()/s.For.Seconds()))
+	} else if s.UntilFail && !IsSet(s.FlagSet, "seeds") {
+		return headline
+	}
+	bar := strings.Repeat("#", int(share*barWidth))
+	left := time.Duration(float64(elapsed) * (1 - share) / share)
+	return fmt.Sprintf("[%-*s] %s; %v left", barWidth, bar, headline, left.Round(time.Second))
+}
+
+// describeUnavailable returns lines about the requested faults that the system does not support.
+// Unless -v is set, it may replace the reasons with a count.
+func (d *Driver) describeUnavailable(reasons []string) []string {
+	const listedMax = 3
+	// The reasons are listed only on request, or for a few families that the user has named.
+	countOnly := d.Nemesis == harness.DefaultNemesis || len(reasons) > listedMax
+	if len(reasons) > 0 && countOnly && !d.Verbose {
+		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
+	}
+	return reasons
+}

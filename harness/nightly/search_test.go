@@ -1,0 +1,112 @@
+package nightly
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/results"
+)
+
+// TestNewFailureDoesNotJoinKnownOne has two failures of one kind, of which -known matches only the
+// first. The second is the slower one, whose directory would be removed if they shared a finding.
+func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "stale read", 101: "stale read", 103: "stale read"})
+	s.hook = func(c harness.Config, sum *harness.Summary) error {
+		sum.WallS = float64(c.Seed)
+		if c.Seed == 103 {
+			sum.Reasons = []string{"stale read of k2"}
+		}
+		return nil
+	}
+	notified := filepath.Join(t.TempDir(), "notified")
+	flags := []string{"-known=of k1", `-notify=echo "$ORDEAL_REPLAY" >> ` + harness.ShellQuote(notified)}
+	text := s.main(driver.ExitOK, "-runs=3", flags...)
+	require.Regexp(t, `2  FAIL +known +register-100 +stale read`, text)
+	require.NoFileExists(t, notified)
+	require.Contains(t, s.read(results.JUnitFile), `failures="0"`)
+	s.main(driver.ExitOK, "-merge")
+
+	text = s.main(driver.ExitFail, "-runs=1", flags...)
+	require.Regexp(t, `1  FAIL +new +register-103 +stale read\n +2  FAIL +known`, text)
+	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
+	require.NoDirExists(t, filepath.Join(s.dir, "shard-0/runs/register-101"))
+	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-103"))
+	require.Contains(t, s.read(results.JUnitFile), `failures="1"`)
+	replays, err := os.ReadFile(notified)
+	require.NoError(t, err)
+	require.Regexp(t, `^toy -replay=.*register-103\n$`, string(replays))
+}
+
+func TestFindingThatBecomesKnownNoLongerFails(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "stale read"})
+	s.main(driver.ExitFail, "-runs=1")
+	s.main(driver.ExitOK, "-runs=1 -known=stale")
+	require.Equal(t, "the failure of its saved run is now known", s.report().Findings[0].History.Fixed)
+}
+
+// TestRunWithoutFaultsComesFirst checks that its failure ends a nightly run, and that the next one
+// does not replace its directory.
+func TestRunWithoutFaultsComesFirst(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "stale read"})
+	s.wall = true
+	s.prepare = func(d *driver.Driver) { d.Baseline = time.Second }
+	s.main(driver.ExitFail, "-runs=5")
+	s.main(driver.ExitFail, "-runs=1")
+	require.Equal(t, []string{"register-100-no-faults", "register-101-no-faults", "register-101"}, s.performed)
+	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100-no-faults"))
+}
+
+// TestRunsAreAllocatedAndShared checks that a shard surveys the workloads, gives most runs to the one
+// with code of its own, adds companions, and repeats no run after an interruption.
+func TestRunsAreAllocatedAndShared(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.prepare = func(d *driver.Driver) {
+		d.Surveys = true
+		d.SharesCluster = true
+	}
+	runs := map[string]int{}
+	shared := 0
+	interruptAt := 10
+	s.hook = func(c harness.Config, sum *harness.Summary) error {
+		if c.Survey {
+			sum.Entered = []byte{1, 0}
+			if c.Workload == "queue" {
+				sum.Entered[1] = 1
+			}
+			return nil
+		}
+		if len(runs) == interruptAt {
+			interruptAt = -1
+			return harness.Usagef("%w", errors.ErrUnsupported)
+		}
+		runs[filepath.Base(c.Out)]++
+		shared += min(1, len(c.Companions))
+		require.EqualValues(t, 1, c.Seed%2, "the seed belongs to this shard")
+		return nil
+	}
+	const args = "-shard=1/2 -workload=register,queue -runs=40"
+	s.main(driver.ExitUsage, args)
+	s.main(driver.ExitOK, args)
+
+	require.Len(t, runs, 40)
+	require.Equal(t, 40, s.report().Tally.Count(checker.OK))
+	queues := 0
+	for name := range runs {
+		queues += strings.Count(name, "queue")
+	}
+	require.Greater(t, queues, 30)
+	require.Positive(t, shared)
+}
