@@ -217,7 +217,8 @@ func (n *Node) environment(c Command) []string {
 		fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),
 		fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()),
-		"SIM_KEPT=" + n.keptPath(),
+		// The name has the version of the file's format, so that an older program ignores the file.
+		"SIM_KEPT_V2=" + n.keptPath(),
 		"SIM_HOSTS=" + n.w.hostsPath(),
 		"SIM_STDIO=" + c.Stdio,
 	}

@@ -1,14 +1,25 @@
 package simproc
 
 import (
+	"cmp"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ordeal/harness"
 )
 
 // timerExiting is the timer value in a process's last report. Its exit is detected in its next
 // turn.
 const timerExiting = 1
+
+// timerCrashed is the timer value with which a process reports a crash in the overlay. The process
+// then prints the stack trace and exits.
+const timerCrashed = 2
 
 // The sizes of the headers of a turn and of a report, in bytes. In both, the second word is the
 // size of the packets that follow.
@@ -52,6 +63,10 @@ func (n *Node) finishTurn() {
 		return
 	}
 	n.timer = int64(binary.LittleEndian.Uint64(head[:]))
+	if n.timer == timerCrashed {
+		n.stopAfterOverlayCrash()
+		return
+	}
 	if n.timer == 0 {
 		n.timer = never
 	}
@@ -68,6 +83,33 @@ func (n *Node) finishTurn() {
 		n.forwardOutput()
 	}
 	n.stopIfTrapped()
+}
+
+// Bounds on the output that the error for a crash in the overlay quotes.
+const (
+	crashOutputBytesMax = 16 << 20
+	crashLinesMax       = 60
+)
+
+// crashPattern matches the first line that the runtime prints for a fatal error or a signal.
+var crashPattern = regexp.MustCompile(`(?m)(fatal error: |^SIG[A-Z]+: )`)
+
+// stopAfterOverlayCrash waits until the process has exited, and ends the simulation with an error.
+// The crash says nothing about the program, so no other process may learn of it.
+func (n *Node) stopAfterOverlayCrash() {
+	var head [reportHeaderSize]byte
+	_, _ = n.run.readReport(head[:]) // fails at the exit
+	// The output is empty if the program has redirected its standard error.
+	output, _ := io.ReadAll(io.NewSectionReader(n.out, n.outputOffset, crashOutputBytesMax))
+	if at := crashPattern.FindIndex(output); at != nil {
+		output = output[at[0]:]
+	}
+	lines := slices.Collect(strings.Lines(string(output)))
+	err := fmt.Errorf("%w: the simulated runtime of %s has crashed; this is a bug of Ordeal, "+
+		"and not of the program\n%s",
+		harness.ErrInternal, n.name, strings.Join(lines[:min(len(lines), crashLinesMax)], ""))
+	n.w.err = cmp.Or(n.w.err, err)
+	n.stop("crash in the simulated runtime")
 }
 
 // readReport reads the header of a report into head, and returns the packets. The watchdog covers

@@ -37,7 +37,10 @@ var edits = []edit{
 	{file: "runtime/proc.go", decl: "main", at: instead, anchor: "newm sysmon"},
 	{file: "runtime/proc.go", decl: "runExitHooks", at: entry, code: "if simOn { simEnd() }"},
 	{file: "runtime/panic.go", decl: "fatalpanic", at: entry, code: "if simOn { simEnd() }"},
-	{file: "runtime/panic.go", decl: "fatalthrow", at: entry, code: "if simOn { simEnd() }"},
+	{
+		file: "runtime/panic.go", decl: "fatalthrow", at: entry,
+		code: "if simOn { simCheckCrash(sys.GetCallerPC(), sys.GetCallerSP(), getg()); simEnd() }",
+	},
 	// The global queue has priority on every 61st tick, but ticks outside the bubble count too.
 	{file: "runtime/proc.go", decl: "findRunnable", at: instead, anchor: "schedtick runq"},
 	{file: "runtime/proc.go", decl: "runqput", at: entry, code: "if next && simShuffle(gp) { next = false }"},
@@ -117,6 +120,18 @@ var edits = []edit{
 	{file: "runtime/chan.go", decl: "chanrecv", at: entry, code: "simPauseAtSync()"},
 	{file: "runtime/chan.go", decl: "closechan", at: entry, code: "simPauseAtSync()"},
 	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "simPauseAtSync()"},
+
+	// A crash in the overlay is reported as such; see also fatalthrow.
+	{file: "runtime/panic.go", decl: "gopanic", at: entry, code: "if simOn { simCheckPanic(e) }"},
+	{
+		file: "runtime/signal_unix.go", decl: "fatalsignal", at: entry,
+		code: "if simOn && !c.sigFromUser() && sig != _SIGQUIT { simCheckCrash(c.sigpc(), c.sigsp(), gp) }",
+	},
+	// The simulated disk write-protects mapped files to see the stores to them.
+	{
+		file: "runtime/signal_unix.go", decl: "sighandler", at: entry,
+		code: "if simOn && simIsStore(sig, &sigctxt{info, ctxt}) { return }",
+	},
 
 	// Signals come from the scheduler.
 	{file: "os/signal/signal_unix.go", decl: "loop", at: entry, code: "if simOn { select {} }"},

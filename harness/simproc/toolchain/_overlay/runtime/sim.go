@@ -259,12 +259,12 @@ var simEnding func()
 // simAtEnd sets the function that runs, at most once, before an exit or a fatal panic.
 func simAtEnd(f func()) { simEnding = f }
 
-// simEnd calls simEnding, unless the runtime itself has failed and cannot run Go code.
+// simEnd calls simEnding, unless the overlay has crashed or the runtime cannot run Go code.
 //
 //go:yeswritebarrierrec
 func simEnd() {
 	gp := getg()
-	if f := simEnding; f != nil && gp == gp.m.curg && gp.m.mallocing == 0 {
+	if f := simEnding; f != nil && !simCrashed && gp == gp.m.curg && gp.m.mallocing == 0 {
 		simEnding = nil
 		f()
 	}
@@ -290,7 +290,7 @@ func simPause() {
 		return
 	}
 	// Bit 1 of the seed selects the processes that have long pauses.
-	cold := simArgs.seed&2 != 0 && simVisit(getfp()) > simColdMs
+	cold := simArgs.seed&2 != 0 && simVisit(sys.GetCallerPC(), sys.GetCallerSP()) > simColdMs
 	if simDraw()%simArgs.pause != 0 {
 		return
 	}
@@ -325,16 +325,19 @@ var (
 	simNextLongPause int64
 )
 
-// simVisit records a visit to the site with the given frame pointer, and returns the milliseconds
-// since the previous one.
+// simVisit records a visit to the site whose innermost frame is at pc and sp, and returns the
+// milliseconds since the previous one.
 //
 //go:nosplit
-func simVisit(frame uintptr) uint32 {
+func simVisit(pc, sp uintptr) uint32 {
+	frame := simFrame{pc: pc, sp: sp, top: getg().stack.hi}
 	hash := uint64(0)
-	for i := 0; i < simSiteFrames && frame != 0; i++ {
-		// A frame pointer points to the saved one of the caller, which the return address follows.
-		hash = (hash + *(*uint64)(unsafe.Pointer(frame + 8))) * 0x9e3779b97f4a7c15
-		frame = *(*uintptr)(unsafe.Pointer(frame))
+	for i := 1; frame.pc != 0; i++ {
+		hash = (hash + uint64(frame.pc)) * 0x9e3779b97f4a7c15
+		if i == simSiteFrames {
+			break
+		}
+		frame = frame.caller()
 	}
 	last := &simSites[hash>>49]
 	now := uint32((simNow() - int64(simArgs.time)) / 1e6)
@@ -440,12 +443,11 @@ func simNote(x uintptr) {
 	note[0] = uintptr(simNow())
 	note[1] = uintptr(gp.goid)
 	note[2] = x
-	frame := getfp()
+	frame := simFrame{pc: sys.GetCallerPC(), sp: sys.GetCallerSP(), top: gp.stack.hi}
 	for i := simNoteCallers; i < simNoteWords; i++ {
-		note[i] = 0
-		if frame != 0 {
-			note[i] = *(*uintptr)(unsafe.Pointer(frame + 8))
-			frame = *(*uintptr)(unsafe.Pointer(frame))
+		note[i] = frame.pc
+		if frame.pc != 0 {
+			frame = frame.caller()
 		}
 	}
 }

@@ -1,5 +1,7 @@
 package runtime
 
+import "internal/runtime/sys"
+
 // simMayPause reports whether the caller may sleep. A timer, for example, may not: it sends to its
 // channel on the system stack.
 func simMayPause() bool {
@@ -24,7 +26,7 @@ func simPauseAtSync() {
 	if simArgs.pause == 0 || !simMayPause() {
 		return
 	}
-	idleMs := simVisit(getfp())
+	idleMs := simVisit(sys.GetCallerPC(), sys.GetCallerSP())
 	if simDraw()%simArgs.pause != 0 {
 		return
 	}

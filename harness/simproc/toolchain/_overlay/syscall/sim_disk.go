@@ -41,8 +41,7 @@ type simFile struct {
 	// uses counts the descriptors, mappings and running syncs. fd stays open while there are any.
 	uses int
 	// size is the size that the program sees.
-	size  int64
-	blank int64 // offset after which the file is all zeros
+	size int64
 	// modified is the simulated wall time of the last write in ns, or 0 if there was none.
 	modified int64
 	names    int // directory changes that must be committed with the latest size
@@ -59,12 +58,13 @@ type simFile struct {
 type simChange struct {
 	at     int64 // time of the write
 	offset int64
-	// old is the previous content at offset, up to the file's blank part.
-	old   []byte
-	zeros int64 // number of zero bytes that followed old
-	size  int64 // previous file size, or -1 if unchanged
-	end   int64 // end offset of the write
-	cut   bool  // the file was truncated
+	end    int64 // end offset of the write
+	// old is the previous content of the range. All other bytes were zeros.
+	old  []simPiece
+	size int64 // previous file size, or -1 if unchanged
+	cut  bool  // the file was truncated
+	// erases is set if the range was removed or zeroed without dirtying its pages.
+	erases bool
 }
 
 // simLostPage is a page whose sync failed. The kernel marks it clean, so it becomes durable only if
@@ -111,6 +111,9 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 	} else {
 		done, _, err = simKernel(SYS_PWRITE64, uintptr(fd), uintptr(p), uintptr(n), uintptr(offset), 0, 0)
 	}
+	if f != nil && int(done) != n {
+		f.readSize()
+	}
 	if f != nil && d.flags&O_DSYNC != 0 && err == 0 {
 		// O_SYNC includes the bit of O_DSYNC.
 		err = f.sync(d.flags&O_SYNC != O_SYNC)
@@ -120,6 +123,9 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 
 // simPwrite implements pwrite64.
 func simPwrite(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
+	if offset < 0 {
+		return 0, EINVAL
+	}
 	return simWriteFile(fd, p, n, offset)
 }
 
@@ -134,57 +140,25 @@ func (f *simFile) change(offset, n, size int64) Errno {
 		return ENOSPC
 	}
 	simHold(true)
-	f.remember(offset, n, size)
-	simHold(false)
-	return 0
-}
-
-// remember is change without the disk faults. The caller must have called simHold.
-func (f *simFile) remember(offset, n, size int64) {
+	defer simHold(false)
+	f.collectStores()
 	c := simChange{at: simNow(), offset: offset, size: -1, end: offset + n}
-	if overlap := min(offset+n, f.blank) - offset; overlap > 0 {
-		c.old = f.read(offset, overlap)
-	}
-	c.zeros = min(offset+n, f.size) - offset - int64(len(c.old))
+	simEachPiece(f.fd, offset, min(c.end, f.size), func(p simPiece) { c.old = append(c.old, p.clone()) })
 	if size > f.size {
 		c.size, f.size, f.names = f.size, size, simNamesGone+len(simNames)
 		f.resized = f.resized || c.grows()
 	}
-	f.blank, f.modified = max(f.blank, offset+n), simWallNow()
+	f.modified = simWallNow()
 	f.append(c)
-}
-
-// read returns a range of the file. It also reads holes, because their position depends on the real
-// kernel.
-func (f *simFile) read(offset, n int64) []byte {
-	all := make([]byte, n)
-	simKernel(SYS_PREAD64, uintptr(f.fd), uintptr(unsafe.Pointer(&all[0])), uintptr(n), uintptr(offset), 0, 0)
-	return all
-}
-
-// simChunk is the read buffer of findBlank.
-var simChunk [1 << 16]byte
-
-// findBlank returns the offset after which a file contains only zeros. Preallocated logs have 64
-// MiB of zeros, which must not be saved on truncation. Holes are skipped, but the result is
-// independent of them, because their presence depends on the real kernel's cache.
-func (f *simFile) findBlank() int64 {
-	const seekData = 3
-	for end := f.size; end > 0; {
-		from := (end - 1) / int64(len(simChunk)) * int64(len(simChunk))
-		data, _, err := simKernel(SYS_LSEEK, uintptr(f.fd), uintptr(from), seekData, 0, 0, 0)
-		if err == 0 && int64(data) < end {
-			got, _, _ := simKernel(SYS_PREAD64, uintptr(f.fd), uintptr(unsafe.Pointer(&simChunk)),
-				uintptr(end-from), uintptr(from), 0, 0)
-			for i := int(got) - 1; i >= 0; i-- {
-				if simChunk[i] != 0 {
-					return from + int64(i) + 1
-				}
-			}
-		}
-		end = from
-	}
 	return 0
+}
+
+// readSize corrects f.size after the kernel has rejected a change, or a part of one.
+func (f *simFile) readSize() {
+	var st Stat_t
+	_, _, err := simKernel(SYS_FSTAT, uintptr(f.fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
+	simMust("read the size of a file", err)
+	f.size = st.Size
 }
 
 // append records a change, and drops those that are old enough to have been written back.
@@ -218,30 +192,29 @@ func (f *simFile) drop(n int) {
 // simTruncate implements ftruncate. Shrinking saves the removed bytes, as an overwrite does, and
 // growing saves only the previous size.
 func simTruncate(fd int, size int64) (uintptr, Errno) {
-	if f := simDescribed(fd).file; f != nil && size < f.size {
+	if size < 0 {
+		return 0, EINVAL
+	}
+	f := simDescribed(fd).file
+	if f != nil && size < f.size {
 		defer simAfter(simBefore(simOpTruncate, f.path))
 		if err := f.change(size, f.size-size, f.size); err != 0 {
 			return 0, err
 		}
-		simHold(true)
 		c := &f.changes[len(f.changes)-1]
 		c.size = f.size
 		c.cut = true
+		c.erases = true
 		f.resized = true
 		f.size = size
-		f.blank = min(f.blank, size)
-		simHold(false)
 	} else if f != nil && size > f.size {
 		if err := f.change(f.size, 0, size); err != 0 {
 			return 0, err
 		}
 	}
 	n, _, err := simKernel(SYS_FTRUNCATE, uintptr(fd), uintptr(size), 0, 0, 0, 0)
-	// The part of a mapping that lies within the file may have changed.
-	if f := simDescribed(fd).file; f != nil {
-		simHold(true)
-		f.rememberMapped()
-		simHold(false)
+	if f != nil && err != 0 {
+		f.readSize()
 	}
 	return n, err
 }
@@ -266,7 +239,8 @@ func simAllocate(fd int, mode uintptr, offset, n int64) (uintptr, Errno) {
 		punchHole = 0x02
 		zeroRange = 0x10
 	)
-	if f := simDescribed(fd).file; f != nil {
+	f := simDescribed(fd).file
+	if f != nil && offset >= 0 && n > 0 {
 		size := f.size
 		if mode&keepSize == 0 {
 			size = max(size, offset+n)
@@ -280,7 +254,11 @@ func simAllocate(fd int, mode uintptr, offset, n int64) (uintptr, Errno) {
 		if err := f.change(offset, changed, size); err != 0 {
 			return 0, err
 		}
+		f.changes[len(f.changes)-1].erases = true
 	}
 	got, _, err := simKernel(SYS_FALLOCATE, uintptr(fd), mode, uintptr(offset), uintptr(n), 0, 0)
+	if f != nil && err != 0 {
+		f.readSize()
+	}
 	return got, err
 }

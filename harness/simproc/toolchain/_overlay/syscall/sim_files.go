@@ -39,45 +39,57 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 		}
 		return fd, err
 	}
-	if flags&(O_WRONLY|O_RDWR) == 0 {
+	if flags&(O_WRONLY|O_RDWR|O_CREAT) == 0 {
 		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
 		return fd, err
 	}
+	return simOpenToChange(dir, path, flags, mode)
+}
 
-	created := "" // the path of the file, if this call creates it
+// simOpenToChange is simOpen for flags that can write or create a file.
+func simOpenToChange(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
+	simHold(true)
+	defer simHold(false)
+	creates := false
 	if flags&O_CREAT != 0 {
-		if created = simAbsolute(dir, name); simExists(created) {
-			created = ""
-		} else {
-			defer simAfter(simBefore(simOpCreate, created))
+		_, _, err := simKernel(SYS_FACCESSAT, uintptr(dir), uintptr(unsafe.Pointer(path)), 0, 0, 0, 0)
+		if creates = err == ENOENT; creates {
+			defer simAfter(simBefore(simOpCreate, simResolve(dir, path)))
 		}
 	}
 	// The kernel must not truncate the file before its content is saved, so simTruncate does it
 	// below.
 	kept := uintptr(flags &^ O_TRUNC)
-	fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), kept, mode, 0, 0)
+	opened, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), kept, mode, 0, 0)
 	if err != 0 {
 		return 0, err
 	}
-	simHold(true)
-	f := simRemember(int(fd))
-	if created != "" {
-		simNames = append(simNames, simNameChange{at: simNow(), call: SYS_OPENAT, path: created, lost: -1})
+	fd := int(opened)
+	if creates {
+		// The name may be a symbolic link, whose target has been created.
+		simRecordName(simNameChange{kind: simCreation, path: simPathOf(fd), old: simNoEntry})
 	}
-	simHold(false)
+	f := simRemember(fd)
 	if f == nil {
-		return fd, 0
+		return opened, 0
 	}
-	if created != "" {
+	if creates {
 		f.names, f.modified = simNamesGone+len(simNames), simWallNow()
 	}
-	simGrowDescriptors(int(fd))
+	if flags&(O_WRONLY|O_RDWR) == 0 {
+		f.forget()
+		return opened, 0
+	}
+	simGrowDescriptors(fd)
 	f.uses++
 	simDescriptors[fd] = simDescriptor{file: f, flags: flags}
 	if flags&O_TRUNC != 0 && f.size > 0 {
-		_, err = simTruncate(int(fd), 0)
+		if _, err := simTruncate(fd, 0); err != 0 {
+			simClose(fd)
+			return 0, err
+		}
 	}
-	return fd, err
+	return opened, 0
 }
 
 // simKnown looks up a file. It avoids a map, whose allocations would depend on inode numbers, which
@@ -172,13 +184,8 @@ func simRemember(fd int) *simFile {
 	known := simKnown([2]uint64{st.Dev, st.Ino})
 	f := *known
 	if f == nil || f.fd < 0 {
-		own, err := BytePtrFromString("/proc/self/fd/" + simItoa(fd))
-		if err != nil {
-			return nil
-		}
-		at := simCurrentDir
-		copied, _, failed := simKernel(SYS_OPENAT, uintptr(at), uintptr(unsafe.Pointer(own)), O_RDWR|O_CLOEXEC, 0, 0, 0)
-		if failed != 0 {
+		copied, err := simPathCall(SYS_OPEN, simDescriptorPath(fd), O_RDWR|O_CLOEXEC, 0)
+		if err != 0 {
 			return nil
 		}
 		if f == nil {
@@ -187,7 +194,6 @@ func simRemember(fd int) *simFile {
 		}
 		f.fd = int(copied)
 		f.size = st.Size
-		f.blank = f.findBlank()
 	}
 	f.path = simPathOf(fd)
 	return f

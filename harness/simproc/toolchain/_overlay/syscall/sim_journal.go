@@ -6,19 +6,27 @@ import "unsafe"
 // them. Syncing a directory, or a file with a new name or size, commits all earlier changes. So
 // does the periodic journal commit.
 
+// The kinds of directory changes.
+const (
+	simCreation = iota
+	simRemoval
+	simRenaming
+	simExchange
+)
+
 // simNameChange is a directory change that the journal has not committed. The real directory
 // already shows it.
 type simNameChange struct {
 	// at is the time of the change.
 	at   int64
-	call uintptr // SYS_OPENAT for a new file, SYS_MKDIRAT, SYS_UNLINKAT, SYS_RENAMEAT
-	// path is the absolute path that was created, removed or renamed.
+	kind int
+	// path is the name that was created, removed or renamed, as simResolve returns it.
 	path string
 	new  string // target of a rename
-	dir  bool   // a directory was removed
-	lost int    // descriptor of the file that had this name, or -1
-	// replaced is set if a rename put a file with unsynced writes in place of another file. ext4
-	// then writes that data before it commits the rename (auto_da_alloc).
+	// old is the entry that the change has removed or replaced.
+	old simEntry
+	// replaced is set if a rename put a tracked file in place of another entry. ext4 then writes
+	// the file's data before it commits the rename (auto_da_alloc).
 	replaced *simFile
 	upto     int // changes of replaced that are written before the rename
 }
@@ -37,114 +45,19 @@ const (
 	simNamesMax = 200
 )
 
-// simAbsolute returns the absolute path of a name in a directory.
-func simAbsolute(dir int, name string) string {
-	if name != "" && name[0] == '/' {
-		return name
-	}
-	if path := simPathOf(dir); path != "" {
-		return path + "/" + name
-	}
-	return name
-}
-
-// simPathOf returns the path of an open file or directory. It returns "" if the kernel knows none.
-func simPathOf(fd int) string {
-	link := "/proc/self/cwd\x00"
-	if fd != simCurrentDir {
-		link = "/proc/self/fd/" + simItoa(fd) + "\x00"
-	}
-	var path [4096]byte
-	at := simCurrentDir
-	n, _, err := simKernel(SYS_READLINKAT, uintptr(at), uintptr(unsafe.Pointer(unsafe.StringData(link))),
-		uintptr(unsafe.Pointer(&path)), uintptr(len(path)), 0, 0)
-	if err != 0 {
-		return ""
-	}
-	return string(path[:n])
-}
-
-// simString returns a copy of a C string.
-func simString(p *byte) string { return string(unsafe.Slice(p, simLength(p))) }
-
-// simPathCall makes a real system call with an absolute path.
-func simPathCall(trap uintptr, path string, a3, a4 uintptr) (uintptr, Errno) {
-	at := simCurrentDir
-	path += "\x00"
-	n, _, err := simKernel(trap, uintptr(at), uintptr(unsafe.Pointer(unsafe.StringData(path))), a3, a4, 0, 0)
-	return n, err
-}
-
-// simExists reports whether a file exists.
-func simExists(path string) bool {
-	_, err := simPathCall(SYS_FACCESSAT, path, 0, 0)
-	return err == 0
-}
-
-// simKeep opens a regular file that is about to be unlinked, so that it can be restored. It returns
-// -1 if there is no such file.
-func simKeep(path string) int {
-	var st Stat_t
-	const noFollow = 0x100 // AT_SYMLINK_NOFOLLOW
-	_, err := simPathCall(SYS_NEWFSTATAT, path, uintptr(unsafe.Pointer(&st)), noFollow)
-	if err != 0 || st.Mode&S_IFMT != S_IFREG {
-		return -1
-	}
-	fd, err := simPathCall(SYS_OPENAT, path, O_RDONLY|O_CLOEXEC, 0)
-	if err != 0 {
-		return -1
-	}
-	return int(fd)
-}
-
-// simChangeNames implements mkdirat, unlinkat and renameat. a3 is the call's third argument: the
-// mode, the flags or the new directory, respectively. newName is nil except for a rename.
-func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte, flags uintptr) (uintptr, Errno) {
-	simHold(true)
-	defer simHold(false)
-	c := simNameChange{at: simNow(), call: trap, path: simAbsolute(dir, simString(name)), lost: -1}
-	if trap == SYS_UNLINKAT && simExists(c.path) {
-		defer simAfter(simBefore(simOpRemove, c.path))
-	} else if newName != nil {
-		c.new = simAbsolute(int(a3), simString(newName))
-		defer simAfter(simBefore(simOpRename, c.new))
-	}
-
-	own := append([]byte(c.path), 0) // as a C string
-	path, at := uintptr(unsafe.Pointer(&own[0])), simCurrentDir
-	var n uintptr
-	var err Errno
-	switch trap {
-	case SYS_MKDIRAT:
-		n, _, err = simKernel(trap, uintptr(at), path, a3, 0, 0, 0)
-	case SYS_UNLINKAT:
-		c.dir = a3&simRemoveDir != 0
-		if !c.dir {
-			c.lost = simKeep(c.path)
-		}
-		n, _, err = simKernel(trap, uintptr(at), path, a3, 0, 0, 0)
-	default: // a rename
-		c.lost = simKeep(c.new)
-		if fd := simKeep(c.path); fd >= 0 {
-			if f := simRemember(fd); f != nil && c.lost >= 0 && len(f.changes) > 0 {
-				c.replaced, c.upto = f, f.synced+len(f.changes)
-			} else if f != nil {
-				f.forget()
-			}
-			simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)
-		}
-		target := append([]byte(c.new), 0)
-		n, _, err = simKernel(simRenameat2, uintptr(at), path, uintptr(at),
-			uintptr(unsafe.Pointer(&target[0])), flags, 0)
-	}
-	if err != 0 {
-		c.written()
-		return n, err
-	}
-	if c.lost >= 0 {
-		simRemoved(c.lost)
+// simRecordName adds a change to the journal. If the change cannot be undone, it commits the
+// journal instead, as the kernel may at any time. The caller must have called simHold.
+func simRecordName(c simNameChange) {
+	c.at = simNow()
+	if c.old.fd >= 0 {
+		simRemoved(c.old.fd)
 	}
 	simNames = append(simNames, c)
+	hasPaths := c.path != "" && (c.new != "" || c.kind == simCreation || c.kind == simRemoval)
+	if !hasPaths || !c.old.canRestore() {
+		simCommit(simNamesGone + len(simNames))
+		return
+	}
 
 	// Commit the changes that are older than the commit interval, or too many.
 	old := 0
@@ -152,28 +65,88 @@ func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte
 		old++
 	}
 	simWriteNames(old)
-	return n, 0
 }
 
-// simLink implements linkat and symlinkat. A power loss undoes a link like the creation of a file.
-func simLink(trap, dir uintptr, old *byte, newDir int, name *byte, flags uintptr) (uintptr, Errno) {
+// simRecordCreation records the creation of a name, unless err is set. It returns err.
+func simRecordCreation(dir int, name *byte, err Errno) Errno {
+	if err == 0 {
+		simHold(true)
+		simRecordName(simNameChange{kind: simCreation, path: simResolve(dir, name), old: simNoEntry})
+		simHold(false)
+	}
+	return err
+}
+
+// simMakeName implements mkdirat and mknodat, which trap distinguishes.
+func simMakeName(trap uintptr, dir int, name *byte, mode, device uintptr) Errno {
+	_, _, err := simKernel(trap, uintptr(dir), uintptr(unsafe.Pointer(name)), mode, device, 0, 0)
+	return simRecordCreation(dir, name, err)
+}
+
+// simLink implements linkat.
+func simLink(oldDir int, old *byte, dir int, name *byte, flags uintptr) Errno {
+	_, _, err := simKernel(SYS_LINKAT, uintptr(oldDir), uintptr(unsafe.Pointer(old)),
+		uintptr(dir), uintptr(unsafe.Pointer(name)), flags, 0)
+	return simRecordCreation(dir, name, err)
+}
+
+// simSymlink implements symlinkat.
+func simSymlink(target *byte, dir int, name *byte) Errno {
+	_, _, err := simKernel(SYS_SYMLINKAT, uintptr(unsafe.Pointer(target)), uintptr(dir),
+		uintptr(unsafe.Pointer(name)), 0, 0, 0)
+	return simRecordCreation(dir, name, err)
+}
+
+// simUnlink implements unlinkat.
+func simUnlink(dir int, name *byte, flags uintptr) Errno {
 	simHold(true)
 	defer simHold(false)
-	path := simAbsolute(newDir, simString(name))
-	own := append([]byte(path), 0)
-	from := uintptr(unsafe.Pointer(old))
-	to := uintptr(unsafe.Pointer(&own[0]))
-	cwd := simCurrentDir
-	var err Errno
-	if trap == SYS_LINKAT {
-		_, _, err = simKernel(trap, dir, from, uintptr(cwd), to, flags, 0)
-	} else {
-		_, _, err = simKernel(trap, from, uintptr(cwd), to, 0, 0, 0)
+	c := simNameChange{kind: simRemoval, path: simResolve(dir, name)}
+	c.old = simKeepEntry(c.path)
+	if c.old.mode != 0 {
+		defer simAfter(simBefore(simOpRemove, c.path))
 	}
-	if err == 0 {
-		simNames = append(simNames, simNameChange{at: simNow(), call: SYS_OPENAT, path: path, lost: -1})
+	_, _, err := simKernel(SYS_UNLINKAT, uintptr(dir), uintptr(unsafe.Pointer(name)), flags, 0, 0, 0)
+	if err != 0 {
+		c.old.release()
+		return err
 	}
-	return 0, err
+	simRecordName(c)
+	return 0
+}
+
+// simRenameExchange is the flag RENAME_EXCHANGE.
+const simRenameExchange = 2
+
+// simRename implements renameat2.
+func simRename(dir int, name *byte, newDir int, newName *byte, flags uintptr) Errno {
+	simHold(true)
+	defer simHold(false)
+	c := simNameChange{kind: simExchange, old: simNoEntry}
+	c.path = simResolve(dir, name)
+	c.new = simResolve(newDir, newName)
+	defer simAfter(simBefore(simOpRename, c.new))
+	if flags&simRenameExchange == 0 {
+		c.kind = simRenaming
+		c.old = simKeepEntry(c.new)
+	}
+	st := simLstat(c.path)
+	moved := [2]uint64{st.Dev, st.Ino}
+
+	_, _, err := simKernel(simRenameat2, uintptr(dir), uintptr(unsafe.Pointer(name)),
+		uintptr(newDir), uintptr(unsafe.Pointer(newName)), flags, 0)
+	// A rename between two links to one file changes nothing.
+	if err != 0 || (c.old.mode != 0 && c.old.key == moved) {
+		c.old.release()
+		return err
+	}
+	if f := *simKnown(moved); f != nil && c.old.mode != 0 {
+		f.collectStores()
+		c.replaced = f
+		c.upto = f.synced + len(f.changes)
+	}
+	simRecordName(c)
+	return 0
 }
 
 // simWriteNames marks the first n directory changes as durable.
@@ -196,9 +169,7 @@ func (c *simNameChange) written() {
 	if c.replaced != nil {
 		c.replaced.drop(min(c.upto-c.replaced.synced, len(c.replaced.changes)))
 	}
-	if c.lost >= 0 {
-		simKernel(SYS_CLOSE, uintptr(c.lost), 0, 0, 0, 0, 0)
-	}
+	c.old.release()
 }
 
 // simLoseNames selects a random suffix of the directory changes to lose. It returns their number
@@ -216,45 +187,35 @@ func simLoseNames() (lost int, journal int64) {
 	return lost, journal
 }
 
-// undo reverts a directory change. File contents must already have been reverted.
+// undo reverts a directory change. File contents and all later changes must already have been
+// reverted. It panics if that fails, for example because C code has changed the directory.
 func (c *simNameChange) undo() {
-	switch {
-	case c.call == SYS_OPENAT:
-		simPathCall(SYS_UNLINKAT, c.path, 0, 0)
-	case c.call == SYS_MKDIRAT:
-		simPathCall(SYS_UNLINKAT, c.path, simRemoveDir, 0)
-	case c.dir:
-		simPathCall(SYS_MKDIRAT, c.path, 0o755, 0)
-	case c.call == SYS_UNLINKAT:
-		simRestoreFile(c.path, c.lost)
-	default:
-		at, from, to := simCurrentDir, append([]byte(c.new), 0), append([]byte(c.path), 0)
-		old, new := uintptr(unsafe.Pointer(&from[0])), uintptr(unsafe.Pointer(&to[0]))
-		simKernel(simRenameat2, uintptr(at), old, uintptr(at), new, 0, 0)
-		simRestoreFile(c.new, c.lost)
+	var err Errno
+	switch c.kind {
+	case simCreation:
+		if _, err = simPathCall(SYS_UNLINK, c.path, 0, 0); err == EISDIR {
+			_, err = simPathCall(SYS_RMDIR, c.path, 0, 0)
+		}
+		if err == ENOENT { // another process has removed it
+			err = 0
+		}
+	case simRemoval:
+		err = c.old.restore(c.path)
+	case simRenaming:
+		if err = c.renameBack(0); err == 0 {
+			err = c.old.restore(c.new)
+		}
+	case simExchange:
+		err = c.renameBack(simRenameExchange)
 	}
+	simMust("revert a change of "+c.path, err)
 }
 
-// simRestoreFile restores an unlinked file by copying it. It does nothing if fd is negative.
-func simRestoreFile(path string, fd int) {
-	var st Stat_t
-	if fd < 0 {
-		return
-	}
-	if _, _, err := simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0); err != 0 {
-		return
-	}
-	out, err := simPathCall(SYS_OPENAT, path, O_CREAT|O_WRONLY|O_TRUNC|O_CLOEXEC, uintptr(st.Mode&0o777))
-	if err != 0 {
-		return
-	}
-	offset := int64(0)
-	for offset < st.Size {
-		at := uintptr(unsafe.Pointer(&offset))
-		n, _, err := simKernel(SYS_SENDFILE, out, uintptr(fd), at, uintptr(st.Size-offset), 0, 0)
-		if err != 0 || n == 0 {
-			break
-		}
-	}
-	simKernel(SYS_CLOSE, out, 0, 0, 0, 0, 0)
+// renameBack renames the target of a rename to its source.
+func (c *simNameChange) renameBack(flags uintptr) Errno {
+	cwd := simCurrentDir
+	from, to := simCString(c.new), simCString(c.path)
+	_, _, err := simKernel(simRenameat2, uintptr(cwd), uintptr(unsafe.Pointer(from)),
+		uintptr(cwd), uintptr(unsafe.Pointer(to)), flags, 0)
+	return err
 }

@@ -16,6 +16,7 @@ const simEnds = 1
 // simEnd is called before the process exits for any reason. Pending packets are still sent.
 func simEnd() {
 	simHold(true)
+	simCollectStores()
 	simKeepUnsynced()
 	simReport(simEnds)
 }
@@ -31,7 +32,7 @@ func simKeepUnsynced() {
 	for _, f := range simWritten {
 		out = f.keep(out)
 	}
-	fd, err := simPathCall(SYS_OPENAT, simKeptFile, O_CREAT|O_TRUNC|O_WRONLY|O_CLOEXEC, 0o600)
+	fd, err := simPathCall(SYS_OPEN, simKeptFile, O_CREAT|O_TRUNC|O_WRONLY|O_CLOEXEC, 0o600)
 	for err == 0 && len(out) > 0 {
 		var n uintptr
 		n, _, err = simKernel(SYS_WRITE, fd, uintptr(unsafe.Pointer(&out[0])), uintptr(len(out)), 0, 0, 0)
@@ -62,17 +63,40 @@ func (f *simFile) keep(out []byte) []byte {
 
 	out = simAppend(out, simPathOf(f.fd), f.modified, int64(len(f.changes)), int64(len(f.lost)))
 	for i := range f.changes {
-		c := &f.changes[i]
-		cut := int64(0)
-		if c.cut {
-			cut = 1
-		}
-		out = simAppend(out, string(c.old), c.at, c.offset, c.zeros, c.size, c.end, cut)
+		out = f.changes[i].keep(out)
 	}
 	for _, l := range f.lost {
 		out = simAppend(out, string(l.old), l.number)
 	}
 	return out
+}
+
+// keep serializes a change.
+func (c *simChange) keep(out []byte) []byte {
+	var cut, erases int64
+	if c.cut {
+		cut = 1
+	}
+	if c.erases {
+		erases = 1
+	}
+	out = simAppend(out, "", c.at, c.offset, c.end, c.size, cut, erases, int64(len(c.old)))
+	for _, p := range c.old {
+		out = simAppend(out, string(p.data), p.offset)
+	}
+	return out
+}
+
+// load is the inverse of keep.
+func (c *simChange) load(in *[]byte) {
+	var cut, erases, pieces int64
+	simTake(in, &c.at, &c.offset, &c.end, &c.size, &cut, &erases, &pieces)
+	c.cut = cut != 0
+	c.erases = erases != 0
+	c.old = make([]simPiece, pieces)
+	for i := range c.old {
+		c.old[i].data = simTake(in, &c.old[i].offset)
+	}
 }
 
 // simAppend serializes a string and integers. The layout is [8]number for each integer, [8]length,
@@ -101,7 +125,7 @@ func simTake(in *[]byte, numbers ...*int64) []byte {
 // simLoadUnsynced loads the undo state of the node's previous process. It removes the file, so that
 // the state is never applied twice.
 func simLoadUnsynced() {
-	fd, err := simPathCall(SYS_OPENAT, simKeptFile, O_RDONLY|O_CLOEXEC, 0)
+	fd, err := simPathCall(SYS_OPEN, simKeptFile, O_RDONLY|O_CLOEXEC, 0)
 	if err != 0 {
 		return
 	}
@@ -116,7 +140,7 @@ func simLoadUnsynced() {
 		got += int(n)
 	}
 	simKernel(SYS_CLOSE, fd, 0, 0, 0, 0, 0)
-	simPathCall(SYS_UNLINKAT, simKeptFile, 0, 0)
+	simPathCall(SYS_UNLINK, simKeptFile, 0, 0)
 	for in = in[:st.Size]; len(in) > 0; {
 		simLoadFile(&in)
 	}
@@ -129,16 +153,15 @@ func simLoadFile(in *[]byte) {
 	path := string(simTake(in, &modified, &changes, &lost))
 	kept := simFile{changes: make([]simChange, changes), lost: make([]simLostPage, lost)}
 	for i := range kept.changes {
-		c, cut := &kept.changes[i], int64(0)
-		c.old = simTake(in, &c.at, &c.offset, &c.zeros, &c.size, &c.end, &cut)
-		c.cut = cut != 0
+		c := &kept.changes[i]
+		c.load(in)
 		kept.resized = kept.resized || c.cut || c.grows()
 	}
 	for i := range kept.lost {
 		kept.lost[i].old = simTake(in, &kept.lost[i].number)
 	}
 
-	fd, err := simPathCall(SYS_OPENAT, path, O_RDONLY|O_CLOEXEC, 0)
+	fd, err := simPathCall(SYS_OPEN, path, O_RDONLY|O_CLOEXEC, 0)
 	if err != 0 {
 		return
 	}

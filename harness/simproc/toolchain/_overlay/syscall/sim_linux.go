@@ -65,6 +65,10 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 		r1, err = simWrite(int(a1), unsafe.Pointer(p2), int(a3))
 	case SYS_READV, SYS_WRITEV:
 		r1, err = simVector(int(a1), unsafe.Pointer(p2), int(a3), trap == SYS_WRITEV)
+	case SYS_PREAD64:
+		r1, err = simPread(int(a1), unsafe.Pointer(p2), int(a3), int64(a4))
+	case SYS_PREADV, simPreadv2:
+		r1, err = simPreadVector(trap, int(a1), (*Iovec)(unsafe.Pointer(p2)), int(a3), a4, a6)
 	case SYS_PWRITE64:
 		r1, err = simPwrite(int(a1), unsafe.Pointer(p2), int(a3), int64(a4))
 	case SYS_CLOSE:
@@ -76,19 +80,17 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 		return simSocketCall(trap, a1, a2, a3, a4, a5, a6)
 	case SYS_OPENAT:
 		r1, err = simOpen(int(a1), (*byte)(unsafe.Pointer(p2)), int(a3), a4)
-	case SYS_MKDIRAT, SYS_UNLINKAT, SYS_RENAMEAT, simRenameat2:
-		if trap != simRenameat2 {
-			a5 = 0
-		}
-		if trap == SYS_MKDIRAT || trap == SYS_UNLINKAT {
-			p4 = 0
-		}
-		r1, err = simChangeNames(trap, int(a1), (*byte)(unsafe.Pointer(p2)), a3, (*byte)(unsafe.Pointer(p4)), a5)
+	case SYS_MKDIRAT, SYS_MKNODAT:
+		err = simMakeName(trap, int(a1), (*byte)(unsafe.Pointer(p2)), a3, a4)
+	case SYS_UNLINKAT:
+		err = simUnlink(int(a1), (*byte)(unsafe.Pointer(p2)), a3)
+	case simRenameat2:
+		err = simRename(int(a1), (*byte)(unsafe.Pointer(p2)), int(a3), (*byte)(unsafe.Pointer(p4)), a5)
 	case SYS_LINKAT:
-		r1, err = simLink(trap, a1, (*byte)(unsafe.Pointer(p2)), int(a3), (*byte)(unsafe.Pointer(p4)), a5)
+		err = simLink(int(a1), (*byte)(unsafe.Pointer(p2)), int(a3), (*byte)(unsafe.Pointer(p4)), a5)
 	case SYS_SYMLINKAT:
 		p3 := a3
-		r1, err = simLink(trap, 0, (*byte)(unsafe.Pointer(p1)), int(a2), (*byte)(unsafe.Pointer(p3)), 0)
+		err = simSymlink((*byte)(unsafe.Pointer(p1)), int(a2), (*byte)(unsafe.Pointer(p3)))
 	case SYS_FSYNC, SYS_FDATASYNC:
 		err = simSync(int(a1), trap == SYS_FDATASYNC)
 	case SYS_SYNC, simSyncfs:
@@ -108,8 +110,8 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 		err = simStat(int(a1), (*byte)(unsafe.Pointer(p2)), (*Stat_t)(unsafe.Pointer(p3)), a4)
 	case SYS_MMAP:
 		r1, err = simMap(a1, a2, a3, a4, int(a5), int64(a6))
-	case SYS_MUNMAP:
-		r1, err = simUnmap(a1, a2)
+	case SYS_MUNMAP, SYS_MPROTECT:
+		r1, err = simChangeMapping(trap, a1, a2, a3)
 	case SYS_MREMAP:
 		r1, err = simRemap(a1, a2, a3, a4, a5)
 	case SYS_MSYNC:
@@ -143,7 +145,11 @@ func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 u
 	case SYS_RMDIR:
 		return SYS_UNLINKAT, cwd, a1, simRemoveDir, 0, 0
 	case SYS_RENAME:
-		return SYS_RENAMEAT, cwd, a1, cwd, a2, 0
+		return simRenameat2, cwd, a1, cwd, a2, 0
+	case SYS_RENAMEAT:
+		return simRenameat2, a1, a2, a3, a4, 0
+	case SYS_MKNOD:
+		return SYS_MKNODAT, cwd, a1, a2, a3, 0
 	case SYS_LINK:
 		return SYS_LINKAT, cwd, a1, cwd, a2, 0
 	case SYS_SYMLINK:
@@ -155,6 +161,10 @@ func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 u
 // simKernel makes a real system call. It does not notify the runtime, since no other goroutine
 // could run meanwhile.
 //
+// A pointer must be converted in the argument list of the call, where no other function may be
+// called, because the stack can move at any call.
+//
+//go:uintptrkeepalive
 //go:nosplit
 //go:norace
 func simKernel(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
@@ -167,6 +177,7 @@ const (
 	simGetrandom     = 318
 	simRenameat2     = 316
 	simCopyFileRange = 326
+	simPreadv2       = 327
 	simPwritev2      = 328
 	simStatx         = 332   // this and later calls are missing, as in Linux 4.10
 	simCurrentDir    = -100  // AT_FDCWD

@@ -10,6 +10,7 @@ func simCrash() {
 	if path := simUnknownFile(); path != "" {
 		simFatal("a power loss while C code writes " + path + " (try building with CGO_ENABLED=0)")
 	}
+	simCollectStores()
 	var paths []byte
 	lost, journal := simLoseNames()
 	for _, f := range simWritten {
@@ -119,7 +120,7 @@ func (f *simFile) crash() (lost int) {
 			}
 		}
 	}
-	for i := len(f.changes) - 1; i >= 0; i-- {
+	for i := len(f.changes) - 1; i >= 0 && (anyOrder || i >= inOrder); i-- {
 		undone := f.undo(&f.changes[i], func(page int64) bool { return kept(i, page) })
 		if undone {
 			lost++
@@ -132,18 +133,22 @@ func (f *simFile) crash() (lost int) {
 // together with page 0. undo reports whether it reverted anything.
 func (f *simFile) undo(c *simChange, kept func(page int64) bool) (undone bool) {
 	if c.size >= 0 && !kept(0) {
-		simKernel(SYS_FTRUNCATE, uintptr(f.fd), uintptr(c.size), 0, 0, 0, 0)
+		_, _, err := simKernel(SYS_FTRUNCATE, uintptr(f.fd), uintptr(c.size), 0, 0, 0, 0)
+		simMust("restore the size of a file", err)
 		f.size = c.size
 		undone = true
 	}
-	end := c.offset + int64(len(c.old)) + c.zeros
-	for from := c.offset; from < end; {
-		to := min(from/simPage*simPage+simPage, end)
-		if !kept(from / simPage) {
-			f.restore(c, from, to)
+	revert := func(p simPiece) {
+		if !kept(p.offset / simPage) {
+			p.writeTo(f.fd)
 			undone = true
 		}
-		from = to
+	}
+	simEachPiece(f.fd, c.offset, min(c.end, f.size), func(p simPiece) {
+		revert(simPiece{offset: p.offset, data: simZeros[:len(p.data)]})
+	})
+	for _, p := range c.old {
+		revert(p)
 	}
 	return undone
 }
@@ -152,18 +157,8 @@ func (f *simFile) undo(c *simChange, kept func(page int64) bool) (undone bool) {
 func (f *simFile) loseLost() int {
 	for _, l := range f.lost {
 		if start := l.number * simPage; start < f.size {
-			simKernel(SYS_PWRITE64, uintptr(f.fd), uintptr(unsafe.Pointer(&l.old[0])),
-				uintptr(min(simPage, f.size-start)), uintptr(start), 0, 0)
+			simPiece{offset: start, data: l.old[:min(simPage, f.size-start)]}.writeTo(f.fd)
 		}
 	}
 	return len(f.lost)
-}
-
-// restore writes back the bytes that a change overwrote. The range must be within one page.
-func (f *simFile) restore(c *simChange, from, to int64) {
-	var page [simPage]byte
-	if from < c.offset+int64(len(c.old)) {
-		copy(page[:to-from], c.old[from-c.offset:])
-	}
-	simKernel(SYS_PWRITE64, uintptr(f.fd), uintptr(unsafe.Pointer(&page)), uintptr(to-from), uintptr(from), 0, 0)
 }

@@ -145,6 +145,7 @@ func simRead(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	s := simSocketOf(fd)
 	if s == nil {
 		simMoved(fd)
+		simPrepareBuffer(p, n)
 		n, _, err := simKernel(SYS_READ, uintptr(fd), uintptr(p), uintptr(n), 0, 0, 0)
 		return n, err
 	}

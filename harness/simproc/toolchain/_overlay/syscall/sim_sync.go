@@ -26,6 +26,7 @@ func simSync(fd int, onlyData bool) Errno {
 
 // simSyncAll syncs all files.
 func simSyncAll() (err Errno) {
+	simCollectStores()
 	names := simNamesGone + len(simNames)
 	for _, f := range append([]*simFile(nil), simWritten...) {
 		if len(f.changes) > 0 {
@@ -55,6 +56,9 @@ func simDiskSyncs() Errno {
 // simLostPage.
 func (f *simFile) sync(onlyData bool) Errno {
 	defer simAfter(simBefore(simOpSync, f.path))
+	simHold(true)
+	f.collectStores()
+	simHold(false)
 	upto := f.synced + len(f.changes)
 	names := f.names
 	if !onlyData {
@@ -62,9 +66,6 @@ func (f *simFile) sync(onlyData bool) Errno {
 	}
 	// Keep the file tracked even if its descriptor is closed during the wait.
 	f.uses++
-	simHold(true)
-	f.rememberMapped() // later stores may miss this sync
-	simHold(false)
 	err := simDiskSyncs()
 	simHold(true)
 	defer simHold(false)
@@ -72,6 +73,7 @@ func (f *simFile) sync(onlyData bool) Errno {
 		simCommit(names)
 		f.drop(upto - f.synced)
 	} else {
+		f.collectStores() // the stores during the wait are not durable either
 		f.lose(upto - f.synced)
 	}
 	f.uses--
@@ -80,12 +82,13 @@ func (f *simFile) sync(onlyData bool) Errno {
 }
 
 // simCommit commits the journal: the directory changes up to the given number, and all truncations.
+// It also releases the files whose changes have been written back.
 func simCommit(names int) {
 	simWriteNames(names - simNamesGone)
 	// Iterate backward, because forget removes the file from the list.
 	for i := len(simWritten) - 1; i >= 0; i-- {
 		f := simWritten[i]
-		f.drop(f.journaled(simNow()))
+		f.drop(max(f.journaled(simNow()), f.writtenBack()))
 		f.forget()
 	}
 }
@@ -125,6 +128,9 @@ func (f *simFile) lose(n int) {
 	}
 	for i := range f.changes[:n] {
 		c := &f.changes[i]
+		if c.erases {
+			continue
+		}
 		for page := c.offset / simPage; page*simPage < min(c.end, f.size); page++ {
 			if !f.isLost(page) {
 				f.lost = append(f.lost, simLostPage{number: page, old: f.written(page)})
@@ -158,11 +164,10 @@ func (f *simFile) written(page int64) []byte {
 		if c.size >= 0 {
 			clear(b[min(max(c.size-start, 0), simPage):])
 		}
-		for at := max(c.offset, start); at < min(c.offset+int64(len(c.old))+c.zeros, start+simPage); at++ {
-			b[at-start] = 0
-			if at < c.offset+int64(len(c.old)) {
-				b[at-start] = c.old[at-c.offset]
-			}
+		if c.touches(page) {
+			clear(b[max(c.offset-start, 0):min(c.end-start, simPage)])
+			old := simPieceIn(c.old, page)
+			copy(b[old.offset-start:], old.data)
 		}
 	}
 	return b

@@ -22,6 +22,9 @@ func simJump(now int64)
 //go:linkname simAtEnd runtime.simAtEnd
 func simAtEnd(f func())
 
+//go:linkname simAtStore runtime.simAtStore
+func simAtStore(f func(address uintptr) bool)
+
 //go:linkname simSetAhead runtime.simSetAhead
 func simSetAhead(ns int64)
 
@@ -153,12 +156,13 @@ func init() {
 			simDisk.slow, simDisk.faults = simAtoi(disk[:i]), byte(simAtoi(disk[i+1:]))
 		}
 	}
-	simKeptFile, _ = Getenv("SIM_KEPT")
+	simKeptFile, _ = Getenv("SIM_KEPT_V2")
 	if simKeptFile != "" {
 		simLoadUnsynced()
 	}
 
 	simAtEnd(simEnd)
+	simAtStore(simStore)
 	go simDrive()
 	if stdio, _ := Getenv("SIM_STDIO"); stdio != "" {
 		simConnectStdio(simParseAddress(stdio))
