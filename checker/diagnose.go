@@ -3,6 +3,7 @@ package checker
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
@@ -22,6 +23,8 @@ type diagnosis struct {
 	other *Op
 	// wrong is the operation with the wrong response, or nil.
 	wrong *Op
+	// persists is Violation.Persists.
+	persists time.Duration
 }
 
 // A diagnoser holds a violation and the part of the history that concerns its key.

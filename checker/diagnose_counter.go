@@ -8,10 +8,10 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// matchStaleCount matches the wrong read of a growing counter if it lacks acknowledged increments
-// that were not lost. Increments have no identity, and one of unknown outcome can make up for a lost
-// one. So a later read must count every increment that had been invoked, and the last read every
-// increment that had been acknowledged.
+// matchStaleCount matches the wrong read of a growing counter if it lacks increments that had been
+// acknowledged or read, and the last read does not show that they were lost. Increments have no
+// identity, and one of unknown outcome can make up for a lost one. So the read is certainly stale
+// only if a later read counts every increment that had been invoked.
 func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	increments := xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment })
 	onlyGrows := !slices.ContainsFunc(increments, func(w *Op) bool { return parseCount(w.Value) < 0 })
@@ -22,20 +22,32 @@ func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	acknowledgedBefore := func(r *Op) []*Op {
 		return xslices.Filter(increments, func(w *Op) bool { return w.Outcome == Ok && w.Return < r.Invoke })
 	}
-	isShort := func(r *Op) bool { return parseCount(r.Read) < sumOfIncrements(acknowledgedBefore(r)) }
+	byReturn := func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) }
+	reads := xslices.Filter(dg.keyOps, (*Op).observes)
+	// missedBy returns an earlier operation whose increments r lacks, or nil.
+	missedBy := func(r *Op) *Op {
+		if acknowledged := acknowledgedBefore(r); parseCount(r.Read) < sumOfIncrements(acknowledged) {
+			return slices.MaxFunc(acknowledged, byReturn)
+		}
+		return xslices.Find(reads, func(n *Op) bool {
+			return n.Return < r.Invoke && parseCount(n.Read) > parseCount(r.Read)
+		})
+	}
 	isComplete := func(r *Op) bool {
 		invoked := xslices.Filter(increments, func(w *Op) bool { return w.Invoke <= r.Return })
 		return parseCount(r.Read) == sumOfIncrements(invoked)
 	}
-	later := xslices.Filter(dg.keyOps, func(r *Op) bool { return r.Kind == Get && r.Return > o.Return })
-	if !isShort(o) || !slices.ContainsFunc(later, isComplete) {
+	missed := missedBy(o)
+	later := xslices.Filter(reads, func(r *Op) bool { return r.Return > o.Return })
+	switch {
+	case missed == nil, len(later) > 0 && missedBy(slices.MaxFunc(later, byReturn)) != nil:
 		return diagnosis{}
+	case slices.ContainsFunc(later, isComplete):
+		return diagnoseStaleRead(missed, o)
 	}
-	byReturn := func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) }
-	if isShort(slices.MaxFunc(later, byReturn)) {
-		return diagnosis{}
-	}
-	return diagnoseStaleRead(slices.MaxFunc(acknowledgedBefore(o), byReturn), o)
+	// Later reads that are short of other increments are stale in their own right.
+	misses := xslices.Filter(later, func(r *Op) bool { return parseCount(r.Read) <= parseCount(o.Read) })
+	return diagnoseLostOrStale(missed, o, misses)
 }
 
 // parseCount returns the value of a counter or an increment, which is 0 for "". It returns -1 unless

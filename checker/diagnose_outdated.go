@@ -37,13 +37,24 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	case dg.newerStateSurvives(last, o):
 		d = diagnoseStaleRead(last, o)
 	case !o.wrote() && !slices.ContainsFunc(dg.readers(old), replacedOld):
-		d = diagnosis{anomaly: anomaly.LostOrStale, guarantee: linearizable, other: last, wrong: o}
+		misses := xslices.Filter(dg.readers(old), func(r *Op) bool { return !anyWriteBetween(sources, last, r) })
+		d = diagnoseLostOrStale(last, o, misses)
 	}
 
 	// A resurrection must be illustrated by an operation that left the key absent.
 	illustrates := shown != nil && (d.anomaly != anomaly.Resurrected || !dg.contentAfter(shown).found)
 	if illustrates && d.other == last {
 		d.other = shown // keeps the counterexample minimal
+	}
+	return d
+}
+
+// diagnoseLostOrStale returns the diagnosis for the read o, which did not observe the effect of
+// earlier for a reason that the history does not show. misses holds the reads that lack it too.
+func diagnoseLostOrStale(earlier, o *Op, misses []*Op) diagnosis {
+	d := diagnosis{anomaly: anomaly.LostOrStale, guarantee: linearizable, other: earlier, wrong: o}
+	for _, r := range misses {
+		d.persists = max(d.persists, r.Return.Sub(o.Return))
 	}
 	return d
 }
@@ -92,34 +103,50 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 	return last
 }
 
-// matchLostElement matches the wrong read of a list or set if it lacks an acknowledged element.
-// The read is stale if a later read has the element. The element is lost if a read without it has
-// one that was added later. Otherwise the history allows both causes.
+// matchLostElement matches the wrong read of a list or set if it lacks an element that had been
+// acknowledged or read. The read is stale if a later read has the element. The element is lost if a
+// read without it has one that was added later. Otherwise the history allows both causes.
 func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
-	w := xslices.Find(dg.shown, func(w *Op) bool {
-		inserted := (w.Kind == Append || w.Kind == Add) && w.wrote()
-		return inserted && w.Return < o.Invoke && !slices.Contains(o.Items, w.Value)
-	})
-	if o != wrong || w == nil {
+	earlier, element := dg.missedElement(o)
+	if o != wrong || earlier == nil {
 		return diagnosis{}
 	}
 
-	hasElement := func(r *Op) bool { return r.Return > o.Return && slices.Contains(r.Items, w.Value) }
+	hasElement := func(r *Op) bool { return r.Return > o.Return && slices.Contains(r.Items, element) }
 	if slices.ContainsFunc(dg.keyOps, hasElement) {
-		return diagnoseStaleRead(w, o)
+		return diagnoseStaleRead(earlier, o)
 	}
 
 	addedLater := map[string]bool{}
 	for _, a := range dg.keyOps {
-		addedLater[a.Value] = addedLater[a.Value] || (a.Kind == w.Kind && a.Invoke > w.Return)
+		addedLater[a.Value] = addedLater[a.Value] || (isInsertion(a) && a.Invoke > earlier.Return)
 	}
+	misses := xslices.Filter(dg.keyOps, func(r *Op) bool { return r.observes() && !slices.Contains(r.Items, element) })
+	hasLater := func(r *Op) bool { return slices.ContainsFunc(r.Items, func(e string) bool { return addedLater[e] }) }
+	if slices.ContainsFunc(misses, hasLater) {
+		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: earlier, wrong: o}
+	}
+	return diagnoseLostOrStale(earlier, o, misses)
+}
 
-	skipsElement := func(r *Op) bool {
-		hasLater := slices.ContainsFunc(r.Items, func(e string) bool { return addedLater[e] })
-		return hasLater && !slices.Contains(r.Items, w.Value)
+// isInsertion reports whether o adds an element to a list or a set.
+func isInsertion(o *Op) bool { return o.Kind == Append || o.Kind == Add }
+
+// missedElement returns an element that the read o lacks, and the operation of the counterexample
+// that had inserted or read it before o was invoked. earlier is nil if there is no such element.
+func (dg *diagnoser) missedElement(o *Op) (earlier *Op, element string) {
+	isMissing := func(e string) bool { return !slices.Contains(o.Items, e) }
+	before := xslices.Filter(dg.shown, func(n *Op) bool { return n.Outcome == Ok && n.Return < o.Invoke })
+	for _, w := range before {
+		if isInsertion(w) && w.wrote() && isMissing(w.Value) {
+			return w, w.Value
+		}
 	}
-	if slices.ContainsFunc(dg.keyOps, skipsElement) {
-		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: w, wrong: o}
+	onlyGrows := !slices.ContainsFunc(dg.keyOps, func(n *Op) bool { return n.Kind != Get && !isInsertion(n) })
+	for _, r := range before {
+		if i := slices.IndexFunc(r.Items, isMissing); i >= 0 && onlyGrows {
+			return r, r.Items[i]
+		}
 	}
-	return diagnosis{anomaly: anomaly.LostOrStale, guarantee: linearizable, other: w, wrong: o}
+	return nil, ""
 }

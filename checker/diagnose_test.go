@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker/anomaly"
 	"ordeal/world"
 )
 
@@ -306,9 +307,9 @@ func TestMissingIncrement(t *testing.T) {
 		want  string
 	}{
 		"counted later":   {later: []Op{opAt(3, 4, read("1"))}, want: "Stale read"},
-		"never read":      {want: "Contradictory"},
+		"never read":      {want: "Lost write or stale read"},
 		"lost":            {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Contradictory"},
-		"perhaps lost":    {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Contradictory"},
+		"perhaps lost":    {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Lost write or stale read"},
 		"lost afterwards": {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: "Contradictory"},
 	} {
 		h := &History{Ops: append([]Op{opAt(1, 0, increment), opAt(9, 2, Op{Kind: Get})}, c.later...)}
@@ -318,5 +319,48 @@ func TestMissingIncrement(t *testing.T) {
 		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:2])}
 		Explain(&v, h)
 		require.Regexp(t, "^"+c.want, v.Headline, name)
+	}
+}
+
+// TestReadsThatGoBack checks the diagnosis of a read that lacks what only an earlier read has shown,
+// because the write's outcome is unknown.
+func TestReadsThatGoBack(t *testing.T) {
+	t.Parallel()
+	list := func(items ...string) Op { return Op{Kind: Get, Items: items} }
+	for name, c := range map[string]struct {
+		write, newer, older Op
+	}{
+		"list":    {write: Op{Kind: Append, Value: "1"}, newer: list("1"), older: list()},
+		"counter": {write: Op{Kind: Increment, Value: "1"}, newer: getOp("1"), older: getOp("0")},
+	} {
+		c.write.Outcome = Unknown
+		h := &History{Ops: []Op{opAt(1, 0, c.write), opAt(2, 2, c.newer), opAt(9, 4, c.older), opAt(3, 6, c.newer)}}
+		for i := range h.Ops {
+			h.Ops[i].ID = i + 1
+		}
+		for n, want := range map[int]string{3: anomaly.LostOrStale, 4: anomaly.StaleRead} {
+			v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:3])}
+			Explain(&v, &History{Ops: h.Ops[:n]})
+			require.Equal(t, want, v.Anomaly, name)
+			require.Contains(t, v.Headline, "c9 returned an older result than c2's get", name)
+		}
+	}
+}
+
+// TestPersists checks how long a write that may have been lost is reported to stay missing.
+func TestPersists(t *testing.T) {
+	t.Parallel()
+	for want, later := range map[time.Duration][]Op{
+		0:                     {opAt(3, 6, put("3")), opAt(3, 8, getOp("3"))},
+		50 * time.Millisecond: {opAt(3, 54, getOp("1"))},
+	} {
+		h := &History{Ops: append([]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1"))}, later...)}
+		for i := range h.Ops {
+			h.Ops[i].ID = i + 1
+		}
+		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:3])}
+		Explain(&v, h)
+		require.Equal(t, anomaly.LostOrStale, v.Anomaly)
+		require.Equal(t, want, v.Persists)
 	}
 }

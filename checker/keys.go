@@ -53,7 +53,8 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 		}
 	}
 
-	skip := slices.ContainsFunc(found, (*Result).failed)
+	endsSearch := func(r *Result) bool { return r.failed() && !o.AllKeys }
+	skip := slices.ContainsFunc(found, endsSearch)
 	if !skip {
 		var end atomic.Int64 // the index in wide of a key that fails
 		end.Store(int64(len(wide)))
@@ -64,7 +65,7 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 					return
 				}
 				run(check, wide[i], frontier.DefaultLimits)
-				if found[wide[i]].failed() {
+				if endsSearch(found[wide[i]]) {
 					end.Store(int64(i))
 				}
 			}
@@ -76,7 +77,7 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 		if skip {
 			found[i] = undecidedKey(skippedKey)
 		}
-		skip = skip || found[i].failed()
+		skip = skip || endsSearch(found[i])
 	}
 	return found
 }
@@ -87,7 +88,7 @@ func undecidedKey(reason string) *Result { return &Result{Verdict: UNKNOWN, Reas
 // CheckKeys checks the named keys and merges their results into r. It serves package revision.
 func (r *Result) CheckKeys(names []string, opts Options, check KeyCheck) {
 	found := opts.checkKeys(len(names), func() KeyCheck { return check })
-	r.merge(found, func(i int) string { return names[i] })
+	r.merge(found, opts, func(i int) string { return names[i] })
 }
 
 // CheckObjects checks a history in which each key is an independent object. For each key, it calls
@@ -108,22 +109,22 @@ func CheckObjects(
 		return check(ops, limits)
 	}
 	found := opts.checkKeys(len(s.keys), func() KeyCheck { return checkKey })
-	return s.result(found), nil
+	return s.result(found, opts), nil
 }
 
 // result merges the results of the keys of s.
-func (s *splitter) result(found []*Result) Result {
+func (s *splitter) result(found []*Result, opts Options) Result {
 	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.opsChecked, Violations: s.scanViolations}
 	if !s.anySucceeded {
 		r.Lower(INCONCLUSIVE, "no operation succeeded: nothing to check")
 	}
-	r.merge(found, func(i int) string { return s.keys[i].key })
+	r.merge(found, opts, func(i int) string { return s.keys[i].key })
 	return r
 }
 
 // merge adds the results of single keys to r. It keeps the violationsMax smallest counterexamples,
 // the first of which becomes a reason. Keys with the same reason share one entry in r.Reasons.
-func (r *Result) merge(found []*Result, name func(i int) string) {
+func (r *Result) merge(found []*Result, opts Options, name func(i int) string) {
 	var reasons []string
 	keys := map[string][]string{}
 	for i, f := range found {
@@ -144,7 +145,9 @@ func (r *Result) merge(found []*Result, name func(i int) string) {
 		// A violation without a counterexample sorts last.
 		size := func(v Violation) int { return cmp.Or(len(v.Ops), math.MaxInt32) }
 		slices.SortStableFunc(r.Violations, func(a, b Violation) int { return size(a) - size(b) })
-		r.Violations = r.Violations[:min(n, violationsMax)]
+		r.Violations = r.Violations[:min(n, opts.keyLimit(violationsMax))]
+		last := r.Violations[len(r.Violations)-1]
+		r.Abridged = n > len(r.Violations) || len(last.Ops) == 0 || keys[skippedKey] != nil
 		r.Lower(FAIL, "%s", r.Violations[0].Message)
 		if n > 1 {
 			r.Lower(FAIL, "%d violations in total", n)

@@ -133,6 +133,7 @@ func noLinearization(key string, ops int) string {
 // annotate stores d in the violation.
 func (dg *diagnoser) annotate(d diagnosis) {
 	dg.Anomaly = d.anomaly
+	dg.Persists = d.persists
 	dg.Headline = Capitalize(d.anomaly) + ": " + dg.formatHeadline(d)
 	dg.Guarantee = linearizable
 	if dg.hasLogPositions {
@@ -259,6 +260,8 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	switch {
 	case d.anomaly == anomaly.StaleRead && serverName(o) != "":
 		return fmt.Sprintf("%s served a read%s %s", responder, from, after)
+	case dg.isObject && !earlier.wrote():
+		return fmt.Sprintf("%s returned an older result than %s, %s", responder, earlier.label(), after)
 	case dg.isObject:
 		return fmt.Sprintf("%s returned a result without %s, %s", responder, earlier.label(), after)
 	case d.anomaly == anomaly.StaleRead:

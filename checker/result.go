@@ -63,6 +63,9 @@ type Violation struct {
 	Workload string `json:"-"`
 	// Key is the affected key. It is empty for an invariant of the store.
 	Key string `json:"key,omitempty"`
+	// Part, which may be "", distinguishes the bugs that violate one property. It names the kind of
+	// state that is wrong, such as "members", without anything that varies between runs.
+	Part string `json:"part,omitempty"`
 	// Message describes the violation.
 	Message string `json:"message"`
 	// Regions lists the regions that the violation concerns, in addition to those that served Ops.
@@ -89,6 +92,9 @@ type Violation struct {
 	// Count is the number of wrong responses on this key, or 0 if it is unknown. In the first
 	// violation of an invariant, it is the total number of that invariant's violations.
 	Count int `json:"count,omitempty"`
+	// Persists is set for the anomaly "lost write or stale read". It is the time from the wrong
+	// response to the last one that misses the same write. A lost write stays missing.
+	Persists time.Duration `json:"-"`
 	// Arrows holds the ordering constraints among Ops if they form a cycle.
 	Arrows []Arrow `json:"arrows,omitempty"`
 	// Picture is porcupine's visualization of Ops as a complete HTML page, or nil.
@@ -118,6 +124,9 @@ type Options struct {
 	// Reads is the consistency level required of reads; "" means linearizable. Engine is ignored at
 	// weaker levels.
 	Reads Reads
+	// AllKeys lists and diagnoses up to a thousand failing keys instead of a few, and completes the
+	// search of each key even if another has failed.
+	AllKeys bool
 	// Parallel runs the tasks 0 to n-1, in any order and possibly concurrently. Each goroutine must
 	// call worker once and run its tasks with the returned function. If Parallel is nil, the tasks
 	// run sequentially.
@@ -146,6 +155,8 @@ type Result struct {
 	Reasons []string
 	// Violations holds a bounded number of violations, the smallest counterexample first.
 	Violations []Violation
+	// Abridged reports that Options.AllKeys may add violations or their counterexamples.
+	Abridged bool
 	// KeysChecked is the number of keys that were checked.
 	KeysChecked int
 	// OpsChecked is the number of operations that constrain the result: successful operations and
