@@ -57,7 +57,8 @@ func (s *Session) CheckHistory() (checker.Result, error) {
 		s.counts.Failed += counts.Failed
 		s.counts.Unknown += counts.Unknown
 
-		result, err := s.checkTraffic(t)
+		result, err := s.checkTraffic(t, checker.Options{Engine: s.Engine})
+		t.abridged = result.Abridged
 		s.checkErr = errors.Join(s.checkErr, err)
 		s.explain(t, &result)
 		t.addRequests(result.Violations)
@@ -94,8 +95,7 @@ func (s *Session) explain(t *traffic, result *checker.Result) {
 
 // checkTraffic passes a workload's history to the checker that it requires: that of transactions,
 // of an object model, or of registers.
-func (s *Session) checkTraffic(t *traffic) (checker.Result, error) {
-	opts := checker.Options{Engine: s.Engine}
+func (s *Session) checkTraffic(t *traffic, opts checker.Options) (checker.Result, error) {
 	if t.Load.Transactions {
 		txns := txn.FromOperations(t.history)
 		return txn.Check(txns, txn.Options{Level: s.Level, Rewrites: true}).Result, nil

@@ -55,17 +55,10 @@ type Config struct {
 	Script *workloads.Script `json:"script,omitempty"`
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
-	// Known lists known failures, as regular expressions that ignore case. Each is matched against
-	// the lines of a failure: its kind, its name, "NAME in WORKLOAD", its headline, its message
-	// and, if the system documents it, "documented". A known failure is still a FAIL, but others
-	// take precedence.
-	//
-	// Further expressions may follow, each after " && ". All must match, either those lines or the
-	// circumstances: "system: NAME VERSION", "error: TEXT" for each operation involved, "during:
-	// FAULT" for each active fault, and the lines of a Circumstantial system.
-	Known []string `json:"known,omitempty"`
-	// KnownLinks maps entries of Known to the URLs or paths of their bug reports.
-	KnownLinks map[string]string `json:"known_links,omitempty"`
+	// Known lists known failures. A run with only such failures is still a FAIL, but its signature
+	// has StatusKnown. Older builds stored patterns without versions under another key, which is
+	// ignored.
+	Known []Rule `json:"rules,omitempty"`
 	// Refuted names the failures that are not documented, because they have also occurred without
 	// their Excuse. Like Known, it does not affect the trace.
 	Refuted []string `json:"refuted,omitempty"`
@@ -94,8 +87,8 @@ type Config struct {
 	ConfirmExcuses bool `json:"-"`
 	// Prevention is the Excuse.Flag of a control run, or "". The Executor must apply it.
 	Prevention string `json:"-"`
-	// LoadKnown, if not nil, is called after the system has stopped, and may set Known, KnownLinks,
-	// Refuted and Subject.
+	// LoadKnown, if not nil, is called after the system has stopped, and may set Known, Refuted and
+	// Subject.
 	LoadKnown func(*Config) error `json:"-"`
 
 	// Out is the directory for the run's files; "" writes none. It must be missing, empty, or the
@@ -206,10 +199,8 @@ func (c Config) Args() (args []string) {
 
 // check returns the errors in c that can be found without starting the system.
 func (c Config) check() error {
-	for _, entry := range c.Known {
-		if _, err := CompileKnown(entry); err != nil {
-			return err
-		}
+	if err := checkRules(c.Known); err != nil {
+		return err
 	}
 	switch {
 	case c.Duration < 0 || c.Duration > DurationMax:

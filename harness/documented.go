@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -30,11 +31,21 @@ type Observation struct {
 	Seen world.Time
 	// Faults lists the faults that were injected by then.
 	Faults []Fault
+	// Version is the version of the system at the start of the run, or "" if it is unknown.
+	Version string
+	// Circumstances is set only for matching rules.
+	Circumstances Circumstances
+
+	// documented is set if the system has an excuse that no control run has refuted.
+	documented bool
 }
 
 // Excuse is the claim that a failure is documented behavior. In simulated time, a control run with
 // Flag and without the families of Without tests the claim, unless both are empty.
 type Excuse struct {
+	// Name names the behavior in a few words. All failures with one name belong to one finding. If
+	// Name is "", each failure keeps its own name.
+	Name string `json:"name,omitempty"`
 	// Note describes the behavior, and cites its source.
 	Note string `json:"note"`
 	// Evidence describes the fault that has led to the behavior, or is "" if it needs none.
@@ -77,7 +88,9 @@ const (
 
 // observe returns the observation of a violation.
 func (s *Session) observe(v checker.Violation) Observation {
-	o := Observation{Violation: v, Name: failureName(v), Seen: observedAt(v)}
+	v.Check = s.detectedBy(&v)
+	v.Workload = cmp.Or(v.Workload, s.Workload)
+	o := Observation{Violation: v, Name: failureName(v), Seen: observedAt(v), Version: s.Subject.Version}
 	if o.Seen == 0 {
 		o.Seen = s.Runtime.Now()
 	}
@@ -102,7 +115,8 @@ func (s *Session) excuse(v checker.Violation) (e *Excuse, refuted bool) {
 	if !ok {
 		return nil, false
 	}
-	return d.Documented(s.observe(v)), slices.Contains(s.Refuted, s.kindName(v))
+	o := s.observe(v)
+	return d.Documented(o), slices.Contains(s.Refuted, o.Name)
 }
 
 // noteDocumented adds a reason for each kind of failure that has an excuse, or had one until it was
@@ -110,8 +124,8 @@ func (s *Session) excuse(v checker.Violation) (e *Excuse, refuted bool) {
 func (s *Session) noteDocumented() {
 	noted := map[string]bool{}
 	for _, v := range s.Failures() {
-		// Unknown failures come first, and must not appear to share the excuse of a later one.
-		name := s.kindName(v)
+		// New failures come first, and must not appear to share the excuse of a later one.
+		name := s.observe(v).Name
 		e, refuted := s.excuse(v)
 		switch {
 		case e == nil || noted[name]:
@@ -132,8 +146,8 @@ func (s *Session) noteDocumented() {
 // which must rest on evidence from s itself.
 func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error) {
 	var refuted, warnings []string
-	controls := map[string][]FailureKind{}
-	for _, f := range s.Failures {
+	controls := map[string][]Finding{}
+	for _, f := range s.Findings {
 		if f.Excuse == nil || f.Excuse.control() == "" {
 			continue
 		}
@@ -148,9 +162,9 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 			}
 			controls[change] = failures
 		}
-		recurs := func(other FailureKind) bool { return other.Name == f.Name && other.Excuse == nil }
+		recurs := func(other Finding) bool { return other.Symptom == f.Symptom && other.Excuse == nil }
 		if slices.ContainsFunc(controls[change], recurs) {
-			refuted = append(refuted, f.Name)
+			refuted = append(refuted, f.Symptom)
 		}
 	}
 
@@ -172,7 +186,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 
 // runControl repeats the run s without the conditions of an excuse, and returns its failures. It
 // writes no files. A verdict other than OK or FAIL is an error.
-func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]FailureKind, error) {
+func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Finding, error) {
 	c := s.Config
 	c.Out = ""
 	c.Trace = ""
@@ -195,7 +209,7 @@ func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Failur
 	if control.Verdict != checker.OK && control.Verdict != checker.FAIL {
 		return nil, fmt.Errorf("%s: %s", control.Verdict, control.Reason())
 	}
-	return control.Failures, nil
+	return control.Findings, nil
 }
 
 // failureName returns the name of a failure without the parenthesized Elle name.

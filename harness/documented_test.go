@@ -44,12 +44,13 @@ func (*excusing) Documented(o harness.Observation) *harness.Excuse {
 func TestControlRunRefutesAnExcuse(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		needsFault    bool
-		known, reason string
-		runs          int
+		needsFault bool
+		status     harness.Status
+		reason     string
+		runs       int
 	}{
-		{needsFault: true, known: harness.KnownDocumented, reason: "documented (loss): see its manual", runs: 2},
-		{reason: "no excuse (loss): the failure also occurs without kill", runs: 3},
+		{needsFault: true, status: harness.StatusDocumented, reason: "documented (loss): see its manual", runs: 2},
+		{status: harness.StatusNew, reason: "no excuse (loss): the failure also occurs without kill", runs: 3},
 	} {
 		system := &excusing{needsFault: c.needsFault}
 		config := harness.Config{System: system, Duration: time.Second / 2, Clients: 1, Out: t.TempDir()}
@@ -57,13 +58,13 @@ func TestControlRunRefutesAnExcuse(t *testing.T) {
 		require.NoError(t, err)
 		stored, err := harness.ReadSummary(config.Out)
 		require.NoError(t, err)
-		require.Equal(t, c.known, stored.Known)
+		require.Equal(t, c.status, stored.Signature().Status)
 		require.Contains(t, strings.Join(stored.Context(), "\n"), c.reason)
 		require.Equal(t, c.runs, system.runs)
 
 		replay, err := harness.Runner{}.Run(t.Context(), s.Config)
 		require.NoError(t, err)
-		require.Equal(t, c.known, replay.Known)
+		require.Equal(t, c.status, replay.Signature().Status)
 		require.Equal(t, c.runs+1, system.runs, "a replay needs no control run")
 	}
 }

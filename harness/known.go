@@ -2,145 +2,202 @@ package harness
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/report"
 )
 
-// A search for new bugs must get past those that are already understood. A failure is known if the
-// user lists it in Config.Known, or if the system documents it (see Documenter). A known failure is
-// still a FAIL, but any other failure of the same run takes precedence in its summary.
+// A search for new bugs must get past those that are already understood: a rule of Config.Known
+// matches them, or the system documents them (see Documenter). Such a run is still a FAIL. Each of
+// its violations is classified by itself, and a single new one makes the run new, even if it may be
+// the consequence of a known one. Decision 0080 has the reasons.
 
-// Values of Summary.Known and FailureKind.Known.
-const (
-	// KnownListed means that Config.Known matches every failure of the run.
-	KnownListed = "listed"
-	// KnownDocumented means that the system documents every failure that Config.Known does not
-	// match.
-	KnownDocumented = "documented"
-)
-
-// FailureKind describes the failures of a run that have the same name and are known in the same way.
-type FailureKind struct {
-	// Name is the name of the anomaly or the check. For a panic it includes the function.
-	Name string `json:"name"`
-	// Known is KnownListed, KnownDocumented, or "" for a new failure.
-	Known string `json:"known,omitempty"`
-	// Link is that of the first matching entry of Config.Known that has one, or "".
-	Link string `json:"link,omitempty"`
-	// Excuse is nil unless the system documents the failure, which may also be listed.
+// Finding describes the violations of a run that have the same signature and symptom.
+type Finding struct {
+	Signature
+	// Symptom is the name of the anomaly or the check. For a panic it includes the function.
+	Symptom string `json:"symptom"`
+	// Check names the check that has found the most informative of the violations.
+	Check string `json:"check"`
+	// AtS is the time in seconds at which the earliest of the violations became observable.
+	AtS float64 `json:"at_s,omitempty"`
+	// Follows is set for a liveness failure, which any other failure may have caused.
+	Follows bool `json:"follows,omitempty"`
+	// Rules has the labels of the rules that match any of the violations.
+	Rules []string `json:"rules,omitempty"`
+	// Excuse is nil unless the system documents the failure. A rule may match it too.
 	Excuse *Excuse `json:"excuse,omitempty"`
-	// Suggested has narrow entries for Config.Known that together match the new failures.
-	Suggested []string `json:"suggested,omitempty"`
+	// Resembles, unless it is nil, is a rule that would match a new failure in other versions.
+	Resembles *Rule `json:"resembles,omitempty"`
+	// Suggested has narrow rules that together match the violations of a new finding.
+	Suggested []Rule `json:"suggested,omitempty"`
 }
 
-// Status returns "new", "listed", "documented" or "listed, documented".
-func (f FailureKind) Status() string {
-	if f.Known == KnownListed && f.Excuse != nil {
-		return KnownListed + ", " + KnownDocumented
+// sameAs reports whether two violations of a run belong to one finding.
+func (f Finding) sameAs(other Finding) bool {
+	return f.Signature == other.Signature && f.Symptom == other.Symptom
+}
+
+// signatureName returns the name of a failure that neither a rule nor an excuse has named.
+func (o Observation) signatureName() string {
+	if o.Part != "" {
+		return o.Name + " (" + o.Part + ")"
 	}
-	return cmp.Or(f.Known, "new")
+	return o.Name
 }
 
-// SameAs reports whether two kinds agree in name, status and link.
-func (f FailureKind) SameAs(other FailureKind) bool {
-	return f.Name == other.Name && f.Status() == other.Status() && f.Link == other.Link
-}
-
-// markListed records in f that the given entries of c.Known, which may be none, match it.
-func (c Config) markListed(f *FailureKind, entries []string) {
-	for _, entry := range entries {
-		f.Known = KnownListed
-		f.Link = cmp.Or(f.Link, c.KnownLinks[entry])
+// classify returns the finding of a single violation. excuse may be nil. circumstances is called
+// only if a rule needs its result.
+func (c Config) classify(o Observation, excuse *Excuse, circumstances func(Observation) Circumstances) Finding {
+	f := Finding{
+		Signature: Signature{Verdict: checker.FAIL, Name: o.signatureName(), Status: StatusNew},
+		Symptom:   o.Name,
+		Check:     o.Check,
+		AtS:       o.Seen.Seconds(),
+		Excuse:    excuse,
 	}
+	if excuse != nil {
+		o.documented = true
+		f.Status = StatusDocumented
+		f.Name = cmp.Or(excuse.Name, f.Name)
+	}
+
+	candidates := slices.DeleteFunc(slices.Clone(c.Known), func(r Rule) bool { return !r.matchesSymptom(o) })
+	if slices.ContainsFunc(candidates, func(r Rule) bool { return r.Pattern == "" }) {
+		o.Circumstances = circumstances(o)
+	}
+	var name string
+	var resembles *Rule
+	for _, r := range candidates {
+		switch {
+		case !r.matchesCircumstances(o):
+		case !r.matchesVersion(o):
+			resembles = cmp.Or(resembles, &r)
+		default:
+			f.Status = StatusKnown
+			f.Rules = append(f.Rules, r.Label())
+			if name == "" {
+				name = r.Name
+				f.Link = cmp.Or(r.Link, f.Link)
+			}
+		}
+	}
+	f.Name = cmp.Or(name, f.Name)
+	if f.Status == StatusNew {
+		f.Resembles = resembles
+	}
+	return f
 }
 
-// classify returns the kind of a violation, without suggestions, and the entries of Known that match
-// it.
-func (s *Session) classify(v checker.Violation) (f FailureKind, entries []string) {
-	f.Name = s.kindName(v)
-	symptom := []string{s.detectedBy(&v), failureName(v), s.nameInWorkload(v), v.Title(), v.Message}
-	if e, refuted := s.excuse(v); e != nil && !refuted {
-		symptom = append(symptom, KnownDocumented)
-		f.Known = KnownDocumented
-		f.Excuse = e
+// classify returns the finding of a single violation, without suggestions.
+func (s *Session) classify(v checker.Violation) Finding {
+	excuse, refuted := s.excuse(v)
+	if refuted {
+		excuse = nil
 	}
-	entries = s.matchKnown(symptom, func() []string { return s.circumstances(v) })
-	s.markListed(&f, entries)
-	return f, entries
+	f := s.Config.classify(s.observe(v), excuse, s.circumstances)
+	f.Follows = s.rank(&v) >= rankRecovery
+	return f
+}
+
+// circumstances returns the circumstances of a failure, as far as the system knows them.
+func (s *Session) circumstances(o Observation) Circumstances {
+	if system, ok := s.System.(Circumstantial); ok {
+		return system.Circumstances(o)
+	}
+	return Circumstances{}
 }
 
 // classifySummary classifies a failed run that no session has summarized, such as one whose process
 // died.
 func (c Config) classifySummary(s *Summary) {
-	f := FailureKind{Name: s.Kind}
-	s.Matched = c.matchKnown([]string{s.Kind, s.Headline, s.Reason()}, func() []string { return nil })
-	c.markListed(&f, s.Matched)
-	s.Known = cmp.Or(s.Known, f.Known)
-	f.Known = s.Known
-	s.Failures = []FailureKind{f}
+	v := checker.Violation{Check: s.Kind, Headline: s.Headline, Message: s.Reason(), Workload: c.Workload}
+	o := Observation{Violation: v, Name: s.Kind, Version: c.Subject.Version}
+	f := c.classify(o, nil, func(Observation) Circumstances { return Circumstances{Settings: s.Settings} })
+	s.Findings = []Finding{f}
 }
 
-// nameInWorkload returns a name such as "stale read in register".
-func (s *Session) nameInWorkload(v checker.Violation) string {
-	return failureName(v) + " in " + cmp.Or(v.Workload, s.Workload)
-}
+// isNew reports whether a violation is neither known nor documented.
+func (s *Session) isNew(v checker.Violation) bool { return s.classify(v).Status == StatusNew }
 
-// isKnown reports whether a violation is listed or documented.
-func (s *Session) isKnown(v checker.Violation) bool {
-	f, _ := s.classify(v)
-	return f.Known != ""
-}
-
-// kindName returns the FailureKind.Name of a violation.
-func (s *Session) kindName(v checker.Violation) string {
-	if v.Check == panicCheck {
-		return s.detectedBy(&v)
-	}
-	return failureName(v)
-}
-
-// summarizeKnown sets the fields of a summary that depend on which of its failures are known.
-func (s *Session) summarizeKnown(sum *Summary) {
-	has := map[string]bool{} // by FailureKind.Known
+// findings groups the failures of the run, in the order of Failures.
+func (s *Session) findings() (all []Finding) {
 	for _, v := range s.Failures() {
-		f, entries := s.classify(v)
-		has[f.Known] = true
-		sum.Matched = append(sum.Matched, entries...)
-		i := slices.IndexFunc(sum.Failures, f.SameAs)
+		if isUndiagnosed(v) && len(all) > 0 {
+			continue // the run is new anyway, and this key would be diagnosed otherwise
+		}
+		f := s.classify(v)
+		i := slices.IndexFunc(all, f.sameAs)
 		if i < 0 {
-			i = len(sum.Failures)
-			sum.Failures = append(sum.Failures, f)
+			i = len(all)
+			all = append(all, f)
 		}
-		kind := &sum.Failures[i]
-		if entry := s.suggestKnown(v); f.Known == "" && !slices.Contains(kind.Suggested, entry) {
-			kind.Suggested = append(kind.Suggested, entry)
+		group := &all[i]
+		group.AtS = min(group.AtS, f.AtS)
+		group.Rules = sortedUnion(group.Rules, f.Rules)
+		if f.Status == StatusNew {
+			s.suggest(group, v)
 		}
 	}
-	sum.Matched = slices.Compact(slices.Sorted(slices.Values(sum.Matched)))
+	return all
+}
 
-	switch hasNew := has[""]; {
-	case hasNew && len(has) > 1:
-		// Known failures are ordered last, so the first new failure becomes the main kind.
-		kinds := append([]string{sum.Kind}, sum.Also...)
-		sum.Also = slices.DeleteFunc(kinds, func(kind string) bool { return kind == sum.DetectedBy })
-		sum.Kind = sum.DetectedBy
-	case has[KnownDocumented]:
-		sum.Known = KnownDocumented
-	case has[KnownListed]:
-		sum.Known = KnownListed
+// suggest adds a rule for a new violation to its finding, unless an earlier suggestion matches it.
+func (s *Session) suggest(f *Finding, v checker.Violation) {
+	o := s.observe(v)
+	o.Circumstances = s.circumstances(o)
+	if !slices.ContainsFunc(f.Suggested, func(r Rule) bool { return r.Matches(o) }) {
+		f.Suggested = append(f.Suggested, suggestRule(o))
 	}
+}
+
+// sortedUnion returns the strings that either list has, sorted and without duplicates.
+func sortedUnion(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// describeKnown returns a line for each known failure that has a name or a link, and for each new
+// one that resembles a known failure or follows one.
+func (s *Summary) describeKnown() (lines []string) {
+	cause := s.cause()
+	for _, f := range s.Findings {
+		var line string
+		switch {
+		case f.Resembles != nil:
+			line = fmt.Sprintf("%s resembles the known failure %s, which is listed only for %s", f.Symptom,
+				withLink(f.Resembles.Label(), f.Resembles.Link), strings.Join(f.Resembles.Versions, ", "))
+		case f.Status != StatusNew && cause.Status == StatusNew && f.AtS <= cause.AtS:
+			line = fmt.Sprintf("may be a consequence of the earlier %s failure %s", f.Status, withLink(f.Name, f.Link))
+		case f.Status == StatusKnown && (f.Link != "" || f.Name != f.Symptom):
+			line = fmt.Sprintf("%s (%s): %s", f.Status, f.Symptom, withLink(f.Name, f.Link))
+		}
+		if line != "" && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// withLink returns a quoted name, followed by its link in parentheses unless that is "".
+func withLink(name, link string) string {
+	if link == "" {
+		return fmt.Sprintf("%q", name)
+	}
+	return fmt.Sprintf("%q (%s)", name, link)
 }
 
 // knownForReport returns the known failures of a run as its report shows them.
 func (s *Summary) knownForReport() (all []report.Known) {
-	for i, f := range s.Failures {
-		known := report.Known{Name: f.Name, Status: f.Known, Other: i > 0, Link: f.Link}
+	for i, f := range s.Findings {
+		known := report.Known{Name: f.Name, Status: string(f.Status), Other: i > 0, Link: f.Link}
 		if f.Excuse != nil {
 			known.Note = f.Excuse.String()
 		}
-		if f.Known != "" {
+		sameName := func(other report.Known) bool { return other.Name == known.Name && other.Status == known.Status }
+		if f.Status != StatusNew && !slices.ContainsFunc(all, sameName) {
 			all = append(all, known)
 		}
 	}

@@ -1,6 +1,8 @@
 package harness_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -38,28 +40,48 @@ func (b *twiceBroken) Documented(o harness.Observation) *harness.Excuse {
 
 func TestUnknownFailureHeadsTheRun(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ entries, documented, kind, known, unlisted string }{
-		{kind: "first (P1)", unlisted: "first second"},
-		{entries: "^first$", kind: "second", unlisted: "second"},
-		{documented: "first", kind: "second", unlisted: "second"},
-		{entries: "RED blue", kind: "first (P1)", known: harness.KnownListed},
-		{entries: "blue", documented: "first", kind: "first (P1)", known: harness.KnownDocumented},
-		{entries: "blue ^documented$", documented: "first", kind: "first (P1)", known: harness.KnownListed},
+	for _, c := range []struct {
+		patterns, documented, kind, unlisted string
+		status                               harness.Status
+	}{
+		{kind: "first (P1)", status: harness.StatusNew, unlisted: "first second"},
+		{patterns: "^first$", kind: "second", status: harness.StatusNew, unlisted: "second"},
+		{documented: "first", kind: "second", status: harness.StatusNew, unlisted: "second"},
+		{patterns: "RED blue", kind: "first (P1)", status: harness.StatusKnown},
+		{patterns: "blue", documented: "first", kind: "first (P1)", status: harness.StatusDocumented},
+		{patterns: "blue ^documented$", documented: "first", kind: "first (P1)", status: harness.StatusKnown},
 	} {
+		var rules []harness.Rule
+		for pattern := range strings.FieldsSeq(c.patterns) {
+			rules = append(rules, harness.Rule{Pattern: pattern})
+		}
 		s, err := harness.Run(harness.Config{System: &twiceBroken{documented: c.documented}, Nemesis: "none",
-			Duration: 100 * time.Millisecond, Known: strings.Fields(c.entries)})
+			Duration: 100 * time.Millisecond, Known: rules})
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, s.Verdict)
 		require.Equal(t, c.kind, s.Kind, c)
-		require.Equal(t, c.known, s.Known, c)
+		require.Equal(t, c.status, s.Signature().Status, c)
 		var unlisted []string
-		for _, f := range s.Failures {
-			if f.Known == "" {
+		for _, f := range s.Findings {
+			if f.Status == harness.StatusNew {
 				unlisted = append(unlisted, f.Name)
 			}
 		}
 		require.Equal(t, c.unlisted, strings.Join(unlisted, " "), c)
 		require.Contains(t, s.Headline, checker.Capitalize(c.kind))
-		require.Len(t, s.Also, 1)
+		require.Len(t, s.Findings, 2)
 	}
+}
+
+// TestOlderSummaries checks that a run whose known failures are patterns can still be read, and that
+// their verdict, which ignored versions, is not trusted.
+func TestOlderSummaries(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const text = `{"verdict": "FAIL", "kind": "loss", "known": "listed", "failures": [{"name": "loss"}],
+		"config": {"workload": "register", "nemesis": "all", "duration_ns": 1, "known": ["^loss$ && ^log: x"]}}`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), []byte(text), 0o644))
+	s, err := harness.ReadSummary(dir)
+	require.NoError(t, err)
+	require.Equal(t, harness.Signature{Verdict: checker.FAIL, Name: "loss", Status: harness.StatusNew}, s.Signature())
 }

@@ -277,6 +277,9 @@ func (s *Session) Finish() (*Summary, error) {
 			return nil, fmt.Errorf("load known failures: %w", err)
 		}
 	}
+	if err := s.revealHidden(); err != nil {
+		return nil, fmt.Errorf("check history: %w", err)
+	}
 	s.noteDocumented()
 	sum := s.Summary()
 	if s.Out == "" || (s.FailedOnly && sum.Verdict == checker.OK) {

@@ -115,10 +115,10 @@ func (r Runner) Record(c Config, s *Summary) error {
 	s.Revision = cmp.Or(s.Revision, Revision())
 	s.Go = runtime.Version()
 	if s.Kind == "" && s.Verdict != checker.OK {
-		s.Kind = cmp.Or(s.DetectedBy, KindUnfinished)
+		s.Kind = KindUnfinished
 	}
 
-	if s.Verdict == checker.FAIL && s.Failures == nil {
+	if s.Verdict == checker.FAIL && s.Findings == nil {
 		c.classifySummary(s)
 	}
 

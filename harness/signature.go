@@ -1,6 +1,11 @@
 package harness
 
-import "ordeal/checker"
+import (
+	"cmp"
+	"slices"
+
+	"ordeal/checker"
+)
 
 // Status states whether a failure was understood before the run.
 type Status string
@@ -30,36 +35,62 @@ type Signature struct {
 	Link string `json:"link,omitempty"`
 }
 
-// Signature returns the signature of the run, which is zero if the verdict is OK.
+// Signature returns the signature of the run, which is zero if the verdict is OK. That of a failed
+// run is the signature of its earliest new violation or, if it has none, of its earliest violation.
 func (s *Summary) Signature() Signature {
 	if s.Verdict == checker.OK {
 		return Signature{}
 	}
-	signature := Signature{Verdict: s.Verdict, Name: s.Kind, Status: StatusNew}
-	switch s.Known {
-	case KnownListed:
-		signature.Status = StatusKnown
-	case KnownDocumented:
-		signature.Status = StatusDocumented
-	}
-	if len(s.Failures) > 0 {
-		signature.Name = s.Failures[0].Name
-		signature.Link = s.Failures[0].Link
-	}
-	return signature
+	return s.cause().Signature
 }
 
-// Rules returns the names of the rules of Config.Known that match any failure of the run. The name
-// of a rule from the flag -known is its regular expression.
-func (s *Summary) Rules() []string { return s.Matched }
+// cause returns the finding under which a run that is not OK counts. Later violations are often
+// mere consequences, and differ between the runs with one bug.
+func (s *Summary) cause() Finding {
+	if s.Verdict != checker.FAIL || len(s.Findings) == 0 {
+		return Finding{Signature: Signature{Verdict: s.Verdict, Name: s.Kind, Status: StatusNew}}
+	}
+	// class is 0 for the findings that are preferred whatever their time.
+	class := func(f Finding) (n int) {
+		if f.Status != StatusNew {
+			n += 2
+		}
+		if f.Follows {
+			n++
+		}
+		return n
+	}
+	return slices.MinFunc(s.Findings, func(a, b Finding) int {
+		return cmp.Or(class(a)-class(b), cmp.Compare(a.AtS, b.AtS))
+	})
+}
+
+// MainFinding returns the finding that Headline describes. It is zero if the run has not failed.
+func (s *Summary) MainFinding() Finding {
+	if len(s.Findings) == 0 {
+		return Finding{}
+	}
+	return s.Findings[0]
+}
+
+// Rules returns the sorted labels of the rules of Config.Known that match any failure of the run.
+func (s *Summary) Rules() (labels []string) {
+	for _, f := range s.Findings {
+		labels = sortedUnion(labels, f.Rules)
+	}
+	return labels
+}
 
 // Advice returns lines for the user about a run with a new failure: how to declare it known. The
 // lines must not be wrapped.
 func (s *Summary) Advice() (lines []string) {
-	for _, f := range s.Failures {
-		for _, entry := range f.Suggested {
-			lines = append(lines, "to pass over this failure: -known="+ShellQuote(entry))
+	for _, f := range s.Findings {
+		for _, r := range f.Suggested {
+			lines = append(lines, "  -known="+ShellQuote(r.String()))
 		}
 	}
-	return lines
+	if len(lines) == 0 {
+		return nil
+	}
+	return slices.Insert(lines, 0, "to pass over this failure, add these flags, or list their rules as known in ordeal.yaml:")
 }

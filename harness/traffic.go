@@ -26,6 +26,8 @@ type traffic struct {
 	transcript *workloads.Transcript
 	// history merges recs. It is nil until CheckHistory is called.
 	history *checker.History
+	// abridged is set if the check of history has omitted violations or their counterexamples.
+	abridged bool
 }
 
 // companionRate is the default number of operations per second of a companion whose clients would

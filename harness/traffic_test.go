@@ -57,7 +57,7 @@ func TestCompanions(t *testing.T) {
 		Companions: []string{"lock"},
 		Nemesis:    "none",
 		Duration:   time.Second / 2,
-		Known:      []string{" in lock$", " in register$"},
+		Known:      []harness.Rule{{Pattern: " in lock$"}, {Pattern: " in register$"}},
 	}
 	r, err := harness.Run(c)
 	require.NoError(t, err)
@@ -68,7 +68,7 @@ func TestCompanions(t *testing.T) {
 	r, err = harness.Run(c)
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
-	require.Equal(t, []string{" in lock$"}, r.Matched)
+	require.Equal(t, []string{" in lock$"}, r.Rules())
 	history, err := os.ReadFile(filepath.Join(c.Out, harness.HistoryFile))
 	require.NoError(t, err)
 	require.Contains(t, string(history), "lock-0")

@@ -81,7 +81,7 @@ type Driver struct {
 	options []string
 	// defaults has the original default of each of options.
 	defaults []string
-	// knownFlags has the entries of Known that the user has passed with -known.
+	// knownFlags has the labels of the rules that the user has passed with -known.
 	knownFlags []string
 	// interrupted is closed when the program receives a signal.
 	interrupted <-chan struct{}

@@ -135,15 +135,18 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&d.UntilFail, "until-fail", false,
 		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
 	fs.Func("known",
-		"pass over failures whose kind or description matches this `regexp` (or all of 'A && B'), "+
-			"and exclude them from the exit code; may be repeated",
-		func(entry string) error {
-			_, err := harness.CompileKnown(entry)
-			if !slices.Contains(d.Known, entry) {
-				d.Known = append(d.Known, entry)
-				d.knownFlags = append(d.knownFlags, entry)
+		"pass over failures whose name or description matches this `regexp`, or a rule such as "+
+			"'{check: stale read, fault: partition}', and exclude them from the exit code; may be repeated",
+		func(text string) error {
+			rule, err := harness.ParseRule(text)
+			if err != nil {
+				return err
 			}
-			return err
+			d.Known = append(slices.Clip(d.Known), rule)
+			if !slices.Contains(d.knownFlags, rule.Label()) {
+				d.knownFlags = append(d.knownFlags, rule.Label())
+			}
+			return nil
 		})
 	DefineFlag(fs, "for", time.Duration(0),
 		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))

@@ -20,15 +20,16 @@ import (
 var knownExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
 	s.Verdict = checker.FAIL
 	s.Kind = "old"
+	finding := func(name string, status harness.Status) harness.Finding {
+		return harness.Finding{Signature: harness.Signature{Verdict: checker.FAIL, Name: name, Status: status}}
+	}
 	if c.Seed == 4 {
 		s.Kind = "manual"
-		s.Known = harness.KnownDocumented
+		s.Findings = []harness.Finding{finding("manual", harness.StatusDocumented)}
 	} else if c.Seed > 4 {
 		s.Kind = "new"
-		s.Failures = []harness.FailureKind{
-			{Name: "new", Suggested: []string{`^new \(P1\)$`}},
-			{Name: "second", Known: harness.KnownListed, Link: "https://example.com/1"},
-		}
+		s.Findings = []harness.Finding{finding("new", harness.StatusNew), finding("second", harness.StatusKnown)}
+		s.Findings[0].Suggested = []harness.Rule{{Check: harness.List{"new (P1)"}}}
 	}
 	return nil
 }
@@ -48,7 +49,7 @@ known failure: other: never matched
 known, documented and fixed failures do not affect the verdict
 verdict: FAIL
 FAIL 1× register seed 5`)
-	require.Contains(t, text, `-known='^new \(P1\)$'`)
+	require.Contains(t, text, `-known='{check: new (P1)}'`)
 	kept, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)
 	require.Len(t, kept, 3, "the first run of each finding")

@@ -52,6 +52,9 @@ func (d *Driver) loadRecorded() (err error) {
 	// These fields are not recorded.
 	c.System = d.System
 	c.Subject = d.Subject
+	if len(c.Known) == 0 { // older builds have not recorded rules
+		c.Known = d.Known
+	}
 	c.Wall = d.Wall
 	c.Net = d.Net
 	c.Disk = d.Disk

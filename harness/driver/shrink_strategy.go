@@ -298,10 +298,10 @@ func (s *shrinker) tryConcurrently(ctx context.Context, next func() (candidate, 
 	return found
 }
 
-// failsAlike reports whether run a has failed in the same way as the failed run b. An unknown
+// failsAlike reports whether run a has failed in the same way as the failed run b. A new
 // failure must not shrink to a known one.
 func failsAlike(a, b *harness.Summary) bool {
-	if a.Verdict != checker.FAIL || a.Known != b.Known {
+	if a.Verdict != checker.FAIL || a.Signature().Status != b.Signature().Status {
 		return false
 	}
 	// Which liveness check detects a stuck system first varies between runs of the same bug.
@@ -309,7 +309,7 @@ func failsAlike(a, b *harness.Summary) bool {
 		return true
 	}
 	// In real time, even the repetitions of one run differ in the anomaly that comes first.
-	return a.Kind == b.Kind && (a.Anomaly == b.Anomaly || b.Config.Wall)
+	return a.Kind == b.Kind && (a.MainFinding().Symptom == b.MainFinding().Symptom || b.Config.Wall)
 }
 
 // isStuck reports whether the system has failed to recover, while its history is correct.
@@ -318,7 +318,7 @@ func isStuck(s *harness.Summary) bool {
 	if s.Script != nil && slices.ContainsFunc(s.Script.Lines, isEvidence) {
 		return false
 	}
-	return s.Kind == harness.KindNoRecovery || slices.Contains(s.Also, harness.KindNoRecovery)
+	return s.Kind == harness.KindNoRecovery || s.MainFinding().Follows
 }
 
 // isSmaller reports whether a run has fewer faults than the best one, or at most 10% more

@@ -209,9 +209,9 @@ func TestShrinkStopsAtFirstError(t *testing.T) {
 
 func TestLivenessFailuresAreAlike(t *testing.T) {
 	t.Parallel()
-	liveness := []string{harness.KindNoRecovery}
-	serves := &harness.Summary{Verdict: checker.FAIL, Kind: "region does not serve", Also: liveness}
-	settles := &harness.Summary{Verdict: checker.FAIL, Kind: "cluster does not settle", Also: liveness}
+	liveness := []harness.Finding{{Follows: true}}
+	serves := &harness.Summary{Verdict: checker.FAIL, Kind: "region does not serve", Findings: liveness}
+	settles := &harness.Summary{Verdict: checker.FAIL, Kind: "cluster does not settle", Findings: liveness}
 	safety := &harness.Summary{Verdict: checker.FAIL, Kind: "ID reused"}
 	require.True(t, failsAlike(serves, settles))
 	require.False(t, failsAlike(serves, safety))

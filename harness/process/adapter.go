@@ -215,10 +215,8 @@ type Defaults struct {
 	SharesCluster bool
 	// RealTime, if not "", is the reason why simulated time need not be tried.
 	RealTime string
-	// Known holds entries of harness.Config.Known, to which -known adds.
-	Known []string
-	// KnownLinks is harness.Config.KnownLinks.
-	KnownLinks map[string]string
+	// Known holds the rules of harness.Config.Known, to which -known adds.
+	Known []harness.Rule
 }
 
 // As returns the adapter's implementation of the optional interface I. An adapter whose features

@@ -11,6 +11,7 @@ import (
 	"ordeal/checker/anomaly"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/world"
 )
 
 // Documenter is implemented by an adapter that can identify failures that the system's authors have
@@ -40,7 +41,28 @@ type Failure struct {
 // RecentFaults returns the sorted families of the faults that were active during the failure's
 // operations or at most window before them, and a description of the latest such fault.
 func (f Failure) RecentFaults(window time.Duration) (families []string, evidence string) {
-	from := cmp.Or(f.Since, f.Seen).Add(-window)
+	return f.faultsSince(cmp.Or(f.Since, f.Seen).Add(-window))
+}
+
+// TransientStaleRead is like RecentFaults, for a system that serves stale reads for at most window
+// after a fault. It returns no faults unless such reads explain the failure.
+//
+// The history often cannot tell a stale read from a lost write, because the key was overwritten
+// before the next read. The read then counts as stale if it falls within the window itself, and the
+// write has not stayed missing for longer.
+func (f Failure) TransientStaleRead(window time.Duration) (families []string, evidence string) {
+	switch {
+	case f.Name == anomaly.StaleRead:
+		return f.RecentFaults(window)
+	case f.Name == anomaly.LostOrStale && f.Persists <= window:
+		return f.faultsSince(f.Seen.Add(-window))
+	}
+	return nil, ""
+}
+
+// faultsSince returns the sorted families of the faults that were active between from and the
+// failure, and a description of the latest such fault.
+func (f Failure) faultsSince(from world.Time) (families []string, evidence string) {
 	for _, fault := range f.Faults {
 		if fault.During(from, f.Seen) {
 			families = append(families, fault.Kind)

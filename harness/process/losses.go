@@ -3,7 +3,6 @@ package process
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -135,30 +134,21 @@ func describeSimultaneous(losses []Loss, from world.Time) (texts []string) {
 	return texts
 }
 
-// Circumstances implements harness.Circumstantial. The topics of its lines are:
-//
-//   - "setting": a setting of the run, as NAME=VALUE
-//   - "power loss of a majority": the writes that a majority has lost at once
-//   - "before a power loss": a line that a node of the failure logged just before it lost writes
-//   - "log": a line that any node logged during the failure or shortly before it
-//   - "operation": a generated operation on an object that the failure names
-func (s *System) Circumstances(o harness.Observation) (lines []string) {
+// Circumstances implements harness.Circumstantial.
+func (s *System) Circumstances(o harness.Observation) harness.Circumstances {
 	f := s.failure(o)
-	for _, name := range slices.Sorted(maps.Keys(f.Settings.Values)) {
-		lines = append(lines, "setting: "+name+"="+f.Settings.Values[name])
-	}
-	if evidence, majority := f.LostData(func(l Loss) bool { return l.Power }); majority {
-		lines = append(lines, "power loss of a majority: "+evidence)
-	}
+	c := harness.Circumstances{Settings: f.Settings.Values, Log: s.recentLogs(o), Operations: s.operationsOn(o)}
+	_, c.MajorityLostPower = f.LostData(func(l Loss) bool { return l.Power })
 	for _, l := range f.losses {
-		if !l.Power || !f.reaches(l) {
-			continue
-		}
-		for _, line := range l.logFrom(l.At.Add(-lossLogWindow)) {
-			lines = append(lines, "before a power loss: "+line)
+		if l.Power && f.reaches(l) {
+			c.LogBeforePowerLoss = append(c.LogBeforePowerLoss, l.logFrom(l.At.Add(-lossLogWindow))...)
 		}
 	}
-	return slices.Concat(lines, s.recentLogs(o), s.operationsOn(o))
+	isUpgrade := func(fault harness.Fault) bool { return fault.Kind == upgradeFamily }
+	if s.cfg.Upgrade != nil && slices.ContainsFunc(o.Faults, isUpgrade) {
+		c.UpgradedTo = s.cfg.Upgrade.To
+	}
+	return c
 }
 
 // recentLogWindow is the time before a failure in which the nodes' logs are related to it.
@@ -171,7 +161,7 @@ func (s *System) recentLogs(o harness.Observation) (lines []string) {
 	for _, m := range s.nodes {
 		for _, line := range m.log.Since(0) {
 			if line.At >= from && line.At <= o.Seen {
-				lines = append(lines, "log: "+line.Text)
+				lines = append(lines, line.Text)
 			}
 		}
 	}
@@ -193,7 +183,7 @@ func (s *System) operationsOn(o harness.Observation) (lines []string) {
 		for _, line := range m.log.Since(0) {
 			text, ok := strings.CutPrefix(line.Text, notePrefix+operationNote)
 			if ok && line.At <= o.Seen && slices.ContainsFunc(namePattern.FindAllString(text, -1), isObject) {
-				lines = append(lines, "operation: "+text)
+				lines = append(lines, text)
 			}
 		}
 	}

@@ -50,7 +50,7 @@ func TestLostData(t *testing.T) {
 	}
 }
 
-// TestCircumstances checks the lines for a violation at second 20 in a cluster of three nodes.
+// TestCircumstances checks the circumstances of a violation at second 20 in a cluster of three nodes.
 func TestCircumstances(t *testing.T) {
 	t.Parallel()
 	const second = world.Time(time.Second)
@@ -69,11 +69,17 @@ func TestCircumstances(t *testing.T) {
 	o := harness.Observation{Seen: 20 * second}
 
 	n1.losses = []Loss{{At: second, Power: true, node: n1}}
-	require.Equal(t, []string{"setting: sync=never", "log: recent"}, s.Circumstances(o))
+	require.Equal(t, harness.Circumstances{Settings: s.settings.Values, Log: []string{"recent"}}, s.Circumstances(o))
 
 	n2.losses = []Loss{{At: second, Power: true, node: n2}}
-	require.Contains(t, s.Circumstances(o)[1], "power loss of a majority: n1 ")
+	require.True(t, s.Circumstances(o).MajorityLostPower)
 
 	o.Since = 12 * second
-	require.Equal(t, []string{"setting: sync=never", "log: early", "log: recent"}, s.Circumstances(o))
+	require.Equal(t, []string{"early", "recent"}, s.Circumstances(o).Log)
+	require.False(t, s.Circumstances(o).MajorityLostPower)
+
+	s.cfg.Upgrade = &Upgrade{To: "v2.0.0"}
+	require.Empty(t, s.Circumstances(o).UpgradedTo)
+	o.Faults = []harness.Fault{{Kind: upgradeFamily}}
+	require.Equal(t, "v2.0.0", s.Circumstances(o).UpgradedTo)
 }

@@ -166,7 +166,6 @@ func NewDriver(a Adapter, in Invocation) *driver.Driver {
 		Duration:     durationDefault,
 		Clients:      clientsDefault,
 		Known:        c.defaults.Known,
-		KnownLinks:   c.defaults.KnownLinks,
 		StartTimeout: c.defaults.StartTimeout,
 	})
 	d.DefaultSearch = searchDefault

@@ -18,8 +18,7 @@ const knownFile = "known.json"
 
 // knownFailures holds the fields of harness.Config that only classify failures.
 type knownFailures struct {
-	Known   []string
-	Links   map[string]string
+	Known   []harness.Rule
 	Refuted []string
 	Subject harness.Subject
 }
@@ -27,14 +26,13 @@ type knownFailures struct {
 // applyTo replaces the fields of c.
 func (k knownFailures) applyTo(c *harness.Config) {
 	c.Known = k.Known
-	c.KnownLinks = k.Links
 	c.Refuted = k.Refuted
 	c.Subject = k.Subject
 }
 
 // writeKnown writes the knownFile of a run to its working directory.
 func writeKnown(dir string, c harness.Config) error {
-	k := knownFailures{Known: c.Known, Links: c.KnownLinks, Refuted: c.Refuted, Subject: c.Subject}
+	k := knownFailures{Known: c.Known, Refuted: c.Refuted, Subject: c.Subject}
 	data, _ := json.Marshal(k) // cannot fail
 	return os.WriteFile(filepath.Join(dir, knownFile), data, 0o644)
 }

@@ -113,7 +113,7 @@ func summarizeCrash(crash *crashError, took time.Duration, dir string) (*harness
 	s := harness.Unfinished(crash.verdict, crash.reason)
 	s.WallS = took.Seconds()
 	if s.Verdict == checker.FAIL {
-		s.DetectedBy = harness.PanicSite(crash.stderr)
+		s.Kind = harness.PanicSite(crash.stderr)
 	}
 	if dir == "" {
 		return s, nil

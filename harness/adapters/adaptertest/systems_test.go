@@ -15,17 +15,22 @@ import (
 	"ordeal/harness/process"
 )
 
-// TestAdapters tests each system whose executable is in PATH or is named by a variable such as
-// ORDEAL_ETCD.
-func TestAdapters(t *testing.T) {
-	t.Parallel()
-	for name, a := range map[string]process.Adapter{
+// bundledAdapters returns the adapters for other people's servers, by name.
+func bundledAdapters() map[string]process.Adapter {
+	return map[string]process.Adapter{
 		"etcd":      etcd.New(),
 		"postgres":  sqldb.NewPostgres(),
 		"redis":     redis.New(),
 		"nats":      nats.New(),
 		"zookeeper": zookeeper.New(),
-	} {
+	}
+}
+
+// TestAdapters tests each system whose executable is in PATH or is named by a variable such as
+// ORDEAL_ETCD.
+func TestAdapters(t *testing.T) {
+	t.Parallel()
+	for name, a := range bundledAdapters() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			adaptertest.Run(t, a, process.Settings{Bin: os.Getenv("ORDEAL_" + strings.ToUpper(name))})

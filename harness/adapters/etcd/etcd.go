@@ -95,6 +95,7 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	if f.IsStaleRead() && f.Settings.Read == serializable {
 		return &harness.Excuse{
+			Name: "stale serializable read",
 			Note: "a member serves serializable reads from its local state " +
 				"(https://etcd.io/docs/v3.5/learning/api_guarantees/)",
 			Flag: "-read=linearizable",
@@ -103,6 +104,7 @@ func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	hasQuota := f.Settings.Values["quota"] != process.Default
 	if strings.Contains(f.Message, "database space exceeded") && hasQuota && f.Name == harness.KindNoRecovery {
 		return &harness.Excuse{
+			Name: "quota exceeded",
 			Note: "a cluster whose data exceeds its quota refuses writes " +
 				"(https://etcd.io/docs/v3.5/op-guide/maintenance/)",
 			Flag: "-set=quota=default",
@@ -114,6 +116,7 @@ func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	})
 	if f.IsLoss() && evidence != "" {
 		return &harness.Excuse{
+			Name: "damaged log is truncated",
 			Note: "a member discards the end of its log if damage there resembles a torn write " +
 				"(https://pkg.go.dev/go.etcd.io/etcd/server/v3/storage/wal#Repair)",
 			Evidence: evidence,

@@ -62,30 +62,82 @@ settings:
   fast_lease_keep_alive: {values: [default, default, false], flag: --feature-gates, needs: FastLeaseKeepAlive}
 # The default version has these failures; see docs/bugs.md.
 # Where a fixed bug has the same symptom, an entry applies only to later versions.
+# Rules with one name describe one bug. Extend versions only with evidence that a release has the
+# bug, and add a case for each rule to adaptertest/known_etcd_test.go.
 known:
-  - link: docs/bugs.md#in-other-systems
-    match:
-      - ^stale comparison$
-      - ^panic in \S+:processInternalRaftRequestOnce$ && nil pointer
-      - ^panic in \S+/cluster\.go:UpdateAttributes$
-      - ^the system does not recover$ && failed to update; member unknown
-      - ^panic in \S+:downgradeCancel$ && nil pointer
-      - '^panic in \S+/bbolt/tx\.go:Bucket$ && nil pointer && ^system: \S+ v3\.7\.'
-      - '^revoked lease renewed$ && ^system: \S+ v3\.7\.'
-  - link: https://github.com/etcd-io/etcd/issues/21966
-    match: ^panic in \S+:IsLocalMemberLearner$
-  - link: https://github.com/etcd-io/etcd/issues/20426
-    match: ^panic in \S+:verifySnapshotIndex$|consistent_index\S* isn't equal to snapshot index
-  - link: findings/etcd-deposed-leader-revokes-renewed-leases.sh
-    match: '^lock held by two clients$ && ^during: disk .*stalls && ^system: \S+ v3\.[67]\.'
-  - link: findings/etcd-member-diverges-after-losing-a-snapshot-rename.sh
-    match: >-
-      ^(linearizability|replicas diverged|stale (read|response)|lost write.*|revision (decreased|reused)|two commits at one revision|a consumer does not catch up)$
-      && ^before a power loss: .*reverted unsynced changes of .*\.snap\.db, \S+/snap/db\b && ^system: \S+ v3\.[67]\.
-  - link: findings/etcd-new-watch-omits-previous-values.sh
-    match: '^missing previous value$ && ^system: \S+ v3\.7\.'
-  - link: findings/etcd-range-stream-omits-keys.sh
-    match: ^wrong result of a request$ && for RangeStream\(.* limit:\d+ (revision:\S+ )?sort_target:\w
+  - name: panic in processInternalRaftRequestOnce
+    link: &bugs docs/bugs.md#in-other-systems
+    versions: &tested v3.7.4..v3.7.5
+    crash: processInternalRaftRequestOnce
+    message: nil pointer
+  - name: panic in UpdateAttributes
+    link: *bugs
+    versions: *tested
+    crash: cluster.go:UpdateAttributes
+  - name: panic in UpdateAttributes
+    link: *bugs
+    versions: *tested
+    check: the system does not recover
+    message: failed to update; member unknown
+  - name: panic in downgradeCancel
+    link: *bugs
+    versions: *tested
+    crash: downgradeCancel
+    message: nil pointer
+  - name: panic in bbolt's Bucket
+    link: *bugs
+    versions: *tested
+    crash: bbolt/tx.go:Bucket
+    message: nil pointer
+  - name: panic in IsLocalMemberLearner
+    link: https://github.com/etcd-io/etcd/issues/21966
+    versions: *tested
+    crash: IsLocalMemberLearner
+  - name: verifySnapshotIndex fails
+    link: https://github.com/etcd-io/etcd/issues/20426
+    versions: *tested
+    crash: verifySnapshotIndex
+  - name: verifySnapshotIndex fails
+    link: https://github.com/etcd-io/etcd/issues/20426
+    versions: *tested
+    message: consistent_index\S* isn't equal to snapshot index
+  - name: a transaction with only comparisons is stale
+    link: *bugs
+    versions: *tested
+    check: stale comparison
+  - name: a revoked lease is renewed
+    link: *bugs
+    versions: *tested
+    check: revoked lease renewed
+  - name: a deposed leader revokes renewed leases
+    link: findings/etcd-deposed-leader-revokes-renewed-leases.sh
+    versions: [v3.6.0..v3.6.17, v3.7.0..v3.7.5]
+    check: lock held by two clients
+    fault: ^disk .*stalls
+  - name: a member diverges after losing a snapshot rename
+    link: findings/etcd-member-diverges-after-losing-a-snapshot-rename.sh
+    versions: [v3.6.0..v3.6.17, v3.7.0..v3.7.5]
+    check:
+      - linearizability
+      - replicas diverged
+      - stale read
+      - stale response
+      - lost write
+      - lost write or stale read
+      - revision decreased
+      - revision reused
+      - two commits at one revision
+      - a consumer does not catch up
+    log_before_power_loss: reverted unsynced changes of .*\.snap\.db, \S+/snap/db\b
+  - name: a new watch omits previous values
+    link: findings/etcd-new-watch-omits-previous-values.sh
+    versions: *tested
+    check: missing previous value
+  - name: RangeStream omits or repeats keys
+    link: findings/etcd-range-stream-omits-keys.sh
+    versions: *tested
+    check: wrong result of a request
+    message: for RangeStream\(.* limit:\d+ (revision:\S+ )?sort_target:\w
 reached:
   snapshot taken: '"saved snapshot'
   snapshot sent: '"sent database snapshot"'

@@ -67,7 +67,8 @@ func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	const manual = "https://docs.nats.io/nats-concepts/jetstream/key-value-store"
 	// deposedMax bounds the time after a fault for which a deposed leader may still serve reads.
 	const deposedMax = 20 * time.Second
-	families, fault := f.RecentFaults(deposedMax)
+	families, fault := f.TransientStaleRead(deposedMax)
+	deposed := f.Nodes > 1 && fault != ""
 
 	unsynced := f.Settings.Values["sync_interval"] != "always"
 	lost, majority := f.LostData(func(l process.Loss) bool { return l.Power })
@@ -78,20 +79,27 @@ func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	isLoss := noticed || (f.IsLoss() && !f.IsDivergence())
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:
-		return &harness.Excuse{Note: "any replica may serve a direct get (" + manual + ")", Flag: "-read=leader"}
-	case f.Name == anomaly.StaleRead && f.Nodes > 1 && fault != "":
 		return &harness.Excuse{
-			Note: "NATS does not guarantee that reads see earlier writes, " +
-				"and a deposed leader serves them for some seconds (" + manual + ")",
-			Evidence: fault,
-			Without:  families,
+			Name: "stale direct get",
+			Note: "any replica may serve a direct get (" + manual + ")",
+			Flag: "-read=leader",
 		}
-	case unsynced && isLoss && lost != "":
+	// A loss of data is the better evidence, unless a later read has shown that the write survived.
+	case unsynced && isLoss && lost != "" && !(f.Name == anomaly.StaleRead && deposed):
 		return &harness.Excuse{
+			Name: "unsynced writes lost in a power loss",
 			Note: "NATS acknowledges writes at once and syncs them every two minutes " +
 				"(https://github.com/nats-io/nats-server/issues/7564)",
 			Evidence: lost,
 			Flag:     "-set=sync_interval=always",
+		}
+	case deposed:
+		return &harness.Excuse{
+			Name: "stale read of a deposed leader",
+			Note: "NATS does not guarantee that reads see earlier writes, " +
+				"and a deposed leader serves them for some seconds (" + manual + ")",
+			Evidence: fault,
+			Without:  families,
 		}
 	}
 	return nil

@@ -40,40 +40,95 @@ settings:
   entry_cache_bytes: {values: [default, 500..50000], constant: server.paeDropBytes uint64}
 # Bugs of the default version; see docs/bugs.md.
 # Where a fixed bug has the same symptom, an entry applies only to later versions.
+# Rules with one name describe one bug. Extend versions only with evidence that a release has the
+# bug, and add a case for each rule to adaptertest/known_nats_test.go.
 known:
-  - link: docs/bugs.md#in-other-systems
-    match:
-      - ^panic in .*:(recoverAEK|decryptMeta)$
-      - '^panic in .*:processSnapshot$ && nil pointer'
-      - 'failed to start.*(slice bounds out of range \[(16|24):0\]|Unlock of unlocked RWMutex)'
-      - 'view end of stream GEN\d+_MIRROR: last_seq is'
-      - (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
-      - "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
-      - "is not current: (stream|consumer) assignment error"
-      - view backlog of last_per_subject consumer .*num_pending
-      - Stream encountered write error.*"insufficient resources
-      - 'WAL truncate lost commits && ^log: .*Wrong index, ae is && ^system: \S+ v2\.15\.'
-      - >-
-        ^the system does not recover$ && (not serving \(nats: \w+ has no leader|not current: stream catching up)
-        && ^log: .*catchup aborted, no leader && ^system: \S+ v2\.15\.
-  - link: findings/nats-replica-skips-new-messages-after-a-power-loss.sh
-    match: >-
-      view (end|contents|state) of .* on n\d+ but|last sequence mismatch
-      && ^power loss of a majority: && ^setting: sync_interval=(default|2s)$ && ^system: \S+ v2\.15\.
-  - link: findings/nats-refused-write-takes-effect.sh
-    match:
-      - '^aborted read$ && ^error: .*wrong last sequence && ^during: (when .*)?disk '
-      - '^aborted read$ && ^error: .*wrong last sequence && ^log: .*Detected another leader'
-  - link: findings/nats-compressed-stream-is-corrupted-by-a-restart.sh
-    match: 'error reading compression reader: s2: '
-  - link: findings/nats-replica-loses-messages-if-power-fails-in-a-catchup.sh
-    match: >-
-      ^replicas diverged$ && view contents of limits stream .*messages is
-      && ^before a power loss: .*catchup && ^system: \S+ v2\.15\.
-  - link: findings/nats-purged-messages-return-after-a-restart.sh
-    match: 'view contents of \w+ stream GEN.*messages is && ^operation: Purge\(.*"keep": && ^system: \S+ v2\.15\.'
-  - link: findings/nats-consumer-loses-messages-after-its-filter-is-removed.sh
-    match: 'view contents of interest stream GEN && ^operation: ConsumerUpdate\( && ^system: \S+ v2\.15\.'
+  - name: panic in recoverAEK or decryptMeta
+    link: &bugs docs/bugs.md#in-other-systems
+    versions: &tested v2.15.3..v2.15.4
+    crash: [recoverAEK, decryptMeta]
+  - name: panic in recoverAEK or decryptMeta
+    link: *bugs
+    versions: *tested
+    message: 'failed to start.*(slice bounds out of range \[(16|24):0\]|Unlock of unlocked RWMutex)'
+  - name: panic in processSnapshot
+    link: *bugs
+    versions: *tested
+    crash: processSnapshot
+    message: nil pointer
+  - name: replicas of a mirror differ or stop
+    link: *bugs
+    versions: *tested
+    message: 'view end of stream GEN\d+_MIRROR: last_seq is'
+  - name: replicas of a mirror differ or stop
+    link: *bugs
+    versions: *tested
+    message: (sequence mismatch|sequence does not match store)","stream":"GEN\d+_MIRROR
+  - name: replicas of a mirror differ or stop
+    link: *bugs
+    versions: *tested
+    message: "_MIRROR' is not current: (stream write error: expected sequence|cluster node skew)"
+  - name: health checks keep reporting an assignment error
+    link: *bugs
+    versions: *tested
+    message: "is not current: (stream|consumer) assignment error"
+  - name: a restart shrinks the backlog of a last_per_subject consumer
+    link: *bugs
+    versions: *tested
+    message: view backlog of last_per_subject consumer .*num_pending
+  - name: a write error stops a stream
+    link: *bugs
+    versions: *tested
+    message: Stream encountered write error.*"insufficient resources
+  - name: assertion in truncateWAL
+    link: *bugs
+    versions: *tested
+    message: WAL truncate lost commits
+    log: Wrong index, ae is
+  - name: a stream stays leaderless
+    link: *bugs
+    versions: *tested
+    check: the system does not recover
+    message: 'not serving \(nats: \w+ has no leader|not current: stream catching up'
+    log: catchup aborted, no leader
+  - name: a replica skips new messages after a power loss
+    link: findings/nats-replica-skips-new-messages-after-a-power-loss.sh
+    versions: *tested
+    message: view (end|contents|state) of .* on n\d+ but|last sequence mismatch
+    setting: {sync_interval: [default, 2s]}
+    majority_lost_power: true
+  - name: a refused write takes effect
+    link: findings/nats-refused-write-takes-effect.sh
+    versions: *tested
+    check: aborted read
+    error: wrong last sequence
+    fault: '^(when .*)?disk '
+  - name: a refused write takes effect
+    link: findings/nats-refused-write-takes-effect.sh
+    versions: *tested
+    check: aborted read
+    error: wrong last sequence
+    log: Detected another leader
+  - name: a restart corrupts a compressed stream
+    link: findings/nats-compressed-stream-is-corrupted-by-a-restart.sh
+    versions: *tested
+    message: 'error reading compression reader: s2: '
+  - name: a replica loses messages if power fails in a catchup
+    link: findings/nats-replica-loses-messages-if-power-fails-in-a-catchup.sh
+    versions: *tested
+    check: replicas diverged
+    message: view contents of limits stream .*messages is
+    log_before_power_loss: catchup
+  - name: purged messages return after a restart
+    link: findings/nats-purged-messages-return-after-a-restart.sh
+    versions: *tested
+    message: view contents of \w+ stream GEN.*messages is
+    operation: '^Purge\(.*"keep":'
+  - name: a consumer loses messages after its filter is removed
+    link: findings/nats-consumer-loses-messages-after-its-filter-is-removed.sh
+    versions: *tested
+    message: view contents of interest stream GEN
+    operation: ^ConsumerUpdate\(
 reached:
   storage limit reached: resource limits exceeded
   snapshot of a stream taken: /S-R\w+-\w+/snapshots/snap\.

@@ -33,6 +33,7 @@ func (adapter) Documented(f process.Failure) *harness.Excuse {
 		return nil
 	}
 	return &harness.Excuse{
+		Name: "asynchronous replication",
 		Note: "Redis replicates asynchronously, so a failover loses acknowledged writes, " +
 			"and a former master or a replica returns stale values " +
 			"(https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/)",

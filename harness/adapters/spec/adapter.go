@@ -64,8 +64,7 @@ func (a *Adapter) Defaults() process.Defaults {
 		Nodes:         a.file.Nodes,
 		Check:         !a.embedded,
 		ClientProgram: a.clientProgram != nil,
-		Known:         a.file.Known.entries,
-		KnownLinks:    a.file.Known.links,
+		Known:         a.file.Known,
 		SharesCluster: a.file.Shared,
 	}
 	for _, n := range a.exampleNodes() {

@@ -58,8 +58,8 @@ type file struct {
 	Views map[string]*view `yaml:"views"`
 	// Reached maps the name of a milestone to the regular expression that detects it.
 	Reached map[string]string `yaml:"reached"`
-	// Known lists the known failures, in the syntax of harness.CompileKnown.
-	Known knownList `yaml:"known"`
+	// Known lists the known failures.
+	Known knownRules `yaml:"known"`
 	// Shared lets several workloads run on one cluster.
 	Shared bool `yaml:"shared"`
 	// Tolerates lists the damage to its files that the server claims to survive.

@@ -64,57 +64,23 @@ func (l *list) UnmarshalYAML(node *yaml.Node) error {
 	return node.Decode((*[]string)(l))
 }
 
-// knownList is the value of the key known.
-type knownList struct {
-	// entries is harness.Config.Known.
-	entries []string
-	// links is harness.Config.KnownLinks.
-	links map[string]string
+// knownRules is the value of the key known.
+type knownRules []harness.Rule
+
+// UnmarshalYAML implements yaml.Unmarshaler. A single rule is short for a list of one.
+func (k *knownRules) UnmarshalYAML(node *yaml.Node) error {
+	if node.Kind != yaml.SequenceNode {
+		node = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{node}}
+	}
+	return node.Decode((*[]harness.Rule)(k))
 }
 
-// UnmarshalYAML implements yaml.Unmarshaler. An item is an entry, or a mapping with one or more
-// entries and their link. A single item is short for a list of one.
-func (k *knownList) UnmarshalYAML(node *yaml.Node) error {
-	items := []*yaml.Node{node}
-	if node.Kind == yaml.SequenceNode {
-		items = node.Content
-	}
-	k.links = map[string]string{}
-	for _, item := range items {
-		var bug struct {
-			Match list   `yaml:"match"`
-			Link  string `yaml:"link"`
-		}
-		var target any = &bug.Match
-		if item.Kind == yaml.MappingNode {
-			target = &bug
-		}
-		if err := decode(item, target); err != nil {
-			return err
-		}
-		if len(bug.Match) == 0 {
-			bug.Match = list{""} // parseSettings reports it
-		}
-		for _, entry := range bug.Match {
-			k.entries = append(k.entries, entry)
-			if bug.Link != "" {
-				k.links[entry] = bug.Link
-			}
-		}
-	}
-	return nil
-}
-
-// parseSettings validates the keys settings, known and reached. It records each error in m and
+// parseSettings validates the keys settings and reached. It records each error in m and
 // continues, so that all of them are reported at once. It also compiles a.milestones.
 func (a *Adapter) parseSettings(root *yaml.Node, m *mistakes) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
 		err := a.parseSetting(name, a.file.Settings[name])
 		m.require(err == nil, child(child(root, "settings"), name), "setting %s: %v", name, err)
-	}
-	for _, entry := range a.file.Known.entries {
-		_, err := harness.CompileKnown(entry)
-		m.require(err == nil, child(root, "known"), "%v", err)
 	}
 	a.milestones = map[string]*regexp.Regexp{}
 	for _, name := range slices.Sorted(maps.Keys(a.file.Reached)) {

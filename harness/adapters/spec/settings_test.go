@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness"
 	"ordeal/harness/process"
 )
 
@@ -35,12 +36,14 @@ settings:
 	}
 }
 
-func TestKnownLinks(t *testing.T) {
+func TestKnownRules(t *testing.T) {
 	t.Parallel()
-	a, err := load(t, validClient+"\nstart: ls\nknown: [a, {match: [b, c], link: page}]")
+	a, err := load(t, validClient+"\nstart: ls\nknown: [{check: a}, {crash: [b, c], versions: 1.10, link: page}]")
 	require.NoError(t, err)
-	require.Equal(t, []string{"a", "b", "c"}, a.Defaults().Known)
-	require.Equal(t, map[string]string{"b": "page", "c": "page"}, a.Defaults().KnownLinks)
+	require.Equal(t, []harness.Rule{
+		{Check: harness.List{"a"}},
+		{Crash: harness.List{"b", "c"}, Versions: harness.List{"1.10"}, Link: "page"},
+	}, a.Defaults().Known)
 }
 
 func TestMistakesInSettings(t *testing.T) {
@@ -53,8 +56,10 @@ func TestMistakesInSettings(t *testing.T) {
 		"settings: {a: {values: 1, flag: -a}}": "require build or bin",
 		"reached: {a: '('}":                    "missing closing )",
 		"known: [{link: x}]":                   "invalid known failure",
-		"known: [{match: x, url: y}]":          "url",
-		"known: ['(']":                         "invalid known failure",
+		"known: [{check: x, url: y}]":          `unknown key "url"`,
+		"known: [{match: x, link: y}]":         "want a rule such as {name: ",
+		"known: ['a && b']":                    "want a rule such as {name: ",
+		"known: {message: '('}":                "missing closing )",
 	} {
 		_, err := load(t, validClient+"start: db $A\n"+text)
 		require.ErrorContains(t, err, "ordeal.yaml:3: ", text)

@@ -96,17 +96,20 @@ func (p *postgres) Documented(f process.Failure) *harness.Excuse {
 	switch {
 	case skew && p.isolation != serializable:
 		return &harness.Excuse{
+			Name: "snapshot isolation",
 			Note: "PostgreSQL's repeatable read is snapshot isolation (" + manual + "transaction-iso.html)",
 			Flag: "-isolation=serializable",
 		}
 	case standbys && f.Name == "long fork":
 		return &harness.Excuse{
+			Name: "standbys order commits differently",
 			Note: "the primary and its standbys make commits visible in different orders " +
 				"(https://jepsen.io/analyses/amazon-rds-for-postgresql-17.4)",
 			Flag: "-read=primary",
 		}
 	case standbys && (skew || f.IsStaleRead()):
 		return &harness.Excuse{
+			Name: "standbys lag",
 			Note: "standbys lag and are not serializable (" + manual + "hot-standby.html)",
 			Flag: "-read=primary",
 		}

@@ -93,6 +93,7 @@ func findInstallation(bin string) (classes, script string, err error) {
 func (adapter) Documented(f process.Failure) *harness.Excuse {
 	if f.IsStaleRead() && f.Nodes > 1 && f.Settings.Read != syncFirst {
 		return &harness.Excuse{
+			Name: "stale local read",
 			Note: "each server serves reads from its local state " +
 				"(https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkGuarantees)",
 			Flag: "-read=sync",
@@ -101,6 +102,7 @@ func (adapter) Documented(f process.Failure) *harness.Excuse {
 	lost, _ := f.LostData(func(l process.Loss) bool { return l.Power })
 	if lost != "" && strings.Contains(f.Message, "No snapshot found, but there are log entries") {
 		return &harness.Excuse{
+			Name: "log without a snapshot",
 			Note: "a server refuses to start with a log and no snapshot " +
 				"(https://issues.apache.org/jira/browse/ZOOKEEPER-3056), and its first snapshot is not synced",
 			Evidence: lost,

@@ -9,7 +9,7 @@ import (
 	"ordeal/checker/anomaly"
 )
 
-// TestSuggestionsAreNarrow checks that the entry for a bug matches another occurrence of that bug,
+// TestSuggestionsAreNarrow checks that the rule for a bug matches another occurrence of that bug,
 // but no other bug with the same name.
 func TestSuggestionsAreNarrow(t *testing.T) {
 	t.Parallel()
@@ -28,13 +28,24 @@ func TestSuggestionsAreNarrow(t *testing.T) {
 		{stuck("n1 cannot open /a/1.wal (twice)"), stuck("n2 cannot open /b/2.wal")},
 		{stuck("n1 has no leader"), stuck("n3 has no leader")},
 	}
-	s := &Session{}
+	s := failedSession(t)
 	for i, bug := range bugs {
-		s.Known = []string{s.suggestKnown(bug[0])}
+		r, err := ParseRule(suggestRule(s.observe(bug[0])).String())
+		require.NoError(t, err)
+		s.Known = []Rule{r}
 		for j, other := range bugs {
-			require.Equal(t, i == j, s.isKnown(other[1]), "%s against bug %d", s.Known, j)
+			require.Equal(t, i != j, s.isNew(other[1]), "%s against bug %d", r, j)
 		}
 	}
-	s.Known = []string{"compacted"}
-	require.False(t, s.isKnown(bugs[0][0]), "the first term must match the symptom")
+	s.Known = []Rule{{Pattern: "compacted"}}
+	require.True(t, s.isNew(bugs[0][0]), "a pattern must match the symptom")
+}
+
+func TestAdvice(t *testing.T) {
+	t.Parallel()
+	s := failedSession(t)
+	s.Subject.Version = "v1.2.3"
+	s.failures = []checker.Violation{{Check: "panic in a.go:b", Headline: "Panic on n1: index 7 is out of range"}}
+	const rule = `{name: "panic in a.go:b", versions: v1.2.3, crash: "a.go:b", message: index.*is out of range}`
+	require.Equal(t, []string{"  -known='" + rule + "'"}, s.Summary().Advice()[1:])
 }

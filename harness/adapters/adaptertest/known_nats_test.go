@@ -1,0 +1,131 @@
+package adaptertest_test
+
+import (
+	"slices"
+
+	"ordeal/checker/anomaly"
+	"ordeal/harness"
+)
+
+// natsCases returns a case for each rule in the ordeal.yaml of NATS, in the same order.
+func natsCases() []ruleCase { return slices.Concat(natsCrashes(), natsOutages(), natsLosses()) }
+
+func outage(message string) observed { return failure(harness.KindNoRecovery, message) }
+
+func divergence(view, field string) observed {
+	return failure(harness.KindDiverged, "view "+view+": "+field+` is "7" on n1 but "9" on n2`)
+}
+
+func natsCrashes() []ruleCase {
+	const server = "github.com/nats-io/nats-server/v2/server/"
+	const exits = "a node failed to start after all faults were healed: n3 exited 30 times in a row, log: "
+	const bounds = "runtime error: slice bounds out of range "
+	return []ruleCase{
+		{
+			name:    "panic in recoverAEK or decryptMeta",
+			bug:     crash(server+"filestore.go:recoverAEK", bounds+"[24:0]"),
+			similar: crash(server+"filestore.go:recoverMsgBlock", bounds+"[24:0]"),
+		},
+		{
+			name:    "panic in recoverAEK or decryptMeta",
+			bug:     outage(exits + `"panic: ` + bounds + `[24:0]"`),
+			similar: outage(exits + `"panic: ` + bounds + `[8:0]"`),
+		},
+		{
+			name:    "panic in processSnapshot",
+			bug:     crash(server+"jetstream_cluster.go:processSnapshot", nilPointer),
+			similar: crash(server+"jetstream_cluster.go:processSnapshot", "close of closed channel"),
+		},
+	}
+}
+
+func natsOutages() []ruleCase {
+	const mirror = "replicas of a mirror differ or stop"
+	truncated := failure(`assertion "WAL truncate lost commits"`, "Failed assertion on n1: WAL truncate lost commits")
+	leaderless := outage("n1 is not serving (nats: KV_ordeal has no leader)")
+	return []ruleCase{
+		{
+			name:    mirror,
+			bug:     divergence("end of stream GEN1_MIRROR", "last_seq"),
+			similar: divergence("end of stream GEN1", "last_seq"),
+		},
+		{
+			name:    mirror,
+			bug:     failure("assertion", `{"err":"last sequence mismatch","stream":"GEN2_MIRROR"}`),
+			similar: failure("assertion", `{"err":"last sequence mismatch","stream":"GEN2"}`),
+		},
+		{
+			name:    mirror,
+			bug:     outage("stream '$G > GEN1_MIRROR' is not current: cluster node skew detected"),
+			similar: outage("stream '$G > GEN1' is not current: cluster node skew detected"),
+		},
+		{
+			name:    "health checks keep reporting an assignment error",
+			bug:     outage("stream '$G > GEN1' is not current: stream assignment error"),
+			similar: outage("stream '$G > GEN1' is not current: stream not found"),
+		},
+		{
+			name:    "a restart shrinks the backlog of a last_per_subject consumer",
+			bug:     failure("restart changed a view", `view backlog of last_per_subject consumer C: num_pending is "3"`),
+			similar: failure("restart changed a view", `view backlog of all consumer C: num_pending is "3"`),
+		},
+		{
+			name:    "a write error stops a stream",
+			bug:     failure("assertion", `Stream encountered write error {"err":"insufficient resources"}`),
+			similar: failure("assertion", `Stream encountered write error {"err":"malformed or corrupt message"}`),
+		},
+		{
+			name:    "assertion in truncateWAL",
+			bug:     truncated.logging("[WRN] Wrong index, ae is 7"),
+			similar: truncated.logging("[WRN] Resetting WAL state"),
+		},
+		{
+			name:    "a stream stays leaderless",
+			bug:     leaderless.logging("[WRN] catchup aborted, no leader"),
+			similar: leaderless.logging("[WRN] catchup stalled"),
+		},
+	}
+}
+
+func natsLosses() []ruleCase {
+	aborted := failure(anomaly.AbortedRead, "c1's cas failed").refused("nats: wrong last sequence: 7")
+	limits := divergence("contents of limits stream GEN1", "messages")
+	interest := divergence("contents of interest stream GEN1", "first_seq")
+	return []ruleCase{
+		{
+			name:    "a replica skips new messages after a power loss",
+			bug:     divergence("end of stream KV_ordeal", "last_seq").afterBlackout("default"),
+			similar: divergence("end of stream KV_ordeal", "last_seq").afterBlackout("always"),
+		},
+		{
+			name:    "a refused write takes effect",
+			bug:     aborted.during("disk store(2) stalls"),
+			similar: aborted.refused("nats: maximum messages exceeded").during("disk store(2) stalls"),
+		},
+		{
+			name:    "a refused write takes effect",
+			bug:     aborted.logging("[WRN] Detected another leader with higher term"),
+			similar: aborted.during("kill store(2)"),
+		},
+		{
+			name:    "a restart corrupts a compressed stream",
+			bug:     outage("error reading compression reader: s2: corrupt input"),
+			similar: outage("error reading message block: corrupt input"),
+		},
+		{
+			name:    "a replica loses messages if power fails in a catchup",
+			bug:     limits.beforePowerLoss("[INF] Catchup for stream '$G > GEN1' complete"),
+			similar: limits.beforePowerLoss("[INF] JetStream cluster new stream leader"),
+		},
+		{
+			name:    "purged messages return after a restart",
+			bug:     limits.after(`Purge(GEN1 {"keep":3}), sent 1ms ago: ok`),
+			similar: limits.after(`Purge(GEN1 {"seq":3}), sent 1ms ago: ok`),
+		},
+		{
+			name:    "a consumer loses messages after its filter is removed",
+			bug:     interest.after("ConsumerUpdate(GEN1 C), sent 1ms ago: ok"),
+			similar: interest.after("ConsumerCreate(GEN1 C), sent 1ms ago: ok"),
+		},
+	}
+}

@@ -1,0 +1,126 @@
+package adaptertest_test
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/process"
+	"ordeal/world"
+)
+
+// ruleCase tests one rule of a bundled system.
+type ruleCase struct {
+	// name is the name of the rule.
+	name string
+	// bug is a failure that the rule must match.
+	bug observed
+	// similar is a failure that no rule may match.
+	similar observed
+}
+
+// observed builds an observation at second 1 of a run.
+type observed harness.Observation
+
+func failure(check, message string) observed {
+	const second = world.Time(time.Second)
+	return observed{Violation: checker.Violation{Check: check, Message: message, At: second}, Name: check, Seen: second}
+}
+
+func crash(site, message string) observed { return failure("panic in "+site, "Panic on n1: "+message) }
+
+func (o observed) during(fault string) observed {
+	o.Faults = []harness.Fault{{Fault: fault, AtS: 0.5, HealS: 2}}
+	return o
+}
+
+func (o observed) refused(err string) observed {
+	o.Ops = []checker.Op{{Invoke: o.At, Return: o.At, Outcome: checker.Failed, Err: err}}
+	return o
+}
+
+func (o observed) logging(line string) observed {
+	o.Circumstances.Log = []string{line}
+	return o
+}
+
+func (o observed) beforePowerLoss(line string) observed {
+	o.Circumstances.LogBeforePowerLoss = []string{line}
+	return o
+}
+
+func (o observed) after(operation string) observed {
+	o.Circumstances.Operations = []string{operation}
+	return o
+}
+
+func (o observed) afterBlackout(syncInterval string) observed {
+	o.Circumstances.MajorityLostPower = true
+	o.Circumstances.Settings = map[string]string{"sync_interval": syncInterval}
+	return o
+}
+
+// matchedBy returns a function that reports whether a rule matches o in the given version.
+func (o observed) matchedBy(version string) func(harness.Rule) bool {
+	o.Version = version
+	return func(r harness.Rule) bool { return r.Matches(harness.Observation(o)) }
+}
+
+// TestKnownFailures checks that each rule of a bundled system has a case, matches its bug and nothing
+// similar, and does not hide a regression in a later release or in a checkout.
+func TestKnownFailures(t *testing.T) {
+	t.Parallel()
+	cases := map[string][]ruleCase{"etcd": etcdCases(), "nats": natsCases()}
+	for system, a := range bundledAdapters() {
+		var rules []harness.Rule
+		if d, ok := a.(process.Defaulter); ok {
+			rules = d.Defaults().Known
+		}
+		// A rule and its case have the same position.
+		require.Len(t, cases[system], len(rules), "each rule of %s needs one case", system)
+		for i, r := range rules {
+			t.Run(system+"/"+r.Name, func(t *testing.T) { checkRule(t, r, cases[system][i], rules) })
+		}
+	}
+}
+
+// checkRule checks one of the rules of a system.
+func checkRule(t *testing.T, r harness.Rule, c ruleCase, rules []harness.Rule) {
+	require.Equal(t, c.name, r.Name)
+	require.NotEmpty(t, r.Link)
+	require.NotEmpty(t, c.similar.Check, "the case needs a similar failure")
+	for _, other := range rules {
+		require.True(t, other.Name != r.Name || other.Link == r.Link, "rules with one name need one link")
+	}
+
+	require.NotEmpty(t, r.Versions, "a rule without versions would hide a regression")
+	for _, item := range r.Versions {
+		first, last, isRange := strings.Cut(item, "..")
+		if !isRange {
+			last = first
+		}
+		require.True(t, first != "" && last != "", "the range %s needs two ends", item)
+		for _, version := range []string{first, last} {
+			require.True(t, c.bug.matchedBy(version)(r), "the bug in %s", version)
+			require.False(t, slices.ContainsFunc(rules, c.similar.matchedBy(version)), "a similar failure")
+		}
+		for _, version := range []string{nextPatch(t, last), last + "-3-g1a2b3c4", last + "-dirty", ""} {
+			require.False(t, c.bug.matchedBy(version)(r), "the bug in version %q", version)
+		}
+	}
+}
+
+// nextPatch returns the release that follows the given one.
+func nextPatch(t *testing.T, version string) string {
+	dot := strings.LastIndex(version, ".")
+	patch, err := strconv.Atoi(version[dot+1:])
+	require.NoError(t, err)
+	return fmt.Sprintf("%s.%d", version[:dot], patch+1)
+}

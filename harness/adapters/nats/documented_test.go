@@ -1,0 +1,42 @@
+package nats
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker/anomaly"
+	"ordeal/harness"
+	"ordeal/harness/process"
+	"ordeal/world"
+)
+
+// TestStaleReadsOfADeposedLeader checks which misses of a write at second 1 are excused by a
+// partition that ends at second 10.
+func TestStaleReadsOfADeposedLeader(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name             string
+		readAt, persists time.Duration
+		excused          bool
+	}{
+		{name: anomaly.StaleRead, readAt: 5 * time.Second, excused: true},
+		{name: anomaly.LostOrStale, readAt: 5 * time.Second, persists: time.Second, excused: true},
+		{name: anomaly.LostOrStale, readAt: 5 * time.Second, persists: time.Minute},
+		{name: anomaly.LostOrStale, readAt: time.Minute},
+		{name: anomaly.LostWrite, readAt: 5 * time.Second},
+	} {
+		f := process.Failure{Nodes: 3}
+		f.Name = c.name
+		f.Since = world.Time(time.Second)
+		f.Seen = world.Time(c.readAt)
+		f.Persists = c.persists
+		f.Faults = []harness.Fault{{Kind: "partition", Fault: "partition isolate(store(1))", AtS: 2, HealS: 10}}
+		excuse := new(adapter).Documented(f)
+		require.Equal(t, c.excused, excuse != nil, "%+v", c)
+		if c.excused {
+			require.Equal(t, "stale read of a deposed leader", excuse.Name, "both anomalies share a row")
+		}
+	}
+}

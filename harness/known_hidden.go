@@ -1,0 +1,69 @@
+package harness
+
+import (
+	"slices"
+
+	"ordeal/checker"
+)
+
+// Checks abridge their results: they describe the first incident of each kind, and the first few
+// failing keys. That suffices to show that a run has failed, but not that all of its failures are
+// known. The functions in this file classify the remainder.
+
+// isUndiagnosed reports whether v is a failing key for which the checker has omitted the
+// counterexample. Neither a rule nor an excuse can tell which anomaly it is.
+func isUndiagnosed(v checker.Violation) bool { return v.Workload != "" && len(v.Ops) == 0 }
+
+// revealHidden adds the omitted violations whose findings differ from those of the listed ones. The
+// known failures must have been loaded.
+func (s *Session) revealHidden() error {
+	for _, t := range s.allTraffic() {
+		if err := s.diagnoseAllKeys(t); err != nil {
+			return err
+		}
+	}
+	s.failures = s.appendDistinct(s.failures, s.repeatedIncidents)
+	return nil
+}
+
+// diagnoseAllKeys checks an abridged history again without the limits, unless one of its diagnosed
+// violations is new.
+func (s *Session) diagnoseAllKeys(t *traffic) error {
+	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
+	isNew := func(v checker.Violation) bool { return isOwn(v) && !isUndiagnosed(v) && s.isNew(v) }
+	if !t.abridged || slices.ContainsFunc(s.checkResult.Violations, isNew) {
+		return nil
+	}
+	result, err := s.checkTraffic(t, checker.Options{Engine: s.Engine, AllKeys: true})
+	if err != nil {
+		return err
+	}
+	s.explain(t, &result)
+	t.addRequests(result.Violations)
+
+	diagnosed := slices.DeleteFunc(s.checkResult.Violations, func(v checker.Violation) bool {
+		return isOwn(v) && isUndiagnosed(v)
+	})
+	s.checkResult.Violations = s.appendDistinct(diagnosed, result.Violations)
+	return nil
+}
+
+// appendDistinct appends each of the candidates that has a finding or a rule of its own.
+func (s *Session) appendDistinct(listed, candidates []checker.Violation) []checker.Violation {
+	if len(candidates) == 0 {
+		return listed
+	}
+	var seen []Finding
+	for _, v := range listed {
+		seen = append(seen, s.classify(v))
+	}
+	for _, v := range candidates {
+		f := s.classify(v)
+		covers := func(other Finding) bool { return f.sameAs(other) && slices.Equal(f.Rules, other.Rules) }
+		if !slices.ContainsFunc(seen, covers) {
+			seen = append(seen, f)
+			listed = append(listed, v)
+		}
+	}
+	return listed
+}

@@ -1,0 +1,217 @@
+package harness
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"ordeal/checker/report"
+)
+
+// Rule describes a known failure. It matches a violation if all of its fields that are set match.
+// A List matches if any of its items does. Regular expressions ignore case.
+//
+// A rule needs a symptom: Check, Crash, Message or Pattern. Circumstances alone, such as a
+// partition, would match every bug that they bring out.
+type Rule struct {
+	// Name names the bug. The runs that rules with one name match belong to one finding. If Name is
+	// "", each failure keeps its own name.
+	Name string `json:"name,omitempty" yaml:"name"`
+	// Link is the URL or the path of the bug's report.
+	Link string `json:"link,omitempty" yaml:"link"`
+	// Versions lists the affected versions of the system. An item is a version, or an inclusive
+	// range of releases such as v3.7.0..v3.7.5, which may omit one end. A range contains neither
+	// prereleases nor commits nor modified checkouts. Once an upgrade has begun, the new version
+	// counts.
+	Versions List `json:"versions,omitempty" yaml:"versions"`
+
+	// Check lists names of checks or anomalies, such as "linearizability" or "stale read".
+	Check List `json:"check,omitempty" yaml:"check"`
+	// Crash lists functions in which a node panics. An item is the end of a PanicSite, such as
+	// "apply", "apply.go:apply" or "store/apply.go:apply".
+	Crash List `json:"crash,omitempty" yaml:"crash"`
+	// Message is a regular expression for the headline or the message of the violation.
+	Message string `json:"message,omitempty" yaml:"message"`
+	// Pattern is the regular expression of the flag -known. It is matched against these lines: the
+	// check, the name of the failure, "NAME in WORKLOAD", the headline, the message and, if the
+	// system documents the failure, "documented".
+	Pattern string `json:"pattern,omitempty" yaml:"-"`
+
+	// Error is a regular expression for the error of an operation in the counterexample.
+	Error string `json:"error,omitempty" yaml:"error"`
+	// Workload lists workloads whose clients observe the violation, or that run at the time.
+	Workload List `json:"workload,omitempty" yaml:"workload"`
+	// Fault is a regular expression for a fault that is active during the violation, as a schedule
+	// spells it. If no fault is active, it is matched against "none".
+	Fault string `json:"fault,omitempty" yaml:"fault"`
+	// Setting lists the affected values of settings, by name.
+	Setting map[string]List `json:"setting,omitempty" yaml:"setting"`
+	// Log is a regular expression for one of Circumstances.Log.
+	Log string `json:"log,omitempty" yaml:"log"`
+	// LogBeforePowerLoss is a regular expression for one of Circumstances.LogBeforePowerLoss.
+	LogBeforePowerLoss string `json:"log_before_power_loss,omitempty" yaml:"log_before_power_loss"`
+	// Operation is a regular expression for one of Circumstances.Operations.
+	Operation string `json:"operation,omitempty" yaml:"operation"`
+	// MajorityLostPower requires Circumstances.MajorityLostPower.
+	MajorityLostPower bool `json:"majority_lost_power,omitempty" yaml:"majority_lost_power"`
+}
+
+// Circumstances distinguishes bugs that have the same symptom.
+type Circumstances struct {
+	// UpgradedTo is the new version if an upgrade had begun before the failure, and otherwise "".
+	UpgradedTo string
+	// Settings holds the settings of the run, by name.
+	Settings map[string]string
+	// Log holds the lines that any node logged during the failure or shortly before it.
+	Log []string
+	// LogBeforePowerLoss holds the lines that a node of the failure logged just before a power loss
+	// reverted its writes.
+	LogBeforePowerLoss []string
+	// Operations describes the earlier generated operations on the objects that the failure names.
+	Operations []string
+	// MajorityLostPower is set if a power loss has reverted writes of a majority at once.
+	MajorityLostPower bool
+}
+
+// Circumstantial is implemented by a System that knows more about the circumstances of a failure
+// than the schedule shows.
+type Circumstantial interface {
+	// Circumstances returns the circumstances of a failure. The system has stopped.
+	Circumstances(o Observation) Circumstances
+}
+
+// Label identifies the rule in messages: by its name, or else as the flag -known spells it.
+func (r Rule) Label() string { return cmp.Or(r.Name, r.String()) }
+
+// Validate returns an error if the rule has no symptom, or if a field is malformed.
+func (r Rule) Validate() error {
+	if len(r.Check) == 0 && len(r.Crash) == 0 && r.Message == "" && r.Pattern == "" {
+		return errors.New("missing check, crash or message")
+	}
+	for _, text := range []string{r.Message, r.Pattern, r.Error, r.Fault, r.Log, r.LogBeforePowerLoss, r.Operation} {
+		if _, err := regexp.Compile(text); err != nil {
+			return err
+		}
+	}
+	for _, item := range r.Versions {
+		if err := checkVersions(item); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Matches reports whether the rule, which must be valid, matches an observation.
+func (r Rule) Matches(o Observation) bool {
+	return r.matchesSymptom(o) && r.matchesCircumstances(o) && r.matchesVersion(o)
+}
+
+// matchesSymptom does not read o.Circumstances, which are costly to collect.
+func (r Rule) matchesSymptom(o Observation) bool {
+	isCheck := func(name string) bool { return strings.EqualFold(name, o.Check) || strings.EqualFold(name, o.Name) }
+	if !r.Check.allows(isCheck) || !r.Crash.allows(o.crashedIn) {
+		return false
+	}
+	lines := []string{o.Check, o.Name, o.Name + " in " + o.Workload, o.Title(), o.Message}
+	if o.documented {
+		lines = append(lines, string(StatusDocumented))
+	}
+	return matchesAny(r.Message, o.Title(), o.Message) && matchesAny(r.Pattern, strings.Join(lines, "\n"))
+}
+
+// matchesCircumstances checks the fields other than the symptom and the versions.
+func (r Rule) matchesCircumstances(o Observation) bool {
+	c := o.Circumstances
+	for name, values := range r.Setting {
+		if value, ok := c.Settings[name]; !ok || !slices.Contains(values, value) {
+			return false
+		}
+	}
+	return r.Workload.allows(func(name string) bool { return name == o.Workload }) &&
+		(c.MajorityLostPower || !r.MajorityLostPower) &&
+		matchesAny(r.Error, o.errors()...) &&
+		matchesAny(r.Fault, o.activeFaults()...) &&
+		matchesAny(r.Log, c.Log...) &&
+		matchesAny(r.LogBeforePowerLoss, c.LogBeforePowerLoss...) &&
+		matchesAny(r.Operation, c.Operations...)
+}
+
+// matchesVersion reports whether the rule covers the version that has failed.
+func (r Rule) matchesVersion(o Observation) bool {
+	return r.Versions.allows(func(item string) bool { return includesVersion(item, o.testedVersion()) })
+}
+
+// testedVersion returns the version to which a failure is attributed. During an upgrade that is the
+// new one, because a rule for the old version must not hide a regression.
+func (o Observation) testedVersion() string { return cmp.Or(o.Circumstances.UpgradedTo, o.Version) }
+
+// crashSite returns the function that has panicked, or "" for other failures.
+func (o Observation) crashSite() string {
+	if site, ok := strings.CutPrefix(o.Check, panicCheck+" in "); ok {
+		return site
+	}
+	return ""
+}
+
+// crashedIn reports whether the failure is a panic whose site ends with the given elements.
+func (o Observation) crashedIn(suffix string) bool {
+	site := "/" + o.crashSite()
+	return strings.HasSuffix(site, "/"+suffix) || strings.HasSuffix(site, ":"+suffix)
+}
+
+// errors returns the errors of the operations in the counterexample.
+func (o Observation) errors() (texts []string) {
+	for _, op := range o.Ops {
+		if op.Err != "" {
+			texts = append(texts, op.Err)
+		}
+	}
+	return texts
+}
+
+// activeFaults returns the texts of the faults that were active during the violation, or else
+// "none".
+func (o Observation) activeFaults() (texts []string) {
+	from, to := report.Span(&o.Violation)
+	for _, f := range o.Faults {
+		if f.During(from, to) {
+			texts = append(texts, f.Fault)
+		}
+	}
+	if len(texts) == 0 {
+		return []string{noFaults}
+	}
+	return texts
+}
+
+// compiledPatterns caches the regular expressions of rules by their text. A process has few rules,
+// and matches each against many violations.
+var compiledPatterns sync.Map
+
+// matchesAny reports whether the valid regular expression is empty or matches any of the texts. It
+// ignores case, and ^ and $ match at each line.
+func matchesAny(pattern string, texts ...string) bool {
+	if pattern == "" {
+		return true
+	}
+	compiled, ok := compiledPatterns.Load(pattern)
+	if !ok {
+		compiled = regexp.MustCompile("(?im)" + pattern)
+		compiledPatterns.Store(pattern, compiled)
+	}
+	return slices.ContainsFunc(texts, compiled.(*regexp.Regexp).MatchString)
+}
+
+// checkRules returns an error for the first invalid rule.
+func checkRules(rules []Rule) error {
+	for _, r := range rules {
+		if err := r.Validate(); err != nil {
+			return fmt.Errorf("invalid known failure %q: %w", r.Label(), err)
+		}
+	}
+	return nil
+}

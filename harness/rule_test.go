@@ -1,0 +1,94 @@
+package harness
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+)
+
+func TestVersionsOfRules(t *testing.T) {
+	t.Parallel()
+	for item, c := range map[string]struct{ in, out []string }{
+		"v1.2.3..v1.2.10": {
+			in:  []string{"v1.2.3", "1.2.9", "v1.2.10"},
+			out: []string{"v1.2.2", "v1.2.11", "v1.3.0", "v1.2.5-RC.1", "v1.2.5-2-gabcdef0", "v1.2.5-dirty", "abc", ""},
+		},
+		"..v3.7":      {in: []string{"v0.0.1", "v3.7.0"}, out: []string{"v3.7.1", "main"}},
+		"15.2..":      {in: []string{"15.18", "16.0"}, out: []string{"15.1"}},
+		"v1.2.3":      {in: []string{"v1.2.3", "1.2.3"}, out: []string{"v1.2.4", "v1.2.3-dirty", ""}},
+		"v2.0.0-RC.1": {in: []string{"v2.0.0-RC.1"}, out: []string{"v2.0.0", "v2.0.0-RC.2"}},
+	} {
+		require.NoError(t, checkVersions(item))
+		for _, version := range c.in {
+			require.True(t, includesVersion(item, version), "%s in %s", version, item)
+		}
+		for _, version := range c.out {
+			require.False(t, includesVersion(item, version), "%s in %s", version, item)
+		}
+	}
+}
+
+func TestInvalidRules(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"":                                   "missing check, crash or message",
+		"(":                                  "missing closing )",
+		"^stale read$ && ^during: partition": "&& no longer joins",
+		"{fault: partition}":                 "missing check, crash or message",
+		"{check: a, during: kill}":           `unknown key "during" (valid: name, link, versions, check, crash,`,
+		"{check: a, check: b}":               "duplicate key",
+		"{check: a, log: }":                  "empty value of log",
+		"{check: a, versions: []}":           "empty value of versions",
+		"{check: a, log: [b, c]}":            "value of log",
+		"{check: a, log: '('}":               "missing closing )",
+		"{check: a, versions: '<v1.2'}":      "invalid versions",
+		"{check: a, versions: v1.2..main}":   "invalid versions",
+		"{check: a, versions: v1.3..v1.2}":   "the range is empty",
+		"{check: a":                          "yaml",
+	} {
+		_, err := ParseRule(text)
+		require.ErrorContains(t, err, want, text)
+		require.ErrorContains(t, err, ruleExample, "the error shows the form")
+	}
+	_, err := ParseRule(ruleExample)
+	require.NoError(t, err)
+}
+
+func TestRulesSurvivePrinting(t *testing.T) {
+	t.Parallel()
+	r := Rule{
+		Name:              `bbolt's "Bucket": nil`,
+		Versions:          List{"15.10"},
+		Check:             List{"a, b", "true"},
+		Crash:             List{"store/apply.go:apply"},
+		Message:           `^a\d+ is [xy]{2}, and then goes on for much longer than a line of YAML usually does #1`,
+		Setting:           map[string]List{"sync": {"2s"}, "size": {"1", "2"}},
+		MajorityLostPower: true,
+	}
+	require.NotContains(t, r.String(), "\n")
+	parsed, err := ParseRule(r.String())
+	require.NoError(t, err)
+	require.Equal(t, r, parsed)
+}
+
+// TestRuleOfAnotherVersion checks that a failure outside of the listed versions is new, and that the
+// user learns which rule it resembles.
+func TestRuleOfAnotherVersion(t *testing.T) {
+	t.Parallel()
+	c := Config{Known: []Rule{{Name: "bug 7", Link: "page", Versions: List{"v1.0.0..v1.0.5"}, Check: List{"loss"}}}}
+	summarize := func(version, upgradedTo string) *Summary {
+		o := Observation{Violation: checker.Violation{Check: "loss"}, Name: "loss", Version: version}
+		f := c.classify(o, nil, func(Observation) Circumstances { return Circumstances{UpgradedTo: upgradedTo} })
+		return &Summary{Verdict: checker.FAIL, Findings: []Finding{f}}
+	}
+	known := Signature{Verdict: checker.FAIL, Name: "bug 7", Status: StatusKnown, Link: "page"}
+	require.Equal(t, known, summarize("v1.0.5", "").Signature())
+	require.Equal(t, known, summarize("v0.9.0", "v1.0.5").Signature())
+	for _, s := range []*Summary{summarize("v1.0.6", ""), summarize("1a2b3c4", ""), summarize("v1.0.5", "v1.1.0")} {
+		require.Equal(t, Signature{Verdict: checker.FAIL, Name: "loss", Status: StatusNew}, s.Signature())
+		require.Equal(t, []string{`loss resembles the known failure "bug 7" (page), which is listed only for v1.0.0..v1.0.5`},
+			s.Context())
+	}
+}
