@@ -39,7 +39,8 @@ func (s *Session) recoverPanic() {
 	} else {
 		s.kind = KindInternal
 		reason := fmt.Sprintf("%v: panic: %s (see %s for the stack trace)", ErrInternal, message, CrashFile)
-		s.Add(checker.Result{Verdict: checker.UNKNOWN, Reasons: []string{reason}})
+		s.Add(checker.Result{Verdict: checker.UNKNOWN})
+		s.reasons = slices.Insert(s.reasons, 0, reason)
 	}
 	s.Notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"reflect"
+	"regexp"
 	"runtime/debug"
 	"strings"
 )
@@ -24,6 +25,13 @@ func RecoverInternal(err *error) {
 // modulePrefix precedes the directory in the import path of each of Ordeal's packages.
 var modulePrefix = path.Dir(reflect.TypeFor[Session]().PkgPath()) + "/"
 
+// crashedGoroutine matches the first stack in the output of a Go program that has crashed.
+var crashedGoroutine = regexp.MustCompile(`(?ms)^goroutine [1-9].*?(\n\n|\z)`)
+
+// SystemCrashed reports whether the system under test has crashed the process that simulated it, given
+// the output of that process. It is false if the output has no stack.
+func SystemCrashed(output string) bool { return systemPanicked(crashedGoroutine.FindString(output)) }
+
 // systemPanicked reports whether the system under test, rather than the harness, caused the panic
 // with the given stack. The innermost frame decides, ignoring libraries and packages that only
 // forward calls. Server code counts only within a node's step or boot. Outside of those, it runs
@@ -32,6 +40,12 @@ func systemPanicked(stack string) bool {
 	// A check may also call the Step method of an actor itself, without a simulator.
 	inStep := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").Step(")
 	inTurn := inStep || strings.Contains(stack, ").bootGuarded(")
+	// The storage engine also has goroutines of its own, which the harness never calls.
+	calledByHarness := strings.Contains(stack, modulePrefix+"harness") ||
+		strings.Contains(stack, modulePrefix+"cluster")
+	// A system of processes has none of its code here, only adapters and their client libraries.
+	inAdapter := strings.Contains(stack, modulePrefix+"harness/process") ||
+		strings.Contains(stack, modulePrefix+"harness/adapters")
 	external := false // whether the panic came through code outside Ordeal and the standard library
 	for _, f := range panicFrames(stack) {
 		dir, inModule := strings.CutPrefix(f.pkg, modulePrefix)
@@ -47,12 +61,13 @@ func systemPanicked(stack string) bool {
 			// The standard library and the packages that only forward calls decide nothing.
 		case inPackages(dir, "harness", "workloads", "nemesis"):
 			// These packages call the user's System and client.
-			return external
+			return external && !inAdapter
 		case inPackages(dir, "checker", "cluster"):
 			return false
 		default:
 			// The clients of Ordeal's own store are under test too, and run outside of any step.
-			return inTurn || inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client")
+			isClient := inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client")
+			return inTurn || isClient || (inPackages(dir, "internal/engine") && !calledByHarness)
 		}
 	}
 	return external

@@ -28,7 +28,8 @@ import (
 const scheduleStream = 1
 
 // Run performs one run in this process and writes its directory. An error means that the run could
-// not be performed. Failures of the system under test are reported in the summary.
+// not be performed. Failures of the system under test and errors of Ordeal itself are reported in the
+// summary.
 func Run(c Config) (*Summary, error) {
 	c.ConfirmExcuses = true
 	return Runner{}.Run(context.Background(), c.WithDefaults())

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"ordeal/checker"
@@ -17,7 +19,8 @@ import (
 type Executor interface {
 	// Run performs one run. It may be called concurrently, and returns ctx.Err() soon after ctx is
 	// canceled. If c.Out is not "", the directory exists, and Run writes all files except
-	// summary.json.
+	// summary.json. An error other than a usage error is taken for a bug in Ordeal. Its first line
+	// becomes the reason of the run, and may be followed by stacks.
 	Run(ctx context.Context, c Config) (*Summary, error)
 }
 
@@ -36,7 +39,22 @@ type Runner struct {
 
 // Run performs one run and maintains its directory. From the start, the directory has a summary
 // that is enough to replay the run, in case the process is killed.
+//
+// An error of Ordeal itself yields a summary with KindInternal. Run returns only the errors that must
+// end a search: usage errors, cancellation, and the failure to write the directory.
 func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
+	s, err := r.runAndConfirm(ctx, c)
+	if !isInternal(ctx, err) {
+		return s, err
+	}
+	c.ConfirmExcuses = false
+	c.Program = r.Name
+	return r.recordInternal(c, s, err)
+}
+
+// runAndConfirm is Run without the handling of internal errors.
+func (r Runner) runAndConfirm(ctx context.Context, c Config) (_ *Summary, err error) {
+	defer RecoverInternal(&err)
 	confirm := c.ConfirmExcuses && !c.Wall
 	c.ConfirmExcuses = false
 	s, err := r.runOnce(ctx, c)
@@ -46,7 +64,7 @@ func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
 	return r.confirmExcuses(ctx, s)
 }
 
-// runOnce is Run without control runs.
+// runOnce is runAndConfirm without control runs.
 func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 	if err := c.check(); err != nil {
 		return nil, Usagef("%w", err)
@@ -68,9 +86,9 @@ func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 	s, err := r.execute(ctx, c)
 
 	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
-	// An abandoned run in this process keeps its directory, which has the history so far.
-	canceled := s == nil && ctx.Err() != nil && r.Executor != nil
-	if c.Out != "" && (passed || canceled || IsUsage(err)) {
+	// An abandoned run in real time or in this process keeps its directory, with the history so far.
+	canceled := s == nil && ctx.Err() != nil && r.Executor != nil && !c.Wall
+	if c.Out != "" && (passed || canceled || IsUsage(err)) && !isInternal(ctx, err) {
 		err = errors.Join(err, RemoveRun(c.Out))
 		c.Out = "" // so that Record writes no summary
 	}
@@ -80,6 +98,9 @@ func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 	recordErr := r.Record(c, s)
 	return s, errors.Join(err, recordErr)
 }
+
+// errInterrupted is the error of a run that was abandoned after a signal.
+var errInterrupted = fmt.Errorf("interrupted: %w", context.Canceled)
 
 // execute performs a run. An in-process run cannot be canceled, so after a signal it is abandoned
 // with the history written so far. This lets the program report the other runs and exit.
@@ -98,7 +119,7 @@ func (r Runner) execute(ctx context.Context, c Config) (*Summary, error) {
 	case err := <-done:
 		return s, err
 	case <-r.Interrupted:
-		return nil, context.Canceled
+		return nil, errInterrupted
 	}
 }
 
@@ -116,6 +137,10 @@ func (r Runner) Record(c Config, s *Summary) error {
 	s.Go = runtime.Version()
 	if s.Kind == "" && s.Verdict != checker.OK {
 		s.Kind = KindUnfinished
+	}
+
+	if s.Kind == KindInternal && !slices.Contains(s.Reasons, InternalAdvice) {
+		s.Reasons = append(s.Reasons, InternalAdvice)
 	}
 
 	if s.Verdict == checker.FAIL && s.Findings == nil {

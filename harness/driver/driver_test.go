@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"flag"
 	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -215,7 +215,7 @@ func TestErrorKeepsFinishedRuns(t *testing.T) {
 	t.Parallel()
 	code, text, dir := fakeExecutor(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
 		if c.Seed == 2 {
-			return errors.New("no space left")
+			return syscall.ENOSPC
 		}
 		return nil
 	}).main(t, "-seeds=3")

@@ -86,7 +86,7 @@ type History struct {
 
 // exampleOf returns the description of a run.
 func exampleOf(s *harness.Summary) Example {
-	return Example{
+	e := Example{
 		Workload:   s.Workload,
 		Seed:       s.Seed,
 		Title:      s.Title(),
@@ -99,6 +99,12 @@ func exampleOf(s *harness.Summary) Example {
 		Dir:        s.RunDir,
 		Replay:     s.Replay,
 	}
+	if s.Kind == harness.KindInternal && len(s.Reasons) > 0 {
+		// The other reasons may merely follow from the error, and must not push out the advice.
+		e.Reason = s.Reasons[0]
+		e.Context = []string{harness.InternalAdvice}
+	}
+	return e
 }
 
 // IsFixed reports whether a nightly run has found that the failure no longer occurs.

@@ -61,7 +61,9 @@ func (c *Console) Report(err error) int {
 		return int(code)
 	}
 	c.Line("ordeal: %v", err)
-	if harness.IsUsage(err) {
+	if errors.Is(err, harness.ErrInternal) {
+		c.Line("%s", Wrap(harness.InternalAdvice, lineWidth, 0))
+	} else if harness.IsUsage(err) {
 		return ExitUsage
 	}
 	return ExitUnknown
@@ -139,6 +141,9 @@ func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error
 		sum, err := d.Run(ctx, c)
 		if err != nil {
 			return "", err
+		}
+		if sum.Kind == harness.KindInternal {
+			return "", sum.Err()
 		}
 		s.Unavailable = sum.Unavailable
 	} else if c.System != nil {

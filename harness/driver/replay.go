@@ -96,6 +96,8 @@ func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) (err error
 	switch {
 	case err != nil && ctx.Err() == nil:
 		s.Divergence = err.Error()
+	case err == nil && again.Kind == harness.KindInternal:
+		s.Divergence = again.Reasons[0]
 	case err == nil && (again.TraceHash != s.TraceHash || again.Verdict != s.Verdict):
 		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)",
 			s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)

@@ -39,7 +39,8 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 // shrinkWith implements Shrink. It leaves the state of the search in search.
 func (d *Driver) shrinkWith(
 	ctx context.Context, search *shrinker, s *harness.Summary, budget time.Duration,
-) (*harness.Summary, error) {
+) (_ *harness.Summary, err error) {
+	defer harness.RecoverInternal(&err)
 	if s.Verdict != checker.FAIL {
 		return nil, harness.Usagef("only failed runs can be shrunk, but the verdict was %s", s.Verdict)
 	}
@@ -147,6 +148,9 @@ func (d *Driver) confirm(
 		if err != nil || s.Verdict == checker.FAIL {
 			return s, err
 		}
+		if s.Kind == harness.KindInternal {
+			return nil, fmt.Errorf("%w in the smaller run: %s", harness.ErrInternal, s.Reasons[0])
+		}
 		if !c.Wall {
 			return nil, fmt.Errorf("a smaller run failed, but its verdict was %s when repeated: "+
 				"the system depends on something other than the seed, "+
@@ -175,6 +179,8 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) {
 	var search shrinker
 	small, err := d.shrinkWith(ctx, &search, s, d.ShrinkBudget)
 	switch {
+	case errors.Is(err, harness.ErrInternal):
+		fmt.Fprintf(d.Stdout, "\nshrinking failed: %v\n%s\n", err, harness.InternalAdvice)
 	case err != nil:
 		fmt.Fprintf(d.Stdout, "\nshrinking failed: %v\n", err)
 	case small == s:
@@ -185,6 +191,9 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) {
 			fmt.Fprintln(d.Stdout, Clip(fmt.Sprintf("  %6.3f s  %s: %s", f.AtS, f.Fault, f.Evidence), lineWidth))
 		}
 		printRun(d.Stdout, small)
+	}
+	if search.internalError != "" {
+		fmt.Fprintf(d.Stdout, "an attempt to shrink ended with an %s\n%s\n", search.internalError, harness.InternalAdvice)
 	}
 	if err == nil && search.timedOut && ctx.Err() == nil {
 		fmt.Fprintf(d.Stdout, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",

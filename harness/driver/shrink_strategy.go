@@ -56,6 +56,8 @@ type shrinker struct {
 	round int
 	// timedOut is set if the search was cut short by its deadline.
 	timedOut bool
+	// internalError is the reason of the latest attempt that has ended with an internal error, or "".
+	internalError string
 	// err is the first error of a run. No runs follow it.
 	err error
 }
@@ -290,6 +292,9 @@ func (s *shrinker) tryConcurrently(ctx context.Context, next func() (candidate, 
 		if found {
 			s.best = tried[i]
 			s.summary = sum
+		}
+		if sum.Kind == harness.KindInternal {
+			s.internalError = sum.Reasons[0]
 		}
 		s.runs++
 		s.driver.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", s.runs, sizeOf(s.summary)))

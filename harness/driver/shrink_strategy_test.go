@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -197,7 +198,7 @@ func TestShrinkStopsAtFirstError(t *testing.T) {
 	t.Parallel()
 	s := newFakeDriver(nil)
 	calls := 0
-	broken := errors.New("disk is full")
+	broken := syscall.ENOSPC
 	s.Executor = fakeRuns(func(fakeRun, *harness.Summary) (bool, error) {
 		calls++
 		return false, broken

@@ -81,7 +81,20 @@ func (d *Driver) newSteering() *Steering {
 	if d.Traits == nil || !d.IsOpenEnded() || d.Schedule != "" || d.Repetitions > 1 {
 		return nil
 	}
-	return &Steering{traitsOf: d.Traits, reachedBy: map[string]int{}}
+	traitsOf := func(c harness.Config) Traits {
+		traits, err := d.recoverTraits(c)
+		if err != nil {
+			d.Console.Line("ordeal: plan %s seed %d: %v", c.Workload, c.Seed, err)
+		}
+		return traits
+	}
+	return &Steering{traitsOf: traitsOf, reachedBy: map[string]int{}}
+}
+
+// recoverTraits calls Traits, whose panic must not end the search.
+func (d *Driver) recoverTraits(c harness.Config) (_ Traits, err error) {
+	defer harness.RecoverInternal(&err)
+	return d.Traits(c), nil
 }
 
 // scaledTraits returns the traits of a run on a logarithmic scale, since settings span many orders of

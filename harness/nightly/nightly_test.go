@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -14,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -234,7 +234,7 @@ func TestInterruptedShardResumes(t *testing.T) {
 	s := newFixture(t, nil)
 	s.hook = func(c harness.Config, _ *harness.Summary) error {
 		if c.Seed == 103 {
-			return errors.New("no space left")
+			return syscall.ENOSPC
 		}
 		return nil
 	}

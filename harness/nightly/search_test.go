@@ -110,3 +110,23 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 	require.Greater(t, queues, 30)
 	require.Positive(t, shared)
 }
+
+func TestInternalErrorsKeepTheirRuns(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.hook = func(c harness.Config, _ *harness.Summary) error {
+		switch c.Seed {
+		case 100:
+			panic("planted")
+		case 102:
+			return errors.New("finish run: planted")
+		}
+		return nil
+	}
+	text := s.main(driver.ExitUnknown, "-runs=4")
+	require.Contains(t, text, ": 2 OK, 2 UNKNOWN\n")
+	require.Contains(t, text, "shard 0 of 1: finished")
+	require.Contains(t, text, "this is a bug in Ordeal")
+	require.Contains(t, s.read("shard-0/runs/register-100/crash.txt"), "search_test.go")
+	require.Contains(t, s.read("shard-0/runs/register-102/crash.txt"), "finish run: planted")
+}

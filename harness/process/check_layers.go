@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -72,6 +73,8 @@ const (
 	// retryShare divides the start limit for the repetitions of a check whose nodes ran but did not
 	// serve. That is usually a mistake in the file, which must not take minutes to report.
 	retryShare = 4
+	// errorLinesShown bounds the lines of an internal error that a failed check prints.
+	errorLinesShown = 20
 )
 
 // checkFailure is the error of a check that may have failed because of a layer.
@@ -208,17 +211,7 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		run.Out = filepath.Join(d.Out, dir)
 	}
 
-	system, _ := d.System.(*System) // nil in simulated time, where waiting takes no time
-	stop := startBackground(ctx, func(ctx context.Context) {
-		if system != nil && dir == checkDir && Sleep(ctx, slowStart) {
-			system.explainWait(c.status)
-		}
-	})
 	s, err := d.Run(ctx, run)
-	stop()
-	if err != nil && c.simulated && !harness.IsUsage(err) {
-		return &checkFailure{error: err, crashed: true}
-	}
 	if err != nil {
 		return err
 	}
@@ -240,6 +233,9 @@ func checkError(s *harness.Summary) error {
 	if s.Err() == nil {
 		return nil
 	}
+	if s.Kind == harness.KindInternal {
+		return &checkFailure{error: describeInternal(s), crashed: true}
+	}
 	facts := factsOf(s)
 	text := "the check failed: " + strings.Join(s.Reasons, "; ") + facts.Advice
 	if s.Kind != harness.KindNotStarted {
@@ -253,4 +249,17 @@ func checkError(s *harness.Summary) error {
 		return err // the server works, so the errors are those of the client
 	}
 	return &checkFailure{error: err, crashed: facts.Exited}
+}
+
+// describeInternal returns the error for a check that has ended with an internal error.
+func describeInternal(s *harness.Summary) error {
+	text := strings.TrimSpace(firstLines(cmp.Or(s.Stack, s.Reasons[0]), errorLinesShown))
+	if s.RunDir != "" {
+		text += "\nthe details are in " + filepath.Join(s.RunDir, harness.CrashFile)
+	}
+	// In simulated time, the usual cause is a feature that is not simulated, and real time comes next.
+	if s.Config.Wall {
+		text += "\n" + harness.InternalAdvice
+	}
+	return errors.New(text)
 }

@@ -22,7 +22,8 @@ import (
 //
 // The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
 // code as a driver.Exit. The second call takes over the results of the build, checks the setup and
-// returns nil, so that the driver performs the runs.
+// returns nil, so that the driver performs the runs. In real time, the process of each run makes a third
+// call, which performs that run; see realExecutor.
 //
 // If the adapter requests a check and the user has not chosen the kind of time, prepare tries
 // simulated time. It falls back to real time if a flag, the build or the check rules that out.
@@ -77,6 +78,9 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	}
 	if err := os.Setenv("TMPDIR", dir); err != nil {
 		return err
+	}
+	if job := os.Getenv(jobVariable); job != "" {
+		return c.performJob(ctx, job, box)
 	}
 
 	c.install(d, box)
@@ -148,6 +152,12 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	d.Wall = !c.simulated || c.dryRun
 	d.Surveys = !d.Wall && c.Upgrade == nil // a run without faults would not upgrade
 	switch {
+	case !c.simulated && !c.dryRun:
+		// The process of each run creates its own System.
+		c.selectFeatures(box.Features)
+		d.System = nil
+		d.Executor = realExecutor{command: c, box: box}
+		d.Workers = 1
 	case !c.simulated:
 		c.selectFeatures(box.Features)
 		d.System = New(c.Config)
@@ -172,6 +182,7 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 			blocks:  c.blocks,
 		}
 		d.Executor = executor
+		d.Workers = 0 // one for each processor
 		d.Passes = executor.shrinkPasses()
 	}
 }

@@ -194,6 +194,12 @@ func (a adapter) Dial(_ context.Context, n *process.Node) (process.Client, error
 	if script, ok := strings.CutPrefix(a.mode, "program:"); ok {
 		return new(program.Pool).Client(n, func() *exec.Cmd { return exec.Command("sh", "-c", script) }), nil
 	}
+	if marker, ok := strings.CutPrefix(a.mode, "crash-harness:"); ok {
+		// The directory of a node exists only during a run.
+		if _, err := os.Stat(n.Dir); err == nil && os.Mkdir(marker, 0o755) == nil {
+			go panic("planted in a goroutine") // only once
+		}
+	}
 	return &client{at: n.Addr(port)}, nil
 }
 

@@ -113,14 +113,14 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 
 	host := newSimulationHost(w, s, p.Nodes)
 	console, err := s.simulate(ctx, host, p, dir)
-	if err != nil {
-		return nil, err
-	}
-	if usage, ok := strings.CutPrefix(console, usagePrefix); ok {
+	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
 	}
 	if console != "" {
-		return nil, errors.New(console)
+		err = errors.Join(err, errors.New(console))
+	}
+	if err != nil {
+		return nil, errors.Join(err, keepPartialResults(dir, t.Out))
 	}
 
 	results := filepath.Join(dir, reportDir)
@@ -133,7 +133,9 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	}
 	// The guest cannot know these values.
 	r.Events = host.turns
-	r.TraceHash = fmt.Sprintf("%016x", host.traceHash)
+	if host.turns > 0 { // an internal error may end the run before its trace
+		r.TraceHash = fmt.Sprintf("%016x", host.traceHash)
+	}
 	r.WallS = time.Since(began).Seconds()
 	if t.Out == "" || (t.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
@@ -141,6 +143,19 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
 	copyErr := s.copyResults(results, t, r)
 	return r, errors.Join(renameErr, copyErr)
+}
+
+// keepPartialResults copies the files of a run without a result, such as its schedule and the logs of
+// its nodes, from its working directory to out, unless that is "".
+func keepPartialResults(dir, out string) error {
+	results := filepath.Join(dir, reportDir)
+	if _, err := os.Stat(results); out == "" || err != nil {
+		return nil // the guest may have died before its run began
+	}
+	if err := os.RemoveAll(filepath.Join(results, harness.SummaryFile)); err != nil {
+		return err
+	}
+	return os.CopyFS(out, os.DirFS(results))
 }
 
 // addScript reads r.Script from the working directory of its run.

@@ -60,12 +60,9 @@ func (p *Pool) Close() error {
 	return nil
 }
 
-// Run implements harness.Executor. The verdict is FAIL if the worker crashes, and UNKNOWN if it
-// hangs or the run returns an error. In these cases, the worker's output is written to
-// harness.CrashFile.
-//
-// Run waits until a worker is idle. It returns an error if ctx ends, if no worker can be started,
-// or if the configuration is invalid.
+// Run implements harness.Executor. It waits until a worker is idle. If the store crashes the worker,
+// the verdict is FAIL, and the worker's output is written to harness.CrashFile. If the worker dies for
+// another reason or hangs, the error includes that output.
 func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, err error) {
 	var w *process
 	select {
@@ -110,11 +107,9 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 // summarizeCrash returns the summary of a run that ended without one after the given time. If the
 // run has a directory, it also writes the worker's output there.
 func summarizeCrash(crash *crashError, took time.Duration, dir string) (*harness.Summary, error) {
-	s := harness.Unfinished(crash.verdict, crash.reason)
+	s := harness.Unfinished(checker.FAIL, crash.reason)
 	s.WallS = took.Seconds()
-	if s.Verdict == checker.FAIL {
-		s.Kind = harness.PanicSite(crash.stderr)
-	}
+	s.Kind = harness.PanicSite(crash.stderr)
 	if dir == "" {
 		return s, nil
 	}

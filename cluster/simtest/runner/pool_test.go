@@ -17,6 +17,8 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/pd"
+	"ordeal/world"
 )
 
 func TestMain(m *testing.M) {
@@ -35,6 +37,7 @@ const (
 	seedHang
 	seedNothing
 	seedKilled
+	seedStorePanic
 )
 
 // fakeRun stands in for a run. The seed selects how it ends, and the trace hash identifies the
@@ -48,7 +51,9 @@ func fakeRun(c harness.Config) (*harness.Summary, error) {
 		s.Reasons = []string{"a stale read\nof k1"}
 	case seedPanic:
 		fmt.Fprintln(os.Stderr, "printed before")
-		panic("the store broke")
+		panic("the harness broke")
+	case seedStorePanic:
+		new(pd.Member).Step(0, nil, &world.Effects{})
 	case seedExit:
 		os.Exit(7)
 	case seedError:
@@ -82,6 +87,7 @@ func fakeDriver(t *testing.T) (*driver.Driver, *Pool) {
 func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 	t.Parallel()
 	d, _ := fakeDriver(t)
+	const internal = harness.KindInternal + ": "
 	for _, want := range []struct {
 		seed    uint64
 		verdict checker.Verdict
@@ -92,24 +98,36 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 		{seed: seedOK, verdict: checker.OK, reason: "", crash: ""},
 		{
 			seed:    seedPanic,
-			verdict: checker.FAIL,
-			reason:  "the worker process died during the run: panic: the store broke",
+			verdict: checker.UNKNOWN,
+			reason:  internal + "the worker process died during the run: panic: the harness broke",
 			crash:   "(?s)printed before.*fakeRun",
+		},
+		{
+			seed:    seedStorePanic,
+			verdict: checker.FAIL,
+			reason: "the worker process died during the run: " +
+				"panic: runtime error: invalid memory address or nil pointer dereference",
+			crash: `(?s)pd\.\(\*Member\)\.Step`,
 		},
 		{seed: seedViolation, verdict: checker.FAIL, reason: "a stale read of k1", crash: ""},
 		{
 			seed:    seedExit,
-			verdict: checker.FAIL,
-			reason:  "the worker process died during the run: exit status 7",
-			crash:   "^$",
+			verdict: checker.UNKNOWN,
+			reason:  internal + "the worker process died during the run: exit status 7",
+			crash:   "exit status 7",
 		},
-		{seed: seedError, verdict: checker.UNKNOWN, reason: "execute run: no space left", crash: "^$"},
-		{seed: seedNothing, verdict: checker.UNKNOWN, reason: "execute run: no summary returned", crash: "^$"},
+		{seed: seedError, verdict: checker.UNKNOWN, reason: internal + "execute run: no space left", crash: "no space"},
+		{
+			seed:    seedNothing,
+			verdict: checker.UNKNOWN,
+			reason:  internal + "execute run: no summary returned",
+			crash:   "no summary",
+		},
 		{
 			seed:    seedKilled,
 			verdict: checker.UNKNOWN,
-			reason:  "the worker process died during the run: signal: killed",
-			crash:   "^$",
+			reason:  internal + "the worker process died during the run: signal: killed",
+			crash:   "killed",
 		},
 		{seed: seedOK + 50, verdict: checker.OK, reason: "", crash: ""},
 	} {
@@ -117,7 +135,8 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 		s, err := d.Run(t.Context(), c)
 		require.NoError(t, err)
 		require.Equal(t, want.verdict, s.Verdict)
-		require.Equal(t, want.reason, s.Reason())
+		require.Equal(t, want.reason, strings.TrimSuffix(s.Reason(), "; "+harness.InternalAdvice))
+		require.Equal(t, want.verdict == checker.UNKNOWN, s.Kind == harness.KindInternal)
 		// In every case, the directory has a summary that reproduces the run.
 		recorded, err := harness.ReadSummary(c.Out)
 		require.NoError(t, err)

@@ -11,10 +11,10 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/harness"
 )
 
@@ -26,10 +26,8 @@ const (
 	stopTimeout = 3 * time.Second
 )
 
-// crashError reports that a job ended without a summary.
+// crashError reports that the store has crashed a worker.
 type crashError struct {
-	// verdict is FAIL if the worker crashed by itself, and UNKNOWN otherwise.
-	verdict checker.Verdict
 	// reason is one line for the summary.
 	reason string
 	// stderr is the worker's output during the job.
@@ -127,7 +125,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 			case !ok:
 				return nil, p.waitForCrash("during the run")
 			case r.ID != p.jobs:
-				return nil, p.inconclusive(r.Err)
+				return nil, p.internalError(r.Err)
 			case r.Progress != nil:
 				stuck.Reset(stallTimeout)
 				if c.OnProgress != nil {
@@ -139,26 +137,25 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 			case r.Usage:
 				return nil, harness.Usagef("%s", r.Err)
 			default:
-				return nil, p.inconclusive("execute run: " + r.Err)
+				return nil, p.internalError("execute run: " + r.Err)
 			}
 		}
 	}
 }
 
-// waitForCrash waits for a dead worker and returns an error that describes the cause.
+// waitForCrash waits for a dead worker and returns an error that describes the cause. It is a
+// *crashError only if the worker's output blames the store. The user or the OOM killer may also have
+// killed the worker, or the harness may have crashed it.
 func (p *process) waitForCrash(phase string) error {
 	p.stdin.Close()
 	_ = p.cmd.Wait() // ProcessState has the exit status
 	stderr := p.stderr.String()
 	cause := cmp.Or(panicLine(stderr), p.cmd.ProcessState.String())
-	verdict := checker.FAIL
-	status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
-	if status.Signaled() && status.Signal() == syscall.SIGKILL {
-		// The user or the OOM killer has killed the worker, which is no evidence against the store.
-		verdict = checker.UNKNOWN
-	}
 	reason := fmt.Sprintf("the worker process died %s: %s", phase, cause)
-	return &crashError{verdict: verdict, reason: reason, stderr: stderr}
+	if strings.Contains(cause, stuckStepMessage) || harness.SystemCrashed(stderr) {
+		return &crashError{reason: reason, stderr: stderr}
+	}
+	return p.internalError(reason)
 }
 
 // killWithStacks kills a hung worker in a way that makes it print its stacks.
@@ -169,7 +166,7 @@ func (p *process) killWithStacks(stallTimeout time.Duration) error {
 	// worker exit immediately.
 	p.discardReports(stopTimeout)
 	p.stop()
-	return p.inconclusive(fmt.Sprintf("the run made no progress for %v and was killed", stallTimeout))
+	return p.internalError(fmt.Sprintf("the run made no progress for %v and was killed", stallTimeout))
 }
 
 // discardReports discards the worker's reports until its output ends or the timeout expires.
@@ -187,9 +184,10 @@ func (p *process) discardReports(timeout time.Duration) {
 	}
 }
 
-// inconclusive returns the error for a job whose end is no evidence against the store.
-func (p *process) inconclusive(reason string) error {
-	return &crashError{verdict: checker.UNKNOWN, reason: reason, stderr: p.stderr.String()}
+// internalError returns the error for a job whose end is no evidence against the store. The worker's
+// output follows the reason.
+func (p *process) internalError(reason string) error {
+	return fmt.Errorf("%s\n%s", reason, p.stderr)
 }
 
 // stop terminates the worker and waits for it to exit. It does nothing if p is nil or already

@@ -12,6 +12,9 @@ import (
 // microseconds.
 const stepSeconds = 30
 
+// stuckStepMessage begins the message of the panic for a step that exceeds that limit.
+const stuckStepMessage = "infinite loop in a node"
+
 // watchSteps crashes this process if a node's step does not finish, because nothing in the
 // simulation can interrupt an infinite loop. The run then fails, and the stack traces show the
 // loop.
@@ -21,7 +24,7 @@ func watchSteps() {
 		stuck := detector.observe(sim.Turns())
 		if stuck {
 			debug.SetTraceback("all")
-			panic(fmt.Sprintf("infinite loop in a node: its step has not finished for %d s", stepSeconds))
+			panic(fmt.Sprintf("%s: its step has not finished for %d s", stuckStepMessage, stepSeconds))
 		}
 		time.Sleep(time.Second)
 	}

@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"context"
 	"errors"
 	"os/exec"
 	"syscall"
@@ -26,6 +27,9 @@ func Inside() bool { return false }
 
 // Enter returns an error on this platform.
 func Enter() (box *Sandbox, code int, err error) { return nil, 1, errLinux }
+
+// RunNested returns an error on this platform.
+func (*Sandbox) RunNested(context.Context, ...string) (code int, err error) { return 0, errLinux }
 
 // Family is a stub on this platform.
 type Family struct{}

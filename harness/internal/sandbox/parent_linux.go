@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -41,7 +42,7 @@ func Enter() (box *Sandbox, code int, err error) {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
-	supervisor, toSupervisor, err := startSupervisor(l)
+	supervisor, toSupervisor, err := startSupervisor(l, nil /* env */)
 	if err != nil {
 		removeErr := l.remove()
 		return nil, 1, errors.Join(err, removeErr)
@@ -71,8 +72,9 @@ func forwardSignals(signals chan os.Signal, supervisor io.Writer) {
 	signal.Reset(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 }
 
-// startSupervisor starts the supervisor with as many namespaces as the machine permits.
-func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
+// startSupervisor starts the supervisor with as many namespaces as the machine permits. env is added
+// to its environment.
+func startSupervisor(l *list, env []string) (*exec.Cmd, *os.File, error) {
 	const spaces = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWIPC
 	tries := []uintptr{
 		spaces | unix.CLONE_NEWPID | unix.CLONE_NEWUSER,
@@ -83,14 +85,17 @@ func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
 	if os.Geteuid() == 0 { // root needs no user namespace
 		tries = append([]uintptr{spaces | unix.CLONE_NEWPID}, tries...)
 	}
+	if current != nil && current.Features.Namespaces == "" { // a worker already has the capabilities
+		tries = []uintptr{spaces | unix.CLONE_NEWPID, spaces}
+	}
 	var refused namespaceError
 	for _, flags := range tries {
-		supervisor, conn, err := startSupervisorIn(l, flags, "")
+		supervisor, conn, err := startSupervisorIn(l, env, flags, "")
 		if !errors.As(err, &refused) {
 			return supervisor, conn, err
 		}
 	}
-	return startSupervisorIn(l, 0, namespaceErrorReason(refused))
+	return startSupervisorIn(l, env, 0, namespaceErrorReason(refused))
 }
 
 // namespaceError is the error for a supervisor that could not get the requested namespaces.
@@ -99,7 +104,7 @@ type namespaceError struct{ error }
 // startSupervisorIn starts the supervisor in the namespaces that the clone flags select, and waits
 // until it has started the worker. It returns the socket to the supervisor. refused is passed on as
 // Features.Namespaces.
-func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
+func startSupervisorIn(l *list, env []string, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, err
@@ -110,7 +115,7 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 
 	supervisor := exec.Command("/proc/self/exe")
 	supervisor.Args = os.Args
-	supervisor.Env = append(os.Environ(), roleVariable+"="+supervisorRole+":"+refused)
+	supervisor.Env = slices.Concat(os.Environ(), env, []string{roleVariable + "=" + supervisorRole + ":" + refused})
 	supervisor.Stdin = os.Stdin
 	supervisor.Stdout = os.Stdout
 	supervisor.Stderr = os.Stderr
