@@ -246,6 +246,8 @@ func (n *node) bootGuarded(envs []world.Env) (impls []world.Actor, failpoint *wo
 
 // stepGuarded runs Step and returns the crash, if a failpoint crashed this node.
 func (n *node) stepGuarded(a *actor, now world.Time, out *world.Effects) (failpoint *world.Crash) {
+	turns.Add(1)
+	defer turns.Add(1) // a panic ends the turn too, and the process may continue with another world
 	defer func() { failpoint = n.crashFromPanic(recover()) }()
 	a.impl.Step(now, a.inbox, out)
 	return nil
@@ -303,9 +305,7 @@ func (w *World) runTurn(n *node, actorID uint16) {
 	out := &w.effects
 	w.stepping = n
 	w.steppingActor = actorID
-	turns.Add(1)
 	failpoint := n.stepGuarded(a, n.clock.read(w.now), out)
-	turns.Add(1)
 	w.stepping = nil
 	if failpoint != nil {
 		out.Reset()
