@@ -2,6 +2,7 @@ package simproc
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -31,14 +32,21 @@ func TestPowerLoss(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "files")
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./testdata/files", Out: program}))
-	t.Run("stopped", func(t *testing.T) {
-		t.Parallel()
-		checkPausedPowerLoss(t, program)
-	})
-	t.Run("traps", func(t *testing.T) {
-		t.Parallel()
-		checkTraps(t, program)
-	})
+	for name, check := range map[string]func(*testing.T, string){
+		"stopped":         checkPausedPowerLoss,
+		"traps":           checkTraps,
+		"random":          checkRandomSequences,
+		"affected calls":  checkAffectedCalls,
+		"frame pointers":  checkFramePointers,
+		"overlay crashes": checkOverlayCrashes,
+		"program crashes": checkProgramCrashes,
+		"mapped files":    checkMappedFiles,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			check(t, program)
+		})
+	}
 	t.Run("hung", func(t *testing.T) {
 		t.Parallel()
 		ended, printed := runHungProcess(t, program)
@@ -82,24 +90,13 @@ func TestPowerLoss(t *testing.T) {
 // runPowerLossCase runs a case and returns its outcome.
 func runPowerLossCase(t *testing.T, program string, seed uint64, c *disktest.Case) string {
 	t.Helper()
-	w, err := New(Config{Seed: seed, Dir: t.TempDir()})
-	require.NoError(t, err)
-	defer w.Close()
-	n := w.AddNode("server")
+	n := newNode(t, seed)
 	n.SetDisk(world.DiskFault{Fails: c.SyncFails})
-	for i, script := range c.Scripts {
-		var out bytes.Buffer
-		require.NoError(t, n.Start(Command{Path: program, Args: []string{script}, Output: &out}))
-		_, err := w.RunWhile(func() bool { return n.Up() && !strings.Contains(out.String(), "done") }, time.Second)
-		require.NoError(t, err)
-		if i < len(c.Scripts)-1 {
-			n.Kill()
-		}
-	}
-	require.True(t, n.Up(), n.ExitStatus())
+	runScripts(t, n, program, c.Scripts)
 	before, err := disktest.Describe(n.Dir())
 	require.NoError(t, err)
 	lost := n.CutPower()
+	require.NoError(t, n.w.Run(0))
 	left, err := disktest.Describe(n.Dir())
 	require.NoError(t, err)
 	files := n.TakeLostFiles()
@@ -113,6 +110,94 @@ func runPowerLossCase(t *testing.T, program string, seed uint64, c *disktest.Cas
 		}
 	}
 	return left
+}
+
+// scriptTimeMax bounds the simulated time of a script.
+const scriptTimeMax = 30 * time.Minute
+
+// runScripts runs each script in a process of its own. It kills all but the last process.
+func runScripts(t *testing.T, n *Node, program string, scripts []string) {
+	t.Helper()
+	var out bytes.Buffer
+	for _, script := range scripts {
+		n.Kill()
+		out.Reset()
+		require.NoError(t, n.Start(Command{Path: program, Args: []string{script}, Output: &out}))
+		_, err := n.w.RunWhile(func() bool { return n.Up() && !strings.Contains(out.String(), "done") }, scriptTimeMax)
+		require.NoError(t, err)
+		require.NotContains(t, out.String(), "disktest: ", "a step has failed")
+	}
+	require.True(t, n.Up(), "%s\n%s", n.ExitStatus(), &out)
+}
+
+// newNode returns the only node of a new world.
+func newNode(t *testing.T, seed uint64) *Node {
+	t.Helper()
+	w, err := New(Config{Seed: seed, Dir: t.TempDir()})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, w.Close()) })
+	return w.AddNode("server")
+}
+
+// checkRandomSequences compares the model with the real file system, before and after a power loss.
+func checkRandomSequences(t *testing.T, program string) {
+	losses := 0
+	seeds := testutil.Size[uint64](50, 5000)
+	for seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s, err := disktest.Generate(seed, t.TempDir())
+			require.NoError(t, err)
+			t.Log(s)
+			n := newNode(t, seed)
+			runScripts(t, n, program, s.Scripts)
+			require.NoError(t, s.CheckComplete(n.Dir()))
+			lost := n.CutPower()
+			require.NoError(t, n.w.Run(0))
+			require.NoError(t, s.CheckPermitted(n.Dir()))
+			if s.CheckComplete(n.Dir()) != nil {
+				require.NotZero(t, lost, "the loss is reported")
+				losses++
+			}
+		})
+	}
+	require.Greater(t, losses, int(seeds/4), "too few sequences lose anything")
+}
+
+// checkAffectedCalls checks that a disk fault counts only the calls that it delays or fails.
+func checkAffectedCalls(t *testing.T, program string) {
+	for _, c := range []struct {
+		fault  world.DiskFault
+		script string
+		want   uint64
+	}{
+		{script: "create f text"},
+		{fault: world.DiskFault{Slow: time.Second}, script: "open f; write f text"},
+		{fault: world.DiskFault{Slow: time.Second}, script: "create f text; fsync f", want: 2},
+		{fault: world.DiskFault{Fails: true}, script: "open f; fails EIO fsync f; fsync f", want: 1},
+		{fault: world.DiskFault{Unreadable: true}, script: "open f; fails EIO write f text", want: 1},
+	} {
+		n := newNode(t, 1)
+		n.SetDisk(c.fault)
+		runScripts(t, n, program, []string{c.script})
+		require.Equal(t, c.want, n.TakeAffectedCalls(), c.script)
+		require.Zero(t, n.TakeAffectedCalls())
+	}
+}
+
+// checkMappedFiles checks that a sync of a mapped file costs only its modified pages, and that the
+// model copes with more modified pages than it saves.
+func checkMappedFiles(t *testing.T, program string) {
+	n := newNode(t, 1)
+	runScripts(t, n, program, []string{"mapped log"})
+	if testutil.Long {
+		n := newNode(t, 1)
+		runScripts(t, n, program, []string{"open f; ftruncate f 80000000; mmap f 80000000; " +
+			"store f 0 a{80000000}; msync f; store f 0 b"})
+		n.CutPower()
+		content, err := os.ReadFile(filepath.Join(n.Dir(), "f"))
+		require.NoError(t, err)
+		require.Equal(t, 80000000-1, bytes.Count(content[1:], []byte("a")))
+	}
 }
 
 // runHungProcess runs a process that never ends its turn, and returns its exit status and output.

@@ -98,6 +98,10 @@ func (w *World) send(from *Node, b []byte) {
 		from.lostPaths = string(b[headerSize+8:])
 		return
 	}
+	if b[offsetKind] == kindAffected {
+		from.affectedCalls++
+		return
+	}
 	if b[offsetKind] == kindTrapped {
 		from.trapped = string(b[headerSize:])
 		return

@@ -45,6 +45,8 @@ type Node struct {
 	poweredOff bool
 	// disk is the fault of the node's disk. It outlives a process, as does clockOffset.
 	disk world.DiskFault
+	// affectedCalls is the result of TakeAffectedCalls.
+	affectedCalls uint64
 	// clockOffset is how far the node's wall clock is ahead of simulated time.
 	clockOffset time.Duration
 	// lost is the number of writes lost in the last power cut, until CutPower returns it.
@@ -402,6 +404,14 @@ func (n *Node) diskFlags() (all byte) {
 func (n *Node) SetDisk(d world.DiskFault) {
 	n.disk = d
 	n.sendSettings()
+}
+
+// TakeAffectedCalls returns the number of system calls that faults of the disk have delayed or
+// failed since it was last called.
+func (n *Node) TakeAffectedCalls() (calls uint64) {
+	calls = n.affectedCalls
+	n.affectedCalls = 0
+	return calls
 }
 
 // SetClock sets the offset of the node's wall clock from simulated time, for this process and later

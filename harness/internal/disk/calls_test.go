@@ -282,7 +282,7 @@ func TestSynchronousWriteAfterFailedSync(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
 	d.Inject(world.DiskFault{Fails: true})
-	p := startOnDisk(t, d, "script", "open f; write f old; fsync-fails f; open f sync; write f durable")
+	p := startOnDisk(t, d, "script", "open f; write f old; fails EIO fsync f; open f sync; write f durable")
 	p.awaitLine("done")
 	p.losePower()
 	require.Equal(t, "f=durable", describe(t, dir))

@@ -238,10 +238,10 @@ func (d *Disk) allocate(st *unix.Stat_t, path string, mode uint32, at, length in
 func (u *undoLog) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64) error {
 	if kind := mode &^ unix.FALLOC_FL_KEEP_SIZE; kind != 0 { // a plain allocation changes no content
 		zeroes := kind == unix.FALLOC_FL_PUNCH_HOLE || kind == unix.FALLOC_FL_ZERO_RANGE
-		if !zeroes || !f.canSave(at, at+length) {
+		if !zeroes {
 			return unix.EOPNOTSUPP
 		}
-		if err := u.savePages(f, at, at+length); err != nil {
+		if err := u.saveData(f, at, at+length); err != nil {
 			return err
 		}
 	}

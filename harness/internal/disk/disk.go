@@ -26,3 +26,6 @@ type Loss struct {
 	// Names is the number of reverted creations, renames and removals of files and directories.
 	Names int
 }
+
+// Count returns the number of lost pages and directory changes.
+func (l Loss) Count() int { return l.Pages + l.Names }

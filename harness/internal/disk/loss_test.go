@@ -50,13 +50,6 @@ var lossCases = []struct {
 		}
 	}, files{"f": "durable"}},
 
-	// This is not a shared case because simproc does not restore a removed symbolic link.
-	{"symbolic link removed", func() {
-		must(os.Symlink("f", "link"))
-		create("f", "durable")
-		must(os.Remove("link"))
-	}, files{"f": "durable", "link": "durable"}},
-
 	{"unreadable file removed", func() {
 		create("f", "x")
 		must(os.Chmod("f", 0))
@@ -148,7 +141,7 @@ func TestSharedCases(t *testing.T) {
 				return startOnDisk(t, d, "script", script)
 			}).losePower()
 			require.Equal(t, c.Outcomes[0], describe(t, dir))
-			if strings.Contains(c.Scripts[0], "mmap") {
+			if strings.Contains(c.Scripts[0], "mmap f") {
 				require.Len(t, d.Notes(), 1)
 				require.Regexp(t, "^f is written through a memory mapping", d.Notes()[0])
 			} else {

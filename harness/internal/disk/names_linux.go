@@ -3,7 +3,7 @@
 package disk
 
 import (
-	"io"
+	"cmp"
 	"os"
 	"slices"
 
@@ -193,9 +193,6 @@ func (u *undoLog) rename(from, to string, flags uint) error {
 		path:   to,
 		revert: func() error { return unix.Renameat2(unix.AT_FDCWD, to, unix.AT_FDCWD, from, flags) },
 	}
-	if kind := moved.Mode & unix.S_IFMT; kind == unix.S_IFSOCK || kind == unix.S_IFIFO {
-		back.revert = nil // it would fail after a removal, which is not undone for these files
-	}
 	if !replaces {
 		u.record(back)
 		return nil
@@ -209,32 +206,30 @@ func (u *undoLog) rename(from, to string, flags uint) error {
 	return nil
 }
 
-// restoreStep returns the step that restores path after its removal. If that is impossible, the
-// step is empty, and the caller must make the removal durable immediately.
+// restoreStep returns the step that restores path after its removal. If that is impossible, as for
+// a socket, the step cannot be reverted, and the caller must make the removal durable immediately.
 func (u *undoLog) restoreStep(path string) (undoStep, error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(path, &st); err != nil {
 		return undoStep{}, err
 	}
+	s := undoStep{removedInode: inodeOf(&st)}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFREG:
-		f, err := os.Open(path)
-		if err != nil {
-			return undoStep{}, nil // unreadable
+		if f, err := os.Open(path); err == nil { // otherwise it is unreadable
+			s.removedFile = f
+			s.revert = func() error { return u.restoreFile(path, f, &st) }
 		}
-		return undoStep{
-			revert:       func() error { return restoreFile(path, f, &st) },
-			removedFile:  f,
-			removedInode: inodeOf(&st),
-		}, nil
 	case unix.S_IFDIR:
-		return undoStep{revert: func() error { return restoreDir(path, &st) }}, nil
+		s.revert = func() error { return restoreDir(path, &st) }
 	case unix.S_IFLNK:
 		target, err := os.Readlink(path)
-		return undoStep{revert: func() error { return os.Symlink(target, path) }}, err
-	default: // sockets and pipes need not be restored
-		return undoStep{revert: func() error { return nil }}, nil
+		if err != nil {
+			return undoStep{}, err
+		}
+		s.revert = func() error { return os.Symlink(target, path) }
 	}
+	return s, nil
 }
 
 // restoreDir recreates an empty directory with the owner and the mode in st. The mode is set
@@ -251,14 +246,26 @@ func restoreDir(path string, st *unix.Stat_t) error {
 	return unix.Chmod(path, st.Mode&0o7777)
 }
 
-// restoreFile recreates a file by copying the unlinked original, because Linux cannot relink it.
-func restoreFile(path string, from *os.File, st *unix.Stat_t) error {
-	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+// restoreFile gives a file a removed name again. Linux cannot link a file that has no name left, so
+// such a file is copied, and its other removed names become links to the copy.
+func (u *undoLog) restoreFile(path string, from *os.File, st *unix.Stat_t) error {
+	from = cmp.Or(u.copies[inodeOf(st)], from)
+	if unix.Linkat(unix.AT_FDCWD, ownFDFile(int(from.Fd())), unix.AT_FDCWD, path, unix.AT_SYMLINK_FOLLOW) == nil {
+		return nil
+	}
+	info, err := from.Stat() // the size may have been reverted
 	if err != nil {
 		return err
 	}
-	defer to.Close()
-	if _, err := io.Copy(to, from); err != nil {
+	to, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if older := u.copies[inodeOf(st)]; older != nil {
+		defer older.Close()
+	}
+	u.copies[inodeOf(st)] = to
+	if err := copySparse(to, from, info.Size()); err != nil {
 		return err
 	}
 	if int(st.Uid) != os.Geteuid() {

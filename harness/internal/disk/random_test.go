@@ -12,6 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"ordeal/harness/internal/disk/disktest"
+	"ordeal/internal/testutil"
 )
 
 func init() {
@@ -119,4 +122,45 @@ func (p *process) changeRandomly(seed int) (log string) {
 		log += p.lines.Text() + "\n"
 	}
 	return log
+}
+
+// TestRandomSequences compares the model with the real file system, before and after a power loss.
+func TestRandomSequences(t *testing.T) {
+	t.Parallel()
+	losses := 0
+	seeds := testutil.Size[uint64](25, 3000)
+	for seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s, err := disktest.Generate(seed, t.TempDir())
+			require.NoError(t, err)
+			t.Log(s)
+			d, dir := newDisk(t)
+			p := runScripts(s.Scripts, func(script string) *process { return startOnDisk(t, d, "script", script) })
+			require.NoError(t, s.CheckComplete(dir))
+			loss := p.losePower()
+			require.NoError(t, s.CheckPermitted(dir))
+			if s.CheckComplete(dir) != nil {
+				require.NotZero(t, loss.Count(), "the loss is reported")
+				losses++
+			}
+		})
+	}
+	require.Greater(t, losses, int(seeds/4), "too few sequences lose anything")
+}
+
+// TestExt4IsPermitted checks the rules by which TestRandomSequences judges a power loss against
+// real ext4.
+func TestExt4IsPermitted(t *testing.T) {
+	t.Parallel()
+	e := newExt4(t)
+	if e == nil {
+		return
+	}
+	for seed := range testutil.Size[uint64](2, 300) {
+		s, err := disktest.Generate(seed, t.TempDir())
+		require.NoError(t, err)
+		e.wipe()
+		e.losePower(runScripts(s.Scripts, func(script string) *process { return e.start("script", script) }))
+		require.NoError(t, s.CheckPermitted(e.dir), "seed %d\n%v", seed, s)
+	}
 }

@@ -24,10 +24,15 @@ func (u *undoLog) revert() (Loss, error) {
 		}
 	}
 	// Names follow content, because a removed file is restored from a copy of its content.
+	u.copies = map[inode]*os.File{}
 	for _, s := range slices.Backward(u.steps) {
 		errs = append(errs, s.revert())
 		l.Files = append(l.Files, s.path)
 	}
+	for _, f := range u.copies {
+		f.Close()
+	}
+	u.copies = nil
 	u.markAllDurable()
 	return l, errors.Join(errs...)
 }
@@ -56,6 +61,9 @@ func (f *file) revert() (pages int, err error) {
 				pages++
 			}
 		}
+	}
+	if st.Size() != f.size {
+		pages = max(pages, 1) // the size is a loss too
 	}
 	return pages, errors.Join(errs...)
 }

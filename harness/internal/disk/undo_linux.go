@@ -4,6 +4,7 @@ package disk
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"os"
 	"slices"
@@ -48,6 +49,8 @@ type undoLog struct {
 	mapped map[inode]bool
 	// untracked is the set of files whose content is always considered durable.
 	untracked map[inode]bool
+	// copies holds the files that restoreFile has copied, by their old inodes, during a revert.
+	copies map[inode]*os.File
 	// suspended is set while all changes are considered durable.
 	suspended bool
 }
@@ -91,7 +94,7 @@ type undoStep struct {
 	revert func() error
 	// removedFile, if not nil, keeps the content of the file that the change removed.
 	removedFile *os.File
-	// removedInode is the inode of that file.
+	// removedInode is the inode that had the removed name.
 	removedInode inode
 }
 
@@ -155,6 +158,20 @@ func (u *undoLog) savePages(f *file, off, end int64) error {
 	return nil
 }
 
+// errTooManyPages is the error of a change that would exceed pagesMax.
+var errTooManyPages = errors.New("too many pages to save")
+
+// saveData is like savePages for a range that is about to be removed or zeroed. It skips holes,
+// which that leaves as they are.
+func (u *undoLog) saveData(f *file, off, end int64) error {
+	return eachExtent(f.f, off, end, func(off, end int64) error {
+		if u.pages >= pagesMax || !f.canSave(off, end) {
+			return errTooManyPages
+		}
+		return u.savePages(f, off, end)
+	})
+}
+
 // read returns the current content of page p, or nil if it has only zeros. The last page of a file
 // may be short.
 func (f *file) read(p int64) ([]byte, error) {
@@ -166,21 +183,14 @@ func (f *file) read(p int64) ([]byte, error) {
 	return bytes.Clone(b[:max(n, 0)]), nil
 }
 
-// resize changes the size of a file without writing content.
+// resize changes the size of a file without writing content. If it fails, the size is unchanged.
 func (u *undoLog) resize(f *file, size int64) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(int(f.f.Fd()), &st); err != nil {
 		return err
 	}
-	if !f.canSave(size, st.Size) {
-		err := f.truncate(size)
-		u.markAllDurable()
+	if err := u.saveData(f, size, st.Size); err != nil {
 		return err
-	}
-	if size < st.Size {
-		if err := u.savePages(f, size, st.Size); err != nil {
-			return err
-		}
 	}
 	if err := f.truncate(size); err != nil {
 		return err
@@ -195,20 +205,24 @@ func (u *undoLog) resize(f *file, size int64) error {
 // recordResize records a size change that wrote no content.
 func (u *undoLog) recordResize(f *file, before, size int64) {
 	// Data already written there has no blocks yet, so after the journal commit it reads as zeros.
-	u.saveZeros(f.old, f.nextSize, min(before, size))
+	u.saveZeros(f, f.old, f.nextSize, min(before, size))
 	f.recordPartialPage(min(before, size))
 	f.minSize = min(f.minSize, size)
 	f.nextSize = size
 }
 
-// saveZeros adds a page of zeros to pages for each missing page that starts in [off, end).
-func (u *undoLog) saveZeros(pages map[int64][]byte, off, end int64) {
-	for p := pageCount(off); p < pageCount(end) && u.pages < pagesMax; p++ {
-		if _, ok := pages[p]; !ok {
-			pages[p] = nil
-			u.pages++
+// saveZeros adds a page of zeros to pages for each missing page of f that starts in [off, end) and
+// is not a hole. A page that it misses, beyond pagesMax or after an error, is durable.
+func (u *undoLog) saveZeros(f *file, pages map[int64][]byte, off, end int64) {
+	_ = eachExtent(f.f, pageCount(off)*pageSize, end, func(off, end int64) error {
+		for p := off / pageSize; p < pageCount(end) && u.pages < pagesMax; p++ {
+			if _, ok := pages[p]; !ok {
+				pages[p] = nil
+				u.pages++
+			}
 		}
-	}
+		return nil
+	})
 }
 
 // recordPartialPage records that a file ends at end, or was extended from there without content.
@@ -349,7 +363,7 @@ func (u *undoLog) recordFailedSync(id inode) {
 			clear(f.old)
 			// The file keeps its new size, and appended data reads as zeros.
 			if st, err := f.f.Stat(); err == nil {
-				u.saveZeros(f.lost, f.size, st.Size())
+				u.saveZeros(f, f.lost, f.size, st.Size())
 				f.setDurableSize(st.Size())
 			}
 		}

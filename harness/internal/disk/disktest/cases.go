@@ -1,16 +1,22 @@
-// Package disktest holds the test cases that the power-loss models of packages disk and simproc
-// share. Only tests use it. The cases are in cases.txt, which also describes their format.
+// Package disktest holds the tests that the power-loss models of packages disk and simproc share.
+// Only tests use it. The cases are in cases.txt, which also describes their format. [Generate] adds
+// random sequences of operations, whose results come from the real file system.
 package disktest
 
 import (
+	"bytes"
+	"cmp"
 	_ "embed"
+	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // A Case is a sequence of file operations that ends in a power loss.
@@ -55,7 +61,11 @@ func Cases() (cases []*Case) {
 	return cases
 }
 
-// Describe lists the tree below dir in lexical order, for example "a/ a/f=text link->a/f".
+// directoryMode is the mode with which scripts create directories.
+const directoryMode = 0o700
+
+// Describe lists the tree below dir in lexical order, for example "a/ a/f=text link->a/f". The mode
+// of a directory follows its name if a script has changed it: "a/(777)".
 func Describe(dir string) (string, error) {
 	var entries []string
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
@@ -63,39 +73,108 @@ func Describe(dir string) (string, error) {
 		case err != nil || name == ".":
 			return err
 		case e.IsDir():
-			entries = append(entries, name+"/")
+			var info fs.FileInfo
+			if info, err = e.Info(); err == nil && info.Mode().Perm() != directoryMode {
+				entries = append(entries, fmt.Sprintf("%s/(%o)", name, info.Mode().Perm()))
+			} else {
+				entries = append(entries, name+"/")
+			}
+		case e.Type() == fs.ModeNamedPipe:
+			entries = append(entries, name+"|")
 		case e.Type() == fs.ModeSymlink:
 			var target string
 			target, err = os.Readlink(filepath.Join(dir, name))
 			entries = append(entries, name+"->"+target)
 		default:
-			var content []byte
-			content, err = os.ReadFile(filepath.Join(dir, name))
-			entries = append(entries, name+"="+abbreviate(string(content)))
+			var content string
+			content, err = describeContent(filepath.Join(dir, name))
+			entries = append(entries, name+"="+content)
 		}
 		return err
 	})
 	return strings.Join(entries, " "), err
 }
 
-var (
-	// longRun matches the runs that abbreviate shortens.
-	longRun = regexp.MustCompile(`a{10,}|\.{10,}`)
-	// abbreviated matches the runs that expand restores.
-	abbreviated = regexp.MustCompile(`a\{\d+\}`)
+const (
+	// runMin is the length from which describeContent abbreviates a run of bytes.
+	runMin = 10
+	// dataMax bounds the data of a file, apart from its holes. Only a model that fills holes exceeds
+	// it.
+	dataMax = 32 << 20
 )
 
-// abbreviate replaces zero bytes with dots, and long runs of "a" or dots with a count: "a{4096}".
-func abbreviate(content string) string {
-	return longRun.ReplaceAllStringFunc(strings.ReplaceAll(content, "\x00", "."), func(run string) string {
-		return fmt.Sprintf("%c{%d}", run[0], len(run))
-	})
+// describeContent returns the content of a file with dots for zero bytes, and with a count for long
+// runs of "a" or dots: "a{4096}". It does not read holes.
+func describeContent(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return "", err
+	}
+
+	var text runs
+	chunk := make([]byte, 1<<16)
+	for at, read := int64(0), 0; at < size; {
+		const seekData = 3 // on Linux
+		data, err := f.Seek(at, seekData)
+		if errors.Is(err, syscall.ENXIO) {
+			data = size
+		}
+		n, err := f.ReadAt(chunk, data)
+		if err != nil && err != io.EOF {
+			return "", err
+		}
+		if read += n; read > dataMax {
+			return "", fmt.Errorf("the holes of %s were filled", path)
+		}
+		text.add('.', data-at)
+		for _, b := range chunk[:n] {
+			text.add(cmp.Or(b, '.'), 1)
+		}
+		at = data + int64(n)
+	}
+	text.flush()
+	return text.String(), nil
 }
 
-// expand replaces abbreviated runs of "a" with their bytes.
+// runs builds the result of describeContent.
+type runs struct {
+	strings.Builder
+	// The current run consists of count times the byte last.
+	last  byte
+	count int64
+}
+
+// add appends n times the byte b.
+func (r *runs) add(b byte, n int64) {
+	if n > 0 && b != r.last {
+		r.flush()
+		r.last = b
+	}
+	r.count += n
+}
+
+// flush ends the current run.
+func (r *runs) flush() {
+	if r.count >= runMin && (r.last == 'a' || r.last == '.') {
+		fmt.Fprintf(r, "%c{%d}", r.last, r.count)
+	} else {
+		r.Write(bytes.Repeat([]byte{r.last}, int(r.count)))
+	}
+	r.count = 0
+}
+
+// abbreviated matches a run of a letter, such as "a{4096}".
+var abbreviated = regexp.MustCompile(`[a-z]\{\d+\}`)
+
+// expand replaces abbreviated runs with their bytes.
 func expand(text string) []byte {
 	return []byte(abbreviated.ReplaceAllStringFunc(text, func(run string) string {
-		return strings.Repeat("a", int(number(strings.Trim(run, "a{}"))))
+		return strings.Repeat(run[:1], int(number(strings.Trim(run[1:], "{}"))))
 	}))
 }
 

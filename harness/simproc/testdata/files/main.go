@@ -5,10 +5,12 @@ package main
 import (
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"ordeal/harness/internal/disk/disktest"
 )
@@ -45,6 +47,40 @@ var ways = map[string]func(){
 		fmt.Println("it ends")
 		new(sync.Mutex).Unlock()
 	},
+	// A log with 1 MiB of data is synced after each small store.
+	"mapped log": func() {
+		disktest.Run("create f a{1048576}; mmap f 1048576" + strings.Repeat("; store f 9 b; msync f", 100) +
+			"; check-heap")
+	},
+	"assembly": useFramePointer,
+	"overlay panic": func() {
+		defer func() { _ = recover() }()
+		fillRandomly(8)
+	},
+	"overlay signal": func() { fillRandomly(1 << 40) },
+	"overlay panic in the runtime": func() {
+		random, err := syscall.Open("/dev/urandom", syscall.O_RDONLY, 0)
+		check(err)
+		syscall.Syscall(syscall.SYS_READV, uintptr(random), 0, 1)
+	},
+	// The model cannot revert the creation of a directory with an entry that it has not seen.
+	"unseen entry": func() {
+		disktest.Run("mkdir a")
+		name := []byte("a/unseen\x00")
+		syscall.RawSyscall6(syscall.SYS_MKDIR, uintptr(unsafe.Pointer(&name[0])), 0o700, 0, 0, 0, 0)
+	},
+	"nil": func() { sink = *(*[]byte)(nil) },
+	"closed channel": func() {
+		c := make(chan int)
+		close(c)
+		close(c)
+	},
+	"overflow": func() {
+		debug.SetMaxStack(1 << 16)
+		recurse()
+	},
+	"read-only mapping": func() { disktest.Run("create f old; mmap-read f 3; store f 0 new") },
+	"truncated mapping": func() { disktest.Run("create f old; mmap f 3; ftruncate f 0; store f 0 new") },
 	"spin": func() {
 		for { // the turn never ends
 		}
@@ -67,6 +103,50 @@ var ways = map[string]func(){
 			disktest.Run("open f append; write f x; fsync f; close f")
 		}
 	},
+}
+
+// sink makes allocations escape to the heap.
+var sink []byte
+
+// setFramePointer overwrites the register BP, as older assembly does.
+func setFramePointer(value uintptr)
+
+// useFramePointer allocates and locks with garbage in the register BP, including addresses in the
+// stack. The garbage depends on the second argument, and must not affect the run.
+func useFramePointer() {
+	var mu sync.Mutex
+	var stack [64]uintptr
+	for i := range stack {
+		stack[i] = uintptr(os.Args[2][0]) * uintptr(i)
+	}
+	for i := range 3000 {
+		inStack := uintptr(unsafe.Pointer(&stack[(i*int(os.Args[2][0]))%60]))
+		values := [...]uintptr{0x1234567812345678, 1, inStack, inStack + 3, ^uintptr(0)}
+		pauseWith(values[i%len(values)], &mu)
+		if i%100 == 0 {
+			time.Sleep(time.Second) // the sites become cold
+		}
+	}
+}
+
+//go:noinline
+func pauseWith(framePointer uintptr, mu *sync.Mutex) {
+	setFramePointer(framePointer)
+	sink = make([]byte, 100)
+	mu.Lock()
+	defer mu.Unlock()
+}
+
+// fillRandomly makes the overlay write to an address. A real kernel would return EFAULT.
+func fillRandomly(address uintptr) {
+	const getrandom = 318
+	syscall.Syscall(getrandom, address, 1, 0)
+}
+
+// recurse overflows the stack, probably within a pause.
+func recurse() {
+	sink = make([]byte, 100)
+	recurse()
 }
 
 func main() {

@@ -224,7 +224,7 @@ func simJump(now int64) {
 
 // simCollect runs the garbage collector at a deterministic point if the heap has grown.
 func simCollect() {
-	const heapMin = 64 << 20
+	const heapMin = 4 << 20 // as without the simulation
 	if gcController.heapLive.Load() < max(2*simLive, heapMin) {
 		return
 	}

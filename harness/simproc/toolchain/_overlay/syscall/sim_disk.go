@@ -20,6 +20,13 @@ const (
 	simWritesFail
 )
 
+// simCountAffected reports to the scheduler that the disk's fault has delayed or failed a call.
+func simCountAffected() {
+	simHold(true)
+	simSend(simAffected, 0, 0, simAddress{ip: SimIP}, 0, nil)
+	simHold(false)
+}
+
 const (
 	// simPage is the unit, in bytes, in which writes are kept or lost.
 	simPage = 4096
@@ -134,9 +141,11 @@ func simPwrite(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
 // unchanged.
 func (f *simFile) change(offset, n, size int64) Errno {
 	if simDisk.faults&simWritesFail != 0 {
+		simCountAffected()
 		return EIO
 	}
 	if simDisk.faults&simDiskFull != 0 && size > f.size {
+		simCountAffected()
 		return ENOSPC
 	}
 	simHold(true)

@@ -201,7 +201,7 @@ func simRemember(fd int) *simFile {
 
 // simForget is called when a descriptor is closed.
 func simForget(fd int) {
-	if fd >= len(simDescriptors) || simDescriptors[fd].file == nil {
+	if simDescribed(fd).file == nil {
 		return
 	}
 	f := simDescriptors[fd].file

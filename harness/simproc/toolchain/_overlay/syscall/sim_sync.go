@@ -14,7 +14,14 @@ func simSync(fd int, onlyData bool) Errno {
 	if f != nil {
 		return f.sync(onlyData)
 	}
-	// Anything but a regular file, usually a directory, commits the journal.
+	var st Stat_t
+	if _, _, err := simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0); err != 0 {
+		return err
+	}
+	// The sync of a directory, or of a file that cannot be tracked, commits the journal.
+	if kind := st.Mode & S_IFMT; kind != S_IFDIR && kind != S_IFREG {
+		return EINVAL
+	}
 	defer simAfter(simBefore(simOpSync, simPathOf(fd)))
 	names := simNamesGone + len(simNames)
 	err := simDiskSyncs()
@@ -40,12 +47,24 @@ func simSyncAll() (err Errno) {
 // simDiskSyncs waits for the duration of a sync, which is 0.1 to 13 ms on a healthy disk, and
 // applies disk faults.
 func simDiskSyncs() Errno {
+	affected := false
+	affect := func() {
+		if !affected {
+			affected = true
+			simCountAffected()
+		}
+	}
+	if simDisk.slow > 0 {
+		affect()
+	}
 	simSleep(100_000<<(simDraw()%8) + int64(simDraw()%100_000) + simDisk.slow)
 	for simDisk.faults&simSyncsHang != 0 {
+		affect()
 		simSleep(10e6)
 	}
 	if simDisk.faults&simSyncFails != 0 {
 		simDisk.faults &^= simSyncFails
+		affect()
 		return EIO
 	}
 	return 0

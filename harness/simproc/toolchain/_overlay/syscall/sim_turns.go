@@ -50,6 +50,7 @@ const (
 	simDiskIs   = 'I' // data: [8] extra sync latency in ns, [1] flags
 	simSeedIs   = 'X' // data: [8] new random seed
 	simTrapIs   = 'A' // data: [1] operations, [1] cuts power, [8] odds, [8] interval in ns, words
+	simAffected = 'E' // the disk's fault has delayed or failed a call
 	simTrapped  = 'Y' // the trap has triggered; data: a description
 )
 
