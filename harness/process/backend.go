@@ -39,8 +39,9 @@ type backend interface {
 	awaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	// injectDiskFault sets the disk's fault, which outlives the program.
 	injectDiskFault(f world.DiskFault)
-	// heal clears the fault f and returns the number of calls that it affected.
-	heal(f world.DiskFault) (touched uint64)
+	// heal clears the disk's fault, and returns the number of calls that faults have affected since
+	// the last heal.
+	heal() (touched uint64)
 	// setClock sets the clock's offset from the true time, for p and for later programs.
 	setClock(p program, ahead time.Duration) error
 	// close makes the files durable and releases resources. The backend remains usable.
@@ -241,8 +242,8 @@ func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location 
 	return "at the " + call
 }
 
-// settle implements backend. It counts lost pages, and logs the writes that the disk could not
-// intercept.
+// settle implements backend. It counts each lost page and directory change as a write, and logs the
+// writes that the disk could not intercept.
 func (b *localBackend) settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	if b.disk == nil {
 		return nemesis.LostWrites{}, nil
@@ -253,14 +254,14 @@ func (b *localBackend) settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	}
 	b.log.noteLostFiles(lost.Files)
 	b.disk.Inject(f)
-	return nemesis.LostWrites{Count: uint64(lost.Pages), Unit: "page"}, err
+	return nemesis.LostWrites{Count: uint64(lost.Count()), Unit: "write"}, err
 }
 
 // injectDiskFault implements backend. Like heal and awaitTrap, it requires a disk; System.Unwrap
 // offers their faults only if there is one.
 func (b *localBackend) injectDiskFault(f world.DiskFault) { b.disk.Inject(f) }
 
-func (b *localBackend) heal(world.DiskFault) uint64 { return b.disk.Heal() }
+func (b *localBackend) heal() uint64 { return b.disk.Heal() }
 
 // setClock implements backend. It returns nemesis.ErrClockUnreachable if no running process
 // observes the change.

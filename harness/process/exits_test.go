@@ -99,7 +99,7 @@ func TestKindsOfExits(t *testing.T) {
 type faultyBackend struct{ backend }
 
 func (faultyBackend) injectDiskFault(world.DiskFault) {}
-func (faultyBackend) heal(world.DiskFault) uint64     { return 1 }
+func (faultyBackend) heal() uint64                    { return 1 }
 
 // exitScenario is a sequence of events before an exit, with the causes that must explain the exit.
 type exitScenario struct {

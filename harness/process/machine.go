@@ -288,6 +288,9 @@ func (m *machine) injectDiskFault(f world.DiskFault) {
 	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.diskFault == (world.DiskFault{}) {
+		m.backend.heal() // discards the count of the syncs that a power cut has slowed down
+	}
 	m.diskFault = f
 	m.expectDiskFault(f)
 	m.backend.injectDiskFault(f)
@@ -299,7 +302,7 @@ func (m *machine) healDisk() uint64 {
 	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	touched := m.backend.heal(m.diskFault)
+	touched := m.backend.heal()
 	m.diskFault = world.DiskFault{}
 	m.restartAfterDiskErrors(touched > 0)
 	return touched

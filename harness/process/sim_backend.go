@@ -128,13 +128,10 @@ func (b *simulatedBackend) injectDiskFault(f world.DiskFault) {
 	_, _ = b.call(request{Do: doDisk, Node: b.node.ID, Disk: f}) // cannot fail
 }
 
-// heal returns 1 if the disk had a fault, because the simulation does not count the affected calls.
-func (b *simulatedBackend) heal(f world.DiskFault) (touched uint64) {
-	if f != (world.DiskFault{}) {
-		touched = 1
-	}
-	b.injectDiskFault(world.DiskFault{})
-	return touched
+// heal implements backend.
+func (b *simulatedBackend) heal() (touched uint64) {
+	resp, _ := b.call(request{Do: doHealDisk, Node: b.node.ID}) // cannot fail
+	return resp.AffectedCalls
 }
 
 // setClock implements backend. The clock belongs to the simulated node, so a jump succeeds even if

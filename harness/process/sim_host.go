@@ -12,6 +12,7 @@ import (
 	"ordeal/harness/internal/build"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/world"
 )
 
 // simulationHost serves the requests of the harness process.
@@ -156,6 +157,9 @@ func (h *simulationHost) doOnNode(r request, resp *response) error {
 		n.SetTrap(r.Trap)
 	case doDisk:
 		n.SetDisk(r.Disk)
+	case doHealDisk:
+		n.SetDisk(world.DiskFault{})
+		resp.AffectedCalls = n.TakeAffectedCalls()
 	case doClock:
 		n.SetClock(r.Ahead)
 	case doLink:

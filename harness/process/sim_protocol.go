@@ -100,6 +100,8 @@ const (
 	doLink = "link"
 	// doDisk sets the fault of Node's disk to Disk.
 	doDisk = "disk"
+	// doHealDisk clears that fault, and returns the number of calls that faults have affected.
+	doHealDisk = "heal-disk"
 	// doTrap sets Trap on Node.
 	doTrap = "trap"
 	// doClock sets the offset of Node's clock to Ahead.
@@ -131,6 +133,8 @@ type response struct {
 	Lost int `json:",omitempty"`
 	// LostFiles lists the files that the power cut has reverted.
 	LostFiles []string `json:",omitempty"`
+	// AffectedCalls is the result of doHealDisk.
+	AffectedCalls uint64 `json:",omitempty"`
 	// Node is the subject of a notification.
 	Node int `json:",omitempty"`
 	// Output is a part of the node's output, or the result of doReadFile.
