@@ -68,6 +68,20 @@ func Supports(kv KV, methods ...string) bool {
 	return !ok || !slices.ContainsFunc(methods, func(m string) bool { return !p.Supports(m) })
 }
 
+// PartialSwaps is implemented by a client whose CompareAndSwap may work only for absent keys, or
+// only for present ones.
+type PartialSwaps interface {
+	// SwapsFrom reports whether CompareAndSwap can expect old. The result must depend only on
+	// old.Found.
+	SwapsFrom(old Value) bool
+}
+
+// CanSwap reports whether a client supports a CompareAndSwap that expects old.
+func CanSwap(kv KV, old Value) bool {
+	p, ok := unwrap(kv).(PartialSwaps)
+	return Supports(kv, "CompareAndSwap") && (!ok || p.SwapsFrom(old))
+}
+
 // implements reports whether a client implements the interface A.
 func implements[A any](kv KV) bool {
 	_, ok := unwrap(kv).(A)
@@ -82,8 +96,12 @@ func offers[A any](method string) func(KV) bool {
 
 // MissingFeature returns the reason why kv cannot run the workload, or "" if it can.
 func (w Workload) MissingFeature(kv KV) string {
-	if w.initialBuckets != nil && !w.isNativeTo(kv) && !Supports(kv, w.keyValueMethods()...) {
-		return fmt.Sprintf("workload %s needs a client with %s", w.Name, strings.Join(w.keyValueMethods(), ", "))
+	missing := slices.DeleteFunc(w.keyValueMethods(kv), func(method string) bool { return Supports(kv, method) })
+	if len(missing) > 0 {
+		return fmt.Sprintf("workload %s needs a client with %s", w.Name, strings.Join(missing, " and "))
+	}
+	if w.swaps(kv) && !(CanSwap(kv, Value{}) && CanSwap(kv, Some(""))) {
+		return fmt.Sprintf("workload %s needs a client with CompareAndSwap for both absent and present keys", w.Name)
 	}
 	for _, need := range w.needs {
 		if !need.supportedBy(kv) {
@@ -93,15 +111,27 @@ func (w Workload) MissingFeature(kv KV) string {
 	return ""
 }
 
-// keyValueMethods returns the methods of KV without which a workload on keys tests nothing.
-func (w Workload) keyValueMethods() []string {
+// keyValueMethods returns the methods of KV without which the workload tests nothing through kv.
+func (w Workload) keyValueMethods(kv KV) []string {
 	switch {
-	case w.Transactions:
-		return []string{"Get"}
-	case w.Model != "": // objects are updated by compare-and-swap
+	case !w.IsKeyValue():
+		return nil
+	case w.swaps(kv):
 		return []string{"Get", "CompareAndSwap"}
+	case w.Model != "":
+		return []string{"Get"}
 	}
 	return []string{"Get", "Put"}
+}
+
+// swaps reports whether the workload updates objects through the CompareAndSwap of kv.
+func (w Workload) swaps(kv KV) bool {
+	return w.IsKeyValue() && w.Model != "" && !w.Transactions && !w.isNativeTo(kv)
+}
+
+// Swapping returns the names of the workloads that depend on the client's CompareAndSwap.
+func Swapping(kv KV) []string {
+	return namesOf(func(w Workload) bool { return w.swaps(kv) })
 }
 
 // Supported returns the names of the workloads that a client can run.

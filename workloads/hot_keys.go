@@ -95,7 +95,7 @@ func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
 	case d.selects(m.cas):
 		expect := c.chooseExpected(*last, m.mismatchPct)
 		*last = c.cas(key, expect, c.value())
-	case d.selects(m.compareAndDelete) && last.found && implements[CompareAndDeleter](c.Client):
+	case d.selects(m.compareAndDelete) && last.found && c.canCompareAndDelete():
 		*last = c.compareAndDelete(key, last.value)
 	case d.selects(m.delete):
 		*last = c.delete(key)

@@ -33,8 +33,9 @@ type KV interface {
 	// Delete removes the key. An absent key is not an error.
 	Delete(ctx context.Context, key string) error
 	// CompareAndSwap writes value if the key's current state, which may be absent, equals old. A
-	// system without this operation returns an error that wraps ErrNoEffect, and workloads continue
-	// without it.
+	// client without this operation declares so through Partial. If it returns
+	// NoEffect(errors.ErrUnsupported) instead, it receives no further such calls, but the workloads
+	// that depend on them are INCONCLUSIVE.
 	CompareAndSwap(ctx context.Context, key string, old Value, value string) (Swap, error)
 }
 

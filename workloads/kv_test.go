@@ -134,3 +134,46 @@ func (p *tickingProc) Now() world.Time {
 }
 
 func (p *tickingProc) Sleep(d time.Duration) { p.now = p.now.Add(d) }
+
+// getPutKV is a client whose system has only Get and Put.
+type getPutKV struct {
+	*minimalKV
+	// declares is set if Supports tells the truth.
+	declares bool
+	// refused counts the calls of the other methods.
+	refused int
+}
+
+func (c *getPutKV) Supports(method string) bool {
+	return !c.declares || method == "Get" || method == "Put"
+}
+
+func (c *getPutKV) Delete(context.Context, string) error {
+	c.refused++
+	return NoEffect(errors.ErrUnsupported)
+}
+
+func (c *getPutKV) CompareAndSwap(ctx context.Context, key string, _ Value, _ string) (Swap, error) {
+	return Swap{}, c.Delete(ctx, key)
+}
+
+// TestMissingCallsAreNotIssued allows one attempt at each kind of call that a client lacks without
+// declaring so: a delete, and a swap of an absent and of a present key.
+func TestMissingCallsAreNotIssued(t *testing.T) {
+	t.Parallel()
+	for declares, refusedMax := range map[bool]int{true: 0, false: 3} {
+		for _, name := range Supported(&getPutKV{declares: declares}) {
+			w, err := ByName(name)
+			require.NoError(t, err)
+			kv := &getPutKV{minimalKV: &minimalKV{data: map[string]string{}}, declares: declares}
+			ctx, steps := newCtx(kv), 0
+			ctx.Proc = &tickingProc{}
+			ctx.Rand = rand.New(rand.NewPCG(1, 1))
+			ctx.Model = w.Model
+			ctx.Stop = func() bool { steps++; return steps > 500 }
+			w.Client(ctx)
+			require.LessOrEqual(t, kv.refused, refusedMax, name)
+		}
+	}
+	require.Equal(t, []string{"register", "churn"}, Supported(&getPutKV{declares: true}))
+}

@@ -41,6 +41,10 @@ const (
 // errContended is the error of an update whose compare-and-swap attempts all failed.
 var errContended = NoEffect(errors.New("too much contention: every compare-and-swap attempt failed"))
 
+// ErrNoUpdates is the error of an update for which the system has turned out to lack the calls. The
+// workload then tests nothing.
+var ErrNoUpdates = NoEffect(errors.New("the client supports neither this update nor CompareAndSwap"))
+
 // lists runs a client of the append workload, whose objects are lists of unique elements.
 func lists(c *Ctx) { c.runObjectClient("/a") }
 
@@ -120,6 +124,7 @@ func (c *Ctx) update(key, element string) {
 	u := updates[c.Model]
 	op := c.begin(checker.Op{Kind: u.kind, Key: key, Value: element})
 	err := c.updateNatively(u.kind, key, element)
+	c.noteUnsupported(callUpdate, err)
 	if errors.Is(err, errors.ErrUnsupported) {
 		err = c.swapUntilApplied(key, element, u.apply)
 	}
@@ -130,6 +135,7 @@ func (c *Ctx) update(key, element string) {
 // client or the server has no such request.
 func (c *Ctx) updateNatively(kind checker.OpKind, key, element string) error {
 	switch {
+	case c.lacks[callUpdate]:
 	case kind == checker.Append && canAppend(c.Client):
 		return write(c, func(ctx context.Context, kv Appender) error {
 			return kv.AppendValue(ctx, key, objectSeparator+element)
@@ -149,7 +155,11 @@ func (c *Ctx) swapUntilApplied(key, element string, apply func(old, element stri
 		if swaps == objectSwapsMax {
 			return errContended
 		}
+		if !CanSwap(c.Client, old) || c.lacks[swapCall(old)] {
+			return ErrNoUpdates
+		}
 		swap, swapErr := c.requestSwap(key, old, apply(old.Value, element))
+		c.noteUnsupported(swapCall(old), swapErr)
 		if swapErr != nil || swap.Swapped {
 			return swapErr
 		}

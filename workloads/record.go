@@ -143,24 +143,55 @@ func (c *Ctx) put(key, value string) keyState {
 
 // delete deletes the key, or reads it if the client cannot delete.
 func (c *Ctx) delete(key string) keyState {
-	if !Supports(c.Client, "Delete") {
+	if !Supports(c.Client, "Delete") || c.lacks[callDelete] {
 		return c.get(key)
 	}
 	defer c.endCall(c.beginCall(Call{Kind: callDelete, Key: key}))
 	op := c.begin(checker.Op{Kind: checker.Delete, Key: key})
 	err := write(c, func(ctx context.Context, kv KV) error { return kv.Delete(ctx, key) })
+	c.noteUnsupported(callDelete, err)
 	return c.endIn(absent, op, err)
 }
 
 // cas writes value if the key is as expected, or unconditionally if the client cannot compare.
 func (c *Ctx) cas(key string, expect keyState, value string) keyState {
-	if !Supports(c.Client, "CompareAndSwap") {
+	old := Value{Found: expect.found, Value: expect.value}
+	if !CanSwap(c.Client, old) || c.lacks[swapCall(old)] {
 		return c.put(key, value)
 	}
 	defer c.endCall(c.beginCall(Call{Kind: callSwap, Key: key, Value: short(value), Expect: expectedValue(expect)}))
 	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: short(value), Expect: expectedValue(expect)})
-	swap, err := c.requestSwap(key, Value{Found: expect.found, Value: expect.value}, value)
+	swap, err := c.requestSwap(key, old, value)
+	c.noteUnsupported(swapCall(old), err)
 	return c.finishSwap(op, swap, err, present(value))
+}
+
+// callCreate stands for a compare-and-swap of an absent key in Ctx.lacks.
+const callCreate CallKind = "create"
+
+// swapCall returns the key in Ctx.lacks of a compare-and-swap that expects old.
+func swapCall(old Value) CallKind {
+	if old.Found {
+		return callSwap
+	}
+	return callCreate
+}
+
+// noteUnsupported keeps the client from repeating a kind of call if err shows that the system lacks
+// it, although the client has not declared so.
+func (c *Ctx) noteUnsupported(kind CallKind, err error) {
+	if !errors.Is(err, errors.ErrUnsupported) {
+		return
+	}
+	if c.lacks == nil {
+		c.lacks = map[CallKind]bool{}
+	}
+	c.lacks[kind] = true
+}
+
+// canCompareAndDelete reports whether the client supports CompareAndDeleter.
+func (c *Ctx) canCompareAndDelete() bool {
+	return offers[CompareAndDeleter]("CompareAndDelete")(c.Client) && !c.lacks[callCompareAndDelete]
 }
 
 // compareAndDelete deletes the key if it holds expect.
@@ -170,6 +201,7 @@ func (c *Ctx) compareAndDelete(key, expect string) keyState {
 	swap, err := request(c, writing, func(ctx context.Context, kv CompareAndDeleter) (Swap, error) {
 		return kv.CompareAndDelete(ctx, key, expect)
 	})
+	c.noteUnsupported(callCompareAndDelete, err)
 	return c.finishSwap(op, swap, err, absent)
 }
 

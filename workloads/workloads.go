@@ -314,6 +314,8 @@ type Ctx struct {
 
 	// current is the call in progress, if it is recorded.
 	current *recordedCall
+	// lacks has the kinds of calls that have failed with errors.ErrUnsupported.
+	lacks map[CallKind]bool
 	// timeout limits each request of a Wrapper; 0 selects its default.
 	timeout time.Duration
 }

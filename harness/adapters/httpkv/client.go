@@ -137,15 +137,31 @@ func (c *client) Increment(ctx context.Context, key string) error {
 	return err
 }
 
-// Supports implements workloads.Partial. The methods of workloads.KV can always be called.
+// Supports implements workloads.Partial. A method is supported if it has a template.
 func (c *client) Supports(method string) bool {
 	switch method {
+	case "Get":
+		return c.get.Path != ""
+	case "Put":
+		return c.put.Path != ""
+	case "Delete":
+		return c.delete.Path != ""
+	case "CompareAndSwap":
+		return c.swap.Path != "" || c.create.Path != ""
 	case "AppendValue":
 		return c.append.Path != ""
 	case "Increment":
 		return c.increment.Path != ""
 	}
 	return true
+}
+
+// SwapsFrom implements workloads.PartialSwaps.
+func (c *client) SwapsFrom(old workloads.Value) bool {
+	if old.Found {
+		return c.swap.Path != ""
+	}
+	return c.create.Path != ""
 }
 
 // do performs an operation and returns the submatches of its OK pattern. It returns neither

@@ -257,3 +257,23 @@ func TestOtherAddresses(t *testing.T) {
 		c.Close()
 	}
 }
+
+// TestWorkloadsFollowTheTemplates adds the templates of conditional writes one at a time.
+func TestWorkloadsFollowTheTemplates(t *testing.T) {
+	t.Parallel()
+	var templates Templates
+	supported := func() []string {
+		c, err := NewClient("host:1", templates)
+		require.NoError(t, err)
+		require.False(t, workloads.Supports(c, "Delete"))
+		require.Equal(t, templates.Swap.Path != "", workloads.CanSwap(c, workloads.Some("x")))
+		return workloads.Supported(c)
+	}
+	templates.Get.Path = "/$KEY"
+	templates.Put.Path = "/$KEY/$VALUE"
+	require.Equal(t, []string{"register", "churn"}, supported())
+	templates.Swap.Path = "/$KEY/$VALUE/$OLD"
+	require.Equal(t, []string{"register", "churn"}, supported())
+	templates.Create.Path = "/$KEY/$VALUE/new"
+	require.Equal(t, []string{"register", "churn", "append", "set", "counter"}, supported())
+}

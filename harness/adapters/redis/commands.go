@@ -52,15 +52,27 @@ type commandClient struct {
 // templateClient is the client of a user's Commands, which may omit operations.
 type templateClient struct{ commandClient }
 
-// Supports implements workloads.Partial. The methods of workloads.KV can always be called.
+// Supports implements workloads.Partial. A method is supported if it has a template.
 func (c templateClient) Supports(method string) bool {
 	switch method {
+	case "Delete":
+		return c.commands.Delete != ""
+	case "CompareAndSwap":
+		return c.commands.Swap != "" || c.commands.Create != ""
 	case "AppendValue":
 		return c.commands.Append != ""
 	case "Increment":
 		return c.commands.Increment != ""
 	}
 	return true
+}
+
+// SwapsFrom implements workloads.PartialSwaps.
+func (c templateClient) SwapsFrom(old workloads.Value) bool {
+	if old.Found {
+		return c.commands.Swap != ""
+	}
+	return c.commands.Create != ""
 }
 
 // newProtocolClient returns a templateClient if o has templates, and otherwise a client of Redis.
