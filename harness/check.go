@@ -11,6 +11,7 @@ import (
 	"ordeal/checker/revision"
 	"ordeal/checker/txn"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 	"ordeal/world/sim"
 )
 
@@ -171,6 +172,10 @@ func (s *Session) checkProgress(t *traffic) {
 		if err := neverSucceeded(t.history); err != nil {
 			s.markInconclusive(KindInvalidSetup, err)
 		}
+	}
+	if slices.ContainsFunc(t.history.Ops, func(o checker.Op) bool { return o.Err == workloads.ErrNoUpdates.Error() }) {
+		s.markInconclusive(KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
+			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
 	}
 	warning := describeErrors(t.history)
 	if s.counts.Ok > 0 && t.history.Count().Ok == 0 {

@@ -3,11 +3,13 @@ package harness
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -146,6 +148,7 @@ func (s *Session) noteDocumented() {
 // which must rest on evidence from s itself.
 func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error) {
 	var refuted, warnings []string
+	var due []checker.DueCheck
 	controls := map[string][]Finding{}
 	for _, f := range s.Findings {
 		if f.Excuse == nil || f.Excuse.control() == "" {
@@ -157,6 +160,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
+			due = append(due, dueCheck("control run "+change, err))
 			if err != nil {
 				warnings = append(warnings, fmt.Sprintf("unconfirmed excuse: the run %s: %v", change, err))
 			}
@@ -177,11 +181,19 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 			return s, err
 		}
 	}
-	if len(warnings) == 0 {
+	if len(due) == 0 {
 		return s, nil
 	}
+	s.Due = append(s.Due, due...)
 	s.Warnings = append(s.Warnings, warnings...)
-	return s, r.Record(s.Config, s)
+	var reportErr error
+	if s.RunDir != "" {
+		reportErr = UpdateReport(s.RunDir, func(page *report.Data) {
+			page.Due = s.Due
+			page.Warnings = append(page.Warnings, warnings...)
+		})
+	}
+	return s, errors.Join(reportErr, r.Record(s.Config, s))
 }
 
 // runControl repeats the run s without the conditions of an excuse, and returns its failures. It

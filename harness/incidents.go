@@ -39,13 +39,18 @@ const (
 )
 
 // checkIncidents fails the run for each kind of incident that no fault explains, and counts the
-// others.
+// others. It does so even if the system has not become ready.
 func (s *Session) checkIncidents() {
 	system, ok := s.System.(Supervised)
 	if !ok {
 		return
 	}
 	all, assertions := system.Incidents(s.faults())
+	s.EndCheck(incidentsCheck, nil)
+	if s.SetupOnly && s.readyAt > 0 {
+		// The check of the setup pauses and kills nodes without a record, and warns of their exits.
+		all = slices.DeleteFunc(all, func(in Incident) bool { return in.At > s.readyAt })
+	}
 	s.assertions = assertions
 	slices.SortStableFunc(all, func(a, b Incident) int { return cmp.Compare(a.At, b.At) })
 

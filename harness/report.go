@@ -99,6 +99,7 @@ func (s *Session) Page() report.Data {
 		Verdict:      s.verdict,
 		Reasons:      s.reasons,
 		Violations:   s.reportedFailures(),
+		Due:          s.due,
 		Checked:      s.CheckCounts(),
 		Virtual:      s.Runtime.Now().Sub(0),
 		History:      t.history,

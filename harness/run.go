@@ -69,6 +69,7 @@ func (s *Session) Prepare() (err error) {
 	s.testbed.Out = s.Out
 	s.testbed.Workload = s.Load
 	s.testbed.StartTimeout = s.StartLimit()
+	s.testbed.RecoveryTimeout = s.recoveryLimit()
 	switch err := s.System.Start(s.testbed); {
 	case errors.Is(err, errors.ErrUnsupported) || IsUsage(err):
 		return Usagef("%w", err)
@@ -193,6 +194,9 @@ func (s *Session) enterPhase(p Phase) bool {
 // if the system has not started. A panic ends it and is recorded.
 func (s *Session) Play() {
 	defer s.recoverPanic()
+	if !s.SetupOnly {
+		s.Expect(historyCheck)
+	}
 	if s.Target == nil || s.panicked || !s.enterPhase(Starting) {
 		return
 	}
@@ -200,6 +204,7 @@ func (s *Session) Play() {
 		s.markInconclusive(KindNotStarted, err)
 		return
 	}
+	s.readyAt = s.Runtime.Now()
 	if s.SetupOnly {
 		s.checkSetup()
 		return
@@ -215,9 +220,8 @@ func (s *Session) Play() {
 		}
 	}
 	s.StartClients()
-	if !s.Survey {
-		s.startOperations()
-	}
+	audits := s.startOperations()
+	s.expectChecks(audits)
 	s.enterPhase(ClientsStarted)
 	s.stoppedEarly = s.InjectFaults(func() bool {
 		return s.setupError() != nil || (s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop())
@@ -231,7 +235,7 @@ func (s *Session) Play() {
 	}
 	s.Heal()
 	s.supervise(s.System)
-	restored := s.endOperations()
+	restored := !audits || s.endOperations()
 	if s.Schedule.HasUpgrade() {
 		s.finishUpgrade()
 	}
@@ -244,7 +248,7 @@ func (s *Session) Play() {
 		s.checkQuiet(restored) // the final reads must test the new version
 	}
 	s.FinalReads()
-	s.compareReplicas(s.System)
+	s.compareReplicas()
 	if !s.hasPostponedUpgrade() {
 		s.checkQuiet(restored)
 	}
@@ -267,12 +271,14 @@ func (s *Session) Finish() (*Summary, error) {
 	started := len(s.recs) > 0 // otherwise the only reason is that the system did not start
 	if started {
 		s.Add(result)
-		s.checkIncidents()
+		s.endHistoryCheck(result)
 	}
+	s.checkIncidents()
 	s.enterPhase(Checked)
 	if started {
 		s.Conclude(s.stoppedEarly)
 	}
+	s.requireChecks()
 	if s.LoadKnown != nil {
 		if err := s.LoadKnown(&s.Config); err != nil {
 			return nil, fmt.Errorf("load known failures: %w", err)

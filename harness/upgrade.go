@@ -7,6 +7,12 @@ import (
 	"ordeal/world"
 )
 
+// completesUpgrade reports whether the run must upgrade the remaining nodes after healing.
+func (s *Session) completesUpgrade() bool {
+	_, ok := nemesis.As[nemesis.Upgrades](s.Target)
+	return ok && (s.Schedule.HasUpgrade() || s.hasPostponedUpgrade())
+}
+
 // finishUpgrade completes the rolling upgrade that the schedule has begun, while the clients still
 // run. Steps are skipped during other faults, but the final reads should test the new version. A
 // node that does not serve in a healed system fails the run.
@@ -36,6 +42,7 @@ func (s *Session) finishUpgrade() {
 		limit += 2*s.recoveryLimit() + drainTimeout
 	}
 	finished := s.WaitWhile(func() bool { return !done }, limit)
+	s.EndCheck(upgradeCheck, nil) // a timeout is a violation
 	if !finished {
 		s.failRecovery("the upgrade did not finish within %v"+AfterHealing, limit)
 	} else if err != nil {

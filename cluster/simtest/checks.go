@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"fmt"
+
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/workloads"
@@ -86,4 +88,49 @@ func (r *run) listChecks() []checker.CheckCount {
 		checker.CheckCount{Property: workloads.AtomicRegionReads, Times: r.Keys.PartialReads()},
 		checker.CheckCount{Property: harness.NoPanic, Times: r.w.Events()},
 	)
+}
+
+// Names of the due checks that precede the phases.
+const (
+	locksCheck      = "expiry of locks"
+	garbageCheck    = "garbage collection"
+	probeCheck      = "probe of all regions"
+	quiescenceCheck = "quiescence"
+)
+
+// expectChecks declares the checks that follow the faults, before any time has passed.
+func (r *run) expectChecks() {
+	if r.Unhealed {
+		return
+	}
+	if r.Load.Transactions {
+		r.Expect(locksCheck)
+	}
+	if r.Load.Transactions && r.knobs.GCFinishes {
+		r.Expect(garbageCheck)
+	}
+	r.Expect(probeCheck)
+	r.Expect(quiescenceCheck)
+	for _, p := range r.phases() {
+		if p.selected {
+			r.Expect(p.name)
+		}
+	}
+}
+
+// perform runs a due check. The check has finished unless one of its steps calls cutShort or skip.
+func (rs *runState) perform(name string, check func()) {
+	rs.outcome = nil
+	check()
+	rs.EndCheck(name, rs.outcome)
+}
+
+// cutShort records that the current check is incomplete, which makes the run INCONCLUSIVE.
+func (rs *runState) cutShort(format string, args ...any) { rs.outcome = fmt.Errorf(format, args...) }
+
+// skip records that the current check does not apply, because the cluster lacks a precondition.
+func (rs *runState) skip(reason string) {
+	if rs.outcome == nil {
+		rs.outcome = harness.Inapplicable(reason)
+	}
 }

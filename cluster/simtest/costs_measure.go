@@ -48,6 +48,7 @@ func (cm *costMeter) measureWrites() {
 			_, before := cm.trafficFrom(nodes...)
 			value := fmt.Sprintf("%*d", measuredBytes, i)
 			if err := kv.Put(context.Background(), key, value); err != nil {
+				cm.cutShort("a write has failed: %v", err)
 				return
 			}
 			_, after := cm.trafficFrom(nodes...)

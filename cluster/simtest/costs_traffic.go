@@ -129,9 +129,11 @@ func (cm *costMeter) measureSmallOps() {
 			key := cm.cluster.FirstKey(regions[i%len(regions)])
 			before, _ := cm.trafficFrom(cluster.SetupNode)
 			if err := kv.Put(context.Background(), key, uniqueValue(p)); err != nil {
+				cm.cutShort("a write has failed: %v", err)
 				return
 			}
 			if _, err := kv.Get(context.Background(), key); err != nil {
+				cm.cutShort("a read has failed: %v", err)
 				return
 			}
 			after, _ := cm.trafficFrom(cluster.SetupNode)

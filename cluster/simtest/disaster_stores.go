@@ -102,7 +102,7 @@ func (d *disaster) spreadRegion() {
 		free := slices.DeleteFunc(slices.Clone(stores), hasPeer)
 		return free[:max(0, spreadVoters-xslices.Count(stores, hasPeer))]
 	}
-	wait := d.spawn(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
+	wait := d.spawnOverlapping(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
 		// If a request fails, the disaster strikes a region with fewer voters, which is valid too.
 		pause := &ordealpb.SchedulerPause{Name: string(schedule.KindReplica), Milliseconds: uint64(2 * spreadTime / ms)}
 		_, _ = d.cluster.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
@@ -140,7 +140,7 @@ func (d *disaster) removeFailedStores() {
 	stop := d.crashDuringRemoval()
 	if d.rng.IntN(2) == 0 {
 		calls := d.rng.IntN(interruptAfterMax)
-		wait := d.spawn(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
+		wait := d.spawnOverlapping(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
 			// If the proc is still giving up when the next try starts, the two must not disturb
 			// each other.
 			_, _ = d.removal(&interruptedProc{Proc: p, callsLeft: calls}).Run()

@@ -130,6 +130,7 @@ func (f *idleFaults) outageFaults(rng *rand.Rand) nemesis.Schedule {
 func (f *idleFaults) runOutages(rng *rand.Rand) {
 	faults := f.outageFaults(rng)
 	if len(faults) == 0 {
+		f.skip("the requested faults include no outage")
 		return
 	}
 	if f.knobs.Store.HibernateTicks > 0 {

@@ -21,7 +21,8 @@ type phase struct {
 	// name is the phase's name in the output of -explain.
 	name string
 	// selected reports whether the run includes the phase. It depends only on the configuration and
-	// the knobs. A selected phase does nothing if the cluster has no suitable region or store.
+	// the knobs. A selected phase is a due check; it calls skip if the cluster has no suitable region
+	// or store, and cutShort if it cannot reach a result.
 	selected bool
 	// run performs the phase, and reports its violations to the run.
 	run func()
@@ -174,9 +175,11 @@ func (c Config) isEveryThirdSeed() bool { return c.randSeed()%3 == 0 }
 // deleted data counts: a compaction may find it at any time and quarantine a second replica.
 func (r *run) outage(run func()) func() {
 	return func() {
-		if !slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
-			run()
+		if slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
+			r.skip("a damaged or lost store leaves no replica to spare")
+			return
 		}
+		run()
 	}
 }
 
@@ -184,7 +187,7 @@ func (r *run) outage(run func()) func() {
 func (r *run) runPhases() {
 	for _, p := range r.phases() {
 		if p.selected {
-			r.untilViolated(p.run)
+			r.untilViolated(func() { r.perform(p.name, p.run) })
 		}
 	}
 }

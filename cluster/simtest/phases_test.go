@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -88,4 +89,16 @@ func TestStepsReportProblems(t *testing.T) {
 	require.Len(t, r.Failures(), 2)
 	require.Equal(t, "store 2: a problem", r.Failures()[1].Message)
 	require.Equal(t, checkStarts.Title, r.Failures()[0].Check)
+}
+
+// TestPhaseThatTimesOutIsUnfinished verifies that a step cannot give up silently.
+func TestPhaseThatTimesOutIsUnfinished(t *testing.T) {
+	r := shortRun(t, 3)
+	require.NoError(t, r.start())
+	r.perform("slow", func() { r.do("sleeper", ms, func(p world.Proc) { p.Sleep(time.Second) }) })
+	r.perform("quick", func() { r.do("sleeper", ms, func(world.Proc) {}) })
+	require.Equal(t, []checker.DueCheck{
+		{Name: "slow", State: checker.Unfinished, Reason: "the proc sleeper did not return within 1ms"},
+		{Name: "quick", State: checker.Finished},
+	}, r.Summary().Due)
 }

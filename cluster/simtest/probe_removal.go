@@ -24,6 +24,7 @@ func (pr *prober) removeLeader(rng *rand.Rand) {
 	r := regions[rng.IntN(len(regions))]
 	i := slices.IndexFunc(r.Peers, func(m nemesis.Peer) bool { return m.Store == r.Leader })
 	if len(r.Peers) < 2 || i < 0 {
+		pr.skip("the chosen region has no leader with a successor")
 		return
 	}
 	leader := r.Peers[i]

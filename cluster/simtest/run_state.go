@@ -33,6 +33,8 @@ type runState struct {
 	observer *observer
 	// checkCounts counts the evaluations of each phase check.
 	checkCounts map[*check]uint64
+	// outcome is the reason why the current due check is incomplete or does not apply, or nil.
+	outcome error
 }
 
 // hasViolation reports whether a violation has been found so far.

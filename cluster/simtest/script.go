@@ -126,9 +126,23 @@ func (sc script) poll(limit, step time.Duration, done func() bool) bool {
 }
 
 // spawn runs f in n procs on a node. The returned function waits for the procs, and reports whether
-// all of them have returned within its limit.
+// all of them have returned within its limit. Otherwise it cuts the current check short.
 // Each proc receives its index, from 0 to n-1.
 func (sc script) spawn(
+	on world.NodeID, name string, n int, f func(world.Proc, int),
+) (wait func(limit time.Duration) bool) {
+	await := sc.spawnOverlapping(on, name, n, f)
+	return func(limit time.Duration) bool {
+		returned := await(limit)
+		if !returned {
+			sc.cutShort("the proc %s did not return within %v", name, limit)
+		}
+		return returned
+	}
+}
+
+// spawnOverlapping is like spawn for procs that check nothing, and may overlap with later steps.
+func (sc script) spawnOverlapping(
 	on world.NodeID, name string, n int, f func(world.Proc, int),
 ) (wait func(limit time.Duration) bool) {
 	running := n
@@ -141,7 +155,7 @@ func (sc script) spawn(
 	return func(limit time.Duration) bool { return sc.WaitWhile(func() bool { return running > 0 }, limit) }
 }
 
-// do runs f in a proc, and waits until it returns or limit has passed.
+// do runs f in a proc, and waits until it returns or limit has passed, which cuts the check short.
 // The proc is not stopped at the limit, so f may still be running when do returns.
 func (sc script) do(name string, limit time.Duration, f func(world.Proc)) {
 	sc.spawn(cluster.SetupNode, name, 1, func(p world.Proc, _ int) { f(p) })(limit)

@@ -140,6 +140,7 @@ func (sh *shortages) runSustainedFault(rng *rand.Rand) {
 	s := cmp.Or(sh.forced, &sustainedFaults[index])
 	led := sh.busiestLeaderRegions()
 	if len(led) == 0 || sh.cfg.Regions > knobs.ManyRegions || sh.hasViolation() {
+		sh.skip("the cluster has too many regions, or the busiest store leads none with three peers")
 		return
 	}
 

@@ -191,6 +191,7 @@ func (sys system) Client(p world.Proc, i int) workloads.KV {
 func (sys system) Verify(phase harness.Phase) (proceed bool) {
 	switch r := sys.r; phase {
 	case harness.Starting:
+		r.expectChecks()
 		if err := r.start(); err != nil {
 			r.violate(checkStarts, "%v", err)
 			return false
@@ -219,23 +220,31 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 	case harness.Drained:
 		r.pd.undoPDCalls()
 		if r.Load.Transactions {
-			r.txns.awaitLocks()
-			r.txns.finishGarbage()
+			r.perform(locksCheck, r.txns.awaitLocks)
+		}
+		if r.Load.Transactions && r.knobs.GCFinishes {
+			r.perform(garbageCheck, r.txns.finishGarbage)
 		}
 		// The probe's writes could repair a cold region before it is read. Only the probe allows
 		// for slow snapshots, though.
 		r.probeLast = r.clients.cold != nil && !quorumNeedsSnapshot(r.cluster.Peers(nil))
-		return r.probeLast || r.prober.probe()
+		return r.probeLast || r.probe()
 	case harness.Quiescent:
 		if r.probeLast {
-			r.untilViolated(func() { r.prober.probe() })
+			r.untilViolated(func() { r.probe() })
 		}
 		r.checkHistory()
-		r.untilViolated(r.quiescence.settleAndCompare, r.runPhases)
+		r.untilViolated(func() { r.perform(quiescenceCheck, r.quiescence.settleAndCompare) }, r.runPhases)
 	case harness.Checked:
 		r.conclude()
 	}
 	return true
+}
+
+// probe performs the probe, and reports whether all regions serve.
+func (r *run) probe() (serves bool) {
+	r.perform(probeCheck, func() { serves = r.prober.probe() })
+	return serves
 }
 
 // checkHistory checks the history and the log positions of its responses, once.

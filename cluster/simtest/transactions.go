@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -156,13 +155,10 @@ func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
 	return writes
 }
 
-// finishGarbage collects all garbage before the final reads, if the knob is set, and checks that
-// none remains. The first pass advances the safe point, the second resolves any lock that raced the
+// finishGarbage collects all garbage before the final reads, and checks that none remains.
+// The first pass advances the safe point, the second resolves any lock that raced the
 // first, and the third removes the resulting records.
 func (tx *transactions) finishGarbage() {
-	if !tx.knobs.GCFinishes {
-		return
-	}
 	tx.do("garbage", harness.RecoveryTimeout+drainTimeout, func(p world.Proc) {
 		end := p.Now().Add(harness.RecoveryTimeout)
 		cl := tx.collector(p, func() bool { return p.Now() >= end })
@@ -171,8 +167,10 @@ func (tx *transactions) finishGarbage() {
 		secondErr := cl.CollectGarbage(ms)
 		thirdErr := cl.CollectGarbage(ms)
 		// A pass that failed may leave garbage, so the check needs all of them to succeed.
-		if errors.Join(firstErr, pointsErr, secondErr, thirdErr) == nil {
-			tx.observer.inv.CheckCollected(points.GetGcSafePoint())
+		if err := cmp.Or(firstErr, pointsErr, secondErr, thirdErr); err != nil {
+			tx.cutShort("a pass has failed: %v", err)
+			return
 		}
+		tx.observer.inv.CheckCollected(points.GetGcSafePoint())
 	})
 }

@@ -45,6 +45,9 @@ type Driver struct {
 	// Job, if not nil, is called by Main in place of the search.
 	Job func(context.Context) (checker.Verdict, error)
 
+	// Failed, if not nil, is a run that has failed during Prepare. Unless its failure is known, a search
+	// reports it instead of performing further runs.
+	Failed *harness.Summary
 	// ChoosesWorkload is set if Prepare replaces the default workload, and calls CheckWorkloads.
 	ChoosesWorkload bool
 	// DefaultSearch, if not 0, is how long to search for a failure unless flags select the runs.

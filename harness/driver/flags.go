@@ -236,6 +236,10 @@ func (d *Driver) Open(ctx context.Context) error {
 		if err := d.Prepare(ctx); err != nil {
 			return err
 		}
+	} else if d.Executor == nil {
+		if err := d.OmitUnsupported(ctx); err != nil {
+			return err
+		}
 	}
 	if d.Repetitions > 1 && !d.Wall {
 		err := harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",

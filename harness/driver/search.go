@@ -111,6 +111,10 @@ func (s *search) run(ctx context.Context) error {
 				s.verdicts.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
+	if s.Failed != nil && isNewFailure(s.Failed) {
+		s.planned = 1
+		return s.add(ctx, s.Failed)
+	}
 	if failed, err := s.runBaseline(ctx); err != nil || failed {
 		return err
 	}

@@ -147,7 +147,11 @@ func (d *Driver) printSummary(s *harness.Summary) (err error) {
 	}
 	if d.Verbose {
 		d.Console.Done()
-		_, err = fmt.Fprintln(d.Stdout, s)
+		lines := []string{s.String()}
+		for _, line := range s.DescribeChecks() {
+			lines = append(lines, "  "+Wrap(line, lineWidth-4, 4))
+		}
+		_, err = fmt.Fprintln(d.Stdout, strings.Join(lines, "\n"))
 	}
 	return err
 }

@@ -75,6 +75,7 @@ func (s *System) CheckSetup(kill bool) (warnings []string, err error) {
 		c.warn("the check is incomplete, probably because of the server, which the runs will test: %v", err)
 		err = nil // the runs will report the server
 	}
+	s.passedCheck.Store(err == nil)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Sorted(maps.Values(c.warnings)), err

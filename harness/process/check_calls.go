@@ -92,7 +92,7 @@ func checkCalls(ctx context.Context, client Client, key string, warn func(string
 	swapEmpty := func() (workloads.Swap, error) { return c.CompareAndSwap(ctx, c.key, one, "") }
 	c.conditionally("compare-and-swap", one, one, empty, swapEmpty)
 
-	if d, ok := client.(workloads.CompareAndDeleter); ok {
+	if d, ok := client.(workloads.CompareAndDeleter); ok && workloads.Supports(client, "CompareAndDelete") {
 		for _, before := range []workloads.Value{two, one, absent} {
 			c.conditionally("compare-and-delete", before, one, absent, func() (workloads.Swap, error) {
 				return d.CompareAndDelete(ctx, c.key, one.Value)
@@ -163,7 +163,10 @@ func (c *callCheck) set(v workloads.Value) {
 
 // makeAbsent deletes the key. If the client cannot delete, it moves on to a new key instead.
 func (c *callCheck) makeAbsent() error {
-	err := c.Delete(c.ctx, c.key)
+	err := errors.ErrUnsupported
+	if workloads.Supports(c.Client, "Delete") {
+		err = c.Delete(c.ctx, c.key)
+	}
 	if errors.Is(err, errors.ErrUnsupported) {
 		c.warn("deletes are not tested: %v", err)
 		c.key += "0"
@@ -179,7 +182,7 @@ func (c *callCheck) makeAbsent() error {
 func (c *callCheck) conditionally(
 	name string, before, old, after workloads.Value, write func() (workloads.Swap, error),
 ) {
-	if !workloads.Supports(c.Client, "CompareAndSwap") {
+	if !workloads.CanSwap(c.Client, old) {
 		return
 	}
 	matches := before == old

@@ -119,7 +119,7 @@ func (d *declaredCheck) checkOperations() error {
 		case !o.succeeded:
 			d.warn("operation "+name+" is always rejected; check its request, unless that is intended: %v", o.rejection)
 		case o.unknown != nil:
-			d.warn("operation "+name+" has an unknown outcome without faults, which cuts the checks of views short; "+
+			d.warn("operation "+name+" has an unknown outcome without faults, which weakens the checks of views; "+
 				"extend ok or rejected, or add `on: leader`: %v", o.unknown)
 		}
 	}

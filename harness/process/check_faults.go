@@ -36,10 +36,15 @@ func (c *setupCheck) killStores() error {
 			for range c.sys.stores() {
 				_ = client.Put(ctx, key, "x") // it may use a connection that was open before the kill
 			}
-			_, swapErr := client.CompareAndSwap(ctx, key, absent, "x")
-			putErr := client.Put(ctx, key, "x")
-			deleteErr := client.Delete(ctx, key)
-			for _, err := range []error{swapErr, putErr, deleteErr} {
+			errs := []error{client.Put(ctx, key, "x")}
+			if workloads.CanSwap(client, absent) {
+				_, err := client.CompareAndSwap(ctx, key, absent, "x")
+				errs = append(errs, err)
+			}
+			if workloads.Supports(client, "Delete") {
+				errs = append(errs, client.Delete(ctx, key))
+			}
+			for _, err := range errs {
 				if !errors.Is(err, workloads.ErrNoEffect) {
 					c.warn("a write whose connection was refused is not reported to have no effect, "+
 						`which weakens the verdicts: %v; a client program should report it as rejected ("failed"), `+

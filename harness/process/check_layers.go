@@ -6,10 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/internal/sandbox"
@@ -83,6 +86,8 @@ type checkFailure struct {
 	// crashed is set if a node has exited or could not be simulated. Otherwise all nodes ran, but
 	// none served.
 	crashed bool
+	// failed is the check's run if a panic or an assertion of a node has failed it, and otherwise nil.
+	failed *harness.Summary
 }
 
 // layerCheck performs the check with varying layers.
@@ -95,7 +100,8 @@ type layerCheck struct {
 }
 
 // run checks the setup. If it passes only without a layer, run removes that layer for all later
-// runs, unless the user has requested the layer.
+// runs, unless the user has requested the layer. A crash that no layer explains is a failure of the
+// server, which the driver reports.
 func (c layerCheck) run(ctx context.Context) error {
 	fmt.Fprintln(c.status, "checking the start of the nodes and the client")
 	err := c.attempt(ctx, checkDir, c.driver.StartLimit())
@@ -105,6 +111,21 @@ func (c layerCheck) run(ctx context.Context) error {
 	}
 	fmt.Fprintln(c.status, err)
 
+	wasSimulated := c.simulated
+	err = c.removeLayers(ctx, failure)
+	last, ok := errors.AsType[*checkFailure](err)
+	if !ok || last.failed == nil || failure.failed == nil || failure.failed.Signature().Status != harness.StatusNew {
+		return err
+	}
+	c.set(simulationLayer, strconv.FormatBool(wasSimulated))
+	c.driver.Failed = failure.failed
+	return nil
+}
+
+// removeLayers repeats a failed check with one layer removed at a time. It returns nil if the runs
+// can do without the layer that matters.
+func (c layerCheck) removeLayers(ctx context.Context, failure *checkFailure) error {
+	var err error = failure
 	var tried []string
 	if c.simulated {
 		tried = append(tried, simulationLayer.name)
@@ -206,6 +227,11 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		SetupOnly:    true,
 		StartTimeout: startLimit,
 		FailedOnly:   true,
+		Options:      maps.Clone(d.Options),
+		Known:        d.Known,
+	}
+	if c.simulated {
+		run.Options["simulated"] = "true"
 	}
 	if d.Out != "" {
 		run.Out = filepath.Join(d.Out, dir)
@@ -218,8 +244,14 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 	for _, warning := range s.Warnings {
 		fmt.Fprintln(c.status, "warning:", warning)
 	}
-	c.dropWorkloads(factsOf(s).Unusable)
-	return checkError(s)
+	facts := factsOf(s)
+	if s.Verdict == checker.FAIL && facts.Passed {
+		// A node has crashed at its first start, although the layers evidently let it run.
+		d.Failed = s
+	} else if err := checkError(s); err != nil {
+		return err
+	}
+	return c.dropWorkloads(facts.Lacks)
 }
 
 // factsOf returns the facts in the summary of a check.
@@ -238,7 +270,7 @@ func checkError(s *harness.Summary) error {
 	}
 	facts := factsOf(s)
 	text := "the check failed: " + strings.Join(s.Reasons, "; ") + facts.Advice
-	if s.Kind != harness.KindNotStarted {
+	if facts.Advice == "" && s.Kind != harness.KindNotStarted {
 		text += "; -check=false skips it"
 	}
 	if s.RunDir != "" {
@@ -248,7 +280,11 @@ func checkError(s *harness.Summary) error {
 	if facts.Served && !facts.Exited {
 		return err // the server works, so the errors are those of the client
 	}
-	return &checkFailure{error: err, crashed: facts.Exited}
+	failure := &checkFailure{error: err, crashed: facts.Exited}
+	if s.Verdict == checker.FAIL {
+		failure.failed = s
+	}
+	return failure
 }
 
 // describeInternal returns the error for a check that has ended with an internal error.

@@ -51,8 +51,10 @@ type startFacts struct {
 	Exited bool `json:"exited"`
 	// Advice is the result of startAdvice for a system that has not become ready.
 	Advice string `json:"advice,omitempty"`
-	// Unusable lists the workloads whose writes have always failed in the check.
-	Unusable []string `json:"unusable,omitempty"`
+	// Passed is set if the system became ready, and CheckSetup found no error.
+	Passed bool `json:"passed,omitempty"`
+	// Lacks has the reason for each workload whose writes have always failed in the check.
+	Lacks map[string]string `json:"lacks,omitempty"`
 }
 
 // startFacts returns the facts about a system that has stopped.
@@ -68,10 +70,11 @@ func (s *System) startFacts() (facts startFacts) {
 	if !s.ready.Load() {
 		facts.Advice = s.startAdvice()
 	}
-	for workload := range s.unusable.Range {
-		facts.Unusable = append(facts.Unusable, workload.(string))
+	facts.Passed = s.passedCheck.Load()
+	facts.Lacks = map[string]string{}
+	for workload, reason := range s.unusable.Range {
+		facts.Lacks[workload.(string)] = reason.(string)
 	}
-	slices.Sort(facts.Unusable)
 	return facts
 }
 

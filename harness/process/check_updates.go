@@ -2,12 +2,13 @@ package process
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
 	"ordeal/workloads"
 )
 
@@ -63,8 +64,17 @@ func (u update) check(ctx context.Context, c Client, key string) error {
 }
 
 // checkUpdates tests the client's appends and increments. One that always fails is only a warning,
-// because a server may implement a part of a stock protocol.
+// because a server may implement a part of a stock protocol. The same holds for the compare-and-swap
+// with which the other objects are updated.
 func (c *setupCheck) checkUpdates(ctx context.Context, client Client) error {
+	if workloads.Supports(client, "CompareAndSwap") {
+		_, err := client.CompareAndSwap(ctx, c.newKey(), absent, one.Value)
+		for _, workload := range workloads.Swapping(client) {
+			if errors.Is(err, errors.ErrUnsupported) {
+				c.sys.unusable.Store(workload, fmt.Sprintf("it needs compare-and-swap: %v", err))
+			}
+		}
+	}
 	for _, workload := range workloads.NonIdempotent(client) {
 		u := updates[workload]
 		err := retry(electionMax(c.sys.cfg.Adapter), checkRetryInterval, func() error {
@@ -75,19 +85,30 @@ func (c *setupCheck) checkUpdates(ctx context.Context, client Client) error {
 		}
 		if err != nil {
 			c.warn("every "+u.name+" fails, so the workload %s is not run by default: %v", workload, err)
-			c.sys.unusable.Store(workload, true)
+			c.sys.unusable.Store(workload, fmt.Sprintf("every %s fails: %v", u.name, err))
 		}
 	}
 	return nil
 }
 
-// dropWorkloads removes the given workloads, unless the user has chosen them or none would remain.
-func (c layerCheck) dropWorkloads(unusable []string) {
-	if len(unusable) == 0 || driver.IsSet(c.flags, "workload") {
-		return
+// dropWorkloads removes the workloads for which lacks has a reason. It returns an error if the user
+// has named one of them, or if none would remain.
+func (c layerCheck) dropWorkloads(lacks map[string]string) error {
+	d := c.driver
+	for _, name := range d.Companions {
+		if lacks[name] != "" {
+			return fmt.Errorf("-with=%s: %s", name, lacks[name])
+		}
 	}
-	isUnusable := func(name string) bool { return slices.Contains(unusable, name) }
-	if rest := slices.DeleteFunc(workloads.Select(c.driver.Workload), isUnusable); len(rest) > 0 {
-		c.driver.Workload = strings.Join(rest, ",")
+	all := d.Workloads()
+	rest := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return lacks[name] != "" })
+	for _, name := range all {
+		if lacks[name] != "" && (c.namesWorkloads || len(rest) == 0) {
+			return fmt.Errorf("-workload=%s: %s", name, lacks[name])
+		}
 	}
+	if len(rest) < len(all) {
+		d.Workload = strings.Join(rest, ",")
+	}
+	return nil
 }

@@ -123,7 +123,7 @@ func (c *client) Positions() []workloads.LogPosition {
 
 // chooseWorkloads resolves the default and the value "all" of -workload, and rejects workloads that
 // the adapter's client does not support. If Dial requires a running node, the check is left to the
-// run.
+// runs.
 func (c *command) chooseWorkloads(d *driver.Driver) error {
 	if _, native := c.Adapter.(Native); native || d.ReplayPath != "" {
 		return nil
@@ -139,6 +139,9 @@ func (c *command) chooseWorkloads(d *driver.Driver) error {
 	if len(supported) == 0 {
 		return errors.New("the client's operations suffice for no workload: it needs get and put, " +
 			"or the operations of queues, streams, watches or locks")
+	}
+	if err := requireSupport(conn, "with", d.Companions); err != nil {
+		return err
 	}
 	if c.searchesAllWorkloads(d) {
 		d.Workload = "all"
@@ -159,10 +162,20 @@ func (c *command) chooseWorkloads(d *driver.Driver) error {
 	if d.Workload == "all" {
 		d.Workload = strings.Join(supported, ",")
 	}
-	for _, name := range workloads.Select(d.Workload) {
-		if !slices.Contains(supported, name) {
-			return fmt.Errorf("-workload=%s: unsupported by this system's client (supported: %s)",
-				name, strings.Join(supported, ", "))
+	return requireSupport(conn, "workload", d.Workloads())
+}
+
+// requireSupport returns an error if the client lacks a call of one of the workloads that a flag
+// names.
+func requireSupport(conn Client, flag string, names []string) error {
+	for _, name := range names {
+		load, err := workloads.ByName(name)
+		if err != nil {
+			return fmt.Errorf("-%s=%s: %w", flag, name, err)
+		}
+		if missing := load.MissingFeature(conn); missing != "" {
+			return fmt.Errorf("-%s=%s: unsupported by this system's client (supported: %s): %s",
+				flag, name, strings.Join(workloads.Supported(conn), ", "), missing)
 		}
 	}
 	return nil

@@ -157,7 +157,7 @@ func (m *machine) classifyExit(status string, killed bool) {
 	in.Cause = m.diskCause()
 	switch {
 	case in.Cause != "":
-	case !m.sys.ready.Load():
+	case !crashed && !m.sys.ready.Load(): // the server may give up while its peers are not up yet
 		in.Cause = "first start"
 	case status == simproc.HungStatus: // in real time, a loop that polls is harmless
 		in.Cause = "watchdog of the simulation"
@@ -298,7 +298,7 @@ func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, asse
 			all[i].Cause = "fault in a system with services"
 		}
 	}
-	violations, checks, _ := s.findings.results()
+	violations, checks := s.findings.results()
 	return append(all, violations...), append(checks, assertionChecks(reached)...)
 }
 

@@ -161,7 +161,7 @@ var exitScenarios = []exitScenario{
 	{name: "damage", steps: []exitStep{damageFiles, startAgain}, orderly: "damage", panic: "damage"},
 	{name: "wiped", steps: []exitStep{damageFiles, wipeFiles}},
 	{name: "starting", steps: []exitStep{markNotServed}, orderly: "failed start"},
-	{name: "not ready", steps: []exitStep{markNotReady}, orderly: "first start", panic: "first start"},
+	{name: "not ready", steps: []exitStep{markNotReady}, orderly: "first start"},
 }
 
 // TestCausesOfExits checks which faults explain an orderly exit and a panic of a node that has

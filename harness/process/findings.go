@@ -25,8 +25,6 @@ type findings struct {
 	violations []harness.Incident
 	// checks counts the evaluations of each property.
 	checks []checker.CheckCount
-	// warnings lists the checks that could not be performed.
-	warnings []string
 }
 
 // count records n evaluations of a property.
@@ -54,16 +52,9 @@ func (f *findings) violate(v *Violation) {
 	f.violations = append(f.violations, in)
 }
 
-// warn adds a warning to the run's summary.
-func (f *findings) warn(text string) {
+// results returns copies of the two lists.
+func (f *findings) results() (violations []harness.Incident, checks []checker.CheckCount) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.warnings = append(f.warnings, text)
-}
-
-// results returns copies of the three lists.
-func (f *findings) results() (violations []harness.Incident, checks []checker.CheckCount, warnings []string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return slices.Clone(f.violations), slices.Clone(f.checks), slices.Clone(f.warnings)
+	return slices.Clone(f.violations), slices.Clone(f.checks)
 }

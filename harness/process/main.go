@@ -100,6 +100,8 @@ type command struct {
 	selectedNet string
 	// automatic is set if the user has left the kind of time open.
 	automatic bool
+	// namesWorkloads is set if the user has listed the workloads.
+	namesWorkloads bool
 	// subject identifies the system, once it has been built.
 	subject harness.Subject
 	// flags holds the flags of the adapter, of this package and of the driver.

@@ -35,8 +35,9 @@ type Generator interface {
 	// Restore undoes, through the store n, whatever keeps the system from serving or from becoming
 	// quiet, such as an alarm. It is retried with each store in turn until it succeeds.
 	//
-	// A *Violation fails the run at once. An error that wraps harness.ErrCatchingUp or
-	// harness.ErrVanished does so if it persists. Other errors become warnings.
+	// A *Violation fails the run at once. An error that wraps harness.ErrCatchingUp,
+	// harness.ErrNoResponse or harness.ErrVanished does so if it persists. Any other error then makes
+	// the run INCONCLUSIVE.
 	Restore(ctx context.Context, n *Node) error
 	// Close releases the generator's connections.
 	Close()
@@ -142,14 +143,14 @@ func (o *operations) newRand() *rand.Rand {
 }
 
 // StartOperations implements harness.Operated.
-func (s *System) StartOperations(script *workloads.Script) {
+func (s *System) StartOperations(script *workloads.Script) (started bool) {
 	o := s.operations
 	o.script = script
 	if a, ok := As[Generated](s.cfg.Adapter); ok {
 		o.generator = a.NewGenerator(s.Stores(), o.newRand())
 	}
 	if o.generator == nil {
-		return
+		return false
 	}
 	for caller := range callersPerStore * s.cfg.Nodes {
 		r := o.newRand()
@@ -165,6 +166,7 @@ func (s *System) StartOperations(script *workloads.Script) {
 			return ""
 		})
 	}
+	return true
 }
 
 // play starts a caller that takes the turns of a script.
@@ -283,8 +285,9 @@ func (o *operations) performIn(turn performed, m *machine, op Operation) error {
 // errCrashLoop ends the attempts at Generator.Restore. The checks of recovery report the node.
 var errCrashLoop = errors.New("a node keeps exiting")
 
-// restore calls Generator.Restore until it succeeds, and returns its last error. While a node is in
-// a crash loop, it tries each store only once.
+// restore calls Generator.Restore until it succeeds, and returns its last error. That wraps
+// harness.ErrViolated if restore has recorded a violation. While a node is in a crash loop, it tries
+// each store only once.
 func (o *operations) restore() error {
 	if o.generator == nil {
 		return nil
@@ -292,11 +295,16 @@ func (o *operations) restore() error {
 	election := electionMax(o.sys.cfg.Adapter)
 	stores := o.sys.Stores()
 	attempts := 0
+	timeout := 2 * election
 	var violation *Violation
 	err := retry(restoreElections*election, election/4, func() error {
 		n := stores[attempts%len(stores)]
 		attempts++
-		err := withTimeout(2*election, func(ctx context.Context) error { return o.generator.Restore(ctx, n) })
+		began := time.Now()
+		err := withTimeout(timeout, func(ctx context.Context) error { return o.generator.Restore(ctx, n) })
+		if time.Since(began) >= timeout {
+			timeout *= 2 // an audit that is merely long must not start over forever
+		}
 		if errors.As(err, &violation) {
 			return harness.Permanent(errors.New(violation.Title)) // the caller must not record it again
 		}
@@ -311,10 +319,12 @@ func (o *operations) restore() error {
 		o.sys.findings.violate(violation)
 	case errors.Is(err, harness.ErrVanished):
 		o.sys.findings.violate(&Violation{Property: existenceProperty, Message: err.Error()})
-	case errors.Is(err, harness.ErrCatchingUp):
+	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
 		o.sys.findings.violate(&Violation{Property: recoveryProperty, Message: err.Error()})
+	default:
+		return err
 	}
-	return err
+	return fmt.Errorf("%w: %w", harness.ErrViolated, err)
 }
 
 // addReached adds the number of successes of each kind of operation to harness.Summary.Reached.

@@ -16,7 +16,7 @@ func TestPast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startInMemory(t, new(counterSystem))
 		require.Zero(t, s.Stores()[0].Past())
-		s.CheckQuiet(harness.QuietFaults{Replace: true, Recovery: time.Minute})
+		require.NoError(t, checkQuiet(s, harness.QuietFaults{Replace: true, Recovery: time.Minute}))
 		require.Equal(t, Past{Restart: true, Replacement: true}, s.Stores()[0].Past())
 	})
 }
@@ -33,6 +33,7 @@ func TestFailedRestore(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error][]string{
 		context.DeadlineExceeded:              nil,
+		harness.ErrNoResponse:                 {recoveryProperty.Title},
 		harness.ErrVanished:                   {existenceProperty.Title},
 		harness.ErrCatchingUp:                 {recoveryProperty.Title},
 		&Violation{Property: restartProperty}: {restartProperty.Title},
@@ -45,6 +46,23 @@ func TestFailedRestore(t *testing.T) {
 			require.True(t, s.Stores()[0].Past().Unrestored)
 		})
 	}
+}
+
+// longAudit is a generator whose Restore starts over at each call.
+type longAudit struct{ Generator }
+
+func (longAudit) Restore(ctx context.Context, _ *Node) error {
+	Sleep(ctx, 5*defaultElectionMax)
+	return ctx.Err()
+}
+
+func TestLongAuditFinishes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(counterSystem))
+		s.operations.generator = longAudit{s.operations.generator}
+		require.NoError(t, s.operations.restore())
+	})
 }
 
 func TestCrashLoopEndsRestore(t *testing.T) {

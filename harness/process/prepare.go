@@ -42,6 +42,7 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	if err := c.check(); err != nil {
 		return harness.Usagef("%w", err)
 	}
+	c.namesWorkloads = driver.IsSet(c.flags, "workload") && d.Workload != "all"
 	// A mistake is reported before the build, unless the client must be built to tell.
 	if !c.defaults.ClientProgram {
 		if err := c.chooseWorkloads(d); err != nil {
@@ -97,7 +98,10 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 		}
 	}
 	c.setDefaults(d)
-	return nil
+	if _, native := c.Adapter.(Native); native {
+		return nil
+	}
+	return d.OmitUnsupported(ctx) // "all" is still unresolved if Dial requires a running node
 }
 
 // setDefaults applies the defaults that depend on the kind of time.

@@ -70,6 +70,9 @@ func serve(mode, listen, path string) {
 		_ = os.WriteFile(path, nil, 0o644) // the next start succeeds
 		os.Exit(1)
 	}
+	if mode == "panics always" || (mode == "panics once" && os.Mkdir(path+".crashed", 0o755) == nil) {
+		panic("at the start")
+	}
 	if meta := path + ".meta"; mode == "checking" {
 		if text, err := os.ReadFile(meta); err != nil {
 			_ = os.WriteFile(meta, []byte("intact"), 0o644) // the test fails without the file

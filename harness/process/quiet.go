@@ -3,7 +3,6 @@ package process
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"ordeal/checker"
@@ -68,7 +67,7 @@ const (
 	stableAttempts = 10
 )
 
-// errUnknownOutcome ends the quiet checks, because the operation may take effect at any time.
+// errUnknownOutcome is the result of an operation that may take effect at any time.
 var errUnknownOutcome = errors.New("an operation has an unknown outcome")
 
 // quietChecks performs the quiet checks of a run. Each check returns a *Violation, or another error
@@ -77,6 +76,8 @@ type quietChecks struct {
 	*operations
 	// allowed holds the faults that the checks may use.
 	allowed harness.QuietFaults
+	// unknown is the error of the latest operation with an unknown outcome, or nil.
+	unknown error
 }
 
 // HasViews implements harness.Operated.
@@ -85,54 +86,83 @@ func (s *System) HasViews() bool {
 	return ok
 }
 
-// CheckQuiet implements harness.Operated.
-func (s *System) CheckQuiet(allowed harness.QuietFaults) (disturbed bool) {
-	q := &quietChecks{operations: s.operations, allowed: allowed}
-	for _, check := range q.choose() {
-		err := check()
-		if err == nil {
-			continue
-		}
-		if v, ok := errors.AsType[*Violation](err); ok {
-			s.findings.violate(v)
-		} else {
-			s.findings.warn("the checks of the quiet system are incomplete: " + err.Error())
-		}
-		break
-	}
-	return q.disturbedAt.Load() != 0
-}
+// Disturbed implements harness.Operated.
+func (s *System) Disturbed() bool { return s.operations.disturbedAt.Load() != 0 }
 
-// choose returns the checks of the run. A search in simulated time has many runs, each of which
+// QuietChecks implements harness.Operated. A search in simulated time has many runs, each of which
 // performs one check.
-func (q *quietChecks) choose() (checks []func() error) {
-	s := q.sys
-	// A node with damaged files may fail, and be replaced, at any time.
-	if slices.ContainsFunc(s.stores(), func(m *machine) bool { return m.suspect.Load() }) {
-		s.findings.warn("the quiet system was not checked, because a node may still need a repair")
-		return nil
+func (s *System) QuietChecks(allowed harness.QuietFaults) (checks []harness.QuietCheck) {
+	q := &quietChecks{operations: s.operations, allowed: allowed}
+	add := func(name string, check func() error) {
+		checks = append(checks, harness.QuietCheck{Name: name, Run: func() error { return q.run(check) }})
 	}
-	if q.allowed.Upgrade != nil {
-		return []func() error{q.checkUpgrade}
+	if allowed.Upgrade != nil {
+		add("views across an upgrade", q.checkUpgrade)
+		return checks
 	}
 	hasSpare := s.cfg.Nodes >= replaceMinNodes
 	_, hasMembers := As[Members](s.cfg.Adapter)
-	if q.allowed.Restart && s.HasViews() {
-		checks = append(checks, q.checkRestart)
+	if allowed.Restart && s.HasViews() {
+		add("views across a restart", q.checkRestart)
 	}
-	if q.allowed.Replace && s.HasViews() && hasMembers && hasSpare {
-		checks = append(checks, q.checkNewMember)
+	if allowed.Replace && s.HasViews() && hasMembers && hasSpare {
+		add("views of a new member", q.checkNewMember)
 	}
 	if q.generator != nil {
-		checks = append(checks, q.checkOperations)
+		add("operations without faults", q.checkOperations)
 	}
-	if q.generator != nil && q.allowed.Restart && hasSpare {
-		checks = append(checks, q.checkDegraded)
+	if q.generator != nil && allowed.Restart && hasSpare {
+		add("operations while a node is down", q.checkDegraded)
 	}
 	if s.cfg.simulation == nil || len(checks) == 0 {
 		return checks
 	}
-	return []func() error{checks[q.rand.IntN(len(checks))]}
+	return []harness.QuietCheck{checks[q.rand.IntN(len(checks))]}
+}
+
+// run performs a check, and records its violation.
+func (q *quietChecks) run(check func() error) error {
+	err := q.repairSuspects()
+	if err == nil {
+		err = check()
+	}
+	if v, ok := errors.AsType[*Violation](err); ok {
+		q.sys.findings.violate(v)
+		return harness.ErrViolated
+	}
+	return err
+}
+
+// repairSuspects repairs the nodes that have continued to serve with damaged files. They could
+// otherwise fail, and be repaired, in the middle of a check.
+func (q *quietChecks) repairSuspects() error {
+	for _, m := range q.sys.stores() {
+		if !m.suspect.Load() {
+			continue
+		}
+		// The repair must not hide what the damage has done.
+		if err := q.awaitHealthy("the faults"); err != nil {
+			return err
+		}
+		q.noteFault("repairs " + m.Name + ", which has had damaged files")
+		err := retry(q.allowed.Recovery, q.retryInterval(), func() error { return q.sys.data.repairNow(m) })
+		if err != nil {
+			return fmt.Errorf("repair %s: %w", m.Name, err)
+		}
+		if err := q.awaitHealthy("the repair of " + m.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitHealthy waits until all stores serve and have the same views.
+func (q *quietChecks) awaitHealthy(event string) error {
+	if err := q.startAll(event); err != nil {
+		return err
+	}
+	_, err := q.views(agreementProperty, event)
+	return err
 }
 
 // checkRestart stops all stores and starts them again. They keep their unsynced writes.
@@ -216,7 +246,7 @@ func (q *quietChecks) views(p checker.Property, event string) (viewSet, error) {
 	switch {
 	case errors.Is(err, harness.ErrVanished):
 		p = existenceProperty
-	case errors.Is(err, harness.ErrCatchingUp):
+	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
 		p = recoveryProperty
 	case !diverged:
 		return views, err
@@ -274,7 +304,7 @@ func (q *quietChecks) startAll(event string) error {
 	err := eachConcurrently(stores, func(m *machine) error {
 		return retry(q.allowed.Recovery, q.retryInterval(), func() error {
 			err := q.sys.checkServing(m)
-			if m.exits().inCrashLoop() {
+			if m.exits().inCrashLoop() && !m.suspect.Load() {
 				return harness.Permanent(err)
 			}
 			return err

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
@@ -13,30 +14,62 @@ import (
 // checkOperations performs operations one at a time, and compares the views after each.
 func (q *quietChecks) checkOperations() error {
 	before, err := q.stableViews("the faults")
-	for _, turn := range q.turns(quietOperations) {
+	var skipped []error
+	turns := q.turns(quietOperations)
+	for _, turn := range turns {
 		if err != nil {
 			return err
 		}
-		m := q.storeOf(turn)
 		op, nextErr := q.generate(turn)
 		if nextErr != nil {
+			skipped = append(skipped, nextErr)
 			continue
 		}
-		event := fmt.Sprintf("%v on %s", op, m.Name)
-		err = q.attempt(turn, op, "all nodes were healthy")
-		if errors.Is(err, workloads.ErrNoEffect) {
-			event += fmt.Sprintf(", which was rejected with %q", err)
-			err = q.expectUnchanged(rejectionProperty, event, func(after viewSet) string {
-				return after.changeSince(before, Volatile)
-			})
-		} else if err == nil {
-			before, err = q.stableViews(event)
-		}
+		before, err = q.checkOperation(turn, op, before)
 	}
 	if err != nil {
 		return err
 	}
+	if len(turns) > 0 && len(skipped) == len(turns) {
+		return fmt.Errorf("no operation could be generated: %w", skipped[0])
+	}
 	return q.restore()
+}
+
+// checkOperation performs one operation, and returns the views after it.
+func (q *quietChecks) checkOperation(turn workloads.Line, op Operation, before viewSet) (viewSet, error) {
+	event := fmt.Sprintf("%v on %s", op, q.storeOf(turn).Name)
+	err := q.attempt(turn, op, "all nodes were healthy")
+	switch {
+	case errors.Is(err, workloads.ErrNoEffect):
+		event += fmt.Sprintf(", which was rejected with %q", err)
+		err := q.expectUnchanged(rejectionProperty, event, func(after viewSet) string {
+			return after.changeSince(before, Volatile)
+		})
+		return before, q.unlessUnknown(err)
+	case errors.Is(err, errUnknownOutcome):
+		// The system is now in the same condition as after the faults.
+		if err := q.restore(); err != nil {
+			return nil, err
+		}
+	case err != nil:
+		return nil, err
+	}
+	return q.stableViews(event)
+}
+
+// unlessUnknown returns err, but no violation that an earlier operation with an unknown outcome can
+// explain by taking effect late. The checks continue after such an operation, because whatever
+// passes still counts.
+func (q *quietChecks) unlessUnknown(err error) error {
+	v, ok := errors.AsType[*Violation](err)
+	if !ok || q.unknown == nil {
+		return err
+	}
+	if v.Property == rejectionProperty || v.Property == validityProperty {
+		return fmt.Errorf("%w, which may explain that %s", q.unknown, v.Message)
+	}
+	return err
 }
 
 // checkDegraded performs operations while one store is down, which must then catch up.
@@ -70,12 +103,7 @@ func (q *quietChecks) checkDegraded() error {
 	if err := q.restore(); err != nil {
 		return err
 	}
-	event := "operations while " + down.Name + " was down"
-	if err := q.startAll(event); err != nil {
-		return err
-	}
-	_, err := q.views(agreementProperty, event)
-	return err
+	return q.awaitHealthy("operations while " + down.Name + " was down")
 }
 
 // turns returns the quiet turns of the script or, without a script, n random ones.
@@ -105,7 +133,7 @@ func (q *quietChecks) generate(turn workloads.Line) (Operation, error) {
 }
 
 // attempt performs an operation, and repeats it until it succeeds if it is valid. It returns nil, a
-// rejection, a *Violation or errUnknownOutcome. health describes the cluster.
+// rejection, errUnknownOutcome, or an error that ends the check. health describes the cluster.
 func (q *quietChecks) attempt(turn workloads.Line, op Operation, health string) error {
 	m := q.storeOf(turn)
 	// A slow operation must not fail because Ordeal has canceled it.
@@ -123,15 +151,18 @@ func (q *quietChecks) attempt(turn workloads.Line, op Operation, health string) 
 		definite := err == nil || rejected
 		uncertain = uncertain || !definite
 		switch {
-		case uncertain && (definite || violated || !op.Valid):
+		case violated:
+			return harness.ErrViolated
+		case uncertain && (definite || !op.Valid):
 			// The earlier attempt may be the reason for a rejection.
-			return fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
+			q.unknown = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
+			return q.unknown
 		case err == nil || !op.Valid:
 			return err
 		case time.Now().After(deadline):
 			message := fmt.Sprintf("%s on %s failed for %v with %q, although %s; the request was %v",
 				op.Name, m.Name, q.validLimit(), err, health, op)
-			return &Violation{Property: validityProperty, Message: message}
+			return q.unlessUnknown(&Violation{Property: validityProperty, Message: message})
 		}
 		time.Sleep(q.retryInterval())
 	}

@@ -57,7 +57,11 @@ func (c *counterSystem) Command(n *Node) (*exec.Cmd, error) {
 	return exec.Command("unused"), nil
 }
 
-func (c *counterSystem) Views(_ context.Context, n *Node) ([]View, error) {
+func (c *counterSystem) Views(ctx context.Context, n *Node) ([]View, error) {
+	delays := map[string]time.Duration{"has slow views": 20 * time.Second, "never returns views": time.Hour}
+	if !Sleep(ctx, delays[c.quirk]) {
+		return nil, ctx.Err()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	fields := map[string]string{"value": fmt.Sprint(c.replicas[n.ID-1])}
@@ -87,7 +91,7 @@ func (c *counterSystem) Next(_ context.Context, turn Turn) (Operation, error) {
 	refused := workloads.NoEffect(errors.New("refused"))
 	if c.turns%2 == 0 {
 		return Operation{Name: "invalid", Do: func(context.Context) error {
-			if c.quirk == "applies rejected requests" {
+			if c.quirk == "applies rejected requests" || c.quirk == "applies an increment late" {
 				c.increment(all)
 			}
 			return refused
@@ -107,6 +111,8 @@ func (c *counterSystem) Next(_ context.Context, turn Turn) (Operation, error) {
 			return context.DeadlineExceeded
 		case c.quirk == "loses a response":
 			return refused // as a duplicate
+		case c.quirk == "applies an increment late" && attempts == 1:
+			return context.DeadlineExceeded
 		case c.quirk == "responds wrongly":
 			return &Violation{Property: checker.Property{Title: "wrong response"}}
 		case c.quirk == "never catches up":
@@ -139,6 +145,7 @@ func startInMemory(t *testing.T, a Adapter) *System {
 	now := func() world.Time { return world.Time(time.Since(began)) }
 	s := New(Config{Adapter: a, Nodes: 3})
 	s.findings.now = now
+	s.data.sys = s
 	s.ready.Store(true)
 	dir := t.TempDir()
 	for _, n := range s.planNodes(dir) {
@@ -155,14 +162,27 @@ func startInMemory(t *testing.T, a Adapter) *System {
 	return s
 }
 
+// checkQuiet performs the quiet checks as a session does, and returns the first error.
+func checkQuiet(s *System, allowed harness.QuietFaults) error {
+	for _, c := range s.QuietChecks(allowed) {
+		if err := c.Run(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // violatedKinds returns the distinct kinds of the system's violations.
 func violatedKinds(s *System) (kinds []string) {
-	violations, _, _ := s.findings.results()
+	violations, _ := s.findings.results()
 	for _, v := range violations {
 		kinds = append(kinds, v.Kind)
 	}
 	return slices.Compact(kinds)
 }
+
+// allQuietFaults allows all checks except that of an upgrade.
+var allQuietFaults = harness.QuietFaults{Restart: true, Replace: true, Recovery: time.Minute}
 
 func TestQuietChecks(t *testing.T) {
 	t.Parallel()
@@ -170,6 +190,8 @@ func TestQuietChecks(t *testing.T) {
 		"none":                      nil,
 		"replays its log slowly":    nil,
 		"has a slow follower":       nil,
+		"has slow views":            nil,
+		"never returns views":       {recoveryProperty.Title},
 		"refuses at first":          nil,
 		"loses a response":          nil,
 		"persists nothing":          {restartProperty.Title},
@@ -182,19 +204,48 @@ func TestQuietChecks(t *testing.T) {
 		t.Run(quirk, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := startInMemory(t, &counterSystem{quirk: quirk})
-				s.CheckQuiet(harness.QuietFaults{Restart: true, Replace: true, Recovery: time.Minute})
+				err := checkQuiet(s, allQuietFaults)
 				require.Equal(t, want, violatedKinds(s))
+				if want == nil {
+					require.NoError(t, err)
+				} else {
+					require.ErrorIs(t, err, harness.ErrViolated)
+				}
 			})
 		})
 	}
+}
+
+// TestLateEffectIsNoViolation changes a view at a rejection, which an earlier timeout can explain.
+func TestLateEffectIsNoViolation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &counterSystem{quirk: "applies an increment late"}
+		s := startInMemory(t, c)
+		c.turns = 0 // the increment comes first
+		require.ErrorIs(t, checkQuiet(s, harness.QuietFaults{}), errUnknownOutcome)
+		require.Empty(t, violatedKinds(s))
+	})
+}
+
+// TestSuspectIsRepairedForQuietChecks verifies that damaged files do not disable the checks.
+func TestSuspectIsRepairedForQuietChecks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, &counterSystem{quirk: "applies rejected requests"})
+		s.node(2).suspect.Store(true)
+		require.ErrorIs(t, checkQuiet(s, harness.QuietFaults{Recovery: time.Minute}), harness.ErrViolated)
+		require.Equal(t, []string{rejectionProperty.Title}, violatedKinds(s))
+		require.Equal(t, 1, s.node(2).Removals())
+	})
 }
 
 func TestQuietChecksUseOnlyRequestedFaults(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := startInMemory(t, &counterSystem{quirk: "persists nothing"})
-		disturbed := s.CheckQuiet(harness.QuietFaults{})
-		require.False(t, disturbed)
+		require.NoError(t, checkQuiet(s, harness.QuietFaults{}))
+		require.False(t, s.Disturbed())
 		require.Empty(t, violatedKinds(s))
 	})
 }
@@ -204,12 +255,13 @@ func TestQuietUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := new(counterSystem)
 		s := startInMemory(t, c)
-		s.CheckQuiet(harness.QuietFaults{Upgrade: func() error { return nil }})
+		require.NoError(t, checkQuiet(s, harness.QuietFaults{Upgrade: func() error { return nil }}))
 		require.Empty(t, violatedKinds(s))
-		s.CheckQuiet(harness.QuietFaults{Upgrade: func() error {
+		err := checkQuiet(s, harness.QuietFaults{Upgrade: func() error {
 			c.increment(s.Stores())
 			return nil
 		}})
+		require.ErrorIs(t, err, harness.ErrViolated)
 		require.Equal(t, []string{upgradeProperty.Title}, violatedKinds(s))
 	})
 }
@@ -232,7 +284,7 @@ func TestQuietChecksReportTheirActions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := startInMemory(t, &counterSystem{quirk: "sends empty snapshots"})
-		s.CheckQuiet(harness.QuietFaults{Restart: true, Replace: true, Recovery: time.Minute})
+		require.ErrorIs(t, checkQuiet(s, allQuietFaults), harness.ErrViolated)
 		page := report.Data{Verdict: checker.FAIL}
 		s.AddToReport(&page)
 		require.Regexp(t, `(?s)all nodes with SIG.*removes n\d, wipes its data.*FAILURE`, report.Issue(page))

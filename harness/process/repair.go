@@ -259,3 +259,17 @@ func (d *dataFaults) repair(m *machine) (method string, err error) {
 	})
 	return "got its files back", err
 }
+
+// repairNow repairs a suspect node without waiting for it to fail. It returns nil once the node is
+// no longer suspect.
+func (d *dataFaults) repairNow(m *machine) error {
+	method, err := d.repair(m)
+	if err != nil {
+		return err
+	}
+	m.log.noteAction("repair: " + method)
+	if m.suspect.Load() {
+		return fmt.Errorf("%d attempts to replace the member have failed", removalAttemptsMax)
+	}
+	return nil
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,6 +38,9 @@ func (a checkedAdapter) Helpers(int) []process.Helper {
 func (a checkedAdapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if a.flaw == "service exits" {
 		return exec.Command("/bin/sh", "-c", "echo fatal: $0 is unhappy; exit 1", n.Name), nil
+	}
+	if strings.HasPrefix(a.flaw, "panics") {
+		return adapter{a.flaw}.Command(n)
 	}
 	if a.flaw == "server crashes" {
 		return adapter{"fragile"}.Command(n)
@@ -83,6 +87,9 @@ func (c *flawedClient) CompareAndSwap(
 	if c.flaw == "no swap" {
 		return workloads.Swap{}, workloads.NoEffect(errors.New("bad request"))
 	}
+	if c.flaw == "unsupported swap" {
+		return workloads.Swap{}, workloads.NoEffect(errors.ErrUnsupported)
+	}
 	return c.client.CompareAndSwap(ctx, key, old, value)
 }
 
@@ -117,8 +124,8 @@ func TestSetupCheck(t *testing.T) {
 		{flaw: "no swap", code: driver.ExitOK, want: "always fails, so the runs cannot test it: bad request"},
 		{
 			flaw: "no views",
-			code: driver.ExitOK,
-			want: "warning in 1 run: the replicas were not compared: views of n1: not implemented",
+			code: driver.ExitUnknown,
+			want: "a check did not finish: comparison of replicas: views of n1: not",
 		},
 		{
 			flaw: "service exits",
@@ -139,6 +146,42 @@ func TestSetupCheck(t *testing.T) {
 			require.Contains(t, text, c.want)
 			if c.flaw == "none" {
 				require.NotContains(t, text, "warning")
+			}
+		})
+	}
+}
+
+// TestPanicBeforeReadiness verifies that a panic at the first start fails the command, whether or not
+// the node then starts, and whether or not the check sees it first.
+func TestPanicBeforeReadiness(t *testing.T) {
+	t.Parallel()
+	for _, flaw := range []string{"panics once", "panics always"} {
+		for _, check := range []string{"-check=true", "-check=false"} {
+			t.Run(flaw+check, func(t *testing.T) {
+				t.Parallel()
+				code, text, _ := runCommand(t, "check:"+flaw, check,
+					"-net=plain", "-no-disk", "-no-clock", "-nemesis=none", "-duration=100ms", "-rate=200")
+				require.Equal(t, driver.ExitFail, code, "%s", text)
+				require.Contains(t, text, "Panic on n1: at the start")
+			})
+		}
+	}
+}
+
+// TestCheckFindsMissingCalls uses a client that lacks a call without declaring so.
+func TestCheckFindsMissingCalls(t *testing.T) {
+	t.Parallel()
+	for _, flag := range []string{"-workload=set", "-workload=all"} {
+		t.Run(flag, func(t *testing.T) {
+			t.Parallel()
+			code, text, _ := runCommand(t, "check:unsupported swap", flag,
+				"-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
+			if flag == "-workload=all" {
+				require.Equal(t, driver.ExitOK, code, "%s", text)
+				require.Contains(t, text, "2 runs in")
+			} else {
+				require.Equal(t, driver.ExitUsage, code, "%s", text)
+				require.Contains(t, text, "-workload=set: it needs compare-and-swap")
 			}
 		})
 	}

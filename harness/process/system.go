@@ -96,10 +96,14 @@ type System struct {
 	outDir string
 	// startTimeout is how long the nodes may take to become ready.
 	startTimeout time.Duration
+	// recoveryLimit is how long a healed system may take to serve again.
+	recoveryLimit time.Duration
 	// notReady is the latest result of Ready.
 	notReady atomic.Pointer[error]
-	// unusable is the set of the names of workloads whose writes have always failed in CheckSetup.
+	// unusable maps the name of each workload that CheckSetup has found unusable to the reason.
 	unusable sync.Map
+	// passedCheck is set if CheckSetup has found no error.
+	passedCheck atomic.Bool
 	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
 	// watchers counts the goroutines that run watch.
@@ -110,12 +114,13 @@ type System struct {
 func New(cfg Config) *System {
 	// Stop uses these fields even if Start has failed before setting them.
 	s := &System{
-		cfg:          cfg,
-		startTimeout: harness.DefaultStartTimeout,
-		clients:      new(clientProcesses),
-		crashes:      new(targetedCrashes),
-		data:         new(dataFaults),
-		findings:     new(findings),
+		cfg:           cfg,
+		startTimeout:  harness.DefaultStartTimeout,
+		recoveryLimit: harness.RecoveryTimeout,
+		clients:       new(clientProcesses),
+		crashes:       new(targetedCrashes),
+		data:          new(dataFaults),
+		findings:      new(findings),
 	}
 	s.points = newFailpoints(s)
 	s.states = newStates(s)
@@ -162,6 +167,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.powerLost.Store(false)
 	s.outDir = testbed.Out
 	s.startTimeout = cmp.Or(testbed.StartTimeout, harness.DefaultStartTimeout)
+	s.recoveryLimit = cmp.Or(testbed.RecoveryTimeout, harness.RecoveryTimeout)
 	s.isSetUp = false
 	s.crashes = &targetedCrashes{sys: s}
 	s.points = newFailpoints(s)

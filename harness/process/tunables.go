@@ -198,8 +198,6 @@ func (s *System) AddToSummary(sum *harness.Summary) {
 	sum.Reached = s.points.countReached()
 	s.rollout.addReached(sum.Reached)
 	s.operations.addReached(sum.Reached)
-	_, _, warnings := s.findings.results()
-	sum.Warnings = append(sum.Warnings, warnings...)
 	a, ok := As[Tuner](s.cfg.Adapter)
 	if !ok || len(a.Milestones()) == 0 {
 		return

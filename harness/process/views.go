@@ -21,7 +21,7 @@ type Views interface {
 	// replica. It is called only while no request is in progress, and must not change any view.
 	//
 	// An error that wraps harness.ErrCatchingUp or harness.ErrVanished fails the run if it
-	// persists. Other errors become warnings.
+	// persists, and so does a timeout. Any other error then makes the run INCONCLUSIVE.
 	Views(ctx context.Context, n *Node) ([]View, error)
 }
 
@@ -50,7 +50,8 @@ const (
 )
 
 const (
-	// viewsTimeout is the timeout for reading the views of one node.
+	// viewsTimeout is the first timeout for reading the views of one node. It triples whenever it
+	// expires, up to the time that the system may take to recover.
 	viewsTimeout = 3 * time.Second
 	// convergenceTimeout is how long the comparison is retried after an error.
 	convergenceTimeout = 5 * time.Second
@@ -92,8 +93,14 @@ func (s *System) awaitAgreement() (viewSet, error) {
 	}
 	began := time.Now()
 	deadline := began.Add(convergenceTimeout)
+	timeout := viewsTimeout
 	for pause := leaderWaitInterval; ; pause = min(2*pause, viewsPauseMax) {
-		views, err := readViews(source, s.Stores())
+		views, err := readViews(source, s.Stores(), timeout)
+		if errors.Is(err, harness.ErrNoResponse) && timeout < s.recoveryLimit {
+			timeout = min(3*timeout, s.recoveryLimit)
+			deadline = time.Now().Add(convergenceTimeout)
+			continue
+		}
 		_, differ := errors.AsType[divergedError](err)
 		lags := differ || errors.Is(err, harness.ErrCatchingUp)
 		if lags && time.Since(began) < catchUpTimeout {
@@ -107,8 +114,9 @@ func (s *System) awaitAgreement() (viewSet, error) {
 	}
 }
 
-// readViews reads the views of the nodes once. The error is a divergedError if two nodes differ.
-func readViews(source Views, nodes []*Node) (viewSet, error) {
+// readViews reads the views of the nodes once. The error is a divergedError if two nodes differ, and
+// wraps harness.ErrNoResponse if one has used up the timeout.
+func readViews(source Views, nodes []*Node, timeout time.Duration) (viewSet, error) {
 	agreed := viewSet{}
 	holders := map[string]string{} // the name of the first node that has each view
 	for _, n := range nodes {
@@ -116,10 +124,14 @@ func readViews(source Views, nodes []*Node) (viewSet, error) {
 			return nil, err
 		}
 		var views []View
-		err := withTimeout(viewsTimeout, func(ctx context.Context) (err error) {
+		began := time.Now()
+		err := withTimeout(timeout, func(ctx context.Context) (err error) {
 			views, err = source.Views(ctx, n)
 			return err
 		})
+		if err != nil && time.Since(began) >= timeout {
+			err = fmt.Errorf("%w within %v: %w", harness.ErrNoResponse, timeout, err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("views of %s: %w", n.Name, err)
 		}

@@ -21,9 +21,9 @@ func (f fixedViews) Views(_ context.Context, n *Node) ([]View, error) {
 func TestOnlyNodesWithAReplicaAreCompared(t *testing.T) {
 	t.Parallel()
 	nodes := []*Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}
-	_, err := readViews(fixedViews{"n1": "a", "n3": "a"}, nodes)
+	_, err := readViews(fixedViews{"n1": "a", "n3": "a"}, nodes, viewsTimeout)
 	require.NoError(t, err)
-	_, err = readViews(fixedViews{"n1": "a", "n3": "b"}, nodes)
+	_, err = readViews(fixedViews{"n1": "a", "n3": "b"}, nodes, viewsTimeout)
 	require.Equal(t, divergedError(`view data: k is "a" on n1 but "b" on n3`), err)
 }
 

@@ -167,7 +167,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 		return process.Operation{}, errNoCall
 	}
 	if turn.Quiet && g.pendingLeftovers().alarms {
-		// An alarm leaves the outcome of writes unknown, which would end the quiet checks.
+		// An alarm leaves the outcome of writes unknown, which would weaken the quiet checks.
 		restore := func(ctx context.Context) error { return g.Restore(ctx, turn.Node) }
 		return process.Operation{Name: "Alarm", Parameters: "deactivate all", Valid: true, Do: restore}, nil
 	}

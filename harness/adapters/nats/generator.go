@@ -148,7 +148,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 }
 
 // newDraw chooses the stream and the consumer of a turn. A quiet turn avoids those that may lack a
-// quorum, because a request without a response ends the quiet checks.
+// quorum, because a request without a response weakens the quiet checks.
 func (g *generator) newDraw(turn process.Turn) *draw {
 	d := &draw{generator: g, Turn: turn}
 	streams := slices.DeleteFunc(g.live(), func(s *streamRecord) bool {

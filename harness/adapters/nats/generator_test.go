@@ -177,6 +177,22 @@ func TestAudit(t *testing.T) {
 	}
 }
 
+// TestAuditOfLongStream verifies that an audit reads every message, with several connections.
+func TestAuditOfLongStream(t *testing.T) {
+	t.Parallel()
+	var stored []string
+	for i := range 500 {
+		stored = append(stored, fmt.Sprint(i))
+	}
+	s := newRecord(object{})
+	require.NoError(t, new(generator).audit(t.Context(), serveMessages(t, stored), s, 500))
+	require.Len(t, s.ledger.bySequence, 500)
+
+	stored = slices.Clone(stored)
+	stored[498] = ""
+	requireViolation(t, retentionProperty, new(generator).audit(t.Context(), serveMessages(t, stored), s, 500))
+}
+
 func TestAcknowledgments(t *testing.T) {
 	t.Parallel()
 	s := newRecord(object{})

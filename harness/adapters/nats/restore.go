@@ -14,13 +14,9 @@ import (
 	"ordeal/harness/process"
 )
 
-const (
-	// auditMax is the number of messages that an audit reads from each stream.
-	auditMax = 400
-	// A stream that holds more than one part in shareMax of a server's storage limit is deleted, which
-	// leaves room for the workloads.
-	shareMax = 2 * streamsMax
-)
+// A stream that holds more than one part in shareMax of a server's storage limit is deleted, which
+// leaves room for the workloads.
+const shareMax = 2 * streamsMax
 
 // Restore implements process.Generator. It deletes the streams about which nothing is guaranteed,
 // waits for the others to recover, audits them, and prepares them for the comparison of views.
@@ -160,37 +156,6 @@ func (g *generator) updateConsumers(ctx context.Context, c *client, n *process.N
 			return err
 		}
 		process.Sleep(ctx, pollInterval) // lets the followers apply it
-	}
-	return nil
-}
-
-// audit reads the messages of a recovered stream up to the sequence last, and compares them with its
-// ledger.
-func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last uint64) error {
-	present := map[string]sighting{}
-	next := uint64(1)
-	for reads := 0; reads < auditMax && next <= last; reads++ {
-		seen, err := c.getMessage(ctx, s.name, object{"seq": next, "next_by_subj": ">"})
-		if hasCode(err, nats.JSErrCodeMessageNotFound) {
-			return s.checkGap(next, last+1)
-		} else if err != nil {
-			return err
-		}
-		if err := cmp.Or(s.note(seen), s.checkGap(next, seen.sequence)); err != nil {
-			return err
-		}
-		// A mirror may copy a message to the same sequence again.
-		if s.ledger.deleted[seen.sequence] && !s.had["mirror"] {
-			return violation(deletionProperty, "%s has message %q at sequence %d", s.name, seen.id, seen.sequence)
-		}
-		if first, ok := present[seen.id]; ok && seen.id != "" && !s.repeats {
-			// The first copy may have been removed before the second was stored.
-			if _, err := c.getMessage(ctx, s.name, object{"seq": first.sequence}); err == nil {
-				return s.storedTwice(first, seen)
-			}
-		}
-		present[seen.id] = seen
-		next = seen.sequence + 1
 	}
 	return nil
 }
