@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // Property describes a checked property for readers who do not know the code.
@@ -24,6 +25,39 @@ type Property struct {
 	// return.
 	Follows bool `json:"-"`
 }
+
+// Violation returns a violation of p with a formatted message. The violation concerns the regions
+// and stores that the arguments mention; see package phrase.
+func (p Property) Violation(format string, args ...any) *Violation {
+	message := phrase.Format(format, args...)
+	v := &Violation{Message: message.String(), Regions: message.Regions(), Stores: message.Stores()}
+	v.SetProperty(p)
+	return v
+}
+
+// Prefix puts a formatted text before the message of v, and returns v. The regions and stores that
+// the arguments mention also come first.
+func (v *Violation) Prefix(format string, args ...any) *Violation {
+	prefix := phrase.Format(format, args...)
+	v.Message = prefix.String() + v.Message
+	v.Regions = union(prefix.Regions(), v.Regions)
+	v.Stores = union(prefix.Stores(), v.Stores)
+	return v
+}
+
+// union appends to a the elements of b that it lacks.
+func union[ID comparable](a, b []ID) []ID {
+	for _, id := range b {
+		if !slices.Contains(a, id) {
+			a = append(a, id)
+		}
+	}
+	return a
+}
+
+// Error returns the check and the message, so that a function can return a violation in place of an
+// error that has kept it from checking.
+func (v *Violation) Error() string { return v.Check + ": " + v.Message }
 
 // CheckCount is a property and the number of times it was checked.
 type CheckCount struct {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/internal/engine"
 	"ordeal/pd"
 	"ordeal/pd/core"
@@ -28,7 +29,7 @@ const (
 
 // Exercise runs a PD with a random configuration against mock stores, and calls report for each
 // wrong decision. The result depends only on rng. It returns an error if PD cannot run.
-func Exercise(rng *rand.Rand, report func(Violation)) (err error) {
+func Exercise(rng *rand.Rand, report func(*checker.Violation)) (err error) {
 	link := &storeLink{report: report}
 	st := &stepper{cfg: randomConfig(rng), rng: rng, disk: engine.NewSimDisk(), afterStep: link.receive}
 	defer func() { err = errors.Join(err, st.disk.Close()) }()

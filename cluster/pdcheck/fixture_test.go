@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/checker"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
@@ -75,7 +76,7 @@ func newFixture(t *testing.T) *fixture {
 		f.stats[id] = &pdpb.StoreStats{StoreId: id}
 	}
 	elected := pd.TookOver{Source: pd.Source{Cluster: f.cluster}, Config: cfg}
-	f.leader = newLeader(elected, func(v Violation) { f.found = append(f.found, v.Text) })
+	f.leader = newLeader(elected, func(v *checker.Violation) { f.found = append(f.found, v.Message) })
 	f.now = world.Time(time.Second)
 	f.sendHeartbeats()
 	return f

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -34,7 +35,7 @@ const (
 // in order, and that the member's disk syncs before its next step.
 type groupModel struct {
 	// report receives the violations.
-	report func(Violation)
+	report func(*checker.Violation)
 	// list is the applied member list, in the form of a region. It is nil while the disk is empty.
 	list *metapb.Region
 	// lastID is the highest ID that any member has had.
@@ -87,7 +88,7 @@ type changeRequest struct {
 	outcome pdpb.ErrorType
 }
 
-func newGroupModel(report func(Violation)) *groupModel {
+func newGroupModel(report func(*checker.Violation)) *groupModel {
 	return &groupModel{
 		report:    report,
 		queriedAt: map[uint64]int{},
@@ -100,7 +101,7 @@ func newGroupModel(report func(Violation)) *groupModel {
 func (g *groupModel) fail(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	members := xslices.Join(g.list.GetPeers(), ",", region.FormatPeer)
-	g.report(Violation{Subject: Membership, Text: fmt.Sprintf("%s (members: %s)", text, members)})
+	g.report(Membership.Violation("%s (members: %s)", text, members))
 }
 
 // contact returns the record of a member, which it creates if necessary.
@@ -294,7 +295,7 @@ func (g *groupModel) onResponse(call world.CallID, got pdpb.ErrorType) {
 // Allocations stand for all writes: no response may precede the entry on which it depends.
 func (g *groupModel) onAllocated(id, reserved uint64) {
 	fail := func(format string, args ...any) {
-		g.report(Violation{Subject: Allocation, Text: fmt.Sprintf(format, args...)})
+		g.report(Allocation.Violation(format, args...))
 	}
 	switch {
 	case id <= g.allocated:

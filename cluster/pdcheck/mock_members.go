@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/checker"
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -83,7 +84,7 @@ type mockGroup struct {
 // ExerciseGroup runs one PD member in a group of mock members, requests IDs and random membership
 // changes, and calls report for each wrong decision. The result depends only on rng. It returns an
 // error if PD cannot run.
-func ExerciseGroup(rng *rand.Rand, report func(Violation)) (err error) {
+func ExerciseGroup(rng *rand.Rand, report func(*checker.Violation)) (err error) {
 	g := &mockGroup{rng: rng, model: newGroupModel(report)}
 	st := &stepper{cfg: g.configure(), rng: rng, disk: engine.NewSimDisk()}
 	defer func() { err = errors.Join(err, st.disk.Close()) }()

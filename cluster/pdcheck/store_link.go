@@ -3,6 +3,7 @@ package pdcheck
 import (
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/checker"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
@@ -16,7 +17,7 @@ const checkpointRounds = 10
 // that is of no use to a store, since such traffic grows with the number of regions.
 type storeLink struct {
 	// report receives the violations.
-	report func(Violation)
+	report func(*checker.Violation)
 	// checkpoint is the index of the last checkpoint that PD has sent, or 0.
 	checkpoint uint64
 	// commands holds the commands that PD has sent in this round.
@@ -49,7 +50,7 @@ func (l *storeLink) receive(out *world.Effects) {
 func (l *storeLink) onResponse(resp *ordealpb.PDResponse) {
 	if c := resp.GetCheckpoint(); c != nil {
 		if c.GetIndex() == l.checkpoint {
-			l.report(Violation{Subject: Traffic, Text: "PD sent a store the checkpoint that it already has"})
+			l.report(Traffic.Violation("PD sent a store the checkpoint that it already has"))
 		}
 		l.checkpoint = c.GetIndex()
 	}
@@ -60,6 +61,6 @@ func (l *storeLink) onResponse(resp *ordealpb.PDResponse) {
 	case cmd.GetTargetPeer() != nil:
 		l.commands = append(l.commands, cmd)
 	case cmd != nil && cmd.GetRegionId() == 0:
-		l.report(Violation{Subject: Traffic, Text: "PD responded to a region heartbeat without a command"})
+		l.report(Traffic.Violation("PD responded to a region heartbeat without a command"))
 	}
 }

@@ -15,44 +15,57 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"ordeal/checker"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )
 
-// Subject is a class of decisions.
-type Subject int
-
-const (
+// The properties that this package checks, one for each class of decisions.
+var (
 	// View covers the acceptance of heartbeats, and the state that PD derives from them.
-	View Subject = iota
+	View = checker.Property{
+		Title: "PD's view contradicts its heartbeats",
+		Text:  "PD rejects exactly the stale heartbeats, and its view follows from the others.",
+	}
 	// Operator covers the start of an operator, its commands and its end.
-	Operator
+	Operator = checker.Property{
+		Title: "unsafe PD operator",
+		Text:  "An operator and each of its commands meet their preconditions, and no alternative is safer.",
+	}
 	// Repair covers the decision to leave a region as it is.
-	Repair
+	Repair = checker.Property{
+		Title: "PD omits a repair",
+		Text:  "PD starts to repair a region as soon as it can.",
+	}
 	// StoreRemoval covers the administrative states of stores.
-	StoreRemoval
+	StoreRemoval = checker.Property{
+		Title: "store with peers becomes a tombstone",
+		Text:  "No region has a peer on a tombstone store, so it can be wiped safely.",
+	}
 	// Membership covers the changes of PD's own group, and the packets between its members.
-	Membership
+	Membership = checker.Property{
+		Title: "PD breaks a rule of its own membership",
+		Text:  "PD changes its members only with confirmed majorities, and ignores removed ones.",
+	}
 	// Traffic covers the decision to send a message to a store.
-	Traffic
+	Traffic = checker.Property{
+		Title: "PD sends a needless message",
+		Text:  "PD sends stores neither empty commands nor checkpoints that they have.",
+	}
 	// Allocation covers the IDs that clients receive.
-	Allocation
+	Allocation = checker.Property{
+		Title: "PD allocates an ID twice",
+		Text:  "IDs strictly increase, and are reserved in the log before they are allocated.",
+	}
 )
-
-// Violation describes a wrong decision.
-type Violation struct {
-	Subject Subject
-	// Text names the decision and the precondition that did not hold.
-	Text string
-}
 
 // leader records what one PD member was told, and has decided, since it became the leader.
 type leader struct {
 	cfg pd.Config
 	// report receives the violations.
-	report func(Violation)
+	report func(*checker.Violation)
 	// rules are the placement rules at the last response to a region heartbeat.
 	rules schedule.Rules
 	// now is the time of the current decision, on the member's clock.
@@ -83,7 +96,7 @@ type leader struct {
 }
 
 // newLeader returns the record of a leader that knows only the regions on its disk.
-func newLeader(e pd.TookOver, report func(Violation)) *leader {
+func newLeader(e pd.TookOver, report func(*checker.Violation)) *leader {
 	l := &leader{
 		cfg:        e.Config,
 		report:     report,
@@ -105,7 +118,7 @@ func newLeader(e pd.TookOver, report func(Violation)) *leader {
 
 // Watch checks the decisions that are published on events, and calls report for each wrong one. It
 // must be called before any member starts.
-func Watch(events *pd.Events, report func(Violation)) {
+func Watch(events *pd.Events, report func(*checker.Violation)) {
 	// A deposed leader continues to decide until it learns of its successor.
 	byMember := map[world.NodeID]*leader{}
 	at := func(member world.NodeID, now world.Time) *leader {
@@ -128,8 +141,8 @@ func Watch(events *pd.Events, report func(Violation)) {
 }
 
 // verify reports a violation unless problem is empty. The format describes the decision.
-func (l *leader) verify(subject Subject, problem, format string, args ...any) {
+func (l *leader) verify(p checker.Property, problem, format string, args ...any) {
 	if problem != "" {
-		l.report(Violation{Subject: subject, Text: fmt.Sprintf(format, args...) + ": " + problem})
+		l.report(p.Violation("%s: %s", fmt.Sprintf(format, args...), problem))
 	}
 }

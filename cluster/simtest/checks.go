@@ -6,7 +6,6 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/workloads"
-	"ordeal/world/phrase"
 )
 
 // check is a property that a phase of a run verifies, in addition to the history and the
@@ -34,6 +33,9 @@ func phaseCheck(title, text string) *check {
 	return c
 }
 
+// decisionCheck declares a check that package pdcheck performs. It is otherwise like phaseCheck.
+func decisionCheck(p checker.Property) *check { return phaseCheck(p.Title, p.Text) }
+
 // These checks verify that a healed cluster recovers. One liveness bug may violate any of them.
 func init() {
 	liveness := []*check{
@@ -48,20 +50,6 @@ func init() {
 func (c *check) countedAs(other *check) *check {
 	c.counter = other
 	return c
-}
-
-// finding is a violation that is returned for the caller to report. The zero value means no
-// violation.
-type finding struct {
-	// check is the violated check, or nil.
-	check *check
-	// why is the violation's message.
-	why phrase.Text
-}
-
-// newFinding returns a violation of c with a formatted message.
-func (c *check) newFinding(format string, args ...any) finding {
-	return finding{check: c, why: phrase.Format(format, args...)}
 }
 
 // violate fails the run with a violation of c.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/event"
@@ -184,8 +185,8 @@ func (l *ledger) readAll() {
 				return
 			}
 			l.countChecks(checkSurvivorWrites, 1)
-			if bad := l.checkValue(e, got); bad.check != nil {
-				l.violate(bad.check, "after the loss of %s, key %q %s", l.describe(), e.key, bad.why)
+			if bad := l.checkValue(e, got); bad != nil {
+				l.AddViolation(bad.Prefix("after the loss of %s, key %q ", l.describe(), e.key))
 			}
 		}
 	})
@@ -193,22 +194,22 @@ func (l *ledger) readAll() {
 }
 
 // checkValue checks the value that was read for an entry.
-func (l *ledger) checkValue(e *ledgerEntry, got workloads.Value) finding {
+func (l *ledger) checkValue(e *ledgerEntry, got workloads.Value) *checker.Violation {
 	executed := xslices.Filter(e.plans, func(p plannedLoss) bool { return l.committed[p.attempt] })
 	witness := xslices.Find(executed, func(p plannedLoss) bool { return p.applied })
 	switch {
 	case got.Found && got.Value != e.key:
-		return checkOtherRanges.newFinding("has the value %q, which was never written", got.Value)
+		return checkOtherRanges.Violation("has the value %q, which was never written", got.Value)
 	case !got.Found && witness.applied:
-		return checkSurvivorWrites.newFinding("is missing, although %s had applied the write",
+		return checkSurvivorWrites.Violation("is missing, although %s had applied the write",
 			phrase.Store(witness.store))
 	case len(executed) > 0:
 		// An executed plan has announced that writes in this range may be lost.
-		return finding{}
+		return nil
 	case !got.Found && e.acknowledged:
-		return checkOtherRanges.newFinding("is missing, although its write was acknowledged and no plan listed it")
+		return checkOtherRanges.Violation("is missing, although its write was acknowledged and no plan listed it")
 	case got.Found && e.rejected:
-		return checkOtherRanges.newFinding("exists, although its write was rejected and no plan listed it")
+		return checkOtherRanges.Violation("exists, although its write was rejected and no plan listed it")
 	}
-	return finding{}
+	return nil
 }

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/cluster/apiclient"
 	"ordeal/cluster/pdcheck"
@@ -48,9 +49,9 @@ func (pc *pdChecks) undoPDCalls() {
 // exerciseWithMockStores checks the decisions of a separate PD, to which mock stores report states
 // that real ones rarely reach. It does not affect the run's cluster.
 func (pc *pdChecks) exerciseWithMockStores() {
-	err := pdcheck.Exercise(pc.cfg.rand(mockStream), func(v pdcheck.Violation) {
+	err := pdcheck.Exercise(pc.cfg.rand(mockStream), func(v *checker.Violation) {
 		if !pc.hasViolation() {
-			pc.violate(decisionChecks[v.Subject], "in a separate cluster of mock stores, %s", v.Text)
+			pc.AddViolation(v.Prefix("in a separate cluster of mock stores, "))
 		}
 	})
 	pc.must(err, "run PD against mock stores")
@@ -59,9 +60,9 @@ func (pc *pdChecks) exerciseWithMockStores() {
 // exerciseWithMockMembers checks the membership changes of a separate PD. The nemesis requests only
 // changes that the run's cluster survives.
 func (pc *pdChecks) exerciseWithMockMembers() {
-	err := pdcheck.ExerciseGroup(pc.cfg.rand(mockGroupStream), func(v pdcheck.Violation) {
+	err := pdcheck.ExerciseGroup(pc.cfg.rand(mockGroupStream), func(v *checker.Violation) {
 		if !pc.hasViolation() {
-			pc.violate(decisionChecks[v.Subject], "in a separate group of mock members, %s", v.Text)
+			pc.AddViolation(v.Prefix("in a separate group of mock members, "))
 		}
 	})
 	pc.must(err, "run PD against mock members")

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/pdcheck"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -20,8 +21,7 @@ import (
 )
 
 var (
-	checkIDs = phaseCheck("PD allocates an ID twice",
-		"IDs strictly increase, and are reserved in the log before they are allocated.")
+	checkIDs        = decisionCheck(pdcheck.Allocation)
 	checkTimestamps = phaseCheck("PD's timestamps regress",
 		"Timestamps strictly increase, and are reserved in the log before they are allocated.")
 	checkTimestampsAhead = phaseCheck("PD's timestamps run ahead of the clock",
@@ -92,8 +92,8 @@ func (pc *pdChecks) observePD() {
 	pc.GoTracked(cluster.ProbeNode, "witness", func(p world.Proc) {
 		po := &pdObserver{runState: pc.runState}
 		for !pc.Stopped() {
-			if bad := po.observe(p); bad.check != nil {
-				pc.violate(bad.check, "%s", bad.why)
+			if bad := po.observe(p); bad != nil {
+				pc.AddViolation(bad)
 				return
 			}
 			p.Sleep(observeEvery)
@@ -102,34 +102,34 @@ func (pc *pdChecks) observePD() {
 }
 
 // observe makes one observation, and returns the first violation that it finds.
-func (po *pdObserver) observe(p world.Proc) finding {
+func (po *pdObserver) observe(p world.Proc) *checker.Violation {
 	for _, n := range po.cluster.PDs() {
-		if bad := po.checkAllocations(p, n); bad.check != nil {
+		if bad := po.checkAllocations(p, n); bad != nil {
 			return bad
 		}
 	}
 	ahead := time.Duration(po.physical)*time.Millisecond - po.knobs.PD.ClockOrigin - time.Duration(p.Now())
 	if po.physical > 0 && ahead > aheadMax {
-		return checkTimestampsAhead.newFinding("timestamp %d is %v ahead of the clock", po.physical, ahead)
+		return checkTimestampsAhead.Violation("timestamp %d is %v ahead of the clock", po.physical, ahead)
 	}
 	if po.cfg.Regions <= knobs.ManyRegions {
-		if bad := po.checkView(po.cluster.PD()); bad.check != nil {
+		if bad := po.checkView(po.cluster.PD()); bad != nil {
 			return bad
 		}
 	}
 	if miscounted := po.cluster.PD().CheckOperatorCounts(); miscounted != "" {
-		return checkOperatorCounts.newFinding("PD's operator counts are wrong: %s", miscounted)
+		return checkOperatorCounts.Violation("PD's operator counts are wrong: %s", miscounted)
 	}
 	// A member that is down, was stalled or had a clock jump may not have checked its timeouts yet.
 	if po.cluster.PDLeader() != 0 && po.cluster.Healthy() {
 		return overdueOperator(po.cluster.PD(), po.knobs.PD.OperatorTimeout)
 	}
-	return finding{}
+	return nil
 }
 
 // checkAllocations requests IDs and timestamps from a member, whether or not it is the leader. The
 // requests are sequential, so each response must be higher than the previous one.
-func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) finding {
+func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) *checker.Violation {
 	incarnation := po.cluster.PDMember(member)
 	ids := callMember(p, member, &pdpb.AllocIDRequest{Count: observeIDs}).GetAllocId()
 	if last := ids.GetId(); last != 0 {
@@ -137,11 +137,11 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 		first := last - uint64(ids.GetCount()) + 1
 		po.countChecks(checkIDs, int(ids.GetCount()))
 		if first <= po.id {
-			return checkIDs.newFinding("ID %d was allocated after ID %d", first, po.id)
+			return checkIDs.Violation("ID %d was allocated after ID %d", first, po.id)
 		}
 		reserved, _, known := po.reserved(member, incarnation)
 		if known && last > reserved {
-			return checkIDs.newFinding("ID %d was allocated, but the log reserves IDs only up to %d", last, reserved)
+			return checkIDs.Violation("ID %d was allocated, but the log reserves IDs only up to %d", last, reserved)
 		}
 		for id := first; id <= last; id++ {
 			// The invariants check that no region or peer gets one of the observer's IDs.
@@ -150,7 +150,7 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 		po.id = last
 	}
 	// Request timestamps twice, so that both often fall in the same millisecond.
-	if bad := po.checkTimestampOrder(p, member, incarnation); bad.check != nil {
+	if bad := po.checkTimestampOrder(p, member, incarnation); bad != nil {
 		return bad
 	}
 	return po.checkTimestampOrder(p, member, incarnation)
@@ -158,11 +158,11 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 
 // checkTimestampOrder requests a batch of timestamps from a member, and checks that the batch
 // follows the previous one and is reserved. A missing response is not a violation.
-func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, incarnation *pd.Member) finding {
+func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, incarnation *pd.Member) *checker.Violation {
 	tso := callMember(p, member, &pdpb.TsoRequest{Count: observeTimestamps}).GetTso()
 	ts := tso.GetTimestamp()
 	if ts == nil {
-		return finding{}
+		return nil
 	}
 	po.countChecks(checkTimestamps, int(tso.GetCount()))
 
@@ -170,17 +170,17 @@ func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, inc
 	physical := ts.GetPhysical()
 	first := ts.GetLogical() - int64(tso.GetCount()) + 1
 	if physical < po.physical || (physical == po.physical && first <= po.logical) {
-		return checkTimestamps.newFinding("timestamp %d.%d was allocated after %d.%d",
+		return checkTimestamps.Violation("timestamp %d.%d was allocated after %d.%d",
 			physical, first, po.physical, po.logical)
 	}
 	_, reserved, known := po.reserved(member, incarnation)
 	if known && physical > reserved {
-		return checkTimestamps.newFinding(
+		return checkTimestamps.Violation(
 			"timestamp %d.%d was allocated, but the log reserves timestamps only up to %d", physical, first, reserved)
 	}
 	po.physical = physical
 	po.logical = ts.GetLogical()
-	return finding{}
+	return nil
 }
 
 // reserved returns the highest ID and the highest timestamp that are reserved in a member's log.
@@ -201,25 +201,25 @@ func callMember(p world.Proc, member world.NodeID, req proto.Message) *ordealpb.
 	return resp
 }
 
-// overdueOperator returns a finding for an operator that has exceeded its timeout or whose timeout
+// overdueOperator returns a violation for an operator that has exceeded its timeout or whose timeout
 // is too long.
 // usual is PD's configured timeout, which an operator may exceed by schedule.TimeoutFactorMax.
-func overdueOperator(m *pd.Member, usual time.Duration) finding {
+func overdueOperator(m *pd.Member, usual time.Duration) *checker.Violation {
 	if o, by := m.Overdue(); by > overdueMax {
-		return checkOperatorEnds.newFinding("an operator has exceeded its timeout by %v: %s", by, o)
+		return checkOperatorEnds.Violation("an operator has exceeded its timeout by %v: %s", by, o)
 	}
 	limit := schedule.TimeoutFactorMax * usual
 	for _, o := range m.Operators() {
 		if o.Timeout > limit {
-			return checkOperatorEnds.newFinding("an operator has a timeout of %v, above the limit of %v: %s",
+			return checkOperatorEnds.Violation("an operator has a timeout of %v, above the limit of %v: %s",
 				o.Timeout, limit, o)
 		}
 	}
-	return finding{}
+	return nil
 }
 
 // checkView compares PD's view of each region with the previous observation.
-func (po *pdObserver) checkView(m *pd.Member) finding {
+func (po *pdObserver) checkView(m *pd.Member) *checker.Violation {
 	po.countChecks(checkPDView, 1)
 	if m != po.leader || m.Term() != po.term {
 		po.leader = m
@@ -236,17 +236,17 @@ func (po *pdObserver) checkView(m *pd.Member) finding {
 		}
 		last := po.known[r.ID()]
 		if epoch.Before(last.epoch) || r.Term < last.term {
-			return checkPDView.newFinding("PD's view of a region regressed to %s from %s of term %d",
+			return checkPDView.Violation("PD's view of a region regressed to %s from %s of term %d",
 				r, last.epoch, last.term)
 		}
 		po.known[r.ID()] = pdRegion{epoch: epoch, term: r.Term}
 
 		if left != nil && extendsPast(left, r.Region.GetStartKey()) {
-			return checkPDOverlap.newFinding("two regions overlap in PD's view: %s and %s", region.Format(left), r)
+			return checkPDOverlap.Violation("two regions overlap in PD's view: %s and %s", region.Format(left), r)
 		}
 		left = r.Region
 	}
-	return finding{}
+	return nil
 }
 
 // extendsPast reports whether r ends after key.

@@ -3,6 +3,7 @@ package simtest
 import (
 	"time"
 
+	"ordeal/checker"
 	"ordeal/cluster/pdcheck"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
@@ -20,21 +21,15 @@ import (
 // stores join; see joining.go.
 
 var (
-	checkSafeOperators = phaseCheck("unsafe PD operator",
-		"An operator and each of its commands meet their preconditions, and no alternative is safer.")
-	checkRepairs = phaseCheck("PD omits a repair",
-		"PD starts to repair a region as soon as it can.").countedAs(checkPDView)
-	checkPDKnowledge = phaseCheck("PD's view contradicts its heartbeats",
-		"PD rejects exactly the stale heartbeats, and its view follows from the others.").countedAs(checkPDView)
-	checkMovesBack = phaseCheck("PD moves a region back and forth",
+	checkSafeOperators = decisionCheck(pdcheck.Operator)
+	checkRepairs       = decisionCheck(pdcheck.Repair).countedAs(checkPDView)
+	checkPDKnowledge   = decisionCheck(pdcheck.View).countedAs(checkPDView)
+	checkMovesBack     = phaseCheck("PD moves a region back and forth",
 		"PD does not reverse its own balancing moves.").countedAs(checkSafeOperators)
-	checkTombstones = phaseCheck("store with peers becomes a tombstone",
-		"No region has a peer on a tombstone store, so it can be wiped safely.").countedAs(checkSafeOperators)
-	checkPDMembership = phaseCheck("PD breaks a rule of its own membership",
-		"PD changes its members only with confirmed majorities, and ignores removed ones.").countedAs(checkPDView)
-	checkPDTraffic = phaseCheck("PD sends a needless message",
-		"PD sends stores neither empty commands nor checkpoints that they have.").countedAs(checkPDView)
-	checkNewPDLeader = phaseCheck("new PD leader considers a store down too early",
+	checkTombstones   = decisionCheck(pdcheck.StoreRemoval).countedAs(checkSafeOperators)
+	checkPDMembership = decisionCheck(pdcheck.Membership).countedAs(checkPDView)
+	checkPDTraffic    = decisionCheck(pdcheck.Traffic).countedAs(checkPDView)
+	checkNewPDLeader  = phaseCheck("new PD leader considers a store down too early",
 		"PD counts a store's missed heartbeats only from the time when the current member became leader.")
 )
 
@@ -68,9 +63,7 @@ type placement struct {
 	// disabled is set once a disaster has made the tracked moves meaningless.
 	disabled bool
 	// violations lists the violations by PD.
-	violations []finding
-	// firstViolationAt is the time of the first of them.
-	firstViolationAt world.Time
+	violations []*checker.Violation
 	// leaders counts the PD leader changes.
 	leaders int
 	// operators counts the operators that PD has started.
@@ -118,14 +111,12 @@ func isBalanceOperator(o *schedule.Operator) bool {
 const reportDelayMax = 2 * time.Second
 
 // fail records a violation. The run reports the first one when it concludes.
-func (p *placement) fail(f finding) {
+func (p *placement) fail(v *checker.Violation) {
 	if p.disabled {
 		return
 	}
-	if len(p.violations) == 0 {
-		p.firstViolationAt = p.now()
-	}
-	p.violations = append(p.violations, f)
+	v.At = p.now()
+	p.violations = append(p.violations, v)
 }
 
 // onNewLeader records a new PD leader, which starts without operators. The new leader has not
@@ -136,26 +127,10 @@ func (p *placement) onNewLeader(s *core.Snapshot) {
 	clear(p.open)
 	for _, store := range s.Stores() {
 		if store.State == core.StoreDown {
-			p.fail(checkNewPDLeader.newFinding("a new leader considers %s down before it could receive a heartbeat",
+			p.fail(checkNewPDLeader.Violation("a new leader considers %s down before it could receive a heartbeat",
 				phrase.Store(store.ID())))
 		}
 	}
-}
-
-// decisionChecks maps each subject of package pdcheck to the check that reports its violations.
-var decisionChecks = map[pdcheck.Subject]*check{
-	pdcheck.View:         checkPDKnowledge,
-	pdcheck.Operator:     checkSafeOperators,
-	pdcheck.Repair:       checkRepairs,
-	pdcheck.StoreRemoval: checkTombstones,
-	pdcheck.Membership:   checkPDMembership,
-	pdcheck.Traffic:      checkPDTraffic,
-	pdcheck.Allocation:   checkIDs,
-}
-
-// onViolation records a decision that contradicts what PD was told.
-func (p *placement) onViolation(v pdcheck.Violation) {
-	p.fail(decisionChecks[v.Subject].newFinding("%s", v.Text))
 }
 
 // onOperatorStarted records a new operator.
@@ -241,7 +216,7 @@ func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
 	p.moves++
 	leftAt, hasLeft := p.movedOffAt[peerKey{store: world.NodeID(m.GetStoreId()), region: region}]
 	if hasLeft && leftAt > p.lastOtherChange.Add(reportDelayMax) {
-		p.fail(checkMovesBack.newFinding("%s was moved off %s by an operator started at %v "+
+		p.fail(checkMovesBack.Violation("%s was moved off %s by an operator started at %v "+
 			"and moved back, although nothing else has changed since %v",
 			phrase.Region(region), phrase.Store(m.GetStoreId()), leftAt, p.lastOtherChange))
 	}

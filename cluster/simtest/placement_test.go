@@ -70,7 +70,7 @@ func TestPlacementFindsMovesBackAndForth(t *testing.T) {
 	p.move(schedule.KindBalanceRegion, peerOn(21, 4), peerOn(22, 3))
 	require.Equal(t, 2, p.moves)
 	require.Len(t, p.violations, 1)
-	require.Contains(t, p.violations[0].why.String(), "region 7 was moved off store 3")
+	require.Contains(t, p.violations[0].Message, "region 7 was moved off store 3")
 }
 
 // TestPlacementIgnoresOtherMoves checks that a region may move back after an unrelated change, and
@@ -111,7 +111,7 @@ func TestPlacementChecksNewLeaders(t *testing.T) {
 	require.Empty(t, p.violations)
 	p.onNewLeader(snapshotWith(0))
 	require.Len(t, p.violations, 1)
-	require.Same(t, checkNewPDLeader, p.violations[0].check)
+	require.Equal(t, checkNewPDLeader.Title, p.violations[0].Check)
 	require.EqualValues(t, "a new leader considers store 1 down before it could receive a heartbeat",
-		p.violations[0].why.String())
+		p.violations[0].Message)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
@@ -51,7 +52,7 @@ type prober struct{ script }
 // The limit grows with the number of regions. One prober then also makes generated calls, and all
 // of them send requests that must be rejected.
 func (pr *prober) probe() bool {
-	var failed finding
+	var failed *checker.Violation
 	regions := pr.cluster.Regions()
 	shares := partitionRegions(regions)
 	excused := time.Duration(0)
@@ -68,7 +69,7 @@ func (pr *prober) probe() bool {
 		for _, g := range share {
 			why := pr.probeRegion(p, kv, g, deadline)
 			if why.String() != "" {
-				failed = finding{check: checkServes, why: why}
+				failed = checkServes.Violation("%s", why)
 				return
 			}
 		}
@@ -79,10 +80,10 @@ func (pr *prober) probe() bool {
 	})
 	finished := wait(limit + healedCallsTimeout + drainTimeout)
 	if !finished {
-		failed = checkServes.newFinding("not every region served reads and writes")
+		failed = checkServes.Violation("not every region served reads and writes")
 	}
-	pr.reportFinding(failed, "%v"+harness.AfterHealing, limit)
-	return failed.check == nil
+	pr.reportViolation(failed, "%v"+harness.AfterHealing, limit)
+	return failed == nil
 }
 
 // quorumNeedsSnapshot reports whether some leader cannot commit until a voter has received a

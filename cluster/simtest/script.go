@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/nemesis"
@@ -19,7 +20,7 @@ import (
 //
 //	restart := sc.crash(g.Leader)
 //	problem := sc.write(1, limit, g)
-//	sc.reportFinding(finding{why: problem}, "%s is down", phrase.Store(g.Leader))
+//	sc.verifyText(nil, problem, "%s is down", phrase.Store(g.Leader))
 //	restart()
 //	sc.settle(nil, "after %s restarted", phrase.Store(g.Leader))
 //
@@ -42,20 +43,28 @@ func (sc script) must(err error, format string, args ...any) bool {
 // verify reports a violation of c unless the problem string is empty. The format and its arguments
 // describe the situation. If c is nil, the violation is a general failure to recover.
 func (sc script) verify(c *check, problem, format string, args ...any) {
-	sc.reportFinding(c.newFinding("%s", problem), format, args...)
+	sc.verifyText(c, phrase.Format("%s", problem), format, args...)
 }
 
-// reportFinding is like verify for a problem that may mention regions and stores.
-func (sc script) reportFinding(f finding, format string, args ...any) {
-	if f.why.String() == "" {
+// verifyText is like verify for a problem that may mention regions and stores.
+func (sc script) verifyText(c *check, problem phrase.Text, format string, args ...any) {
+	if problem.String() == "" {
 		return
 	}
 	situation := phrase.Format(format, args...)
-	if f.check == nil {
-		sc.Fail("%s: %s", situation, f.why)
+	if c == nil {
+		sc.Fail("%s: %s", situation, problem)
 		return
 	}
-	sc.violate(f.check, "%s: %s", situation, f.why)
+	sc.violate(c, "%s: %s", situation, problem)
+}
+
+// reportViolation fails the run with v unless that is nil. The format and its arguments describe the
+// situation.
+func (sc script) reportViolation(v *checker.Violation, format string, args ...any) {
+	if v != nil {
+		sc.AddViolation(v.Prefix("%s: ", phrase.Format(format, args...)))
+	}
 }
 
 // settle waits until the cluster is quiescent, and reports a violation of c if that takes too long.

@@ -150,7 +150,7 @@ func (sh *shortages) runSustainedFault(rng *rand.Rand) {
 	duration := sh.knobs.Ticks(shortageTicks)
 	timeouts, wrong := sh.runClientsDuringFault(s, led, duration)
 	sh.countChecks(checkShortage, len(led))
-	sh.reportFinding(wrong, "%s", about)
+	sh.reportViolation(wrong, "%s", about)
 	sh.checkUnchanged(stores, regions, about)
 	if s.unresponsive {
 		sh.costs.recordCost(costTimeouts, float64(timeouts), about.String())
@@ -160,7 +160,7 @@ func (sh *shortages) runSustainedFault(rng *rand.Rand) {
 	sh.cluster.HealDisks()
 	checkWrites := func() {
 		problem := sh.write(1, harness.RecoveryTimeout+sh.snapshotTime(), led...)
-		sh.reportFinding(finding{check: checkAfterShortage, why: problem}, "after %v in which %s", duration, about)
+		sh.verifyText(checkAfterShortage, problem, "after %v in which %s", duration, about)
 	}
 	sh.untilViolated(checkWrites, sh.quiescence.settleAndCompare)
 }
@@ -186,7 +186,7 @@ func (sh *shortages) checkUnchanged(stores []world.NodeID, regions int, about ph
 // It also returns the first violation, which ends the rounds. It does not heal the shortage.
 func (sh *shortages) runClientsDuringFault(
 	s *sustainedFault, regions []nemesis.Region, duration time.Duration,
-) (timeouts int, wrong finding) {
+) (timeouts int, wrong *checker.Violation) {
 	// Each round, including the first and the one before the shortage, may use its whole time
 	// limit.
 	limit := duration + (shortageRounds+2)*(harness.RecoveryTimeout+drainTimeout)
@@ -209,7 +209,7 @@ func (sh *shortages) runClientsDuringFault(
 		meter := sh.costs.meterTraffic()
 		defer meter.record("during a prolonged fault")
 
-		for ; round <= shortageRounds && wrong.check == nil; round++ {
+		for ; round <= shortageRounds && wrong == nil; round++ {
 			if round == 0 {
 				began = p.Now()
 				s.begin(sh, regions[0])
@@ -243,11 +243,11 @@ type shortageClients struct {
 
 // runRound uses each of the regions, and returns the first violation. The leader of the first
 // region is the target of the fault.
-func (c *shortageClients) runRound(round int, regions []nemesis.Region) finding {
+func (c *shortageClients) runRound(round int, regions []nemesis.Region) *checker.Violation {
 	if c.fault.losesQuorum {
 		// This write is meant to stay pending in the store.
 		_ = c.writer.Put(context.Background(), c.cluster.FirstKey(regions[0]), uniqueValue(c.p))
-		return finding{}
+		return nil
 	}
 
 	end := c.p.Now().Add(harness.RecoveryTimeout)
@@ -258,20 +258,20 @@ func (c *shortageClients) runRound(round int, regions []nemesis.Region) finding 
 		}
 		if c.fault.diskFull && round > 0 {
 			wrong := checkWritesRejected(c.p, c.writer, key, regions[0].Leader)
-			if wrong.check != nil {
+			if wrong != nil {
 				return wrong
 			}
 		}
 	}
-	return finding{}
+	return nil
 }
 
 // explainUnavailable returns the violation for a region that has not served the clients. It tries
 // the region again with new clients. If those succeed, the fault lies with the old clients and not
 // with the region.
-func (c *shortageClients) explainUnavailable(round int, g nemesis.Region, cause error) finding {
+func (c *shortageClients) explainUnavailable(round int, g nemesis.Region, cause error) *checker.Violation {
 	// Describe the region now, before the next attempt changes its state.
-	unavailable := checkShortage.newFinding("in round %d, %s is unavailable: %v (%s)",
+	unavailable := checkShortage.Violation("in round %d, %s is unavailable: %v (%s)",
 		round, phrase.Region(g.ID), cause, c.cluster.Describe(g.ID))
 
 	writer := c.connect()
@@ -280,7 +280,7 @@ func (c *shortageClients) explainUnavailable(round int, g nemesis.Region, cause 
 	if err := c.exerciseRegion(writer, reader, c.cluster.FirstKey(g), end); err != nil {
 		return unavailable
 	}
-	return costTimeouts.check.newFinding("%s serves new clients, but not a client that had cached the region: %v",
+	return costTimeouts.check.Violation("%s serves new clients, but not a client that had cached the region: %v",
 		phrase.Region(g.ID), cause)
 }
 
@@ -303,10 +303,10 @@ func (c *shortageClients) exerciseRegion(writer, reader workloads.KV, key string
 
 // checkWritesRejected tries each kind of raw write on an absent key. The store whose disk is full
 // must reject all of them.
-func checkWritesRejected(p world.Proc, kv workloads.KV, key string, full world.NodeID) finding {
+func checkWritesRejected(p world.Proc, kv workloads.KV, key string, full world.NodeID) *checker.Violation {
 	raw, ok := kv.(*cluster.KV)
 	if !ok {
-		return finding{}
+		return nil
 	}
 	writes := []probeStep{
 		{what: "compare-and-swap", do: func() error {
@@ -323,8 +323,8 @@ func checkWritesRejected(p world.Proc, kv workloads.KV, key string, full world.N
 	for _, write := range writes {
 		err := write.do()
 		if err == nil && slices.ContainsFunc(raw.Positions(), onFullStore) {
-			return checkReserve.newFinding("the store accepted a %s", write.what)
+			return checkReserve.Violation("the store accepted a %s", write.what)
 		}
 	}
-	return finding{}
+	return nil
 }

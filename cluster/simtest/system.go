@@ -259,7 +259,7 @@ func (r *run) conclude() {
 	r.checkHistory()
 	r.Add(r.observer.inv.Result(), r.logOrder)
 	if p := r.observer.placement; len(p.violations) > 0 {
-		r.ViolateAt(p.firstViolationAt, p.violations[0].check.Property, "%s", p.violations[0].why)
+		r.AddViolation(p.violations[0])
 	}
 	if r.Panicked() {
 		r.Notes += r.w.DumpState() + "\n"

@@ -131,7 +131,7 @@ func (ob *observer) subscribe() {
 		ob.placement.onNewLeader(e.Cluster.View(e.Now))
 		ob.timeline.onNewLeader()
 	})
-	pdcheck.Watch(ob.pds, ob.placement.onViolation)
+	pdcheck.Watch(ob.pds, ob.placement.fail)
 	ob.pds.OperatorStarted.On(func(e pd.OperatorStarted) {
 		ob.placement.onOperatorStarted(e.Operator)
 		ob.timeline.onOperatorStarted(e.Operator)
