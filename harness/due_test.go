@@ -50,14 +50,14 @@ func (s *selfChecking) Verify(p harness.Phase) bool {
 	return p != harness.Drained || s.flaw != "returns early"
 }
 
-func (s *selfChecking) CompareReplicas(p world.Proc) (string, error) {
+func (s *selfChecking) CompareReplicas(p world.Proc) error {
 	if s.flaw == "hangs" {
 		p.Sleep(time.Hour)
 	}
 	if s.flaw == "no response" {
-		return "", harness.ErrNoResponse
+		return harness.ErrNoResponse
 	}
-	return "", s.result("comparison")
+	return s.result("comparison")
 }
 
 func (s *selfChecking) QuietChecks(harness.QuietFaults) []harness.QuietCheck {

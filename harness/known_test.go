@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/world"
 	"ordeal/world/sim"
 )
 
@@ -84,4 +85,39 @@ func TestOlderSummaries(t *testing.T) {
 	s, err := harness.ReadSummary(dir)
 	require.NoError(t, err)
 	require.Equal(t, harness.Signature{Verdict: checker.FAIL, Name: "loss", Status: harness.StatusNew}, s.Signature())
+}
+
+// repeatingSystem reports the given messages as violations of one check.
+type repeatingSystem struct {
+	*minimalSystem
+	messages []string
+}
+
+func (repeatingSystem) Supervise() bool                     { return false }
+func (repeatingSystem) Diagnose() (string, []checker.Event) { return "", nil }
+
+func (s repeatingSystem) Incidents([]harness.Fault) (incidents harness.Incidents) {
+	for i, message := range s.messages {
+		v := checker.Violation{Check: "wrong result", Headline: message, Message: message, At: world.Time(i + 1)}
+		incidents.Violations = append(incidents.Violations, v)
+	}
+	return incidents
+}
+
+func TestKnownIncidentDoesNotHideLaterOne(t *testing.T) {
+	t.Parallel()
+	run := func(messages ...string) *harness.Summary {
+		s, err := harness.Run(harness.Config{
+			System:   repeatingSystem{minimalSystem: &minimalSystem{}, messages: messages},
+			Nemesis:  "none",
+			Duration: 10 * time.Millisecond,
+			Known:    []harness.Rule{{Check: harness.List{"wrong result"}, Message: "of Range"}},
+		})
+		require.NoError(t, err)
+		return s
+	}
+	require.Equal(t, harness.StatusKnown, run("3 keys of Range", "4 keys of Range").Signature().Status)
+	s := run("3 keys of Range", "4 keys of Txn")
+	require.Equal(t, harness.StatusNew, s.Signature().Status)
+	require.Equal(t, "4 keys of Txn", s.Headline)
 }

@@ -18,9 +18,8 @@ type Supervised interface {
 	// nodes are serving. If nodes keep exiting, events holds the start and then the failure of the
 	// earliest process that failed to start.
 	Diagnose() (cause string, events []checker.Event)
-	// Incidents is called after Stop, with the faults of the run. It returns the incidents, and the
-	// assertions that the nodes have declared or reached.
-	Incidents(faults []Fault) (incidents []Incident, assertions []checker.CheckCount)
+	// Incidents is called after Stop, with the faults of the run.
+	Incidents(faults []Fault) Incidents
 }
 
 const (

@@ -26,9 +26,7 @@ func (s crashLoopSystem) Diagnose() (string, []checker.Event) {
 	return "n2 exited 10 times in a row", s.events
 }
 
-func (crashLoopSystem) Incidents([]harness.Fault) ([]harness.Incident, []checker.CheckCount) {
-	return nil, nil
-}
+func (crashLoopSystem) Incidents([]harness.Fault) harness.Incidents { return harness.Incidents{} }
 
 func (crashLoopSystem) Documented(o harness.Observation) *harness.Excuse {
 	if strings.Contains(o.Message, "n2") {

@@ -34,7 +34,7 @@ type scriptedSystem interface {
 // failsLast fails the final comparison of replicas, because only a failed run returns its script.
 type failsLast struct{ scriptedSystem }
 
-func (failsLast) CompareReplicas(world.Proc) (string, error) { return "", harness.ErrVanished }
+func (failsLast) CompareReplicas(world.Proc) error { return harness.ErrVanished }
 
 // scriptCase is a workload with a correct system that can run it.
 type scriptCase struct {

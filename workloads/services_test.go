@@ -300,7 +300,7 @@ type comparedService struct {
 	err error
 }
 
-func (s *comparedService) CompareReplicas(world.Proc) (string, error) { return "", s.err }
+func (s *comparedService) CompareReplicas(world.Proc) error { return s.err }
 
 // TestErrorsOfTheComparison checks which errors of the final comparison of replicas fail a run.
 func TestErrorsOfTheComparison(t *testing.T) {

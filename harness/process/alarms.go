@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"ordeal/harness"
+	"ordeal/checker"
 	"ordeal/harness/driver"
 )
 
@@ -18,8 +18,8 @@ type Alarms interface {
 	Alarms() map[string]*regexp.Regexp
 }
 
-// alarms returns an incident for each line of output that raises an alarm.
-func (s *System) alarms() (all []harness.Incident) {
+// alarms returns a violation for each line of output that raises an alarm.
+func (s *System) alarms() (all []checker.Violation) {
 	a, ok := As[Alarms](s.cfg.Adapter)
 	if !ok {
 		return nil
@@ -32,10 +32,13 @@ func (s *System) alarms() (all []harness.Incident) {
 					continue
 				}
 				quote := logSuffix(driver.Clip(line.Text, headlineMax))
-				all = append(all, harness.Incident{
-					At:       line.At,
-					Kind:     kindAssertion + ": " + name,
-					Headline: fmt.Sprintf("Alarm on %s: %s%s", m.Name, name, quote),
+				headline := fmt.Sprintf("Alarm on %s: %s%s", m.Name, name, quote)
+				all = append(all, checker.Violation{
+					Check:     kindAssertion + ": " + name,
+					Guarantee: assertionText,
+					Headline:  headline,
+					Message:   headline,
+					At:        line.At,
 				})
 			}
 		}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/driver"
 )
 
@@ -146,13 +145,15 @@ func (m *machine) recordAssertion(a *assertion) {
 	}
 	details := fmt.Sprintf(", at %s:%d %s", path.Base(a.Location.File), a.Location.Line, a.Details)
 	m.log.note("assertion failed: " + a.Message + details)
-	m.recordIncident(harness.Incident{
-		At:       m.log.now(),
-		Kind:     assertionKind(a.Message),
-		Cause:    m.diskCause(),
-		Headline: fmt.Sprintf("Failed assertion on %s: %s", m.title(), a.Message),
-		Details:  driver.Clip(details, headlineMax),
-	})
+	headline := fmt.Sprintf("Failed assertion on %s: %s", m.title(), a.Message)
+	v := checker.Violation{
+		Check:     assertionKind(a.Message),
+		Guarantee: assertionText,
+		Headline:  headline,
+		Message:   headline + driver.Clip(details, headlineMax),
+		At:        m.log.now(),
+	}
+	m.recordIncident(incident{Violation: v, cause: m.diskCause()})
 }
 
 // assertionKind returns the kind of the incidents of an assertion, which is also the title of its

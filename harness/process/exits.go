@@ -114,13 +114,28 @@ const (
 	kindAssertion = "assertion"
 )
 
+// Properties of the incidents of a node.
+const (
+	noCrashText   = "No node panics or exits, unless an injected fault explains it."
+	assertionText = "The server's own assertions hold."
+)
+
+// incident is a crash, an exit, a failed assertion or a necessary restart of a node. It is a
+// violation unless it has a cause.
+type incident struct {
+	checker.Violation
+	// cause names the kind of injected fault that explains the incident, such as "disk error", or is
+	// "".
+	cause string
+}
+
 // recordIncident stores an incident. If a fault explains the incident, recordIncident drops the
 // stack and notes the cause in the node's log. The list needs no limit: it grows only with the
 // node's starts and the assertions that fail in each. m.causesMu must be held.
-func (m *machine) recordIncident(in harness.Incident) {
-	if in.Cause != "" {
+func (m *machine) recordIncident(in incident) {
+	if in.cause != "" {
 		in.Stack = ""
-		m.log.noteAction(in.Kind + " explained by: " + in.Cause)
+		m.log.noteAction(in.Check + " explained by: " + in.cause)
 	}
 	m.incidents = append(m.incidents, in)
 }
@@ -153,23 +168,25 @@ func (m *machine) classifyExit(status string, killed bool) {
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
 	in.At = now
+	in.Guarantee = noCrashText
+	in.Message = in.Headline
 	// The first cause that applies explains the exit. An incident without a cause fails the run.
-	in.Cause = m.diskCause()
+	in.cause = m.diskCause()
 	switch {
-	case in.Cause != "":
+	case in.cause != "":
 	case !crashed && !m.sys.ready.Load(): // the server may give up while its peers are not up yet
-		in.Cause = "first start"
+		in.cause = "first start"
 	case status == simproc.HungStatus: // in real time, a loop that polls is harmless
-		in.Cause = "watchdog of the simulation"
+		in.cause = "watchdog of the simulation"
 	case crashed: // the remaining causes explain only an orderly exit
 	case m.served.Load():
-		in.Cause = cmp.Or(m.removal, m.orderlyExit, m.clockJump)
+		in.cause = cmp.Or(m.removal, m.orderlyExit, m.clockJump)
 	default:
 		// A server may refuse to start without its peers. If it never starts, the run fails later.
-		in.Cause = cmp.Or(m.removal, m.orderlyExit, "failed start")
+		in.cause = cmp.Or(m.removal, m.orderlyExit, "failed start")
 	}
-	if in.Cause != "" {
-		in.Kind = kindExit
+	if in.cause != "" {
+		in.Check = kindExit
 	}
 	m.recordIncident(in)
 }
@@ -202,13 +219,13 @@ var (
 
 // describeExit returns the incident for a process with the given exit status and output, of which
 // recent is the end. crashed reports whether a panic or a fatal signal ended the process.
-func describeExit(node, status string, output, recent []string) (in harness.Incident, crashed bool) {
+func describeExit(node, status string, output, recent []string) (in incident, crashed bool) {
 	crashed = fatalSignalPattern.MatchString(status)
 	stack := panicLines(output)
 	mayHavePanicked := crashed || status == goPanicStatus || status == rustPanicStatus
 	if stack != nil && mayHavePanicked {
 		in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
-		in.Kind = cmp.Or(harness.PanicSite(in.Stack), kindPanic+": "+plainWords(stack[0]))
+		in.Check = cmp.Or(harness.PanicSite(in.Stack), kindPanic+": "+plainWords(stack[0]))
 		message := strings.TrimPrefix(stack[0], "panic: ")
 		in.Headline = fmt.Sprintf("Panic on %s: %s", node, driver.Clip(message, headlineMax))
 		return in, true
@@ -219,7 +236,7 @@ func describeExit(node, status string, output, recent []string) (in harness.Inci
 	if crashed {
 		prefix = kindPanic
 	}
-	in.Kind = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, plainWords(line)))
+	in.Check = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, plainWords(line)))
 	quote := logSuffix(driver.Clip(line, headlineMax))
 	in.Headline = fmt.Sprintf("Unexpected exit of %s with %s%s", node, status, quote)
 	in.Stack = "last output:\n" + strings.Join(lastN(output, stackLinesMax), "\n") + "\n"
@@ -269,20 +286,39 @@ func plainWords(line string) string {
 // in a system with services.
 const recentFaultElections = 2
 
-// Incidents implements harness.Supervised. A node that depends on another kind of node may exit
-// when it loses contact, for example because its lease has expired. In a system with services, any
-// recent fault therefore explains an orderly exit.
-func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, assertions []checker.CheckCount) {
+// Incidents implements harness.Supervised.
+func (s *System) Incidents(faults []harness.Fault) harness.Incidents {
+	result := harness.Incidents{Explained: map[string]int{}}
+	for _, in := range s.incidentsOfNodes(faults) {
+		if in.cause == "" {
+			result.Violations = append(result.Violations, in.Violation)
+		} else {
+			result.Explained[in.Check+" ("+in.cause+")"]++
+		}
+	}
 	reached := map[string]uint64{}
 	for _, m := range s.nodes {
 		m.causesMu.Lock()
-		all = append(all, m.incidents...)
 		for message, n := range m.assertions {
 			reached[message] += n
 		}
 		m.causesMu.Unlock()
 	}
-	all = append(all, s.alarms()...)
+	violations, checks := s.findings.results()
+	result.Violations = slices.Concat(result.Violations, s.alarms(), violations)
+	result.Assertions = append(checks, assertionChecks(reached)...)
+	return result
+}
+
+// incidentsOfNodes returns the incidents of all nodes. A node that depends on another kind of node
+// may exit when it loses contact, for example because its lease has expired. In a system with
+// services, any recent fault therefore explains an orderly exit.
+func (s *System) incidentsOfNodes(faults []harness.Fault) (all []incident) {
+	for _, m := range s.nodes {
+		m.causesMu.Lock()
+		all = append(all, m.incidents...)
+		m.causesMu.Unlock()
+	}
 
 	disturbedAt := s.operations.disturbedAt.Load()
 	window := recentFaultElections * electionMax(s.cfg.Adapter)
@@ -290,16 +326,15 @@ func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, asse
 		recent := func(f harness.Fault) bool {
 			return !isStoreRollout(f) && f.During(in.At.Add(-window), in.At)
 		}
-		unexplainedExit := in.Cause == "" && strings.HasPrefix(in.Kind, kindExit)
+		unexplainedExit := in.cause == "" && strings.HasPrefix(in.Check, kindExit)
 		afterQuietFault := disturbedAt != 0 && int64(in.At) >= disturbedAt
 		afterFault := afterQuietFault || slices.ContainsFunc(faults, recent)
 		if unexplainedExit && len(s.services()) > 0 && afterFault {
-			all[i].Kind = kindExit
-			all[i].Cause = "fault in a system with services"
+			all[i].Check = kindExit
+			all[i].cause = "fault in a system with services"
 		}
 	}
-	violations, checks := s.findings.results()
-	return append(all, violations...), append(checks, assertionChecks(reached)...)
+	return all
 }
 
 // isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must
@@ -315,7 +350,7 @@ func (m *machine) restartAfterDiskErrors(touched bool) {
 	m.causesMu.Lock()
 	restart := m.diskFails && touched && m.isRunningLocked()
 	if restart {
-		m.recordIncident(harness.Incident{At: m.log.now(), Kind: "restart", Cause: m.diskError})
+		m.recordIncident(incident{Violation: checker.Violation{Check: "restart", At: m.log.now()}, cause: m.diskError})
 	} else {
 		m.diskFails = false
 	}

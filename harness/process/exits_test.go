@@ -86,11 +86,11 @@ func TestKindsOfExits(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			lines := strings.Split(c.output, "\n")
 			in, crashed := describeExit("n1", c.status, lines, lines)
-			require.Equal(t, c.kind, in.Kind)
+			require.Equal(t, c.kind, in.Check)
 			require.Equal(t, c.crashed, crashed)
 			require.Contains(t, in.Headline, c.headline)
 			require.NotContains(t, in.Stack, "main.main")
-			require.False(t, Failure{Observation: harness.Observation{Name: in.Kind}}.IsLoss())
+			require.False(t, Failure{Observation: harness.Observation{Name: in.Check}}.IsLoss())
 		})
 	}
 }
@@ -181,10 +181,10 @@ func TestCausesOfExits(t *testing.T) {
 			m.classifyExit("signal: killed", true /* killed */)
 			m.classifyExit(goPanicStatus, true /* killed */) // just before a kill
 
-			all, _ := s.Incidents(nil)
+			all := s.incidentsOfNodes(nil)
 			require.Len(t, all, 2)
-			require.Equal(t, c.orderly, all[0].Cause, "orderly exit")
-			require.Equal(t, c.panic, all[1].Cause, "panic")
+			require.Equal(t, c.orderly, all[0].cause, "orderly exit")
+			require.Equal(t, c.panic, all[1].cause, "panic")
 		})
 	}
 }
@@ -196,13 +196,13 @@ func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 	m.served.Store(true)
 	m.classifyExit("exit status 1", false)
 	m.classifyExit("signal: aborted", false)
-	quiet, _ := s.Incidents(nil)
-	faulted, _ := s.Incidents([]harness.Fault{{}})
-	upgraded, _ := s.Incidents([]harness.Fault{{Kind: upgradeFamily, Fault: "upgrade store(2)"}})
-	require.Empty(t, upgraded[0].Cause)
-	require.Empty(t, quiet[0].Cause)
-	require.NotEmpty(t, faulted[0].Cause)
-	require.Empty(t, faulted[1].Cause)
+	quiet := s.incidentsOfNodes(nil)
+	faulted := s.incidentsOfNodes([]harness.Fault{{}})
+	upgraded := s.incidentsOfNodes([]harness.Fault{{Kind: upgradeFamily, Fault: "upgrade store(2)"}})
+	require.Empty(t, upgraded[0].cause)
+	require.Empty(t, quiet[0].cause)
+	require.NotEmpty(t, faulted[0].cause)
+	require.Empty(t, faulted[1].cause)
 }
 
 func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
@@ -216,8 +216,9 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 		require.True(t, m.isUp())
 		require.Equal(t, f.Full, m.run != before)
 	}
-	all, _ := s.Incidents(nil)
-	require.Equal(t, []harness.Incident{{At: all[0].At, Kind: "restart", Cause: "disk error"}}, all)
+	incidents := s.Incidents(nil)
+	require.Empty(t, incidents.Violations)
+	require.Equal(t, map[string]int{"restart (disk error)": 1}, incidents.Explained)
 }
 
 // TestAssertions checks which records of the Antithesis SDK become incidents, and how often each
@@ -253,20 +254,20 @@ func TestAssertions(t *testing.T) {
 		<-m.run.exited
 	}
 
-	incidents, checks := s.Incidents(nil)
-	var got []harness.Incident
-	for _, in := range incidents {
-		got = append(got, harness.Incident{Kind: in.Kind, Cause: in.Cause})
+	incidents := s.Incidents(nil)
+	checks := incidents.Assertions
+	var got []string
+	for _, v := range incidents.Violations {
+		got = append(got, v.Check)
 	}
-	require.Equal(t, []harness.Incident{
-		{Kind: `assertion "broken"`},
-		{Kind: `assertion "reached"`},
-		{Kind: "exit", Cause: "failed start"},
-		{Kind: `assertion "broken"`, Cause: "damage"},
-		{Kind: `assertion "reached"`, Cause: "damage"},
-		{Kind: "exit", Cause: "damage"},
-	}, got)
-	require.False(t, Failure{Observation: harness.Observation{Name: incidents[0].Kind}}.IsLoss())
+	require.Equal(t, []string{`assertion "broken"`, `assertion "reached"`}, got)
+	require.Equal(t, map[string]int{
+		"exit (failed start)":          1,
+		`assertion "broken" (damage)`:  1,
+		`assertion "reached" (damage)`: 1,
+		"exit (damage)":                1,
+	}, incidents.Explained)
+	require.False(t, Failure{Observation: harness.Observation{Name: got[0]}}.IsLoss())
 
 	type count struct {
 		title string

@@ -2,11 +2,9 @@ package process
 
 import (
 	"slices"
-	"strings"
 	"sync"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/world"
 )
@@ -21,8 +19,8 @@ type findings struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// violations has one incident for each violation.
-	violations []harness.Incident
+	// violations lists the violations in the order of their discovery.
+	violations []checker.Violation
 	// checks counts the evaluations of each property.
 	checks []checker.CheckCount
 }
@@ -40,20 +38,22 @@ func (f *findings) count(p checker.Property, n int) {
 }
 
 // violate fails the run.
-func (f *findings) violate(v *Violation) {
+func (f *findings) violate(v *checker.Violation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	text := v.Error()
-	text = strings.ToUpper(text[:1]) + text[1:]
-	in := harness.Incident{At: f.now(), Kind: v.Title, Guarantee: v.Text, Headline: driver.Clip(text, headlineMax)}
-	if in.Headline != text {
-		in.Details = checker.InFull + v.Message
+	text := checker.Capitalize(v.Error())
+	recorded := *v
+	recorded.At = f.now()
+	recorded.Headline = driver.Clip(text, headlineMax)
+	recorded.Message = recorded.Headline
+	if recorded.Headline != text {
+		recorded.Message += checker.InFull + v.Message
 	}
-	f.violations = append(f.violations, in)
+	f.violations = append(f.violations, recorded)
 }
 
 // results returns copies of the two lists.
-func (f *findings) results() (violations []harness.Incident, checks []checker.CheckCount) {
+func (f *findings) results() (violations []checker.Violation, checks []checker.CheckCount) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.violations), slices.Clone(f.checks)

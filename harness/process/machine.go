@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/simproc"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -31,7 +30,7 @@ type machine struct {
 	exitCauses
 	// incidents lists the node's exits and failed assertions, including those that a fault
 	// explains.
-	incidents []harness.Incident
+	incidents []incident
 	// assertions counts how often each of the server's assertions was reported, by message.
 	assertions map[string]uint64
 

@@ -35,7 +35,7 @@ type Generator interface {
 	// Restore undoes, through the store n, whatever keeps the system from serving or from becoming
 	// quiet, such as an alarm. It is retried with each store in turn until it succeeds.
 	//
-	// A *Violation fails the run at once. An error that wraps harness.ErrCatchingUp,
+	// A *checker.Violation fails the run at once. An error that wraps harness.ErrCatchingUp,
 	// harness.ErrNoResponse or harness.ErrVanished does so if it persists. Any other error then makes
 	// the run INCONCLUSIVE.
 	Restore(ctx context.Context, n *Node) error
@@ -67,7 +67,7 @@ type Operation struct {
 	// Timeout bounds each call of Do. The default is an election time.
 	Timeout time.Duration
 	// Do performs the operation. An error that wraps workloads.ErrNoEffect is a rejection, which
-	// must not change any view. A *Violation fails the run. Other errors leave the outcome unknown.
+	// must not change any view. A *checker.Violation fails the run. Other errors leave the outcome unknown.
 	Do func(ctx context.Context) error
 }
 
@@ -75,17 +75,6 @@ type Operation struct {
 func (o Operation) String() string {
 	return o.Name + "(" + driver.Clip(o.Parameters, parametersMax) + ")"
 }
-
-// Violation is the error of an operation whose response no correct server would give.
-type Violation struct {
-	// Property is the violated guarantee. Its title becomes the kind of the failure.
-	checker.Property
-	// Message gives the evidence.
-	Message string
-}
-
-// Error returns the title and the message.
-func (v *Violation) Error() string { return v.Title + ": " + v.Message }
 
 const (
 	// operationNote begins the note on an operation in a node's log.
@@ -246,16 +235,16 @@ func (o *operations) perform(line workloads.Line, m *machine, op Operation) erro
 	return o.performIn(performed{line: line, began: o.sys.findings.now()}, m, op)
 }
 
-// performIn performs the operation of a turn, and records its outcome, including a Violation.
+// performIn performs the operation of a turn, and records its outcome, including a violation.
 func (o *operations) performIn(turn performed, m *machine, op Operation) error {
 	o.sys.states.observe(m, stateOperation, op.Name)
 	sent := time.Now()
 	err := withTimeout(cmp.Or(op.Timeout, electionMax(o.sys.cfg.Adapter)), op.Do)
 	outcome := "ok"
-	if v, ok := errors.AsType[*Violation](err); ok {
+	if v, ok := errors.AsType[*checker.Violation](err); ok {
 		o.sys.findings.violate(v)
 		outcome = v.Error()
-		turn.violated = v.Title
+		turn.violated = v.Check
 	} else if errors.Is(err, workloads.ErrNoEffect) {
 		outcome = "rejected: " + err.Error()
 	} else if err != nil {
@@ -296,7 +285,7 @@ func (o *operations) restore() error {
 	stores := o.sys.Stores()
 	attempts := 0
 	timeout := 2 * election
-	var violation *Violation
+	var violation *checker.Violation
 	err := retry(restoreElections*election, election/4, func() error {
 		n := stores[attempts%len(stores)]
 		attempts++
@@ -306,7 +295,7 @@ func (o *operations) restore() error {
 			timeout *= 2 // an audit that is merely long must not start over forever
 		}
 		if errors.As(err, &violation) {
-			return harness.Permanent(errors.New(violation.Title)) // the caller must not record it again
+			return harness.Permanent(errors.New(violation.Check)) // the caller must not record it again
 		}
 		if err != nil && attempts >= len(stores) && o.sys.hasCrashLoop() {
 			return harness.Permanent(errCrashLoop)
@@ -318,9 +307,9 @@ func (o *operations) restore() error {
 	case violation != nil:
 		o.sys.findings.violate(violation)
 	case errors.Is(err, harness.ErrVanished):
-		o.sys.findings.violate(&Violation{Property: existenceProperty, Message: err.Error()})
+		o.sys.findings.violate(existenceProperty.Violation("%v", err))
 	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
-		o.sys.findings.violate(&Violation{Property: recoveryProperty, Message: err.Error()})
+		o.sys.findings.violate(recoveryProperty.Violation("%v", err))
 	default:
 		return err
 	}

@@ -32,11 +32,11 @@ func (u unrestorable) Restore(context.Context, *Node) error { return u.err }
 func TestFailedRestore(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error][]string{
-		context.DeadlineExceeded:              nil,
-		harness.ErrNoResponse:                 {recoveryProperty.Title},
-		harness.ErrVanished:                   {existenceProperty.Title},
-		harness.ErrCatchingUp:                 {recoveryProperty.Title},
-		&Violation{Property: restartProperty}: {restartProperty.Title},
+		context.DeadlineExceeded:             nil,
+		harness.ErrNoResponse:                {recoveryProperty.Title},
+		harness.ErrVanished:                  {existenceProperty.Title},
+		harness.ErrCatchingUp:                {recoveryProperty.Title},
+		restartProperty.Violation("changed"): {restartProperty.Title},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := startInMemory(t, new(counterSystem))

@@ -70,7 +70,7 @@ const (
 // errUnknownOutcome is the result of an operation that may take effect at any time.
 var errUnknownOutcome = errors.New("an operation has an unknown outcome")
 
-// quietChecks performs the quiet checks of a run. Each check returns a *Violation, or another error
+// quietChecks performs the quiet checks of a run. Each check returns a *checker.Violation, or another error
 // if it could not be completed.
 type quietChecks struct {
 	*operations
@@ -126,7 +126,7 @@ func (q *quietChecks) run(check func() error) error {
 	if err == nil {
 		err = check()
 	}
-	if v, ok := errors.AsType[*Violation](err); ok {
+	if v, ok := errors.AsType[*checker.Violation](err); ok {
 		q.sys.findings.violate(v)
 		return harness.ErrViolated
 	}
@@ -185,7 +185,7 @@ func (q *quietChecks) checkRestart() error {
 	if err := q.startAll(event); err != nil {
 		return err
 	}
-	return q.expectUnchanged(restartProperty, event, func(after viewSet) string {
+	return q.expectUnchanged(restartProperty, event, func(after viewSet) *checker.Violation {
 		return after.changeSince(before, Durable)
 	})
 }
@@ -204,7 +204,7 @@ func (q *quietChecks) checkUpgrade() error {
 	if err := q.allowed.Upgrade(); err != nil {
 		return q.notRecovered("the upgrade cannot be completed", err)
 	}
-	return q.expectUnchanged(upgradeProperty, "the upgrade", func(after viewSet) string {
+	return q.expectUnchanged(upgradeProperty, "the upgrade", func(after viewSet) *checker.Violation {
 		after.dropAdditions(before)
 		return after.changeSince(before, Durable)
 	})
@@ -227,7 +227,7 @@ func (q *quietChecks) checkNewMember() error {
 	q.sys.findings.count(validityProperty, 1)
 	if err != nil {
 		message := fmt.Sprintf("a member of a healthy cluster was not replaced within %v: %v", q.validLimit(), err)
-		return &Violation{Property: validityProperty, Message: message}
+		return validityProperty.Violation("%s", message)
 	}
 	event := "the replacement of " + m.Name
 	if err := q.startAll(event); err != nil {
@@ -242,16 +242,25 @@ func (q *quietChecks) checkNewMember() error {
 // describes what has preceded it.
 func (q *quietChecks) views(p checker.Property, event string) (viewSet, error) {
 	views, err := q.sys.awaitAgreement()
-	_, diverged := errors.AsType[divergedError](err)
+	v, diverged := errors.AsType[*checker.Violation](err)
 	switch {
+	case diverged:
+		return nil, differenceAfter(event, v, p)
 	case errors.Is(err, harness.ErrVanished):
 		p = existenceProperty
 	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
 		p = recoveryProperty
-	case !diverged:
+	default:
 		return views, err
 	}
-	return nil, &Violation{Property: p, Message: fmt.Sprintf("%v, after %s", err, event)}
+	return nil, p.Violation("%v, after %s", err, event)
+}
+
+// differenceAfter returns the violation of p for a difference between views that follows an event.
+func differenceAfter(event string, difference *checker.Violation, p checker.Property) *checker.Violation {
+	v := p.Violation("%s, after %s", difference.Message, event)
+	v.Part = difference.Part
+	return v
 }
 
 // stableViews returns the views once they have stopped changing, because an acknowledged request
@@ -261,35 +270,37 @@ func (q *quietChecks) stableViews(event string) (viewSet, error) {
 	if err != nil || !q.sys.HasViews() {
 		return nil, err
 	}
-	change := ""
+	var change *checker.Violation
 	for range stableAttempts {
 		time.Sleep(stableInterval)
 		after, err := q.views(agreementProperty, event)
 		change = after.changeSince(before, Volatile)
-		if err != nil || change == "" {
+		if err != nil || change == nil {
 			return after, err
 		}
 		before = after
 	}
-	return nil, fmt.Errorf("a view keeps changing without requests: %s", change)
+	return nil, fmt.Errorf("a view keeps changing without requests: %s", change.Message)
 }
 
-// expectUnchanged violates p unless describe returns "" for the current views. It allows some time
+// expectUnchanged violates p unless compare returns nil for the current views. It allows some time
 // for that, because restarted nodes may agree on an old state while they replay their logs.
-func (q *quietChecks) expectUnchanged(p checker.Property, event string, describe func(viewSet) string) error {
+func (q *quietChecks) expectUnchanged(
+	p checker.Property, event string, compare func(viewSet) *checker.Violation,
+) error {
 	deadline := time.Now().Add(max(convergenceTimeout, 2*electionMax(q.sys.cfg.Adapter)))
 	for {
 		after, err := q.views(p, event)
 		if err != nil {
 			return err
 		}
-		change := describe(after)
-		if change == "" {
+		change := compare(after)
+		if change == nil {
 			q.sys.findings.count(p, len(after))
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return &Violation{Property: p, Message: change + ", after " + event}
+			return differenceAfter(event, change, p)
 		}
 		time.Sleep(viewsPauseMax)
 	}
@@ -322,7 +333,7 @@ func (q *quietChecks) notRecovered(text string, err error) error {
 	if cause == "" {
 		cause = err.Error()
 	}
-	return &Violation{Property: recoveryProperty, Message: text + ": " + cause}
+	return recoveryProperty.Violation("%s: %s", text, cause)
 }
 
 // noteFault records that a check is about to stop or start nodes. action begins with a verb.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
@@ -43,7 +44,7 @@ func (q *quietChecks) checkOperation(turn workloads.Line, op Operation, before v
 	switch {
 	case errors.Is(err, workloads.ErrNoEffect):
 		event += fmt.Sprintf(", which was rejected with %q", err)
-		err := q.expectUnchanged(rejectionProperty, event, func(after viewSet) string {
+		err := q.expectUnchanged(rejectionProperty, event, func(after viewSet) *checker.Violation {
 			return after.changeSince(before, Volatile)
 		})
 		return before, q.unlessUnknown(err)
@@ -62,11 +63,11 @@ func (q *quietChecks) checkOperation(turn workloads.Line, op Operation, before v
 // explain by taking effect late. The checks continue after such an operation, because whatever
 // passes still counts.
 func (q *quietChecks) unlessUnknown(err error) error {
-	v, ok := errors.AsType[*Violation](err)
+	v, ok := errors.AsType[*checker.Violation](err)
 	if !ok || q.unknown == nil {
 		return err
 	}
-	if v.Property == rejectionProperty || v.Property == validityProperty {
+	if v.Check == rejectionProperty.Title || v.Check == validityProperty.Title {
 		return fmt.Errorf("%w, which may explain that %s", q.unknown, v.Message)
 	}
 	return err
@@ -147,7 +148,7 @@ func (q *quietChecks) attempt(turn workloads.Line, op Operation, health string) 
 		err := q.perform(turn, m, op)
 		turn.Phase = workloads.FinalPhase // a script must not list the retries as turns
 		rejected := errors.Is(err, workloads.ErrNoEffect)
-		_, violated := errors.AsType[*Violation](err) // perform has recorded it
+		_, violated := errors.AsType[*checker.Violation](err) // perform has recorded it
 		definite := err == nil || rejected
 		uncertain = uncertain || !definite
 		switch {
@@ -162,7 +163,7 @@ func (q *quietChecks) attempt(turn workloads.Line, op Operation, health string) 
 		case time.Now().After(deadline):
 			message := fmt.Sprintf("%s on %s failed for %v with %q, although %s; the request was %v",
 				op.Name, m.Name, q.validLimit(), err, health, op)
-			return q.unlessUnknown(&Violation{Property: validityProperty, Message: message})
+			return q.unlessUnknown(validityProperty.Violation("%s", message))
 		}
 		time.Sleep(q.retryInterval())
 	}

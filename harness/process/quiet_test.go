@@ -114,7 +114,7 @@ func (c *counterSystem) Next(_ context.Context, turn Turn) (Operation, error) {
 		case c.quirk == "applies an increment late" && attempts == 1:
 			return context.DeadlineExceeded
 		case c.quirk == "responds wrongly":
-			return &Violation{Property: checker.Property{Title: "wrong response"}}
+			return &checker.Violation{Check: "wrong response"}
 		case c.quirk == "never catches up":
 			c.increment(up)
 		default:
@@ -176,7 +176,7 @@ func checkQuiet(s *System, allowed harness.QuietFaults) error {
 func violatedKinds(s *System) (kinds []string) {
 	violations, _ := s.findings.results()
 	for _, v := range violations {
-		kinds = append(kinds, v.Kind)
+		kinds = append(kinds, v.Check)
 	}
 	return slices.Compact(kinds)
 }

@@ -107,8 +107,7 @@ func TestAlarms(t *testing.T) {
 	s := newUpgradeSystem(t, versionedAdapter{})
 	s.nodes[0].log.print("hashes agree")
 	s.nodes[1].log.print("hash mismatch at 7")
-	all, _ := s.Incidents(nil)
+	all := s.Incidents(nil).Violations
 	require.Len(t, all, 1)
 	require.Equal(t, `Alarm on n2: divergence, log: "hash mismatch at 7"`, all[0].Headline)
-	require.Empty(t, all[0].Cause)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/world"
@@ -28,6 +29,7 @@ type Views interface {
 // View describes one part of the replicated state, as one node has it.
 type View struct {
 	// Name identifies the view among those of the node, such as "members" or "stream ORDERS".
+	// Failures are grouped by its words, except for those with digits or capitals.
 	Name string
 	// Fields holds the state, such as {"n2.learner": "false"}. It must omit everything that may
 	// differ between correct replicas. A failure quotes the fields that differ.
@@ -69,22 +71,14 @@ const (
 // viewSet holds the views on which the nodes agree, by name.
 type viewSet map[string]View
 
-// divergedError describes how the views of two nodes differ.
-type divergedError string
-
-func (e divergedError) Error() string { return string(e) }
-
 // CompareReplicas implements harness.Replicated.
-func (s *System) CompareReplicas(world.Proc) (differ string, err error) {
-	_, err = s.awaitAgreement()
-	if diverged, ok := errors.AsType[divergedError](err); ok {
-		return string(diverged), nil
-	}
-	return "", err
+func (s *System) CompareReplicas(world.Proc) error {
+	_, err := s.awaitAgreement()
+	return err
 }
 
 // awaitAgreement polls the views of all stores until they agree, because a follower may still be
-// applying the last writes. On a timeout, it returns the last error, which may be a divergedError.
+// applying the last writes. On a timeout, it returns the last error, which may be a violation.
 // The set is empty if the adapter has no views.
 func (s *System) awaitAgreement() (viewSet, error) {
 	source, ok := As[Views](s.cfg.Adapter)
@@ -101,7 +95,7 @@ func (s *System) awaitAgreement() (viewSet, error) {
 			deadline = time.Now().Add(convergenceTimeout)
 			continue
 		}
-		_, differ := errors.AsType[divergedError](err)
+		_, differ := errors.AsType[*checker.Violation](err)
 		lags := differ || errors.Is(err, harness.ErrCatchingUp)
 		if lags && time.Since(began) < catchUpTimeout {
 			deadline = time.Now().Add(convergenceTimeout)
@@ -114,7 +108,7 @@ func (s *System) awaitAgreement() (viewSet, error) {
 	}
 }
 
-// readViews reads the views of the nodes once. The error is a divergedError if two nodes differ, and
+// readViews reads the views of the nodes once. The error is a violation if two nodes differ, and
 // wraps harness.ErrNoResponse if one has used up the timeout.
 func readViews(source Views, nodes []*Node, timeout time.Duration) (viewSet, error) {
 	agreed := viewSet{}
@@ -140,28 +134,28 @@ func readViews(source Views, nodes []*Node, timeout time.Duration) (viewSet, err
 			if !seen {
 				agreed[v.Name] = v
 				holders[v.Name] = n.Name
-			} else if text := describeDifference(first, v, "on "+holders[v.Name], "on "+n.Name); text != "" {
-				return nil, divergedError(text)
+			} else if differ := compareViews(first, v, "on "+holders[v.Name], "on "+n.Name); differ != nil {
+				return nil, differ
 			}
 		}
 	}
 	return agreed, nil
 }
 
-// changeSince describes the first view that has changed, or returns "". It ignores the views whose
-// lifetime is shorter than the given one.
-func (after viewSet) changeSince(before viewSet, lifetime Lifetime) string {
+// changeSince returns the violation for the first view that has changed, or nil. It ignores the views
+// whose lifetime is shorter than the given one.
+func (after viewSet) changeSince(before viewSet, lifetime Lifetime) *checker.Violation {
 	for _, name := range keysOfBoth(before, after) {
 		old := before[name]
 		old.Name = name // the view may be new
 		if max(old.Lifetime, after[name].Lifetime) > lifetime {
 			continue
 		}
-		if text := describeDifference(old, after[name], "before", "afterward"); text != "" {
-			return text
+		if change := compareViews(old, after[name], "before", "afterward"); change != nil {
+			return change
 		}
 	}
-	return ""
+	return nil
 }
 
 // dropAdditions removes the fields that are absent from before.
@@ -174,9 +168,9 @@ func (after viewSet) dropAdditions(before viewSet) {
 	}
 }
 
-// describeDifference returns "" if two views have the same fields, and otherwise a text such as
-// `view members: n2.learner is "false" on n1 but "true" on n3`.
-func describeDifference(a, b View, whereA, whereB string) string {
+// compareViews returns nil if two views have the same fields, and otherwise a violation of
+// agreementProperty with a message such as `view members: n2.learner is "false" on n1 but "true" on n3`.
+func compareViews(a, b View, whereA, whereB string) *checker.Violation {
 	var all []string
 	for _, field := range keysOfBoth(a.Fields, b.Fields) {
 		if text := describeField(field, a, b, whereA, whereB); text != "" {
@@ -184,15 +178,26 @@ func describeDifference(a, b View, whereA, whereB string) string {
 		}
 	}
 	if len(all) == 0 {
-		return ""
+		return nil
 	}
 	if omitted := len(all) - quotedFieldsMax; omitted > 0 {
 		all = append(all[:quotedFieldsMax], fmt.Sprintf("and %d more", omitted))
 	}
-	return "view " + a.Name + ": " + strings.Join(all, "; ")
+	v := agreementProperty.Violation("view %s: %s", a.Name, strings.Join(all, "; "))
+	v.Part = a.kind()
+	return v
 }
 
-// describeField is like describeDifference for one field, without the name of the view.
+// kind returns the name of the view without the names of objects, which differ between the runs of
+// one bug.
+func (v View) kind() string {
+	isObject := func(word string) bool {
+		return word != strings.ToLower(word) || strings.ContainsAny(word, "0123456789")
+	}
+	return strings.Join(slices.DeleteFunc(strings.Fields(v.Name), isObject), " ")
+}
+
+// describeField describes how one field of two views differs, or returns "".
 func describeField(field string, a, b View, whereA, whereB string) string {
 	valueA, inA := a.Fields[field]
 	valueB, inB := b.Fields[field]

@@ -24,7 +24,7 @@ func TestOnlyNodesWithAReplicaAreCompared(t *testing.T) {
 	_, err := readViews(fixedViews{"n1": "a", "n3": "a"}, nodes, viewsTimeout)
 	require.NoError(t, err)
 	_, err = readViews(fixedViews{"n1": "a", "n3": "b"}, nodes, viewsTimeout)
-	require.Equal(t, divergedError(`view data: k is "a" on n1 but "b" on n3`), err)
+	require.EqualError(t, err, `replicas diverged: view data: k is "a" on n1 but "b" on n3`)
 }
 
 func TestLifetimes(t *testing.T) {
@@ -33,8 +33,8 @@ func TestLifetimes(t *testing.T) {
 		return viewSet{"v": {Name: "v", Fields: map[string]string{"k": ""}, Lifetime: l}}
 	}
 	none := viewSet{}
-	require.Equal(t, `view v: k is "" before but absent afterward`, none.changeSince(with(Durable), Durable))
-	require.Equal(t, `view v: k is absent before but "" afterward`, with(Durable).changeSince(none, Durable))
+	require.Equal(t, `view v: k is "" before but absent afterward`, none.changeSince(with(Durable), Durable).Message)
+	require.Equal(t, `view v: k is absent before but "" afterward`, with(Durable).changeSince(none, Durable).Message)
 	require.Empty(t, none.changeSince(with(Volatile), Durable))
 	require.NotEmpty(t, none.changeSince(with(Volatile), Volatile))
 	require.Empty(t, with(Expiring).changeSince(none, Volatile))
@@ -45,5 +45,20 @@ func TestUpgradeMayOnlyAddFields(t *testing.T) {
 	before := viewSet{"v": {Fields: map[string]string{"old": "1"}}}
 	after := viewSet{"v": {Fields: map[string]string{"old": "2", "new": "1"}}}
 	after.dropAdditions(before)
-	require.Equal(t, `view v: old is "1" before but "2" afterward`, after.changeSince(before, Durable))
+	require.Equal(t, `view v: old is "1" before but "2" afterward`, after.changeSince(before, Durable).Message)
+}
+
+// TestDifferencesNameTheirView checks that the differences of two kinds of views are told apart,
+// unlike those of two objects.
+func TestDifferencesNameTheirView(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{
+		"members":                        "members",
+		"end of stream GEN2":             "end of stream",
+		"contents of limits stream LOGS": "contents of limits stream",
+	} {
+		difference := compareViews(View{Name: name, Fields: map[string]string{"k": ""}}, View{}, "on n1", "on n2")
+		require.Equal(t, want, difference.Part)
+		require.Equal(t, want, differenceAfter("a restart", difference, restartProperty).Part)
+	}
 }

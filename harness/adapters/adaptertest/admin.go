@@ -67,8 +67,7 @@ func checkAdminOperations(t *testing.T, c cluster) {
 		c.awaitKept(last)
 	}
 
-	_, err := c.CompareReplicas(nil)
-	require.NoError(t, err)
+	require.NoError(t, c.CompareReplicas(nil))
 }
 
 // awaitKept waits until a node returns the value that checkAdminOperations has written. It retries

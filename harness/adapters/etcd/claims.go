@@ -11,7 +11,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -37,7 +36,7 @@ var (
 
 // violation returns the error for a violation of p.
 func violation(p checker.Property, format string, args ...any) error {
-	return &process.Violation{Property: p, Message: fmt.Sprintf(format, args...)}
+	return p.Violation(format, args...)
 }
 
 // The formats of the names of objects.
@@ -203,7 +202,7 @@ func deniedBy(c *call, err error) (claims []claim) {
 	return claims
 }
 
-// checkObjects records the outcome of a call in the ledger, and returns a *process.Violation if it
+// checkObjects records the outcome of a call in the ledger, and returns a *checker.Violation if it
 // contradicts earlier calls.
 func (g *generator) checkObjects(c *call, e *entry, response proto.Message, err error) error {
 	var observed []claim

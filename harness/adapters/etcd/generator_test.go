@@ -50,9 +50,9 @@ func requireViolation(t *testing.T, want checker.Property, err error) {
 		require.NoError(t, err)
 		return
 	}
-	v, ok := errors.AsType[*process.Violation](err)
+	v, ok := errors.AsType[*checker.Violation](err)
 	require.True(t, ok, "want %s, got %v", want.Title, err)
-	require.Equal(t, want.Title, v.Title)
+	require.Equal(t, want.Title, v.Check)
 }
 
 // walk calls visit for m and for all messages in it.

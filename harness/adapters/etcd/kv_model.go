@@ -78,7 +78,7 @@ func expectPairs(subject string, want, got keyState) error {
 	return nil
 }
 
-// checkKeys returns a *process.Violation if the response to a call on keys is wrong. floor is a
+// checkKeys returns a *checker.Violation if the response to a call on keys is wrong. floor is a
 // revision that was known before the call. Whatever read cannot return is not checked.
 func checkKeys(c *call, response proto.Message, floor int64, read func(revision int64) (keyState, error)) error {
 	op := operationOf(c.request())

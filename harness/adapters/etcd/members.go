@@ -137,7 +137,7 @@ func (g *generator) isValidChange(c *call) bool {
 	return false
 }
 
-// checkMembers returns a *process.Violation unless the list in a response of the Cluster service
+// checkMembers returns a *checker.Violation unless the list in a response of the Cluster service
 // follows from the request and the list before it. No other change may be in progress.
 func checkMembers(c *call, response proto.Message) error {
 	want := proto.CloneOf(&pb.MemberListResponse{Members: c.members}).Members

@@ -79,7 +79,7 @@ func isCorruption(a *pb.AlarmMember) bool {
 	return a.Alarm == pb.AlarmType_CORRUPT && a.MemberID != absentMember
 }
 
-// checkAlarms returns a *process.Violation if etcd has found a corrupt member.
+// checkAlarms returns a *checker.Violation if etcd has found a corrupt member.
 func checkAlarms(alarms []*pb.AlarmMember) error {
 	if i := slices.IndexFunc(alarms, isCorruption); i >= 0 {
 		return violation(corruptionProperty, "etcd reports member %x as corrupt", alarms[i].MemberID)

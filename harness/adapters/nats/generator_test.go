@@ -110,9 +110,9 @@ func requireViolation(t *testing.T, want checker.Property, err error) {
 		require.NoError(t, err)
 		return
 	}
-	v, ok := errors.AsType[*process.Violation](err)
+	v, ok := errors.AsType[*checker.Violation](err)
 	require.True(t, ok, err)
-	require.Equal(t, want.Title, v.Title)
+	require.Equal(t, want.Title, v.Check)
 }
 
 // serveMessages returns a client of a server whose stream has messages with the given identities,

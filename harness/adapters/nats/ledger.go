@@ -2,14 +2,12 @@ package nats
 
 import (
 	"cmp"
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/nats-io/nats.go"
 
 	"ordeal/checker"
-	"ordeal/harness/process"
 )
 
 // The properties of the responses to generated calls. They hold for every configuration.
@@ -40,9 +38,9 @@ var (
 	}
 )
 
-// violation returns a *process.Violation of p.
+// violation returns a *checker.Violation of p.
 func violation(p checker.Property, format string, args ...any) error {
-	return &process.Violation{Property: p, Message: fmt.Sprintf(format, args...)}
+	return p.Violation(format, args...)
 }
 
 // sighting is the evidence of one response that a stream held a message.
