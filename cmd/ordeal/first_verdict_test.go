@@ -75,6 +75,39 @@ func TestLayerThatMattersIsNamed(t *testing.T) {
 	require.Equal(t, "true", summary.Config.Options["no-disk"], "a replay must omit the layer too")
 }
 
+// TestSimulatedRuntimeIsNotBlamedOnServer uses a server that, depending on its last argument, does
+// not start with pauses, or makes the simulated kernel crash at each request.
+func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
+	t.Parallel()
+	const refusal = `began := time.Now()
+		for range 1000 { sink = make([]byte, 100) }
+		if os.Args[2] == "pauses" && time.Now().After(began) { log.Fatal("refused") }`
+	const crash = `if os.Args[2] == "crash" { syscall.Syscall(318 /* getrandom */, 8, 1, 0) }`
+	dir := writeTinyServer(t, `"sync";`, `"sync"; "syscall"; "time";`, "func main", "var sink []byte\nfunc main",
+		"var mu", refusal+"\nvar mu", "value, err := io", crash+"\nvalue, err := io")
+	args := []string{"test", "-nemesis=none", "-duration=200ms", "-clients=1", "-workload=register"}
+
+	code, stdout, stderr := ordeal(t, dir, append(args, "-args=pauses", "-seeds=1")...)
+	require.Equal(t, driver.ExitOK, code, stdout+stderr)
+	require.Contains(t, stderr, "the check passes without the pauses of goroutines")
+	summary, err := harness.ReadSummary(filepath.Join(dir, "out", "register-1"))
+	require.NoError(t, err)
+	require.False(t, summary.Config.Wall)
+	require.Equal(t, "0", summary.Config.Options["pauses"], "a replay must omit the pauses too")
+
+	code, stdout, stderr = ordeal(t, dir, append(args, "-args=crash", "-seeds=2", "-simulated", "-check=false")...)
+	require.Equal(t, driver.ExitUnknown, code, stdout+stderr)
+	require.Contains(t, stdout, "2 UNKNOWN")
+	require.NotContains(t, stdout, "shrunk")
+	require.NoFileExists(t, filepath.Join(dir, "out", "register-1", harness.IssueFile))
+	summary, err = harness.ReadSummary(filepath.Join(dir, "out", "register-1"))
+	require.NoError(t, err)
+	require.Equal(t, harness.KindInternal, summary.Kind)
+	stacks, err := os.ReadFile(filepath.Join(dir, "out", "register-1", harness.CrashFile))
+	require.NoError(t, err)
+	require.Contains(t, string(stacks), "syscall.simRandomBytes")
+}
+
 func TestHelpOfTestListsFlags(t *testing.T) {
 	t.Parallel()
 	code, stdout, _ := ordeal(t, t.TempDir(), "test", "-h")

@@ -33,8 +33,20 @@ type layer struct {
 	off string
 	// loss describes what runs without the layer lack.
 	loss string
+	// doubt, if not "", is how the server can be at fault although it passes without the layer.
+	doubt string
 	// inUse reports whether the nodes currently run with the layer.
 	inUse func(*command) bool
+}
+
+// pausesLayer is a part of simulationLayer.
+var pausesLayer = layer{
+	name:  "the pauses of goroutines",
+	flag:  "pauses",
+	off:   "0",
+	loss:  "running without pauses, so races show only where a goroutine blocks",
+	doubt: "a race in the server, which -simulated -check=false searches for",
+	inUse: func(c *command) bool { return c.simulated && c.pauses != 0 },
 }
 
 // simulationLayer replaces all of realTimeLayers.
@@ -127,6 +139,11 @@ func (c layerCheck) run(ctx context.Context) error {
 func (c layerCheck) removeLayers(ctx context.Context, failure *checkFailure) error {
 	var err error = failure
 	var tried []string
+	if pausesLayer.inUse(c.command) {
+		if matters, err := c.tryWithout(ctx, pausesLayer, failure); matters {
+			return err
+		}
+	}
 	if c.simulated {
 		tried = append(tried, simulationLayer.name)
 		err = c.attemptWithout(ctx, simulationLayer, failure)
@@ -147,21 +164,30 @@ func (c layerCheck) removeLayers(ctx context.Context, failure *checkFailure) err
 		if !l.inUse(c.command) {
 			continue
 		}
-		before := c.flags.Lookup(l.flag).Value.String()
-		retryErr := c.attemptWithout(ctx, l, failure)
-		if retryErr == nil {
-			return c.continueWithout(l)
-		}
-		if _, alike := errors.AsType[*checkFailure](retryErr); !alike {
-			return fmt.Errorf("the nodes get further without %s (-%s=%s), but %w", l.name, l.flag, l.off, retryErr)
+		if matters, err := c.tryWithout(ctx, l, failure); matters {
+			return err
 		}
 		tried = append(tried, l.name)
-		c.set(l, before)
 	}
 	if !failure.crashed && len(tried) > 0 {
 		return fmt.Errorf("%w (each within %v)", notOurFault(err, tried), c.driver.StartLimit()/retryShare)
 	}
 	return notOurFault(err, tried)
+}
+
+// tryWithout repeats a failed check without a layer. If the layer matters, err is the result of the
+// whole check. Otherwise tryWithout restores the layer.
+func (c layerCheck) tryWithout(ctx context.Context, l layer, failure *checkFailure) (matters bool, err error) {
+	before := c.flags.Lookup(l.flag).Value.String()
+	err = c.attemptWithout(ctx, l, failure)
+	if err == nil {
+		return true, c.continueWithout(l)
+	}
+	if _, alike := errors.AsType[*checkFailure](err); !alike {
+		return true, fmt.Errorf("the nodes get further without %s (-%s=%s), but %w", l.name, l.flag, l.off, err)
+	}
+	c.set(l, before)
+	return false, nil
 }
 
 // notOurFault adds the layers whose removal did not help to the error of a check.
@@ -201,6 +227,9 @@ func (c layerCheck) attemptWithout(ctx context.Context, l layer, after *checkFai
 // replays. It returns an error if the user has requested the layer.
 func (c layerCheck) continueWithout(l layer) error {
 	cause := fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal and no fault of the server", l.name)
+	if l.doubt != "" {
+		cause = fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal or %s", l.name, l.doubt)
+	}
 	if c.requires(l) {
 		return fmt.Errorf("%s: use -%s=%s", cause, l.flag, l.off)
 	}
