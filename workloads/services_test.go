@@ -303,12 +303,14 @@ type comparedService struct {
 func (s *comparedService) CompareReplicas(world.Proc) error { return s.err }
 
 // TestErrorsOfTheComparison checks which errors of the final comparison of replicas fail a run.
+// The others make it INCONCLUSIVE.
 func TestErrorsOfTheComparison(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error]string{
 		harness.ErrVanished:   harness.KindVanished,
 		harness.ErrCatchingUp: harness.KindNoRecovery,
-		errTimeout:            "",
+		harness.ErrNoResponse: harness.KindNoRecovery,
+		errTimeout:            harness.KindUnchecked,
 	} {
 		r, runErr := harness.Run(harness.Config{
 			System:   &comparedService{err: err},
