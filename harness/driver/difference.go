@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"slices"
 
 	"ordeal/checker"
@@ -79,6 +80,18 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 	return all, err
 }
 
+// memoryAddress matches an address, which may differ between two executions with the same course.
+var memoryAddress = regexp.MustCompile(`\b0x[0-9a-f]{6,16}\b`)
+
+// sameEvent reports whether two events are equal, apart from memory addresses.
+func sameEvent(a, b nodelog.Line) bool {
+	if a.Text != b.Text {
+		a.Text = memoryAddress.ReplaceAllString(a.Text, "")
+		b.Text = memoryAddress.ReplaceAllString(b.Text, "")
+	}
+	return a == b
+}
+
 // printDifference prints where a repeated run diverges from the recorded one. The arguments are
 // the directories of two runs in simulated time.
 //
@@ -92,7 +105,7 @@ func printDifference(w io.Writer, recorded, repeated fs.FS) error {
 	}
 
 	same := 0 // the length of the common prefix
-	for same < min(len(a), len(b)) && a[same] == b[same] {
+	for same < min(len(a), len(b)) && sameEvent(a[same], b[same]) {
 		same++
 	}
 	if same == len(a) && same == len(b) {

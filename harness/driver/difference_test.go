@@ -52,3 +52,13 @@ func TestFirstDifference(t *testing.T) {
 
 	require.ErrorContains(t, printDifference(&out, one, fstest.MapFS{}), harness.SummaryFile)
 }
+
+func TestAddressesAreNoDifference(t *testing.T) {
+	t.Parallel()
+	one := runDirOf(map[string]string{"n1.log": "     1.000 opened 0x7f3a5c001000\n     3.000 term 2\n"})
+	other := runDirOf(map[string]string{"n1.log": "     1.000 opened 0x7f99e4c21000\n     3.000 term 3\n"})
+	var out strings.Builder
+	require.NoError(t, printDifference(&out, one, other))
+	require.Regexp(t, `recorded .* term 2\nreplayed .* term 3\n$`, out.String())
+	require.NotRegexp(t, `recorded .* opened`, out.String())
+}

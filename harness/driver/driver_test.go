@@ -395,3 +395,20 @@ func TestFamilyWithoutEffectIsNamed(t *testing.T) {
 		"-nemesis=partition,pause,net,disk,clock", "-duration=20ms", "-seeds=1", "-out="+t.TempDir())
 	require.Regexp(t, `took effect.*; never: \w+, \w+`, text)
 }
+
+// TestSameHistoryIsNoDivergence gives each execution of a failed run its own trace.
+func TestSameHistoryIsNoDivergence(t *testing.T) {
+	t.Parallel()
+	for _, sameHistory := range []bool{false, true} {
+		_, text, _ := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+			s.Verdict = checker.FAIL
+			s.TraceHash = c.Out
+			s.HistoryHash = c.Out
+			if sameHistory {
+				s.HistoryHash = "c0ffee"
+			}
+			return nil
+		}).main(t, "-shrink=0")
+		require.Equal(t, !sameHistory, strings.Contains(text, "replay diverged"), text)
+	}
+}

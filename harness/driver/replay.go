@@ -75,8 +75,8 @@ func builtinSystem(program string) string {
 	return name
 }
 
-// CheckReplay repeats the simulated run s, which Run must have returned. If the trace or the
-// verdict differs, it sets s.Divergence, adds that to the run's summary and report, and keeps the
+// CheckReplay repeats the simulated run s, which Run must have returned. Unless the replay
+// reproduces s, it sets s.Divergence, adds that to the run's summary and report, and keeps the
 // files of the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if
 // ctx ends first. It returns an error only if it cannot update the files.
 func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) (err error) {
@@ -98,7 +98,7 @@ func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) (err error
 		s.Divergence = err.Error()
 	case err == nil && again.Kind == harness.KindInternal:
 		s.Divergence = again.Reasons[0]
-	case err == nil && (again.TraceHash != s.TraceHash || again.Verdict != s.Verdict):
+	case err == nil && !again.Reproduces(s):
 		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)",
 			s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
 	}
@@ -122,13 +122,14 @@ type Comparison struct {
 	Recorded *harness.Summary `json:"recorded"`
 	// Replayed is the summary of the last attempt to repeat the run.
 	Replayed *harness.Summary `json:"replayed"`
-	// Agree reports whether the trace hashes are equal. If the recorded run has none, because it
-	// ran in real time or its process died, Agree reports whether the verdicts are equal.
+	// Agree reports whether the trace hashes are equal, or else whether Replayed reproduces the history
+	// and the failure. If the recorded run has no trace, because it ran in real time or its process
+	// died, Agree reports whether the verdicts are equal.
 	Agree bool `json:"agree"`
 }
 
 // replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
-// verdict is that of the new run, or UNKNOWN if the traces differ.
+// verdict is that of the new run, or UNKNOWN if it has diverged.
 func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	recorded := d.recorded
 	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
@@ -139,7 +140,8 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 		return "", err
 	}
 
-	result := Comparison{Recorded: recorded, Replayed: s, Agree: recorded.TraceHash == s.TraceHash}
+	result := Comparison{Recorded: recorded, Replayed: s}
+	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
 	verdict := s.Verdict
 	if recorded.TraceHash == "" {
 		result.Agree = recorded.Verdict == s.Verdict
@@ -233,6 +235,9 @@ func (d *Driver) printComparison(c Comparison) error {
 		fmt.Fprintf(w,
 			"the recorded verdict was %s; there is no trace to compare, because the run used real time or "+
 				"did not finish\n", recorded.Verdict)
+	case c.Agree && recorded.TraceHash != s.TraceHash:
+		fmt.Fprintln(w, "the histories agree: the replay has the operations, faults and verdict of the recorded run\n"+
+			"The traces differ in details that clients do not observe, such as addresses or the shutdown.")
 	case c.Agree:
 		fmt.Fprintln(w, "the traces agree: the replay is identical to the recorded run")
 	default:

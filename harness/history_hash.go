@@ -1,0 +1,46 @@
+package harness
+
+import (
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/checker"
+)
+
+// The trace of simulated processes covers every byte that they send and each of their random draws,
+// until they have been stopped. A server may expose values that the simulation does not fix, such as
+// the addresses of C's heap or of mapped files. Its traces then differ although the run has the same
+// course. What clients and faults observe therefore decides whether a replay has diverged.
+
+// historyHash returns a hash of the operations of all workloads and of the faults, with their times.
+// It omits the texts of errors and evidence, which no check of a history reads.
+func (s *Session) historyHash() string {
+	hash := xxhash.New()
+	out := checker.NewWriter(hash)
+	for _, t := range s.allTraffic() {
+		if t.history == nil {
+			continue // the run has ended before its history was checked
+		}
+		for _, recorded := range checker.Each(t.history) {
+			op := *recorded
+			op.Err = ""
+			_ = out.Write(&op) // a hash accepts all writes
+		}
+	}
+	_ = out.Flush() // as above
+	for _, f := range s.faults() {
+		fmt.Fprintln(hash, f.Fault, f.AtS, f.HealS, f.TookEffect)
+	}
+	return fmt.Sprintf("%016x", hash.Sum64())
+}
+
+// Reproduces reports whether s is a faithful replay of a simulated run. The verdicts must be equal,
+// and so must either the traces, or the histories and the failures.
+func (s *Summary) Reproduces(recorded *Summary) bool {
+	if s.TraceHash == recorded.TraceHash {
+		return s.Verdict == recorded.Verdict
+	}
+	sameHistory := s.HistoryHash != "" && s.HistoryHash == recorded.HistoryHash
+	return sameHistory && s.Verdict == recorded.Verdict && s.Kind == recorded.Kind
+}
