@@ -291,20 +291,27 @@ func (d *Driver) preserveFailure(dir string) error {
 		return nil
 	}
 
-	for n := 1; ; n++ {
-		s.RunDir = fmt.Sprintf("%s-failed-%d", dir, n)
-		if _, err := os.Lstat(s.RunDir); err != nil {
-			break
-		}
+	var to string
+	for n := 1; to == "" || exists(to); n++ {
+		to = fmt.Sprintf("%s-failed-%d", dir, n)
 	}
-	if err := os.Rename(dir, s.RunDir); err != nil {
+	s.RunDir = dir
+	if err := MoveRun(s, to); err != nil {
 		return fmt.Errorf("keep the earlier failed run: %w", err)
 	}
-	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, s.RunDir)
+	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, to)
+	return nil
+}
 
-	// The replay command names the directory, in both the summary and the report.
-	s.Replay = strings.Replace(s.Replay, dir, s.RunDir, 1)
-	summaryErr := harness.WriteSummary(s.RunDir, s)
-	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Replay = s.Replay })
+// MoveRun renames the directory of a run, and updates its replay command in s and in its files.
+func MoveRun(s *harness.Summary, to string) error {
+	if err := os.Rename(s.RunDir, to); err != nil {
+		return err
+	}
+	s.Replay = strings.Replace(s.Replay, s.RunDir, to, 1)
+	s.RunDir = to
+	s.Config.Out = to
+	summaryErr := harness.WriteSummary(to, s)
+	reportErr := harness.UpdateReport(to, func(page *report.Data) { page.Replay = s.Replay })
 	return errors.Join(summaryErr, reportErr)
 }

@@ -1,6 +1,7 @@
 package nightly
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -129,4 +130,26 @@ func TestInternalErrorsKeepTheirRuns(t *testing.T) {
 	require.Contains(t, text, "this is a bug in Ordeal")
 	require.Contains(t, s.read("shard-0/runs/register-100/crash.txt"), "search_test.go")
 	require.Contains(t, s.read("shard-0/runs/register-102/crash.txt"), "finish run: planted")
+}
+
+// TestFailedCheckBecomesFinding has a system whose preparation performs a run that fails.
+func TestFailedCheckBecomesFinding(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "panic at the first start"})
+	s.prepare = func(d *driver.Driver) {
+		d.Prepare = func(ctx context.Context) (err error) {
+			c := d.ConfigFor("register", d.Seed)
+			c.SetupOnly = true
+			c.Out = filepath.Join(d.Out, "check")
+			d.Failed, err = d.Run(ctx, c)
+			return err
+		}
+	}
+	s.main(driver.ExitFail, "-shard=1/2 -runs=5")
+	text := s.main(driver.ExitFail, "-shard=1/2 -runs=5")
+	require.Regexp(t, `2  FAIL +seen before +check-1 +panic at the first start`, text)
+	kept, err := filepath.Glob(filepath.Join(s.dir, "shard-1/runs/*", harness.SummaryFile))
+	require.NoError(t, err)
+	require.Equal(t, []string{filepath.Join(s.dir, "shard-1/runs/check-1", harness.SummaryFile)}, kept)
+	require.EqualValues(t, 101, s.report().Shards[1].First)
 }

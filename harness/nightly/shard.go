@@ -191,7 +191,23 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 	if d.For <= 0 || d.RunsMax <= 0 {
 		return nil, nil
 	}
+	if d.Failed != nil {
+		if err := s.adopt(d.Failed); err != nil {
+			return nil, fmt.Errorf("keep the failed check: %w", err)
+		}
+	}
 	return d.Search(ctx, &s.Results, s)
+}
+
+// adopt moves a run that has preceded the search into the shard, under a name that no later nightly run
+// uses.
+func (s *shard) adopt(sum *harness.Summary) error {
+	name := fmt.Sprintf("%s-%d", filepath.Base(sum.RunDir), s.Latest().Number)
+	dir := s.path(path.Join(results.RunsDir, name))
+	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), harness.RemoveRun(dir)); err != nil {
+		return err
+	}
+	return driver.MoveRun(sum, dir)
 }
 
 // path returns the path of a file in the shard's directory.
@@ -233,7 +249,9 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *driver.Find
 
 // countRun adds a finished run to the current nightly run.
 func (s *shard) countRun(sum *harness.Summary) {
-	s.markDone(sum.Config)
+	if !sum.Config.SetupOnly { // the check of the setup has none of the shard's seeds
+		s.markDone(sum.Config)
+	}
 	for state, times := range sum.Reached {
 		if times > 0 {
 			s.Seen[state] = true
@@ -256,7 +274,7 @@ func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driv
 	occurrences := f.History.ByNightlyRun[s.Latest().Number]
 	switch {
 	case f.Runs == 1: // the search has made the run the example
-	case f.Example.Dir == dir: // a resumed search has repeated its survey
+	case f.Example.Dir == dir: // a resumed search has repeated its check or its survey
 		s.c.SetExample(ctx, f, sum)
 	case sum.Kind == harness.KindInternal && !f.IsFixed() && occurrences < internalRunsKept:
 		return ""
