@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -74,6 +75,21 @@ func TestOnlyNewFailuresFailSearch(t *testing.T) {
 	}
 	code, _, _ := knownExecutor.main(t, "-known=(")
 	require.Equal(t, driver.ExitUsage, code)
+}
+
+func TestKnownFailurePassesGoTest(t *testing.T) {
+	t.Parallel()
+	out := t.TempDir()
+	driver.Test(t, harness.Config{
+		System:   toy{AnyReads: true},
+		Nemesis:  "partition",
+		Duration: time.Second,
+		Known:    []harness.Rule{{Pattern: "."}},
+		Out:      out,
+	}, 1)
+	s, err := harness.ReadSummary(filepath.Join(out, t.Name(), "register-1"))
+	require.NoError(t, err)
+	require.Equal(t, checker.FAIL, s.Verdict)
 }
 
 func TestFindingsAreBounded(t *testing.T) {
