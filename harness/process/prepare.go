@@ -72,6 +72,11 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 		// This is the first call. The runs are over, or the sandbox could not be started.
 		return cmp.Or(err, error(driver.Exit(code)))
 	}
+	return c.prepareInSandbox(ctx, d, box)
+}
+
+// prepareInSandbox is the part of prepare that only the processes in the sandbox reach.
+func (c *command) prepareInSandbox(ctx context.Context, d *driver.Driver, box *sandbox.Sandbox) error {
 	// The nodes' data is on the same disk as the report, and is removed with the sandbox.
 	dir, err := box.MkdirTemp(d.Out)
 	if err != nil {
