@@ -57,6 +57,21 @@ jobs:
         with:
           go-version-file: go.mod
       - run: bash .ci/run long
+  # Correct servers on common storage engines; see docs/TESTING.md.
+  engines:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go test -C harness/testdata/engines -timeout=170m -v -seed=$(date +%Y%m%d)00000
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: engines
+          path: out/engines/**/summary.json
   bugs:
     runs-on: ubuntu-latest
     timeout-minutes: 350

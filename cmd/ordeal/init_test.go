@@ -55,14 +55,17 @@ func TestInitFindsNestedModule(t *testing.T) {
 	require.Contains(t, string(text), "\nbuild: {package: ./cmd/db}")
 }
 
-// TestExampleFilesAreValid loads each ordeal.yaml in examples.
+// TestExampleFilesAreValid loads each ordeal.yaml in examples, and those of the correct servers, which
+// only the nightly workflow runs.
 func TestExampleFilesAreValid(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob(root + "/examples/*/ordeal.yaml")
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
-		code, _, stderr := ordeal(t, ".", "test", file, "-h")
-		require.Equal(t, driver.ExitOK, code, stderr)
+	for _, dir := range []string{"/examples", "/harness/testdata/engines"} {
+		files, err := filepath.Glob(root + dir + "/*/ordeal.yaml")
+		require.NoError(t, err)
+		require.NotEmpty(t, files)
+		for _, file := range files {
+			code, _, stderr := ordeal(t, ".", "test", file, "-h")
+			require.Equal(t, driver.ExitOK, code, stderr)
+		}
 	}
 }
