@@ -11,7 +11,7 @@ import (
 // known. The functions in this file classify the remainder.
 
 // isUndiagnosed reports whether v is a failing key for which the checker has omitted the
-// counterexample. Neither a rule nor an excuse can tell which anomaly it is.
+// counterexample. Neither a rule nor an excuse can identify its anomaly.
 func isUndiagnosed(v checker.Violation) bool { return v.Workload != "" && len(v.Ops) == 0 }
 
 // revealHidden adds the omitted violations whose findings differ from those of the listed ones. The

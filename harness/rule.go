@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"ordeal/checker/report"
 )
@@ -126,8 +126,8 @@ func (r Rule) matchesSymptom(o Observation) bool {
 // matchesCircumstances checks the fields other than the symptom and the versions.
 func (r Rule) matchesCircumstances(o Observation) bool {
 	c := o.Circumstances
-	for name, values := range r.Setting {
-		if value, ok := c.Settings[name]; !ok || !slices.Contains(values, value) {
+	for _, name := range slices.Sorted(maps.Keys(r.Setting)) {
+		if value, ok := c.Settings[name]; !ok || !slices.Contains(r.Setting[name], value) {
 			return false
 		}
 	}
@@ -188,22 +188,10 @@ func (o Observation) activeFaults() (texts []string) {
 	return texts
 }
 
-// compiledPatterns caches the regular expressions of rules by their text. A process has few rules,
-// and matches each against many violations.
-var compiledPatterns sync.Map
-
 // matchesAny reports whether the valid regular expression is empty or matches any of the texts. It
 // ignores case, and ^ and $ match at each line.
 func matchesAny(pattern string, texts ...string) bool {
-	if pattern == "" {
-		return true
-	}
-	compiled, ok := compiledPatterns.Load(pattern)
-	if !ok {
-		compiled = regexp.MustCompile("(?im)" + pattern)
-		compiledPatterns.Store(pattern, compiled)
-	}
-	return slices.ContainsFunc(texts, compiled.(*regexp.Regexp).MatchString)
+	return pattern == "" || slices.ContainsFunc(texts, regexp.MustCompile("(?im)"+pattern).MatchString)
 }
 
 // checkRules returns an error for the first invalid rule.

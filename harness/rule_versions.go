@@ -12,7 +12,7 @@ import (
 const rangeSeparator = ".."
 
 // releasePattern matches the version of a release. Anything after the numbers marks a prerelease, a
-// later commit or a modified checkout, whose order among the releases does not tell which fixes it
+// later commit or a modified checkout, whose order among the releases does not show which fixes it
 // has.
 var releasePattern = regexp.MustCompile(`^v?\d{1,9}(\.\d{1,9})+$`)
 

@@ -4,7 +4,7 @@ package report
 type Known struct {
 	// Name is the name of the failure, such as "stale read".
 	Name string
-	// Status is "listed" or "documented".
+	// Status is "known" or "documented".
 	Status string
 	// Other is set if the failure is not the main one of its run.
 	Other bool
@@ -14,10 +14,13 @@ type Known struct {
 	Link string
 }
 
-// Label introduces the failure, such as "Known failure (listed)".
+// Label introduces the failure, such as "Known failure (documented)".
 func (k Known) Label() string {
 	if k.Other {
 		return "Another failure of this run (" + k.Status + ")"
+	}
+	if k.Status == "known" {
+		return "Known failure"
 	}
 	return "Known failure (" + k.Status + ")"
 }

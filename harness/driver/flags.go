@@ -142,7 +142,9 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 			if err != nil {
 				return err
 			}
-			d.Known = append(slices.Clip(d.Known), rule)
+			if !slices.ContainsFunc(d.Known, func(r harness.Rule) bool { return r.String() == rule.String() }) {
+				d.Known = append(slices.Clip(d.Known), rule)
+			}
 			if !slices.Contains(d.knownFlags, rule.Label()) {
 				d.knownFlags = append(d.knownFlags, rule.Label())
 			}

@@ -47,7 +47,7 @@ func (f Failure) RecentFaults(window time.Duration) (families []string, evidence
 // TransientStaleRead is like RecentFaults, for a system that serves stale reads for at most window
 // after a fault. It returns no faults unless such reads explain the failure.
 //
-// The history often cannot tell a stale read from a lost write, because the key was overwritten
+// The history often cannot distinguish a stale read from a lost write, because the key was overwritten
 // before the next read. The read then counts as stale if it falls within the window itself, and the
 // write has not stayed missing for longer.
 func (f Failure) TransientStaleRead(window time.Duration) (families []string, evidence string) {
