@@ -69,13 +69,14 @@ func newFakeDriver(fails func(fakeRun) bool) *Driver {
 // fakeFailure returns the summary of a failed run with 5 clients and 16 shards.
 func fakeFailure(schedule string, d time.Duration) *harness.Summary {
 	c := harness.Config{Duration: d, Options: map[string]string{"shards": "16"}}.WithDefaults()
-	return &harness.Summary{
+	s := &harness.Summary{
 		Verdict:  checker.FAIL,
 		Kind:     "stale read",
-		Config:   c,
 		Schedule: schedule,
 		Ops:      harness.Ops{OK: opCount(c)},
 	}
+	_ = harness.Runner{}.Record(c, s) // completes s as Run does, and cannot fail without a directory
+	return s
 }
 
 func mustShrink(t *testing.T, s *Driver, schedule string, d time.Duration) fakeRun {
