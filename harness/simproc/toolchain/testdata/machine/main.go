@@ -111,6 +111,7 @@ func talk(network, address string) string {
 func pressure() (timeout bool, mebibytes int) {
 	listener, err := net.Listen("tcp", ":82")
 	check(err)
+	defer listener.Close() // otherwise its finalizer resets the connection
 	connection, err := net.Dial("tcp", listener.Addr().String())
 	check(err)
 	check(connection.SetDeadline(time.Now().Add(time.Second)))
