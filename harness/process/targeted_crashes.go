@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -266,12 +267,22 @@ func logUniform(low, high time.Duration) time.Duration {
 // awaitLeader waits until the node is the leader. It returns "" if ctx ends first.
 func (c *targetedCrashes) awaitLeader(ctx context.Context, m *machine) (location string) {
 	for Sleep(ctx, newLeaderPollInterval) {
-		leads, err := queryNode(c.sys.leaders.adapter.Leads, m.Node)
-		if err == nil && leads {
+		if c.leads(m) {
 			return "as the leader"
 		}
 	}
 	return ""
+}
+
+// leads reports whether the node is the leader of the system or, if the system has regions, of any
+// of them.
+func (c *targetedCrashes) leads(m *machine) bool {
+	if regions, ok := nemesis.As[nemesis.RegionMap](c.sys); ok {
+		isLed := func(r nemesis.Region) bool { return r.Leader == world.NodeID(m.ID) }
+		return slices.ContainsFunc(regions.Regions(), isLed)
+	}
+	leads, err := queryNode(c.sys.leaders.adapter.Leads, m.Node)
+	return err == nil && leads
 }
 
 // EndTargetedCrashes implements nemesis.TargetedCrashes.
