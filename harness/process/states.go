@@ -74,7 +74,7 @@ type states struct {
 func newStates(sys *System) *states {
 	s := &states{sys: sys, counts: map[string]int{}}
 	s.addLogged(stateElection, mentions("elect", "candidate", "leader", "failover"))
-	s.addLogged(stateSnapshot, mentions("snapshot", "checkpoint", "catchup"))
+	s.addLogged(stateSnapshot, mentions("snapshot", "checkpoint", "catchup", "resync"))
 	tuner, ok := As[Tuner](sys.cfg.Adapter)
 	if !ok {
 		return s

@@ -73,7 +73,8 @@ func (s *Staging) Add(userKey, value []byte) error {
 // startTable creates the next table.
 func (s *Staging) startTable() error {
 	e := s.eng
-	name := fmt.Sprintf("%s%d-%d", stagedPrefix, s.number, len(s.names))
+	// The word "snapshot" lets a harness that sees only file names aim crashes at these tables.
+	name := fmt.Sprintf("%ssnapshot-%d-%d", stagedPrefix, s.number, len(s.names))
 	if e.flusher != nil {
 		if err := e.flusher.fs.checkWritable(); err != nil {
 			return fmt.Errorf("create table %s: %w", name, err)
