@@ -65,6 +65,8 @@ type Config struct {
 	// SetupOnly ends the run once the system is ready and, if it is a SetupChecker, has checked its
 	// setup.
 	SetupOnly bool `json:"setup_only,omitempty"`
+	// ListVariants fills Summary.Variants. It does not affect the trace.
+	ListVariants bool `json:"list_variants,omitempty"`
 	// Survey marks a run that measures the code that its workload reaches. It has no generated
 	// operations, and a simulated server has the first choice of each setting.
 	Survey bool `json:"survey,omitempty"`

@@ -24,8 +24,12 @@ import (
 // A misbehaving system never causes an error: it changes the verdict, and the later steps still
 // run, so that there is a report. Errors are reserved for usage errors and failures of the harness.
 
-// scheduleStream separates the schedule's random numbers from others of the same seed.
-const scheduleStream = 1
+// These streams separate the random numbers of the schedule, and of the examples of faults, from
+// others of the same seed.
+const (
+	scheduleStream = 1
+	variantStream  = 2
+)
 
 // Run performs one run in this process and writes its directory. An error means that the run could
 // not be performed. Failures of the system under test and errors of Ordeal itself are reported in the
@@ -159,6 +163,9 @@ func (s *Session) generate(families []nemesis.Family) error {
 	// A system that sets FaultOptions may support the faults with another seed.
 	if len(families) > 0 && len(s.Unavailable) == len(families) && s.FaultOptions == nil {
 		return fmt.Errorf("the system supports none of the requested faults: %s", strings.Join(s.Unavailable, "; "))
+	}
+	if s.ListVariants {
+		s.Variants = nemesis.Variants(rand.New(rand.NewPCG(s.Seed, variantStream)), s.Stores, *opts)
 	}
 	s.Plan = nemesis.GeneratePlan(s.FaultRand, families, s.Duration, s.Stores, *opts)
 	s.Schedule = s.Plan.Schedule

@@ -27,6 +27,8 @@ type form struct {
 	// needs lists the capabilities that the form requires. Selectors and nested faults may require
 	// more.
 	needs []Capability
+	// storesMin is the minimum number of stores, if that exceeds the family's.
+	storesMin int
 	// traits is added to the family's traits.
 	traits faultTraits
 	// about describes the form for docs/faults.md.

@@ -72,6 +72,17 @@ jobs:
         with:
           name: engines
           path: out/engines/**/summary.json
+  # Every variant of every fault on every built-in system.
+  fault-variants:
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: sudo apt-get update && sudo apt-get install -y postgresql redis-server redis-sentinel zookeeper
+      - run: go test ./cmd/ordeal -run=TestEveryVariant -systems -v -timeout=230m
   bugs:
     runs-on: ubuntu-latest
     timeout-minutes: 350

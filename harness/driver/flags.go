@@ -303,7 +303,7 @@ func (d *Driver) checkFlags() error {
 	return cmp.Or(
 		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings",
 			commonExcept("replay", "shrink", "repeat", "json", "v")...),
-		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis")...),
+		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis", "v", "json")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
 		RejectFlags(fs, !d.SharesCluster, "to this system, which does not declare `shared: true`", "with"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),

@@ -9,11 +9,9 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
-	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/nemesis"
 )
 
 // Exit codes, common to all commands.
@@ -125,49 +123,6 @@ func (d *Driver) main(args []string) (err error) {
 		return err
 	}
 	return Exit(ExitCode(verdict))
-}
-
-// listFamilies prints each fault family with its description, or with the reason why the system
-// does not support it.
-func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error) {
-	c := d.Config
-	c.Workload = harness.DefaultWorkload
-	c.Nemesis = harness.DefaultNemesis
-	c.Out = ""
-	c.Duration = time.Millisecond
-	// What a system supports is known only once it has started, so start it in a minimal run.
-	s := harness.NewSession(c)
-	if d.Executor != nil {
-		sum, err := d.Run(ctx, c)
-		if err != nil {
-			return "", err
-		}
-		if sum.Kind == harness.KindInternal {
-			return "", sum.Err()
-		}
-		s.Unavailable = sum.Unavailable
-	} else if c.System != nil {
-		err = s.Prepare()
-		if err == nil && s.Verdict() != checker.OK {
-			err = errors.New(s.Reasons()[0])
-		}
-		closeErr := s.Close()
-		if err := errors.Join(err, closeErr); err != nil {
-			return "", err
-		}
-	}
-
-	for _, f := range nemesis.Families() {
-		text := f.Name + ": " + f.About
-		for _, reason := range s.Unavailable {
-			// Each reason starts with the name of its family.
-			if strings.HasPrefix(reason, f.Name+" ") {
-				text = reason
-			}
-		}
-		fmt.Fprintln(d.Stdout, text)
-	}
-	return checker.OK, nil
 }
 
 // ProgramName returns the command that started this program. For `go run` it returns "go run .",

@@ -82,14 +82,15 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 // checkLists handles -bug=list and -nemesis=list. It rejects flags that do not apply to them, and
 // for -bug=list prints each planted bug with the flags that find it quickly.
 func checkLists(d *driver.Driver, bug string) error {
-	others := func(name string) []string {
+	others := func(names ...string) []string {
 		// In a test, the flag set also holds the flags of package testing.
-		return slices.DeleteFunc(driver.FlagsExcept(d.FlagSet, name), func(n string) bool {
+		return slices.DeleteFunc(driver.FlagsExcept(d.FlagSet, names...), func(n string) bool {
 			return strings.HasPrefix(n, "test.")
 		})
 	}
 	if bug != driver.ListValue {
-		return driver.RejectFlags(d.FlagSet, d.Nemesis == driver.ListValue, "with -nemesis=list", others("nemesis")...)
+		return driver.RejectFlags(d.FlagSet, d.Nemesis == driver.ListValue, "with -nemesis=list",
+			others("nemesis", "v", "json")...)
 	}
 	if err := driver.RejectFlags(d.FlagSet, true, "with -bug=list", others("bug")...); err != nil {
 		return err

@@ -1,0 +1,222 @@
+package main
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/nemesis"
+)
+
+var (
+	testsSystems   = flag.Bool("systems", false, "run the tests that need all built-in systems")
+	variantPattern = flag.String("variants", "", "with -systems, try only the variants that match this `regexp`")
+)
+
+// provocations holds schedules that accompany a variant, which starts at provokedStart. The rounds use
+// them in turn. Some variants wait for an event, or affect only new files, and a quiet system has
+// neither. A system skips the faults that it does not support.
+var provocations = []string{
+	"",
+	// Restarts make servers create and rename files.
+	`+1.500s for 0.100s kill all process
+	 +6.000s for 0.100s kill all process`,
+	// The others elect a leader, and the old one must catch up.
+	`+1.500s for 6.000s partition isolate(leader(0))`,
+	// New replicas need snapshots, and merges need neighbors.
+	`+0.000s split region(0)
+	 +0.500s split region(0)
+	 +1.500s conf-change shrink region(0)
+	 +1.500s replace-member any(0)
+	 +4.000s conf-change shrink region(1)`,
+}
+
+const (
+	// variantRounds is the number of attempts in which a variant must take effect once. Each has other
+	// settings and another example.
+	variantRounds = 16
+	// variantsPerRun bounds the variants that share a run.
+	variantsPerRun = 12
+	// variantGap is the time in which a system recovers between two of them.
+	variantGap = 4 * time.Second
+	// provokedStart is the start of a variant within its provocation, and provokedDuration is then its
+	// duration. That lets a slow server restart.
+	provokedStart    = time.Second
+	provokedDuration = 10 * time.Second
+	// variantRate is the number of client operations per second. It is low, so that several systems can
+	// be tested at once.
+	variantRate = 100
+)
+
+// TestEveryVariantTakesEffect injects every variant of every fault into every built-in system. Each
+// must take effect or be declared unavailable, and none may cause an error of the harness. Debian's
+// packages redis-server, redis-sentinel, postgresql and zookeeper must be installed.
+func TestEveryVariantTakesEffect(t *testing.T) {
+	t.Parallel()
+	if !*testsSystems {
+		t.Skip("takes an hour, and needs other servers; run it with -systems, as the nightly workflow does")
+	}
+	for name, system := range map[string][]string{
+		"ordeal-real":      {"ordeal"},
+		"ordeal-simulated": {"ordeal", "-simulated"},
+		"etcd-real":        {"etcd"},
+		"etcd-simulated":   {"etcd", "-simulated"},
+		"nats-real":        {"nats"},
+		"nats-simulated":   {"nats", "-simulated"},
+		"postgres":         {"postgres"},
+		"redis":            {"redis"},
+		"zookeeper":        {"zookeeper"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			matrix := variantMatrix{t: t, system: system, outcomes: map[string][]string{}}
+			matrix.check()
+		})
+	}
+}
+
+// TestCrashOnNewLeaderOfRegions checks the fault on a system whose leaders belong to regions.
+func TestCrashOnNewLeaderOfRegions(t *testing.T) {
+	t.Parallel()
+	matrix := variantMatrix{t: t, system: []string{"ordeal", "-nodes=1"}}
+	schedule, err := nemesis.ParseSchedule("+0.000s for 1.000s crash-on new-leader all process")
+	require.NoError(t, err)
+	summary := matrix.run(schedule, time.Second)
+	require.Len(t, summary.Faults, 1)
+	require.Empty(t, summary.Faults[0].Skipped)
+}
+
+// variantMatrix tries the variants of faults on one system.
+type variantMatrix struct {
+	t *testing.T
+	// system holds the arguments of `ordeal test` that select the system.
+	system []string
+	// runs counts the runs so far.
+	runs int
+	// outcomes describes the attempts without effect, by the name of the variant.
+	outcomes map[string][]string
+}
+
+// check fails the test unless each available variant takes effect.
+func (m *variantMatrix) check() {
+	pending := m.available()
+	m.t.Logf("%d variants are available", len(pending))
+	for round := range variantRounds {
+		var left []nemesis.Variant
+		for batch := range slices.Chunk(pending, variantsPerRun) {
+			left = append(left, m.try(batch, round)...)
+		}
+		// A variant may have been disturbed by the one before it.
+		slices.Reverse(left)
+		pending = left
+	}
+	for _, v := range pending {
+		m.t.Errorf("%s never took effect:\n%s", v.Name, strings.Join(m.outcomes[v.Name], "\n"))
+	}
+}
+
+// command runs `ordeal test` for the system with -json, and returns a decoder of its output.
+func (m *variantMatrix) command(flags ...string) (output *json.Decoder, stderr string) {
+	args := slices.Concat([]string{"test"}, m.system, []string{"-json"}, flags)
+	_, stdout, stderr := ordeal(m.t, m.t.TempDir(), args...)
+	require.NotEmpty(m.t, stdout, "ordeal %s: %s", strings.Join(args, " "), stderr)
+	return json.NewDecoder(strings.NewReader(stdout)), stderr
+}
+
+// available returns the variants that the system does not declare unavailable.
+func (m *variantMatrix) available() (all []nemesis.Variant) {
+	for output, _ := m.command("-nemesis=list"); output.More(); {
+		var v nemesis.Variant
+		require.NoError(m.t, output.Decode(&v))
+		selected, err := regexp.MatchString(*variantPattern, v.Name)
+		require.NoError(m.t, err)
+		if selected && v.Unavailable == "" {
+			all = append(all, v)
+		}
+	}
+	require.NotEmpty(m.t, all)
+	return all
+}
+
+// example returns the schedule of a variant for a round. Its first fault is the variant's.
+func (m *variantMatrix) example(v nemesis.Variant, round int) nemesis.Schedule {
+	example, err := nemesis.ParseSchedule(v.Examples[round%len(v.Examples)])
+	require.NoError(m.t, err)
+	require.NotEmpty(m.t, example, v.Name)
+	provocation, err := nemesis.ParseSchedule(provocations[round%len(provocations)])
+	require.NoError(m.t, err)
+	if len(provocation) == 0 {
+		return example
+	}
+	e := example[0]
+	e.At = provokedStart
+	if e.For > 0 {
+		e.For = provokedDuration
+	}
+	return append(nemesis.Schedule{e}, provocation...)
+}
+
+// try injects one example of each variant in a single run, and returns the variants without effect.
+func (m *variantMatrix) try(batch []nemesis.Variant, round int) (left []nemesis.Variant) {
+	var schedule nemesis.Schedule
+	var faults []string
+	end := variantGap
+	for _, v := range batch {
+		example := m.example(v, round)
+		faults = append(faults, nemesis.Text(example[0].Fault))
+		start := end
+		for _, e := range example {
+			e.At += start
+			end = max(end, e.At+e.For+variantGap)
+			schedule = append(schedule, e)
+		}
+	}
+
+	var flags []string
+	if round%3 == 1 && m.system[0] == ownStore {
+		flags = append(flags, "-nodes=5") // replicas need spare stores to move, which hinder merges
+	}
+	summary := m.run(schedule, end, flags...)
+	for i, v := range batch {
+		isOther := func(f harness.Fault) bool { return f.Fault != faults[i] }
+		records := slices.DeleteFunc(slices.Clone(summary.Faults), isOther)
+		if slices.ContainsFunc(records, func(f harness.Fault) bool { return f.TookEffect }) {
+			continue
+		}
+		left = append(left, v)
+		for _, f := range records {
+			outcome := fmt.Sprintf("%s: %s%s", f.Fault, f.Skipped, f.Evidence)
+			m.t.Log("no effect:", outcome)
+			m.outcomes[v.Name] = append(m.outcomes[v.Name], outcome)
+		}
+	}
+	return left
+}
+
+// run performs a run with a new seed. The run may find a bug of the system, but none of the harness.
+func (m *variantMatrix) run(schedule nemesis.Schedule, duration time.Duration, flags ...string) *harness.Summary {
+	m.runs++
+	file := filepath.Join(m.t.TempDir(), harness.ScheduleFile)
+	require.NoError(m.t, os.WriteFile(file, []byte(schedule.String()), 0o644))
+	flags = append(flags, "-workload=register", "-schedule="+file, "-duration="+duration.String(),
+		fmt.Sprint("-seed=", m.runs), fmt.Sprint("-rate=", variantRate))
+	output, stderr := m.command(flags...)
+	summary := new(harness.Summary)
+	require.NoError(m.t, output.Decode(summary))
+	m.t.Log(summary, summary.Reason())
+	if summary.Verdict == checker.UNKNOWN {
+		m.t.Errorf("%s\n%s%s", summary.Reason(), schedule, stderr)
+	}
+	return summary
+}

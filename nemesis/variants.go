@@ -1,0 +1,176 @@
+package nemesis
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Variant is a form of a fault with one choice of its words. Its faults differ only in their nodes,
+// numbers, times and names.
+type Variant struct {
+	// Family is the name of the family.
+	Family string `json:"family"`
+	// Name has placeholders for the other fields, as in "crash-on new-leader STORES process".
+	Name string `json:"name"`
+	// Unavailable is the reason why the system does not support the variant, or "".
+	Unavailable string `json:"unavailable,omitempty"`
+	// Examples holds the texts of up to variantExamplesMax schedules, and is empty only if the variant
+	// is unavailable. Each starts with a fault of the variant at time 0. A second fault may bring
+	// about the event that the first waits for.
+	Examples []string `json:"examples,omitempty"`
+}
+
+const (
+	// variantExamplesMax bounds Variant.Examples.
+	variantExamplesMax = 8
+	// variantSamples is the number of faults of each family among which examples are chosen.
+	variantSamples = 2000
+	// exampleElections is the length of the run for which examples are generated, in election times.
+	exampleElections = 12
+)
+
+// Variants returns all variants of all families for a cluster with the given number of stores. rng
+// determines the examples.
+func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
+	election := timeScaleOf(opts.Target).scale(SimElectionTime)
+	g := newGenerator(rng, exampleElections*election, stores, opts)
+	for _, family := range allFamilies {
+		unavailable := family.Unavailable(stores, opts)
+		var generated map[string][]string
+		if unavailable == "" {
+			generated = g.examplesByVariant(family)
+		}
+		for i := range family.forms {
+			m := &family.forms[i]
+			for _, f := range g.plainFaults(m, m.newFault(), m.parts) {
+				v := Variant{Family: family.Name, Name: m.variantName(f, m.parts), Unavailable: unavailable}
+				if v.Unavailable == "" && stores < m.storesMin {
+					v.Unavailable = fmt.Sprintf("not available here: it needs %d stores", m.storesMin)
+				}
+				if v.Unavailable == "" {
+					v.Examples, v.Unavailable = g.examplesOf(f.Interface().(Fault), generated[v.Name])
+				}
+				all = append(all, v)
+			}
+		}
+	}
+	return all
+}
+
+// examplesByVariant generates faults of an available family, and returns them by Variant.Name.
+func (g *generator) examplesByVariant(family Family) map[string][]string {
+	examples := map[string][]string{}
+	for range variantSamples {
+		f := family.generate(g)
+		if !g.allows(f) {
+			continue
+		}
+		named := f
+		if IsInterruption(f) {
+			named = unwrapWhen(f)
+		}
+		m := formOf(named)
+		name := m.variantName(reflect.ValueOf(named), m.parts)
+		if len(examples[name]) == variantExamplesMax {
+			continue
+		}
+		if text := g.example(f); text != "" && !slices.Contains(examples[name], text) {
+			examples[name] = append(examples[name], text)
+		}
+	}
+	return examples
+}
+
+// examplesOf returns the generated examples of a variant. If there are none, it returns the plain
+// fault, which only a written schedule can then contain, or the reason why that is unavailable.
+func (g *generator) examplesOf(plain Fault, generated []string) (examples []string, unavailable string) {
+	if len(generated) > 0 {
+		return generated, ""
+	}
+	if reason := g.opts.unsupportedReason(plain); reason != "" {
+		return nil, reason
+	}
+	return []string{g.example(plain)}, ""
+}
+
+// example returns the text of a schedule with f and its cause, or "" if f does not fit in the run.
+func (g *generator) example(f Fault) string {
+	g.timedEntries = nil // examples do not overlap each other
+	usual := func(low, high, remaining time.Duration) time.Duration {
+		return min(max(low, min(high, 2*g.election())), remaining)
+	}
+	e, ok := g.entryOf(f, 0, usual)
+	if !ok {
+		return ""
+	}
+	return g.withCause(e).String()
+}
+
+// plainFaults returns a copy of f for each choice of the words among parts. The copies have simple
+// values in the other fields of parts, and omit the optional groups that have fields.
+func (g *generator) plainFaults(m *form, f reflect.Value, parts []formToken) (all []reflect.Value) {
+	if len(parts) == 0 {
+		return []reflect.Value{f}
+	}
+	p := parts[0]
+	if p.field == nil {
+		return g.plainFaults(m, f, parts[1:])
+	}
+	for _, value := range g.plainValues(f.FieldByIndex(p.field).Type(), p) {
+		choice := m.newFault()
+		choice.Set(f)
+		field := choice.FieldByIndex(p.field)
+		field.Set(reflect.ValueOf(value).Convert(field.Type()))
+		all = append(all, g.plainFaults(m, choice, parts[1:])...)
+	}
+	return all
+}
+
+// plainValues returns the value of each word of a field, or else one simple value.
+func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
+	switch {
+	case of.Kind() == reflect.Bool:
+		return []any{false, true}
+	case p.hasWords():
+		for i := range strings.Split(p.valid, "|") {
+			values = append(values, uint64(i+1))
+		}
+		return values
+	case of == reflect.TypeFor[Selector]() && selectorScope(p.valid) == scopeMembers:
+		return []any{Selector{Kind: SelectPDMember}}
+	case of == reflect.TypeFor[Selector]():
+		return []any{Selector{Kind: SelectAny}}
+	case of == reflect.TypeFor[time.Duration]():
+		return []any{g.election() / 2}
+	case of == reflect.TypeFor[Condition]():
+		return []any{Condition{State: AnyState}}
+	case of == reflect.TypeFor[Fault]():
+		return []any{Split{}}
+	case of.Kind() == reflect.String:
+		return []any{"name"}
+	}
+	return []any{uint64(1)}
+}
+
+// hasWords reports whether the token is a field whose values are words, such as left|right.
+func (p formToken) hasWords() bool { return strings.Contains(p.valid, "|") }
+
+// variantName returns the Variant.Name of a fault of the form, given the form's parts.
+func (m *form) variantName(f reflect.Value, parts []formToken) string {
+	var name strings.Builder
+	for _, p := range parts {
+		switch {
+		case p.group != nil && p.field == nil:
+			// An optional group with fields does not distinguish variants.
+		case p.group != nil || p.field == nil || p.hasWords():
+			name.WriteString(formatTokens(f, reflect.ValueOf(m.prototype), []formToken{p}))
+		default:
+			name.WriteString(placeholder(f.Type(), p))
+		}
+	}
+	return strings.ReplaceAll(strings.Join(strings.Fields(name.String()), " "), " :", ":")
+}
