@@ -106,6 +106,8 @@ all: 0.0.0.0:83 listen tcp [::1]:83: socket: address family not supported by pro
 without delay: connection reset by peer
 clock: true processors: 1
 calls of C: [c] 1 1h0m0s
+garbage is collected early: true
+reused arena: zeroed true resident false
 `, p.out.String())
 }
 

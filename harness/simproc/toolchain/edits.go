@@ -105,6 +105,10 @@ var edits = []edit{
 		code: "if simOn { sysHugePageOS(v, n) }",
 	},
 	{
+		file: "runtime/malloc.go", decl: "memclrNoHeapPointersChunked", at: entry,
+		code: "if simOn && simRelease(x, size) { return }",
+	},
+	{
 		file: "runtime/malloc.go", decl: "mallocgc", at: before, anchor: "gcBlackenEnabled deductAssistCredit",
 		code: "if simArgs.pause != 0 { simPause() }",
 	},

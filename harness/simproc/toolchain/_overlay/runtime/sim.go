@@ -239,6 +239,16 @@ func simCollect() {
 // simLive is the size of the live heap after the last collection, in bytes.
 var simLive uint64
 
+// simRelease zeroes a huge allocation by returning its pages to the kernel, and reports whether it
+// did. Storage engines allocate arenas of which they touch little. The runtime clears such an arena,
+// and thereby makes all of it resident, only if it reuses freed memory. That is more likely here,
+// because simCollect frees memory at other times than the concurrent collector would.
+func simRelease(x unsafe.Pointer, size uintptr) bool {
+	const sizeMin = 16 << 20
+	wholePages := (uintptr(x)|size)%physPageSize == 0
+	return size >= sizeMin && wholePages && madvise(x, size, _MADV_DONTNEED) == 0
+}
+
 // simExitUnsupported is the exit code of simFatal. It must match simproc's unsupportedStatus.
 const simExitUnsupported = 97
 
