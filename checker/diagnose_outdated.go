@@ -6,6 +6,7 @@ import (
 
 	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // The rules in this file need no log positions. They distinguish a stale read from a lost write by
@@ -47,6 +48,46 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 		d.other = shown // keeps the counterexample minimal
 	}
 	return d
+}
+
+// matchDisagreeingReads matches a read if another one observed a different write, although both writes
+// had been acknowledged before either read began. The writes may overlap, so the history does not show
+// which was the last, but one of the reads has missed it. The value that disappears first is blamed.
+func (dg *diagnoser) matchDisagreeingReads(o *Op) diagnosis {
+	own := dg.observedContent(o)
+	for _, other := range dg.responses {
+		theirs := dg.observedContent(other)
+		if o.wrote() || other.wrote() || o.ReadUnknown || other.ReadUnknown || own == theirs {
+			continue
+		}
+		began := min(o.Invoke, other.Invoke)
+		missed := dg.acknowledgedSource(other, began)
+		if missed == nil || dg.acknowledgedSource(o, began) == nil {
+			continue
+		}
+		if dg.lastReadTime(own) <= dg.lastReadTime(theirs) {
+			return diagnoseLostOrStale(missed, o, dg.readers(own))
+		}
+	}
+	return diagnosis{}
+}
+
+// acknowledgedSource returns the only write whose content the read o can have observed, provided that
+// it was acknowledged before the given time. Otherwise it returns nil.
+func (dg *diagnoser) acknowledgedSource(o *Op, before world.Time) *Op {
+	sources := dg.writers(dg.observedContent(o))
+	if len(sources) != 1 || sources[0].Outcome != Ok || sources[0].Return >= before {
+		return nil
+	}
+	return sources[0]
+}
+
+// lastReadTime returns the time of the last response that observed v.
+func (dg *diagnoser) lastReadTime(v content) (last world.Time) {
+	for _, r := range dg.readers(v) {
+		last = max(last, r.Return)
+	}
+	return last
 }
 
 // diagnoseLostOrStale returns the diagnosis for the read o, which did not observe the effect of

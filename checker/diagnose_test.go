@@ -347,6 +347,28 @@ func TestReadsThatGoBack(t *testing.T) {
 	}
 }
 
+// TestReadsThatDisagreeOnConcurrentWrites checks that such reads get a diagnosis that a documented
+// stale read can explain, unless a write may still have been in progress.
+func TestReadsThatDisagreeOnConcurrentWrites(t *testing.T) {
+	t.Parallel()
+	h := &History{Ops: []Op{
+		opAt(1, 0, put("1")), opAt(2, 0, put("2")), opAt(3, 4, getOp("2")), opAt(4, 4, getOp("1")),
+		opAt(3, 8, getOp("2")),
+	}}
+	for i := range h.Ops {
+		h.Ops[i].ID = i + 1
+	}
+	v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
+	Explain(&v, h)
+	require.Equal(t, anomaly.LostOrStale, v.Anomaly)
+	require.Contains(t, v.Headline, `c4 found x = "1"`)
+
+	h.Ops[1].Outcome = Unknown
+	v = Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
+	Explain(&v, h)
+	require.Equal(t, anomaly.Contradiction, v.Anomaly)
+}
+
 // TestPersists checks how long a write that may have been lost is reported to stay missing.
 func TestPersists(t *testing.T) {
 	t.Parallel()
