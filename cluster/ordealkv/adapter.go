@@ -38,6 +38,9 @@ const (
 	// replicas is the number of replicas per region, and of PD members, if there are that many
 	// stores.
 	replicas = 3
+	// ingestsAllSnapshots is in the environment of every other store. The snapshots of a run are small,
+	// so no store would otherwise write one to files. Older builds ignore the variable.
+	ingestsAllSnapshots = "ORDEAL_SET=store.snapshot-ingest-bytes=0"
 )
 
 // New returns the adapter.
@@ -130,7 +133,11 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	a.mu.Unlock()
 	args = append(args, n.Settings.Args...)
 	program := cmp.Or(n.Settings.Bin, self)
-	return exec.Command(program, args...), nil
+	cmd := exec.Command(program, args...)
+	if role == daemon.Store && id%2 == 1 {
+		cmd.Env = append(cmd.Environ(), ingestsAllSnapshots)
+	}
+	return cmd, nil
 }
 
 // Reach implements process.Native.
