@@ -67,10 +67,14 @@ func (s *Summary) cause() Finding {
 
 // MainFinding returns the finding that Headline describes. It is zero if the run has not failed.
 func (s *Summary) MainFinding() Finding {
-	if len(s.Findings) == 0 {
-		return Finding{}
+	switch {
+	case len(s.Findings) > 0:
+		return s.Findings[0]
+	case s.Verdict == checker.FAIL:
+		// The summaries of older builds have no findings.
+		return Finding{Signature: s.Signature(), Symptom: s.Kind, Check: s.Kind}
 	}
-	return s.Findings[0]
+	return Finding{}
 }
 
 // Rules returns the sorted labels of the rules of Config.Known that match any failure of the run.
