@@ -81,8 +81,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: sudo apt-get update && sudo apt-get install -y postgresql redis-server redis-sentinel zookeeper
-      - run: go test ./cmd/ordeal -run=TestEveryVariant -systems -v -timeout=230m
+      - run: bash tools/fault-variants.sh
   bugs:
     runs-on: ubuntu-latest
     timeout-minutes: 350

@@ -164,6 +164,10 @@ func (m *variantMatrix) example(v nemesis.Variant, round int) nemesis.Schedule {
 	if e.For > 0 {
 		e.For = provokedDuration
 	}
+	if crash, ok := e.Fault.(nemesis.CrashOn); ok {
+		crash.Nodes = nemesis.Selector{Kind: nemesis.SelectAll} // the event may occur on any of them
+		e.Fault = crash
+	}
 	return append(nemesis.Schedule{e}, provocation...)
 }
 

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# Injects every variant of every fault into every built-in system, and fails unless each takes effect
+# or is declared unavailable. It installs Debian's packages of the servers if they are missing.
+# Arguments are passed to go test, such as -run=TestEveryVariant/redis or -variants=crash-on.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+packages=(postgresql redis-server redis-sentinel zookeeper)
+if ! dpkg -s "${packages[@]}" >/dev/null 2>&1; then
+	sudo apt-get update
+	sudo apt-get install -y "${packages[@]}"
+fi
+go test ./cmd/ordeal -run=TestEveryVariant -systems -v -timeout=230m "$@"
