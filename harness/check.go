@@ -38,12 +38,16 @@ func (s *Session) recoverPanic() {
 		s.Violate(NoPanic, "%s", message)
 		s.failures[len(s.failures)-1].Stack = stack
 	} else {
-		s.kind = KindInternal
-		reason := fmt.Sprintf("%v: panic: %s (see %s for the stack trace)", ErrInternal, message, CrashFile)
-		s.Add(checker.Result{Verdict: checker.UNKNOWN})
-		s.reasons = slices.Insert(s.reasons, 0, reason)
+		s.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, CrashFile))
 	}
 	s.Notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
+}
+
+// markInternal records an error of the harness, which makes the verdict at best UNKNOWN.
+func (s *Session) markInternal(reason string) {
+	s.kind = KindInternal
+	s.Add(checker.Result{Verdict: checker.UNKNOWN})
+	s.reasons = slices.Insert(s.reasons, 0, fmt.Sprintf("%v: %s", ErrInternal, reason))
 }
 
 // CheckHistory checks the history of each workload. The clients must have stopped. The result is
