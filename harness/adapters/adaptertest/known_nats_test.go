@@ -89,6 +89,8 @@ func natsOutages() []ruleCase {
 
 func natsLosses() []ruleCase {
 	aborted := failure(anomaly.AbortedRead, "c1's cas failed").refused("nats: wrong last sequence: 7")
+	excess := failure(anomaly.Contradiction, `c2 read "2", although the increments invoked by 1 s total only 1`)
+	excess.Workload = "counter"
 	limits := divergence("contents of limits stream GEN1", "messages")
 	interest := divergence("contents of interest stream GEN1", "first_seq")
 	return []ruleCase{
@@ -106,6 +108,11 @@ func natsLosses() []ruleCase {
 			name:    "a refused write takes effect",
 			bug:     aborted.logging("[WRN] Detected another leader with higher term"),
 			similar: aborted.during("kill store(2)"),
+		},
+		{
+			name:    "a refused write takes effect",
+			bug:     excess.logging("[INF] JetStream cluster new stream leader for '$G > KV_ordeal'"),
+			similar: excess.logging("[INF] JetStream cluster new stream leader for '$G > GEN1'"),
 		},
 		{
 			name:    "a restart corrupts a compressed stream",

@@ -108,7 +108,14 @@ known:
     versions: *tested
     check: aborted read
     error: wrong last sequence
-    log: Detected another leader
+    log: &deposed Detected another leader|new stream leader for .* KV_
+  - name: a refused write takes effect
+    link: findings/nats-refused-write-takes-effect.sh
+    versions: *tested
+    check: contradictory responses
+    workload: counter
+    message: increments invoked by .* total only
+    log: *deposed
   - name: a restart corrupts a compressed stream
     link: findings/nats-compressed-stream-is-corrupted-by-a-restart.sh
     versions: *tested
