@@ -94,7 +94,24 @@ func (g *generator) examplesOf(plain Fault, generated []string) (examples []stri
 	if reason := g.opts.unsupportedReason(plain); reason != "" {
 		return nil, reason
 	}
-	return []string{g.example(plain)}, ""
+	crash, ok := plain.(CrashAt)
+	if !ok || crash.Point == "" {
+		return []string{g.example(plain)}, ""
+	}
+
+	// Schedules for real servers select failpoints by a mask, but a user may also name one.
+	canCrash := func(name string) bool { return !strings.HasPrefix(name, errorPrefix) }
+	points := filter(failpointsOf(g.opts.Target), canCrash)
+	if crash.Act.Kind == ActError {
+		points = g.opts.ErrorPoints
+	}
+	if len(points) == 0 {
+		return nil, "not available here: this system has no such failpoint"
+	}
+	for _, crash.Point = range points[:min(len(points), variantExamplesMax)] {
+		examples = append(examples, g.example(crash))
+	}
+	return examples, ""
 }
 
 // example returns the text of a schedule with f and its cause, or "" if f does not fit in the run.
