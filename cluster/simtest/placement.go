@@ -22,15 +22,19 @@ import (
 
 var (
 	checkSafeOperators = decisionCheck(pdcheck.Operator)
-	checkRepairs       = decisionCheck(pdcheck.Repair).countedAs(checkPDView)
-	checkPDKnowledge   = decisionCheck(pdcheck.View).countedAs(checkPDView)
 	checkMovesBack     = phaseCheck("PD moves a region back and forth",
 		"PD does not reverse its own balancing moves.").countedAs(checkSafeOperators)
-	checkTombstones   = decisionCheck(pdcheck.StoreRemoval).countedAs(checkSafeOperators)
-	checkPDMembership = decisionCheck(pdcheck.Membership).countedAs(checkPDView)
-	checkPDTraffic    = decisionCheck(pdcheck.Traffic).countedAs(checkPDView)
-	checkNewPDLeader  = phaseCheck("new PD leader considers a store down too early",
+	checkNewPDLeader = phaseCheck("new PD leader considers a store down too early",
 		"PD counts a store's missed heartbeats only from the time when the current member became leader.")
+)
+
+// Package pdcheck reports these violations itself. The declarations add them to a run's list of checks.
+var (
+	_ = decisionCheck(pdcheck.Repair).countedAs(checkPDView)
+	_ = decisionCheck(pdcheck.View).countedAs(checkPDView)
+	_ = decisionCheck(pdcheck.StoreRemoval).countedAs(checkSafeOperators)
+	_ = decisionCheck(pdcheck.Membership).countedAs(checkPDView)
+	_ = decisionCheck(pdcheck.Traffic).countedAs(checkPDView)
 )
 
 // placement tracks peer moves by matching PD's operators with the membership changes that stores
