@@ -5,13 +5,16 @@ import (
 	"slices"
 	"strconv"
 
+	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
 )
 
 // matchStaleCount matches the wrong read of a growing counter if it lacks increments that had been
-// acknowledged or read, and the last read does not show that they were lost. Increments have no
-// identity, and one of unknown outcome can make up for a lost one. So the read is certainly stale
-// only if a later read counts every increment that had been invoked.
+// acknowledged or read. Increments have no identity, and one of unknown outcome can make up for a lost
+// one. So the read is certainly stale only if a later read counts every increment that had been invoked.
+//
+// If the last reads lack increments too, those are lost. That is the more serious anomaly, so the
+// diagnosis then describes the first of those reads, even if the wrong read was merely stale.
 func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	increments := xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment })
 	onlyGrows := !slices.ContainsFunc(increments, func(w *Op) bool { return parseCount(w.Value) < 0 })
@@ -39,9 +42,20 @@ func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	}
 	missed := missedBy(o)
 	later := xslices.Filter(reads, func(r *Op) bool { return r.Return > o.Return })
+	// short holds the last reads as long as they lack increments, the last one first.
+	var short []*Op
+	for _, r := range slices.Backward(slices.SortedStableFunc(slices.Values(reads), byReturn)) {
+		if missedBy(r) == nil {
+			break
+		}
+		short = append(short, r)
+	}
 	switch {
-	case missed == nil, len(later) > 0 && missedBy(slices.MaxFunc(later, byReturn)) != nil:
+	case missed == nil:
 		return diagnosis{}
+	case len(later) > 0 && len(short) > 0:
+		first := short[len(short)-1]
+		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: missedBy(first), wrong: first}
 	case slices.ContainsFunc(later, isComplete):
 		return diagnoseStaleRead(missed, o)
 	}

@@ -308,9 +308,9 @@ func TestMissingIncrement(t *testing.T) {
 	}{
 		"counted later":   {later: []Op{opAt(3, 4, read("1"))}, want: "Stale read"},
 		"never read":      {want: "Lost write or stale read"},
-		"lost":            {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Contradictory"},
+		"lost":            {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Lost write: c9"},
 		"perhaps lost":    {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Lost write or stale read"},
-		"lost afterwards": {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: "Contradictory"},
+		"lost afterwards": {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: "Lost write: c3"},
 	} {
 		h := &History{Ops: append([]Op{opAt(1, 0, increment), opAt(9, 2, Op{Kind: Get})}, c.later...)}
 		for i := range h.Ops {
