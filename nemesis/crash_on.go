@@ -36,7 +36,7 @@ const (
 	OnSnapshot
 	// OnNewLeader triggers when a store reports that it is the leader.
 	OnNewLeader
-	// OnFileOp triggers at a sync or rename and, in simulated time, at a write, creation,
+	// OnFileOp triggers at a sync, rename or creation and, in simulated time, at a write,
 	// truncation or removal.
 	OnFileOp
 	// OnAdminCommand runs admin commands on the store, and triggers at a file operation during one.

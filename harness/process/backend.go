@@ -223,7 +223,7 @@ func (b *localBackend) cutPower(p program, acked func() time.Time) {
 	}
 }
 
-// awaitTrap supports only syncs and renames, and ignores the trap's Interval.
+// awaitTrap supports only syncs, renames and creations, and ignores the trap's Interval.
 func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location string) {
 	// A file's name cannot contain a slash, so it can separate the words while they are quoted.
 	quoted := regexp.QuoteMeta(strings.Join(t.Words, "/"))
@@ -231,6 +231,7 @@ func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location 
 	trap := disk.Trap{
 		Syncs:     t.Ops&simproc.Syncs != 0,
 		Renames:   t.Ops&simproc.Renames != 0,
+		Creations: t.Ops&simproc.Creations != 0,
 		Name:      regexp.MustCompile("(?i)" + words),
 		Odds:      t.Odds,
 		CutsPower: t.CutsPower,

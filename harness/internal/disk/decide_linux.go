@@ -119,7 +119,7 @@ func (s *supervisor) handleSync(c *call, fd uint32) verdict {
 	}
 	if s.d.trap != nil && !s.d.poweredOff {
 		if path, err := os.Readlink(fdFile(c.tid, fd)); err == nil {
-			if fired := s.d.fireTrap(false /* rename */, path); fired {
+			if fired := s.d.fireTrap(trapSync, path); fired {
 				return verdict{kind: actionHang}
 			}
 		}

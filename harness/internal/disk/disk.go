@@ -8,6 +8,8 @@ type Trap struct {
 	Syncs bool
 	// Renames selects renames, which are stopped after they are durable.
 	Renames bool
+	// Creations selects the creation of files, which is stopped after it is durable.
+	Creations bool
 	// Name, if not nil, must match the file's base name.
 	Name *regexp.Regexp
 	// Odds, if greater than 1, lets only one in this many matching calls trigger the trap.

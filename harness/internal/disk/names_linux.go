@@ -86,7 +86,7 @@ func (d *Disk) rename(from, to string, flags uint) verdict {
 	if err != nil {
 		return emulated(err)
 	}
-	if fired := d.fireTrap(true /* rename */, to); fired {
+	if fired := d.fireTrap(trapRename, to); fired {
 		return verdict{kind: actionHang}
 	}
 	return emulated(nil)

@@ -29,7 +29,8 @@ func (s *supervisor) handleOpen(c *call, flags int, mode uint32) verdict {
 	}
 	// Only regular files are tracked, whether they exist or are about to be created.
 	var st unix.Stat_t
-	if !unnamed && unix.Lstat(path, &st) == nil && !isRegular(&st) {
+	existed := !unnamed && unix.Lstat(path, &st) == nil
+	if existed && !isRegular(&st) {
 		return passThrough
 	}
 	if d.poweredOff {
@@ -51,6 +52,9 @@ func (s *supervisor) handleOpen(c *call, flags int, mode uint32) verdict {
 		return emulated(err)
 	}
 	defer unix.Close(fd)
+	if created := !existed && !unnamed; created && d.fireTrap(trapCreation, path) {
+		return verdict{kind: actionHang}
+	}
 	closeOnExec := flags&unix.O_CLOEXEC != 0
 	if n, ok := s.installFD(c, fd, closeOnExec); ok {
 		s.fds.keep(c.tid, n, fd)

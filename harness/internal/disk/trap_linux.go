@@ -39,36 +39,42 @@ func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 	return <-a.call // the trap may have triggered meanwhile
 }
 
-// matches reports whether the trap selects a sync of path or a rename to path, regardless of its
-// odds.
-func (t Trap) matches(rename bool, path string) bool {
-	if (rename && !t.Renames) || (!rename && !t.Syncs) {
-		return false
-	}
-	return t.Name == nil || t.Name.MatchString(filepath.Base(path))
+// trapCall is a kind of call that can trigger a trap. Its text precedes the path in descriptions.
+type trapCall string
+
+const (
+	trapSync     trapCall = "sync of"
+	trapRename   trapCall = "rename to"
+	trapCreation trapCall = "creation of"
+)
+
+// matches reports whether the trap selects a call on path, regardless of its odds.
+func (t Trap) matches(call trapCall, path string) bool {
+	selected := (call == trapSync && t.Syncs) ||
+		(call == trapRename && t.Renames) ||
+		(call == trapCreation && t.Creations)
+	return selected && (t.Name == nil || t.Name.MatchString(filepath.Base(path)))
 }
 
-// fireTrap fires the trap if it matches a sync of path or a rename to path, and reports whether it
-// fired. d.mu must be held.
-func (d *Disk) fireTrap(rename bool, path string) bool {
+// fireTrap fires the trap if it matches a call on path, and reports whether it fired. d.mu must be
+// held.
+func (d *Disk) fireTrap(call trapCall, path string) bool {
 	t := d.trap
-	if t == nil || !t.matches(rename, path) {
+	if t == nil || !t.matches(call, path) {
 		return false
 	}
 	if t.Odds > 1 && rand.Uint64N(t.Odds) > 0 {
 		return false
 	}
-	call := "sync of "
-	if rename {
+	if call != trapSync {
 		// ext4 may commit its journal at any time. Without a commit here, the crash would be
-		// equivalent to one before the rename.
-		call = "rename to "
+		// equivalent to one before the call.
 		d.undo.commitJournal()
 	}
 	if t.CutsPower {
 		d.cutPower()
 	}
 	d.trap = nil
-	t.call <- call + strings.TrimPrefix(path, d.realDir+"/")
+	t.call <- string(call) + " " + strings.TrimPrefix(path, d.realDir+"/")
 	return true
 }
