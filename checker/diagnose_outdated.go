@@ -50,9 +50,10 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	return d
 }
 
-// matchDisagreeingReads matches a read if another one observed a different write, although both writes
-// had been acknowledged before either read began. The writes may overlap, so the history does not show
-// which was the last, but one of the reads has missed it. The value that disappears first is blamed.
+// matchDisagreeingReads matches two reads that observed different writes, although each read began
+// after the write of the other had been acknowledged. The writes may overlap, so the history does not
+// show which was the last, but one of the reads has missed it. The value that disappears first is
+// blamed.
 func (dg *diagnoser) matchDisagreeingReads(o *Op) diagnosis {
 	own := dg.observedContent(o)
 	for _, other := range dg.responses {
@@ -60,9 +61,8 @@ func (dg *diagnoser) matchDisagreeingReads(o *Op) diagnosis {
 		if o.wrote() || other.wrote() || o.ReadUnknown || other.ReadUnknown || own == theirs {
 			continue
 		}
-		began := min(o.Invoke, other.Invoke)
-		missed := dg.acknowledgedSource(other, began)
-		if missed == nil || dg.acknowledgedSource(o, began) == nil {
+		missed := dg.acknowledgedSource(other, o.Invoke)
+		if missed == nil || dg.acknowledgedSource(o, other.Invoke) == nil {
 			continue
 		}
 		if dg.lastReadTime(own) <= dg.lastReadTime(theirs) {

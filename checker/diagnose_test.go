@@ -363,6 +363,13 @@ func TestReadsThatDisagreeOnConcurrentWrites(t *testing.T) {
 	require.Equal(t, anomaly.LostOrStale, v.Anomaly)
 	require.Contains(t, v.Headline, `c4 found x = "1"`)
 
+	// A read may overlap the write that it observes.
+	h.Ops[2].Invoke = h.Ops[0].Return + 1
+	h.Ops[1].Return = h.Ops[0].Return + 2
+	v = Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
+	Explain(&v, h)
+	require.Equal(t, anomaly.LostOrStale, v.Anomaly)
+
 	h.Ops[1].Outcome = Unknown
 	v = Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
 	Explain(&v, h)
