@@ -167,7 +167,7 @@ func (dg *diagnoser) diagnose() diagnosis {
 	// by.
 	rules := []func(*Op) diagnosis{
 		dg.matchUnwrittenValue, dg.matchMissedWrite, dg.matchLogRegression, dg.matchLostUpdate, dg.matchWrongRefusal,
-		dg.matchMissingInLog, dg.matchOutdatedRead, dg.matchDisagreeingReads,
+		dg.matchMissingInLog, dg.matchOutdatedRead, dg.matchUnorderedStates,
 	}
 	switch {
 	case dg.Check == ScanForm:

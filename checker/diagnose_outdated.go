@@ -50,36 +50,40 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	return d
 }
 
-// matchDisagreeingReads matches two reads that observed different writes, although each read began
-// after the write of the other had been acknowledged. The writes may overlap, so the history does not
-// show which was the last, but one of the reads has missed it. The value that disappears first is
-// blamed.
-func (dg *diagnoser) matchDisagreeingReads(o *Op) diagnosis {
-	own := dg.observedContent(o)
-	for _, other := range dg.responses {
-		theirs := dg.observedContent(other)
-		if o.wrote() || other.wrote() || o.ReadUnknown || other.ReadUnknown || own == theirs {
-			continue
-		}
-		missed := dg.acknowledgedSource(other, o.Invoke)
-		if missed == nil || dg.acknowledgedSource(o, other.Invoke) == nil {
-			continue
-		}
-		if dg.lastReadTime(own) <= dg.lastReadTime(theirs) {
-			return diagnoseLostOrStale(missed, o, dg.readers(own))
-		}
+// matchUnorderedStates matches a read of one content if the counterexample shows another content both
+// before that read and after the first content. No order of the two contents then explains the reads,
+// as in the overlapping zones of Gibbons and Korach (1997), so one of them has missed a write. Unlike
+// matchOutdatedRead, this needs no certainty about the order of the writes, which may have overlapped
+// or timed out. If the reads of either content could be wrong, the one that disappears first is blamed.
+func (dg *diagnoser) matchUnorderedStates(o *Op) diagnosis {
+	missed := dg.missedState(o)
+	if missed == nil {
+		return diagnosis{}
 	}
-	return diagnosis{}
+	own, theirs := dg.observedContent(o), dg.contentAfter(missed)
+	isAlternative := func(r *Op) bool { return dg.observedContent(r) == theirs && dg.missedState(r) != nil }
+	if slices.ContainsFunc(dg.responses, isAlternative) && dg.lastReadTime(theirs) < dg.lastReadTime(own) {
+		return diagnosis{}
+	}
+	sources := dg.writers(own)
+	misses := xslices.Filter(dg.readers(own), func(r *Op) bool { return !anyWriteBetween(sources, missed, r) })
+	return diagnoseLostOrStale(missed, o, misses)
 }
 
-// acknowledgedSource returns the only write whose content the read o can have observed, provided that
-// it was acknowledged before the given time. Otherwise it returns nil.
-func (dg *diagnoser) acknowledgedSource(o *Op, before world.Time) *Op {
-	sources := dg.writers(dg.observedContent(o))
-	if len(sources) != 1 || sources[0].Outcome != Ok || sources[0].Return >= before {
+// missedState returns an operation of the counterexample that returned before the read o began, and
+// whose content was also shown after the content of o. It returns nil if there is none.
+func (dg *diagnoser) missedState(o *Op) *Op {
+	if o.wrote() || o.ReadUnknown {
 		return nil
 	}
-	return sources[0]
+	own := dg.observedContent(o)
+	certain := xslices.Filter(dg.shown, func(n *Op) bool { return n.Outcome == Ok && !n.ReadUnknown })
+	first := xslices.Find(certain, func(n *Op) bool { return dg.contentAfter(n) == own })
+	return xslices.Find(certain, func(missed *Op) bool {
+		theirs := dg.contentAfter(missed)
+		followsOwn := func(n *Op) bool { return dg.contentAfter(n) == theirs && n.Invoke > first.Return }
+		return theirs != own && missed.Return < o.Invoke && slices.ContainsFunc(certain, followsOwn)
+	})
 }
 
 // lastReadTime returns the time of the last response that observed v.

@@ -376,6 +376,41 @@ func TestReadsThatDisagreeOnConcurrentWrites(t *testing.T) {
 	require.Equal(t, anomaly.Contradiction, v.Anomaly)
 }
 
+// TestReadsThatMissAWriteAfterATimeout checks histories in which only reads show when a write with an
+// unknown outcome took effect.
+func TestReadsThatMissAWriteAfterATimeout(t *testing.T) {
+	t.Parallel()
+	timedOut := func(o Op) Op {
+		o.Outcome = Unknown
+		return o
+	}
+	absent := Op{Kind: Get, Key: "x", Outcome: Ok}
+	overlapping := opAt(2, 4, put("2"))
+	overlapping.Return = opAt(2, 8, put("2")).Return
+	for name, test := range map[string]struct {
+		ops   []Op
+		wrong int
+	}{
+		"delete": {wrong: 5, ops: []Op{
+			opAt(1, 0, put("1")), timedOut(opAt(2, 4, Op{Kind: Delete, Key: "x"})), opAt(3, 8, absent),
+			opAt(1, 12, put("2")), opAt(3, 16, absent),
+		}},
+		"put": {wrong: 4, ops: []Op{
+			timedOut(opAt(1, 0, put("1"))), overlapping, opAt(3, 5, getOp("1")),
+			opAt(2, 12, getOp("2")), opAt(3, 13, getOp("1")),
+		}},
+	} {
+		h := &History{Ops: test.ops}
+		for i := range h.Ops {
+			h.Ops[i].ID = i + 1
+		}
+		v := Violation{Key: "x", Ops: slices.Clone(h.Ops)}
+		Explain(&v, h)
+		require.Equal(t, anomaly.LostOrStale, v.Anomaly, name)
+		require.Equal(t, test.wrong, v.Wrong, name)
+	}
+}
+
 // TestPersists checks how long a write that may have been lost is reported to stay missing.
 func TestPersists(t *testing.T) {
 	t.Parallel()
