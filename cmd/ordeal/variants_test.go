@@ -32,8 +32,10 @@ var provocations = []string{
 	// Restarts make servers create and rename files.
 	`+1.500s for 0.100s kill all process
 	 +6.000s for 0.100s kill all process`,
-	// The others elect a leader, and the old one must catch up.
-	`+1.500s for 6.000s partition isolate(leader(0))`,
+	// The others elect a leader, and the old one must catch up. A database that does neither takes a
+	// snapshot on request.
+	`+1.500s for 6.000s partition isolate(leader(0))
+	 +3.000s admin-command checkpoint all`,
 	// New replicas need snapshots, and merges need neighbors.
 	`+0.000s split region(0)
 	 +0.500s split region(0)
