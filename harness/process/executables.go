@@ -43,7 +43,8 @@ type source struct {
 }
 
 // fetch locates the system's executables, and fetches and builds them if necessary. With
-// forSimulation, the results can run in both simulated and real time. A dry run builds nothing.
+// forSimulation, the results can run in both simulated and real time. A dry run builds nothing,
+// unless it lists variants.
 func (c *command) fetch(forSimulation bool) error {
 	settings, err := c.fetchSource(&c.source, forSimulation)
 	if err != nil {
@@ -126,7 +127,7 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err
 			from.built = p.Describe()
 			p.RecordsBlocks = forSimulation
 		}
-		if c.dryRun {
+		if c.dryRun && !c.listsVariants {
 			paths[name] = build.Lookup(p, forSimulation)
 			continue
 		}
@@ -141,7 +142,7 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err
 	s.Failpoints = build.Failpoints(paths[Server])
 	// A dry run lists the faults that depend on failpoints even if the server has not been built.
 	if _, ok := programs[Server]; ok && paths[Server] == "" {
-		fmt.Fprintln(c.status, "crash-at requires gofail failpoints, which are unknown until the server has been built")
+		fmt.Fprintln(c.status, "crash-at requires gofail failpoints; add -v to build the server and look for them")
 		s.Failpoints = []string{"unknown"}
 	}
 	s.Bin = paths[Server]

@@ -102,6 +102,8 @@ type command struct {
 	automatic bool
 	// namesWorkloads is set if the user has listed the workloads.
 	namesWorkloads bool
+	// listsVariants is set if a dry run lists the variants of faults, whose examples name failpoints.
+	listsVariants bool
 	// subject identifies the system, once it has been built.
 	subject harness.Subject
 	// flags holds the flags of the adapter, of this package and of the driver.

@@ -51,6 +51,7 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	}
 
 	c.dryRun = d.Nemesis == driver.ListValue
+	c.listsVariants = c.dryRun && (d.Verbose || d.JSON)
 	requested := "@" + c.version
 	if err := c.build(c.automatic); err != nil {
 		return harness.Usagef("%w", err)
