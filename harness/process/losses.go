@@ -117,6 +117,17 @@ func (f Failure) LostData(selects func(Loss) bool) (evidence string, majority bo
 	return evidence, false
 }
 
+// LostElsewhere describes a selected loss between Since and Seen on a node other than those of the
+// failure. It returns "" if there is none, or if the failure identifies no node.
+func (f Failure) LostElsewhere(selects func(Loss) bool) string {
+	for _, l := range f.losses {
+		if selects(l) && len(f.involved) > 0 && !slices.Contains(f.involved, l.node) {
+			return l.String()
+		}
+	}
+	return ""
+}
+
 // simultaneousWindow bounds the time between losses that count as simultaneous. The nodes of a
 // blackout revert their writes one after another.
 const simultaneousWindow = 500 * time.Millisecond

@@ -46,6 +46,9 @@ func TestLostData(t *testing.T) {
 			f := s.failure(harness.Observation{Violation: v, Since: 10 * second, Seen: 20 * second})
 			evidence, _ := f.LostData(func(Loss) bool { return true })
 			require.Equal(t, c.explains, evidence != "", name)
+			_, elsewhere := c.losses["n2"]
+			require.Equal(t, elsewhere, f.LostElsewhere(func(Loss) bool { return true }) != "", name)
+			require.Empty(t, f.LostElsewhere(func(Loss) bool { return false }), name)
 		}
 	}
 }

@@ -71,12 +71,17 @@ func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	deposed := f.Nodes > 1 && fault != ""
 
 	unsynced := f.Settings.Values["sync_interval"] != "always"
-	lost, majority := f.LostData(func(l process.Loss) bool { return l.Power })
+	isPower := func(l process.Loss) bool { return l.Power }
+	lost, majority := f.LostData(isPower)
 	// NATS documents the loss of writes, but no panic, divergence or outage. Its own assertions notice
-	// the loss too, which Raft must prevent as long as a majority has kept its data.
-	lostCommits := strings.Contains(f.Name, "lost commits") || strings.Contains(f.Name, "lose commits")
-	noticed := majority && strings.HasPrefix(f.Name, "assertion") && lostCommits
-	isLoss := noticed || (f.IsLoss() && !f.IsDivergence())
+	// the loss too. One node's loss suffices, because that node can form a majority with one that never
+	// had the writes (https://github.com/nats-io/nats.docs/pull/896). A node that has kept them notices.
+	lostCommits := strings.HasPrefix(f.Name, "assertion") &&
+		(strings.Contains(f.Name, "lost commits") || strings.Contains(f.Name, "lose commits"))
+	if lostCommits && !majority {
+		lost = f.LostElsewhere(isPower)
+	}
+	isLoss := lostCommits || (f.IsLoss() && !f.IsDivergence())
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:
 		return &harness.Excuse{
