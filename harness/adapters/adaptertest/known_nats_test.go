@@ -75,6 +75,11 @@ func natsOutages() []ruleCase {
 			similar: failure("assertion", `Stream encountered write error {"err":"malformed or corrupt message"}`),
 		},
 		{
+			name:    "a replica of a sealed stream stops",
+			bug:     failure("assertion", `Stream encountered write error {"err":"sealed stream"}`),
+			similar: failure("assertion", `Stream encountered write error {"err":"stream closed"}`),
+		},
+		{
 			name:    "assertion in truncateWAL",
 			bug:     truncated.logging("[WRN] Wrong index, ae is 7"),
 			similar: truncated.logging("[WRN] Resetting WAL state"),
@@ -93,11 +98,18 @@ func natsLosses() []ruleCase {
 	excess.Workload = "counter"
 	limits := divergence("contents of limits stream GEN1", "messages")
 	interest := divergence("contents of interest stream GEN1", "first_seq")
+	reset := failure("assertion", `Reset clustered state {"err":"last sequence mismatch","stream":"GEN3"}`)
+	reset.Circumstances.Settings = map[string]string{"sync_interval": "default"}
 	return []ruleCase{
 		{
 			name:    "a replica skips new messages after a power loss",
 			bug:     divergence("end of stream KV_ordeal", "last_seq").afterBlackout("default"),
 			similar: divergence("end of stream KV_ordeal", "last_seq").afterBlackout("always"),
+		},
+		{
+			name:    "a replica skips new messages after a power loss",
+			bug:     reset.beforePowerLoss("[INF] Server is ready"),
+			similar: reset,
 		},
 		{
 			name:    "a refused write takes effect",

@@ -80,6 +80,10 @@ known:
     link: *bugs
     versions: *tested
     message: Stream encountered write error.*"insufficient resources
+  - name: a replica of a sealed stream stops
+    link: *bugs
+    versions: v2.15.3
+    message: Stream encountered write error.*"err":"sealed stream"
   - name: assertion in truncateWAL
     link: *bugs
     versions: *tested
@@ -97,6 +101,13 @@ known:
     message: view (end|contents|state) of .* on n\d+ but|last sequence mismatch
     setting: {sync_interval: [default, 2s]}
     majority_lost_power: true
+  # If the stream outlasts the log on a single node, the replicas disagree about the next sequence.
+  - name: a replica skips new messages after a power loss
+    link: findings/nats-replica-skips-new-messages-after-a-power-loss.sh
+    versions: v2.15.3
+    message: Reset clustered state.*"err":"last sequence mismatch"
+    setting: {sync_interval: [default, 2s]}
+    log_before_power_loss: .
   - name: a refused write takes effect
     link: findings/nats-refused-write-takes-effect.sh
     versions: *tested
