@@ -29,12 +29,22 @@ func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	reads := xslices.Filter(dg.keyOps, (*Op).observes)
 	// missedBy returns an earlier operation whose increments r lacks, or nil.
 	missedBy := func(r *Op) *Op {
-		if acknowledged := acknowledgedBefore(r); parseCount(r.Read) < sumOfIncrements(acknowledged) {
+		count, acknowledged := parseCount(r.Read), acknowledgedBefore(r)
+		if count < sumOfIncrements(acknowledged) {
 			return slices.MaxFunc(acknowledged, byReturn)
 		}
-		return xslices.Find(reads, func(n *Op) bool {
-			return n.Return < r.Invoke && parseCount(n.Read) > parseCount(r.Read)
-		})
+		earlier := xslices.Filter(reads, func(n *Op) bool { return n.Return < r.Invoke })
+		if n := xslices.Find(earlier, func(n *Op) bool { return parseCount(n.Read) > count }); n != nil {
+			return n
+		}
+		// An earlier read may count increments of unknown outcome, to which the later ones add.
+		for _, n := range earlier {
+			since := xslices.Filter(acknowledged, func(w *Op) bool { return w.Invoke > n.Return })
+			if count < parseCount(n.Read)+sumOfIncrements(since) {
+				return slices.MaxFunc(since, byReturn)
+			}
+		}
+		return nil
 	}
 	isComplete := func(r *Op) bool {
 		invoked := xslices.Filter(increments, func(w *Op) bool { return w.Invoke <= r.Return })

@@ -322,6 +322,25 @@ func TestMissingIncrement(t *testing.T) {
 	}
 }
 
+// TestMissingIncrementAfterUnknownOne checks a read that equals the sum of the acknowledged
+// increments, but lacks one of them because an increment of unknown outcome has taken effect.
+func TestMissingIncrementAfterUnknownOne(t *testing.T) {
+	t.Parallel()
+	h := &History{Ops: []Op{
+		opAt(1, 0, Op{Kind: Increment, Value: "1", Outcome: Unknown}),
+		opAt(2, 2, Op{Kind: Get, Found: true, Read: "1"}),
+		opAt(3, 4, Op{Kind: Increment, Value: "1"}),
+		opAt(4, 6, Op{Kind: Get, Found: true, Read: "1"}),
+		opAt(5, 8, Op{Kind: Get, Found: true, Read: "2"}),
+	}}
+	for i := range h.Ops {
+		h.Ops[i].ID = i + 1
+	}
+	v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
+	Explain(&v, h)
+	require.Regexp(t, "^Stale read", v.Headline)
+}
+
 // TestReadsThatGoBack checks the diagnosis of a read that lacks what only an earlier read has shown,
 // because the write's outcome is unknown.
 func TestReadsThatGoBack(t *testing.T) {
