@@ -70,6 +70,9 @@ func (c *chain) check() *violation {
 	for i := 1; i < len(c.reads); i++ {
 		a, b := c.reads[i-1], c.reads[i]
 		if c.firstDifference(a, b) >= 0 {
+			if b.Return < a.Return {
+				a, b = b, a // the contradiction is observable only with the later response
+			}
 			actual := b.Items[c.firstDifference(b, a)]
 			lacks := a.Items[c.firstDifference(a, b)]
 			v := checker.NewViolation(b, c.writers(actual, lacks),
