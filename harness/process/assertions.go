@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/driver"
+	"ordeal/harness/simproc"
 )
 
 // assertionsVariable names the file to which the Antithesis SDKs of all languages write assertions,
@@ -20,7 +21,7 @@ import (
 const assertionsVariable = "ANTITHESIS_SDK_LOCAL_OUTPUT"
 
 // assertionsInterval is the interval for reading that file. It is read while the process runs
-// because the file has no times, and because a simulated power loss may revert it.
+// because the file has no times.
 const assertionsInterval = 250 * time.Millisecond
 
 // assertion is an assertion in the SDK's output. A line has this form, without the line break:
@@ -75,7 +76,7 @@ type assertionsFile struct {
 // directory. m.mu must be held.
 func (m *machine) newAssertionsFile(c *exec.Cmd) *assertionsFile {
 	m.starts++
-	f := &assertionsFile{path: fmt.Sprintf("%s.assertions-%d", m.Dir, m.starts)}
+	f := &assertionsFile{path: fmt.Sprintf("%s.assertions-%d%s", m.Dir, m.starts, simproc.OutputSuffix)}
 	if m.sys.cfg.simulation == nil { // a simulated process inherits nothing
 		c.Env = c.Environ()
 	}
@@ -119,7 +120,6 @@ func (m *machine) readAssertions(f *assertionsFile) {
 			Assertion assertion `json:"antithesis_assert"`
 		}
 		if err := json.Unmarshal(line, &event); err != nil {
-			// A simulated disk fault can tear a line.
 			m.log.note("unreadable output of the Antithesis SDK: " + err.Error())
 			continue
 		}

@@ -73,6 +73,11 @@ func TestPowerLoss(t *testing.T) {
 	// The shared cases, and those that depend on the simulated runtime.
 	for _, c := range append(disktest.Cases(), []*disktest.Case{
 		{Name: "concurrent syncs", Scripts: []string{"race"}, Outcomes: []string{"f=synced"}},
+		{
+			Name:     "output for the harness",
+			Scripts:  []string{"create f" + OutputSuffix + " old; write f" + OutputSuffix + " new"},
+			Outcomes: []string{"f" + OutputSuffix + "=oldnew"},
+		},
 		{Name: "panic", Scripts: []string{"panic", ""}, Outcomes: []string{"f=old", "f=oldnew"}},
 		{Name: "fatal error", Scripts: []string{"fatal", ""}, Outcomes: []string{"f=old", "f=oldnew"}},
 	}...) {

@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// OutputSuffix ends the name of a file in which a process reports to the harness. Such a file is not
+// on the simulated disk: its writes survive a power loss, and no disk fault or trap affects them.
+const OutputSuffix = ".ordeal-output"
+
 // FileOps is a set of file operations.
 type FileOps byte
 

@@ -39,11 +39,20 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 		}
 		return fd, err
 	}
-	if flags&(O_WRONLY|O_RDWR|O_CREAT) == 0 {
+	if flags&(O_WRONLY|O_RDWR|O_CREAT) == 0 || simIsOutput(name) {
 		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
 		return fd, err
 	}
 	return simOpenToChange(dir, path, flags, mode)
+}
+
+// simOutputSuffix must equal simproc.OutputSuffix.
+const simOutputSuffix = ".ordeal-output"
+
+// simIsOutput reports whether a file holds output for the harness, and is thus not on the disk.
+func simIsOutput(name string) bool {
+	start := len(name) - len(simOutputSuffix)
+	return start >= 0 && name[start:] == simOutputSuffix
 }
 
 // simOpenToChange is simOpen for flags that can write or create a file.
