@@ -75,8 +75,8 @@ func TestPowerLoss(t *testing.T) {
 		{Name: "concurrent syncs", Scripts: []string{"race"}, Outcomes: []string{"f=synced"}},
 		{
 			Name:     "output for the harness",
-			Scripts:  []string{"create f" + OutputSuffix + " old; write f" + OutputSuffix + " new"},
-			Outcomes: []string{"f" + OutputSuffix + "=oldnew"},
+			Scripts:  []string{"open f" + OutputSuffix + "; write f" + OutputSuffix + " new"},
+			Outcomes: []string{"f" + OutputSuffix + "=new"},
 		},
 		{Name: "panic", Scripts: []string{"panic", ""}, Outcomes: []string{"f=old", "f=oldnew"}},
 		{Name: "fatal error", Scripts: []string{"fatal", ""}, Outcomes: []string{"f=old", "f=oldnew"}},

@@ -70,7 +70,9 @@ func simUnknownFile() string {
 		var st Stat_t
 		simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
 		if st.Mode&S_IFMT == S_IFREG && *simKnown([2]uint64{st.Dev, st.Ino}) == nil {
-			return simPathOf(fd)
+			if path := simPathOf(fd); !simIsOutput(path) {
+				return path
+			}
 		}
 	}
 	return ""
