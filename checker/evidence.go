@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // Property describes a checked property for readers who do not know the code.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/world/nodelog"
+	"ordeal/internal/nodelog"
 )
 
 // ReadLogs returns the lines of all logs in a run's directory, ordered by time. A line of NAME.log

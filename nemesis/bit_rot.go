@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // A store notices corruption only when it reads the block, which may never happen under the

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var deposedLeaders = Family{

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // DivergentLog isolates a leader together with some clients. The leader keeps appending those

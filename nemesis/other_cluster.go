@@ -1,8 +1,8 @@
 package nemesis
 
 import (
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var otherClusters = Family{

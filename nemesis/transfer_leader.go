@@ -3,8 +3,8 @@ package nemesis
 import (
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var leaderTransfers = Family{

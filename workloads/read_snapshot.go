@@ -2,7 +2,7 @@ package workloads
 
 import (
 	"ordeal/checker"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 // A system may serve a multi-key read in parts, one per region. The keys of one region must be read

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/nodelog"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // abortedRead returns a run in which a client reads a write of a failed transaction.

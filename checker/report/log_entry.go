@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ordeal/world/nodelog"
+	"ordeal/internal/nodelog"
 )
 
 // Levels of log lines.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
-	"ordeal/world/nodelog"
 )
 
 // Limits on the log lines in one page. The lines nearest to a violation have priority.

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/nodelog"
 	"ordeal/internal/testutil"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // sampleWithLogs returns a run whose three nodes together log one line per millisecond.

@@ -1,6 +1,6 @@
 package txn
 
-import "ordeal/world/heap"
+import "ordeal/internal/heap"
 
 // graph is a dependency graph, with an edge from each node to those that must follow it. The first
 // nodes are the transactions or, at snapshot levels, their begins and commits. They are followed by

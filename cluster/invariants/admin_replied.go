@@ -3,7 +3,7 @@ package invariants
 import (
 	"ordeal/checker"
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 var checkAdminReply = newCheck("admin request acknowledged too early",

@@ -5,7 +5,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 // A client must not retry a write whose outcome is unknown, and a store must not report a write as

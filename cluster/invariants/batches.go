@@ -7,11 +7,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkAtomic = newCheck("entry or snapshot is not written atomically",

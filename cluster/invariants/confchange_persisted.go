@@ -2,7 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 var checkChangePersisted = newCheck("membership change persisted with a stale commit index",

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkMajorityDurable = newCheck("committed entry not durable on a majority",

@@ -10,13 +10,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/cluster/apimodel"
+	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
-	"ordeal/world/phrase"
 )
 
 // This file checks garbage collection against the pairs that region_data.go tracks. It decodes the

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkHardState = newCheck("hard state regressed",

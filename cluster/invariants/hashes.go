@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkHashes = newCheck("replicas differ at one applied index",

@@ -2,8 +2,8 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkIDs = newCheck("ID allocated twice", "PD allocates each ID only once.")

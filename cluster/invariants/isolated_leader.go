@@ -1,8 +1,8 @@
 package invariants
 
 import (
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkIsolatedLeader = newCheck("leader without a quorum does not step down",

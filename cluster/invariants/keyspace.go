@@ -7,8 +7,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
-	"ordeal/world/phrase"
 )
 
 var checkKeySpace = newCheck("gap or overlap in the key space", "Every key belongs to exactly one region.")

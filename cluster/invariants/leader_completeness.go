@@ -2,7 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 var checkLeaderCompleteness = newCheck("leader is missing a committed entry",

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // A leader may have been deposed without knowing it. A response is safe only if a majority has

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkLeaderless = newCheck("region without a leader",

@@ -2,7 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 var checkLeader = newCheck("two leaders in one term",

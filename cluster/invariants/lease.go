@@ -2,11 +2,11 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkLease = newCheck("lease read by a former leader",

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkCommitted = newCheck("committed entry changed", "A committed entry never changes.")

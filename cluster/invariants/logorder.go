@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"ordeal/checker"
+	"ordeal/internal/heap"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/heap"
-	"ordeal/world/phrase"
 )
 
 var checkLogOrder = newCheck("stale read (by log order)",

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/world/phrase"
 )
 
 var checkMergeHistory = newCheck("merge missing from the merge history",

@@ -2,9 +2,9 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkMergeLog = newCheck("merge relies on entries that are not durable",

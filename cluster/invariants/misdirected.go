@@ -1,8 +1,8 @@
 package invariants
 
 import (
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkMisdirected = newCheck("misdirected request executed",

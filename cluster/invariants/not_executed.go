@@ -2,7 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 // A client may retry a write that is reported as not executed, so the original write must never

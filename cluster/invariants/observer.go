@@ -10,9 +10,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // repeatsMax is the number of violations that are kept per invariant. Further violations are only

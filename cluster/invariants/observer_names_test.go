@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // TestViolationMentions checks that a violation lists its regions and stores, unless they stand for

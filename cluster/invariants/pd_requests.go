@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // A delayed response may reach a store that has since restarted. The store must not mistake it for

@@ -2,9 +2,9 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/mvcc"
-	"ordeal/world/phrase"
 )
 
 var checkLockConflict = newCheck("pessimistic lock despite a conflict",

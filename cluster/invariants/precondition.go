@@ -2,11 +2,11 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/raft"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // A store that skips a precondition often does damage only after further faults. The files

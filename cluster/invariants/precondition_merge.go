@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -14,7 +15,6 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/raft"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkMergeMessage = newCheck("wrong message about a merge",

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/raft"
-	"ordeal/world/phrase"
 )
 
 var checkMessage = newCheck("message handled without its precondition",

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/world/phrase"
 )
 
 var checkTransfer = newCheck("leader transfer without its precondition",

@@ -2,10 +2,10 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkPromoted = newCheck("lagging learner promoted",

@@ -5,11 +5,11 @@ import (
 	"strings"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkCommitAboveReads = newCheck("commit below an earlier read",

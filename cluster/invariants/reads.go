@@ -5,7 +5,7 @@ import (
 	"sort"
 
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 // A read is linearizable if it waits for every entry that was committed before it was requested. A

@@ -2,8 +2,8 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkRecoveryDurable = newCheck("recovery step confirmed too early",

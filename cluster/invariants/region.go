@@ -7,11 +7,11 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkEpoch = newCheck("region epoch regressed", "The epoch of a region never regresses.")

@@ -4,11 +4,11 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/system/mvcc"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // A store that recovers from a crash replays entries, which may repair its data before any

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkState = newCheck("region states differ at one applied index",

@@ -2,7 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 var checkRemoved = newCheck("peer destroyed because of a stale epoch",

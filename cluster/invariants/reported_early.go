@@ -5,9 +5,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // PD and other stores act on a store's region reports, for example by destroying peers. A store

@@ -2,8 +2,8 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
-	"ordeal/world/phrase"
 )
 
 var checkReporter = newCheck("region reported by a non-member",

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkResponse = newCheck("request without a response",

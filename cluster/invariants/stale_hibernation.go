@@ -2,10 +2,10 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkStaleHibernation = newCheck("peer hibernates although its leader is down",

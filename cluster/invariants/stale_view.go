@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkStaleView = newCheck("store missed a merge or removal",

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/event"
-	"ordeal/world/phrase"
+	"ordeal/internal/phrase"
 )
 
 func TestStaleWaiters(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkStalledWrites = newCheck("region makes no progress on writes",

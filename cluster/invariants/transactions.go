@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/mvcc"
-	"ordeal/world/phrase"
 )
 
 var checkOneOutcome = newCheck("transaction with two outcomes",

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/world/phrase"
 )
 
 var checkElected = newCheck("leader's votes not durable on a majority",

@@ -5,9 +5,9 @@ import (
 
 	"ordeal/cluster/journal"
 	"ordeal/internal/event"
+	"ordeal/internal/nodelog"
 	"ordeal/pd"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // This example turns an election event into a log line.

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/internal/nodelog"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // Journal logs the events of one cluster's nodes. It is not safe for concurrent use.

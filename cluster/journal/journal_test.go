@@ -7,11 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/event"
+	"ordeal/internal/nodelog"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/pd"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // listen subscribes a journal to new event buses and returns them.

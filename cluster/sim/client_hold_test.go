@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/cluster/internal/simrpc"
 	clustersim "ordeal/cluster/sim"
-	"ordeal/cluster/simrpc"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"ordeal/cluster"
-	"ordeal/cluster/simrpc"
+	"ordeal/cluster/internal/simrpc"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"

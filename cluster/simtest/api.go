@@ -8,9 +8,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/apiclient"
-	"ordeal/cluster/apimodel"
-	"ordeal/harness/apigen"
+	"ordeal/cluster/internal/apiclient"
+	"ordeal/cluster/internal/apimodel"
+	"ordeal/internal/apigen"
 	"ordeal/nemesis"
 	"ordeal/world"
 )

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/cluster/internal/simrpc"
 	clustersim "ordeal/cluster/sim"
-	"ordeal/cluster/simrpc"
 	"ordeal/harness"
 	"ordeal/internal/proto/region"
 	"ordeal/nemesis"

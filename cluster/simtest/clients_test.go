@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/cluster/simrpc"
+	"ordeal/cluster/internal/simrpc"
 	"ordeal/cluster/simtest/knobs"
 )
 

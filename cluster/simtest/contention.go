@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/apiclient"
-	"ordeal/harness/apigen"
+	"ordeal/cluster/internal/apiclient"
+	"ordeal/internal/apigen"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // Some runs end with a disaster: they lose any number of stores, PD's data, or both, while clients

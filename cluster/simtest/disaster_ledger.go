@@ -12,13 +12,13 @@ import (
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // A recovery from the loss of a majority may lose writes, so the history check does not apply. The

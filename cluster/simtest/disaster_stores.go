@@ -8,6 +8,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -17,7 +18,6 @@ import (
 	"ordeal/system/recovery"
 	"ordeal/system/store"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // This file holds the steps of a disaster that concern lost stores. The administrator removes them

@@ -7,9 +7,9 @@ import (
 
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // A quiescent cluster without clients must use almost no resources, yet still report its regions to

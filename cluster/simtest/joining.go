@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkBalance = phaseCheck("PD does not balance new stores",

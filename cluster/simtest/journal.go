@@ -5,7 +5,7 @@ import (
 
 	"ordeal/cluster/journal"
 	"ordeal/harness"
-	"ordeal/world/nodelog"
+	"ordeal/internal/nodelog"
 )
 
 // journalMax is the number of log lines that a run keeps for its report. A line takes about 200

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/apimodel"
+	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/nemesis"

@@ -3,8 +3,8 @@ package simtest
 import (
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/apiclient"
-	"ordeal/cluster/pdcheck"
+	"ordeal/cluster/internal/apiclient"
+	"ordeal/cluster/internal/pdcheck"
 )
 
 var checkPDCalls = phaseCheck("PD's response contradicts its API",

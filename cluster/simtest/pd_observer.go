@@ -7,7 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/pdcheck"
+	"ordeal/cluster/internal/pdcheck"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"

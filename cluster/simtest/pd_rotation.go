@@ -7,13 +7,13 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // This file holds the phases that test PD's own Raft group on the healed cluster. Only the leader

@@ -4,13 +4,13 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/cluster/pdcheck"
+	"ordeal/cluster/internal/pdcheck"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // This file checks PD's operators while they happen, in two ways.

@@ -11,6 +11,7 @@ import (
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -18,7 +19,6 @@ import (
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkServes = phaseCheck("region unavailable after healing",

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 var checkLeaderRemoval = phaseCheck("leader cannot be removed",

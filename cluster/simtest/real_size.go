@@ -9,10 +9,10 @@ import (
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // A real-size run has the production settings, with all amounts of data divided by knobs.Scale. It

@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // This file accounts for the snapshots of a real-size run. The network loses nothing then, so no

@@ -5,8 +5,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/internal/nodelog"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // ms shortens the durations of the phases.

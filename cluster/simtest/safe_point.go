@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/cluster/apimodel"
+	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"

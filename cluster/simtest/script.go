@@ -9,10 +9,10 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // script provides the steps from which phases are built. For example, this is a phase that checks

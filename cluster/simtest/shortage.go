@@ -11,11 +11,11 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
-	"ordeal/world/phrase"
 )
 
 // Injected faults end within seconds, but in production a store stays missing, full or slow until

@@ -3,15 +3,15 @@ package simtest
 import (
 	"ordeal/checker/report"
 	"ordeal/cluster"
-	"ordeal/cluster/apiclient"
+	"ordeal/cluster/internal/apiclient"
+	"ordeal/cluster/internal/pdcheck"
 	"ordeal/cluster/invariants"
-	"ordeal/cluster/pdcheck"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/pd"
 	"ordeal/world"
-	"ordeal/world/phrase"
 	"ordeal/world/sim"
 )
 

@@ -15,8 +15,8 @@ import (
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
-	"ordeal/world/nodelog"
 )
 
 // lesson is a topic of `ordeal explain`. It shows the node logs of a small simulated run, with an

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness/nightly"
+	"ordeal/internal/nightly"
 )
 
 // nightlyUsage is the help for `ordeal nightly`.

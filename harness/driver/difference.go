@@ -12,7 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/world/nodelog"
+	"ordeal/internal/nodelog"
 )
 
 // A trace hash shows that two runs differ, but not where. To find the place, the logs, faults and

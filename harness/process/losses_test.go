@@ -10,8 +10,8 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/internal/nodelog"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // TestLostData checks which losses explain a violation of n1 between the seconds 10 and 20.

@@ -16,7 +16,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/sandbox"
-	"ordeal/harness/nightly"
+	"ordeal/internal/nightly"
 )
 
 // CommandVariable is the environment variable with the shell command that starts the program of

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"ordeal/internal/nodelog"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // nodeLog logs a node's output across all its incarnations.

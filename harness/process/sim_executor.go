@@ -21,8 +21,8 @@ import (
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/internal/nodelog"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // simulator performs runs in simulated time, each in its own world.

@@ -16,10 +16,10 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/network"
+	"ordeal/internal/nodelog"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
-	"ordeal/world/nodelog"
 )
 
 // Config specifies how a system is run.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"ordeal/internal/heap"
 	"ordeal/world"
-	"ordeal/world/heap"
 )
 
 const (

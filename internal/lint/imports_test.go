@@ -54,9 +54,61 @@ var layers = []struct {
 	},
 }
 
-// genericHelpers is a package that every layer may import. It extends the standard library and must
-// import nothing of this module, so it cannot tie one layer to another.
-const genericHelpers = "internal/xslices"
+// sharedPackage is a package in internal that belongs to no layer. It is there because several
+// top-level directories use it, and it is not part of the API.
+type sharedPackage struct {
+	pkg string
+	// importers lists the layers and shared packages that may import it. nil permits all.
+	importers []string
+	// imports lists those that it may import.
+	imports []string
+	why     string
+}
+
+var sharedPackages = []sharedPackage{
+	{pkg: "internal/xslices", why: "it extends the standard library, and must not tie one layer to another"},
+	{pkg: "internal/heap", why: "it extends the standard library, and must not tie one layer to another"},
+	{
+		pkg:       "internal/phrase",
+		importers: []string{"nemesis", "checker", "workloads", "harness", "cluster", "cmd"},
+		imports:   []string{"world"},
+		why:       "it formats the messages of checks and faults",
+	},
+	{
+		pkg:       "internal/nodelog",
+		importers: []string{"checker", "harness", "cluster", "cmd", "internal/nightly"},
+		imports:   []string{"world"},
+		why:       "it holds the log lines that reports show",
+	},
+	{
+		pkg:       "internal/apigen",
+		importers: []string{"harness", "cluster"},
+		why:       "it fills the requests of any system",
+	},
+	{
+		pkg:       "internal/results",
+		importers: []string{"cmd", "internal/nightly"},
+		imports:   []string{"checker", "harness"},
+		why:       "it reads the files of finished runs",
+	},
+	{
+		pkg:       "internal/nightly",
+		importers: []string{"harness", "cmd"},
+		imports:   []string{"nemesis", "checker", "harness"},
+		why:       "it adds shards and saved state to the search of any system",
+	},
+}
+
+// layerOf returns the top-level directory of a package, or the package itself if it is shared.
+func layerOf(pkg string) (layer string, shared *sharedPackage) {
+	for i, s := range sharedPackages {
+		if s.pkg == pkg {
+			return pkg, &sharedPackages[i]
+		}
+	}
+	layer, _, _ = strings.Cut(pkg, "/")
+	return layer, nil
+}
 
 // restrictedLibraries restricts third-party libraries to specific packages. It also applies to
 // tests.
@@ -108,30 +160,37 @@ func TestLayout(t *testing.T) {
 
 func TestImportLayering(t *testing.T) {
 	t.Parallel()
-	allowedImports := make(map[string]string) // directory to space-delimited list of allowed imports
+	allowedImports := make(map[string][]string) // by the result of layerOf
 	for _, layer := range layers {
 		for _, lower := range layer.imports {
-			if allowedImports[lower] == "" {
+			if allowedImports[lower] == nil {
 				t.Errorf("%s may import %s, which does not precede it in layers", layer.dir, lower)
 			}
 		}
-		allowedImports[layer.dir] = " " + strings.Join(append(layer.imports, layer.dir), " ") + " "
+		allowedImports[layer.dir] = append([]string{layer.dir}, layer.imports...)
+	}
+	for _, s := range sharedPackages {
+		allowedImports[s.pkg] = append([]string{s.pkg}, s.imports...)
 	}
 	for _, file := range load(t).sources {
 		if file.nested || file.test || file.pkg() == "." {
 			continue
 		}
-		dir, _, _ := strings.Cut(file.pkg(), "/")
-		if allowedImports[dir] == "" {
-			t.Errorf("%s: add %s to layers, with its allowed imports and the reason", file.path, dir)
+		own, _ := layerOf(file.pkg())
+		if allowedImports[own] == nil {
+			t.Errorf("%s: add %s to layers, with its allowed imports and the reason", file.path, own)
 			continue
 		}
 		for _, imported := range importPaths(file) {
 			name, inModule := strings.CutPrefix(imported, module+"/")
-			lower, _, _ := strings.Cut(name, "/")
-			allowed := name == genericHelpers || strings.Contains(allowedImports[dir], " "+lower+" ")
-			if inModule && (!allowed || file.pkg() == genericHelpers) {
-				t.Errorf("%s imports %s, which is not allowed in %s: see layers", file.path, name, dir)
+			layer, shared := layerOf(name)
+			allowed := slices.Contains(allowedImports[own], layer)
+			if shared != nil {
+				allowed = shared.importers == nil || slices.Contains(shared.importers, own)
+			}
+			if inModule && !allowed {
+				t.Errorf("%s imports %s, which is not allowed in %s: see layers and sharedPackages",
+					file.path, name, own)
 			}
 		}
 	}

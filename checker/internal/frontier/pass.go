@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"ordeal/world/heap"
+	"ordeal/internal/heap"
 )
 
 const (

@@ -2,8 +2,8 @@ package linear
 
 import (
 	"ordeal/checker/internal/register"
+	"ordeal/internal/heap"
 	"ordeal/world"
-	"ordeal/world/heap"
 )
 
 // entry is an item that has not been ordered yet. Its fields are copied from the item.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"ordeal/checker/internal/register"
+	"ordeal/internal/heap"
 	"ordeal/world"
-	"ordeal/world/heap"
 )
 
 // arrangement is the order of writes implied by the reads-from relation. A block consists of a

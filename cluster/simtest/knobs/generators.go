@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/cluster/simrpc"
+	"ordeal/cluster/internal/simrpc"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
 	"ordeal/world/sim"

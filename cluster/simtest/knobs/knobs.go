@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/simrpc"
+	"ordeal/cluster/internal/simrpc"
 	"ordeal/harness"
 	"ordeal/pd"
 	"ordeal/pd/schedule"

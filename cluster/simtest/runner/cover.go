@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"strings"
 
-	"ordeal/cluster/simtest/guards"
+	"ordeal/cluster/internal/guards"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 )

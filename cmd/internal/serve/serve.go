@@ -16,7 +16,7 @@ import (
 
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/harness/results"
+	"ordeal/internal/results"
 	"ordeal/system/server"
 )
 

@@ -13,8 +13,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/harness/apigen"
 	"ordeal/harness/process"
+	"ordeal/internal/apigen"
 	"ordeal/workloads"
 )
 

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/checker"
-	"ordeal/harness/apigen"
 	"ordeal/harness/process"
+	"ordeal/internal/apigen"
 	"ordeal/workloads"
 )
 

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/harness/apigen"
 	"ordeal/harness/process"
+	"ordeal/internal/apigen"
 )
 
 // Faults replace the members that nodes run; see admin.go. Generated calls add, update and remove

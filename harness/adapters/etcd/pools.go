@@ -9,8 +9,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"ordeal/harness/apigen"
 	"ordeal/harness/process"
+	"ordeal/internal/apigen"
 )
 
 // Generated calls write only keys from poolStart to poolEnd, which sort before the keys and ranges

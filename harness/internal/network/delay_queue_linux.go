@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"ordeal/world/heap"
+	"ordeal/internal/heap"
 )
 
 // delayQueue holds packets until they are due.

@@ -12,8 +12,8 @@ package apiclient
 
 import (
 	"ordeal/checker"
+	"ordeal/cluster/internal/simrpc"
 	clustersim "ordeal/cluster/sim"
-	"ordeal/cluster/simrpc"
 	"ordeal/internal/event"
 	"ordeal/world/sim"
 )

@@ -11,7 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/harness/results"
+	"ordeal/internal/results"
 )
 
 // A finding is new in the nightly run in which it first occurs, and seen before in later ones. It

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/cluster/internal/simrpc"
 	clustersim "ordeal/cluster/sim"
-	"ordeal/cluster/simrpc"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"

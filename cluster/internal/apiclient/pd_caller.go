@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
-	"ordeal/cluster/apimodel"
-	"ordeal/harness/apigen"
+	"ordeal/cluster/internal/apimodel"
+	"ordeal/internal/apigen"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"

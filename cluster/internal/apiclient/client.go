@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
-	"ordeal/cluster/apimodel"
-	"ordeal/cluster/simrpc"
-	"ordeal/harness/apigen"
+	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/internal/simrpc"
+	"ordeal/internal/apigen"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"

@@ -6,8 +6,8 @@ import (
 	"math"
 	"regexp"
 
-	"ordeal/cluster/apimodel"
-	"ordeal/harness/apigen"
+	"ordeal/cluster/internal/apimodel"
+	"ordeal/internal/apigen"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 )

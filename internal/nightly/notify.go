@@ -11,7 +11,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/harness/results"
+	"ordeal/internal/results"
 )
 
 // Notifications are derived from the saved state instead of from the runs themselves. The runs may

@@ -3,7 +3,7 @@ package heap_test
 import (
 	"fmt"
 
-	"ordeal/world/heap"
+	"ordeal/internal/heap"
 )
 
 // Values are popped in key order, and the sequence number breaks ties.

@@ -3,7 +3,7 @@ package apiclient
 import (
 	"slices"
 
-	"ordeal/harness/apigen"
+	"ordeal/internal/apigen"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"

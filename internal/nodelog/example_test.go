@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"log"
 
-	"ordeal/world/nodelog"
+	"ordeal/internal/nodelog"
 )
 
 // A Writer without a file keeps only the newest lines, in memory.

@@ -11,7 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/harness/nightly"
+	"ordeal/internal/nightly"
 )
 
 // passingExecutor is an executor whose runs always pass.

@@ -24,9 +24,9 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/harness/results"
 	"ordeal/internal/browsertest"
-	"ordeal/world/nodelog"
+	"ordeal/internal/nodelog"
+	"ordeal/internal/results"
 )
 
 func TestMain(m *testing.M) {

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"ordeal/cluster/apimodel"
-	"ordeal/harness/apigen"
+	"ordeal/cluster/internal/apimodel"
+	"ordeal/internal/apigen"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"

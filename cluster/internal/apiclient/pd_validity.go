@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/cluster/apimodel"
+	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"

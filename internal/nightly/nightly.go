@@ -26,7 +26,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
-	"ordeal/harness/results"
+	"ordeal/internal/results"
 	"ordeal/nemesis"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
-	"ordeal/harness/apigen"
+	"ordeal/internal/apigen"
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/cluster/apimodel"
+	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/world"

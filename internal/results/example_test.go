@@ -3,7 +3,7 @@ package results_test
 import (
 	"fmt"
 
-	"ordeal/harness/results"
+	"ordeal/internal/results"
 )
 
 // A nightly run is inconclusive until all of its shards have finished.
