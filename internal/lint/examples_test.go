@@ -26,7 +26,9 @@ func TestExamplesDoNotImportStore(t *testing.T) {
 		cmd.Dir = filepath.Dir(mod)
 		out, err := cmd.Output()
 		require.NoError(t, err, "%s: %s", mod, out)
-		require.Contains(t, string(out), module+"/")
+		// raftd stands for a user's server, which readers copy out of the repository.
+		require.Equal(t, filepath.Base(cmd.Dir) != "raftd", strings.Contains(string(out), module+"/"),
+			"whether %s imports Ordeal", cmd.Dir)
 		for _, dep := range strings.Fields(string(out)) {
 			for _, own := range storePackages {
 				if matches(module+"/"+own+"/...", dep) {

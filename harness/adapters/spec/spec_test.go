@@ -270,8 +270,8 @@ func TestProbes(t *testing.T) {
 func TestClientProgramExamples(t *testing.T) {
 	t.Parallel()
 	for dir, want := range map[string][]string{
-		"raftd":        {"/built/testclient", "out1:8081"},
-		"raftd/python": {"python3", "client.py", "out1:8081"},
+		"raftd/testclient": {"/built/testclient", "out1:8081"},
+		"raftd/python":     {"python3", "client.py", "out1:8081"},
 	} {
 		a, err := Load(filepath.Join("../../../examples", dir, "ordeal.yaml"))
 		require.NoError(t, err)
@@ -279,6 +279,6 @@ func TestClientProgramExamples(t *testing.T) {
 		cmd, err := a.clientCommand(nodes[0])
 		require.NoError(t, err)
 		require.Equal(t, want, cmd.Args)
-		require.Equal(t, dir == "raftd", a.Defaults().RealTime == "", "only a Go build runs in simulated time")
+		require.Equal(t, dir == "raftd/testclient", a.Defaults().RealTime == "", "only a Go build runs in simulated time")
 	}
 }

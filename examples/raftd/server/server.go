@@ -1,4 +1,5 @@
-package main
+// Package server implements one node of raftd.
+package server
 
 import (
 	"encoding/json"
@@ -19,8 +20,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// request is a client request. It is also the payload of a log entry.
-type request struct {
+// Request is a client request. It is also the payload of a log entry.
+type Request struct {
 	// Kind is "get", "put", "delete", "cas" or "concat", which go through the log, or "peek" or
 	// "leads", which the server answers itself.
 	Kind string
@@ -33,8 +34,8 @@ type request struct {
 	Old []byte
 }
 
-// response is the result of a request.
-type response struct {
+// Response is the result of a request.
+type Response struct {
 	// Found reports whether the key existed or, for "leads", whether the server is the leader.
 	Found bool
 	// Swapped reports whether a cas wrote its value.
@@ -50,11 +51,10 @@ type store struct {
 	data map[string][]byte
 }
 
-// Apply implements raft.FSM. It returns a response, which reaches ServeHTTP on the server that
-// proposed the entry. ServeHTTP proposes only requests that it has decoded, so a malformed entry
-// causes a panic.
+// Apply implements raft.FSM. It returns a Response, which reaches execute on the server that
+// proposed the entry. Only encoded requests are proposed, so a malformed entry causes a panic.
 func (s *store) Apply(l *raft.Log) any {
-	var r request
+	var r Request
 	if err := json.Unmarshal(l.Data, &r); err != nil {
 		panic("decode log entry: " + err.Error())
 	}
@@ -62,11 +62,11 @@ func (s *store) Apply(l *raft.Log) any {
 }
 
 // do executes a request. Any kind that is not a write only reads.
-func (s *store) do(r request) response {
+func (s *store) do(r Request) Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	value, found := s.data[r.Key]
-	result := response{Found: found, Value: value}
+	result := Response{Found: found, Value: value}
 	switch r.Kind {
 	case "put":
 		s.data[r.Key] = r.Value
@@ -121,19 +121,21 @@ type server struct {
 	raft  *raft.Raft
 	// clients maps the Raft address of each server to its client address.
 	clients map[raft.ServerAddress]string
+	// fastReads lets the leader serve reads from its memory, without the log.
+	fastReads bool
 }
 
 // applyTimeout bounds the time that a request waits to be enqueued for the log.
 const applyTimeout = 5 * time.Second
 
-// ServeHTTP handles a request for a key.
-func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+// serveJSON handles a Request in JSON, which the client programs and the adapter send.
+func (s *server) serveJSON(w http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	var r request
+	var r Request
 	if err := json.Unmarshal(body, &r); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -142,13 +144,11 @@ func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	var result any
 	switch r.Kind {
 	case "leads":
-		result = response{Found: s.raft.State() == raft.Leader}
+		result = Response{Found: s.raft.State() == raft.Leader}
 	case "peek":
 		result = s.store.do(r)
 	default:
-		done := s.raft.Apply(body, applyTimeout)
-		err = done.Error() // waits for the entry to be applied
-		result = done.Response()
+		result, err = s.execute(r)
 	}
 	s.respond(w, req, result, err)
 }
@@ -178,20 +178,25 @@ const (
 	transportTimeout = time.Second
 )
 
-// serve runs one server until it fails.
-func serve(args []string) {
-	flags := flag.NewFlagSet("serve", flag.ExitOnError)
+// Main runs one server with the given flags. It exits the process if the server fails.
+func Main(args []string) {
+	flags := flag.NewFlagSet("raftd", flag.ExitOnError)
 	name := flags.String("name", "", "name of this server")
 	dir := flags.String("dir", "", "directory for the Raft log and snapshots")
 	listen := flags.String("listen", "", "address to listen on for clients")
 	peer := flags.String("raft", "", "address to listen on for Raft peers")
 	peers := flags.String("peers", "", "comma-separated list of all servers, as NAME=RAFT_ADDR=CLIENT_ADDR")
 	join := flags.Bool("join", false, "wait to be added to a running cluster")
+	fastReads := flags.Bool("fast-reads", false, "let the leader serve reads without the log (incorrect)")
 	conf := raft.DefaultConfig()
 	flags.Uint64Var(&conf.TrailingLogs, "trailing", conf.TrailingLogs, "number of log entries that a snapshot keeps")
 	_ = flags.Parse(args) // exits on error
 
-	s := &server{store: &store{data: map[string][]byte{}}, clients: map[raft.ServerAddress]string{}}
+	s := &server{
+		store:     &store{data: map[string][]byte{}},
+		clients:   map[raft.ServerAddress]string{},
+		fastReads: *fastReads,
+	}
 	var all raft.Configuration
 	var advertise net.Addr
 	for _, p := range strings.Split(*peers, ",") {

@@ -1,6 +1,5 @@
-// Raftd is an example adapter. It tests a cluster of HTTP servers that replicate a map with
-// hashicorp/raft, each in its own process. The same program is also the server. See
-// docs/your-system.md.
+// Adapter is an example of an adapter in Go. It tests a cluster of the servers in examples/raftd,
+// each in its own process. The same program is also the server. See docs/guides/go-adapters.md.
 package main
 
 import (
@@ -15,13 +14,15 @@ import (
 	"os/exec"
 	"strings"
 
+	"example.com/raftd/server"
+
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
-		serve(os.Args[2:])
+		server.Main(os.Args[2:])
 		return
 	}
 	process.Main(adapter{})
@@ -75,7 +76,7 @@ func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) 
 
 // do sends a request once. It marks an error with workloads.NoEffect only if the request cannot
 // have been executed; a wrong claim would make a correct server fail the test.
-func (c client) do(ctx context.Context, r request) (result response, err error) {
+func (c client) do(ctx context.Context, r server.Request) (result server.Response, err error) {
 	body, err := json.Marshal(r)
 	if err != nil {
 		return result, err
@@ -104,24 +105,24 @@ func (c client) do(ctx context.Context, r request) (result response, err error) 
 }
 
 func (c client) Get(ctx context.Context, key string) (workloads.Value, error) {
-	result, err := c.do(ctx, request{Kind: c.read, Key: key})
+	result, err := c.do(ctx, server.Request{Kind: c.read, Key: key})
 	return workloads.Value{Found: result.Found, Value: string(result.Value)}, err
 }
 
 func (c client) Put(ctx context.Context, key, value string) error {
-	_, err := c.do(ctx, request{Kind: "put", Key: key, Value: []byte(value)})
+	_, err := c.do(ctx, server.Request{Kind: "put", Key: key, Value: []byte(value)})
 	return err
 }
 
 func (c client) Delete(ctx context.Context, key string) error {
-	_, err := c.do(ctx, request{Kind: "delete", Key: key})
+	_, err := c.do(ctx, server.Request{Kind: "delete", Key: key})
 	return err
 }
 
 func (c client) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
-	result, err := c.do(ctx, request{
+	result, err := c.do(ctx, server.Request{
 		Kind:   "cas",
 		Key:    key,
 		Expect: old.Found,
@@ -134,7 +135,7 @@ func (c client) CompareAndSwap(
 
 // AppendValue implements workloads.Appender, which reveals a write that is applied twice.
 func (c client) AppendValue(ctx context.Context, key, suffix string) error {
-	_, err := c.do(ctx, request{Kind: "concat", Key: key, Value: []byte(suffix)})
+	_, err := c.do(ctx, server.Request{Kind: "concat", Key: key, Value: []byte(suffix)})
 	return err
 }
 
@@ -155,6 +156,6 @@ func (a adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 		return false, err
 	}
 	defer c.Close()
-	role, err := c.(client).do(ctx, request{Kind: "leads"})
+	role, err := c.(client).do(ctx, server.Request{Kind: "leads"})
 	return role.Found, err
 }

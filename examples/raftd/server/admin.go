@@ -1,8 +1,7 @@
-package main
+package server
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,13 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// routes returns the server's API. ordeal.yaml declares all but the first route as operations and
-// views.
+// routes returns the server's API. The first two routes read and write keys. ordeal.yaml declares
+// the others as operations and views.
 func (s *server) routes() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST /{$}", s)
+	mux.HandleFunc("/keys/{key}", s.serveKey)
+	mux.HandleFunc("POST /{$}", s.serveJSON)
 	mux.HandleFunc("GET /status", s.status)
-	mux.HandleFunc("PUT /settings/{name}", s.changeSetting)
+	mux.HandleFunc("PUT /limits/{name}", s.changeLimit)
 	mux.HandleFunc("POST /snapshot", func(w http.ResponseWriter, req *http.Request) {
 		err := s.raft.Snapshot().Error()
 		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
@@ -47,19 +47,19 @@ func (s *server) routes() http.Handler {
 	return mux
 }
 
-// settingPrefix starts the keys that hold settings.
-const settingPrefix = "setting/"
+// limitPrefix starts the keys that hold limits.
+const limitPrefix = "limit/"
 
-// changeSetting stores a positive number under a name. Settings stand for the replicated state that
+// changeLimit stores a positive number under a name. Limits stand for the replicated state that
 // a real server has besides its data.
-func (s *server) changeSetting(w http.ResponseWriter, req *http.Request) {
+func (s *server) changeLimit(w http.ResponseWriter, req *http.Request) {
 	value := req.FormValue("value")
 	if n, err := strconv.Atoi(value); err != nil || n <= 0 {
 		http.Error(w, "want a positive value", http.StatusBadRequest)
 		return
 	}
-	entry := request{Kind: "put", Key: settingPrefix + req.PathValue("name"), Value: []byte(value)}
-	s.respond(w, req, nil, s.raft.Apply(must(json.Marshal(entry)), applyTimeout).Error())
+	_, err := s.execute(Request{Kind: "put", Key: limitPrefix + req.PathValue("name"), Value: []byte(value)})
+	s.respond(w, req, nil, err)
 }
 
 // status describes this server and its copy of the replicated state.

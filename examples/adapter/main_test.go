@@ -4,6 +4,8 @@ import (
 	"os"
 	"testing"
 
+	"example.com/raftd/server"
+
 	"ordeal/harness/adapters/adaptertest"
 	"ordeal/harness/process"
 )
@@ -11,7 +13,7 @@ import (
 // TestMain lets the adapter start the test binary as a server.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
-		serve(os.Args[2:])
+		server.Main(os.Args[2:])
 	}
 	os.Exit(m.Run())
 }

@@ -1,0 +1,12 @@
+//go:build long
+
+package main
+
+import (
+	"testing"
+
+	"ordeal/harness/ordealtest"
+)
+
+// TestFaults tests raftd as its ordeal.yaml describes it, with one subtest per seed.
+func TestFaults(t *testing.T) { ordealtest.Run(t, "../raftd/ordeal.yaml", 10) }
