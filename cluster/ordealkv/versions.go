@@ -43,17 +43,19 @@ func usesCgo() bool {
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"})
 }
 
-// Rollbacks implements process.Reversible. The cluster's version rises once all nodes support the
-// new one, and never falls.
-func (*adapter) Rollbacks() nemesis.Rollbacks { return nemesis.RollbackMixed }
-
-// alarms holds the store's last defenses against a change that lacks a version.
+// alarms holds the store's last defenses against a change that lacks a version. Clients may never
+// notice either condition: the cluster replaces a replica that differs, and a snapshot can take an
+// old node past an entry at which it has stopped.
 var alarms = map[string]*regexp.Regexp{
 	"a replica differs from the majority": regexp.MustCompile(`\b` + journal.Inconsistent + `\b.* majority=`),
 	"the versions cannot work together":   regexp.MustCompile(regexp.QuoteMeta(version.ErrIncompatible.Error() + ":")),
 }
 
-// Alarms implements process.Alarms. Clients may never notice either condition: the cluster replaces
-// a replica that differs, and a snapshot can take an old node past an entry at which it has
-// stopped.
-func (*adapter) Alarms() map[string]*regexp.Regexp { return alarms }
+// Traits implements process.Describer.
+func (*adapter) Traits() process.Traits {
+	return process.Traits{
+		// The cluster's version rises once all nodes support the new one, and never falls.
+		Rollbacks: nemesis.RollbackMixed,
+		Alarms:    alarms,
+	}
+}

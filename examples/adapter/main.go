@@ -141,12 +141,12 @@ func (c client) AppendValue(ctx context.Context, key, suffix string) error {
 
 func (c client) Close() { c.http.CloseIdleConnections() }
 
-// Reads returns the read modes that -read can select. The first is the default.
-func (adapter) Reads() []process.Read {
-	return []process.Read{
+// Traits lists the read modes that -read-mode can select. The first is the default.
+func (adapter) Traits() process.Traits {
+	return process.Traits{Reads: []process.Read{
 		{Name: "log", About: "linearizable reads through the Raft log"},
 		{Name: "local", About: "reads from the server's local state, which may be stale"},
-	}
+	}}
 }
 
 // Leads reports whether n is the leader, so that faults can target it.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"os/exec"
-	"time"
 
 	"ordeal/harness"
 	"ordeal/nemesis"
@@ -15,8 +14,8 @@ import (
 // Adapter describes how to start the nodes of a system and connect to them.
 //
 // An adapter enables further features by implementing optional interfaces such as LeaderReporter,
-// Ready, Reads, Transfer, Members and Maintenance. Every call has a context with a deadline and
-// must respect it.
+// Ready, Transfer, Members and Maintenance, and states constant facts through Describer. Every call
+// has a context with a deadline and must respect it.
 type Adapter interface {
 	// Command returns the command that starts a node, initially and after every crash. The node
 	// must keep its files in n.Dir, which starts empty and persists across crashes. It must listen
@@ -73,33 +72,11 @@ type Setup interface {
 	Setup(ctx context.Context, n *Node) error
 }
 
-// Joiner is implemented by the adapter of a system whose stores join the first one.
-type Joiner interface {
-	// JoinDelay returns the time that the first store and the helpers run before the other stores
-	// start for the first time.
-	JoinDelay() time.Duration
-}
-
 // Flags is implemented by an adapter that defines its own flags. They are not supported in
 // simulated time.
 type Flags interface {
 	// Flags defines the flags in fs, before the command line is parsed.
 	Flags(fs *flag.FlagSet)
-}
-
-// Reads is implemented by the adapter of a system with several read modes. Settings.Read holds the
-// selected mode, or "" for the default.
-type Reads interface {
-	// Reads returns the read modes.
-	Reads() []Read
-}
-
-// Read is a read mode.
-type Read struct {
-	// Name is the value of -read that selects the mode.
-	Name string
-	// About describes the mode's guarantee in one line, for -read=list.
-	About string
 }
 
 // Transfer is implemented by an adapter that can transfer leadership.
@@ -139,10 +116,6 @@ type Native interface {
 	// splits. State that they share with the run must be protected by a lock.
 	Capabilities() []any
 }
-
-// Pace is implemented by an adapter that specifies the usual maximum time to recover from the loss
-// of the leader. Fault durations and intervals are scaled to match. The default is 2 s.
-type Pace = nemesis.Pace
 
 // Members is implemented by an adapter that can change the cluster's membership through the node
 // gateway.
@@ -191,36 +164,8 @@ type Inspector interface {
 // Server is the name of the program whose path is Settings.Bin.
 const Server = ""
 
-// Defaulter is implemented by an adapter that changes the defaults of flags.
-type Defaulter interface {
-	// Defaults is called once, before the command line is parsed.
-	Defaults() Defaults
-}
-
-// Defaults holds an adapter's defaults.
-type Defaults struct {
-	// Name is the name of the system in reports, unless it is "".
-	Name string
-	// StartTimeout is harness.Config.StartTimeout.
-	StartTimeout time.Duration
-	// Nodes is the default of -nodes, unless it is 0.
-	Nodes int
-	// Check precedes the runs with a short one that checks the start of the nodes and the client.
-	// Simulated time is then the default, provided that this run passes in it.
-	Check bool
-	// ClientProgram is set if the workloads of the client depend on Inspector.Operations.
-	ClientProgram bool
-	// SharesCluster is set if several workloads may run on one cluster. Node.Workload names only the
-	// main one, so neither the setup nor the generated operations may depend on it.
-	SharesCluster bool
-	// RealTime, if not "", is the reason why simulated time need not be tried.
-	RealTime string
-	// Known holds the rules of harness.Config.Known, to which -known adds.
-	Known []harness.Rule
-}
-
 // As returns the adapter's implementation of the optional interface I. An adapter whose features
 // depend on its configuration can provide Setup, LeaderReporter, Transfer, Members, Maintenance,
-// Generated, Views, Pace, Reversible and harness.Isolated through a method Unwrap() []any. Its own
-// methods take precedence.
+// Generated, Views and harness.Isolated through a method Unwrap() []any. Its own methods take
+// precedence.
 func As[I any](a Adapter) (I, bool) { return nemesis.As[I](nemesis.With(nil, a)) }

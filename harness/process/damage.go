@@ -16,13 +16,6 @@ import (
 	"ordeal/nemesis"
 )
 
-// Tolerant is implemented by the adapter of a system that claims to survive the loss of synced data
-// on one of its nodes. Without such a claim, no file is damaged and no node is wiped in place.
-type Tolerant interface {
-	// Tolerances returns the claims. The zero value claims nothing.
-	Tolerances() Tolerances
-}
-
 // Tolerances lists the damage that a system claims to survive. A node may detect the damage and
 // exit. Files are selected by patterns of [path.Match], which match the name of a file or of a
 // directory above it, or their path relative to Node.Dir. Log files are never damaged.

@@ -5,13 +5,14 @@
 //
 // # Optional interfaces
 //
-// An adapter enables further faults and checks by implementing optional interfaces:
+// An adapter states the constant facts about its system, such as the time that an election takes,
+// in the [Traits] that a [Describer] returns. It enables further faults and checks by implementing
+// further interfaces:
 //
 //   - The start of a cluster: [Helpers], [Setup] and [Ready].
-//   - The command line: [Flags], [Defaulter], [Reads], [Tuner] and [Builder].
-//   - Faults: [LeaderReporter], [Pace], [Transfer], [Members], [Maintenance], [Tolerant] and
-//     [Reversible].
-//   - Checks and their results: [Generated], [Views], [Alarms] and [Documenter].
+//   - The command line: [Flags], [Tuner] and [Builder].
+//   - Faults: [LeaderReporter], [Transfer], [Members] and [Maintenance].
+//   - Checks and their results: [Generated], [Views] and [Documenter].
 //
 // # Real and simulated time
 //

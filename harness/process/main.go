@@ -118,8 +118,8 @@ type command struct {
 	cover bool
 	// blocks lists the server's basic blocks if cover is set.
 	blocks []harness.Block
-	// defaults holds the adapter's defaults.
-	defaults Defaults
+	// defaults holds the adapter's traits, as they were before the command line was parsed.
+	defaults Traits
 	// checkSetup is set if the runs are preceded by a check.
 	checkSetup bool
 	// invocation is the argument of NewDriver.
@@ -134,7 +134,7 @@ type command struct {
 type Invocation struct {
 	// Name is the command without flags, such as "ordeal test etcd@v3.5.4".
 	Name string
-	// System is the name of the system in reports, unless the adapter's Defaults have one.
+	// System is the name of the system in reports, unless the adapter's Traits have one.
 	System string
 	// Version is the version of the system, or "" for the default or the installed one.
 	Version string
@@ -159,10 +159,8 @@ func NewDriver(a Adapter, in Invocation) *driver.Driver {
 	if own, ok := a.(Flags); ok {
 		own.Flags(c.flags)
 	}
-	if own, ok := a.(Defaulter); ok {
-		c.defaults = own.Defaults()
-		c.Nodes = cmp.Or(c.defaults.Nodes, c.Nodes)
-	}
+	c.defaults = TraitsOf(a)
+	c.Nodes = cmp.Or(c.defaults.Nodes, c.Nodes)
 	c.adapterFlags = driver.FlagsExcept(c.flags) // no others are defined yet
 	c.defineFlags(c.flags)
 	d := driver.New(in.Name, c.flags, harness.Config{
@@ -240,12 +238,10 @@ func (c *command) checkRead() error {
 		return nil
 	}
 	var names []string
-	if r, ok := c.Adapter.(Reads); ok {
-		for _, read := range r.Reads() {
-			names = append(names, read.Name)
-			if c.Settings.Read == driver.ListValue {
-				fmt.Fprintf(c.status, "%s: %s\n", read.Name, read.About)
-			}
+	for _, read := range TraitsOf(c.Adapter).Reads {
+		names = append(names, read.Name)
+		if c.Settings.Read == driver.ListValue {
+			fmt.Fprintf(c.status, "%s: %s\n", read.Name, read.About)
 		}
 	}
 	switch {

@@ -177,9 +177,9 @@ func (a adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	return c, nil
 }
 
-func (a adapter) Tolerances() (t process.Tolerances) {
+func (a adapter) Traits() (t process.Traits) {
 	if a.mode == "checking" {
-		t.Corruption = []string{"*.meta"}
+		t.Tolerances.Corruption = []string{"*.meta"}
 	}
 	return t
 }

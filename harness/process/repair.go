@@ -55,12 +55,7 @@ type dataFaults struct {
 }
 
 // tolerances returns the adapter's claims, or the zero value if it makes none.
-func (d *dataFaults) tolerances() (t Tolerances) {
-	if a, ok := As[Tolerant](d.sys.cfg.Adapter); ok {
-		t = a.Tolerances()
-	}
-	return t
-}
+func (d *dataFaults) tolerances() Tolerances { return TraitsOf(d.sys.cfg.Adapter).Tolerances }
 
 // Tolerates implements nemesis.DataFaults.
 func (d *dataFaults) Tolerates(f nemesis.DataFault) bool {

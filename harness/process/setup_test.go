@@ -21,11 +21,11 @@ type checkedAdapter struct {
 	flaw string
 }
 
-func (a checkedAdapter) Defaults() process.Defaults {
+func (a checkedAdapter) Traits() process.Traits {
 	if a.flaw == "no simulated build" {
-		return process.Defaults{Check: true} // building fails, because there is no go command
+		return process.Traits{Check: true} // building fails, because there is no go command
 	}
-	return process.Defaults{Check: true, RealTime: "this is a test"}
+	return process.Traits{Check: true, RealTime: "this is a test"}
 }
 
 func (a checkedAdapter) Helpers(int) []process.Helper {

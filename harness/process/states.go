@@ -75,11 +75,7 @@ func newStates(sys *System) *states {
 	s := &states{sys: sys, counts: map[string]int{}}
 	s.addLogged(stateElection, mentions("elect", "candidate", "leader", "failover"))
 	s.addLogged(stateSnapshot, mentions("snapshot", "checkpoint", "catchup", "resync"))
-	tuner, ok := As[Tuner](sys.cfg.Adapter)
-	if !ok {
-		return s
-	}
-	milestones := tuner.Milestones()
+	milestones := TraitsOf(sys.cfg.Adapter).Milestones
 	for _, name := range slices.Sorted(maps.Keys(milestones)) {
 		words := stateWordPattern.FindAllString(strings.ToLower(name), -1)
 		// Files are examined only after the run. The crash-on fault aims at them instead.

@@ -12,11 +12,11 @@ import (
 // compactingAdapter has one milestone in its output, and one in its files.
 type compactingAdapter struct{ tunedAdapter }
 
-func (compactingAdapter) Milestones() map[string]*regexp.Regexp {
-	return map[string]*regexp.Regexp{
+func (compactingAdapter) Traits() Traits {
+	return Traits{Milestones: map[string]*regexp.Regexp{
 		"Compaction done": regexp.MustCompile(`freed \d+`),
 		"second file":     regexp.MustCompile(`/2\.log`),
-	}
+	}}
 }
 
 func TestLoggedStates(t *testing.T) {

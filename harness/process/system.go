@@ -198,11 +198,11 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	return nil
 }
 
-// startNodes starts all nodes for the first time, with the delay of a Joiner.
+// startNodes starts all nodes for the first time, and observes Traits.JoinDelay.
 func (s *System) startNodes() error {
 	var delay time.Duration
-	if a, ok := s.cfg.Adapter.(Joiner); ok && !s.cfg.dryRun {
-		delay = a.JoinDelay()
+	if !s.cfg.dryRun {
+		delay = TraitsOf(s.cfg.Adapter).JoinDelay
 	}
 	for _, m := range slices.Concat(s.services(), s.stores()) {
 		if m.Role == nemesis.RoleStore && m.ID == 2 {

@@ -153,14 +153,10 @@ func (s processes) ElectionMax() time.Duration { return electionMax(s.sys.cfg.Ad
 // electionMax returns the usual maximum time in which the adapter's system recovers from the loss
 // of its leader.
 func electionMax(a Adapter) time.Duration {
-	if p, ok := As[Pace](a); ok {
-		return p.ElectionMax()
-	}
-	return defaultElectionMax
+	return cmp.Or(TraitsOf(a).ElectionMax, defaultElectionMax)
 }
 
-// defaultElectionMax is the maximum election time that is assumed if the adapter does not implement
-// Pace.
+// defaultElectionMax is the default of Traits.ElectionMax.
 const defaultElectionMax = 2 * time.Second
 
 // Pause implements nemesis.Pauses.

@@ -2,14 +2,12 @@ package process
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"hash/fnv"
 	"io/fs"
 	"math"
 	"math/rand/v2"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,15 +18,11 @@ import (
 
 // Tuner is implemented by an adapter whose server has settings that each seed chooses. Their
 // purpose is to make runs reach states that are rare with the defaults, such as the installation of
-// a snapshot. Milestones show whether they do.
+// a snapshot. Traits.Milestones show whether they do.
 type Tuner interface {
 	// Tunables returns the settings. s has the paths of the executables, so that the adapter can
 	// detect the settings that their versions lack; see Tunable.Missing.
 	Tunables(s Settings) []Tunable
-	// Milestones returns a pattern for each state, by name. A run has reached the state if the
-	// pattern matches a line of a node's output, or the path of a file that remains in a node's
-	// directory.
-	Milestones() map[string]*regexp.Regexp
 }
 
 // Default is the choice that leaves a setting to the server.
@@ -101,15 +95,8 @@ func (s Settings) choose(seed uint64, workload string) Settings {
 // tune sets s.Tunables to the adapter's settings, restricted by -set and -args. It must be
 // called once the executables are known.
 func (c *command) tune(s *Settings) error {
-	tuner, isTuner := As[Tuner](c.Adapter)
-	_, hasTunables := As[interface{ Tunables(Settings) []Tunable }](c.Adapter)
-	if hasTunables && !isTuner {
-		// Otherwise, every run would silently use the defaults.
-		return errors.New("the adapter has Tunables but does not implement process.Tuner: " +
-			"add the method Milestones, which may return nil")
-	}
 	var all []Tunable
-	if isTuner {
+	if tuner, ok := As[Tuner](c.Adapter); ok {
 		all = tuner.Tunables(*s)
 	}
 	var names, missing []string
@@ -198,8 +185,8 @@ func (s *System) AddToSummary(sum *harness.Summary) {
 	sum.Reached = s.points.countReached()
 	s.rollout.addReached(sum.Reached)
 	s.operations.addReached(sum.Reached)
-	a, ok := As[Tuner](s.cfg.Adapter)
-	if !ok || len(a.Milestones()) == 0 {
+	milestones := TraitsOf(s.cfg.Adapter).Milestones
+	if len(milestones) == 0 {
 		return
 	}
 
@@ -213,7 +200,7 @@ func (s *System) AddToSummary(sum *harness.Summary) {
 			return nil
 		})
 	}
-	for name, pattern := range a.Milestones() {
+	for name, pattern := range milestones {
 		sum.Reached[name] = 0
 		for _, text := range texts {
 			if pattern.MatchString(text) {

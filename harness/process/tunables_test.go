@@ -2,7 +2,6 @@ package process
 
 import (
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,8 +20,6 @@ func (tunedAdapter) Tunables(Settings) []Tunable {
 	}
 }
 
-func (tunedAdapter) Milestones() map[string]*regexp.Regexp { return nil }
-
 func tuned(pins, args string) (Settings, error) {
 	c := &command{
 		Config: Config{Adapter: tunedAdapter{}, Settings: Settings{Args: strings.Fields(args)}},
@@ -31,17 +28,6 @@ func tuned(pins, args string) (Settings, error) {
 	}
 	err := c.tune(&c.Settings)
 	return c.Settings, err
-}
-
-// incompleteTuner lacks the method Milestones.
-type incompleteTuner struct{ Adapter }
-
-func (incompleteTuner) Tunables(Settings) []Tunable { return nil }
-
-func TestIncompleteTunerIsRefused(t *testing.T) {
-	t.Parallel()
-	c := &command{Config: Config{Adapter: incompleteTuner{}}, status: io.Discard}
-	require.ErrorContains(t, c.tune(&c.Settings), "add the method Milestones")
 }
 
 func TestSeedsChooseSettings(t *testing.T) {

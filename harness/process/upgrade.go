@@ -23,12 +23,6 @@ type Upgrade struct {
 	Settings Settings
 }
 
-// Reversible is implemented by the adapter of a system that supports rollbacks of an upgrade.
-type Reversible interface {
-	// Rollbacks returns the rule that the system documents.
-	Rollbacks() nemesis.Rollbacks
-}
-
 // rollout implements nemesis.Upgrades. It is nil in a run without an upgrade, and its unexported
 // methods then have no effect. They may be called with or without machine.mu.
 //
@@ -92,10 +86,7 @@ func (r *rollout) Versions() (all []nemesis.NodeVersion) {
 
 // Rollbacks implements nemesis.Upgrades.
 func (r *rollout) Rollbacks() nemesis.Rollbacks {
-	if a, ok := As[Reversible](r.sys.cfg.Adapter); ok {
-		return cmp.Or(a.Rollbacks(), nemesis.RollbackNever)
-	}
-	return nemesis.RollbackNever
+	return cmp.Or(TraitsOf(r.sys.cfg.Adapter).Rollbacks, nemesis.RollbackNever)
 }
 
 // Install implements nemesis.Upgrades.

@@ -26,10 +26,11 @@ func (a versionedAdapter) Command(n *Node) (*exec.Cmd, error) {
 	return exec.Command(n.All[n.ID-1].Settings.Bin), nil
 }
 
-func (a versionedAdapter) Rollbacks() nemesis.Rollbacks { return a.rule }
-
-func (versionedAdapter) Alarms() map[string]*regexp.Regexp {
-	return map[string]*regexp.Regexp{"divergence": regexp.MustCompile("hash mismatch")}
+func (a versionedAdapter) Traits() Traits {
+	return Traits{
+		Rollbacks: a.rule,
+		Alarms:    map[string]*regexp.Regexp{"divergence": regexp.MustCompile("hash mismatch")},
+	}
 }
 
 // newUpgradeSystem returns a system of two nodes that never start.

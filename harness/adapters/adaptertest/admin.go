@@ -23,14 +23,12 @@ func checkAdminOperations(t *testing.T, c cluster) {
 	client := c.dial(nodes[0])
 	retry(t, func(ctx context.Context) error { return client.Put(ctx, "kept", "yes") })
 
-	if a, ok := c.adapter.(process.Reads); ok {
-		for _, mode := range a.Reads() {
-			require.NotEmpty(t, mode.About)
-			for _, n := range nodes {
-				withMode := *n
-				withMode.Settings.Read = mode.Name
-				c.awaitKept(&withMode)
-			}
+	for _, mode := range process.TraitsOf(c.adapter).Reads {
+		require.NotEmpty(t, mode.About)
+		for _, n := range nodes {
+			withMode := *n
+			withMode.Settings.Read = mode.Name
+			c.awaitKept(&withMode)
 		}
 	}
 

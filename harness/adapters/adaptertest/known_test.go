@@ -79,10 +79,7 @@ func TestKnownFailures(t *testing.T) {
 	t.Parallel()
 	cases := map[string][]ruleCase{"etcd": etcdCases(), "nats": natsCases()}
 	for system, a := range bundledAdapters() {
-		var rules []harness.Rule
-		if d, ok := a.(process.Defaulter); ok {
-			rules = d.Defaults().Known
-		}
+		rules := process.TraitsOf(a).Known
 		// A rule and its case have the same position.
 		require.Len(t, cases[system], len(rules), "each rule of %s needs one case", system)
 		for i, r := range rules {

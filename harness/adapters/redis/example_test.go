@@ -9,7 +9,7 @@ import (
 
 // Pass the adapter to process.Main to build a test program. Its read modes are the values of -read.
 func ExampleNew() {
-	for _, mode := range redis.New().(process.Reads).Reads() {
+	for _, mode := range process.TraitsOf(redis.New()).Reads {
 		fmt.Println(mode.Name)
 	}
 	// Output:

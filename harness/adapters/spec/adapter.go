@@ -48,6 +48,8 @@ type Adapter struct {
 	operations []*operation
 	// realTimeCall is the name of an operation or view that runs a command, or "" if none does.
 	realTimeCall string
+	// traits is computed once the file is valid, because finding the read modes creates clients.
+	traits process.Traits
 	// parts holds the implementations of optional interfaces.
 	parts []any
 }
@@ -55,10 +57,13 @@ type Adapter struct {
 // Unwrap returns the values that [process.As] searches.
 func (a *Adapter) Unwrap() []any { return a.parts }
 
-// Defaults implements process.Defaulter. RealTime is set to the first reason why the system cannot
-// run in simulated time.
-func (a *Adapter) Defaults() process.Defaults {
-	d := process.Defaults{
+// Traits implements process.Describer.
+func (a *Adapter) Traits() process.Traits { return a.traits }
+
+// findTraits returns the traits that the file describes. RealTime is set to the first reason why
+// the system cannot run in simulated time.
+func (a *Adapter) findTraits() process.Traits {
+	d := process.Traits{
 		Name:          a.file.Name,
 		StartTimeout:  a.file.StartTimeout,
 		Nodes:         a.file.Nodes,
@@ -66,6 +71,12 @@ func (a *Adapter) Defaults() process.Defaults {
 		ClientProgram: a.clientProgram != nil,
 		Known:         a.file.Known,
 		SharesCluster: a.file.Shared,
+		JoinDelay:     a.joinDelay(),
+		ElectionMax:   a.file.Election,
+		Reads:         a.readModes(),
+		Tolerances:    a.tolerances(),
+		Rollbacks:     a.file.Rollback,
+		Milestones:    a.milestones,
 	}
 	for _, n := range a.exampleNodes() {
 		s := a.serviceOf(n)
@@ -92,9 +103,9 @@ const noSimulatedCommands = "%s uses run, but only HTTP requests and calls of a 
 // defaultJoinDelay lets the first node elect itself with the usual timeouts of Raft libraries.
 const defaultJoinDelay = 3 * time.Second
 
-// JoinDelay implements process.Joiner. Without the key, there is a delay if a user's nodes are given
-// the address of the first, because many servers ask to join only once.
-func (a *Adapter) JoinDelay() time.Duration {
+// joinDelay returns the value of the key join_delay. Without the key, there is a delay if a user's
+// nodes are given the address of the first, because many servers ask to join only once.
+func (a *Adapter) joinDelay() time.Duration {
 	if a.file.JoinDelay != nil {
 		return *a.file.JoinDelay
 	}
@@ -105,16 +116,13 @@ func (a *Adapter) JoinDelay() time.Duration {
 	return 0
 }
 
-// Tolerances implements process.Tolerant. The files that Command writes are never damaged.
-func (a *Adapter) Tolerances() process.Tolerances {
+// tolerances returns the value of the key tolerates. The files that Command writes are never damaged.
+func (a *Adapter) tolerances() process.Tolerances {
 	t := a.file.Tolerates
 	written := slices.Collect(maps.Keys(a.file.Server.Files))
 	t.Except = slices.Concat(t.Except, written)
 	return t
 }
-
-// Rollbacks implements process.Reversible.
-func (a *Adapter) Rollbacks() nemesis.Rollbacks { return a.file.Rollback }
 
 // Programs implements process.Builder. A version applies only to the server, and requires that the
 // file builds it. Otherwise the error is process.ErrNoVersions. The result is a copy.
@@ -335,9 +343,3 @@ func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	err := l.a.file.Leader.run(ctx, l.a.newScope(n))
 	return err == nil, err
 }
-
-// election implements process.Pace for the election key.
-type election time.Duration
-
-// ElectionMax returns the duration that the file declares.
-func (e election) ElectionMax() time.Duration { return time.Duration(e) }

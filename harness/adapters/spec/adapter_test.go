@@ -17,6 +17,6 @@ func TestJoinDelay(t *testing.T) {
 	} {
 		a := new(Adapter)
 		require.NoError(t, a.parse(text+"\nclient: {run: client}", nil))
-		require.Equal(t, want, a.JoinDelay(), text)
+		require.Equal(t, want, a.joinDelay(), text)
 	}
 }

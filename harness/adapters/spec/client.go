@@ -187,8 +187,8 @@ func forward[I any](a *Adapter, c process.Client, part I) {
 	}
 }
 
-// Reads implements process.Reads. It omits the modes that the client's other keys rule out.
-func (a *Adapter) Reads() []process.Read {
+// readModes returns the client's read modes, without those that its other keys rule out.
+func (a *Adapter) readModes() []process.Read {
 	n := a.exampleNodes()[0]
 	return slices.DeleteFunc(slices.Clone(a.protocol.reads), func(r process.Read) bool {
 		n.Settings.Read = r.Name

@@ -145,6 +145,7 @@ func Load(path string, protocols ...Protocol) (*Adapter, error) {
 		return nil, withPath(path, err)
 	}
 	a.file.Name = cmp.Or(a.file.Name, a.defaultName(path))
+	a.traits = a.findTraits()
 	return a, nil
 }
 
@@ -164,6 +165,7 @@ func Embedded(text string, protocol Protocol) *Adapter {
 	if err := a.parse(text, []Protocol{protocol}); err != nil {
 		panic(fmt.Sprintf("embedded file of %s: %v", protocol.name, err))
 	}
+	a.traits = a.findTraits()
 	return a
 }
 
@@ -214,9 +216,6 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 		return err
 	}
 
-	if a.file.Election != 0 {
-		a.parts = append(a.parts, election(a.file.Election))
-	}
 	if a.file.Leader != nil {
 		a.parts = append(a.parts, leaderProbe{a})
 	}

@@ -138,9 +138,6 @@ func (a *Adapter) usesVariable(variable string) bool {
 	return slices.ContainsFunc(a.lines, use.MatchString)
 }
 
-// Milestones implements process.Tuner.
-func (a *Adapter) Milestones() map[string]*regexp.Regexp { return a.milestones }
-
 // helpTimeout bounds the time that an executable takes to print its help.
 const helpTimeout = 10 * time.Second
 

@@ -43,7 +43,7 @@ func TestKnownRules(t *testing.T) {
 	require.Equal(t, []harness.Rule{
 		{Check: harness.List{"a"}},
 		{Crash: harness.List{"b", "c"}, Versions: harness.List{"1.10"}, Link: "page"},
-	}, a.Defaults().Known)
+	}, a.Traits().Known)
 }
 
 func TestMistakesInSettings(t *testing.T) {

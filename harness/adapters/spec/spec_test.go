@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -187,7 +188,14 @@ client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
 	require.Equal(t, map[string]process.GoProgram{
 		process.Server: {Name: "db", Module: "example.com/db/v2", Version: "v2.1.0", Package: ".", Tags: []string{"x"}},
 	}, programs)
-	require.Equal(t, process.Defaults{Name: "db", Check: true}, a.Defaults())
+	require.Equal(t, process.Traits{
+		Name:       "db",
+		JoinDelay:  defaultJoinDelay,
+		Reads:      []process.Read{{Name: "a"}, {Name: "b"}},
+		Tolerances: process.Tolerances{Except: []string{"conf/a"}},
+		Milestones: map[string]*regexp.Regexp{},
+		Check:      true,
+	}, a.Traits())
 }
 
 func TestLists(t *testing.T) {
@@ -217,12 +225,11 @@ func TestOptionalInterfaces(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, a.Unwrap())
 	require.Equal(t, "only Go servers can be simulated, and n1 is not built from Go source",
-		a.Defaults().RealTime)
+		a.Traits().RealTime)
 
 	a, err = load(t, "start: db\nelection: 7s\nclient: {protocol: fake, port: 1, admin: true}\n")
 	require.NoError(t, err)
-	pace, _ := process.As[process.Pace](a)
-	require.Equal(t, 7*time.Second, pace.ElectionMax())
+	require.Equal(t, 7*time.Second, a.Traits().ElectionMax)
 	reporter, _ := process.As[process.LeaderReporter](a)
 	leads, err := reporter.Leads(t.Context(), a.exampleNodes()[0])
 	require.True(t, leads, err)
@@ -239,7 +246,7 @@ func TestReads(t *testing.T) {
 	} {
 		a, err := load(t, "start: db\n"+client)
 		require.NoError(t, err)
-		require.Len(t, a.Reads(), want, client)
+		require.Len(t, a.Traits().Reads, want, client)
 	}
 }
 
@@ -279,6 +286,6 @@ func TestClientProgramExamples(t *testing.T) {
 		cmd, err := a.clientCommand(nodes[0])
 		require.NoError(t, err)
 		require.Equal(t, want, cmd.Args)
-		require.Equal(t, dir == "raftd/testclient", a.Defaults().RealTime == "", "only a Go build runs in simulated time")
+		require.Equal(t, dir == "raftd/testclient", a.Traits().RealTime == "", "only a Go build runs in simulated time")
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // Pass the adapter to process.Main to build a test program. Its read modes are the values of -read.
 func ExampleNewPostgres() {
-	for _, mode := range sqldb.NewPostgres().(process.Reads).Reads() {
+	for _, mode := range process.TraitsOf(sqldb.NewPostgres()).Reads {
 		fmt.Println(mode.Name)
 	}
 	// Output:

@@ -1,0 +1,84 @@
+package process
+
+import (
+	"regexp"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/nemesis"
+)
+
+// Describer is implemented by an adapter whose system differs from the zero value of [Traits].
+type Describer interface {
+	// Traits returns the facts about the system. It is first called before the command line is
+	// parsed, and then often and concurrently, so it must be fast. The caller does not modify the
+	// result.
+	Traits() Traits
+}
+
+// Traits holds the facts about a system that Ordeal needs no request to learn. Every field is
+// optional.
+type Traits struct {
+	// Name is the name of the system in reports. "" selects Invocation.System.
+	Name string
+	// Nodes is the default of -nodes, from 1 to NodesMax. 0 selects 3.
+	Nodes int
+
+	// StartTimeout is how long the nodes may take to become ready. 0 selects
+	// harness.DefaultStartTimeout.
+	StartTimeout time.Duration
+	// JoinDelay is for a system whose stores join the first one. It is the time that the first store
+	// and the helpers run before the other stores start for the first time.
+	JoinDelay time.Duration
+	// ElectionMax is the usual maximum time that the system needs to recover from the loss of its
+	// leader. Fault durations and intervals are scaled to match. 0 selects 2 s.
+	ElectionMax time.Duration
+
+	// Reads lists the read modes of a system that has several. Settings.Read holds the selected
+	// mode, or "" for the default.
+	Reads []Read
+	// Tolerances lists the loss of synced data that the system claims to survive on one of its nodes.
+	// Without such a claim, no file is damaged and no node is wiped in place.
+	Tolerances Tolerances
+	// Rollbacks is the rule that the system documents for the rollback of an upgrade. "" selects
+	// nemesis.RollbackNever.
+	Rollbacks nemesis.Rollbacks
+
+	// Alarms is for a server that detects violations of its own invariants, but only logs them. It
+	// holds a pattern for each kind of violation, by name. A run fails if a pattern matches a line
+	// of a node's output.
+	Alarms map[string]*regexp.Regexp
+	// Milestones holds a pattern for each state that runs should reach, by name. A run has reached
+	// the state if the pattern matches a line of a node's output, or the path of a file that remains
+	// in a node's directory.
+	Milestones map[string]*regexp.Regexp
+	// Known holds the rules of harness.Config.Known, to which -known adds.
+	Known []harness.Rule
+
+	// Check precedes the runs with a short one that checks the start of the nodes and the client.
+	// Simulated time is then the default, provided that this run passes in it.
+	Check bool
+	// RealTime, if not "", is the reason why simulated time need not be tried.
+	RealTime string
+	// ClientProgram is set if the workloads of the client depend on Inspector.Operations.
+	ClientProgram bool
+	// SharesCluster is set if several workloads may run on one cluster. Node.Workload names only the
+	// main one, so neither the setup nor the generated operations may depend on it.
+	SharesCluster bool
+}
+
+// Read is a read mode.
+type Read struct {
+	// Name is the value of -read-mode that selects the mode.
+	Name string
+	// About describes the mode's guarantee in one line, for -read-mode=list.
+	About string
+}
+
+// TraitsOf returns the traits of a's system. They are zero unless a implements [Describer].
+func TraitsOf(a Adapter) Traits {
+	if d, ok := As[Describer](a); ok {
+		return d.Traits()
+	}
+	return Traits{}
+}
