@@ -2,7 +2,6 @@ package checker
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -63,22 +62,6 @@ func (v *Violation) Error() string { return v.Check + ": " + v.Message }
 type CheckCount struct {
 	Property
 	Times uint64 `json:"times"`
-}
-
-// UnmarshalJSON implements json.Unmarshaler. It also accepts the key "promise", under which older
-// builds stored Text in the summary of a run.
-func (c *CheckCount) UnmarshalJSON(data []byte) error {
-	type fields CheckCount // has no methods, which ends the recursion
-	var stored struct {
-		fields
-		FormerText string `json:"promise"`
-	}
-	if err := json.Unmarshal(data, &stored); err != nil {
-		return err
-	}
-	*c = CheckCount(stored.fields)
-	c.Text = cmp.Or(c.Text, stored.FormerText)
-	return nil
 }
 
 // Event is one step in the sequence that led to a violation.

@@ -56,8 +56,7 @@ type Config struct {
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
 	// Known lists known failures. A run with only such failures is still a FAIL, but its signature
-	// has StatusKnown. Older builds stored patterns without versions under another key, which is
-	// ignored.
+	// has StatusKnown.
 	Known []Rule `json:"rules,omitempty"`
 	// Refuted names the failures that are not documented, because they have also occurred without
 	// their Excuse. Like Known, it does not affect the trace.

@@ -18,8 +18,6 @@ import (
 const (
 	// ShrunkDir holds the shrunk run.
 	ShrunkDir = "shrunk"
-	// formerShrunkDir is the name that older builds gave to ShrunkDir.
-	formerShrunkDir = "small"
 	// ReplayDir holds the latest replay.
 	ReplayDir = "replay"
 	// LogsSuffix follows the name of a node in the directory that holds the node's own log files.
@@ -35,7 +33,7 @@ var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, Repo
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or
 // its replay.
 func IsNestedRun(name string) bool {
-	return name == ShrunkDir || name == formerShrunkDir || name == ReplayDir
+	return name == ShrunkDir || name == ReplayDir
 }
 
 // isRunFile reports whether a run may have written an entry of its directory.

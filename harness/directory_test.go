@@ -107,23 +107,6 @@ func TestReportCountsSkippedFaults(t *testing.T) {
 	require.Contains(t, string(page), "1 of 1 (1 more skipped)")
 }
 
-func TestRunWithFormerNames(t *testing.T) {
-	t.Parallel()
-	const summary = `{"verdict":"OK","checks":[{"title":"lost write","promise":"Writes persist.","times":3}],
-		"config":{"workload":"scan","seed":7,"nemesis":"none","duration_ns":20000000000,"clients":8}}`
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), []byte(summary), 0o644))
-	require.NoError(t, os.Mkdir(filepath.Join(dir, "small"), 0o755))
-
-	s, err := harness.ReadSummary(dir)
-	require.NoError(t, err)
-	want := checker.CheckCount{Property: checker.Property{Title: "lost write", Text: "Writes persist."}, Times: 3}
-	require.Equal(t, []checker.CheckCount{want}, s.Checks)
-
-	require.NoError(t, harness.RemoveRun(dir))
-	require.NoDirExists(t, dir)
-}
-
 func TestUpdateReport(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -139,7 +139,7 @@ func writeReportData(dir string, d report.Data) error {
 
 // UpdateReport applies update to the data of the report in dir, and renders the report again.
 // Earlier updates are kept. It does nothing if dir has no ReportDataFile, because the run was OK
-// or unfinished, or an older build performed it.
+// or unfinished.
 func UpdateReport(dir string, update func(*report.Data)) error {
 	d, err := readReportData(dir)
 	if errors.Is(err, fs.ErrNotExist) {

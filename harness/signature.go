@@ -71,7 +71,7 @@ func (s *Summary) MainFinding() Finding {
 	case len(s.Findings) > 0:
 		return s.Findings[0]
 	case s.Verdict == checker.FAIL:
-		// The summaries of older builds have no findings.
+		// An Executor may return a summary without findings. Its failure counts as new.
 		return Finding{Signature: s.Signature(), Symptom: s.Kind, Check: s.Kind}
 	}
 	return Finding{}

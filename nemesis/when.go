@@ -86,9 +86,6 @@ func (c *Condition) read(s *scanner) bool {
 		s.pos = start
 		return s.recordExpected(start, "a state name, or \"at\" followed by a failpoint name")
 	}
-	if current, renamed := formerStateNames[c.State]; renamed {
-		c.State = current
-	}
 	s.skipSpace()
 	if s.literal("region") {
 		c.SingleRegion = true

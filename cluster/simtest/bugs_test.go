@@ -35,22 +35,6 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	}
 }
 
-// TestFormerBugNames checks that the options of a stored run may name a bug as an earlier build
-// did.
-func TestFormerBugNames(t *testing.T) {
-	t.Parallel()
-	bugs := Bugs()
-	for former, current := range formerBugNames {
-		reused := slices.ContainsFunc(bugs, func(b Bug) bool { return b.Name == former })
-		require.False(t, reused, "%s is the former name of %s", former, current)
-
-		stored := harness.Config{Workload: "register", Nemesis: "kill", Options: map[string]string{"bug": former}}
-		cfg, err := Decode(stored)
-		require.NoError(t, err, former)
-		require.Equal(t, current, cfg.Bug)
-	}
-}
-
 // TestBugsPage checks that the table in docs/bugs.md matches the files of the planted bugs.
 func TestBugsPage(t *testing.T) {
 	t.Parallel()

@@ -224,7 +224,7 @@ func (c Config) Encode() harness.Config {
 func numberOrRandom(to *int, hi uint64) func(string) error {
 	return func(text string) error {
 		*to = 0
-		if cmp.Or(formerValues[text], text) == randomValue {
+		if text == randomValue {
 			return nil
 		}
 		if err := driver.Number(to, 1, hi)(text); err != nil {
@@ -233,10 +233,6 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 		return nil
 	}
 }
-
-// formerValues maps the former spellings of option values, which stored runs contain, to the
-// current ones.
-var formerValues = map[string]string{"drawn": randomValue, "front": "rpc"}
 
 // setDefaults parses the value of -defaults.
 func (c *Config) setDefaults(list string) error {
@@ -247,8 +243,7 @@ func (c *Config) setDefaults(list string) error {
 	case "all":
 		c.Defaults = valid
 	default:
-		names := strings.Split(strings.ReplaceAll(list, " ", ""), ",")
-		c.Defaults = xslices.Map(names, func(name string) string { return cmp.Or(formerValues[name], name) })
+		c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ",")
 	}
 	for _, name := range c.Defaults {
 		if !slices.Contains(valid, name) {
@@ -273,7 +268,6 @@ func (c *Config) setSize(size string) error {
 
 // setBug parses the value of -bug.
 func (c *Config) setBug(name string) error {
-	name = cmp.Or(formerBugNames[name], name)
 	c.Bug = name
 	isKnown := func(b Bug) bool { return b.Name == name }
 	if name == "" || name == driver.ListValue || slices.ContainsFunc(Bugs(), isKnown) {

@@ -124,11 +124,3 @@ func TestDefaultsFlagRoundTrip(t *testing.T) {
 		require.Equal(t, cfg, again, list)
 	}
 }
-
-func TestFormerOptionValues(t *testing.T) {
-	t.Parallel()
-	options := map[string]string{"defaults": "drawn,front", "stores": "drawn"}
-	cfg, err := Decode(harness.Config{Workload: "register", Nemesis: "all", Options: options})
-	require.NoError(t, err)
-	require.Equal(t, []string{"random", "rpc"}, cfg.Defaults)
-}

@@ -310,7 +310,7 @@ func TestReplayComparesParsedSchedules(t *testing.T) {
 		return out.String()
 	}
 	out := t.TempDir()
-	run("lease-forbidden", "-out="+out) // the former name of lease-revoked
+	run("lease-revoked", "-out="+out)
 	replay := "-replay=" + filepath.Join(out, "register-1")
 	require.NotContains(t, run("lease-revoked", replay), warning)
 	require.Contains(t, run("response-unsynced", replay), warning)

@@ -2,7 +2,6 @@ package store
 
 import (
 	"cmp"
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -21,13 +20,6 @@ var (
 	randomScripts = flag.Int("scripts", testutil.Size(40, 2000), "number of scripts that TestRandomScripts runs")
 	firstSeed     = flag.Int("story", 1, "seed of the first random script")
 )
-
-// The former name of -scripts remains defined, so that its error can give the current one.
-func init() {
-	flag.Func("stories", "former name of -scripts", func(string) error {
-		return errors.New("flag -stories has been renamed; use -scripts")
-	})
-}
 
 // randomScript is a script generated from a seed. Regions split, merge and move while disks stall,
 // stores lose power and messages are delayed. It costs about 1% of a full cluster simulation, so it

@@ -37,7 +37,7 @@ func TestHistoryReportsAreListed(t *testing.T) {
 func TestReportLinksToIndex(t *testing.T) {
 	t.Parallel()
 	s, dir := serveRuns(t)
-	for _, run := range []string{"register-7", "register-7/small"} {
+	for _, run := range []string{"register-7", "register-7/shrunk"} {
 		page, err := os.Create(filepath.Join(dir, run, harness.ReportFile))
 		require.NoError(t, err)
 		require.NoError(t, report.Write(page, report.Data{Verdict: checker.FAIL, Workload: "register"}))

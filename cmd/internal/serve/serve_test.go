@@ -53,7 +53,7 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 			},
 		},
 		{
-			dir:     "register-7/small",
+			dir:     "register-7/shrunk",
 			summary: harness.Summary{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: harness.Ops{OK: 2}},
 		},
 	} {
@@ -97,7 +97,7 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 	code, all := get(t, s, "/")
 	require.Equal(t, http.StatusOK, code)
 	last := -1
-	for _, run := range []string{`>register-7/small</a>`, `>scan-8</a>`, `>register-7</a>`} {
+	for _, run := range []string{`>register-7/shrunk</a>`, `>scan-8</a>`, `>register-7</a>`} {
 		at := strings.LastIndex(all, run) // the table of failures comes first
 		require.Greater(t, at, last, run)
 		last = at
@@ -154,7 +154,7 @@ func TestOnlyRunArtifactsAreServed(t *testing.T) {
 	code, body := get(t, s, "/run/register-7/report.html")
 	require.Equal(t, http.StatusOK, code)
 	require.Equal(t, "the report", body)
-	code, _ = get(t, s, "/run/register-7/small/summary.json")
+	code, _ = get(t, s, "/run/register-7/shrunk/summary.json")
 	require.Equal(t, http.StatusOK, code)
 	for _, path := range []string{
 		"/run/../summary.json",
