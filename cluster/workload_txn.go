@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -82,7 +83,7 @@ func (k *TxnKV) Transact(
 		return nil, workloads.NoEffect(err)
 	}
 	raw := toBytes(keys)
-	if change != nil && k.oneIn(pessimisticEvery) {
+	if change != nil && xrand.OneIn(k.rand, pessimisticEvery) {
 		if err := t.Lock(raw...); err != nil {
 			return nil, workloads.NoEffect(err)
 		}
@@ -97,7 +98,7 @@ func (k *TxnKV) Transact(
 	})
 	err = t.Decide(writes)
 	wrote := err == nil && len(writes) > 0
-	if wrote && k.mayCrash && k.oneIn(readBackEvery) {
+	if wrote && k.mayCrash && xrand.OneIn(k.rand, readBackEvery) {
 		old := seen[slices.Index(keys, string(writes[0].Key))]
 		k.readBack(writes[0], old)
 	}
@@ -105,14 +106,11 @@ func (k *TxnKV) Transact(
 	return seen, Classify(err)
 }
 
-// oneIn returns true with probability 1/n.
-func (k *TxnKV) oneIn(n int) bool { return k.rand.IntN(n) == 0 }
-
 // release releases the locks of a transaction. Sometimes it shares the calls with an earlier
 // transaction, as package client does, although other clients may have resolved those locks.
 func (k *TxnKV) release(t *kvclient.Txn) {
 	locks := t.Locks()
-	if len(locks) > 0 && k.oneIn(sharedReleaseEvery) {
+	if len(locks) > 0 && xrand.OneIn(k.rand, sharedReleaseEvery) {
 		err := k.c.Release(slices.Concat(k.released, locks), releaseTimeout)
 		if err == nil {
 			k.released = locks
@@ -142,10 +140,10 @@ func (k *TxnKV) begin() (*kvclient.Txn, error) {
 	opts := kvclient.TxnOptions{
 		LockTTL:      lockTTLs[k.rand.IntN(len(lockTTLs))],
 		Protocol:     protocols[k.rand.IntN(len(protocols))],
-		PrimaryFirst: k.mayCrash && k.oneIn(2),
-		Crash:        func() bool { return k.mayCrash && k.oneIn(odds) },
+		PrimaryFirst: k.mayCrash && xrand.OneIn(k.rand, 2),
+		Crash:        func() bool { return k.mayCrash && xrand.OneIn(k.rand, odds) },
 	}
-	if k.mayCrash && k.oneIn(fragileEvery) {
+	if k.mayCrash && xrand.OneIn(k.rand, fragileEvery) {
 		odds = fragileCrashEvery
 		opts.LockTTL = time.Millisecond
 		if k.rand.IntN(2) == 1 {
@@ -159,7 +157,7 @@ func (k *TxnKV) begin() (*kvclient.Txn, error) {
 func (k *TxnKV) read(t *kvclient.Txn, keys [][]byte) ([]workloads.Value, error) {
 	found := map[string]workloads.Value{}
 	valueOf := func(key []byte) workloads.Value { return found[string(key)] }
-	if k.oneIn(scansEvery) {
+	if xrand.OneIn(k.rand, scansEvery) {
 		start := slices.MinFunc(keys, bytes.Compare)
 		last := slices.MaxFunc(keys, bytes.Compare)
 		end := append(bytes.Clone(last), 0) // the smallest key after last

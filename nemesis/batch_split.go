@@ -41,7 +41,7 @@ const batchSplitMin = 2
 func (f BatchSplit) apply(p world.Proc, t Target) (Evidence, error) {
 	regions := regionsOf(t)
 	for i := range min(splitTries, len(regions)) {
-		before := pick(regions, f.Region+uint64(i))
+		before := nth(regions, f.Region+uint64(i))
 		keys := capability[BatchSplits](t).SplitKeys(p, before.ID, int(f.Keys))
 		if len(keys) < batchSplitMin {
 			continue

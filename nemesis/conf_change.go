@@ -78,7 +78,7 @@ func (f ConfChange) apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Kind == ShrinkRegion {
 		return shrink(p, t, before)
 	}
-	from := pick(before.stores(), f.From)
+	from := nth(before.stores(), f.From)
 	left := before.voters() // the voters after an addition, and before a removal
 	var to world.NodeID
 	if f.Kind != RemoveReplica {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -72,7 +73,7 @@ func (f DelayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	stores := nonEmpty(upOnly(t, r.followers()),
 		"region %d has no running follower", r.ID)
-	on := pick(stores, f.On)
+	on := nth(stores, f.On)
 	switch f.What {
 	case HeldVotes:
 		return f.removeReplica(p, t, r, on)
@@ -168,7 +169,7 @@ func randomDelayMessages(g *generator) Fault {
 	f := DelayMessages{What: HeldKind(1 + g.weightedIndex([]float64{2, 3, 1})), Region: g.region(), On: g.ordinal()}
 	switch f.What {
 	case HeldLog:
-		f.Fault = g.pickFault(
+		f.Fault = xrand.Pick[Fault](g.rng,
 			BatchSplit{Keys: 2},
 			Split{},
 			Merge{Right: g.rng.IntN(2) == 0},
@@ -181,7 +182,7 @@ func randomDelayMessages(g *generator) Fault {
 			f.Fault = BatchSplit{Keys: 2, Right: g.rng.IntN(2) == 0}
 			break
 		}
-		f.Fault = g.pickFault(
+		f.Fault = xrand.Pick[Fault](g.rng,
 			BatchSplit{Keys: 2},
 			ConfChange{Kind: AddReplica, To: g.ordinal()},
 			ConfChange{Kind: RemoveReplica, From: g.ordinal()},
@@ -190,6 +191,3 @@ func randomDelayMessages(g *generator) Fault {
 	}
 	return f
 }
-
-// pickFault returns one of the given faults at random.
-func (g *generator) pickFault(of ...Fault) Fault { return of[g.rng.IntN(len(of))] }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -152,7 +153,7 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	links := capability[Latencies](t)
 	for _, n := range followers {
 		late := f.Others
-		if n == pick(followers, k) {
+		if n == nth(followers, k) {
 			late = f.First
 		}
 		links.Delay(n, r.Leader, late)
@@ -213,7 +214,7 @@ func randomDelayedLeader(g *generator) Fault {
 		// No other fault is waiting, so avoid the gaps between separate faults.
 		f.Times = delayRoundsAlone
 	}
-	if g.oneIn(freeDelaysOdds) {
+	if xrand.OneIn(g.rng, freeDelaysOdds) {
 		f.First = g.aroundElection()
 		f.Others = f.First + g.aroundElection()
 		f.Heard = g.logUniform(g.election(), aboveElection*g.election())

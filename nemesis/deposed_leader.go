@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -305,7 +306,7 @@ func randomDeposedLeader(g *generator) Fault {
 		}
 	case 5, 6:
 		f := DivergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax}
-		f.Campaigns = g.opts.supports(needHeldMessages) && g.oneIn(2)
+		f.Campaigns = g.opts.supports(needHeldMessages) && xrand.OneIn(g.rng, 2)
 		if !f.Campaigns {
 			f.After = g.logUniform(deposedTailMin, deposedTailMax)
 		}

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // Every system gets its schedules from this generator. A schedule is built in four steps:
@@ -94,7 +96,7 @@ func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, sto
 	if includes(enabled, upgrades.Name) {
 		plan.Schedule = append(plan.Schedule, g.rollout(enabled)...)
 	}
-	if includes(enabled, interruptions.Name) && (len(enabled) <= fewFamilies || !g.oneIn(uninterruptedOdds)) {
+	if includes(enabled, interruptions.Name) && (len(enabled) <= fewFamilies || !xrand.OneIn(g.rng, uninterruptedOdds)) {
 		plan.Schedule = append(plan.Schedule, g.interruptions()...)
 	}
 	return plan
@@ -146,7 +148,7 @@ const noExitOdds = 4
 // families that remain. Those faults mask other bugs: a restart erases wrong state in memory and
 // closes the clients' streams.
 func (g *generator) omitExits(all []Family) []Family {
-	g.noExits = g.opts.supports(needProcesses) && g.oneIn(noExitOdds)
+	g.noExits = g.opts.supports(needProcesses) && xrand.OneIn(g.rng, noExitOdds)
 	remaining := filter(all, func(f Family) bool { return !g.noExits || g.fault(f) != nil })
 	if len(remaining) > 0 {
 		return remaining

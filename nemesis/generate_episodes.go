@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // A schedule is a sequence of episodes, each several elections long. A short run is one episode.
@@ -91,7 +93,7 @@ func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule
 		if p, faults := g.randomPattern(all, from); len(faults) > 0 {
 			episode.Pattern = p.name
 			s = append(s, faults...)
-			background = p.needsBackground || g.isSharded() || g.oneIn(backgroundOdds)
+			background = p.needsBackground || g.isSharded() || xrand.OneIn(g.rng, backgroundOdds)
 		}
 	}
 	if !background {
@@ -104,7 +106,8 @@ func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule
 	}
 	faults := g.independent(families, from)
 	s = append(s, faults...)
-	if episode.Pattern == independentPattern && !g.opts.Light && includes(all, kills.Name) && g.oneIn(recoveryCrashOdds) {
+	if episode.Pattern == independentPattern && !g.opts.Light && includes(all, kills.Name) &&
+		xrand.OneIn(g.rng, recoveryCrashOdds) {
 		s = append(s, g.recoveryCrashes(faults)...)
 	}
 	return episode, s
@@ -113,7 +116,7 @@ func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule
 // ambientFaults generates at most one ambient fault of each family.
 func (g *generator) ambientFaults(all []Family, from time.Duration) (s Schedule) {
 	for _, family := range all {
-		if !g.oneIn(ambientOdds) {
+		if !xrand.OneIn(g.rng, ambientOdds) {
 			continue
 		}
 		if f := g.matchingFault([]Family{family}, isAmbient); f != nil {
@@ -141,7 +144,7 @@ func isAmbient(f Fault) bool {
 
 // openingFault may generate a short fault that needs a healthy system, soon after from.
 func (g *generator) openingFault(all []Family, from time.Duration) (e Entry, ok bool) {
-	if !g.oneIn(openingOdds) {
+	if !xrand.OneIn(g.rng, openingOdds) {
 		return Entry{}, false
 	}
 	f := g.sampleFault(all, openingTries, needsHealth)
@@ -171,7 +174,7 @@ func (g *generator) isSharded() bool { return g.opts.supports(needRegions) }
 // needs two particular faults to coincide is masked if ten others interfere, so the size is
 // log-uniform, which makes small subsets common. Families with a higher weight are more likely.
 func (g *generator) subset(all []Family) (in []Family) {
-	if len(all) <= fewFamilies || g.isSharded() && g.oneIn(allFamiliesOdds) {
+	if len(all) <= fewFamilies || g.isSharded() && xrand.OneIn(g.rng, allFamiliesOdds) {
 		return all
 	}
 	size := int(math.Pow(float64(len(all)+1), g.rng.Float64()))

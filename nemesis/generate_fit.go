@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // One in overlapOdds faults may overlap another of its family.
@@ -21,7 +23,7 @@ func (g *generator) fits(e Entry) bool {
 	}
 	// Healing a fault ends all faults of its family, so keep overlaps within a family rare.
 	// Otherwise few faults would last their full duration.
-	return traitsOf(e.Fault)&takesAll == 0 && g.oneIn(overlapOdds)
+	return traitsOf(e.Fault)&takesAll == 0 && xrand.OneIn(g.rng, overlapOdds)
 }
 
 // countOverlaps returns the number of faults generated so far that overlap e and satisfy match.

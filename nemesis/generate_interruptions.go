@@ -3,6 +3,8 @@ package nemesis
 import (
 	"cmp"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 const (
@@ -50,12 +52,12 @@ func randomInterruption(g *generator) Fault {
 		events = append(events, EventTransfer, EventSplit, EventSplit, EventSplit, EventMerge, EventMerge, EventConfChange)
 	}
 	f.Event = events[g.rng.IntN(len(events))]
-	if f.Event == 0 || f.Call == LateRequest || g.oneIn(interruptionWaitOdds) {
+	if f.Event == 0 || f.Call == LateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
 		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)
 	}
 	step := AnyState
 	changesRange := f.Event == EventSplit || f.Event == EventMerge
-	if changesRange && !g.oneIn(singleKeyOdds) {
+	if changesRange && !xrand.OneIn(g.rng, singleKeyOdds) {
 		step = MultiKeyStep
 	}
 	return When{Cond: Condition{State: step, AtClient: true}, Within: interruptionWithin, Fault: f}

@@ -3,6 +3,8 @@ package nemesis
 import (
 	"cmp"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // A pattern arranges faults so that they produce a situation which independent faults rarely do.
@@ -171,7 +173,7 @@ func (g *generator) chain(all []Family, at time.Duration) (s Schedule) {
 		// The next minority leaves shortly before this one returns.
 		at += lasts - g.logUniform(time.Millisecond, lasts/4)
 		crash := g.faultOn(all, ring[(i+2*absent)%g.stores], stopsStore)
-		if crash != nil && !g.oneIn(chainCrashOdds) {
+		if crash != nil && !xrand.OneIn(g.rng, chainCrashOdds) {
 			crashAt := at - g.logUniform(time.Millisecond, lasts/2)
 			s = append(s, Entry{At: crashAt, For: min(g.randomShortLength(crash), g.episodeEnd-crashAt), Fault: crash})
 		}
@@ -200,7 +202,7 @@ const anyRepetitionOdds = 3
 // other stores then keep serving, so there is always something new to recover.
 func (g *generator) repetition(all []Family, from time.Duration) Schedule {
 	f := g.faultOn(all, g.rng.IntN(g.stores), stopsStore)
-	if f == nil || g.oneIn(anyRepetitionOdds) {
+	if f == nil || xrand.OneIn(g.rng, anyRepetitionOdds) {
 		f = g.matchingFault(all, isRepeatable)
 	}
 	if f == nil {
@@ -243,7 +245,7 @@ func (g *generator) randomAbsence(all []Family) (f Fault) {
 	if g.downMax() > 0 {
 		f = g.randomStoreAbsence(all)
 	}
-	if g.opts.PDs > 2 && (f == nil || g.oneIn(pdOutageOdds)) {
+	if g.opts.PDs > 2 && (f == nil || xrand.OneIn(g.rng, pdOutageOdds)) {
 		return cmp.Or(g.matchingFault(all, isPDAbsence), f)
 	}
 	return f

@@ -2,6 +2,8 @@ package nemesis
 
 import (
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // A race starts an operation on one region, such as a merge, and interrupts it. For example:
@@ -84,20 +86,20 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 	}
 
 	add(g.raceBackground(all), at, length-time.Millisecond) // the next race must not overlap it
-	if !g.oneIn(raceUninterruptedOdds) {
+	if !xrand.OneIn(g.rng, raceUninterruptedOdds) {
 		interruption := When{Cond: Condition{State: state.State}, Within: length, Fault: g.triggeredFault()}
 		add(interruption, at, g.logUniform(length, raceInterruptionMax*g.election()))
 	}
 	start := at + g.pace.scale(raceLead)
 	accompanying := len(s)
-	if state.By == merges.Name && g.oneIn(raceLagOdds) {
+	if state.By == merges.Name && xrand.OneIn(g.rng, raceLagOdds) {
 		lagging := DelayMessages{What: HeldLog, Region: region, On: g.ordinal(), Fault: Absorb{}}
 		add(lagging, start, raceLagElections*g.election())
 	}
 	if len(s) == accompanying {
 		add(g.cause(state.By), start, 0 /* lasts */)
 	}
-	if g.oneIn(raceRestartOdds) {
+	if xrand.OneIn(g.rng, raceRestartOdds) {
 		// The runner injects it as soon as the operation has returned.
 		add(Restart{Nodes: g.leader(), Times: 1}, start, 0 /* lasts */)
 	}
@@ -107,9 +109,9 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 // raceBackground returns the fault under which a race takes place, or nil.
 func (g *generator) raceBackground(all []Family) Fault {
 	switch {
-	case g.oneIn(raceAbsenceOdds):
+	case xrand.OneIn(g.rng, raceAbsenceOdds):
 		return g.faultOn(all, g.rng.IntN(g.stores), isAbsence)
-	case g.oneIn(raceSlowOdds):
+	case xrand.OneIn(g.rng, raceSlowOdds):
 		slow := g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))
 		return Disk{Nodes: everyStore, DiskFault: DiskFault{Slow: slow}}
 	}

@@ -26,9 +26,6 @@ const (
 	skew = 2
 )
 
-// oneIn returns true with probability 1/odds.
-func (g *generator) oneIn(odds int) bool { return g.rng.IntN(odds) == 0 }
-
 // rates returns the families' weights, each scaled by a random factor.
 func (g *generator) rates(families []Family) []float64 {
 	rates := weightsOf(families)

@@ -3,6 +3,8 @@ package nemesis
 import (
 	"slices"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // blackout returns the power losses of all stores that a run includes whatever its episodes are. All
@@ -12,7 +14,7 @@ import (
 // only the last blackout, and the others have none, because it can hide the effects of other faults.
 func (g *generator) blackout(families []Family) Schedule {
 	many := g.opts.supports(needManyRuns)
-	if !includes(families, kills.Name) || g.opts.Light || many && g.oneIn(2) {
+	if !includes(families, kills.Name) || g.opts.Light || many && xrand.OneIn(g.rng, 2) {
 		return nil
 	}
 	all := Kill{Nodes: Selector{Kind: SelectAll}}

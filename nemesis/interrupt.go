@@ -261,7 +261,7 @@ func mergeWithNeighbor(p world.Proc, t Target, regions []Region, i int) (Evidenc
 	if len(neighbors) == 0 {
 		skipf("region %d has no neighbor on the same stores", source.ID)
 	}
-	target := pick(neighbors, source.Term)
+	target := nth(neighbors, source.Term)
 	if source.Version%2 == 0 {
 		source, target = target, source
 	}

@@ -62,7 +62,7 @@ func (f Shape) apply(p world.Proc, t Target) (Evidence, error) {
 // bridge separates two groups of stores, and leaves all links of the bridge store intact.
 func (f Shape) bridge(t Target) (Evidence, error) {
 	all := everyStore.resolve(t)
-	over := pick(all, f.Over)
+	over := nth(all, f.Over)
 	first, second := splitByMask(f.Mask, all)
 	first = without(first, []world.NodeID{over})
 	second = without(second, []world.NodeID{over})

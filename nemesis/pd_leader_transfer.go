@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -67,7 +68,7 @@ func (f TransferPD) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectPDLeader(t)
 	others := nonEmpty(upOnly(t, without(pdsOf(t), []world.NodeID{before})),
 		"the placement driver has no other running member")
-	to := pick(others, f.To)
+	to := nth(others, f.To)
 	if f.DropRequest {
 		return transferWithDroppedRequest(p, t, before, to)
 	}
@@ -111,10 +112,10 @@ func randomTransferPD(g *generator) Fault {
 		case 0, 1:
 			return ReplacePDMember{g.randomPDSelector(1, 2, 0)}
 		case 2:
-			return RemovePDMembers{Nodes: g.randomPDSelector(1, 4, 0), Twice: g.oneIn(4)}
+			return RemovePDMembers{Nodes: g.randomPDSelector(1, 4, 0), Twice: xrand.OneIn(g.rng, 4)}
 		}
 	}
-	return TransferPD{To: g.ordinal(), DropRequest: g.oneIn(3)}
+	return TransferPD{To: g.ordinal(), DropRequest: xrand.OneIn(g.rng, 3)}
 }
 
 // ReplacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.

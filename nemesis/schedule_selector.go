@@ -95,7 +95,7 @@ func (sel Selector) resolve(t Target) []world.NodeID {
 		skipf("store %d does not exist", sel.N)
 	case SelectAny:
 		up := nonEmpty(upOnly(t, stores), "no store is up")
-		return []world.NodeID{pick(up, sel.N)}
+		return []world.NodeID{nth(up, sel.N)}
 	case SelectLeader:
 		return []world.NodeID{selectRegionWithLeader(t, sel.N).Leader}
 	case SelectMajority:
@@ -116,7 +116,7 @@ func (sel Selector) resolve(t Target) []world.NodeID {
 	case SelectPDLeader:
 		return []world.NodeID{selectPDLeader(t)}
 	case SelectPDMember:
-		return []world.NodeID{pick(pdsOf(t), sel.N)}
+		return []world.NodeID{nth(pdsOf(t), sel.N)}
 	}
 	skipf("%v matches no store in this cluster", sel)
 	return nil
@@ -196,7 +196,7 @@ func selectRegionWithLeader(t Target, k uint64) Region {
 func regionWithLeader(t Target, k uint64) (Region, bool) {
 	regions := regionsOf(t)
 	for i := range regions {
-		r := pick(regions, k+uint64(i))
+		r := nth(regions, k+uint64(i))
 		if r.Leader != 0 && t.Up(r.Leader) {
 			return r, true
 		}

@@ -15,7 +15,7 @@ import (
 // none.
 func regionAt(t Target, k uint64) Region {
 	if regions := regionsOf(t); len(regions) > 0 {
-		return pick(regions, k)
+		return nth(regions, k)
 	}
 	return Region{}
 }
@@ -68,5 +68,5 @@ func spareStores(t Target, r Region) []world.NodeID {
 // none.
 func selectSpareStore(t Target, r Region, k uint64) world.NodeID {
 	spare := nonEmpty(spareStores(t, r), "every running store already has a replica of region %d", r.ID)
-	return pick(spare, k)
+	return nth(spare, k)
 }

@@ -36,7 +36,7 @@ func (f TransferLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectRegionWithLeader(t, f.Region)
 	others := nonEmpty(upOnly(t, before.followers()),
 		"region %d has no other replica that is up", before.ID)
-	return transferLeader(p, t, before, pick(others, f.To))
+	return transferLeader(p, t, before, nth(others, f.To))
 }
 
 // transferLeader transfers a region's leadership to a store, and waits briefly for the new leader.

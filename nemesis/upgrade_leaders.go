@@ -49,8 +49,8 @@ func (f SwitchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err err
 		return slices.Contains(serving, r.Leader) && len(successors(r.Leader, r.voters())) > 0
 	})
 	for i := range uint64(min(len(regions), switchedRegionsMax)) {
-		region := pick(regions, f.To+i)
-		to := pick(successors(region.Leader, region.voters()), f.To)
+		region := nth(regions, f.To+i)
+		to := nth(successors(region.Leader, region.voters()), f.To)
 		moved, err := switchLeader(p, t, region, to)
 		evidence = evidence.merge(moved)
 		if err != nil {
@@ -60,7 +60,7 @@ func (f SwitchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err err
 
 	if leader := pdLeader(t); leader != 0 {
 		if candidates := successors(leader, pdsOf(t)); len(candidates) > 0 {
-			to := pick(candidates, f.To)
+			to := nth(candidates, f.To)
 			if err := capability[PDMembers](t).TransferPD(p, to); err != nil {
 				return evidence, fmt.Errorf("transfer PD's leadership: %w", err)
 			}

@@ -2,6 +2,8 @@ package nemesis
 
 import (
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // This file generates the conditional faults of real servers. Their states are observed from the
@@ -36,16 +38,16 @@ const (
 // may be AnyState instead, because many particular ones cannot occur with a run's settings.
 func (g *generator) serverCondition(state string) Condition {
 	c := Condition{State: state}
-	if g.oneIn(anyStateOdds) {
+	if xrand.OneIn(g.rng, anyStateOdds) {
 		c.State = AnyState
 	}
-	if g.oneIn(pairOdds) {
+	if xrand.OneIn(g.rng, pairOdds) {
 		c.Then = AnyState
-		if g.oneIn(2) {
+		if xrand.OneIn(g.rng, 2) {
 			c.Then = g.randomState().State
 		}
 	}
-	if !g.oneIn(immediateOdds) {
+	if !xrand.OneIn(g.rng, immediateOdds) {
 		c.After = g.logUniform(time.Millisecond, g.election()/triggerDelayDivisor)
 	}
 	return c
@@ -68,7 +70,8 @@ func (g *generator) serverInterruption() Fault {
 	case 3:
 		return Pause{Nodes: matched}
 	case 4:
-		return Partition{First: matched, Second: Selector{Kind: SelectRest}, Clients: SideBoth, OneWay: g.oneIn(2)}
+		oneWay := xrand.OneIn(g.rng, 2)
+		return Partition{First: matched, Second: Selector{Kind: SelectRest}, Clients: SideBoth, OneWay: oneWay}
 	case 5:
 		return Disk{Nodes: matched, DiskFault: DiskFault{Stalls: true}}
 	case 6:
@@ -78,7 +81,7 @@ func (g *generator) serverInterruption() Fault {
 	if len(commands) == 0 {
 		return Pause{Nodes: matched}
 	}
-	return AdminCommand{What: pick(commands, g.ordinal()), Nodes: matched}
+	return AdminCommand{What: nth(commands, g.ordinal()), Nodes: matched}
 }
 
 // serverRaces generates one race after another. Each causes a state, and interrupts the server in

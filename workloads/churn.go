@@ -1,6 +1,10 @@
 package workloads
 
-import "fmt"
+import (
+	"fmt"
+
+	"ordeal/internal/xrand"
+)
 
 // churn keeps creating keys so that regions grow until they split. Most new keys go to a hot range
 // that moves over time, so that regions grow unevenly.
@@ -104,7 +108,7 @@ func (c *churnClient) step() {
 		c.getRecent()
 		return
 	}
-	key := oneOf(c.Ctx, c.Keys.Used()...)
+	key := xrand.Pick(c.Rand, c.Keys.Used()...)
 	c.get(key)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -84,18 +85,18 @@ type feedRun struct {
 // watchSetup chooses the mix of a run.
 func watchSetup(c *Ctx) {
 	run := &feedRun{
-		keys:            oneOf(c, 2, 5, feedKeysMax),
-		valueBytes:      oneOf(c, 0, 0, 0, watchValueBytes),
-		rate:            oneOf(c, 15, streamRate, streamRate),
-		commitWritesMax: oneOf(c, 1, 4),
-		deletePct:       oneOf(c, 0, 15, 40, 40),
-		pastPct:         oneOf(c, 0, 60, 60, 90),
-		futurePct:       oneOf(c, 0, 30),
-		slowPct:         oneOf(c, 0, 80),
-		periodicPct:     oneOf(c, 0, 0, 0, 50),
-		requestPct:      oneOf(c, 0, 0, 0, 0, 10, 50),
-		compactEvery:    oneOf(c, forever, forever, 4*time.Second, time.Second, time.Second, time.Second/4),
-		idlePeriod:      oneOf(c, forever, forever, forever, 2*time.Second),
+		keys:            xrand.Pick(c.Rand, 2, 5, feedKeysMax),
+		valueBytes:      xrand.Pick(c.Rand, 0, 0, 0, watchValueBytes),
+		rate:            xrand.Pick(c.Rand, 15, streamRate, streamRate),
+		commitWritesMax: xrand.Pick(c.Rand, 1, 4),
+		deletePct:       xrand.Pick(c.Rand, 0, 15, 40, 40),
+		pastPct:         xrand.Pick(c.Rand, 0, 60, 60, 90),
+		futurePct:       xrand.Pick(c.Rand, 0, 30),
+		slowPct:         xrand.Pick(c.Rand, 0, 80),
+		periodicPct:     xrand.Pick(c.Rand, 0, 0, 0, 50),
+		requestPct:      xrand.Pick(c.Rand, 0, 0, 0, 0, 10, 50),
+		compactEvery:    xrand.Pick(c.Rand, forever, forever, 4*time.Second, time.Second, time.Second, time.Second/4),
+		idlePeriod:      xrand.Pick(c.Rand, forever, forever, forever, 2*time.Second),
 	}
 	if run.slowPct > 0 { // the server notices a slow watcher only once its buffers are full
 		run.valueBytes = watchValueBytes
@@ -139,7 +140,7 @@ func feeds(c *Ctx) {
 	f := &feedClient{Ctx: c, feedRun: c.Keys.feed}
 	writers := (c.Clients + 1) / 2
 	watchCount := 1 + c.Rand.IntN(feedWatchesMax)
-	lifetime := oneOf(c, time.Second/2, 4*time.Second, forever)
+	lifetime := xrand.Pick(c.Rand, time.Second/2, 4*time.Second, forever)
 	if f.slowPct > 0 && c.percent(feedCrowdedPct) {
 		watchCount = feedWatchesCrowded
 		lifetime = forever
@@ -230,7 +231,7 @@ func (f *feedClient) randomWrites() (writes []checker.Change) {
 	for i := first; i < f.keys && len(writes) < n; i += 1 + f.Rand.IntN(2) {
 		w := checker.Change{Span: f.span(i, 1), Value: f.newValue(f.valueBytes, 0)}
 		if f.percent(f.deletePct) {
-			width := oneOf(f.Ctx, 1, 1, 1+f.Rand.IntN(f.keys))
+			width := xrand.Pick(f.Rand, 1, 1, 1+f.Rand.IntN(f.keys))
 			w = checker.Change{Span: f.span(i, width), Deleted: true}
 			i += width - 1
 		}
@@ -247,7 +248,7 @@ func (f *feedClient) maybeCompact() {
 	if f.randomDuration(f.compactEvery) > commitInterval {
 		return
 	}
-	distance := oneOf(f.Ctx, 0, f.distance(), f.distanceToDelete())
+	distance := xrand.Pick(f.Rand, 0, f.distance(), f.distanceToDelete())
 	revision := f.recent(distance)
 	if revision > f.compacted {
 		f.compact(revision)

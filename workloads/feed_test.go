@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/harness"
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -117,7 +118,7 @@ func (c *feedServiceClient) RequestProgress(context.Context) error {
 func (c *feedServiceClient) CloseWatches() { c.watches, c.queue = nil, nil }
 
 func (c *feedServiceClient) NextNotification(context.Context) (int64, *checker.Notification, error) {
-	if c.oneIn(500) {
+	if xrand.OneIn(c.p.Rand(), 500) {
 		return 0, nil, errTimeout
 	}
 	if len(c.queue) == 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/xrand"
 )
 
 // This file is the watching half of a feedClient. A watcher records each response as an operation,
@@ -34,7 +35,7 @@ func (f *feedClient) randomWatch() feedWatch {
 	first := f.Rand.IntN(f.keys)
 	filter := f.Rand.IntN(watchFilterOdds)
 	width := 1 + f.Rand.IntN(f.keys)
-	span := oneOf(f.Ctx,
+	span := xrand.Pick(f.Rand,
 		f.span(first, 1),
 		f.span(first, width),
 		f.span(0, f.keys),
@@ -53,12 +54,12 @@ func (f *feedClient) randomWatch() feedWatch {
 	case f.percent(f.futurePct):
 		soon := 1 + int64(f.distance())
 		later := 1 + f.Rand.Int64N(1<<feedDistanceLog)
-		w.next = f.recent(0) + oneOf(f.Ctx, soon, later, farFuture)
+		w.next = f.recent(0) + xrand.Pick(f.Rand, soon, later, farFuture)
 	case !f.percent(f.pastPct): // revision 0 watches from now on
 	case f.compacted > 1 && f.percent(watchAtCompactionPct):
 		// Start at or next to the compacted revision, where a watch is either just valid or just
 		// too old.
-		w.next = f.compacted + oneOf[int64](f.Ctx, -1, 0, 0, 0, 1)
+		w.next = f.compacted + xrand.Pick[int64](f.Rand, -1, 0, 0, 0, 1)
 	default:
 		w.next = f.recent(f.distance())
 	}
@@ -73,7 +74,7 @@ func (f *feedClient) watch(lifetime time.Duration) {
 		f.slow = !f.slow && f.percent(f.slowPct)
 		f.phaseEnd = now.Add(f.randomDuration(feedPhaseMax))
 		if f.slow {
-			extraMax := oneOf(f.Ctx, feedPhaseMax, 2*feedPhaseMax, streamPhaseMax/2)
+			extraMax := xrand.Pick(f.Rand, feedPhaseMax, 2*feedPhaseMax, streamPhaseMax/2)
 			f.phaseEnd = f.phaseEnd.Add(f.randomDuration(extraMax))
 		}
 	}

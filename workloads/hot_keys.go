@@ -1,6 +1,10 @@
 package workloads
 
-import "fmt"
+import (
+	"fmt"
+
+	"ordeal/internal/xrand"
+)
 
 // hotSet is a client's view of the hot keys. Each slot holds one key at a time, which is retired
 // after rotateAfter operations by all clients and replaced by the slot's next generation.
@@ -69,7 +73,7 @@ func (h *hotSet) useRandom() (key string, last *keyState) {
 
 // getRetired reads a random retired key. There must be one.
 func (c *Ctx) getRetired() {
-	key := oneOf(c, c.Keys.retired...)
+	key := xrand.Pick(c.Rand, c.Keys.retired...)
 	c.get(key)
 }
 

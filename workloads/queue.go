@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -114,7 +115,7 @@ func (q *queueClient) step() {
 		return
 	}
 
-	queue := oneOf(q.Ctx, QueueNames()...)
+	queue := xrand.Pick(q.Rand, QueueNames()...)
 	if !q.isReadOnly() && q.percent(q.enqueuePct) && len(q.outstanding(queue)) < queueLengthMax {
 		q.enqueue(queue, q.unpaddedValue())
 		return

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -223,9 +224,9 @@ func (r *revisionClient) transaction(mayWrite bool) Request {
 	txn.Then = r.branch(mayWrite)
 	txn.Else = r.branch(mayWrite)
 	for range r.Rand.IntN(revisionConditionsMax + 1) {
-		key := oneOf(r.Ctx, r.keys...)
+		key := xrand.Pick(r.Rand, r.keys...)
 		last := r.seen[key]
-		condition := oneOf(r.Ctx,
+		condition := xrand.Pick(r.Rand,
 			checker.Condition{Modified: last.Modified},
 			checker.Condition{Version: last.Version},
 			checker.Condition{}, // the key is absent
@@ -248,7 +249,7 @@ func (r *revisionClient) branch(mayWrite bool) (steps []Step) {
 		}
 		for r.percent(revisionBranchReadPct) {
 			// A read goes before or after all writes.
-			at := oneOf(r.Ctx, 0, len(steps))
+			at := xrand.Pick(r.Rand, 0, len(steps))
 			read := r.read(r.txnPastPct)
 			steps = slices.Insert(steps, at, read)
 		}
@@ -261,7 +262,7 @@ func (r *revisionClient) target(kind checker.OpKind, keys []string) Step {
 	keys = keys[r.Rand.IntN(len(keys)):]
 	s := Step{Kind: kind, Key: keys[0]}
 	if kind != checker.Put && r.percent(r.rangePct) {
-		s.End = oneOf(r.Ctx, keys...) + "~" // includes that key
+		s.End = xrand.Pick(r.Rand, keys...) + "~" // includes that key
 	}
 	return s
 }
@@ -312,6 +313,6 @@ func (r *revisionClient) revision() int64 {
 	distance := r.Rand.Int64N(1 << bits)
 	past := r.latest - distance
 	future := r.latest + 1 + distance
-	revision := oneOf(r.Ctx, r.latest, r.latest, r.deleted, r.deleted-1, past, past, future)
+	revision := xrand.Pick(r.Rand, r.latest, r.latest, r.deleted, r.deleted-1, past, past, future)
 	return max(1, revision)
 }

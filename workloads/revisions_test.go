@@ -18,6 +18,7 @@ import (
 	"ordeal/checker/formats"
 	"ordeal/harness"
 	"ordeal/internal/testutil"
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -57,18 +58,18 @@ type versionedClient struct {
 func (c versionedClient) Execute(_ context.Context, r workloads.Request) (resp workloads.Response, err error) {
 	s := c.store
 	c.p.Sleep(time.Duration(1+c.p.Rand().IntN(10)) * time.Millisecond)
-	if len(s.late) > 0 && c.oneIn(100) {
+	if len(s.late) > 0 && xrand.OneIn(c.p.Rand(), 100) {
 		i := c.p.Rand().IntN(len(s.late))
 		_, _ = c.apply(s.late[i]) // no client waits for the response
 		s.late = slices.Delete(s.late, i, i+1)
 	}
-	if c.oneIn(30) {
+	if xrand.OneIn(c.p.Rand(), 30) {
 		s.late = append(s.late, r)
 		return resp, errTimeout
 	}
 	resp, err = c.apply(r)
 	c.p.Sleep(time.Duration(1+c.p.Rand().IntN(10)) * time.Millisecond)
-	if c.oneIn(30) {
+	if xrand.OneIn(c.p.Rand(), 30) {
 		return workloads.Response{}, errTimeout
 	}
 	return resp, workloads.NoEffect(err)

@@ -1,6 +1,10 @@
 package workloads
 
-import "fmt"
+import (
+	"fmt"
+
+	"ordeal/internal/xrand"
+)
 
 // scan operates on windows, each of which spans a region boundary. A window has keys that all
 // clients write, and one private key per client. Scans read windows across their boundary.
@@ -226,7 +230,7 @@ func (s *scanClient) scanWindow(w *window) {
 func (s *scanClient) mutateBoundaryKeys(w *window) {
 	keys := w.boundaryKeys()
 	if !s.percent(boundaryDeletePct) {
-		key := oneOf(s.Ctx, keys...)
+		key := xrand.Pick(s.Rand, keys...)
 		s.put(key, s.value())
 		return
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -74,26 +75,24 @@ var (
 	errRefused = errors.New("refused")
 )
 
-func (c serviceClient) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
-
 // triggers reports whether the service has the given bug and triggers it now.
-func (c serviceClient) triggers(bug string) bool { return c.bug == bug && c.oneIn(5) }
+func (c serviceClient) triggers(bug string) bool { return c.bug == bug && xrand.OneIn(c.p.Rand(), 5) }
 
 // do runs f after a delay that occasionally exceeds a lease.
 func (c serviceClient) do(f func() error) error {
 	delay := func() {
 		c.p.Sleep(time.Duration(1+c.p.Rand().IntN(20)) * time.Millisecond)
-		if c.oneIn(100) {
+		if xrand.OneIn(c.p.Rand(), 100) {
 			c.p.Sleep(2500 * time.Millisecond)
 		}
 	}
 	delay()
-	if c.oneIn(30) {
+	if xrand.OneIn(c.p.Rand(), 30) {
 		return errTimeout
 	}
 	err := f()
 	delay()
-	if c.oneIn(30) {
+	if xrand.OneIn(c.p.Rand(), 30) {
 		return errTimeout
 	}
 	return err

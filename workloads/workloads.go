@@ -367,9 +367,6 @@ func (c *Ctx) randomDuration(limit time.Duration) time.Duration {
 	return time.Duration(c.Rand.Int64N(int64(limit) + 1))
 }
 
-// oneOf returns a random option. Repeating an option makes it more likely.
-func oneOf[T any](c *Ctx, options ...T) T { return options[c.Rand.IntN(len(options))] }
-
 // percent returns true in pct percent of its calls. It draws a number even if pct is 0 or 100.
 func (c *Ctx) percent(pct int) bool { return c.Rand.IntN(100) < pct }
 

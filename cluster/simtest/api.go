@@ -10,7 +10,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
 	"ordeal/cluster/internal/apimodel"
-	"ordeal/internal/apigen"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -60,7 +60,7 @@ func (cs *clients) callAPIDuringFaults() {
 	base := "a"
 	pauseMax := 60 * time.Millisecond
 	if cs.Load.Transactions {
-		base = apigen.OneOf(rng, "a", "z")
+		base = xrand.Pick(rng, "a", "z")
 		pauseMax = 20 * time.Millisecond
 	}
 	if !cs.cfg.knobParams().AllowsProductionValues() {
@@ -88,7 +88,7 @@ func (cs *clients) callAPIDuringFaults() {
 func (pr *prober) callHealedAPI(p world.Proc, regions []nemesis.Region) {
 	c := apiclient.New(p, pr.apiEnv(checkAPI), 0 /* splits */)
 	deadline := p.Now().Add(healedCallsTimeout)
-	random := apigen.OneOf(p.Rand(), regions...)
+	random := xrand.Pick(p.Rand(), regions...)
 	for i, g := range []nemesis.Region{regions[0], regions[len(regions)-1], random} {
 		base := pr.cluster.FirstKey(g) + fmt.Sprint(i)
 		if strings.Contains(base, apimodel.Marker) {

@@ -9,9 +9,9 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
-	"ordeal/internal/apigen"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
@@ -103,7 +103,7 @@ func runContention(sc script, rng *rand.Rand) {
 	// Each run has its own mix. With frequent membership changes, for example, few merges are valid.
 	allowed := sc.adminKinds()
 	for range allowed {
-		c.admin.Kinds = append(c.admin.Kinds, apigen.OneOf(rng, allowed...))
+		c.admin.Kinds = append(c.admin.Kinds, xrand.Pick(rng, allowed...))
 	}
 
 	bus := sc.observer.stores
@@ -205,7 +205,7 @@ func (c *contention) writeAndRead() {
 	if len(peers) == 0 {
 		return
 	}
-	r := apigen.OneOf(c.rng, peers...).Region
+	r := xrand.Pick(c.rng, peers...).Region
 	key := c.cluster.FirstKey(nemesis.Region{Start: r.GetStartKey(), End: r.GetEndKey()})
 	writes := uint64(1)
 	if entries := c.knobs.Store.LogEntriesMax; entries <= shortLogEntries && c.rng.IntN(writeBurstOdds) == 0 {
@@ -241,7 +241,7 @@ func (c *contention) delayLog(peers []event.Peer) {
 	if c.ended || len(peers) == 0 || !c.hasFamily("delay-messages") {
 		return
 	}
-	laggard := apigen.OneOf(c.rng, peers...)
+	laggard := xrand.Pick(c.rng, peers...)
 	held := nemesis.MessageSelector{Kind: nemesis.HeldLog, Region: laggard.Region.GetId()}
 	if !laggard.Leader {
 		held.Store = laggard.Store
@@ -258,7 +258,7 @@ func (c *contention) changeFaults() {
 	}
 	c.delayLog(peers)
 
-	victim := func() world.NodeID { return apigen.OneOf(c.rng, peers...).Store }
+	victim := func() world.NodeID { return xrand.Pick(c.rng, peers...).Store }
 	occurs := func(family string) bool { return c.hasFamily(family) && c.rng.IntN(storeFaultOdds) == 0 }
 	if c.hasFamily("net") {
 		err := c.cluster.DegradeLinks(contentionName, victim(), nemesis.LinkFault{Replay: contentionReplayPercent})
@@ -268,11 +268,11 @@ func (c *contention) changeFaults() {
 		c.cluster.GarbleMessages(c.rng)
 	}
 	if occurs("delay-messages") {
-		id := apigen.OneOf(c.rng, peers...).Region.GetId()
+		id := xrand.Pick(c.rng, peers...).Region.GetId()
 		c.cluster.HoldMessages(nemesis.MessageSelector{Kind: nemesis.HeldSnapshot, Region: id})
 	}
 	if occurs("crash-at") {
-		point := apigen.OneOf(c.rng, c.FaultOptions.ErrorPoints...)
+		point := xrand.Pick(c.rng, c.FaultOptions.ErrorPoints...)
 		c.must(c.cluster.Arm(point, victim(), nemesis.Act{Kind: nemesis.ActError}), "arm %s", point)
 	}
 	if occurs("restart") {

@@ -16,6 +16,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/internal/xrand"
 )
 
 // Pool supplies the values of some fields.
@@ -65,9 +67,6 @@ func New(rng *rand.Rand, pools ...Pool) *Generator {
 	return &Generator{rand: rng, pools: pools, fields: map[protoreflect.FieldDescriptor]*Pool{}}
 }
 
-// OneOf returns a random element of values, which must not be empty.
-func OneOf[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(values))] }
-
 // Fill sets random fields of m, which should be empty. It sets at most one member of each oneof,
 // and no maps or floating-point numbers.
 func (g *Generator) Fill(m proto.Message) { g.fill(m.ProtoReflect(), depthMax) }
@@ -98,7 +97,7 @@ func (g *Generator) fillField(m protoreflect.Message, f protoreflect.FieldDescri
 	if pool == nil {
 		return
 	}
-	if !pool.Always && g.oneIn(unsetOdds) {
+	if !pool.Always && xrand.OneIn(g.rand, unsetOdds) {
 		return
 	}
 	if !f.IsList() {
@@ -106,7 +105,7 @@ func (g *Generator) fillField(m protoreflect.Message, f protoreflect.FieldDescri
 		m.Set(f, value)
 		return
 	}
-	if g.oneIn(specialOdds) {
+	if xrand.OneIn(g.rand, specialOdds) {
 		return // an empty list
 	}
 	list := m.Mutable(f).List()
@@ -116,9 +115,6 @@ func (g *Generator) fillField(m protoreflect.Message, f protoreflect.FieldDescri
 		list.Append(value)
 	}
 }
-
-// oneIn returns true with probability 1/n.
-func (g *Generator) oneIn(n int) bool { return g.rand.IntN(n) == 0 }
 
 // poolOf returns the pool of a field, or nil if the field is never set.
 func (g *Generator) poolOf(f protoreflect.FieldDescriptor) *Pool {
@@ -133,7 +129,7 @@ func (g *Generator) poolOf(f protoreflect.FieldDescriptor) *Pool {
 	if i := slices.IndexFunc(g.pools, matches); i >= 0 {
 		pool = &g.pools[i]
 	}
-	if f.IsMap() || (!pool.Always && g.oneIn(disabledOdds)) {
+	if f.IsMap() || (!pool.Always && xrand.OneIn(g.rand, disabledOdds)) {
 		pool = nil
 	}
 	g.fields[f] = pool
@@ -181,8 +177,8 @@ func (g *Generator) value(
 // otherwise a small one or a declared value of the field's enum.
 func (g *Generator) number(f protoreflect.FieldDescriptor) uint64 {
 	mayBeExtreme := f.Enum() == nil || !g.DeclaredEnums
-	if mayBeExtreme && g.oneIn(specialOdds) {
-		return OneOf[uint64](g.rand, math.MaxUint64, math.MaxInt64, math.MaxUint32, math.MaxInt32)
+	if mayBeExtreme && xrand.OneIn(g.rand, specialOdds) {
+		return xrand.Pick[uint64](g.rand, math.MaxUint64, math.MaxInt64, math.MaxUint32, math.MaxInt32)
 	}
 	if f.Enum() == nil {
 		return g.rand.Uint64N(smallMax + 1)

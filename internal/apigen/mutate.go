@@ -3,6 +3,8 @@ package apigen
 import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/internal/xrand"
 )
 
 // Mutate changes one random field of m or of a message within m. It clears the field, generates it
@@ -16,14 +18,14 @@ func (g *Generator) Mutate(m proto.Message) {
 	if len(sites) == 0 {
 		return
 	}
-	s := OneOf(g.rand, sites...)
-	if s.field.IsList() && s.message.Has(s.field) && g.oneIn(2) {
+	s := xrand.Pick(g.rand, sites...)
+	if s.field.IsList() && s.message.Has(s.field) && xrand.OneIn(g.rand, 2) {
 		list := s.message.Mutable(s.field).List()
 		list.Append(list.Get(g.rand.IntN(list.Len())))
 		return
 	}
 	s.message.Clear(s.field)
-	if g.oneIn(2) {
+	if xrand.OneIn(g.rand, 2) {
 		g.fillField(s.message, s.field, depthMax)
 	}
 }

@@ -67,6 +67,7 @@ type sharedPackage struct {
 
 var sharedPackages = []sharedPackage{
 	{pkg: "internal/xslices", why: "it extends the standard library, and must not tie one layer to another"},
+	{pkg: "internal/xrand", why: "it extends the standard library, and must not tie one layer to another"},
 	{pkg: "internal/heap", why: "it extends the standard library, and must not tie one layer to another"},
 	{
 		pkg:       "internal/phrase",

@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/testutil"
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -110,12 +111,9 @@ func (s *randomScript) exec(format string, args ...any) string {
 	return s.transcript[len(s.transcript)-1]
 }
 
-// oneIn returns true with probability 1/n.
-func (s *randomScript) oneIn(n int) bool { return s.rng.IntN(n) == 0 }
-
 func (s *randomScript) startCluster() {
 	s.minVoters = 1 + s.rng.IntN(2)
-	s.injectCorruption = s.oneIn(3)
+	s.injectCorruption = xrand.OneIn(s.rng, 3)
 	if s.injectCorruption {
 		s.minVoters = 3 // a majority must remain without the quarantined peer
 	}
@@ -129,11 +127,11 @@ func (s *randomScript) startCluster() {
 		"ingest=10 table=20",
 		"in-flight=3",
 	} {
-		if s.oneIn(3) {
+		if xrand.OneIn(s.rng, 3) {
 			options += " " + o
 		}
 	}
-	if !s.injectCorruption && s.oneIn(3) {
+	if !s.injectCorruption && xrand.OneIn(s.rng, 3) {
 		options += " split-keys=6 merge-keys=2 rest=10" // a corrupted key could become a split key
 	}
 	s.stores = 3 + s.rng.IntN(3)
@@ -144,7 +142,7 @@ func (s *randomScript) startCluster() {
 		s.exec("transfer region=%d to=s%d", r.GetId(), 1+s.rng.IntN(3))
 	}
 	for _, m := range s.machines {
-		if s.cfg.LeaseReads && s.oneIn(2) {
+		if s.cfg.LeaseReads && xrand.OneIn(s.rng, 2) {
 			s.exec("slow s%d", m.id)
 		}
 	}
@@ -177,11 +175,11 @@ func (s *randomScript) randomStep() {
 		s.randomMessageFault()
 	case k < 78:
 		s.togglePower(s.randomStore())
-	case k < 81 && s.injectCorruption && s.oneIn(4):
+	case k < 81 && s.injectCorruption && xrand.OneIn(s.rng, 4):
 		s.corruptBlock(s.randomStore())
 	case k < 81 && s.injectCorruption:
 		s.corruptValue(r)
-	case k < 81 && s.oneIn(3):
+	case k < 81 && xrand.OneIn(s.rng, 3):
 		s.wipe(s.randomStore())
 	case k < 91:
 		s.exec("tick n=%d", 1+s.rng.IntN(12))
@@ -236,7 +234,7 @@ func (s *randomScript) sendOperation(m *machine, r *metapb.Region) {
 	if m.down {
 		return
 	}
-	if s.oneIn(4) {
+	if xrand.OneIn(s.rng, 4) {
 		s.exec("turn s%d\n%s\n%s", m.id, s.randomOperation(r), s.randomOperation(r))
 		return
 	}
@@ -299,21 +297,21 @@ func (s *randomScript) depose(r *metapb.Region) {
 	next := s.randomStore()
 	keys := s.keys(r)
 	key := keys[s.rng.IntN(len(keys))]
-	if s.oneIn(3) {
+	if xrand.OneIn(s.rng, 3) {
 		// one peer campaigns early, while the others hold promises that a restart may erase
 		s.exec("cut s%d s%d", old.id, next.id)
 		s.exec("tick n=%d", 7+s.rng.IntN(6))
 	}
-	if s.oneIn(2) {
+	if xrand.OneIn(s.rng, 2) {
 		s.exec("linger")
 	}
 	s.exec("get s%d %s", old.id, key)
-	transfers := s.oneIn(3) && region.FindPeer(r, uint64(next.id)) != nil
+	transfers := xrand.OneIn(s.rng, 3) && region.FindPeer(r, uint64(next.id)) != nil
 	if transfers {
 		s.exec("hold MsgTimeoutNow")
 		s.exec("transfer region=%d to=s%d", r.GetId(), next.id)
 	}
-	if s.oneIn(3) {
+	if xrand.OneIn(s.rng, 3) {
 		m := s.randomStore()
 		s.togglePower(m)
 		s.togglePower(m)
@@ -338,7 +336,7 @@ func (s *randomScript) depose(r *metapb.Region) {
 // lose power with the change only partly synced.
 func (s *randomScript) changeDuringStall(r *metapb.Region, change func()) {
 	m, _ := s.findLeader(r.GetId(), "")
-	if s.oneIn(2) {
+	if xrand.OneIn(s.rng, 2) {
 		change()
 		return
 	}
@@ -350,7 +348,7 @@ func (s *randomScript) changeDuringStall(r *metapb.Region, change func()) {
 	for range s.rng.IntN(4) {
 		s.exec("sync-once s%d", m.id)
 	}
-	if s.oneIn(4) {
+	if xrand.OneIn(s.rng, 4) {
 		s.togglePower(m)
 		s.togglePower(m)
 	}
@@ -362,24 +360,24 @@ func (s *randomScript) changeDuringStall(r *metapb.Region, change func()) {
 func (s *randomScript) merge(r *metapb.Region, led []*metapb.Region) {
 	m := s.randomStore()
 	for _, into := range led {
-		if !areAdjacent(r, into) || s.oneIn(2) {
+		if !areAdjacent(r, into) || xrand.OneIn(s.rng, 2) {
 			continue
 		}
-		if lead, _ := s.findLeader(r.GetId(), ""); lead != nil && s.oneIn(2) {
+		if lead, _ := s.findLeader(r.GetId(), ""); lead != nil && xrand.OneIn(s.rng, 2) {
 			m = lead
 		}
-		if s.oneIn(2) {
+		if xrand.OneIn(s.rng, 2) {
 			s.exec("stall s%d", m.id)
 		}
-		if s.oneIn(2) {
+		if xrand.OneIn(s.rng, 2) {
 			s.exec("hold MergeQuery")
 		}
 		s.put(m, r)
 		s.exec("merge region=%d into=%d", r.GetId(), into.GetId())
-		if s.oneIn(2) {
+		if xrand.OneIn(s.rng, 2) {
 			s.sendOperation(m, into)
 		}
-		if s.oneIn(2) && !m.down {
+		if xrand.OneIn(s.rng, 2) && !m.down {
 			s.togglePower(m)
 			s.exec("tick n=%d", 1+s.rng.IntN(40))
 			s.exec("deliver-late")
@@ -392,22 +390,22 @@ func (s *randomScript) merge(r *metapb.Region, led []*metapb.Region) {
 // changeMembership adds or removes a peer of r, transfers leadership, or changes voters.
 func (s *randomScript) changeMembership(r *metapb.Region) {
 	m := s.randomStore()
-	if s.oneIn(2) && s.removeLostPeer(r) {
+	if xrand.OneIn(s.rng, 2) && s.removeLostPeer(r) {
 		return
 	}
 	on := region.FindPeer(r, uint64(m.id))
 	switch {
-	case region.IsJoint(r) && s.oneIn(2):
+	case region.IsJoint(r) && xrand.OneIn(s.rng, 2):
 		s.exec("change region=%d", r.GetId())
-	case on == nil && s.oneIn(3):
+	case on == nil && xrand.OneIn(s.rng, 3):
 		s.exec("change region=%d add-learner=s%d", r.GetId(), m.id)
 	case on == nil || !region.IsVoter(on):
 		s.exec("change region=%d add=s%d", r.GetId(), m.id)
-	case s.oneIn(3):
+	case xrand.OneIn(s.rng, 3):
 		s.exec("transfer region=%d to=s%d", r.GetId(), m.id)
-	case s.oneIn(3) && region.CountVoters(r) >= s.minVoters:
+	case xrand.OneIn(s.rng, 3) && region.CountVoters(r) >= s.minVoters:
 		s.swap(r, m)
-	case s.oneIn(3) && region.CountVoters(r) >= s.minVoters:
+	case xrand.OneIn(s.rng, 3) && region.CountVoters(r) >= s.minVoters:
 		s.replace(r, m)
 	case region.CountVoters(r) > s.minVoters:
 		s.exec("change region=%d remove=s%d", r.GetId(), m.id)
@@ -505,7 +503,7 @@ func (s *randomScript) corruptBlock(m *machine) {
 
 // wipe permanently removes a store and its disk, and adds a new store.
 func (s *randomScript) wipe(m *machine) {
-	if len(s.machines) == 3 && s.oneIn(2) || !s.canLose(m) {
+	if len(s.machines) == 3 && xrand.OneIn(s.rng, 2) || !s.canLose(m) {
 		return
 	}
 	s.exec("wipe s%d", m.id)
@@ -550,7 +548,7 @@ func (s *randomScript) randomFault() {
 
 // randomMessageFault delays, duplicates or drops messages of a random type.
 func (s *randomScript) randomMessageFault() {
-	if s.oneIn(2) {
+	if xrand.OneIn(s.rng, 2) {
 		s.exec("deliver-late%s", []string{"", " keep", " reverse"}[s.rng.IntN(3)])
 		return
 	}

@@ -3,13 +3,13 @@ package apiclient
 import (
 	"slices"
 
-	"ordeal/internal/apigen"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -67,7 +67,7 @@ func (c *AdminCaller) Call(p world.Proc, preferred ...uint64) {
 	if g.isUnusual() {
 		receivers = peers
 	}
-	to := apigen.OneOf(g.rng, receivers...)
+	to := xrand.Pick(g.rng, receivers...)
 
 	g.region = to.Region
 	g.nearby = xslices.Map(peers, func(v event.Peer) *metapb.Region { return v.Region })
@@ -76,7 +76,7 @@ func (c *AdminCaller) Call(p world.Proc, preferred ...uint64) {
 	}
 	if g.isUnusual() {
 		earlier := xslices.Filter(c.used, func(r *metapb.Region) bool { return r.GetId() == to.Region.GetId() })
-		g.region = apigen.OneOf(g.rng, earlier...)
+		g.region = xrand.Pick(g.rng, earlier...)
 	}
 	if g.isUnusual() {
 		g.nearby = c.used
@@ -121,12 +121,12 @@ func (c *AdminCaller) newGenerator(p world.Proc) *adminGenerator {
 // chooseKind returns the kind of the next request. It keeps the number of regions high enough for
 // merges, and low enough for requests to conflict.
 func (c *AdminCaller) chooseKind(p world.Proc, regions int) AdminKind {
-	kind := apigen.OneOf(p.Rand(), c.Kinds...)
+	kind := xrand.Pick(p.Rand(), c.Kinds...)
 	switch {
 	case p.Rand().IntN(maintenanceOdds) == 0 || (kind == adminSplit && regions >= adminRegionsMax):
 		return adminMaintenance
 	case kind == adminMerge && regions < adminRegionsMin:
-		return apigen.OneOf(p.Rand(), adminMerge, adminSplit)
+		return xrand.Pick(p.Rand(), adminMerge, adminSplit)
 	}
 	return kind
 }

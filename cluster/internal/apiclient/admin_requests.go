@@ -7,11 +7,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/apigen"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 )
 
@@ -81,7 +81,7 @@ func (g *adminGenerator) body(kind AdminKind) proto.Message {
 	if g.isUnusual() {
 		collect.StartKey = []byte(splitInfix)
 	}
-	return apigen.OneOf[proto.Message](g.rng, &ordealpb.ConsistencyCheckRequest{}, collect)
+	return xrand.Pick[proto.Message](g.rng, &ordealpb.ConsistencyCheckRequest{}, collect)
 }
 
 // splitKeys returns keys that usually ascend and follow the region's start key.
@@ -94,7 +94,7 @@ func (g *adminGenerator) splitKeys() (keys [][]byte) {
 	slices.SortFunc(keys, bytes.Compare)
 	if g.isUnusual() {
 		unencoded := append(slices.Clip(start), splitInfix...)
-		keys[g.rng.IntN(len(keys))] = apigen.OneOf(g.rng, nil, start, g.region.GetEndKey(), keys[0], unencoded)
+		keys[g.rng.IntN(len(keys))] = xrand.Pick(g.rng, nil, start, g.region.GetEndKey(), keys[0], unencoded)
 	}
 	return keys
 }
@@ -106,31 +106,31 @@ func (g *adminGenerator) mergeTarget() *metapb.Region {
 		return bytes.Equal(r.GetEndKey(), g.region.GetStartKey()) || bytes.Equal(r.GetStartKey(), g.region.GetEndKey())
 	})
 	if len(neighbors) == 0 || g.isUnusual() {
-		return apigen.OneOf(g.rng, g.nearby...)
+		return xrand.Pick(g.rng, g.nearby...)
 	}
-	return apigen.OneOf(g.rng, neighbors...)
+	return xrand.Pick(g.rng, neighbors...)
 }
 
 // member returns a peer of the region.
-func (g *adminGenerator) member() *metapb.Peer { return apigen.OneOf(g.rng, g.region.GetPeers()...) }
+func (g *adminGenerator) member() *metapb.Peer { return xrand.Pick(g.rng, g.region.GetPeers()...) }
 
 // change returns any type of change for a member or a new peer. The peer's ID may be missing, or
 // contradict its store.
 func (g *adminGenerator) change() *ordealpb.ChangePeerRequest {
-	store := apigen.OneOf(g.rng, g.member().GetStoreId(), apigen.OneOf(g.rng, g.stores...))
+	store := xrand.Pick(g.rng, g.member().GetStoreId(), xrand.Pick(g.rng, g.stores...))
 	id := region.FindPeer(g.region, store).GetId()
 	if id == 0 || g.isUnusual() {
 		id = g.allocID()
 	}
 	if g.isUnusual() {
-		id = apigen.OneOf(g.rng, 0, g.member().GetId())
+		id = xrand.Pick(g.rng, 0, g.member().GetId())
 	}
 	return &ordealpb.ChangePeerRequest{ChangeType: g.changeType(), Peer: &metapb.Peer{Id: id, StoreId: store}}
 }
 
 // changeType returns any type of membership change.
 func (g *adminGenerator) changeType() pdpb.ConfChangeType {
-	return apigen.OneOf(g.rng,
+	return xrand.Pick(g.rng,
 		pdpb.ConfChangeType_AddNode, pdpb.ConfChangeType_AddLearnerNode, pdpb.ConfChangeType_RemoveNode)
 }
 

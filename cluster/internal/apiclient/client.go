@@ -18,6 +18,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
 	"ordeal/world"
@@ -171,7 +172,7 @@ func (c *Client) Run(base string, proceed func() bool) {
 	for n := 0; proceed() && !c.env.Violated(); n++ {
 		c.generation = generation{
 			prefix:  fmt.Sprintf("%s%04d/", base, n),
-			library: c.oneIn(libraryOdds),
+			library: xrand.OneIn(c.p.Rand(), libraryOdds),
 		}
 		c.model = apimodel.New(c.prefix, c.env.Transactions && !c.library)
 		for calls := 1; ; calls++ {
@@ -187,9 +188,6 @@ func (c *Client) Run(base string, proceed func() bool) {
 	}
 }
 
-// oneIn returns true with probability 1/n.
-func (c *Client) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
-
 // step makes one call, and reports whether the model is still accurate.
 func (c *Client) step() bool {
 	if probe := c.model.Probe(); probe != nil {
@@ -199,8 +197,8 @@ func (c *Client) step() bool {
 		return !c.locate() || c.callStore()
 	}
 
-	c.hostile = c.oneIn(hostileOdds)
-	if c.focus == "" || c.oneIn(refocusOdds) {
+	c.hostile = xrand.OneIn(c.p.Rand(), hostileOdds)
+	if c.focus == "" || xrand.OneIn(c.p.Rand(), refocusOdds) {
 		c.focus = c.ownKey()
 	}
 	if c.env.Transactions && !c.advanceTime() {
@@ -219,9 +217,9 @@ func (c *Client) step() bool {
 // advanceTime occasionally obtains a timestamp and switches to another transaction. It reports
 // whether there is a transaction.
 func (c *Client) advanceTime() bool {
-	if c.startTS == 0 || c.oneIn(switchTxnOdds) {
+	if c.startTS == 0 || xrand.OneIn(c.p.Rand(), switchTxnOdds) {
 		c.startTS = c.recentTimestamp()
-	} else if !c.oneIn(timestampOdds) {
+	} else if !xrand.OneIn(c.p.Rand(), timestampOdds) {
 		return true
 	}
 	if ts, err := c.cl.Timestamp(); err == nil {
@@ -242,7 +240,7 @@ func (c *Client) locate() bool {
 		key = mvcc.Encode(key)
 	}
 	cached := c.region != nil && region.Contains(c.region, key)
-	if cached && c.splits > 0 && c.oneIn(generationCallsMax) {
+	if cached && c.splits > 0 && xrand.OneIn(c.p.Rand(), generationCallsMax) {
 		c.splitAtFocus()
 	}
 	if !cached {
@@ -289,7 +287,7 @@ func (c *Client) address(rpc bool) (wrong bool) {
 	ctx := c.call.GetContext()
 	peer := c.leader
 	if ctx.ReplicaRead && (c.hostile || apimodel.IsRead(c.call)) {
-		peer = apigen.OneOf(c.p.Rand(), c.region.GetPeers()...)
+		peer = xrand.Pick(c.p.Rand(), c.region.GetPeers()...)
 	}
 	ctx.RegionId = c.region.GetId()
 	ctx.RegionEpoch = proto.CloneOf(c.region.GetRegionEpoch())
@@ -317,7 +315,7 @@ func (c *Client) address(rpc bool) (wrong bool) {
 
 // callStore sends the call to a store, and reports whether the model is still accurate.
 func (c *Client) callStore() bool {
-	caller := apigen.OneOf(c.p.Rand(), kvclient.ProcCaller(c.p), nil) // nil selects TiKV's protocol
+	caller := xrand.Pick(c.p.Rand(), kvclient.ProcCaller(c.p), nil) // nil selects TiKV's protocol
 	switch c.call.(type) {
 	case *kvrpcpb.RawBatchDeleteRequest, *kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawChecksumRequest:
 		caller = nil // only TiKV's protocol has these calls

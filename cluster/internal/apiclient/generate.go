@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/cluster/internal/apimodel"
-	"ordeal/internal/apigen"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 )
 
@@ -30,16 +30,16 @@ func (c *Client) chooseKind() protoreflect.MessageType {
 	// not serve.
 	txn := false
 	if !c.library {
-		otherAPI := c.oneIn(otherAPIOdds)
+		otherAPI := xrand.OneIn(c.p.Rand(), otherAPIOdds)
 		txn = c.env.Transactions != otherAPI
 	}
 	kinds := c.rawKinds
 	if txn {
 		kinds = c.txnKinds
 	}
-	kind := apigen.OneOf(c.p.Rand(), kinds...).Call
-	if c.oneIn(frequentOdds) {
-		kind = apigen.OneOf(c.p.Rand(), frequentCalls(txn)...).ProtoReflect().Type()
+	kind := xrand.Pick(c.p.Rand(), kinds...).Call
+	if xrand.OneIn(c.p.Rand(), frequentOdds) {
+		kind = xrand.Pick(c.p.Rand(), frequentCalls(txn)...).ProtoReflect().Type()
 	}
 	return kind
 }
@@ -47,12 +47,12 @@ func (c *Client) chooseKind() protoreflect.MessageType {
 // generate generates the next call. Most random calls do nothing, so it often picks the candidate
 // for which the model predicts the greatest effect, or a refusal that the client has not provoked.
 func (c *Client) generate() {
-	if c.env.Transactions && !c.library && c.oneIn(repeatOdds) {
+	if c.env.Transactions && !c.library && xrand.OneIn(c.p.Rand(), repeatOdds) {
 		writes := xslices.Filter(c.executed, func(e executedCall) bool {
 			return !apimodel.IsRead(e.call) && e.step.Effect() > 0
 		})
 		if len(writes) > 0 {
-			earlier := apigen.OneOf(c.p.Rand(), writes[len(writes)-1], apigen.OneOf(c.p.Rand(), writes...))
+			earlier := xrand.Pick(c.p.Rand(), writes[len(writes)-1], xrand.Pick(c.p.Rand(), writes...))
 			c.call = proto.CloneOf(earlier.call)
 			return
 		}
@@ -80,18 +80,18 @@ func (c *Client) generate() {
 		}
 		// A hostile call is not meant to have an effect.
 		effective := bestEffect > 0 && !apimodel.IsRead(best)
-		if c.oneIn(candidatesMax) || c.hostile || effective {
+		if xrand.OneIn(c.p.Rand(), candidatesMax) || c.hostile || effective {
 			break
 		}
 	}
 	c.call = best
-	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && bestEffect >= 0 && c.oneIn(oversizeOdds) {
+	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && bestEffect >= 0 && xrand.OneIn(c.p.Rand(), oversizeOdds) {
 		c.oversize(r)
 	}
 	// A hostile call usually has several defects, of which one would hide a missing check of another.
 	r, hasMutations := best.(interface{ GetMutations() []*kvrpcpb.Mutation })
-	if hasMutations && bestEffect > 0 && c.oneIn(wrongOpOdds) {
-		setWrongOp(apigen.OneOf(c.p.Rand(), r.GetMutations()...))
+	if hasMutations && bestEffect > 0 && xrand.OneIn(c.p.Rand(), wrongOpOdds) {
+		setWrongOp(xrand.Pick(c.p.Rand(), r.GetMutations()...))
 	}
 }
 
@@ -107,7 +107,7 @@ func setWrongOp(m *kvrpcpb.Mutation) {
 // oversize gives a prewrite too many keys or too many bytes, although each key and value is valid.
 func (c *Client) oversize(r *kvrpcpb.PrewriteRequest) {
 	key := []byte(c.focus)
-	if c.oneIn(2) {
+	if xrand.OneIn(c.p.Rand(), 2) {
 		r.Secondaries = slices.Repeat([][]byte{key}, apimodel.KeysMax+1)
 		return
 	}

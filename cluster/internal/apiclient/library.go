@@ -7,6 +7,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/xrand"
 	"ordeal/system/kvclient"
 )
 
@@ -27,7 +28,7 @@ func (c *Client) callLibrary() bool {
 	model := c.model
 	// Garbage collection may abort the scan of an old snapshot, but must not change its result.
 	_, isScan := c.call.(*kvrpcpb.RawScanRequest)
-	if isScan && c.env.Transactions && c.oneIn(2) {
+	if isScan && c.env.Transactions && xrand.OneIn(c.p.Rand(), 2) {
 		// The check advances the model to the snapshot's next state, which is not the current one.
 		current := c.model
 		defer func() { c.model = current }()
@@ -127,7 +128,7 @@ func (c *Client) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest) (_
 	switch {
 	case r.Reverse:
 		got.Kvs, _, err = c.cl.ReverseScan(r.EndKey, r.StartKey, limit)
-	case c.oneIn(2):
+	case xrand.OneIn(c.p.Rand(), 2):
 		got.Kvs, _, err = kv.Scan(r.StartKey, r.EndKey, limit)
 	default:
 		from := r.StartKey

@@ -17,6 +17,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -87,7 +88,7 @@ func (c *PDCaller) Run(p world.Proc) {
 
 		// Any node must drop a malformed message.
 		nodes := slices.Concat(c.env.Cluster.PDs(), c.env.Cluster.Stores())
-		to := apigen.OneOf(p.Rand(), nodes...)
+		to := xrand.Pick(p.Rand(), nodes...)
 		malformed := append(wire.Marshal(req), 0xff)
 		c.env.World.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: to}, malformed)
 	}
@@ -100,8 +101,8 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 		return apigen.Pool{Fields: matchFields(fields), Always: true, Draw: draw}
 	}
 	// A value that is listed several times is more likely.
-	number := func(values ...uint64) uint64 { return apigen.OneOf(rng, values...) }
-	store := func() uint64 { return uint64(apigen.OneOf(rng, c.env.Cluster.Stores()...)) }
+	number := func(values ...uint64) uint64 { return xrand.Pick(rng, values...) }
+	store := func() uint64 { return uint64(xrand.Pick(rng, c.env.Cluster.Stores()...)) }
 	storeID := func() uint64 { return number(store(), store(), c.knownStore(p).GetId(), number(0, UnknownID)) }
 	known := func() *metapb.Region { return c.knownRegion(p) }
 	// upTo draws numbers on both sides of a limit.
@@ -126,7 +127,7 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 		pool(`Store\.id|StoreIDs\.ids|store_id|lead_from|from_store|to_store`, func() any { return storeID() }),
 		pool(`region_id|merge_into`, func() any { return known().GetId() }),
 		pool(`region_key|start_key|end_key`, func() any {
-			return apigen.OneOf(rng, known().GetStartKey(), slices.Concat(known().GetEndKey(), []byte{0}))
+			return xrand.Pick(rng, known().GetStartKey(), slices.Concat(known().GetEndKey(), []byte{0}))
 		}),
 		pool(`AllocIDRequest\.count`, upTo(idCountMax)),
 		pool(`count`, upTo(timestampCountMax)),
@@ -134,12 +135,12 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 		pool(`tolerance_percent`, upTo(tolerancePercentMax)),
 		pool(`milliseconds|hot_bytes`, func() any { return number(0, 1, 100, 1000, pauseMillisMax+1, 1<<40) }),
 		pool(`barrier_id`, func() any {
-			return []byte(apigen.OneOf(rng, "", barrierPrefix+"a", barrierPrefix+"b", barrierPrefix+"c"))
+			return []byte(xrand.Pick(rng, "", barrierPrefix+"a", barrierPrefix+"b", barrierPrefix+"c"))
 		}),
 		pool(`ttl_seconds`, func() any { return number(0, 1, 1<<40, 1<<63-1) }),
-		pool(`location_labels`, func() any { return []byte(apigen.OneOf(rng, "zone", "rack", "")) }),
+		pool(`location_labels`, func() any { return []byte(xrand.Pick(rng, "zone", "rack", "")) }),
 		pool(`PolicyRequest\.(add|remove)|SchedulerPause\.name`, func() any {
-			name := apigen.OneOf(rng, schedule.Schedulers()...).Name
+			name := xrand.Pick(rng, schedule.Schedulers()...).Name
 			// The nemesis owns the schedulers that evict leaders from real stores.
 			if name == string(schedule.KindGrantLeader) {
 				name = fmt.Sprint(name, "-", store())
@@ -162,12 +163,12 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 
 // knownRegion returns a region from the latest scan, or an empty one.
 func (c *PDCaller) knownRegion(p world.Proc) *metapb.Region {
-	return apigen.OneOf(p.Rand(), append(c.regions, &metapb.Region{})...)
+	return xrand.Pick(p.Rand(), append(c.regions, &metapb.Region{})...)
 }
 
 // knownStore returns a store from the latest list, or an empty one.
 func (c *PDCaller) knownStore(p world.Proc) *metapb.Store {
-	return apigen.OneOf(p.Rand(), append(c.stores, &metapb.Store{})...)
+	return xrand.Pick(p.Rand(), append(c.stores, &metapb.Store{})...)
 }
 
 // template returns a request of the same kind as req that PD would accept, if random fields would
@@ -193,7 +194,7 @@ func (c *PDCaller) template(p world.Proc, req *ordealpb.PDRequest) proto.Message
 	case *ordealpb.PDRequest_PutStore:
 		known := proto.CloneOf(c.knownStore(p))
 		added := &metapb.Store{Id: UnknownID, Address: "generated", Labels: known.GetLabels()}
-		return &pdpb.PutStoreRequest{Store: apigen.OneOf(p.Rand(), known, known, added)}
+		return &pdpb.PutStoreRequest{Store: xrand.Pick(p.Rand(), known, known, added)}
 	case *ordealpb.PDRequest_Bootstrap:
 		store := &metapb.Store{Id: UnknownID, Address: "generated", Labels: c.knownStore(p).GetLabels()}
 		peers := []*metapb.Peer{{Id: farFuture, StoreId: UnknownID}}
@@ -235,7 +236,7 @@ func (c *PDCaller) generate(p world.Proc, gen *apigen.Generator) *ordealpb.PDReq
 	req := c.candidate(p, gen)
 	// Most requests need known stores and regions, so lookups replace the forbidden ones.
 	if len(c.stores) == 0 || len(c.regions) == 0 || c.classify(req) == forbidden {
-		lookup := apigen.OneOf[proto.Message](p.Rand(), &pdpb.GetAllStoresRequest{}, &pdpb.ScanRegionsRequest{})
+		lookup := xrand.Pick[proto.Message](p.Rand(), &pdpb.GetAllStoresRequest{}, &pdpb.ScanRegionsRequest{})
 		return wire.Wrap(&ordealpb.PDRequest{}, lookup)
 	}
 	if r := req.GetPolicy().GetRules(); r != nil {
@@ -293,7 +294,7 @@ func (c *PDCaller) send(p world.Proc, req *ordealpb.PDRequest) bool {
 	to := c.env.Cluster.PDLeader()
 	// Some requests go to any member, because a deposed leader must not serve stale state.
 	if to == 0 || (!c.env.Stopped() && p.Rand().IntN(anyMemberOdds) == 0) {
-		to = apigen.OneOf(p.Rand(), c.env.Cluster.PDs()...)
+		to = xrand.Pick(p.Rand(), c.env.Cluster.PDs()...)
 	}
 	// The response is empty if the outcome is unknown.
 	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: to}, req, apiCallTimeout)

@@ -17,6 +17,7 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
@@ -68,7 +69,7 @@ func CheckRegistry(rng *rand.Rand) error { return newRegistryCaller(rng).run() }
 // newRegistryCaller returns a caller whose member has not started.
 func newRegistryCaller(rng *rand.Rand) *registryCaller {
 	c := &registryCaller{rng: rng, cfg: pd.DefaultConfig(), schedulersMax: schedulersMax}
-	c.replicas = apigen.OneOf(rng, 1, 3)
+	c.replicas = xrand.Pick(rng, 1, 3)
 	c.lastSeen = map[uint64]time.Duration{}
 	c.lastMember = uint64(cluster.PDNode)
 	c.cfg.Replicas = c.replicas
@@ -129,13 +130,13 @@ func (c *registryCaller) storeID() uint64 { return 1 + c.rng.Uint64N(registrySto
 
 // memberID returns the ID of the voter, or an ID at or next to the highest one.
 func (c *registryCaller) memberID() uint64 {
-	return apigen.OneOf(c.rng, uint64(cluster.PDNode), c.lastMember-1, c.lastMember, c.lastMember+1)
+	return xrand.Pick(c.rng, uint64(cluster.PDNode), c.lastMember-1, c.lastMember, c.lastMember+1)
 }
 
 // newStore returns a well-formed store.
 func (c *registryCaller) newStore() *metapb.Store {
 	id := c.storeID()
-	address := apigen.OneOf(c.rng, id, id, c.storeID())
+	address := xrand.Pick(c.rng, id, id, c.storeID())
 	disk := &metapb.StoreLabel{Key: region.DiskLabel, Value: "disk"}
 	return &metapb.Store{Id: id, Address: fmt.Sprint(address), Labels: []*metapb.StoreLabel{disk}}
 }
@@ -146,10 +147,10 @@ func (c *registryCaller) generate() proto.Message {
 	peer := &metapb.Peer{Id: 1, StoreId: store.GetId()}
 	epoch := &metapb.RegionEpoch{Version: 1, ConfVer: 1}
 	first := &metapb.Region{Id: 1, RegionEpoch: epoch, Peers: []*metapb.Peer{peer}}
-	failed := &ordealpb.StoreIDs{Ids: apigen.OneOf(c.rng, []uint64{c.storeID()}, c.survivors([]uint64{c.storeID()}))}
+	failed := &ordealpb.StoreIDs{Ids: xrand.Pick(c.rng, []uint64{c.storeID()}, c.survivors([]uint64{c.storeID()}))}
 	commit := &ordealpb.RecoveryCommit{Attempt: c.attempt, PreparedStores: c.survivors(c.failed)}
 	member := &ordealpb.PDMember{Id: c.memberID()}
-	req := apigen.OneOf[proto.Message](c.rng,
+	req := xrand.Pick[proto.Message](c.rng,
 		&pdpb.BootstrapRequest{Store: store, Region: first},
 		&pdpb.PutStoreRequest{Store: store},
 		&pdpb.StoreHeartbeatRequest{Stats: &pdpb.StoreStats{StoreId: store.GetId()}},
@@ -165,7 +166,7 @@ func (c *registryCaller) generate() proto.Message {
 		&pdpb.GetRegionRequest{})
 	if !c.bootstrapped {
 		heartbeat := &pdpb.RegionHeartbeatRequest{Region: first, Leader: peer, Term: 1}
-		req = apigen.OneOf[proto.Message](c.rng, req, req, req, heartbeat)
+		req = xrand.Pick[proto.Message](c.rng, req, req, req, heartbeat)
 	}
 	if bootstrap, ok := req.(*pdpb.BootstrapRequest); ok {
 		// The first valid bootstrap hides the validation of all later ones, so it should come late.
@@ -199,7 +200,7 @@ func (c *registryCaller) disturb(p world.Proc) error {
 	future := &ordealpb.NodeVersions{
 		Oldest:  farFuture,
 		Newest:  farFuture,
-		Cluster: apigen.OneOf[uint32](c.rng, 0, farFuture),
+		Cluster: xrand.Pick[uint32](c.rng, 0, farFuture),
 	}
 	switch c.rng.IntN(registryEventOdds) {
 	case 0:

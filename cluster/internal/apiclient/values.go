@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/apigen"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xrand"
 )
 
 // Random bytes would almost never name an existing key, lock or transaction. Each pool therefore
@@ -33,12 +34,12 @@ func (c *Client) pools() []apigen.Pool {
 	}
 	// A number that is listed several times is more likely.
 	numbers := func(all ...uint64) func() any {
-		return func() any { return apigen.OneOf(c.p.Rand(), all...) }
+		return func() any { return xrand.Pick(c.p.Rand(), all...) }
 	}
 	// These values make a call invalid, and package kvclient cannot send them.
 	rarely := func(invalid, valid any) func() any {
 		return func() any {
-			if !c.library && c.hostile && c.oneIn(2) {
+			if !c.library && c.hostile && xrand.OneIn(c.p.Rand(), 2) {
 				return invalid
 			}
 			return valid
@@ -53,17 +54,17 @@ func (c *Client) pools() []apigen.Pool {
 		always("start_version|lock_ts|txn", c.startTimestamp),
 		optional("resolved_locks|committed_locks", c.startTimestamp),
 		always("version|max_version|current_ts", func() any {
-			if !c.library && c.hostile && c.oneIn(2) {
-				return apigen.OneOf[uint64](c.p.Rand(), apimodel.Unallocated, math.MaxUint64-1)
+			if !c.library && c.hostile && xrand.OneIn(c.p.Rand(), 2) {
+				return xrand.Pick[uint64](c.p.Rand(), apimodel.Unallocated, math.MaxUint64-1)
 			}
 			return c.readTimestamp()
 		}),
 		always("caller_start_ts", c.readTimestamp),
-		always("use_async_commit|force_sync_commit|verify_is_primary", func() any { return c.oneIn(2) }),
-		always("try_one_pc", func() any { return c.oneIn(onePhaseOdds) }),
+		always("use_async_commit|force_sync_commit|verify_is_primary", func() any { return xrand.OneIn(c.p.Rand(), 2) }),
+		always("try_one_pc", func() any { return xrand.OneIn(c.p.Rand(), onePhaseOdds) }),
 		// A recent timestamp usually makes the store fall back to two phases.
 		optional("max_commit_ts", func() any {
-			return apigen.OneOf[any](c.p.Rand(), c.anyTimestamp(), c.recentTimestamp()+farFuture)
+			return xrand.Pick[any](c.p.Rand(), c.anyTimestamp(), c.recentTimestamp()+farFuture)
 		}),
 		always("commit_version|status", c.commitTimestamp),
 		optional(`\w+_ts`, c.anyTimestamp),
@@ -85,7 +86,7 @@ func (c *Client) pools() []apigen.Pool {
 func matchFields(names string) *regexp.Regexp { return regexp.MustCompile(`\.(` + names + `)$`) }
 
 // ownKey returns a random one of the generation's keys.
-func (c *Client) ownKey() string { return c.prefix + apigen.OneOf(c.p.Rand(), apiKeys...) }
+func (c *Client) ownKey() string { return c.prefix + xrand.Pick(c.p.Rand(), apiKeys...) }
 
 // key returns one of the generation's keys, or rarely an invalid key or one at the region's edge.
 func (c *Client) key() any {
@@ -110,15 +111,15 @@ func (c *Client) edge() []byte {
 	s := c.span()
 	beforeStart := s.Start[:max(len(s.Start)-1, 0)]
 	afterEnd := s.End + "\x00"
-	return []byte(apigen.OneOf(c.p.Rand(), beforeStart, s.Start, s.End, s.End, afterEnd))
+	return []byte(xrand.Pick(c.p.Rand(), beforeStart, s.Start, s.End, s.End, afterEnd))
 }
 
 // bound returns one end of a range.
 func (c *Client) bound() any {
-	if !c.library && c.oneIn(4) {
-		return apigen.OneOf(c.p.Rand(), c.edge(), c.edge(), nil, c.key().([]byte))
+	if !c.library && xrand.OneIn(c.p.Rand(), 4) {
+		return xrand.Pick(c.p.Rand(), c.edge(), c.edge(), nil, c.key().([]byte))
 	}
-	return []byte(apigen.OneOf(c.p.Rand(), c.prefix, c.prefix+"~", c.ownKey(), c.ownKey()))
+	return []byte(xrand.Pick(c.p.Rand(), c.prefix, c.prefix+"~", c.ownKey(), c.ownKey()))
 }
 
 // value returns the value that a compare-and-swap needs to succeed, or a new one. Values that may
@@ -150,13 +151,13 @@ func (c *Client) value() any {
 
 // op returns the operation of a mutation. Only a hostile call may get one that does not suit it.
 func (c *Client) op() any {
-	if c.hostile && c.oneIn(4) {
+	if c.hostile && xrand.OneIn(c.p.Rand(), 4) {
 		return nil
 	}
 	if _, ok := c.call.(*kvrpcpb.PessimisticLockRequest); ok {
 		return uint64(kvrpcpb.Op_PessimisticLock)
 	}
-	return uint64(apigen.OneOf(c.p.Rand(), kvrpcpb.Op_Put, kvrpcpb.Op_Put, kvrpcpb.Op_Put,
+	return uint64(xrand.Pick(c.p.Rand(), kvrpcpb.Op_Put, kvrpcpb.Op_Put, kvrpcpb.Op_Put,
 		kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists))
 }
 
@@ -165,7 +166,7 @@ func (c *Client) recentTimestamp() uint64 {
 	if len(c.timestamps) == 0 {
 		return 0
 	}
-	age := apigen.OneOf(c.p.Rand(), 0, 0, 0, 0, 1, 2, 5)
+	age := xrand.Pick(c.p.Rand(), 0, 0, 0, 0, 1, 2, 5)
 	newest := len(c.timestamps) - 1
 	return c.timestamps[max(0, newest-age)]
 }
@@ -173,30 +174,30 @@ func (c *Client) recentTimestamp() uint64 {
 // readTimestamp returns a valid timestamp for a read: a recent one, or the one for the latest
 // version.
 func (c *Client) readTimestamp() any {
-	return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
+	return xrand.Pick(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
 }
 
 // startTimestamp usually returns the current transaction's timestamp, and otherwise a recent one.
 func (c *Client) startTimestamp() any {
-	return apigen.OneOf(c.p.Rand(), c.startTS, c.startTS, c.startTS, c.recentTimestamp())
+	return xrand.Pick(c.p.Rand(), c.startTS, c.startTS, c.startTS, c.recentTimestamp())
 }
 
 // anyTimestamp returns a timestamp at or right after one that other calls use, or the maximum.
 func (c *Client) anyTimestamp() any {
 	ts := c.recentTimestamp()
-	return apigen.OneOf(c.p.Rand(), ts, ts, ts, ts+1, c.startTS, math.MaxUint64)
+	return xrand.Pick(c.p.Rand(), ts, ts, ts, ts+1, c.startTS, math.MaxUint64)
 }
 
 // commitTimestamp returns a recent timestamp or, one time in eight, 0, which means a rollback.
 // It also tries both sides of the bound in the lock of the focus key.
 func (c *Client) commitTimestamp() any {
 	ts := c.recentTimestamp()
-	if c.oneIn(8) {
+	if xrand.OneIn(c.p.Rand(), 8) {
 		return uint64(0)
 	}
 	bound := c.model.Lock(c.focus).GetMinCommitTs()
-	if bound != 0 && bound != math.MaxUint64 && c.oneIn(2) {
-		return apigen.OneOf(c.p.Rand(), bound, bound, bound-1)
+	if bound != 0 && bound != math.MaxUint64 && xrand.OneIn(c.p.Rand(), 2) {
+		return xrand.Pick(c.p.Rand(), bound, bound, bound-1)
 	}
 	return ts
 }

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/engine"
+	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
@@ -50,9 +51,6 @@ func Exercise(rng *rand.Rand, report func(*checker.Violation)) (err error) {
 	return nil
 }
 
-// pick returns one of the choices at random.
-func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
-
 // randomConfig returns a configuration whose timeouts last a few rounds, and whose limits are
 // within reach of a few regions.
 func randomConfig(rng *rand.Rand) pd.Config {
@@ -60,26 +58,26 @@ func randomConfig(rng *rand.Rand) pd.Config {
 	cfg.Events = &pd.Events{}
 	cfg.Tick = roundTime
 	cfg.ScheduleEvery = 2 * roundTime
-	cfg.Replicas = pick(rng, 1, 2, 3, 3, 3, 3, 4, 5)
+	cfg.Replicas = xrand.Pick(rng, 1, 2, 3, 3, 3, 3, 4, 5)
 	cfg.StoreDisconnectAfter = 2 * roundTime
-	cfg.StoreDownAfter = pick[time.Duration](rng, 3, 8) * roundTime
-	cfg.OperatorTimeout = pick[time.Duration](rng, 6, 30, 30) * roundTime
+	cfg.StoreDownAfter = xrand.Pick[time.Duration](rng, 3, 8) * roundTime
+	cfg.OperatorTimeout = xrand.Pick[time.Duration](rng, 6, 30, 30) * roundTime
 	cfg.Limits = schedule.Limits{
-		OperatorsMax:               pick(rng, 3, 16, 16),
-		OperatorsPerStoreMax:       pick(rng, 1, 2, 8, 8, 8),
-		LeaderTransfersMax:         pick(rng, 1, 4),
-		LeaderTransfersPerStoreMax: pick(rng, 1, 4),
+		OperatorsMax:               xrand.Pick(rng, 3, 16, 16),
+		OperatorsPerStoreMax:       xrand.Pick(rng, 1, 2, 8, 8, 8),
+		LeaderTransfersMax:         xrand.Pick(rng, 1, 4),
+		LeaderTransfersPerStoreMax: xrand.Pick(rng, 1, 4),
 	}
 	cfg.Rules = schedule.Rules{
-		LocationLabels:     mockLabels[:pick(rng, 0, 0, 1, 2)],
-		TolerancePercent:   pick(rng, 0, 0, 20),
-		SplitBytes:         pick[uint64](rng, 0, 24*mebibyte),
-		SplitKeys:          pick[uint64](rng, 0, 24),
-		MergeBytes:         pick[uint64](rng, 0, 4*mebibyte),
-		MergeKeys:          pick[uint64](rng, 0, 4),
-		SplitMergeInterval: pick(rng, 0, 5*roundTime),
-		MergeLoadMax:       pick[uint64](rng, 0, 16),
-		HotBytes:           pick[uint64](rng, 0, 4, 16) * core.KeyCost,
+		LocationLabels:     mockLabels[:xrand.Pick(rng, 0, 0, 1, 2)],
+		TolerancePercent:   xrand.Pick(rng, 0, 0, 20),
+		SplitBytes:         xrand.Pick[uint64](rng, 0, 24*mebibyte),
+		SplitKeys:          xrand.Pick[uint64](rng, 0, 24),
+		MergeBytes:         xrand.Pick[uint64](rng, 0, 4*mebibyte),
+		MergeKeys:          xrand.Pick[uint64](rng, 0, 4),
+		SplitMergeInterval: xrand.Pick(rng, 0, 5*roundTime),
+		MergeLoadMax:       xrand.Pick[uint64](rng, 0, 16),
+		HotBytes:           xrand.Pick[uint64](rng, 0, 4, 16) * core.KeyCost,
 	}
 	cfg.Schedulers = nil
 	for _, s := range schedule.Schedulers() {

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/xrand"
 	"ordeal/pd/schedule"
 )
 
@@ -89,7 +90,7 @@ type mockStore struct {
 func newMockCluster(rng *rand.Rand, replicas int) *mockCluster {
 	c := &mockCluster{
 		rng:        rng,
-		changesMax: pick(rng, 1, 2, 3),
+		changesMax: xrand.Pick(rng, 1, 2, 3),
 		quietUntil: map[uint64]int{},
 		lastID:     firstMockID,
 		later:      map[int][]proto.Message{},
@@ -101,7 +102,7 @@ func newMockCluster(rng *rand.Rand, replicas int) *mockCluster {
 	first := c.addFirstRegion(replicas)
 	c.send(&pdpb.BootstrapRequest{Store: firstStore, Region: proto.CloneOf(first.Region)})
 	for range mockRegionsMax / 2 {
-		c.split(pick(rng, c.regions...))
+		c.split(xrand.Pick(rng, c.regions...))
 	}
 	return c
 }
@@ -125,19 +126,19 @@ func (c *mockCluster) anyStore() uint64 {
 	if c.rng.IntN(unknownStoreOdds) == 0 {
 		return uint64(len(c.stores) + 1)
 	}
-	return pick(c.rng, c.stores...).id
+	return xrand.Pick(c.rng, c.stores...).id
 }
 
 // storeFor returns a random store ID, which is usually that of one of r's peers.
 func (c *mockCluster) storeFor(r *mockRegion) uint64 {
-	member := pick(c.rng, r.Region.Peers...).GetStoreId()
-	return pick(c.rng, member, member, c.anyStore())
+	member := xrand.Pick(c.rng, r.Region.Peers...).GetStoreId()
+	return xrand.Pick(c.rng, member, member, c.anyStore())
 }
 
 // disturb makes one random change that concerns r.
 func (c *mockCluster) disturb(r *mockRegion) {
 	c.focus = r
-	change := pick(c.rng, c.changeStore, c.changeRegion, c.changeRegion, c.changeRegion)
+	change := xrand.Pick(c.rng, c.changeStore, c.changeRegion, c.changeRegion, c.changeRegion)
 	change(r)
 }
 
@@ -146,7 +147,7 @@ func (c *mockCluster) anyRegion() *mockRegion {
 	if slices.Contains(c.regions, c.focus) && c.rng.IntN(2) == 0 {
 		return c.focus
 	}
-	return pick(c.rng, c.regions...)
+	return xrand.Pick(c.rng, c.regions...)
 }
 
 // nextRound changes the cluster at random, and returns the messages of one round. They are valid
@@ -165,9 +166,9 @@ func (c *mockCluster) nextRound() []proto.Message {
 			c.send(r)
 		}
 	}
-	c.delayed = append(c.delayed, proto.CloneOf(pick(c.rng, c.regions...)))
+	c.delayed = append(c.delayed, proto.CloneOf(xrand.Pick(c.rng, c.regions...)))
 	c.delayed = c.delayed[max(0, len(c.delayed)-delayedMax):]
-	c.send(pick(c.rng, c.delayed...))
+	c.send(xrand.Pick(c.rng, c.delayed...))
 	c.orderOperator(c.anyRegion())
 
 	messages := append(c.outbox, c.later[c.round]...)
@@ -202,13 +203,13 @@ func (c *mockCluster) changeStore(r *mockRegion) {
 			c.addStore()
 		}
 		// The newest store has the fewest peers, so its removal may finish before it is canceled.
-		id := pick(c.rng, s.id, uint64(len(c.stores)))
+		id := xrand.Pick(c.rng, s.id, uint64(len(c.stores)))
 		c.send(&ordealpb.RemoveStoreRequest{StoreId: id})
 		c.later[end] = append(c.later[end], &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: true})
 	case 1, 2:
 		evict := fmt.Sprintf("%s-%d", schedule.KindEvictLeader, s.id)
 		grant := fmt.Sprintf("%s-%d", schedule.KindGrantLeader, c.anyStore())
-		name := pick(c.rng, evict, evict, grant, string(schedule.KindScatter))
+		name := xrand.Pick(c.rng, evict, evict, grant, string(schedule.KindScatter))
 		c.send(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
 		remove := &ordealpb.PolicyRequest_Remove{Remove: name}
 		c.later[end] = append(c.later[end], &ordealpb.PolicyRequest{Change: remove})
@@ -218,7 +219,7 @@ func (c *mockCluster) changeStore(r *mockRegion) {
 		c.send(pauseRepairs(duration))
 		c.later[end] = append(c.later[end], pauseRepairs(0))
 	default:
-		s.fault = pick(c.rng, silent, silent, silent, slow, slow, full, busy, receiving)
+		s.fault = xrand.Pick(c.rng, silent, silent, silent, slow, slow, full, busy, receiving)
 		s.faultEnd = end
 	}
 }
@@ -235,14 +236,14 @@ func (c *mockCluster) orderOperator(r *mockRegion) {
 	req := &ordealpb.OperatorRequest{RegionId: r.Region.GetId()}
 	switch c.rng.IntN(11) {
 	case 0, 1:
-		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: pick(c.rng, c.storeFor(r), c.focusStore)}
+		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: xrand.Pick(c.rng, c.storeFor(r), c.focusStore)}
 	case 2, 3:
-		move := &ordealpb.PeerMove{FromStore: c.storeFor(r), ToStore: pick(c.rng, c.anyStore(), c.focusStore)}
+		move := &ordealpb.PeerMove{FromStore: c.storeFor(r), ToStore: xrand.Pick(c.rng, c.anyStore(), c.focusStore)}
 		req.What = &ordealpb.OperatorRequest_Move{Move: move}
 	case 4:
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
 	case 5, 6, 7:
-		target := (len(c.regions) + at + pick(c.rng, -1, -1, 0, 1, 1, 2)) % len(c.regions)
+		target := (len(c.regions) + at + xrand.Pick(c.rng, -1, -1, 0, 1, 1, 2)) % len(c.regions)
 		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: c.regions[target].Region.GetId()}
 	case 8, 9:
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}

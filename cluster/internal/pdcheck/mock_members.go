@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/raft"
 	"ordeal/world"
@@ -110,10 +111,10 @@ func (g *mockGroup) configure() pd.Config {
 	cfg.Tick = roundTime
 	cfg.ScheduleEvery = 2 * groupRounds * roundTime // the model takes every timer for a Raft tick
 	cfg.Jitter = func(_, _ uint64) int { return 0 }
-	cfg.IDBatch = pick(g.rng, 1, 4, cfg.IDBatch)
+	cfg.IDBatch = xrand.Pick(g.rng, 1, 4, cfg.IDBatch)
 	cfg.Join = g.rng.IntN(joinOdds) == 0
 	cfg.Members = []world.Addr{{Node: memberNode}}
-	for i := range pick[uint64](g.rng, 1, 2, 2, 3, 4, membersMax-1) {
+	for i := range xrand.Pick[uint64](g.rng, 1, 2, 2, 3, 4, membersMax-1) {
 		m := g.member(memberNode + 1 + i)
 		m.LastIndex = raft.InitialIndex
 		cfg.Members = append(cfg.Members, world.Addr{Node: world.NodeID(m.ID)})
@@ -139,12 +140,12 @@ func (g *mockGroup) has(m *mockMember, fault memberFault) bool {
 
 // disturb lets a random member campaign or send a query, and may start a fault of it.
 func (g *mockGroup) disturb() {
-	m := pick(g.rng, g.members...)
+	m := xrand.Pick(g.rng, g.members...)
 	campaign := &ordealpb.PDPacket{Raft: [][]byte{wire.Marshal(m.PreVote(memberNode))}}
 	query := &ordealpb.PDPacket{Question: uint64(g.round), MembersVersion: m.version}
-	m.send(pick(g.rng, campaign, query))
+	m.send(xrand.Pick(g.rng, campaign, query))
 	if g.rng.IntN(memberFaultOdds) == 0 {
-		m.fault = pick(g.rng, unreachable, delaying, unsynced)
+		m.fault = xrand.Pick(g.rng, unreachable, delaying, unsynced)
 		m.faultEnd = g.round + 1 + g.rng.IntN(2*changeTimeoutTicks)
 	}
 }
@@ -156,11 +157,11 @@ func (g *mockGroup) nextRequests() (calls []world.Event) {
 	}
 	unused := memberNode + 1 + uint64(len(g.members))
 	anyID := memberNode + g.rng.Uint64N(unused-memberNode+1)
-	added := &ordealpb.PDMember{Id: pick(g.rng, unused, unused, anyID)}
+	added := &ordealpb.PDMember{Id: xrand.Pick(g.rng, unused, unused, anyID)}
 	add := &ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Add{Add: added}}
 	remove := &ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Remove{Remove: anyID}}
 	retry := cmp.Or(g.request, add)
-	g.request = pick(g.rng, add, remove, retry)
+	g.request = xrand.Pick(g.rng, add, remove, retry)
 
 	copies := 1
 	if g.rng.IntN(burstOdds) == 0 {

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 )
 
@@ -57,7 +58,7 @@ func oneSecond() *pdpb.TimeInterval { return &pdpb.TimeInterval{EndTimestamp: 1}
 
 // changeRegion changes r at random, without a command from PD.
 func (c *mockCluster) changeRegion(r *mockRegion) {
-	p := pick(c.rng, r.Region.Peers...)
+	p := xrand.Pick(c.rng, r.Region.Peers...)
 	switch c.rng.IntN(11) {
 	case 0:
 		// A new leader reports its followers as pending until they respond.
@@ -79,7 +80,7 @@ func (c *mockCluster) changeRegion(r *mockRegion) {
 		c.quietUntil[r.Region.GetId()] = c.round + c.rng.IntN(faultRoundsMax)
 	default:
 		// PD does not see the states between several changes.
-		for range pick(c.rng, 1, 1, 2, 3) {
+		for range xrand.Pick(c.rng, 1, 1, 2, 3) {
 			changePeers(r, c.randomChange(r))
 		}
 	}
@@ -87,32 +88,33 @@ func (c *mockCluster) changeRegion(r *mockRegion) {
 
 // randomChange returns a change of r's peer on a random store.
 func (c *mockCluster) randomChange(r *mockRegion) *pdpb.ChangePeer {
-	store := pick(c.rng, c.storeFor(r), c.anyStore())
+	store := xrand.Pick(c.rng, c.storeFor(r), c.anyStore())
 	p := region.FindPeer(r.Region, store)
 	if p == nil {
 		p = &metapb.Peer{Id: c.nextID(), StoreId: store}
 	}
-	kind := pick(c.rng, pdpb.ConfChangeType_AddNode, pdpb.ConfChangeType_AddLearnerNode, pdpb.ConfChangeType_RemoveNode)
+	kind := xrand.Pick(c.rng,
+		pdpb.ConfChangeType_AddNode, pdpb.ConfChangeType_AddLearnerNode, pdpb.ConfChangeType_RemoveNode)
 	return &pdpb.ChangePeer{Peer: p, ChangeType: kind}
 }
 
 // elect makes a random voter the leader of r.
 func (c *mockCluster) elect(r *mockRegion) {
-	r.Leader = pick(c.rng, xslices.Filter(r.Region.Peers, isVoter)...)
+	r.Leader = xrand.Pick(c.rng, xslices.Filter(r.Region.Peers, isVoter)...)
 	r.Term++
 }
 
 // resize gives r a random size and a random load. Either may be unknown.
 func (c *mockCluster) resize(r *mockRegion) {
 	amount := func() uint64 { return 1 << min(c.rng.IntN(amountBits), c.rng.IntN(2*amountBits)) }
-	isMeasured := pick[uint64](c.rng, 0, 1, 1, 1, 1)
+	isMeasured := xrand.Pick[uint64](c.rng, 0, 1, 1, 1, 1)
 	r.ApproximateSize = isMeasured * amount() * mebibyte
 	r.ApproximateKeys = isMeasured * amount()
 	r.BytesRead = amount()
 	r.BytesWritten = amount()
 	r.KeysRead = amount()
 	r.KeysWritten = amount()
-	r.Interval = pick(c.rng, nil, oneSecond(), oneSecond(), oneSecond())
+	r.Interval = xrand.Pick(c.rng, nil, oneSecond(), oneSecond(), oneSecond())
 }
 
 // progress lets r recover by itself at random. A leader never reports itself as lagging.
@@ -139,7 +141,7 @@ func (c *mockCluster) execute(cmd *pdpb.RegionHeartbeatResponse) {
 	if c.rng.IntN(overtakeOdds) == 0 || (isRare && c.rng.IntN(2) == 0) {
 		target := cmd.GetMerge().GetTarget()
 		other := cmp.Or(c.find(target.GetId(), target.GetRegionEpoch()), r)
-		c.disturb(pick(c.rng, r, other))
+		c.disturb(xrand.Pick(c.rng, r, other))
 		return
 	}
 	switch {
@@ -247,7 +249,7 @@ func (c *mockCluster) split(r *mockRegion) {
 	right.Region.StartKey = r.Region.EndKey
 	c.regions = slices.Insert(c.regions, slices.Index(c.regions, r)+1, right)
 
-	created := pick(c.rng, r, right)
+	created := xrand.Pick(c.rng, r, right)
 	created.Region.Id = c.nextID()
 	for _, p := range created.Region.Peers {
 		p.Id = c.nextID()
@@ -289,5 +291,5 @@ func (c *mockCluster) merge(source *mockRegion, planned *metapb.Region) {
 
 	// A split keeps up the number of regions, and may open a gap for the source's late heartbeat.
 	c.send(proto.CloneOf(target))
-	c.split(pick(c.rng, target, c.anyRegion()))
+	c.split(xrand.Pick(c.rng, target, c.anyRegion()))
 }

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // Groups returns, in order, the knob groups that Params.Defaults can set to their simplest
@@ -157,11 +159,11 @@ func oneOf[T any](values ...T) generator[T] {
 // fixed returns a generator that yields v without consuming a random number.
 func fixed[T any](v T) generator[T] { return func(*rand.Rand, T) T { return v } }
 
-// oneIn returns a generator that uses d with probability 1/n.
+// maybe returns a generator that uses d with probability 1/n.
 // Otherwise it yields the fallback.
-func oneIn[T any](n int, d generator[T]) generator[T] {
+func maybe[T any](n int, d generator[T]) generator[T] {
 	return func(rng *rand.Rand, fallback T) T {
-		if rng.IntN(n) != 0 {
+		if !xrand.OneIn(rng, n) {
 			return fallback
 		}
 		return d(rng, fallback)

@@ -56,61 +56,61 @@ func (k *Knobs) workLimitRows(cfg Params, enabled, littleData bool) []row {
 			name:  "buffers.merge-bytes",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.MergeBytesMax, when(enabled, oneIn(4, doubled(256, 4)))),
+			knob:  newKnob(&s.MergeBytesMax, when(enabled, maybe(4, doubled(256, 4)))),
 		},
 		// A repair restarts the hash of a region several times per second, so regions must be tiny.
 		{
 			name:  "buffers.hash-bytes",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.HashBytesPerTick, when(tinyRegions, oneIn(2, doubled(128, 4)))),
+			knob:  newKnob(&s.HashBytesPerTick, when(tinyRegions, maybe(2, doubled(128, 4)))),
 		},
 		// Size scans reach the limit and have to thin out their candidates.
 		{
 			name:  "buffers.split-candidates",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.SplitCandidatesMax, when(enabled, oneIn(2, doubled(8, 3)))),
+			knob:  newKnob(&s.SplitCandidatesMax, when(enabled, maybe(2, doubled(8, 3)))),
 		},
 		// A peer that exceeds the limit drops the rest of the turn's messages.
 		{
 			name:  "buffers.messages",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.MessagesPerTurnMax, when(enabled, oneIn(4, doubled(16, 2)))),
+			knob:  newKnob(&s.MessagesPerTurnMax, when(enabled, maybe(4, doubled(16, 2)))),
 		},
 		// Vote requests for the children of pending splits displace each other.
 		{
 			name:  "buffers.votes",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.PendingVotesMax, when(enabled, oneIn(4, between(1, 2)))),
+			knob:  newKnob(&s.PendingVotesMax, when(enabled, maybe(4, between(1, 2)))),
 		},
 		// A leader pauses replication to a follower until earlier appends are acknowledged.
 		{
 			name:  "buffers.inflight-bytes",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.Append.InflightBytes, when(enabled, oneIn(4, doubled[uint64](512, 6)))),
+			knob:  newKnob(&s.Append.InflightBytes, when(enabled, maybe(4, doubled[uint64](512, 6)))),
 		},
 		// A leader that cannot commit soon rejects further proposals.
 		{
 			name:  "buffers.uncommitted",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.Append.UncommittedBytes, when(enabled, oneIn(6, doubled[uint64](512, 6)))),
+			knob:  newKnob(&s.Append.UncommittedBytes, when(enabled, maybe(6, doubled[uint64](512, 6)))),
 		},
 		{
 			name:  "buffers.reads",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.Append.WaitingReads, when(enabled, oneIn(6, doubled(2, 3)))),
+			knob:  newKnob(&s.Append.WaitingReads, when(enabled, maybe(6, doubled(2, 3)))),
 		},
 		{
 			name:  "buffers.flush",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&k.DiskShrink, when(littleData, oneIn(4, between(1, 3)))),
+			knob:  newKnob(&k.DiskShrink, when(littleData, maybe(4, between(1, 3)))),
 		},
 	}
 }
@@ -124,20 +124,20 @@ func (k *Knobs) pdStorageRows(enabled, littleData bool) []row {
 			name:  "pd.log-bytes",
 			group: "pd",
 			set:   "pd",
-			knob:  newKnob(&p.LogBytesMax, when(enabled, oneIn(4, doubled[uint64](512, 4)))),
+			knob:  newKnob(&p.LogBytesMax, when(enabled, maybe(4, doubled[uint64](512, 4)))),
 		},
 		{
 			name:  "pd.cache-bytes",
 			group: "pd",
 			set:   "pd",
-			knob:  newKnob(&p.LogCacheBytes, when(enabled, oneIn(2, doubled[uint64](64, 4)))),
+			knob:  newKnob(&p.LogCacheBytes, when(enabled, maybe(2, doubled[uint64](64, 4)))),
 		},
 		// PD's persisted regions trail its memory, so a new leader starts from an older view.
 		{
 			name:  "pd.region-flush",
 			group: "pd",
 			set:   "pd",
-			knob:  newKnob(&p.RegionFlushMax, when(littleData, oneIn(3, between(1, 4)))),
+			knob:  newKnob(&p.RegionFlushMax, when(littleData, maybe(3, between(1, 4)))),
 		},
 	}
 }
@@ -148,12 +148,12 @@ func (k *Knobs) habitRows(enabled bool) []row {
 		// One in 4 to 32 calls of the most impatient clients gets a short deadline.
 		{
 			name: "traffic.impatience",
-			knob: newKnob(&k.Impatience, when(enabled, oneIn(2, doubled(4, 4)))),
+			knob: newKnob(&k.Impatience, when(enabled, maybe(2, doubled(4, 4)))),
 		},
 		// A key range without traffic has to recover from a fault without the help of requests.
 		{
 			name: "traffic.cold",
-			knob: newKnob(&k.Cold, when(enabled, oneIn(3, fixed(true)))),
+			knob: newKnob(&k.Cold, when(enabled, maybe(3, fixed(true)))),
 		},
 	}
 }

@@ -59,7 +59,7 @@ func (k *Knobs) environmentRows(cfg Params) []row {
 		{
 			name:  "disk",
 			group: "disk",
-			knob:  newKnob(&k.Disk, oneIn(3, randomSlowDisk)),
+			knob:  newKnob(&k.Disk, maybe(3, randomSlowDisk)),
 		},
 		// A follower that lags by more than 16 to 256 entries may need a snapshot.
 		{
@@ -110,7 +110,7 @@ func (k *Knobs) readRows(cfg Params) []row {
 		},
 		{
 			name: "traffic.think-max",
-			knob: newKnob(&t.ThinkMax, oneIn(2, multiple(ms, 10))),
+			knob: newKnob(&t.ThinkMax, maybe(2, multiple(ms, 10))),
 		},
 		// Without leases, every read is confirmed by a quorum.
 		{
@@ -136,7 +136,7 @@ func (k *Knobs) readRows(cfg Params) []row {
 		{
 			name:  "reads.readers",
 			group: "reads",
-			knob:  newKnob(&t.Readers, oneIn(2, fixed(cfg.Clients/4))),
+			knob:  newKnob(&t.Readers, maybe(2, fixed(cfg.Clients/4))),
 		},
 	}
 }
@@ -155,7 +155,7 @@ func (k *Knobs) clientStreams(cfg Params) []knobStream {
 		{id: 0xc20fd, rows: []row{
 			{
 				name: "traffic.crowd-keys",
-				knob: newKnob(&k.contendedKeys, when(mayContend, oneIn(contentionOdds, between(1, contendedKeysMax)))),
+				knob: newKnob(&k.contendedKeys, when(mayContend, maybe(contentionOdds, between(1, contendedKeysMax)))),
 			},
 		}},
 		{id: 0x2054, rows: []row{
@@ -169,7 +169,7 @@ func (k *Knobs) clientStreams(cfg Params) []knobStream {
 			{
 				name:  "rpc.clients",
 				group: "rpc",
-				knob:  newKnob(&k.RPCClients, when(cfg.AllowsProductionValues(), oneIn(3, oneOf(half, threeQuarters)))),
+				knob:  newKnob(&k.RPCClients, when(cfg.AllowsProductionValues(), maybe(3, oneOf(half, threeQuarters)))),
 			},
 			{
 				name:  "rpc.faults",
@@ -182,7 +182,7 @@ func (k *Knobs) clientStreams(cfg Params) []knobStream {
 		{id: 0x20c6, rows: []row{
 			{
 				name: "start-loss",
-				knob: newKnob(&k.StartLoss, when(faults && small, oneIn(4, randomStartLoss))),
+				knob: newKnob(&k.StartLoss, when(faults && small, maybe(4, randomStartLoss))),
 			},
 		}},
 	}

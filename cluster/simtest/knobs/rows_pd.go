@@ -14,7 +14,7 @@ import (
 func (k *Knobs) pdStreams(cfg Params) []knobStream {
 	p := &k.PD
 	callsAllowed := cfg.AllowsProductionValues() && cfg.Faults && cfg.Join == 0 && cfg.Regions <= ManyRegions
-	clusterID := when(cfg.AllowsProductionValues(), oneIn(2, fixed[uint64](0)))
+	clusterID := when(cfg.AllowsProductionValues(), maybe(2, fixed[uint64](0)))
 	return []knobStream{
 		// PD's log is short, so that a member needs a snapshot after a long outage.
 		{id: 0x3e3be75, rows: []row{
@@ -101,13 +101,13 @@ func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
 			{
 				name: "scheduling.operator-timeout",
 				set:  "scheduling",
-				knob: newKnob(&p.OperatorTimeout, oneIn(2, timeout)),
+				knob: newKnob(&p.OperatorTimeout, maybe(2, timeout)),
 			},
 			// Thresholds of 256 B/s to 8 KiB/s let the light traffic of a run make regions hot.
 			{
 				name: "scheduling.hot-bytes",
 				set:  "scheduling",
-				knob: newKnob(&p.Rules.HotBytes, oneIn(2, doubled[uint64](256, 6))).withSimplest(0),
+				knob: newKnob(&p.Rules.HotBytes, maybe(2, doubled[uint64](256, 6))).withSimplest(0),
 			},
 			{
 				name: "scheduling.joint",
@@ -119,12 +119,12 @@ func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
 			{
 				name: "scheduling.zones",
 				set:  "scheduling",
-				knob: newKnob(&k.zones, oneIn(2, between(2, 4))),
+				knob: newKnob(&k.zones, maybe(2, between(2, 4))),
 			},
 			{
 				name: "scheduling.racks",
 				set:  "scheduling",
-				knob: newKnob(&k.racks, ifSet(&k.zones, oneIn(2, between(1, 2)))),
+				knob: newKnob(&k.racks, ifSet(&k.zones, maybe(2, between(1, 2)))),
 			},
 		}},
 	}

@@ -41,14 +41,14 @@ func (k *Knobs) snapshotStreams(cfg Params) []knobStream {
 			{
 				name: "snapshots.rate",
 				set:  "snapshots",
-				knob: newKnob(&s.SnapshotBytesPerTick, oneIn(2, doubled(1<<10, 5))),
+				knob: newKnob(&s.SnapshotBytesPerTick, maybe(2, doubled(1<<10, 5))),
 			},
 			// Consistency checks run every 8 to 128 ticks. The production interval is longer than a
 			// typical run.
 			{
 				name: "check-ticks",
 				set:  "snapshots",
-				knob: newKnob(&s.ConsistencyCheckTicks, oneIn(2, doubled(8, 5))).withSimplest(0),
+				knob: newKnob(&s.ConsistencyCheckTicks, maybe(2, doubled(8, 5))).withSimplest(0),
 			},
 			// One second is the shortest valid interval, which gives PD traffic reports early in a
 			// run.
@@ -65,7 +65,7 @@ func (k *Knobs) snapshotStreams(cfg Params) []knobStream {
 			{
 				name: "snapshots.ticks",
 				set:  "snapshots",
-				knob: newKnob(&k.snapshotTicks, when(mayBeSlow, oneIn(3, between(30, 79)))),
+				knob: newKnob(&k.snapshotTicks, when(mayBeSlow, maybe(3, between(30, 79)))),
 			},
 		}},
 		// With these sizes, even a region of a few keys is ingested, often as several tables.
@@ -84,7 +84,7 @@ func (k *Knobs) snapshotStreams(cfg Params) []knobStream {
 		{id: 0x1a7e5, rows: []row{
 			{
 				name: "snapshots.late",
-				knob: newKnob(&k.LateSnapshots, when(plain, oneIn(3, fixed(true)))),
+				knob: newKnob(&k.LateSnapshots, when(plain, maybe(3, fixed(true)))),
 			},
 		}},
 	}
@@ -113,28 +113,28 @@ func (k *Knobs) peerSizeRows() []row {
 			name:  "sizes.log-bytes",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.LogRetainBytes, oneIn(3, doubled[uint64](1<<10, 5))),
+			knob:  newKnob(&s.LogRetainBytes, maybe(3, doubled[uint64](1<<10, 5))),
 		},
 		// With a small cache, entries for lagging followers are read back from disk.
 		{
 			name:  "sizes.cache-bytes",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.LogCacheBytes, oneIn(2, doubled[uint64](256, 6))),
+			knob:  newKnob(&s.LogCacheBytes, maybe(2, doubled[uint64](256, 6))),
 		},
 		// Each region gets room for 1 to 8 pending requests, so clients see ServerIsBusy.
 		{
 			name:  "sizes.waiting-max",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.WaitingMax, oneIn(4, multiple(store.RegionShare, 8))),
+			knob:  newKnob(&s.WaitingMax, maybe(4, multiple(store.RegionShare, 8))),
 		},
 		// The smaller the lag, the more often a learner under write load is refused promotion.
 		{
 			name:  "sizes.promote-lag",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.PromoteLagMax, oneIn(3, doubled[uint64](1, 6))),
+			knob:  newKnob(&s.PromoteLagMax, maybe(3, doubled[uint64](1, 6))),
 		},
 	}
 }
@@ -157,13 +157,13 @@ func (k *Knobs) regionSizeRows(cfg Params) []row {
 			name:  "sizes.split-keys",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.RegionSplitKeys, when(churn, oneIn(2, doubled[uint64](32, 3)))).withSimplest(0),
+			knob:  newKnob(&s.RegionSplitKeys, when(churn, maybe(2, doubled[uint64](32, 3)))).withSimplest(0),
 		},
 		{
 			name:  "sizes.merge-bytes",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.RegionMergeBytes, when(churn, oneIn(2, doubled[uint64](1<<10, 3)))),
+			knob:  newKnob(&s.RegionMergeBytes, when(churn, maybe(2, doubled[uint64](1<<10, 3)))),
 		},
 		// The pause after a split is short enough that the parts can merge again within the run.
 		{
@@ -178,7 +178,7 @@ func (k *Knobs) regionSizeRows(cfg Params) []row {
 			name:  "sizes.scan-bytes",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.ScanBytesMax, oneIn(3, doubled(1, 9))),
+			knob:  newKnob(&s.ScanBytesMax, maybe(3, doubled(1, 9))),
 		},
 		// Stores then measure regions only if they or PD decide on splits and merges; see
 		// resolvePD.
@@ -204,13 +204,13 @@ func (k *Knobs) bufferStreams() []knobStream {
 				name:  "buffers.reclaim-ticks",
 				group: "buffers",
 				set:   "buffers",
-				knob:  newKnob(&s.ReclaimTicks, oneIn(4, doubled(5, 4))),
+				knob:  newKnob(&s.ReclaimTicks, maybe(4, doubled(5, 4))),
 			},
 			{
 				name:  "buffers.idle-log",
 				group: "buffers",
 				set:   "buffers",
-				knob:  newKnob(&s.LogIdleBytes, oneIn(2, doubled[uint64](256, 4))),
+				knob:  newKnob(&s.LogIdleBytes, maybe(2, doubled[uint64](256, 4))),
 			},
 		}},
 	}
@@ -224,13 +224,13 @@ func (k *Knobs) loadSplitRows() []row {
 			name:  "sizes.load-requests",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.LoadSplitRequests, oneIn(4, doubled[uint64](5, 4))).withSimplest(0),
+			knob:  newKnob(&s.LoadSplitRequests, maybe(4, doubled[uint64](5, 4))).withSimplest(0),
 		},
 		{
 			name:  "sizes.load-bytes",
 			group: "sizes",
 			set:   "sizes",
-			knob:  newKnob(&s.LoadSplitBytes, oneIn(8, doubled[uint64](4<<10, 4))),
+			knob:  newKnob(&s.LoadSplitBytes, maybe(8, doubled[uint64](4<<10, 4))),
 		},
 		// The workloads spread their requests, so no region would reach the production share.
 		{
@@ -256,13 +256,13 @@ func (k *Knobs) logRetentionRows() []row {
 			name:  "buffers.compact-entries",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.LogCompactEntries, oneIn(4, doubled[uint64](16, 3))),
+			knob:  newKnob(&s.LogCompactEntries, maybe(4, doubled[uint64](16, 3))),
 		},
 		{
 			name:  "buffers.compact-bytes",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.LogCompactBytes, oneIn(4, doubled[uint64](2<<10, 5))),
+			knob:  newKnob(&s.LogCompactBytes, maybe(4, doubled[uint64](2<<10, 5))),
 		},
 		// After a short grace period, sizes.log-bytes limits the log for a follower that is down.
 		{
@@ -276,7 +276,7 @@ func (k *Knobs) logRetentionRows() []row {
 			name:  "buffers.log-budget",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.LogStoreBytesMax, oneIn(4, doubled[uint64](32<<10, 5))),
+			knob:  newKnob(&s.LogStoreBytesMax, maybe(4, doubled[uint64](32<<10, 5))),
 		},
 	}
 }
@@ -290,27 +290,27 @@ func (k *Knobs) bufferRows() []row {
 			name:  "buffers.barriers",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.BarriersMax, oneIn(8, doubled(2, 4))),
+			knob:  newKnob(&s.BarriersMax, maybe(8, doubled(2, 4))),
 		},
 		// Small limits spread the writes of one turn over several log entries.
 		{
 			name:  "buffers.ops",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.OpsPerEntryMax, oneIn(3, doubled(1, 4))),
+			knob:  newKnob(&s.OpsPerEntryMax, maybe(3, doubled(1, 4))),
 		},
 		{
 			name:  "buffers.ops-bytes",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.OpsBytesPerEntryMax, oneIn(3, doubled(64, 6))),
+			knob:  newKnob(&s.OpsBytesPerEntryMax, maybe(3, doubled(64, 6))),
 		},
 		// A lagging follower catches up in many appends, each of which can be lost.
 		{
 			name:  "buffers.message-bytes",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.Append.MessageBytes, oneIn(3, doubled[uint64](64, 8))),
+			knob:  newKnob(&s.Append.MessageBytes, maybe(3, doubled[uint64](64, 8))),
 		},
 		// Committed entries are applied over several Readys, so the applied index trails the commit
 		// index.
@@ -318,27 +318,27 @@ func (k *Knobs) bufferRows() []row {
 			name:  "buffers.apply-bytes",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.Append.ApplyBytes, oneIn(3, doubled[uint64](64, 8))),
+			knob:  newKnob(&s.Append.ApplyBytes, maybe(3, doubled[uint64](64, 8))),
 		},
 		{
 			name:  "buffers.inflight",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&s.Append.InflightMessages, oneIn(3, doubled(1, 4))),
+			knob:  newKnob(&s.Append.InflightMessages, maybe(3, doubled(1, 4))),
 		},
 		// With small batches, PD often has to commit a log entry before it can allocate an ID.
 		{
 			name:  "buffers.ids",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&k.PD.IDBatch, oneIn(3, doubled[uint64](1, 6))),
+			knob:  newKnob(&k.PD.IDBatch, maybe(3, doubled[uint64](1, 6))),
 		},
 		// PD needs several ticks to check all regions, as it does in a large cluster.
 		{
 			name:  "buffers.regions-per-tick",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&k.PD.RegionsPerTick, oneIn(3, doubled(1, 4))),
+			knob:  newKnob(&k.PD.RegionsPerTick, maybe(3, doubled(1, 4))),
 		},
 		// Production has one entry in flight per region. With more, a leader change can lose
 		// several.
@@ -353,7 +353,7 @@ func (k *Knobs) bufferRows() []row {
 			name:  "buffers.first-id",
 			group: "buffers",
 			set:   "buffers",
-			knob:  newKnob(&k.PD.FirstID, oneIn(5, randomHighID)),
+			knob:  newKnob(&k.PD.FirstID, maybe(5, randomHighID)),
 		},
 	}
 }
@@ -382,7 +382,7 @@ func (k *Knobs) hibernationStreams() []knobStream {
 			{
 				name:  "hibernate.pause-for",
 				group: "hibernate",
-				knob:  newKnob(&t.PauseFor, ifSet(&s.HibernateTicks, oneIn(2, k.randomPause))),
+				knob:  newKnob(&t.PauseFor, ifSet(&s.HibernateTicks, maybe(2, k.randomPause))),
 			},
 			{
 				name:  "hibernate.pause-every",

@@ -34,7 +34,7 @@ var coin = oneOf(true, false)
 //		name:  "buffers.ops",
 //		group: "buffers",
 //		set:   "buffers",
-//		knob:  newKnob(&s.OpsPerEntryMax, oneIn(3, doubled(1, 4))),
+//		knob:  newKnob(&s.OpsPerEntryMax, maybe(3, doubled(1, 4))),
 //	}
 //
 // limits an entry to 1, 2, 4 or 8 operations in a third of the runs that generate it, and keeps the

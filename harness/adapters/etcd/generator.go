@@ -15,6 +15,7 @@ import (
 
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
 
@@ -172,7 +173,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 		return process.Operation{Name: "Alarm", Parameters: "deactivate all", Valid: true, Do: restore}, nil
 	}
 
-	c, err := g.choose(ctx, turn, apigen.OneOf(turn.Rand, choices...))
+	c, err := g.choose(ctx, turn, xrand.Pick(turn.Rand, choices...))
 	if err != nil {
 		return process.Operation{}, err
 	}
@@ -192,7 +193,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 func (g *generator) choose(ctx context.Context, turn process.Turn, methods []method) (*call, error) {
 	isUnmet := func(required claim) bool { return g.objects.areCertain([]claim{required.not()}) }
 	for range choiceAttemptsMax {
-		c := &call{method: apigen.OneOf(turn.Rand, methods...), Turn: turn, account: root}
+		c := &call{method: xrand.Pick(turn.Rand, methods...), Turn: turn, account: root}
 		if err := g.inspect(ctx, c); err != nil {
 			return nil, err
 		}
@@ -234,14 +235,11 @@ func (g *generator) generate(c *call) bool {
 		g.filler.Fill(request)
 		c.requests = append(c.requests, request)
 	}
-	if g.auth && g.oneIn(guestOdds) {
-		c.account = apigen.OneOf(g.rand, guest, apigen.OneOf(g.rand, userPool...))
+	if g.auth && xrand.OneIn(g.rand, guestOdds) {
+		c.account = xrand.Pick(g.rand, guest, xrand.Pick(g.rand, userPool...))
 	}
 	return g.constrain(c)
 }
-
-// oneIn returns true with probability 1/n. g.mu must be held.
-func (g *generator) oneIn(n int) bool { return g.rand.IntN(n) == 0 }
 
 // takeClient returns an idle client of n, or a new one.
 func (g *generator) takeClient(n *process.Node) (*client, error) {

@@ -11,7 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/process"
-	"ordeal/internal/apigen"
+	"ordeal/internal/xrand"
 )
 
 // Faults replace the members that nodes run; see admin.go. Generated calls add, update and remove
@@ -60,12 +60,12 @@ func isPhantom(m *pb.Member) bool { return memberAt([]*pb.Member{m}, phantomURLs
 func (g *generator) drawMember() any {
 	ids := []uint64{g.removedMember}
 	for _, m := range g.members {
-		if isPhantom(m) && g.oneIn(2) {
+		if isPhantom(m) && xrand.OneIn(g.rand, 2) {
 			return m.ID
 		}
 		ids = append(ids, m.ID)
 	}
-	return apigen.OneOf(g.rand, ids...)
+	return xrand.Pick(g.rand, ids...)
 }
 
 // toleratesVoter reports whether the running members would be a quorum with one more voter.

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
+	"ordeal/internal/xrand"
 )
 
 // Generated calls write only keys from poolStart to poolEnd, which sort before the keys and ranges
@@ -63,21 +64,21 @@ func (g *generator) pools() []apigen.Pool {
 		return pool
 	}
 	texts := func(all ...string) func() any {
-		return func() any { return []byte(apigen.OneOf(g.rand, all...)) }
+		return func() any { return []byte(xrand.Pick(g.rand, all...)) }
 	}
 	numbers := func(all ...int64) func() any {
-		return func() any { return uint64(apigen.OneOf(g.rand, all...)) }
+		return func() any { return uint64(xrand.Pick(g.rand, all...)) }
 	}
 	// seldom usually leaves a field empty, because it tends to make a request fail or match nothing.
 	seldom := func(draw func() any) func() any {
-		return func() any { return apigen.OneOf[any](g.rand, draw(), uint64(0), uint64(0)) }
+		return func() any { return xrand.Pick[any](g.rand, draw(), uint64(0), uint64(0)) }
 	}
 	const permission = `(Permission|AuthRoleRevokePermissionRequest)`
 	return []apigen.Pool{
 		always(`compare|success|failure|request_\w+|\w+_request|perm|action|alarm`, nil),
 		optional(`options`, nil),
-		optional(`ignore_\w+|\w+_only|serializable|no_password`, func() any { return g.oneIn(rareOdds) }),
-		always(`isLearner`, func() any { return g.oneIn(3) }),
+		optional(`ignore_\w+|\w+_only|serializable|no_password`, func() any { return xrand.OneIn(g.rand, rareOdds) }),
+		always(`isLearner`, func() any { return xrand.OneIn(g.rand, 3) }),
 
 		always(permission+`\.key`, texts(keyPool[:2]...)),
 		always(permission+`\.range_end`, texts("", reservedKey)),
@@ -111,7 +112,7 @@ func (g *generator) pools() []apigen.Pool {
 func (g *generator) drawRevision() any {
 	distance := g.rand.Int64N(1 << g.rand.IntN(revisionDistanceLog+1))
 	past := max(1, g.revision-distance)
-	return uint64(apigen.OneOf(g.rand, past, past, past, g.revision+1+distance))
+	return uint64(xrand.Pick(g.rand, past, past, past, g.revision+1+distance))
 }
 
 // constrain adjusts the fields that cannot be chosen independently, and records what Restore must
@@ -119,29 +120,29 @@ func (g *generator) drawRevision() any {
 func (g *generator) constrain(c *call) bool {
 	switch r := c.request().(type) {
 	case *pb.RangeRequest:
-		if c.IsStreamingServer() && !g.oneIn(rareOdds) {
+		if c.IsStreamingServer() && !xrand.OneIn(g.rand, rareOdds) {
 			// RangeStream supports neither sorting nor filters.
 			r.SortOrder = pb.RangeRequest_NONE
 			r.MinModRevision, r.MaxModRevision = 0, 0
 			r.MinCreateRevision, r.MaxCreateRevision = 0, 0
 		}
 	case *pb.PutRequest:
-		if g.oneIn(limitOdds) {
+		if xrand.OneIn(g.rand, limitOdds) {
 			r.Value = bytes.Repeat([]byte("v"), largeValueMin+g.rand.IntN(largeValueMax-largeValueMin))
 		}
 		g.constrainPut(r)
 	case *pb.TxnRequest:
 		g.constrainTxn(r)
-		if g.comparesOnly && g.oneIn(2) {
+		if g.comparesOnly && xrand.OneIn(g.rand, 2) {
 			r.Success = nil
 			r.Failure = nil
 		}
-		if len(r.Compare) > 0 && g.oneIn(limitOdds) {
+		if len(r.Compare) > 0 && xrand.OneIn(g.rand, limitOdds) {
 			r.Compare = slices.Repeat(r.Compare[:1], txnOpsMax+g.rand.IntN(2))
 		}
 		return g.comparesOnly || len(r.Success)+len(r.Failure) > 0
 	case *pb.LeaseGrantRequest:
-		if g.oneIn(limitOdds) {
+		if xrand.OneIn(g.rand, limitOdds) {
 			r.TTL = math.MaxInt64
 		} else if r.ID != shortLease {
 			r.TTL = lastingTTL
@@ -158,7 +159,7 @@ func (g *generator) constrain(c *call) bool {
 
 // constrainPut usually clears the fields that the request tells the server to ignore.
 func (g *generator) constrainPut(r *pb.PutRequest) {
-	if g.oneIn(limitOdds) {
+	if xrand.OneIn(g.rand, limitOdds) {
 		return
 	}
 	if r.IgnoreValue {
@@ -210,7 +211,7 @@ func (g *generator) constrainDowngrade(c *call, r *pb.DowngradeRequest) {
 	isDown := func(n *process.Node) bool { return !n.Up() }
 	mayEnable := c.Quiet && c.status.GetStorageVersion() != "" && !slices.ContainsFunc(g.stores, isDown)
 	enables := r.Action == pb.DowngradeRequest_ENABLE
-	if err != nil || g.oneIn(rareOdds) || (enables && !mayEnable) {
+	if err != nil || xrand.OneIn(g.rand, rareOdds) || (enables && !mayEnable) {
 		return
 	}
 	r.Version = fmt.Sprintf("%d.%d", major, minor-1)

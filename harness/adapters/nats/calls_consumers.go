@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/harness/process"
+	"ordeal/internal/xrand"
 )
 
 // consumerKinds has the operations that manage and use consumers.
@@ -47,14 +48,14 @@ func fieldsOfConsumer(push bool) []field {
 // createConsumer creates a durable or an ephemeral consumer.
 func (d *draw) createConsumer() call {
 	s := d.stream
-	push := d.oneIn(3)
+	push := xrand.OneIn(d.Rand, 3)
 	name := fmt.Sprint(generatedPrefix, d.nextNumber())
 	config := d.generate(fieldsOfConsumer(push))
 	config["name"] = name
 	if push {
 		config["deliver_subject"] = d.deliverSubject()
 	}
-	if d.uses("ephemeral") && !d.Quiet && d.oneIn(3) {
+	if d.uses("ephemeral") && !d.Quiet && xrand.OneIn(d.Rand, 3) {
 		s.thin = true // it has one replica
 	} else {
 		config["durable_name"] = name
@@ -134,7 +135,7 @@ func (d *draw) stepDownConsumer() call { return d.consumerRequest("LEADER.STEPDO
 
 // pauseConsumer pauses or resumes the deliveries.
 func (d *draw) pauseConsumer() call {
-	return d.consumerRequest("PAUSE", pick(d.Rand, object{}, object{"pause_until": d.futureTime()}))
+	return d.consumerRequest("PAUSE", xrand.Pick(d.Rand, object{}, object{"pause_until": d.futureTime()}))
 }
 
 // unpinConsumer lets another client receive the messages.
@@ -144,7 +145,7 @@ func (d *draw) unpinConsumer() call {
 
 // resetConsumer moves the consumer to its first unacknowledged message, or to any other.
 func (d *draw) resetConsumer() call {
-	return d.consumerRequest("RESET", pick(d.Rand, object{}, object{"seq": d.sequence()}))
+	return d.consumerRequest("RESET", xrand.Pick(d.Rand, object{}, object{"seq": d.sequence()}))
 }
 
 // fetchFields has the optional fields of a pull request.
@@ -162,16 +163,16 @@ func (d *draw) fetchRequest(limit int) object {
 	request := d.generate(fetchFields)
 	request["batch"] = limit
 	request["expires"] = process.ShortWait
-	if !d.Quiet && d.oneIn(4) {
+	if !d.Quiet && xrand.OneIn(d.Rand, 4) {
 		request["expires"] = 2 * time.Second // outlives the subscription
 	}
 	switch d.consumer.config["priority_policy"] {
 	case nil:
 		return request
 	case "overflow":
-		request[pick(d.Rand, "min_pending", "min_ack_pending")] = d.amount(3)
+		request[xrand.Pick(d.Rand, "min_pending", "min_ack_pending")] = d.amount(3)
 	case "pinned_client":
-		request["id"] = pick(d.Rand, d.consumer.pin, "")
+		request["id"] = xrand.Pick(d.Rand, d.consumer.pin, "")
 	case "prioritized":
 		request["priority"] = d.amount(3)
 	}
@@ -182,11 +183,11 @@ func (d *draw) fetchRequest(limit int) object {
 // consume receives messages for a short time, and responds to each.
 func (d *draw) consume() call {
 	responses := make([]string, d.amount(burstBits))
-	diligent := d.oneIn(2)
+	diligent := xrand.OneIn(d.Rand, 2)
 	for i := range responses {
 		responses[i] = "+ACK"
 		if !diligent {
-			responses[i] = pick(d.Rand, replies...)
+			responses[i] = xrand.Pick(d.Rand, replies...)
 		}
 	}
 	subject, push := d.consumer.config["deliver_subject"].(string)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
 
@@ -42,9 +43,9 @@ const (
 // headerFields has the headers of a message.
 var headerFields = []field{
 	{name: nats.MsgIdHdr, value: upTo(8), common: true},
-	{name: nats.ExpectedStreamHdr, value: func(d *draw) any { return pick(d.Rand, d.stream.name, "other") }},
+	{name: nats.ExpectedStreamHdr, value: func(d *draw) any { return xrand.Pick(d.Rand, d.stream.name, "other") }},
 	{name: nats.ExpectedLastSeqHdr, value: (*draw).sequence},
-	{name: nats.ExpectedLastSubjSeqHdr, value: func(d *draw) any { return pick(d.Rand, 0, d.sequence()) }},
+	{name: nats.ExpectedLastSubjSeqHdr, value: func(d *draw) any { return xrand.Pick(d.Rand, 0, d.sequence()) }},
 	{name: nats.ExpectedLastSubjSeqHdr + "-Subject", since: 11, value: (*draw).filter},
 	{name: nats.MsgRollup, value: oneOf("sub", "sub", "sub", "all")},
 	{name: nats.MsgTTLHdr, since: 11, value: oneOf("1s", "3s", "never"), common: true},
@@ -74,16 +75,16 @@ func (g *generator) plainMessage(s *streamRecord, leaf string, size int) *nats.M
 // so the size of a replica is a checksum of its contents.
 func (d *draw) messages(odds int) (all []*nats.Msg) {
 	for range d.amount(burstBits) {
-		m := d.plainMessage(d.stream, pick(d.Rand, leaves...), d.stream.sizeMin+d.amount(d.stream.sizeBits))
+		m := d.plainMessage(d.stream, xrand.Pick(d.Rand, leaves...), d.stream.sizeMin+d.amount(d.stream.sizeBits))
 		headers := object{}
-		if d.stream.had["allow_msg_schedules"] && d.oneIn(2*odds) {
+		if d.stream.had["allow_msg_schedules"] && xrand.OneIn(d.Rand, 2*odds) {
 			headers = d.generate(scheduleFields)
 			once := "@at " + d.futureTime().(time.Time).Format(time.RFC3339)
 			headers["Nats-Schedule"] = cmp.Or(headers["Nats-Schedule"], any(once))
 			headers["Nats-Schedule-Target"] = d.subject()
 		}
-		for len(headers) < 2 && d.oneIn(odds) {
-			d.set(headers, pick(d.Rand, d.available(headerFields)...))
+		for len(headers) < 2 && xrand.OneIn(d.Rand, odds) {
+			d.set(headers, xrand.Pick(d.Rand, d.available(headerFields)...))
 		}
 		for name, value := range headers {
 			m.Header.Set(name, fmt.Sprint(value))
@@ -208,7 +209,7 @@ func (d *draw) atomicBatch() call {
 		m.Header.Set("Nats-Batch-Id", id)
 		m.Header.Set("Nats-Batch-Sequence", strconv.Itoa(i+1))
 	}
-	if !d.oneIn(8) {
+	if !xrand.OneIn(d.Rand, 8) {
 		messages[len(messages)-1].Header.Set("Nats-Batch-Commit", "1")
 	}
 	sent := d.maybeOmitOne(messages)
@@ -239,7 +240,7 @@ func (d *draw) atomicBatch() call {
 
 // maybeOmitOne sometimes returns a batch without its second message, as if that had been lost.
 func (d *draw) maybeOmitOne(messages []*nats.Msg) []*nats.Msg {
-	if len(messages) > 2 && d.oneIn(8) {
+	if len(messages) > 2 && xrand.OneIn(d.Rand, 8) {
 		return append(messages[:1:1], messages[2:]...)
 	}
 	return messages
@@ -267,11 +268,11 @@ const (
 func (d *draw) fastBatch() call {
 	messages := d.messages(6)
 	prefix := fmt.Sprintf("batch.%d.", d.nextNumber())
-	mode := fmt.Sprintf("%d.%s", d.amount(burstBits), pick(d.Rand, "ok", "fail")) // flow control and gaps
+	mode := fmt.Sprintf("%d.%s", d.amount(burstBits), xrand.Pick(d.Rand, "ok", "fail")) // flow control and gaps
 	for i, m := range messages {
 		step := min(batchStart+i, batchAppend)
 		if i == len(messages)-1 {
-			step = pick(d.Rand, batchCommit, batchCommit, batchCommitEmpty)
+			step = xrand.Pick(d.Rand, batchCommit, batchCommit, batchCommitEmpty)
 		}
 		m.Reply = fmt.Sprintf("%s%s.%d.%d.$FI", prefix, mode, i+1, step)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
 
@@ -16,10 +17,10 @@ const batchGetSince = 11
 
 // selector returns a request for one message.
 func (d *draw) selector() object {
-	if d.minor >= batchGetSince && d.oneIn(4) {
+	if d.minor >= batchGetSince && xrand.OneIn(d.Rand, 4) {
 		return object{"start_time": d.pastTime(), "next_by_subj": d.filter()}
 	}
-	return pick(d.Rand,
+	return xrand.Pick(d.Rand,
 		object{"seq": d.sequence()},
 		object{"last_by_subj": d.filter()},
 		object{"seq": d.sequence(), "next_by_subj": d.filter()},
@@ -59,8 +60,8 @@ func (c *client) getMessage(ctx context.Context, name string, request object) (s
 // directGet reads one or several messages from any replica.
 func (d *draw) directGet() call {
 	request := d.selector()
-	if d.minor >= batchGetSince && d.oneIn(2) {
-		request = pick(d.Rand,
+	if d.minor >= batchGetSince && xrand.OneIn(d.Rand, 2) {
+		request = xrand.Pick(d.Rand,
 			object{"seq": d.sequence(), "max_bytes": d.amount(16)},
 			object{"seq": d.sequence(), "next_by_subj": d.filter()},
 			object{"multi_last": d.filters()},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
 
@@ -61,7 +62,7 @@ func (d *draw) createStream() call {
 	if len(live) < streamsMax {
 		d.addStream()
 	} else {
-		d.stream = pick(d.Rand, slices.DeleteFunc(live, func(s *streamRecord) bool { return s.created })...)
+		d.stream = xrand.Pick(d.Rand, slices.DeleteFunc(live, func(s *streamRecord) bool { return s.created })...)
 	}
 	s := d.stream
 	return d.request("STREAM.CREATE."+s.name, s.config, func(err error) {
@@ -76,11 +77,11 @@ func (d *draw) createStream() call {
 func (d *draw) addStream() {
 	s := &streamRecord{
 		number:   d.nextNumber(),
-		sizeBits: pick(d.Rand, 8, 13, 15, 16),
+		sizeBits: xrand.Pick(d.Rand, 8, 13, 15, 16),
 		had:      map[string]bool{},
 		ledger:   newLedger(),
 	}
-	if d.storeBytes > 0 && !d.oneIn(3) {
+	if d.storeBytes > 0 && !xrand.OneIn(d.Rand, 3) {
 		s.sizeMin = min(d.storeBytes/messagesPerStore, sizeMinMax)
 	}
 	s.name = fmt.Sprint(generatedPrefix, s.number)
@@ -123,14 +124,14 @@ func (d *draw) deleteStream() call {
 
 // streamInfo requests the state of the stream.
 func (d *draw) streamInfo() call {
-	request := pick(d.Rand, object{"deleted_details": true}, object{"subjects_filter": d.filter()})
+	request := xrand.Pick(d.Rand, object{"deleted_details": true}, object{"subjects_filter": d.filter()})
 	return d.request("STREAM.INFO."+d.stream.name, request, nil).validIf(true)
 }
 
 // list requests the usage of the account, or a list of streams or consumers.
 func (d *draw) list() call {
 	name := d.stream.name
-	to := pick(d.Rand, "INFO", "STREAM.NAMES", "STREAM.LIST", "CONSUMER.NAMES."+name, "CONSUMER.LIST."+name)
+	to := xrand.Pick(d.Rand, "INFO", "STREAM.NAMES", "STREAM.LIST", "CONSUMER.NAMES."+name, "CONSUMER.LIST."+name)
 	return d.request(to, nil, nil).validIf(true)
 }
 
@@ -138,11 +139,11 @@ func (d *draw) list() call {
 func (d *draw) purge() call {
 	s := d.stream
 	s.lossy = true
-	request := pick(d.Rand, object{}, object{"seq": d.sequence()})
-	if d.uses("keep") && d.oneIn(3) {
+	request := xrand.Pick(d.Rand, object{}, object{"seq": d.sequence()})
+	if d.uses("keep") && xrand.OneIn(d.Rand, 3) {
 		request = object{"keep": d.amount(6)}
 	}
-	if d.oneIn(2) {
+	if xrand.OneIn(d.Rand, 2) {
 		request["filter"] = d.filter()
 	}
 	return d.request("STREAM.PURGE."+s.name, request, nil).validIf(!s.had["deny_purge"] && !s.had["sealed"])
@@ -155,7 +156,7 @@ func (d *draw) deleteMessage() call {
 	if !deleted[sequence] {
 		deleted[sequence] = false
 	}
-	request := object{"seq": sequence, "no_erase": d.oneIn(2)}
+	request := object{"seq": sequence, "no_erase": xrand.OneIn(d.Rand, 2)}
 	return d.request("STREAM.MSG.DELETE."+d.stream.name, request, func(err error) {
 		deleted[sequence] = deleted[sequence] || err == nil
 	})
@@ -174,15 +175,15 @@ const evacuationSince = 15
 func (d *draw) changePeer() call {
 	name := d.stream.name
 	d.stream.unchecked = true
-	peer := object{"peer": pick(d.Rand, d.stores...).Name}
+	peer := object{"peer": xrand.Pick(d.Rand, d.stores...).Name}
 	if d.minor < evacuationSince {
 		return d.request("STREAM.PEER.REMOVE."+name, peer, nil)
 	}
-	if d.oneIn(5) {
+	if xrand.OneIn(d.Rand, 5) {
 		return d.request("STREAM.CANCEL_MOVE."+name, nil, nil)
 	}
-	action := pick(d.Rand, ".PEER.REMOVE.", ".PEER.EVACUATE.")
-	if d.consumer != nil && d.oneIn(3) {
+	action := xrand.Pick(d.Rand, ".PEER.REMOVE.", ".PEER.EVACUATE.")
+	if d.consumer != nil && xrand.OneIn(d.Rand, 3) {
 		return d.request("CONSUMER"+action+name+"."+d.consumer.name, peer, nil)
 	}
 	return d.request("STREAM"+action+name, peer, nil)
@@ -191,7 +192,11 @@ func (d *draw) changePeer() call {
 // snapshot downloads a backup of the stream, and sometimes replaces the stream by it.
 func (d *draw) snapshot() call {
 	s := d.stream
-	request := object{"no_consumers": d.oneIn(4), "jsck": d.oneIn(2), "chunk_size": pick(d.Rand, 4<<10, 128<<10)}
+	request := object{
+		"no_consumers": xrand.OneIn(d.Rand, 4),
+		"jsck":         xrand.OneIn(d.Rand, 2),
+		"chunk_size":   xrand.Pick(d.Rand, 4<<10, 128<<10),
+	}
 	restores := d.uses("restore") && d.mayGiveUp()
 	return call{
 		parameters: fmt.Sprint(describe(s.name, request), " restore=", restores),

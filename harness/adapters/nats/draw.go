@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/harness/process"
+	"ordeal/internal/xrand"
 )
 
 // draw chooses the parameters of one operation. Its methods require the generator's lock.
@@ -28,9 +29,6 @@ func (g *generator) uses(name string) bool {
 	fmt.Fprint(hash, name)
 	return rand.NewPCG(g.swarm, hash.Sum64()).Uint64()%2 == 0
 }
-
-// oneIn returns true with the probability 1/n.
-func (d *draw) oneIn(n int) bool { return d.Rand.IntN(n) == 0 }
 
 // amount returns a number from 1 to 1<<bits; see upTo.
 func (d *draw) amount(bits int) int { return 1 + d.Rand.IntN(2<<d.Rand.IntN(bits)) }
@@ -54,9 +52,9 @@ func (d *draw) set(o object, f field) {
 // of a stream excuses the absence of messages.
 func (d *draw) generate(fields []field) object {
 	o := object{}
-	odds := pick(d.Rand, 2, 4, 12)
+	odds := xrand.Pick(d.Rand, 2, 4, 12)
 	for _, f := range d.available(fields) {
-		if d.oneIn(odds) || (f.common && !d.oneIn(3)) {
+		if xrand.OneIn(d.Rand, odds) || (f.common && !xrand.OneIn(d.Rand, 3)) {
 			d.set(o, f)
 		}
 	}
@@ -67,12 +65,12 @@ func (d *draw) generate(fields []field) object {
 func (d *draw) mutate(old object, fields []field) object {
 	o := maps.Clone(old)
 	fields = slices.DeleteFunc(d.available(fields), func(f field) bool { return f.fixed })
-	if d.oneIn(2) {
+	if xrand.OneIn(d.Rand, 2) {
 		fields = slices.DeleteFunc(fields, func(f field) bool { return !f.common })
 	}
 	for range d.amount(2) {
-		f := pick(d.Rand, fields...)
-		if o[f.name] != nil && d.oneIn(3) {
+		f := xrand.Pick(d.Rand, fields...)
+		if o[f.name] != nil && xrand.OneIn(d.Rand, 3) {
 			delete(o, f.name)
 		} else {
 			d.set(o, f)
@@ -85,17 +83,17 @@ func (d *draw) mutate(old object, fields []field) object {
 var leaves = []string{"a.x", "a.y", "b.x", "b.y", "c.x", "c.y"}
 
 // subject returns a subject of the stream.
-func (d *draw) subject() any { return d.stream.name + "." + pick(d.Rand, leaves...) }
+func (d *draw) subject() any { return d.stream.name + "." + xrand.Pick(d.Rand, leaves...) }
 
 // filter returns a subject or a pattern. A pattern also matches messages from other streams.
 func (d *draw) filter() any {
-	return pick[any](d.Rand, d.subject(), d.subject(), "*.a.*", "*.b.>", "*.*.x", "*.c.y", d.stream.name+".>", ">")
+	return xrand.Pick[any](d.Rand, d.subject(), d.subject(), "*.a.*", "*.b.>", "*.*.x", "*.c.y", d.stream.name+".>", ">")
 }
 
 // filters returns several filters that do not overlap.
 func (d *draw) filters() any {
-	first := pick(d.Rand, "*.a.*", "*.a.x", d.stream.name+".a.y")
-	return []string{first, pick(d.Rand, "*.b.>", "*.c.x", d.stream.name+".b.y")}
+	first := xrand.Pick(d.Rand, "*.a.*", "*.a.x", d.stream.name+".a.y")
+	return []string{first, xrand.Pick(d.Rand, "*.b.>", "*.c.x", d.stream.name+".b.y")}
 }
 
 // sequence returns a sequence of the stream, most often a recent one. It may be just after the end.
@@ -112,7 +110,7 @@ func (d *draw) retention() any {
 	if d.strict {
 		return "limits"
 	}
-	return pick(d.Rand, "limits", "interest", "interest", "workqueue")
+	return xrand.Pick(d.Rand, "limits", "interest", "interest", "workqueue")
 }
 
 // replicaCount returns a replication factor. Some runs use only that of the workloads. A stream
@@ -121,7 +119,7 @@ func (d *draw) replicaCount() any {
 	if !d.uses("num_replicas") {
 		return nil
 	}
-	return pick(d.Rand, 1, 1, d.replicas, 1+d.Rand.IntN(d.replicas))
+	return xrand.Pick(d.Rand, 1, 1, d.replicas, 1+d.Rand.IntN(d.replicas))
 }
 
 // source returns a reference to an older stream, which rules out cycles, or nil if there is none.
@@ -131,8 +129,8 @@ func (d *draw) source() object {
 		return nil
 	}
 	origin := *d
-	origin.stream = pick(d.Rand, older...)
-	source := pick(d.Rand,
+	origin.stream = xrand.Pick(d.Rand, older...)
+	source := xrand.Pick(d.Rand,
 		object{},
 		object{},
 		object{"filter_subject": origin.filter()},
@@ -146,7 +144,7 @@ func (d *draw) source() object {
 
 // mirror returns the stream to mirror, or most often nil, because a mirror excludes much else.
 func (d *draw) mirror() any {
-	if source := d.source(); source != nil && d.uses("mirror") && d.oneIn(2) {
+	if source := d.source(); source != nil && d.uses("mirror") && xrand.OneIn(d.Rand, 2) {
 		return source
 	}
 	return nil
@@ -155,7 +153,7 @@ func (d *draw) mirror() any {
 // sources returns up to two streams from which to copy messages.
 func (d *draw) sources() any {
 	first := d.source()
-	if first == nil || d.oneIn(3) {
+	if first == nil || xrand.OneIn(d.Rand, 3) {
 		return nil
 	}
 	if second := d.source(); second["name"] != first["name"] {
@@ -166,12 +164,15 @@ func (d *draw) sources() any {
 
 // transform returns a mapping from some subjects of the stream to others.
 func (d *draw) transform() any {
-	return object{"src": d.stream.name + ".a.*", "dest": d.stream.name + pick(d.Rand, ".b", ".c") + ".{{wildcard(1)}}"}
+	return object{
+		"src":  d.stream.name + ".a.*",
+		"dest": d.stream.name + xrand.Pick(d.Rand, ".b", ".c") + ".{{wildcard(1)}}",
+	}
 }
 
 // republish returns a mapping to subjects that no stream captures.
 func (d *draw) republish() any {
-	return object{"src": ">", "dest": "republished.>", "headers_only": d.oneIn(2)}
+	return object{"src": ">", "dest": "republished.>", "headers_only": xrand.OneIn(d.Rand, 2)}
 }
 
 // deliverSubject returns a new subject for a push consumer.

@@ -1,8 +1,9 @@
 package nats
 
 import (
-	"math/rand/v2"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // object is a JSON object of the JetStream API. Unlike the client library's types, it holds only the
@@ -27,12 +28,9 @@ type field struct {
 	neutral bool
 }
 
-// pick returns one of the choices.
-func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
-
 // oneOf returns a field.value that yields one of the choices.
 func oneOf(choices ...any) func(*draw) any {
-	return func(d *draw) any { return pick(d.Rand, choices...) }
+	return func(d *draw) any { return xrand.Pick(d.Rand, choices...) }
 }
 
 // upTo returns a field.value that yields a number from 1 to 1<<bits. Each order of magnitude is

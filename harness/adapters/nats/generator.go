@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/harness/process"
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
 
@@ -133,7 +134,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 	if len(candidates) == 0 {
 		return process.Operation{}, errNothingToDo
 	}
-	k := pick(turn.Rand, candidates...)
+	k := xrand.Pick(turn.Rand, candidates...)
 	chosen := k.choose(d)
 	op := process.Operation{
 		Name:       k.name,
@@ -165,9 +166,9 @@ func (g *generator) newDraw(turn process.Turn) *draw {
 	if len(streams) == 0 {
 		return d
 	}
-	d.stream = pick(turn.Rand, streams...)
+	d.stream = xrand.Pick(turn.Rand, streams...)
 	if len(d.stream.consumers) > 0 {
-		d.consumer = pick(turn.Rand, d.stream.consumers...)
+		d.consumer = xrand.Pick(turn.Rand, d.stream.consumers...)
 	}
 	return d
 }

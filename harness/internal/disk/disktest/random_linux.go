@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ordeal/internal/xrand"
 )
 
 // The bounds of a random sequence.
@@ -139,21 +141,20 @@ func (g *generator) randomStep() []string {
 
 // fill returns a random value for a word of a form, or else the word itself.
 func (g *generator) fill(word string) string {
-	pick := func(values ...string) string { return values[g.rand.IntN(len(values))] }
 	switch word {
 	case "PATH": // few names, so that steps collide
-		return pick("a", "a", "b", "b", "c", "c", "a/a", "a/b", "b/a", "a/a/a")
+		return xrand.Pick(g.rand, "a", "a", "b", "b", "c", "c", "a/a", "a/b", "b/a", "a/a/a")
 	case "FD":
 		if len(g.runner.fds) == 0 {
 			return "none"
 		}
-		return pick(slices.Sorted(maps.Keys(g.runner.fds))...)
+		return xrand.Pick(g.rand, slices.Sorted(maps.Keys(g.runner.fds))...)
 	case "FLAGS":
-		return pick("", "", "keep", "keep", "new", "sync", "dsync", "append", "read", "lock")
+		return xrand.Pick(g.rand, "", "", "keep", "keep", "new", "sync", "dsync", "append", "read", "lock")
 	case "MODE": // the owner keeps all rights, so that root has the same results as other users
-		return pick("700", "750", "777")
+		return xrand.Pick(g.rand, "700", "750", "777")
 	case "SECONDS": // about the intervals of the journal and of writeback
-		return pick("3", "6", "20", "40")
+		return xrand.Pick(g.rand, "3", "6", "20", "40")
 	case "SIZE":
 		return fmt.Sprint(g.randomSize())
 	case "TEXT":
