@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"text/tabwriter"
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
@@ -350,9 +351,11 @@ func (c *LocalCluster) Stop() error {
 
 // Describe writes the name, process ID and address of each node to w.
 func (c *LocalCluster) Describe(w io.Writer) {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, p := range c.processes {
-		fmt.Fprintf(w, "  %-7s process %-8d http://%s\n", p.name, p.cmd.Process.Pid, p.addrs.Clients)
+		fmt.Fprintf(table, "  %s\tprocess %d\thttp://%s\n", p.name, p.cmd.Process.Pid, p.addrs.Clients)
 	}
+	table.Flush()
 }
 
 // PIDs returns the process IDs of the nodes in the order of the Topology, PD members first.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"text/tabwriter"
 
 	"ordeal/harness"
 	"ordeal/internal/xslices"
@@ -17,10 +18,10 @@ import (
 //	register seed 1: 9 stores, 3 replicas, 4 regions, 8 clients, 10s under faults
 //
 //	episodes, with their patterns and the families of their independent faults:
-//	    0.000s  chain        split, partition
+//	    0.000s  chain  split, partition
 //
 //	knobs:
-//	  log-entries                  128
+//	  log-entries  128
 //
 //	phases after healing:
 //	  time-to-hibernate
@@ -46,9 +47,11 @@ func Explain(h harness.Config, w io.Writer) error {
 		cfg.Stores, cfg.Replicas, cfg.Regions, cfg.Clients, cfg.Duration)
 	r.explainFaults(w)
 	fmt.Fprintln(w, "\nknobs:")
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for name, value := range r.knobs.All() {
-		fmt.Fprintf(w, "  %-28s %+v\n", name, value)
+		fmt.Fprintf(table, "  %s\t%+v\n", name, value)
 	}
+	table.Flush()
 	r.explainPhases(w)
 	fmt.Fprintf(w, "\nschedule, %d faults:\n", len(r.Schedule))
 	for _, e := range r.Schedule {
@@ -81,10 +84,12 @@ func (r *run) explainFaults(w io.Writer) {
 		return
 	}
 	fmt.Fprintln(w, "\nepisodes, with their patterns and the families of their independent faults:")
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, e := range r.Plan.Episodes {
-		line := fmt.Sprintf("  %7.3fs  %-12s %s", e.From.Seconds(), e.Pattern, strings.Join(e.Families, ", "))
-		fmt.Fprintln(w, strings.TrimRight(line, " "))
+		line := fmt.Sprintf("  %7.3fs\t%s\t%s", e.From.Seconds(), e.Pattern, strings.Join(e.Families, ", "))
+		fmt.Fprintln(table, strings.TrimRight(line, "\t"))
 	}
+	table.Flush()
 	in := map[string]bool{}
 	for _, e := range r.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true

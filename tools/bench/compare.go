@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"text/tabwriter"
 	"time"
 )
 
@@ -185,27 +186,29 @@ func (r *result) line() string {
 // side to the second, and is printed only if there are two. runs must not be empty; its first
 // result determines which figures are printed.
 func printMedians(runs []*result, sides []string) {
-	fmt.Printf("  %-18s", "median")
+	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprint(table, "median\t")
 	for _, s := range sides {
-		fmt.Printf(" %12s", s)
+		fmt.Fprintf(table, "%s\t", s)
 	}
 	if len(sides) == 2 {
-		fmt.Printf(" %8s", "ratio")
+		fmt.Fprint(table, "ratio\t")
 	}
-	fmt.Println()
+	fmt.Fprintln(table)
 
 	for _, f := range runs[0].Figures {
-		fmt.Printf("  %-18s", f.Name)
+		fmt.Fprintf(table, "%s\t", f.Name)
 		medians := make([]float64, len(sides))
 		for i, s := range sides {
 			medians[i] = medianOfFigure(runs, s, f.Name)
-			fmt.Printf(" %12s", format(medians[i]))
+			fmt.Fprintf(table, "%s\t", format(medians[i]))
 		}
 		if len(medians) == 2 {
-			fmt.Printf(" %8.3f", medians[0]/medians[1])
+			fmt.Fprintf(table, "%.3f\t", medians[0]/medians[1])
 		}
-		fmt.Println()
+		fmt.Fprintln(table)
 	}
+	table.Flush()
 	fmt.Println()
 }
 

@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"text/tabwriter"
 	"time"
 
 	"ordeal/cluster/daemon"
@@ -124,10 +125,11 @@ func run(o options) error {
 		return fmt.Errorf("unexpected arguments %q; see -help", flag.Args())
 	}
 	if o.list {
+		table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 		for _, s := range scenarios {
-			fmt.Printf("%-20s %s\n", s.Name, s.description())
+			fmt.Fprintf(table, "%s\t%s\n", s.Name, s.description())
 		}
-		return nil
+		return table.Flush()
 	}
 	if o.child != "" {
 		r, err := runChild(o)

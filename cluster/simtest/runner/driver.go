@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"text/tabwriter"
 
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest"
@@ -95,9 +96,11 @@ func checkLists(d *driver.Driver, bug string) error {
 	if err := driver.RejectFlags(d.FlagSet, true, "with -bug=list", others("bug")...); err != nil {
 		return err
 	}
+	table := tabwriter.NewWriter(d.Stdout, 0, 0, 2, ' ', 0)
 	for _, b := range simtest.Bugs() {
-		fmt.Fprintf(d.Stdout, "%-20s -workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Defect)
+		fmt.Fprintf(table, "%s\t-workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Defect)
 	}
+	table.Flush()
 	return driver.Exit(driver.ExitOK)
 }
 

@@ -22,6 +22,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"text/tabwriter"
 	"time"
 )
 
@@ -120,10 +121,11 @@ func run(ctx context.Context, o options) (err error) {
 	case o.linkMbits <= 0 || o.writeRate <= 0 || o.window <= 0 || o.deadline <= 0:
 		return errors.New("-link, -write-rate, -window and -deadline must be positive")
 	case o.list:
+		table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 		for _, s := range scenarios {
-			fmt.Printf("%-12s %s\n", s.name, s.description)
+			fmt.Fprintf(table, "%s\t%s\n", s.name, s.description)
 		}
-		return nil
+		return table.Flush()
 	}
 	chosen, err := selectScenarios(o.scenarios)
 	if err != nil {
