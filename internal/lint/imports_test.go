@@ -1,12 +1,16 @@
 package lint_test
 
 import (
+	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // layers lists the top-level directories from the lowest layer to the highest. A package may import
@@ -157,6 +161,25 @@ func TestLayout(t *testing.T) {
 			t.Errorf("%s: the root package must only embed the source", file.path)
 		}
 	}
+}
+
+// rootFiles lists the files in the root of the repository, which every visitor sees first.
+var rootFiles = []string{
+	".gitignore", ".goreleaser.yaml", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "NOTICE", "README.md",
+	"action.yml", "go.mod", "go.sum", "go.work", "go.work.sum", "source.go", "source_test.go",
+}
+
+// TestRootFiles rejects stray files in the root. It ignores those that Git does not track, such as
+// a developer's own build.
+func TestRootFiles(t *testing.T) {
+	t.Parallel()
+	if _, err := os.Stat(".git"); err != nil {
+		t.Skip("this is not a Git checkout")
+	}
+	tracked, err := exec.Command("git", "ls-files", "--", ":(glob)*").Output()
+	require.NoError(t, err, "git ls-files")
+	require.ElementsMatch(t, rootFiles, strings.Split(strings.TrimSpace(string(tracked)), "\n"),
+		"move the file to a directory, or update rootFiles")
 }
 
 func TestImportLayering(t *testing.T) {
