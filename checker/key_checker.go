@@ -52,7 +52,7 @@ const (
 	writersUnknown keyResult = "too many candidate writes match the reads, because values are repeated or deleted"
 	// clientOverlap occurs only at read levels that depend on the order of a client's reads.
 	clientOverlap keyResult = "a client's operations overlap, so its reads are not totally ordered; " +
-		"use -reads=stale, which does not require an order"
+		"use -consistency=stale, which does not require an order"
 )
 
 // resultOf returns the result of a key that was decided.

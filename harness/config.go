@@ -190,8 +190,7 @@ func (c Config) Args() (args []string) {
 	add("no-heal", c.Unhealed, false)
 	add("rate", c.Knobs.Rate, 0)
 	add("readers", c.Knobs.Readers, 0)
-	add("reads", string(c.Reads), "")
-	add("consistency", c.Consistency, "")
+	add("consistency", strings.Trim(string(c.Reads)+","+c.Consistency, ","), "")
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		add(name, c.Options[name], nil)
 	}

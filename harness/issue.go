@@ -22,14 +22,15 @@ import (
 func (c Config) Reproduction() report.Reproduction {
 	r := report.Reproduction{Summary: SummaryFile, Build: Revision(), RealTime: c.Wall}
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
-		if name != "set" { // a report lists the resulting settings
+		// A report lists the values of the settings anyway.
+		if name != "set" || !strings.Contains(c.Options[name], "=") {
 			r.Options = append(r.Options, name+"="+c.Options[name])
 		}
 	}
 	if c.Program == "" {
 		return r
 	}
-	r.Replay = c.Program + " -replay=."
+	r.Replay = c.Program + " replay ."
 	if strings.HasPrefix(c.Program, "ordeal ") {
 		r.Replay = "ordeal replay ."
 	}

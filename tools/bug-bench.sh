@@ -20,7 +20,7 @@ for bug in "${@:-${all[@]}}"; do
 		exit 2
 	fi
 	code=0
-	"$work/ordeal" run -bug="$bug" "$workload" "$nemesis" -stores=5 -replicas=3 -seed="${SEED:-1}" \
+	"$work/ordeal" run -bug="$bug" "$workload" "$nemesis" -nodes=5 -replicas=3 -seed="${SEED:-1}" \
 		-seeds="${SEEDS:-2000}" -until-fail -keep=0 -out=out/bug-bench -json >"$work/runs" 2>"$work/progress" || code=$?
 	if ((code == 2)); then
 		cat "$work/progress" >&2

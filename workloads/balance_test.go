@@ -30,10 +30,10 @@ func TestBalance(t *testing.T) {
 		c.Out, c.Options = filepath.Join(storeDriver.Out, "balance", filepath.Base(c.Out)), maps.Clone(c.Options)
 		regions := balanceRegionsMin + seed*balanceRegionsStep%(balanceRegionsMax-balanceRegionsMin+1)
 		maps.Copy(c.Options, map[string]string{
-			"stores":         "6",
-			"joining-stores": "3",
-			"replicas":       "3",
-			"regions":        fmt.Sprint(regions),
+			"nodes":         "6",
+			"joining-nodes": "3",
+			"replicas":      "3",
+			"regions":       fmt.Sprint(regions),
 		})
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()

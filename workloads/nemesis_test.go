@@ -28,7 +28,7 @@ var short = map[string]string{"seeds": "1", "duration": "5s", "out": filepath.Jo
 
 // notInTests lists the flags of `ordeal run` that go test already defines, or that control a
 // search.
-var notInTests = []string{"until-fail", "known", "for", "shrink", "replay", "repeat", "v", "json", "junit"}
+var notInTests = []string{"until-fail", "known", "for", "shrink", "repeat", "with", "v", "json", "junit"}
 
 // TestMain exposes the flags of storeDriver as test flags. If none is set, the tests use the short
 // defaults.

@@ -73,7 +73,7 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	values := fs.String("values", "auto", "")
 	order := fs.String("order", "auto", "")
 	fields := fs.String("fields", "", "")
-	reads := fs.String("reads", "", "")
+	reads := fs.String("consistency", "", "")
 	level := fs.String("consistency", "", "")
 	ops := fs.String("ops", "", "")
 	separator := fs.String("separator", "", "")

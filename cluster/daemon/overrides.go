@@ -18,7 +18,7 @@ const (
 	// setFlag is the flag that changes tunables; see tunables.go.
 	setFlag = "set"
 	// printFlag prints the tunables. The settings file cannot set it.
-	printFlag = "print-tunables"
+	printFlag = "print-settings"
 	// tunablesPath serves the values of the node's tunables, by name.
 	tunablesPath = "/tunables.json"
 )
@@ -29,7 +29,7 @@ type Overrides map[string]string
 // RegisterOverrides adds the -set flag to fs.
 func RegisterOverrides(fs *flag.FlagSet, o *Overrides) {
 	*o = Overrides{}
-	fs.Var(*o, setFlag, "change a tunable, as `NAME=VALUE`, even if another flag sets it too; may be repeated; "+
+	fs.Var(*o, setFlag, "change a setting, as `NAME=VALUE`, even if another flag sets it too; may be repeated; "+
 		"\"ordeal store -"+printFlag+"\" and \"ordeal pd -"+printFlag+"\" list the names")
 }
 
@@ -96,13 +96,13 @@ func (o Overrides) checkNames(roles ...Role) error {
 		switch {
 		case slices.ContainsFunc(roles, accepts):
 		case reservedTunables[name] != "":
-			errs = append(errs, fmt.Errorf("%s: %s is not a tunable; %s", setFlag, name, reservedTunables[name]))
+			errs = append(errs, fmt.Errorf("%s: %s cannot be changed here; %s", setFlag, name, reservedTunables[name]))
 		case accepts(Store):
 			errs = append(errs, fmt.Errorf("%s: %s has no effect on PD; pass it to the stores", setFlag, name))
 		case accepts(RolePD):
 			errs = append(errs, fmt.Errorf("%s: %s has no effect on a store; pass it to PD's members", setFlag, name))
 		default:
-			errs = append(errs, fmt.Errorf("%s: unknown tunable %q; `ordeal store -%s` and `ordeal pd -%s` list them",
+			errs = append(errs, fmt.Errorf("%s: unknown setting %q; `ordeal store -%s` and `ordeal pd -%s` list them",
 				setFlag, name, printFlag, printFlag))
 		}
 	}

@@ -75,8 +75,8 @@ func TestInvalidTunables(t *testing.T) {
 		role      Role
 		set, want string
 	}{
-		{role: Store, set: "store.election-tick=5", want: `unknown tunable "store.election-tick"`},
-		{role: Store, set: "store.txn=true", want: "store.txn is not a tunable; use -api"},
+		{role: Store, set: "store.election-tick=5", want: `unknown setting "store.election-tick"`},
+		{role: Store, set: "store.txn=true", want: "store.txn cannot be changed here; use -api"},
 		{role: Store, set: "pd.id-batch=5", want: "has no effect on a store"},
 		{role: RolePD, set: "store.election-ticks=20", want: "has no effect on PD"},
 		{role: Store, set: "store.hibernate-ticks=-1", want: "want an integer of 0 or more"},

@@ -107,9 +107,9 @@ const (
 
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
-	storesUsage := fmt.Sprintf("`number` of stores, 1 to %d; %s picks %d to %d based on the seed",
+	storesUsage := fmt.Sprintf("`number` of nodes that store data, 1 to %d; %s picks %d to %d based on the seed",
 		StoresMax, randomValue, randomStoresMin, randomStoresMax)
-	driver.DefineFlag(fs, "stores", randomValue, storesUsage, numberOrRandom(&c.Stores, StoresMax))
+	driver.DefineFlag(fs, "nodes", randomValue, storesUsage, numberOrRandom(&c.Stores, StoresMax))
 
 	replicasUsage := fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
 		ReplicasMax, randomValue, defaultReplicas, defaultStores)
@@ -117,17 +117,17 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 
 	driver.DefineFlag(fs, "regions", defaultRegions, "initial `number` of regions",
 		driver.Number(&c.Regions, 1, workloads.RegionsMax))
-	driver.DefineFlag(fs, "joining-stores", 0,
-		"`number` of empty stores that join during the run; also enables strict checks of PD's load balancing",
+	driver.DefineFlag(fs, "joining-nodes", 0,
+		"`number` of empty nodes that join during the run; also enables strict checks of PD's load balancing",
 		driver.Number(&c.Join, 0, StoresMax))
 	driver.DefineFlag(fs, "bug", "",
-		"`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
+		"`name` of a planted bug to enable, or list to print the names; requires Go", c.setBug)
 
-	defaultsUsage := fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: "+
-		"%s; or all, or none; with %s, each remaining knob keeps its production value in 1 of %d runs, "+
-		"and all knobs do so for every %dth seed",
+	defaultsUsage := fmt.Sprintf("comma-separated `groups` of settings that get their simplest values: "+
+		"%s; or all, or none; with %s, each remaining setting keeps its production value in 1 of %d runs, "+
+		"and all settings do so for every %dth seed",
 		strings.Join(knobs.Groups(), ", "), randomValue, knobs.ProductionOdds, knobs.ProductionEvery)
-	driver.DefineFlag(fs, "defaults", randomValue, defaultsUsage, c.setDefaults)
+	driver.DefineFlag(fs, "set", randomValue, defaultsUsage, c.setDefaults)
 
 	sizeUsage := fmt.Sprintf("`size` of the store's limits: %s keeps the production ratios and ends each run under "+
 		"continuous load, %s never does; %s picks %[1]s for a tenth of the runs with faults",
@@ -179,13 +179,13 @@ func Decode(h harness.Config) (Config, error) {
 	case c.Clients > ClientsMax:
 		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
 	case c.Stores > 0 && c.Replicas > c.Stores:
-		return c, harness.Usagef("-replicas=%d: want at most the number of stores (%d)", c.Replicas, c.Stores)
+		return c, harness.Usagef("-replicas=%d: want at most the number of nodes (%d)", c.Replicas, c.Stores)
 	case c.Join > joinMax:
-		return c, harness.Usagef("-joining-stores=%d: want an integer from 0 to %d", c.Join, joinMax)
+		return c, harness.Usagef("-joining-nodes=%d: want an integer from 0 to %d", c.Join, joinMax)
 	}
 	c.generateShape()
 	if c.Size == knobs.SizeReal && !c.knobParams().IsRealSize() {
-		return c, harness.Usagef("-size=%s: want 3 to 5 replicas, at most 16 regions, and no joining stores", c.Size)
+		return c, harness.Usagef("-size=%s: want 3 to 5 replicas, at most 16 regions, and no joining nodes", c.Size)
 	}
 	return c, nil
 }
@@ -202,14 +202,14 @@ func (c Config) Encode() harness.Config {
 		Schedule:   c.Schedule,
 		Nemesis:    cmp.Or(strings.Join(c.Nemesis, ","), noNames),
 		Options: map[string]string{
-			"stores":         fmt.Sprint(c.Stores),
-			"replicas":       fmt.Sprint(c.Replicas),
-			"regions":        fmt.Sprint(c.Regions),
-			"joining-stores": fmt.Sprint(c.Join),
-			"bug":            c.Bug,
-			"size":           c.Size,
-			"checker":        string(c.Checker),
-			"defaults":       cmp.Or(strings.Join(c.Defaults, ","), noNames),
+			"nodes":         fmt.Sprint(c.Stores),
+			"replicas":      fmt.Sprint(c.Replicas),
+			"regions":       fmt.Sprint(c.Regions),
+			"joining-nodes": fmt.Sprint(c.Join),
+			"bug":           c.Bug,
+			"size":          c.Size,
+			"checker":       string(c.Checker),
+			"set":           cmp.Or(strings.Join(c.Defaults, ","), noNames),
 		},
 	}
 	// Options with their default values are omitted, which keeps stored runs short.
@@ -234,7 +234,7 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 	}
 }
 
-// setDefaults parses the value of -defaults.
+// setDefaults parses the value of -set.
 func (c *Config) setDefaults(list string) error {
 	valid := append([]string{randomValue}, knobs.Groups()...)
 	switch list {

@@ -83,7 +83,7 @@ func (f *idleFaults) generateRaces(rng *rand.Rand) (races []race) {
 	return races
 }
 
-// raceFaults returns the faults of all races, for -explain. Each race starts at time 0.
+// raceFaults returns the faults of all races, for -dry-run. Each race starts at time 0.
 func (f *idleFaults) raceFaults(rng *rand.Rand) (all nemesis.Schedule) {
 	for _, r := range f.generateRaces(rng) {
 		all = append(all, r.faults...)

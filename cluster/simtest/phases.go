@@ -18,7 +18,7 @@ import (
 // or checks a property that needs its own load or an operator, such as recovery from a disaster.
 // An interleaving of faults is not a phase: it belongs to a pattern of the generator in nemesis.
 type phase struct {
-	// name is the phase's name in the output of -explain.
+	// name is the phase's name in the output of -dry-run.
 	name string
 	// selected reports whether the run includes the phase. It depends only on the configuration and
 	// the knobs. A selected phase is a due check; it calls skip if the cluster has no suitable region
@@ -26,7 +26,7 @@ type phase struct {
 	selected bool
 	// run performs the phase, and reports its violations to the run.
 	run func()
-	// faults returns the schedule that run would generate, for -explain. It is nil if the phase has
+	// faults returns the schedule that run would generate, for -dry-run. It is nil if the phase has
 	// no schedule. It consumes the phase's random stream, so run must not be called afterward.
 	faults func() nemesis.Schedule
 }

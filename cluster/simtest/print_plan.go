@@ -46,7 +46,7 @@ func Explain(h harness.Config, w io.Writer) error {
 		cfg.Workload, cfg.Seed,
 		cfg.Stores, cfg.Replicas, cfg.Regions, cfg.Clients, cfg.Duration)
 	r.explainFaults(w)
-	fmt.Fprintln(w, "\nknobs:")
+	fmt.Fprintln(w, "\nsettings:")
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for name, value := range r.knobs.All() {
 		fmt.Fprintf(table, "  %s\t%+v\n", name, value)

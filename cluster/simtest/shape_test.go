@@ -115,7 +115,7 @@ func TestDefaultsFlagRoundTrip(t *testing.T) {
 		cfg, err := Decode(harness.Config{
 			Workload: "register",
 			Nemesis:  "all",
-			Options:  map[string]string{"defaults": list},
+			Options:  map[string]string{"set": list},
 		})
 		require.NoError(t, err)
 		require.Equal(t, want, cfg.Defaults, list)

@@ -42,16 +42,18 @@ type benchOptions struct {
 	reads float64
 }
 
-// register adds the flags to those of `ordeal ctl`. A new flag must also be listed in
-// ctlArgs.rejectUnusedFlags, which rejects these flags for other subcommands.
+// benchFlags names the flags that register defines.
+var benchFlags = []string{"for", "clients", "read-fraction", "keys", "bytes"}
+
+// register adds the flags to those of `ordeal ctl`.
 func (o *benchOptions) register(fs *flag.FlagSet) {
-	fs.DurationVar(&o.duration, "for", 10*time.Second, "bench: duration of the benchmark")
+	fs.DurationVar(&o.duration, "for", 10*time.Second, "duration of the benchmark")
 	fs.IntVar(&o.clients, "clients", 32,
-		"bench: `number` of concurrent clients; to measure write latency, use -clients=1 -reads=0")
-	fs.Float64Var(&o.reads, "reads", 0.5, "bench: `fraction` of operations that are reads, 0 to 1")
+		"`number` of concurrent clients; to measure write latency, use -clients=1 -read-fraction=0")
+	fs.Float64Var(&o.reads, "read-fraction", 0.5, "`fraction` of operations that are reads, 0 to 1")
 	fs.IntVar(&o.keys, "keys", 100_000,
-		"bench: `number` of keys; they have the prefix "+benchPrefix+" and are deleted afterwards")
-	fs.IntVar(&o.bytes, "bytes", 100, "bench: `size` of the random values in bytes")
+		"`number` of keys; they have the prefix "+benchPrefix+" and are deleted afterwards")
+	fs.IntVar(&o.bytes, "bytes", 100, "`size` of the random values in bytes")
 }
 
 // validate returns a usage error for the first flag that is out of range.
@@ -66,17 +68,13 @@ func (o benchOptions) validate() error {
 	case o.bytes < 0 || o.bytes > region.MaxValueSize:
 		return harness.Usagef("-bytes=%d: want 0 to %d", o.bytes, region.MaxValueSize)
 	case o.reads < 0 || o.reads > 1:
-		return harness.Usagef("-reads=%v: want 0 to 1", o.reads)
+		return harness.Usagef("-read-fraction=%v: want 0 to 1", o.reads)
 	}
 	return nil
 }
 
-// run benchmarks a cluster.
+// run benchmarks a cluster. The options must be valid.
 func (o benchOptions) run(ctx context.Context, topology daemon.Topology, id *secure.Identity, out io.Writer) error {
-	if err := o.validate(); err != nil {
-		return err
-	}
-
 	options := client.Options{ClusterID: topology.Cluster}
 	if id != nil {
 		options.TLS = id.Client()

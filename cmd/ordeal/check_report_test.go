@@ -33,8 +33,8 @@ func TestCheckWeakerReads(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "h.edn"), []byte(staleRead), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "-report=pages/bad/report.html", "h.edn")
 	require.Equal(t, 1, code, stderr)
-	require.Contains(t, stdout, "the history satisfies the weaker level -reads=own-writes")
-	code, stdout, stderr = ordeal(t, dir, "check", "-reads=own-writes", "-report=pages/good/report.html", "h.edn")
+	require.Contains(t, stdout, "the history satisfies the weaker level -consistency=own-writes")
+	code, stdout, stderr = ordeal(t, dir, "check", "-consistency=own-writes", "-report=pages/good/report.html", "h.edn")
 	require.Equal(t, 0, code, "%s%s", stdout, stderr)
 	for page, words := range map[string][]string{
 		"bad": {
@@ -43,7 +43,7 @@ func TestCheckWeakerReads(t *testing.T) {
 			"ordeal check h.edn",
 			`id="timeline"`,
 		},
-		"good": {"<title>OK · register · h.edn · Ordeal</title>", "ordeal check -reads=own-writes h.edn"},
+		"good": {"<title>OK · register · h.edn · Ordeal</title>", "ordeal check -consistency=own-writes h.edn"},
 	} {
 		html, err := os.ReadFile(filepath.Join(dir, "pages", page, "report.html"))
 		require.NoError(t, err)
@@ -82,13 +82,12 @@ func TestCheckUsesRunConsistency(t *testing.T) {
 	summary := &harness.Summary{Consistency: "strong-snapshot-isolation", Reads: checker.StaleReads}
 	require.NoError(t, harness.WriteSummary(dir, summary))
 	flags := flag.NewFlagSet("check", flag.ContinueOnError)
-	flags.String("reads", "", "")
 	c := checkArgs{flags: flags, files: []string{dir}}
 	c.applyRunDefaults(io.Discard)
 	require.Equal(t, "strong-snapshot-isolation", c.level)
 	require.Equal(t, checker.StaleReads, c.opts.Reads)
-	require.NoError(t, flags.Set("reads", "linearizable"))
 	c = checkArgs{flags: flags, files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable"}
+	c.readsName = "linearizable"
 	c.applyRunDefaults(io.Discard)
 	require.Equal(t, "serializable", c.level, "flags take precedence")
 	require.Empty(t, c.opts.Reads)

@@ -84,9 +84,9 @@ func TestCheckPrintsACommandThatWorks(t *testing.T) {
 func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
 	t.Parallel()
 	for flag, ops := range map[string][]string{
-		"-initial=0":      {`"get","value":0`, `"get","status":"timeout"`, `"cas","old":1,"new":2,"success":false`},
-		"-order=time":     {`"put","value":1`, `"get","value":1`, `"get","value":1`, `"get`}, // truncated
-		"-reads=eventual": {`"add","value":1`, `"read","value":[]`, `"add","value":2`, `"read","value":[1,2]`},
+		"-initial=0":            {`"get","value":0`, `"get","status":"timeout"`, `"cas","old":1,"new":2,"success":false`},
+		"-order=time":           {`"put","value":1`, `"get","value":1`, `"get","value":1`, `"get`}, // truncated
+		"-consistency=eventual": {`"add","value":1`, `"read","value":[]`, `"add","value":2`, `"read","value":[1,2]`},
 	} {
 		dir := t.TempDir()
 		text := ""

@@ -11,11 +11,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v3"
+
 	"ordeal/checker"
 	"ordeal/cluster/daemon"
 	"ordeal/cmd/internal/ctl"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/xslices"
 	"ordeal/world/secure"
 )
 
@@ -68,20 +71,69 @@ func (f *clusterFlags) find(ctx context.Context) (topology daemon.Topology, id *
 	return topology, id, nil
 }
 
-// ctlCommand is `ordeal ctl`. Package ctl implements its subcommands, except for bench. A negative
+// dashHelp tells how to pass an argument that looks like a flag.
+const dashHelp = "Write -- before a key or value that begins with a dash, unless it is a number."
+
+// buildCtl returns `ordeal ctl`. Package ctl implements its subcommands, except for bench. A negative
 // result, such as a missing key, has exit code 1.
-var ctlCommand = command{
-	name:  "ctl",
-	args:  "COMMAND [ARGUMENTS]",
-	short: "Query and administer a running cluster",
-	examples: ctl.SubcommandHelp() +
-		"  bench                            measure throughput and latency\n\n" +
-		"Write -- before a key or value that begins with a dash, unless it is a number.",
-	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-		a := &ctlArgs{flags: fs, opts: ctl.Options{Out: os.Stdout, Progress: os.Stderr}}
-		a.register(fs)
-		return a.run
-	},
+//
+// All subcommands parse one set of flags, so a flag may also precede its subcommand. Each lists and
+// accepts only its own flags.
+func buildCtl() *cli.Command {
+	a := &ctlArgs{
+		flags: flag.NewFlagSet("ctl", flag.ContinueOnError),
+		opts:  ctl.Options{Out: os.Stdout, Progress: os.Stderr},
+	}
+	a.register(a.flags)
+	bench := ctl.Description{Name: benchCommand, Summary: "measure throughput and latency"}
+	c := command{
+		name:        "ctl",
+		args:        "COMMAND",
+		short:       "Query and administer a running cluster of the built-in store",
+		details:     "`ordeal ctl COMMAND -h` describes a command and its flags.\n" + dashHelp,
+		examples:    "  ordeal ctl put a 1\n  ordeal ctl -at=127.0.0.1:7401 regions",
+		subcommands: xslices.Map(append(ctl.Subcommands(), bench), a.subcommand),
+	}
+	list := driver.FlagList{FlagSet: a.flags, Groups: []driver.FlagGroup{connectionFlags}}
+	return c.bind(list, func(context.Context, []string) error {
+		return harness.Usagef("ctl: missing command; `ordeal ctl -h` lists the commands")
+	})
+}
+
+// connectionFlags lists the flags of every subcommand that needs a cluster.
+var connectionFlags = driver.FlagGroup{
+	Title: "Connection",
+	Names: []string{"data", "at", "cluster", "authority", "cert", "key"},
+}
+
+// subcommand returns one subcommand of ctl.
+func (a *ctlArgs) subcommand(d ctl.Description) *cli.Command {
+	own := driver.FlagGroup{Title: "Flags", Names: []string{"json", "timeout"}}
+	connection := connectionFlags
+	switch {
+	case d.Name == benchCommand:
+		own.Names = benchFlags
+	case d.Name == ctl.RemoveFailedCommand:
+		own.Names = append(own.Names, "yes")
+	case ctl.IsOffline([]string{d.Name}):
+		own.Names = []string{"json"}
+		connection.Names = nil
+	}
+	list := driver.FlagList{FlagSet: a.flags, Groups: []driver.FlagGroup{own, connection}}
+
+	c := command{name: "ctl " + d.Name, args: d.Args, short: strings.ToUpper(d.Summary[:1]) + d.Summary[1:]}
+	if strings.Contains(d.Args, "KEY") {
+		c.details = dashHelp
+	}
+	return c.bind(list, func(ctx context.Context, args []string) error {
+		err := cmp.Or(
+			driver.RejectFlags(a.flags, true, "to "+c.name, driver.FlagsExcept(a.flags, list.Names()...)...),
+			driver.RejectFlags(a.flags, a.cluster.at != "", "with -at", "data"))
+		if err != nil {
+			return err
+		}
+		return a.run(ctx, append([]string{d.Name}, args...))
+	})
 }
 
 // ctlArgs holds the flags of `ordeal ctl`.
@@ -103,30 +155,18 @@ func (a *ctlArgs) register(fs *flag.FlagSet) {
 		"expected cluster `ID`, as printed by doctor; the command fails if the ID differs")
 	fs.DurationVar(&a.opts.Timeout, "timeout", ctlTimeout, "timeout of an operation, including retries")
 	fs.BoolVar(&a.opts.JSON, "json", false, "print JSON, with keys and values in base64")
-	fs.BoolVar(&a.opts.Yes, "yes", false, "execute the plan of "+ctl.RemoveFailedCommand+" instead of printing it")
+	fs.BoolVar(&a.opts.Yes, "yes", false, "execute the plan instead of printing it")
 }
-
-// rejectUnusedFlags returns an error for a flag that has no effect on the subcommand in args. All
-// subcommands share one set of flags, so parsing accepts any of them.
-func (a *ctlArgs) rejectUnusedFlags(args []string) error {
-	fs := a.flags
-	isBench := isSubcommand(args, benchCommand)
-	isRemoval := isSubcommand(args, ctl.RemoveFailedCommand)
-	return cmp.Or(
-		driver.RejectFlags(fs, !isBench, "without bench", "for", "clients", "reads", "keys", "bytes"),
-		driver.RejectFlags(fs, isBench, "to bench", "json", "timeout"),
-		driver.RejectFlags(fs, !isRemoval, "without "+ctl.RemoveFailedCommand, "yes"),
-		driver.RejectFlags(fs, a.cluster.at != "", "with -at", "data"),
-		driver.RejectFlags(fs, ctl.IsOffline(args), "to offline commands", driver.FlagsExcept(fs, "json")...),
-	)
-}
-
-// isSubcommand reports whether args selects the named subcommand.
-func isSubcommand(args []string, name string) bool { return len(args) > 0 && args[0] == name }
 
 // run finds the cluster and runs the subcommand in args.
 func (a *ctlArgs) run(ctx context.Context, args []string) (err error) {
-	if err := a.rejectUnusedFlags(args); err != nil {
+	isBench := args[0] == benchCommand
+	if isBench {
+		err = a.bench.validate()
+	} else {
+		err = ctl.CheckArgs(args)
+	}
+	if err != nil {
 		return err
 	}
 	o := a.opts
@@ -137,10 +177,7 @@ func (a *ctlArgs) run(ctx context.Context, args []string) (err error) {
 		}
 	}
 
-	if isSubcommand(args, benchCommand) {
-		if len(args) > 1 {
-			return harness.Usagef("bench: unexpected argument %q: only flags are accepted", args[1])
-		}
+	if isBench {
 		o.Topology.Cluster = cmp.Or(o.Cluster, o.Topology.Cluster)
 		err = a.bench.run(ctx, o.Topology, o.Identity, os.Stdout)
 		return asFailure(err)

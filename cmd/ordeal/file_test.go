@@ -96,12 +96,12 @@ func TestFile(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "faults.txt"), []byte("+0.100s for 0.100s kill all\n"), 0o644))
 	for _, args := range [][]string{
 		{"test", "-net=proxies", "-schedule=faults.txt"},
-		{"nightly", "-system=.", "-simulated=false", "-nemesis=none", "-for=1s"},
+		{"nightly", ".", "-simulated=false", "-nemesis=none", "-for=1s"},
 	} {
 		code, stdout, stderr := ordeal(t, dir, append(args, "-duration=500ms", "-rate=100", "-clients=2")...)
 		require.Equal(t, driver.ExitOK, code, "%v: %s%s", args, stdout, stderr)
 	}
-	code, _, stderr := ordeal(t, dir, "test", "-read=stale")
+	code, _, stderr := ordeal(t, dir, "test", "-read-mode=stale")
 	require.Equal(t, driver.ExitUsage, code)
 	require.Contains(t, stderr, "only one read mode")
 }

@@ -157,10 +157,14 @@ func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 }
 
 // explainCommand is `ordeal explain`. It takes exactly one of lessonNames and needs no running
-// cluster. It is unrelated to `ordeal run -explain`, which prints fault schedules.
+// cluster.
 var explainCommand = command{
-	name:  "explain",
-	args:  strings.Join(lessonNames, "|"),
+	name:    "explain",
+	args:    "TOPIC",
+	choices: lessonNames,
+	details: "TOPIC is one of:\n" + strings.TrimRight(xslices.Join(lessons, "", func(l lesson) string {
+		return driver.HelpRow(l.Name, l.About)
+	}), "\n"),
 	short: "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
 	examples: `  ordeal explain split
   ordeal explain merge`,

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -93,9 +92,20 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 	}{
 		{
 			args: "fly",
-			want: []string{`unknown command "fly"`, "(valid: check, ctl, explain, init, nightly, replay, run, serve, test, up)"},
+			want: []string{`unknown command "fly"`, "(valid: run, init, test, nightly, replay, check, serve, "},
 		},
-		{args: "-fly", want: []string{"fly", "(valid: check, ctl, explain, init, nightly, replay, run"}},
+		{args: "tset etcd", want: []string{`unknown command "tset" (did you mean test?)`}},
+		{args: "help fly", want: []string{`unknown command "fly"`}},
+		{args: "ctl regoins", want: []string{`unknown command "ctl regoins" (did you mean regions?)`}},
+		{args: "ctl", want: []string{"missing command", "ordeal ctl -h"}},
+		{args: "ctl get", want: []string{"usage: ordeal ctl get KEY"}},
+		{args: "completion tcsh", want: []string{`unknown shell "tcsh"`, "bash, zsh, fish"}},
+		{args: "-fly", want: []string{"unknown flag -fly", "-version"}},
+		{args: "run -nemsis=all", want: []string{"unknown flag -nemsis (did you mean -nemesis?)"}},
+		{args: "run -replay=out/register-1", want: []string{"unknown flag -replay"}},
+		{args: "test", want: []string{"no ordeal.yaml in this directory", "ordeal init"}},
+		{args: "nightly -for=1h etcd", want: []string{`"etcd"`, "the system must precede the flags"}},
+		{args: "nightly -system=etcd", want: []string{"unknown flag -system"}},
 		{args: "run fly", want: []string{`"fly"`, "only flags are accepted"}},
 		{args: "run -fly", want: []string{"unknown flag -fly", "-workload"}},
 		{args: "run -nemesis=fly", want: []string{`unknown nemesis "fly"`, "partition"}},
@@ -104,22 +114,22 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{args: "run -trace=x -seeds=2 -out=traces", want: []string{"-trace=x", "requires a single run"}},
 		{args: "run -out=cut.jsonl/deep -seeds=1", want: []string{"cut.jsonl/deep", "not a directory"}},
 		{args: "nightly -merge -out=empty", want: []string{"no nightly.json found under empty"}},
-		{args: "nightly -system=fly", want: []string{`unknown system "fly"`, "etcd"}},
-		{args: "nightly -system etcd -stores=3", want: []string{"unknown flag -stores", "-nodes"}},
+		{args: "nightly fly", want: []string{`unknown system "fly"`, "etcd"}},
+		{args: "nightly etcd -stores=3", want: []string{"unknown flag -stores", "-nodes"}},
 		{args: "nightly -for=0s", want: []string{"-for=0s"}},
 		{args: "nightly -shard=3/3", want: []string{"-shard=3/3", "i/n"}},
 		{args: "nightly -shard=3", want: []string{"-shard=3", "i/n"}},
 		{args: "nightly -out=out/register-1", want: []string{"out/register-1", "nightly.json", "refusing to use"}},
-		{args: "hashes -stores=0", want: []string{"-stores=0", "1 to"}},
-		{args: "replay", want: []string{"replay takes one argument"}},
-		{args: "replay a b", want: []string{"replay takes one argument"}},
+		{args: "hashes -nodes=0", want: []string{"-nodes=0", "1 to"}},
+		{args: "replay", want: []string{"replay takes a run directory"}},
+		{args: "replay a b c", want: []string{"replay takes a run directory"}},
 		{args: "replay gone", want: []string{"gone is not a run directory", "out/register-1"}},
 		{args: "replay cut", want: []string{"cut/summary.json is corrupt: unexpected end"}},
 		{args: "replay empty", want: []string{"empty is not a run directory", "summary.json"}},
 		{args: "replay bad", want: []string{"bad/schedule.txt", "line 2, column 9"}},
 		{args: "serve gone", want: []string{"directory gone", "out"}},
 		{args: "serve a b", want: []string{"serve takes one argument"}},
-		{args: "serve -addr=nowhere:1:2 out", want: []string{"-addr=nowhere:1:2", "127.0.0.1:7474"}},
+		{args: "serve -listen=nowhere:1:2 out", want: []string{"-listen=nowhere:1:2", "127.0.0.1:7474"}},
 		{
 			args: "serve -allowed-hosts=runs.example:7474 out",
 			want: []string{"allowed-hosts", "without a scheme or port"},
@@ -147,11 +157,11 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		},
 		{args: "check -out=x.txt cut.jsonl", want: []string{"-out=x.txt", ".edn or .jsonl"}},
 		{args: "check -out=cut.jsonl cut.jsonl", want: []string{"-out=cut.jsonl", "exists", "new file"}},
-		{args: "check -reads=fresh cut.jsonl", want: []string{`"fresh"`, "own-writes, monotonic, stale, eventual"}},
-		{args: "check -reads=stale txn.edn", want: []string{"-reads=stale", "-consistency="}},
+		{args: "check -consistency=fresh cut.jsonl", want: []string{`"fresh"`, "own-writes, monotonic, stale or eventual"}},
+		{args: "check -consistency=stale txn.edn", want: []string{"-consistency=stale", "for transactions"}},
 		{
-			args: "check -reads=stale -model=set cut.jsonl",
-			want: []string{"-reads=stale applies only to registers", "set"},
+			args: "check -consistency=stale -model=set cut.jsonl",
+			want: []string{"-consistency=stale applies only to registers", "set"},
 		},
 		{args: "check -report=page.txt cut.jsonl", want: []string{"-report=page.txt", ".html"}},
 		{args: "check -timeout=-1s cut.jsonl", want: []string{"-timeout=-1s"}},
@@ -190,32 +200,33 @@ func TestInapplicableFlags(t *testing.T) {
 		"test etcd -simulated -no-disk",
 		"test etcd -simulated -net=plain",
 		"test etcd -pauses=3",
-		"test etcd -replay=x -seed=3",
-		"test etcd -read=list -nodes=1",
+		"test etcd -read-mode=list -nodes=1",
 		"test etcd -nemesis=list -seeds=3",
 		"test etcd -consistency=serializable",
 		"test etcd -workload=lock -readers=1",
 		"test etcd -schedule=faults.txt -nemesis=kill",
 		"test postgres -simulated -isolation=serializable",
 		"run -schedule=faults.txt -nemesis=kill",
-		"run -explain -junit=x.xml",
+		"run -dry-run -junit=x.xml",
 		"run -json -v",
 		"run -json -shrink=1m",
 		"run -bug=list -seed=3",
 		"run -bug=list -json",
-		"run -nemesis=list -stores=3",
+		"run -nemesis=list -nodes=3",
 		"hashes -out=x",
 		"nightly -repeat=3",
 		"nightly -merge -seed=3",
 		"up -gc-life-time=1m",
 		"ctl get a -keys=3",
 		"ctl bench -json",
+		"ctl stores -yes",
+		"run -with=set",
 		"ctl -at=127.0.0.1:1 stores -data=x",
 		"ctl verify x -at=y",
 		"check txn.edn -checker=porcupine",
 		"check set.log -checker=porcupine",
 		"check h.jsonl -order=time",
-		"check h.jsonl -reads=stale -checker=fast",
+		"check h.jsonl -consistency=stale -checker=fast",
 	} {
 		args := strings.Fields(line)
 		name, _, _ := strings.Cut(args[len(args)-1], "=")
@@ -448,22 +459,4 @@ func TestNightly(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(dir, "night", "index.html"))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "</span> Nightly run 2: 3 runs")
-}
-
-// TestCommandsShareFlags verifies that the help of each command that performs runs begins with the
-// same groups of flags.
-func TestCommandsShareFlags(t *testing.T) {
-	t.Parallel()
-	common := func(args ...string) []string {
-		code, help, stderr := ordeal(t, t.TempDir(), append(args, "-h")...)
-		require.Equal(t, driver.ExitOK, code, stderr)
-		help = regexp.MustCompile(`\n(Command|System) options`).Split(help, 2)[0]
-		return regexp.MustCompile(`(?m)^  -\S+`).FindAllString(help, -1)
-	}
-	want := common("run")
-	require.Subset(t, want, []string{"  -until-fail", "  -keep", "  -junit", "  -json", "  -shrink"})
-	require.Equal(t, "  -workload", want[0])
-	require.Equal(t, want, common("test", "etcd"))
-	require.Equal(t, want, common("nightly"))
-	require.Equal(t, want, common("nightly", "-system=etcd"))
 }

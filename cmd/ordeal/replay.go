@@ -5,7 +5,10 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"github.com/urfave/cli/v3"
 
 	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/systems"
@@ -13,78 +16,160 @@ import (
 	"ordeal/harness/driver"
 )
 
-// replayCommand is `ordeal replay`. It finds out which command recorded the run, and calls that
-// command with -replay. Its own flags are only passed on.
+// replayCommand is `ordeal replay`. It finds out which system a run has tested, and passes its flags
+// on to the driver of that system.
 var replayCommand = command{
 	name:       "replay",
-	args:       "DIR",
+	args:       "DIR [SYSTEM]",
 	ownSignals: true,
-	short:      "Replay a recorded run of any system and compare the traces; the new run is written to DIR/replay",
-	examples: `  ordeal replay out/register-7
-  ordeal replay -shrink=5m out/register-7
+	short:      "Repeat a recorded run of any system, and compare the two runs",
+	details: `The new run is written to DIR/replay. You can edit DIR/schedule.txt first, in which case the traces
+will differ. A real-time run that failed is tried up to 5 times to reproduce the failure.
 
-You can edit DIR/schedule.txt before a replay, in which case the traces will differ. A real-time run
-that failed is retried up to 5 times to reproduce the failure.`,
-	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-		fs.Duration("shrink", 0,
-			"maximum `duration` of the search for a smaller run with the same failure, which is written to DIR/shrunk")
-		fs.Bool("v", false, "print the logs of the nodes")
-		fs.Bool("json", false, "print only the two summaries, as one JSON object")
-		fs.Int("repeat", 0, "maximum `number` of attempts to reproduce a failure (real-time runs only)")
-		fs.String("bin", "",
-			"`path` of a server binary to use instead of the recorded one (only for runs recorded by ordeal test)")
-		fs.String("upgrade-to", "", "new `version` to use instead of the recorded one "+
-			"(only for runs recorded by ordeal test)")
-		fs.String("trace", "",
-			"write one line per simulation event to this `file` (only for runs recorded by ordeal run)")
-		return func(_ context.Context, args []string) error {
-			dir, err := oneArgument("replay", "a run directory", args)
-			if err != nil {
-				return err
-			}
-			return replayRun(dir, fs)
-		}
-	},
+SYSTEM replaces the system of a run of ` + "`ordeal test`" + `: with another version, or with your copy of its
+ordeal.yaml. Likewise, a flag of the system replaces the recorded value.`,
+	examples: `  ordeal replay out/register-7
+  ordeal replay out/register-7 -shrink=5m
+  ordeal replay out/register-7 etcd@v3.7.4`,
 }
 
-// replayRun replays the run in dir, and passes on the flags that are set in fs. It returns a usage
-// error for a flag that the recording command does not have, and for a run that another program has
+// buildReplay returns the command for package cli.
+func buildReplay() *cli.Command {
+	c := replayCommand
+	c.load = func(args []string, _ bool) (*cli.Command, []string, error) {
+		list := replayFlags()
+		run := func(_ context.Context, args []string) error { return replayRun(args, list.FlagSet) }
+		return replayCommand.bind(list, run), args, nil
+	}
+	return c.build()
+}
+
+// replayUsage describes the flags that mean something else in a replay than in a search, or whose
+// description depends on the system.
+var replayUsage = map[string]string{
+	"shrink": "maximum `time` to search for a smaller run with the same failure, which is written to DIR/shrunk",
+	"repeat": "maximum `number` of attempts to reproduce a failure in real time",
+	"v":      "print the logs of the nodes",
+	"json":   "print only the two summaries, as one JSON object",
+	"nodes":  "`number` of nodes that store data",
+	"set":    "`settings`, as for the command that has recorded the run",
+	"trace":  "write one line per simulation event to this `file`",
+}
+
+// replayFlags returns the flags that the replay of some system accepts. They only store their text.
+func replayFlags() driver.FlagList {
+	store := storeReplayFlags(storeReplayDriver())
+	file := anyFileDriver().ReplayFlagList()
+	groups := []driver.FlagGroup{
+		{Title: "Flags"},
+		{Title: "For runs of ordeal run"},
+		{Title: "For runs of ordeal test"},
+	}
+	fs := flag.NewFlagSet("replay", flag.ContinueOnError)
+	for _, name := range slices.Concat(store.Names(), file.Names()) {
+		if fs.Lookup(name) != nil {
+			continue
+		}
+		group := &groups[0]
+		original := store.FlagSet.Lookup(name)
+		if !slices.Contains(file.Names(), name) {
+			group = &groups[1]
+		} else if !slices.Contains(store.Names(), name) {
+			group = &groups[2]
+			original = file.FlagSet.Lookup(name)
+		}
+		group.Names = append(group.Names, name)
+
+		usage, isReworded := replayUsage[name]
+		if !isReworded {
+			usage = original.Usage
+		}
+		if isBoolFlag(original) {
+			fs.Bool(name, false, usage)
+		} else {
+			fs.String(name, "", usage)
+		}
+	}
+	short := []string{"shrink", "v", "json", "bug", "trace", "repeat", "bin", "upgrade-to"}
+	return driver.FlagList{FlagSet: fs, Groups: groups, Short: short}
+}
+
+// storeReplayDriver returns the driver that replays a run of the simulated store.
+func storeReplayDriver() *driver.Driver {
+	d := storeDriver()
+	defineTrace(d)
+	return d
+}
+
+// storeReplayFlags returns the flags that the result of storeReplayDriver accepts.
+func storeReplayFlags(d *driver.Driver) driver.FlagList {
+	list := d.ReplayFlagList()
+	list.Groups = append(list.Groups, driver.FlagGroup{Names: []string{"trace"}})
+	return list
+}
+
+// replayRun replays the run in args[0], and passes on the flags that are set in fs. It returns a usage
+// error for a flag that does not apply to the run's system, and for a run that another program has
 // recorded. Otherwise the result carries the exit code of the replay.
-func replayRun(dir string, fs *flag.FlagSet) error {
+func replayRun(args []string, fs *flag.FlagSet) error {
+	if len(args) == 0 || len(args) > 2 {
+		return harness.Usagef("replay takes a run directory, and optionally a system; got %d arguments", len(args))
+	}
+	dir := args[0]
+	system, err := systemToReplay(dir, args[1:])
+	if err != nil {
+		return err
+	}
+	passed := []string{"replay", dir}
+	fs.Visit(func(f *flag.Flag) { passed = append(passed, "-"+f.Name+"="+f.Value.String()) })
+
+	var d *driver.Driver
+	switch name, version := systems.SplitVersion(system); {
+	case system == simulatedStore:
+		d = storeReplayDriver()
+		others := driver.FlagsExcept(fs, storeReplayFlags(d).Names()...)
+		err = driver.RejectFlags(fs, true, "to runs recorded by ordeal run", others...)
+	case isAdapter(name):
+		return execAdapter(name, version, passed)
+	default:
+		if d, err = newTestDriver(name, version); err == nil {
+			others := driver.FlagsExcept(fs, driver.FlagsExcept(d.FlagSet)...)
+			err = driver.RejectFlags(fs, true, "to runs recorded by ordeal test", others...)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	d.ReplayCommand = replayAnywhere
+	return driver.Exit(d.Main(passed))
+}
+
+// systemToReplay returns the system that the run in dir has tested, or the one that the user has
+// named instead. named has at most one element.
+func systemToReplay(dir string, named []string) (string, error) {
 	summary, err := harness.ReadSummary(dir)
 	if err != nil {
-		return err
+		return "", err
 	}
 	system, isTest := strings.CutPrefix(summary.Program, testPrefix)
-	if isTest {
-		err = driver.RejectFlags(fs, true, "to runs recorded by ordeal test", "trace")
-	} else {
-		err = driver.RejectFlags(fs, true, "to runs recorded by ordeal run", "bin", "upgrade-to")
-	}
-	if err != nil {
-		return err
-	}
-
-	args := []string{"-replay=" + dir}
-	fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
-	var code int
 	switch {
-	case isTest:
-		if name, _ := systems.SplitVersion(system); filepath.IsAbs(name) {
-			if _, err := os.Stat(name); err != nil {
-				local := "." + strings.TrimPrefix(system, filepath.Dir(name))
-				return harness.Usagef("the run tested %s, which does not exist here; next to your copy, run: "+
-					"ordeal test %s -replay=%s",
-					name, harness.ShellQuote(local), harness.ShellQuote(harness.Absolute(dir)))
-			}
-		}
-		code = testMain(append([]string{system}, args...))
-	case summary.Program == runner.Program:
-		code = runMain(args)
-	default:
-		return harness.Usagef("%s was recorded by another program; replay it with: %s", dir, summary.Replay)
+	case !isTest && summary.Program != runner.Program:
+		return "", harness.Usagef("%s was recorded by another program; replay it with: %s", dir, summary.Replay)
+	case !isTest && len(named) > 0:
+		return "", harness.Usagef("unexpected argument %q: %s is a run of the simulated store", named[0], dir)
+	case !isTest:
+		return simulatedStore, nil
+	case len(named) > 0:
+		return named[0], nil
 	}
-	return driver.Exit(code)
+	if name, _ := systems.SplitVersion(system); filepath.IsAbs(name) {
+		if _, err := os.Stat(name); err != nil {
+			local := "." + strings.TrimPrefix(system, filepath.Dir(name))
+			return "", harness.Usagef("the run tested %s, which does not exist here; next to your copy, run: "+
+				"ordeal replay %s %s", name, harness.ShellQuote(harness.Absolute(dir)), harness.ShellQuote(local))
+		}
+	}
+	return system, nil
 }
 
 // replayAnywhere returns a command that replays the run in dir, whatever the working directory. It

@@ -26,17 +26,17 @@ const (
 )
 
 // serveCommand is `ordeal serve`. The server has neither TLS nor authentication, so any client that
-// can reach -addr can read the runs.
+// can reach -listen can read the runs.
 var serveCommand = command{
 	name:  "serve",
 	args:  "[DIR]",
-	short: "Browse the runs in a directory (default out)",
+	short: "Browse the reports of the runs in a directory, which is out by default",
 	examples: `  ordeal serve
-  ordeal serve -addr=127.0.0.1:0 nightly/out`,
+  ordeal serve -listen=127.0.0.1:0 nightly/out`,
 	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-		addr := fs.String("addr", serveAddr, "`address` to listen on; port 0 picks a free port")
+		addr := fs.String("listen", serveAddr, "`address` to listen on; port 0 picks a free port")
 		allowedHosts := fs.String("allowed-hosts", "", "comma-separated host `names`, as NAME or *.DOMAIN, that "+
-			"requests may use in addition to IP addresses, localhost, the machine's name and the name in -addr")
+			"requests may use in addition to IP addresses, localhost, the machine's name and the name in -listen")
 		return func(ctx context.Context, args []string) error {
 			dir := "out"
 			if len(args) > 0 {
@@ -56,7 +56,7 @@ var serveCommand = command{
 }
 
 // serveHostNames returns the names by which requests may address the server, given the values of
-// -addr and -allowed-hosts. Like a node, the server also accepts the name of its machine.
+// -listen and -allowed-hosts. Like a node, the server also accepts the name of its machine.
 func serveHostNames(addr, allowedHosts string) ([]string, error) {
 	names := strings.Fields(strings.ReplaceAll(allowedHosts, ",", " "))
 	for _, name := range names {
@@ -84,7 +84,7 @@ func serveRuns(ctx context.Context, dir, addr string, hostNames []string) error 
 	defer root.Close()
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
-		return harness.Usagef("-addr=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
+		return harness.Usagef("-listen=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
 	}
 	fmt.Printf("serving runs in %s at http://%s\n", dir, listener.Addr())
 

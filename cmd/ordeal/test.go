@@ -5,46 +5,47 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/cespare/xxhash/v2"
 
 	source "ordeal"
 	"ordeal/cluster/ordealkv"
-	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
-	"ordeal/harness/adapters/spec"
 	"ordeal/harness/driver"
 	"ordeal/harness/process"
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/internal/xslices"
 )
 
-// testUsage is the help for `ordeal test`.
-const testUsage = `Test a real system: run its nodes as processes on this machine under faults, and check the history
+// testCommand is `ordeal test`.
+var testCommand = search{
+	command: command{
+		name:  "test",
+		args:  "[SYSTEM]",
+		short: "Test your server or a bundled system under faults, as processes on this machine",
+		details: `Without SYSTEM, the command tests the server that ./ordeal.yaml describes; see ` + "`ordeal init`" + `.
+SYSTEM is one of etcd, nats, ordeal, postgres, redis, zookeeper; a YAML file; or a directory, such
+as ./mine, with an ordeal.yaml or with an adapter in Go. For a server that is built from Go source,
+SYSTEM@VERSION selects a release, a commit, a branch or the path of another checkout. The flags
+depend on the system: ` + "`ordeal help test SYSTEM`" + ` lists those of a system.
 
-Usage:
-  ordeal test [flags]            the server that ./ordeal.yaml describes; see ordeal init
-  ordeal test SYSTEM [flags]
-
-SYSTEM is one of etcd, nats, ordeal, postgres, redis, zookeeper; a YAML file; or a directory, such as
-./mine, with an ordeal.yaml or with an adapter in Go. For a server that is built from Go source,
-SYSTEM@VERSION selects a release, a commit, a branch or the path of another checkout.
-
-Without -seed, -seeds, -duration, -schedule, -repeat, -for or -until-fail, the command searches for a
-minute, and stops at the first failure.
-
-Examples:
-  ordeal test -until-fail
+Without -seed, -seeds, -duration, -schedule, -repeat, -for or -until-fail, the command searches for
+a minute, and stops at the first failure.`,
+		examples: `  ordeal test -until-fail
   ordeal test etcd@v3.5.4 -nodes=1
   ordeal test etcd@v3.6.17 -upgrade-to=v3.7.4 -simulated
   ordeal test .@v1.2.0 -upgrade-to=.
   ordeal test redis -nemesis=partition
-  ordeal test postgres -workload=txn
-  ordeal test etcd -h
-`
+  ordeal test postgres -workload=txn`,
+	},
+	defaultSystem: ".",
+	configure: func(d *driver.Driver, _ string) func() {
+		d.ReplayCommand = replayAnywhere
+		return nil
+	},
+}
 
 // testPrefix precedes the system in the name under which runs of `ordeal test` are recorded.
 const testPrefix = "ordeal test "
@@ -52,47 +53,8 @@ const testPrefix = "ordeal test "
 // ownStore is the name of Ordeal's own store as a system.
 const ownStore = "ordeal"
 
-// testMain implements `ordeal test` and returns the exit code. The system must be the first
-// argument, because it determines which flags exist. Without one, the system is that of
-// ./ordeal.yaml.
-func testMain(args []string) int {
-	switch {
-	case len(args) > 0 && !strings.HasPrefix(args[0], "-"):
-		return testSystem(args[0], args[1:])
-	case systems.File(".") != "":
-		return testSystem(".", args)
-	case slices.ContainsFunc(args, isHelpFlag):
-		// An empty file has the flags that all files have.
-		d := process.NewDriver(new(spec.Adapter), process.Invocation{})
-		d.Usage = testUsage
-		return d.Main(args)
-	}
-	return exitCode(fmt.Errorf("no %s in this directory: run `ordeal init`, or name a system; see `ordeal test -h`",
-		systems.FileName))
-}
-
-// testSystem tests a system, which may have a version, and returns the exit code. If the first
-// argument is "nightly", it performs a nightly run.
-func testSystem(system string, args []string) int {
-	name, version := systems.SplitVersion(system)
-	if systems.IsDirectory(name) && systems.File(name) == "" {
-		return exitCode(execAdapter(name, version, args))
-	}
-	d, err := newTestDriver(name, version)
-	if err != nil {
-		return exitCode(err)
-	}
-	if len(args) > 0 && args[0] == "nightly" {
-		// Shards run on several machines and are merged on another, so their paths stay relative.
-		d.Name = testPrefix + system
-		d.ReplayCommand = runner.ReplayCommand
-		d.Usage = nightlyUsage
-		return process.Nightly(d, args[1:])
-	}
-	d.ReplayCommand = replayAnywhere
-	d.Usage = testUsage
-	return d.Main(args)
-}
+// isAdapter reports whether a system, without its version, is the directory of an adapter in Go.
+func isAdapter(name string) bool { return systems.IsDirectory(name) && systems.File(name) == "" }
 
 // newTestDriver returns the driver of Ordeal's store, of a bundled system or of a file.
 func newTestDriver(name, version string) (*driver.Driver, error) {
@@ -142,9 +104,8 @@ func execAdapter(dir, version string, args []string) error {
 		return err
 	}
 	// The program takes its name, which it records, from the first argument.
-	argv := append([]string{testPrefix + harness.Absolute(dir)}, args...)
-	command := harness.Command() + " test " + harness.ShellQuote(harness.Absolute(dir))
-	if err := os.Setenv(process.CommandVariable, command); err != nil {
+	argv := append([]string{testPrefix + harness.Absolute(dir)}, xslices.Map(args, unescape)...)
+	if err := os.Setenv(process.CommandVariable, harness.Command()); err != nil {
 		return err
 	}
 	return syscall.Exec(bin, argv, os.Environ())

@@ -5,76 +5,65 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"ordeal/checker"
+	"ordeal/checker/txn"
 	"ordeal/harness"
 )
 
-// ParseArgs parses flags with one or two dashes at any position and returns the positional
-// arguments. Negative numbers and everything after "--" are positional. The error is either
-// flag.ErrHelp or a single line that lists the valid flags or values.
+// Parse parses the arguments of a program that has only this driver: flags, or "replay DIR" with
+// flags. It returns flag.ErrHelp for -h, and otherwise a usage error.
 //
-// It discards the output of fs, so the caller must print errors and help.
-func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
-	fs.SetOutput(io.Discard)
-	for {
-		err := fs.Parse(args)
-		last := "" // the last argument consumed
-		if read := len(args) - fs.NArg(); read > 0 {
-			last = args[read-1]
-		}
-		// Package flag stops at the first positional argument, but more flags may follow it.
-		args = fs.Args()
-		undefined := err != nil && strings.HasPrefix(err.Error(), undefinedFlag)
-		switch {
-		case undefined && negativeNumber.MatchString(last):
-			// Package flag has consumed a negative number as an unknown flag.
-			rest = append(rest, last)
-			continue
-		case err != nil:
-			return nil, flagError(fs, err)
-		case last == "--":
-			return append(rest, args...), nil
-		}
-		if len(args) == 0 {
-			return rest, nil
-		}
-		rest = append(rest, args[0])
+// It uses package flag, because the processes of simulated runs import this package, and everything
+// that they import is compiled again on each machine.
+func (d *Driver) Parse(args []string) error {
+	list := d.FlagList()
+	isReplay := len(args) > 0 && args[0] == "replay"
+	if isReplay {
+		list = d.ReplayFlagList()
 		args = args[1:]
 	}
-}
-
-// undefinedFlag is the prefix of package flag's error for an unknown flag.
-const undefinedFlag = "flag provided but not defined: "
-
-// negativeNumber matches the start of a negative number, which is not a flag.
-var negativeNumber = regexp.MustCompile(`^-\.?[0-9]`)
-
-// renamedFlags maps the former names of flags to the current ones.
-var renamedFlags = map[string]string{"-again": "-repeat"}
-
-// flagError rewrites an error from package flag. For an unknown flag it lists the valid ones.
-func flagError(fs *flag.FlagSet, err error) error {
-	if errors.Is(err, flag.ErrHelp) {
-		return err
-	}
-	text := err.Error()
-	if name, ok := strings.CutPrefix(text, undefinedFlag); ok {
-		if current := renamedFlags[name]; current != "" && fs.Lookup(current[1:]) != nil {
-			return fmt.Errorf("flag %s has been renamed; use %s", name, current)
+	d.FlagSet.SetOutput(io.Discard)
+	err := d.FlagSet.Parse(args)
+	if err == nil && isReplay {
+		if d.FlagSet.NArg() == 0 {
+			return harness.Usagef("replay takes one argument, a run directory; got 0")
 		}
-		var allowed []string
-		fs.VisitAll(func(f *flag.Flag) { allowed = append(allowed, "-"+f.Name) })
-		return fmt.Errorf("unknown flag %s (valid: %s)", name, strings.Join(allowed, " "))
+		d.ReplayPath = d.FlagSet.Arg(0)
+		err = d.FlagSet.Parse(d.FlagSet.Args()[1:]) // package flag stops at an argument
 	}
-	return errors.New(invalidValue.ReplaceAllString(text, "-$2=$1: "))
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		return err
+	case err != nil:
+		return list.UsageError(err)
+	case d.FlagSet.NArg() > 0:
+		return harness.Usagef("unexpected argument %q (only flags are accepted; see -h)", d.FlagSet.Arg(0))
+	}
+	return nil
 }
 
-// invalidValue matches the prefix of package flag's error for an invalid value.
-var invalidValue = regexp.MustCompile(`^invalid value "(.*?)" for flag -(\S+): `)
+// ParseConsistency parses a value of -consistency: a level of reads, an isolation level, or one of
+// each with a comma between them. It returns the names, or "" for a level that is not given.
+func ParseConsistency(list string) (reads, isolation string, err error) {
+	for _, name := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
+		level := &isolation
+		if _, err := checker.ParseReads(name); err == nil {
+			level = &reads
+		} else if _, err := txn.ParseLevel(name); err != nil {
+			return "", "", fmt.Errorf("unknown level %q: for reads, want linearizable, own-writes, monotonic, "+
+				"stale or eventual; for transactions, want %s", name, txn.LevelNames())
+		}
+		if *level != "" {
+			return "", "", errors.New("want at most one level of reads and one isolation level")
+		}
+		*level = name
+	}
+	return reads, isolation, nil
+}
 
 // checkedFlag is a flag.Value that validates and stores its text by calling set.
 type checkedFlag struct {

@@ -1,9 +1,7 @@
 package driver_test
 
 import (
-	"flag"
 	"io"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,31 +23,51 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-func TestDashPrefixedArguments(t *testing.T) {
+func TestParseConsistency(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		args, want string
-		json       bool
-	}{
-		{args: "put temperature -5", want: "put temperature -5"},
-		{args: "put -.5e3 -5=a -json", want: "put -.5e3 -5=a", json: true},
-		{args: "-json put -- -json --", want: "put -json --", json: true},
-		{args: "-wait -5s a", want: "a"},
+	for list, want := range map[string][2]string{
+		"":                   {"", ""},
+		"linearizable":       {"linearizable", ""},
+		"serializable":       {"", "serializable"},
+		"serializable,stale": {"stale", "serializable"},
 	} {
-		fs := flag.NewFlagSet("", flag.ContinueOnError)
-		json := fs.Bool("json", false, "")
-		fs.Duration("wait", 0, "")
-		rest, err := driver.ParseArgs(fs, strings.Fields(c.args))
-		require.NoError(t, err, c.args)
-		require.Equal(t, strings.Fields(c.want), rest, c.args)
-		require.Equal(t, c.json, *json, c.args)
+		reads, isolation, err := driver.ParseConsistency(list)
+		require.NoError(t, err, list)
+		require.Equal(t, want, [2]string{reads, isolation}, list)
 	}
-	fs := flag.NewFlagSet("", flag.ContinueOnError)
-	fs.Duration("wait", 0, "")
-	_, err := driver.ParseArgs(fs, []string{"-wait", "-5x"})
-	require.ErrorContains(t, err, "-wait=-5x: ")
-	_, err = driver.ParseArgs(fs, []string{"put", "a", "-b"})
-	require.ErrorContains(t, err, "unknown flag -b")
+	for list, want := range map[string]string{"fresh": `unknown level "fresh"`, "stale,monotonic": "at most one"} {
+		_, _, err := driver.ParseConsistency(list)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestSuggest(t *testing.T) {
+	t.Parallel()
+	valid := []string{"-nodes", "-read-mode", "-seed", "-seeds"}
+	for name, want := range map[string]string{
+		"-ndoes":  "(did you mean -nodes?)",
+		"-read":   "(did you mean -read-mode?)",
+		"-see":    "(did you mean -seed or -seeds?)",
+		"-stores": "(valid: -nodes, -read-mode, -seed, -seeds)",
+	} {
+		require.Equal(t, want, driver.Suggest(name, valid), name)
+	}
+}
+
+// TestHelpOfProgram checks the three kinds of help of a program that is built on Main.
+func TestHelpOfProgram(t *testing.T) {
+	t.Parallel()
+	help := func(args ...string) string {
+		code, text := runMain(harness.Config{System: toy{}}, args...)
+		require.Equal(t, driver.ExitOK, code, text)
+		return text
+	}
+	require.Contains(t, help("-h"), "`toy help` describes all")
+	require.NotContains(t, help("-h"), "-junit")
+	require.Contains(t, help("help"), "-junit")
+	require.NotContains(t, help("help"), "-repeat", "simulated runs are not repeated")
+	require.Contains(t, help("replay", "-h"), "-shrink")
+	require.NotContains(t, help("replay", "-h"), "-seed")
 }
 
 func TestInternalErrorIsUnknown(t *testing.T) {

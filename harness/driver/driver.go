@@ -31,15 +31,21 @@ type Driver struct {
 	Name string
 	// Usage is printed by -h before the flags.
 	Usage string
+	// ShortHelp names the flags that -h shows. The full help has all flags, apart from Unlisted.
+	ShortHelp []string
+	// Unlisted names flags that the help omits, because they never apply to this command or system.
+	Unlisted []string
 	// Stdout receives the results.
 	Stdout io.Writer
 	// Console receives the progress and errors.
 	Console *Console
-	// ReplayCommand returns the command that repeats the run in a directory. The default is Name
-	// with -replay.
+	// ReplayCommand returns the command that repeats the run in a directory. The default is
+	// "NAME replay DIR".
 	ReplayCommand func(dir string) string
 
-	// Prepare, if not nil, is called once the flags are parsed. It may change any field, and may
+	// Validate, if not nil, checks the parsed flags. It must not build or start anything.
+	Validate func() error
+	// Prepare, if not nil, is called once the flags are valid. It may change any field, and may
 	// return an Exit to end the program.
 	Prepare func(context.Context) error
 	// Job, if not nil, is called by Main in place of the search.
@@ -86,9 +92,11 @@ type Driver struct {
 	defaults []string
 	// knownFlags has the labels of the rules that the user has passed with -known.
 	knownFlags []string
+	// choseIsolation is set if -consistency names an isolation level.
+	choseIsolation bool
 	// interrupted is closed when the program receives a signal.
 	interrupted <-chan struct{}
-	// recorded is the run that -replay names.
+	// recorded is the run in ReplayPath.
 	recorded *harness.Summary
 	// shares is nil if all workloads get the same seeds, without chosen companions.
 	shares allocation

@@ -125,7 +125,7 @@ FAIL 3× register seed 4: c4 read an old value .*…
 FAIL 1× register seed 2: c4 read "x" < y; two; three; and 2 more
 UNKNOWN 1× register seed 3: too long
 detected by: linearizability
-replay: toy -replay=out/register-4
+replay: toy replay out/register-4
 report: out/register-4/report.html
 issue: out/register-4/issue.md
 $`, text)
@@ -154,7 +154,7 @@ func TestJSONAndJUnit(t *testing.T) {
 	require.Equal(t, []int{3, 1, 1}, []int{j.Tests, j.Failures, j.Skipped})
 	require.Nil(t, j.Cases[0].Failure)
 	require.Contains(t, j.Cases[1].Failure.Message, `c4 read "x" < y`)
-	require.Regexp(t, `^toy -replay=.*register-2$`, j.Cases[1].Failure.Text)
+	require.Regexp(t, `^toy replay .*register-2$`, j.Cases[1].Failure.Text)
 }
 
 func TestAnnotationsAreOneLine(t *testing.T) {
@@ -276,7 +276,7 @@ func TestReplay(t *testing.T) {
 	code, text := runMain(c, "-clients=2", "-seed=3")
 	require.Equal(t, driver.ExitOK, code, text)
 	dir := filepath.Join(c.Out, "register-3")
-	code, text = runMain(c, "-replay="+dir)
+	code, text = runMain(c, "replay", dir)
 	require.Equal(t, driver.ExitOK, code, text)
 	require.Contains(t, text, "the traces agree")
 
@@ -285,19 +285,19 @@ func TestReplay(t *testing.T) {
 	require.NoError(t, err)
 	s.Config.Nemesis = "kill"
 	require.NoError(t, harness.WriteSummary(dir, s))
-	_, text = runMain(c, "-replay="+dir)
+	_, text = runMain(c, "replay", dir)
 	require.Contains(t, text, "the traces agree")
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), nil, 0o644))
-	code, text = runMain(c, "-replay="+dir)
+	code, text = runMain(c, "replay", dir)
 	require.Equal(t, driver.ExitUnknown, code, text)
 	require.Contains(t, text, "0 of 0 faults")
 	require.Contains(t, text, "replay diverged")
 }
 
-// TestReplayComparesParsedSchedules checks that a replay falls back to the recorded schedule only
-// if the seed generates other faults, and not if a state has merely been renamed.
-func TestReplayComparesParsedSchedules(t *testing.T) {
+// TestReplayComparesSchedules checks that a replay falls back to the recorded schedule only
+// if the seed generates other faults.
+func TestReplayComparesSchedules(t *testing.T) {
 	t.Parallel()
 	const warning = "the seed now generates different faults"
 	run := func(state string, args ...string) string {
@@ -311,9 +311,9 @@ func TestReplayComparesParsedSchedules(t *testing.T) {
 	}
 	out := t.TempDir()
 	run("lease-revoked", "-out="+out)
-	replay := "-replay=" + filepath.Join(out, "register-1")
-	require.NotContains(t, run("lease-revoked", replay), warning)
-	require.Contains(t, run("response-unsynced", replay), warning)
+	recorded := filepath.Join(out, "register-1")
+	require.NotContains(t, run("lease-revoked", "replay", recorded), warning)
+	require.Contains(t, run("response-unsynced", "replay", recorded), warning)
 }
 
 // TestFailureIsReplayedOnce checks that the first failure of a kind is replayed, and that an exact
@@ -383,7 +383,7 @@ func TestReplayInRealTime(t *testing.T) {
 	code, text := run("-repeat=4", "-shrink=0")
 	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, ": 2 OK, 2 FAIL\n")
-	code, text = run("-replay=" + filepath.Join(dir, "register-1"))
+	code, text = run("replay", filepath.Join(dir, "register-1"))
 	require.Equal(t, driver.ExitFail, code, text)
 	require.Equal(t, 7, attempts)
 }

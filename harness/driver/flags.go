@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/checker/txn"
 	"ordeal/harness"
 	"ordeal/nemesis"
@@ -61,34 +62,6 @@ type Flags struct {
 	Verbose bool
 }
 
-// flagGroup is a section of the help.
-type flagGroup struct {
-	// title is the heading of the section.
-	title string
-	// names lists its flags, without dashes.
-	names []string
-}
-
-// commonFlags lists the flags of every Driver.
-var commonFlags = []flagGroup{
-	{
-		title: "Runs",
-		names: []string{"workload", "nemesis", "seed", "seeds", "duration", "clients"},
-	},
-	{
-		title: "Search, shrinking and replay",
-		names: []string{"until-fail", "known", "for", "shrink", "replay", "repeat"},
-	},
-	{
-		title: "Output",
-		names: []string{"out", "keep", "v", "json", "junit"},
-	},
-	{
-		title: "Advanced run options",
-		names: []string{"with", "schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"},
-	},
-}
-
 // New returns a Driver for the command with the given name, and adds the common flags to fs,
 // with defaults from c. The flags that fs already has are the system's options, which are recorded
 // with each run. Flags that are added later belong to the command, and are not recorded.
@@ -96,12 +69,13 @@ func New(name string, fs *flag.FlagSet, c harness.Config) *Driver {
 	d := &Driver{
 		Config:        c.WithDefaults(),
 		Name:          name,
-		Usage:         "Usage:\n  " + name + " [flags]\n",
+		Usage:         "Usage:\n  " + name + " [flags]\n  " + name + " replay DIR [flags]\n",
+		ShortHelp:     slices.Clip(shortFlags),
 		FlagSet:       fs,
 		options:       FlagsExcept(fs),
 		Stdout:        os.Stdout,
 		Console:       NewConsole(os.Stderr),
-		ReplayCommand: func(dir string) string { return name + " -replay=" + harness.ShellQuote(dir) },
+		ReplayCommand: func(dir string) string { return name + " replay " + harness.ShellQuote(dir) },
 	}
 	fs.VisitAll(func(f *flag.Flag) { d.defaults = append(d.defaults, f.DefValue) })
 	d.defineRunFlags(fs)
@@ -124,13 +98,13 @@ func (d *Driver) defineRunFlags(fs *flag.FlagSet) {
 		"comma-separated `names` of fault families, or \"all\" or \"none\"; \"list\" prints the available families",
 		d.setNemesis)
 	DefineFlag(fs, "seed", d.Seed, "first random `seed` to run", Number(&d.Seed, 0, math.MaxUint64))
-	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run", Number(&d.Seeds, 1, SeedsMax))
+	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run for each workload", Number(&d.Seeds, 1, SeedsMax))
 	DefineFlag(fs, "duration", d.Duration,
 		"`duration` of fault injection in each run", timeFlag(&d.Duration, DurationMin, harness.DurationMax))
 	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, harness.ClientsMax))
 }
 
-// defineSearchFlags defines the flags for searching, shrinking and replaying.
+// defineSearchFlags defines the flags for searching and shrinking.
 func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&d.UntilFail, "until-fail", false,
 		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
@@ -154,7 +128,6 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
 	DefineFlag(fs, "shrink", defaultShrink, "maximum `time` to spend shrinking a failed run (0 disables shrinking)",
 		timeFlag(&d.ShrinkBudget, 0, searchMax))
-	fs.StringVar(&d.ReplayPath, "replay", "", "replay the run recorded in this `directory`")
 	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)",
 		Number(&d.Repetitions, 1, repetitionsMax))
 }
@@ -189,10 +162,22 @@ func (d *Driver) defineAdvancedFlags(fs *flag.FlagSet) {
 			workloads.RateMin, workloads.RateMax))
 	fs.IntVar(&d.Knobs.Readers, "readers", d.Knobs.Readers,
 		"`number` of read-only clients (0 uses the system's default, -1 means none)")
-	fs.StringVar((*string)(&d.Reads), "reads", string(d.Reads),
-		"consistency `guarantee` to check for register reads: linearizable, own-writes, monotonic or stale")
-	fs.StringVar(&d.Consistency, "consistency", d.Consistency,
-		"isolation `level` to check instead of the level that the system declares: "+txn.LevelNames())
+	fs.Var(&checkedFlag{set: d.setConsistency}, "consistency",
+		"`level` to check instead of the one that the system declares. For reads of registers: linearizable, "+
+			"own-writes, monotonic or stale. For transactions: "+txn.LevelNames()+
+			". To set both, separate them with a comma")
+}
+
+// setConsistency parses the value of -consistency. A level that it omits keeps its value.
+func (d *Driver) setConsistency(list string) error {
+	reads, isolation, err := ParseConsistency(list)
+	if checker.Reads(reads) == checker.EventualReads {
+		return errors.New("only `ordeal check` supports this level, for recorded histories")
+	}
+	d.Reads = cmp.Or(checker.Reads(reads), d.Reads)
+	d.Consistency = cmp.Or(isolation, d.Consistency)
+	d.choseIsolation = d.choseIsolation || isolation != ""
+	return err
 }
 
 // SetDefault changes the default of a flag. It has no effect on a flag that the user has set. The
@@ -207,11 +192,9 @@ func (d *Driver) SetDefault(name string, value any) {
 // Workloads returns the names that -workload selects.
 func (d *Driver) Workloads() []string { return workloads.Select(d.Workload) }
 
-// Open checks the parsed flags and calls Prepare. Close must be called unless Open fails. In
-// between, it loads the run that -replay names and records the system's options in Options, so
-// Prepare sees both. Main calls Open; other callers need it only if they parse the flags
-// themselves.
-func (d *Driver) Open(ctx context.Context) error {
+// CheckFlags checks the parsed flags without building or starting anything. It loads the run that
+// ReplayPath names, records the system's options in Options, and then calls Validate. Open calls it.
+func (d *Driver) CheckFlags() error {
 	if err := d.checkFlags(); err != nil {
 		return harness.Usagef("%w", err)
 	}
@@ -230,6 +213,18 @@ func (d *Driver) Open(ctx context.Context) error {
 		}
 	}
 
+	if d.Validate != nil {
+		return d.Validate()
+	}
+	return nil
+}
+
+// Open calls CheckFlags and Prepare. Close must be called unless Open fails. Execute calls Open; other
+// callers need it only if they perform the runs themselves.
+func (d *Driver) Open(ctx context.Context) error {
+	if err := d.CheckFlags(); err != nil {
+		return err
+	}
 	// An unusable -junit path must be reported before the runs, and not after them.
 	if err := os.MkdirAll(filepath.Dir(d.JUnit), 0o755); err != nil {
 		return harness.Usagef("-junit=%s: %w", d.JUnit, err)
@@ -255,7 +250,7 @@ func (d *Driver) Open(ctx context.Context) error {
 // commonExcept returns the names of the common flags, except for the given ones.
 func commonExcept(except ...string) (names []string) {
 	for _, g := range commonFlags {
-		names = append(names, g.names...)
+		names = append(names, g.Names...)
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(except, name) })
 }
@@ -263,9 +258,9 @@ func commonExcept(except ...string) (names []string) {
 // SearchesByDefault reports whether DefaultSearch applies, because no flag selects the runs or
 // their length.
 func (d *Driver) SearchesByDefault() bool {
-	selecting := []string{"seed", "seeds", "duration", "schedule", "repeat", "for", "until-fail", "replay"}
+	selecting := []string{"seed", "seeds", "duration", "schedule", "repeat", "for", "until-fail"}
 	isSet := func(name string) bool { return IsSet(d.FlagSet, name) }
-	return d.DefaultSearch > 0 && !slices.ContainsFunc(selecting, isSet)
+	return d.DefaultSearch > 0 && d.ReplayPath == "" && !slices.ContainsFunc(selecting, isSet)
 }
 
 // checkFlags validates the combination of flags. A search without -seeds uses SeedsMax seeds. A
@@ -302,7 +297,7 @@ func (d *Driver) checkFlags() error {
 
 	return cmp.Or(
 		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings",
-			commonExcept("replay", "shrink", "repeat", "json", "v")...),
+			commonExcept(replayFlags...)...),
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis", "v", "json")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
 		RejectFlags(fs, !d.SharesCluster, "to this system, which does not declare `shared: true`", "with"),
@@ -315,7 +310,7 @@ func (d *Driver) checkFlags() error {
 // CheckWorkloads validates the selected workloads, and the flags that depend on them.
 func (d *Driver) CheckWorkloads() error {
 	fs := d.FlagSet
-	// -consistency needs a workload with transactions, and -readers one on keys and values.
+	// An isolation level needs a workload with transactions, and -readers one on keys and values.
 	transactions := d.Workload == "all" // includes txn if the system supports it
 	keyValue := false
 	for i, name := range d.Workloads() {
@@ -334,7 +329,7 @@ func (d *Driver) CheckWorkloads() error {
 	}
 
 	return cmp.Or(
-		RejectFlags(fs, !transactions, "without -workload=txn", "consistency"),
+		RejectFlags(fs, d.choseIsolation && !transactions, "without -workload=txn", "consistency"),
 		RejectFlags(fs, !keyValue, "to -workload="+d.Workload, "readers"))
 }
 
@@ -374,33 +369,4 @@ func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
 		}
 		return nil
 	}
-}
-
-// helpIndent is the column at which the description of each flag starts.
-const helpIndent = 25
-
-// printHelp prints the usage and the flags in groups, the common ones first. A default that is a
-// zero value is omitted.
-func (d *Driver) printHelp() {
-	fmt.Fprint(d.Stdout, d.Usage)
-	own := FlagsExcept(d.FlagSet, slices.Concat(commonExcept(), d.options)...)
-	groups := append(slices.Clone(commonFlags),
-		flagGroup{title: "Command options", names: own},
-		flagGroup{title: "System options", names: d.options})
-	for _, g := range groups {
-		if len(g.names) > 0 {
-			fmt.Fprintf(d.Stdout, "\n%s:\n", g.title)
-		}
-		for _, name := range g.names {
-			f := d.FlagSet.Lookup(name)
-			kind, usage := flag.UnquoteUsage(f)
-			isZero := slices.Contains([]string{"", "0", "0s", "false"}, f.DefValue)
-			if !isZero {
-				usage += " (default " + f.DefValue + ")"
-			}
-			usage = Wrap(usage, lineWidth-helpIndent, helpIndent)
-			fmt.Fprintf(d.Stdout, "%-*s %s\n", helpIndent-1, "  -"+name+" "+kind, usage)
-		}
-	}
-	fmt.Fprint(d.Stdout, "\n"+ExitCodesHelp)
 }

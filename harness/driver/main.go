@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -76,27 +77,38 @@ func Main(c harness.Config) {
 
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
 //
-// args excludes the name of the program. The first SIGINT or SIGTERM cancels the job's context, so
-// that the job can still report its results.
+// args excludes the name of the program. It consists of flags, of "replay DIR" with flags, or of
+// "help", which prints the full help.
 func (d *Driver) Main(args []string) int {
-	err := d.main(args)
+	if slices.Equal(args, []string{"help"}) {
+		d.printHelp(d.FlagList(), true /* full */)
+		return ExitOK
+	}
+	list := d.FlagList()
+	if len(args) > 0 && args[0] == "replay" {
+		list = d.ReplayFlagList()
+	}
+	err := d.Parse(args)
+	if errors.Is(err, flag.ErrHelp) {
+		d.printHelp(list, false /* full */)
+		return ExitOK
+	}
+	if err == nil {
+		err = d.Execute()
+	}
 	return d.Console.Report(err)
 }
 
-// main implements Main. Once a job has run, the error is an Exit with the code of its verdict.
-func (d *Driver) main(args []string) (err error) {
-	defer harness.RecoverInternal(&err)
-	rest, err := ParseArgs(d.FlagSet, args)
-	switch {
-	case errors.Is(err, flag.ErrHelp):
-		d.printHelp()
-		return nil
-	case err != nil:
-		return harness.Usagef("%w", err)
-	case len(rest) > 0:
-		return harness.Usagef("unexpected argument %q (only flags are accepted; see -h)", rest[0])
-	}
+// printHelp prints the usage, the flags and the exit codes.
+func (d *Driver) printHelp(list FlagList, full bool) {
+	fmt.Fprint(d.Stdout, d.Usage, list.Help(full, d.Name+" help"), "\n", ExitCodesHelp)
+}
 
+// Execute does what the parsed flags request, and prints the results. Once the job has run, the
+// error is an Exit with the code of its verdict. The first SIGINT or SIGTERM cancels the job's context,
+// so that the job can still report its results.
+func (d *Driver) Execute() (err error) {
+	defer harness.RecoverInternal(&err)
 	ctx := context.Background()
 	if err := d.Open(ctx); err != nil {
 		return err

@@ -13,14 +13,13 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
-	"ordeal/nemesis"
 )
 
 // replayTries is the default number of attempts to reproduce a failure in real time, where the
 // seed determines the faults and the operations, but not their timing.
 const replayTries = 5
 
-// loadRecorded replaces the configuration with that of the run that -replay names. An option that
+// loadRecorded replaces the configuration with that of the run in ReplayPath. An option that
 // the user has given, such as the path of a fixed server, overrides the recorded one.
 //
 // It returns a usage error if a different program recorded the run, or if the run has an option
@@ -52,7 +51,7 @@ func (d *Driver) loadRecorded() (err error) {
 	// These fields are not recorded.
 	c.System = d.System
 	c.Subject = d.Subject
-	if len(c.Known) == 0 { // older builds have not recorded rules
+	if len(c.Known) == 0 {
 		c.Known = d.Known
 	}
 	c.Wall = d.Wall
@@ -116,7 +115,7 @@ func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) (err error
 	return errors.Join(summaryErr, reportErr)
 }
 
-// Comparison is the output of -replay with -json.
+// Comparison is the output of a replay with -json.
 type Comparison struct {
 	// Recorded is the summary that was read from the directory.
 	Recorded *harness.Summary `json:"recorded"`
@@ -182,7 +181,7 @@ func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err er
 		// A change of the generator must not make old runs unrepeatable, so fall back to the
 		// recorded schedule.
 		generated := c.Schedule == "" && recorded.Schedule != ""
-		if generated && !sameSchedule(s.Schedule, recorded.Schedule) {
+		if generated && s.Schedule != recorded.Schedule {
 			d.Console.Line("the seed now generates different faults; replaying the recorded ones")
 			c.Schedule = recorded.Schedule
 			try-- // the attempt does not count
@@ -198,18 +197,6 @@ func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err er
 		}
 	}
 	return s, nil
-}
-
-// sameSchedule reports whether two texts describe the same faults. They may still differ as text,
-// because a stored schedule can refer to a state by its former name. A text that does not parse
-// equals only itself.
-func sameSchedule(a, b string) bool {
-	parsedA, errA := nemesis.ParseSchedule(a)
-	parsedB, errB := nemesis.ParseSchedule(b)
-	if errA != nil || errB != nil {
-		return a == b
-	}
-	return parsedA.String() == parsedB.String()
 }
 
 // printComparison prints the result of a replay and whether it agrees with the recorded run. With

@@ -39,7 +39,7 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	d.Stdout = t.Output()
 	d.Console = NewConsole(t.Output())
 	d.ReplayCommand = func(dir string) string {
-		return FlagsVariable + "=" + harness.ShellQuote("-replay="+dir) + " " + command
+		return FlagsVariable + "=" + harness.ShellQuote("replay "+dir) + " " + command
 	}
 
 	d.SetDefault("seeds", seeds)

@@ -35,7 +35,7 @@ const (
 )
 
 // ownFlags matches the flags that would conflict with one subtest per seed.
-var ownFlags = regexp.MustCompile(`^--?(seeds?|for|until-fail|out|keep|replay)(=|$)`)
+var ownFlags = regexp.MustCompile(`^--?(seeds?|for|until-fail|out|keep)(=|$)`)
 
 // exitUsage is the exit code of `ordeal test` for a mistake in the file or in the flags.
 const exitUsage = 2

@@ -128,7 +128,7 @@ var swaps = []struct{ actual, expected workloads.Value }{
 
 // staleWarning is not an error, because the selected read mode may allow stale reads.
 const staleWarning = "a read returned a stale value, even without faults; " +
-	"if the server allows that, pass -reads=stale"
+	"if the server allows that, pass -consistency=stale"
 
 // expect checks that a key has the given value.
 func (c *callCheck) expect(key string, want workloads.Value) {

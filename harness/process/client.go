@@ -186,7 +186,7 @@ func requireSupport(conn Client, flag string, names []string) error {
 // user's file, whose server may implement only a part of its client's protocol.
 func (c *command) searchesAllWorkloads(d *driver.Driver) bool {
 	isSet := func(name string) bool { return driver.IsSet(c.flags, name) }
-	restricted := slices.ContainsFunc([]string{"workload", "with", "read", "reads"}, isSet)
+	restricted := slices.ContainsFunc([]string{"workload", "with", readModeOption}, isSet) || d.Reads != ""
 	return c.simulated && d.IsOpenEnded() && !c.defaults.Check && !restricted
 }
 

@@ -19,8 +19,8 @@ import (
 	"ordeal/internal/nightly"
 )
 
-// CommandVariable is the environment variable with the shell command that starts the program of
-// Main, if another program has started it.
+// CommandVariable is the environment variable with the shell command that replays the runs of the
+// program of Main, if another program has started it.
 const CommandVariable = "ORDEAL_COMMAND"
 
 // Main is the main function of a program that tests an adapter's system, as `ordeal test` does.
@@ -31,20 +31,31 @@ func Main(a Adapter) {
 	d := NewDriver(a, Invocation{Name: driver.ProgramName(), System: filepath.Base(os.Args[0])})
 	args := os.Args[1:]
 	if len(args) > 0 && args[0] == "nightly" {
-		os.Exit(Nightly(d, args[1:]))
+		// Shards run on several machines and are merged on another, so their paths stay relative.
+		command := cmp.Or(os.Getenv(CommandVariable), d.Name)
+		d.ReplayCommand = func(dir string) string { return command + " replay " + harness.ShellQuote(dir) }
+		d.Usage = "Usage:\n  " + d.Name + " nightly [flags]\n"
+		release := Nightly(d)
+		code := d.Main(args[1:])
+		release()
+		os.Exit(code)
 	}
+	d.Usage += "  " + d.Name + " nightly [flags]\n"
 	d.ReplayCommand = func(dir string) string {
 		command := cmp.Or(os.Getenv(CommandVariable), harness.Command())
-		return command + " -replay=" + harness.ShellQuote(harness.Absolute(dir))
+		return command + " replay " + harness.ShellQuote(harness.Absolute(dir))
 	}
 	os.Exit(d.Main(args))
 }
 
-// Nightly is nightly.Main for a driver from NewDriver. It selects simulated time by default.
-func Nightly(d *driver.Driver, args []string) int {
-	d.SetDefault("simulated", true)
+// Nightly makes a driver from NewDriver perform a nightly run, by default in simulated time if the
+// system supports that. The caller must call release once the driver has finished.
+func Nightly(d *driver.Driver) (release func()) {
+	if !slices.Contains(d.Unlisted, "simulated") {
+		d.SetDefault("simulated", true)
+	}
 	d.DefaultSearch = 0
-	return nightly.Main(d, args, sandbox.Inside())
+	return nightly.Configure(d, sandbox.Inside())
 }
 
 // Child must be the first call in main and TestMain of a program that tests real processes. If the
@@ -79,6 +90,9 @@ const (
 	// pausesDefault is the default of simproc.Command.GoroutinePauses for nodes.
 	pausesDefault = 60
 )
+
+// readModeOption is the flag that sets Settings.Read.
+const readModeOption = "read-mode"
 
 // command holds the settings from the command line.
 type command struct {
@@ -178,31 +192,50 @@ func NewDriver(a Adapter, in Invocation) *driver.Driver {
 		"with -simulated, write the statement coverage of the server to "+harness.CoveragePage+" in -out")
 	if c.defaults.Check {
 		c.flags.BoolVar(&c.checkSetup, "check", true,
-			"first check the start of the nodes and the client, and perform a run without faults")
+			"for an ordeal.yaml, first check the start of the nodes and the client, "+
+				"and perform a run without faults")
 	}
+	d.ShortHelp = append(d.ShortHelp, nodesOption, "simulated", setOption)
+	d.Unlisted = c.inapplicableFlags()
+	d.Validate = func() error { return c.validate(d) }
 	d.Prepare = func(ctx context.Context) error { return c.prepare(ctx, d) }
 	return d
 }
 
 // defineFlags defines the flags that apply to all systems of processes.
 func (c *command) defineFlags(fs *flag.FlagSet) {
-	fs.IntVar(&c.Nodes, nodesOption, c.Nodes, "`number` of data nodes")
+	fs.IntVar(&c.Nodes, nodesOption, c.Nodes, "`number` of nodes that store data")
 	fs.StringVar(&c.bin, "bin", "", "`path` of the system's executable")
 	fs.StringVar(&c.upgradeTo, upgradeFlag, "", "upgrade the nodes one at a time to this `version`: a release, "+
 		"a commit or a branch, or the path of a checkout or an executable; adds upgrade to -nemesis")
 	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces")
 	fs.StringVar(&c.pins, setOption, "", "comma-separated `name=value` pairs for settings that seeds otherwise "+
 		"choose; \"default\" selects the first choice of all others")
-	fs.StringVar(&c.Settings.Read, "read", "", "read `mode` of the clients; list prints the valid modes")
+	fs.StringVar(&c.Settings.Read, readModeOption, "", "read `mode` of the clients; list prints the valid modes")
 	fs.DurationVar(&c.Timeout, "timeout", c.Timeout, "timeout for each request")
-	fs.StringVar(&c.net, "net", netAuto, "network `type`: namespaces, proxies, or plain (loopback without link "+
-		"faults); auto selects the first that this machine supports")
-	fs.BoolVar(&c.noDisk, "no-disk", false, "disable disk faults and the loss of unsynced writes")
-	fs.BoolVar(&c.noClock, "no-clock", false, "disable clock jumps, for which the nodes are started under ptrace")
+	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
+		"without link faults); auto selects the first that this machine supports")
+	fs.BoolVar(&c.noDisk, "no-disk", false, "in real time, disable disk faults and the loss of unsynced writes")
+	fs.BoolVar(&c.noClock, "no-clock", false,
+		"in real time, disable clock jumps, for which the nodes are started under ptrace")
 	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
 		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
 	fs.IntVar(&c.pauses, "pauses", pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
 		"allocations, locks and channel operations to expose races; 0 disables it")
+}
+
+// inapplicableFlags returns the flags of defineFlags and NewDriver for which the system has no use.
+func (c *command) inapplicableFlags() (names []string) {
+	if c.defaults.RealTime != "" {
+		names = append(names, "simulated", "pauses", "cover")
+	}
+	if len(c.defaults.Reads) == 0 {
+		names = append(names, readModeOption)
+	}
+	if _, isTuner := As[Tuner](c.Adapter); !isTuner || c.defaults.NoSettings {
+		names = append(names, setOption)
+	}
+	return names
 }
 
 // check checks the flags. It returns a driver.Exit if they only request a list.
@@ -210,12 +243,12 @@ func (c *command) check() error {
 	c.Settings.Args = strings.Fields(c.args)
 	listsReads := c.Settings.Read == driver.ListValue
 	if err := cmp.Or(
-		driver.RejectFlags(c.flags, listsReads, "with -read=list", driver.FlagsExcept(c.flags, "read")...),
+		driver.RejectFlags(c.flags, listsReads, "with -read-mode=list",
+			driver.FlagsExcept(c.flags, readModeOption)...),
 		driver.RejectFlags(c.flags, c.simulated, "with -simulated", c.adapterFlags...),
 		driver.RejectFlags(c.flags, c.simulated, "with -simulated", "net", "no-disk", "no-clock"),
 		driver.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses", "cover"),
-		driver.RejectFlags(c.flags, c.cover, "with -cover, which measures a search of one version",
-			upgradeFlag, "replay"),
+		driver.RejectFlags(c.flags, c.cover, "with -cover, which measures a search of one version", upgradeFlag),
 	); err != nil {
 		return err
 	}
@@ -230,9 +263,9 @@ func (c *command) check() error {
 	return c.checkRead()
 }
 
-// checkRead validates -read against the adapter's read modes.
+// checkRead validates -read-mode against the adapter's read modes.
 //
-// For -read=list, it prints the modes and returns a driver.Exit.
+// For -read-mode=list, it prints the modes and returns a driver.Exit.
 func (c *command) checkRead() error {
 	if c.Settings.Read == "" {
 		return nil
@@ -246,11 +279,11 @@ func (c *command) checkRead() error {
 	}
 	switch {
 	case len(names) == 0:
-		return fmt.Errorf("-read=%s: this system has only one read mode", c.Settings.Read)
+		return fmt.Errorf("-read-mode=%s: this system has only one read mode", c.Settings.Read)
 	case c.Settings.Read == driver.ListValue:
 		return driver.Exit(driver.ExitOK)
 	case !slices.Contains(names, c.Settings.Read):
-		return fmt.Errorf("-read=%s: want %s", c.Settings.Read, strings.Join(names, ", "))
+		return fmt.Errorf("-read-mode=%s: want %s", c.Settings.Read, strings.Join(names, ", "))
 	}
 	return nil
 }

@@ -17,17 +17,15 @@ import (
 	"ordeal/nemesis"
 )
 
-// prepare builds the system's executables and enters the sandbox. It runs twice: in the process
-// that the user started, and again inside the sandbox.
+// validate checks the flags, and makes the choices that need no build.
 //
-// The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
-// code as a driver.Exit. The second call takes over the results of the build, checks the setup and
-// returns nil, so that the driver performs the runs. In real time, the process of each run makes a third
-// call, which performs that run; see realExecutor.
-//
-// If the adapter requests a check and the user has not chosen the kind of time, prepare tries
-// simulated time. It falls back to real time if a flag, the build or the check rules that out.
-func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
+// If the adapter requests a check and the user has not chosen the kind of time, validate selects
+// simulated time unless a flag rules that out. prepare falls back to real time if the build or the check
+// fails.
+func (c *command) validate(d *driver.Driver) error {
+	if err := driver.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover", "check"); err != nil {
+		return err
+	}
 	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
 	chosen := c.simulated || driver.IsSet(c.flags, "simulated") || d.ReplayPath != ""
 	c.automatic = c.defaults.Check && !chosen
@@ -49,7 +47,17 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 			return harness.Usagef("%w", err)
 		}
 	}
+	return nil
+}
 
+// prepare builds the system's executables and enters the sandbox. It runs twice: in the process
+// that the user started, and again inside the sandbox.
+//
+// The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
+// code as a driver.Exit. The second call takes over the results of the build, checks the setup and
+// returns nil, so that the driver performs the runs. In real time, the process of each run makes a third
+// call, which performs that run; see realExecutor.
+func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	c.dryRun = d.Nemesis == driver.ListValue
 	c.listsVariants = c.dryRun && (d.Verbose || d.JSON)
 	requested := "@" + c.version

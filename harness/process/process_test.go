@@ -379,10 +379,10 @@ func TestClockJumpThroughShell(t *testing.T) {
 func TestUsageErrors(t *testing.T) {
 	t.Parallel()
 	for flag, want := range map[string]string{
-		"-nodes=0":       "-nodes=0: want 1 to",
-		"-net=satellite": "-net=satellite: want auto, namespaces, proxies, plain",
-		"-read=fast":     "-read=fast: this system has only one read mode",
-		"-bin=/no/such":  "no such file",
+		"-nodes=0":        "-nodes=0: want 1 to",
+		"-net=satellite":  "-net=satellite: want auto, namespaces, proxies, plain",
+		"-read-mode=fast": "-read-mode=fast: this system has only one read mode",
+		"-bin=/no/such":   "no such file",
 	} {
 		code, text, _ := runCommand(t, "careful", flag, "-duration=1s")
 		require.Equal(t, driver.ExitUsage, code, "%s", text)

@@ -55,7 +55,7 @@ func (s *simulation) loadKnown(c *harness.Config) error {
 }
 
 // applyPrevention applies the flag of a control run, which overrides the user's flags. It returns an
-// error for an invalid flag, or one other than -set, -read, -args and -nodes.
+// error for an invalid flag, or one other than -set, -read-mode, -args and -nodes.
 func (p *runPlan) applyPrevention() (err error) {
 	switch name, value, _ := strings.Cut(p.Prevention, "="); name {
 	case "":
@@ -65,7 +65,7 @@ func (p *runPlan) applyPrevention() (err error) {
 			names = append(names, t.Name)
 		}
 		err = applyPins(p.Settings.Tunables, names, splitPins(value))
-	case "-read":
+	case "-" + readModeOption:
 		p.Settings.Read = value
 	case "-args":
 		p.Settings.Args = slices.Concat(p.Settings.Args, strings.Fields(value))

@@ -65,6 +65,8 @@ type Traits struct {
 	// SharesCluster is set if several workloads may run on one cluster. Node.Workload names only the
 	// main one, so neither the setup nor the generated operations may depend on it.
 	SharesCluster bool
+	// NoSettings is set if the adapter is a Tuner, but has no settings. The help then omits -set.
+	NoSettings bool
 }
 
 // Read is a read mode.

@@ -123,6 +123,11 @@ var restrictedLibraries = []struct {
 	why     string
 }{
 	{
+		library: "github.com/urfave/cli/v3",
+		only:    []string{"cmd/ordeal"},
+		why:     "the guest of a simulated run imports the harness, and is compiled again on each machine",
+	},
+	{
 		library: "go.etcd.io/raft/v3",
 		only:    []string{"raft", "world/raftjitter"},
 		why: "package raft encapsulates the library, so that its contract is upheld in one place; " +

@@ -64,28 +64,56 @@ type command struct {
 	release func()
 }
 
-// Main performs a nightly run with the driver of any system and returns the exit code. inner must
-// be set if the driver's Prepare started this process. The lock and the notifications then stay
-// with the outer process, which has network access.
+// Main performs a nightly run with the driver of any system and returns the exit code. See Configure
+// for inner.
 func Main(d *driver.Driver, args []string, inner bool) int {
+	release := Configure(d, inner)
+	defer release()
+	return d.Main(args)
+}
+
+// Configure makes the driver perform a nightly run instead of its search. The caller must call release
+// once the driver has finished. inner must be set if the driver's Prepare started this process. The
+// lock and the notifications then stay with the outer process, which has network access.
+func Configure(d *driver.Driver, inner bool) (release func()) {
 	c := &command{Driver: d, release: func() {}}
-	defer func() { c.release() }() // open replaces the function
 	c.defineFlags(time.Now())
+	validate := d.Validate
 	prepare := d.Prepare
 	d.Job = c.run
-	d.Prepare = func(ctx context.Context) error {
-		var err error
-		if d.ReplayPath == "" && d.Nemesis != driver.ListValue {
-			err = c.open(inner)
-		} else {
-			err = driver.RejectFlags(d.FlagSet, true, "to -replay or -nemesis=list", "shard", "runs", "merge", "notify")
-		}
-		if err != nil {
+	d.Validate = func() error {
+		if err := c.checkFlags(); err != nil || validate == nil {
 			return err
+		}
+		return validate()
+	}
+	d.Prepare = func(ctx context.Context) error {
+		if c.searches() {
+			if err := c.open(inner); err != nil {
+				return err
+			}
 		}
 		return prepare(ctx)
 	}
-	return d.Main(args)
+	return func() { c.release() } // open replaces the function
+}
+
+// searches reports whether the command is a nightly run, and neither a replay nor a list of faults.
+func (c *command) searches() bool { return c.ReplayPath == "" && c.Nemesis != driver.ListValue }
+
+// checkFlags returns a usage error for a flag that has no effect, or that rules out a nightly run.
+func (c *command) checkFlags() error {
+	fs := c.FlagSet
+	if !c.searches() {
+		return driver.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "runs", "merge", "notify")
+	}
+	if c.Out == "" || c.For == 0 {
+		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
+			c.For, c.Out)
+	}
+	return cmp.Or(
+		driver.RejectFlags(fs, c.merge, "with -merge", driver.FlagsExcept(fs, "merge", "out", "junit", "v")...),
+		driver.RejectFlags(fs, true, "to a nightly run, which runs each seed once", "repeat"))
 }
 
 // defineFlags adds the flags of a nightly run, and changes the defaults of the common ones. The
@@ -100,6 +128,12 @@ func (c *command) defineFlags(now time.Time) {
 		"merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
 	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new finding, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
+
+	c.Unlisted = append(c.Unlisted, "repeat")
+	c.ShortHelp = []string{
+		"workload", "nemesis", "duration", "for", "known", "out", "junit", "nodes", "simulated", "shard", "merge",
+		"notify",
+	}
 
 	year, month, day := now.UTC().Date()
 	yyyymmdd := year*10_000 + int(month)*100 + day
@@ -126,7 +160,7 @@ func (c *command) setShard(text string) error {
 	return nil
 }
 
-// open checks the flags, and then merges or takes the shard's lock. The lock comes before the
+// open merges the shards or takes the shard's lock. The lock comes before the
 // driver's own Prepare, so that a second process for the same shard fails before it builds
 // anything.
 //
@@ -135,16 +169,7 @@ func (c *command) setShard(text string) error {
 func (c *command) open(inner bool) error {
 	c.root = c.Out
 	c.name = fmt.Sprint("shard-", c.index)
-	err := cmp.Or(
-		driver.RejectFlags(c.FlagSet, c.merge, "with -merge",
-			driver.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
-		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "repeat"))
 	switch {
-	case err != nil:
-		return err
-	case c.root == "" || c.For == 0:
-		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
-			c.For, c.root)
 	case c.merge:
 		return c.mergeShards()
 	case inner:

@@ -202,7 +202,7 @@ func TestOneRunOfEachKindIsKept(t *testing.T) {
 	for _, want := range []string{
 		"stale read of k1",
 		`href="shard-0/runs/register-104/summary.json"`,
-		"toy -replay=",
+		"toy replay ",
 		`<td>split</td><td class="num">8</td>`,
 	} {
 		require.Contains(t, s.read(results.IndexFile), want)
@@ -269,7 +269,7 @@ func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 		s.main(code, fmt.Sprint("-runs=", runs), `-notify=echo "$ORDEAL_KIND" $(cat) >> `+harness.ShellQuote(notified))
 		text, err := os.ReadFile(notified)
 		require.NoError(t, err)
-		require.Regexp(t, `^stale read \{"kind":"stale read",.*"replay":"toy -replay=.*register-100"`, string(text))
+		require.Regexp(t, `^stale read \{"kind":"stale read",.*"replay":"toy replay .*register-100"`, string(text))
 		require.Equal(t, status, s.report().Findings[0].Label())
 		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
@@ -322,7 +322,7 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 	}
 	text := all.main(driver.ExitFail, "-merge")
 	require.Contains(t, text, "FAIL 2× register seed 101: stale read of k1\nFAIL 1× register seed 104")
-	require.Contains(t, text, "replay: toy -replay="+filepath.Join(all.dir, "machine-2/shard-2/runs/register-101"))
+	require.Contains(t, text, "replay: toy replay "+filepath.Join(all.dir, "machine-2/shard-2/runs/register-101"))
 	require.Equal(t, 2, strings.Count(all.read(results.IndexFile), `<tr class="new">`))
 	var j driver.JUnit
 	require.NoError(t, xml.Unmarshal([]byte(all.read(results.JUnitFile)), &j))

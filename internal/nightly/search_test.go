@@ -45,7 +45,7 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 	require.Contains(t, s.read(results.JUnitFile), `failures="1"`)
 	replays, err := os.ReadFile(notified)
 	require.NoError(t, err)
-	require.Regexp(t, `^toy -replay=.*register-103\n$`, string(replays))
+	require.Regexp(t, `^toy replay .*register-103\n$`, string(replays))
 }
 
 func TestFindingThatBecomesKnownNoLongerFails(t *testing.T) {

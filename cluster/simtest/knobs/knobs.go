@@ -10,7 +10,7 @@
 //   - Its simplest value, such as a reliable network. Params.Defaults selects these values for
 //     whole groups of knobs, which is how shrinking removes irrelevant conditions from a failure.
 //
-// Equal Params yield equal knobs. `ordeal run -explain` prints the knobs of a seed.
+// Equal Params yield equal knobs. `ordeal run -dry-run` prints the knobs of a seed.
 package knobs
 
 import (

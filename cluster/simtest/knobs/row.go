@@ -74,7 +74,7 @@ type knobStream struct {
 
 // A row describes one knob.
 type row struct {
-	// name is the knob's name in the output of -explain.
+	// name is the knob's name in the output of -dry-run.
 	name string
 	// group is one of Groups, or "" if the knob has no simplest value to offer.
 	group string

@@ -43,7 +43,7 @@ func TestKnobTable(t *testing.T) {
 	require.ElementsMatch(t, append([]string{""}, productionSets...), slices.Collect(maps.Keys(sets)))
 }
 
-// TestGroupsAreIndependent verifies that -defaults fixes the knobs of a group, and does not change
+// TestGroupsAreIndependent verifies that -set fixes the knobs of a group, and does not change
 // the knobs of other groups. Shrinking relies on both.
 func TestGroupsAreIndependent(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -27,7 +28,7 @@ const (
 
 // NewDriver returns the driver for Ordeal's store and adds its flags to fs.
 //
-// The driver's Prepare function checks the flags and creates the pool of workers. With -bug or
+// The driver's Prepare function creates the pool of workers. With -bug or
 // -cover, it first builds a worker from the source tree.
 func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	var options simtest.Config
@@ -38,6 +39,8 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 		Subject:  harness.Subject{Name: "ordeal", Version: harness.Revision()},
 	})
 	d.SetDefault("seeds", defaultSeeds)
+	fs.Lookup("workload").Usage = "comma-separated workload `names` (" + strings.Join(workloads.ForStore(), ", ") +
+		"), or \"all\""
 	d.ReplayCommand = ReplayCommand
 	d.Passes = simtest.Passes
 	d.Traits = simtest.Traits
@@ -47,26 +50,16 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	}
 	cover := fs.Bool("cover", false,
 		"measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
+	d.ShortHelp = append(d.ShortHelp, "nodes", "bug")
+	d.Validate = func() error { return checkFlags(d, options.Bug, *cover) }
 	d.Prepare = func(ctx context.Context) error {
-		if err := checkLists(d, options.Bug); err != nil {
-			return err
+		if options.Bug == driver.ListValue {
+			printBugs(d.Stdout)
+			return driver.Exit(driver.ExitOK)
 		}
 		if d.Nemesis == driver.ListValue {
 			return nil // nothing will run, so no pool is needed
 		}
-		if err := driver.RejectFlags(fs, *cover, "with -cover", "bug"); err != nil {
-			return err
-		}
-		if d.Workload == "all" {
-			d.Workload = strings.Join(workloads.ForStore(), ",")
-		}
-		// Report invalid options now, before a worker is built or started.
-		for _, name := range d.Workloads() {
-			if _, err := simtest.Decode(d.ConfigFor(name, d.Seed)); err != nil {
-				return err
-			}
-		}
-
 		pool, err := NewPool(ctx, d.Console, options.Bug != "")
 		d.Executor = pool
 		if options.Bug != "" {
@@ -80,28 +73,43 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	return d
 }
 
-// checkLists handles -bug=list and -nemesis=list. It rejects flags that do not apply to them, and
-// for -bug=list prints each planted bug with the flags that find it quickly.
-func checkLists(d *driver.Driver, bug string) error {
+// checkFlags rejects flags that have no effect and invalid options, before a worker is built or
+// started. It also resolves -workload=all.
+func checkFlags(d *driver.Driver, bug string, cover bool) error {
+	fs := d.FlagSet
 	others := func(names ...string) []string {
 		// In a test, the flag set also holds the flags of package testing.
-		return slices.DeleteFunc(driver.FlagsExcept(d.FlagSet, names...), func(n string) bool {
+		return slices.DeleteFunc(driver.FlagsExcept(fs, names...), func(n string) bool {
 			return strings.HasPrefix(n, "test.")
 		})
 	}
-	if bug != driver.ListValue {
-		return driver.RejectFlags(d.FlagSet, d.Nemesis == driver.ListValue, "with -nemesis=list",
-			others("nemesis", "v", "json")...)
+	switch {
+	case bug == driver.ListValue:
+		return driver.RejectFlags(fs, true, "with -bug=list", others("bug")...)
+	case d.Nemesis == driver.ListValue:
+		return driver.RejectFlags(fs, true, "with -nemesis=list", others("nemesis", "v", "json")...)
 	}
-	if err := driver.RejectFlags(d.FlagSet, true, "with -bug=list", others("bug")...); err != nil {
+	if err := driver.RejectFlags(fs, cover, "with -cover", "bug"); err != nil {
 		return err
 	}
-	table := tabwriter.NewWriter(d.Stdout, 0, 0, 2, ' ', 0)
+	if d.Workload == "all" {
+		d.Workload = strings.Join(workloads.ForStore(), ",")
+	}
+	for _, name := range d.Workloads() {
+		if _, err := simtest.Decode(d.ConfigFor(name, d.Seed)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printBugs prints each planted bug with the flags that find it quickly.
+func printBugs(w io.Writer) {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, b := range simtest.Bugs() {
 		fmt.Fprintf(table, "%s\t-workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Defect)
 	}
 	table.Flush()
-	return driver.Exit(driver.ExitOK)
 }
 
 // ReplayCommand returns the `ordeal replay` command for a directory, as the user would type it. Its

@@ -13,7 +13,7 @@ import (
 func Example() {
 	fs := flag.NewFlagSet("run", flag.ContinueOnError)
 	driver := runner.NewDriver(fs)
-	if err := fs.Parse([]string{"-workload=register,scan", "-seeds=3", "-stores=5"}); err != nil {
+	if err := fs.Parse([]string{"-workload=register,scan", "-seeds=3", "-nodes=5"}); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(driver.Workloads(), driver.Seeds)

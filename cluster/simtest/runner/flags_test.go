@@ -21,8 +21,8 @@ import (
 // parse returns the store's driver, configured with the given arguments.
 func parse(t *testing.T, args ...string) (*driver.Driver, error) {
 	d := NewDriver(flag.NewFlagSet("test", flag.ContinueOnError))
-	if _, err := driver.ParseArgs(d.FlagSet, args); err != nil {
-		return nil, harness.Usagef("%w", err)
+	if err := d.Parse(args); err != nil {
+		return nil, err
 	}
 	return d, d.Open(t.Context())
 }
@@ -86,13 +86,13 @@ func TestInvalidFlags(t *testing.T) {
 		{args: "-duration=-5s", want: "-duration=-5s: want"},
 		{args: "-duration=1ms", want: "-duration=1ms: want"},
 		{args: "-duration=25h", want: "-duration=25h: want"},
-		{args: "-stores=0", want: "-stores=0: want an integer from 1 to 25"},
-		{args: "-stores=99999999999999999999", want: "want an integer from 1 to 25"},
-		{args: "-replicas=8 -stores=9", want: "-replicas=8: want an integer from 1 to 7"},
-		{args: "-replicas=5 -stores=3", want: "-replicas=5: want at most the number of stores (3)"},
+		{args: "-nodes=0", want: "-nodes=0: want an integer from 1 to 25"},
+		{args: "-nodes=99999999999999999999", want: "want an integer from 1 to 25"},
+		{args: "-replicas=8 -nodes=9", want: "-replicas=8: want an integer from 1 to 7"},
+		{args: "-replicas=5 -nodes=3", want: "-replicas=5: want at most the number of nodes (3)"},
 		{args: "-regions=0", want: "-regions=0: want"},
 		{args: "-clients=0", want: "-clients=0: want"},
-		{args: "-joining-stores=3", want: "-joining-stores=3: want an integer from 0 to 2"},
+		{args: "-joining-nodes=3", want: "-joining-nodes=3: want an integer from 0 to 2"},
 		{args: "-bug=foo", want: `-bug=foo: unknown bug "foo": -bug=list prints`},
 		{
 			args: "-checker=knossos",
@@ -103,9 +103,10 @@ func TestInvalidFlags(t *testing.T) {
 		{args: "-junit=flags_test.go/junit.xml", want: "not a directory"},
 		{args: "-workload=lock", want: "want all, or a list of register,"},
 		{args: "-workload=set,set", want: "set is listed twice"},
-		{args: "-defaults=foo", want: `unknown group "foo"`},
+		{args: "-set=foo", want: `unknown group "foo"`},
 		{args: "-no-heal=perhaps", want: `invalid boolean value "perhaps" for -no-heal`},
-		{args: "-foo", want: "unknown flag -foo (valid: -bug -checker -clients"},
+		{args: "-fly", want: "unknown flag -fly (valid: -bug, -checker, -clients"},
+		{args: "-nemsis=all", want: "unknown flag -nemsis (did you mean -nemesis?)"},
 		{args: "-seed", want: "flag needs an argument"},
 	} {
 		_, err := parse(t, strings.Fields(c.args)...)
@@ -138,7 +139,7 @@ func TestSearchAndScheduleFlags(t *testing.T) {
 func TestConfigurationRoundTrips(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{
-		"", "-nemesis=none -seed=0", "-stores=6 -joining-stores=3", "-checker=frontier", "-no-heal -defaults=none",
+		"", "-nemesis=none -seed=0", "-nodes=6 -joining-nodes=3", "-checker=frontier", "-no-heal -set=none",
 		"-nemesis=kill,split -duration=90s -seed=18446744073709551615 -seeds=1",
 	} {
 		want := decodeArgs(t, strings.Fields(args)...)[0]
@@ -149,13 +150,13 @@ func TestConfigurationRoundTrips(t *testing.T) {
 			Verdict: checker.FAIL,
 			Config:  want.Encode(),
 		}))
-		require.Equal(t, want, decodeArgs(t, "-replay="+dir)[0], args)
+		require.Equal(t, want, decodeArgs(t, "replay", dir)[0], args)
 	}
 }
 
 func TestReplayChecksRecordedOptions(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]string{"stores": "-stores=500: want", "nodes": "unknown option -nodes"} {
+	for name, want := range map[string]string{"nodes": "-nodes=500: want", "pauses": "unknown option -pauses"} {
 		dir := t.TempDir()
 		c := decodeArgs(t)[0].Encode()
 		c.Options[name] = "500"
@@ -164,7 +165,7 @@ func TestReplayChecksRecordedOptions(t *testing.T) {
 			Verdict: checker.OK,
 			Config:  c,
 		}))
-		_, err := parse(t, "-replay="+dir)
+		_, err := parse(t, "replay", dir)
 		require.ErrorContains(t, err, want)
 		require.True(t, harness.IsUsage(err))
 	}
@@ -175,6 +176,6 @@ func TestReplayOfAnotherSystemIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := &harness.Summary{Program: "ordeal test etcd@v3.5.4", Verdict: checker.FAIL, Config: decodeArgs(t)[0].Encode()}
 	require.NoError(t, harness.WriteSummary(dir, s))
-	_, err := parse(t, "-replay="+dir)
+	_, err := parse(t, "replay", dir)
 	require.ErrorContains(t, err, `was recorded by "ordeal test etcd@v3.5.4"`)
 }

@@ -262,7 +262,7 @@ func TestShrinkCancellation(t *testing.T) {
 func TestShrinkReportsErrors(t *testing.T) {
 	t.Parallel()
 	from := failingSummary()
-	from.Config.Options["stores"] = "500"
+	from.Config.Options["nodes"] = "500"
 	_, err := fakeExecutor(nil).shrink(t.Context(), from)
-	require.ErrorContains(t, err, "-stores=500")
+	require.ErrorContains(t, err, "-nodes=500")
 }

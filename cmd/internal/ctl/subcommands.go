@@ -3,7 +3,6 @@ package ctl
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"ordeal/cluster"
 	"ordeal/harness"
@@ -227,10 +226,20 @@ var subcommands = []subcommand{
 	},
 }
 
-// SubcommandHelp returns the help text for the subcommands, one per line.
-func SubcommandHelp() string {
-	return xslices.Join(subcommands, "", func(sub subcommand) string {
-		return fmt.Sprintf("  %-32s %s\n", strings.TrimSpace(sub.name+" "+sub.args), sub.help)
+// Description describes a subcommand for the help.
+type Description struct {
+	// Name is the word that selects the subcommand.
+	Name string
+	// Args describes its arguments, and is "" if it has none.
+	Args string
+	// Summary is a clause that begins with a verb in lower case.
+	Summary string
+}
+
+// Subcommands describes the subcommands, in the order of the help.
+func Subcommands() []Description {
+	return xslices.Map(subcommands, func(sub subcommand) Description {
+		return Description{Name: sub.name, Args: sub.args, Summary: sub.help}
 	})
 }
 
@@ -241,15 +250,18 @@ const verifyCommand = "verify"
 // not use invocation.c, which is nil.
 func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyCommand }
 
+// CheckArgs returns a usage error unless args holds a subcommand with a valid number of arguments.
+func CheckArgs(args []string) error {
+	_, err := findSubcommand(args)
+	return err
+}
+
 // findSubcommand returns the subcommand that args[0] names. It returns a usage error if there is
 // none, or if the number of arguments is wrong.
 func findSubcommand(args []string) (subcommand, error) {
-	if len(args) == 0 {
-		return subcommand{}, harness.Usagef("missing subcommand; valid subcommands:\n%s", SubcommandHelp())
-	}
-	i := slices.IndexFunc(subcommands, func(sub subcommand) bool { return sub.name == args[0] })
+	i := slices.IndexFunc(subcommands, func(sub subcommand) bool { return len(args) > 0 && sub.name == args[0] })
 	if i < 0 {
-		return subcommand{}, harness.Usagef("unknown subcommand %q; valid subcommands:\n%s", args[0], SubcommandHelp())
+		return subcommand{}, harness.Usagef("unknown subcommand in %q", args)
 	}
 	sub := subcommands[i]
 	if n := len(args) - 1; n < sub.minArgs || n > sub.maxArgs {

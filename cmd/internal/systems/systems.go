@@ -70,6 +70,9 @@ var bundled = map[string]func() process.Adapter{
 	"postgres":  sqldb.NewPostgres,
 }
 
+// Bundled returns the names of the built-in systems in alphabetical order.
+func Bundled() []string { return slices.Sorted(maps.Keys(bundled)) }
+
 // protocols holds the clients that an ordeal.yaml can select.
 var protocols = []spec.Protocol{
 	etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, zookeeper.Protocol,
@@ -82,7 +85,7 @@ func Load(system string) (process.Adapter, error) {
 	}
 	newAdapter, ok := bundled[system]
 	if !ok {
-		names := strings.Join(slices.Sorted(maps.Keys(bundled)), ", ")
+		names := strings.Join(Bundled(), ", ")
 		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file (see `ordeal init`), or a "+
 			"directory, such as ./mine", system, names)
 	}

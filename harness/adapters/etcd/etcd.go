@@ -98,7 +98,7 @@ func (*adapter) Documented(f process.Failure) *harness.Excuse {
 			Name: "stale serializable read",
 			Note: "a member serves serializable reads from its local state " +
 				"(https://etcd.io/docs/v3.5/learning/api_guarantees/)",
-			Flag: "-read=linearizable",
+			Flag: "-read-mode=linearizable",
 		}
 	}
 	hasQuota := f.Settings.Values["quota"] != process.Default

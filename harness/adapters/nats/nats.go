@@ -87,7 +87,7 @@ func (*adapter) Documented(f process.Failure) *harness.Excuse {
 		return &harness.Excuse{
 			Name: "stale direct get",
 			Note: "any replica may serve a direct get (" + manual + ")",
-			Flag: "-read=leader",
+			Flag: "-read-mode=leader",
 		}
 	// A loss of data is the better evidence, unless a later read has shown that the write survived.
 	case unsynced && isLoss && lost != "" && !(f.Name == anomaly.StaleRead && deposed):

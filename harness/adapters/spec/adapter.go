@@ -77,6 +77,7 @@ func (a *Adapter) findTraits() process.Traits {
 		Tolerances:    a.tolerances(),
 		Rollbacks:     a.file.Rollback,
 		Milestones:    a.milestones,
+		NoSettings:    len(a.file.Settings) == 0,
 	}
 	for _, n := range a.exampleNodes() {
 		s := a.serviceOf(n)

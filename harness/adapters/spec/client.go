@@ -30,7 +30,7 @@ type Protocol struct {
 
 // NewProtocol returns the protocol with the given name and constructor, which must not perform I/O.
 // The fields of O, by their yaml tags, are further keys of the client in the file. reads lists the
-// valid values of its key read, which the flag -read overrides.
+// valid values of its key read, which the flag -read-mode overrides.
 //
 // A client can implement process.Setup, process.Ready and harness.Isolated. With admin: true, the
 // adapter also uses process.LeaderReporter, process.Transfer, process.Maintenance, process.Views
@@ -252,7 +252,7 @@ func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
 }
 
 // Dial implements process.Adapter. For a stock client, it expands the client's scalar keys for n,
-// and replaces the key read if -read is set. It does not connect to the node.
+// and replaces the key read if -read-mode is set. It does not connect to the node.
 func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	if a.clientProgram != nil {
 		command := func() *exec.Cmd {

@@ -105,13 +105,13 @@ func (p *postgres) Documented(f process.Failure) *harness.Excuse {
 			Name: "standbys order commits differently",
 			Note: "the primary and its standbys make commits visible in different orders " +
 				"(https://jepsen.io/analyses/amazon-rds-for-postgresql-17.4)",
-			Flag: "-read=primary",
+			Flag: "-read-mode=primary",
 		}
 	case standbys && (skew || f.IsStaleRead()):
 		return &harness.Excuse{
 			Name: "standbys lag",
 			Note: "standbys lag and are not serializable (" + manual + "hot-standby.html)",
-			Flag: "-read=primary",
+			Flag: "-read-mode=primary",
 		}
 	}
 	return nil

@@ -96,7 +96,7 @@ func (adapter) Documented(f process.Failure) *harness.Excuse {
 			Name: "stale local read",
 			Note: "each server serves reads from its local state " +
 				"(https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkGuarantees)",
-			Flag: "-read=sync",
+			Flag: "-read-mode=sync",
 		}
 	}
 	lost, _ := f.LostData(func(l process.Loss) bool { return l.Power })

@@ -1,0 +1,215 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"os/signal"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/urfave/cli/v3"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/internal/xslices"
+)
+
+// action performs a command with its positional arguments, once its flags are parsed.
+type action = func(ctx context.Context, args []string) error
+
+// command declares a command, which build turns into a cli.Command. Its flags are those of package
+// flag, because `go test`, adapters, recorded runs and the settings files of nodes share them.
+type command struct {
+	// name holds the words that follow "ordeal", such as "ctl get".
+	name string
+	// args describes the positional arguments. If it is "", they are rejected.
+	args string
+	// short is the summary, which the list of commands shows too.
+	short string
+	// details holds paragraphs that follow the usage line, wrapped at 100 columns.
+	details string
+	// examples is the Examples section of the help.
+	examples string
+	// hidden omits the command from the list of commands.
+	hidden bool
+	// choices lists values of the first argument, for completion.
+	choices []string
+	// ownSignals leaves the handling of signals to the command.
+	ownSignals bool
+	// subcommands holds the commands below this one.
+	subcommands []*cli.Command
+
+	// flags defines the command's flags in fs, and returns its action.
+	flags func(fs *flag.FlagSet) action
+	// shortFlags names the flags that -h shows. If it is nil, -h shows all.
+	shortFlags []string
+	// load takes the place of flags if they depend on the first argument or are costly to define. It
+	// returns the command that parses the remaining arguments. forHelp is set if it will not run.
+	load func(args []string, forHelp bool) (cmd *cli.Command, rest []string, err error)
+}
+
+// page holds what the help and the completion know about a cli.Command.
+type page struct {
+	command
+	// list holds the flags that the command accepts.
+	list driver.FlagList
+	// helpFlags defines -h and -help.
+	helpFlags *flag.FlagSet
+}
+
+// pageKey is the key of the page in cli.Command.Metadata.
+const pageKey = "page"
+
+// pageOf returns the page of a command that build or bind has returned.
+func pageOf(cmd *cli.Command) *page { return cmd.Metadata[pageKey].(*page) }
+
+// build returns the command for package cli.
+func (c command) build() *cli.Command {
+	fs := flag.NewFlagSet(c.name, flag.ContinueOnError)
+	if c.load == nil {
+		run := c.flags(fs)
+		groups := []driver.FlagGroup{{Title: "Flags", Names: driver.FlagsExcept(fs)}}
+		return c.bind(driver.FlagList{FlagSet: fs, Groups: groups, Short: c.shortFlags}, run)
+	}
+	cmd := c.bind(driver.FlagList{FlagSet: fs}, nil)
+	cmd.SkipFlagParsing = true
+	cmd.Action = func(ctx context.Context, cmd *cli.Command) error {
+		args := cmd.Args().Slice()
+		loaded, rest, err := c.load(args, slices.ContainsFunc(args, isHelpFlag) || wantsHelp(cmd))
+		if err != nil {
+			return err
+		}
+		return loaded.Run(ctx, append([]string{loaded.Name}, rest...))
+	}
+	return cmd
+}
+
+// bind returns the command for package cli, given flags that are defined already. It parses all
+// flags of list.FlagSet, so that run can explain why one that is not listed does not apply.
+func (c command) bind(list driver.FlagList, run action) *cli.Command {
+	p := &page{command: c, list: list, helpFlags: flag.NewFlagSet("", flag.ContinueOnError)}
+	p.helpFlags.Bool("h", false, "")
+	p.helpFlags.Bool("help", false, "")
+	return &cli.Command{
+		Name:          c.name[strings.LastIndex(c.name, " ")+1:],
+		Usage:         c.short,
+		ArgsUsage:     c.args,
+		Description:   c.details,
+		Hidden:        c.hidden,
+		Commands:      c.subcommands,
+		Flags:         slices.Concat(cliFlags(list.FlagSet), cliFlags(p.helpFlags)),
+		Metadata:      map[string]any{pageKey: p},
+		HideHelp:      true, // package cli has only one length of help
+		ShellComplete: printCompletions,
+		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error {
+			return list.UsageError(errors.New(strings.ReplaceAll(err.Error(), quotedEscape, "")))
+		},
+		Action: func(ctx context.Context, cmd *cli.Command) error { return c.perform(ctx, cmd, run) },
+	}
+}
+
+// perform checks the positional arguments, and then prints the short help or calls run.
+func (c command) perform(ctx context.Context, cmd *cli.Command, run action) error {
+	args := xslices.Map(cmd.Args().Slice(), unescape)
+	switch {
+	case len(args) > 0 && len(cmd.Commands) > 0:
+		return unknownCommand(cmd, args[0])
+	case wantsHelp(cmd):
+		printHelp(cmd.Root().Writer, cmd, false /* full */)
+		return nil
+	case len(args) > 0 && c.args == "":
+		return harness.Usagef("%s: unexpected argument %q: only flags are accepted", c.name, args[0])
+	case c.ownSignals:
+		return run(ctx, args)
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	// The first signal stops the command gracefully. stop then restores the default action, so a
+	// second signal kills the process.
+	context.AfterFunc(ctx, stop)
+	return run(ctx, args)
+}
+
+// isHelpFlag reports whether arg requests the short help.
+func isHelpFlag(arg string) bool {
+	return slices.Contains([]string{"-h", "--h", "-help", "--help"}, arg)
+}
+
+// wantsHelp reports whether a help flag has been given to cmd or to a command above it.
+func wantsHelp(cmd *cli.Command) bool {
+	return slices.ContainsFunc(cmd.Lineage(), func(c *cli.Command) bool { return pageOf(c).helpFlags.NFlag() > 0 })
+}
+
+// unknownCommand returns the usage error for a name that is no subcommand of parent.
+func unknownCommand(parent *cli.Command, name string) error {
+	valid := xslices.Map(parent.VisibleCommands(), func(c *cli.Command) string { return c.Name })
+	words := strings.TrimSpace(pageOf(parent).name + " " + name)
+	return harness.Usagef("unknown command %q %s", words, driver.Suggest(name, valid))
+}
+
+// oneArgument returns the only element of args, or a usage error that describes the expected
+// argument.
+func oneArgument(command, description string, args []string) (string, error) {
+	if len(args) != 1 {
+		return "", harness.Usagef("%s takes one argument, %s; got %d", command, description, len(args))
+	}
+	return args[0], nil
+}
+
+// cliFlag is a flag of package flag as a cli.Flag. It sets the flag through its FlagSet, which
+// therefore knows the flags that the user has given.
+type cliFlag struct {
+	fs   *flag.FlagSet
+	name string
+}
+
+// cliFlags returns all flags of fs.
+func cliFlags(fs *flag.FlagSet) []cli.Flag {
+	return xslices.Map(driver.FlagsExcept(fs), func(name string) cli.Flag { return cliFlag{fs: fs, name: name} })
+}
+
+func (f cliFlag) String() string            { return "-" + f.name }
+func (f cliFlag) Names() []string           { return []string{f.name} }
+func (f cliFlag) Get() any                  { return f.fs.Lookup(f.name).Value }
+func (f cliFlag) IsSet() bool               { return driver.IsSet(f.fs, f.name) }
+func (f cliFlag) Set(_, value string) error { return f.fs.Set(f.name, unescape(value)) }
+func (f cliFlag) PreParse() error           { return nil }
+func (f cliFlag) PostParse() error          { return nil }
+
+// IsBoolFlag tells package cli whether the flag needs no value.
+func (f cliFlag) IsBoolFlag() bool { return isBoolFlag(f.fs.Lookup(f.name)) }
+
+// isBoolFlag reports whether a flag needs no value.
+func isBoolFlag(f *flag.Flag) bool {
+	b, ok := f.Value.(interface{ IsBoolFlag() bool })
+	return ok && b.IsBoolFlag()
+}
+
+// Package cli stops parsing flags at a negative number, and takes " -x" for a flag. Such arguments
+// therefore reach it with a prefix, which no argument of a process can contain.
+const (
+	escapePrefix = "\x00"
+	// quotedEscape is escapePrefix in an error message.
+	quotedEscape = `\x00`
+)
+
+// looksLikeFlag matches the arguments that need escapePrefix.
+var looksLikeFlag = regexp.MustCompile(`^(-\.?[0-9]|\s+-)`)
+
+// escape returns an argument in the form in which package cli must get it.
+func escape(arg string) string {
+	if looksLikeFlag.MatchString(arg) {
+		return escapePrefix + arg
+	}
+	return arg
+}
+
+// unescape reverses escape.
+func unescape(arg string) string { return strings.TrimPrefix(arg, escapePrefix) }
+
+// noFlags returns command.flags for a command without flags.
+func noFlags(run action) func(*flag.FlagSet) action { return func(*flag.FlagSet) action { return run } }

@@ -1,0 +1,163 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"ordeal/checker"
+	"ordeal/checker/formats"
+	"ordeal/checker/txn"
+	"ordeal/cluster/simtest"
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+)
+
+// shells lists the shells for which `ordeal completion` has a script.
+var shells = []string{"bash", "zsh", "fish"}
+
+// bashCompletion replaces the script of package cli, which needs the package bash-completion and
+// cannot complete -flag=value.
+const bashCompletion = `_ordeal() {
+	local line=${COMP_LINE:0:COMP_POINT} words current= request= candidate
+	read -ra words <<<"$line"
+	if [[ $line != *[[:space:]] ]]; then
+		current=${words[${#words[@]}-1]}
+		unset "words[${#words[@]}-1]"
+	fi
+	[[ $current == -* ]] && request=$current
+	COMPREPLY=()
+	while IFS=: read -r candidate _; do
+		# Bash replaces only the text after the last equals sign.
+		[[ $candidate == "$current"* ]] && COMPREPLY+=("${candidate#"${current%"${current##*=}"}"}")
+	done < <("${words[0]/#\~/$HOME}" "${words[@]:1}" "$request" --generate-shell-completion 2>/dev/null)
+	[[ ${COMPREPLY[0]-} == *= ]] && compopt -o nospace 2>/dev/null
+	return 0
+}
+complete -o default -F _ordeal ordeal
+`
+
+// configureCompletion turns the command that package cli adds into `ordeal completion`.
+func configureCompletion(cmd *cli.Command) {
+	scripts := &cli.Command{Commands: cmd.Commands}
+	*cmd = *command{
+		name:    "completion",
+		args:    "SHELL",
+		short:   "Print a script that completes commands and flags in bash, zsh or fish",
+		choices: shells,
+		examples: `  source <(ordeal completion bash)     # in ~/.bashrc
+  source <(ordeal completion zsh)      # in ~/.zshrc, after compinit
+  ordeal completion fish > ~/.config/fish/completions/ordeal.fish`,
+		flags: noFlags(func(ctx context.Context, args []string) error {
+			shell, err := oneArgument("completion", "one of "+strings.Join(shells, ", "), args)
+			switch {
+			case err != nil:
+				return err
+			case !slices.Contains(shells, shell):
+				return harness.Usagef("unknown shell %q %s", shell, driver.Suggest(shell, shells))
+			case shell == "bash":
+				_, err = io.WriteString(cmd.Root().Writer, bashCompletion)
+				return err
+			}
+			return scripts.Command(shell).Action(ctx, cmd)
+		}),
+	}.build()
+}
+
+// argsKey is the key of the program's arguments in the Metadata of the root command.
+const argsKey = "args"
+
+// printCompletions prints the words that may continue the command line, one per line and with an
+// optional description after a colon. The shell selects those that fit. It passes the word at the
+// cursor only if that begins with a dash.
+func printCompletions(_ context.Context, cmd *cli.Command) {
+	root := cmd.Root()
+	args := root.Metadata[argsKey].([]string)
+	args = args[:len(args)-1] // the flag that requests completions
+	last := ""
+	if len(args) > 0 {
+		last = args[len(args)-1]
+	}
+	for _, line := range completions(cmd, last) {
+		fmt.Fprintln(root.Writer, line)
+	}
+}
+
+// completions returns the lines of printCompletions. last is the last argument, or "".
+func completions(cmd *cli.Command, last string) []string {
+	root := cmd.Root()
+	given := slices.DeleteFunc(cmd.Args().Slice(), func(arg string) bool { return arg == "" })
+	choices := pageOf(cmd).choices
+	switch {
+	case cmd == root.Command("help"):
+		var err error
+		if cmd, _, err = findCommand(root, given); err != nil {
+			return nil
+		}
+	case pageOf(cmd).load != nil:
+		var err error
+		if cmd, _, err = findCommand(cmd, given); err != nil {
+			return nil
+		}
+	}
+
+	if strings.HasPrefix(last, "-") {
+		return flagCompletions(pageOf(cmd), last)
+	}
+	if len(given) == 0 && choices != nil {
+		return choices
+	}
+	return xslices.Map(cmd.VisibleCommands(), func(c *cli.Command) string { return c.Name + ":" + c.Usage })
+}
+
+// flagCompletions returns the flags that begin with word or, after an equals sign, the flag with each
+// of its values. Only the last element of a comma-separated list is completed.
+func flagCompletions(p *page, word string) (lines []string) {
+	text := strings.TrimLeft(word, "-")
+	dashes := strings.TrimSuffix(word, text)
+	typed, _, hasValue := strings.Cut(text, "=")
+	for _, name := range p.list.Names() {
+		f := p.list.FlagSet.Lookup(name)
+		_, usage := flag.UnquoteUsage(f)
+		switch {
+		case hasValue && name == typed:
+			prefix := word[:strings.LastIndexAny(word, "=,")+1]
+			lines = xslices.Map(flagValues(name), func(value string) string { return prefix + value })
+		case hasValue || !strings.HasPrefix(name, typed):
+		case isBoolFlag(f):
+			lines = append(lines, dashes+name+":"+usage)
+		default:
+			lines = append(lines, dashes+name+"=:"+usage)
+		}
+	}
+	return lines
+}
+
+// flagValues returns the values of a flag, or nil if they are no fixed list.
+func flagValues(name string) []string {
+	switch name {
+	case "workload", "with":
+		return append(workloads.Names(), "all")
+	case "nemesis":
+		families := xslices.Map(nemesis.Families(), func(f nemesis.Family) string { return f.Name })
+		return append(families, "all", "none", driver.ListValue)
+	case "bug":
+		return append(xslices.Map(simtest.Bugs(), func(b simtest.Bug) string { return b.Name }), driver.ListValue)
+	case "model":
+		return xslices.Map(formats.Models, func(m *formats.Model) string { return m.Name })
+	case "consistency":
+		reads := []string{
+			"linearizable", string(checker.OwnWrites), string(checker.MonotonicReads), string(checker.StaleReads),
+		}
+		return append(reads, strings.Split(strings.Replace(txn.LevelNames(), " or ", ", ", 1), ", ")...)
+	}
+	return nil
+}

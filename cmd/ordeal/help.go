@@ -1,0 +1,107 @@
+package main
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+)
+
+// helpWidth is the column at which summaries are wrapped.
+const helpWidth = 100
+
+// helpTemplate lays out the help of a cli.Command.
+const helpTemplate = `{{summary}}
+
+Usage:
+  {{synopsis}}
+{{with .Description}}
+{{.}}
+{{end}}
+{{- with examples}}
+Examples:
+{{.}}
+{{end}}
+{{- with .VisibleCommands}}
+Commands:
+{{range .}}{{row (print .Name " " .ArgsUsage) .Usage}}{{end}}
+{{- end}}
+{{- flags}}
+{{exitCodes}}`
+
+// printHelp writes the full or the short help of a command. They differ in the flags that they show.
+func printHelp(w io.Writer, cmd *cli.Command, full bool) {
+	p := pageOf(cmd)
+	cli.HelpPrinterCustom(w, helpTemplate, cmd, map[string]any{
+		"summary":   func() string { return driver.Wrap(p.short, helpWidth, 0) },
+		"synopsis":  p.synopsis,
+		"examples":  func() string { return p.examples },
+		"row":       driver.HelpRow,
+		"flags":     func() string { return p.list.Help(full, "ordeal help "+p.name) },
+		"exitCodes": func() string { return driver.ExitCodesHelp },
+	})
+}
+
+// synopsis returns the usage line, such as "ordeal ctl get KEY [flags]".
+func (p *page) synopsis() string {
+	words := []string{"ordeal", p.name, p.args}
+	if len(p.list.Names()) > 0 {
+		words = append(words, "[flags]")
+	}
+	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " ")
+}
+
+// helpCommand returns `ordeal help`.
+func helpCommand() *cli.Command {
+	c := command{
+		name:  "help",
+		args:  "[COMMAND]",
+		short: "Print the full help of a command, with all of its flags",
+		examples: `  ordeal help run
+  ordeal help test etcd
+  ordeal help ctl bench`,
+		flags: noFlags(nil),
+	}
+	cmd := c.build()
+	cmd.Action = func(ctx context.Context, cmd *cli.Command) error {
+		return c.perform(ctx, cmd, func(ctx context.Context, words []string) error {
+			return printFullHelp(ctx, cmd.Root(), words)
+		})
+	}
+	return cmd
+}
+
+// printFullHelp prints the full help of the command that the words name.
+func printFullHelp(ctx context.Context, root *cli.Command, words []string) error {
+	cmd, rest, err := findCommand(root, words)
+	switch {
+	case err != nil:
+		return err
+	case len(rest) > 0 && len(cmd.Commands) > 0:
+		return unknownCommand(cmd, rest[0])
+	case len(rest) > 0:
+		return harness.Usagef("help: unexpected argument %q; use `ordeal help %s`", rest[0], pageOf(cmd).name)
+	case cmd.SkipFlagParsing: // an adapter in Go prints its own help
+		return cmd.Run(ctx, []string{cmd.Name, "help"})
+	}
+	printHelp(root.Writer, cmd, true /* full */)
+	return nil
+}
+
+// findCommand returns the command below cmd that the first words name, and the remaining words. It
+// loads the command, but not in order to run it.
+func findCommand(cmd *cli.Command, words []string) (found *cli.Command, rest []string, err error) {
+	for len(words) > 0 && cmd.Command(words[0]) != nil {
+		cmd = cmd.Command(words[0])
+		words = words[1:]
+	}
+	if load := pageOf(cmd).load; load != nil {
+		return load(words, true /* forHelp */)
+	}
+	return cmd, words, nil
+}

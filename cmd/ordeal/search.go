@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"ordeal/cmd/internal/systems"
+	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/process"
+)
+
+// search is a command that performs runs: run, test, nightly or hashes. All of them parse the flags
+// of a driver.Driver and execute it. They differ in the system and in how they configure the driver.
+type search struct {
+	command
+	// defaultSystem is tested unless the first argument names a system, which requires command.args.
+	defaultSystem string
+	// adapterArgs precede the user's arguments if the system is an adapter in Go.
+	adapterArgs []string
+	// configure adapts the driver of a system, as the user has written it. If it returns a function,
+	// that is called once the driver has finished.
+	configure func(d *driver.Driver, system string) (release func())
+}
+
+// simulatedStore stands for the store in its own simulator, which has no name as an argument.
+const simulatedStore = ""
+
+// driverKey is the key of a search's driver in cli.Command.Metadata.
+const driverKey = "driver"
+
+// build returns the command for package cli.
+func (s search) build() *cli.Command {
+	c := s.command
+	c.load = s.load
+	if c.args != "" {
+		c.choices = slices.Sorted(slices.Values(append(systems.Bundled(), ownStore)))
+	}
+	return c.build()
+}
+
+// load implements command.load. The system must be the first argument, because it determines which
+// flags exist.
+func (s search) load(args []string, forHelp bool) (cmd *cli.Command, rest []string, err error) {
+	system := s.defaultSystem
+	isNamed := s.args != "" && len(args) > 0 && args[0] != "" && !strings.HasPrefix(args[0], "-")
+	if isNamed {
+		system = args[0]
+		args = args[1:]
+		s.name += " " + system
+		s.args = ""
+	}
+
+	name, version := systems.SplitVersion(system)
+	var d *driver.Driver
+	switch {
+	case system == simulatedStore:
+		d = storeDriver()
+	case isNamed && isAdapter(name):
+		return s.adapterCommand(name, version), args, nil
+	case !isNamed && systems.File(name) == "":
+		err = harness.Usagef("no %s in this directory: run `ordeal init`, or name a system before the flags; "+
+			"see `ordeal %s -h`", systems.FileName, s.name)
+	default:
+		d, err = newTestDriver(name, version)
+	}
+	if err != nil && forHelp && (!isNamed || systems.File(name) != "") {
+		d = anyFileDriver() // the help must not depend on a finished file
+	} else if err != nil {
+		return nil, nil, err
+	}
+	return s.bindDriver(d, system), args, nil
+}
+
+// bindDriver returns the command that configures and executes the driver of a system.
+func (s search) bindDriver(d *driver.Driver, system string) *cli.Command {
+	release := s.configure(d, system)
+	s.ownSignals = true
+	cmd := s.bind(d.FlagList(), func(_ context.Context, args []string) error {
+		if len(args) > 0 {
+			return harness.Usagef("%s: unexpected argument %q: the system must precede the flags", s.name, args[0])
+		}
+		if release != nil {
+			defer release()
+		}
+		return driver.Exit(d.Console.Report(d.Execute()))
+	})
+	cmd.Metadata[driverKey] = d
+	return cmd
+}
+
+// adapterCommand returns the command that passes all its arguments to the adapter in dir.
+func (s search) adapterCommand(dir, version string) *cli.Command {
+	s.flags = noFlags(nil)
+	cmd := s.command.build()
+	cmd.SkipFlagParsing = true
+	cmd.Action = func(_ context.Context, cmd *cli.Command) error {
+		return execAdapter(dir, version, slices.Concat(s.adapterArgs, cmd.Args().Slice()))
+	}
+	return cmd
+}
+
+// anyFileDriver returns a driver with every flag that some ordeal.yaml accepts. It cannot run.
+func anyFileDriver() *driver.Driver {
+	d := process.NewDriver(anyFile{}, process.Invocation{})
+	d.Unlisted = nil
+	d.FlagSet.Lookup("with").Usage += "; requires \"shared: true\" in the file"
+	return d
+}
+
+// anyFile stands for the adapter of an ordeal.yaml. Only its traits may be used.
+type anyFile struct{ process.Adapter }
+
+// Traits implements process.Describer.
+func (anyFile) Traits() process.Traits { return process.Traits{Check: true, SharesCluster: true} }

@@ -1,0 +1,201 @@
+package driver
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ordeal/harness"
+)
+
+// helpIndent is the column at which the description of each flag or command starts.
+const helpIndent = 26
+
+// FlagGroup is a section of a command's full help.
+type FlagGroup struct {
+	// Title is the heading of the section.
+	Title string
+	// Names lists its flags, without dashes.
+	Names []string
+}
+
+// FlagList describes the flags that a command accepts, for its help and its error messages.
+type FlagList struct {
+	// FlagSet defines the flags. It may have others, which the command rejects.
+	FlagSet *flag.FlagSet
+	// Groups holds the accepted flags, in the order of the full help.
+	Groups []FlagGroup
+	// Short names those of them that the short help shows. If it is nil, the short help has all.
+	Short []string
+}
+
+// Names returns the accepted flags, in the order of the full help.
+func (l FlagList) Names() (names []string) {
+	for _, g := range l.Groups {
+		names = append(names, g.Names...)
+	}
+	return names
+}
+
+// Help returns the sections of the full or the short help that describe the flags. Each begins with
+// an empty line. fullHelp is the command that prints the full help, to which the short one refers.
+func (l FlagList) Help(full bool, fullHelp string) string {
+	all := l.Names()
+	shown := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+		return !full && l.Short != nil && !slices.Contains(l.Short, name)
+	})
+	if len(shown) < len(all) {
+		return l.section(FlagGroup{Title: "Common flags", Names: shown}) +
+			fmt.Sprintf("\n`%s` describes all %d flags.\n", fullHelp, len(all))
+	}
+	var text strings.Builder
+	for _, g := range l.Groups {
+		text.WriteString(l.section(g))
+	}
+	return text.String()
+}
+
+// section returns the help for a group, or "" if it is empty. It omits defaults that are zero.
+func (l FlagList) section(g FlagGroup) string {
+	if len(g.Names) == 0 {
+		return ""
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "\n%s:\n", g.Title)
+	for _, name := range g.Names {
+		f := l.FlagSet.Lookup(name)
+		kind, usage := flag.UnquoteUsage(f)
+		isZero := slices.Contains([]string{"", "0", "0s", "false"}, f.DefValue)
+		if !isZero && !strings.Contains(usage, "; the default is ") {
+			usage += " (default " + f.DefValue + ")"
+		}
+		text.WriteString(HelpRow("-"+name+" "+kind, usage))
+	}
+	return text.String()
+}
+
+// HelpRow returns the lines of a help that describe one flag or command, in two columns.
+func HelpRow(term, description string) string {
+	term = "  " + strings.TrimSpace(term)
+	if len(term)+2 > helpIndent {
+		term += "\n" + strings.Repeat(" ", helpIndent)
+	}
+	return fmt.Sprintf("%-*s%s\n", helpIndent, term, Wrap(description, lineWidth-helpIndent, helpIndent))
+}
+
+// undefinedFlag is the prefix of a parser's error for an unknown flag.
+const undefinedFlag = "flag provided but not defined: "
+
+// invalidValue matches the prefix of a parser's error for an invalid value.
+var invalidValue = regexp.MustCompile(`^invalid value "(.*?)" for flag -(\S+): `)
+
+// UsageError turns an error in the words of package flag into a usage error of one line.
+func (l FlagList) UsageError(err error) error {
+	name, isUnknown := strings.CutPrefix(err.Error(), undefinedFlag)
+	if !isUnknown {
+		return harness.Usagef("%w", errors.New(invalidValue.ReplaceAllString(err.Error(), "-$2=$1: ")))
+	}
+	valid := []string{"-h"}
+	for _, known := range l.Names() {
+		valid = append(valid, "-"+known)
+	}
+	slices.Sort(valid)
+	return harness.Usagef("unknown flag %s %s", name, Suggest(name, valid))
+}
+
+// lettersPerTypo is the length of a name for which Suggest tolerates one more typing error.
+const lettersPerTypo = 5
+
+// Suggest returns a remark in parentheses for a name that is not among the valid ones. The remark
+// has the valid names that begin with it or differ from it by a typing error, or else all of them.
+func Suggest(name string, valid []string) string {
+	similar := slices.DeleteFunc(slices.Clone(valid), func(candidate string) bool {
+		isTypo := editDistance(name, candidate) <= max(1, len(name)/lettersPerTypo)
+		return !isTypo && !strings.HasPrefix(candidate, name)
+	})
+	if len(similar) == 0 {
+		return "(valid: " + strings.Join(valid, ", ") + ")"
+	}
+	return "(did you mean " + strings.Join(similar, " or ") + "?)"
+}
+
+// editDistance returns the number of edits that turn a into b. An edit inserts, deletes or replaces
+// a byte, or swaps two neighbors.
+func editDistance(a, b string) int {
+	// distance[i][j] is the result for a[:i] and b[:j].
+	distance := make([][]int, len(a)+1)
+	for i := range distance {
+		distance[i] = make([]int, len(b)+1)
+		for j := range distance[i] {
+			if i == 0 || j == 0 {
+				distance[i][j] = i + j
+				continue
+			}
+			best := 1 + min(distance[i-1][j], distance[i][j-1], distance[i-1][j-1])
+			if a[i-1] == b[j-1] {
+				best = min(best, distance[i-1][j-1])
+			}
+			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+				best = min(best, 1+distance[i-2][j-2])
+			}
+			distance[i][j] = best
+		}
+	}
+	return distance[len(a)][len(b)]
+}
+
+// commonFlags lists the flags of every Driver.
+var commonFlags = []FlagGroup{
+	{
+		Title: "Runs",
+		Names: []string{"workload", "nemesis", "seed", "seeds", "duration", "clients"},
+	},
+	{
+		Title: "Search and shrinking",
+		Names: []string{"until-fail", "for", "known", "shrink", "repeat"},
+	},
+	{
+		Title: "Output",
+		Names: []string{"out", "keep", "v", "json", "junit"},
+	},
+	{
+		Title: "Advanced",
+		Names: []string{"with", "schedule", "second-seed", "no-heal", "rate", "readers", "consistency"},
+	},
+}
+
+// shortFlags is the default of Driver.ShortHelp.
+var shortFlags = []string{"workload", "nemesis", "seed", "seeds", "duration", "until-fail", "for", "out", "v"}
+
+// replayFlags lists the common flags that apply to a replay.
+var replayFlags = []string{"shrink", "repeat", "v", "json"}
+
+// FlagList returns the flags that the command accepts: the common ones, those of the system and
+// those of the command. It must be called before the flags are parsed.
+func (d *Driver) FlagList() FlagList {
+	own := FlagsExcept(d.FlagSet, slices.Concat(commonExcept(), d.options)...)
+	groups := append(slices.Clone(commonFlags),
+		FlagGroup{Title: "The system", Names: d.options},
+		FlagGroup{Title: "This command", Names: own})
+	return FlagList{FlagSet: d.FlagSet, Groups: d.accepted(groups), Short: d.ShortHelp}
+}
+
+// ReplayFlagList returns the flags that a replay accepts. The system's flags replace recorded values.
+func (d *Driver) ReplayFlagList() FlagList {
+	groups := []FlagGroup{{Title: "Flags", Names: replayFlags}, {Title: "Changes to the system", Names: d.options}}
+	return FlagList{FlagSet: d.FlagSet, Groups: d.accepted(groups)}
+}
+
+// accepted returns the groups without the flags that never apply to this command and system.
+func (d *Driver) accepted(groups []FlagGroup) []FlagGroup {
+	isRejected := func(name string) bool {
+		return slices.Contains(d.Unlisted, name) || name == "repeat" && !d.Wall || name == "with" && !d.SharesCluster
+	}
+	for i, g := range groups {
+		groups[i].Names = slices.DeleteFunc(slices.Clone(g.Names), isRejected)
+	}
+	return groups
+}
