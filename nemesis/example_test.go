@@ -2,8 +2,11 @@ package nemesis_test
 
 import (
 	"fmt"
+	"time"
 
 	"ordeal/nemesis"
+	"ordeal/world"
+	"ordeal/world/sim"
 )
 
 // A schedule is text that can be stored, edited and replayed.
@@ -20,4 +23,48 @@ func ExampleParseSchedule() {
 	// Output:
 	// +1.000s for 0.800s partition isolate(leader(0))
 	// +2.500s for 1.000s kill majority(0)
+}
+
+// lamps is a Target whose nodes are either on or off. It has no further capability.
+type lamps map[world.NodeID]bool
+
+func (l lamps) Nodes() []nemesis.Node {
+	return []nemesis.Node{{ID: 1, Role: nemesis.RoleStore}, {ID: 2, Role: nemesis.RoleStore}}
+}
+
+func (l lamps) Up(n world.NodeID) bool { return l[n] }
+
+func (l lamps) Crash(n world.NodeID) (nemesis.LostWrites, error) {
+	l[n] = false
+	return nemesis.LostWrites{}, nil
+}
+
+func (l lamps) Restart(n world.NodeID) error {
+	l[n] = true
+	return nil
+}
+
+// Run executes a schedule against any Target, and reports each fault when it begins and when it
+// ends. Missing tells in advance which faults the target does not support.
+func ExampleRun() {
+	schedule, err := nemesis.ParseSchedule("+1s for 2s kill store(2)\n+4s for 1s pause store(1)")
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	target := lamps{1: true, 2: true}
+	fmt.Println(nemesis.Missing(schedule[1].Fault, target))
+
+	w := sim.New(sim.Config{Seed: 1})
+	defer w.Close()
+	w.Go(100, "nemesis", func(p world.Proc) {
+		nemesis.Run(p, target, schedule[:1], time.Minute, func(r nemesis.Record) {
+			fmt.Printf("%s: active %t, node 2 up %t\n", nemesis.Text(r.Fault), r.HealedAt == nemesis.Open, target.Up(2))
+		})
+	})
+	w.Run(world.Time(time.Minute))
+	// Output:
+	// not available here: this system does not support node pauses
+	// kill store(2): active true, node 2 up false
+	// kill store(2): active false, node 2 up true
 }

@@ -29,3 +29,21 @@ func Example() {
 	fmt.Println(file.Format, model.Name, result.Verdict)
 	// Output: edn register FAIL
 }
+
+// ReadAll takes options, and several inputs that form one history. These operations have
+// nonstandard names.
+func ExampleReadAll() {
+	const history = `
+{:process 0, :type :invoke, :f :store, :value 1}
+{:process 0, :type :ok, :f :store, :value 1}
+{:process 1, :type :invoke, :f :load, :value nil}
+{:process 1, :type :ok, :f :load, :value 1}
+`
+	sources := []formats.Source{{Name: "history.edn", Reader: strings.NewReader(history)}}
+	file, err := formats.ReadAll(sources, formats.Options{Ops: "store=write,load=read"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(formats.ModelFor(file).Name)
+	// Output: register
+}

@@ -41,6 +41,7 @@ func Example() {
 
 	r := lincheck.Check(register, history, checker.Options{})
 	fmt.Println(r)
+	fmt.Println("the counterexample ends with a read of", r.Counterexample[2].Output)
 
 	path := filepath.Join(os.TempDir(), "lincheck-example.html")
 	defer os.Remove(path)
@@ -53,4 +54,5 @@ func Example() {
 	//   c0 put(2) → ok at [30 ns, 40 ns]
 	//   c0 put(3) → ok at [50 ns, 60 ns]
 	//   c2 get() → 2 at [70 ns, 80 ns]
+	// the counterexample ends with a read of 2
 }

@@ -30,3 +30,12 @@ func ExampleCheck() {
 	// FAIL write skew (G2-item)
 	// the strongest level satisfied is strong-snapshot-isolation
 }
+
+// The levels form a hierarchy, in which some are incomparable.
+func ExampleLevel_Implies() {
+	fmt.Println(txn.StrictSerializable.Implies(txn.SnapshotIsolation))
+	fmt.Println(txn.StrongSnapshotIsolation.Implies(txn.Serializable))
+	// Output:
+	// true
+	// false
+}

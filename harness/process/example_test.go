@@ -1,8 +1,46 @@
 package process_test
 
-import "ordeal/harness/process"
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"time"
+
+	"ordeal/harness/process"
+)
+
+// myDB is the adapter of a server whose nodes join the first one.
+type myDB struct{}
+
+func (myDB) Command(n *process.Node) (*exec.Cmd, error) {
+	return exec.Command("mydb", "-name", n.Name, "-listen", n.Listen(8080), "-join", n.All[0].Addr(8080)), nil
+}
+
+// Dial returns a client with the methods Get, Put, Delete, CompareAndSwap and Close.
+func (myDB) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	return &client{at: n.Addr(8080)}, nil
+}
+
+// Traits is optional.
+func (myDB) Traits() process.Traits {
+	return process.Traits{Name: "mydb", JoinDelay: time.Second, ElectionMax: 5 * time.Second}
+}
+
+// ExampleNodes shows the commands of an adapter without starting a server.
+func Example() {
+	var a process.Adapter = myDB{}
+	for _, n := range process.ExampleNodes(a, 2, process.Settings{}) {
+		cmd, err := a.Command(n)
+		fmt.Println(cmd.Args, err)
+	}
+	fmt.Println("an election takes up to", process.TraitsOf(a).ElectionMax)
+	// Output:
+	// [mydb -name n1 -listen 127.0.1.1:8080 -join 127.0.1.1:8080] <nil>
+	// [mydb -name n2 -listen 127.0.2.1:8080 -join 127.0.1.1:8080] <nil>
+	// an election takes up to 5s
+}
 
 // A complete test program consists of an Adapter and this call.
 func ExampleMain() {
-	process.Main(adapter{})
+	process.Main(myDB{})
 }

@@ -40,3 +40,26 @@ func Example() {
 	check(err)
 	fmt.Println(client.ExitStatus(), world.TraceHash()) // equal for equal seeds
 }
+
+// A world has its own clock and its own addresses. Simulated time costs nothing while no process
+// has work to do, so this hour passes at once.
+func ExampleWorld_Run() {
+	dir, err := os.MkdirTemp("", "simproc")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	world, err := simproc.New(simproc.Config{Seed: 7, Dir: dir, TurnMax: 10 * time.Second})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer world.Close()
+
+	server := world.AddNode("server")
+	start := world.Now()
+	if err := world.Run(time.Hour); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(server.IP(), server.Up(), (world.Now() - start).Round(time.Second))
+	// Output: 10.0.0.1 false 1h0m0s
+}

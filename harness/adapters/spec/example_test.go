@@ -1,7 +1,10 @@
 package spec_test
 
 import (
+	"fmt"
 	"log"
+	"os"
+	"path/filepath"
 
 	"ordeal/harness/adapters/etcd"
 	"ordeal/harness/adapters/spec"
@@ -15,4 +18,37 @@ func ExampleLoad() {
 		log.Fatal(err)
 	}
 	process.Main(adapter)
+}
+
+// Load validates a file without building or starting anything. The adapter then returns the command
+// of each node.
+func Example() {
+	dir, err := os.MkdirTemp("", "example")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "ordeal.yaml")
+	const text = `
+start: mydb --name $NAME --peers ${each $NAME}
+election: 5s
+client: {protocol: etcd, port: 2379}
+`
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		log.Fatal(err)
+	}
+
+	adapter, err := spec.Load(path, etcd.Protocol)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, n := range process.ExampleNodes(adapter, 2, process.Settings{}) {
+		cmd, err := adapter.Command(n)
+		fmt.Println(cmd.Args, err)
+	}
+	fmt.Println("an election takes up to", adapter.Traits().ElectionMax)
+	// Output:
+	// [mydb --name n1 --peers n1,n2] <nil>
+	// [mydb --name n2 --peers n1,n2] <nil>
+	// an election takes up to 5s
 }
