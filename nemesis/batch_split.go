@@ -10,21 +10,21 @@ import (
 var batchSplits = Family{
 	Name:      "batch-split",
 	About:     "regions are split at several keys at once",
-	Weight:    2,
+	weight:    2,
 	busy:      200 * time.Millisecond,
 	storesMin: 1,
-	needs:     []Capability{needRegions, needBatchSplits},
+	needs:     []requirement{needRegions, needBatchSplits},
 	generate:  randomBatchSplit,
 	forms: []form{{
 		text:      "batch-split region({Region}) keys({Keys}) {Right:left|right}",
-		prototype: BatchSplit{},
+		prototype: batchSplit{},
 		about: "splits the region at KEYS keys at once; the resulting region on the given side keeps the " +
 			"original ID",
 	}},
 }
 
-// BatchSplit splits a region at several keys at once.
-type BatchSplit struct {
+// batchSplit splits a region at several keys at once.
+type batchSplit struct {
 	// Region is an index into the list of regions, modulo its length. If that region has too few
 	// keys, the next few regions are tried.
 	Region uint64
@@ -38,7 +38,7 @@ type BatchSplit struct {
 const batchSplitMin = 2
 
 // apply requests the split and waits briefly for the region's version to increase.
-func (f BatchSplit) apply(p world.Proc, t Target) (Evidence, error) {
+func (f batchSplit) apply(p world.Proc, t Target) (Evidence, error) {
 	regions := regionsOf(t)
 	for i := range min(splitTries, len(regions)) {
 		before := nth(regions, f.Region+uint64(i))
@@ -59,5 +59,5 @@ const batchKeysMax = 5
 // randomBatchSplit chooses the number of keys, and the side that keeps the ID, uniformly.
 func randomBatchSplit(g *generator) Fault {
 	keys := batchSplitMin + g.rng.Uint64N(batchKeysMax-batchSplitMin+1)
-	return BatchSplit{Region: g.region(), Keys: keys, Right: g.rng.IntN(2) == 0}
+	return batchSplit{Region: g.region(), Keys: keys, Right: g.rng.IntN(2) == 0}
 }

@@ -17,50 +17,50 @@ import (
 var bitRot = Family{
 	Name:      "bit-rot",
 	About:     "a data block or the write-ahead log of a store is corrupted",
-	Weight:    2,
+	weight:    2,
 	busy:      900 * time.Millisecond,
 	storesMin: 3,
 	traits:    takesDisk | needsSpareStore | losesReplicas,
 	heal:      healBitRot,
-	needs:     []Capability{needDiskDamage, needHealth},
+	needs:     []requirement{needDiskDamage, needHealth},
 	generate:  randomBitRot,
 	variant:   &fileDamage,
 	forms: []form{
 		{
 			text:      "bit-rot {Nodes} block({Block})",
-			prototype: BitRot{},
+			prototype: bitRotFault{},
 			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a " +
 				"consistency check, so that the corruption is detected",
 		},
 		{
 			text:      "bit-rot {Nodes} block({Block}) sent",
-			prototype: BitRot{Sent: true},
-			needs:     []Capability{needTransfers, needJointMembers},
+			prototype: bitRotFault{Sent: true},
+			needs:     []requirement{needTransfers, needJointMembers},
 			about: "the store then becomes leader of a region with data in that block, and must send a " +
 				"snapshot of the region to a new learner",
 		},
 		{
 			text:      "bit-rot {Nodes} block({Block}) merged",
-			prototype: BitRot{Merged: true},
-			needs:     []Capability{needRegions, needSplits, needMerges, needStates, needDisks},
+			prototype: bitRotFault{Merged: true},
+			needs:     []requirement{needRegions, needSplits, needMerges, needStates, needDisks},
 			about:     "a region with data in that block is merged while the store detects the corruption",
 		},
 		{
 			text:      "bit-rot {Nodes} last-block",
-			prototype: BitRot{Last: true},
+			prototype: bitRotFault{Last: true},
 			about:     "corrupts the last eligible block",
 		},
 		{
 			text:      "bit-rot {Nodes} last-record({Record})",
-			prototype: CorruptLog{Last: true},
-			needs:     []Capability{needDecommissions},
+			prototype: corruptLog{Last: true},
+			needs:     []requirement{needDecommissions},
 			traits:    takesStore,
 			about:     "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write",
 		},
 		{
 			text:      "bit-rot {Nodes} log({Record})",
-			prototype: CorruptLog{},
-			needs:     []Capability{needDecommissions},
+			prototype: corruptLog{},
+			needs:     []requirement{needDecommissions},
 			traits:    takesStore,
 			about: "corrupts a record of the write-ahead log: the store must refuse to start, and is " +
 				"permanently lost",
@@ -68,10 +68,10 @@ var bitRot = Family{
 	},
 }
 
-// BitRot corrupts a block on a store's disk, destroying one copy of some data. It is injected only
-// if all stores are up, no store has unrepaired corruption, and the regions in the block have
+// bitRotFault corrupts a block on a store's disk, destroying one copy of some data. It is injected
+// only if all stores are up, no store has unrepaired corruption, and the regions in the block have
 // enough healthy replicas.
-type BitRot struct {
+type bitRotFault struct {
 	// Nodes selects the store. If it selects several, the first is used.
 	Nodes Selector
 	// Block is an index into the eligible blocks, modulo their number.
@@ -91,7 +91,7 @@ type BitRot struct {
 const corruptionVotersMin = 3
 
 // apply cuts the power of the first selected store, corrupts its disk, and restarts it.
-func (f BitRot) apply(p world.Proc, t Target) (Evidence, error) {
+func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
 	on := f.Nodes.resolve(t)[0]
 	requireAllReplicas(t)
 	if f.Merged {
@@ -266,13 +266,13 @@ func randomBitRot(g *generator) Fault {
 	}
 	end := g.randomExtremity()
 	if g.rng.IntN(4) == 0 {
-		f := CorruptLog{Nodes: g.store(), Last: end == lastEnd}
+		f := corruptLog{Nodes: g.store(), Last: end == lastEnd}
 		if end != firstEnd {
 			f.Record = g.rng.Uint64N(logRecordOrdinalLimit)
 		}
 		return f
 	}
-	f := BitRot{Nodes: g.leader(), Last: end == lastEnd}
+	f := bitRotFault{Nodes: g.leader(), Last: end == lastEnd}
 	if !f.Last {
 		// A third of these faults each: plain, sent and merged.
 		use := g.rng.IntN(3)
@@ -288,10 +288,10 @@ func randomBitRot(g *generator) Fault {
 	return f
 }
 
-// CorruptLog cuts a store's power and corrupts its write-ahead log. The log holds acknowledged
+// corruptLog cuts a store's power and corrupts its write-ahead log. The log holds acknowledged
 // votes and entries of all its regions, so the store must refuse to start and is permanently lost,
 // as with Wipe.
-type CorruptLog struct {
+type corruptLog struct {
 	// Nodes selects the store: the first selected one that is not being decommissioned.
 	Nodes Selector
 	// Record is an index into the log's records, modulo their number, and also selects the bit to
@@ -302,7 +302,7 @@ type CorruptLog struct {
 }
 
 // apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
-func (f CorruptLog) apply(p world.Proc, t Target) (Evidence, error) {
+func (f corruptLog) apply(p world.Proc, t Target) (Evidence, error) {
 	on := selectStoreToLose(t, f.Nodes)
 	held := replicasOn(t, on)
 	what, refused, err := capability[DiskDamage](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))

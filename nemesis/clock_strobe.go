@@ -10,21 +10,21 @@ import (
 var clockStrobes = Family{
 	Name:      "clock-strobe",
 	About:     "wall clocks repeatedly jump forward and back",
-	Weight:    1,
+	weight:    1,
 	storesMin: 1,
-	needs:     []Capability{needWallClock},
+	needs:     []requirement{needWallClock},
 	generate:  randomClockStrobe,
 	forms: []form{{
 		text:      fmt.Sprintf("clock-strobe {Nodes:nodes} by {By:1ns..} times({Times:1..%d})", strobesMax),
-		prototype: ClockStrobe{},
+		prototype: clockStrobe{},
 		about:     "moves the nodes' wall clocks forward by TIME and back again, several times in quick succession",
 	}},
 }
 
-// ClockStrobe moves wall clocks forward and back repeatedly, like Jepsen's strobe nemesis. A lease
+// clockStrobe moves wall clocks forward and back repeatedly, like Jepsen's strobe nemesis. A lease
 // or timeout measured with such a clock expires immediately or never, and timestamps are not
 // monotonic. The clocks end up with their original offsets.
-type ClockStrobe struct {
+type clockStrobe struct {
 	// Nodes selects the nodes. They are resolved once, before the first jump.
 	Nodes Selector
 	// By is the size of each jump.
@@ -41,7 +41,7 @@ const (
 )
 
 // apply strobes the clocks of the selected nodes that are up.
-func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
+func (f clockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
 	var reached []world.NodeID // the nodes that observed the latest jump
 	for range f.Times {
@@ -64,7 +64,7 @@ func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 func randomClockStrobe(g *generator) Fault {
-	return ClockStrobe{
+	return clockStrobe{
 		Nodes: g.randomNodeSelector(clockPDOdds),
 		By:    g.logUniform(jumpMin, jumpMax),
 		Times: 1 + g.rng.Uint64N(strobesMax),

@@ -11,10 +11,10 @@ import (
 var confChanges = Family{
 	Name:      "conf-change",
 	About:     "replicas are added, removed and replaced",
-	Weight:    4,
+	weight:    4,
 	busy:      300 * time.Millisecond,
 	storesMin: 2,
-	needs:     []Capability{needRegions, needMembers},
+	needs:     []requirement{needRegions, needMembers},
 	generate:  randomConfChange,
 	traits:    changesReplicas,
 	forms: []form{

@@ -13,36 +13,36 @@ import (
 var failpointFaults = Family{
 	Name:      "crash-at",
 	About:     "power loss, a stall or an error at a failpoint in the code",
-	Weight:    3,
+	weight:    3,
 	storesMin: 3,
 	anyStores: needServerFailpoints,
 	heal:      disarm,
-	needs:     []Capability{needFailpoints},
+	needs:     []requirement{needFailpoints},
 	generate:  randomCrashAt,
-	cause:     func(_ *generator, f Fault) string { return familyForFailpoint(f.(CrashAt).Point) },
+	cause:     func(_ *generator, f Fault) string { return familyForFailpoint(f.(crashAt).Point) },
 	forms: []form{
 		{
 			text:      "crash-at {Point} {Nodes} [skip({Skip})] [process]",
-			prototype: CrashAt{},
+			prototype: crashAt{},
 			traits:    takesPoint | needsSpareStore,
 			about:     "the store loses power when it next reaches the failpoint",
 		},
 		{
 			text:      fmt.Sprintf("delay-at {Point} {Nodes} by {By:1ns..%v} [skip({Skip})]", delayMax),
-			prototype: CrashAt{Act: Act{Kind: ActDelay}},
+			prototype: crashAt{Act: Act{Kind: ActDelay}},
 			traits:    takesPoint | needsSpareStore,
 			about:     "the store stalls at the failpoint",
 		},
 		{
 			text:      "error-at {Point} {Nodes}",
-			prototype: CrashAt{Act: Act{Kind: ActError}},
+			prototype: crashAt{Act: Act{Kind: ActError}},
 			traits:    takesPoint | needsSpareStore,
 			about:     "the operation fails at the failpoint, whose name must start with error",
 		},
 		// These faults are long, and may overlap any other, because a store restarts immediately.
 		{
 			text:      "crash-at points({Points:0x1..}) {Nodes} rare({Rare:1ms..1h}) [process]",
-			prototype: CrashAt{},
+			prototype: crashAt{},
 			traits:    outlastsTimeouts,
 			about: "a real server crashes at most once at each failpoint, preferably at those that it " +
 				"reaches less often than every TIME",
@@ -50,7 +50,7 @@ var failpointFaults = Family{
 		{
 			text: fmt.Sprintf("delay-at points({Points:0x1..}) {Nodes} rare({Rare:1ms..1h}) by {By:1ns..%v}",
 				delayMax),
-			prototype: CrashAt{Act: Act{Kind: ActDelay}},
+			prototype: crashAt{Act: Act{Kind: ActDelay}},
 			traits:    outlastsTimeouts,
 			about:     "likewise, with repeated random stalls",
 		},
@@ -79,9 +79,9 @@ type Act struct {
 }
 
 // needs returns the capabilities that the fields in use require. needsOf calls it.
-func (a Act) needs() []Capability {
+func (a Act) needs() []requirement {
 	if a.Process || a.Skip > 0 || a.Rare > 0 {
-		return []Capability{needServerFailpoints}
+		return []requirement{needServerFailpoints}
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ type ServerFailpoints interface {
 	ArmAll(points []string, n world.NodeID, what Act) error
 }
 
-var needServerFailpoints = processOnly(CapabilityOf[ServerFailpoints]("gofail failpoints"))
+var needServerFailpoints = processOnly(requirementOf[ServerFailpoints]("gofail failpoints"))
 
 // ActKind is a kind of Act.
 type ActKind uint8
@@ -118,10 +118,10 @@ const (
 // delayMax is the maximum stall at a failpoint.
 const delayMax = 10 * time.Second
 
-// CrashAt arms a failpoint on a store. When the store reaches it, the store loses power or stalls,
+// crashAt arms a failpoint on a store. When the store reaches it, the store loses power or stalls,
 // or the operation fails. If several stores are selected, the first one that is up is armed. If all
 // are selected, the failpoint affects the first store to reach it or, for errors, every store.
-type CrashAt struct {
+type crashAt struct {
 	// Point is one of the names returned by FailpointControl.Failpoints.
 	Point string
 	// Points selects several failpoints instead: bit i%64 selects the i-th of those names.
@@ -131,10 +131,10 @@ type CrashAt struct {
 }
 
 // maxDelays implements latencyFault.
-func (f CrashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0 }
+func (f crashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0 }
 
 // apply arms the failpoint. Whether it was hit is only known when it is disarmed.
-func (f CrashAt) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f crashAt) apply(_ world.Proc, t Target) (Evidence, error) {
 	if f.Points == 0 {
 		requireFailpoint(t, f.Point)
 	}
@@ -172,15 +172,15 @@ func withPrefix(names []string, prefix string) []string {
 func disarm(f Fault, _ world.Proc, t Target) (Evidence, error) {
 	hits := capability[FailpointControl](t).Disarm()
 	if needServerFailpoints.supportedBy(t) {
-		return f.(CrashAt).ownEvidence(Evidence{Hits: hits}), nil
+		return f.(crashAt).ownEvidence(Evidence{Hits: hits}), nil
 	}
 	r, err := restartStores(t)
 	r.Hits = hits
-	return f.(CrashAt).ownEvidence(r), err
+	return f.(crashAt).ownEvidence(r), err
 }
 
 // ownEvidence derives this fault's evidence from the result of disarming all failpoints.
-func (f CrashAt) ownEvidence(healed Evidence) Evidence {
+func (f crashAt) ownEvidence(healed Evidence) Evidence {
 	verdict := Evidence{TookEffect: slices.Contains(healed.Hits, f.Point), Text: "failpoint not reached"}
 	if verdict.TookEffect {
 		verdict.Text = "failpoint reached"
@@ -218,7 +218,7 @@ const (
 
 // chooseAct chooses a failpoint's action. Power loss is the most frequent, because it finds the
 // most bugs.
-func (g *generator) chooseAct(f *CrashAt) {
+func (g *generator) chooseAct(f *crashAt) {
 	switch g.weightedIndex([]float64{4, 1, 1}) {
 	case 1:
 		f.Act = Act{Kind: ActDelay, By: min(delayMax, g.logUniform(g.scaleRange(stallMin, stallMax)))}
@@ -235,7 +235,7 @@ func (g *generator) chooseAct(f *CrashAt) {
 // runs.
 func (g *generator) randomServerPoints() Fault {
 	all := len(failpointsOf(g.opts.Target))
-	f := CrashAt{Points: ^uint64(0) >> max(0, 64-all), Nodes: g.store()}
+	f := crashAt{Points: ^uint64(0) >> max(0, 64-all), Nodes: g.store()}
 	for range g.rng.IntN(3) {
 		f.Points = cmp.Or(f.Points&g.rng.Uint64(), f.Points)
 	}
@@ -260,7 +260,7 @@ func randomCrashAt(g *generator) Fault {
 	if g.opts.supports(needServerFailpoints) {
 		return g.randomServerPoints()
 	}
-	f := CrashAt{Point: g.opts.CrashPoints[g.rng.IntN(len(g.opts.CrashPoints))], Nodes: g.store()}
+	f := crashAt{Point: g.opts.CrashPoints[g.rng.IntN(len(g.opts.CrashPoints))], Nodes: g.store()}
 	g.chooseAct(&f)
 	switch g.rng.IntN(4) {
 	case 0:

@@ -7,10 +7,10 @@ import (
 var targetedCrashes = Family{
 	Name:      "crash-on",
 	About:     "a store crashes repeatedly, each time at a file operation or a leader change",
-	Weight:    3,
+	weight:    3,
 	storesMin: 1,
 	traits:    takesStore | outlastsTimeouts,
-	needs:     []Capability{needTargetedCrashes},
+	needs:     []requirement{needTargetedCrashes},
 	generate:  randomCrashOn,
 	heal:      endCrashOn,
 	forms: []form{{
@@ -44,12 +44,12 @@ const (
 )
 
 // needs returns the capabilities required to observe or provoke the event. needsOf calls it.
-func (e CrashEvent) needs() []Capability {
+func (e CrashEvent) needs() []requirement {
 	switch e {
 	case OnNewLeader:
-		return []Capability{needLeader}
+		return []requirement{needLeader}
 	case OnAdminCommand:
-		return []Capability{needAdminCommands}
+		return []requirement{needAdminCommands}
 	}
 	return nil
 }

@@ -39,8 +39,8 @@ type DataFaults interface {
 }
 
 // needTolerance returns the capability of a system that tolerates any of the faults.
-func needTolerance(description string, faults ...DataFault) Capability {
-	return processOnly(Capability{description: description, supportedBy: func(t Target) bool {
+func needTolerance(description string, faults ...DataFault) requirement {
+	return processOnly(requirement{description: description, supportedBy: func(t Target) bool {
 		system, ok := As[DataFaults](t)
 		return ok && slices.ContainsFunc(faults, system.Tolerates)
 	}})
@@ -48,8 +48,8 @@ func needTolerance(description string, faults ...DataFault) Capability {
 
 // needs restricts a fault to systems that claim to survive it. Any other system may lose data
 // without being wrong.
-func (f DataFault) needs() []Capability {
-	return []Capability{needTolerance("this kind of data loss (see tolerates in ordeal.yaml)", f)}
+func (f DataFault) needs() []requirement {
+	return []requirement{needTolerance("this kind of data loss (see tolerates in ordeal.yaml)", f)}
 }
 
 // fileDamage is the variant of bitRot for real servers, whose file formats are unknown.
@@ -58,12 +58,12 @@ var fileDamage = Family{
 	storesMin: replaceMemberMin,
 	traits:    takesStore | changesReplicas,
 	heal:      reportRepairs,
-	needs: []Capability{
+	needs: []requirement{
 		needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", FlipBit, TruncateFile),
 	},
 	forms: []form{{
 		text:      "bit-rot {Nodes} {How:flip|truncate|zero}({Choice})",
-		prototype: DamageFile{},
+		prototype: damageFile{},
 		about:     "restarts a real server with a damaged file",
 	}},
 }
@@ -74,25 +74,25 @@ var nodeWipes = Family{
 	storesMin: replaceMemberMin,
 	traits:    takesStore | changesReplicas,
 	heal:      reportRepairs,
-	needs: []Capability{
+	needs: []requirement{
 		needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe", WipeInPlace, LoseDisk),
 	},
 	forms: []form{
 		{
 			text:      "wipe {Nodes} in-place",
-			prototype: WipeNode{How: WipeInPlace},
+			prototype: wipeNode{How: WipeInPlace},
 			about:     "restarts a real server with an empty directory",
 		},
 		{
 			text:      "wipe {Nodes} replace",
-			prototype: WipeNode{How: LoseDisk},
+			prototype: wipeNode{How: LoseDisk},
 			about:     "kills a real server, then replaces it during other faults",
 		},
 	},
 }
 
-// DamageFile restarts a real server with a damaged file.
-type DamageFile struct {
+// damageFile restarts a real server with a damaged file.
+type damageFile struct {
 	// Nodes selects the store, unless another one is already impaired; see selectNodeToImpair.
 	Nodes Selector
 	// How is FlipBit, TruncateFile or ZeroBlock.
@@ -101,22 +101,22 @@ type DamageFile struct {
 	Choice uint64
 }
 
-// WipeNode destroys all data of a real server.
-type WipeNode struct {
+// wipeNode destroys all data of a real server.
+type wipeNode struct {
 	// Nodes selects the store, unless another one is already impaired; see selectNodeToImpair.
 	Nodes Selector
 	// How is WipeInPlace or LoseDisk.
 	How DataFault
 }
 
-// apply delegates to DamageFile, because the target injects all kinds of DataFault alike.
-func (f WipeNode) apply(p world.Proc, t Target) (Evidence, error) {
-	return DamageFile{Nodes: f.Nodes, How: f.How}.apply(p, t)
+// apply delegates to damageFile, because the target injects all kinds of DataFault alike.
+func (f wipeNode) apply(p world.Proc, t Target) (Evidence, error) {
+	return damageFile{Nodes: f.Nodes, How: f.How}.apply(p, t)
 }
 
 // apply injects the fault, and does not wait for the store to serve again. It takes effect if any
 // data was damaged.
-func (f DamageFile) apply(p world.Proc, t Target) (Evidence, error) {
+func (f damageFile) apply(p world.Proc, t Target) (Evidence, error) {
 	n := selectNodeToImpair(p, t, f.Nodes)
 	what, err := capability[DataFaults](t).InjectDataFault(n, f.How, f.Choice)
 	err = wrapf(err, "damage %s", nameOf(t, n))
@@ -152,7 +152,7 @@ func reportRepairs(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return Evidence{Text: capability[DataFaults](t).RepairStatus()}, nil
 }
 
-// choiceLimit is the exclusive upper bound on generated values of DamageFile.Choice.
+// choiceLimit is the exclusive upper bound on generated values of damageFile.Choice.
 const choiceLimit = 1 << 20
 
 // fileDamageWeights holds the relative frequency of each kind of damage in generated faults.
@@ -160,7 +160,7 @@ var fileDamageWeights = []float64{FlipBit: 3, TruncateFile: 2, ZeroBlock: 1}
 
 // randomFileDamage aims half of the faults at a leader.
 func randomFileDamage(g *generator) Fault {
-	return DamageFile{
+	return damageFile{
 		Nodes:  g.leaderOrStore(2),
 		How:    FlipBit + DataFault(g.weightedIndex(fileDamageWeights[FlipBit:])),
 		Choice: g.rng.Uint64N(choiceLimit),

@@ -12,7 +12,7 @@ import (
 func TestDecommission(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
-	fault := Decommission{Store(2)}
+	fault := decommissionFault{Store(2)}
 	r, err := Apply(f.p, f, fault)
 	require.NoError(t, err)
 	require.Equal(t, Evidence{TookEffect: true, Text: "decommissioning s2 with 2 replicas"}, r)
@@ -38,7 +38,7 @@ func TestDecommissionAddsReplacementFirst(t *testing.T) {
 	t.Parallel()
 	f := newFake(4)
 	f.down[4] = true
-	fault := Decommission{Selector{Kind: SelectAll}}
+	fault := decommissionFault{Selector{Kind: SelectAll}}
 	r, err := Apply(f.p, f, fault)
 	require.NoError(t, err)
 	require.Equal(t, Evidence{TookEffect: true, Text: "s5 joined; decommissioning s1 with 2 replicas"}, r)
@@ -52,11 +52,11 @@ func TestDecommissionIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
 	f.adminErr = errors.New("add a store first")
-	r, err := Apply(f.p, f, Decommission{Store(1)})
+	r, err := Apply(f.p, f, decommissionFault{Store(1)})
 	require.EqualError(t, err, "decommission s1: add a store first")
 	require.False(t, r.TookEffect)
 	require.Len(t, f.calls, changeTries)
-	r, err = Apply(f.p, f, Decommission{Store(9)})
+	r, err = Apply(f.p, f, decommissionFault{Store(9)})
 	require.NoError(t, err)
 	require.Equal(t, "store 9 does not exist", r.Skipped)
 }
@@ -101,13 +101,13 @@ func TestHealReplacesStoreRemovedLate(t *testing.T) {
 func TestDecommissionWithoutReplacement(t *testing.T) {
 	t.Parallel()
 	f := newFake(fakeStoresMax)
-	r, err := Apply(f.p, f, Decommission{Store(1)})
+	r, err := Apply(f.p, f, decommissionFault{Store(1)})
 	require.NoError(t, err)
 	require.Equal(t, "the cluster has 9 stores and cannot add a replacement for s1", r.Skipped)
 
 	f = newFake(fakeStoresMax - 1)
 	f.leaving = []world.NodeID{2} // s2 has no replacement yet
-	r, err = Apply(f.p, f, Decommission{Store(1)})
+	r, err = Apply(f.p, f, decommissionFault{Store(1)})
 	require.NoError(t, err)
 	require.NotEmpty(t, r.Skipped, "the last slot is reserved for the replacement of s2")
 	require.Empty(t, f.calls)

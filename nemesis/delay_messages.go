@@ -12,42 +12,42 @@ import (
 var delayedMessages = Family{
 	Name:      "delay-messages",
 	About:     "some messages to a replica are delayed while its region changes",
-	Weight:    4,
+	weight:    4,
 	busy:      time.Second,
 	storesMin: 3,
 	heal:      releaseMessages,
-	needs:     []Capability{needRegions, needHeldMessages, needJointMembers},
+	needs:     []requirement{needRegions, needHeldMessages, needJointMembers},
 	generate:  randomDelayMessages,
 	traits:    changesReplicas,
 	forms: []form{
 		{
 			text:      "delay-messages log region({Region}) on({On}): {Fault:instant}",
-			prototype: DelayMessages{What: HeldLog},
+			prototype: delayMessages{What: HeldLog},
 			about: "delays log replication to one of the region's followers while FAULT is injected. " +
 				"FAULT must be instantaneous, such as split region(0); region indexes in FAULT are " +
 				"relative to this region",
 		},
 		{
 			text:      "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}",
-			prototype: DelayMessages{What: HeldSnapshot},
+			prototype: delayMessages{What: HeldSnapshot},
 			about: "delays the snapshot for a new replica instead, and drops other snapshots to that " +
 				"store. With renew, that store's replicas of any regions created by FAULT are also " +
 				"replaced",
 		},
 		{
 			text:      "delay-messages removal region({Region}) on({On})",
-			prototype: DelayMessages{What: HeldVotes},
-			needs:     []Capability{needStates, needMembers},
+			prototype: delayMessages{What: HeldVotes},
+			needs:     []requirement{needStates, needMembers},
 			about: "isolates and removes a replica, and delays its vote requests until another replica " +
 				"has applied the removal",
 		},
 	},
 }
 
-// DelayMessages holds some of a region's messages to one replica while others are delivered and the
+// delayMessages holds some of a region's messages to one replica while others are delivered and the
 // region changes. The held messages are delivered when the fault ends, and by then refer to an
 // obsolete state of the region.
-type DelayMessages struct {
+type delayMessages struct {
 	// What is the kind of messages to hold.
 	What HeldKind
 	// Region is an index into the list of regions, modulo its length.
@@ -69,7 +69,7 @@ const (
 )
 
 // apply changes the region and returns with the messages still held.
-func (f DelayMessages) apply(p world.Proc, t Target) (Evidence, error) {
+func (f delayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	stores := nonEmpty(upOnly(t, r.followers()),
 		"region %d has no running follower", r.ID)
@@ -97,7 +97,7 @@ func (f DelayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 
 // moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the
 // same store or another.
-func (f DelayMessages) moveReplica(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
+func (f delayMessages) moveReplica(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
 	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: f.What, Region: r.ID})
 	if err := changePeer(p, t, r.ID, from, Drop); err != nil {
 		return 0, err
@@ -127,7 +127,7 @@ const removalApplied = "removal-applied"
 
 // removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered
 // right after another replica has applied the removal, which may not be durable yet.
-func (f DelayMessages) removeReplica(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
+func (f delayMessages) removeReplica(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
 	held := capability[HeldMessages](t)
 	held.HoldMessages(MessageSelector{Kind: f.What, Region: r.ID, Store: on})
 	awaitHeld(p, t)
@@ -166,24 +166,24 @@ func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 // randomDelayMessages delays one kind of message. A delayed log or snapshot gets a fault that
 // changes the region meanwhile, so that the messages are stale when they arrive.
 func randomDelayMessages(g *generator) Fault {
-	f := DelayMessages{What: HeldKind(1 + g.weightedIndex([]float64{2, 3, 1})), Region: g.region(), On: g.ordinal()}
+	f := delayMessages{What: HeldKind(1 + g.weightedIndex([]float64{2, 3, 1})), Region: g.region(), On: g.ordinal()}
 	switch f.What {
 	case HeldLog:
 		f.Fault = xrand.Pick[Fault](g.rng,
-			BatchSplit{Keys: 2},
-			Split{},
+			batchSplit{Keys: 2},
+			splitFault{},
 			Merge{Right: g.rng.IntN(2) == 0},
-			Absorb{},
+			absorbFault{},
 			ConfChange{Kind: AddReplica},
 		)
 	case HeldSnapshot:
 		f.Renew = g.rng.IntN(2) == 0
 		if f.Renew {
-			f.Fault = BatchSplit{Keys: 2, Right: g.rng.IntN(2) == 0}
+			f.Fault = batchSplit{Keys: 2, Right: g.rng.IntN(2) == 0}
 			break
 		}
 		f.Fault = xrand.Pick[Fault](g.rng,
-			BatchSplit{Keys: 2},
+			batchSplit{Keys: 2},
 			ConfChange{Kind: AddReplica, To: g.ordinal()},
 			ConfChange{Kind: RemoveReplica, From: g.ordinal()},
 			ConfChange{Kind: ReplaceReplica, From: g.ordinal(), To: g.ordinal()},

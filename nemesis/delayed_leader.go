@@ -11,16 +11,16 @@ import (
 var delayedLeaders = Family{
 	Name:      "delayed-leader",
 	About:     "a leader is deposed while it still receives delayed responses from its followers",
-	Weight:    2,
+	weight:    2,
 	storesMin: 3,
 	traits:    takesAll,
-	needs:     []Capability{needLatencies, needLeader},
+	needs:     []requirement{needLatencies, needLeader},
 	generate:  randomDelayedLeader,
 	heal:      func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endDelays(t), nil },
 	forms: []form{{
 		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})",
 			delayRoundsMax),
-		prototype: DelayedLeader{},
+		prototype: delayedLeader{},
 		about: "repeatedly adds three message delays: a short one from one follower to the leader, a " +
 			"longer one from the other followers, and one from the leader that is long enough to " +
 			"trigger an election. The old leader keeps receiving stale responses and may still act as " +
@@ -28,7 +28,7 @@ var delayedLeaders = Family{
 	}},
 }
 
-// DelayedLeader deposes a leader while that leader keeps receiving responses to old requests. The
+// delayedLeader deposes a leader while that leader keeps receiving responses to old requests. The
 // leader's messages are delayed for so long that the followers elect a new leader. The followers'
 // earlier responses also arrive late, one at a time. An old leader that mistakes these responses
 // for confirmations of a later read returns stale data.
@@ -36,7 +36,7 @@ var delayedLeaders = Family{
 // To expose this bug, the old leader's clients must stay idle until the new leader has accepted a
 // write, and must then read the written key. A harness that can control its clients in this way
 // implements [ClientControl].
-type DelayedLeader struct {
+type delayedLeader struct {
 	// First is the delay from one follower to the leader.
 	First time.Duration
 	// Others is the delay from the remaining followers to the leader.
@@ -69,10 +69,10 @@ const (
 )
 
 // round returns the length of a round. It ends before the followers hear from the old leader.
-func (f DelayedLeader) round() time.Duration { return (f.Heard * 3 / 4).Truncate(time.Millisecond) }
+func (f delayedLeader) round() time.Duration { return (f.Heard * 3 / 4).Truncate(time.Millisecond) }
 
 // apply runs all rounds and returns with the last leader still delayed.
-func (f DelayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
+func (f delayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	_, why := awaitHealthy(p, t)
 	skipFor(why)
 	markBegin(p)
@@ -141,7 +141,7 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 }
 
 // delay delays the leader's messages, applying First to the k-th follower.
-func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
+func (f delayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	followers := r.followers()
 	clients, controlsClients := As[ClientControl](t)
 	if controlsClients {
@@ -182,14 +182,14 @@ func resumeClients(t Target) Evidence {
 }
 
 // startDelay returns the time until the last round starts.
-func (f DelayedLeader) startDelay() time.Duration {
+func (f delayedLeader) startDelay() time.Duration {
 	recovery := f.round() / 2 // an estimate
 	round := f.round() + recovery.Truncate(time.Millisecond) + clientDrainTime + delayOnsetGap
 	return reconnectTime + time.Duration(max(f.Times, 1)-1)*round
 }
 
 // fit implements delayedFault. It drops rounds until they fit, but always keeps one.
-func (f DelayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
+func (f delayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
 	for f.Times > 1 && f.startDelay()+f.round() > room {
 		f.Times--
 	}
@@ -209,7 +209,7 @@ const (
 // half of the election time. The first responses then arrive just before the leader would step down,
 // and the others after the election but before the news of it. Arbitrary delays rarely do both.
 func randomDelayedLeader(g *generator) Fault {
-	f := DelayedLeader{Times: 1 + g.rng.Uint64N(delayRoundsMixed)}
+	f := delayedLeader{Times: 1 + g.rng.Uint64N(delayRoundsMixed)}
 	if g.singleFamily {
 		// No other fault is waiting, so avoid the gaps between separate faults.
 		f.Times = delayRoundsAlone

@@ -13,17 +13,17 @@ import (
 var deposedLeaders = Family{
 	Name:      "deposed-leader",
 	About:     "a region elects a new leader while the old leader still acts as leader",
-	Weight:    4,
+	weight:    4,
 	busy:      1200 * time.Millisecond,
 	storesMin: 3,
 	traits:    takesLinks,
 	heal:      healCuts,
-	needs:     []Capability{needLinks, needLeader},
+	needs:     []requirement{needLinks, needLeader},
 	generate:  randomDeposedLeader,
 	forms: []form{
 		{
 			text:      "deposed-leader restart region({Region}) clients={Clients:0x0..} after {After}",
-			prototype: DeposedLeader{},
+			prototype: deposedLeader{},
 			traits:    alwaysEffective,
 			about: "disconnects one follower from the leader for TIME, then isolates the leader from all " +
 				"stores and restarts the other followers. Only the clients in MASK can reach the " +
@@ -31,57 +31,57 @@ var deposedLeaders = Family{
 		},
 		{
 			text:      "deposed-leader transfer region({Region})",
-			prototype: DeposedLeader{Transfer: true},
-			needs:     []Capability{needTransfers},
+			prototype: deposedLeader{Transfer: true},
+			needs:     []requirement{needTransfers},
 			about:     "starts a leadership transfer, and then drops all messages to the old leader",
 		},
 		{
 			text:      "deposed-leader merge region({Region}) {Right:left|right}",
-			prototype: DeposedLeader{Merge: true},
+			prototype: deposedLeader{Merge: true},
 			needs:     mergeByTransfer,
 			traits:    changesReplicas,
 			about:     "merges the region, and drops all messages to its leader once the region is frozen",
 		},
 		{
 			text:      "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}",
-			prototype: DeposedLeader{Merge: true},
+			prototype: deposedLeader{Merge: true},
 			needs:     mergeByTransfer,
 			traits:    changesReplicas,
 			about:     "merges the region after a follower has been isolated for TIME",
 		},
 		{
 			text:      "deposed-leader merge region({Region}) {Right:left|right} after {After} long",
-			prototype: DeposedLeader{Merge: true, Long: true},
+			prototype: deposedLeader{Merge: true, Long: true},
 			needs:     append(mergeByTransfer, needHealth),
 			traits:    changesReplicas,
 			about:     "also grows the Raft log until the isolated follower needs a snapshot",
 		},
 		{
 			text:      "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}",
-			prototype: DeposedLeader{},
-			needs:     []Capability{needLinkQuality},
+			prototype: deposedLeader{},
+			needs:     []requirement{needLinkQuality},
 			traits:    alwaysEffective,
 			about: "delays all of the leader's messages by up to the first TIME. After the second TIME " +
 				"its outgoing messages are dropped, while stale responses still arrive",
 		},
 		{
 			text:      "deposed-leader newcomer region({Region})",
-			prototype: IsolatedNewVoter{},
-			needs:     []Capability{needRegions, needJointMembers},
+			prototype: isolatedNewVoter{},
+			needs:     []requirement{needRegions, needJointMembers},
 			traits:    needsSpareStore | outlastsTimeouts | changesReplicas,
 			about: "isolates half of the followers while a new voter joins, then partitions those " +
 				"followers and the new voter from the rest of the region",
 		},
 		{
 			text:      "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}",
-			prototype: DivergentLog{},
+			prototype: divergentLog{},
 			about: "isolates the leader together with the clients in MASK until a new leader is elected, " +
 				"then reconnects the old leader for TIME and restarts it",
 		},
 		{
 			text:      "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks",
-			prototype: DivergentLog{Campaigns: true},
-			needs:     []Capability{needHeldMessages, needHealth},
+			prototype: divergentLog{Campaigns: true},
+			needs:     []requirement{needHeldMessages, needHealth},
 			about: "instead reconnects the old leader to every store except the new leader, so that it " +
 				"campaigns with the longest log but the oldest last term",
 		},
@@ -90,12 +90,12 @@ var deposedLeaders = Family{
 
 // mergeByTransfer lists the capabilities needed to merge regions whose leaders must be on different
 // stores.
-var mergeByTransfer = slices.Concat([]Capability{needTransfers}, merges.needs)
+var mergeByTransfer = slices.Concat([]requirement{needTransfers}, merges.needs)
 
-// DeposedLeader makes a region elect a new leader without the old leader noticing. A leader that
+// deposedLeader makes a region elect a new leader without the old leader noticing. A leader that
 // serves lease reads assumes that the other replicas have not voted for another candidate. Each
 // variant of this fault is a way in which that assumption can fail.
-type DeposedLeader struct {
+type deposedLeader struct {
 	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 	// If Transfer is set, the fault requests a leadership transfer and cuts the leader off as soon
@@ -133,11 +133,11 @@ type DeposedLeader struct {
 const replicationWait = 50 * time.Millisecond
 
 // maxDelays implements latencyFault.
-func (f DeposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.Late }
+func (f deposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.Late }
 
 // apply deposes the leader, which is still cut off when apply returns. PD stays connected to all
 // stores.
-func (f DeposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
+func (f deposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Merge {
 		return f.merge(p, t)
 	}
@@ -182,7 +182,7 @@ func selectTwoFollowers(t Target, r Region) []world.NodeID {
 
 // merge merges a region, and drops messages to its leader once the leader has confirmed that the
 // region is frozen.
-func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
+func (f deposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	m := Merge{Region: f.Region, Right: f.Right}
 	if r, err := m.prepare(p, t); !r.TookEffect {
 		return r, err
@@ -213,7 +213,7 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the
 // target has been isolated for a while.
-func (f DeposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source, target Region) (Evidence, error) {
+func (f deposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source, target Region) (Evidence, error) {
 	away := nonEmpty(without(upOnly(t, source.stores()), []world.NodeID{source.Leader, target.Leader}),
 		"no store is a follower of both region %d and region %d", source.ID, target.ID)
 	cutAll(t, storesOf(t), away[:1])
@@ -252,7 +252,7 @@ const delayRampSteps = 10
 
 // delayLeaderMessages delays all of the leader's messages. Clients that are cut off from it write
 // to the new leader.
-func (f DeposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Evidence, error) {
+func (f deposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Evidence, error) {
 	// Applying the whole delay at once would cause a silence long enough to trigger an election.
 	for i := time.Duration(1); i <= delayRampSteps; i++ {
 		if err := capability[LinkQuality](t).DegradeLinks(FamilyOf(f), r.Leader,
@@ -290,32 +290,32 @@ const (
 )
 
 // randomDeposedLeader chooses among the variants. The one that restarts the followers is the
-// default, and also replaces IsolatedNewVoter if no store can take another replica.
+// default, and also replaces isolatedNewVoter if no store can take another replica.
 func randomDeposedLeader(g *generator) Fault {
 	switch g.rng.IntN(12) {
 	case 0:
-		return DeposedLeader{Region: g.region(), Transfer: true}
+		return deposedLeader{Region: g.region(), Transfer: true}
 	case 1:
-		return DeposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0}
+		return deposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0}
 	case 2:
 		late := g.logUniform(g.scaleRange(deposedLateMin, deposedLateMax))
-		return DeposedLeader{Region: g.region(), Late: late, After: late, Clients: 1 + g.rng.Uint64N(3)}
+		return deposedLeader{Region: g.region(), Late: late, After: late, Clients: 1 + g.rng.Uint64N(3)}
 	case 3, 4:
 		if !g.opts.FullyReplicated {
-			return IsolatedNewVoter{Region: g.region()}
+			return isolatedNewVoter{Region: g.region()}
 		}
 	case 5, 6:
-		f := DivergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax}
+		f := divergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax}
 		f.Campaigns = g.opts.supports(needHeldMessages) && xrand.OneIn(g.rng, 2)
 		if !f.Campaigns {
 			f.After = g.logUniform(deposedTailMin, deposedTailMax)
 		}
 		return f
 	case 7, 8:
-		return DeposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0,
+		return deposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0,
 			After: g.logUniform(g.scaleRange(followerIsolationMin, followerIsolationMax)), Long: g.rng.IntN(2) == 0}
 	}
-	f := DeposedLeader{Region: g.region(), After: g.logUniform(g.scaleRange(deposedAfterMin, deposedAfterMax)),
+	f := deposedLeader{Region: g.region(), After: g.logUniform(g.scaleRange(deposedAfterMin, deposedAfterMax)),
 		Clients: g.mask(g.opts.Clients)}
 	if g.rng.IntN(4) != 0 {
 		// In workloads with read-only clients, those are the first clients.
@@ -324,19 +324,19 @@ func randomDeposedLeader(g *generator) Fault {
 	return f
 }
 
-// IsolatedNewVoter makes a region depend on a voter that half of the other replicas do not know
+// isolatedNewVoter makes a region depend on a voter that half of the other replicas do not know
 // about. Those replicas are cut off while the new voter joins, and are then placed on the same side
 // of a partition as the new voter. On that side only the new voter has all entries, so no other
 // replica can be elected. The others must therefore vote for a peer that is not in their
 // configuration.
-type IsolatedNewVoter struct {
+type isolatedNewVoter struct {
 	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 }
 
 // apply injects the fault. The former leader's side of the partition is still cut off when apply
 // returns.
-func (f IsolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
+func (f isolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	free := spareStores(t, r)
 	others := upOnly(t, without(r.voters(), []world.NodeID{r.Leader}))
@@ -352,7 +352,7 @@ func (f IsolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
 	skipFor(unsafeVotersReason(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)))
 	cutAll(t, behind, storesOf(t))
 	swap := []PeerChange{{Kind: MakeVoter, Store: joining}, {Kind: MakeLearner, Store: leaving}}
-	if err := (Joint{}).enterJoint(p, t, r.ID, swap); err != nil {
+	if err := (jointFault{}).enterJoint(p, t, r.ID, swap); err != nil {
 		return Evidence{Text: formatNodes(t, behind) + " isolated"}, err
 	}
 	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })

@@ -9,11 +9,11 @@ import (
 	"ordeal/world"
 )
 
-// DivergentLog isolates a leader together with some clients. The leader keeps appending those
+// divergentLog isolates a leader together with some clients. The leader keeps appending those
 // clients' writes to its log until a new leader is elected. The old leader is then reconnected, and
 // must truncate more entries than it receives as replacements. It loses power immediately
 // afterward.
-type DivergentLog struct {
+type divergentLog struct {
 	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 	// Clients is a bit mask of the clients that can reach only the old leader. The others reach no
@@ -42,7 +42,7 @@ const (
 )
 
 // apply isolates, reconnects and restarts the leader.
-func (f DivergentLog) apply(p world.Proc, t Target) (Evidence, error) {
+func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	old := r.Leader
 	others := without(storesOf(t), []world.NodeID{old})
@@ -65,7 +65,7 @@ func (f DivergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	next := world.NodeID(0)
-	timeout := max(newLeaderTimeout, newLeaderElections*timeScaleOf(t).scale(SimElectionTime))
+	timeout := max(newLeaderTimeout, newLeaderElections*timeScaleOf(t).scale(simElectionTime))
 	for end := p.Now().Add(timeout); next == 0 && p.Now() < end; p.Sleep(newLeaderPoll) {
 		if now, ok := regionByID(t, r.ID); ok && now.Leader != old {
 			next = now.Leader
@@ -95,7 +95,7 @@ const unreplicatedEntries = 2
 
 // appendUnreplicated appends entries to the leader's log while replication, but not heartbeats, is
 // held.
-func (f DivergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) {
+func (f divergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) {
 	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: HeldLog, Region: region})
 	for range unreplicatedEntries {
 		_ = capability[Health](t).Check(p, region) // always times out
@@ -105,7 +105,7 @@ func (f DivergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) 
 
 // campaign lets the old leader campaign and then cuts off the new leader, so that the old leader
 // and the remaining followers must hold an election.
-func (f DivergentLog) campaign(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
+func (f divergentLog) campaign(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
 	p.Sleep(f.After)
 	others := without(storesOf(t), []world.NodeID{old, next})
 	awaitState(p, t, "longer-stale-log", region, campaignTimeout, func() {

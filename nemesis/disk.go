@@ -9,62 +9,62 @@ import (
 var diskFaults = Family{
 	Name:      "disk",
 	About:     "fsyncs are slow, stall or fail; disks are full or unreadable",
-	Weight:    3,
+	weight:    3,
 	storesMin: 1,
 	traits:    takesDisk,
 	heal:      healDisks,
-	needs:     []Capability{needDisks},
+	needs:     []requirement{needDisks},
 	generate:  randomDisk,
 	forms: []form{
 		{
 			text:      "disk {Nodes:nodes} slow({Slow})",
-			prototype: Disk{},
+			prototype: diskFault{},
 			about:     "adds TIME to each fsync",
 		},
 		{
 			text:      "disk {Nodes:nodes} stalls",
-			prototype: Disk{DiskFault: DiskFault{Stalls: true}},
+			prototype: diskFault{DiskFault: DiskFault{Stalls: true}},
 			traits:    outlastsTimeouts,
 			about:     "blocks every fsync until the fault ends",
 		},
 		{
 			text:      "disk {Nodes:nodes} fails",
-			prototype: Disk{DiskFault: DiskFault{Fails: true}},
+			prototype: diskFault{DiskFault: DiskFault{Fails: true}},
 			traits:    takesStore,
 			about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data " +
 				"stays readable until a power loss, and no later fsync writes it",
 		},
 		{
 			text:      "disk {Nodes:nodes} low",
-			prototype: Disk{DiskFault: DiskFault{Low: true}},
-			needs:     []Capability{needStorage},
+			prototype: diskFault{DiskFault: DiskFault{Low: true}},
+			needs:     []requirement{needStorage},
 			about:     "fills the disk up to its reserved space; stores must reject further writes",
 		},
 		{
 			text:      "disk {Nodes:nodes} full",
-			prototype: Disk{DiskFault: DiskFault{Full: true}},
-			needs:     []Capability{needStorage},
+			prototype: diskFault{DiskFault: DiskFault{Full: true}},
+			needs:     []requirement{needStorage},
 			traits:    takesStore,
 			about:     "all writes fail: the node exits, and cannot start until there is space",
 		},
 		{
 			text:      "disk {Nodes:nodes} unreadable",
-			prototype: Disk{DiskFault: DiskFault{Unreadable: true}},
-			needs:     []Capability{needStorage},
+			prototype: diskFault{DiskFault: DiskFault{Unreadable: true}},
+			needs:     []requirement{needStorage},
 			traits:    takesStore,
 			about:     "restarts the nodes and makes all tables unreadable: a node exits when it first reads a table",
 		},
 	},
 }
 
-// Disk injects a fault into the disks of some nodes.
-type Disk struct {
+// diskFault injects a fault into the disks of some nodes.
+type diskFault struct {
 	Nodes Selector
 	DiskFault
 }
 
 // apply injects the fault, which lasts until it is healed.
-func (f Disk) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f diskFault) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
 	for _, n := range nodes {
 		if f.Unreadable {
@@ -102,7 +102,7 @@ const (
 // randomDisk returns a random disk fault. It picks one that makes the node exit only if the cluster
 // has a store to spare.
 func randomDisk(g *generator) Fault {
-	f := Disk{Nodes: g.randomNodeSelector(4)}
+	f := diskFault{Nodes: g.randomNodeSelector(4)}
 	weights := []float64{3, 2, 2} // slow, stalls, low
 	if g.downMax() != 0 {
 		weights = append(weights, 2, 1, 1) // fails, full, unreadable

@@ -10,30 +10,30 @@ import (
 var evictions = Family{
 	Name:      "evict-leader",
 	About:     "all leaders are temporarily evicted from a store",
-	Weight:    1,
+	weight:    1,
 	busy:      200 * time.Millisecond,
 	storesMin: 2,
-	needs:     []Capability{needPDOperators},
+	needs:     []requirement{needPDOperators},
 	generate:  randomEvictLeader,
 	heal: func(_ Fault, p world.Proc, t Target) (Evidence, error) {
 		return allowLeaders(p, t, healTimeout)
 	},
 	forms: []form{{
 		text:      "evict-leader {Nodes}",
-		prototype: EvictLeader{},
+		prototype: evictLeader{},
 		about:     "PD moves all leaders off the store and assigns it no new ones",
 	}},
 }
 
-// EvictLeader instructs PD to move all leaders off a store, as operators do before an upgrade.
+// evictLeader instructs PD to move all leaders off a store, as operators do before an upgrade.
 // Until the fault ends, leader balancing must not move any leader to that store.
-type EvictLeader struct {
+type evictLeader struct {
 	// Nodes selects the store: the first selected one that is not being decommissioned.
 	Nodes Selector
 }
 
 // apply sends the request to PD. PD's acceptance counts as the effect.
-func (f EvictLeader) apply(p world.Proc, t Target) (Evidence, error) {
+func (f evictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	store := f.Nodes.resolveInService(t)
 	led := countRegions(t, func(r Region) bool { return r.Leader == store })
 	err := retryChange(p, func() error { return capability[PDOperators](t).EvictLeaders(p, store) })
@@ -66,7 +66,7 @@ func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error
 // randomEvictLeader usually selects a store that leads a region.
 func randomEvictLeader(g *generator) Fault {
 	if g.rng.IntN(3) == 0 {
-		return EvictLeader{Nodes: g.store()}
+		return evictLeader{Nodes: g.store()}
 	}
-	return EvictLeader{Nodes: g.leader()}
+	return evictLeader{Nodes: g.leader()}
 }

@@ -161,11 +161,11 @@ func (g *generator) omitExits(all []Family) []Family {
 // endsProcess reports whether a fault makes a store's process exit.
 func endsProcess(f Fault) bool {
 	switch f := unwrapWhen(f).(type) {
-	case CrashAt:
+	case crashAt:
 		return f.Act.Kind == ActCrash
-	case DeposedLeader:
+	case deposedLeader:
 		return !f.Transfer
-	case Restart, ReplaceMember:
+	case restartFault, replaceMember:
 		return true
 	}
 	return traitsOf(f)&(takesStore|takesStores) != 0

@@ -93,7 +93,7 @@ func (g *generator) allows(f Fault) bool {
 
 // durationRange returns the range of durations for a fault.
 func (g *generator) durationRange(f Fault) (low, high time.Duration) {
-	if delayed, ok := f.(DelayedLeader); ok {
+	if delayed, ok := f.(delayedLeader); ok {
 		return delayed.round(), delayed.round()
 	}
 	isServer := g.opts.supports(needProcesses)

@@ -130,13 +130,13 @@ func (g *generator) ambientFaults(all []Family, from time.Duration) (s Schedule)
 // episode, and so widens the races that the other faults start.
 func isAmbient(f Fault) bool {
 	switch f := f.(type) {
-	case CrashAt:
+	case crashAt:
 		return f.Points != 0
-	case AdminCommandAt:
+	case adminCommandAt:
 		return true
-	case Disk:
+	case diskFault:
 		return f.Slow > 0 && f.Slow < ambientDelayMax
-	case Net:
+	case netFault:
 		return f.Loss == 0 && f.Delay < ambientDelayMax
 	}
 	return false
@@ -157,14 +157,14 @@ func (g *generator) openingFault(all []Family, from time.Duration) (e Entry, ok 
 // needsHealth reports whether a fault is injected only while all stores are serving.
 func needsHealth(f Fault) bool {
 	switch f.(type) {
-	case DamageFile, Wipe, WipeNode, ReplaceMember, DelayedLeader:
+	case damageFile, Wipe, wipeNode, replaceMember, delayedLeader:
 		return true
 	}
 	return false
 }
 
 // election returns the time that the target needs to elect a leader.
-func (g *generator) election() time.Duration { return g.pace.scale(SimElectionTime) }
+func (g *generator) election() time.Duration { return g.pace.scale(simElectionTime) }
 
 // isSharded reports whether the target has regions. Most faults then affect only some of its Raft
 // groups, and the others keep serving. It therefore gets more independent faults, of more families.

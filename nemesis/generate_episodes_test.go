@@ -59,7 +59,7 @@ func TestSomeRunsEndNoProcess(t *testing.T) {
 
 func TestOpeningFitsInRunShorterThanElection(t *testing.T) {
 	t.Parallel()
-	replacements := Family{Weight: 1, generate: randomReplaceMember}
+	replacements := Family{weight: 1, generate: randomReplaceMember}
 	for seed := range uint64(20) {
 		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), time.Second, 3, OptionsFor(slowTarget{newProcessTarget(3), time.Minute}))
 		opening, _ := g.openingFault([]Family{replacements}, 0)
@@ -83,10 +83,10 @@ func TestChain(t *testing.T) {
 			for _, e := range g.chain(families, 0) {
 				var on Selector
 				switch f := e.Fault.(type) {
-				case Disk:
+				case diskFault:
 					crashed = world.NodeID(f.Nodes.N)
 					continue
-				case Pause:
+				case pauseFault:
 					on = f.Nodes
 				case Partition:
 					if on = f.First; on == rest {

@@ -18,8 +18,8 @@ const (
 	interruptionsMax = generatedMax / 8
 	// interruptionWithin is how long an interruption waits for a call.
 	interruptionWithin = 500 * time.Millisecond
-	// interruptionWaitMax bounds Interrupt.Wait. It lets short locks expire and old versions be
-	// collected.
+	// interruptionWaitMax bounds interruptFault.Wait. It lets short locks expire and old versions
+	// be collected.
 	interruptionWaitMax = 800 * time.Millisecond
 	// One in interruptionWaitOdds interruptions has a wait although it would have an effect without.
 	interruptionWaitOdds = 3
@@ -45,18 +45,18 @@ func (g *generator) interruptions() (s Schedule) {
 // randomInterruption returns an interruption at no particular step, because only the target knows which steps
 // its clients take.
 func randomInterruption(g *generator) Fault {
-	calls := []CallFault{HoldRequest, HoldResponse, LoseResponse, LoseResponse, LateRequest, LateRequest}
-	f := Interrupt{Call: calls[g.rng.IntN(len(calls))]}
-	events := []ClientEvent{0, 0, EventDeadline, EventDeadline}
+	calls := []callFault{holdRequest, holdResponse, loseResponse, loseResponse, lateRequest, lateRequest}
+	f := interruptFault{Call: calls[g.rng.IntN(len(calls))]}
+	events := []clientEvent{0, 0, eventDeadline, eventDeadline}
 	if !g.opts.Light {
-		events = append(events, EventTransfer, EventSplit, EventSplit, EventSplit, EventMerge, EventMerge, EventConfChange)
+		events = append(events, eventTransfer, eventSplit, eventSplit, eventSplit, eventMerge, eventMerge, eventConfChange)
 	}
 	f.Event = events[g.rng.IntN(len(events))]
-	if f.Event == 0 || f.Call == LateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
+	if f.Event == 0 || f.Call == lateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
 		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)
 	}
 	step := AnyState
-	changesRange := f.Event == EventSplit || f.Event == EventMerge
+	changesRange := f.Event == eventSplit || f.Event == eventMerge
 	if changesRange && !xrand.OneIn(g.rng, singleKeyOdds) {
 		step = MultiKeyStep
 	}

@@ -77,7 +77,7 @@ func isFullyReplicated(t Target) bool {
 func (o Options) unsupportedReason(f Fault) string { return o.missingCapability(needsOf(f)) }
 
 // missingCapability describes the first of needs that the target lacks, or returns "".
-func (o Options) missingCapability(needs []Capability) string {
+func (o Options) missingCapability(needs []requirement) string {
 	for _, p := range needs {
 		switch {
 		case o.Target == nil && p.processOnly:
@@ -90,7 +90,7 @@ func (o Options) missingCapability(needs []Capability) string {
 }
 
 // supports reports whether the target has a capability.
-func (o Options) supports(p Capability) bool {
+func (o Options) supports(p requirement) bool {
 	if o.Target == nil {
 		return !p.processOnly
 	}

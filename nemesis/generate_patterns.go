@@ -187,7 +187,7 @@ const chainCrashOdds = 4
 
 // isAbsence reports whether a fault keeps a store from taking part for as long as it lasts.
 func isAbsence(f Fault) bool {
-	_, intermittent := f.(Shape)
+	_, intermittent := f.(shapeFault)
 	return !intermittent && traitsOf(f)&(takesLinks|alwaysEffective) != 0 && !armsFailpoint(f)
 }
 
@@ -267,7 +267,7 @@ func (g *generator) randomStoreAbsence(all []Family) Fault {
 // stallsDisk reports whether a fault blocks all syncs. The node then still sends messages, but cannot
 // acknowledge anything.
 func stallsDisk(f Fault) bool {
-	d, ok := f.(Disk)
+	d, ok := f.(diskFault)
 	return ok && d.Stalls
 }
 
@@ -278,11 +278,11 @@ const pdOutageOdds = 4
 func isPDAbsence(f Fault) bool {
 	isOneMember := func(sel Selector) bool { return sel.selectsPD() && sel != everyPDMember }
 	switch f := f.(type) {
-	case Kill:
+	case killFault:
 		return isOneMember(f.Nodes)
 	case Partition:
 		return isOneMember(f.First) && f.PD == SideOut
-	case WipePD:
+	case wipePD:
 		return true
 	}
 	return false

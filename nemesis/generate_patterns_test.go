@@ -100,7 +100,7 @@ func TestRaceCausesItsConditions(t *testing.T) {
 		case When:
 			conditions++
 			require.Equal(t, ShrinkRegion, s[i+1].Fault.(ConfChange).Kind)
-		case Disk:
+		case diskFault:
 			slowdowns++
 			require.Equal(t, everyStore, f.Nodes)
 			require.Positive(t, f.Slow)

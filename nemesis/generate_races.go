@@ -93,7 +93,7 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 	start := at + g.pace.scale(raceLead)
 	accompanying := len(s)
 	if state.By == merges.Name && xrand.OneIn(g.rng, raceLagOdds) {
-		lagging := DelayMessages{What: HeldLog, Region: region, On: g.ordinal(), Fault: Absorb{}}
+		lagging := delayMessages{What: HeldLog, Region: region, On: g.ordinal(), Fault: absorbFault{}}
 		add(lagging, start, raceLagElections*g.election())
 	}
 	if len(s) == accompanying {
@@ -101,7 +101,7 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 	}
 	if xrand.OneIn(g.rng, raceRestartOdds) {
 		// The runner injects it as soon as the operation has returned.
-		add(Restart{Nodes: g.leader(), Times: 1}, start, 0 /* lasts */)
+		add(restartFault{Nodes: g.leader(), Times: 1}, start, 0 /* lasts */)
 	}
 	return s
 }
@@ -113,7 +113,7 @@ func (g *generator) raceBackground(all []Family) Fault {
 		return g.faultOn(all, g.rng.IntN(g.stores), isAbsence)
 	case xrand.OneIn(g.rng, raceSlowOdds):
 		slow := g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))
-		return Disk{Nodes: everyStore, DiskFault: DiskFault{Slow: slow}}
+		return diskFault{Nodes: everyStore, DiskFault: DiskFault{Slow: slow}}
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (g *generator) rates(families []Family) []float64 {
 func weightsOf(families []Family) []float64 {
 	weights := make([]float64, len(families))
 	for i, f := range families {
-		weights[i] = float64(f.Weight)
+		weights[i] = float64(f.weight)
 	}
 	return weights
 }
@@ -133,7 +133,7 @@ func (g *generator) leader() Selector {
 	if !g.opts.supports(needLeader) {
 		return Selector{Kind: SelectAny, N: k}
 	}
-	return Leader(k)
+	return leaderSelector(k)
 }
 
 // mask returns a random non-empty subset of n nodes, which is a proper subset if n > 1.

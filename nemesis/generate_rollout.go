@@ -25,7 +25,7 @@ const (
 )
 
 // randomUpgrade returns the upgrade of a random store. Generated schedules use rollout instead.
-func randomUpgrade(g *generator) Fault { return Upgrade{Nodes: g.store()} }
+func randomUpgrade(g *generator) Fault { return upgradeFault{Nodes: g.store()} }
 
 // rollout returns a rolling upgrade. Its steps are spread evenly over the run, so that versions are
 // mixed for most of it, and leaders move between the versions after each step. families lists the
@@ -43,12 +43,12 @@ func (g *generator) rollout(families []Family) (s Schedule) {
 		at := (slot*time.Duration(i) + slot/4 + jitter).Truncate(time.Millisecond)
 		crashes := includes(families, kills.Name)
 		if crashes && g.rng.IntN(hardEndingOdds) == 0 {
-			step.How = EndProcess + Ending(g.rng.IntN(2))
+			step.How = endProcess + ending(g.rng.IntN(2))
 		}
 		s = append(s, Entry{At: at, Fault: step})
 		if crashes && !step.Nodes.selectsPD() && g.rng.IntN(firstStartCrashOdds) == 0 {
 			delay := g.logUniform(time.Millisecond, firstStartMax)
-			crash := Entry{At: at + delay, For: faultDurationMin, Fault: Kill{step.Nodes}}
+			crash := Entry{At: at + delay, For: faultDurationMin, Fault: killFault{step.Nodes}}
 			if crash.end() <= g.end && g.keepsMajority(crash) {
 				s = append(s, crash)
 			}
@@ -61,7 +61,7 @@ func (g *generator) rollout(families []Family) (s Schedule) {
 }
 
 // withoutLastStore removes the last step that concerns a store.
-func withoutLastStore(steps []Upgrade) []Upgrade {
+func withoutLastStore(steps []upgradeFault) []upgradeFault {
 	last := len(steps) - 1
 	for steps[last].Nodes.selectsPD() {
 		last--
@@ -71,14 +71,14 @@ func withoutLastStore(steps []Upgrade) []Upgrade {
 
 // rolloutSteps upgrades all nodes in a random order. It may interrupt that to roll back some of the
 // upgraded nodes, which it then upgrades again.
-func (g *generator) rolloutSteps() (steps []Upgrade) {
+func (g *generator) rolloutSteps() (steps []upgradeFault) {
 	t := g.opts.Target
 	u := capability[Upgrades](t)
 	nodes := slices.Clone(u.Versions())
 	g.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	add := func(nodes []NodeVersion, rollback bool) {
 		for _, n := range nodes {
-			steps = append(steps, Upgrade{Nodes: selectorFor(t, n.Node), Rollback: rollback})
+			steps = append(steps, upgradeFault{Nodes: selectorFor(t, n.Node), Rollback: rollback})
 		}
 	}
 	if !g.opts.supports(needRollbacks) || g.rng.IntN(rollbackOdds) > 0 {
@@ -110,7 +110,7 @@ func (g *generator) rolloutSteps() (steps []Upgrade) {
 // leaderSwitches returns at least one switch within the given time after from, unless the target
 // does not support them.
 func (g *generator) leaderSwitches(from, within time.Duration) (s Schedule) {
-	if g.stores < 2 || g.opts.unsupportedReason(SwitchLeaders{}) != "" {
+	if g.stores < 2 || g.opts.unsupportedReason(switchLeaders{}) != "" {
 		return nil
 	}
 	gap := g.election() / 2
@@ -120,7 +120,7 @@ func (g *generator) leaderSwitches(from, within time.Duration) (s Schedule) {
 	n := min(max(1, within/gap), switchesMax)
 	for i := range n {
 		at := from + within*(i+1)/(n+1)
-		s = append(s, Entry{At: at.Truncate(time.Millisecond), Fault: SwitchLeaders{To: g.ordinal()}})
+		s = append(s, Entry{At: at.Truncate(time.Millisecond), Fault: switchLeaders{To: g.ordinal()}})
 	}
 	return s
 }

@@ -17,7 +17,7 @@ func (g *generator) blackout(families []Family) Schedule {
 	if !includes(families, kills.Name) || g.opts.Light || many && xrand.OneIn(g.rng, 2) {
 		return nil
 	}
-	all := Kill{Nodes: Selector{Kind: SelectAll}}
+	all := killFault{Nodes: Selector{Kind: SelectAll}}
 	last := Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: all}
 	if many || g.end < earlyBlackoutsPhaseMin {
 		return Schedule{last}
@@ -49,9 +49,9 @@ func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Sc
 	}
 	leader := g.leader()
 	faults := slices.DeleteFunc([]Fault{
-		Disk{Nodes: leader, DiskFault: DiskFault{Stalls: true}},
+		diskFault{Nodes: leader, DiskFault: DiskFault{Stalls: true}},
 		Partition{First: leader, Second: Selector{Kind: SelectRest}, Clients: SideBoth},
-		Pause{Nodes: leader},
+		pauseFault{Nodes: leader},
 	}, func(f Fault) bool {
 		return g.opts.unsupportedReason(f) != "" || !includes(families, FamilyOf(f))
 	})

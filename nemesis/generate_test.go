@@ -40,7 +40,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 		for _, e := range s {
 			in[FamilyOf(e.Fault)] = true
 			require.LessOrEqual(t, e.end(), 20*time.Second)
-			if e.Fault != (Kill{everyStore}) {
+			if e.Fault != (killFault{everyStore}) {
 				require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet, except for a blackout")
 			}
 			require.Equal(t, hasDuration(e.Fault), e.For > 0)
@@ -53,7 +53,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 		}
 	}
 	for _, f := range simulatedFamilies() {
-		require.Greater(t, runsWith[f.Name], seeds/20*f.Weight, f.Name)
+		require.Greater(t, runsWith[f.Name], seeds/20*f.weight, f.Name)
 		require.Less(t, runsWith[f.Name], seeds, "swarm: %s must be missing in some runs", f.Name)
 	}
 	require.Greater(t, several, seeds*3/4)
@@ -123,7 +123,7 @@ func TestGenerateForSmallClusters(t *testing.T) {
 		}
 		for _, e := range generateSeed(seed, 2, "crashA") {
 			require.NotEqual(t, "crash-at", FamilyOf(e.Fault))
-			if k, ok := e.Fault.(Kill); ok && !k.Nodes.selectsPD() {
+			if k, ok := e.Fault.(killFault); ok && !k.Nodes.selectsPD() {
 				require.Equal(t, SelectAll, k.Nodes.Kind)
 			}
 		}
@@ -166,7 +166,7 @@ func TestGenerateForSinglePD(t *testing.T) {
 		for seed := range uint64(50) {
 			for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), families, 20*time.Second, 3, Options{PDs: pds}) {
 				seen[FamilyOf(e.Fault)] = true
-				if k, ok := e.Fault.(Kill); ok {
+				if k, ok := e.Fault.(killFault); ok {
 					seen[Text(k)] = true
 				}
 				if p, ok := e.Fault.(Partition); ok {
@@ -192,7 +192,7 @@ func TestGenerateTargetsBusyRegions(t *testing.T) {
 	require.NoError(t, err)
 	for seed := range uint64(50) {
 		for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), family, 20*time.Second, 3, opts) {
-			switch r := e.Fault.(TransferLeader).Region; {
+			switch r := e.Fault.(transferLeaderFault).Region; {
 			case r == 17 || r == 4711:
 				busy++
 			case r >= opts.Regions:
@@ -260,7 +260,7 @@ func TestShortSchedulesTakeEffect(t *testing.T) {
 	s := Generate(rand.New(rand.NewPCG(1, 3)), some, time.Second, 5, Options{})
 	require.NotEmpty(t, s)
 	for _, e := range s {
-		require.IsType(t, TransferLeader{}, e.Fault, "only the requested family is used")
+		require.IsType(t, transferLeaderFault{}, e.Fault, "only the requested family is used")
 	}
 }
 

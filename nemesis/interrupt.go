@@ -21,21 +21,21 @@ import (
 var interruptions = Family{
 	Name:      "interrupt",
 	About:     "a client is held mid-operation while its call fails or its region changes",
-	Weight:    1,
+	weight:    1,
 	storesMin: 1,
-	needs: []Capability{
+	needs: []requirement{
 		needClientCalls, needStates, needRegions, needTransfers, needSplits, needBatchSplits, needMerges, needMembers,
 	},
 	generate: randomInterruption,
 	forms: []form{
 		{
 			text:      interruptForm + " [wait {Wait}]",
-			prototype: Interrupt{},
+			prototype: interruptFault{},
 			about:     "follows `when client STEP`. TIME delays the client, or its late request",
 		},
 		{
 			text:      interruptForm + " and {Event:" + strings.Join(clientEventNames, "|") + "} [wait {Wait}]",
-			prototype: Interrupt{},
+			prototype: interruptFault{},
 			about:     "also holds the client until the event is complete",
 		},
 	},
@@ -53,7 +53,7 @@ type ClientCalls interface {
 // MultiKeyStep matches the calls that have several keys or a range, which a split can divide.
 const MultiKeyStep = "multi-key"
 
-var needClientCalls = CapabilityOf[ClientCalls]("holding the calls of clients")
+var needClientCalls = requirementOf[ClientCalls]("holding the calls of clients")
 
 // HeldCall is a call whose client is blocked until Release. The target may limit that time.
 type HeldCall interface {
@@ -75,39 +75,39 @@ type HeldCall interface {
 	Count(name string)
 }
 
-// CallFault is the fate of an interrupted call. None duplicates a request without the client's
+// callFault is the fate of an interrupted call. None duplicates a request without the client's
 // knowledge, because no transport does. It is the client's retry that repeats the request.
-type CallFault uint8
+type callFault uint8
 
-// The kinds of CallFault.
+// The kinds of callFault.
 const (
-	// HoldRequest sends the request after the event.
-	HoldRequest CallFault = iota + 1
-	// HoldResponse sends the request before the event, and delivers the response after it.
-	HoldResponse
-	// LoseResponse sends the request before the event, and resets the call after it.
-	LoseResponse
-	// LateRequest times the call out after the event, and delivers the request later still.
-	LateRequest
+	// holdRequest sends the request after the event.
+	holdRequest callFault = iota + 1
+	// holdResponse sends the request before the event, and delivers the response after it.
+	holdResponse
+	// loseResponse sends the request before the event, and resets the call after it.
+	loseResponse
+	// lateRequest times the call out after the event, and delivers the request later still.
+	lateRequest
 )
 
 var callFaultNames = []string{"hold-request", "hold-response", "lose-response", "late-request"}
 
-// ClientEvent is an event that happens while a client is held.
-type ClientEvent uint8
+// clientEvent is an event that happens while a client is held.
+type clientEvent uint8
 
-// The kinds of ClientEvent. The zero value is no event.
+// The kinds of clientEvent. The zero value is no event.
 const (
-	// EventTransfer moves the leadership of the call's region, or of PD for a call to PD.
-	EventTransfer ClientEvent = iota + 1
-	// EventSplit splits the region, between the call's keys if possible.
-	EventSplit
-	// EventMerge merges the region with a neighbor.
-	EventMerge
-	// EventConfChange removes the replica that the client has called, or else adds one.
-	EventConfChange
-	// EventDeadline makes the operation run out of time.
-	EventDeadline
+	// eventTransfer moves the leadership of the call's region, or of PD for a call to PD.
+	eventTransfer clientEvent = iota + 1
+	// eventSplit splits the region, between the call's keys if possible.
+	eventSplit
+	// eventMerge merges the region with a neighbor.
+	eventMerge
+	// eventConfChange removes the replica that the client has called, or else adds one.
+	eventConfChange
+	// eventDeadline makes the operation run out of time.
+	eventDeadline
 )
 
 var clientEventNames = []string{"transfer", "split", "merge", "conf-change", "deadline"}
@@ -115,31 +115,31 @@ var clientEventNames = []string{"transfer", "split", "merge", "conf-change", "de
 // InterruptionNames returns the names of all call faults and client events.
 func InterruptionNames() []string { return slices.Concat(callFaultNames, clientEventNames) }
 
-// Interrupt disturbs the call that has triggered a conditional fault.
-type Interrupt struct {
+// interruptFault disturbs the call that has triggered a conditional fault.
+type interruptFault struct {
 	// Call is the fate of the call.
-	Call CallFault
+	Call callFault
 	// Event, if not 0, completes before the client continues.
-	Event ClientEvent
+	Event clientEvent
 	// Wait is the delay of a late request. Otherwise it is the time for which the client stays blocked
 	// after the event, during which others may overwrite its keys or resolve its locks.
 	Wait time.Duration
 }
 
-// IsInterruption reports whether f is an Interrupt, with or without its condition.
+// IsInterruption reports whether f disturbs a client's call, with or without its condition.
 func IsInterruption(f Fault) bool {
-	_, ok := unwrapWhen(f).(Interrupt)
+	_, ok := unwrapWhen(f).(interruptFault)
 	return ok
 }
 
 // apply disturbs the call even if the event is impossible.
-func (f Interrupt) apply(p world.Proc, t Target) (Evidence, error) {
+func (f interruptFault) apply(p world.Proc, t Target) (Evidence, error) {
 	matched, _ := As[matchTarget](t)
 	call := matched.match.Call
 	if call == nil {
 		skipf("interrupt is only valid with a \"when client\" condition")
 	}
-	if f.Call == HoldResponse || f.Call == LoseResponse {
+	if f.Call == holdResponse || f.Call == loseResponse {
 		if !call.Send() {
 			return withoutEffect("the call failed by itself"), nil
 		}
@@ -159,21 +159,21 @@ func (f Interrupt) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // finishCall releases the client, and delivers its request if that is late.
-func (f Interrupt) finishCall(p world.Proc, call HeldCall) Evidence {
+func (f interruptFault) finishCall(p world.Proc, call HeldCall) Evidence {
 	var result error
 	switch f.Call {
-	case LoseResponse:
+	case loseResponse:
 		result = world.ErrReset
-	case LateRequest:
+	case lateRequest:
 		result = world.ErrTimeout
 	}
-	if f.Call != LateRequest {
+	if f.Call != lateRequest {
 		p.Sleep(f.Wait)
 	}
 	if !call.Release(result) {
 		return withoutEffect("the client had stopped waiting")
 	}
-	if f.Call != LateRequest {
+	if f.Call != lateRequest {
 		return withEffect("the client continued")
 	}
 	p.Sleep(f.Wait)
@@ -183,10 +183,10 @@ func (f Interrupt) finishCall(p world.Proc, call HeldCall) Evidence {
 	return withEffect("the late request arrived")
 }
 
-// eventAtCall is the event of an Interrupt. It is a fault so that it can be skipped by itself.
+// eventAtCall is the event of an interruptFault. It is a fault so that it can be skipped by itself.
 type eventAtCall struct {
 	// event may be 0.
-	event ClientEvent
+	event clientEvent
 	// match holds the call.
 	match Match
 }
@@ -197,12 +197,12 @@ func (f eventAtCall) apply(p world.Proc, t Target) (Evidence, error) {
 	switch {
 	case f.event == 0:
 		return Evidence{}, nil
-	case f.event == EventDeadline:
+	case f.event == eventDeadline:
 		call.Expire()
 		return withEffect("the operation ran out of time"), nil
-	case f.event == EventTransfer && f.match.Store == 0:
-		skipFor(Missing(TransferPD{}, t))
-		return TransferPD{}.apply(p, t)
+	case f.event == eventTransfer && f.match.Store == 0:
+		skipFor(Missing(transferPDFault{}, t))
+		return transferPDFault{}.apply(p, t)
 	}
 
 	keys, _ := call.Keys()
@@ -213,11 +213,11 @@ func (f eventAtCall) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	r := regions[i]
 	switch f.event {
-	case EventTransfer:
-		return TransferLeader{Region: uint64(i), To: r.Term}.apply(p, t)
-	case EventSplit:
+	case eventTransfer:
+		return transferLeaderFault{Region: uint64(i), To: r.Term}.apply(p, t)
+	case eventSplit:
 		return splitAt(p, t, r, splitKeyOfCall(p, t, r, call), len(regions))
-	case EventMerge:
+	case eventMerge:
 		return mergeWithNeighbor(p, t, regions, i)
 	}
 	if called := slices.Index(r.stores(), f.match.Store); called >= 0 && len(r.voters()) > replicasMin {

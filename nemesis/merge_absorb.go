@@ -7,16 +7,16 @@ import (
 	"ordeal/world"
 )
 
-// Absorb splits a region and then merges a neighbor into it. Inside DelayMessages, it makes a
+// absorbFault splits a region and then merges a neighbor into it. Inside delayMessages, it makes a
 // replica of a merge's target lag by several versions, while the source's replica is up to date.
-type Absorb struct {
+type absorbFault struct {
 	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 }
 
 // apply keeps the region's ID in the part next to the neighbor. A region with too few keys is not
 // split.
-func (f Absorb) apply(p world.Proc, t Target) (Evidence, error) {
+func (f absorbFault) apply(p world.Proc, t Target) (Evidence, error) {
 	target := selectRegionWithLeader(t, f.Region)
 	precedes := func(a, b Region) bool { return len(a.End) > 0 && bytes.Equal(a.End, b.Start) }
 	neighbors := filter(regionsOf(t), func(r Region) bool {

@@ -10,7 +10,7 @@ func TestAbsorb(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	before := len(f.regions)
-	r, err := Apply(f.p, f, Absorb{Region: 1})
+	r, err := Apply(f.p, f, absorbFault{Region: 1})
 	require.NoError(t, err)
 	require.Contains(t, r.Text, "region 1001 merged into region 1002")
 	require.Len(t, f.regions, before, "the split adds a region and the merge removes one")

@@ -133,7 +133,7 @@ func TestPartitionTopologies(t *testing.T) {
 		require.Empty(t, f.cuts)
 	}
 	f := newFake(3)
-	r, err := Apply(f.p, f, Shape{Kind: ShapeRing})
+	r, err := Apply(f.p, f, shapeFault{Kind: shapeRing})
 	require.NoError(t, err)
 	require.Equal(t, "a ring needs 4 stores, but the cluster has 3", r.Skipped)
 }

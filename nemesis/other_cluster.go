@@ -8,13 +8,13 @@ import (
 var otherClusters = Family{
 	Name:      "other-cluster",
 	About:     "a node of another cluster, with the same region IDs and higher peer IDs, sends messages to this one",
-	Weight:    1,
+	weight:    1,
 	storesMin: 1,
-	needs:     []Capability{needLeader, needOtherClusters},
-	generate:  func(g *generator) Fault { return OtherCluster{Region: g.region()} },
+	needs:     []requirement{needLeader, needOtherClusters},
+	generate:  func(g *generator) Fault { return otherCluster{Region: g.region()} },
 	forms: []form{{
 		text:      "other-cluster region({Region})",
-		prototype: OtherCluster{},
+		prototype: otherCluster{},
 		about: "impersonates another cluster: sends the region's stores messages from newer peers and " +
 			"removal notices, and sends PD a heartbeat with a newer epoch",
 	}},
@@ -28,15 +28,15 @@ type OtherClusters interface {
 	SendAsOtherCluster(r Region) int
 }
 
-// OtherCluster sends messages from another cluster to a region's stores and to PD, which must
+// otherCluster sends messages from another cluster to a region's stores and to PD, which must
 // ignore them.
-type OtherCluster struct {
+type otherCluster struct {
 	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 }
 
 // apply sends the messages.
-func (f OtherCluster) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f otherCluster) apply(_ world.Proc, t Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	sent := capability[OtherClusters](t).SendAsOtherCluster(r)
 	return withEffect("%s from another cluster about %s", Plural(uint64(sent), "message"), phrase.Region(r.ID)), nil

@@ -6,26 +6,26 @@ import (
 	"ordeal/world"
 )
 
-// ShapeKind is a partition topology other than a split into two groups.
-type ShapeKind uint8
+// shapeKind is a partition topology other than a split into two groups.
+type shapeKind uint8
 
 // The partition topologies.
 const (
-	// ShapeBridge has two groups and one store that reaches both.
-	ShapeBridge ShapeKind = iota + 1
-	// ShapeRing connects each store only to its predecessor and successor in ID order.
-	ShapeRing
-	// ShapeFlap isolates and reconnects stores several times, and then leaves them isolated.
-	ShapeFlap
-	// ShapeSwizzle isolates stores one by one and reconnects all but the last in the same order,
+	// shapeBridge has two groups and one store that reaches both.
+	shapeBridge shapeKind = iota + 1
+	// shapeRing connects each store only to its predecessor and successor in ID order.
+	shapeRing
+	// shapeFlap isolates and reconnects stores several times, and then leaves them isolated.
+	shapeFlap
+	// shapeSwizzle isolates stores one by one and reconnects all but the last in the same order,
 	// like FoundationDB's swizzle-clogging.
-	ShapeSwizzle
+	shapeSwizzle
 )
 
-// Shape partitions the stores according to a ShapeKind. Clients and PD stay connected to all
+// shapeFault partitions the stores according to a shapeKind. Clients and PD stay connected to all
 // stores.
-type Shape struct {
-	Kind ShapeKind
+type shapeFault struct {
+	Kind shapeKind
 	// Mask selects the first group of a bridge, or the stores to swizzle.
 	Mask uint64
 	// Over selects the bridge store. It is an index into the stores, modulo their number.
@@ -40,19 +40,19 @@ const (
 	// flapInterval is the duration of each phase of a flap, and the interval between the steps of a
 	// swizzle.
 	flapInterval = 60 * time.Millisecond
-	// flapsMax bounds Shape.Times, and thus the delay of the next fault.
+	// flapsMax bounds shapeFault.Times, and thus the delay of the next fault.
 	flapsMax = 10
 )
 
 // apply cuts the links. The fault takes effect only if messages are dropped, which the runner
 // counts.
-func (f Shape) apply(p world.Proc, t Target) (Evidence, error) {
+func (f shapeFault) apply(p world.Proc, t Target) (Evidence, error) {
 	switch f.Kind {
-	case ShapeBridge:
+	case shapeBridge:
 		return f.bridge(t)
-	case ShapeRing:
+	case shapeRing:
 		return partitionRing(t)
-	case ShapeFlap:
+	case shapeFlap:
 		return f.flap(p, t)
 	default:
 		return f.swizzle(p, t)
@@ -60,7 +60,7 @@ func (f Shape) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // bridge separates two groups of stores, and leaves all links of the bridge store intact.
-func (f Shape) bridge(t Target) (Evidence, error) {
+func (f shapeFault) bridge(t Target) (Evidence, error) {
 	all := everyStore.resolve(t)
 	over := nth(all, f.Over)
 	first, second := splitByMask(f.Mask, all)
@@ -94,7 +94,7 @@ func partitionRing(t Target) (Evidence, error) {
 }
 
 // flap returns with the stores isolated. They stay so until the fault is healed.
-func (f Shape) flap(p world.Proc, t Target) (Evidence, error) {
+func (f shapeFault) flap(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	others := without(storesOf(t), nodes)
 	interval := timeScaleOf(t).scale(flapInterval)
@@ -110,7 +110,7 @@ func (f Shape) flap(p world.Proc, t Target) (Evidence, error) {
 }
 
 // swizzle returns with the last selected store still isolated.
-func (f Shape) swizzle(p world.Proc, t Target) (Evidence, error) {
+func (f shapeFault) swizzle(p world.Proc, t Target) (Evidence, error) {
 	nodes := Stores(f.Mask).resolve(t)
 	interval := timeScaleOf(t).scale(flapInterval)
 	for _, n := range nodes {
@@ -128,20 +128,20 @@ func (f Shape) swizzle(p world.Proc, t Target) (Evidence, error) {
 
 // randomShape returns a random partition that is not a split into two groups.
 func randomShape(g *generator) Fault {
-	weights := []float64{ShapeBridge - 1: 2, ShapeRing - 1: 1, ShapeFlap - 1: 2, ShapeSwizzle - 1: 1}
+	weights := []float64{shapeBridge - 1: 2, shapeRing - 1: 1, shapeFlap - 1: 2, shapeSwizzle - 1: 1}
 	if g.stores < ringMin {
-		weights[ShapeRing-1] = 0
+		weights[shapeRing-1] = 0
 	}
-	f := Shape{Kind: ShapeKind(1 + g.weightedIndex(weights))}
+	f := shapeFault{Kind: shapeKind(1 + g.weightedIndex(weights))}
 	switch f.Kind {
-	case ShapeBridge:
+	case shapeBridge:
 		f.Mask = g.mask(g.stores)
 		f.Over = g.rng.Uint64N(uint64(g.stores))
-	case ShapeFlap:
+	case shapeFlap:
 		f.Nodes = g.store()
 		f.Times = 2 + g.rng.Uint64N(flapsMax-1)
 		f.Nodes = g.maybeLeader(2, f.Nodes)
-	case ShapeSwizzle:
+	case shapeSwizzle:
 		f.Mask = g.mask(g.stores)
 	}
 	return f

@@ -12,35 +12,35 @@ import (
 var pdTransfers = Family{
 	Name:      "pd-leader-transfer",
 	About:     "PD's leadership is transferred, or its members are changed",
-	Weight:    3,
+	weight:    3,
 	busy:      350 * time.Millisecond,
 	storesMin: 1,
-	needs:     []Capability{needPD},
+	needs:     []requirement{needPD},
 	generate:  randomTransferPD,
 	traits:    changesReplicas,
 	forms: []form{
 		{
 			text:      "pd-leader-transfer to({To})",
-			prototype: TransferPD{},
-			needs:     []Capability{needPDMembers},
+			prototype: transferPDFault{},
+			needs:     []requirement{needPDMembers},
 			about:     "transfers PD's leadership to another member",
 		},
 		{
 			text:      "pd-leader-transfer to({To}) unheard",
-			prototype: TransferPD{DropRequest: true},
-			needs:     []Capability{needPDMembers, needLinks},
+			prototype: transferPDFault{DropRequest: true},
+			needs:     []requirement{needPDMembers, needLinks},
 			about:     "drops the transfer request to the new leader, so that the transfer times out",
 		},
 		{
 			text:      "replace-member pd {Nodes:members}",
-			prototype: ReplacePDMember{},
-			needs:     []Capability{needPDFaults},
+			prototype: replacePDMember{},
+			needs:     []requirement{needPDFaults},
 			about:     "adds a new member, then permanently removes the first of MEMBERS",
 		},
 		{
 			text:      "decommission pd {Nodes:members} [twice]",
-			prototype: RemovePDMembers{},
-			needs:     []Capability{needPDFaults},
+			prototype: removePDMembers{},
+			needs:     []requirement{needPDFaults},
 			about: "requests the removal of the first of MEMBERS even if others are down, and adds no " +
 				"replacement until all faults are healed. With twice, also requests the removal of " +
 				"the next member",
@@ -50,8 +50,8 @@ var pdTransfers = Family{
 	preconditionText: "2 members of the placement driver, but there is only 1",
 }
 
-// TransferPD transfers PD's leadership to another member.
-type TransferPD struct {
+// transferPDFault transfers PD's leadership to another member.
+type transferPDFault struct {
 	// To is an index into the running followers, modulo their number.
 	To uint64
 	// DropRequest temporarily drops the leader's messages to the transferee. The transferee never
@@ -64,7 +64,7 @@ type TransferPD struct {
 const transferCutDuration = 400 * time.Millisecond
 
 // apply requests the transfer and waits briefly for the new leader.
-func (f TransferPD) apply(p world.Proc, t Target) (Evidence, error) {
+func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectPDLeader(t)
 	others := nonEmpty(upOnly(t, without(pdsOf(t), []world.NodeID{before})),
 		"the placement driver has no other running member")
@@ -110,23 +110,23 @@ func randomTransferPD(g *generator) Fault {
 	if g.opts.PDs > 2 && g.opts.supports(needPDFaults) {
 		switch g.rng.IntN(6) {
 		case 0, 1:
-			return ReplacePDMember{g.randomPDSelector(1, 2, 0)}
+			return replacePDMember{g.randomPDSelector(1, 2, 0)}
 		case 2:
-			return RemovePDMembers{Nodes: g.randomPDSelector(1, 4, 0), Twice: xrand.OneIn(g.rng, 4)}
+			return removePDMembers{Nodes: g.randomPDSelector(1, 4, 0), Twice: xrand.OneIn(g.rng, 4)}
 		}
 	}
-	return TransferPD{To: g.ordinal(), DropRequest: xrand.OneIn(g.rng, 3)}
+	return transferPDFault{To: g.ordinal(), DropRequest: xrand.OneIn(g.rng, 3)}
 }
 
-// ReplacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.
-type ReplacePDMember struct {
+// replacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.
+type replacePDMember struct {
 	// Nodes selects the member to remove. If it selects several, the first is used.
 	Nodes Selector
 }
 
 // apply starts the replacement and waits briefly for it to finish. If other faults prevent
 // consensus, it finishes after all faults are healed.
-func (f ReplacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
+func (f replacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	left := pdNames(t, nodes[:1])
 	added, why, err := capability[PDFaults](t).ReplacePDMember(p, nodes[0])
@@ -143,9 +143,9 @@ func (f ReplacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("%s was replaced by a new member of the placement driver", left), nil
 }
 
-// RemovePDMembers simulates a careless administrator, who requests the permanent removal of a PD
+// removePDMembers simulates a careless administrator, who requests the permanent removal of a PD
 // member even if others are down, and adds no replacement. PD may reject the request.
-type RemovePDMembers struct {
+type removePDMembers struct {
 	// Nodes selects the member. If it selects several, the first is used.
 	Nodes Selector
 	// Twice also requests the removal of the next member, without waiting for the first response.
@@ -153,7 +153,7 @@ type RemovePDMembers struct {
 }
 
 // apply requests the removal. The fault takes effect if a member is removed.
-func (f RemovePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
+func (f removePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)[:1]
 	all := pdsOf(t)
 	if f.Twice && len(all) > 1 {

@@ -11,15 +11,15 @@ import (
 var pdOperatorBursts = Family{
 	Name:      "pd-operator-burst",
 	About:     "many operators are requested from PD at once",
-	Weight:    1,
+	weight:    1,
 	busy:      200 * time.Millisecond,
 	storesMin: 2,
-	needs:     []Capability{needPDOperators},
+	needs:     []requirement{needPDOperators},
 	generate:  randomPDOperatorBurst,
 	traits:    changesReplicas,
 	forms: []form{{
 		text:      fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax),
-		prototype: PDOperatorBurst{},
+		prototype: pdOperatorBurst{},
 		about: "requests the given number of operators from PD at once; PICK is the seed that selects " +
 			"the operators",
 	}},
@@ -53,8 +53,8 @@ type OperatorRequest struct {
 	Into uint64
 }
 
-// PDOperatorBurst requests many PD operators at once.
-type PDOperatorBurst struct {
+// pdOperatorBurst requests many PD operators at once.
+type pdOperatorBurst struct {
 	// Orders is the number of requests, at most burstMax.
 	Orders uint64
 	// Pick seeds the content of the requests, so that injecting the fault needs no randomness.
@@ -71,7 +71,7 @@ const (
 
 // apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
 // takes effect if PD starts any operator.
-func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
+func (f pdOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 	if damages := unrepairedDamages(t); len(damages) > 0 {
 		skipf("the corruption on s%d has not been repaired yet", damages[0].Store)
 	}
@@ -107,7 +107,7 @@ func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // requestAt returns the i-th request of the burst. It skips the fault if there can be none.
-func (f PDOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
+func (f pdOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
 	regions := regionsOf(t)
 	stores := without(storesOf(t), decommissionedStores(t))
 	if len(regions) == 0 || len(stores) == 0 {
@@ -161,5 +161,5 @@ func (s *splitMix64) intN(n int) int {
 const generatedBurstMax = 32
 
 func randomPDOperatorBurst(g *generator) Fault {
-	return PDOperatorBurst{Orders: 1 + g.rng.Uint64N(generatedBurstMax), Pick: uint64(g.rng.Uint32())}
+	return pdOperatorBurst{Orders: 1 + g.rng.Uint64N(generatedBurstMax), Pick: uint64(g.rng.Uint32())}
 }

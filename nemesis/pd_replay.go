@@ -9,27 +9,27 @@ import (
 var pdReplays = Family{
 	Name:      "pd-replay",
 	About:     "messages between stores and PD are delayed, duplicated, reordered and replayed",
-	Weight:    1,
+	weight:    1,
 	storesMin: 1,
-	needs:     []Capability{needPDFaults},
+	needs:     []requirement{needPDFaults},
 	generate:  randomPDReplay,
 	cause:     maybeRestartFamily,
 	heal:      func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endTamper(t), nil },
 	forms: []form{{
 		text: "pd-replay late({Reorder:0..100}) duplicate({Duplicate:0..100}) replay({Replay:0..100}) " +
 			"within {Delay:1ns..}",
-		prototype: PDReplay{},
+		prototype: pdReplay{},
 		about: "reorders, duplicates or replays the given percentages of the messages between stores and " +
 			"PD, with delays of up to TIME",
 	}},
 }
 
-// PDReplay tampers with the messages between stores and PD. Heartbeats arrive late, twice, out of
+// pdReplay tampers with the messages between stores and PD. Heartbeats arrive late, twice, out of
 // order, or from before the last split, and PD's commands arrive late or twice.
-type PDReplay struct{ LinkFault }
+type pdReplay struct{ LinkFault }
 
 // apply starts tampering until the fault is healed.
-func (f PDReplay) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f pdReplay) apply(_ world.Proc, t Target) (Evidence, error) {
 	capability[PDFaults](t).Tamper(f.LinkFault)
 	return Evidence{}, nil
 }
@@ -58,7 +58,7 @@ func randomPDReplay(g *generator) Fault {
 	if f.Reorder+f.Duplicate+f.Replay == 0 {
 		f.Duplicate = tamperPercentMax
 	}
-	return PDReplay{LinkFault: f}
+	return pdReplay{LinkFault: f}
 }
 
 // maybeRestartFamily adds a restart half of the time, because a store that has just started may

@@ -9,22 +9,22 @@ import (
 var memberReplacements = Family{
 	Name:      "replace-member",
 	About:     "a member is removed, wiped, and added back as a new member",
-	Weight:    1,
+	weight:    1,
 	storesMin: replaceMemberMin,
-	needs:     []Capability{needMemberReplacements},
+	needs:     []requirement{needMemberReplacements},
 	generate:  randomReplaceMember,
 	traits:    changesReplicas,
 	forms: []form{{
 		text:      "replace-member {Nodes}",
-		prototype: ReplaceMember{},
+		prototype: replaceMember{},
 		about:     "replaces the first of STORES that is up",
 	}},
 }
 
-// ReplaceMember removes a member, wipes its disk, and adds it back as a new member. No system
+// replaceMember removes a member, wipes its disk, and adds it back as a new member. No system
 // guarantees to survive this while another copy of its data is missing, so the fault is injected
 // only when all other members are serving.
-type ReplaceMember struct {
+type replaceMember struct {
 	// Nodes selects the member: the first selected one that is up.
 	Nodes Selector
 }
@@ -41,7 +41,7 @@ const (
 )
 
 // apply replaces the member and waits until it is serving.
-func (f ReplaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
+func (f replaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
 	waitUntil(p, patience(p, t, replaceElections), electionOf(t)/replaceTriesPerElection, func() bool {
 		latest, latestErr := Apply(p, t, replacementAttempt(f))
 		// A request that has failed may yet take effect, so the fault no longer counts as skipped.
@@ -54,7 +54,7 @@ func (f ReplaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
 }
 
 // replacementAttempt is one attempt at a ReplaceMember. Each checks anew that it is safe.
-type replacementAttempt ReplaceMember
+type replacementAttempt replaceMember
 
 func (f replacementAttempt) apply(p world.Proc, t Target) (Evidence, error) {
 	n := selectNodeToImpair(p, t, f.Nodes)
@@ -71,5 +71,5 @@ func (f replacementAttempt) apply(p world.Proc, t Target) (Evidence, error) {
 
 // randomReplaceMember aims half of the faults at a leader.
 func randomReplaceMember(g *generator) Fault {
-	return ReplaceMember{Nodes: g.leaderOrStore(2)}
+	return replaceMember{Nodes: g.leaderOrStore(2)}
 }

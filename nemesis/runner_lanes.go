@@ -16,7 +16,7 @@ type Concurrent interface {
 	Go(f func(world.Proc))
 }
 
-var needConcurrency = processOnly(CapabilityOf[Concurrent]("concurrent faults"))
+var needConcurrency = processOnly(requirementOf[Concurrent]("concurrent faults"))
 
 const (
 	// noLane is the lane of the faults that never wait.
@@ -37,7 +37,7 @@ func laneOf(f Fault) string {
 		if healingFamily(f) != upgrades.Name {
 			return noLane // it would miss its moment
 		}
-	case AdminCommand:
+	case adminCommand:
 		return Text(f) // different commands may overlap
 	}
 	return healingFamily(f)

@@ -176,7 +176,7 @@ func TestSchedulesOfServers(t *testing.T) {
 			switch f := e.Fault.(type) {
 			case When:
 				conditions[[2]string{f.Cond.State, f.Cond.Then}] = true
-			case DelayedLeader:
+			case delayedLeader:
 				shortest, longest = min(shortest, f.First), max(longest, f.First)
 			}
 		}

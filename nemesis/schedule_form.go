@@ -26,7 +26,7 @@ type form struct {
 	prototype Fault
 	// needs lists the capabilities that the form requires. Selectors and nested faults may require
 	// more.
-	needs []Capability
+	needs []requirement
 	// storesMin is the minimum number of stores, if that exceeds the family's.
 	storesMin int
 	// traits is added to the family's traits.
@@ -124,7 +124,7 @@ func formOf(f Fault) *form {
 }
 
 // needsOf returns the capabilities required by a fault, its selectors and any nested fault.
-func needsOf(f Fault) (needs []Capability) {
+func needsOf(f Fault) (needs []requirement) {
 	m := formOf(f)
 	needs = slices.Concat(m.family.needs, m.needs)
 	v := reflect.ValueOf(f)
@@ -132,7 +132,7 @@ func needsOf(f Fault) (needs []Capability) {
 		switch part := v.Field(i).Interface().(type) {
 		case Fault:
 			needs = append(needs, needsOf(part)...)
-		case interface{ needs() []Capability }:
+		case interface{ needs() []requirement }:
 			needs = append(needs, part.needs()...)
 		}
 	}

@@ -60,14 +60,14 @@ var (
 // Store returns a selector for the store with the given node ID.
 func Store(id world.NodeID) Selector { return Selector{Kind: SelectStore, N: uint64(id)} }
 
-// Leader returns a selector for the leader of the k-th region.
-func Leader(k uint64) Selector { return Selector{Kind: SelectLeader, N: k} }
+// leaderSelector returns a selector for the leader of the k-th region.
+func leaderSelector(k uint64) Selector { return Selector{Kind: SelectLeader, N: k} }
 
 // Stores returns a selector for the stores whose ordinals are set in mask.
 func Stores(mask uint64) Selector { return Selector{Kind: SelectStores, N: mask} }
 
-// PDMember returns a selector for the k-th PD member.
-func PDMember(k uint64) Selector { return Selector{Kind: SelectPDMember, N: k} }
+// pdMemberSelector returns a selector for the k-th PD member.
+func pdMemberSelector(k uint64) Selector { return Selector{Kind: SelectPDMember, N: k} }
 
 // selectsPD reports whether the selector selects PD members rather than stores.
 func (sel Selector) selectsPD() bool {
@@ -75,9 +75,9 @@ func (sel Selector) selectsPD() bool {
 }
 
 // needs returns the capabilities required to resolve the selector.
-func (sel Selector) needs() []Capability {
+func (sel Selector) needs() []requirement {
 	if sel.selectsPD() {
-		return []Capability{needPD}
+		return []requirement{needPD}
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func (g *generator) randomPDSelector(leader, one, all float64) Selector {
 	case 0:
 		return Selector{Kind: SelectPDLeader}
 	case 1:
-		return PDMember(g.ordinal())
+		return pdMemberSelector(g.ordinal())
 	default:
 		return everyPDMember
 	}

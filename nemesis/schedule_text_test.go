@@ -61,19 +61,19 @@ func anyFault(t *rapid.T) Fault {
 		}
 		return f
 	case 1:
-		return Kill{anySelector(t, "nodes")}
+		return killFault{anySelector(t, "nodes")}
 	case 2:
-		return Kill{anyPDSelector(t)}
+		return killFault{anyPDSelector(t)}
 	case 18:
-		return Pause{anyNodeSelector(t)}
+		return pauseFault{anyNodeSelector(t)}
 	case 19:
 		percent := func(label string) uint64 { return rapid.Uint64Range(0, 100).Draw(t, label) }
 		slow := time.Duration(rapid.IntRange(0, 5000).Draw(t, "slow")) * time.Millisecond
-		return Net{anyNodeSelector(t), LinkFault{
+		return netFault{anyNodeSelector(t), LinkFault{
 			Loss: percent("loss"), Duplicate: percent("duplicate"), Reorder: percent("reorder"), Replay: percent("replay"), Delay: slow,
 		}}
 	case 20:
-		f := Disk{Nodes: anyNodeSelector(t)}
+		f := diskFault{Nodes: anyNodeSelector(t)}
 		switch rapid.IntRange(0, 2).Draw(t, "disk fault") {
 		case 0:
 			f.Stalls = true
@@ -84,7 +84,7 @@ func anyFault(t *rapid.T) Fault {
 		}
 		return f
 	case 21:
-		f := Clock{Nodes: anyNodeSelector(t)}
+		f := clockFault{Nodes: anyNodeSelector(t)}
 		if rapid.Bool().Draw(t, "jumps") {
 			f.Jump = time.Duration(rapid.IntRange(1, 5000).Draw(t, "jump")) * time.Millisecond
 			if rapid.Bool().Draw(t, "back") {
@@ -95,38 +95,38 @@ func anyFault(t *rapid.T) Fault {
 		}
 		return f
 	case 22:
-		f := Restart{Rolling: rapid.Bool().Draw(t, "rolling"), Nodes: anySelector(t, "nodes")}
+		f := restartFault{Rolling: rapid.Bool().Draw(t, "rolling"), Nodes: anySelector(t, "nodes")}
 		if !f.Rolling {
 			f.Times = rapid.Uint64Range(1, restartMax).Draw(t, "times")
 		}
 		return f
 	case 23:
-		f := Shape{Kind: ShapeKind(rapid.IntRange(int(ShapeBridge), int(ShapeSwizzle)).Draw(t, "shape"))}
+		f := shapeFault{Kind: shapeKind(rapid.IntRange(int(shapeBridge), int(shapeSwizzle)).Draw(t, "shape"))}
 		switch f.Kind {
-		case ShapeBridge:
+		case shapeBridge:
 			f.Mask, f.Over = rapid.Uint64().Draw(t, "mask"), n("over")
-		case ShapeFlap:
+		case shapeFlap:
 			f.Nodes, f.Times = anySelector(t, "nodes"), rapid.Uint64Range(1, flapsMax).Draw(t, "times")
-		case ShapeSwizzle:
+		case shapeSwizzle:
 			f.Mask = rapid.Uint64().Draw(t, "mask")
 		}
 		return f
 	case 17:
 		percent := func(label string) uint64 { return rapid.Uint64Range(0, 100).Draw(t, label) }
 		within := time.Duration(rapid.IntRange(1, 5000).Draw(t, "within")) * time.Millisecond
-		return PDReplay{LinkFault{Reorder: percent("late"), Duplicate: percent("duplicate"), Replay: percent("replay"), Delay: within}}
+		return pdReplay{LinkFault{Reorder: percent("late"), Duplicate: percent("duplicate"), Replay: percent("replay"), Delay: within}}
 	case 15:
-		return PDOperatorBurst{Orders: rapid.Uint64Range(0, burstMax).Draw(t, "orders"), Pick: n("pick")}
+		return pdOperatorBurst{Orders: rapid.Uint64Range(0, burstMax).Draw(t, "orders"), Pick: n("pick")}
 	case 16:
-		return Decommission{anySelector(t, "nodes")}
+		return decommissionFault{anySelector(t, "nodes")}
 	case 3:
-		f := CrashAt{Point: anyPoint(t), Nodes: anySelector(t, "nodes"), Act: Act{Kind: ActKind(rapid.IntRange(0, 2).Draw(t, "act"))}}
+		f := crashAt{Point: anyPoint(t), Nodes: anySelector(t, "nodes"), Act: Act{Kind: ActKind(rapid.IntRange(0, 2).Draw(t, "act"))}}
 		if f.Act.Kind == ActDelay {
 			f.Act.By = time.Duration(rapid.Int64Range(1, int64(delayMax)).Draw(t, "by"))
 		}
 		return f
 	case 4:
-		return TransferLeader{Region: n("region"), To: n("to")}
+		return transferLeaderFault{Region: n("region"), To: n("to")}
 	case 5:
 		f := ConfChange{Kind: ConfChangeKind(rapid.IntRange(1, 4).Draw(t, "kind")), Region: n("region")}
 		if f.Kind == RemoveReplica || f.Kind == ReplaceReplica {
@@ -139,15 +139,15 @@ func anyFault(t *rapid.T) Fault {
 	case 6:
 		return Merge{Region: n("region"), Right: rapid.Bool().Draw(t, "right"), Race: Race(rapid.IntRange(0, 4).Draw(t, "race"))}
 	case 7:
-		return Joint{Region: n("region"), From: n("from"), To: n("to"), Swaps: n("swaps"),
+		return jointFault{Region: n("region"), From: n("from"), To: n("to"), Swaps: n("swaps"),
 			Explicit: rapid.Bool().Draw(t, "explicit"), Kill: rapid.Bool().Draw(t, "kill")}
 	case 8:
-		end := LearnerEnd(rapid.IntRange(int(LearnerStays), int(LearnerDemoted)).Draw(t, "end"))
-		return Learner{Region: n("region"), On: n("on"), End: end}
+		end := learnerEnd(rapid.IntRange(int(learnerStays), int(learnerDemoted)).Draw(t, "end"))
+		return learnerFault{Region: n("region"), On: n("on"), End: end}
 	case 9:
-		return Replace{Region: n("region"), From: n("from"), To: n("to"), Joint: rapid.Bool().Draw(t, "joint")}
+		return replaceFault{Region: n("region"), From: n("from"), To: n("to"), Joint: rapid.Bool().Draw(t, "joint")}
 	case 10:
-		return BatchSplit{Region: n("region"), Keys: n("keys"), Right: rapid.Bool().Draw(t, "right")}
+		return batchSplit{Region: n("region"), Keys: n("keys"), Right: rapid.Bool().Draw(t, "right")}
 	case 11:
 		f := pdPartition(anyPDSelector(t), rapid.Bool().Draw(t, "members"), 0)
 		f.OneWay = rapid.Bool().Draw(t, "oneway")
@@ -156,40 +156,40 @@ func anyFault(t *rapid.T) Fault {
 		}
 		return f
 	case 12:
-		return TransferPD{To: n("to"), DropRequest: rapid.Bool().Draw(t, "unheard")}
+		return transferPDFault{To: n("to"), DropRequest: rapid.Bool().Draw(t, "unheard")}
 	case 13:
 		more := rapid.IntRange(0, 2).Draw(t, "more")
-		return BitRot{Nodes: anySelector(t, "nodes"), Block: n("block"), Sent: more == 1, Merged: more == 2}
+		return bitRotFault{Nodes: anySelector(t, "nodes"), Block: n("block"), Sent: more == 1, Merged: more == 2}
 	case 24:
-		return EvictLeader{anySelector(t, "nodes")}
+		return evictLeader{anySelector(t, "nodes")}
 	case 25:
-		return IsolatedNewVoter{n("region")}
+		return isolatedNewVoter{n("region")}
 	case 26:
 		after := time.Duration(rapid.IntRange(0, 5000).Draw(t, "after")) * time.Millisecond
-		return DivergentLog{n("region"), rapid.Uint64().Draw(t, "clients"), after, rapid.Bool().Draw(t, "asks")}
+		return divergentLog{n("region"), rapid.Uint64().Draw(t, "clients"), after, rapid.Bool().Draw(t, "asks")}
 	case 31:
-		f := DelayMessages{What: HeldKind(rapid.IntRange(int(HeldLog), int(HeldVotes)).Draw(t, "what")), Region: n("region"), On: n("on")}
+		f := delayMessages{What: HeldKind(rapid.IntRange(int(HeldLog), int(HeldVotes)).Draw(t, "what")), Region: n("region"), On: n("on")}
 		if f.What != HeldVotes {
 			f.Renew = f.What == HeldSnapshot && rapid.Bool().Draw(t, "replace-member")
-			f.Fault = rapid.SampledFrom([]Fault{Split{Region: n("of")}, TransferLeader{n("of"), n("to")}, Merge{Region: n("of")}}).Draw(t, "change")
+			f.Fault = rapid.SampledFrom([]Fault{splitFault{Region: n("of")}, transferLeaderFault{n("of"), n("to")}, Merge{Region: n("of")}}).Draw(t, "change")
 		}
 		return f
 	case 27:
-		return KillProcess{anySelector(t, "nodes")}
+		return killProcess{anySelector(t, "nodes")}
 	case 28:
-		return AdminCommand{What: rapid.StringMatching(`[a-z]+(-[a-z]+)?`).Draw(t, "what"), Nodes: anySelector(t, "nodes")}
+		return adminCommand{What: rapid.StringMatching(`[a-z]+(-[a-z]+)?`).Draw(t, "what"), Nodes: anySelector(t, "nodes")}
 	case 32:
-		return DamageFile{anySelector(t, "nodes"), DataFault(rapid.IntRange(int(FlipBit), int(ZeroBlock)).Draw(t, "how")), n("choice")}
+		return damageFile{anySelector(t, "nodes"), DataFault(rapid.IntRange(int(FlipBit), int(ZeroBlock)).Draw(t, "how")), n("choice")}
 	case 33:
 		nodes := anySelector(t, "nodes")
-		return rapid.SampledFrom([]Fault{WipeNode{nodes, WipeInPlace}, WipeNode{nodes, LoseDisk}, Stop{nodes},
-			AdminCommandAt{"compact", nodes, AtElection}, CrashOn{OnAdminCommand, nodes, true}}).Draw(t, "of processes")
+		return rapid.SampledFrom([]Fault{wipeNode{nodes, WipeInPlace}, wipeNode{nodes, LoseDisk}, stopFault{nodes},
+			adminCommandAt{"compact", nodes, AtElection}, CrashOn{OnAdminCommand, nodes, true}}).Draw(t, "of processes")
 	case 29:
-		return ReplaceMember{anySelector(t, "nodes")}
+		return replaceMember{anySelector(t, "nodes")}
 	case 30:
-		return DelayedLeader{late("first"), late("others"), late("heard"), rapid.Uint64Range(1, delayRoundsMax).Draw(t, "times")}
+		return delayedLeader{late("first"), late("others"), late("heard"), rapid.Uint64Range(1, delayRoundsMax).Draw(t, "times")}
 	default:
-		return Split{Region: n("region")}
+		return splitFault{Region: n("region")}
 	}
 }
 
@@ -226,90 +226,90 @@ func TestFaultText(t *testing.T) {
 	for text, f := range map[string]Fault{
 		"partition halves(0x15) pd=in":                                Partition{First: Stores(0x15), Second: rest, PD: SideIn, Clients: SideBoth},
 		"partition isolate(store(3)) pd=out":                          Partition{First: Store(3), Second: rest, PD: SideOut, Clients: SideBoth},
-		"partition isolate(leader(7))":                                Partition{First: Leader(7), Second: rest, PD: SideBoth, Clients: SideBoth},
-		"partition oneway(leader(2)->rest)":                           Partition{First: Leader(2), Second: rest, OneWay: true, PD: SideBoth, Clients: SideBoth},
+		"partition isolate(leader(7))":                                Partition{First: leaderSelector(7), Second: rest, PD: SideBoth, Clients: SideBoth},
+		"partition oneway(leader(2)->rest)":                           Partition{First: leaderSelector(2), Second: rest, OneWay: true, PD: SideBoth, Clients: SideBoth},
 		"partition oneway(rest->any(1)) clients=0x5":                  Partition{First: rest, Second: Selector{SelectAny, 1}, OneWay: true, PD: SideBoth, Clients: Side{In: 5}},
-		"kill store(3)":                                               Kill{Store(3)},
-		"kill all":                                                    Kill{Selector{Kind: SelectAll}},
-		"kill pd":                                                     Kill{everyPDMember},
-		"kill pd leader":                                              Kill{Selector{Kind: SelectPDLeader}},
-		"kill pd any(2)":                                              Kill{PDMember(2)},
+		"kill store(3)":                                               killFault{Store(3)},
+		"kill all":                                                    killFault{Selector{Kind: SelectAll}},
+		"kill pd":                                                     killFault{everyPDMember},
+		"kill pd leader":                                              killFault{Selector{Kind: SelectPDLeader}},
+		"kill pd any(2)":                                              killFault{pdMemberSelector(2)},
 		"pd-partition leader members":                                 pdPartition(Selector{Kind: SelectPDLeader}, true, 0),
-		"pd-partition any(1) members stores=0x5 oneway":               Partition{First: PDMember(1), Second: Stores(5), OneWay: true, PD: SideOut, Clients: SideBoth},
+		"pd-partition any(1) members stores=0x5 oneway":               Partition{First: pdMemberSelector(1), Second: Stores(5), OneWay: true, PD: SideOut, Clients: SideBoth},
 		"pd-partition all stores=0x3":                                 pdPartition(everyPDMember, false, 3),
-		"pd-leader-transfer to(2)":                                    TransferPD{To: 2},
-		"crash-at crashAfterApply leader(4)":                          CrashAt{Point: "crashAfterApply", Nodes: Leader(4)},
-		"snapshot-crash store(2) crashInSnapshot":                     SnapshotCrash{Store(2), "crashInSnapshot"},
-		"transfer-leader region(1) to(2)":                             TransferLeader{1, 2},
+		"pd-leader-transfer to(2)":                                    transferPDFault{To: 2},
+		"crash-at crashAfterApply leader(4)":                          crashAt{Point: "crashAfterApply", Nodes: leaderSelector(4)},
+		"snapshot-crash store(2) crashInSnapshot":                     snapshotCrash{Store(2), "crashInSnapshot"},
+		"transfer-leader region(1) to(2)":                             transferLeaderFault{1, 2},
 		"conf-change add region(1) on(2)":                             ConfChange{Kind: AddReplica, Region: 1, To: 2},
 		"conf-change remove region(1) from(2)":                        ConfChange{Kind: RemoveReplica, Region: 1, From: 2},
 		"conf-change shrink region(1)":                                ConfChange{Kind: ShrinkRegion, Region: 1},
 		"conf-change replace region(1) 2->3":                          ConfChange{Kind: ReplaceReplica, Region: 1, From: 2, To: 3},
-		"pd-replay late(5) duplicate(10) replay(100) within 1.200s":   PDReplay{LinkFault{Reorder: 5, Duplicate: 10, Replay: 100, Delay: 1200 * time.Millisecond}},
-		"pd-operator-burst orders(9) pick(4294967295)":                PDOperatorBurst{9, 4294967295},
+		"pd-replay late(5) duplicate(10) replay(100) within 1.200s":   pdReplay{LinkFault{Reorder: 5, Duplicate: 10, Replay: 100, Delay: 1200 * time.Millisecond}},
+		"pd-operator-burst orders(9) pick(4294967295)":                pdOperatorBurst{9, 4294967295},
 		"wipe store(2)":                                               Wipe{Nodes: Store(2)},
-		"wipe pd any(2)":                                              WipePD{PDMember(2)},
-		"decommission pd leader":                                      RemovePDMembers{Nodes: Selector{Kind: SelectPDLeader}},
-		"decommission pd any(2) twice":                                RemovePDMembers{PDMember(2), true},
+		"wipe pd any(2)":                                              wipePD{pdMemberSelector(2)},
+		"decommission pd leader":                                      removePDMembers{Nodes: Selector{Kind: SelectPDLeader}},
+		"decommission pd any(2) twice":                                removePDMembers{pdMemberSelector(2), true},
 		"wipe any(3) dead":                                            Wipe{Nodes: Selector{Kind: SelectAny, N: 3}, Dead: true},
-		"wipe leader(1) blank":                                        Wipe{Nodes: Leader(1), Blank: true},
-		"bit-rot store(2) block(9) merged":                            BitRot{Nodes: Store(2), Block: 9, Merged: true},
-		"bit-rot any(3) block(9) sent":                                BitRot{Nodes: Selector{Kind: SelectAny, N: 3}, Block: 9, Sent: true},
-		"evict-leader store(2)":                                       EvictLeader{Store(2)},
-		"deposed-leader newcomer region(3)":                           IsolatedNewVoter{3},
-		"deposed-leader tail region(3) clients=0x5 after 0.020s":      DivergentLog{3, 5, 20 * time.Millisecond, false},
-		"deposed-leader tail region(3) clients=0x5 after 0.020s asks": DivergentLog{3, 5, 20 * time.Millisecond, true},
-		"delay-messages log region(3) on(1): split region(0)":         DelayMessages{What: HeldLog, Region: 3, On: 1, Fault: Split{}},
-		"delay-messages snapshot region(3) on(1): conf-change add region(0) on(2)": DelayMessages{What: HeldSnapshot, Region: 3, On: 1, Fault: ConfChange{Kind: AddReplica, To: 2}},
-		"delay-messages snapshot region(3) on(1) renew: split region(0)":           DelayMessages{What: HeldSnapshot, Region: 3, On: 1, Renew: true, Fault: Split{}},
-		"delay-messages removal region(3) on(1)":                                   DelayMessages{What: HeldVotes, Region: 3, On: 1},
-		"bit-rot any(3) log(99)":                                                   CorruptLog{Nodes: Selector{Kind: SelectAny, N: 3}, Record: 99},
-		"decommission store(2)":                                                    Decommission{Store(2)},
-		"decommission leader(3)":                                                   Decommission{Leader(3)},
-		"partition bridge(0x3) over(4)":                                            Shape{Kind: ShapeBridge, Mask: 3, Over: 4},
-		"partition ring":                                                           Shape{Kind: ShapeRing},
-		"partition flap(leader(2)) times(3)":                                       Shape{Kind: ShapeFlap, Nodes: Leader(2), Times: 3},
-		"partition swizzle(0x1b)":                                                  Shape{Kind: ShapeSwizzle, Mask: 0x1b},
-		"pause leader(3)":                                                          Pause{Leader(3)},
-		"pause pd leader":                                                          Pause{Selector{Kind: SelectPDLeader}},
-		"restart rolling all":                                                      Restart{Rolling: true, Nodes: Selector{Kind: SelectAll}},
-		"restart loop leader(1) times(4)":                                          Restart{Nodes: Leader(1), Times: 4},
-		"restart loop leader(1) times(4) late(0.250s)":                             Restart{Nodes: Leader(1), Times: 4, Late: 250 * time.Millisecond},
-		"net store(2) loss(5) duplicate(6) reorder(7) delay(0.080s)":               Net{Store(2), LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Delay: 80 * time.Millisecond}},
-		"net store(2) loss(5) duplicate(6) reorder(7) replay(8) delay(0.000s)":     Net{Store(2), LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Replay: 8}},
-		"disk store(2) slow(0.080s)":                                               Disk{Store(2), DiskFault{Slow: 80 * time.Millisecond}},
-		"disk store(1) full":                                                       Disk{Store(1), DiskFault{Full: true}},
-		"disk leader(1) low":                                                       Disk{Leader(1), DiskFault{Low: true}},
-		"disk store(1) unreadable":                                                 Disk{Store(1), DiskFault{Unreadable: true}},
-		"disk pd any(1) stalls":                                                    Disk{PDMember(1), DiskFault{Stalls: true}},
-		"disk leader(2) fails":                                                     Disk{Leader(2), DiskFault{Fails: true}},
-		"clock store(2) jump(1.200s)":                                              Clock{Nodes: Store(2), Jump: 1200 * time.Millisecond},
-		"clock pd all speed(50)":                                                   Clock{Nodes: everyPDMember, Speed: 50},
-		"clock all back(3600.000s)":                                                Clock{Nodes: Selector{Kind: SelectAll}, Back: time.Hour},
-		"kill majority(1) process":                                                 KillProcess{Selector{SelectMajority, 1}},
-		"admin-command compact leader(0)":                                          AdminCommand{"compact", Leader(0)},
+		"wipe leader(1) blank":                                        Wipe{Nodes: leaderSelector(1), Blank: true},
+		"bit-rot store(2) block(9) merged":                            bitRotFault{Nodes: Store(2), Block: 9, Merged: true},
+		"bit-rot any(3) block(9) sent":                                bitRotFault{Nodes: Selector{Kind: SelectAny, N: 3}, Block: 9, Sent: true},
+		"evict-leader store(2)":                                       evictLeader{Store(2)},
+		"deposed-leader newcomer region(3)":                           isolatedNewVoter{3},
+		"deposed-leader tail region(3) clients=0x5 after 0.020s":      divergentLog{3, 5, 20 * time.Millisecond, false},
+		"deposed-leader tail region(3) clients=0x5 after 0.020s asks": divergentLog{3, 5, 20 * time.Millisecond, true},
+		"delay-messages log region(3) on(1): split region(0)":         delayMessages{What: HeldLog, Region: 3, On: 1, Fault: splitFault{}},
+		"delay-messages snapshot region(3) on(1): conf-change add region(0) on(2)": delayMessages{What: HeldSnapshot, Region: 3, On: 1, Fault: ConfChange{Kind: AddReplica, To: 2}},
+		"delay-messages snapshot region(3) on(1) renew: split region(0)":           delayMessages{What: HeldSnapshot, Region: 3, On: 1, Renew: true, Fault: splitFault{}},
+		"delay-messages removal region(3) on(1)":                                   delayMessages{What: HeldVotes, Region: 3, On: 1},
+		"bit-rot any(3) log(99)":                                                   corruptLog{Nodes: Selector{Kind: SelectAny, N: 3}, Record: 99},
+		"decommission store(2)":                                                    decommissionFault{Store(2)},
+		"decommission leader(3)":                                                   decommissionFault{leaderSelector(3)},
+		"partition bridge(0x3) over(4)":                                            shapeFault{Kind: shapeBridge, Mask: 3, Over: 4},
+		"partition ring":                                                           shapeFault{Kind: shapeRing},
+		"partition flap(leader(2)) times(3)":                                       shapeFault{Kind: shapeFlap, Nodes: leaderSelector(2), Times: 3},
+		"partition swizzle(0x1b)":                                                  shapeFault{Kind: shapeSwizzle, Mask: 0x1b},
+		"pause leader(3)":                                                          pauseFault{leaderSelector(3)},
+		"pause pd leader":                                                          pauseFault{Selector{Kind: SelectPDLeader}},
+		"restart rolling all":                                                      restartFault{Rolling: true, Nodes: Selector{Kind: SelectAll}},
+		"restart loop leader(1) times(4)":                                          restartFault{Nodes: leaderSelector(1), Times: 4},
+		"restart loop leader(1) times(4) late(0.250s)":                             restartFault{Nodes: leaderSelector(1), Times: 4, Late: 250 * time.Millisecond},
+		"net store(2) loss(5) duplicate(6) reorder(7) delay(0.080s)":               netFault{Store(2), LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Delay: 80 * time.Millisecond}},
+		"net store(2) loss(5) duplicate(6) reorder(7) replay(8) delay(0.000s)":     netFault{Store(2), LinkFault{Loss: 5, Duplicate: 6, Reorder: 7, Replay: 8}},
+		"disk store(2) slow(0.080s)":                                               diskFault{Store(2), DiskFault{Slow: 80 * time.Millisecond}},
+		"disk store(1) full":                                                       diskFault{Store(1), DiskFault{Full: true}},
+		"disk leader(1) low":                                                       diskFault{leaderSelector(1), DiskFault{Low: true}},
+		"disk store(1) unreadable":                                                 diskFault{Store(1), DiskFault{Unreadable: true}},
+		"disk pd any(1) stalls":                                                    diskFault{pdMemberSelector(1), DiskFault{Stalls: true}},
+		"disk leader(2) fails":                                                     diskFault{leaderSelector(2), DiskFault{Fails: true}},
+		"clock store(2) jump(1.200s)":                                              clockFault{Nodes: Store(2), Jump: 1200 * time.Millisecond},
+		"clock pd all speed(50)":                                                   clockFault{Nodes: everyPDMember, Speed: 50},
+		"clock all back(3600.000s)":                                                clockFault{Nodes: Selector{Kind: SelectAll}, Back: time.Hour},
+		"kill majority(1) process":                                                 killProcess{Selector{SelectMajority, 1}},
+		"admin-command compact leader(0)":                                          adminCommand{"compact", leaderSelector(0)},
 		"crash-on rename store(2) process":                                         CrashOn{OnRename, Store(2), true},
 		"crash-on new-leader all":                                                  CrashOn{OnNewLeader, Selector{Kind: SelectAll}, false},
-		"replace-member store(2)":                                                  ReplaceMember{Store(2)},
-		"delayed-leader first(0.900s) others(1.500s) heard(4.000s) times(3)":       DelayedLeader{900 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second, 3},
-		"split region(9)":                                                          Split{Region: 9},
-		"joint region(1) 2->3 swaps(2)":                                            Joint{Region: 1, From: 2, To: 3, Swaps: 2},
-		"joint region(1) 2->3 swaps(1) explicit":                                   Joint{Region: 1, From: 2, To: 3, Swaps: 1, Explicit: true},
-		"joint region(1) 2->3 swaps(1) kill":                                       Joint{Region: 1, From: 2, To: 3, Swaps: 1, Kill: true},
-		"learner region(1) on(2) stays":                                            Learner{1, 2, LearnerStays},
-		"learner region(1) on(2) demoted":                                          Learner{1, 2, LearnerDemoted},
-		"replace region(1) 2->3":                                                   Replace{Region: 1, From: 2, To: 3},
-		"replace region(1) 2->3 joint":                                             Replace{Region: 1, From: 2, To: 3, Joint: true},
-		"batch-split region(1) keys(3) left":                                       BatchSplit{Region: 1, Keys: 3},
-		"batch-split region(1) keys(3) right":                                      BatchSplit{Region: 1, Keys: 3, Right: true},
+		"replace-member store(2)":                                                  replaceMember{Store(2)},
+		"delayed-leader first(0.900s) others(1.500s) heard(4.000s) times(3)":       delayedLeader{900 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second, 3},
+		"split region(9)":                                                          splitFault{Region: 9},
+		"joint region(1) 2->3 swaps(2)":                                            jointFault{Region: 1, From: 2, To: 3, Swaps: 2},
+		"joint region(1) 2->3 swaps(1) explicit":                                   jointFault{Region: 1, From: 2, To: 3, Swaps: 1, Explicit: true},
+		"joint region(1) 2->3 swaps(1) kill":                                       jointFault{Region: 1, From: 2, To: 3, Swaps: 1, Kill: true},
+		"learner region(1) on(2) stays":                                            learnerFault{1, 2, learnerStays},
+		"learner region(1) on(2) demoted":                                          learnerFault{1, 2, learnerDemoted},
+		"replace region(1) 2->3":                                                   replaceFault{Region: 1, From: 2, To: 3},
+		"replace region(1) 2->3 joint":                                             replaceFault{Region: 1, From: 2, To: 3, Joint: true},
+		"batch-split region(1) keys(3) left":                                       batchSplit{Region: 1, Keys: 3},
+		"batch-split region(1) keys(3) right":                                      batchSplit{Region: 1, Keys: 3, Right: true},
 		"merge region(9) left":                                                     Merge{Region: 9},
-		"merge into region(9)":                                                     Absorb{Region: 9},
-		"deposed-leader transfer region(4)":                                        DeposedLeader{Region: 4, Transfer: true},
-		"deposed-leader merge region(4) right":                                     DeposedLeader{Region: 4, Merge: true, Right: true},
-		"deposed-leader merge region(4) left after 1.200s long":                    DeposedLeader{Region: 4, Merge: true, After: 1200 * time.Millisecond, Long: true},
-		"deposed-leader merge region(4) left after 1.200s":                         DeposedLeader{Region: 4, Merge: true, After: 1200 * time.Millisecond},
-		"deposed-leader late(0.700s) region(4) clients=0x1 after 1.200s":           DeposedLeader{Region: 4, Late: 700 * time.Millisecond, Clients: 1, After: 1200 * time.Millisecond},
-		"deposed-leader restart region(4) clients=0x3 after 1.200s":                DeposedLeader{Region: 4, Clients: 3, After: 1200 * time.Millisecond},
+		"merge into region(9)":                                                     absorbFault{Region: 9},
+		"deposed-leader transfer region(4)":                                        deposedLeader{Region: 4, Transfer: true},
+		"deposed-leader merge region(4) right":                                     deposedLeader{Region: 4, Merge: true, Right: true},
+		"deposed-leader merge region(4) left after 1.200s long":                    deposedLeader{Region: 4, Merge: true, After: 1200 * time.Millisecond, Long: true},
+		"deposed-leader merge region(4) left after 1.200s":                         deposedLeader{Region: 4, Merge: true, After: 1200 * time.Millisecond},
+		"deposed-leader late(0.700s) region(4) clients=0x1 after 1.200s":           deposedLeader{Region: 4, Late: 700 * time.Millisecond, Clients: 1, After: 1200 * time.Millisecond},
+		"deposed-leader restart region(4) clients=0x3 after 1.200s":                deposedLeader{Region: 4, Clients: 3, After: 1200 * time.Millisecond},
 		"merge region(9) right":                                                    Merge{Region: 9, Right: true},
 		"merge region(9) left racing source":                                       Merge{Region: 9, Race: RaceSource},
 	} {

@@ -11,16 +11,16 @@ import (
 var snapshotCrashes = Family{
 	Name:      "snapshot-crash",
 	About:     "a store falls behind, and loses power while receiving a snapshot",
-	Weight:    2,
+	weight:    2,
 	busy:      time.Second,
 	storesMin: 3,
 	traits:    takesLinks | takesPoint | needsSpareStore,
 	heal:      healSnapshotCrash,
-	needs:     []Capability{needLinks, needFailpoints},
+	needs:     []requirement{needLinks, needFailpoints},
 	generate:  randomSnapshotCrash,
 	forms: []form{{
 		text:      "snapshot-crash {Nodes} {Point}",
-		prototype: SnapshotCrash{},
+		prototype: snapshotCrash{},
 		about: "isolates the store from the others. When the fault ends it is reconnected, and the first " +
 			"store to reach the failpoint loses power",
 	}},
@@ -28,10 +28,10 @@ var snapshotCrashes = Family{
 	preconditionText: "crash points in the snapshot path",
 }
 
-// SnapshotCrash isolates a store until it needs snapshots to catch up. After it is reconnected, it
+// snapshotCrash isolates a store until it needs snapshots to catch up. After it is reconnected, it
 // loses power at a failpoint in the middle of a snapshot, which can corrupt data that the follower
 // already had.
-type SnapshotCrash struct {
+type snapshotCrash struct {
 	// Nodes selects the store to isolate: the first selected one that is up.
 	Nodes Selector
 	// Point is one of the names returned by FailpointControl.Failpoints.
@@ -48,7 +48,7 @@ const (
 )
 
 // apply isolates the store from the other stores. It can still reach clients and PD.
-func (f SnapshotCrash) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f snapshotCrash) apply(_ world.Proc, t Target) (Evidence, error) {
 	requireFailpoint(t, f.Point)
 	nodes := f.Nodes.resolveUp(t)
 	cutAll(t, nodes[:1], storesOf(t))
@@ -59,7 +59,7 @@ func (f SnapshotCrash) apply(_ world.Proc, t Target) (Evidence, error) {
 // store that is down. It does not need to know which store was isolated: the first to reach the
 // failpoint is the one receiving snapshots.
 func healSnapshotCrash(fault Fault, p world.Proc, t Target) (Evidence, error) {
-	f := fault.(SnapshotCrash)
+	f := fault.(snapshotCrash)
 	defer healNetwork(t) // even if arming fails
 	// The failpoint is armed before the store is reconnected, so that no snapshot gets past it.
 	if err := capability[FailpointControl](t).Arm(f.Point, AnyNode, Act{Kind: ActCrash}); err != nil {
@@ -76,13 +76,13 @@ func healSnapshotCrash(fault Fault, p world.Proc, t Target) (Evidence, error) {
 		p.Sleep(snapshotCrashPoll)
 	}
 	p.Sleep(snapshotCrashDowntime)
-	return disarm(CrashAt{Point: f.Point}, p, t)
+	return disarm(crashAt{Point: f.Point}, p, t)
 }
 
 // randomSnapshotCrash relies on the family's precondition that there is a point to choose.
 func randomSnapshotCrash(g *generator) Fault {
 	points := snapshotPoints(g.opts.CrashPoints)
-	return SnapshotCrash{Nodes: g.store(), Point: points[g.rng.IntN(len(points))]}
+	return snapshotCrash{Nodes: g.store(), Point: points[g.rng.IntN(len(points))]}
 }
 
 // snapshotPoints returns the failpoints in the snapshot path.

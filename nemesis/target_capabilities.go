@@ -2,8 +2,8 @@ package nemesis
 
 import "fmt"
 
-// Capability is a feature that a fault requires of a target, beyond crashing and restarting nodes.
-type Capability struct {
+// requirement is a feature that a fault requires of a target, beyond crashing and restarting nodes.
+type requirement struct {
 	// description completes the sentence "this system does not support ...".
 	description string
 	// supportedBy reports whether a target, which is not nil, has the capability.
@@ -12,70 +12,70 @@ type Capability struct {
 	processOnly bool
 }
 
-// CapabilityOf returns the capability that a target has if it implements the interface P. The
+// requirementOf returns the capability that a target has if it implements the interface P. The
 // argument completes the sentence "this system does not support ...", for example "network
 // partitions".
-func CapabilityOf[P any](words string) Capability {
-	return Capability{description: words, supportedBy: has[P]}
+func requirementOf[P any](words string) requirement {
+	return requirement{description: words, supportedBy: has[P]}
 }
 
 // processOnly marks a capability as unavailable in simulated systems.
-func processOnly(p Capability) Capability {
+func processOnly(p requirement) requirement {
 	p.processOnly = true
 	return p
 }
 
 // String returns the capability's description.
-func (c Capability) String() string { return c.description }
+func (c requirement) String() string { return c.description }
 
 // The capabilities that faults can require.
 var (
-	needLinks         = CapabilityOf[Links]("network partitions")
-	needLinkQuality   = CapabilityOf[LinkQuality]("link degradation")
-	needPauses        = CapabilityOf[Pauses]("node pauses")
-	needDisks         = CapabilityOf[Disks]("disk fault injection")
-	needStorage       = CapabilityOf[Storage]("disk space limits")
-	needClocks        = CapabilityOf[Clocks]("clock rate changes")
-	needFailpoints    = CapabilityOf[FailpointControl]("failpoints")
-	needStates        = CapabilityOf[StateWatch]("state-triggered faults")
-	needHeldMessages  = CapabilityOf[HeldMessages]("holding individual messages")
-	needRegions       = CapabilityOf[RegionMap]("region lookup")
-	needTransfers     = CapabilityOf[Transfers]("leader transfers")
-	needMembers       = CapabilityOf[Members]("membership changes")
-	needJointMembers  = CapabilityOf[JointMembers]("joint configurations and learners")
-	needSplits        = CapabilityOf[Splits]("region splits")
-	needBatchSplits   = CapabilityOf[BatchSplits]("batch splits")
-	needMerges        = CapabilityOf[Merges]("region merges")
-	needDecommissions = CapabilityOf[Decommissions]("store decommissioning")
-	needHealth        = CapabilityOf[Health]("consistency checks")
-	needDiskDamage    = CapabilityOf[DiskDamage]("disk corruption and loss")
-	needPDMembers     = CapabilityOf[PDMembers]("PD leader detection")
-	needPDFaults      = CapabilityOf[PDFaults]("faults of PD's disks, members and messages")
-	needPDOperators   = CapabilityOf[PDOperators]("PD operators and leader eviction")
-	needOtherClusters = CapabilityOf[OtherClusters]("messages from another cluster")
-	needManyRuns      = CapabilityOf[ManyRuns]("simulated time")
+	needLinks         = requirementOf[Links]("network partitions")
+	needLinkQuality   = requirementOf[LinkQuality]("link degradation")
+	needPauses        = requirementOf[Pauses]("node pauses")
+	needDisks         = requirementOf[Disks]("disk fault injection")
+	needStorage       = requirementOf[Storage]("disk space limits")
+	needClocks        = requirementOf[Clocks]("clock rate changes")
+	needFailpoints    = requirementOf[FailpointControl]("failpoints")
+	needStates        = requirementOf[StateWatch]("state-triggered faults")
+	needHeldMessages  = requirementOf[HeldMessages]("holding individual messages")
+	needRegions       = requirementOf[RegionMap]("region lookup")
+	needTransfers     = requirementOf[Transfers]("leader transfers")
+	needMembers       = requirementOf[Members]("membership changes")
+	needJointMembers  = requirementOf[JointMembers]("joint configurations and learners")
+	needSplits        = requirementOf[Splits]("region splits")
+	needBatchSplits   = requirementOf[BatchSplits]("batch splits")
+	needMerges        = requirementOf[Merges]("region merges")
+	needDecommissions = requirementOf[Decommissions]("store decommissioning")
+	needHealth        = requirementOf[Health]("consistency checks")
+	needDiskDamage    = requirementOf[DiskDamage]("disk corruption and loss")
+	needPDMembers     = requirementOf[PDMembers]("PD leader detection")
+	needPDFaults      = requirementOf[PDFaults]("faults of PD's disks, members and messages")
+	needPDOperators   = requirementOf[PDOperators]("PD operators and leader eviction")
+	needOtherClusters = requirementOf[OtherClusters]("messages from another cluster")
+	needManyRuns      = requirementOf[ManyRuns]("simulated time")
 
-	needProcesses          = processOnly(CapabilityOf[Processes]("killing and stopping processes"))
-	needTargetedCrashes    = processOnly(CapabilityOf[TargetedCrashes]("crashes triggered by syncs"))
-	needDataFaults         = processOnly(CapabilityOf[DataFaults]("damaged files"))
-	needTargetedCommands   = processOnly(CapabilityOf[TargetedCommands]("maintenance commands"))
-	needLatencies          = processOnly(CapabilityOf[Latencies]("message delay injection"))
-	needMemberReplacements = processOnly(CapabilityOf[MemberReplacements]("member replacement"))
-	needWallClock          = processOnly(CapabilityOf[WallClocks]("wall clock changes"))
-	needAdminCommands      = processOnly(Capability{
+	needProcesses          = processOnly(requirementOf[Processes]("killing and stopping processes"))
+	needTargetedCrashes    = processOnly(requirementOf[TargetedCrashes]("crashes triggered by syncs"))
+	needDataFaults         = processOnly(requirementOf[DataFaults]("damaged files"))
+	needTargetedCommands   = processOnly(requirementOf[TargetedCommands]("maintenance commands"))
+	needLatencies          = processOnly(requirementOf[Latencies]("message delay injection"))
+	needMemberReplacements = processOnly(requirementOf[MemberReplacements]("member replacement"))
+	needWallClock          = processOnly(requirementOf[WallClocks]("wall clock changes"))
+	needAdminCommands      = processOnly(requirement{
 		description: "maintenance commands",
 		supportedBy: func(t Target) bool { return len(callOptional(t, AdminCommands.AdminCommands)) > 0 },
 	})
 
-	needClockJumps = Capability{
+	needClockJumps = requirement{
 		description: "clock jumps",
 		supportedBy: func(t Target) bool { return has[Clocks](t) || has[WallClocks](t) },
 	}
-	needPD = Capability{
+	needPD = requirement{
 		description: "PD faults",
 		supportedBy: func(t Target) bool { return len(pdsOf(t)) > 0 },
 	}
-	needLeader = Capability{
+	needLeader = requirement{
 		description: "leader detection",
 		supportedBy: func(t Target) bool { return has[Leaders](t) || has[RegionMap](t) },
 	}

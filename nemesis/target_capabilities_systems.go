@@ -10,7 +10,7 @@ import (
 // clock.
 
 // Pace is implemented by targets that can report their election time. If it exceeds
-// SimElectionTime, gaps, downtimes and fault durations are scaled up to match. The time never
+// 300 ms, gaps, downtimes and fault durations are scaled up to match. The time never
 // affects the choice of faults.
 type Pace interface {
 	// ElectionMax returns the usual upper bound on the time from losing a leader to serving again.

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// SimElectionTime is the time that a simulated system needs to elect a leader. All durations in
+// simElectionTime is the time that a simulated system needs to elect a leader. All durations in
 // this package that depend on a system's reaction time assume it, and are scaled up for slower
 // systems.
-const SimElectionTime = 300 * time.Millisecond
+const simElectionTime = 300 * time.Millisecond
 
 // timeScale is the factor by which a system is slower than a simulated one. It only stretches
 // durations. Never branch on it: a real server may elect as quickly as a simulated one, and must
@@ -19,11 +19,11 @@ type timeScale float64
 // server with faster elections, because its processes need as long to start, and its commands as
 // long to complete. Shorter episodes would also have no room for faults of a fixed length.
 func timeScaleOf(t Target) timeScale {
-	return max(1, timeScale(callOptional(t, Pace.ElectionMax))/timeScale(SimElectionTime))
+	return max(1, timeScale(callOptional(t, Pace.ElectionMax))/timeScale(simElectionTime))
 }
 
-// electionOf returns the time that t needs to elect a leader, which is at least SimElectionTime.
-func electionOf(t Target) time.Duration { return timeScaleOf(t).scale(SimElectionTime) }
+// electionOf returns the time that t needs to elect a leader, which is at least simElectionTime.
+func electionOf(t Target) time.Duration { return timeScaleOf(t).scale(simElectionTime) }
 
 // isPaced reports whether t implements Pace, as every system of real processes does. The runner then
 // allows for slow injections and restarts. It returns false for a nil Target.

@@ -45,8 +45,8 @@ func TestSchedulesScaleWithElectionTime(t *testing.T) {
 		}
 		return faults / schedules, lasts / time.Duration(faults)
 	}
-	quick, short := measure(SimElectionTime/2, 3)
-	usual, _ := measure(SimElectionTime, 3)
+	quick, short := measure(simElectionTime/2, 3)
+	usual, _ := measure(simElectionTime, 3)
 	slower, long := measure(2*time.Second, 20)
 	require.Equal(t, usual, quick, "the time scale is never below the default")
 	require.Less(t, slower, usual/3)
@@ -55,7 +55,7 @@ func TestSchedulesScaleWithElectionTime(t *testing.T) {
 }
 
 // TestFastElectionsGetTheSameFaults checks that the election time does not decide which kinds of
-// faults a real server gets. A server that elected within SimElectionTime was once taken for the
+// faults a real server gets. A server that elected within simElectionTime was once taken for the
 // simulated store.
 func TestFastElectionsGetTheSameFaults(t *testing.T) {
 	t.Parallel()
@@ -69,7 +69,7 @@ func TestFastElectionsGetTheSameFaults(t *testing.T) {
 			for seed := range uint64(schedules) {
 				s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), length, target)
 				last := s[len(s)-1]
-				require.Equal(t, Kill{everyStore}, last.Fault, "seed %d has no final power loss", seed)
+				require.Equal(t, killFault{everyStore}, last.Fault, "seed %d has no final power loss", seed)
 				require.Greater(t, last.At, length-quietMax, "seed %d", seed)
 				require.LessOrEqual(t, s.Duration(), length, "seed %d", seed)
 				for _, e := range s {

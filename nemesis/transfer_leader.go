@@ -10,20 +10,20 @@ import (
 var leaderTransfers = Family{
 	Name:      "transfer-leader",
 	About:     "leadership is transferred to another replica",
-	Weight:    4,
+	weight:    4,
 	busy:      80 * time.Millisecond,
 	storesMin: 2,
-	needs:     []Capability{needLeader, needTransfers},
+	needs:     []requirement{needLeader, needTransfers},
 	generate:  randomTransferLeader,
 	forms: []form{{
 		text:      "transfer-leader region({Region}) to({To})",
-		prototype: TransferLeader{},
+		prototype: transferLeaderFault{},
 		about:     "transfers leadership to the running follower at index TO",
 	}},
 }
 
-// TransferLeader transfers a region's leadership to another of its replicas.
-type TransferLeader struct {
+// transferLeaderFault transfers a region's leadership to another of its replicas.
+type transferLeaderFault struct {
 	// Region is an index into the list of regions, modulo its length. A region without a known
 	// leader is passed over.
 	Region uint64
@@ -32,7 +32,7 @@ type TransferLeader struct {
 }
 
 // apply requests the transfer and waits briefly for the new leader.
-func (f TransferLeader) apply(p world.Proc, t Target) (Evidence, error) {
+func (f transferLeaderFault) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectRegionWithLeader(t, f.Region)
 	others := nonEmpty(upOnly(t, before.followers()),
 		"region %d has no other replica that is up", before.ID)
@@ -55,5 +55,5 @@ func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evi
 }
 
 func randomTransferLeader(g *generator) Fault {
-	return TransferLeader{Region: g.region(), To: g.ordinal()}
+	return transferLeaderFault{Region: g.region(), To: g.ordinal()}
 }

@@ -12,37 +12,37 @@ import (
 var upgrades = Family{
 	Name:      "upgrade",
 	About:     "nodes restart with the version of -upgrade-to",
-	Weight:    1,
+	weight:    1,
 	storesMin: 1,
-	needs:     []Capability{needUpgrades},
+	needs:     []requirement{needUpgrades},
 	generate:  randomUpgrade,
 	forms: []form{
 		{
 			text:      "upgrade {Nodes:nodes}",
-			prototype: Upgrade{},
+			prototype: upgradeFault{},
 			about:     "gracefully restarts the first old node",
 		},
 		{
 			text:      "upgrade {Nodes:nodes} {How:process|power-loss}",
-			prototype: Upgrade{},
+			prototype: upgradeFault{},
 			about:     "kills it instead",
 		},
 		{
 			text:      "rollback {Nodes:nodes}",
-			prototype: Upgrade{Rollback: true},
-			needs:     []Capability{needRollbacks},
+			prototype: upgradeFault{Rollback: true},
+			needs:     []requirement{needRollbacks},
 			about:     "undoes an upgrade, if ordeal.yaml allows that",
 		},
 		{
 			text:      "rollback {Nodes:nodes} {How:process|power-loss}",
-			prototype: Upgrade{Rollback: true},
-			needs:     []Capability{needRollbacks},
+			prototype: upgradeFault{Rollback: true},
+			needs:     []requirement{needRollbacks},
 			about:     "likewise",
 		},
 		{
 			text:      "switch-leaders to({To})",
-			prototype: SwitchLeaders{},
-			needs:     []Capability{needLeader},
+			prototype: switchLeaders{},
+			needs:     []requirement{needLeader},
 			about:     "moves leaders to the other version",
 		},
 	},
@@ -100,8 +100,8 @@ type ConsistencyChecks interface {
 }
 
 var (
-	needUpgrades  = processOnly(CapabilityOf[Upgrades]("upgrades without -upgrade-to"))
-	needRollbacks = processOnly(Capability{
+	needUpgrades  = processOnly(requirementOf[Upgrades]("upgrades without -upgrade-to"))
+	needRollbacks = processOnly(requirement{
 		description: "rollbacks, unless rollback in ordeal.yaml allows them",
 		supportedBy: func(t Target) bool {
 			rule := callOptional(t, Upgrades.Rollbacks)
@@ -110,39 +110,39 @@ var (
 	})
 )
 
-// Ending is a way to end a node's process.
-type Ending uint8
+// ending is a way to end a node's process.
+type ending uint8
 
 // The ways to end a process.
 const (
-	// EndGracefully sends SIGTERM.
-	EndGracefully Ending = iota
-	// EndProcess kills the process, whose unsynced writes survive.
-	EndProcess
-	// EndPower cuts the node's power.
-	EndPower
+	// endGracefully sends SIGTERM.
+	endGracefully ending = iota
+	// endProcess kills the process, whose unsynced writes survive.
+	endProcess
+	// endPower cuts the node's power.
+	endPower
 )
 
-// Upgrade restarts one node with another version.
+// upgradeFault restarts one node with another version.
 //
 // Like an operator, it does not continue a rollout while a node keeps exiting or has not served
 // since its own upgrade. Otherwise the completion of the upgrade would hide that the two versions
 // cannot work together.
-type Upgrade struct {
+type upgradeFault struct {
 	// Nodes selects the node: the first selected one that does not have the version yet.
 	Nodes Selector
 	// Rollback selects the old version instead of the new one.
 	Rollback bool
 	// How is the way in which the running process ends.
-	How Ending
+	How ending
 }
 
 // upgradeWait bounds the wait for the nodes that hold up a rollout, at the pace of a simulated
 // system.
-const upgradeWait = 2 * SimElectionTime
+const upgradeWait = 2 * simElectionTime
 
 // apply does not wait for the new process, so that other faults can hit its first start.
-func (f Upgrade) apply(p world.Proc, t Target) (Evidence, error) {
+func (f upgradeFault) apply(p world.Proc, t Target) (Evidence, error) {
 	u := capability[Upgrades](t)
 	// The wait only gives the nodes time to settle. The loop below decides whether they have.
 	unsettled := func(v NodeVersion) bool { return (v.Unproven || v.Failing) && !u.Serves(p, v.ID) }
@@ -164,7 +164,7 @@ func (f Upgrade) apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 // selectNode returns the node whose version changes, or skips the fault.
-func (f Upgrade) selectNode(t Target, u Upgrades) world.NodeID {
+func (f upgradeFault) selectNode(t Target, u Upgrades) world.NodeID {
 	selected := f.Nodes.resolve(t)
 	all := u.Versions()
 	i := slices.IndexFunc(all, func(v NodeVersion) bool {
@@ -197,7 +197,7 @@ func (f Upgrade) selectNode(t Target, u Upgrades) world.NodeID {
 }
 
 // replace installs the version on a node, and restarts the node if it is up.
-func (f Upgrade) replace(t Target, u Upgrades, n world.NodeID) (Evidence, error) {
+func (f upgradeFault) replace(t Target, u Upgrades, n world.NodeID) (Evidence, error) {
 	verb := "upgraded"
 	if f.Rollback {
 		verb = "rolled back"
@@ -211,11 +211,11 @@ func (f Upgrade) replace(t Target, u Upgrades, n world.NodeID) (Evidence, error)
 
 	var err error
 	switch f.How {
-	case EndGracefully:
+	case endGracefully:
 		_, err = u.StopGracefully([]world.NodeID{n})
-	case EndProcess:
+	case endProcess:
 		err = u.Kill(n)
-	case EndPower:
+	case endPower:
 		var lost LostWrites
 		lost, err = t.Crash(n)
 		evidence.Text += lost.evidence()
@@ -227,7 +227,7 @@ func (f Upgrade) replace(t Target, u Upgrades, n world.NodeID) (Evidence, error)
 // HasUpgrade reports whether the schedule upgrades a node.
 func (s Schedule) HasUpgrade() bool {
 	return slices.ContainsFunc(s, func(e Entry) bool {
-		u, ok := unwrapWhen(e.Fault).(Upgrade)
+		u, ok := unwrapWhen(e.Fault).(upgradeFault)
 		return ok && !u.Rollback
 	})
 }
@@ -259,7 +259,7 @@ func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Recor
 
 		// Leaders are switched only while some nodes are new.
 		for i := 0; i < finishSwitches && len(old) < len(u.Versions()); i++ {
-			f := SwitchLeaders{To: uint64(attempt)}
+			f := switchLeaders{To: uint64(attempt)}
 			if Missing(f, t) == "" {
 				inject(f)
 			}
@@ -268,7 +268,7 @@ func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Recor
 		if err := awaitUpgradable(p, t, timeout); err != nil {
 			return err
 		}
-		inject(Upgrade{Nodes: selectorFor(t, old[0].Node)})
+		inject(upgradeFault{Nodes: selectorFor(t, old[0].Node)})
 	}
 	return errors.New("nodes keep exiting")
 }
@@ -277,7 +277,7 @@ const (
 	// finishSwitches is how often FinishUpgrade switches the leaders between two upgrades.
 	finishSwitches = 2
 	// finishPause is how long clients work after each switch, at the pace of a simulated system.
-	finishPause = SimElectionTime / 4
+	finishPause = simElectionTime / 4
 )
 
 // awaitUpgradable waits until all nodes that take part in upgrades serve.
@@ -300,7 +300,7 @@ func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) 
 func selectorFor(t Target, n Node) Selector {
 	if n.Role == RolePD {
 		index := slices.Index(pdsOf(t), n.ID)
-		return PDMember(uint64(index))
+		return pdMemberSelector(uint64(index))
 	}
 	return Store(n.ID)
 }

@@ -7,10 +7,10 @@ import (
 	"ordeal/world"
 )
 
-// SwitchLeaders moves leaders to nodes that run the other version. Each version then has to apply
+// switchLeaders moves leaders to nodes that run the other version. Each version then has to apply
 // entries that the other one has proposed, and serves reads of the result before clients overwrite
 // it.
-type SwitchLeaders struct {
+type switchLeaders struct {
 	// To is an index into the serving replicas with the other version, and into the list of regions
 	// for the first one to move. It wraps around.
 	To uint64
@@ -21,7 +21,7 @@ const switchedRegionsMax = 4
 
 // apply moves the leaders of up to switchedRegionsMax regions, and then PD's leader. It stops at
 // the first error.
-func (f SwitchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err error) {
+func (f switchLeaders) apply(p world.Proc, t Target) (evidence Evidence, err error) {
 	u := capability[Upgrades](t)
 	var newNodes, oldNodes []world.NodeID
 	for _, v := range u.Versions() {
@@ -90,7 +90,7 @@ func switchLeader(p world.Proc, t Target, region Region, to world.NodeID) (Evide
 	}
 	_, err := capability[Upgrades](t).StopGracefully([]world.NodeID{region.Leader})
 	evidence := withoutEffect("%s was restarted, but no other leader was elected meanwhile", nameOf(t, region.Leader))
-	waitUntil(p, timeScaleOf(t).scale(SimElectionTime), servingPoll, func() bool {
+	waitUntil(p, timeScaleOf(t).scale(simElectionTime), servingPoll, func() bool {
 		now, _ := regionByID(t, region.ID) // a region that is gone has no leader
 		if now.Leader != 0 && now.Leader != region.Leader {
 			evidence = withEffect("%s was restarted, and %s took over", nameOf(t, region.Leader), nameOf(t, now.Leader))

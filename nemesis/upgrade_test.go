@@ -178,7 +178,7 @@ func TestRollout(t *testing.T) {
 
 			rollout := Schedule(filter(with, func(e Entry) bool { return laneOf(e.Fault) == upgrades.Name }))
 			for _, r := range runOn(t, u.f, rollout.String(), u) {
-				if step, ok := r.Fault.(Upgrade); ok {
+				if step, ok := r.Fault.(upgradeFault); ok {
 					require.True(t, r.TookEffect, "%v", r)
 					if step.Rollback {
 						rollbacks++

@@ -36,7 +36,7 @@ const (
 // Variants returns all variants of all families for a cluster with the given number of stores. rng
 // determines the examples.
 func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
-	election := timeScaleOf(opts.Target).scale(SimElectionTime)
+	election := timeScaleOf(opts.Target).scale(simElectionTime)
 	g := newGenerator(rng, exampleElections*election, stores, opts)
 	for _, family := range allFamilies {
 		unavailable := family.Unavailable(stores, opts)
@@ -94,7 +94,7 @@ func (g *generator) examplesOf(plain Fault, generated []string) (examples []stri
 	if reason := g.opts.unsupportedReason(plain); reason != "" {
 		return nil, reason
 	}
-	crash, ok := plain.(CrashAt)
+	crash, ok := plain.(crashAt)
 	if !ok || crash.Point == "" {
 		return []string{g.example(plain)}, ""
 	}
@@ -166,7 +166,7 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 	case of == reflect.TypeFor[Condition]():
 		return []any{Condition{State: AnyState}}
 	case of == reflect.TypeFor[Fault]():
-		return []any{Split{}}
+		return []any{splitFault{}}
 	case of.Kind() == reflect.String:
 		return []any{"name"}
 	}

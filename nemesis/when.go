@@ -12,11 +12,11 @@ import (
 var conditionalFaults = Family{
 	Name:      "when",
 	About:     "faults triggered by a state of a store or by a failpoint",
-	Weight:    4,
+	weight:    4,
 	storesMin: 3,
 	anyStores: needServerStates,
 	traits:    needsSpareStore,
-	needs:     []Capability{needStates},
+	needs:     []requirement{needStates},
 	generate:  randomWhen,
 	cause:     causeOfState,
 	forms: []form{{
@@ -117,12 +117,12 @@ func (c *Condition) readSequel(s *scanner) bool {
 }
 
 // needs returns the capabilities required to wait for the condition.
-func (c Condition) needs() []Capability {
+func (c Condition) needs() []requirement {
 	if c.AtFailpoint {
-		return []Capability{needFailpoints}
+		return []requirement{needFailpoints}
 	}
 	if c.AtClient {
-		return []Capability{needClientCalls}
+		return []requirement{needClientCalls}
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func randomWhen(g *generator) Fault {
 	}
 	f.Cond = Condition{State: g.randomState().State}
 	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
-		f.Fault = Kill{g.randomPDSelector(3, 1, 2)}
+		f.Fault = killFault{g.randomPDSelector(3, 1, 2)}
 	}
 	return f
 }
@@ -309,9 +309,9 @@ func (g *generator) triggeredFault() Fault {
 	switch g.weightedIndex([]float64{4, 3, 2, 2, 2, 1, 6, 1}) {
 	case 0:
 		if g.downMax() == 0 || g.rng.IntN(8) == 0 {
-			return Kill{Selector{Kind: SelectAll}}
+			return killFault{Selector{Kind: SelectAll}}
 		}
-		return Kill{g.relatedStore()}
+		return killFault{g.relatedStore()}
 	case 1:
 		f := Partition{First: g.relatedStore(), Second: Selector{Kind: SelectRest}, Clients: SideBoth}
 		f.OneWay = g.rng.IntN(4) == 0
@@ -319,20 +319,20 @@ func (g *generator) triggeredFault() Fault {
 		return f
 	case 2:
 		if len(g.opts.CrashPoints) == 0 {
-			return Kill{g.relatedStore()}
+			return killFault{g.relatedStore()}
 		}
-		f := CrashAt{Point: g.opts.CrashPoints[g.rng.IntN(len(g.opts.CrashPoints))], Nodes: g.relatedStore()}
+		f := crashAt{Point: g.opts.CrashPoints[g.rng.IntN(len(g.opts.CrashPoints))], Nodes: g.relatedStore()}
 		g.chooseAct(&f)
 		return f
 	case 3:
-		return TransferLeader{Region: near, To: g.ordinal()}
+		return transferLeaderFault{Region: near, To: g.ordinal()}
 	case 4:
 		return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()}
 	case 5:
-		return Split{Region: near}
+		return splitFault{Region: near}
 	case 6:
 		// Unlike after a kill, the store returns before the others have replaced it as leader.
-		return Restart{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)}
+		return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)}
 	default:
 		return Merge{Region: 0, Right: g.rng.IntN(2) == 0}
 	}

@@ -21,7 +21,7 @@ type ServerStates interface {
 	Triggers() []TriggerState
 }
 
-var needServerStates = processOnly(CapabilityOf[ServerStates]("state-triggered faults"))
+var needServerStates = processOnly(requirementOf[ServerStates]("state-triggered faults"))
 
 const (
 	// One in anyStateOdds conditions begins with AnyState.
@@ -62,26 +62,26 @@ func (g *generator) serverInterruption() Fault {
 	matched := Selector{Kind: SelectMatchedStore}
 	switch g.weightedIndex([]float64{6, 2, 1, 1, 2, 1, 1, 2}) {
 	case 0:
-		return KillProcess{Nodes: matched} // more precise than a power loss, which waits for a write
+		return killProcess{Nodes: matched} // more precise than a power loss, which waits for a write
 	case 1:
-		return Kill{Nodes: matched}
+		return killFault{Nodes: matched}
 	case 2:
-		return Stop{Nodes: matched}
+		return stopFault{Nodes: matched}
 	case 3:
-		return Pause{Nodes: matched}
+		return pauseFault{Nodes: matched}
 	case 4:
 		oneWay := xrand.OneIn(g.rng, 2)
 		return Partition{First: matched, Second: Selector{Kind: SelectRest}, Clients: SideBoth, OneWay: oneWay}
 	case 5:
-		return Disk{Nodes: matched, DiskFault: DiskFault{Stalls: true}}
+		return diskFault{Nodes: matched, DiskFault: DiskFault{Stalls: true}}
 	case 6:
-		return TransferLeader{To: g.ordinal()}
+		return transferLeaderFault{To: g.ordinal()}
 	}
 	commands := callOptional(g.opts.Target, AdminCommands.AdminCommands)
 	if len(commands) == 0 {
-		return Pause{Nodes: matched}
+		return pauseFault{Nodes: matched}
 	}
-	return AdminCommand{What: nth(commands, g.ordinal()), Nodes: matched}
+	return adminCommand{What: nth(commands, g.ordinal()), Nodes: matched}
 }
 
 // serverRaces generates one race after another. Each causes a state, and interrupts the server in

@@ -48,8 +48,8 @@ func (h *Hold) End() (reads uint64) {
 	return reads
 }
 
-// Holds reports whether the client is held.
-func (h *Hold) Holds(client int) bool { return h != nil && h.isHeld != nil && h.isHeld(client) }
+// holds reports whether the client is held.
+func (h *Hold) holds(client int) bool { return h != nil && h.isHeld != nil && h.isHeld(client) }
 
 // recordWrite records an acknowledged operation if it is the first tracked write.
 func (h *Hold) recordWrite(client int, op *checker.Op) {
@@ -67,7 +67,7 @@ func (h *Hold) recordWrite(client int, op *checker.Op) {
 
 // stepIfHeld reports whether the client is held, and if so performs one step of a held client.
 func (c *Ctx) stepIfHeld() bool {
-	if c.OtherHold.Holds(c.ID) {
+	if c.OtherHold.holds(c.ID) {
 		c.Proc.Sleep(otherHoldPollInterval)
 		return true
 	}
