@@ -1,20 +1,9 @@
 package lint_test
 
 import (
-	"bytes"
-	"encoding/json"
-	"fmt"
-	"go/ast"
-	"go/importer"
-	"go/token"
-	"go/types"
-	"io"
 	"maps"
-	"os"
-	"os/exec"
 	"path"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -96,23 +85,16 @@ var bannedFunctions = map[string]string{
 // outside the exempt files, and that every exemption is still needed.
 func TestSimulatedCodeIsDeterministic(t *testing.T) {
 	t.Parallel()
-	repo := load(t)
-	files := make(map[string][]goFile)
-	for _, file := range repo.sources {
-		if !file.test && !file.nested && !isExempt(file.pkg()) {
-			files[file.pkg()] = append(files[file.pkg()], file)
-		}
-	}
-	if len(files) == 0 {
-		t.Skip("there are no simulated packages")
-	}
-	packages := slices.Sorted(maps.Keys(files))
-	checker := newTypeChecker(t, repo.fset, packages)
+	repo := loadTypes(t)
 	usedExemptions := make(map[string]bool)
-	for _, pkg := range packages {
-		info, built := checker.check(t, pkg, files[pkg])
-		for _, file := range built {
-			for _, found := range findViolations(repo.fset, info, file.syntax) {
+	for _, dir := range slices.Sorted(maps.Keys(repo.packages)) {
+		pkg := repo.packages[dir]
+		if isExempt(dir) || repo.built[dir][0].nested {
+			continue
+		}
+		require.Empty(t, pkg.errs, "cannot check package %s: it does not compile", dir)
+		for _, file := range pkg.files {
+			for _, found := range findViolations(repo.fset, pkg.info, file.syntax) {
 				pattern := exemptionFor(file.path)
 				usedExemptions[pattern] = true
 				if pattern == "" {
@@ -122,7 +104,7 @@ func TestSimulatedCodeIsDeterministic(t *testing.T) {
 		}
 	}
 	for _, row := range exemptFiles {
-		if len(files[path.Dir(row.files)]) > 0 && !usedExemptions[row.files] {
+		if !usedExemptions[row.files] {
 			t.Errorf("%s suppresses no violation: remove it from the exempt files", row.files)
 		}
 	}
@@ -147,79 +129,4 @@ func exemptionFor(file string) string {
 		}
 	}
 	return ""
-}
-
-// listedPackage is the output of `go list` for one package.
-type listedPackage struct {
-	ImportPath string
-	// Export is the file with the package's export data.
-	Export string
-	// GoFiles lists the non-test files that are built on this platform.
-	GoFiles []string
-}
-
-// typeChecker type-checks a set of packages using the export data of their dependencies.
-type typeChecker struct {
-	fset     *token.FileSet
-	listed   map[string]listedPackage
-	importer types.Importer
-}
-
-// newTypeChecker runs `go list`, which compiles any packages that are not cached. Package paths are
-// relative to the module.
-func newTypeChecker(t *testing.T, fset *token.FileSet, packages []string) *typeChecker {
-	t.Helper()
-	arguments := []string{"list", "-e", "-export", "-deps", "-json=ImportPath,Export,GoFiles"}
-	for _, pkg := range packages {
-		arguments = append(arguments, module+"/"+pkg)
-	}
-	command := exec.Command("go", arguments...)
-	var stderr bytes.Buffer
-	command.Stderr = &stderr
-	output, err := command.Output()
-	require.NoError(t, err, "go %s\n%s", strings.Join(arguments, " "), &stderr)
-
-	checker := &typeChecker{fset: fset, listed: make(map[string]listedPackage)}
-	for decoder := json.NewDecoder(bytes.NewReader(output)); decoder.More(); {
-		var pkg listedPackage
-		require.NoError(t, decoder.Decode(&pkg), "decode the output of go list")
-		checker.listed[pkg.ImportPath] = pkg
-	}
-	checker.importer = importer.ForCompiler(fset, "gc", func(imported string) (io.ReadCloser, error) {
-		export := checker.listed[imported].Export
-		if export == "" {
-			return nil, fmt.Errorf("%s does not compile", imported)
-		}
-		return os.Open(export)
-	})
-	return checker
-}
-
-// check type-checks a package. It returns the type information and the files that are built on this
-// platform.
-func (c *typeChecker) check(t *testing.T, pkg string, files []goFile) (*types.Info, []goFile) {
-	t.Helper()
-	var built []goFile
-	var syntax []*ast.File
-	for _, file := range files {
-		if slices.Contains(c.listed[module+"/"+pkg].GoFiles, path.Base(file.path)) {
-			built = append(built, file)
-			syntax = append(syntax, file.syntax)
-		}
-	}
-	info, err := typeCheck(c.fset, c.importer, syntax)
-	if err != nil {
-		t.Errorf("cannot check package %s: it does not compile: %v", pkg, err)
-	}
-	return info, built
-}
-
-// typeCheck type-checks the files of one package. It returns the possibly partial type information
-// and the first error.
-func typeCheck(fset *token.FileSet, imports types.Importer, files []*ast.File) (*types.Info, error) {
-	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue), Uses: make(map[*ast.Ident]types.Object)}
-	// With an error handler, type checking continues after the first error.
-	config := types.Config{Importer: imports, Error: func(error) {}}
-	_, err := config.Check("checked", fset, files, info)
-	return info, err
 }

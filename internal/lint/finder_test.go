@@ -298,7 +298,9 @@ func TestFindViolations(t *testing.T) {
 	for _, test := range tests {
 		file, err := parser.ParseFile(fset, test.name, "package p; "+test.code, parser.ParseComments)
 		require.NoError(t, err, test.name)
-		info, err := typeCheck(fset, imports, []*ast.File{file})
+		info := newInfo()
+		config := types.Config{Importer: imports}
+		_, err = config.Check("checked", fset, []*ast.File{file}, info)
 		require.NoError(t, err, test.name)
 		found := findViolations(fset, info, file)
 		require.Len(t, found, len(test.want), "%s: %v", test.name, found)

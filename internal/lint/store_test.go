@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // storeComponents maps each component of store.Store to its files, as path.Match patterns. Other
@@ -34,14 +36,10 @@ var storeComponents = map[string][]string{
 // listed in storeComponents. A composite literal may initialize the fields anywhere.
 func TestStoreComponentsOwnTheirFields(t *testing.T) {
 	t.Parallel()
-	repo := load(t)
-	var files []goFile
-	for _, file := range repo.sources {
-		if file.pkg() == "system/store" && !file.test {
-			files = append(files, file)
-		}
-	}
-	info, files := newTypeChecker(t, repo.fset, []string{"system/store"}).check(t, "system/store", files)
+	repo := loadTypes(t)
+	store := repo.packages["system/store"]
+	require.Empty(t, store.errs, "the store does not compile")
+	info, files := store.info, store.files
 	owner := make(map[types.Object]string) // field to owning component
 	for _, file := range files {
 		ast.Inspect(file.syntax, func(node ast.Node) bool {
