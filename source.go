@@ -2,7 +2,22 @@
 // parts of Ordeal again, and must work for an executable that was installed without a checkout.
 //
 // The command is in cmd/ordeal. To test a server from `go test`, use package harness/ordealtest. To
-// check a history, use package checker/lincheck.
+// describe a server in Go, use package harness/process. To check a history, use package
+// checker/lincheck.
+//
+// # Supported packages
+//
+// These packages are meant to be imported, and their exported names change only with a note in the
+// changelog:
+//
+//   - checker, with formats, lincheck, objects and txn
+//   - harness, with driver, process, ordealtest, simproc and the adapters
+//   - nemesis and workloads
+//   - world, with raftjitter
+//   - system/client
+//
+// Any release may change the other packages, including this one. docs/reference/api.md describes
+// each supported package.
 package ordeal
 
 import (
