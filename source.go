@@ -39,7 +39,7 @@ import (
 //go:embed checker/*.go checker/*/*.go checker/*/*/*.go checker/report/page checker/report/uplot
 //go:embed cluster/*.go cluster/*/*.go cluster/*/*/*.go cluster/daemon/page.* cluster/simtest/bugs
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*
-//go:embed harness/*.* harness/*/*.go harness/adapters/*/*.* harness/internal/*/*.*
+//go:embed harness/*.* harness/*/*.go harness/driver/*.tmpl harness/adapters/*/*.* harness/internal/*/*.*
 //go:embed harness/internal/build/_hook harness/simproc/toolchain/*.go harness/simproc/toolchain/_overlay
 //go:embed internal/*/*.go internal/*/*/*.go internal/results/*.* internal/webstyle/*.css
 //go:embed nemesis/*.go pd/*.go pd/*/*.go raft/*.go workloads/*.go world/*.go world/*/*.go

@@ -59,7 +59,7 @@ func TestControlRunRefutesAnExcuse(t *testing.T) {
 		stored, err := harness.ReadSummary(config.Out)
 		require.NoError(t, err)
 		require.Equal(t, c.status, stored.Signature().Status)
-		require.Contains(t, strings.Join(stored.Context(), "\n"), c.reason)
+		require.Contains(t, strings.Join(append(stored.Context(), stored.Related()...), "\n"), c.reason)
 		require.Equal(t, c.runs, system.runs)
 
 		replay, err := harness.Runner{}.Run(t.Context(), s.Config)

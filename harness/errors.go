@@ -14,7 +14,8 @@ var digits = regexp.MustCompile(`\d+`)
 
 // describeErrors returns a warning if more than half of the operations did not succeed, and ""
 // otherwise. Such a history can hardly show a violation. It ignores attempts to acquire a lock,
-// most of which fail by design, writes that the protocol never confirms, and withheld requests.
+// most of which fail by design, writes that the protocol never confirms, withheld requests, and
+// transactions whose clients were crashed on purpose.
 func describeErrors(h *checker.History) string {
 	total := 0
 	var errs []string
@@ -22,7 +23,7 @@ func describeErrors(h *checker.History) string {
 		if op.Kind == checker.Acquire || op.Err == workloads.ErrUnconfirmed.Error() {
 			continue
 		}
-		if strings.Contains(op.Err, workloads.ErrWithheld.Error()) {
+		if op.Err == workloads.ErrClientCrashed.Error() || strings.Contains(op.Err, workloads.ErrWithheld.Error()) {
 			continue
 		}
 		total++

@@ -18,6 +18,7 @@ func TestDescribeErrors(t *testing.T) {
 		{Kind: checker.Acquire, Outcome: checker.Failed, Err: "the lock is held"},
 		{Kind: checker.Put, Outcome: checker.Unknown, Err: "timeout"},
 		{Kind: checker.Put, Outcome: checker.Failed, Err: "put: " + workloads.ErrWithheld.Error()},
+		{Kind: checker.Put, Outcome: checker.Failed, Err: workloads.ErrClientCrashed.Error()},
 		{Kind: checker.Put, Outcome: checker.Failed, Err: "n1 is not the leader"},
 	}}
 	require.Empty(t, describeErrors(h))

@@ -159,16 +159,24 @@ func sortedUnion(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-// describeKnown returns a line for each known failure that has a name or a link, and for each new
-// one that resembles a known failure or follows one.
+// describeResemblances returns a line for each new failure that would be known in other versions.
+func (s *Summary) describeResemblances() (lines []string) {
+	for _, f := range s.Findings {
+		if f.Resembles != nil {
+			lines = append(lines, fmt.Sprintf("%s resembles the known failure %s, which is listed only for %s",
+				f.Symptom, withLink(f.Resembles.Label(), f.Resembles.Link), strings.Join(f.Resembles.Versions, ", ")))
+		}
+	}
+	return slices.Compact(lines)
+}
+
+// describeKnown returns a line for each known failure that has a name or a link, and for each known
+// or documented one that has preceded a new one.
 func (s *Summary) describeKnown() (lines []string) {
 	cause := s.cause()
 	for _, f := range s.Findings {
 		var line string
 		switch {
-		case f.Resembles != nil:
-			line = fmt.Sprintf("%s resembles the known failure %s, which is listed only for %s", f.Symptom,
-				withLink(f.Resembles.Label(), f.Resembles.Link), strings.Join(f.Resembles.Versions, ", "))
 		case f.Status != StatusNew && cause.Status == StatusNew && f.AtS <= cause.AtS:
 			line = fmt.Sprintf("may be a consequence of the earlier %s failure %s", f.Status, withLink(f.Name, f.Link))
 		case f.Status == StatusKnown && (f.Link != "" || f.Name != f.Symptom):

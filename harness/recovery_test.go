@@ -63,7 +63,7 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	var printed strings.Builder
 	var findings driver.Findings
 	findings.Add(r)
-	findings.Print(&printed)
+	findings.Print(&printed, false /* verbose */)
 	require.Contains(t, printed.String(), "active at the time: kill store(2)\n")
 }
 

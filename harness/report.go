@@ -56,6 +56,7 @@ func (s *Session) completePage(sum *Summary) report.Data {
 	page.NeedsNoFault = sum.NeedsNoFault()
 	page.Requests = requestsOf(s.recordedScript())
 	page.Known = sum.knownForReport()
+	page.Advice = sum.Advice()
 	page.Seed = s.Seed
 	page.Flags = strings.Join(sum.Config.Args(), " ")
 	page.Replay = s.Replay

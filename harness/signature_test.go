@@ -44,7 +44,7 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	first := Rule{Name: "bug 1", Check: List{cause.Check}}
 	s = summarize(first)
 	require.Equal(t, Signature{Verdict: checker.FAIL, Name: crash.Check, Status: StatusNew}, s.Signature())
-	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`}, s.Context()[len(s.Context())-1:])
+	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`}, s.Related())
 
 	s = summarize(first, Rule{Name: "bug 2", Crash: List{"b"}})
 	require.Equal(t, StatusNew, s.Signature().Status, "even a liveness failure needs a rule")

@@ -1,9 +1,10 @@
 package workloads_test
 
 import (
+	"bytes"
 	"context"
 	"flag"
-	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -69,19 +70,23 @@ func TestMain(m *testing.M) {
 }
 
 // TestNemesis runs workloads under faults in simulated clusters, with a subtest for each run. It
-// has the flags, the workers and the directories of `ordeal run`.
+// has the flags, the workers, the directories and the output of `ordeal run`. UNKNOWN and
+// INCONCLUSIVE fail the test too.
 func TestNemesis(t *testing.T) {
-	for _, w := range storeDriver.Workloads() {
-		t.Run(w, func(t *testing.T) {
-			t.Parallel()
-			for i := range uint64(storeDriver.Seeds) {
-				t.Run(fmt.Sprintf("seed=%d", storeDriver.Seed+i), func(t *testing.T) {
-					t.Parallel()
-					runOne(t, storeDriver.ConfigFor(w, storeDriver.Seed+i))
-				})
-			}
-		})
-	}
+	t.Parallel()
+	d := *storeDriver
+	d.Stdout = fromRoot{t.Output()}
+	d.Console = driver.NewConsole(t.Output())
+	require.NoError(t, d.RunSubtests(t.Context(), t))
+}
+
+// fromRoot makes the paths in the output relative to the module's root, where the user runs go test.
+type fromRoot struct{ io.Writer }
+
+// Write implements io.Writer.
+func (w fromRoot) Write(text []byte) (int, error) {
+	_, err := w.Writer.Write(bytes.ReplaceAll(text, []byte(": ../"), []byte(": ")))
+	return len(text), err
 }
 
 // runOne performs a run that must be OK: UNKNOWN and INCONCLUSIVE fail the test too.

@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/kvclient"
+	"ordeal/workloads"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
 )
@@ -106,6 +107,7 @@ func TestLockOfCrashedClient(t *testing.T) {
 		})
 		require.NoError(t, err)
 		require.ErrorIs(t, txn.Commit(putMutations("1", "a")), kvclient.ErrClientCrashed)
+		require.EqualError(t, kvclient.ErrClientCrashed, workloads.ErrClientCrashed.Error(), "histories hold texts")
 		began := p.Now()
 		pairs, _, last, err := c.Txn().ScanPart([]byte("a"), []byte("b"), 10)
 		require.NoError(t, err)

@@ -294,6 +294,7 @@ func (sys system) AddToSummary(s *harness.Summary) {
 	for _, name := range slices.Sorted(maps.Keys(pairs)) {
 		s.Reached[harness.InterruptionPrefix+name] = pairs[name]
 	}
+	s.Changes = r.observer.changes.counts
 	s.Costs = r.costs.highest
 	details := Details{
 		Stores:      r.cfg.Stores,

@@ -45,6 +45,8 @@ type observer struct {
 	placement *placement
 	// timeline records key ranges and operators for the report.
 	timeline *timeline
+	// changes counts the changes to regions for the summary.
+	changes *changeCounter
 	// reached counts how often the run reached each coverage state.
 	reached map[string]uint64
 }
@@ -72,6 +74,7 @@ func newObserver(w *sim.World, regions int) *observer {
 	ob.inv = invariants.New(w.Now, ob.stores)
 	ob.inv.WatchDisks(w.Commits)
 	ob.members = ob.inv.NewChild(pdNames, &ob.pds.Bus)
+	ob.changes = newChangeCounter(ob.stores)
 	ob.subscribe()
 	return ob
 }

@@ -22,13 +22,13 @@ func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	code, out, stderr := ordeal(t, dir,
 		"run", "-bug=stale-read", "-workload=register", "-until-fail", "-seeds=1", "-shrink=1s")
 	require.Equal(t, driver.ExitFail, code, "%s%s", out, stderr)
-	require.Contains(t, out, "\ndetected by: ")
+	require.Contains(t, out, "\nFAIL in register seed 1:\n")
 	require.NotContains(t, out, "go test")
 
 	replays := regexp.MustCompile(`(?m)^replay: .* replay (\S+)$`).FindAllStringSubmatch(out, -1)
-	require.Len(t, replays, 2, out)
-	small := replays[1][1]
-	require.Equal(t, filepath.Join(replays[0][1], harness.ShrunkDir), small)
+	require.Len(t, replays, 1, out)
+	small := replays[0][1]
+	require.Equal(t, harness.ShrunkDir, filepath.Base(small))
 	code, out, stderr = ordeal(t, dir, "replay", small)
 	require.Equal(t, driver.ExitFail, code, "%s%s", out, stderr)
 	require.Contains(t, out, "the traces agree")

@@ -16,8 +16,10 @@ const (
 	statusWidth = 78
 	// lineWidth is the width to which results and help are wrapped.
 	lineWidth = 100
-	// statusInterval is the interval between status lines if the output is not a terminal.
+	// statusInterval is the first interval between status lines if the output is not a terminal.
 	statusInterval = 10 * time.Second
+	// statusIntervalMax bounds that interval, which doubles with each line.
+	statusIntervalMax = 2 * time.Minute
 )
 
 // Escape sequences that change the style of text on a terminal.
@@ -29,7 +31,7 @@ const (
 // Console displays progress. On a terminal it overwrites one status line; otherwise it prints a new
 // line periodically. It is safe for concurrent use.
 type Console struct {
-	// mu guards the writes to w, and shown and last.
+	// mu guards the writes to w, and shown, last and interval.
 	mu sync.Mutex
 	// w receives the output.
 	w io.Writer
@@ -39,11 +41,13 @@ type Console struct {
 	shown int
 	// last is when the last status was printed, if w is not a terminal.
 	last time.Time
+	// interval is the time from last until the next status may be printed.
+	interval time.Duration
 }
 
 // NewConsole returns a console that prints to w.
 func NewConsole(w io.Writer) *Console {
-	return &Console{w: w, terminal: IsTerminal(w), last: time.Now()}
+	return &Console{w: w, terminal: IsTerminal(w), last: time.Now(), interval: statusInterval}
 }
 
 // IsTerminal reports whether w is a terminal that supports overwriting a line.
@@ -76,8 +80,8 @@ func (c *Console) Line(format string, args ...any) {
 
 // Status displays the current status. It does nothing if c is nil.
 //
-// On a terminal, the text is clipped to statusWidth. Elsewhere, it is dropped unless statusInterval
-// has passed since the last one, which keeps logs short.
+// On a terminal, the text is clipped to statusWidth. Elsewhere, it is dropped unless a growing
+// interval has passed since the last one, which keeps logs short.
 func (c *Console) Status(text string) {
 	if c == nil {
 		return
@@ -85,8 +89,9 @@ func (c *Console) Status(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.terminal {
-		if now := time.Now(); now.Sub(c.last) >= statusInterval {
+		if now := time.Now(); now.Sub(c.last) >= c.interval {
 			c.last = now
+			c.interval = min(2*c.interval, statusIntervalMax)
 			fmt.Fprintln(c.w, text)
 		}
 		return

@@ -24,7 +24,7 @@ func TestMainKeepsDirectories(t *testing.T) {
 		out := t.TempDir()
 		cfg := harness.Config{System: toy{AnyReads: bad}, Nemesis: "partition", Duration: time.Second, Out: out}
 		code, _ := runMain(cfg, "-shrink=0", "-seeds=2", "-keep=1")
-		dirs, err := os.ReadDir(out)
+		dirs, err := filepath.Glob(filepath.Join(out, "register-*"))
 		require.NoError(t, err)
 		if bad {
 			require.Equal(t, driver.ExitFail, code)

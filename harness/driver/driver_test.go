@@ -47,6 +47,7 @@ type fakeExecutor func(context.Context, harness.Config, *harness.Summary) error
 func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	s := &harness.Summary{
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
+		Changes: map[string]int{harness.LeaderTransfer: 3, harness.Split: 0},
 		Reached: map[string]uint64{"split": 2, "merging": 0},
 		Faults: []harness.Fault{
 			{Kind: "split", Skipped: "too little data"},
@@ -95,16 +96,26 @@ var failingExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *
 
 func TestOutputOfPassingRuns(t *testing.T) {
 	t.Parallel()
-	code, text, _ := passingExecutor.main(t, "-seeds=200", "-keep=2")
+	code, text, dir := passingExecutor.main(t, "-seeds=200", "-keep=2")
 	require.Equal(t, driver.ExitOK, code)
 	require.Equal(t, `200 runs in 0s: 200 OK
-operations: 1400 ok, 400 failed, 200 unknown, in 4000 s of test time
-faults: 200 of 400 took effect, 200 more skipped; never: split
-states: 1 of 2 reached; never: merging
-reports for 2 runs: out/*/report.html
+workloads: register
+operations: 1400 ok, 400 failed, 200 unknown
+faults: 200 of 400 took effect; no effect from split
+cluster changes: 600 leader transfers, 0 splits
 verdict: OK
+report: out/runs.html
 `, text)
+	page, err := os.ReadFile(filepath.Join(dir, "runs.html"))
+	require.NoError(t, err)
+	links := regexp.MustCompile(`href="(.*?)"`).FindAllStringSubmatch(string(page), -1)
+	require.Len(t, links, 2)
+	for _, link := range links {
+		require.FileExists(t, filepath.Join(dir, link[1]))
+	}
+
 	_, text, _ = passingExecutor.main(t, "-seeds=2", "-v")
+	require.Contains(t, text, "states: 1 of 2 reached; never: merging\n")
 	require.Contains(t, text, "register seed 2: OK, 10 operations (1 unknown), 1 of 2 faults took effect")
 	require.Regexp(t, `\nkill +2 +4 +0 +cut cut .*…\nsplit +0 +0 +2 *\n`, text)
 	require.Regexp(t, `\nmerging +0 +a region is frozen\nsplit +2 *\n`, text, "the rarest state comes first")
@@ -121,17 +132,26 @@ func TestOutputOfFailures(t *testing.T) {
     1  FAIL     new     register-2  the run has not finished
     1  UNKNOWN  new     register-3  the run has not finished
 verdict: FAIL
-FAIL 3× register seed 4: c4 read an old value .*…
-FAIL 1× register seed 2: c4 read "x" < y; two; three; and 2 more
-UNKNOWN 1× register seed 3: too long
-detected by: linearizability
+
+FAIL in register seed 4 and 2 more runs:
+  c4 read an old value .*…
+
+FAIL in register seed 2:
+  c4 read "x" < y; two; three; and 2 more
+
+UNKNOWN in register seed 3:
+  too long
+
 replay: toy replay out/register-4
-report: out/register-4/report.html
-issue: out/register-4/issue.md
+report: out/register-4/issue.md
 $`, text)
 	for line := range strings.SplitSeq(text, "\n") {
 		require.LessOrEqual(t, len([]rune(line)), 100, line)
 	}
+
+	_, text, _ = failingExecutor.main(t, "-seeds=6", "-shrink=0", "-v")
+	require.Contains(t, text, "  detected by: linearizability\n")
+	require.Contains(t, text, "issue: out/register-4/issue.md\n")
 }
 
 func TestJSONAndJUnit(t *testing.T) {
@@ -168,7 +188,7 @@ func TestAnnotationsAreOneLine(t *testing.T) {
 	}
 	var findings driver.Findings
 	findings.Add(s)
-	findings.Print(&out)
+	findings.Print(&out, false /* verbose */)
 	require.Contains(t, out.String(), "\n::error title=stale read%3A c4%2C c5::100 %25%0Areplay\n")
 }
 
@@ -178,7 +198,7 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, "2 runs in 0s: 1 OK, 1 FAIL\n")
 	require.NotContains(t, text, "did not finish")
-	left, err := filepath.Glob(filepath.Join(dir, "*"))
+	left, err := filepath.Glob(filepath.Join(dir, "register-*"))
 	require.NoError(t, err)
 	require.Equal(t, []string{filepath.Join(dir, "register-2")}, left)
 
@@ -291,7 +311,7 @@ func TestReplay(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), nil, 0o644))
 	code, text = runMain(c, "replay", dir)
 	require.Equal(t, driver.ExitUnknown, code, text)
-	require.Contains(t, text, "0 of 0 faults")
+	require.Contains(t, text, "faults: none")
 	require.Contains(t, text, "replay diverged")
 }
 
@@ -393,7 +413,7 @@ func TestFamilyWithoutEffectIsNamed(t *testing.T) {
 	t.Parallel()
 	_, text := runMain(harness.Config{System: toytest.System{}},
 		"-nemesis=partition,pause,net,disk,clock", "-duration=20ms", "-seeds=1", "-out="+t.TempDir())
-	require.Regexp(t, `took effect.*; never: \w+, \w+`, text)
+	require.Regexp(t, `took effect; no effect from \w+, \w+`, text)
 }
 
 // TestSameHistoryIsNoDivergence gives each execution of a failed run its own trace.

@@ -52,6 +52,8 @@ type Example struct {
 	Kind string `json:"kind"`
 	// Context is Summary.Context.
 	Context []string `json:"context,omitempty"`
+	// Related is Summary.Related.
+	Related []string `json:"related,omitempty"`
 	// Advice is Summary.Advice.
 	Advice []string `json:"advice,omitempty"`
 	// Divergence is Summary.Divergence.
@@ -94,6 +96,7 @@ func exampleOf(s *harness.Summary) Example {
 		Reason:     cmp.Or(s.Headline, s.Reason()),
 		Kind:       s.Kind,
 		Context:    s.Context(),
+		Related:    s.Related(),
 		Advice:     s.Advice(),
 		Divergence: s.Divergence,
 		Dir:        s.RunDir,

@@ -5,8 +5,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -14,31 +14,56 @@ import (
 	"ordeal/harness"
 )
 
-// findingsPrinted bounds the findings that are described in detail.
-const findingsPrinted = 20
+// The results are for a person: what was tested, the verdict, what went wrong, and finally the
+// command that replays the first failure and one page to open. The page and -v have the rest.
 
-// PrintResults prints the tally, the notes, the table of findings and the verdict, and then describes
-// the findings that affect the verdict.
-func (d *Driver) PrintResults(r *Results, elapsed time.Duration, verdict checker.Verdict, notes ...string) {
-	findings := r.Findings.Sorted()
-	d.printTally(&r.Tally, elapsed)
-	for _, note := range notes {
-		fmt.Fprintln(d.Stdout, note)
+const (
+	// findingsPrinted bounds the findings that are described in detail.
+	findingsPrinted = 20
+	// headlineMax bounds the description of a failure, in characters.
+	headlineMax = 4 * lineWidth
+)
+
+// PrintResults prints what was tested, the notes, the verdict and the findings that affect the
+// verdict. It ends with the replay command of the first such finding, and with page, which is the
+// path of a page that leads to all findings.
+func (d *Driver) PrintResults(
+	r *Results, elapsed time.Duration, verdict checker.Verdict, page string, notes ...string,
+) {
+	if open := d.printVerdict(r, elapsed, verdict, notes); len(open) > 0 {
+		d.printReplay(open[0].Example)
 	}
-	findings.printTable(d.Stdout)
-	open := slices.DeleteFunc(slices.Clone(findings), func(f *Finding) bool { return !f.AffectsVerdict() })
-	if len(open) < len(findings) {
-		fmt.Fprintln(d.Stdout, "known, documented and fixed failures do not affect the verdict")
-	}
-	fmt.Fprintf(d.Stdout, "verdict: %s\n", Colored(d.Stdout, verdict))
-	open.Print(d.Stdout)
+	fmt.Fprintln(d.Stdout, "report:", page)
 }
 
-// printTable prints a row for each finding, and nothing if there are none. A link has its own line.
-func (all Findings) printTable(w io.Writer) {
-	if len(all) == 0 {
-		return
+// printVerdict prints the part of the results that precedes the replay command. It returns the
+// findings that affect the verdict, the most important first.
+func (d *Driver) printVerdict(r *Results, elapsed time.Duration, verdict checker.Verdict, notes []string) Findings {
+	w := d.Stdout
+	if d.Verbose {
+		d.printDetails(w, &r.Tally)
 	}
+	fmt.Fprintln(w, r.Tally.Headline(elapsed))
+	for _, line := range append(d.describeTally(&r.Tally), notes...) {
+		fmt.Fprintln(w, Wrap(line, lineWidth, 2))
+	}
+
+	findings := r.Findings.Sorted()
+	open := slices.DeleteFunc(slices.Clone(findings), func(f *Finding) bool { return !f.AffectsVerdict() })
+	// The table would only repeat the description of a single new finding.
+	if len(findings) > 1 || (len(findings) == 1 && findings[0].Label() != string(harness.StatusNew)) {
+		findings.printTable(w, d.Verbose)
+	}
+	if len(open) < len(findings) {
+		fmt.Fprintln(w, "known, documented and fixed failures do not affect the verdict")
+	}
+	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
+	open.Print(w, d.Verbose)
+	return open
+}
+
+// printTable prints a row for each finding. With verbose, each link follows on a line of its own.
+func (all Findings) printTable(w io.Writer, verbose bool) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, " runs\tverdict\tstatus\texample\tfinding")
 	for _, f := range all {
@@ -47,80 +72,103 @@ func (all Findings) printTable(w io.Writer) {
 			example = filepath.Base(f.Example.Dir)
 		}
 		fmt.Fprintf(table, "%5d\t%s\t%s\t%s\t%s\n", f.Runs, f.Verdict, f.Label(), example, f.Name)
-		if f.Link != "" {
+		if f.Link != "" && verbose {
 			fmt.Fprintf(table, "\t\t\t\t%s\n", f.Link)
 		}
 	}
 	_ = table.Flush() // terminal write errors are ignored
 }
 
-// Print describes the example of each finding, and then prints the replay command and the report of
-// the first. In GitHub Actions, each finding also becomes an annotation. Print describes at most
-// findingsPrinted findings, and prints nothing for an empty list.
-func (all Findings) Print(w io.Writer) {
-	if len(all) == 0 {
-		return
-	}
+// Print describes the examples of the first 20 findings, each after an empty line. With verbose, it
+// adds the check that has detected a failure, the known and documented failures of the same run, and
+// the rules that would make the failure known. In GitHub Actions, each finding also becomes an
+// annotation.
+func (all Findings) Print(w io.Writer, verbose bool) {
 	for _, f := range all[:min(len(all), findingsPrinted)] {
-		f.print(w)
+		f.print(w, verbose)
 	}
 	if more := len(all) - findingsPrinted; more > 0 {
-		fmt.Fprintf(w, "and %d more\n", more)
-	}
-
-	first := all[0].Example
-	if all[0].Verdict == checker.FAIL && first.Kind != harness.KindUnfinished {
-		fmt.Fprintln(w, "detected by:", first.Kind)
-	}
-	for _, line := range first.Advice {
-		fmt.Fprintln(w, line)
-	}
-	fmt.Fprintln(w, "replay:", first.Replay)
-	if first.Dir != "" {
-		printFiles(w, first)
+		fmt.Fprintf(w, "\nand %d more\n", more)
 	}
 }
 
+// intervalPattern matches the exact times of an operation in a headline, which the report shows.
+var intervalPattern = regexp.MustCompile(` at \[[\d.]+ s, [\d.]+ s\]`)
+
+// describeFailure returns what went wrong in a run, in a sentence or two.
+func describeFailure(e Example) string {
+	return Clip(intervalPattern.ReplaceAllString(e.Reason, ""), headlineMax)
+}
+
 // print describes the example of a finding.
-func (f *Finding) print(w io.Writer) {
+func (f *Finding) print(w io.Writer, verbose bool) {
 	e := f.Example
-	text := fmt.Sprintf("%s %d× %s: %s", f.Verdict, f.Runs, e.Title, e.Reason)
-	text = Wrap(Clip(text, headlineMax), lineWidth, 0)
-	// The color is added last, since its escape codes would count toward the width.
-	fmt.Fprintln(w, strings.Replace(text, string(f.Verdict), Colored(w, f.Verdict), 1))
-	for _, reason := range e.Context {
-		fmt.Fprintln(w, Wrap(reason, lineWidth, 2))
+	where := e.Title
+	if f.Runs > 1 {
+		where += " and " + plural(f.Runs-1, "more run")
 	}
+	fmt.Fprintf(w, "\n%s in %s:\n", Colored(w, f.Verdict), where)
+
+	lines := append([]string{describeFailure(e)}, e.Context...)
 	if e.Divergence != "" {
-		fmt.Fprintln(w, Wrap(harness.DivergenceWarning(e.Divergence), lineWidth, 2))
+		lines = append(lines, harness.DivergenceWarning(e.Divergence))
+	}
+	if verbose || f.Status != harness.StatusNew {
+		lines = append(lines, e.Related...)
+	}
+	if verbose && f.Verdict == checker.FAIL && e.Kind != harness.KindUnfinished {
+		lines = append(lines, "detected by: "+e.Kind)
+	}
+	for _, line := range lines {
+		fmt.Fprintln(w, "  "+Wrap(line, lineWidth-4, 4))
+	}
+	if verbose {
+		for _, line := range e.Advice {
+			fmt.Fprintln(w, "  "+line)
+		}
 	}
 	annotate(w, f)
 }
 
-// printRun describes a single run unless it is OK, whatever its status.
-func printRun(w io.Writer, s *harness.Summary) {
-	var findings Findings
-	findings.Add(s)
-	findings.Print(w)
-}
-
-// printFiles prints the paths of the report and the issue of a run. A run whose process crashed has
-// no report, but may have left its stacks, whose path is then printed instead.
-func printFiles(w io.Writer, e Example) {
+// printReplay prints the command that repeats a run, after an empty line. With -v, it adds the path
+// of the run's issue.
+func (d *Driver) printReplay(e Example) {
+	fmt.Fprintln(d.Stdout, "\nreplay:", e.Replay)
 	dir := e.Dir
-	reportPath := filepath.Join(dir, harness.ReportFile)
-	crashPath := filepath.Join(dir, harness.CrashFile)
-	if exists(crashPath) && (!exists(reportPath) || e.Kind == harness.KindInternal) {
-		fmt.Fprintln(w, "stacks:", crashPath)
-	} else {
-		fmt.Fprintln(w, "report:", reportPath)
-	}
 	if filepath.Base(dir) == harness.ShrunkDir {
 		dir = filepath.Dir(dir) // its issue has the same steps, and also the command with the seed
 	}
-	if issuePath := filepath.Join(dir, harness.IssueFile); exists(issuePath) {
-		fmt.Fprintln(w, "issue:", issuePath)
+	if issuePath := filepath.Join(dir, harness.IssueFile); d.Verbose && dir != "" && exists(issuePath) {
+		fmt.Fprintln(d.Stdout, "issue:", issuePath)
 	}
+}
+
+// printPage prints the path of the most informative file of a run, unless it has no directory.
+func (d *Driver) printPage(e Example) {
+	if e.Dir == "" {
+		return
+	}
+	label := "report:"
+	file := pageOf(e.Dir, e.Kind)
+	if file == harness.CrashFile {
+		label = "stacks:"
+	}
+	fmt.Fprintln(d.Stdout, label, filepath.Join(e.Dir, file))
+}
+
+// pageOf returns the name of the most informative file in the directory of a run with the given
+// Summary.Kind. A run whose process died has no report, but may have left its stacks or an issue.
+func pageOf(dir, kind string) string {
+	files := []string{harness.ReportFile, harness.CrashFile, harness.IssueFile}
+	if kind == harness.KindInternal {
+		files = []string{harness.CrashFile, harness.ReportFile}
+	}
+	for _, name := range files {
+		if exists(filepath.Join(dir, name)) {
+			return name
+		}
+	}
+	return harness.SummaryFile
 }
 
 // exists reports whether a file exists and is accessible.

@@ -137,7 +137,7 @@ func (d *Driver) defineOutputFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, harness.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep,
 		"`number` of seeds for which the output of passing runs is kept", Number(&d.Keep, 0, SeedsMax))
-	fs.BoolVar(&d.Verbose, "v", false, "print a line for each run, and tables of fault and state coverage")
+	fs.BoolVar(&d.Verbose, "v", false, "print a line for each run, tables of faults and states, and details of failures")
 	fs.BoolVar(&d.JSON, "json", false, "print only each run's summary, as one JSON object per line")
 	fs.StringVar(&d.JUnit, "junit", "", "write a JUnit report to this `file`")
 }

@@ -55,7 +55,7 @@ func TestErrorAtEndOfRunInThisProcess(t *testing.T) {
 	c := harness.Config{System: brokenStop{}, Nemesis: "none", Duration: 100 * time.Millisecond, Out: t.TempDir()}
 	code, text := runMain(c, "-seeds=2")
 	require.Equal(t, driver.ExitUnknown, code)
-	require.Contains(t, text, "UNKNOWN 2× register seed 1: internal error in the harness: finish run: planted")
+	require.Contains(t, text, "UNKNOWN in register seed 1 and 1 more run:\n  internal error in the harness: finish run: planted")
 }
 
 func TestConsecutiveInternalErrorsEndSearch(t *testing.T) {

@@ -49,11 +49,16 @@ known failure: other: never matched
     1  FAIL     documented  register-4  manual
 known, documented and fixed failures do not affect the verdict
 verdict: FAIL
-FAIL 1× register seed 5`)
-	require.Contains(t, text, `-known='{check: new (P1)}'`)
-	kept, err := filepath.Glob(filepath.Join(dir, "*"))
+
+FAIL in register seed 5`)
+	require.NotContains(t, text, "consequence", "related failures are left to -v")
+	kept, err := filepath.Glob(filepath.Join(dir, "register-*"))
 	require.NoError(t, err)
 	require.Len(t, kept, 3, "the first run of each finding")
+
+	_, text, _ = knownExecutor.main(t, "-seed=5", "-shrink=0", "-v")
+	require.Contains(t, text, `may be a consequence of the earlier known failure "second"`)
+	require.Contains(t, text, `-known='{check: new (P1)}'`)
 }
 
 func TestOnlyNewFailuresFailSearch(t *testing.T) {

@@ -153,8 +153,17 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	if err := d.printComparison(result); err != nil {
 		return "", err
 	}
-	s.RunDir = d.ReplayPath // store the shrunk run under the recorded one
-	d.ShrinkAndPrint(ctx, s)
+
+	example := exampleOf(s)
+	example.Replay = d.ReplayCommand(d.ReplayPath) // not a replay of the replay
+	s.RunDir = d.ReplayPath                        // store the shrunk run under the recorded one
+	if small := d.ShrinkAndPrint(ctx, s); small != s {
+		example = exampleOf(small)
+	}
+	if s.Verdict != checker.OK {
+		d.printReplay(example)
+	}
+	d.printPage(example)
 	return verdict, nil
 }
 
@@ -189,8 +198,10 @@ func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err er
 		}
 
 		d.Console.Done()
-		if !d.JSON {
+		if d.Verbose {
 			fmt.Fprintln(d.Stdout, s)
+		} else if !d.JSON {
+			fmt.Fprintf(d.Stdout, "replayed %s in %.1fs: %s\n", s.Title(), s.WallS, s.Verdict)
 		}
 		if s.Verdict == checker.FAIL {
 			break
@@ -214,9 +225,13 @@ func (d *Driver) printComparison(c Comparison) error {
 			fmt.Fprintln(w, line)
 		}
 	}
-	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
-	s.Replay = d.ReplayCommand(d.ReplayPath) // not a replay of the replay
-	printRun(w, s)
+	var tally Tally
+	tally.Add(s)
+	// No single run is expected to have all families.
+	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied == 0 })
+	for _, line := range d.describeTally(&tally) {
+		fmt.Fprintln(w, Wrap(line, lineWidth, 2))
+	}
 	switch {
 	case recorded.TraceHash == "":
 		fmt.Fprintf(w,
@@ -235,5 +250,9 @@ func (d *Driver) printComparison(c Comparison) error {
 			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
 		}
 	}
+	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
+	var findings Findings
+	findings.Add(s)
+	findings.Print(w, d.Verbose)
 	return nil
 }

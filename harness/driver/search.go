@@ -69,8 +69,8 @@ type search struct {
 	began time.Time
 	// planned is the number of runs that the flags select.
 	planned int
-	// kept is the number of runs whose directories remain.
-	kept int
+	// kept lists the first pageRunsMax runs whose directories remain.
+	kept []keptRun
 	// internalErrors counts the latest consecutive runs that have ended with an internal error.
 	internalErrors int
 }
@@ -242,7 +242,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	recordErr := s.series.Record(ctx, sum, f)
 	knownErr := s.noteKnown(sum, f)
 	if sum.RunDir != "" {
-		s.kept++
+		s.keep(sum)
 	}
 	printErr := s.printSummary(sum)
 	s.Console.Status(s.progress())

@@ -52,18 +52,34 @@ func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
 		notes = append(notes, "the search was interrupted")
 	}
 
+	elapsed := time.Since(s.began)
 	coverageErr := s.results.Tally.Coverage.Write(s.Out)
-	err = cmp.Or(err, coverageErr)
-	if !s.JSON {
-		s.PrintResults(s.results, time.Since(s.began), verdict, append(notes, s.describeFiles()...)...)
-	}
+	page, pageErr := s.writePage(verdict, notes)
+	var junitErr error
 	if s.JUnit != "" {
-		junit.seconds = time.Since(s.began).Seconds()
-		junitErr := junit.Write(s.JUnit)
-		err = cmp.Or(err, junitErr)
+		junit.seconds = elapsed.Seconds()
+		junitErr = junit.Write(s.JUnit)
 	}
-	if err == nil && verdict == checker.FAIL {
-		s.ShrinkAndPrint(ctx, s.examples[s.results.Findings.Sorted()[0]])
+	err = cmp.Or(err, coverageErr, pageErr, junitErr)
+	if s.JSON {
+		return verdict, err
+	}
+
+	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
+		notes = append(notes, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
+	}
+	switch open := s.printVerdict(s.results, elapsed, verdict, notes); {
+	case len(open) > 0:
+		example := open[0].Example
+		if err == nil {
+			example = exampleOf(s.ShrinkAndPrint(ctx, s.examples[open[0]]))
+		}
+		s.printReplay(example)
+		s.printPage(example)
+	case page != "":
+		fmt.Fprintln(s.Stdout, "report:", page)
+	case len(s.kept) == 1:
+		s.printPage(s.kept[0].Example)
 	}
 	return verdict, err
 }
@@ -91,8 +107,8 @@ func (s *search) noteUnavailable(sum *harness.Summary) {
 	})
 }
 
-// noteKnown prints a line for the first run that each rule matches, and for the first run of a
-// documented finding. f is the finding of the run, or nil.
+// noteKnown prints a line for the first run that each rule of a -known flag matches. With -v, it does
+// so for all rules, and for the first run of a documented finding. f is the finding of the run, or nil.
 //
 // To bound the disk space, noteKnown removes the directory of a run that only repeats a known or
 // documented failure, as if the run had passed. The error is that of the removal.
@@ -107,14 +123,17 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 	needed := f.Status == harness.StatusNew || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
 	for _, name := range sum.Rules() {
 		s.matches[name]++
-		if s.matches[name] == 1 {
-			needed = true
+		if s.matches[name] > 1 {
+			continue
+		}
+		needed = true
+		if s.Verbose || slices.Contains(s.knownFlags, name) {
 			s.Console.Line("known failure: %s: first in %s", name, where)
 		}
 	}
-	if f.Status == harness.StatusDocumented && f.Runs == 1 {
+	if s.Verbose && f.Status == harness.StatusDocumented && f.Runs == 1 {
 		s.Console.Line("documented failure: %s: first in %s", f.Name, where)
-		for _, reason := range f.Example.Context {
+		for _, reason := range slices.Concat(f.Example.Related, f.Example.Context) {
 			s.Console.Line("  %s", Wrap(Clip(reason, headlineMax), lineWidth, 2))
 		}
 	}
@@ -124,18 +143,6 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 		sum.RunDir = ""
 	}
 	return err
-}
-
-// describeFiles returns lines about the files that the search has written.
-func (s *search) describeFiles() (lines []string) {
-	if s.results.Findings.Verdict() == checker.OK && s.kept > 0 {
-		pattern := filepath.Join(s.Out, "*", harness.ReportFile)
-		lines = append(lines, fmt.Sprintf("reports for %s: %s", plural(s.kept, "run"), pattern))
-	}
-	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
-		lines = append(lines, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
-	}
-	return lines
 }
 
 // printSummary prints a summary if -json or -v is set. It first clears the status line, which would
@@ -174,12 +181,16 @@ func (s *search) progress() string {
 }
 
 // describeUnavailable returns lines about the requested faults that the system does not support.
-// Unless -v is set, it may replace the reasons with a count.
+// Unless -v is set, it replaces many reasons with a count, and omits them for -nemesis=all, which
+// requests only the supported faults.
 func (d *Driver) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
-	// The reasons are listed only on request, or for a few families that the user has named.
-	countOnly := d.Nemesis == harness.DefaultNemesis || len(reasons) > listedMax
-	if len(reasons) > 0 && countOnly && !d.Verbose {
+	switch {
+	case d.Verbose:
+		return reasons
+	case d.Nemesis == harness.DefaultNemesis:
+		return nil
+	case len(reasons) > listedMax:
 		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
 	}
 	return reasons

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -168,43 +170,65 @@ func (d *Driver) confirm(
 	return best, errors.Join(removeErr, mkdirErr, scheduleErr, recordErr)
 }
 
-// ShrinkAndPrint shrinks a failed run for the duration of -shrink and prints the result. It does
-// nothing if that duration is 0 or the run has not failed. Errors are printed instead of returned,
-// so that they do not hide the verdict.
-func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) {
+// ShrinkAndPrint shrinks a failed run for the duration of -shrink, and prints the size and the faults
+// of the result. It returns the smaller run, or else s. It does nothing if that duration is 0 or the
+// run has not failed. Errors are printed instead of returned, so that they do not hide the verdict.
+func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
 	if d.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
-		return
+		return s
 	}
+	w := d.Stdout
+	fmt.Fprintln(w)
 	d.Console.Line("shrinking %s for at most %v (-shrink=0 skips this)", s.Title(), d.ShrinkBudget)
 	var search shrinker
 	small, err := d.shrinkWith(ctx, &search, s, d.ShrinkBudget)
 	switch {
 	case errors.Is(err, harness.ErrInternal):
-		fmt.Fprintf(d.Stdout, "\nshrinking failed: %v\n%s\n", err, harness.InternalAdvice)
+		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
 	case err != nil:
-		fmt.Fprintf(d.Stdout, "\nshrinking failed: %v\n", err)
+		fmt.Fprintf(w, "shrinking failed: %v\n", err)
 	case small == s:
-		fmt.Fprintf(d.Stdout, "\nfound no smaller run with the same failure in %s\n", plural(search.runs, "attempt"))
+		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(search.runs, "attempt"))
 	default:
-		fmt.Fprintf(d.Stdout, "\nshrunk to %s, from %s\n", sizeOf(small), sizeOf(s))
-		for _, f := range small.Faults {
-			fmt.Fprintln(d.Stdout, Clip(fmt.Sprintf("  %6.3f s  %s: %s", f.AtS, f.Fault, f.Evidence), lineWidth))
-		}
-		printRun(d.Stdout, small)
+		fmt.Fprintf(w, "shrunk to %s, from %s\n", sizeOf(small), sizeOf(s))
+		printSteps(w, small)
 	}
 	if search.internalError != "" {
-		fmt.Fprintf(d.Stdout, "an attempt to shrink ended with an %s\n%s\n", search.internalError, harness.InternalAdvice)
+		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", search.internalError, harness.InternalAdvice)
 	}
-	if err == nil && search.timedOut && ctx.Err() == nil {
-		fmt.Fprintf(d.Stdout, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
+	if err != nil {
+		return s
+	}
+	if search.timedOut && ctx.Err() == nil {
+		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
 			plural(search.runs, "attempt"), retryFactor*d.ShrinkBudget)
 	}
+	return small
+}
+
+// printSteps prints the last faults of a shrunk run, and then its failure.
+func printSteps(w io.Writer, s *harness.Summary) {
+	const (
+		faultsMax = 10
+		// indent is the width of a step's time.
+		indent = len("  10.000 s  ")
+	)
+	faults := xslices.Filter(s.Faults, func(f harness.Fault) bool { return f.Skipped == "" })
+	if earlier := len(faults) - faultsMax; earlier > 0 {
+		fmt.Fprintf(w, "%*s(%s)\n", indent, "", plural(earlier, "earlier fault"))
+		faults = faults[earlier:]
+	}
+	for _, f := range faults {
+		text := strings.TrimSuffix(f.Fault+": "+f.Evidence, ": ")
+		fmt.Fprintln(w, Clip(fmt.Sprintf("  %6.3f s  %s", f.AtS, text), lineWidth))
+	}
+	fmt.Fprintf(w, "%*s%s\n", indent, "failure  ", Wrap(describeFailure(exampleOf(s)), lineWidth-indent, indent))
 }
 
 // sizeOf describes the size of a run, such as "40 operations of 1 client and 2 faults in 300ms".
 func sizeOf(s *harness.Summary) string {
 	return fmt.Sprintf("%s of %s and %s in %v", plural(operationsOf(s), "operation"),
-		plural(clientsOf(s.Config), "client"), plural(len(s.Faults), "fault"), s.Config.Duration.Round(time.Millisecond))
+		plural(clientsOf(s.Config), "client"), plural(s.Attempted(), "fault"), s.Config.Duration.Round(time.Millisecond))
 }
 
 // operationsOf returns the number of operations of a failed run, including the generated ones.

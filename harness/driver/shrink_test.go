@@ -109,9 +109,8 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	require.NoError(t, err)
 
 	commands := replayPattern.FindAllStringSubmatch(text, -1)
-	require.Len(t, commands, 2)
-	_, flags, _ := strings.Cut(commands[1][1], " -")
-	replayed := run(strings.Fields("-" + flags)...)
+	require.Len(t, commands, 1)
+	replayed := run(append(strings.Fields(commands[0][1])[1:], "-v")...)
 	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])
 	require.NotContains(t, replayed, "shrunk to")
 }
@@ -141,12 +140,12 @@ func TestTestShrinksFirstFailure(t *testing.T) {
 	t.Log(text)
 	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
 	_, text, _ = strings.Cut(text, "shrunk to")
-	words := regexp.MustCompile(`replay: ORDEAL_FLAGS=(.*) go test -run '(.*)'`).FindStringSubmatch(text)
+	words := regexp.MustCompile(`replay: ORDEAL_FLAGS='(.*)' go test -run '(.*)'`).FindStringSubmatch(text)
 	require.NotNil(t, words)
 	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", harness.ShrunkDir,
 		harness.SummaryFile))
 	require.NoError(t, err)
-	replayed := run(words[2], words[1])
+	replayed := run(words[2], words[1]+" -v")
 	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])
 	require.NoError(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
 		require.NotEqual(t, ".go", filepath.Ext(path), "%s would become a part of go test ./...", path)

@@ -48,11 +48,7 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	d.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
 
 	d.Job = func(ctx context.Context) (checker.Verdict, error) {
-		tests := &subtests{parent: t, workload: d.Workload}
-		s := d.newSearch(new(Results), tests)
-		s.around = tests.run
-		_, err := s.runAndReport(ctx)
-		return checker.OK, err // the subtests have reported the failures
+		return checker.OK, d.RunSubtests(ctx, t) // the subtests have reported the failures
 	}
 	d.Prepare = func(context.Context) error {
 		return RejectFlags(d.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit")
@@ -65,33 +61,54 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	}
 }
 
-// subtests is the Series of Test. It reports each run in a subtest.
+// RunSubtests performs the search of an open Driver within a Go test, and prints its results. Each
+// run is a subtest such as "seed=7", or "register/seed=7" if several workloads are selected. A run
+// that is not OK fails its subtest, unless its failure is known or documented. The error is the one
+// that has ended the search, or nil.
+func (d *Driver) RunSubtests(ctx context.Context, t *testing.T) error {
+	tests := &subtests{parent: t, workload: d.Workload, running: map[runID]*testing.T{}}
+	s := d.newSearch(new(Results), tests)
+	s.around = tests.run
+	_, err := s.runAndReport(ctx)
+	return err
+}
+
+// subtests is the Series of RunSubtests. The search never calls its methods concurrently.
 type subtests struct {
 	noSeries
 	parent *testing.T
 	// workload is the value of -workload.
 	workload string
-	// current is the subtest of the run in progress.
-	current *testing.T
+	// running holds the subtest of each run in progress.
+	running map[runID]*testing.T
+}
+
+// runID identifies a run within a search.
+type runID struct {
+	workload string
+	seed     uint64
 }
 
 // run performs a run in a subtest, unless the flag -run of `go test` excludes that subtest.
 func (s *subtests) run(c harness.Config, perform func()) {
 	name := fmt.Sprintf("seed=%d", c.Seed)
 	if c.Workload != s.workload { // several workloads are selected
-		name += "," + c.Workload
+		name = c.Workload + "/" + name
 	}
 	s.parent.Run(name, func(t *testing.T) {
-		s.current = t
+		id := runID{workload: c.Workload, seed: c.Seed}
+		s.running[id] = t
 		perform()
+		delete(s.running, id)
 	})
 }
 
-// Record implements Series.
+// Record implements Series. A run outside of a subtest, such as one without faults that precedes the
+// search, is reported in the parent test.
 func (s *subtests) Record(_ context.Context, sum *harness.Summary, f *Finding) error {
-	s.current.Log(sum)
+	t := cmp.Or(s.running[runID{workload: sum.Workload, seed: sum.Seed}], s.parent)
 	if f != nil && f.AffectsVerdict() {
-		s.current.Error(sum.Err())
+		t.Errorf("%s: %s", sum.Verdict, describeFailure(exampleOf(sum)))
 	}
 	return nil
 }

@@ -402,7 +402,7 @@ func TestNodeExitsAtStartup(t *testing.T) {
 
 func TestNodeIsRestartedAfterItsFirstStart(t *testing.T) {
 	t.Parallel()
-	code, text, _ := runCommand(t, "flaky", "-nemesis=none", "-duration=200ms", "-rate=200")
+	code, text, _ := runCommand(t, "flaky", "-nemesis=none", "-duration=200ms", "-rate=200", "-v")
 	require.Equal(t, driver.ExitOK, code, "%s", text)
 	require.Contains(t, text, "explained: 1× exit (first start)")
 }

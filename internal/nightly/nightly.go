@@ -322,6 +322,5 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 	if len(r.NightlyRuns) > 1 {
 		notes = append([]string{"totals include earlier nightly runs"}, notes...)
 	}
-	c.PrintResults(&r.Results, r.Elapsed(), verdict, notes...)
-	fmt.Fprintln(c.Stdout, "page:", filepath.Join(c.root, results.IndexFile))
+	c.PrintResults(&r.Results, r.Elapsed(), verdict, filepath.Join(c.root, results.IndexFile), notes...)
 }

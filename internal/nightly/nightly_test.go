@@ -192,7 +192,7 @@ func TestOneRunOfEachKindIsKept(t *testing.T) {
 	text := s.main(driver.ExitFail, "-runs=8")
 	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
 	require.Contains(t, text,
-		"verdict: FAIL\nFAIL 2× register seed 104: stale read of k1\nFAIL 1× register seed 102")
+		"verdict: FAIL\n\nFAIL in register seed 104 and 1 more run:\n  stale read of k1\n\nFAIL in register seed 102")
 	kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
 	require.NoError(t, err)
 	require.Equal(t, []string{
@@ -321,7 +321,7 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 		require.NoError(t, os.CopyFS(filepath.Join(all.dir, fmt.Sprint("machine-", shard)), os.DirFS(own.dir)))
 	}
 	text := all.main(driver.ExitFail, "-merge")
-	require.Contains(t, text, "FAIL 2× register seed 101: stale read of k1\nFAIL 1× register seed 104")
+	require.Contains(t, text, "FAIL in register seed 101 and 1 more run:\n  stale read of k1\n\nFAIL in register seed 104")
 	require.Contains(t, text, "replay: toy replay "+filepath.Join(all.dir, "machine-2/shard-2/runs/register-101"))
 	require.Equal(t, 2, strings.Count(all.read(results.IndexFile), `<tr class="new">`))
 	var j driver.JUnit

@@ -78,7 +78,7 @@ var reachedPattern = regexp.MustCompile(`(?m)^engine (.*): (\d+) of \d+ runs`)
 func TestSimulated(t *testing.T) {
 	for _, engine := range engines {
 		t.Run(engine, func(t *testing.T) {
-			output := search(t, engine, outDir(t), "-simulated", "-keep=0",
+			output := search(t, engine, outDir(t), "-simulated", "-keep=0", "-v",
 				fmt.Sprint("-seed=", *firstSeed), fmt.Sprint("-seeds=", *simulated))
 			t.Logf("%s", output)
 			states := reachedPattern.FindAllSubmatch(output, -1)

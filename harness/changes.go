@@ -1,0 +1,49 @@
+package harness
+
+import (
+	"slices"
+
+	"ordeal/nemesis"
+)
+
+// Kinds of changes to a cluster, which are the keys of Summary.Changes.
+const (
+	LeaderTransfer = "leader transfer"
+	ConfChange     = "conf change"
+	Split          = "split"
+	Merge          = "merge"
+)
+
+// changeByFamily maps the fault families that request a change to the kind of that change.
+var changeByFamily = map[string]string{
+	"transfer-leader": LeaderTransfer,
+	"conf-change":     ConfChange,
+	"joint":           ConfChange,
+	"learner":         ConfChange,
+	"replace":         ConfChange,
+	"replace-member":  ConfChange,
+	"split":           Split,
+	"batch-split":     Split,
+	"merge":           Merge,
+}
+
+// changesByFaults counts the changes that faults have requested and then observed. A kind has an
+// entry, possibly 0, if the run could have had such a fault.
+func (s *Session) changesByFaults() map[string]int {
+	changes := map[string]int{}
+	for _, family := range slices.Concat(s.available, s.ineffectiveFamilies()) {
+		if kind, ok := changeByFamily[family]; ok {
+			changes[kind] = 0
+		}
+	}
+	for _, r := range s.Records {
+		f := r.Fault
+		if conditional, ok := f.(nemesis.When); ok {
+			f = conditional.Fault
+		}
+		if kind, ok := changeByFamily[nemesis.FamilyOf(f)]; ok && r.TookEffect {
+			changes[kind]++
+		}
+	}
+	return changes
+}
