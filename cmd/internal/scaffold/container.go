@@ -73,9 +73,8 @@ func (c *container) resolveCommand() {
 		c.build = c.onlyBuild()
 		return
 	}
-	s := newShell(c.image)
-	s.locals["HOSTNAME"] = c.hostname
-	s.start(command{words: words, env: s.env, dir: s.dir})
+	s := newShell(c.image, c.hostname)
+	s.start(command{words: words, env: maps.Clone(c.env), dir: c.workDir})
 	c.expanded = s.expanded
 
 	chosen := -1
@@ -102,12 +101,12 @@ func (c *container) resolveCommand() {
 	}
 	for i, other := range s.commands {
 		if i != chosen {
-			s.skipped = append(s.skipped, other.words[0])
+			s.skip(other.words[0])
 		}
 	}
 	if len(s.skipped) > 0 {
 		c.notes.add("there is no shell, so these parts of a command or script are not run: %s",
-			strings.Join(slices.Compact(s.skipped), "; "))
+			strings.Join(s.skipped, "; "))
 	}
 	if chosen < 0 {
 		c.build = c.onlyBuild()

@@ -127,11 +127,11 @@ var (
 	// instruction splits a line into its keyword, its options and the rest.
 	instruction = regexp.MustCompile(`^\s*(\w+)\s+((?:--\S+\s+)*)(.*)`)
 	// hereDocument captures the delimiter of a here-document.
-	hereDocument = regexp.MustCompile(`<<-?["']?(\w+)`)
+	hereDocument = regexp.MustCompile(`(?:^|[^<])<<-?["']?(\w+)`)
 	// fromOption captures the stage from which COPY reads.
 	fromOption = regexp.MustCompile(`--from=(\S+)`)
 	// dockerWord matches a word of an instruction.
-	dockerWord = regexp.MustCompile(`(?:` + quotation + `|\S)+`)
+	dockerWord = regexp.MustCompile(`(?:\\.|'[^']*'|"(?:\\.|[^"])*"|\S)+`)
 )
 
 // buildImage evaluates the text of a Dockerfile up to the stage target, or to its end.
@@ -156,7 +156,11 @@ func (p *project) buildImage(text, context, target string, args map[string]strin
 		if delimiter := hereDocument.FindStringSubmatch(rest); delimiter != nil {
 			var body string
 			body, text, _ = strings.Cut(text, "\n"+delimiter[1])
-			rest += "\n" + body
+			if strings.HasPrefix(rest, "<<") {
+				rest = body // the here-document is the script itself
+			} else {
+				rest += "\n" + body + "\n" + delimiter[1]
+			}
 		}
 		keyword := strings.ToUpper(m[1])
 		b.apply(keyword, m[2], rest)
@@ -168,25 +172,27 @@ func (p *project) buildImage(text, context, target string, args map[string]strin
 	return cmp.Or(b.stages[strings.ToLower(target)], b.image)
 }
 
-// shell returns a shell for the current stage, whose environment includes the build arguments.
-func (b *dockerBuild) shell() *shell {
-	s := newShell(b.image)
+// variables returns a copy of the current stage's environment, with the build arguments.
+func (b *dockerBuild) variables() map[string]string {
+	env := maps.Clone(b.env)
 	for name, value := range b.args {
-		s.env[name] = cmp.Or(s.env[name], value)
+		env[name] = cmp.Or(env[name], value)
 	}
-	return s
+	return env
 }
 
 // apply evaluates one instruction.
 func (b *dockerBuild) apply(keyword, options, rest string) {
 	var argv, words []string
 	if json.Unmarshal([]byte(rest), &argv) == nil {
-		words = b.shell().fields(argv...)
+		words = slices.Clone(argv)
 	} else {
 		argv = []string{"sh", "-c", rest}
-		for _, word := range dockerWord.FindAllString(rest, -1) {
-			words = append(words, strings.Join(b.shell().fields(word), " "))
-		}
+		words = dockerWord.FindAllString(rest, -1)
+	}
+	env := b.variables()
+	for i, word := range words {
+		words[i] = expandWord(word, env)
 	}
 	switch keyword {
 	case "ENTRYPOINT":
@@ -250,8 +256,8 @@ func (b *dockerBuild) define(keyword string, words []string) {
 
 // run records the programs that a RUN instruction compiles, copies or renames.
 func (b *dockerBuild) run(argv []string) {
-	s := b.shell()
-	s.start(command{words: argv, env: s.env, dir: s.dir})
+	s := newShell(b.image, "" /* hostname */)
+	s.start(command{words: argv, env: b.variables(), dir: b.workDir})
 	for _, c := range s.commands {
 		if c.words[0] == "protoc" || len(c.words) > 1 && c.words[1] == "generate" {
 			b.generator = c.words[0]

@@ -55,7 +55,7 @@ func (s *shell) runMake(c command) {
 		targets = append(targets, strings.Fields(rule[2])...)
 		recipe := strings.NewReplacer("$$", "$", "$@", rule[1]).Replace(rule[3])
 		for line := range strings.Lines(recipe) {
-			s.child(c, nil).evaluate(strings.TrimLeft(line, "\t @-"))
+			s.evaluate(c, strings.TrimLeft(line, "\t @-"), nil /* args */)
 		}
 	}
 }
