@@ -35,7 +35,8 @@ type Program struct {
 	Dir string
 	// Tags holds build tags.
 	Tags []string
-	// Cgo enables cgo, which requires a C compiler.
+	// Cgo enables cgo, which requires a C compiler. Otherwise cgo is enabled only if a package cannot
+	// do without it.
 	Cgo bool
 	// Constants lists the constants that the build makes adjustable.
 	Constants []Constant
@@ -63,17 +64,14 @@ func (p Program) Build(dir string, simulated bool, status io.Writer) (string, er
 		return "", fmt.Errorf("build %s: go command not found in PATH; install Go from "+
 			"go.dev, or set -bin to an existing executable", p.title())
 	}
-	cgo := "CGO_ENABLED=0"
-	if p.Cgo {
-		cgo = "CGO_ENABLED=1"
-	}
 	tags := append([]string{assertionsTag}, p.Tags...)
 	o := toolchain.Options{
 		Dir:     p.Dir,
 		Package: p.Package,
 		Out:     filepath.Join(dir, p.Name),
-		Env:     []string{cgo, "GOOS=", "GOARCH="}, // for this machine, even if the user cross-compiles
 		Tags:    tags,
+		// The build is for this machine, even if the user cross-compiles. chooseCgo may enable cgo.
+		Env: []string{"CGO_ENABLED=0", "GOOS=", "GOARCH="},
 	}
 
 	// Only the source in a directory can change between two builds.
@@ -81,7 +79,7 @@ func (p Program) Build(dir string, simulated bool, status io.Writer) (string, er
 	if p.Dir == "" {
 		return o.Out, build()
 	}
-	return o.Out, toolchain.IfChanged(o, fmt.Sprint(simulated, p.Constants, p.RecordsBlocks), build)
+	return o.Out, toolchain.IfChanged(o, fmt.Sprint(simulated, p.Cgo, p.Constants, p.RecordsBlocks), build)
 }
 
 // title returns the program's name and version for messages, such as "etcd v3.5.4".
@@ -109,6 +107,10 @@ func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) er
 		}
 	}
 
+	o, err = p.chooseCgo(o, status)
+	if err != nil {
+		return fmt.Errorf("build %s: %w", p.title(), err)
+	}
 	fmt.Fprintf(status, "%s: compiling%s\n", p.title(), note)
 	in, err := p.compileWithFallback(o, simulated, status)
 	if err != nil {

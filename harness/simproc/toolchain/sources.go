@@ -116,7 +116,7 @@ func IfChanged(o Options, key string, build func() error) error {
 	if err := build(); err != nil {
 		return err
 	}
-	packages, err := List(o)
+	packages, err := listWithAndWithoutCgo(o)
 	if err != nil {
 		return err
 	}
@@ -129,6 +129,21 @@ func IfChanged(o Options, key string, build func() error) error {
 	}
 	text, _ := json.Marshal(stamp{Dirs: dirs, Inputs: inputs, Output: output}) // cannot fail
 	return os.WriteFile(path, text, 0o644)
+}
+
+// listWithAndWithoutCgo returns the packages that a program has with either setting of cgo, because
+// the caller's build may have enabled it. A package may appear twice.
+func listWithAndWithoutCgo(o Options) ([]Package, error) {
+	asGiven, err := List(o)
+	if !slices.Contains(o.Env, "CGO_ENABLED=0") {
+		return asGiven, err
+	}
+	o.Env = append(slices.Clone(o.Env), "CGO_ENABLED=1")
+	withCgo, cgoErr := List(o)
+	if err != nil && cgoErr != nil {
+		return nil, err
+	}
+	return append(asGiven, withCgo...), nil
 }
 
 // lockFile creates a file and its directory, and waits for an exclusive lock, which lasts until the
