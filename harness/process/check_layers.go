@@ -239,7 +239,8 @@ func (c layerCheck) continueWithout(l layer) error {
 }
 
 // attempt starts the system, calls CheckSetup and prints its warnings. dir is the directory, below
-// -out, for the logs of a failure. The error is a *checkFailure unless the client is at fault.
+// -out, for the logs of a failure. The error is a *checkFailure unless the client or the setup
+// is evidently at fault.
 func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Duration) error {
 	d := c.driver
 	// The check is a run that ends after its setup, so its workload and faults are only nominal.
@@ -306,6 +307,9 @@ func checkError(s *harness.Summary) error {
 		text += "\nthe logs of the nodes are in " + s.RunDir
 	}
 	err := errors.New(text)
+	if facts.Mistake {
+		return err // removing a layer cannot help
+	}
 	if facts.Served && !facts.Exited {
 		return err // the server works, so the errors are those of the client
 	}

@@ -20,26 +20,65 @@ func (s *System) explainWait(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "waiting at most %v for the nodes: %v\n", s.startTimeout, *reason)
+	if d := s.ports.Load(); d != nil && d.text != "" && !d.isFinal {
+		fmt.Fprintln(w, d.text)
+	}
 }
 
 // startAdvice returns lines that help to correct the setup of a system that has stopped without
-// becoming ready. It returns "" if s has run no command.
-func (s *System) startAdvice() string {
+// becoming ready. It returns "" if s has run no command. isMistake reports whether the setup is
+// evidently wrong, so that no layer of Ordeal can be the cause.
+func (s *System) startAdvice() (advice string, isMistake bool) {
+	if slices.ContainsFunc(s.nodes, func(m *machine) bool { return m.lacksCommand }) {
+		return "", true // the adapter's error has the remedy
+	}
 	if len(s.nodes) == 0 || s.nodes[0].args == nil {
-		return ""
+		return "", false
 	}
-	advice := fmt.Sprintf("\nthe command of n1 was %q", s.nodes[0].args)
-	exited := func(m *machine) bool { return m.exits().consecutive > 0 }
-	if !slices.ContainsFunc(s.nodes, exited) {
-		// The nodes ran, so the readiness probe is what failed.
-		advice += "\nby default, each node, even a follower, must answer a read of an absent key without an error" +
-			"\nif the error comes from the server, check its configuration, " +
-			"and whether the client should report it as an absent key" +
-			"\nif the client cannot connect, check that the node listens on its own address and the client's port" +
-			"\nif only the leader serves, the client must report the others' responses as rejections" +
-			"\nif the nodes are merely slow, raise start_timeout"
+	if m := s.firstFailedStart(); m != nil {
+		e := m.exits()
+		advice = quoteErrors(m.Name, e.errors) + fmt.Sprintf("\nthe command of %s was %q", m.Name, m.args)
+		if remedy := remedyFor(e.errors); remedy != "" && !e.crashed {
+			return advice + "\n" + remedy, true
+		}
+		return advice, false
 	}
-	return advice
+
+	// The nodes ran, so the readiness probe is what failed.
+	m := s.nodes[max(0, slices.IndexFunc(s.nodes, func(m *machine) bool { return !m.served.Load() }))]
+	advice = quoteErrors(m.Name, errorLines(m.recentOutput())) +
+		fmt.Sprintf("\nthe command of %s was %q", m.Name, m.args)
+	if d := s.ports.Load(); d != nil && d.text != "" {
+		advice += "\n" + d.text
+		if d.isMistake {
+			return advice, true
+		}
+	}
+	if reason := s.notReady.Load(); reason != nil && strings.Contains(fmt.Sprint(*reason), "connection refused") {
+		return advice + "\nthe server must listen on $HOST instead of localhost, and on the client's port" +
+			"\nif the nodes are merely slow, raise start_timeout", false
+	}
+	return advice + "\nby default, each node, even a follower, must answer a read of an absent key without an error" +
+		"\nif the error comes from the server, check its configuration, " +
+		"and whether the client should report it as an absent key" +
+		"\nif the client cannot connect, check that the node listens on its own address and the client's port" +
+		"\nif only the leader serves, the client must report the others' responses as rejections" +
+		"\nif the nodes are merely slow, raise start_timeout", false
+}
+
+// firstFailedStart returns a node that has exited and not served since, or nil. It prefers one whose
+// log shows a mistake in the setup, because the others may have failed as a consequence.
+func (s *System) firstFailedStart() (first *machine) {
+	for _, m := range s.nodes {
+		e := m.exits()
+		if e.consecutive > 0 && remedyFor(e.errors) != "" {
+			return m
+		}
+		if e.consecutive > 0 && first == nil {
+			first = m
+		}
+	}
+	return first
 }
 
 // startFacts is Summary.Details of a run. It shows who may be at fault if the check fails.
@@ -51,6 +90,8 @@ type startFacts struct {
 	Exited bool `json:"exited"`
 	// Advice is the result of startAdvice for a system that has not become ready.
 	Advice string `json:"advice,omitempty"`
+	// Mistake is set if the system has not become ready because its setup is evidently wrong.
+	Mistake bool `json:"mistake,omitempty"`
 	// Passed is set if the system became ready, and CheckSetup found no error.
 	Passed bool `json:"passed,omitempty"`
 	// Lacks has the reason for each workload whose writes have always failed in the check.
@@ -68,7 +109,7 @@ func (s *System) startFacts() (facts startFacts) {
 		}
 	}
 	if !s.ready.Load() {
-		facts.Advice = s.startAdvice()
+		facts.Advice, facts.Mistake = s.startAdvice()
 	}
 	facts.Passed = s.passedCheck.Load()
 	facts.Lacks = map[string]string{}

@@ -26,13 +26,24 @@ func TestExplainWait(t *testing.T) {
 
 func TestStartAdvice(t *testing.T) {
 	t.Parallel()
-	m := new(machine)
-	s := &System{nodes: []*machine{m}}
-	require.Empty(t, s.startAdvice())
+	s, m := newScriptSystem(t, &scriptAdapter{}) // which starts no process here
+	advice, _ := s.startAdvice()
+	require.Empty(t, advice)
 	m.args = []string{"db", "a b"}
-	require.Contains(t, s.startAdvice(), "the client's port")
+	advice, _ = s.startAdvice()
+	require.Contains(t, advice, "the client's port")
+
+	const command = "\n" + `the command of n1 was ["db" "a b"]`
 	m.lastExits.Store(&exitHistory{consecutive: 1})
-	require.Equal(t, "\n"+`the command of n1 was ["db" "a b"]`, s.startAdvice(), "the client is not why a node exits")
+	advice, isMistake := s.startAdvice()
+	require.Equal(t, command, advice, "the client is not why a node exits")
+	require.False(t, isMistake)
+
+	m.lastExits.Store(&exitHistory{consecutive: 1, errors: []string{"unknown flag: -a", "fatal: giving up"}})
+	advice, isMistake = s.startAdvice()
+	require.Equal(t, "\nthe first errors in the log of n1:\n    unknown flag: -a\n    fatal: giving up"+command+
+		"\nthe server rejects its options; correct them in start, files or -args", advice)
+	require.True(t, isMistake)
 }
 
 func TestOnlyHangAtStartEndsSimulation(t *testing.T) {

@@ -149,6 +149,8 @@ type exitHistory struct {
 	status string
 	// line is the line of its log that most likely explains the exit.
 	line string
+	// errors holds all lines of its log that report an error.
+	errors []string
 	// started is the time of the process's start.
 	started world.Time
 	// failed is the time of line, or that of the exit if line is from one of the server's own log
@@ -164,11 +166,13 @@ func (m *machine) recordExit(started world.Time, status string) {
 	}
 	// The details are replaced until they are those of a failed start.
 	if e.consecutive == 0 || e.crashed {
+		output := m.recentOutput()
 		e = exitHistory{
 			recent:  e.recent,
 			crashed: m.served.Load(),
 			status:  status,
-			line:    m.likelyCause(),
+			line:    likelyCause(output),
+			errors:  errorLines(output),
 			started: started,
 			failed:  m.log.now(),
 		}
@@ -225,9 +229,12 @@ func logSuffix(line string) string {
 	return fmt.Sprintf(", log: %q", line)
 }
 
-// likelyCause returns the node's log line that most likely explains a failure. In real time, it
-// also searches the server's own log files.
-func (m *machine) likelyCause() string {
+// likelyCause returns the node's log line that most likely explains a failure.
+func (m *machine) likelyCause() string { return likelyCause(m.recentOutput()) }
+
+// recentOutput returns the last lines of the current or last process, without any usage text. In
+// real time, the ends of the server's own log files precede them.
+func (m *machine) recentOutput() []string {
 	var lines []string
 	if _, local := m.backend.(*localBackend); local {
 		logs := serverLogs(m.Dir, serverLogTailBytes)
@@ -242,8 +249,7 @@ func (m *machine) likelyCause() string {
 		output = append(output, l.Text)
 	}
 	output = withoutUsage(output)
-	lines = append(lines, lastN(output, lastLinesMax)...)
-	return likelyCause(lines)
+	return append(lines, lastN(output, lastLinesMax)...)
 }
 
 // lastN returns the last n lines, or all of them if there are fewer.
@@ -290,17 +296,22 @@ var lineScores = []struct {
 	},
 }
 
+// scoreLine returns the score of a log line; see lineScores.
+func scoreLine(line string) (points int) {
+	for _, t := range lineScores {
+		if t.pattern.MatchString(line) {
+			points += t.points
+		}
+	}
+	return points
+}
+
 // likelyCause returns the first line with the highest score, since later errors are usually
 // consequences. If no line has a positive score, it returns the last line.
 func likelyCause(lines []string) (best string) {
 	bestPoints := 0
 	for _, line := range lines {
-		points := 0
-		for _, t := range lineScores {
-			if t.pattern.MatchString(line) {
-				points += t.points
-			}
-		}
+		points := scoreLine(line)
 		fallback := bestPoints == 0 && points > stackFramePoints && line != ""
 		if points > bestPoints || fallback {
 			best = line

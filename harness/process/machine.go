@@ -52,6 +52,8 @@ type machine struct {
 	starts int
 	// args is the command line of the latest start.
 	args []string
+	// lacksCommand is set if the adapter has failed to provide the command of the latest start.
+	lacksCommand bool
 	// retired is set when the run is over, and prevents restarts.
 	retired bool
 
@@ -106,6 +108,7 @@ func (m *machine) startLocked() error {
 	started := m.log.now()
 
 	c, err := m.sys.rollout.command(m)
+	m.lacksCommand = err != nil
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}

@@ -100,6 +100,10 @@ type System struct {
 	recoveryLimit time.Duration
 	// notReady is the latest result of Ready.
 	notReady atomic.Pointer[error]
+	// unreadySince is the time at which Ready first failed in real time, or nil.
+	unreadySince atomic.Pointer[time.Time]
+	// ports is the latest result of examinePorts, or nil.
+	ports atomic.Pointer[portDiagnosis]
 	// unusable maps the name of each workload that CheckSetup has found unusable to the reason.
 	unusable sync.Map
 	// passedCheck is set if CheckSetup has found no error.
@@ -309,6 +313,9 @@ func (s *System) Ready(world.Proc) error {
 	}
 	if services := s.failingServices(); services != "" {
 		return fmt.Errorf("%s; %w", services, err)
+	}
+	if !s.ready.Load() {
+		return s.examinePorts(err)
 	}
 	return err
 }
