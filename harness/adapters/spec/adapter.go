@@ -87,6 +87,8 @@ func (a *Adapter) findTraits() process.Traits {
 				"only Go servers can be simulated, and "+n.Name+" is not built from Go source")
 		} else if !strings.HasPrefix(strings.TrimSpace(s.Start.text), "$BIN") {
 			d.RealTime = cmp.Or(d.RealTime, "a wrapper cannot be simulated, and "+n.Name+" is not started as $BIN")
+		} else if s.Unprivileged {
+			d.RealTime = cmp.Or(d.RealTime, noSimulatedUsers)
 		}
 	}
 	if a.clientProgram != nil && a.clientProgram.Build == nil {
@@ -100,6 +102,9 @@ func (a *Adapter) findTraits() process.Traits {
 
 // noSimulatedCommands is the reason why the given operation or view needs real time.
 const noSimulatedCommands = "%s uses run, but only HTTP requests and calls of a client program can be simulated"
+
+// noSimulatedUsers is the reason why the key unprivileged needs real time.
+const noSimulatedUsers = "unprivileged needs real time, because a simulated process cannot change its user"
 
 // defaultJoinDelay lets the first node elect itself with the usual timeouts of Raft libraries.
 const defaultJoinDelay = 3 * time.Second
@@ -188,7 +193,29 @@ func (s scope) bin() (string, error) {
 	if !owner.hasExecutable() {
 		return "", errors.New("the file needs build or bin")
 	}
-	return cmp.Or(built, s.executable(owner.Bin), s.programs[name].Name), nil
+	if built != "" {
+		return built, nil
+	}
+	return cmp.Or(s.findExecutable(owner.Bin), s.programs[name].Name), nil
+}
+
+// findExecutable returns the first installed executable among the candidates of the key bin. Among
+// the matches of a pattern, it prefers the last in alphabetical order, which is usually the newest
+// version. If none is installed, it returns the first candidate, or "" if there is none.
+func (a *Adapter) findExecutable(candidates list) string {
+	for _, candidate := range candidates {
+		paths := []string{a.executable(candidate)}
+		if strings.Contains(candidate, "/") {
+			matches, _ := filepath.Glob(paths[0]) // parseService has checked the pattern
+			paths = append(matches, paths[0])
+		}
+		for _, path := range slices.Backward(paths) {
+			if _, err := exec.LookPath(path); err == nil {
+				return path
+			}
+		}
+	}
+	return a.executable(candidates.first())
 }
 
 // Command implements process.Adapter. It writes only the files that are missing, because some
@@ -211,8 +238,21 @@ func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if err == nil && !n.Settings.Simulated {
 		// A shell may start the executable, so cmd.Err is not enough.
 		if _, err := exec.LookPath(bin); err != nil {
-			return nil, fmt.Errorf("%w; install it, or set -bin", err)
+			return nil, fmt.Errorf("%w; install it, or give its path in the key bin or the flag -bin", err)
 		}
+	}
+	// A bundled adapter may replace the program, and the key files may provide it.
+	if !n.Settings.Simulated && !a.embedded && !strings.HasPrefix(cmd.Path, n.Dir) {
+		if _, err := exec.LookPath(cmd.Path); err != nil {
+			return nil, fmt.Errorf("%w; start must begin with a program in PATH, "+
+				"or with the path of an executable file relative to ordeal.yaml", err)
+		}
+	}
+	if a.serviceOf(n).Unprivileged {
+		if n.Settings.Simulated {
+			return nil, errors.New(noSimulatedUsers)
+		}
+		cmd = withoutRoot(cmd)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(files)) {

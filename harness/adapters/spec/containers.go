@@ -20,7 +20,7 @@ var enginePattern = regexp.MustCompile(
 
 // containerEngine returns the container engine that the service's start command uses, or "".
 func (s service) containerEngine() string {
-	command := strings.NewReplacer("${BIN}", s.Bin, "$BIN", s.Bin).Replace(s.Start.text)
+	command := strings.NewReplacer("${BIN}", s.Bin.first(), "$BIN", s.Bin.first()).Replace(s.Start.text)
 	if m := enginePattern.FindStringSubmatch(command); m != nil {
 		return m[1]
 	}

@@ -17,7 +17,7 @@ func TestContainerEngine(t *testing.T) {
 		"db --runtime docker --name $NAME":    "",
 		"./docker/start.sh run":               "",
 	} {
-		s := service{Bin: "nerdctl", Start: template{text: start}}
+		s := service{Bin: list{"nerdctl"}, Start: template{text: start}}
 		require.Equal(t, want, s.containerEngine(), start)
 	}
 }

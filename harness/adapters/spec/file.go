@@ -75,7 +75,7 @@ type service struct {
 	// Build, unless it is nil, builds the program from Go source.
 	Build *build `yaml:"build"`
 	// Bin is the name or path of the executable. With Build, it names the result.
-	Bin string `yaml:"bin"`
+	Bin list `yaml:"bin"`
 	// Start is the command line. It is split into words without a shell.
 	Start template `yaml:"start"`
 	// Files maps paths relative to the data directory to the content that they have at the first
@@ -83,6 +83,8 @@ type service struct {
 	Files map[string]template `yaml:"files"`
 	// Env holds additional environment variables.
 	Env map[string]template `yaml:"env"`
+	// Unprivileged hides from the program that Ordeal runs as root.
+	Unprivileged bool `yaml:"unprivileged"`
 	// Ready, unless it is nil, succeeds once the node can serve.
 	Ready *probe `yaml:"ready"`
 	// Faults is a key of roles. It is required for a service and invalid for the server.
@@ -90,7 +92,7 @@ type service struct {
 }
 
 // hasExecutable reports whether the service names its own executable, for which $BIN stands.
-func (s service) hasExecutable() bool { return s.Build != nil || s.Bin != "" }
+func (s service) hasExecutable() bool { return s.Build != nil || s.Bin.first() != "" }
 
 // templates returns the templates that determine how the service starts.
 func (s service) templates() []template {
@@ -284,13 +286,18 @@ func (a *Adapter) parseService(name string, s service, node *yaml.Node, m *mista
 	} else if s.hasExecutable() {
 		m.require(strings.Contains(s.Start.text, "BIN"), child(node, "start"), "start does not use $BIN")
 	}
+	for _, candidate := range s.Bin {
+		_, err := filepath.Match(candidate, "")
+		m.require(err == nil, child(node, "bin"), "bin: invalid pattern %q", candidate)
+	}
+	m.require(s.Build == nil || len(s.Bin) <= 1, child(node, "bin"), "bin: with build, want a single name")
 	m.require(s.Ready == nil || s.Ready.Get.isURL(), child(node, "ready"), wantURL)
 	for _, file := range slices.Sorted(maps.Keys(s.Files)) {
 		m.require(filepath.IsLocal(file), child(child(node, "files"), file),
 			"file name %q must be relative to the data directory", file)
 	}
 	if s.Build != nil {
-		if err := a.addProgram(name, s.Bin, *s.Build, child(node, "build").Line); err != nil {
+		if err := a.addProgram(name, s.Bin.first(), *s.Build, child(node, "build").Line); err != nil {
 			*m = append(*m, err)
 		}
 	}

@@ -64,6 +64,14 @@ func (l *list) UnmarshalYAML(node *yaml.Node) error {
 	return node.Decode((*[]string)(l))
 }
 
+// first returns the first item, or "" if there is none.
+func (l list) first() string {
+	if len(l) == 0 {
+		return ""
+	}
+	return l[0]
+}
+
 // knownRules is the value of the key known.
 type knownRules []harness.Rule
 

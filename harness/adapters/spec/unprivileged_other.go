@@ -1,6 +1,6 @@
 //go:build !linux
 
-package sqldb
+package spec
 
 import "os/exec"
 

@@ -1,5 +1,6 @@
 # The system of `ordeal test postgres`. Package sqldb adds -isolation and the administrative calls.
-bin: postgres
+bin: [postgres, /usr/lib/postgresql/*/bin/postgres] # Debian does not put it in PATH
+unprivileged: true
 version: $BIN --version
 start: /bin/sh -e node.sh $BIN
 files:

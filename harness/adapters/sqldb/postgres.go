@@ -4,9 +4,6 @@ import (
 	"context"
 	_ "embed"
 	"flag"
-	"os/exec"
-	"path/filepath"
-	"slices"
 
 	"ordeal/checker/txn"
 	"ordeal/harness"
@@ -48,22 +45,6 @@ func (p *postgres) Flags(fs *flag.FlagSet) {
 
 // Isolation implements harness.Isolated.
 func (p *postgres) Isolation() txn.Level { return isolations[p.isolation].checked }
-
-// Command returns the adapter file's command for n, changed to run without root. If no binary is
-// configured or in PATH, Command looks for one in Debian's installation directories.
-func (p *postgres) Command(n *process.Node) (*exec.Cmd, error) {
-	node := *n
-	debian, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres") // the pattern is valid
-	_, err := exec.LookPath("postgres")
-	if err != nil && n.Settings.Bin == "" && len(debian) > 0 {
-		node.Settings.Bin = slices.Max(debian)
-	}
-	cmd, err := p.Adapter.Command(&node)
-	if err != nil {
-		return nil, err
-	}
-	return withoutRoot(cmd), nil
-}
 
 // postgresClient adds the administrative calls of PostgreSQL.
 type postgresClient struct{ *client }
