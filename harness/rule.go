@@ -18,45 +18,79 @@ import (
 // A rule needs a symptom: Check, Crash, Message or Pattern. Circumstances alone, such as a
 // partition, would match every bug that they bring out.
 type Rule struct {
-	// Name names the bug. The runs that rules with one name match belong to one finding. If Name is
-	// "", each failure keeps its own name.
+	// Name names the bug. Ordeal reports all runs that match rules of one name together.
+	//
+	// Default: each failure keeps its own name
+	// Example: a torn record crashes the recovery
 	Name string `json:"name,omitempty" yaml:"name"`
-	// Link is the URL or the path of the bug's report.
+	// Link is the URL or the path of the bug's report, which is shown with the failure.
+	//
+	// Example: https://example.com/issues/71
 	Link string `json:"link,omitempty" yaml:"link"`
 	// Versions lists the affected versions of the system. An item is a version, or an inclusive
-	// range of releases such as v3.7.0..v3.7.5, which may omit one end. A range contains neither
-	// prereleases nor commits nor modified checkouts. Once an upgrade has begun, the new version
-	// counts.
+	// range of releases, which may omit one end. A range contains neither prereleases nor commits
+	// nor modified checkouts. Once an upgrade has begun, the new version counts.
+	//
+	// Default: all versions
+	// Example: v1.4.0..v1.4.2
 	Versions List `json:"versions,omitempty" yaml:"versions"`
 
-	// Check lists names of checks or anomalies, such as "linearizability" or "stale read".
+	// Check lists whole names of checks or anomalies, as a failure's report shows them.
+	//
+	// Example: stale read
 	Check List `json:"check,omitempty" yaml:"check"`
-	// Crash lists functions in which a node panics. An item is the end of a PanicSite, such as
-	// "apply", "apply.go:apply" or "store/apply.go:apply".
+	// Crash lists functions in which a node panics. An item is the function's name, optionally
+	// after its file and directory: apply, apply.go:apply or store/apply.go:apply.
+	//
+	// Example: wal.go:read
 	Crash List `json:"crash,omitempty" yaml:"crash"`
-	// Message is a regular expression for the headline or the message of the violation.
+	// Message is a regular expression for the headline or the message of the failure.
+	//
+	// Example: index out of range
 	Message string `json:"message,omitempty" yaml:"message"`
 	// Pattern is the regular expression of the flag -known. It is matched against these lines: the
 	// check, the name of the failure, "NAME in WORKLOAD", the headline, the message and, if the
 	// system documents the failure, "documented".
 	Pattern string `json:"pattern,omitempty" yaml:"-"`
 
-	// Error is a regular expression for the error of an operation in the counterexample.
+	// Error is a regular expression for an error that a client received in one of the operations
+	// that demonstrate the failure.
+	//
+	// Example: deadline exceeded
 	Error string `json:"error,omitempty" yaml:"error"`
-	// Workload lists workloads whose clients observe the violation, or that run at the time.
+	// Workload lists workloads. The rule matches if the clients of one of them observed the failure
+	// or, for a failure that no client observed, if it was running.
+	//
+	// Example: [register, set]
 	Workload List `json:"workload,omitempty" yaml:"workload"`
-	// Fault is a regular expression for a fault that is active during the violation, as a schedule
-	// spells it. If no fault is active, it is matched against "none".
+	// Fault is a regular expression for a fault that was active during the failure, as the run's
+	// schedule.txt spells it. If no fault was active, it is matched against the word none.
+	//
+	// Example: partition
 	Fault string `json:"fault,omitempty" yaml:"fault"`
-	// Setting lists the affected values of settings, by name.
+	// Setting lists the values of settings with which the bug occurs, by the setting's name.
+	//
+	// Example: {sync_interval: [default, 2s]}
 	Setting map[string]List `json:"setting,omitempty" yaml:"setting"`
-	// Log is a regular expression for one of Circumstances.Log.
+	// Log is a regular expression for a line that any node logged during the failure, or up to 10 s
+	// before it.
+	//
+	// Example: snapshot is out of date
 	Log string `json:"log,omitempty" yaml:"log"`
-	// LogBeforePowerLoss is a regular expression for one of Circumstances.LogBeforePowerLoss.
+	// LogBeforePowerLoss is a regular expression for a line that a node involved in the failure
+	// logged up to 2 s before a power loss reverted its writes.
+	//
+	// Example: compacting
 	LogBeforePowerLoss string `json:"log_before_power_loss,omitempty" yaml:"log_before_power_loss"`
-	// Operation is a regular expression for one of Circumstances.Operations.
+	// Operation is a regular expression for an earlier administrative operation on an object that
+	// the failure names.
+	//
+	// Example: purge
 	Operation string `json:"operation,omitempty" yaml:"operation"`
-	// MajorityLostPower requires Circumstances.MajorityLostPower.
+	// MajorityLostPower restricts the rule to runs in which one power loss reverted writes on a
+	// majority of the nodes.
+	//
+	// Example: true
 	MajorityLostPower bool `json:"majority_lost_power,omitempty" yaml:"majority_lost_power"`
 }
 

@@ -39,8 +39,9 @@ var initCommand = command{
 	},
 }
 
-// writeTemplates writes ordeal.yaml, and a client program unless language is "". It writes nothing
-// if one of the files exists, except that it adds a client program to an existing ordeal.yaml.
+// writeTemplates writes ordeal.yaml, and a client program unless language is "". It never changes an
+// existing ordeal.yaml, and writes nothing if a file of the client exists. It always replaces the
+// schema, which belongs to this version of Ordeal.
 func writeTemplates(ctx context.Context, language string) error {
 	files := map[string]string{} // contents by path
 	client := scaffold.StockClient
@@ -67,8 +68,8 @@ func writeTemplates(ctx context.Context, language string) error {
 		return asFailure(err)
 	}
 	_, err = os.Lstat(systems.FileName)
-	addsClient := err == nil && language != ""
-	if !addsClient {
+	exists := err == nil
+	if !exists {
 		files[systems.FileName] = result.Text
 	}
 
@@ -76,7 +77,14 @@ func writeTemplates(ctx context.Context, language string) error {
 	if err != nil {
 		return err
 	}
-	if addsClient {
+	if err := os.WriteFile(scaffold.SchemaFile, []byte(scaffold.Schema), 0o644); err != nil {
+		return asFailure(err)
+	}
+	if exists && language == "" {
+		printSchemaRefresh()
+		return nil
+	}
+	if exists {
 		fmt.Printf("wrote %s: in %s, use this line with your port:\n%s\n",
 			names, systems.FileName, clientLine.FindString(result.Text))
 		return nil
@@ -90,8 +98,19 @@ func writeTemplates(ctx context.Context, language string) error {
 	if language == "" {
 		fmt.Println("note: the client's protocol is only a placeholder")
 	}
-	fmt.Printf("wrote %s: edit start and client, then run `ordeal test`\n", names)
+	fmt.Printf("wrote %s, %s: edit start and client, then run `ordeal test`\n", scaffold.SchemaFile, names)
 	return nil
+}
+
+// printSchemaRefresh reports that only the schema was written, and how an editor can find it.
+func printSchemaRefresh() {
+	fmt.Printf("wrote %s; %s already exists and is unchanged (remove it to start over)\n",
+		scaffold.SchemaFile, systems.FileName)
+	text, _ := os.ReadFile(systems.FileName) // `ordeal test` reports a file that cannot be read
+	if !strings.Contains(string(text), scaffold.SchemaLine) {
+		fmt.Printf("for completion in your editor, add this first line to %s:\n%s\n",
+			systems.FileName, scaffold.SchemaLine)
+	}
 }
 
 // clientLine matches the key client in a generated file.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cmd/internal/scaffold"
 	"ordeal/harness/driver"
 )
 
@@ -29,8 +30,7 @@ func TestInit(t *testing.T) {
 		require.Contains(t, stdout+stderr, text)
 	}
 	expect(driver.ExitUsage, "run `ordeal init`", "test")
-	expect(driver.ExitOK, "wrote ordeal.yaml", "init")
-	expect(driver.ExitUsage, "already exists", "init")
+	expect(driver.ExitOK, "wrote ordeal.schema.json, ordeal.yaml", "init")
 	expect(driver.ExitOK, "-check", "test", "-h")
 
 	file := filepath.Join(dir, "ordeal.yaml")
@@ -39,6 +39,15 @@ func TestInit(t *testing.T) {
 	require.Contains(t, string(text), "\nbuild: {package: ./cmd/mydb}")
 	require.NoError(t, os.WriteFile(file, append([]byte("\nnode: 1\n"), text...), 0o644))
 	expect(driver.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
+
+	// A second init refreshes the schema, and keeps the edited file.
+	schema := filepath.Join(dir, scaffold.SchemaFile)
+	require.NoError(t, os.WriteFile(schema, []byte("{}"), 0o644))
+	expect(driver.ExitOK, "ordeal.yaml already exists and is unchanged", "init")
+	expect(driver.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
+	text, err = os.ReadFile(schema)
+	require.NoError(t, err)
+	require.Equal(t, scaffold.Schema, string(text))
 }
 
 func TestInitFindsNestedModule(t *testing.T) {

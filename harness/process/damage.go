@@ -20,13 +20,22 @@ import (
 // exit. Files are selected by patterns of [path.Match], which match the name of a file or of a
 // directory above it, or their path relative to Node.Dir. Log files are never damaged.
 type Tolerances struct {
-	// Corruption selects the files in which bits may flip.
+	// Corruption selects the files in which Ordeal may flip bits.
+	//
+	// Example: ["*.wal"]
 	Corruption []string `yaml:"corruption"`
 	// Truncation selects the files that may lose their end, or a block that then reads as zeros.
+	//
+	// Example: ["*.wal", snapshots]
 	Truncation []string `yaml:"truncation"`
-	// Except selects files that are never damaged.
+	// Except selects files that are never damaged, although another pattern matches them.
+	//
+	// Example: [meta.wal]
 	Except []string `yaml:"except"`
-	// Wipe is set if a node may restart with an empty directory under its old identity.
+	// Wipe declares that a node may restart with an empty directory under its old identity, as
+	// after the replacement of its disk.
+	//
+	// Example: true
 	Wipe bool `yaml:"wipe"`
 }
 

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=ordeal.schema.json
 {{if .Server -}}
 # Translated from {{.Source}}. Check start, edit client, and then run `ordeal test`.
 {{else -}}
@@ -5,7 +6,7 @@
 {{end -}}
 # A kill is a power loss. An in-memory server needs faults without it: ordeal test -nemesis=partition,pause
 {{.Notes}}
-# build also takes tags: [x], cgo: true, dir: PATH, or module: PATH@VERSION.
+# build also takes tags: [x], dir: PATH, or module: PATH@VERSION.
 {{.Program -}}
 nodes: {{.Nodes}} # 1 for a server without replication
 
@@ -34,13 +35,15 @@ client: {{.Client}}
 #   With append or increment next to put, a write that is applied twice fails the test.
 # client: {protocol: redis, port: {{.Port}}, get: MY.GET $KEY, put: MY.PUT $KEY $VALUE, absent: NOTFOUND} # if not GET and SET
 
-# The rest is optional. docs/your-system.md in Ordeal's source is the reference.
+# The rest is optional. docs/reference/ordeal-yaml.md in Ordeal's source is the reference.
 
 # Files in $DIR, and environment variables:
 # files:
 #   server.conf: |
 #     listen = "$HOST:7000"
 # env: {LOG_LEVEL: debug}
+
+# unprivileged: true # for a server that refuses to run as root
 
 # By default, a node is ready once a read succeeds.
 # ready: {get: "http://$HOST:{{.Health}}"}

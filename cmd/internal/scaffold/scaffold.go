@@ -31,6 +31,18 @@ import (
 //go:embed init.yaml
 var layout string
 
+// Schema is the JSON Schema of ordeal.yaml. A test of package spec generates it.
+//
+//go:embed ordeal.schema.json
+var Schema string
+
+const (
+	// SchemaFile is the name under which a generated file expects Schema in its directory.
+	SchemaFile = "ordeal.schema.json"
+	// SchemaLine is the comment with which a generated file points editors to SchemaFile.
+	SchemaLine = "# yaml-language-server: $schema=" + SchemaFile
+)
+
 // Client is the value of the key client, with the word PORT in place of the server's port.
 type Client string
 

@@ -22,13 +22,16 @@ func write(t *testing.T, dir, name, text string) {
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
 }
 
-// load loads text as the ordeal.yaml of dir, with a stand-in for the etcd client.
+// load loads text as the ordeal.yaml of dir, with a stand-in for the etcd client. It also checks
+// that editors find the schema, and that the text matches it.
 func load(t *testing.T, dir, text string) *spec.Adapter {
 	t.Helper()
 	etcd := spec.NewProtocol("etcd", func(string, struct{}) (idleClient, error) { return idleClient{}, nil })
 	write(t, dir, "ordeal.yaml", text)
 	adapter, err := spec.Load(filepath.Join(dir, "ordeal.yaml"), etcd)
 	require.NoError(t, err, text)
+	require.NoError(t, validate(t, text), text)
+	require.True(t, strings.HasPrefix(text, SchemaLine+"\n"), text)
 	return adapter
 }
 

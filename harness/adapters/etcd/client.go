@@ -17,12 +17,22 @@ import (
 
 // ClientOptions configures [Protocol]. The zero value selects the full API and linearizable reads.
 type ClientOptions struct {
-	// Dialect is "" for the full API, or "kubernetes" for only the requests that Kubernetes uses to
-	// get, create, update and delete a key. Servers such as kine accept no other transactions.
-	Dialect string `yaml:"dialect"`
-	// Read is "linearizable" (the default) or "serializable".
-	Read string `yaml:"read"`
+	// Dialect restricts the client to the requests with which Kubernetes gets, creates, updates and
+	// deletes a key. Servers such as kine accept no other transactions. It cannot be combined with
+	// `auth` or serializable reads.
+	//
+	// Default: the full API
+	// Example: kubernetes
+	Dialect string `yaml:"dialect" jsonschema:"enum=kubernetes"`
+	// Read selects how the client reads. A `linearizable` read sees every acknowledged write. A
+	// `serializable` read returns the node's local state, which may be stale.
+	//
+	// Default: linearizable
+	// Example: serializable
+	Read string `yaml:"read" jsonschema:"enum=linearizable,enum=serializable"`
 	// Auth makes the client create accounts, enable authentication and log in.
+	//
+	// Example: true
 	Auth bool `yaml:"auth"`
 }
 

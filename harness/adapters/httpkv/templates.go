@@ -23,44 +23,79 @@ import (
 // then Absent or NotSwapped, then the request's OK. After any other response, the outcome of a
 // write is unknown.
 type Templates struct {
-	// Get reads $KEY. It is required.
-	Get Request `yaml:"get"`
-	// Put writes $VALUE. It is required.
-	Put Request `yaml:"put"`
-	// Delete deletes $KEY. Like Swap and Create, it fails without effect if it is omitted.
+	// Get is the request that reads `$KEY`.
+	//
+	// Example: {path: /keys/$KEY}
+	Get Request `yaml:"get" jsonschema:"required"`
+	// Put is the request that writes `$VALUE` to `$KEY`.
+	//
+	// Example: {path: /keys/$KEY, body: $VALUE}
+	Put Request `yaml:"put" jsonschema:"required"`
+	// Delete is the request that deletes `$KEY`.
+	//
+	// Example: {path: /keys/$KEY}
 	Delete Request `yaml:"delete"`
-	// Swap writes $VALUE if the key holds $OLD.
+	// Swap is the request that writes `$VALUE` only if `$KEY` holds `$OLD`: a compare-and-swap.
+	//
+	// Example: {path: "/keys/$KEY?old=$OLD", body: $VALUE}
 	Swap Request `yaml:"swap"`
-	// Create writes $VALUE if the key is absent.
+	// Create is the request that writes `$VALUE` only if `$KEY` is absent.
+	//
+	// Example: {path: "/keys/$KEY?absent=true", body: $VALUE}
 	Create Request `yaml:"create"`
-	// Append appends $VALUE to the key's value, or creates the key. It is optional.
+	// Append is the request that appends `$VALUE` to the value of `$KEY`, or creates the key.
+	// Declare it if you can, because it reveals a write that the server applies twice.
+	//
+	// Example: {path: /keys/$KEY/append, body: $VALUE}
 	Append Request `yaml:"append"`
-	// Increment adds 1 to the key's decimal value, or creates the key. It is optional.
+	// Increment is the request that adds 1 to the decimal value of `$KEY`, or creates the key. It
+	// too reveals a write that the server applies twice.
+	//
+	// Example: {path: /keys/$KEY/increment}
 	Increment Request `yaml:"increment"`
-	// Headers are sent with every request.
+	// Headers holds headers that are sent with every request.
+	//
+	// Example: {Content-Type: application/json}
 	Headers map[string]string `yaml:"headers"`
-	// Absent is the pattern of a response to Get or Delete for an absent key. The default is 404.
+	// Absent is the pattern of a response to `get` or `delete` for a key that does not exist.
+	//
+	// Default: 404
+	// Example: 200 null
 	Absent string `yaml:"absent"`
-	// NotSwapped is the pattern of a response to Swap or Create whose condition did not hold. The
-	// default is 412.
+	// NotSwapped is the pattern of a response to `swap` or `create` whose condition did not hold.
+	//
+	// Default: 412
+	// Example: 409
 	NotSwapped string `yaml:"not_swapped"`
-	// NoEffect is the pattern of a response to a write that has not taken effect and never will. By
-	// default there is none. A pattern that matches too much causes false violations.
+	// NoEffect is the pattern of a response to a write that has not taken effect and never will,
+	// such as a follower's rejection. If it also matches a write that may still be applied, Ordeal
+	// reports violations that are not real.
+	//
+	// Example: 503 not the leader
 	NoEffect string `yaml:"no_effect"`
 }
 
 // Request describes the request of one operation. Path and Body may contain $KEY, and $VALUE and
 // $OLD if the operation has them. $$ is a dollar sign.
 type Request struct {
-	// Method defaults to GET for Get, DELETE for Delete, POST for Append and Increment, and PUT
-	// otherwise.
+	// Method is the HTTP method.
+	//
+	// Default: GET for `get`, DELETE for `delete`, POST for `append` and `increment`, otherwise PUT
+	// Example: POST
 	Method string `yaml:"method"`
-	// Path starts with a slash and may include a query.
-	Path string `yaml:"path"`
-	// Body is sent as it is, after the replacement of its variables.
+	// Path is the path of the URL. It starts with a slash, and may include a query.
+	//
+	// Example: /keys/$KEY
+	Path string `yaml:"path" jsonschema:"required"`
+	// Body is the body of the request.
+	//
+	// Example: '{"value":"$VALUE"}'
 	Body string `yaml:"body"`
-	// OK is the pattern of a successful response. For Get, its only group is the value. The default
-	// accepts any 2xx status and takes the body, without trailing white space, as the value.
+	// OK is the pattern of a successful response. For `get`, it needs exactly one group in
+	// parentheses, which captures the value.
+	//
+	// Default: any 2xx status; the value is the body without trailing white space
+	// Example: '200 .*"value":"(.*?)"'
 	OK string `yaml:"ok"`
 }
 

@@ -48,15 +48,27 @@ type client struct {
 
 // ClientOptions configures a client.
 type ClientOptions struct {
-	// Nodes is the number of servers, 3 by default. Streams have that many replicas, but at most 3.
+	// Nodes is the number of servers. The client's streams have that many replicas, but at most 3.
+	//
+	// Default: 3
+	// Example: $NODES
 	Nodes int `yaml:"nodes"`
-	// Read is "leader", the default, or "direct" to let any replica serve reads.
-	Read string `yaml:"read"`
-	// Retention is the policy of the queues' stream: "workqueue", the default, "interest" or
-	// "limits".
+	// Read selects who serves reads: the stream's `leader`, or with `direct` any replica, which may
+	// be stale.
+	//
+	// Default: leader
+	// Example: direct
+	Read string `yaml:"read" jsonschema:"enum=leader,enum=direct"`
+	// Retention is the retention policy of the stream that holds the queues: `workqueue`,
+	// `interest` or `limits`.
+	//
+	// Default: workqueue
+	// Example: interest
 	Retention string `yaml:"retention"`
-	// System is the login of the system account, as "user" or "user:password". Without it, servers
-	// are not asked for their health, and replicas are not compared.
+	// System is the login of the system account, as USER or USER:PASSWORD. Without it, Ordeal
+	// neither asks the servers for their health nor compares their replicas.
+	//
+	// Example: admin:secret
 	System string `yaml:"system"`
 }
 

@@ -13,12 +13,22 @@ import (
 
 // ClientOptions configures a client. The zero value is for a server without Sentinel.
 type ClientOptions struct {
-	// Sentinel is the address of the sentinel that the client asks for the master's address.
+	// Sentinel is the address of a Redis Sentinel, which the client asks for the master's address.
+	// It needs `master`.
+	//
+	// Default: the client uses its own node
+	// Example: $ADDR:26379
 	Sentinel string `yaml:"sentinel"`
 	// Master is the name under which the sentinel monitors the master.
+	//
+	// Example: mymaster
 	Master string `yaml:"master"`
-	// Read is "master", the default, or "replica" to read from the client's own server.
-	Read string `yaml:"read"`
+	// Read selects who serves reads: the `master`, or with `replica` the client's own node, which
+	// may lag.
+	//
+	// Default: master
+	// Example: replica
+	Read string `yaml:"read" jsonschema:"enum=master,enum=replica"`
 	// Commands, unless it is zero, replaces the commands of Redis. The client then supports only
 	// the key-value workloads, and a node is ready once a get succeeds.
 	Commands `yaml:",inline"`

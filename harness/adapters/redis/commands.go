@@ -16,24 +16,44 @@ import (
 // commands. A template is split at white space, and then $KEY, $VALUE and $OLD are replaced. After
 // an unexpected reply or any other error, the outcome of a sent write is unknown.
 type Commands struct {
-	// Get reads $KEY. It is required, and its reply must be a string or nil.
+	// Get is the command that reads `$KEY`. Its reply must be a string or nil. It is required if
+	// any other command is given.
+	//
+	// Example: DM.GET d $KEY
 	Get string `yaml:"get"`
-	// Put writes $VALUE. It is required, and its reply must be OK or an integer.
+	// Put is the command that writes `$VALUE` to `$KEY`. Its reply must be OK or an integer. It is
+	// required if any other command is given.
+	//
+	// Example: DM.PUT d $KEY $VALUE
 	Put string `yaml:"put"`
-	// Delete deletes $KEY. Like Swap and Create, it fails without effect if it is omitted.
+	// Delete is the command that deletes `$KEY`.
+	//
+	// Example: DM.DEL d $KEY
 	Delete string `yaml:"delete"`
-	// Swap writes $VALUE if the key holds $OLD. Its reply must be OK or 1 after a write, and nil or
-	// 0 otherwise.
+	// Swap is the command that writes `$VALUE` only if `$KEY` holds `$OLD`. Its reply must be OK or
+	// 1 after a write, and nil or 0 otherwise.
+	//
+	// Example: CAS $KEY $OLD $VALUE
 	Swap string `yaml:"swap"`
-	// Create writes $VALUE if the key is absent. Its reply is as for Swap.
+	// Create is the command that writes `$VALUE` only if `$KEY` is absent. It replies like `swap`.
+	//
+	// Example: SETNX $KEY $VALUE
 	Create string `yaml:"create"`
-	// Append appends $VALUE to the key's value, or creates the key. It is optional, and its reply
-	// is as for Put.
+	// Append is the command that appends `$VALUE` to the value of `$KEY`, or creates the key. It
+	// replies like `put`. Declare it if you can, because it reveals a write that the server applies
+	// twice.
+	//
+	// Example: APPEND $KEY $VALUE
 	Append string `yaml:"append"`
-	// Increment adds 1 to the key's decimal value, or creates the key. It is optional, and its
-	// reply is as for Put.
+	// Increment is the command that adds 1 to the decimal value of `$KEY`, or creates the key. It
+	// replies like `put`.
+	//
+	// Example: INCR $KEY
 	Increment string `yaml:"increment"`
-	// Absent is the prefix of the error reply for an absent key. It is equivalent to a nil reply.
+	// Absent is the start of the error reply for a key that does not exist, if the server sends an
+	// error instead of nil.
+	//
+	// Example: KEYNOTFOUND
 	Absent string `yaml:"absent"`
 }
 

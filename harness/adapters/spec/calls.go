@@ -29,26 +29,55 @@ import (
 // set.
 type call struct {
 	// Get is the URL of a GET request.
+	//
+	// Example: http://$HOST:8080/members
 	Get template `yaml:"get"`
 	// Post is the URL of a POST request.
+	//
+	// Example: http://$HOST:8080/snapshot
 	Post template `yaml:"post"`
 	// Put is the URL of a PUT request.
+	//
+	// Example: http://$HOST:8080/limit
 	Put template `yaml:"put"`
 	// Patch is the URL of a PATCH request.
+	//
+	// Example: http://$HOST:8080/config
 	Patch template `yaml:"patch"`
 	// Delete is the URL of a DELETE request.
+	//
+	// Example: http://$HOST:8080/members/${target $MEMBER}
 	Delete template `yaml:"delete"`
-	// Run is a command, which runs in the file's directory and only in real time.
+	// Run is a command to run instead of an HTTP request, in the directory of this file. The test
+	// then runs in real time.
+	//
+	// Example: mydbctl --server $HOST:7000 members
 	Run template `yaml:"run"`
-	// Call is the name of a call of the client program, followed by its arguments.
+	// Call is the name of a call that your client program implements, followed by its arguments.
+	//
+	// Example: transfer ${target $MEMBER}
 	Call template `yaml:"call"`
-	// Body is the body of an HTTP request.
+	// Body is the body of the HTTP request. If it is valid JSON, Ordeal sets the content type.
+	//
+	// Example: '{"id": $ID}'
 	Body template `yaml:"body"`
-	// Headers holds the headers of an HTTP request.
+	// Headers holds the headers of the HTTP request.
+	//
+	// Example: {Authorization: Bearer test}
 	Headers map[string]template `yaml:"headers"`
-	// On is onLeader if only the leader accepts the call, and otherwise "".
-	On string `yaml:"on"`
-	// OK matches a successful response. By default, that is one with a 2xx status or exit code 0.
+	// On sends the call to the leader, for a call that other nodes reject. It needs the key
+	// `leader`, or a client with `admin: true`. A view that only the leader serves cannot be
+	// compared between nodes.
+	//
+	// Default: any node
+	// Example: leader
+	On string `yaml:"on" jsonschema:"enum=leader"`
+	// OK is a regular expression for a successful response. It is matched against the start of the
+	// HTTP status or the exit code, followed by a space and the body or the output. For `call`, it
+	// is matched against the result. In a view, a group in parentheses selects the part to compare.
+	//
+	// Default: a 2xx status, or exit code 0
+	// Example: 2..|404
 	OK pattern `yaml:"ok"`
 
 	// kind is the name of the one key that is set, such as "post".

@@ -66,13 +66,27 @@ func (p Protocol) Verbatim(keys ...string) Protocol {
 
 // client holds the keys that all clients have.
 type client struct {
-	// Protocol is the name of a [Protocol].
-	Protocol string `yaml:"protocol"`
-	// Port is short for the address $HOST:PORT. Exactly one of Port and Address is set.
+	// Protocol selects the stock client.
+	//
+	// Example: etcd
+	Protocol string `yaml:"protocol" jsonschema:"required"`
+	// Port is the port on which each node serves clients. It is short for `address: $HOST:PORT`. A
+	// stock client needs either `port` or `address`.
+	//
+	// Example: 2379
 	Port string `yaml:"port"`
-	// Address is passed to the protocol's constructor after expansion.
+	// Address is the address of the client's node. For `sql`, it is a connection string. For
+	// `http`, it may be a list with commas, which the client tries in turn while the responses
+	// match `no_effect`.
+	//
+	// Example: $HOST:8080,${others $HOST:8080}
 	Address template `yaml:"address"`
-	// Admin enables the client's administrative calls, which a compatible server may lack.
+	// Admin lets Ordeal use the protocol's administrative calls too: to find or move the leader, to
+	// run maintenance, and to compare replicas. It is off by default because a compatible server
+	// may lack those calls. The `http` client, a `redis` client with its own commands and the
+	// `kubernetes` dialect have none.
+	//
+	// Example: true
 	Admin bool `yaml:"admin"`
 }
 
@@ -200,11 +214,19 @@ func (a *Adapter) readModes() []process.Read {
 
 // clientProgram describes a client that is a separate program; see package program.
 type clientProgram struct {
-	// Build is a Go program to build and run. Exactly one of Build and Run is set.
+	// Build names the Go package of a client program, in the same form as the server's `build`. A
+	// client program needs either `build` or `run`.
+	//
+	// Example: ./testclient
 	Build *build `yaml:"build"`
-	// Run is the command of a program that needs no build.
+	// Run is the command of a client program in any language. The test then runs in real time.
+	//
+	// Example: python3 client.py $HOST:8080
 	Run template `yaml:"run"`
-	// Args are appended to the command. Each is one argument, whatever it expands to.
+	// Args lists arguments for the program. Each item stays one argument, even if it contains
+	// spaces.
+	//
+	// Example: ["$HOST:8080,${others $HOST:8080}"]
 	Args []template `yaml:"args"`
 }
 

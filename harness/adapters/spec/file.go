@@ -1,5 +1,6 @@
 // Package spec turns an ordeal.yaml file into a process.Adapter. The file describes how to build
-// and start the nodes of a system, and selects a client; docs/your-system.md lists its keys.
+// and start the nodes of a system, and selects a client; docs/reference/ordeal-yaml.md lists its
+// keys.
 //
 // Load reports mistakes with their line, before anything is built or started. A Go adapter can
 // embed the result and add or override methods for what a file cannot express.
@@ -26,69 +27,166 @@ import (
 )
 
 // file is the content of an ordeal.yaml.
+//
+// The comments of all fields with a yaml tag, here and in the options of the stock clients, are
+// written for users. They become the JSON Schema and the reference page; see schema_test.go.
 type file struct {
 	// Server describes the stores. Its keys are at the top level of the file.
 	Server service `yaml:",inline"`
-	// Name is the name of the system in reports, or "" to derive one.
+	// Name is the name of the system in reports.
+	//
+	// Default: the name of the file's directory, or of the program in `build.module`
+	// Example: mydb
 	Name string `yaml:"name"`
-	// Version, unless it is empty, is a command that prints the version of the server.
+	// Version is a command that prints the server's version. Reports show the first version number
+	// in its output, and the rules of `known` compare it.
+	//
+	// Default: the version of the source, or a checksum of the executable
+	// Example: $BIN --version
 	Version template `yaml:"version"`
-	// StartTimeout is how long the nodes may take to become ready, or 0 for the default.
+	// StartTimeout is how long the nodes may take to become ready, at least 1s. Raise it for a slow
+	// server. That also extends the time that the server gets to recover after the faults.
+	//
+	// Default: 60s
+	// Example: 2m
 	StartTimeout time.Duration `yaml:"start_timeout"`
-	// JoinDelay, unless it is nil, is the time from the first start of n1 to that of the other
-	// stores.
+	// JoinDelay is how long the first node, n1, runs alone before the other nodes start for the
+	// first time, at most 1m. It helps servers that ask to join a cluster only once, and so need n1
+	// to be serving already.
+	//
+	// Default: 3s if `start`, `files` or `env` use `$FIRST`, `$PEER` or `${first}`, otherwise 0s
+	// Example: 5s
 	JoinDelay *time.Duration `yaml:"join_delay"`
-	// Nodes is the default number of stores, or 0 if the file leaves it open.
+	// Nodes is the number of nodes that run the server, from 1 to 15. Use 1 for a server without
+	// replication. The flag -nodes overrides it.
+	//
+	// Default: 3
+	// Example: 5
 	Nodes int `yaml:"nodes"`
-	// Services describes the other programs of the system by name. Each runs on one node of its
-	// own.
+	// Services describes other programs that the server needs, such as a coordinator or an object
+	// store, by name. Each runs on one node of its own.
+	//
+	// Example: {s3: {bin: my-s3, start: "$BIN --listen $HOST:9000", faults: network}}
 	Services map[string]service `yaml:"services"`
-	// Leader, unless it is nil, succeeds only on a store that considers itself the leader.
+	// Leader is an HTTP request that succeeds only on the node that considers itself the leader.
+	// With it, faults can target the leader. Before the first run, Ordeal checks that the request
+	// succeeds on some node.
+	//
+	// Default: none, unless the client has `admin: true`
+	// Example: {get: "http://$HOST:8080/status", contains: '"role":"leader"'}
 	Leader *probe `yaml:"leader"`
-	// Election is the longest time that an election takes, or 0 if it is unknown.
+	// Election is the longest time that the server needs to replace a failed leader. Ordeal paces
+	// its faults by it, so that a slow server has time to elect a leader between them.
+	//
+	// Default: 2s
+	// Example: 5s
 	Election time.Duration `yaml:"election"`
-	// Settings holds the settings that each seed chooses, by name.
+	// Settings lists options of the server for which each run chooses a value, by name.
+	//
+	// Example: {sync: [default, always]}
 	Settings map[string]setting `yaml:"settings"`
-	// Bootstrap specifies which stores found the cluster: bootstrapFirst, bootstrapAll or "" for
-	// all.
-	Bootstrap string `yaml:"bootstrap"`
-	// Operations holds the calls that no workload makes, by name.
+	// Bootstrap specifies which nodes form the cluster at first. With `all`, every node is a member
+	// from its first start. With `first`, n1 founds the cluster alone, and the others join it. They
+	// then need an operation with the role `add`, or `$JOINS` in `start`.
+	//
+	// Default: all
+	// Example: first
+	Bootstrap string `yaml:"bootstrap" jsonschema:"enum=all,enum=first"`
+	// Operations lists administrative calls that Ordeal sends during a run, such as a leader
+	// transfer, by name.
+	//
+	// Example: {snapshot: {post: "http://$HOST:8080/snapshot"}}
 	Operations map[string]*operation `yaml:"operations"`
-	// Views holds the reads that describe replicated state, by name.
+	// Views lists reads of state that must be the same on all nodes, such as the list of members,
+	// by name.
+	//
+	// Example: {members: {get: "http://$HOST:8080/members"}}
 	Views map[string]*view `yaml:"views"`
-	// Reached maps the name of a milestone to the regular expression that detects it.
+	// Reached names states of the server that runs should reach, each with a regular expression. A
+	// run has reached a state if the expression matches a line of a node's output, or the path of
+	// one of its files. Ordeal counts those runs, which shows whether your `settings` have their
+	// effect. Some faults wait for these states.
+	//
+	// Example: {snapshot installed: applied snapshot}
 	Reached map[string]string `yaml:"reached"`
-	// Known lists the known failures.
+	// Known lists rules for failures that you already know about. Ordeal counts a run that matches
+	// a rule, but continues its search and does not fail because of it.
+	//
+	// Example: [{name: torn log record, crash: "wal.go:read"}]
 	Known knownRules `yaml:"known"`
-	// Shared lets several workloads run on one cluster.
+	// Shared lets one run drive several workloads on the same cluster at once, so that features
+	// such as locks and watches meet each other.
+	//
+	// Example: true
 	Shared bool `yaml:"shared"`
-	// Tolerates lists the damage to its files that the server claims to survive.
+	// Tolerates declares which damage to the files of one node the cluster must survive. Without
+	// it, Ordeal never corrupts or deletes data that a node has synced.
+	//
+	// Example: {corruption: ["*.wal"], wipe: true}
 	Tolerates process.Tolerances `yaml:"tolerates"`
-	// Rollback specifies when a node may return to the old version during an upgrade.
-	Rollback nemesis.Rollbacks `yaml:"rollback"`
-	// Client is decoded by parseClient, because its valid keys depend on the protocol.
-	Client yaml.Node `yaml:"client"`
+	// Rollback specifies whether a test with -upgrade-to may return a node to the old version:
+	// `never`, `mixed` (only while some node has never run the new version) or `always`.
+	//
+	// Default: never
+	// Example: mixed
+	Rollback nemesis.Rollbacks `yaml:"rollback" jsonschema:"enum=never,enum=mixed,enum=always"`
+	// Client specifies how Ordeal reads and writes data: with a stock client, which is built in and
+	// selected by `protocol`, or with a client program of your own.
+	//
+	// Example: {protocol: etcd, port: 2379}
+	Client yaml.Node `yaml:"client" jsonschema:"required"`
 }
 
 // service describes a program that nodes run: the server itself, or one of its services.
 type service struct {
-	// Build, unless it is nil, builds the program from Go source.
+	// Build names the Go package of the program, which Ordeal compiles before the test. Only a
+	// program that is built this way can run in simulated time. A string is short for `{package:
+	// STRING}`.
+	//
+	// Example: ./cmd/mydb
 	Build *build `yaml:"build"`
-	// Bin is the name or path of the executable. With Build, it names the result.
+	// Bin is the executable of a program that Ordeal does not build: a name in PATH, or a path
+	// relative to this file. In a list, the first one that is installed is used, and * in a path
+	// matches any name. Together with `build`, it only names the result. The flag -bin overrides
+	// both keys for the server.
+	//
+	// Example: [postgres, /usr/lib/postgresql/*/bin/postgres]
 	Bin list `yaml:"bin"`
-	// Start is the command line. It is split into words without a shell.
-	Start template `yaml:"start"`
-	// Files maps paths relative to the data directory to the content that they have at the first
-	// start.
+	// Start is the command that runs one node in the foreground, at first and again after each
+	// crash. Ordeal splits it into words at white space outside quotes, without a shell. A start
+	// script works only in real time, and must `exec` the server so that clock jumps reach it. The
+	// flag -args appends arguments for the server.
+	//
+	// Example: $BIN --data $DIR --listen $HOST:7000
+	Start template `yaml:"start" jsonschema:"required"`
+	// Files holds files that Ordeal writes into the node's directory, `$DIR`, by relative path.
+	// Their content may use variables. Ordeal writes a file only if it is missing, so the server
+	// may change it.
+	//
+	// Example: {server.conf: "listen = $HOST:7000"}
 	Files map[string]template `yaml:"files"`
-	// Env holds additional environment variables.
+	// Env holds environment variables for the program. Their values may use variables.
+	//
+	// Example: {NODE_ID: $ID}
 	Env map[string]template `yaml:"env"`
-	// Unprivileged hides from the program that Ordeal runs as root.
+	// Unprivileged is for a program that refuses to run as root, such as PostgreSQL. Ordeal
+	// isolates the nodes in namespaces, in which they usually are root, whoever runs the test. With
+	// this key, the program sees itself as the user nobody, and can still use the same files. It
+	// works only in real time.
+	//
+	// Example: true
 	Unprivileged bool `yaml:"unprivileged"`
-	// Ready, unless it is nil, succeeds once the node can serve.
+	// Ready is an HTTP request that succeeds once the node can serve. Ordeal starts the workload
+	// when all nodes are ready.
+	//
+	// Default: the server is ready once the client can read through it, and a service at once
+	// Example: {get: "http://$HOST:8080/health"}
 	Ready *probe `yaml:"ready"`
-	// Faults is a key of roles. It is required for a service and invalid for the server.
-	Faults string `yaml:"faults"`
+	// Faults selects the faults that a service suffers: `all`, or `network` for a service that must
+	// never crash. Only services have this key; the flag -nemesis selects the faults of the server.
+	//
+	// Example: network
+	Faults string `yaml:"faults" jsonschema:"required,enum=all,enum=network"`
 }
 
 // hasExecutable reports whether the service names its own executable, for which $BIN stands.
@@ -101,15 +199,30 @@ func (s service) templates() []template {
 
 // build describes how to build a Go program.
 type build struct {
-	// Dir is a local source directory, relative to the file. It excludes Module.
+	// Dir is the directory of the source, relative to this file. Its go.work file and its replace
+	// directives apply. It cannot be combined with `module`.
+	//
+	// Default: the directory of this file
+	// Example: ../mydb
 	Dir string `yaml:"dir"`
-	// Module is a module to download, such as example.com/db@v1.2.3.
+	// Module is a published module to download instead of local source, with a release, a commit or
+	// a branch.
+	//
+	// Example: example.com/mydb@v1.4.0
 	Module string `yaml:"module"`
-	// Package is the main package. The default is ".".
+	// Package is the main package, relative to `dir` or `module`.
+	//
+	// Default: .
+	// Example: ./cmd/mydb
 	Package string `yaml:"package"`
-	// Tags are the build tags.
+	// Tags lists build tags.
+	//
+	// Example: [json]
 	Tags []string `yaml:"tags"`
-	// Cgo enables cgo for the build.
+	// Cgo enables cgo even if the program compiles without it. Ordeal enables cgo by itself when a
+	// package cannot do without it. Either way, cgo needs a C compiler.
+	//
+	// Example: true
 	Cgo bool `yaml:"cgo"`
 }
 
@@ -124,9 +237,15 @@ func (b *build) UnmarshalYAML(node *yaml.Node) error {
 
 // probe is an HTTP request that succeeds if the response has a 2xx status and contains the text.
 type probe struct {
-	// Get is the URL.
-	Get template `yaml:"get"`
-	// Contains is the text. If it is empty, only the status counts.
+	// Get is the URL of a GET request, which must start with http://. The response must have a 2xx
+	// status.
+	//
+	// Example: http://$HOST:8080/status
+	Get template `yaml:"get" jsonschema:"required"`
+	// Contains is a text that the body of the response must contain.
+	//
+	// Default: any body is accepted
+	// Example: '"role":"leader"'
 	Contains template `yaml:"contains"`
 }
 

@@ -20,16 +20,35 @@ import (
 type operation struct {
 	// Request describes the call.
 	Request call `yaml:",inline"`
-	// Role is one of operationRoles. The default is the operation's name if that is a role, and
-	// otherwise roleNone.
-	Role string `yaml:"role"`
-	// Parameters holds the choices of each parameter, as in process.Tunable.Choices.
+	// Role tells Ordeal what the operation does, which decides when it is sent; see the table of
+	// roles. An operation that uses `${target}` must have a role.
+	//
+	// Default: the operation's name if that is a role, `maintenance` for the name snapshot,
+	// otherwise `none`
+	// Example: transfer
+	Role string `yaml:"role" jsonschema:"enum=init,enum=transfer,enum=remove,enum=add,enum=promote,enum=maintenance,enum=none"`
+	// Parameters lists values that Ordeal chooses anew for each call, by name. They are written
+	// like the `values` of a setting. The request uses a parameter as a variable, with its name in
+	// upper case.
+	//
+	// Example: {size: [0, 1..1000]}
 	Parameters map[string]list `yaml:"parameters"`
-	// Rejected matches a response to a call that had no effect. It takes precedence over ok.
+	// Rejected is a regular expression, like `ok`, for a response with which the server refuses the
+	// call. Ordeal checks that a refused call changes no view. If a response matches both keys, it
+	// counts as refused.
+	//
+	// Example: 400|409
 	Rejected pattern `yaml:"rejected"`
-	// Valid is process.Operation.Valid.
+	// Valid declares that the server must accept the operation whenever a majority of the nodes is
+	// healthy. A run fails if the server then keeps refusing it. Only the roles `maintenance` and
+	// `none` can have this key.
+	//
+	// Example: true
 	Valid bool `yaml:"valid"`
-	// BeforeStart is set if roleAdd must precede the start of the new member.
+	// BeforeStart makes Ordeal send an operation with the role `add` before it starts the new
+	// member, instead of afterward. It cannot be combined with `bootstrap: first`.
+	//
+	// Example: true
 	BeforeStart bool `yaml:"before_start"`
 
 	// name is the operation's key.

@@ -23,15 +23,29 @@ import (
 
 // setting describes a setting of the server that each seed chooses.
 type setting struct {
-	// Values is process.Tunable.Choices.
-	Values list `yaml:"values"`
-	// Flag holds the names that the setting's flag has had. The first that the executable's help
-	// mentions is used.
+	// Values lists the choices, which are equally likely. A choice is a value, a range of positive
+	// integers or durations such as 5..5000 or 1ms..2s, or `default`, which passes nothing to the
+	// server. Within a range, each order of magnitude is equally likely. Put the server's default
+	// first.
+	//
+	// Example: [default, 5..5000]
+	Values list `yaml:"values" jsonschema:"required"`
+	// Flag is the server's flag for the setting, which Ordeal appends to `start` as FLAG=VALUE. If
+	// the flag was renamed between versions, list all its names. Ordeal uses the first one that
+	// `$BIN --help` mentions, and skips the setting if there is none.
+	//
+	// Example: [--snapshot-count, --snapshots]
 	Flag list `yaml:"flag"`
-	// Constant, if not "", names a constant or variable in the server's Go source, and its type, as
-	// in "wal.segmentSize int64". It is used if the executable has none of the flags.
+	// Constant names an integer or a duration that is fixed in the server's Go source, as
+	// PACKAGE.NAME TYPE. Ordeal makes it adjustable in its own build, without changing your files.
+	// It needs `build`, and is used only if the executable has none of the names in `flag`.
+	//
+	// Example: wal.segmentSize int64
 	Constant string `yaml:"constant"`
-	// Needs, if not "", is a text that the executable contains only if it has the setting.
+	// Needs is a text that the executable contains only in versions that have the setting, such as
+	// the name of an option in a configuration file. Ordeal skips the setting for other versions.
+	//
+	// Example: snapshot_interval
 	Needs string `yaml:"needs"`
 }
 

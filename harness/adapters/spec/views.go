@@ -20,14 +20,29 @@ import (
 type view struct {
 	// Request describes the call. If its pattern ok has a group, that is the view's text.
 	Request call `yaml:",inline"`
-	// Only, unless it is empty, lists the patterns of the fields to keep.
+	// Only lists the fields to compare, each with the fields below it. In a name, * matches any
+	// text.
+	//
+	// Default: all fields
+	// Example: [members]
 	Only list `yaml:"only"`
-	// Except lists the patterns of the fields that may differ.
+	// Except lists the fields that may differ, such as timestamps, in the same form as `only`.
+	// Before the first run, Ordeal reads each view and prints the exceptions that it needs.
+	//
+	// Example: [term, "*.last_contact"]
 	Except list `yaml:"except"`
-	// Ordered is set if the order of lists and lines matters.
+	// Ordered makes the order of lists and lines matter. Otherwise Ordeal pairs the objects in a
+	// list by their field id, name or key. If they have none, it compares only which values each
+	// field has.
+	//
+	// Example: true
 	Ordered bool `yaml:"ordered"`
-	// Lifetime is a key of lifetimes, or "" for a durable view.
-	Lifetime string `yaml:"lifetime"`
+	// Lifetime specifies when the state may change without an operation: a `durable` view never
+	// does, a `volatile` one may change in a restart, and an `expiring` one at any time.
+	//
+	// Default: durable
+	// Example: volatile
+	Lifetime string `yaml:"lifetime" jsonschema:"enum=durable,enum=volatile,enum=expiring"`
 
 	// only is the compiled Only, or nil.
 	only *regexp.Regexp

@@ -18,19 +18,36 @@ import (
 
 // ClientOptions configures a client.
 type ClientOptions struct {
-	// Driver is the name of a database/sql driver. The drivers postgres and mysql are built in.
-	Driver string `yaml:"driver"`
-	// Isolation is the isolation level of transactions: "serializable", the default,
-	// "repeatable-read" or "read-committed".
+	// Driver is the name of a database/sql driver. The drivers `postgres` and `mysql` are built in.
+	//
+	// Example: postgres
+	Driver string `yaml:"driver" jsonschema:"required"`
+	// Isolation is the isolation level that transactions request, and against which Ordeal checks
+	// them: `serializable`, `repeatable-read` or `read-committed`. Ordeal checks `repeatable-read`
+	// as snapshot isolation, which is how most databases define it.
+	//
+	// Default: serializable
+	// Example: repeatable-read
 	Isolation string `yaml:"isolation"`
-	// Create replaces the statement that creates the table.
+	// Create replaces the statement that creates the table, for a database that needs other types
+	// or options. The table must be named ordeal, and have the columns of the example.
+	//
+	// Default: a statement like the example
+	// Example: "CREATE TABLE IF NOT EXISTS ordeal (k VARCHAR(700) PRIMARY KEY, v TEXT NOT NULL, n
+	// BIGINT NOT NULL)"
 	Create string `yaml:"create"`
-	// Primary is the connection string of the server that runs all transactions. By default, the
-	// client's own server runs them.
+	// Primary is the connection string of the one server that accepts writes. All transactions then
+	// go there.
+	//
+	// Default: each client uses its own node
+	// Example: ${first host=$HOST port=${port 5432}} user=me sslmode=disable
 	Primary string `yaml:"primary"`
-	// Read is "primary", the default, or "standby" to run read-only transactions on the client's
-	// own server.
-	Read string `yaml:"read"`
+	// Read selects where read-only transactions run: on the `primary`, or with `standby` on the
+	// client's own node.
+	//
+	// Default: primary
+	// Example: standby
+	Read string `yaml:"read" jsonschema:"enum=primary,enum=standby"`
 }
 
 // Protocol is the client of a database whose address is a connection string. It connects on demand.

@@ -17,8 +17,12 @@ import (
 
 // ClientOptions configures a client.
 type ClientOptions struct {
-	// Read is "local", the default, or "sync" to catch up with the leader before each read.
-	Read string `yaml:"read"`
+	// Read selects how the client reads. A `local` read returns the node's own state, which may be
+	// stale. With `sync`, the node first catches up with the leader.
+	//
+	// Default: local
+	// Example: sync
+	Read string `yaml:"read" jsonschema:"enum=local,enum=sync"`
 }
 
 // Protocol is the client of one server with the protocol of ZooKeeper. It connects on demand.
