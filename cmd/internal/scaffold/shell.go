@@ -48,7 +48,7 @@ const (
 	// iterationsMax limits the iterations of one loop, after which the script continues.
 	iterationsMax = 100
 	// stepsMax limits the simple commands of all scripts of one shell.
-	stepsMax = 10_000
+	stepsMax = 2000
 	// stateBytesMax limits the size of a command's arguments and of all variables.
 	stateBytesMax = 1 << 20
 )
