@@ -21,7 +21,7 @@ func ExampleLoad() {
 }
 
 // Load validates a file without building or starting anything. The adapter then returns the command
-// of each node.
+// of each node. Its program must be installed, so echo stands in for the server here.
 func Example() {
 	dir, err := os.MkdirTemp("", "example")
 	if err != nil {
@@ -30,7 +30,7 @@ func Example() {
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "ordeal.yaml")
 	const text = `
-start: mydb --name $NAME --peers ${each $NAME}
+start: echo --name $NAME --peers ${each $NAME}
 election: 5s
 client: {protocol: etcd, port: 2379}
 `
@@ -48,7 +48,7 @@ client: {protocol: etcd, port: 2379}
 	}
 	fmt.Println("an election takes up to", adapter.Traits().ElectionMax)
 	// Output:
-	// [mydb --name n1 --peers n1,n2] <nil>
-	// [mydb --name n2 --peers n1,n2] <nil>
+	// [echo --name n1 --peers n1,n2] <nil>
+	// [echo --name n2 --peers n1,n2] <nil>
 	// an election takes up to 5s
 }

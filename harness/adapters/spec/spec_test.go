@@ -190,6 +190,7 @@ client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
 	}, programs)
 	require.Equal(t, process.Traits{
 		Name:       "db",
+		NoSettings: true,
 		JoinDelay:  defaultJoinDelay,
 		Reads:      []process.Read{{Name: "a"}, {Name: "b"}},
 		Tolerances: process.Tolerances{Except: []string{"conf/a"}},
