@@ -13,7 +13,7 @@ import (
 
 // A run is OK only if it has finished all checks that were due. A check is declared before the
 // faults begin, and stays unfinished until it reports a result. An early return, a timeout or a
-// forgotten call therefore makes the run INCONCLUSIVE; see docs/decisions/0080-due-checks.md.
+// forgotten call therefore makes the run INCONCLUSIVE; see docs/decisions/verdicts.md.
 
 // Names of the checks that the harness performs for every system to which they apply.
 const (

@@ -13,7 +13,7 @@ import (
 // A search for new bugs must get past those that are already understood: a rule of Config.Known
 // matches them, or the system documents them (see Documenter). Such a run is still a FAIL. Each of
 // its violations is classified by itself, and a single new one makes the run new, even if it may be
-// the consequence of a known one. Decision 0080 has the reasons.
+// the consequence of a known one. docs/decisions/failures.md has the reasons.
 
 // Finding describes the violations of a run that have the same signature and symptom.
 type Finding struct {

@@ -18,7 +18,7 @@ import (
 //   - The follower's disk stays full; see space.isStuck.
 //
 // An abandoned follower holds back no entries until its snapshot starts. See
-// docs/decisions/0079-log-retention.md.
+// docs/decisions/log-retention.md.
 
 // snapshotGrace multiplies the retention limits for a peer that depends on a snapshot. Without the
 // entries that follow the snapshot, the peer would need another snapshot and might never catch up.
