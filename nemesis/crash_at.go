@@ -52,7 +52,7 @@ var failpointFaults = Family{
 				delayMax),
 			prototype: crashAt{Act: Act{Kind: ActDelay}},
 			traits:    outlastsTimeouts,
-			about:     "likewise, with repeated random stalls",
+			about:     "stalls a real server repeatedly and at random at those failpoints instead",
 		},
 	},
 	precondition:     func(o Options) bool { return len(o.CrashPoints) > 0 || o.supports(needServerFailpoints) },

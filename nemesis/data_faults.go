@@ -64,7 +64,7 @@ var fileDamage = Family{
 	forms: []form{{
 		text:      "bit-rot {Nodes} {How:flip|truncate|zero}({Choice})",
 		prototype: damageFile{},
-		about:     "restarts a real server with a damaged file",
+		about:     "restarts a real server with a file in which a bit is flipped, or which is truncated or zeroed",
 	}},
 }
 

@@ -26,5 +26,5 @@
 // after their role: generate*.go turns a seed into a schedule, schedule*.go prints and parses
 // schedules, runner*.go executes them, and target*.go describes and queries the system under test.
 //
-// docs/faults.md describes the schedule syntax and all faults.
+// docs/reference/faults.md describes the schedule syntax and all faults.
 package nemesis

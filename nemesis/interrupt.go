@@ -31,12 +31,14 @@ var interruptions = Family{
 		{
 			text:      interruptForm + " [wait {Wait}]",
 			prototype: interruptFault{},
-			about:     "follows `when client STEP`. TIME delays the client, or its late request",
+			about: "disturbs the call at which `when client STEP` holds a client: its request or response waits, " +
+				"its response is lost, or its request arrives after the timeout. " +
+				"TIME delays the client, or the late request",
 		},
 		{
 			text:      interruptForm + " and {Event:" + strings.Join(clientEventNames, "|") + "} [wait {Wait}]",
 			prototype: interruptFault{},
-			about:     "also holds the client until the event is complete",
+			about:     "also holds the client until its region has changed in that way, or until its deadline has passed",
 		},
 	},
 }

@@ -31,7 +31,7 @@ type form struct {
 	storesMin int
 	// traits is added to the family's traits.
 	traits faultTraits
-	// about describes the form for docs/faults.md.
+	// about describes the form for docs/reference/faults.md.
 	about string
 
 	// family is the family or variant that declares the form. registerForms sets it.

@@ -20,30 +20,30 @@ var upgrades = Family{
 		{
 			text:      "upgrade {Nodes:nodes}",
 			prototype: upgradeFault{},
-			about:     "gracefully restarts the first old node",
+			about:     "stops a node that has the old version gracefully, and starts the new version",
 		},
 		{
 			text:      "upgrade {Nodes:nodes} {How:process|power-loss}",
 			prototype: upgradeFault{},
-			about:     "kills it instead",
+			about:     "kills the process or cuts its power instead",
 		},
 		{
 			text:      "rollback {Nodes:nodes}",
 			prototype: upgradeFault{Rollback: true},
 			needs:     []requirement{needRollbacks},
-			about:     "undoes an upgrade, if ordeal.yaml allows that",
+			about:     "stops an upgraded node gracefully, and starts the old version",
 		},
 		{
 			text:      "rollback {Nodes:nodes} {How:process|power-loss}",
 			prototype: upgradeFault{Rollback: true},
 			needs:     []requirement{needRollbacks},
-			about:     "likewise",
+			about:     "kills the process or cuts its power instead",
 		},
 		{
 			text:      "switch-leaders to({To})",
 			prototype: switchLeaders{},
 			needs:     []requirement{needLeader},
-			about:     "moves leaders to the other version",
+			about:     "moves leadership to a node that runs the other version",
 		},
 	},
 }

@@ -8,14 +8,12 @@ import (
 	"ordeal/checker"
 )
 
-// batch operates on groups of keys that are always written together, by one BatchPut or
-// DeleteRange. An atomic read of a group must observe either a single batch or no keys at all; a
-// mixture is reported immediately.
+// batch writes and deletes groups of keys, each with a single call. An atomic read of a group must
+// observe either one batch or no keys at all, and a mixture is reported immediately.
 //
-// Each group has an extra key, its companion, that is included in the group's batches and
-// deletions. The companion is also written on its own, mostly by conditional writes, so that
-// conditional writes observe the effects of batches and range deletions. The history of every key
-// is also checked as usual.
+// Each group has an extra key that is included in the group's batches and deletions. That key is
+// also written on its own, mostly by conditional writes, so that conditional writes observe the
+// effects of batches and range deletions. Each key must also be linearizable.
 func batch(c *Ctx) {
 	b := &batchClient{hotSet: c.newHotSet("/b")}
 	b.members = func(key string) []string { return groupOf(key).all() }

@@ -6,8 +6,9 @@ import (
 	"ordeal/internal/xrand"
 )
 
-// churn keeps creating keys so that regions grow until they split. Most new keys go to a hot range
-// that moves over time, so that regions grow unevenly.
+// churn keeps creating keys, so that regions grow until they split. Most new keys go to a hot range
+// that moves over time, so that regions grow unevenly. Each key must be linearizable. A client
+// needs only get and put.
 func churn(c *Ctx) {
 	c.Knobs = c.Knobs.withDefaults()
 	if c.Knobs.ValueMax <= 0 {

@@ -36,7 +36,11 @@ const (
 	locksMin = 2
 )
 
-// locks repeatedly acquires one of a few locks, renews its lease for a while, and releases it.
+// locks repeatedly acquires one of a few locks, renews its lease for a while, and releases it. At
+// most one client may hold a lock, and each holder's fencing token must exceed all earlier ones.
+//
+// A lease lasts 2 s. A client relies on its lock for 1.8 s from the start of its last successful
+// renewal, so a renewal must succeed only if it has extended the lease.
 func locks(c *Ctx) {
 	c.loop(func() {
 		lock := c.Rand.IntN(max(locksMin, c.Clients/lockClients))

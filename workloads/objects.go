@@ -45,7 +45,10 @@ var errContended = NoEffect(errors.New("too much contention: every compare-and-s
 // workload then tests nothing.
 var ErrNoUpdates = NoEffect(errors.New("the client supports neither this update nor CompareAndSwap"))
 
-// lists runs a client of the append workload, whose objects are lists of unique elements.
+// lists appends unique elements to a few lists, and reads them. A read shows the order of all
+// earlier appends, so it reveals a write that was lost, reordered or applied twice. If the server
+// has an append of its own, the workload uses it and runs by default. Otherwise a client reads the
+// list and replaces it with a compare-and-swap.
 func lists(c *Ctx) { c.runObjectClient("/a") }
 
 // appendElement returns the list old with one more element. "" is the empty list.
@@ -56,7 +59,9 @@ func appendElement(old, element string) string {
 	return old + objectSeparator + element
 }
 
-// sets runs a client of the set workload.
+// sets adds elements to a few sets, and reads them. A read must contain every element whose
+// addition was acknowledged before it began. A client adds an element with a read and a
+// compare-and-swap.
 func sets(c *Ctx) { c.runObjectClient("/s") }
 
 // addElement returns the set old with one more element. A set is stored sorted and without
@@ -67,7 +72,9 @@ func addElement(old, element string) string {
 	return strings.Join(slices.Compact(all), objectSeparator)
 }
 
-// counters runs a client of the counter workload.
+// counters increments a few counters, and reads them. A read reveals an increment that was lost or
+// applied twice. If the server has an increment of its own, the workload uses it and runs by
+// default. Otherwise a client reads the counter and replaces it with a compare-and-swap.
 func counters(c *Ctx) { c.runObjectClient("/n") }
 
 // increment returns the counter old plus 1. A counter is a decimal number, and an absent one is 0.

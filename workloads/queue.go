@@ -93,7 +93,10 @@ func queueSetup(c *Ctx) {
 
 // queues enqueues messages and takes them. It acknowledges most messages at once. It abandons or
 // releases the others, or holds them and acknowledges them later, possibly after their redelivery
-// timeout.
+// timeout. A queue must deliver a message until it is acknowledged, and never afterward.
+//
+// The queues are drained at the end of a run. If a working queue withholds a message for six
+// redelivery timeouts, the run fails. After a clock fault, such a run is INCONCLUSIVE instead.
 func queues(c *Ctx) {
 	q := &queueClient{
 		Ctx:        c,

@@ -1,7 +1,8 @@
 package workloads
 
-// register operates on a few hot keys in different regions. It finds the most bugs, because many
-// clients read keys that others are writing.
+// register gets, puts, compares and swaps, and deletes a few hot keys in different regions. It
+// finds the most bugs, because many clients read keys that others are writing. Each key must be
+// linearizable. A client needs only get and put, and other calls are made only if it has them.
 func register(c *Ctx) {
 	r := &registerClient{hotSet: c.newHotSet("/r")}
 	c.loop(r.step)

@@ -99,7 +99,10 @@ type revisionClient struct {
 	puts int
 }
 
-// revisions sends requests whose fields are all chosen at random.
+// revisions sends requests whose fields are all chosen at random: transactions, reads of ranges at
+// any revision, leases and compactions. Each seed uses a subset of them. One order of the requests
+// must explain all responses and their revisions. A request that is refused because its revision
+// was compacted is not checked, since faults compact too.
 func revisions(c *Ctx) {
 	if c.Keys.revisions == nil {
 		c.Keys.revisions = newRevisionRun(c)

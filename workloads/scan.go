@@ -6,8 +6,9 @@ import (
 	"ordeal/internal/xrand"
 )
 
-// scan operates on windows, each of which spans a region boundary. A window has keys that all
-// clients write, and one private key per client. Scans read windows across their boundary.
+// scan writes the keys on both sides of region boundaries, and scans across those boundaries. All
+// clients write some of these keys, and each has a private one. A scan must return the keys of its
+// range in order, and must omit none that exists.
 func scan(c *Ctx) {
 	k := c.Knobs.withDefaults()
 	s := &scanClient{Ctx: c, windows: newWindows(k.Regions), rotateAfter: k.RotateAfter}

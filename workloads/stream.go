@@ -75,10 +75,18 @@ func newWatchClient(c *Ctx) *streamClient[Watches] {
 	}
 }
 
-// streams runs a client of the stream workload.
+// streams appends records to a few streams, and reads them by offset. Each offset must keep its
+// record, and a reader must receive all records in order. Readers are sometimes slow, and sometimes
+// rewind. After the faults, each reader must receive the last record within 20 s.
 func streams(c *Ctx) { newStreamClient(c).run() }
 
-// watches runs a client of the watch workload.
+// watches changes keys and watches them. Each change must arrive once and in order, unless the
+// watch reports a compaction. Watchers are sometimes slow, and sometimes rewind. After the faults,
+// each watcher must receive the last change within 20 s.
+//
+// If the client implements Feeds, as etcd's does, the workload also uses deletes, transactions,
+// ranges, filters, previous values, past and future revisions, and progress notifications. Each
+// seed uses a subset of these features.
 func watches(c *Ctx) {
 	if implements[Feeds](c.Client) {
 		feeds(c)

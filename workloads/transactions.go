@@ -8,7 +8,10 @@ import (
 
 // accounts runs transactions on a few hot lists that represent account statements. A transfer
 // appends an entry to two accounts, a booking appends to one, and an audit reads several. The
-// list-append checker can detect every isolation anomaly in them.
+// history must satisfy the isolation level that the system declares, or the level of -consistency.
+//
+// In the built-in store, transactions are optimistic or pessimistic, and a client may crash between
+// any two calls of a commit.
 func accounts(c *Ctx) {
 	a := &accountClient{hotSet: c.newObjectSet("/b")}
 	c.loop(a.step)

@@ -34,7 +34,8 @@ type Workload struct {
 	// Setup, if not nil, writes the initial data. One client runs it before the others start.
 	// Failed writes are recorded and not retried.
 	Setup func(*Ctx)
-	// Client runs one client until Ctx.Stop returns true.
+	// Client runs one client until Ctx.Stop returns true. The doc comment of this function is the
+	// workload's description in the manual.
 	Client func(*Ctx)
 	// Final checks a key after all faults have healed, and returns false if it must be retried. If
 	// Final is nil, the key is read.
@@ -76,7 +77,7 @@ func (w Workload) Busy(k Knobs) []uint64 {
 	return indexes
 }
 
-// All returns all workloads. docs/faults.md describes them.
+// All returns all workloads. docs/reference/workloads.md describes them.
 func All() []Workload { return append(keyValueWorkloads(), serviceWorkloads()...) }
 
 // keyValueWorkloads returns the workloads for which IsKeyValue holds.

@@ -3,7 +3,8 @@ package simtest
 import (
 	"flag"
 	"fmt"
-	"os"
+	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,9 +14,10 @@ import (
 
 	"ordeal/harness"
 	"ordeal/internal/failpoint"
+	"ordeal/internal/testutil"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the table of planted bugs in docs/bugs.md")
+var rewrite = flag.Bool("rewrite", false, "regenerate the tables in docs/reference/planted-bugs.md")
 
 // TestEveryBugIsDescribed checks that each planted bug has a description and valid flags, and that
 // its patch applies. The worker's build checks that it compiles.
@@ -35,27 +37,21 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	}
 }
 
-// TestBugsPage checks that the table in docs/bugs.md matches the files of the planted bugs.
+// TestBugsPage checks that docs/reference/planted-bugs.md matches the files of the planted bugs. The
+// page has one table for each directory of the store's source.
 func TestBugsPage(t *testing.T) {
 	t.Parallel()
-	const page, head = "../../docs/bugs.md", "| bug | files | defect | workload: faults | origin |\n|-|-|-|-|-|\n"
-	old, err := os.ReadFile(page)
-	require.NoError(t, err)
-	before, _, ok := strings.Cut(string(old), head)
-	require.True(t, ok, "the page must end with a table that begins with %s", head)
-	bugs := Bugs()
-	slices.SortStableFunc(bugs, func(a, b Bug) int { return strings.Compare(a.Files[0], b.Files[0]) })
-	var table strings.Builder
-	for _, b := range bugs {
-		fmt.Fprintf(&table, "|%s|%s|%s|%s: %s|%s|\n", b.Name, strings.Join(b.Files, ", "), b.Defect,
-			b.Workload, strings.ReplaceAll(b.Nemesis, ",", ", "), linkifyIssues(b.Origin))
+	tables := map[string]string{}
+	for _, b := range Bugs() {
+		tables[path.Dir(b.Files[0])] += fmt.Sprintf("| `%s` | %s | `-workload=%s -nemesis=%s` | %s | %s |\n",
+			b.Name, b.Defect, b.Workload, b.Nemesis, path.Base(b.Files[0]), linkifyIssues(b.Origin))
 	}
-	want := before + head + table.String()
-	if *rewrite {
-		require.NoError(t, os.WriteFile(page, []byte(want), 0o644))
-		return
+	var text strings.Builder
+	for _, dir := range slices.Sorted(maps.Keys(tables)) {
+		fmt.Fprintf(&text, "### %s\n\n| bug | defect | flags that find it | file | origin |\n|-|-|-|-|-|\n%s\n",
+			dir, tables[dir])
 	}
-	require.Equal(t, want, string(old), "run: go test ./cluster/simtest -run=TestBugsPage -rewrite")
+	testutil.CheckSection(t, "../../docs/reference/planted-bugs.md", "bugs", text.String(), *rewrite)
 }
 
 var issueRef = regexp.MustCompile(`([\w.-]+/([\w.-]+))#(\d+)`)
