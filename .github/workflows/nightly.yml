@@ -111,7 +111,7 @@ jobs:
         if: always()
         with:
           name: real-bugs
-          path: docs/real-systems.md
+          path: docs/systems
   # Rolling upgrades of the store, from the oldest version that it supports. The last step checks that
   # such runs detect a change without a new version.
   upgrade:

@@ -12,11 +12,11 @@ import (
 )
 
 // TestTestingPages checks that docs/TESTING.md names every scenario of TestParity, and that the
-// tests and scripts named there and in docs/bugs.md exist.
+// tests and scripts named there and in docs/systems/ordeal.md exist.
 func TestTestingPages(t *testing.T) {
 	t.Parallel()
 	tests, scripts := testsAndScripts(t)
-	for _, page := range []string{"TESTING.md", "bugs.md"} {
+	for _, page := range []string{"TESTING.md", "systems/ordeal.md"} {
 		text, err := os.ReadFile("../../docs/" + page)
 		require.NoError(t, err)
 		for _, row := range parityScenarios() {

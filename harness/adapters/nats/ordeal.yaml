@@ -38,13 +38,13 @@ settings:
   compaction_bytes: {values: [default, 500..16000], constant: server.compactMinimum uint64}
   cache_expiry: {values: [default, 100ms..2s], constant: server.defaultCacheBufferExpiration time.Duration}
   entry_cache_bytes: {values: [default, 500..50000], constant: server.paeDropBytes uint64}
-# Bugs of the default version; see docs/bugs.md.
+# Bugs of the default version; see docs/systems/nats.md.
 # Where a fixed bug has the same symptom, an entry applies only to later versions.
 # Rules with one name describe one bug. Extend versions only with evidence that a release has the
 # bug, and add a case for each rule to adaptertest/known_nats_test.go.
 known:
   - name: panic in recoverAEK or decryptMeta
-    link: &bugs docs/bugs.md#in-other-systems
+    link: &bugs docs/systems/nats.md#bugs-found
     versions: &tested v2.15.3..v2.15.4
     crash: [recoverAEK, decryptMeta]
   - name: panic in recoverAEK or decryptMeta
