@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Regenerates the screenshots in the README and docs. It takes two minutes and needs Chromium.
 #
-#   docs/run.png      the top of the report of a run with a planted bug
-#   docs/cluster.png  the page of a local cluster whose load spreads over more keys
+#   docs/run.png            the top of the report of a run with a planted bug
+#   docs/store/cluster.png  the page of a local cluster whose load spreads over more keys
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -30,4 +30,4 @@ done
 for keys in 300 1000 3000; do
 	ctl bench -for=20s -clients=1 -keys=$keys
 done
-shoot docs/cluster.png 1280,1180 --virtual-time-budget=900 "$page"
+shoot docs/store/cluster.png 1280,1180 --virtual-time-budget=900 "$page"

@@ -54,7 +54,7 @@ func (svc *pdService) registerHTTP(mux *http.ServeMux) {
 	}
 	mux.HandleFunc("/pd/", func(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusNotFound,
-			"unknown endpoint "+r.Method+" "+r.URL.Path+"; see docs/wire.md for the supported endpoints")
+			"unknown endpoint "+r.Method+" "+r.URL.Path+"; see docs/store/protocol.md for the supported endpoints")
 	})
 }
 

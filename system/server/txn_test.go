@@ -81,7 +81,7 @@ func (c *caller) batch(req proto.Message) *tikvpb.BatchCommandsResponse_Response
 	}
 	// The unsupported call fails on its own. Field 4 of coprocessor.Response is other_error.
 	refusal := protowire.AppendString(protowire.AppendTag(nil, 4, protowire.BytesType),
-		"Ordeal does not implement Coprocessor; see docs/wire.md")
+		"Ordeal does not implement Coprocessor; see docs/store/protocol.md")
 	require.EqualValues(c, protowire.AppendBytes(protowire.AppendTag(nil, coprocessor, protowire.BytesType), refusal),
 		all[1].ProtoReflect().GetUnknown())
 	return all[2]

@@ -47,7 +47,7 @@ func RejectUnimplemented(call *tikvpb.BatchCommandsRequest_Request) *tikvpb.Batc
 	number, _, _ := protowire.ConsumeTag(call.ProtoReflect().GetUnknown())
 	kind, known := unimplemented[number]
 	name := cmp.Or(kind.name, fmt.Sprintf("call %d of BatchCommands", number))
-	reason := fmt.Sprintf("Ordeal does not implement %s; see docs/wire.md", name)
+	reason := fmt.Sprintf("Ordeal does not implement %s; see docs/store/protocol.md", name)
 	switch {
 	case !known: // its response may have no other error field
 		return batchResponse(number, regionErrorField, Marshal(region.Invalid(0, reason)))
