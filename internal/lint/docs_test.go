@@ -1,8 +1,10 @@
 package lint_test
 
 import (
+	"bytes"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -47,10 +49,10 @@ func deadLinks(t *testing.T, page string) (dead []string) {
 		if strings.Contains(l[1], "://") || strings.HasPrefix(l[1], "mailto:") {
 			continue
 		}
-		path, anchor, _ := strings.Cut(l[1], "#")
+		relative, anchor, _ := strings.Cut(l[1], "#")
 		target := page
-		if path != "" {
-			target = filepath.Join(filepath.Dir(page), path)
+		if relative != "" {
+			target = filepath.Join(filepath.Dir(page), relative)
 		}
 		if _, err := os.Stat(target); err != nil {
 			dead = append(dead, l[1])
@@ -96,20 +98,89 @@ func TestDeadLinks(t *testing.T) {
 	require.Equal(t, []string{"#gone", "gone.md", "#no-heading"}, deadLinks(t, page))
 }
 
-// TestPagesAreIndexed checks that the README links to the index, and the index to every page.
+// reachablePages returns the pages in the directory docs to which a chain of links leads from start.
+// texts maps paths to contents. Links that leave docs are not followed.
+func reachablePages(texts map[string][]byte, start string) map[string]bool {
+	reached := map[string]bool{start: true}
+	for pending := []string{start}; len(pending) > 0; pending = pending[1:] {
+		page := pending[0]
+		for _, l := range link.FindAllStringSubmatch(fenced.ReplaceAllString(string(texts[page]), ""), -1) {
+			relative, _, _ := strings.Cut(l[1], "#")
+			target := path.Join(path.Dir(page), relative)
+			if path.Ext(target) != ".md" && relative != "" {
+				target = path.Join(target, "README.md") // GitHub shows this page for a directory
+			}
+			if strings.HasPrefix(target, "docs/") && texts[target] != nil && !reached[target] {
+				reached[target] = true
+				pending = append(pending, target)
+			}
+		}
+	}
+	return reached
+}
+
+func TestReachablePages(t *testing.T) {
+	t.Parallel()
+	texts := map[string][]byte{
+		"docs/README.md":   []byte("[a](a) [top](../README.md)\n```\n[code](lost.md)\n```"),
+		"docs/a/README.md": []byte("[b](../b.md#part) [self](#part)"),
+		"docs/b.md":        []byte("[back](README.md)"),
+		"docs/lost.md":     []byte("[b](b.md)"),
+		"README.md":        []byte("[lost](docs/lost.md)"),
+	}
+	want := map[string]bool{"docs/README.md": true, "docs/a/README.md": true, "docs/b.md": true}
+	require.Equal(t, want, reachablePages(texts, "docs/README.md"))
+}
+
+// TestPagesAreIndexed checks that the README links to the manual's index, and that links lead from
+// there to every page. Each decision record must also be in the index of the decisions.
 func TestPagesAreIndexed(t *testing.T) {
 	t.Parallel()
-	const indexPath = "docs/README.md"
-	readme, err := os.ReadFile("README.md")
-	require.NoError(t, err)
-	require.Contains(t, string(readme), "]("+indexPath+")")
-	index, err := os.ReadFile(indexPath)
-	require.NoError(t, err)
-	found, err := filepath.Glob("docs/*.md")
-	require.NoError(t, err)
-	for _, page := range found {
-		if page != indexPath && !strings.Contains(string(index), "]("+filepath.Base(page)+")") {
-			t.Errorf("%s has no link to %s", indexPath, page)
+	const index, decisions = "docs/README.md", "docs/decisions/README.md"
+	texts := load(t).texts
+	require.Contains(t, string(texts["README.md"]), "]("+index+")")
+	reached := reachablePages(texts, index)
+	for _, page := range markdownFiles(t) {
+		if strings.HasPrefix(page, "docs/") && !reached[page] {
+			t.Errorf("no chain of links leads from %s to %s", index, page)
+		}
+		isRecord := path.Dir(page) == path.Dir(decisions) && page != decisions
+		if isRecord && !strings.Contains(string(texts[decisions]), "]("+path.Base(page)+")") {
+			t.Errorf("%s has no link to %s", decisions, page)
+		}
+	}
+}
+
+// TestGuidesStandAlone checks that no page for users links to a decision record. What a user needs to
+// know belongs on the page itself.
+func TestGuidesStandAlone(t *testing.T) {
+	t.Parallel()
+	for _, page := range markdownFiles(t) {
+		forUsers := strings.HasPrefix(path.Dir(page), "docs/") && path.Dir(page) != "docs/decisions"
+		for _, l := range link.FindAllStringSubmatch(string(load(t).texts[page]), -1) {
+			if forUsers && strings.Contains(l[1], "decisions/") {
+				t.Errorf("%s depends on the decision record %s", page, l[1])
+			}
+		}
+	}
+}
+
+// pageReference matches a path of the manual, as comments, messages and scripts cite it.
+var pageReference = regexp.MustCompile(`(?:^|[^\w/.])(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+
+// TestCitedPagesExist checks the pages of the manual that files other than Markdown cite.
+func TestCitedPagesExist(t *testing.T) {
+	t.Parallel()
+	texts := load(t).texts
+	for name, text := range texts {
+		if path.Ext(name) == ".md" || strings.HasSuffix(name, "_test.go") || !bytes.Contains(text, []byte("docs/")) {
+			continue
+		}
+		for _, ref := range pageReference.FindAllStringSubmatch(string(text), -1) {
+			page, anchor := texts[ref[1]], ref[2]
+			if page == nil || anchor != "" && !anchors(string(page))[anchor] {
+				t.Errorf("%s cites %s, which does not exist", name, strings.TrimSpace(ref[0]))
+			}
 		}
 	}
 }
