@@ -38,7 +38,7 @@ var interruptions = Family{
 		{
 			text:      interruptForm + " and {Event:" + strings.Join(clientEventNames, "|") + "} [wait {Wait}]",
 			prototype: interruptFault{},
-			about:     "also holds the client until its region has changed in that way, or until its deadline has passed",
+			about:     "also holds the client until its region has changed in that way, or its deadline has passed",
 		},
 	},
 }

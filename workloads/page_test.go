@@ -20,8 +20,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the list in docs/reference/workloads.md")
 
-// TestWorkloadsPage checks that docs/reference/workloads.md matches the list of workloads and the doc
-// comments of their client functions.
+// TestWorkloadsPage checks that docs/reference/workloads.md matches the list of workloads and the
+// doc comments of their client functions.
 func TestWorkloadsPage(t *testing.T) {
 	t.Parallel()
 	comments := functionComments(t)

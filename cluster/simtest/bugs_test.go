@@ -37,8 +37,8 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	}
 }
 
-// TestBugsPage checks that docs/reference/planted-bugs.md matches the files of the planted bugs. The
-// page has one table for each directory of the store's source.
+// TestBugsPage checks that docs/reference/planted-bugs.md matches the files of the planted bugs.
+// The page has one table for each directory of the store's source.
 func TestBugsPage(t *testing.T) {
 	t.Parallel()
 	tables := map[string]string{}

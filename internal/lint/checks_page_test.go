@@ -16,8 +16,8 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// Checks are declared next to the code that performs them, mostly in unexported variables of a dozen
-// packages. These tests therefore collect their names and descriptions from the source.
+// Checks are declared next to the code that performs them, mostly in unexported variables of a
+// dozen packages. These tests therefore collect their names and descriptions from the source.
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the files that these tests compare with the source")
 
@@ -231,8 +231,8 @@ func runResults(s stringSource) descriptions {
 	return found
 }
 
-// TestTransactionAnomaliesAreDocumented checks the one table of the page that is written by hand. The
-// source derives these names from the shape of a cycle, and has no description for them.
+// TestTransactionAnomaliesAreDocumented checks the one table of the page that is written by hand.
+// The source derives these names from the shape of a cycle, and has no description for them.
 func TestTransactionAnomaliesAreDocumented(t *testing.T) {
 	t.Parallel()
 	assigned := func(n ast.Node) (name, description ast.Expr) {

@@ -98,8 +98,8 @@ func TestDeadLinks(t *testing.T) {
 	require.Equal(t, []string{"#gone", "gone.md", "#no-heading"}, deadLinks(t, page))
 }
 
-// reachablePages returns the pages in the directory docs to which a chain of links leads from start.
-// texts maps paths to contents. Links that leave docs are not followed.
+// reachablePages returns the pages in the directory docs to which a chain of links leads from
+// start. texts maps paths to contents. Links that leave docs are not followed.
 func reachablePages(texts map[string][]byte, start string) map[string]bool {
 	reached := map[string]bool{start: true}
 	for pending := []string{start}; len(pending) > 0; pending = pending[1:] {
@@ -151,8 +151,8 @@ func TestPagesAreIndexed(t *testing.T) {
 	}
 }
 
-// TestGuidesStandAlone checks that no page for users links to a decision record. What a user needs to
-// know belongs on the page itself.
+// TestGuidesStandAlone checks that no page for users links to a decision record. What a user needs
+// to know belongs on the page itself.
 func TestGuidesStandAlone(t *testing.T) {
 	t.Parallel()
 	for _, page := range markdownFiles(t) {

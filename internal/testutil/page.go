@@ -38,8 +38,8 @@ func CheckSection(t *testing.T, page, name, text string, rewrite bool) {
 	require.Equal(t, want, section, "%s is out of date; repeat this test with -run=%s -rewrite", page, t.Name())
 }
 
-// Wrap breaks a paragraph into lines of the manual's width. Each line begins with indent and ends with
-// a newline.
+// Wrap breaks a paragraph into lines of the manual's width. Each line begins with indent and ends
+// with a newline.
 func Wrap(paragraph, indent string) string {
 	var wrapped strings.Builder
 	line := ""
