@@ -11,6 +11,6 @@ builds:
     goarch: [amd64, arm64]
 archives:
   - formats: [tar.gz]
-    files: [README.md, CHANGELOG.md, LICENSE, NOTICE, docs/*.md]
+    files: [README.md, CHANGELOG.md, LICENSE, NOTICE, docs, examples/raftd]
 checksum:
   name_template: checksums.txt

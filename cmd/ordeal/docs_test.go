@@ -3,9 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,86 +20,6 @@ import (
 
 // root is the module's root directory.
 const root = "../.."
-
-// sample is a command in a document, together with the output shown for it.
-type sample struct {
-	command string
-	want    []string
-}
-
-// samplesOf parses the console blocks of a document. Lines that start with "$ " are commands, and
-// the others are output. In the output, "..." matches any number of lines and "…" matches any part
-// of a line.
-func samplesOf(text string) (samples []sample) {
-	for _, block := range regexp.MustCompile("(?ms)^```console\n(.*?)^```$").FindAllStringSubmatch(text, -1) {
-		for line := range strings.Lines(block[1]) {
-			line = strings.TrimSuffix(line, "\n")
-			if command, ok := strings.CutPrefix(line, "$ "); ok {
-				samples = append(samples, sample{command: command})
-				continue
-			}
-			last := &samples[len(samples)-1]
-			last.want = append(last.want, line)
-		}
-	}
-	return samples
-}
-
-// masks normalize output that varies between revisions or machines: hashes, numbers and column
-// widths.
-var masks = []struct {
-	pattern     *regexp.Regexp
-	replacement string
-}{
-	{pattern: regexp.MustCompile(`\b[0-9a-f]{16}\b`), replacement: "HASH"},
-	{pattern: regexp.MustCompile(`\d+(\.\d+)?`), replacement: "0"},
-	{pattern: regexp.MustCompile(`  +`), replacement: " "},
-	{pattern: regexp.MustCompile(`──+`), replacement: "─"},
-}
-
-func mask(text string) string {
-	for _, m := range masks {
-		text = m.pattern.ReplaceAllString(text, m.replacement)
-	}
-	return text
-}
-
-// matchesOutput reports whether a command's output matches the lines of a sample.
-func matchesOutput(want []string, printed string) bool {
-	var pattern strings.Builder
-	for _, line := range want {
-		if line == "..." {
-			pattern.WriteString(`(?:.*\n)*`)
-			continue
-		}
-		pattern.WriteString(strings.ReplaceAll(regexp.QuoteMeta(mask(line)), "…", ".*") + `\n`)
-	}
-	if printed != "" {
-		printed = strings.TrimRight(printed, "\n") + "\n"
-	}
-	return regexp.MustCompile(`^` + pattern.String() + `$`).MatchString(mask(printed))
-}
-
-func TestMatchesOutput(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		want, printed string
-		ok            bool
-	}{
-		{want: "a 12  b", printed: "a 7 b\n", ok: true},
-		{want: "a 12 b", printed: "a 7 c\n", ok: false},
-		{want: "a …", printed: "a 7 c\n", ok: true},
-		{want: "a …", printed: "a 7 c\nd\n", ok: false},
-		{want: "...\nd", printed: "a 7 c\nd\n", ok: true},
-		{want: "...\nd", printed: "d\n", ok: true},
-		{want: "a\n...", printed: "a\n", ok: true},
-		{want: "a\n...", printed: "b\na\n", ok: false},
-		{want: "a", printed: "", ok: false},
-		{want: "hash 7fdacb40495260e7", printed: "hash 0453608efc731dd6\n", ok: true},
-	} {
-		require.Equal(t, c.ok, matchesOutput(strings.Split(c.want, "\n"), c.printed), "%q, %q", c.want, c.printed)
-	}
-}
 
 // commandPrefixes are the ways in which documents invoke the command.
 var commandPrefixes = []string{"go run ./cmd/ordeal ", "./ordeal ", "ordeal "}
@@ -114,81 +35,21 @@ func ordealArgs(line string) []string {
 	return nil
 }
 
-// sampleRunner runs the samples of one document in order and in one directory, as a reader would.
-type sampleRunner struct {
-	dir string
-	// example is the binary that `go run .` refers to after a `cd` to its directory.
-	example string
-}
-
-// run runs a sample's command and returns its output.
-func (p *sampleRunner) run(t *testing.T, s sample) string {
-	if name, ok := strings.CutPrefix(s.command, "cat "); ok {
-		// create the file with the contents shown
-		require.NoError(t, os.WriteFile(filepath.Join(p.dir, name), []byte(strings.Join(s.want, "\n")+"\n"), 0o644))
-		return strings.Join(s.want, "\n")
-	}
-	if dir, ok := strings.CutPrefix(s.command, "cd "); ok {
-		p.example = filepath.Join(p.dir, "example")
-		build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", p.example, ".")
-		build.Dir = filepath.Join(root, dir)
-		out, err := build.CombinedOutput()
-		require.NoError(t, err, "%s", out)
-		return ""
-	}
-	if s.command == "go run ." {
-		cmd := exec.Command(p.example)
-		cmd.Dir = p.dir
-		out, _ := cmd.Output() // the exit code reflects the verdict, which is also printed
-		return strings.ReplaceAll(string(out), p.example, "go run .")
-	}
-	args := ordealArgs(s.command)
-	require.NotEmpty(t, args, "a sample must be an ordeal command, cat FILE, cd DIR or go run .")
-	if args[0] == "run" && !strings.Contains(s.command, "-seeds=") {
-		// with several seeds, the first failure would be nondeterministic
-		args = append(args, "-seeds=1", "-shrink=0")
-	}
-	_, out, _ := ordeal(t, p.dir, args...)
-	out = strings.ReplaceAll(out, p.dir+"/", "")
-	return strings.ReplaceAll(out, binary, "ordeal")
-}
-
-// documents returns the README and all pages in docs, by file name.
+// documents returns the README and all pages below docs, by their paths from the root.
 func documents(t *testing.T) map[string]string {
-	paths, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	require.NoError(t, err)
-	require.NotEmpty(t, paths)
+	tree := os.DirFS(root)
 	found := map[string]string{}
-	for _, path := range append(paths, filepath.Join(root, "README.md")) {
-		text, err := os.ReadFile(path)
-		require.NoError(t, err)
-		found[filepath.Base(path)] = string(text)
-	}
-	return found
-}
-
-// TestSamples checks that the commands in the documents print the output shown there.
-func TestSamples(t *testing.T) {
-	t.Parallel()
-	for name, text := range documents(t) {
-		samples := samplesOf(text)
-		if len(samples) == 0 {
-			continue
+	read := func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(name) != ".md" {
+			return err
 		}
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			p := &sampleRunner{dir: t.TempDir()}
-			for _, s := range samples {
-				want := slices.Clone(s.want)
-				for i := range want {
-					want[i] = strings.ReplaceAll(want[i], "go run ./cmd/ordeal", "ordeal")
-				}
-				if printed := p.run(t, s); !matchesOutput(want, printed) {
-					t.Errorf("$ %s\noutput differs from the document:\n%s", s.command, printed)
-				}
-			}
-		})
+		text, err := fs.ReadFile(tree, name)
+		found[name] = string(text)
+		return err
 	}
+	require.NoError(t, fs.WalkDir(tree, "README.md", read))
+	require.NoError(t, fs.WalkDir(tree, "docs", read))
+	return found
 }
 
 // commandsOf returns the ordeal command lines in a document's code blocks and inline code, except
@@ -206,14 +67,14 @@ func commandsOf(text string) (commands []string) {
 // validateRunFlags validates the flag values of `ordeal run`, which -h does not do.
 func validateRunFlags(args []string) error {
 	d := storeDriver()
-	fs := d.FlagSet
+	flags := d.FlagSet
 	d.Prepare = nil // it would build a worker for -bug
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		if fs.Lookup(name) == nil {
+		if flags.Lookup(name) == nil {
 			continue // a flag of the command, not of the driver
 		}
-		if err := fs.Set(name, cmp.Or(value, "true")); err != nil {
+		if err := flags.Set(name, cmp.Or(value, "true")); err != nil {
 			return err
 		}
 	}
@@ -227,15 +88,21 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	for _, text := range documents(t) {
 		all = append(all, commandsOf(text)...)
 	}
+	// -schedule reads its file even with -h. TestSamples runs these commands, and creates that file.
+	for _, steps := range sessions(t) {
+		for _, s := range steps {
+			if strings.Contains(s.command, " -schedule=") {
+				all = slices.DeleteFunc(all, func(line string) bool { return line == s.command })
+			}
+		}
+	}
 	slices.Sort(all)
 	all = slices.Compact(all)
 	require.Greater(t, len(all), 20)
 	require.Error(t, validateRunFlags([]string{"-nemesis=fly"}))
 	for _, line := range all {
-		if line == "ordeal test" || (strings.HasPrefix(line, "ordeal test -") && line != "ordeal test -h") {
-			line = strings.Replace(line, "test", "test etcd", 1) // in place of the user's ordeal.yaml
-		}
-		code, _, stderr := ordeal(t, t.TempDir(), append(ordealArgs(line), "-h")...)
+		// The example's ordeal.yaml stands for the reader's. With -h, no command writes a file.
+		code, _, stderr := ordeal(t, root+"/"+exampleServer, append(ordealArgs(line), "-h")...)
 		require.Equal(t, driver.ExitOK, code, "%s: %s", line, stderr)
 		if ordealArgs(line)[0] == "run" {
 			require.NoError(t, validateRunFlags(ordealArgs(line)[1:]), line)

@@ -31,3 +31,4 @@ reached:
   snapshot installed: Installed remote snapshot
 views:
   status: {get: "http://$HOST:8080/status?checksum", except: [role, term]}
+rollback: always

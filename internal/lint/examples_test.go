@@ -39,11 +39,17 @@ func TestExamplesDoNotImportStore(t *testing.T) {
 	}
 }
 
-// TestGuideQuotesExamples checks that each Go block in the guide is copied from an example.
+// TestGuideQuotesExamples checks that each Go block in the guides is copied from an example.
 func TestGuideQuotesExamples(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("docs/your-system.md")
-	require.NoError(t, err)
+	var text []byte
+	for _, page := range markdownFiles(t) {
+		if dir := filepath.Dir(page); dir == "docs/guides" || dir == "docs/your-server" {
+			content, err := os.ReadFile(page)
+			require.NoError(t, err)
+			text = append(text, content...)
+		}
+	}
 	files, err := filepath.Glob("examples/*/*.go")
 	require.NoError(t, err)
 	var code strings.Builder

@@ -25,7 +25,7 @@ var published = gomodule.Version{Path: "example.com/published/ordeal", Version: 
 // their compilation, which takes minutes, to the long form.
 func TestPublishedModule(t *testing.T) {
 	t.Parallel()
-	clone := copyRepository(t)
+	clone := testutil.CopyRepository(t, ".")
 	runIn(t, clone, nil, "bash", "tools/rename-module.sh", published.Path)
 	bin := t.TempDir()
 	env := append(serveModule(t, clone), "GOBIN="+bin)

@@ -1,6 +1,6 @@
 """A client program for raftd. Its argument is the address of a server.
 
-See docs/client-programs.md.
+See docs/guides/client-programs.md.
 """
 
 import base64

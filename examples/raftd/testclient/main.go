@@ -1,5 +1,5 @@
 // Testclient is a client program for raftd. Its argument is the address of a server. It imports
-// nothing from Ordeal. See docs/client-programs.md.
+// nothing from Ordeal. See docs/guides/client-programs.md.
 package main
 
 import (

@@ -1,6 +1,6 @@
 // Package program implements a client as a separate program in any language. The program reads
 // operations from its standard input and writes their outcomes to its standard output, as JSON
-// lines with a declaration of its operations first. docs/client-programs.md specifies the protocol.
+// lines with a declaration of its operations first. docs/guides/client-programs.md specifies the protocol.
 //
 // A program that exits or violates the protocol aborts the run, which then has no verdict.
 package program

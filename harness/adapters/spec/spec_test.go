@@ -274,7 +274,7 @@ func TestProbes(t *testing.T) {
 	}
 }
 
-// TestClientProgramExamples loads the examples of docs/client-programs.md.
+// TestClientProgramExamples loads the examples of docs/guides/client-programs.md.
 func TestClientProgramExamples(t *testing.T) {
 	t.Parallel()
 	for dir, want := range map[string][]string{
