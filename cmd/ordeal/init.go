@@ -29,7 +29,7 @@ func clientTemplate(name string) string {
 	return string(text)
 }
 
-// initCommand is `ordeal init`. It writes to the current directory and never overwrites a file.
+// initCommand is `ordeal init`. It writes to the current directory, and replaces only the schema.
 var initCommand = command{
 	name:  "init",
 	short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",

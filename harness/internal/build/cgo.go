@@ -21,13 +21,13 @@ var cgoStubs = []string{"github.com/mattn/go-sqlite3"}
 // It returns an error if there is then no C compiler. The source must have been fetched.
 func (p Program) chooseCgo(o toolchain.Options, status io.Writer) (toolchain.Options, error) {
 	reason := "its build asks for cgo"
+	needs := ""
 	if !p.Cgo {
-		needs := packageThatNeedsCgo(o)
+		needs = packageThatNeedsCgo(o)
 		if needs == "" {
 			return o, nil
 		}
 		reason = "package " + needs + " needs cgo"
-		fmt.Fprintf(status, "%s: enabling cgo, which %s needs\n", p.title(), needs)
 	}
 	o = withCgo(o)
 	var env struct{ CC string }
@@ -38,6 +38,9 @@ func (p Program) chooseCgo(o toolchain.Options, status io.Writer) (toolchain.Opt
 	if _, err := exec.LookPath(strings.Trim(compiler, `"'`)); err != nil {
 		return o, fmt.Errorf("%s, but the C compiler %q is not installed; "+
 			"install one (Debian: apt install gcc libc6-dev), or name it in the variable CC", reason, compiler)
+	}
+	if needs != "" {
+		fmt.Fprintf(status, "%s: enabling cgo, which %s needs\n", p.title(), needs)
 	}
 	return o, nil
 }

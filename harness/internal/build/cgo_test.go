@@ -44,6 +44,10 @@ func TestChooseCgo(t *testing.T) {
 				return
 			}
 			require.ErrorContains(t, err, `package db/z needs cgo, but the C compiler "no-cc" is not installed`)
+
+			o.Env = append(o.Env, "CC=true") // any program will do, since nothing is compiled
+			chosen, err = Program{Name: "db"}.chooseCgo(o, &status)
+			require.NoError(t, err)
 			require.Equal(t, "db: enabling cgo, which db/z needs\n", status.String())
 			require.Equal(t, withCgo(o), chosen)
 		})

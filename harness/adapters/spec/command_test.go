@@ -1,0 +1,51 @@
+package spec
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/process"
+)
+
+// commandIn loads a file with the given keys in dir, and returns the command of its first node.
+func commandIn(t *testing.T, dir, keys string, settings process.Settings) (*exec.Cmd, error) {
+	t.Helper()
+	path := filepath.Join(dir, "ordeal.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(keys+"\nclient: {protocol: fake, port: 1}"), 0o644))
+	a, err := Load(path, fakeProtocol)
+	require.NoError(t, err)
+	n := process.ExampleNodes(a, 1, settings)[0]
+	n.Dir = t.TempDir()
+	return a.Command(n)
+}
+
+func TestFirstInstalledExecutableIsUsed(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, name := range []string{"db-14", "db-15"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o755))
+	}
+	cmd, err := commandIn(t, dir, "bin: [no-such-db, ./db-*, sh]\nstart: $BIN", process.Settings{})
+	require.NoError(t, err)
+	require.Equal(t, filepath.Join(dir, "db-15"), cmd.Path)
+
+	_, err = commandIn(t, dir, "bin: [no-such-db, ./other-*]\nstart: $BIN", process.Settings{})
+	require.ErrorContains(t, err, `"no-such-db": executable file not found in $PATH; install it`)
+	_, err = commandIn(t, dir, "start: no-such-db", process.Settings{})
+	require.ErrorContains(t, err, "start must begin with a program in PATH")
+}
+
+func TestUnprivileged(t *testing.T) {
+	t.Parallel()
+	const keys = "start: sh\nunprivileged: true"
+	cmd, err := commandIn(t, t.TempDir(), keys, process.Settings{})
+	require.NoError(t, err)
+	require.Equal(t, runtime.GOOS == "linux" && os.Geteuid() == 0, cmd.SysProcAttr != nil)
+	_, err = commandIn(t, t.TempDir(), keys, process.Settings{Simulated: true})
+	require.EqualError(t, err, noSimulatedUsers)
+}
