@@ -31,7 +31,7 @@ func TestInit(t *testing.T) {
 	}
 	expect(driver.ExitUsage, "run `ordeal init`", "test")
 	expect(driver.ExitOK, "wrote ordeal.schema.json, ordeal.yaml", "init")
-	expect(driver.ExitOK, "-check", "test", "-h")
+	expect(driver.ExitOK, "-check", "help", "test")
 
 	file := filepath.Join(dir, "ordeal.yaml")
 	text, err := os.ReadFile(file)
