@@ -52,7 +52,7 @@ type command struct {
 	load func(args []string, forHelp bool) (cmd *cli.Command, rest []string, err error)
 }
 
-// page holds what the help and the completion know about a cli.Command.
+// page describes a cli.Command for the help and the completion.
 type page struct {
 	command
 	// list holds the flags that the command accepts.
@@ -180,7 +180,7 @@ func (f cliFlag) Set(_, value string) error { return f.fs.Set(f.name, unescape(v
 func (f cliFlag) PreParse() error           { return nil }
 func (f cliFlag) PostParse() error          { return nil }
 
-// IsBoolFlag tells package cli whether the flag needs no value.
+// IsBoolFlag reports whether the flag needs no value.
 func (f cliFlag) IsBoolFlag() bool { return isBoolFlag(f.fs.Lookup(f.name)) }
 
 // isBoolFlag reports whether a flag needs no value.

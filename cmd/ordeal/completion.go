@@ -95,18 +95,18 @@ func printCompletions(_ context.Context, cmd *cli.Command) {
 func completions(cmd *cli.Command, last string) []string {
 	root := cmd.Root()
 	given := slices.DeleteFunc(cmd.Args().Slice(), func(arg string) bool { return arg == "" })
+	if cmd == root.Command("help") {
+		// The words name another command, whose subcommands or systems may follow.
+		cmd = root
+		for len(given) > 0 && cmd.Command(given[0]) != nil {
+			cmd = cmd.Command(given[0])
+			given = given[1:]
+		}
+	}
 	choices := pageOf(cmd).choices
-	switch {
-	case cmd == root.Command("help"):
-		var err error
-		if cmd, _, err = findCommand(root, given); err != nil {
-			return nil
-		}
-	case pageOf(cmd).load != nil:
-		var err error
-		if cmd, _, err = findCommand(cmd, given); err != nil {
-			return nil
-		}
+	cmd, _, err := findCommand(cmd, given)
+	if err != nil {
+		return nil
 	}
 
 	if strings.HasPrefix(last, "-") {

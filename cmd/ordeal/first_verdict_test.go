@@ -110,7 +110,7 @@ func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
 
 func TestHelpOfTestListsFlags(t *testing.T) {
 	t.Parallel()
-	code, stdout, _ := ordeal(t, t.TempDir(), "test", "-h")
+	code, stdout, _ := ordeal(t, t.TempDir(), "help", "test")
 	require.Equal(t, driver.ExitOK, code)
 	require.Contains(t, stdout, "-no-disk")
 }

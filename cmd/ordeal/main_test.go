@@ -220,7 +220,7 @@ func TestInapplicableFlags(t *testing.T) {
 		"ctl get a -keys=3",
 		"ctl bench -json",
 		"ctl stores -yes",
-		"run -with=set",
+		"run -with=watch",
 		"ctl -at=127.0.0.1:1 stores -data=x",
 		"ctl verify x -at=y",
 		"check txn.edn -checker=porcupine",

@@ -53,6 +53,7 @@ var replayUsage = map[string]string{
 	"json":   "print only the two summaries, as one JSON object",
 	"nodes":  "`number` of nodes that store data",
 	"set":    "`settings`, as for the command that has recorded the run",
+	"bug":    "`name` of a planted bug; -bug= replays the run without its bug",
 	"trace":  "write one line per simulation event to this `file`",
 }
 

@@ -29,9 +29,6 @@ type search struct {
 // simulatedStore stands for the store in its own simulator, which has no name as an argument.
 const simulatedStore = ""
 
-// driverKey is the key of a search's driver in cli.Command.Metadata.
-const driverKey = "driver"
-
 // build returns the command for package cli.
 func (s search) build() *cli.Command {
 	c := s.command
@@ -79,7 +76,7 @@ func (s search) load(args []string, forHelp bool) (cmd *cli.Command, rest []stri
 func (s search) bindDriver(d *driver.Driver, system string) *cli.Command {
 	release := s.configure(d, system)
 	s.ownSignals = true
-	cmd := s.bind(d.FlagList(), func(_ context.Context, args []string) error {
+	return s.bind(d.FlagList(), func(_ context.Context, args []string) error {
 		if len(args) > 0 {
 			return harness.Usagef("%s: unexpected argument %q: the system must precede the flags", s.name, args[0])
 		}
@@ -88,8 +85,6 @@ func (s search) bindDriver(d *driver.Driver, system string) *cli.Command {
 		}
 		return driver.Exit(d.Console.Report(d.Execute()))
 	})
-	cmd.Metadata[driverKey] = d
-	return cmd
 }
 
 // adapterCommand returns the command that passes all its arguments to the adapter in dir.

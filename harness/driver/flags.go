@@ -289,6 +289,10 @@ func (d *Driver) checkFlags() error {
 		return fmt.Errorf("-readers=%d: want -1 to %d (the number of clients)", d.Knobs.Readers, d.Clients)
 	}
 
+	err := RejectFlags(fs, !d.SharesCluster, "to this system, which does not declare `shared: true`", "with")
+	if err != nil {
+		return err
+	}
 	if !d.ChoosesWorkload || IsSet(fs, "workload") {
 		if err := d.CheckWorkloads(); err != nil {
 			return err
@@ -300,7 +304,6 @@ func (d *Driver) checkFlags() error {
 			commonExcept(replayFlags...)...),
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis", "v", "json")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
-		RejectFlags(fs, !d.SharesCluster, "to this system, which does not declare `shared: true`", "with"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),
 		RejectFlags(fs, d.JSON && d.ShrinkBudget > 0, "with -json", "shrink"),
 		RejectFlags(fs, d.Out == "", "with an empty -out", "keep"),

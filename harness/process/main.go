@@ -184,6 +184,8 @@ func NewDriver(a Adapter, in Invocation) *driver.Driver {
 		Known:        c.defaults.Known,
 		StartTimeout: c.defaults.StartTimeout,
 	})
+	c.flags.Lookup("duration").Usage += "; the default is 10s in simulated time; in real time, it is 15s for an " +
+		"ordeal.yaml or a search of a minute, and otherwise 1m"
 	d.DefaultSearch = searchDefault
 	d.SharesCluster = c.defaults.SharesCluster
 	d.ChoosesWorkload = c.defaults.ClientProgram
@@ -212,7 +214,7 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.StringVar(&c.pins, setOption, "", "comma-separated `name=value` pairs for settings that seeds otherwise "+
 		"choose; \"default\" selects the first choice of all others")
 	fs.StringVar(&c.Settings.Read, readModeOption, "", "read `mode` of the clients; list prints the valid modes")
-	fs.DurationVar(&c.Timeout, "timeout", c.Timeout, "timeout for each request")
+	fs.DurationVar(&c.Timeout, "timeout", c.Timeout, "maximum `duration` of each request")
 	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
 		"without link faults); auto selects the first that this machine supports")
 	fs.BoolVar(&c.noDisk, "no-disk", false, "in real time, disable disk faults and the loss of unsynced writes")

@@ -53,8 +53,8 @@ var layers = []struct {
 	},
 	{
 		dir:     "cmd",
-		imports: []string{"world", "internal", "pd", "system", "checker", "harness", "cluster"},
-		why:     "commands only parse flags and print",
+		imports: []string{"world", "internal", "pd", "system", "checker", "nemesis", "workloads", "harness", "cluster"},
+		why:     "commands only parse and complete flags, and print",
 	},
 }
 
