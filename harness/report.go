@@ -64,7 +64,7 @@ func (s *Session) completePage(sum *Summary) report.Data {
 	page.Nodes = s.serverNodes()
 	for _, r := range s.Records {
 		if r.Skipped == "" {
-			page.FaultDescriptions = append(page.FaultDescriptions, nemesis.Describe(r.Fault))
+			page.FaultDescriptions = append(page.FaultDescriptions, r.Description)
 		}
 	}
 	page.Wall = time.Duration(sum.WallS * float64(time.Second))

@@ -20,6 +20,7 @@ var batchSplits = Family{
 		prototype: batchSplit{},
 		about: "splits the region at KEYS keys at once; the resulting region on the given side keeps the " +
 			"original ID",
+		step: "splits {Region} at up to {Keys} keys at once; the {Right}most part keeps the ID",
 	}},
 }
 

@@ -31,6 +31,7 @@ var bitRot = Family{
 			prototype: bitRotFault{},
 			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a " +
 				"consistency check, so that the corruption is detected",
+			step: "cuts the power of {Nodes}, corrupts a data block, and restarts it",
 		},
 		{
 			text:      "bit-rot {Nodes} block({Block}) sent",
@@ -38,17 +39,20 @@ var bitRot = Family{
 			needs:     []requirement{needTransfers, needJointMembers},
 			about: "the store then becomes leader of a region with data in that block, and must send a " +
 				"snapshot of the region to a new learner",
+			step: "corrupts a data block on {Nodes}, which must then send a snapshot with that block",
 		},
 		{
 			text:      "bit-rot {Nodes} block({Block}) merged",
 			prototype: bitRotFault{Merged: true},
 			needs:     []requirement{needRegions, needSplits, needMerges, needStates, needDisks},
 			about:     "a region with data in that block is merged while the store detects the corruption",
+			step:      "corrupts a data block on {Nodes}, and merges a region with data in that block",
 		},
 		{
 			text:      "bit-rot {Nodes} last-block",
 			prototype: bitRotFault{Last: true},
 			about:     "corrupts the last eligible block",
+			step:      "cuts the power of {Nodes}, corrupts its last data block, and restarts it",
 		},
 		{
 			text:      "bit-rot {Nodes} last-record({Record})",
@@ -56,6 +60,7 @@ var bitRot = Family{
 			needs:     []requirement{needDecommissions},
 			traits:    takesStore,
 			about:     "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write",
+			step:      "cuts the power of {Nodes}, and corrupts the last record of its write-ahead log",
 		},
 		{
 			text:      "bit-rot {Nodes} log({Record})",
@@ -64,6 +69,7 @@ var bitRot = Family{
 			traits:    takesStore,
 			about: "corrupts a record of the write-ahead log: the store must refuse to start, and is " +
 				"permanently lost",
+			step: "cuts the power of {Nodes}, and corrupts a record of its write-ahead log",
 		},
 	},
 }
@@ -92,7 +98,7 @@ const corruptionVotersMin = 3
 
 // apply cuts the power of the first selected store, corrupts its disk, and restarts it.
 func (f bitRotFault) apply(p world.Proc, t Target) (Evidence, error) {
-	on := f.Nodes.resolve(t)[0]
+	on := f.Nodes.narrow(t, f.Nodes.resolve(t)[0])
 	requireAllReplicas(t)
 	if f.Merged {
 		if r, err := (Merge{Region: f.Block}).prepare(p, t); !r.TookEffect {

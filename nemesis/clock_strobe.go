@@ -18,6 +18,7 @@ var clockStrobes = Family{
 		text:      fmt.Sprintf("clock-strobe {Nodes:nodes} by {By:1ns..} times({Times:1..%d})", strobesMax),
 		prototype: clockStrobe{},
 		about:     "moves the nodes' wall clocks forward by TIME and back again, several times in quick succession",
+		step:      "moves the wall clock of {Nodes} forward by {By} and back again, {Times}×",
 	}},
 }
 

@@ -23,22 +23,26 @@ var confChanges = Family{
 			prototype: ConfChange{Kind: AddReplica},
 			traits:    needsSpareStore,
 			about:     "adds a replica on store number TO, counting only stores without a replica of the region",
+			step:      "adds a replica of {Region} on {To}",
 		},
 		{
 			text:      "conf-change remove region({Region}) from({From})",
 			prototype: ConfChange{Kind: RemoveReplica},
 			about:     "removes the region's replica at index FROM",
+			step:      "removes the replica of {Region} from {From}",
 		},
 		{
 			text:      "conf-change replace region({Region}) {From}->{To}",
 			prototype: ConfChange{Kind: ReplaceReplica},
 			traits:    needsSpareStore,
 			about:     "adds a replica, then removes another",
+			step:      "adds a replica of {Region} on {To}, and then removes the one on {From}",
 		},
 		{
 			text:      "conf-change shrink region({Region})",
 			prototype: ConfChange{Kind: ShrinkRegion},
 			about:     "removes all replicas except the leader's",
+			step:      "removes all replicas of {Region} except the leader's",
 		},
 	},
 }
@@ -78,11 +82,11 @@ func (f ConfChange) apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Kind == ShrinkRegion {
 		return shrink(p, t, before)
 	}
-	from := nth(before.stores(), f.From)
+	from := chooseNode(t, "From", before.stores(), f.From)
 	left := before.voters() // the voters after an addition, and before a removal
 	var to world.NodeID
 	if f.Kind != RemoveReplica {
-		to = selectSpareStore(t, before, f.To)
+		to = selectSpareStore(t, "To", before, f.To)
 		left = append(left, to)
 	}
 	// Adding a replica and removing a learner are always safe.

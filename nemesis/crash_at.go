@@ -26,18 +26,22 @@ var failpointFaults = Family{
 			prototype: crashAt{},
 			traits:    takesPoint | needsSpareStore,
 			about:     "the store loses power when it next reaches the failpoint",
+			step: "crashes {Nodes} at the failpoint {Point}[, after {Skip} earlier hits][; only the process " +
+				"is killed{Process}]",
 		},
 		{
 			text:      fmt.Sprintf("delay-at {Point} {Nodes} by {By:1ns..%v} [skip({Skip})]", delayMax),
 			prototype: crashAt{Act: Act{Kind: ActDelay}},
 			traits:    takesPoint | needsSpareStore,
 			about:     "the store stalls at the failpoint",
+			step:      "stalls {Nodes} for {By} at the failpoint {Point}[, after {Skip} earlier hits]",
 		},
 		{
 			text:      "error-at {Point} {Nodes}",
 			prototype: crashAt{Act: Act{Kind: ActError}},
 			traits:    takesPoint | needsSpareStore,
 			about:     "the operation fails at the failpoint, whose name must start with error",
+			step:      "makes the operation at the failpoint {Point} fail on {Nodes}",
 		},
 		// These faults are long, and may overlap any other, because a store restarts immediately.
 		{
@@ -46,6 +50,7 @@ var failpointFaults = Family{
 			traits:    outlastsTimeouts,
 			about: "a real server crashes at most once at each failpoint, preferably at those that it " +
 				"reaches less often than every TIME",
+			step: "crashes {Nodes} at rarely reached failpoints[; only the process is killed{Process}]",
 		},
 		{
 			text: fmt.Sprintf("delay-at points({Points:0x1..}) {Nodes} rare({Rare:1ms..1h}) by {By:1ns..%v}",
@@ -53,6 +58,7 @@ var failpointFaults = Family{
 			prototype: crashAt{Act: Act{Kind: ActDelay}},
 			traits:    outlastsTimeouts,
 			about:     "stalls a real server repeatedly and at random at those failpoints instead",
+			step:      "stalls {Nodes} for up to {By} at rarely reached failpoints",
 		},
 	},
 	precondition:     func(o Options) bool { return len(o.CrashPoints) > 0 || o.supports(needServerFailpoints) },
@@ -146,6 +152,8 @@ func (f crashAt) apply(_ world.Proc, t Target) (Evidence, error) {
 	n, where := up[0], formatNodes(t, up[:1])
 	if f.Nodes.Kind == SelectAll {
 		n, where = AnyNode, "all"
+	} else {
+		f.Nodes.narrow(t, n)
 	}
 	if f.Points != 0 {
 		points, _ := splitByMask(f.Points, failpointsOf(t))

@@ -18,6 +18,8 @@ var targetedCrashes = Family{
 		prototype: CrashOn{},
 		about: "each of STORES repeatedly loses power at the event and restarts immediately; with " +
 			"`process`, only its process is killed",
+		step: "crashes and restarts {Nodes} each time at this event: {Event}[; only the process is " +
+			"killed{Process}]",
 	}},
 }
 

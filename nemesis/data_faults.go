@@ -65,6 +65,7 @@ var fileDamage = Family{
 		text:      "bit-rot {Nodes} {How:flip|truncate|zero}({Choice})",
 		prototype: damageFile{},
 		about:     "restarts a real server with a file in which a bit is flipped, or which is truncated or zeroed",
+		step:      "restarts {Nodes} with a damaged file",
 	}},
 }
 
@@ -82,11 +83,13 @@ var nodeWipes = Family{
 			text:      "wipe {Nodes} in-place",
 			prototype: wipeNode{How: WipeInPlace},
 			about:     "restarts a real server with an empty directory",
+			step:      "restarts {Nodes} with an empty data directory",
 		},
 		{
 			text:      "wipe {Nodes} replace",
 			prototype: wipeNode{How: LoseDisk},
 			about:     "kills a real server, then replaces it during other faults",
+			step:      "kills {Nodes}, deletes its data, and replaces it with a new member",
 		},
 	},
 }
@@ -117,7 +120,7 @@ func (f wipeNode) apply(p world.Proc, t Target) (Evidence, error) {
 // apply injects the fault, and does not wait for the store to serve again. It takes effect if any
 // data was damaged.
 func (f damageFile) apply(p world.Proc, t Target) (Evidence, error) {
-	n := selectNodeToImpair(p, t, f.Nodes)
+	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
 	what, err := capability[DataFaults](t).InjectDataFault(n, f.How, f.Choice)
 	err = wrapf(err, "damage %s", nameOf(t, n))
 	if what == "" {

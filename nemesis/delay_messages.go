@@ -26,6 +26,7 @@ var delayedMessages = Family{
 			about: "delays log replication to one of the region's followers while FAULT is injected. " +
 				"FAULT must be instantaneous, such as split region(0); region indexes in FAULT are " +
 				"relative to this region",
+			step: "delays the replication of {Region} to {On}, and meanwhile {Fault}",
 		},
 		{
 			text:      "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}",
@@ -33,6 +34,8 @@ var delayedMessages = Family{
 			about: "delays the snapshot for a new replica instead, and drops other snapshots to that " +
 				"store. With renew, that store's replicas of any regions created by FAULT are also " +
 				"replaced",
+			step: "removes the replica of {Region} from {On}, delays the snapshot for its replacement, and " +
+				"meanwhile {Fault}",
 		},
 		{
 			text:      "delay-messages removal region({Region}) on({On})",
@@ -40,6 +43,7 @@ var delayedMessages = Family{
 			needs:     []requirement{needStates, needMembers},
 			about: "isolates and removes a replica, and delays its vote requests until another replica " +
 				"has applied the removal",
+			step: "isolates and removes the replica of {Region} on {On}, and delays its vote requests",
 		},
 	},
 }
@@ -73,7 +77,7 @@ func (f delayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	stores := nonEmpty(upOnly(t, r.followers()),
 		"region %d has no running follower", r.ID)
-	on := nth(stores, f.On)
+	on := chooseNode(t, "On", stores, f.On)
 	switch f.What {
 	case HeldVotes:
 		return f.removeReplica(p, t, r, on)
@@ -88,7 +92,7 @@ func (f delayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	before := regionsOf(t)
 	// The match makes region(0) in the inner fault refer to this region.
-	done, err := Apply(p, matchTarget{t, Match{Store: on, Region: r.ID}}, f.Fault)
+	done, err := Apply(p, matchTarget{withNestedChoices(t), Match{Store: on, Region: r.ID}}, f.Fault)
 	if f.Renew {
 		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
 	}

@@ -25,6 +25,8 @@ var delayedLeaders = Family{
 			"longer one from the other followers, and one from the leader that is long enough to " +
 			"trigger an election. The old leader keeps receiving stale responses and may still act as " +
 			"leader. Its clients wait for other clients to write, and then read the written keys",
+		step: "delays the messages from the leader by {Heard}, those from one follower by {First}, and " +
+			"those from the others by {Others}, {Times}×",
 	}},
 }
 

@@ -28,12 +28,15 @@ var deposedLeaders = Family{
 			about: "disconnects one follower from the leader for TIME, then isolates the leader from all " +
 				"stores and restarts the other followers. Only the clients in MASK can reach the " +
 				"leader",
+			step: "disconnects a follower of {Region} for {After}, then isolates the leader and restarts the " +
+				"other followers",
 		},
 		{
 			text:      "deposed-leader transfer region({Region})",
 			prototype: deposedLeader{Transfer: true},
 			needs:     []requirement{needTransfers},
 			about:     "starts a leadership transfer, and then drops all messages to the old leader",
+			step:      "starts a leader transfer in {Region}, and then drops all messages to the old leader",
 		},
 		{
 			text:      "deposed-leader merge region({Region}) {Right:left|right}",
@@ -41,6 +44,7 @@ var deposedLeaders = Family{
 			needs:     mergeByTransfer,
 			traits:    changesReplicas,
 			about:     "merges the region, and drops all messages to its leader once the region is frozen",
+			step:      "merges {Region}, and drops all messages to its leader once it is frozen",
 		},
 		{
 			text:      "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}",
@@ -48,6 +52,7 @@ var deposedLeaders = Family{
 			needs:     mergeByTransfer,
 			traits:    changesReplicas,
 			about:     "merges the region after a follower has been isolated for TIME",
+			step:      "isolates a follower of {Region} for {After}, and then merges the region",
 		},
 		{
 			text:      "deposed-leader merge region({Region}) {Right:left|right} after {After} long",
@@ -55,6 +60,7 @@ var deposedLeaders = Family{
 			needs:     append(mergeByTransfer, needHealth),
 			traits:    changesReplicas,
 			about:     "also grows the Raft log until the isolated follower needs a snapshot",
+			step:      "isolates a follower of {Region} until it needs a snapshot, and then merges the region",
 		},
 		{
 			text:      "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}",
@@ -63,6 +69,8 @@ var deposedLeaders = Family{
 			traits:    alwaysEffective,
 			about: "delays all of the leader's messages by up to the first TIME. After the second TIME " +
 				"its outgoing messages are dropped, while stale responses still arrive",
+			step: "delays the messages of the leader of {Region} by up to {Late}, and drops its outgoing " +
+				"ones after {After}",
 		},
 		{
 			text:      "deposed-leader newcomer region({Region})",
@@ -71,12 +79,16 @@ var deposedLeaders = Family{
 			traits:    needsSpareStore | outlastsTimeouts | changesReplicas,
 			about: "isolates half of the followers while a new voter joins, then partitions those " +
 				"followers and the new voter from the rest of the region",
+			step: "isolates half of the followers of {Region} while a new voter joins, and then separates " +
+				"them and the new voter from the rest",
 		},
 		{
 			text:      "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}",
 			prototype: divergentLog{},
 			about: "isolates the leader together with the clients in MASK until a new leader is elected, " +
 				"then reconnects the old leader for TIME and restarts it",
+			step: "isolates the leader of {Region} until another is elected, then reconnects it for {After} " +
+				"and restarts it",
 		},
 		{
 			text:      "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks",
@@ -84,6 +96,8 @@ var deposedLeaders = Family{
 			needs:     []requirement{needHeldMessages, needHealth},
 			about: "instead reconnects the old leader to every store except the new leader, so that it " +
 				"campaigns with the longest log but the oldest last term",
+			step: "isolates the leader of {Region} until another is elected, and then reconnects it to all " +
+				"stores except the new leader",
 		},
 	},
 }
@@ -272,7 +286,8 @@ func (f deposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Ev
 
 // cutClients cuts a node off from the clients that are not in the mask.
 func cutClients(t Target, mask uint64, from world.NodeID) {
-	_, others := splitByMask(mask, clientsOf(t))
+	connected, others := splitByMask(mask, clientsOf(t))
+	noteNodes(t, "Clients", connected...)
 	cutAll(t, others, []world.NodeID{from})
 }
 

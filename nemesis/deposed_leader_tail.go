@@ -57,7 +57,8 @@ func (f divergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	if isPaced(t) {
 		clients = nil // the harness finds the new leader through the clients' links
 	}
-	_, cutOff := splitByMask(f.Clients, clients)
+	withLeader, cutOff := splitByMask(f.Clients, clients)
+	noteNodes(t, "Clients", withLeader...)
 	for _, c := range clients {
 		cutAll(t, []world.NodeID{c}, others)
 		if slices.Contains(cutOff, c) {

@@ -2,98 +2,138 @@ package nemesis
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
-var (
-	// clauseEnd separates the clauses of a form's description.
-	clauseEnd = regexp.MustCompile(`[.;] `)
-	// placeholderPattern matches a word that may stand for a field, such as STORES.
-	placeholderPattern = regexp.MustCompile(`(?:the (?:first|second) (?:of )?|each of )?\b([A-Z]{2,})\b`)
-	// variationPattern matches a description that builds on that of an earlier form.
-	variationPattern = regexp.MustCompile(`^(also|likewise|the store then)\b|\binstead\b`)
-)
+// Describe explains a fault that has not been injected, to a reader who does not know the syntax of
+// schedules. The results are those of [Record.Title] and [Record.Description], with phrases such as
+// "the leader" in place of the names that only an injection determines.
+func Describe(f Fault) (title, description string) { return describe(f, nil) }
 
-// Describe explains a fault to a reader who does not know the syntax of schedules. It returns the
-// documentation of the fault's form, with the fault's values in place of the placeholders, and
-// without the clauses about options that the fault does not use.
-func Describe(f Fault) string {
-	if w, ok := f.(When); ok {
-		return "once that state is reached: " + Describe(w.Fault)
-	}
+// describe returns the title and the description of a fault that has made the given choices, which
+// may be nil.
+func describe(f Fault, chosen *choices) (title, description string) {
 	m := formOf(f)
-	d := description{fault: reflect.ValueOf(f), prototype: reflect.ValueOf(m.prototype), values: map[string][]string{}}
+	d := describer{
+		fault:     reflect.ValueOf(f),
+		prototype: reflect.ValueOf(m.prototype),
+		chosen:    chosen,
+		fields:    map[string]fieldValue{},
+	}
 	d.collect(m.parts)
-	clauses := slices.DeleteFunc(clauseEnd.Split(m.fullDescription(), -1), d.concernsUnusedOption)
-	text := placeholderPattern.ReplaceAllStringFunc(strings.Join(clauses, "; "), d.fill)
-	if strings.HasSuffix(Text(f), " process") && !strings.Contains(text, "kill") {
-		text += "; with process, only the process is killed, and its unsynced writes survive"
+	title = d.title(m.parts)
+	for _, rule := range titleRules {
+		title = rule.pattern.ReplaceAllString(title, rule.replacement)
 	}
-	return strings.ReplaceAll(text, "`", "")
+	return strings.Join(strings.Fields(title), " "), d.expand(m.step)
 }
 
-// fullDescription returns the description of m, preceded by that of the form that it varies.
-func (m *form) fullDescription() string {
-	base := ""
-	for _, other := range m.family.forms {
-		if !variationPattern.MatchString(other.about) {
-			base = other.about
-		}
-		if other.text == m.text {
-			break
-		}
-	}
-	if base == m.about || base == "" {
-		return m.about
-	}
-	return base + "; in this variant: " + m.about
-}
-
-// description holds the parts of a fault that its description may refer to.
-type description struct {
+// describer describes one fault.
+type describer struct {
 	fault     reflect.Value
 	prototype reflect.Value
-	// values has the texts for each placeholder, in the order of the form.
-	values map[string][]string
-	// unused has the phrases with which clauses about the omitted options begin, in lower case.
-	unused []string
+	// chosen is nil if the fault has not been injected.
+	chosen *choices
+	// fields holds the fields that the fault's form mentions, by their names in lower case.
+	fields map[string]fieldValue
 }
 
-// collect records the values and the omitted options among parts.
-func (d *description) collect(parts []formToken) {
+// fieldValue is a field of a fault in words.
+type fieldValue struct {
+	// short is for the title.
+	short string
+	// long is for the description.
+	long string
+	// absent is set if the field is zero or has selected nothing.
+	absent bool
+}
+
+// nameOfField returns the name of the field of a token, such as "First.N" or "process".
+func nameOfField(p formToken) string {
+	name, _, _ := strings.Cut(strings.Trim(p.text, "{}[]"), ":")
+	return name
+}
+
+// collect fills in the fields among parts.
+func (d *describer) collect(parts []formToken) {
 	for _, p := range parts {
-		switch {
-		case p.group != nil && formatTokens(d.fault, d.prototype, []formToken{p}) == "":
-			d.unused = append(d.unused, "with "+p.group[0].text)
-			d.collect(p.group)
-		case p.group != nil:
-			d.collect(p.group)
-		case p.field != nil:
-			name := placeholder(d.fault.Type(), p)
-			value := d.fault.FieldByIndex(p.field)
-			text := fieldText(value, p.valid)
-			if sel, ok := value.Interface().(Selector); ok {
-				text = cmp.Or(selectorPhrases[sel.Kind], text)
-			} else if name == "MASK" {
-				text = "bit mask " + text
-			}
-			d.values[name] = append(d.values[name], text)
+		if p.field != nil {
+			d.fields[strings.ToLower(nameOfField(p))] = d.valueOf(p)
 		}
+		d.collect(p.group)
 	}
 }
 
-// selectorPhrases describes the selectors whose text does not name a node.
+// indexFields names the numeric fields that are indexes or seeds rather than quantities.
+var indexFields = []string{regionField, "From", "To", "On", "Over", "Block", "Record", "Choice", "Pick"}
+
+// valueOf returns the field of a token in words.
+func (d *describer) valueOf(p formToken) fieldValue {
+	name := nameOfField(p)
+	v := d.fault.FieldByIndex(p.field)
+	switch x := v.Interface().(type) {
+	case Selector:
+		return d.selectorValue(x, selectorScope(p.valid))
+	case Condition:
+		x.SingleRegion = false // the evidence names the region of the match
+		return fieldValue{short: x.String(), long: x.String()}
+	case Fault:
+		chosen := d.chosen
+		if _, isWhen := d.fault.Interface().(When); !isWhen && chosen != nil {
+			chosen = chosen.nested
+		}
+		title, description := describe(x, chosen)
+		return fieldValue{short: title, long: description}
+	case Side:
+		if x != SideBoth && x != SideIn && x != SideOut {
+			return choiceValue(d.chosen.get(name), "")
+		}
+	}
+
+	switch {
+	case p.group != nil: // a lone word
+		return fieldValue{absent: !v.Bool()}
+	case strings.HasPrefix(p.valid, "0x"):
+		return choiceValue(cmp.Or(d.chosen.get(name), d.chosen.get(Stores(v.Uint()).String())), "some stores")
+	case name == regionField:
+		return choiceValue(d.chosen.get(name), "a region")
+	case slices.Contains(indexFields, name):
+		return choiceValue(d.chosen.get(name), "a store")
+	}
+	text := fieldText(v, p.valid)
+	return fieldValue{short: text, long: text, absent: v.IsZero()}
+}
+
+// choiceValue returns the value of an index or a mask that has selected names. If names is "", a
+// description has the phrase instead. A title has names between marks, for titleRules.
+func choiceValue(names, phrase string) fieldValue {
+	return fieldValue{short: "‹" + names + "›", long: cmp.Or(names, phrase), absent: names == ""}
+}
+
+// titleRules remove the syntax around indexes and masks from a title, in this order.
+var titleRules = []struct {
+	pattern     *regexp.Regexp
+	replacement string
+}{
+	{pattern: regexp.MustCompile(` (?:region|to|on|from|over|pick|points)\(‹›\)| \w+=‹›| ‹›->‹›|->‹›`)},
+	{pattern: regexp.MustCompile(`region\(‹(.*?)›\)`), replacement: "$1"},
+	{pattern: regexp.MustCompile(`\(‹(.*?)›\)`), replacement: " $1"},
+	{pattern: regexp.MustCompile(`[‹›]| within [\d.]+s\b(:)`), replacement: "$1"},
+	{pattern: regexp.MustCompile(` pd( pd)`), replacement: "$1"}, // the member's name suffices
+}
+
+// selectorPhrases describes the selectors whose nodes are unknown.
 var selectorPhrases = map[SelectorKind]string{
-	SelectAny:          "one node",
+	SelectAny:          "one store",
 	SelectLeader:       "the leader",
 	SelectMajority:     "a majority without the leader",
-	SelectStores:       "some nodes",
-	SelectAll:          "all nodes",
-	SelectMatchedStore: "the node in that state",
+	SelectStores:       "some stores",
+	SelectAll:          "all stores",
+	SelectMatchedStore: "the store in that state",
 	SelectItsLeader:    "the leader of that region",
 	SelectOtherLeader:  "the leader of the other region",
 	SelectAllPD:        "all PD members",
@@ -101,44 +141,64 @@ var selectorPhrases = map[SelectorKind]string{
 	SelectPDMember:     "one PD member",
 }
 
-// concernsUnusedOption reports whether a clause explains an omitted option, or the syntax of a field.
-func (d *description) concernsUnusedOption(clause string) bool {
-	first, _, _ := strings.Cut(clause, " ")
-	plain := strings.ToLower(strings.ReplaceAll(clause, "`", ""))
-	begins := func(phrase string) bool { return strings.HasPrefix(plain, phrase) }
-	return d.values[first] != nil || slices.ContainsFunc(d.unused, begins)
+// selectorValue returns the nodes that a selector has selected. A description adds the role of a
+// leader.
+func (d *describer) selectorValue(sel Selector, scope selectorScope) fieldValue {
+	names := d.chosen.get(sel.String())
+	if names == "" && sel.Kind == SelectStore {
+		names = fmt.Sprintf("s%d", sel.N)
+	}
+	if names == "" {
+		word, _, _ := strings.Cut(sel.format(scope), "(")
+		return fieldValue{short: word, long: selectorPhrases[sel.Kind]}
+	}
+	switch region := d.chosen.get(regionField); {
+	case sel.Kind == SelectLeader && region != "":
+		return fieldValue{short: names, long: fmt.Sprintf("%s (the leader of %s)", names, region)}
+	case sel.Kind == SelectLeader || sel.Kind == SelectPDLeader || sel.Kind == SelectItsLeader:
+		return fieldValue{short: names, long: fmt.Sprintf("%s (%s)", names, selectorPhrases[sel.Kind])}
+	}
+	return fieldValue{short: names, long: names}
 }
 
-// fill returns the value for a match of placeholderPattern. Repeated placeholders take their values
-// in order. A word that is no placeholder, such as PD, stays.
-func (d *description) fill(match string) string {
-	name := placeholderPattern.FindStringSubmatch(match)[1]
-	values := d.values[name]
-	if len(values) == 0 {
-		return match
+// title formats parts as a schedule does, but with the short values of the fields.
+func (d *describer) title(parts []formToken) (text string) {
+	for _, p := range parts {
+		switch {
+		case p.group != nil && formatTokens(d.fault, d.prototype, []formToken{p}) == "":
+			text = strings.TrimSuffix(text, " ")
+		case p.group != nil:
+			text += d.title(p.group)
+		case p.field != nil:
+			text += d.fields[strings.ToLower(nameOfField(p))].short
+		default:
+			text += p.text
+		}
 	}
-	if len(values) > 1 {
-		d.values[name] = values[1:]
-	}
-	return values[0]
+	return text
 }
 
-// placeholder returns the word that stands for the field p of a type of fault in the documentation.
-func placeholder(of reflect.Type, p formToken) string {
-	field := of.FieldByIndex(p.field)
-	switch {
-	case strings.HasPrefix(p.valid, "0x"):
-		return "MASK"
-	case field.Type == reflect.TypeFor[Selector]():
-		return strings.ToUpper(cmp.Or(p.valid, "stores"))
-	case field.Type == reflect.TypeFor[Side]():
-		return "SIDE"
-	case field.Type == reflect.TypeFor[Condition]():
-		return "STATE"
-	case field.Type == reflect.TypeFor[time.Duration]():
-		return "TIME"
-	case strings.ContainsAny(p.valid, ".|"):
-		return p.valid
-	}
-	return strings.ToUpper(field.Name)
+var (
+	// optionalPattern matches an optional part of form.step.
+	optionalPattern = regexp.MustCompile(`\[[^\]]*\]`)
+	// fieldPattern matches a field in form.step.
+	fieldPattern = regexp.MustCompile(`\{[\w.]+\}`)
+)
+
+// expand fills in a template of the kind of form.step. It leaves an unknown field as it is.
+func (d *describer) expand(template string) string {
+	key := func(field string) string { return strings.ToLower(strings.Trim(field, "{}")) }
+	isAbsent := func(field string) bool { return d.fields[key(field)].absent }
+	template = optionalPattern.ReplaceAllStringFunc(template, func(part string) string {
+		if slices.ContainsFunc(fieldPattern.FindAllString(part, -1), isAbsent) {
+			return ""
+		}
+		return strings.Trim(part, "[]")
+	})
+	return fieldPattern.ReplaceAllStringFunc(template, func(field string) string {
+		if value, known := d.fields[key(field)]; known {
+			return value.long
+		}
+		return field
+	})
 }

@@ -1,23 +1,81 @@
 package nemesis
 
 import (
+	"math/rand/v2"
+	"reflect"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestDescribe(t *testing.T) {
+func TestRecordsNameTheirChoices(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{
-		"partition isolate(leader(3))": "separates the leader from the other stores",
-		"partition halves(0x3)":        "partitions the stores in bit mask 0x3 from the others",
-		"disk all slow(0.010s)":        "adds 0.010s to each fsync",
-		"crash-on sync store(2)":       "store(2) repeatedly loses power at the event and restarts immediately",
-		"upgrade all process": "stops a node that has the old version gracefully, and starts the new version; " +
-			"in this variant: kills the process or cuts its power instead",
+	for text, want := range map[string][2]string{
+		"+1s transfer-leader region(4) to(53)": {
+			"transfer-leader region 1002 to s4", "transfers the leadership of region 1002 to s4",
+		},
+		"+1s conf-change replace region(0) 7->3": {
+			"conf-change replace region 1001 s2->s5",
+			"adds a replica of region 1001 on s5, and then removes the one on s2",
+		},
+		"+1s for 1s partition isolate(leader(14)) clients=0x1": {
+			"partition isolate(s3) clients=c0", "separates s3 (the leader of region 1003) from the other stores",
+		},
+		"+1s for 1s partition halves(0x6)": {"partition halves s2, s3", "separates s2, s3 from the other stores"},
+		"+1s for 1s partition bridge(0x4) over(1)": {
+			"partition bridge s3 over s2", "separates s3 from the other stores, except for s2, which reaches both sides",
+		},
+		"+1s for 1s kill pd any(5)": {"kill pd3", "cuts the power of pd3 until the fault ends"},
+		"+1s for 1s net any(24) loss(10) duplicate(0) reorder(0) delay(0s)": {
+			"net s5 loss(10) duplicate(0) reorder(0) delay(0.000s)", "disturbs the messages to and from s5; drops 10%",
+		},
+		"+1s for 1s delay-messages log region(1) on(0): split region(1)": {
+			"delay-messages log region 1002 on s3: split region 1003",
+			"delays the replication of region 1002 to s3, and meanwhile splits region 1003",
+		},
 	} {
-		f, err := ParseFault(text)
-		require.NoError(t, err)
-		require.Equal(t, want, Describe(f))
+		r := run(t, newFakeWithPD(), text)[0]
+		require.Equal(t, want, [2]string{r.Title, r.Description}, text)
 	}
+}
+
+// scheduleSyntax matches what only a schedule may contain: selectors, indexes, masks, and the remains
+// of a template.
+var scheduleSyntax = regexp.MustCompile(`\b(store|any|leader|majority|stores|region|to|on|from|over|block|pick)\(|` +
+	`\d->\d|0x|\bindex\b|\bmask\b|[{}\[\]‹›]|  | $`)
+
+// unnamed matches the phrases that stand for nodes and regions that a fault has not noted.
+var unnamed = regexp.MustCompile(`\b(a region|(a|one|some) stores?( |$|,)|a majority|one PD member)`)
+
+// TestStepsOfAllFamilies describes each variant of each family before and after its injection.
+func TestStepsOfAllFamilies(t *testing.T) {
+	t.Parallel()
+	g := newGenerator(rand.New(rand.NewPCG(1, 1)), time.Minute, 5, Options{})
+	for _, forms := range formsOf {
+		for _, m := range forms {
+			require.NotEmpty(t, m.step, m.text)
+			for _, v := range g.plainFaults(m, m.newFault(), m.parts) {
+				title, description := Describe(v.Interface().(Fault))
+				require.NotRegexp(t, scheduleSyntax, title, m.text)
+				require.NotRegexp(t, scheduleSyntax, description, m.text)
+			}
+		}
+	}
+
+	injected := map[reflect.Type]bool{}
+	for _, v := range Variants(rand.New(rand.NewPCG(1, 1)), 5, Options{PDs: 3, Clients: 2}) {
+		for _, example := range v.Examples {
+			r := run(t, newFakeWithPD(), example)[0]
+			require.NotRegexp(t, scheduleSyntax, r.Title, example)
+			require.NotRegexp(t, scheduleSyntax, r.Description, example)
+			if r.Skipped == "" {
+				injected[reflect.TypeOf(r.Fault)] = true
+				description := regexp.MustCompile(`a region with|one store at a time`).ReplaceAllString(r.Description, "")
+				require.NotRegexp(t, unnamed, description, example)
+			}
+		}
+	}
+	require.Greater(t, len(injected), len(formsOf)/2, "the fake target must support most faults")
 }

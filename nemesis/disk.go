@@ -20,12 +20,14 @@ var diskFaults = Family{
 			text:      "disk {Nodes:nodes} slow({Slow})",
 			prototype: diskFault{},
 			about:     "adds TIME to each fsync",
+			step:      "adds {Slow} to each fsync of {Nodes}",
 		},
 		{
 			text:      "disk {Nodes:nodes} stalls",
 			prototype: diskFault{DiskFault: DiskFault{Stalls: true}},
 			traits:    outlastsTimeouts,
 			about:     "blocks every fsync until the fault ends",
+			step:      "blocks every fsync of {Nodes}",
 		},
 		{
 			text:      "disk {Nodes:nodes} fails",
@@ -33,12 +35,14 @@ var diskFaults = Family{
 			traits:    takesStore,
 			about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data " +
 				"stays readable until a power loss, and no later fsync writes it",
+			step: "makes the next fsync of {Nodes} fail; the unwritten data stays readable until a power loss",
 		},
 		{
 			text:      "disk {Nodes:nodes} low",
 			prototype: diskFault{DiskFault: DiskFault{Low: true}},
 			needs:     []requirement{needStorage},
 			about:     "fills the disk up to its reserved space; stores must reject further writes",
+			step:      "fills the disk of {Nodes} up to its reserved space",
 		},
 		{
 			text:      "disk {Nodes:nodes} full",
@@ -46,6 +50,7 @@ var diskFaults = Family{
 			needs:     []requirement{needStorage},
 			traits:    takesStore,
 			about:     "all writes fail: the node exits, and cannot start until there is space",
+			step:      "fills the disk of {Nodes}, so that all writes fail",
 		},
 		{
 			text:      "disk {Nodes:nodes} unreadable",
@@ -53,6 +58,7 @@ var diskFaults = Family{
 			needs:     []requirement{needStorage},
 			traits:    takesStore,
 			about:     "restarts the nodes and makes all tables unreadable: a node exits when it first reads a table",
+			step:      "restarts {Nodes} with unreadable tables",
 		},
 	},
 }

@@ -22,6 +22,7 @@ var evictions = Family{
 		text:      "evict-leader {Nodes}",
 		prototype: evictLeader{},
 		about:     "PD moves all leaders off the store and assigns it no new ones",
+		step:      "makes PD move all leaders off {Nodes}",
 	}},
 }
 

@@ -34,11 +34,13 @@ var interruptions = Family{
 			about: "disturbs the call at which `when client STEP` holds a client: its request or response waits, " +
 				"its response is lost, or its request arrives after the timeout. " +
 				"TIME delays the client, or the late request",
+			step: "interrupts the client's call ({Call})[, with a delay of {Wait}]",
 		},
 		{
 			text:      interruptForm + " and {Event:" + strings.Join(clientEventNames, "|") + "} [wait {Wait}]",
 			prototype: interruptFault{},
 			about:     "also holds the client until its region has changed in that way, or its deadline has passed",
+			step:      "interrupts the client's call ({Call}) until this event is complete: {Event}",
 		},
 	},
 }

@@ -62,13 +62,14 @@ func (f shapeFault) apply(p world.Proc, t Target) (Evidence, error) {
 // bridge separates two groups of stores, and leaves all links of the bridge store intact.
 func (f shapeFault) bridge(t Target) (Evidence, error) {
 	all := everyStore.resolve(t)
-	over := nth(all, f.Over)
+	over := chooseNode(t, "Over", all, f.Over)
 	first, second := splitByMask(f.Mask, all)
 	first = without(first, []world.NodeID{over})
 	second = without(second, []world.NodeID{over})
 	if len(first) == 0 || len(second) == 0 {
 		skipf("one side of the bridge is empty")
 	}
+	noteNodes(t, "Mask", first...)
 	cutAll(t, first, second)
 	return withoutEffect("%s | %s, bridged by %s", formatNodes(t, first), formatNodes(t, second), nameOf(t, over)), nil
 }

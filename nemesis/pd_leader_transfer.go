@@ -24,18 +24,21 @@ var pdTransfers = Family{
 			prototype: transferPDFault{},
 			needs:     []requirement{needPDMembers},
 			about:     "transfers PD's leadership to another member",
+			step:      "transfers PD's leadership[ to {To}]",
 		},
 		{
 			text:      "pd-leader-transfer to({To}) unheard",
 			prototype: transferPDFault{DropRequest: true},
 			needs:     []requirement{needPDMembers, needLinks},
 			about:     "drops the transfer request to the new leader, so that the transfer times out",
+			step:      "starts to transfer PD's leadership[ to {To}], and drops the request",
 		},
 		{
 			text:      "replace-member pd {Nodes:members}",
 			prototype: replacePDMember{},
 			needs:     []requirement{needPDFaults},
 			about:     "adds a new member, then permanently removes the first of MEMBERS",
+			step:      "adds a new PD member, and then permanently removes {Nodes}",
 		},
 		{
 			text:      "decommission pd {Nodes:members} [twice]",
@@ -44,6 +47,7 @@ var pdTransfers = Family{
 			about: "requests the removal of the first of MEMBERS even if others are down, and adds no " +
 				"replacement until all faults are healed. With twice, also requests the removal of " +
 				"the next member",
+			step: "requests the removal of {Nodes}[ and of the next PD member{Twice}]",
 		},
 	},
 	precondition:     func(o Options) bool { return o.PDs > 1 },
@@ -68,7 +72,7 @@ func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectPDLeader(t)
 	others := nonEmpty(upOnly(t, without(pdsOf(t), []world.NodeID{before})),
 		"the placement driver has no other running member")
-	to := nth(others, f.To)
+	to := chooseNode(t, "To", others, f.To)
 	if f.DropRequest {
 		return transferWithDroppedRequest(p, t, before, to)
 	}
@@ -129,7 +133,7 @@ type replacePDMember struct {
 func (f replacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	left := pdNames(t, nodes[:1])
-	added, why, err := capability[PDFaults](t).ReplacePDMember(p, nodes[0])
+	added, why, err := capability[PDFaults](t).ReplacePDMember(p, f.Nodes.narrow(t, nodes[0]))
 	switch {
 	case err != nil:
 		return Evidence{}, fmt.Errorf("replace %s: %w", left, err)
@@ -155,6 +159,7 @@ type removePDMembers struct {
 // apply requests the removal. The fault takes effect if a member is removed.
 func (f removePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)[:1]
+	f.Nodes.note(t, nodes)
 	all := pdsOf(t)
 	if f.Twice && len(all) > 1 {
 		nodes = []world.NodeID{nodes[0], all[(slices.Index(all, nodes[0])+1)%len(all)]}

@@ -22,6 +22,7 @@ var pdOperatorBursts = Family{
 		prototype: pdOperatorBurst{},
 		about: "requests the given number of operators from PD at once; PICK is the seed that selects " +
 			"the operators",
+		step: "requests {Orders} operators from PD at once",
 	}},
 }
 

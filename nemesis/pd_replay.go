@@ -21,6 +21,8 @@ var pdReplays = Family{
 		prototype: pdReplay{},
 		about: "reorders, duplicates or replays the given percentages of the messages between stores and " +
 			"PD, with delays of up to TIME",
+		step: "disturbs the messages between stores and PD, with delays of up to {Delay}[; reorders " +
+			"{Reorder}%][; duplicates {Duplicate}%][; replays {Replay}%]",
 	}},
 }
 

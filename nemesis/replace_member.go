@@ -18,6 +18,7 @@ var memberReplacements = Family{
 		text:      "replace-member {Nodes}",
 		prototype: replaceMember{},
 		about:     "replaces the first of STORES that is up",
+		step:      "removes {Nodes} from the cluster, and adds it again without its data",
 	}},
 }
 
@@ -57,7 +58,7 @@ func (f replaceMember) apply(p world.Proc, t Target) (e Evidence, err error) {
 type replacementAttempt replaceMember
 
 func (f replacementAttempt) apply(p world.Proc, t Target) (Evidence, error) {
-	n := selectNodeToImpair(p, t, f.Nodes)
+	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
 	if err := capability[MemberReplacements](t).ReplaceMember(p, n); err != nil {
 		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, n), err)
 	}

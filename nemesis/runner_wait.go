@@ -89,6 +89,7 @@ func (r *runner) onMatch(p world.Proc, at int, c Condition, seen Match) {
 	defer func() { r.injecting-- }()
 	f := r.records[at].Fault.(When)
 	took := p.Now().Sub(w.began).Truncate(time.Millisecond)
+	f.Cond.SingleRegion = false                                   // the match names the region
 	f.Cond.After = 0                                              // the evidence has the time of the match instead
 	what := strings.TrimSpace(fmt.Sprintf("%v %v", f.Cond, seen)) // a PD member has no region
 	known := withoutEffect("%s after %s", what, formatSeconds(took))

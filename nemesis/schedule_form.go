@@ -33,6 +33,10 @@ type form struct {
 	traits faultTraits
 	// about describes the form for docs/reference/faults.md.
 	about string
+	// step describes one fault of the form as a step of a report, and starts with a verb. {Field}
+	// stands for a field that text has, or for the nodes or the region that the field has selected. A
+	// part in brackets is omitted if one of its fields is zero or has selected nothing.
+	step string
 
 	// family is the family or variant that declares the form. registerForms sets it.
 	family *Family

@@ -84,6 +84,20 @@ func (sel Selector) needs() []requirement {
 
 // resolve returns the selected nodes in ascending order. It skips the fault if there are none.
 func (sel Selector) resolve(t Target) []world.NodeID {
+	nodes := sel.selectNodes(t)
+	sel.note(t, nodes)
+	return nodes
+}
+
+// note records the selected nodes for the fault's description, unless the selector stands for all.
+func (sel Selector) note(t Target, nodes []world.NodeID) {
+	if sel != everyStore && sel != everyPDMember && sel != rest {
+		noteNodes(t, sel.String(), nodes...)
+	}
+}
+
+// selectNodes implements resolve.
+func (sel Selector) selectNodes(t Target) []world.NodeID {
 	stores := storesOf(t)
 	switch sel.Kind {
 	case SelectStore:
@@ -125,7 +139,9 @@ func (sel Selector) resolve(t Target) []world.NodeID {
 // resolveUp is like resolve, but returns only the nodes that are up.
 func (sel Selector) resolveUp(t Target) []world.NodeID {
 	nodes := sel.resolve(t)
-	return nonEmpty(upOnly(t, nodes), "%s already down", sel.names(t, nodes))
+	up := nonEmpty(upOnly(t, nodes), "%s already down", sel.names(t, nodes))
+	sel.note(t, up)
+	return up
 }
 
 // resolveInService returns the first selected store that is not being decommissioned. It skips the
@@ -133,7 +149,7 @@ func (sel Selector) resolveUp(t Target) []world.NodeID {
 func (sel Selector) resolveInService(t Target) world.NodeID {
 	nodes := sel.resolve(t)
 	inService := without(nodes, decommissionedStores(t))
-	return nonEmpty(inService, "%s is already being decommissioned", formatNodes(t, nodes))[0]
+	return sel.narrow(t, nonEmpty(inService, "%s is already being decommissioned", formatNodes(t, nodes))[0])
 }
 
 // names formats nodes that the selector resolved to, for use in evidence.
@@ -180,6 +196,7 @@ func selectRegion(t Target, k uint64) Region {
 	if len(r.Peers) == 0 {
 		skipf("no region is known")
 	}
+	noteRegion(t, r)
 	return r
 }
 
@@ -189,6 +206,7 @@ func selectRegionWithLeader(t Target, k uint64) Region {
 	if !ok {
 		skipf("no region has a known leader")
 	}
+	noteRegion(t, r)
 	return r
 }
 

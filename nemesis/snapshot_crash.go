@@ -23,6 +23,8 @@ var snapshotCrashes = Family{
 		prototype: snapshotCrash{},
 		about: "isolates the store from the others. When the fault ends it is reconnected, and the first " +
 			"store to reach the failpoint loses power",
+		step: "isolates {Nodes} so that it needs a snapshot, and then crashes the first store that " +
+			"reaches the failpoint {Point}",
 	}},
 	precondition:     func(o Options) bool { return len(snapshotPoints(o.CrashPoints)) > 0 },
 	preconditionText: "crash points in the snapshot path",
@@ -51,6 +53,7 @@ const (
 func (f snapshotCrash) apply(_ world.Proc, t Target) (Evidence, error) {
 	requireFailpoint(t, f.Point)
 	nodes := f.Nodes.resolveUp(t)
+	f.Nodes.narrow(t, nodes[0])
 	cutAll(t, nodes[:1], storesOf(t))
 	return withoutEffect("s%d isolated so that it falls behind", nodes[0]), nil
 }

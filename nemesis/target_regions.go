@@ -64,9 +64,9 @@ func spareStores(t Target, r Region) []world.NodeID {
 	return upOnly(t, without(inService, r.stores()))
 }
 
-// selectSpareStore returns the k-th spare store, wrapping around. It skips the fault if there is
-// none.
-func selectSpareStore(t Target, r Region, k uint64) world.NodeID {
+// selectSpareStore returns the k-th spare store, wrapping around, as the choice of a field. It skips
+// the fault if there is none.
+func selectSpareStore(t Target, field string, r Region, k uint64) world.NodeID {
 	spare := nonEmpty(spareStores(t, r), "every running store already has a replica of region %d", r.ID)
-	return nth(spare, k)
+	return chooseNode(t, field, spare, k)
 }

@@ -19,6 +19,7 @@ var leaderTransfers = Family{
 		text:      "transfer-leader region({Region}) to({To})",
 		prototype: transferLeaderFault{},
 		about:     "transfers leadership to the running follower at index TO",
+		step:      "transfers the leadership[ of {Region}] to {To}",
 	}},
 }
 
@@ -36,7 +37,7 @@ func (f transferLeaderFault) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectRegionWithLeader(t, f.Region)
 	others := nonEmpty(upOnly(t, before.followers()),
 		"region %d has no other replica that is up", before.ID)
-	return transferLeader(p, t, before, nth(others, f.To))
+	return transferLeader(p, t, before, chooseNode(t, "To", others, f.To))
 }
 
 // transferLeader transfers a region's leadership to a store, and waits briefly for the new leader.

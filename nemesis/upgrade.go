@@ -21,29 +21,34 @@ var upgrades = Family{
 			text:      "upgrade {Nodes:nodes}",
 			prototype: upgradeFault{},
 			about:     "stops a node that has the old version gracefully, and starts the new version",
+			step:      "stops {Nodes} gracefully, and starts the new version",
 		},
 		{
 			text:      "upgrade {Nodes:nodes} {How:process|power-loss}",
 			prototype: upgradeFault{},
 			about:     "kills the process or cuts its power instead",
+			step:      "crashes {Nodes} ({How}), and starts the new version",
 		},
 		{
 			text:      "rollback {Nodes:nodes}",
 			prototype: upgradeFault{Rollback: true},
 			needs:     []requirement{needRollbacks},
 			about:     "stops an upgraded node gracefully, and starts the old version",
+			step:      "stops {Nodes} gracefully, and starts the old version again",
 		},
 		{
 			text:      "rollback {Nodes:nodes} {How:process|power-loss}",
 			prototype: upgradeFault{Rollback: true},
 			needs:     []requirement{needRollbacks},
 			about:     "kills the process or cuts its power instead",
+			step:      "crashes {Nodes} ({How}), and starts the old version again",
 		},
 		{
 			text:      "switch-leaders to({To})",
 			prototype: switchLeaders{},
 			needs:     []requirement{needLeader},
 			about:     "moves leadership to a node that runs the other version",
+			step:      "moves leaders to stores that run the other version",
 		},
 	},
 }
@@ -158,7 +163,7 @@ func (f upgradeFault) apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 
-	n := f.selectNode(t, u)
+	n := f.Nodes.narrow(t, f.selectNode(t, u))
 	markBegin(p)
 	return f.replace(t, u, n)
 }

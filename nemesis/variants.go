@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -190,4 +191,24 @@ func (m *form) variantName(f reflect.Value, parts []formToken) string {
 		}
 	}
 	return strings.ReplaceAll(strings.Join(strings.Fields(name.String()), " "), " :", ":")
+}
+
+// placeholder returns the word that stands for the field p of a type of fault in the documentation.
+func placeholder(of reflect.Type, p formToken) string {
+	field := of.FieldByIndex(p.field)
+	switch {
+	case strings.HasPrefix(p.valid, "0x"):
+		return "MASK"
+	case field.Type == reflect.TypeFor[Selector]():
+		return strings.ToUpper(cmp.Or(p.valid, "stores"))
+	case field.Type == reflect.TypeFor[Side]():
+		return "SIDE"
+	case field.Type == reflect.TypeFor[Condition]():
+		return "STATE"
+	case field.Type == reflect.TypeFor[time.Duration]():
+		return "TIME"
+	case strings.ContainsAny(p.valid, ".|"):
+		return p.valid
+	}
+	return strings.ToUpper(field.Name)
 }

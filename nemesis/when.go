@@ -25,6 +25,7 @@ var conditionalFaults = Family{
 		about: "injects FAULT when a store reaches the given state (such as merging) in any region, or, " +
 			"with \"at\", the given failpoint. Append region(N) to the state to restrict it to one " +
 			"region, `then STATE` to wait for a second state, and `after TIME` to delay the fault",
+		step: "waits for \"{Cond}\", and then {Fault}",
 	}},
 	precondition:     func(o Options) bool { return len(o.States) > 0 },
 	preconditionText: "observable states, but there are none",

@@ -103,6 +103,9 @@ type FaultRecord struct {
 	Kind string `json:"kind"`
 	// Fault is the fault's source text, as in the schedule.
 	Fault string `json:"fault"`
+	// Named is Fault with the names of the nodes and the region that it has chosen, or "" if they are
+	// unknown. It cannot be parsed.
+	Named string `json:"named,omitempty"`
 	// AtS is when the fault began, in seconds on the clock of the world.
 	AtS float64 `json:"at_s"`
 	// HealS is when the fault ended, on the same clock.
@@ -116,6 +119,14 @@ type FaultRecord struct {
 	TookEffect bool `json:"took_effect"`
 	// Skipped is the reason why the fault could not be injected, or "" if it was attempted.
 	Skipped string `json:"skipped,omitempty"`
+}
+
+// Title returns the fault as a person should see it: Named, or else Fault.
+func (r FaultRecord) Title() string {
+	if r.Named != "" {
+		return r.Named
+	}
+	return r.Fault
 }
 
 // From returns AtS as a Time.

@@ -44,8 +44,13 @@ var (
 	storeAsNoun    = regexp.MustCompile(`\bstore(s?)\b`)
 )
 
-// withNodeNames returns a copy of d whose texts call each node by its name.
+// withNodeNames returns a copy of d whose texts call each node by its name, and whose faults name the
+// nodes and regions that they have chosen.
 func (d Data) withNodeNames() Data {
+	d.Faults = xslices.Map(d.Faults, func(f world.FaultRecord) world.FaultRecord {
+		f.Fault = f.Title()
+		return f
+	})
 	if len(d.Nodes) == 0 {
 		return d
 	}

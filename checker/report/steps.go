@@ -54,7 +54,7 @@ type step struct {
 	Kind string
 	// Actor names the client and the node of a request.
 	Actor string
-	// Code is the request, or the fault as a schedule has it.
+	// Code is the request, or the title of the fault.
 	Code string
 	// Text describes a fault or an event.
 	Text string

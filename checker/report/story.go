@@ -102,8 +102,15 @@ func describeShrinking(d *Data) string {
 	}
 }
 
-// isRedundantReason reports whether a reason repeats one of the violations.
+// totalPattern matches a reason that counts the violations of one checker.
+var totalPattern = regexp.MustCompile(`^\d+ [a-z ]+ in total$`)
+
+// isRedundantReason reports whether a reason repeats one of the violations, or counts them. Several
+// checkers may see one failure and count it in their own units, such as keys or responses.
 func isRedundantReason(d *Data, reason string) bool {
+	if len(d.Violations) > 0 && totalPattern.MatchString(reason) {
+		return true
+	}
 	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
 		return (v.Message != "" && strings.Contains(reason, v.Detail())) ||
 			(v.Headline != "" && strings.Contains(reason, v.Headline))

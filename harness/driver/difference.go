@@ -52,7 +52,7 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 		return nil, err
 	}
 	for _, f := range s.Faults {
-		all = append(all, nodelog.Line{At: f.From(), Text: "fault " + f.Fault})
+		all = append(all, nodelog.Line{At: f.From(), Text: "fault " + f.Title()})
 	}
 
 	history, err := dir.Open(harness.HistoryFile)

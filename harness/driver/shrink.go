@@ -219,7 +219,7 @@ func printSteps(w io.Writer, s *harness.Summary) {
 		faults = faults[earlier:]
 	}
 	for _, f := range faults {
-		text := strings.TrimSuffix(f.Fault+": "+f.Evidence, ": ")
+		text := strings.TrimSuffix(f.Title()+": "+f.Evidence, ": ")
 		fmt.Fprintln(w, Clip(fmt.Sprintf("  %6.3f s  %s", f.AtS, text), lineWidth))
 	}
 	fmt.Fprintf(w, "%*s%s\n", indent, "failure  ", Wrap(describeFailure(exampleOf(s)), lineWidth-indent, indent))

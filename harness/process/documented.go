@@ -66,7 +66,7 @@ func (f Failure) faultsSince(from world.Time) (families []string, evidence strin
 	for _, fault := range f.Faults {
 		if fault.During(from, f.Seen) {
 			families = append(families, fault.Kind)
-			evidence = fmt.Sprintf("it follows %s at %s", fault.Fault, checker.Clock(fault.From()))
+			evidence = fmt.Sprintf("it follows %s at %s", fault.Title(), checker.Clock(fault.From()))
 		}
 	}
 	slices.Sort(families)
