@@ -3,9 +3,11 @@ package simtest
 import (
 	"path/filepath"
 
+	"ordeal/cluster"
 	"ordeal/cluster/journal"
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
+	"ordeal/world"
 )
 
 // journalMax is the number of log lines that a run keeps for its report. A line takes about 200
@@ -23,13 +25,19 @@ func (r *run) openLog() (_ *journal.Journal, err error) {
 	return journal.New(r.w.Now, r.log.Add), err
 }
 
-// RunLogged performs a run without a directory, and returns the lines that the nodes logged.
-func RunLogged(cfg Config) ([]nodelog.Line, error) {
+// RunLogged performs a run without a directory, and returns the lines that the nodes logged. They
+// include all region heartbeats and the commands of PD. firstFault is the time of the first fault,
+// or 0 if the run had none.
+func RunLogged(cfg Config) (lines []nodelog.Line, firstFault world.Time, err error) {
 	r := newRun(cfg)
 	defer r.Close()
 	if err := r.Prepare(); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
+	journal.New(r.w.Now, r.log.Add).ListenToHeartbeats(r.observer.pds, cluster.PDName)
 	r.Play()
-	return r.log.Since(0), nil
+	if len(r.Records) > 0 {
+		firstFault = r.Records[0].AppliedAt
+	}
+	return r.log.Since(0), firstFault, nil
 }

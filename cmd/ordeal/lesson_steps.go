@@ -57,10 +57,29 @@ var steps = map[string]step{
 		explanation: "A majority has voted for this peer, which makes it the region's only leader in this term.",
 	},
 	journal.Reported: {
-		file:     "system/store/pd_client.go",
+		file:     "system/store/region_heartbeat.go",
 		function: "heartbeatRegion",
 		explanation: "The leader sends a heartbeat, from which the placement driver learns the region's " +
 			"range, epoch and peers.",
+	},
+	journal.TransferStarted: {
+		file:     "system/store/transfer.go",
+		function: "transferLeader",
+		explanation: "The leader checks that the chosen follower is a voter and is not far behind. It then " +
+			"stops accepting writes, sends the follower the rest of its log, and tells it to " +
+			"campaign.",
+	},
+	journal.Command: {
+		file:     "pd/region_heartbeat.go",
+		function: "nextCommand",
+		explanation: "The placement driver responds to a heartbeat with the operator's current step. It " +
+			"repeats the command until a heartbeat shows that the step is done, so a lost message " +
+			"does no harm.",
+	},
+	journal.Removed: {
+		file:        "system/store/confchange_apply.go",
+		function:    "applyConfChange",
+		explanation: "The removed peer learns that it is no longer a member of the region.",
 	},
 	journal.MergeProposed: {
 		file:     "system/store/merge.go",
@@ -112,5 +131,96 @@ var steps = map[string]step{
 		file:        "pd/member.go",
 		function:    "onOperatorEnded",
 		explanation: "The leader's heartbeats show that the region has reached the operator's target state.",
+	},
+}
+
+// transferSteps is for the lesson leader-transfer.
+var transferSteps = map[string]step{
+	journal.Campaigned: {
+		file:     "raft/transfer.go",
+		function: "TransferLeader",
+		explanation: "The follower campaigns at once, without waiting for an election timeout. Its vote " +
+			"requests are marked as part of a transfer, so the others grant them although they " +
+			"have just heard from a leader.",
+	},
+	journal.Heartbeat: {
+		file:     "system/store/region_heartbeat.go",
+		function: "heartbeatRegion",
+		explanation: "The new leader reports to the placement driver at once. Only the leader and the term " +
+			"have changed: a transfer moves no data, and leaves the epoch as it is.",
+	},
+}
+
+// confChangeSteps is for the lesson conf-change.
+var confChangeSteps = map[string]step{
+	journal.ChangeProposed: {
+		file:     "system/store/confchange_propose.go",
+		function: "proposeConfChange",
+		explanation: "The leader proposes a membership change as an entry in the region's Raft log, and " +
+			"allows only one at a time. The first removes a replica. The placement driver then restores " +
+			"the count with two more: it adds a learner, which does not vote, and promotes the learner " +
+			"once it has caught up.",
+	},
+	journal.RegionChanged: {
+		file:     "system/store/confchange_apply.go",
+		function: "applyConfChange",
+		explanation: "The change takes effect on each replica when that replica applies the committed " +
+			"entry. It increases conf_ver, so commands for the earlier membership are rejected.",
+	},
+	journal.PeerCreated: {
+		file:     "system/store/store.go",
+		function: "addPeer",
+		explanation: "The leader's first message makes the new store create an empty peer, which waits for " +
+			"a snapshot.",
+	},
+}
+
+// heartbeatSteps is for the lesson region-heartbeats.
+var heartbeatSteps = map[string]step{
+	journal.Heartbeat: {
+		file:     "system/store/region_heartbeat.go",
+		function: "heartbeatRegion",
+		explanation: "A region's leader sends heartbeats periodically, and at once after a change. They " +
+			"carry the region's range, epoch and peers, and the leader's term. The placement " +
+			"driver routes clients by them, and rejects any that are older than what it knows.",
+	},
+	journal.OperatorStarted: {
+		file:     "pd/member.go",
+		function: "addOperator",
+		explanation: "An administrator has asked to move all leaders off the store, so the placement " +
+			"driver starts an operator: a short sequence of steps for one region. It requests a " +
+			"heartbeat, because it sends commands only in responses.",
+	},
+	journal.Campaigned: {
+		file:     "raft/transfer.go",
+		function: "TransferLeader",
+		explanation: "The follower campaigns at once, without waiting for an election timeout. Its vote " +
+			"requests are marked as part of a transfer, so the others grant them although they " +
+			"have just heard from a leader.",
+	},
+}
+
+// balanceSteps is for the lesson balance-region.
+var balanceSteps = map[string]step{
+	journal.OperatorStarted: {
+		file:     "pd/schedule/balance_region.go",
+		function: "BalanceRegion",
+		explanation: "The scheduler compares the weights of the stores, which follow the sizes of their " +
+			"regions. It plans an operator that moves one replica from a heavy store to a light " +
+			"one, but only if the two differ by at least twice the region's weight. Otherwise the " +
+			"replica could move back again. Only this region's events are shown.",
+	},
+	journal.RegionChanged: {
+		file:     "system/store/confchange_apply.go",
+		function: "applyConfChange",
+		explanation: "The change takes effect on each replica when that replica applies the committed " +
+			"entry. It increases conf_ver, so commands for the earlier membership are rejected.",
+	},
+	journal.Campaigned: {
+		file:     "raft/transfer.go",
+		function: "TransferLeader",
+		explanation: "The follower campaigns at once, without waiting for an election timeout. Its vote " +
+			"requests are marked as part of a transfer, so the others grant them although they " +
+			"have just heard from a leader.",
 	},
 }

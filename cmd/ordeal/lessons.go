@@ -28,19 +28,62 @@ type lesson struct {
 	About string
 	// regions is the initial number of regions.
 	regions int
+	// joining is the number of the four stores that join empty while the client runs.
+	joining int
 	// schedule holds the faults that cause the operation.
 	schedule string
-	// from names the event that starts the excerpt: its first occurrence after faultsStart.
+	// from names the event that starts the excerpt: its first occurrence after the first fault.
 	from string
+	// lead is how long before that fault the event may occur.
+	lead time.Duration
+	// fromText, unless it is "", must also occur in the text of that event. The excerpt is then
+	// restricted to the event's region.
+	fromText string
 	// to names the event that ends the excerpt: its last occurrence within duration.
 	to string
+	// toFirst ends the excerpt with the first occurrence instead.
+	toFirst bool
 	// duration bounds the virtual time that the excerpt spans.
 	duration time.Duration
+	// omit lists the events that the excerpt leaves out.
+	omit []string
+	// steps replaces the general explanations of some events.
+	steps map[string]step
+	// page is the page of the manual about the operation, or "".
+	page string
 }
+
+// heartbeatEvents are too frequent for most lessons.
+var heartbeatEvents = []string{journal.Heartbeat, journal.Command}
 
 // lessons lists the topics. Their output is not stored: each one is run when it is requested, so
 // that it follows the code.
 var lessons = []lesson{
+	{
+		Name:     "leader-transfer",
+		About:    "a leader hands its region to a follower",
+		regions:  1,
+		schedule: "+0.300s transfer-leader region(0) to(0)\n",
+		from:     journal.TransferStarted,
+		to:       journal.Heartbeat,
+		toFirst:  true,
+		duration: 100 * time.Millisecond,
+		steps:    transferSteps,
+		page:     "docs/store/leader-transfer.md",
+	},
+	{
+		Name:     "conf-change",
+		About:    "a replica is removed and replaced, one membership change at a time",
+		regions:  1,
+		schedule: "+0.300s conf-change remove region(0) from(1)\n",
+		from:     journal.ChangeProposed,
+		to:       journal.OperatorEnded,
+		toFirst:  true,
+		duration: 2 * time.Second,
+		omit:     []string{journal.Heartbeat, journal.Command, journal.Reported},
+		steps:    confChangeSteps,
+		page:     "docs/store/conf-change.md",
+	},
 	{
 		Name:     "split",
 		About:    "a region splits in two",
@@ -49,6 +92,35 @@ var lessons = []lesson{
 		from:     journal.SplitRequested,
 		to:       journal.Reported,
 		duration: 100 * time.Millisecond,
+		omit:     heartbeatEvents,
+		page:     "docs/store/split.md",
+	},
+	{
+		Name:     "region-heartbeats",
+		About:    "a leader reports its region, and receives a command in response",
+		regions:  1,
+		schedule: "+0.600s for 1.000s evict-leader leader(0)\n",
+		from:     journal.Heartbeat,
+		lead:     500 * time.Millisecond,
+		to:       journal.OperatorEnded,
+		toFirst:  true,
+		duration: 2 * time.Second,
+		steps:    heartbeatSteps,
+		page:     "docs/store/region-heartbeats.md",
+	},
+	{
+		Name:     "balance-region",
+		About:    "an empty store joins, and the placement driver moves a replica to it",
+		regions:  4,
+		joining:  1,
+		from:     journal.OperatorStarted,
+		fromText: "balance-region",
+		to:       journal.OperatorEnded,
+		toFirst:  true,
+		duration: 3 * time.Second,
+		omit:     []string{journal.Heartbeat, journal.Reported},
+		steps:    balanceSteps,
+		page:     "docs/store/balance-region.md",
 	},
 	{
 		Name:     "merge",
@@ -58,6 +130,7 @@ var lessons = []lesson{
 		from:     journal.MergeProposed,
 		to:       journal.Reported,
 		duration: 100 * time.Millisecond,
+		omit:     heartbeatEvents,
 	},
 	{
 		Name:     "election",
@@ -67,6 +140,7 @@ var lessons = []lesson{
 		from:     journal.Campaigned,
 		to:       journal.Elected,
 		duration: time.Second,
+		omit:     heartbeatEvents,
 	},
 	{
 		Name:     "replace",
@@ -76,6 +150,7 @@ var lessons = []lesson{
 		from:     journal.OperatorStarted,
 		to:       journal.OperatorEnded,
 		duration: 4 * time.Second,
+		omit:     heartbeatEvents,
 	},
 }
 
@@ -84,10 +159,6 @@ const explanationWidth = 100
 
 // lessonNames lists the names of all lessons.
 var lessonNames = xslices.Map(lessons, func(l lesson) string { return l.Name })
-
-// faultsStart is a virtual time between cluster startup and the first fault of any lesson. By then
-// the first region is fully replicated.
-const faultsStart = 400 * time.Millisecond
 
 // lessonMargin is how much longer a lesson's run is than its excerpt, which starts only some time
 // after the fault.
@@ -102,6 +173,7 @@ func (l *lesson) config() simtest.Config {
 		Stores:   4,
 		Replicas: 3,
 		Regions:  l.regions,
+		Join:     l.joining,
 		Clients:  1,
 		Defaults: knobs.Groups(),
 		Schedule: l.schedule,
@@ -116,60 +188,85 @@ func showLesson(name string, w io.Writer) error {
 		return harness.Usagef("explain: unknown topic %q (valid: %s)", name, strings.Join(lessonNames, ", "))
 	}
 	l := &lessons[i]
-	lines, err := simtest.RunLogged(l.config())
+	lines, firstFault, err := simtest.RunLogged(l.config())
 	if err != nil {
 		return err
 	}
-	shown := l.excerpt(lines)
+	shown := l.excerpt(xslices.Filter(lines, func(line nodelog.Line) bool { return firstFault.Sub(line.At) <= l.lead }))
 	if len(shown) == 0 {
 		return fmt.Errorf("explain %s: the run logged no %q event; the walkthrough is out of date", l.Name, l.from)
 	}
 
 	fmt.Fprintf(w, "%s: %s.\n", l.Name, l.About)
 	fmt.Fprintln(w, "The cluster has four simulated stores, s1 to s4, and the placement driver, pd. Times are virtual.")
+	fmt.Fprintln(w, "A peer is one replica of a region. s2:1003 is the peer with ID 1003, on store s2.")
 	explained := map[string]bool{}
 	for _, line := range shown {
-		if s, known := steps[line.Event]; known && !explained[line.Event] {
+		if s, known := l.stepOf(line.Event); known && !explained[line.Event] {
 			explained[line.Event] = true
-			fmt.Fprintf(w, "\n%s\n  %s: %s\n\n", driver.Wrap(s.explanation, explanationWidth, 0), s.file, s.function)
+			fmt.Fprintf(w, "\n%s\n  %s:%s\n\n", driver.Wrap(s.explanation, explanationWidth, 0), s.file, s.function)
 		}
 		fmt.Fprintln(w, line)
 	}
+	if l.page != "" {
+		fmt.Fprintf(w, "\nThe manual has a diagram, and describes what can go wrong: %s\n", l.page)
+	}
 	return nil
+}
+
+// stepOf returns the explanation of an event in this lesson, if there is one.
+func (l *lesson) stepOf(event string) (s step, known bool) {
+	if s, known = l.steps[event]; known {
+		return s, true
+	}
+	s, known = steps[event]
+	return s, known
 }
 
 // excerpt returns the excerpt of lines that the lesson shows. It is empty if the run has not logged
 // the event l.from.
 func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 	first := slices.IndexFunc(lines, func(line nodelog.Line) bool {
-		return line.Event == l.from && time.Duration(line.At) > faultsStart
+		return line.Event == l.from && strings.Contains(line.Text, l.fromText)
 	})
 	if first < 0 {
 		return nil
 	}
-	last := first
-	for i, line := range lines[first:] {
-		if line.Event == l.to && line.At.Sub(lines[first].At) <= l.duration {
-			last = first + i
+	start := lines[first]
+	shown := xslices.Filter(lines[first:], func(line nodelog.Line) bool {
+		otherRegion := l.fromText != "" && line.Region != start.Region
+		return !otherRegion && !slices.Contains(l.omit, line.Event) && line.At.Sub(start.At) <= l.duration
+	})
+	last := 0
+	for i, line := range shown {
+		if line.Event == l.to && (last == 0 || !l.toFirst) {
+			last = i
 		}
 	}
-	return lines[first : last+1]
+	return shown[:last+1]
 }
 
-// explainCommand is `ordeal explain`. It takes exactly one of lessonNames and needs no running
-// cluster.
+// listLessons returns a row for each lesson.
+func listLessons() string {
+	return xslices.Join(lessons, "", func(l lesson) string { return driver.HelpRow(l.Name, l.About) })
+}
+
+// explainCommand is `ordeal explain`. It takes one of lessonNames, or else lists them. It needs no
+// running cluster.
 var explainCommand = command{
 	name:    "explain",
-	args:    "TOPIC",
+	args:    "[TOPIC]",
 	choices: lessonNames,
-	details: "TOPIC is one of:\n" + strings.TrimRight(xslices.Join(lessons, "", func(l lesson) string {
-		return driver.HelpRow(l.Name, l.About)
-	}), "\n"),
-	short: "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
+	details: "Without TOPIC, the topics are listed. TOPIC is one of:\n" + strings.TrimRight(listLessons(), "\n"),
+	short:   "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
 	examples: `  ordeal explain split
-  ordeal explain merge`,
+  ordeal explain leader-transfer`,
 	flags: func(*flag.FlagSet) func(context.Context, []string) error {
 		return func(_ context.Context, args []string) error {
+			if len(args) == 0 {
+				fmt.Printf("Run `ordeal explain TOPIC` with one of these topics:\n%s", listLessons())
+				return nil
+			}
 			topic, err := oneArgument("explain", "one of "+strings.Join(lessonNames, ", "), args)
 			if err != nil {
 				return err
