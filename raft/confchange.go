@@ -141,30 +141,3 @@ func (g *Group) Joint() bool { return len(g.log.conf.GetVotersOutgoing()) > 0 }
 // of its term. The library skips the proposal during a leader transfer, but that case cannot arise,
 // because transfers and pending changes are mutually exclusive.
 func (g *Group) AutoLeave() bool { return g.log.conf.GetAutoLeave() }
-
-// Transferring reports whether this leader is transferring leadership.
-func (g *Group) Transferring() bool { return g.rn.BasicStatus().LeadTransferee != etcd.None }
-
-// TransferLeader starts transferring leadership to peer, which takes over once it has caught up.
-// Proposals fail with ErrBusy in the meantime. The transfer is aborted after an election timeout or
-// when another transfer is requested; a transfer to the leader itself cancels a pending one.
-//
-// It returns ErrNotLeader on a follower and ErrBusy while a conf change may be pending. It returns
-// ErrRefused if peer is not a voter of the incoming configuration or is already the leader.
-func (g *Group) TransferLeader(peer uint64) error {
-	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
-		return ErrNotLeader
-	}
-	if !slices.Contains(g.log.conf.GetVoters(), peer) || (peer == g.cfg.Peer && !g.Transferring()) {
-		return ErrRefused
-	}
-
-	// The pending change may remove the target peer.
-	if !g.hasAppliedCurrentTerm() || g.hasPendingConfChange() {
-		return ErrBusy
-	}
-	g.disableLeaseForTerm()
-	g.rn.TransferLeader(peer)
-	g.resetElectionTimeout()
-	return nil
-}

@@ -120,15 +120,6 @@ func (s *membership) lingerAfterRemoval(p *peer, r *metapb.Region) {
 	s.transferFromRemoved(p)
 }
 
-// transferFromRemoved transfers leadership from a removed leader to a remaining voter.
-func (s *membership) transferFromRemoved(p *peer) {
-	for _, m := range p.region.GetPeers() {
-		if region.IsVoter(m) {
-			_ = s.transferLeader(p, m) // on failure, the next tick retries
-		}
-	}
-}
-
 // destroyWithData removes a peer and its data from this store and leaves a tombstone. r is a
 // version of the region that no longer includes the peer.
 func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -192,105 +191,4 @@ func (s *membership) isHealthyFollower(p *peer, f raft.PeerProgress) bool {
 	needsSnapshot := f.Snapshotting || f.Match < p.group.Truncated().Index
 	caughtUp := !needsSnapshot && !s.logs.isLagging(p, f)
 	return responsive && caughtUp && !slices.Contains(p.quarantinedMembers, f.Peer)
-}
-
-// transferBeforeRemoval transfers leadership from a leader that is about to lose its vote to the
-// most up-to-date remaining voter. The requester then retries on the new leader. It returns the
-// reason that the change must wait.
-func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string {
-	var to *metapb.Peer
-	best := uint64(0)
-	for _, f := range p.group.Followers() {
-		m := region.FindPeerByID(p.region, f.Peer)
-		future := region.FindPeerByID(after, f.Peer)
-		staysVoter := m != nil && region.IsVoter(m) && future != nil && region.IsVoter(future)
-		eligible := staysVoter && s.isHealthyFollower(p, f) && !s.transferRecentlyFailed(p, f.Peer)
-		if eligible && f.Match > best {
-			to = m
-			best = f.Match
-		}
-	}
-	if to == nil {
-		return "cannot remove or demote the leader: no eligible transferee"
-	}
-	if err := s.transferLeader(p, to); err != nil {
-		return "cannot remove or demote the leader: transfer failed: " + err.Error()
-	}
-	return "cannot remove or demote the leader: transferring leadership to " + region.FormatPeer(to)
-}
-
-// transferBackoffElections is the number of election timeouts that a leader waits before it again
-// transfers leadership to a peer whose last transfer failed. In a partial partition, that peer may
-// be able to reach PD but not this leader or a majority. PD would immediately request the same
-// transfer again, and each attempt blocks writes.
-const transferBackoffElections = 10
-
-// transferee records the target and tick of the last leader transfer. It is cleared once the target
-// becomes leader.
-type transferee struct {
-	// peer is the ID of the target.
-	peer uint64
-	// at is the tick at which the transfer started.
-	at uint64
-}
-
-// transferRecentlyFailed reports whether a recent transfer to peer id timed out, or ended with p
-// being reelected.
-func (s *membership) transferRecentlyFailed(p *peer, id uint64) bool {
-	// A transfer to the leader itself only cancels another one.
-	if p.transferee.peer != id || id == p.meta.GetId() {
-		return false
-	}
-	backoff := uint64(transferBackoffElections * s.cfg.ElectionTicks)
-	if reelected := p.electedTick > p.transferee.at; reelected {
-		return s.ticks-p.electedTick < backoff
-	}
-	// A removed leader accepts no writes anyway, so it gains nothing by waiting.
-	timedOut := p.group.IsLeader() && !p.group.Transferring() && p.isMember()
-	return timedOut && s.ticks-p.transferee.at < backoff
-}
-
-// transferLeader starts a leader transfer. The request is not replicated, and success means only
-// that the attempt has started.
-//
-// A leader without a quorum refuses, because each attempt postpones the library's CheckQuorum by an
-// election timeout. A follower that has not yet responded to a new leader counts as last seen at
-// the leader's first report to PD.
-func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
-	m := region.FindPeerByID(p.region, to.GetId())
-	// This test is redundant with the group's test for a voter, but gives the more useful error.
-	if m == nil {
-		return errors.New("transfer leader: no such peer in " + region.Format(p.region))
-	}
-	if s.quorumSilence(p) > uint64(s.cfg.ElectionTicks) {
-		return regionError{err: region.ServerIsBusy("leader has lost contact with a quorum")}
-	}
-	if s.transferRecentlyFailed(p, m.GetId()) {
-		return regionError{err: region.ServerIsBusy("a recent transfer to this peer failed")}
-	}
-	// Writes are blocked until the transferee has the whole log.
-	lags := func(f raft.PeerProgress) bool { return f.Peer == m.GetId() && s.logs.isLagging(p, f) }
-	if region.IsVoter(m) && slices.ContainsFunc(p.group.Followers(), lags) {
-		return regionError{err: region.ServerIsBusy("the peer is still catching up")}
-	}
-
-	err := p.group.TransferLeader(m.GetId())
-	switch {
-	case errors.Is(err, raft.ErrRefused):
-		return fmt.Errorf("transfer leader: %s is already the leader or is not a voter in %s",
-			region.FormatPeer(m), region.Format(p.region))
-	case err != nil:
-		return regionError{err: s.ops.groupError(p, err)}
-	}
-
-	s.cfg.Events.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
-		Store:   s.id(),
-		Region:  p.region.GetId(),
-		Term:    p.group.Term(),
-		Applied: p.applied.Index,
-		Peer:    m.GetId(),
-	})
-	p.transferee = transferee{peer: m.GetId(), at: s.ticks}
-	s.markReady(p)
-	return nil
 }

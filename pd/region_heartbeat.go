@@ -1,0 +1,108 @@
+package pd
+
+import (
+	"errors"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/pd/core"
+	"ordeal/world"
+)
+
+// Region heartbeats are PD's only source of knowledge about regions, and its responses are its only
+// way to change them. See docs/store/region-heartbeats.md.
+
+// pendingHeartbeat is an accepted region heartbeat, whose response is sent at the end of the step.
+type pendingHeartbeat struct {
+	r *core.RegionInfo
+	// from is the event that carried the heartbeat, without its payload.
+	from world.Event
+	// id is the request ID, which the response repeats.
+	id uint64
+}
+
+// handleRegionHeartbeat handles a request whose body is a region heartbeat.
+func (m *Member) handleRegionHeartbeat(ev *world.Event, req *ordealpb.PDRequest) error {
+	r := core.FromHeartbeat(req.GetRegionHeartbeat())
+	r.SetProgress(req.GetPeerProgress())
+	r.Reported = m.now
+	switch {
+	case !m.bootstrapped:
+		return requestErrorf(pdpb.ErrorType_NOT_BOOTSTRAPPED, "the cluster is not bootstrapped")
+	case r.Leader == nil || r.Term == 0:
+		m.counters.InvalidHeartbeats++
+		return requestErrorf(pdpb.ErrorType_INVALID_VALUE, "heartbeat without a leader or a term: %s", r)
+	}
+	m.cfg.Events.RegionHeartbeat.Publish(event.RegionReported{
+		PD:     m.rep.id(),
+		Store:  world.NodeID(r.LeaderStore()),
+		Region: r.Region,
+	})
+	change, err := m.cluster.ProcessHeartbeat(r)
+	m.cfg.Events.RegionHandled.Publish(RegionHandled{
+		Source:    m.source(),
+		Heartbeat: req.GetRegionHeartbeat(),
+		Progress:  req.GetPeerProgress(),
+		Err:       err,
+	})
+	if errors.Is(err, core.ErrStale) {
+		m.counters.StaleHeartbeats++
+		return err
+	}
+	if err != nil {
+		m.counters.InvalidHeartbeats++
+		return err
+	}
+	m.markDirty(r.Region, change)
+
+	from := *ev
+	from.Payload = nil
+	m.pendingHeartbeats = append(m.pendingHeartbeats, pendingHeartbeat{r: change.New, from: from, id: req.GetId()})
+	return nil
+}
+
+// dispatch responds to the region heartbeats of this step, with the next step of each region's
+// operator, if any.
+func (m *Member) dispatch() {
+	if len(m.pendingHeartbeats) == 0 {
+		return
+	}
+	snap := m.cluster.View(m.now)
+	for i := range m.pendingHeartbeats {
+		hb := &m.pendingHeartbeats[i]
+		resp := &ordealpb.PDResponse{Id: hb.id}
+		// A heartbeat gets no command if a newer one arrived in the same step.
+		if snap.Region(hb.r.ID()) == hb.r {
+			if cmd := m.nextCommand(snap, hb.r); cmd != nil {
+				resp.Body = &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: cmd}
+			}
+			m.publishDispatched(snap, hb.r.ID(), resp.GetRegionHeartbeat())
+		}
+		// A call always needs a response, but a message only if there is a command.
+		if resp.Body != nil || hb.from.Kind == world.EventRequest {
+			m.respond(&hb.from, resp, regionHeartbeatName, nil)
+		}
+	}
+	clear(m.pendingHeartbeats)
+	m.pendingHeartbeats = m.pendingHeartbeats[:0]
+}
+
+// nextCommand advances the operator of r and returns its command. If there is none, it runs the
+// checkers on r, so that a repair need not wait for a tick. It returns nil if there is nothing to
+// send.
+func (m *Member) nextCommand(snap *core.Snapshot, r *core.RegionInfo) *pdpb.RegionHeartbeatResponse {
+	cmd, end := m.ctl.Dispatch(snap, r)
+	m.onOperatorEnded(end)
+	if cmd != nil {
+		return cmd
+	}
+
+	o := m.schedulers.Check(m.scheduleInput(snap), r)
+	if !m.tryAddOperator(o) {
+		return nil
+	}
+	cmd, end = m.ctl.Dispatch(snap, r)
+	m.onOperatorEnded(end)
+	return cmd
+}

@@ -1,0 +1,129 @@
+package store
+
+import (
+	"slices"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// The leader of each region reports it to PD in region heartbeats: periodically, and at once after an
+// election or a change of the region. PD responds with the next step of the region's operator, if it
+// has one. See docs/store/region-heartbeats.md.
+
+// heartbeatRegion sends a region heartbeat to PD if p is the leader.
+func (s *pdClient) heartbeatRegion(p *peer) {
+	if !p.isMember() || !p.group.IsLeader() {
+		return
+	}
+	hb := &pdpb.RegionHeartbeatRequest{Header: s.header(), Region: p.region, Leader: p.meta, Term: p.group.Term()}
+	hb.ApproximateSize, hb.ApproximateKeys = p.size.reportedBytes(&s.cfg)
+	s.reportTraffic(p, hb)
+	p.reportedPending = false
+	var progress []*ordealpb.PeerProgress
+	for _, f := range p.group.Followers() {
+		m := region.FindPeerByID(p.region, f.Peer)
+		if m == nil {
+			continue
+		}
+		isPending := s.isPendingPeer(p, f, m)
+		if isPending {
+			hb.PendingPeers = append(hb.PendingPeers, m)
+			p.reportedPending = true
+		}
+		if isPending || m.GetRole() == metapb.PeerRole_Learner {
+			progress = append(progress, s.snapshots.describeProgress(p, f, isPending))
+		}
+		if p.hibernation.isHibernating() {
+			continue // the follower's store is alive, or this peer would have woken
+		}
+		last, ok := p.lastContact[f.Peer]
+		if !ok {
+			// The follower has not responded to this leader yet. Its silence counts from this
+			// report.
+			p.recordContact(f.Peer, s.ticks)
+			continue
+		}
+		if silent := s.ticks - last; silent >= uint64(s.cfg.DownPeerTicks) {
+			down := uint64(s.cfg.TickInterval.Seconds() * float64(silent))
+			hb.DownPeers = append(hb.DownPeers, &pdpb.PeerStats{Peer: m, DownSeconds: down})
+		}
+	}
+
+	req := &ordealpb.PDRequest{
+		Body:           &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: hb},
+		MembersVersion: s.finder.LatestMembers().GetVersion(),
+		PeerProgress:   progress,
+	}
+	s.pendingPDReports = append(s.pendingPDReports, world.Send{To: s.finder.Leader(), Payload: wire.Marshal(req)})
+}
+
+// isPendingPeer reports whether a follower needs or is receiving a snapshot, or is far behind in
+// the log.
+func (s *pdClient) isPendingPeer(p *peer, f raft.PeerProgress, m *metapb.Peer) bool {
+	// A new leader does not know its followers' progress yet. Voters were up to date when they were
+	// promoted.
+	unknown := f.Match == 0 && region.IsVoter(m) && s.ticks-p.electedTick < uint64(s.cfg.ElectionTicks)
+	behind := f.Match < p.group.Truncated().Index || s.logs.isLagging(p, f)
+	return f.Snapshotting || (behind && !unknown)
+}
+
+// pendingPeersCaughtUp reports whether the last heartbeat listed a pending peer and none is pending
+// now. PD waits for this before it continues an operator.
+func (s *pdClient) pendingPeersCaughtUp(p *peer) bool {
+	return p.reportedPending && !slices.ContainsFunc(p.group.Followers(), func(f raft.PeerProgress) bool {
+		m := region.FindPeerByID(p.region, f.Peer)
+		return m != nil && s.isPendingPeer(p, f, m)
+	})
+}
+
+// onCommand executes a PD command for a region, if the region's epoch is unchanged. An empty
+// command requests a heartbeat.
+func (s *pdClient) onCommand(hb *pdpb.RegionHeartbeatResponse) {
+	p := s.peers[hb.GetRegionId()]
+	if s.recovery.isSuspended() || p == nil || !p.isMember() || !p.group.IsLeader() {
+		return
+	}
+	if !hasOperator(hb) || !p.matchesEpoch(hb.GetRegionEpoch()) {
+		s.heartbeatRegion(p)
+		return
+	}
+	p.hibernation.noteActivity(s.ticks)
+	s.markReady(p)
+
+	// Errors need no response: the next heartbeat shows PD that the region has not changed.
+	switch {
+	case hb.GetChangePeer() != nil:
+		_ = s.membership.proposeConfChange(p, toChangePeerRequest([]*pdpb.ChangePeer{hb.GetChangePeer()}), nil)
+	case hb.GetChangePeerV2() != nil:
+		_ = s.membership.proposeConfChange(p, toChangePeerRequest(hb.GetChangePeerV2().GetChanges()), nil)
+	case hb.GetMerge() != nil:
+		_ = s.merges.prepareMerge(p, hb.GetMerge().GetTarget(), nil)
+	case hb.GetSplitRegion() != nil:
+		s.splits.splitByPDCommand(p, hb.GetSplitRegion().GetKeys())
+	case hb.GetTransferLeader() != nil:
+		_ = s.membership.transferLeader(p, hb.GetTransferLeader().GetPeer())
+	}
+}
+
+// hasOperator reports whether a PD command is nonempty.
+func hasOperator(hb *pdpb.RegionHeartbeatResponse) bool {
+	return hb.GetChangePeer() != nil || hb.GetChangePeerV2() != nil || hb.GetMerge() != nil ||
+		hb.GetTransferLeader() != nil || hb.GetSplitRegion() != nil
+}
+
+// toChangePeerRequest converts PD's changes to a single request. If the changes require a joint
+// configuration, the region leaves that configuration automatically. The region therefore does not
+// depend on PD's own command to leave it, and that command becomes a no-op.
+func toChangePeerRequest(list []*pdpb.ChangePeer) *ordealpb.ChangePeerV2Request {
+	c := &ordealpb.ChangePeerV2Request{}
+	for _, one := range list {
+		c.Changes = append(c.Changes, &ordealpb.ChangePeerRequest{ChangeType: one.GetChangeType(), Peer: one.GetPeer()})
+	}
+	return c
+}
