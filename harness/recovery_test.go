@@ -59,12 +59,12 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	r, err := harness.Run(c.WithSchedule("+1s for 1s kill store(2)\n+5s for 1s kill store(3)"))
 	require.NoError(t, err)
 	require.Equal(t, harness.KindNoRecovery, r.Kind)
-	require.Contains(t, r.Reasons, "active at the time: kill store(2)")
+	require.Contains(t, r.Reasons, "active at the time: kill second")
 	var printed strings.Builder
 	var findings driver.Findings
 	findings.Add(r)
 	findings.Print(&printed, false /* verbose */)
-	require.Contains(t, printed.String(), "active at the time: kill store(2)\n")
+	require.Contains(t, printed.String(), "active at the time: kill second\n")
 }
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {

@@ -21,7 +21,7 @@ var storeComponents = map[string][]string{
 	"membership":  {"confchange*.go"},
 	"merges":      {"merge*.go"},
 	"operations":  {"request.go", "read.go", "flow_control.go"},
-	"pdClient":    {"pd_*.go"},
+	"pdClient":    {"pd_*.go", "region_heartbeat.go"},
 	"quarantines": {"quarantine.go"},
 	"recovery":    {"recovery*.go"},
 	"snapshots":   {"snap*.go"},
