@@ -20,7 +20,7 @@ const (
 	// printFlag prints the tunables. The settings file cannot set it.
 	printFlag = "print-settings"
 	// tunablesPath serves the values of the node's tunables, by name.
-	tunablesPath = "/tunables.json"
+	tunablesPath = "/settings.json"
 )
 
 // Overrides is the value of -set. It maps the names of tunables to their values, as text.
