@@ -143,7 +143,7 @@ func newReader(t *testing.T) *reader {
 	return &reader{home: dir, dir: dir}
 }
 
-// perform performs a step, and ends the test if the result differs from the page.
+// perform performs a step, and fails the test if the result differs from the page.
 func (r *reader) perform(t *testing.T, s sample) {
 	command := strings.ReplaceAll(s.command, "~/", r.home+"/")
 	program, argument, _ := strings.Cut(command, " ")
@@ -212,11 +212,13 @@ func (r *reader) run(t *testing.T, command string, want []string) {
 
 	shown := strings.ReplaceAll(strings.Join(want, "\n"), "go run ./cmd/ordeal", "ordeal")
 	if !matchesOutput(strings.Split(shown, "\n"), printed) {
-		t.Fatalf("the output of the last command differs from the page, which shows:\n%s", shown)
+		t.Errorf("the output of the last command differs from the page, which shows:\n%s", shown)
 	}
-	if match := replayedRun.FindStringSubmatch(shown); match != nil && r.shownRun == "" {
-		r.shownRun = match[1]
-		r.actualRun = replayedRun.FindStringSubmatch(printed)[1]
+	shownRun := replayedRun.FindStringSubmatch(shown)
+	actualRun := replayedRun.FindStringSubmatch(printed)
+	if r.shownRun == "" && shownRun != nil && actualRun != nil {
+		r.shownRun = shownRun[1]
+		r.actualRun = actualRun[1]
 	}
 }
 
