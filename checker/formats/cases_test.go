@@ -73,7 +73,6 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	values := fs.String("values", "auto", "")
 	order := fs.String("order", "auto", "")
 	fields := fs.String("fields", "", "")
-	reads := fs.String("consistency", "", "")
 	level := fs.String("consistency", "", "")
 	ops := fs.String("ops", "", "")
 	separator := fs.String("separator", "", "")
@@ -87,8 +86,10 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 		Order:     Order(*order),
 		Fields:    *fields,
 	}
-	as, err := checker.ParseReads(*reads)
-	require.NoError(t, err)
+	as, err := checker.ParseReads(*level)
+	if err == nil {
+		*level = "" // a level of reads, not an isolation level
+	}
 	var sources []Source
 	for _, name := range c.files {
 		sources = append(sources, Source{Name: name, Reader: strings.NewReader(c.texts[name])})

@@ -7,7 +7,7 @@
 //	func main() { driver.Main(harness.Config{System: mine}) }
 //
 // A command that needs more control defines its system's flags, passes them to [New], sets fields
-// of the [Driver], and calls [Driver.Main]. The flags then select one of three jobs:
+// of the [Driver], and calls [Driver.Main]. The arguments then select one of three jobs:
 //
 //   - A search (search.go) performs a run for each seed and workload. It counts them in a [Tally],
 //     groups those that are not OK into [Findings], and replays the first run of each new failure to
