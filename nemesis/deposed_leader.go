@@ -205,6 +205,7 @@ func (f deposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	if !ok || source.Leader == 0 || !t.Up(source.Leader) {
 		skipf("no region with a known leader has its replicas on the same stores as its neighbor on that side")
 	}
+	noteRegion(t, source)
 	others := selectTwoFollowers(t, source)
 	if f.After > 0 {
 		return f.mergeWithIsolatedFollower(p, t, source, target)

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,13 +68,17 @@ func TestStepsOfAllFamilies(t *testing.T) {
 
 	injected := map[reflect.Type]bool{}
 	for _, v := range Variants(rand.New(rand.NewPCG(1, 1)), 5, Options{PDs: 3, Clients: 2}) {
-		for _, example := range v.Examples {
-			r := run(t, newFakeWithPD(), example)[0]
+		for i, example := range slices.Repeat(v.Examples, 2) {
+			target := newFakeWithPD()
+			if i >= len(v.Examples) {
+				target.regions = newFake(3).regions // all on the same stores, so that they can merge
+			}
+			r := run(t, target, example)[0]
 			require.NotRegexp(t, scheduleSyntax, r.Title, example)
 			require.NotRegexp(t, scheduleSyntax, r.Description, example)
 			if r.Skipped == "" {
 				injected[reflect.TypeOf(r.Fault)] = true
-				description := regexp.MustCompile(`a region with|one store at a time`).ReplaceAllString(r.Description, "")
+				description := strings.NewReplacer("a region with", "", "one store at a time", "").Replace(r.Description)
 				require.NotRegexp(t, unnamed, description, example)
 			}
 		}
