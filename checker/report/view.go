@@ -240,6 +240,8 @@ func (v *view) addViolations(d *Data, size pageLimits) {
 	// mark counts the timed violations, as newTimeline does when it assigns their marks.
 	mark := -1
 	times := map[string]int{}
+	// counted holds the wrong responses so far. Several checkers may report the same one.
+	counted := map[string]bool{}
 	for i := range d.Violations {
 		from := &d.Violations[i]
 		if isTimed(from) {
@@ -249,6 +251,11 @@ func (v *view) addViolations(d *Data, size pageLimits) {
 		if len(from.Ops) == 0 && from.Count > times[name] {
 			// The first violation of an invariant carries the total count.
 			times[name] = from.Count
+		} else if response := fmt.Sprint(name, from.Wrong); len(from.Ops) > 0 && from.Wrong != 0 {
+			if !counted[response] {
+				times[name]++
+			}
+			counted[response] = true
 		} else if len(from.Ops) > 0 || from.Count == 0 {
 			times[name]++
 		}
