@@ -134,10 +134,10 @@ func (s *Session) Add(results ...checker.Result) {
 	}
 }
 
-// Conclude is the last phase. It makes the run INCONCLUSIVE if no operation succeeded, no fault
+// conclude is the last phase. It makes the run INCONCLUSIVE if no operation succeeded, no fault
 // took effect or a requested upgrade did not begin. stoppedEarly is set if the run was stopped at
 // its first violation.
-func (s *Session) Conclude(stoppedEarly bool) {
+func (s *Session) conclude(stoppedEarly bool) {
 	if stoppedEarly {
 		s.reasons = append(s.reasons,
 			fmt.Sprintf("the run was stopped at %s, after the first violation", checker.Clock(s.Runtime.Now())))

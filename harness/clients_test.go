@@ -22,5 +22,5 @@ func TestReaders(t *testing.T) {
 		require.Equal(t, c.want, numReaders(c.asked, c.clients, c.nodes, system), "%+v", c)
 	}
 	require.Zero(t, numReaders(0, 64, 3, nil))
-	require.Equal(t, 2, NodeOfClient(5, 3))
+	require.Equal(t, 2, nodeOfClient(5, 3))
 }

@@ -23,7 +23,7 @@ type Config struct {
 	// Options maps the names of the system's non-default flags to their values. A Driver fills it
 	// in, and sets the flags from it to replay a run.
 	Options map[string]string `json:"options,omitempty"`
-	// Workload is the name of one of workloads.All. The default is register.
+	// Workload is the name of one of workloads.Names. The default is register.
 	Workload string `json:"workload"`
 	// Companions names workloads that run on the same cluster, each with Clients clients and a history
 	// of its own. The faults and the system's settings depend only on Workload.
@@ -129,8 +129,8 @@ const (
 	DefaultNemesis = "all"
 	// DefaultDuration is the length of the fault phase.
 	DefaultDuration = 10 * time.Second
-	// DefaultClients is the number of concurrent clients.
-	DefaultClients = 5
+	// defaultClients is the number of concurrent clients.
+	defaultClients = 5
 	// DefaultStartTimeout is how long a system may take to become ready.
 	DefaultStartTimeout = 60 * time.Second
 	// DefaultOut is the parent directory of the run directories that commands write.
@@ -148,7 +148,7 @@ func (c Config) WithDefaults() Config {
 	c.Workload = cmp.Or(c.Workload, DefaultWorkload)
 	c.Nemesis = cmp.Or(c.Nemesis, DefaultNemesis)
 	c.Duration = cmp.Or(c.Duration, DefaultDuration)
-	c.Clients = cmp.Or(c.Clients, DefaultClients)
+	c.Clients = cmp.Or(c.Clients, defaultClients)
 	c.Seed = cmp.Or(c.Seed, 1)
 	return c
 }

@@ -21,7 +21,7 @@ func (h clientHolds) Hold(node world.NodeID) {
 	stores := nemesis.NodesOf(h.session.Target, nemesis.RoleStore)
 	index := slices.Index(stores, node)
 	h.locked(func() {
-		h.session.hold.Begin(func(client int) bool { return NodeOfClient(client, len(stores)) == index })
+		h.session.hold.Begin(func(client int) bool { return nodeOfClient(client, len(stores)) == index })
 	})
 }
 
@@ -44,6 +44,6 @@ func (h clientHolds) holdOperations(node world.NodeID) {
 	}
 }
 
-// NodeOfClient returns the index of the node that a client uses if clients are bound to nodes. Both
+// nodeOfClient returns the index of the node that a client uses if clients are bound to nodes. Both
 // writers and read-only clients are spread over all nodes.
-func NodeOfClient(client, nodes int) int { return client % nodes }
+func nodeOfClient(client, nodes int) int { return client % nodes }

@@ -43,9 +43,9 @@ func (s *Session) writeResults(sum *Summary) error {
 	return errors.Join(errs...)
 }
 
-// completePage returns Page with the parameters of the run and the additions of a Reporter.
+// completePage returns page with the parameters of the run and the additions of a Reporter.
 func (s *Session) completePage(sum *Summary) report.Data {
-	page := s.Page()
+	page := s.page()
 	page.System = s.Subject.String()
 	page.Warnings = sum.Warnings
 	// No single run is expected to have all families.
@@ -53,7 +53,7 @@ func (s *Session) completePage(sum *Summary) report.Data {
 		warning := "requested faults that never took effect: " + strings.Join(sum.Ineffective, ", ")
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
-	page.NeedsNoFault = sum.NeedsNoFault()
+	page.NeedsNoFault = sum.needsNoFault()
 	page.Requests = requestsOf(s.recordedScript())
 	page.Known = sum.knownForReport()
 	page.Advice = sum.Advice()
@@ -92,8 +92,8 @@ func (s *Session) serverNodes() (all []report.Node) {
 	return all
 }
 
-// Page returns the system-independent report data. A Reporter fills in the rest.
-func (s *Session) Page() report.Data {
+// page returns the system-independent report data. A Reporter fills in the rest.
+func (s *Session) page() report.Data {
 	t := s.reported()
 	d := report.Data{
 		Workload:     t.Load.Name,
@@ -101,7 +101,7 @@ func (s *Session) Page() report.Data {
 		Reasons:      s.reasons,
 		Violations:   s.reportedFailures(),
 		Due:          s.due,
-		Checked:      s.CheckCounts(),
+		Checked:      s.checkCounts(),
 		Virtual:      s.Runtime.Now().Sub(0),
 		History:      t.history,
 		Explained:    FormatCounts(s.explained),

@@ -121,8 +121,8 @@ type Circumstantial interface {
 // Label identifies the rule in messages: by its name, or else as the flag -known spells it.
 func (r Rule) Label() string { return cmp.Or(r.Name, r.String()) }
 
-// Validate returns an error if the rule has no symptom, or if a field is malformed.
-func (r Rule) Validate() error {
+// validate returns an error if the rule has no symptom, or if a field is malformed.
+func (r Rule) validate() error {
 	if len(r.Check) == 0 && len(r.Crash) == 0 && r.Message == "" && r.Pattern == "" {
 		return errors.New("missing check, crash or message")
 	}
@@ -231,7 +231,7 @@ func matchesAny(pattern string, texts ...string) bool {
 // checkRules returns an error for the first invalid rule.
 func checkRules(rules []Rule) error {
 	for _, r := range rules {
-		if err := r.Validate(); err != nil {
+		if err := r.validate(); err != nil {
 			return fmt.Errorf("invalid known failure %q: %w", r.Label(), err)
 		}
 	}

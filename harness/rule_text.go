@@ -45,7 +45,7 @@ func ParseRule(text string) (Rule, error) {
 	case strings.Contains(text, " && "):
 		err = errors.New("&& no longer joins regular expressions")
 	default:
-		err = r.Validate()
+		err = r.validate()
 	}
 	if err != nil {
 		return r, fmt.Errorf("invalid known failure: %w; want a regular expression such as 'stale read', "+
@@ -87,7 +87,7 @@ func decodeRule(node *yaml.Node) (Rule, error) {
 			return r, fmt.Errorf("invalid or empty value of %s", key)
 		}
 	}
-	return r, r.Validate()
+	return r, r.validate()
 }
 
 // isEmpty reports whether a field of a rule is unset, or is a list with an empty item.

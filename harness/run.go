@@ -110,7 +110,7 @@ func (s *Session) openSimulation() error {
 		closeTrace = func() error { return errors.Join(trace.Flush(), f.Close()) }
 	}
 	s.Sim = sim.New(cfg)
-	s.Runtime = Simulated(s.Sim)
+	s.Runtime = newSimRuntime(s.Sim)
 	// Clients are nodes of the target, so that partitions can separate them from the servers.
 	s.testbed = &Testbed{Seed: s.Seed, now: s.Sim.Now, sim: &simTarget{World: s.Sim}}
 	for i := range s.Clients {
@@ -226,11 +226,11 @@ func (s *Session) Play() {
 			return
 		}
 	}
-	s.StartClients()
+	s.startClients()
 	audits := s.startOperations()
 	s.expectChecks(audits)
 	s.enterPhase(ClientsStarted)
-	s.stoppedEarly = s.InjectFaults(func() bool {
+	s.stoppedEarly = s.injectFaults(func() bool {
 		return s.setupError() != nil || (s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop())
 	})
 	if s.Unhealed {
@@ -240,21 +240,21 @@ func (s *Session) Play() {
 		s.stop = true
 		return
 	}
-	s.Heal()
+	s.healAll()
 	s.supervise(s.System)
 	restored := !audits || s.endOperations()
 	if s.Schedule.HasUpgrade() {
 		s.finishUpgrade()
 	}
 	s.enterPhase(Healed)
-	s.Drain()
+	s.drain()
 	if !s.enterPhase(Drained) {
 		return
 	}
 	if s.hasPostponedUpgrade() {
 		s.checkQuiet(restored) // the final reads must test the new version
 	}
-	s.FinalReads()
+	s.finalReads()
 	s.compareReplicas()
 	if !s.hasPostponedUpgrade() {
 		s.checkQuiet(restored)
@@ -283,7 +283,7 @@ func (s *Session) Finish() (*Summary, error) {
 	s.checkIncidents()
 	s.enterPhase(Checked)
 	if started {
-		s.Conclude(s.stoppedEarly)
+		s.conclude(s.stoppedEarly)
 	}
 	s.requireChecks()
 	if s.LoadKnown != nil {

@@ -23,8 +23,8 @@ type Runtime interface {
 	GoBlocking(node world.NodeID, name string, f func(p world.Proc, locked func(func())))
 }
 
-// Simulated returns the Runtime of a simulated world.
-func Simulated(w *sim.World) Runtime { return simRuntime{w} }
+// newSimRuntime returns the Runtime of a simulated world.
+func newSimRuntime(w *sim.World) Runtime { return simRuntime{w} }
 
 // simRuntime is the Runtime of a simulated world, which provides all methods but GoBlocking.
 type simRuntime struct{ *sim.World }

@@ -19,7 +19,7 @@ func failedSession(t *testing.T, rules ...Rule) *Session {
 	w := sim.New(sim.Config{Seed: 1})
 	t.Cleanup(func() { w.Close() })
 	s := NewSession(Config{Workload: DefaultWorkload, Known: rules})
-	s.Runtime = Simulated(w)
+	s.Runtime = newSimRuntime(w)
 	s.Load.Name = DefaultWorkload
 	s.verdict = checker.FAIL
 	return s

@@ -104,7 +104,7 @@ func TestMinimalClient(t *testing.T) {
 		"lock":      true,
 		"revisions": true,
 	}
-	for _, w := range All() {
+	for _, w := range allWorkloads() {
 		kv := &minimalKV{data: map[string]string{}}
 		why := w.MissingFeature(kv)
 		require.Equal(t, lacking[w.Name], why != "", "%s: %s", w.Name, why)

@@ -26,7 +26,7 @@ func TestWorkloadsPage(t *testing.T) {
 	t.Parallel()
 	comments := functionComments(t)
 	var text strings.Builder
-	for _, w := range All() {
+	for _, w := range allWorkloads() {
 		qualified := runtime.FuncForPC(reflect.ValueOf(w.Client).Pointer()).Name()
 		function := strings.TrimPrefix(path.Ext(qualified), ".")
 		description, found := strings.CutPrefix(comments[function], function+" ")

@@ -77,8 +77,8 @@ func (w Workload) Busy(k Knobs) []uint64 {
 	return indexes
 }
 
-// All returns all workloads. docs/reference/workloads.md describes them.
-func All() []Workload { return append(keyValueWorkloads(), serviceWorkloads()...) }
+// allWorkloads returns all workloads. docs/reference/workloads.md describes them.
+func allWorkloads() []Workload { return append(keyValueWorkloads(), serviceWorkloads()...) }
 
 // keyValueWorkloads returns the workloads for which IsKeyValue holds.
 func keyValueWorkloads() []Workload {
@@ -191,10 +191,10 @@ func Select(flag string) []string {
 	return strings.Split(flag, ",")
 }
 
-// namesOf returns the names of the workloads that satisfy matches, in the order of All.
+// namesOf returns the names of the workloads that satisfy matches, in the order of allWorkloads.
 func namesOf(matches func(Workload) bool) []string {
 	var names []string
-	for _, w := range All() {
+	for _, w := range allWorkloads() {
 		if matches(w) {
 			names = append(names, w.Name)
 		}
@@ -204,7 +204,7 @@ func namesOf(matches func(Workload) bool) []string {
 
 // ByName returns the named workload, or an error that lists the valid names.
 func ByName(name string) (Workload, error) {
-	for _, w := range All() {
+	for _, w := range allWorkloads() {
 		if w.Name == name {
 			return w, nil
 		}

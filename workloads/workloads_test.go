@@ -139,7 +139,7 @@ var kindsOf = map[string][]checker.OpKind{
 // withoutTransactions returns the workloads that the test cluster supports. TestNemesis covers the
 // others.
 func withoutTransactions() []Workload {
-	return slices.DeleteFunc(All(), func(w Workload) bool {
+	return slices.DeleteFunc(allWorkloads(), func(w Workload) bool {
 		return w.Transactions || !slices.Contains(ForStore(), w.Name)
 	})
 }

@@ -138,7 +138,7 @@ func (a allocation) companions(loads []workloads.Workload, main int, seed uint64
 
 // IsOpenEnded reports whether the search runs until a failure or a time limit, rather than for a
 // number of seeds.
-func (d *Driver) IsOpenEnded() bool { return (d.UntilFail || d.For > 0) && !IsSet(d.FlagSet, "seeds") }
+func (d *Driver) IsOpenEnded() bool { return (d.untilFail || d.For > 0) && !IsSet(d.FlagSet, "seeds") }
 
 // loads returns the workloads that -workload selects.
 func (d *Driver) loads() (all []workloads.Workload) {
@@ -177,7 +177,7 @@ func (s *search) allocate(ctx context.Context) (failed bool, err error) {
 		failed = failed || isNewFailure(sum)
 		addErr = s.addPreliminary(ctx, sum, isNewFailure(sum))
 		recordsBlocks := len(sum.Entered) > 0
-		return addErr == nil && recordsBlocks && !(failed && s.UntilFail)
+		return addErr == nil && recordsBlocks && !(failed && s.untilFail)
 	})
 	if !slices.ContainsFunc(entered, func(blocks []byte) bool { return len(blocks) == 0 }) {
 		s.shares = newAllocation(weighByBlocks(entered))

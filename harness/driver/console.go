@@ -102,9 +102,9 @@ func (c *Console) Status(text string) {
 	c.shown = len([]rune(text))
 }
 
-// Done removes the status line. It does nothing if c is nil. Call it before writing to the same
+// done removes the status line. It does nothing if c is nil. Call it before writing to the same
 // terminal by other means.
-func (c *Console) Done() {
+func (c *Console) done() {
 	if c == nil {
 		return
 	}

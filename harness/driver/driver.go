@@ -77,7 +77,8 @@ type Driver struct {
 	Workers int
 	// Passes shrink the system's own options.
 	Passes []ShrinkPass
-	// Traits, if not nil, describes the plan of a simulated run without performing it; see Steering.
+	// Traits, if not nil, describes the plan of a simulated run without performing it, so that a
+	// search can prefer the runs that reach rare states.
 	Traits func(harness.Config) Traits
 	// States describes the states that Summary.Reached counts, by name.
 	States map[string]string
@@ -111,13 +112,13 @@ func (d *Driver) Close() error {
 }
 
 // ConfigFor returns the configuration of one run. Its directory is a subdirectory of Out, such as
-// register-7. Only the first Keep seeds keep that directory if they pass.
+// register-7. If the run passes, -keep decides whether that directory is kept.
 func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	c := d.Config
 	c.Workload = workload
 	c.Seed = seed
 	c.ConfirmExcuses = true
-	c.FailedOnly = (seed-d.Seed)/max(1, d.Stride) >= uint64(d.Keep)
+	c.FailedOnly = (seed-d.Seed)/max(1, d.Stride) >= uint64(d.keepCount)
 	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, d.Suffix))
 	}
@@ -145,7 +146,7 @@ func (d *Driver) Configs(yield func(harness.Config) bool) {
 		}
 		seed := d.Seed + used[i]*max(1, d.Stride)
 		used[i]++
-		for n := range d.Repetitions {
+		for n := range d.repetitions {
 			c := d.repetition(names[i], seed, n)
 			if d.shares != nil && d.SharesCluster && !IsSet(d.FlagSet, "with") {
 				c.Companions = d.shares.companions(d.loads(), i, seed)

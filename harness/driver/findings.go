@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	// FindingsMax is the number of findings after which further signatures share one finding for each
-	// verdict and status.
-	FindingsMax = 500
+	// findingsMax is the number of findings after which further signatures share one finding for
+	// each verdict and status.
+	findingsMax = 500
 	// overflowName is the name of such a finding.
 	overflowName = "further failures, beyond the limit of findings"
 )
 
 // Labels of the findings of nightly runs, in addition to the statuses of package harness.
 const (
-	// LabelSeenBefore replaces harness.StatusNew once a later nightly run has begun.
-	LabelSeenBefore = "seen before"
-	// LabelFixed marks a finding that no longer occurs.
-	LabelFixed = "fixed"
+	// labelSeenBefore replaces harness.StatusNew once a later nightly run has begun.
+	labelSeenBefore = "seen before"
+	// labelFixed marks a finding that no longer occurs.
+	labelFixed = "fixed"
 )
 
 // A Finding is a group of runs with one signature, and therefore with one verdict and one status.
@@ -113,16 +113,16 @@ func exampleOf(s *harness.Summary) Example {
 // IsFixed reports whether a nightly run has found that the failure no longer occurs.
 func (f *Finding) IsFixed() bool { return f.History.Fixed != "" }
 
-// AffectsVerdict reports whether the finding is neither known, documented nor fixed.
-func (f *Finding) AffectsVerdict() bool { return f.Status == harness.StatusNew && !f.IsFixed() }
+// affectsVerdict reports whether the finding is neither known, documented nor fixed.
+func (f *Finding) affectsVerdict() bool { return f.Status == harness.StatusNew && !f.IsFixed() }
 
-// Label returns the status of the finding, LabelSeenBefore or LabelFixed.
+// Label returns the status of the finding, "seen before" or "fixed".
 func (f *Finding) Label() string {
 	switch {
 	case f.IsFixed():
-		return LabelFixed
+		return labelFixed
 	case f.Status == harness.StatusNew && f.History.SeenBefore:
-		return LabelSeenBefore
+		return labelSeenBefore
 	}
 	return string(f.Status)
 }
@@ -144,7 +144,7 @@ func (all *Findings) Add(s *harness.Summary) *Finding {
 // Merge adds the runs of other to the finding with the same signature, which keeps its example and
 // its history. If there is no such finding, Merge appends a copy of other and sets isFirst.
 func (all *Findings) Merge(other Finding) (f *Finding, isFirst bool) {
-	if len(*all) >= FindingsMax && all.Find(other.Signature) == nil {
+	if len(*all) >= findingsMax && all.Find(other.Signature) == nil {
 		other.Signature = harness.Signature{Verdict: other.Verdict, Status: other.Status, Name: overflowName}
 	}
 	if f := all.Find(other.Signature); f != nil {
@@ -165,8 +165,8 @@ func (all Findings) Find(signature harness.Signature) *Finding {
 
 // labelOrder lists the labels by their importance to the reader.
 var labelOrder = []string{
-	string(harness.StatusNew), LabelSeenBefore, string(harness.StatusKnown), string(harness.StatusDocumented),
-	LabelFixed,
+	string(harness.StatusNew), labelSeenBefore, string(harness.StatusKnown), string(harness.StatusDocumented),
+	labelFixed,
 }
 
 // Sorted returns the findings in the order in which they are shown. Those that affect the verdict come
@@ -186,7 +186,7 @@ func (all Findings) Sorted() Findings {
 func (all Findings) Verdict() checker.Verdict {
 	verdict := checker.OK
 	for _, f := range all {
-		if f.AffectsVerdict() {
+		if f.affectsVerdict() {
 			verdict = checker.Worst(verdict, f.Verdict)
 		}
 	}

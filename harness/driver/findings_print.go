@@ -49,7 +49,7 @@ func (d *Driver) printVerdict(r *Results, elapsed time.Duration, verdict checker
 	}
 
 	findings := r.Findings.Sorted()
-	open := slices.DeleteFunc(slices.Clone(findings), func(f *Finding) bool { return !f.AffectsVerdict() })
+	open := slices.DeleteFunc(slices.Clone(findings), func(f *Finding) bool { return !f.affectsVerdict() })
 	// The table would only repeat the description of a single new finding.
 	if len(findings) > 1 || (len(findings) == 1 && findings[0].Label() != string(harness.StatusNew)) {
 		findings.printTable(w, d.Verbose)

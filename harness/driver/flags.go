@@ -42,18 +42,18 @@ const ListValue = "list"
 type Flags struct {
 	// Seeds is the number of consecutive seeds.
 	Seeds int
-	// Repetitions is the number of runs per seed. More than 1 requires real time.
-	Repetitions int
-	// UntilFail stops at the first failure that is not known.
-	UntilFail bool
+	// repetitions is the number of runs per seed. More than 1 requires real time.
+	repetitions int
+	// untilFail stops at the first failure that is not known.
+	untilFail bool
 	// For, if not 0, is the time after which no run starts.
 	For time.Duration
-	// ShrinkBudget is the time to spend on shrinking the first failure.
-	ShrinkBudget time.Duration
+	// shrinkBudget is the time to spend on shrinking the first failure.
+	shrinkBudget time.Duration
 	// ReplayPath is the directory of the run to repeat, "" for a search.
 	ReplayPath string
-	// Keep is the number of initial seeds whose passing runs keep their directories.
-	Keep int
+	// keepCount is the number of initial seeds whose passing runs keep their directories.
+	keepCount int
 	// JUnit names the file for a JUnit report; "" writes none.
 	JUnit string
 	// JSON prints each summary as a line of JSON, and nothing else.
@@ -106,7 +106,7 @@ func (d *Driver) defineRunFlags(fs *flag.FlagSet) {
 
 // defineSearchFlags defines the flags for searching and shrinking.
 func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
-	fs.BoolVar(&d.UntilFail, "until-fail", false,
+	fs.BoolVar(&d.untilFail, "until-fail", false,
 		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
 	fs.Func("known",
 		"pass over failures whose name or description matches this `regexp`, or a rule such as "+
@@ -127,16 +127,16 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 	DefineFlag(fs, "for", time.Duration(0),
 		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
 	DefineFlag(fs, "shrink", defaultShrink, "maximum `time` to spend shrinking a failed run (0 disables shrinking)",
-		timeFlag(&d.ShrinkBudget, 0, searchMax))
+		timeFlag(&d.shrinkBudget, 0, searchMax))
 	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)",
-		Number(&d.Repetitions, 1, repetitionsMax))
+		Number(&d.repetitions, 1, repetitionsMax))
 }
 
 // defineOutputFlags defines the flags that determine what is printed and kept.
 func (d *Driver) defineOutputFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, harness.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep,
-		"`number` of seeds for which the output of passing runs is kept", Number(&d.Keep, 0, SeedsMax))
+		"`number` of seeds for which the output of passing runs is kept", Number(&d.keepCount, 0, SeedsMax))
 	fs.BoolVar(&d.Verbose, "v", false, "print a line for each run, tables of faults and states, and details of failures")
 	fs.BoolVar(&d.JSON, "json", false, "print only each run's summary, as one JSON object per line")
 	fs.StringVar(&d.JUnit, "junit", "", "write a JUnit report to this `file`")
@@ -238,9 +238,9 @@ func (d *Driver) Open(ctx context.Context) error {
 			return err
 		}
 	}
-	if d.Repetitions > 1 && !d.Wall {
+	if d.repetitions > 1 && !d.Wall {
 		err := harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
-			d.Repetitions)
+			d.repetitions)
 		closeErr := d.Close()
 		return errors.Join(err, closeErr)
 	}
@@ -269,7 +269,7 @@ func (d *Driver) checkFlags() error {
 	fs := d.FlagSet
 	if d.SearchesByDefault() {
 		d.For = d.DefaultSearch
-		d.UntilFail = true
+		d.untilFail = true
 	}
 	if d.IsOpenEnded() {
 		// Use as many seeds as fit without an overflow of the last one.
@@ -305,9 +305,9 @@ func (d *Driver) checkFlags() error {
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis", "v", "json")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),
-		RejectFlags(fs, d.JSON && d.ShrinkBudget > 0, "with -json", "shrink"),
+		RejectFlags(fs, d.JSON && d.shrinkBudget > 0, "with -json", "shrink"),
 		RejectFlags(fs, d.Out == "", "with an empty -out", "keep"),
-		RejectFlags(fs, d.Out == "" && d.ShrinkBudget > 0, "with an empty -out", "shrink"))
+		RejectFlags(fs, d.Out == "" && d.shrinkBudget > 0, "with an empty -out", "shrink"))
 }
 
 // CheckWorkloads validates the selected workloads, and the flags that depend on them.

@@ -93,7 +93,7 @@ func (j *JUnit) AddFindings(all Findings) {
 		e := f.Example
 		name := strings.TrimSpace(f.Name + " " + f.Link)
 		reason := fmt.Sprintf("%s, %s, such as %s: %s", f.Label(), plural(f.Runs, "run"), e.Title, e.Reason)
-		if f.AffectsVerdict() {
+		if f.affectsVerdict() {
 			j.Add("findings", name, 0, f.Verdict, reason, e.Replay)
 			continue
 		}

@@ -129,7 +129,7 @@ func (d *Driver) Execute() (err error) {
 		job = d.Job
 	}
 	verdict, err := job(ctx)
-	d.Console.Done()
+	d.Console.done()
 	closeErr := d.Close()
 	if err := errors.Join(err, closeErr); err != nil {
 		return err

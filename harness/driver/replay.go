@@ -74,11 +74,11 @@ func builtinSystem(program string) string {
 	return name
 }
 
-// CheckReplay repeats the simulated run s, which Run must have returned. Unless the replay
+// checkReplay repeats the simulated run s, which Run must have returned. Unless the replay
 // reproduces s, it sets s.Divergence, adds that to the run's summary and report, and keeps the
 // files of the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if
 // ctx ends first. It returns an error only if it cannot update the files.
-func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) (err error) {
+func (d *Driver) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
 	defer harness.RecoverInternal(&err)
 	c := s.Config
 	if c.Wall {
@@ -131,7 +131,7 @@ type Comparison struct {
 // verdict is that of the new run, or UNKNOWN if it has diverged.
 func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	recorded := d.recorded
-	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
+	if d.shrinkBudget > 0 && recorded.Verdict != checker.FAIL {
 		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
 	s, err := d.repeatRecorded(ctx)
@@ -174,7 +174,7 @@ func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err er
 	recorded := d.recorded
 	c := d.Config
 	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
-	tries := d.Repetitions
+	tries := d.repetitions
 	if c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat") {
 		tries = replayTries
 	}
@@ -197,7 +197,7 @@ func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err er
 			continue
 		}
 
-		d.Console.Done()
+		d.Console.done()
 		if d.Verbose {
 			fmt.Fprintln(d.Stdout, s)
 		} else if !d.JSON {

@@ -84,7 +84,7 @@ func (d *Driver) newSearch(results *Results, series Series) *search {
 		around:  directly,
 		matches: map[string]int{},
 		began:   time.Now(),
-		planned: d.Seeds * len(d.Workloads()) * d.Repetitions,
+		planned: d.Seeds * len(d.Workloads()) * d.repetitions,
 	}
 	if d.RunsMax > 0 {
 		s.planned = min(s.planned, d.RunsMax)
@@ -103,7 +103,7 @@ func (d *Driver) Search(ctx context.Context, results *Results, series Series) (n
 // run performs the runs without faults, the survey and the seeds, in this order. It returns the error
 // that has ended the search, or nil.
 func (s *search) run(ctx context.Context) error {
-	defer s.Console.Done()
+	defer s.Console.done()
 	// The progress within a run is shown only if runs do not overlap.
 	if s.workers() == 1 || s.planned == 1 {
 		s.OnProgress = func(p harness.Progress) {
@@ -118,7 +118,7 @@ func (s *search) run(ctx context.Context) error {
 	if failed, err := s.runBaseline(ctx); err != nil || failed {
 		return err
 	}
-	if failed, err := s.allocate(ctx); err != nil || (failed && s.UntilFail) {
+	if failed, err := s.allocate(ctx); err != nil || (failed && s.untilFail) {
 		return err
 	}
 	return s.runSeeds(ctx)
@@ -154,7 +154,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 
 	var last *harness.Summary
 	err := s.each(ctx, configs, s.around, func(_ int, sum *harness.Summary) bool {
-		ends := s.UntilFail && isNewFailure(sum)
+		ends := s.untilFail && isNewFailure(sum)
 		if ends && s.workers() > 1 {
 			last = sum // the other runs are canceled first, since they would delay the replay
 			return false
@@ -249,11 +249,11 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	return cmp.Or(recordErr, knownErr, printErr, s.countInternalErrors(sum))
 }
 
-// SetExample makes a run the example of its finding. It first replays a new failure; see CheckReplay.
-// An error is printed instead of returned, so that it does not end a search.
+// SetExample makes a run the example of its finding. It first replays a new failure, to check that
+// the failure repeats. An error is printed instead of returned, so that it does not end a search.
 func (d *Driver) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
 	if isNewFailure(sum) {
-		if err := d.CheckReplay(ctx, sum); err != nil {
+		if err := d.checkReplay(ctx, sum); err != nil {
 			d.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
 		}
 	}

@@ -41,7 +41,7 @@ func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
 	junit.addPassed(&s.results.Tally)
 	junit.AddFindings(s.results.Findings)
 	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
-	openEnded := s.UntilFail || s.For > 0
+	openEnded := s.untilFail || s.For > 0
 	cutShort := err != nil || (ctx.Err() != nil && !openEnded)
 	if left := s.planned - runs; left > 0 && cutShort {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
@@ -149,11 +149,11 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 // otherwise mix with the output.
 func (d *Driver) printSummary(s *harness.Summary) (err error) {
 	if d.JSON {
-		d.Console.Done()
+		d.Console.done()
 		return harness.WriteJSON(d.Stdout, s)
 	}
 	if d.Verbose {
-		d.Console.Done()
+		d.Console.done()
 		lines := []string{s.String()}
 		for _, line := range s.DescribeChecks() {
 			lines = append(lines, "  "+Wrap(line, lineWidth-4, 4))
@@ -172,7 +172,7 @@ func (s *search) progress() string {
 	if s.For > 0 {
 		// The search ends with its runs or its time, whichever is used up first.
 		share = min(1, max(share, elapsed.Seconds()/s.For.Seconds()))
-	} else if s.UntilFail && !IsSet(s.FlagSet, "seeds") {
+	} else if s.untilFail && !IsSet(s.FlagSet, "seeds") {
 		return headline
 	}
 	bar := strings.Repeat("#", int(share*barWidth))

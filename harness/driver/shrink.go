@@ -66,7 +66,7 @@ func (d *Driver) shrinkWith(
 		overhead: time.Duration(s.WallS*float64(time.Second)) - c.Duration,
 	}
 	search.shrink(budgetCtx)
-	d.Console.Done()
+	d.Console.done()
 	if search.err != nil || search.summary == s || ctx.Err() != nil {
 		return s, search.err
 	}
@@ -174,14 +174,14 @@ func (d *Driver) confirm(
 // of the result. It returns the smaller run, or else s. It does nothing if that duration is 0 or the
 // run has not failed. Errors are printed instead of returned, so that they do not hide the verdict.
 func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
-	if d.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
+	if d.shrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return s
 	}
 	w := d.Stdout
 	fmt.Fprintln(w)
-	d.Console.Line("shrinking %s for at most %v (-shrink=0 skips this)", s.Title(), d.ShrinkBudget)
+	d.Console.Line("shrinking %s for at most %v (-shrink=0 skips this)", s.Title(), d.shrinkBudget)
 	var search shrinker
-	small, err := d.shrinkWith(ctx, &search, s, d.ShrinkBudget)
+	small, err := d.shrinkWith(ctx, &search, s, d.shrinkBudget)
 	switch {
 	case errors.Is(err, harness.ErrInternal):
 		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
@@ -201,7 +201,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	}
 	if search.timedOut && ctx.Err() == nil {
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
-			plural(search.runs, "attempt"), retryFactor*d.ShrinkBudget)
+			plural(search.runs, "attempt"), retryFactor*d.shrinkBudget)
 	}
 	return small
 }

@@ -40,9 +40,9 @@ type Traits map[string]float64
 // under load. Their scores are ignored, and they get a fixed share of the runs.
 const Reserved = "reserved"
 
-// A Steering selects the runs of a search. It is not safe for concurrent use. A nil Steering selects
-// all runs.
-type Steering struct {
+// A steering selects the runs of a search. It is not safe for concurrent use. A nil steering
+// selects all runs.
+type steering struct {
 	// traitsOf is Driver.Traits.
 	traitsOf func(harness.Config) Traits
 	// lessons describes the recent runs, oldest first.
@@ -77,8 +77,8 @@ type lesson struct {
 
 // newSteering returns the steering for a search, or nil if the system has no Traits, or if the user
 // has asked for certain seeds or faults.
-func (d *Driver) newSteering() *Steering {
-	if d.Traits == nil || !d.IsOpenEnded() || d.Schedule != "" || d.Repetitions > 1 {
+func (d *Driver) newSteering() *steering {
+	if d.Traits == nil || !d.IsOpenEnded() || d.Schedule != "" || d.repetitions > 1 {
 		return nil
 	}
 	traitsOf := func(c harness.Config) Traits {
@@ -88,7 +88,7 @@ func (d *Driver) newSteering() *Steering {
 		}
 		return traits
 	}
-	return &Steering{traitsOf: traitsOf, reachedBy: map[string]int{}}
+	return &steering{traitsOf: traitsOf, reachedBy: map[string]int{}}
 }
 
 // recoverTraits calls Traits, whose panic must not end the search.
@@ -99,7 +99,7 @@ func (d *Driver) recoverTraits(c harness.Config) (_ Traits, err error) {
 
 // scaledTraits returns the traits of a run on a logarithmic scale, since settings span many orders of
 // magnitude.
-func (s *Steering) scaledTraits(c harness.Config) Traits {
+func (s *steering) scaledTraits(c harness.Config) Traits {
 	scaled := Traits{"workload " + c.Workload: 1}
 	for name, value := range s.traitsOf(c) {
 		scaled[name] = math.Log1p(value)
@@ -108,7 +108,7 @@ func (s *Steering) scaledTraits(c harness.Config) Traits {
 }
 
 // Selects reports whether the search should perform a run.
-func (s *Steering) Selects(c harness.Config) bool {
+func (s *steering) Selects(c harness.Config) bool {
 	if s == nil || s.weights == nil {
 		return true
 	}
@@ -139,7 +139,7 @@ func (s *Steering) Selects(c harness.Config) bool {
 }
 
 // selectsReserved reports whether the search should perform a run with the trait Reserved.
-func (s *Steering) selectsReserved() bool {
+func (s *steering) selectsReserved() bool {
 	// A search that is offered only such plans must not pass over all of them.
 	if s.sinceReserved < reservedEvery-1 && s.reservedInRow < skipsMax {
 		s.reservedInRow++
@@ -150,7 +150,7 @@ func (s *Steering) selectsReserved() bool {
 }
 
 // score returns the estimated gain of a run, apart from a constant.
-func (s *Steering) score(traits Traits) (sum float64) {
+func (s *steering) score(traits Traits) (sum float64) {
 	for _, name := range slices.Sorted(maps.Keys(traits)) { // equal plans must round equally
 		sum += s.weights[name] * traits[name]
 	}
@@ -158,7 +158,7 @@ func (s *Steering) score(traits Traits) (sum float64) {
 }
 
 // Learn adds the outcome of a run.
-func (s *Steering) Learn(sum *harness.Summary) {
+func (s *steering) Learn(sum *harness.Summary) {
 	if s == nil {
 		return
 	}
@@ -195,7 +195,7 @@ func goalsOf(sum *harness.Summary) (goals []string) {
 
 // gains returns, for each lesson, the difference between its reward and the mean. Each goal has the
 // same reward, which is divided among the runs that have reached it.
-func (s *Steering) gains() []float64 {
+func (s *steering) gains() []float64 {
 	gains := make([]float64, len(s.lessons))
 	total := 0.0
 	for i, l := range s.lessons {

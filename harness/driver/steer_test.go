@@ -25,7 +25,7 @@ func TestSteeringLearnsTrait(t *testing.T) {
 		}
 		return traits
 	}
-	s := &Steering{traitsOf: traitsOf, reachedBy: map[string]int{}}
+	s := &steering{traitsOf: traitsOf, reachedBy: map[string]int{}}
 	const runs = 200
 	merging := 0
 	for c := (harness.Config{}); s.runs < runs; c.Seed++ {
@@ -45,7 +45,7 @@ func TestSteeringLearnsTrait(t *testing.T) {
 
 func TestSteeringSelectsAllEqualPlans(t *testing.T) {
 	t.Parallel()
-	s := &Steering{traitsOf: func(harness.Config) Traits { return nil }, reachedBy: map[string]int{}}
+	s := &steering{traitsOf: func(harness.Config) Traits { return nil }, reachedBy: map[string]int{}}
 	for range 3 * learnEvery {
 		require.True(t, s.Selects(harness.Config{}))
 		s.Learn(&harness.Summary{})
@@ -63,7 +63,7 @@ func TestSteeringKeepsReservedShare(t *testing.T) {
 			}
 			return Traits{"noise": float64(rand.New(rand.NewPCG(c.Seed, 1)).IntN(100))}
 		}
-		s := &Steering{traitsOf: traitsOf, reachedBy: map[string]int{}}
+		s := &steering{traitsOf: traitsOf, reachedBy: map[string]int{}}
 		for c := (harness.Config{}); s.runs < runs; c.Seed++ {
 			if !s.Selects(c) {
 				continue

@@ -15,10 +15,10 @@ import (
 	"ordeal/harness"
 )
 
-// FlagsVariable is the environment variable with flags for Test, which are those of Main:
+// flagsVariable is the environment variable with flags for Test, which are those of Main:
 //
 //	ORDEAL_FLAGS='-seeds=1000 -duration=1m' go test -run '^TestStore$'
-const FlagsVariable = "ORDEAL_FLAGS"
+const flagsVariable = "ORDEAL_FLAGS"
 
 // testShrinkBudget is the default of -shrink in Test.
 const testShrinkBudget = 5 * time.Second
@@ -27,19 +27,19 @@ const testShrinkBudget = 5 * time.Second
 // one. A run that is not OK leaves its files below out/TESTNAME in the package's directory, and fails
 // its subtest unless its failure is known or documented. The first finding is shrunk for a few seconds.
 //
-// The flags in [FlagsVariable] override c and seeds. They are split at white space, without
-// quoting, and -json and -junit are rejected.
+// The flags in the environment variable ORDEAL_FLAGS override c and seeds. They are split at white
+// space, without quoting, and -json and -junit are rejected.
 func Test(t *testing.T, c harness.Config, seeds int) {
 	t.Helper()
 	if seeds < 1 {
 		t.Fatalf("invalid number of seeds %d: want 1 or more", seeds)
 	}
 	command := fmt.Sprintf("go test -run '^%s$'", t.Name())
-	d := New(command, flag.NewFlagSet(FlagsVariable, flag.ContinueOnError), c)
+	d := New(command, flag.NewFlagSet(flagsVariable, flag.ContinueOnError), c)
 	d.Stdout = t.Output()
 	d.Console = NewConsole(t.Output())
 	d.ReplayCommand = func(dir string) string {
-		return FlagsVariable + "=" + harness.ShellQuote("replay "+dir) + " " + command
+		return flagsVariable + "=" + harness.ShellQuote("replay "+dir) + " " + command
 	}
 
 	d.SetDefault("seeds", seeds)
@@ -54,10 +54,10 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 		return RejectFlags(d.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit")
 	}
 
-	flags := os.Getenv(FlagsVariable)
+	flags := os.Getenv(flagsVariable)
 	code := d.Main(strings.Fields(flags))
 	if code != ExitOK {
-		t.Errorf("%s=%q: exit code %d", FlagsVariable, flags, code)
+		t.Errorf("%s=%q: exit code %d", flagsVariable, flags, code)
 	}
 }
 
@@ -107,7 +107,7 @@ func (s *subtests) run(c harness.Config, perform func()) {
 // search, is reported in the parent test.
 func (s *subtests) Record(_ context.Context, sum *harness.Summary, f *Finding) error {
 	t := cmp.Or(s.running[runID{workload: sum.Workload, seed: sum.Seed}], s.parent)
-	if f != nil && f.AffectsVerdict() {
+	if f != nil && f.affectsVerdict() {
 		t.Errorf("%s: %s", sum.Verdict, describeFailure(exampleOf(sum)))
 	}
 	return nil

@@ -64,14 +64,14 @@ var realTimeLayers = []layer{
 		flag:  "no-disk",
 		off:   "true",
 		loss:  "running without disk faults, and a kill loses no writes",
-		inUse: func(c *command) bool { return c.Disks },
+		inUse: func(c *command) bool { return c.disks },
 	},
 	{
 		name:  "the clock layer",
 		flag:  "no-clock",
 		off:   "true",
 		loss:  "running without clock jumps",
-		inUse: func(c *command) bool { return c.Clocks },
+		inUse: func(c *command) bool { return c.clocks },
 	},
 	{
 		name:  "network namespaces",

@@ -53,10 +53,10 @@ var _ workloads.Wrapper = (*client)(nil)
 func (c *client) Unwrap() workloads.KV { return c.Client }
 
 // Request implements workloads.Wrapper. It dials if necessary, and calls f with a deadline while
-// other procs run. A timeout of 0 selects Config.Timeout. f reports whether a write was
+// other procs run. A timeout of 0 selects Config.timeout. f reports whether a write was
 // acknowledged, which decides the moment of a power cut; see powerCutSyncDelay.
 func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, error)) (err error) {
-	timeout = cmp.Or(timeout, c.sys.cfg.Timeout)
+	timeout = cmp.Or(timeout, c.sys.cfg.timeout)
 	harness.Outside(c.proc, func() {
 		err = withTimeout(timeout, func(ctx context.Context) error {
 			if !c.connected {
@@ -187,7 +187,7 @@ func requireSupport(conn Client, flag string, names []string) error {
 func (c *command) searchesAllWorkloads(d *driver.Driver) bool {
 	isSet := func(name string) bool { return driver.IsSet(c.flags, name) }
 	restricted := slices.ContainsFunc([]string{"workload", "with", readModeOption}, isSet) || d.Reads != ""
-	return c.simulated && d.IsOpenEnded() && !c.defaults.Check && !restricted
+	return c.simulated && d.IsOpenEnded() && !c.traits.Check && !restricted
 }
 
 // onePerInterface removes all but the first of the workloads that need only workloads.KV. The result

@@ -78,8 +78,8 @@ func (f Failure) IsStaleRead() bool {
 	return f.Name == anomaly.StaleRead || f.Name == anomaly.LostOrStale
 }
 
-// IsCrash reports whether the failure is a panic, an exit or a failed assertion of a server.
-func (f Failure) IsCrash() bool {
+// isCrash reports whether the failure is a panic, an exit or a failed assertion of a server.
+func (f Failure) isCrash() bool {
 	return strings.HasPrefix(f.Name, kindPanic) ||
 		strings.HasPrefix(f.Name, kindExit) ||
 		strings.HasPrefix(f.Name, kindAssertion)
@@ -98,7 +98,7 @@ func (f Failure) IsLoss() bool {
 	case harness.KindNoRecovery, anomaly.FromNowhere, anomaly.FromFuture, anomaly.AbortedRead:
 		return false
 	}
-	return !f.IsCrash()
+	return !f.isCrash()
 }
 
 // Documented implements harness.Documenter.

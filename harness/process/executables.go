@@ -153,7 +153,7 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err
 
 // inspect sets c.subject and the operations of the client. The programs must have been built.
 func (c *command) inspect() (err error) {
-	c.subject = harness.Subject{Name: cmp.Or(c.defaults.Name, c.invocation.System), Version: c.built}
+	c.subject = harness.Subject{Name: cmp.Or(c.traits.Name, c.invocation.System), Version: c.built}
 	a, ok := c.Adapter.(Inspector)
 	if !ok {
 		if c.Settings.Bin == "" { // the server is usually part of this program

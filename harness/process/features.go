@@ -51,19 +51,19 @@ func (c *command) selectFeatures(a sandbox.Features) string {
 	c.Network = networks[kind]
 	features := []string{"network faults using " + kind}
 
-	c.Disks = false
+	c.disks = false
 	switch {
 	case c.noDisk:
 		missing("disks", "-no-disk")
 	case a.Seccomp != "":
 		missing("disks", a.Seccomp)
 	default:
-		c.Disks = true
+		c.disks = true
 		features = append(features, "disk faults")
 	}
 
-	c.Clocks = a.Ptrace == "" && !c.noClock
-	if c.Clocks {
+	c.clocks = a.Ptrace == "" && !c.noClock
+	if c.clocks {
 		features = append(features, "clock jumps")
 	} else {
 		missing("clocks", cmp.Or(a.Ptrace, "-no-clock"))

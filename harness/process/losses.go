@@ -156,8 +156,8 @@ func (s *System) Circumstances(o harness.Observation) harness.Circumstances {
 		}
 	}
 	isUpgrade := func(fault harness.Fault) bool { return fault.Kind == upgradeFamily }
-	if s.cfg.Upgrade != nil && slices.ContainsFunc(o.Faults, isUpgrade) {
-		c.UpgradedTo = s.cfg.Upgrade.To
+	if s.cfg.upgrade != nil && slices.ContainsFunc(o.Faults, isUpgrade) {
+		c.UpgradedTo = s.cfg.upgrade.To
 	}
 	return c
 }

@@ -81,7 +81,7 @@ func TestCircumstances(t *testing.T) {
 	require.Equal(t, []string{"early", "recent"}, s.Circumstances(o).Log)
 	require.False(t, s.Circumstances(o).MajorityLostPower)
 
-	s.cfg.Upgrade = &Upgrade{To: "v2.0.0"}
+	s.cfg.upgrade = &upgrade{To: "v2.0.0"}
 	require.Empty(t, s.Circumstances(o).UpgradedTo)
 	o.Faults = []harness.Fault{{Kind: upgradeFamily}}
 	require.Equal(t, "v2.0.0", s.Circumstances(o).UpgradedTo)

@@ -132,8 +132,8 @@ type command struct {
 	cover bool
 	// blocks lists the server's basic blocks if cover is set.
 	blocks []harness.Block
-	// defaults holds the adapter's traits, as they were before the command line was parsed.
-	defaults Traits
+	// traits holds the adapter's traits, as they were before the command line was parsed.
+	traits Traits
 	// checkSetup is set if the runs are preceded by a check.
 	checkSetup bool
 	// invocation is the argument of NewDriver.
@@ -164,7 +164,7 @@ type Invocation struct {
 func NewDriver(a Adapter, in Invocation) *driver.Driver {
 	Guest(a)
 	c := &command{
-		Config:     Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
+		Config:     Config{Adapter: a, Nodes: nodesDefault, timeout: timeoutDefault},
 		source:     source{version: in.Version},
 		flags:      flag.NewFlagSet(in.Name, flag.ContinueOnError),
 		invocation: in,
@@ -173,26 +173,26 @@ func NewDriver(a Adapter, in Invocation) *driver.Driver {
 	if own, ok := a.(Flags); ok {
 		own.Flags(c.flags)
 	}
-	c.defaults = TraitsOf(a)
-	c.Nodes = cmp.Or(c.defaults.Nodes, c.Nodes)
+	c.traits = TraitsOf(a)
+	c.Nodes = cmp.Or(c.traits.Nodes, c.Nodes)
 	c.adapterFlags = driver.FlagsExcept(c.flags) // no others are defined yet
 	c.defineFlags(c.flags)
 	d := driver.New(in.Name, c.flags, harness.Config{
 		Wall:         true,
 		Duration:     durationDefault,
 		Clients:      clientsDefault,
-		Known:        c.defaults.Known,
-		StartTimeout: c.defaults.StartTimeout,
+		Known:        c.traits.Known,
+		StartTimeout: c.traits.StartTimeout,
 	})
 	c.flags.Lookup("duration").Usage += "; the default is 10s in simulated time; in real time, it is 15s for an " +
 		"ordeal.yaml or a search of a minute, and otherwise 1m"
 	d.DefaultSearch = searchDefault
-	d.SharesCluster = c.defaults.SharesCluster
-	d.ChoosesWorkload = c.defaults.ClientProgram
+	d.SharesCluster = c.traits.SharesCluster
+	d.ChoosesWorkload = c.traits.ClientProgram
 	// These flags are defined after the driver's, so that they are not recorded.
 	c.flags.BoolVar(&c.cover, "cover", false,
 		"with -simulated, write the statement coverage of the server to "+harness.CoveragePage+" in -out")
-	if c.defaults.Check {
+	if c.traits.Check {
 		c.flags.BoolVar(&c.checkSetup, "check", true,
 			"for an ordeal.yaml, first check the start of the nodes and the client, "+
 				"and perform a run without faults")
@@ -214,7 +214,7 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.StringVar(&c.pins, setOption, "", "comma-separated `name=value` pairs for settings that seeds otherwise "+
 		"choose; \"default\" selects the first choice of all others")
 	fs.StringVar(&c.Settings.Read, readModeOption, "", "read `mode` of the clients; list prints the valid modes")
-	fs.DurationVar(&c.Timeout, "timeout", c.Timeout, "maximum `duration` of each request")
+	fs.DurationVar(&c.timeout, "timeout", c.timeout, "maximum `duration` of each request")
 	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
 		"without link faults); auto selects the first that this machine supports")
 	fs.BoolVar(&c.noDisk, "no-disk", false, "in real time, disable disk faults and the loss of unsynced writes")
@@ -228,13 +228,13 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 
 // inapplicableFlags returns the flags of defineFlags and NewDriver for which the system has no use.
 func (c *command) inapplicableFlags() (names []string) {
-	if c.defaults.RealTime != "" {
+	if c.traits.RealTime != "" {
 		names = append(names, "simulated", "pauses", "cover")
 	}
-	if len(c.defaults.Reads) == 0 {
+	if len(c.traits.Reads) == 0 {
 		names = append(names, readModeOption)
 	}
-	if _, isTuner := As[Tuner](c.Adapter); !isTuner || c.defaults.NoSettings {
+	if _, isTuner := As[Tuner](c.Adapter); !isTuner || c.traits.NoSettings {
 		names = append(names, setOption)
 	}
 	return names
@@ -257,8 +257,8 @@ func (c *command) check() error {
 	switch {
 	case c.Nodes < 1 || c.Nodes > NodesMax:
 		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, NodesMax)
-	case c.Timeout <= 0:
-		return fmt.Errorf("-timeout=%v: want a positive duration", c.Timeout)
+	case c.timeout <= 0:
+		return fmt.Errorf("-timeout=%v: want a positive duration", c.timeout)
 	case !slices.Contains(netKinds, c.net):
 		return fmt.Errorf("-net=%s: want %s", c.net, strings.Join(netKinds, ", "))
 	}

@@ -28,7 +28,7 @@ func (c *command) validate(d *driver.Driver) error {
 	}
 	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
 	chosen := c.simulated || driver.IsSet(c.flags, "simulated") || d.ReplayPath != ""
-	c.automatic = c.defaults.Check && !chosen
+	c.automatic = c.traits.Check && !chosen
 	if c.automatic {
 		c.simulated = true
 		if reason := c.needsRealTime(); reason != "" {
@@ -42,7 +42,7 @@ func (c *command) validate(d *driver.Driver) error {
 	}
 	c.namesWorkloads = driver.IsSet(c.flags, "workload") && d.Workload != "all"
 	// A mistake is reported before the build, unless the client must be built to tell.
-	if !c.defaults.ClientProgram {
+	if !c.traits.ClientProgram {
 		if err := c.chooseWorkloads(d); err != nil {
 			return harness.Usagef("%w", err)
 		}
@@ -107,7 +107,7 @@ func (c *command) prepareInSandbox(ctx context.Context, d *driver.Driver, box *s
 		if err := check.run(ctx); err != nil {
 			return harness.Usagef("%w", err)
 		}
-		if c.Upgrade == nil { // a run without faults would not upgrade
+		if c.upgrade == nil { // a run without faults would not upgrade
 			d.Baseline = baselineDuration
 		}
 	}
@@ -129,7 +129,7 @@ func (c *command) setDefaults(d *driver.Driver) {
 	switch {
 	case c.simulated:
 		d.SetDefault("duration", c.scaleDuration(simulatedDuration))
-	case d.SearchesByDefault() || c.defaults.Check:
+	case d.SearchesByDefault() || c.traits.Check:
 		// For a user's file, -seed then selects the same run as the search has performed.
 		d.SetDefault("duration", c.scaleDuration(searchDuration))
 	}
@@ -146,7 +146,7 @@ func (c *command) setDefaults(d *driver.Driver) {
 // scaleDuration extends the length of a fault phase for a slow system, and for an upgrade.
 func (c *command) scaleDuration(duration time.Duration) time.Duration {
 	duration = max(duration, electionsMin*electionMax(c.Adapter))
-	if c.Upgrade != nil {
+	if c.upgrade != nil {
 		duration *= upgradeDurationFactor
 	}
 	return duration
@@ -168,7 +168,7 @@ func (c *command) recordVersion(d *driver.Driver, requested string) {
 func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	c.Settings.Simulated = c.simulated
 	d.Wall = !c.simulated || c.dryRun
-	d.Surveys = !d.Wall && c.Upgrade == nil // a run without faults would not upgrade
+	d.Surveys = !d.Wall && c.upgrade == nil // a run without faults would not upgrade
 	switch {
 	case !c.simulated && !c.dryRun:
 		// The process of each run creates its own System.
@@ -183,8 +183,8 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	case c.dryRun:
 		// Listing the faults needs no simulation, only a system with the same capabilities.
 		c.Network = networks[netProxies]
-		c.Disks = true
-		c.Clocks = true
+		c.disks = true
+		c.clocks = true
 		c.simulation = new(simulation)
 		d.System = New(c.Config)
 		d.Executor = nil
@@ -216,7 +216,7 @@ func (c *command) needsRealTime() string {
 	if c.upgradesToExecutable() {
 		return "an executable in -" + upgradeFlag + " requires it"
 	}
-	return c.defaults.RealTime
+	return c.traits.RealTime
 }
 
 // useRealTime gives up on simulated time, and prints the reason if announce is set. It returns a
@@ -243,7 +243,7 @@ const builtVariable = "ORDEAL_BUILT"
 func (c *command) build(fallBack bool) error {
 	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
 	// build changes.
-	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.Upgrade, &c.upgradeTo, &c.subject}
+	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.upgrade, &c.upgradeTo, &c.subject}
 	if sandbox.Inside() {
 		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
 	}
@@ -270,8 +270,8 @@ func (c *command) build(fallBack bool) error {
 		if err := c.tune(&c.Settings); err != nil {
 			return err
 		}
-		if c.Upgrade != nil {
-			if err := c.tune(&c.Upgrade.Settings); err != nil {
+		if c.upgrade != nil {
+			if err := c.tune(&c.upgrade.Settings); err != nil {
 				return err
 			}
 		}

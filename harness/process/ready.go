@@ -11,8 +11,8 @@ import (
 	"ordeal/workloads"
 )
 
-// ReadyKey is read to check that a node responds. No workload writes it.
-const ReadyKey = "ordeal-ready"
+// readyKey is read to check that a node responds. No workload writes it.
+const readyKey = "ordeal-ready"
 
 // checkServing returns nil if the node is ready.
 //
@@ -28,7 +28,7 @@ func (s *System) checkServing(m *machine) error {
 	timeout := queryTimeout
 	startsInRealTime := !s.ready.Load() && s.cfg.simulation == nil
 	if startsInRealTime || s.settings.Operations != nil {
-		timeout = max(timeout, s.cfg.Timeout) // a user's client may need longer to connect
+		timeout = max(timeout, s.cfg.timeout) // a user's client may need longer to connect
 	}
 	err := withTimeout(timeout, func(ctx context.Context) error { return s.probeReady(ctx, m.Node) })
 	if err != nil {
@@ -66,27 +66,27 @@ func ProbeClient(ctx context.Context, a Adapter, n *Node) error {
 	})
 }
 
-// ProbeRead checks that a client can read ReadyKey. A client without keys uses the queue, stream,
-// watch or lock of that name instead.
+// ProbeRead checks that a client can read the key "ordeal-ready". A client without keys uses the
+// queue, stream, watch or lock of that name instead.
 func ProbeRead(ctx context.Context, c Client) error {
 	if workloads.Supports(c, "Get") {
-		_, err := c.Get(ctx, ReadyKey)
+		_, err := c.Get(ctx, readyKey)
 		return probeError("a read of an absent key", err)
 	}
 	if q, ok := c.(workloads.Queues); ok && workloads.Supports(c, "Take") {
-		_, err := q.Take(ctx, ReadyKey, workloads.RedeliverAfter)
+		_, err := q.Take(ctx, readyKey, workloads.RedeliverAfter)
 		return probeError("a take from a new queue", err)
 	}
 	if s, ok := c.(workloads.Streams); ok && workloads.Supports(c, "Read") {
-		_, err := s.Read(ctx, ReadyKey, 0 /* after */, 1 /* limit */)
+		_, err := s.Read(ctx, readyKey, 0 /* after */, 1 /* limit */)
 		return probeError("a read of a new stream", err)
 	}
 	if w, ok := c.(workloads.Watches); ok && workloads.Supports(c, "Watch") {
-		_, err := w.Watch(ctx, ReadyKey, 0 /* after */, 1 /* limit */)
+		_, err := w.Watch(ctx, readyKey, 0 /* after */, 1 /* limit */)
 		return probeError("a watch of an absent key", err)
 	}
 	if l, ok := c.(workloads.Locks); ok && workloads.Supports(c, "Lock") {
-		name := fmt.Sprint(ReadyKey, "-", rand.Uint32()) // probes run concurrently
+		name := fmt.Sprint(readyKey, "-", rand.Uint32()) // probes run concurrently
 		_, err := l.Lock(ctx, name, probeLease)
 		if err == nil {
 			err = l.Unlock(ctx, name)

@@ -315,9 +315,9 @@ func (s *simulator) plan(t harness.Config) runPlan {
 	return runPlan{
 		Config:   t,
 		Settings: settings,
-		Upgrade:  s.Upgrade,
+		Upgrade:  s.upgrade,
 		Nodes:    nodes,
-		Timeout:  s.Timeout,
+		Timeout:  s.timeout,
 		Pauses:   pauses,
 	}
 }

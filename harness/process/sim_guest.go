@@ -55,12 +55,12 @@ func runSimulated(a Adapter) error {
 	cfg := Config{
 		Adapter:    a,
 		Settings:   p.Settings,
-		Upgrade:    p.Upgrade,
+		upgrade:    p.Upgrade,
 		Nodes:      p.Nodes,
-		Timeout:    p.Timeout,
+		timeout:    p.Timeout,
 		simulation: host,
-		Disks:      true,
-		Clocks:     true,
+		disks:      true,
+		clocks:     true,
 		Network:    func() (network.Network, error) { return simulatedNetwork{host}, nil },
 	}
 	t := p.Config

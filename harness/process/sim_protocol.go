@@ -27,7 +27,7 @@ type runPlan struct {
 	harness.Config
 	// The next four fields are those of the same name in this package's Config.
 	Settings Settings
-	Upgrade  *Upgrade `json:",omitempty"`
+	Upgrade  *upgrade `json:",omitempty"`
 	Nodes    int
 	Timeout  time.Duration
 	// Pauses is the value of -pauses. Only the host uses that, but it distinguishes plans.

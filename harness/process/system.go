@@ -28,20 +28,20 @@ type Config struct {
 	Adapter Adapter
 	// Settings is passed to the adapter in each Node, with the choices of the run's seed.
 	Settings Settings
-	// Upgrade, if not nil, enables the upgrade fault.
-	Upgrade *Upgrade
+	// upgrade, if not nil, enables the upgrade fault.
+	upgrade *upgrade
 	// Nodes is the number of data nodes, from 1 to NodesMax.
 	Nodes int
 	// Network creates the network for a run. The system closes it at the end of that run.
 	Network func() (network.Network, error)
-	// Disks enables disk faults and the loss of unsynced writes. In real time, it requires seccomp.
-	Disks bool
-	// Clocks enables clock jumps. In real time, it requires ptrace.
-	Clocks bool
+	// disks enables disk faults and the loss of unsynced writes. In real time, it requires seccomp.
+	disks bool
+	// clocks enables clock jumps. In real time, it requires ptrace.
+	clocks bool
 	// simulation is nil in real time.
 	simulation *simulation
-	// Timeout bounds each client request.
-	Timeout time.Duration
+	// timeout bounds each client request.
+	timeout time.Duration
 	// dryRun starts no processes. It is used to list the supported faults.
 	dryRun bool
 }
@@ -288,9 +288,9 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 		m.backend = &simulatedBackend{simulation: s.cfg.simulation, node: n, log: log}
 		return m, nil
 	}
-	local := &localBackend{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.Clocks}
+	local := &localBackend{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.clocks}
 	m.backend = local
-	if s.cfg.Disks {
+	if s.cfg.disks {
 		local.disk, err = disk.New(n.Dir) // the error names the directory
 	}
 	return m, err

@@ -50,13 +50,13 @@ func (s *System) Unwrap() []any {
 	if _, plain := s.net.(*network.NoFaults); !plain {
 		parts = append(parts, s.links)
 	}
-	if s.cfg.Disks {
+	if s.cfg.disks {
 		parts = append(parts, disks{s}, s.crashes)
 	}
 	if s.cfg.simulation != nil {
 		parts = append(parts, manyRuns{})
 	}
-	if s.cfg.Clocks {
+	if s.cfg.clocks {
 		parts = append(parts, clocks{s})
 	}
 	if len(s.cfg.Settings.Failpoints) > 0 {
@@ -180,7 +180,7 @@ func (s processes) Resume() (waiting uint64) {
 	return waiting
 }
 
-// disks provides the capabilities that require Config.Disks.
+// disks provides the capabilities that require Config.disks.
 type disks struct{ sys *System }
 
 // InjectDiskFault implements nemesis.Disks.
@@ -200,7 +200,7 @@ func (s disks) HealDisks() (touched uint64) {
 	return touched
 }
 
-// clocks provides the capability that requires Config.Clocks.
+// clocks provides the capability that requires Config.clocks.
 type clocks struct{ sys *System }
 
 // JumpWallClock implements nemesis.WallClocks.

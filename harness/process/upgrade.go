@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// Upgrade describes the version to which the nodes of a run are upgraded.
-type Upgrade struct {
+// upgrade describes the version to which the nodes of a run are upgraded.
+type upgrade struct {
 	// From is the name of the old version, for messages.
 	From string
 	// To is the name of the new version.
@@ -31,7 +31,7 @@ type Upgrade struct {
 type rollout struct {
 	processes
 	// plan has the settings that the seed has chosen.
-	plan Upgrade
+	plan upgrade
 
 	// mu guards the counters and the values of nodes. The map itself does not change after
 	// newRollout.
@@ -57,10 +57,10 @@ type nodeVersion struct {
 
 // newRollout returns the rollout of a system whose nodes have not started, or nil.
 func newRollout(s *System, seed uint64, workload string) *rollout {
-	if s.cfg.Upgrade == nil {
+	if s.cfg.upgrade == nil {
 		return nil
 	}
-	r := &rollout{processes: processes{s}, plan: *s.cfg.Upgrade, nodes: map[*machine]*nodeVersion{}}
+	r := &rollout{processes: processes{s}, plan: *s.cfg.upgrade, nodes: map[*machine]*nodeVersion{}}
 	r.plan.Settings = r.plan.Settings.choose(seed, workload)
 	for _, m := range s.nodes {
 		if m.runsServer && m.Role != nemesis.RoleClient { // a node with that role must never stop

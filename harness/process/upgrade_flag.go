@@ -62,7 +62,7 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 
 	c.upgradeTo = cmp.Or(next.version, settings.Bin)
 	from := build.VersionName(cmp.Or(c.version, c.bin))
-	c.Upgrade = &Upgrade{
+	c.upgrade = &upgrade{
 		From:     cmp.Or(from, "the old version"),
 		To:       build.VersionName(c.upgradeTo),
 		Settings: settings,
@@ -75,7 +75,7 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 // enableUpgrades records the resolved value of -upgrade-to for replays, and adds the upgrade to the
 // requested faults. A replay and a given schedule keep their faults.
 func (c *command) enableUpgrades(d *driver.Driver) {
-	if c.Upgrade == nil {
+	if c.upgrade == nil {
 		return
 	}
 	d.Options[upgradeFlag] = c.upgradeTo

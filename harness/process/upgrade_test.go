@@ -35,8 +35,8 @@ func (a versionedAdapter) Traits() Traits {
 
 // newUpgradeSystem returns a system of two nodes that never start.
 func newUpgradeSystem(t *testing.T, a versionedAdapter) *System {
-	upgrade := &Upgrade{From: "v1", To: "v2", Settings: Settings{Bin: "/new"}}
-	s := New(Config{Adapter: a, Nodes: 2, Upgrade: upgrade})
+	upgrade := &upgrade{From: "v1", To: "v2", Settings: Settings{Bin: "/new"}}
+	s := New(Config{Adapter: a, Nodes: 2, upgrade: upgrade})
 	s.net = new(network.NoFaults)
 	s.settings = Settings{Bin: "/old"}
 	for _, n := range s.planNodes(t.TempDir()) {

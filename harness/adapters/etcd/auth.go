@@ -55,7 +55,7 @@ func withAccount(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, accountKey{}, name)
 }
 
-// Setup implements process.Setup. If ClientOptions.Auth is set, it creates the accounts and enables
+// Setup implements process.Setup. If the option auth is set, it creates the accounts and enables
 // authentication.
 func (c *client) Setup(ctx context.Context, _ *process.Node) (err error) {
 	if !c.auth {

@@ -15,8 +15,8 @@ import (
 	"ordeal/workloads"
 )
 
-// ClientOptions configures [Protocol]. The zero value selects the full API and linearizable reads.
-type ClientOptions struct {
+// clientOptions configures a client. The zero value selects the full API and linearizable reads.
+type clientOptions struct {
 	// Dialect restricts the client to the requests with which Kubernetes gets, creates, updates and
 	// deletes a key. Servers such as kine accept no other transactions. It cannot be combined with
 	// `auth` or serializable reads.
@@ -50,7 +50,7 @@ var Protocol = spec.NewProtocol("etcd", newClient,
 const serializable = "serializable"
 
 // newClient returns the client for the dialect of o. It performs no I/O.
-func newClient(addr string, o ClientOptions) (process.Client, error) {
+func newClient(addr string, o clientOptions) (process.Client, error) {
 	c := &client{addr: addr, serializable: o.Read == serializable, auth: o.Auth}
 	switch {
 	case o.Dialect == "":

@@ -46,7 +46,7 @@ const (
 )
 
 // startMember starts a fake member and returns it with a client.
-func startMember(t *testing.T, o ClientOptions, responses map[string]any) (*fakeMember, process.Client) {
+func startMember(t *testing.T, o clientOptions, responses map[string]any) (*fakeMember, process.Client) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	m := &fakeMember{responses: responses, listener: listener}
@@ -132,7 +132,7 @@ func TestResponses(t *testing.T) {
 	ctx := t.Context()
 
 	t.Run("serializable get", func(t *testing.T) {
-		m, c := startMember(t, ClientOptions{Read: serializable}, map[string]any{rangeMethod: found("\xff\x00")})
+		m, c := startMember(t, clientOptions{Read: serializable}, map[string]any{rangeMethod: found("\xff\x00")})
 		got, err := c.Get(ctx, "k")
 		require.NoError(t, err)
 		require.Equal(t, workloads.Some("\xff\x00"), got)
@@ -140,14 +140,14 @@ func TestResponses(t *testing.T) {
 	})
 
 	t.Run("absent key", func(t *testing.T) {
-		_, c := startMember(t, ClientOptions{}, map[string]any{rangeMethod: &pb.RangeResponse{}})
+		_, c := startMember(t, clientOptions{}, map[string]any{rangeMethod: &pb.RangeResponse{}})
 		got, err := c.Get(ctx, "k")
 		require.NoError(t, err)
 		require.Equal(t, workloads.Value{}, got)
 	})
 
 	t.Run("failed swap", func(t *testing.T) {
-		m, c := startMember(t, ClientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{
+		m, c := startMember(t, clientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{
 			Responses: []*pb.ResponseOp{{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found("a")}}},
 		}})
 		swap, err := c.CompareAndSwap(ctx, "k", workloads.Some(""), "b")
@@ -160,7 +160,7 @@ func TestResponses(t *testing.T) {
 
 	t.Run("revision of a put", func(t *testing.T) {
 		for read, want := range map[string]int64{"linearizable": 7, serializable: 0} {
-			_, c := startMember(t, ClientOptions{Read: read}, map[string]any{
+			_, c := startMember(t, clientOptions{Read: read}, map[string]any{
 				putMethod: &pb.PutResponse{Header: &pb.ResponseHeader{Revision: 7}},
 			})
 			require.NoError(t, c.Put(ctx, "k", "v"))
@@ -169,7 +169,7 @@ func TestResponses(t *testing.T) {
 	})
 
 	t.Run("swap after a read at a revision", func(t *testing.T) {
-		m, c := startMember(t, ClientOptions{}, map[string]any{
+		m, c := startMember(t, clientOptions{}, map[string]any{
 			rangeMethod: found("a"),
 			txnMethod:   &pb.TxnResponse{Succeeded: true},
 		})
@@ -183,13 +183,13 @@ func TestResponses(t *testing.T) {
 	})
 
 	t.Run("empty transaction response", func(t *testing.T) {
-		_, c := startMember(t, ClientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{}})
+		_, c := startMember(t, clientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{}})
 		_, err := c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
 		require.Error(t, err, "response has neither success nor a failure result")
 	})
 
 	t.Run("compacted watch", func(t *testing.T) {
-		_, c := startMember(t, ClientOptions{}, map[string]any{
+		_, c := startMember(t, clientOptions{}, map[string]any{
 			watchMethod: &pb.WatchResponse{CompactRevision: 3, Canceled: true},
 		})
 		require.NoError(t, c.(workloads.Feeds).StartWatch(ctx, checker.Watch{ID: 1, From: 2}))
@@ -204,7 +204,7 @@ func TestResponses(t *testing.T) {
 
 func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
-	for o, want := range map[ClientOptions]string{
+	for o, want := range map[clientOptions]string{
 		{Dialect: "k8s"}: "unknown dialect",
 		{Dialect: "kubernetes", Read: serializable}: "only linearizable",
 	} {
@@ -228,7 +228,7 @@ func TestErrors(t *testing.T) {
 		status.Error(codes.NotFound, "from a proxy"):                                             false,
 		status.Error(codes.Unknown, ""):                                                          false,
 	} {
-		m, c := startMember(t, ClientOptions{}, map[string]any{putMethod: response})
+		m, c := startMember(t, clientOptions{}, map[string]any{putMethod: response})
 		err := c.Put(t.Context(), "k", "v")
 		require.Error(t, err)
 		if certain {
@@ -250,11 +250,11 @@ func TestLogin(t *testing.T) {
 		}
 		return status.Error(codes.Unavailable, "etcdserver: request timed out")
 	}
-	m, c := startMember(t, ClientOptions{Auth: true}, map[string]any{putMethod: put, loginMethod: hangUp{}})
+	m, c := startMember(t, clientOptions{Auth: true}, map[string]any{putMethod: put, loginMethod: hangUp{}})
 	require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect)
 	require.Len(t, received[*pb.PutRequest](m), 1)
 
-	m, c = startMember(t, ClientOptions{Auth: true}, map[string]any{
+	m, c = startMember(t, clientOptions{Auth: true}, map[string]any{
 		putMethod:   put,
 		loginMethod: &pb.AuthenticateResponse{Token: "valid"},
 	})
@@ -271,7 +271,7 @@ func TestLogin(t *testing.T) {
 func TestWriteIsSentOnce(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []string{"", "kubernetes"} {
-		m, c := startMember(t, ClientOptions{Dialect: dialect}, map[string]any{
+		m, c := startMember(t, clientOptions{Dialect: dialect}, map[string]any{
 			rangeMethod: found("a"),
 			putMethod:   hangUp{},
 			txnMethod:   hangUp{},
@@ -336,7 +336,7 @@ func TestKubernetesDialect(t *testing.T) {
 	t.Parallel()
 	const key = "/registry/k"
 	ctx := t.Context()
-	o := ClientOptions{Dialect: "kubernetes"}
+	o := clientOptions{Dialect: "kubernetes"}
 	get := []*pb.RequestOp{getOp(key, false)}
 	txn := func(revision int64, do *pb.RequestOp, failure []*pb.RequestOp) *pb.TxnRequest {
 		return &pb.TxnRequest{

@@ -19,7 +19,7 @@ func TestRenewVerifiesLockKey(t *testing.T) {
 		"earlier term":     {Header: &pb.ResponseHeader{RaftTerm: 3}, Kvs: found("").Kvs},
 	} {
 		renewed := &pb.LeaseKeepAliveResponse{Header: &pb.ResponseHeader{RaftTerm: 2}, ID: 7, TTL: 2}
-		_, c := startMember(t, ClientOptions{}, map[string]any{keepAliveMethod: renewed, rangeMethod: read})
+		_, c := startMember(t, clientOptions{}, map[string]any{keepAliveMethod: renewed, rangeMethod: read})
 		err := c.(workloads.Locks).Renew(t.Context(), "lock", 0)
 		if want == "" {
 			require.NoError(t, err)

@@ -23,7 +23,7 @@ func viewsOf(t *testing.T, responses map[string]any) map[string]process.View {
 	}
 	all[rangeMethod] = found("a")
 	maps.Copy(all, responses)
-	_, c := startMember(t, ClientOptions{}, all)
+	_, c := startMember(t, clientOptions{}, all)
 	views, err := c.(process.Views).Views(t.Context(), &process.Node{})
 	require.NoError(t, err)
 	byName := map[string]process.View{}

@@ -40,14 +40,14 @@ type client struct {
 	nodes int
 	// replicas is the replication factor of all streams.
 	replicas int
-	// retention is the policy of the queues' stream; see ClientOptions.Retention.
+	// retention is the policy of the queues' stream; see clientOptions.Retention.
 	retention string
 	// consumer is the consumer of the last read of a stream or watch, or zero if that read failed.
 	consumer orderedConsumer
 }
 
-// ClientOptions configures a client.
-type ClientOptions struct {
+// clientOptions configures a client.
+type clientOptions struct {
 	// Nodes is the number of servers. The client's streams have that many replicas, but at most 3.
 	//
 	// Default: 3
@@ -87,7 +87,7 @@ var Protocol = spec.NewProtocol("nats", newClient,
 const direct = "direct"
 
 // newClient returns a client of the server at addr. It performs no I/O.
-func newClient(addr string, o ClientOptions) (*client, error) {
+func newClient(addr string, o clientOptions) (*client, error) {
 	if o.Nodes < 0 {
 		return nil, fmt.Errorf("nats: nodes is %d (want the number of servers)", o.Nodes)
 	}

@@ -31,7 +31,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 			}
 		}
 	})
-	c, err := newClient(server.Addr, ClientOptions{})
+	c, err := newClient(server.Addr, clientOptions{})
 	require.NoError(t, err)
 	defer c.Close()
 	for _, err := range []error{
@@ -54,7 +54,7 @@ func TestHandshakeEndsWithContext(t *testing.T) {
 	server := fakeserver.Start(t, func(conn net.Conn, _ func(string)) { _, _ = io.Copy(io.Discard, conn) })
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	c, err := newClient(server.Addr, ClientOptions{})
+	c, err := newClient(server.Addr, clientOptions{})
 	require.NoError(t, err)
 	err = c.Put(ctx, "k", "v")
 	require.ErrorIs(t, err, workloads.ErrNoEffect)
@@ -64,7 +64,7 @@ func TestHandshakeEndsWithContext(t *testing.T) {
 
 func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
-	_, err := newClient("localhost:1", ClientOptions{Nodes: -1})
+	_, err := newClient("localhost:1", clientOptions{Nodes: -1})
 	require.Error(t, err)
 }
 

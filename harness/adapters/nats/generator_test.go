@@ -137,7 +137,7 @@ func serveMessages(t *testing.T, ids []string) *client {
 			}
 		}
 	})
-	c, err := newClient(server.Addr, ClientOptions{})
+	c, err := newClient(server.Addr, clientOptions{})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c

@@ -11,8 +11,8 @@ import (
 	"ordeal/workloads"
 )
 
-// ClientOptions configures a client. The zero value is for a server without Sentinel.
-type ClientOptions struct {
+// clientOptions configures a client. The zero value is for a server without Sentinel.
+type clientOptions struct {
 	// Sentinel is the address of a Redis Sentinel, which the client asks for the master's address.
 	// It needs `master`.
 	//
@@ -31,7 +31,7 @@ type ClientOptions struct {
 	Read string `yaml:"read" jsonschema:"enum=master,enum=replica"`
 	// Commands, unless it is zero, replaces the commands of Redis. The client then supports only
 	// the key-value workloads, and a node is ready once a get succeeds.
-	Commands `yaml:",inline"`
+	commands `yaml:",inline"`
 }
 
 // Protocol is the client of a server with the protocol of Redis. It connects on demand.
@@ -58,23 +58,23 @@ type client struct {
 	token string
 }
 
-func newClient(addr string, o ClientOptions) (*client, error) {
+func newClient(addr string, o clientOptions) (*client, error) {
 	if (o.Sentinel == "") != (o.Master == "") {
 		return nil, errors.New(
 			"redis: set both sentinel (its address) and master (the name that it monitors), or neither")
 	}
 	c := &client{addr: addr}
-	c.commands = cmp.Or(o.Commands, Commands{
+	c.commands = cmp.Or(o.commands, commands{
 		Get:       "GET $KEY",
 		Put:       "SET $KEY $VALUE",
 		Delete:    "DEL $KEY",
 		Append:    "APPEND $KEY $VALUE",
 		Increment: "INCR $KEY",
 	})
-	c.master = &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master, commands: o.Commands}
+	c.master = &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master, commands: o.commands}
 	c.reads = c.master
 	if o.Read == replica {
-		c.reads = &link{addr: addr, commands: o.Commands}
+		c.reads = &link{addr: addr, commands: o.commands}
 	}
 	return c, nil
 }

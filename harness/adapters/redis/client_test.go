@@ -47,7 +47,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 	server := startServer(t, map[string]string{})
 	host, port, _ := net.SplitHostPort(server.Addr)
 	sentinel := startServer(t, map[string]string{"SENTINEL": "*2\r\n+" + host + "\r\n+" + port})
-	for _, o := range []ClientOptions{{}, {Sentinel: sentinel.Addr, Master: "m"}} {
+	for _, o := range []clientOptions{{}, {Sentinel: sentinel.Addr, Master: "m"}} {
 		c := mustClient(t, server.Addr, o)
 		_, appendErr := c.Append(t.Context(), "s", "v")
 		for _, err := range []error{appendErr, c.Put(t.Context(), "k", "v"), c.Delete(t.Context(), "k")} {
@@ -57,11 +57,11 @@ func TestWriteIsSentOnce(t *testing.T) {
 		c.Close()
 	}
 	require.Equal(t, []string{"XADD", "SET", "DEL", "XADD", "SET", "DEL"}, server.Stop())
-	require.ErrorIs(t, mustClient(t, server.Addr, ClientOptions{}).Put(t.Context(), "k", "v"), workloads.ErrNoEffect,
+	require.ErrorIs(t, mustClient(t, server.Addr, clientOptions{}).Put(t.Context(), "k", "v"), workloads.ErrNoEffect,
 		"the connection is refused")
 }
 
-func mustClient(t *testing.T, addr string, o ClientOptions) *client {
+func mustClient(t *testing.T, addr string, o clientOptions) *client {
 	c, err := newClient(addr, o)
 	require.NoError(t, err)
 	return c
@@ -74,7 +74,7 @@ func TestOutcomeOfErrorReply(t *testing.T) {
 		"-ERR unknown command": true,
 		"-ERR leadership lost": false,
 	} {
-		c := mustClient(t, startServer(t, map[string]string{"SET": reply}).Addr, ClientOptions{})
+		c := mustClient(t, startServer(t, map[string]string{"SET": reply}).Addr, clientOptions{})
 		err := c.Put(t.Context(), "k", "v")
 		c.Close()
 		require.Error(t, err, "%q", reply)
@@ -97,7 +97,7 @@ func TestOutcomeOfExec(t *testing.T) {
 			"SET":   "+QUEUED",
 			"EXEC":  reply,
 		})
-		c := mustClient(t, server.Addr, ClientOptions{})
+		c := mustClient(t, server.Addr, clientOptions{})
 		_, err := c.Transact(t.Context(), []string{"k"}, setKey)
 		c.Close()
 		require.Error(t, err, "%q", reply)
@@ -109,7 +109,7 @@ func TestOutcomeOfExec(t *testing.T) {
 func TestUnknownMaster(t *testing.T) {
 	t.Parallel()
 	sentinel := startServer(t, map[string]string{"SENTINEL": "*-1"})
-	_, err := mustClient(t, "localhost:1", ClientOptions{Sentinel: sentinel.Addr, Master: "m"}).Get(t.Context(), "k")
+	_, err := mustClient(t, "localhost:1", clientOptions{Sentinel: sentinel.Addr, Master: "m"}).Get(t.Context(), "k")
 	require.ErrorContains(t, err, "no master named m")
 }
 
@@ -118,7 +118,7 @@ func TestUnknownMaster(t *testing.T) {
 func TestSelfConnection(t *testing.T) {
 	t.Parallel()
 	echo := fakeserver.Start(t, func(conn net.Conn, _ func(string)) { _, _ = io.Copy(conn, conn) })
-	c := mustClient(t, echo.Addr, ClientOptions{})
+	c := mustClient(t, echo.Addr, clientOptions{})
 	defer c.Close()
 	require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect)
 	require.ErrorIs(t, c.Delete(t.Context(), "k"), workloads.ErrNoEffect)
@@ -128,7 +128,7 @@ func TestSelfConnection(t *testing.T) {
 
 func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
-	for _, o := range []ClientOptions{{Sentinel: "localhost:2"}, {Master: "m"}} {
+	for _, o := range []clientOptions{{Sentinel: "localhost:2"}, {Master: "m"}} {
 		_, err := newClient("localhost:1", o)
 		require.Error(t, err, "%+v", o)
 	}

@@ -12,10 +12,10 @@ import (
 	"ordeal/workloads"
 )
 
-// Commands holds the command templates for a server that has Redis's wire protocol but other
+// commands holds the command templates for a server that has Redis's wire protocol but other
 // commands. A template is split at white space, and then $KEY, $VALUE and $OLD are replaced. After
 // an unexpected reply or any other error, the outcome of a sent write is unknown.
-type Commands struct {
+type commands struct {
 	// Get is the command that reads `$KEY`. Its reply must be a string or nil. It is required if
 	// any other command is given.
 	//
@@ -66,7 +66,7 @@ type commandClient struct {
 	master *link
 	// reads is master, or a link to the client's own server.
 	reads    *link
-	commands Commands
+	commands commands
 }
 
 // templateClient is the client of a user's Commands, which may omit operations.
@@ -96,9 +96,9 @@ func (c templateClient) SwapsFrom(old workloads.Value) bool {
 }
 
 // newProtocolClient returns a templateClient if o has templates, and otherwise a client of Redis.
-func newProtocolClient(addr string, o ClientOptions) (process.Client, error) {
+func newProtocolClient(addr string, o clientOptions) (process.Client, error) {
 	c, err := newClient(addr, o)
-	if err != nil || o.Commands == (Commands{}) {
+	if err != nil || o.commands == (commands{}) {
 		return c, err
 	}
 	// check adds an error unless the template uses exactly the variables want, which are sorted.

@@ -10,10 +10,10 @@ import (
 	"ordeal/workloads"
 )
 
-var testCommands = Commands{Get: "R $KEY", Put: "W $KEY $VALUE", Swap: "S $KEY $OLD $VALUE", Absent: "MISSING"}
+var testCommands = commands{Get: "R $KEY", Put: "W $KEY $VALUE", Swap: "S $KEY $OLD $VALUE", Absent: "MISSING"}
 
 func dialCommands(t *testing.T, addr string) process.Client {
-	c, err := newProtocolClient(addr, ClientOptions{Commands: testCommands})
+	c, err := newProtocolClient(addr, clientOptions{commands: testCommands})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
@@ -63,12 +63,12 @@ func TestUnsentCommandsHaveNoEffect(t *testing.T) {
 
 func TestInvalidCommands(t *testing.T) {
 	t.Parallel()
-	for want, commands := range map[string]Commands{
+	for want, commands := range map[string]commands{
 		"get: want":    {Absent: "MISSING"},
 		"put: want":    {Get: "R $KEY", Put: "W $KEY"},
 		"delete: want": {Get: "R $KEY", Put: "W $KEY $VALUE", Delete: "D $KEY $HOST"},
 	} {
-		_, err := newProtocolClient("localhost:1", ClientOptions{Commands: commands})
+		_, err := newProtocolClient("localhost:1", clientOptions{commands: commands})
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -78,7 +78,7 @@ func TestAppendAndIncrement(t *testing.T) {
 	server := startServer(t, map[string]string{"INCR": ":1", "APPEND": "-ERR unknown command 'APPEND'"})
 	require.Empty(t, workloads.NonIdempotent(dialCommands(t, server.Addr)), "there are no templates")
 
-	c, err := newClient(server.Addr, ClientOptions{})
+	c, err := newClient(server.Addr, clientOptions{})
 	require.NoError(t, err)
 	defer c.Close()
 	require.Equal(t, []string{"append", "counter"}, workloads.NonIdempotent(c))

@@ -22,7 +22,7 @@ type link struct {
 	// master, unless it is "", is the name of the master whose address the sentinel provides.
 	master string
 	// commands is zero for Redis. The error replies of other servers are never rejections.
-	commands Commands
+	commands commands
 
 	// conn carries all commands. It is nil while the link is closed.
 	conn redis.Conn
@@ -107,7 +107,7 @@ func (l *link) do(ctx context.Context, args ...any) (any, error) {
 		return nil, nil
 	}
 
-	isRedis := l.commands == (Commands{})
+	isRedis := l.commands == (commands{})
 	if isRedis && isRejection(err) {
 		err = workloads.NoEffect(err)
 	}

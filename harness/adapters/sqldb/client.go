@@ -16,8 +16,8 @@ import (
 	"ordeal/workloads"
 )
 
-// ClientOptions configures a client.
-type ClientOptions struct {
+// clientOptions configures a client.
+type clientOptions struct {
 	// Driver is the name of a database/sql driver. The drivers `postgres` and `mysql` are built in.
 	//
 	// Example: postgres
@@ -69,12 +69,12 @@ type client struct {
 	writes *session
 	// reads runs the read-only transactions. It is one of the other two.
 	reads   *session
-	options ClientOptions
+	options clientOptions
 }
 
 // newClient validates o and returns a client of the server with the connection string dsn. It
 // performs no I/O.
-func newClient(dsn string, o ClientOptions) (*client, error) {
+func newClient(dsn string, o clientOptions) (*client, error) {
 	if !slices.Contains(sql.Drivers(), o.Driver) {
 		return nil, fmt.Errorf("sql: unknown driver %q (want %s)", o.Driver, strings.Join(sql.Drivers(), " or "))
 	}

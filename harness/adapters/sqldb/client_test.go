@@ -52,7 +52,7 @@ func servePostgres(conn net.Conn, record func(string)) {
 func TestWriteIsSentOnce(t *testing.T) {
 	t.Parallel()
 	server := fakeserver.Start(t, servePostgres)
-	c, err := newClient("postgres://test@"+server.Addr+"/test?sslmode=disable", ClientOptions{Driver: "postgres"})
+	c, err := newClient("postgres://test@"+server.Addr+"/test?sslmode=disable", clientOptions{Driver: "postgres"})
 	require.NoError(t, err)
 	defer c.Close()
 	for _, err := range []error{c.Put(t.Context(), "k", "v"), c.Delete(t.Context(), "k")} {
@@ -65,7 +65,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 
 func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
-	for _, o := range []ClientOptions{{}, {Driver: "mysql", Isolation: "none"}} {
+	for _, o := range []clientOptions{{}, {Driver: "mysql", Isolation: "none"}} {
 		_, err := newClient("", o)
 		require.Error(t, err, "%+v", o)
 	}

@@ -21,7 +21,7 @@ var file string
 // promoted, because PostgreSQL leaves failover to other tools.
 func NewPostgres() process.Adapter {
 	p := &postgres{isolation: serializable}
-	newPostgresClient := func(dsn string, o ClientOptions) (postgresClient, error) {
+	newPostgresClient := func(dsn string, o clientOptions) (postgresClient, error) {
 		o.Isolation = p.isolation
 		c, err := newClient(dsn, o)
 		return postgresClient{c}, err

@@ -15,8 +15,8 @@ import (
 	"ordeal/workloads"
 )
 
-// ClientOptions configures a client.
-type ClientOptions struct {
+// clientOptions configures a client.
+type clientOptions struct {
 	// Read selects how the client reads. A `local` read returns the node's own state, which may be
 	// stale. With `sync`, the node first catches up with the leader.
 	//
@@ -44,7 +44,7 @@ type client struct {
 	lock session
 }
 
-func newClient(addr string, o ClientOptions) (*client, error) {
+func newClient(addr string, o clientOptions) (*client, error) {
 	return &client{session: session{addr: addr, timeout: sessionTimeout}, sync: o.Read == syncFirst}, nil
 }
 

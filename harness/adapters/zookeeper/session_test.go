@@ -32,7 +32,7 @@ func startServer(t *testing.T) (fakeserver.Server, *client) {
 			_ = frame(nil).int32(xid).int64(0).int32(0).send(conn)
 		}
 	})
-	c, err := newClient(server.Addr, ClientOptions{})
+	c, err := newClient(server.Addr, clientOptions{})
 	require.NoError(t, err)
 	return server, c
 }
@@ -67,7 +67,7 @@ func TestSessionLifetime(t *testing.T) {
 
 func TestFailedHandshakeHasNoEffect(t *testing.T) {
 	t.Parallel()
-	c, err := newClient(fakeserver.Start(t, func(net.Conn, func(string)) {}).Addr, ClientOptions{})
+	c, err := newClient(fakeserver.Start(t, func(net.Conn, func(string)) {}).Addr, clientOptions{})
 	require.NoError(t, err)
 	require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect)
 	require.Nil(t, c.conn)
