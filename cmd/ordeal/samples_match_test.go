@@ -8,13 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// masks normalize output that varies between revisions or machines: hashes, numbers and column
-// widths.
+// masks normalize output that varies between revisions or machines: hashes, durations, numbers and
+// column widths.
 var masks = []struct {
 	pattern     *regexp.Regexp
 	replacement string
 }{
 	{pattern: regexp.MustCompile(`\b[0-9a-f]{16}\b`), replacement: "HASH"},
+	{pattern: regexp.MustCompile(`\b([\d.]+(h|ms|m|s))+\b`), replacement: "DURATION"},
 	{pattern: regexp.MustCompile(`\d+(\.\d+)?`), replacement: "0"},
 	{pattern: regexp.MustCompile(`  +`), replacement: " "},
 	{pattern: regexp.MustCompile(`──+`), replacement: "─"},
@@ -52,6 +53,7 @@ func TestMatchesOutput(t *testing.T) {
 	}{
 		{want: "a 12  b", printed: "a 7 b\n", ok: true},
 		{want: "a 12 b", printed: "a 7 c\n", ok: false},
+		{want: "in 15s: OK", printed: "in 1m16s: OK\n", ok: true},
 		{want: "a …", printed: "a 7 c\n", ok: true},
 		{want: "a …", printed: "a 7 c\nd\n", ok: false},
 		{want: "...\nd", printed: "a 7 c\nd\n", ok: true},
