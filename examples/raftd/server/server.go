@@ -1,4 +1,5 @@
-// Package server implements one node of raftd.
+// Package server implements one node of raftd. [Main] opens the Raft log, joins or founds the
+// cluster, and serves the HTTP routes for keys and for administration.
 package server
 
 import (
