@@ -50,9 +50,13 @@ func (r *checkJSON) remarks() []string {
 
 // print prints the verdict, the remarks and the violations.
 func (r *checkJSON) print(w io.Writer) {
-	counts := fmt.Sprintf("%d operations recorded, %d checked, on %d keys", r.Ops, r.Checked, r.Keys)
+	keys := fmt.Sprint(r.Keys, " keys")
+	if r.Keys == 1 {
+		keys = "1 key"
+	}
+	counts := fmt.Sprintf("%d operations recorded, %d checked, on %s", r.Ops, r.Checked, keys)
 	if r.Consistency != "" {
-		counts = fmt.Sprintf("%d transactions recorded, %d operations checked, on %d keys", r.Ops, r.Checked, r.Keys)
+		counts = fmt.Sprintf("%d transactions recorded, %d operations checked, on %s", r.Ops, r.Checked, keys)
 	}
 	// The interpretation is worth a mention unless it is the default for a run.
 	if r.Format != formats.JSONL || r.Model != formats.Registers.Name {

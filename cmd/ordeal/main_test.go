@@ -265,7 +265,7 @@ func TestCheckRegisters(t *testing.T) {
 	require.Len(t, line.Violations[0].Ops, 2)
 	code, stdout, stderr = ordeal(t, dir, "check", "-model=register", "history.edn")
 	require.Equal(t, driver.ExitFail, code, stderr)
-	require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 keys; edn, checked as register)")
+	require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 key; edn, checked as register)")
 }
 
 // TestCheckObjects checks that a set history keeps its verdict when it is converted from a
@@ -280,7 +280,7 @@ func TestCheckObjects(t *testing.T) {
 	for _, to := range []string{"ours.jsonl", "theirs.edn", "again.jsonl"} {
 		code, stdout, stderr := ordeal(t, dir, "check", "-out="+to, from)
 		require.Equal(t, driver.ExitFail, code, stderr)
-		require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 keys; ")
+		require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 key; ")
 		require.Contains(t, stdout, "checked as set)")
 		require.Contains(t, stdout, `is missing "7", although c0's add "7" to it had been acknowledged`)
 		from = to

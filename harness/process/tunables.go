@@ -123,9 +123,12 @@ func (c *command) tune(s *Settings) error {
 	}
 
 	// Seeds do not choose a setting whose flag the user has passed in -args.
-	s.Tunables = slices.DeleteFunc(all, func(t Tunable) bool { return t.Flag != "" && hasFlag(s.Args, t.Flag) })
+	isPassed := func(t Tunable) bool { return t.Flag != "" && hasFlag(s.Args, t.Flag) }
+	s.Tunables = slices.DeleteFunc(slices.Clone(all), isPassed)
 	if len(missing) > 0 {
-		fmt.Fprintln(c.status, "settings that this executable lacks:", strings.Join(missing, ", "))
+		first := all[slices.Index(names, missing[0])]
+		fmt.Fprintf(c.status, "warning: the runs do not vary the settings that this executable lacks: %s\n  %s: %s\n",
+			strings.Join(missing, ", "), first.Name, first.Missing)
 	}
 	return nil
 }
