@@ -51,7 +51,7 @@ func TestInitClient(t *testing.T) {
 			}
 			expect(driver.ExitUsage, "unknown client language", "init", "-client=cobol")
 			expect(driver.ExitOK, c.file, "init", "-client="+language)
-			expect(driver.ExitOK, "-check", "test", "-h")
+			expect(driver.ExitOK, "-check", "help", "test")
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 			defer cancel()
 			_, err := startProgram(t, command).Get(ctx, "k")

@@ -334,7 +334,9 @@ func runFaultEvidence(t *testing.T, mode, fault, duration string, wantCode int) 
 func TestTargetedCrashes(t *testing.T) {
 	t.Parallel()
 	for event, want := range map[string]string{
-		"sync": "sync of log", "rename": "rename to snapshot", "snapshot": "(sync of snapshot.tmp|rename to snapshot)",
+		"sync":     "sync of log",
+		"rename":   "rename to snapshot",
+		"snapshot": "((creation|sync) of snapshot.tmp|rename to snapshot)",
 	} {
 		t.Run(event, func(t *testing.T) {
 			t.Parallel()
@@ -397,7 +399,7 @@ func TestNodeExitsAtStartup(t *testing.T) {
 	code, text, _ := runCommand(t, "broken", "-nemesis=none", "-duration=1s")
 	require.Equal(t, driver.ExitUnknown, code, "%s", text)
 	require.Regexp(t, `the system did not start: n1 exited 1\d times in a row, first with\sexit status 7`, text)
-	require.Contains(t, text, `log: "FATA unlicensed"`)
+	require.Regexp(t, `log:\s+"FATA\s+unlicensed"`, text)
 }
 
 func TestNodeIsRestartedAfterItsFirstStart(t *testing.T) {

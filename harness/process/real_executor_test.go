@@ -31,5 +31,9 @@ func TestCrashOfHarnessAffectsOnlyItsRun(t *testing.T) {
 	require.Contains(t, string(crash), "process_test.go")
 	files, err := os.ReadDir(out)
 	require.NoError(t, err)
-	require.Len(t, files, 2, "the nodes' data is removed")
+	var names []string
+	for _, file := range files {
+		names = append(names, file.Name())
+	}
+	require.Equal(t, []string{"register-1", "register-2", "runs.html"}, names, "the nodes' data is removed")
 }
