@@ -17,6 +17,11 @@ const (
 	statesListedMax = 12
 	// evidenceMax bounds a cell of a table, in characters.
 	evidenceMax = 50
+	// outageTopic is the topic of the warning for a run in which the system was mostly unavailable.
+	outageTopic = "most operations failed, so little was tested"
+	// Heavy faults cause such runs now and then. They weaken a search only if they are at
+	// least one in outageOdds.
+	outageOdds = 20
 )
 
 // changeKinds lists the keys of Tally.Changes in the order in which they are printed.
@@ -49,6 +54,9 @@ func (d *Driver) describeTally(t *Tally) (lines []string) {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
 		n := t.Warnings[topic]
+		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == outageTopic && !d.Verbose {
+			continue
+		}
 		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)
 	}
 	return lines
