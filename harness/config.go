@@ -66,9 +66,6 @@ type Config struct {
 	SetupOnly bool `json:"setup_only,omitempty"`
 	// ListVariants fills Summary.Variants. It does not affect the trace.
 	ListVariants bool `json:"list_variants,omitempty"`
-	// Survey marks a run that measures the code that its workload reaches. It has no generated
-	// operations, and a simulated server has the first choice of each setting.
-	Survey bool `json:"survey,omitempty"`
 	// StartTimeout is how long the system may take to become ready; 0 selects DefaultStartTimeout.
 	// If it exceeds RecoveryTimeout, it also replaces that, because a recovery restarts nodes.
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`

@@ -96,7 +96,7 @@ func (s *Session) hasPostponedUpgrade() bool {
 // startOperations starts the operations of an Operated system, and reports whether there are any.
 func (s *Session) startOperations() bool {
 	system, ok := s.System.(Operated)
-	return ok && !s.Survey && system.StartOperations(s.Script)
+	return ok && system.StartOperations(s.Script)
 }
 
 // endOperations ends them, and reports whether the system is fit for checkQuiet.

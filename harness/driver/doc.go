@@ -9,9 +9,10 @@
 // A command that needs more control defines its system's flags, passes them to [New], sets fields
 // of the [Driver], and calls [Driver.Main]. The arguments then select one of three jobs:
 //
-//   - A search (search.go) performs a run for each seed and workload. It counts them in a [Tally],
-//     groups those that are not OK into [Findings], and replays the first run of each new failure to
-//     check that it is deterministic. Go tests and nightly runs are the same search with a [Series].
+//   - A search (search.go) performs the runs that its selector (selector.go) chooses among the seeds
+//     and workloads. It counts them in a [Tally], groups those that are not OK into [Findings], and
+//     replays the first run of each new failure to check that it is deterministic. Go tests and
+//     nightly runs are the same search with a [Series].
 //   - A replay (replay.go) repeats the run that is recorded in a directory. If the traces differ,
 //     it shows the first difference (difference.go).
 //   - -nemesis=list prints the fault families that the system supports.

@@ -10,7 +10,6 @@ import (
 	"iter"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"sync" //tidy:sync runs are performed in parallel, each in a world of its own
 	"time"
 
@@ -65,8 +64,6 @@ type Driver struct {
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
-	// Surveys is set if runs may have Summary.Entered, by which an open-ended search allocates them.
-	Surveys bool
 	// SharesCluster is set if the system supports companions, which an open-ended search then adds.
 	SharesCluster bool
 
@@ -99,8 +96,6 @@ type Driver struct {
 	interrupted <-chan struct{}
 	// recorded is the run in ReplayPath.
 	recorded *harness.Summary
-	// shares is nil if all workloads get the same seeds, without chosen companions.
-	shares allocation
 }
 
 // Close releases the Executor.
@@ -125,43 +120,9 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	return c
 }
 
-// Configs yields the runs that the flags select, until the -for duration has elapsed. It
-// interleaves the workloads, so that a bug that only one of them finds is found early. With
-// -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
-// open-ended search, some workloads get more seeds than others; see allocate.
-func (d *Driver) Configs(yield func(harness.Config) bool) {
-	began := time.Now()
-	names := d.Workloads()
-	// used counts the seeds that each workload has had.
-	used := make([]uint64, len(names))
-	expired := func() bool {
-		// A limit that the user has not chosen must not leave a workload untested.
-		incomplete := d.SearchesByDefault() && slices.Contains(used, 0)
-		return d.For > 0 && time.Since(began) >= d.For && !incomplete
-	}
-	for turn := range d.Seeds * len(names) {
-		i := turn % len(names)
-		if d.shares != nil {
-			i = d.shares.next(used)
-		}
-		seed := d.Seed + used[i]*max(1, d.Stride)
-		used[i]++
-		for n := range d.repetitions {
-			c := d.repetition(names[i], seed, n)
-			if d.shares != nil && d.SharesCluster && !IsSet(d.FlagSet, "with") {
-				c.Companions = d.shares.companions(d.loads(), i, seed)
-			}
-			if !yield(c) || expired() {
-				return
-			}
-		}
-	}
-}
-
 // repetition returns the configuration of run n of a seed, counting from 0. Each run after the
 // first has a directory of its own, which it keeps only if it is not OK.
-func (d *Driver) repetition(workload string, seed uint64, n int) harness.Config {
-	c := d.ConfigFor(workload, seed)
+func repetition(c harness.Config, n int) harness.Config {
 	if n > 0 && c.Out != "" {
 		c.Out = fmt.Sprintf("%s-repeat-%d", c.Out, n+1)
 		c.FailedOnly = true

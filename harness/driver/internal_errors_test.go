@@ -81,7 +81,7 @@ func TestUsageErrorEndsSearch(t *testing.T) {
 	require.Equal(t, 1, runs)
 }
 
-// TestPanicsAroundRunsKeepVerdict plants panics in the steering and in the shrinker.
+// TestPanicsAroundRunsKeepVerdict plants panics in the traits and in the shrinker.
 func TestPanicsAroundRunsKeepVerdict(t *testing.T) {
 	t.Parallel()
 	d, out := newDriver(harness.Config{Out: t.TempDir()})
@@ -92,9 +92,9 @@ func TestPanicsAroundRunsKeepVerdict(t *testing.T) {
 		}
 		return nil
 	})
-	d.Traits = func(harness.Config) driver.Traits { panic("planted in the steering") }
+	d.Traits = func(harness.Config) driver.Traits { panic("planted in the traits") }
 	d.Passes = []driver.ShrinkPass{{Parts: func(harness.Config) int { panic("planted in a pass") }}}
 	require.Equal(t, driver.ExitFail, d.Main([]string{"-until-fail"}), out)
-	require.Contains(t, out.String(), "planted in the steering")
+	require.Contains(t, out.String(), "planted in the traits")
 	require.Contains(t, out.String(), "shrinking failed: internal error in the harness: panic: planted in a pass")
 }

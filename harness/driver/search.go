@@ -100,8 +100,8 @@ func (d *Driver) Search(ctx context.Context, results *Results, series Series) (n
 	return s.notes(), err
 }
 
-// run performs the runs without faults, the survey and the seeds, in this order. It returns the error
-// that has ended the search, or nil.
+// run performs the runs without faults, and then the seeds. It returns the error that has ended the
+// search, or nil.
 func (s *search) run(ctx context.Context) error {
 	defer s.Console.done()
 	// The progress within a run is shown only if runs do not overlap.
@@ -118,9 +118,6 @@ func (s *search) run(ctx context.Context) error {
 	if failed, err := s.runBaseline(ctx); err != nil || failed {
 		return err
 	}
-	if failed, err := s.allocate(ctx); err != nil || (failed && s.untilFail) {
-		return err
-	}
 	return s.runSeeds(ctx)
 }
 
@@ -129,20 +126,13 @@ func isNewFailure(sum *harness.Summary) bool {
 	return sum.Verdict == checker.FAIL && sum.Signature().Status == harness.StatusNew
 }
 
-// runSeeds performs the runs of Configs that the steering selects.
+// runSeeds performs the runs that the selector chooses.
 func (s *search) runSeeds(ctx context.Context) error {
-	steering := s.newSteering()
+	selector := s.newSelector(s.series)
 	var addErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
 		started := 0
-		for c := range s.Configs {
-			if s.series.IsDone(c) {
-				continue
-			}
-			if !steering.Selects(c) {
-				s.series.PassOver(c)
-				continue
-			}
+		for c := range selector.configs {
 			// Save an earlier failure before the new run replaces its directory.
 			preserveErr = s.preserveFailure(c.Out)
 			started++
@@ -159,7 +149,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 			last = sum // the other runs are canceled first, since they would delay the replay
 			return false
 		}
-		steering.Learn(sum)
+		selector.learn(sum)
 		addErr = s.add(ctx, sum)
 		return addErr == nil && !ends
 	})
@@ -178,7 +168,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	}
 	var configs []harness.Config
 	for _, workload := range s.Workloads() {
-		c := s.withoutFaults(workload, s.Baseline, "-no-faults")
+		c := s.baselineFor(workload)
 		if s.series.IsDone(c) {
 			continue
 		}
@@ -190,7 +180,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	var addErr error
 	err = s.Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
 		failed = isNewFailure(sum) || sum.Kind == harness.KindInvalidSetup
-		addErr = s.addPreliminary(ctx, sum, failed)
+		addErr = s.addBaseline(ctx, sum, failed)
 		return addErr == nil && !failed
 	})
 	if failed {
@@ -200,21 +190,21 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	return failed, cmp.Or(err, addErr)
 }
 
-// withoutFaults returns a run of the first seed without faults that lasts at most limit. Its
-// directory has the suffix, and is kept only if the run is not OK.
-func (d *Driver) withoutFaults(workload string, limit time.Duration, suffix string) harness.Config {
+// baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
+// directory is kept only if the run is not OK.
+func (d *Driver) baselineFor(workload string) harness.Config {
 	c := d.ConfigFor(workload, d.Seed).WithSchedule("")
-	c.Duration = min(c.Duration, limit)
+	c.Duration = min(c.Duration, d.Baseline)
 	c.FailedOnly = true
 	if c.Out != "" {
-		c.Out += suffix
+		c.Out += "-no-faults"
 	}
 	return c
 }
 
-// addPreliminary counts a run of the baseline or the survey if it has failed or has met an internal
-// error. Other such runs are too short to mean anything, and leave no directory.
-func (s *search) addPreliminary(ctx context.Context, sum *harness.Summary, failed bool) error {
+// addBaseline counts a run of the baseline if it has failed or has met an internal error. Other such
+// runs are too short to mean anything, and leave no directory.
+func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed bool) error {
 	if failed || sum.Kind == harness.KindInternal {
 		s.planned++
 		return s.add(ctx, sum)

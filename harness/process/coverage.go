@@ -1,7 +1,6 @@
 package process
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -41,15 +40,15 @@ func createBlocksFile(dir string) (string, error) {
 	return path, os.Truncate(path, build.BlocksMax)
 }
 
-// addCoverage adds the contents of the blocksFile in a run's directory to its summary.
+// addCoverage adds the contents of the blocksFile in a run's directory to its summary, if -cover is
+// set.
 func (s *simulator) addCoverage(dir string, r *harness.Summary) error {
+	if len(s.blocks) == 0 {
+		return nil
+	}
 	entered, err := os.ReadFile(filepath.Join(dir, blocksFile))
 	if err != nil {
 		return err
-	}
-	r.Entered = bytes.Clone(bytes.TrimRight(entered, "\x00"))
-	if len(s.blocks) == 0 {
-		return nil
 	}
 	r.Coverage = harness.Coverage{Runs: 1, Blocks: slices.Clone(s.blocks)}
 	for i := range r.Coverage.Blocks {

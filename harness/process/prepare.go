@@ -168,7 +168,6 @@ func (c *command) recordVersion(d *driver.Driver, requested string) {
 func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	c.Settings.Simulated = c.simulated
 	d.Wall = !c.simulated || c.dryRun
-	d.Surveys = !d.Wall && c.upgrade == nil // a run without faults would not upgrade
 	switch {
 	case !c.simulated && !c.dryRun:
 		// The process of each run creates its own System.

@@ -69,7 +69,7 @@ func (s *simulator) variedSettings(c harness.Config) []Tunable {
 	settings := s.settingsOf(c)
 	values := settings.choose(c.Seed, c.Workload).Values
 	return slices.DeleteFunc(settings.Tunables, func(t Tunable) bool {
-		return c.Survey || len(t.Choices) == 1 || values[t.Name] == t.Choices[0]
+		return len(t.Choices) == 1 || values[t.Name] == t.Choices[0]
 	})
 }
 

@@ -305,19 +305,12 @@ func (s *simulator) plan(t harness.Config) runPlan {
 	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
 	fixedRate := t.Knobs.Rate != 0
 	t.Bursts = !steadySeed && !fixedRate && t.Nemesis != "none"
-	pauses := s.pauses
-	if t.Survey {
-		pauses = 0 // they lead into the code for slow requests, whatever the workload
-		for i, tunable := range settings.Tunables {
-			settings.Tunables[i].Choices = tunable.Choices[:1]
-		}
-	}
 	return runPlan{
 		Config:   t,
 		Settings: settings,
 		Upgrade:  s.upgrade,
 		Nodes:    nodes,
 		Timeout:  s.timeout,
-		Pauses:   pauses,
+		Pauses:   s.pauses,
 	}
 }

@@ -37,14 +37,8 @@ type runPlan struct {
 // worldSeed returns the seed for all randomness except the fault schedule.
 func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.seed(), p.SecondSeed) }
 
-// seed returns the seed for the run's faults, load and network latency. The runs of a survey
-// share one, so that they differ only in their workloads.
-func (p runPlan) seed() uint64 {
-	if p.Survey {
-		return p.Seed
-	}
-	return harness.WorkloadSeed(p.Seed, p.Workload)
-}
+// seed returns the seed for the run's faults, load and network latency.
+func (p runPlan) seed() uint64 { return harness.WorkloadSeed(p.Seed, p.Workload) }
 
 // The guest reports its outcome on its standard output. Any other output is the text of an error.
 const (

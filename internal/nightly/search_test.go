@@ -69,26 +69,16 @@ func TestRunWithoutFaultsComesFirst(t *testing.T) {
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100-no-faults"))
 }
 
-// TestRunsAreAllocatedAndShared checks that a shard surveys the workloads, gives most runs to the one
-// with code of its own, adds companions, and repeats no run after an interruption.
+// TestRunsAreAllocatedAndShared checks that a shard gives half of its runs to the workload with an
+// interface of its own, adds companions, and repeats no run after an interruption.
 func TestRunsAreAllocatedAndShared(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.prepare = func(d *driver.Driver) {
-		d.Surveys = true
-		d.SharesCluster = true
-	}
+	s.prepare = func(d *driver.Driver) { d.SharesCluster = true }
 	runs := map[string]int{}
 	shared := 0
 	interruptAt := 10
-	s.hook = func(c harness.Config, sum *harness.Summary) error {
-		if c.Survey {
-			sum.Entered = []byte{1, 0}
-			if c.Workload == "queue" {
-				sum.Entered[1] = 1
-			}
-			return nil
-		}
+	s.hook = func(c harness.Config, _ *harness.Summary) error {
 		if len(runs) == interruptAt {
 			interruptAt = -1
 			return harness.Usagef("%w", errors.ErrUnsupported)
@@ -98,7 +88,7 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 		require.EqualValues(t, 1, c.Seed%2, "the seed belongs to this shard")
 		return nil
 	}
-	const args = "-shard=1/2 -workload=register,queue -runs=40"
+	const args = "-shard=1/2 -workload=register,set,counter,queue -runs=40"
 	s.main(driver.ExitUsage, args)
 	s.main(driver.ExitOK, args)
 
@@ -108,7 +98,7 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 	for name := range runs {
 		queues += strings.Count(name, "queue")
 	}
-	require.Greater(t, queues, 30)
+	require.InDelta(t, 20, queues, 1)
 	require.Positive(t, shared)
 }
 

@@ -274,7 +274,7 @@ func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driv
 	occurrences := f.History.ByNightlyRun[s.Latest().Number]
 	switch {
 	case f.Runs == 1: // the search has made the run the example
-	case f.Example.Dir == dir: // a resumed search has repeated its check or its survey
+	case f.Example.Dir == dir: // a resumed search has repeated its check
 		s.c.SetExample(ctx, f, sum)
 	case sum.Kind == harness.KindInternal && !f.IsFixed() && occurrences < internalRunsKept:
 		return ""

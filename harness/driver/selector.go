@@ -1,0 +1,284 @@
+package driver
+
+import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/workloads"
+)
+
+// A selector decides which runs a search performs. It only chooses among workloads and seeds, and
+// never changes how a seed generates its run, so each run can be replayed from its own summary.
+//
+// A search with -seeds performs every seed of every workload, and the workloads take turns. An
+// open-ended search makes three choices for each run:
+//
+//  1. The group of workloads that has had the fewest runs. The key-value workloads form one group,
+//     because they run nearly the same code of a server. Every other workload has an interface of
+//     its own, and is a group of its own.
+//  2. The most promising of the group's next few candidates. A candidate is a workload with a seed,
+//     and its plan costs far less to compute than its run; see rewardModel.
+//  3. The companions, if the system can run several workloads on one cluster.
+//
+// Only the second choice depends on the results of runs, and thus on the order in which they finish.
+// A search of a system without Driver.Traits therefore always selects the same runs.
+const (
+	// candidatesPerRun is the number of candidates that compete for a run.
+	candidatesPerRun = 8
+	// One run in exploreOdds is the next candidate whatever its score, since a bug may need no rare
+	// state.
+	exploreOdds = 4
+	// One run in soloOdds has no companions, because some bugs need a system that is idle at times.
+	soloOdds = 5
+	// selectorStream separates the selector's random numbers from others of the first seed.
+	selectorStream = 0x73656c
+)
+
+// selector is the state of that selection. It is not safe for concurrent use.
+type selector struct {
+	*Driver
+	// series has the runs of earlier searches, and learns of the candidates that are passed over.
+	series Series
+	// sources has an element for each of Driver.Workloads, in the same order.
+	sources []*seedSource
+	// groups partitions the sources.
+	groups []*workloadGroup
+	// model is nil if candidates are not scored.
+	model *rewardModel
+	// rng decides which runs explore.
+	rng *rand.Rand
+}
+
+// seedSource offers the seeds of one workload in ascending order.
+type seedSource struct {
+	// workload is the name of the workload.
+	workload string
+	// group is the group that the workload belongs to.
+	group *workloadGroup
+	// offered counts the seeds that have been candidates, up to Flags.Seeds.
+	offered int
+	// selected is set once the workload has had a run.
+	selected bool
+}
+
+// workloadGroup is a set of workloads that together get one share of the runs.
+type workloadGroup struct {
+	members []*seedSource
+	// runs counts the runs that were selected from the members.
+	runs int
+}
+
+// IsOpenEnded reports whether the search runs until a failure or a time limit, rather than for a
+// number of seeds.
+func (d *Driver) IsOpenEnded() bool { return (d.untilFail || d.For > 0) && !IsSet(d.FlagSet, "seeds") }
+
+// Configs yields the runs that the flags select, until the -for duration has elapsed. It
+// interleaves the workloads, so that a bug that only one of them finds is found early. With
+// -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
+// open-ended search, some workloads get more seeds than others, and runs may have companions.
+func (d *Driver) Configs(yield func(harness.Config) bool) { d.newSelector(noSeries{}).configs(yield) }
+
+// newSelector returns a selector that omits the runs that series has done.
+func (d *Driver) newSelector(series Series) *selector {
+	s := &selector{Driver: d, series: series, rng: rand.New(rand.NewPCG(d.Seed, selectorStream))}
+	keyValue := new(workloadGroup)
+	for _, name := range d.Workloads() {
+		group := new(workloadGroup)
+		if d.IsOpenEnded() && workloadNamed(name).IsKeyValue() {
+			group = keyValue
+		}
+		if len(group.members) == 0 {
+			s.groups = append(s.groups, group)
+		}
+		source := &seedSource{workload: name, group: group}
+		group.members = append(group.members, source)
+		s.sources = append(s.sources, source)
+	}
+	// A user who gives a schedule or repeats each seed has asked for certain runs.
+	if d.Traits != nil && d.IsOpenEnded() && d.Schedule == "" && d.repetitions == 1 {
+		s.model = newRewardModel()
+	}
+	return s
+}
+
+// workloadNamed returns one of Driver.Workloads.
+func workloadNamed(name string) workloads.Workload {
+	load, _ := workloads.ByName(name) // CheckWorkloads has reported the error
+	return load
+}
+
+// configs yields the selected runs, until the seeds or the -for duration are used up.
+func (s *selector) configs(yield func(harness.Config) bool) {
+	began := time.Now()
+	expired := func() bool {
+		// A limit that the user has not chosen must not leave a workload untested.
+		incomplete := s.SearchesByDefault() && s.firstUntested() != nil
+		return s.For > 0 && time.Since(began) >= s.For && !incomplete
+	}
+	for sources := s.nextSources(); sources != nil; sources = s.nextSources() {
+		best, found := s.bestCandidate(sources)
+		if !found {
+			continue // an earlier search has done the remaining seeds of these sources
+		}
+		best.source.selected = true
+		best.source.group.runs++
+		for n := range s.repetitions {
+			if !yield(repetition(best.config, n)) || expired() {
+				return
+			}
+		}
+	}
+}
+
+// nextSources returns the sources that supply the next run, or nil if none has seeds left. Every
+// workload gets one run before any gets a second.
+func (s *selector) nextSources() []*seedSource {
+	if source := s.firstUntested(); source != nil {
+		return []*seedSource{source}
+	}
+	var next *workloadGroup
+	for _, group := range s.groups {
+		if slices.ContainsFunc(group.members, s.hasSeeds) && (next == nil || group.runs < next.runs) {
+			next = group
+		}
+	}
+	if next == nil {
+		return nil
+	}
+	return next.members
+}
+
+// firstUntested returns the first source that has seeds left and has had no run, or nil.
+func (s *selector) firstUntested() *seedSource {
+	for _, source := range s.sources {
+		if !source.selected && s.hasSeeds(source) {
+			return source
+		}
+	}
+	return nil
+}
+
+// hasSeeds reports whether a source has seeds left to offer.
+func (s *selector) hasSeeds(source *seedSource) bool { return source.offered < s.Seeds }
+
+// offer is a candidate for a run.
+type offer struct {
+	config harness.Config
+	source *seedSource
+}
+
+// bestCandidate returns the most promising of the next candidates of the sources, and passes over the
+// others. It returns false if the sources have no candidate left.
+//
+// A plan with the trait Reserved is selected if and only if it is the first candidate. Such plans
+// thus have the same share of the runs as of the seeds.
+func (s *selector) bestCandidate(sources []*seedSource) (best offer, found bool) {
+	best, found = s.nextCandidate(sources)
+	if !found || s.model == nil || !s.model.isTrained() || s.rng.IntN(exploreOdds) == 0 {
+		return best, found
+	}
+	traits := s.traitsOf(best.config)
+	if traits[Reserved] > 0 {
+		return best, true
+	}
+
+	bestScore := s.model.score(traits)
+	for range candidatesPerRun - 1 {
+		other, found := s.nextCandidate(sources)
+		if !found {
+			break
+		}
+		loser := other
+		traits := s.traitsOf(other.config)
+		if score := s.model.score(traits); score > bestScore && traits[Reserved] == 0 {
+			loser = best
+			best = other
+			bestScore = score
+		}
+		s.series.PassOver(loser.config)
+	}
+	return best, true
+}
+
+// nextCandidate returns the next run that the series has not done. The sources take turns. It returns
+// false if they have no seeds left.
+func (s *selector) nextCandidate(sources []*seedSource) (_ offer, found bool) {
+	for {
+		source := slices.MinFunc(sources, func(a, b *seedSource) int { return cmp.Compare(a.offered, b.offered) })
+		if !s.hasSeeds(source) {
+			return offer{}, false
+		}
+		c := s.ConfigFor(source.workload, s.Seed+uint64(source.offered)*max(1, s.Stride))
+		source.offered++
+		if s.series.IsDone(c) {
+			continue
+		}
+		if s.IsOpenEnded() && s.SharesCluster && !IsSet(s.FlagSet, "with") {
+			c.Companions = s.companions(source, c.Seed)
+		}
+		return offer{config: c, source: source}, true
+	}
+}
+
+// companions chooses the companions of a run. It takes each workload that is compatible with those
+// before it. Paced workloads come first, because they lose nothing as companions. The order is
+// otherwise random, and each group is equally likely to come next.
+func (s *selector) companions(main *seedSource, seed uint64) (names []string) {
+	rng := rand.New(rand.NewPCG(seed, uint64(slices.Index(s.sources, main))))
+	if rng.IntN(soloOdds) == 0 {
+		return nil
+	}
+	// Among exponential delays, each is the shortest with a probability inverse to its mean.
+	delays := map[string]float64{}
+	var left []workloads.Workload
+	for _, source := range s.sources {
+		delays[source.workload] = rng.ExpFloat64() * float64(len(source.group.members))
+		left = append(left, workloadNamed(source.workload))
+	}
+	slices.SortFunc(left, func(x, y workloads.Workload) int {
+		switch {
+		case x.Paced && !y.Paced:
+			return -1
+		case y.Paced && !x.Paced:
+			return 1
+		}
+		return cmp.Compare(delays[x.Name], delays[y.Name])
+	})
+	for taken := workloadNamed(main.workload); ; {
+		left = slices.DeleteFunc(left, func(w workloads.Workload) bool { return !w.CanShare(taken) })
+		if len(left) == 0 {
+			slices.Sort(names)
+			return names
+		}
+		taken = left[0]
+		names = append(names, taken.Name)
+	}
+}
+
+// learn adds the outcome of a selected run.
+func (s *selector) learn(sum *harness.Summary) {
+	if s.model != nil {
+		s.model.add(s.traitsOf(sum.Config), goalsOf(sum))
+	}
+}
+
+// traitsOf returns the traits of a run's plan, with its workload as one of them. If Driver.Traits
+// panics, it prints the error and returns only the workload.
+func (s *selector) traitsOf(c harness.Config) Traits {
+	traits := Traits{"workload " + c.Workload: 1}
+	if err := s.addPlanTraits(traits, c); err != nil {
+		s.Console.Line("ordeal: plan %s seed %d: %v", c.Workload, c.Seed, err)
+	}
+	return traits
+}
+
+// addPlanTraits adds the result of Driver.Traits to traits, or returns its panic.
+func (s *selector) addPlanTraits(traits Traits, c harness.Config) (err error) {
+	defer harness.RecoverInternal(&err)
+	maps.Copy(traits, s.Traits(c))
+	return nil
+}
