@@ -1,6 +1,8 @@
 package apigen
 
 import (
+	"math/rand/v2"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -13,7 +15,8 @@ import (
 // A request from Fill often has several defects, so that one validation hides the absence of
 // another. A mutation of a valid request has at most one. Mutate chooses among the fields that are
 // set, and those that a pool always sets.
-func (g *Generator) Mutate(m proto.Message) {
+func (g *Generator) Mutate(r *rand.Rand, m proto.Message) {
+	g.rand = r
 	sites := g.sites(m.ProtoReflect())
 	if len(sites) == 0 {
 		return
@@ -42,7 +45,7 @@ func (g *Generator) sites(m protoreflect.Message) []site {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if pool := g.poolOf(f); m.Has(f) || (pool != nil && pool.Always) {
+		if pool := g.poolOf(f); m.Has(f) || (pool != nil && pool.always) {
 			all = append(all, site{message: m, field: f})
 		}
 		if !m.Has(f) || f.Message() == nil || f.IsMap() {

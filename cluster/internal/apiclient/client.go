@@ -137,7 +137,7 @@ func New(p world.Proc, env Env, splits int) *Client {
 		app:    env.Cluster.NewApp(cluster.ProbeNode, p.Rand().Uint64(), env.StreamFaults, env.Stopped),
 		splits: splits,
 	}
-	c.gen = apigen.New(p.Rand(), c.pools()...)
+	c.gen = apigen.New(apigen.Swarm(p.Rand().Uint64()), c.pools()...)
 	env.StoreEvents.TxnApplied.On(c.onTxnApplied)
 	for _, k := range wire.Kinds {
 		switch {

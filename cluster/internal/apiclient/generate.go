@@ -63,7 +63,7 @@ func (c *Client) generate() {
 	bestEffect := math.MinInt
 	for range candidatesMax {
 		c.call = kind.New().Interface().(wire.Call)
-		c.gen.Fill(c.call)
+		c.gen.Fill(c.p.Rand(), c.call)
 		// A valid prewrite has either no actions or one for each mutation.
 		if r, ok := c.call.(*kvrpcpb.PrewriteRequest); ok && len(r.PessimisticActions) > 0 && !c.hostile {
 			r.PessimisticActions = slices.Repeat(r.PessimisticActions, len(r.Mutations))[:len(r.Mutations)]

@@ -64,7 +64,7 @@ func NewPDCaller(env Env) *PDCaller {
 // Run sends requests from p, which must run on cluster.ProbeNode, until the run has stopped its
 // clients or has failed. Some changes to PD may remain afterward; see Undo.
 func (c *PDCaller) Run(p world.Proc) {
-	gen := apigen.New(p.Rand(), c.pools(p)...)
+	gen := apigen.New(apigen.Swarm(p.Rand().Uint64()), c.pools(p)...)
 	undone := 0     // the number of requests in c.undo that a leader has responded to
 	served := false // whether a leader responded to the last request
 	for n := 1; !c.env.Stopped() && !c.env.Violated(); n++ {
@@ -97,9 +97,6 @@ func (c *PDCaller) Run(p world.Proc) {
 // pools returns the values of the fields that identify something, or that must be constrained.
 func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 	rng := p.Rand()
-	pool := func(fields string, draw func() any) apigen.Pool {
-		return apigen.Pool{Fields: matchFields(fields), Always: true, Draw: draw}
-	}
 	// A value that is listed several times is more likely.
 	number := func(values ...uint64) uint64 { return xrand.Pick(rng, values...) }
 	store := func() uint64 { return uint64(xrand.Pick(rng, c.env.Cluster.Stores()...)) }
@@ -117,29 +114,29 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 	}
 	return []apigen.Pool{
 		// These messages are always set, and are filled field by field.
-		pool(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|`+
+		apigen.Always(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|`+
 			`\w+Request\.(store|leader)|Region\.region_epoch|Store\.state`, nil),
-		pool(`RequestHeader\.cluster_id`, func() any {
+		apigen.Always(`RequestHeader\.cluster_id`, func() any {
 			return number(0, 0, 0, c.clusterID, c.clusterID, c.clusterID, UnknownID)
 		}),
-		pool(`Region\.id|ChangePDMemberRequest\.remove`, func() any { return number(0, UnknownID) }),
-		pool(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.env.Cluster.PDLeader())) }),
-		pool(`Store\.id|StoreIDs\.ids|store_id|lead_from|from_store|to_store`, func() any { return storeID() }),
-		pool(`region_id|merge_into`, func() any { return known().GetId() }),
-		pool(`region_key|start_key|end_key`, func() any {
+		apigen.Always(`Region\.id|ChangePDMemberRequest\.remove`, func() any { return number(0, UnknownID) }),
+		apigen.Always(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.env.Cluster.PDLeader())) }),
+		apigen.Always(`Store\.id|StoreIDs\.ids|store_id|lead_from|from_store|to_store`, func() any { return storeID() }),
+		apigen.Always(`region_id|merge_into`, func() any { return known().GetId() }),
+		apigen.Always(`region_key|start_key|end_key`, func() any {
 			return xrand.Pick(rng, known().GetStartKey(), slices.Concat(known().GetEndKey(), []byte{0}))
 		}),
-		pool(`AllocIDRequest\.count`, upTo(idCountMax)),
-		pool(`count`, upTo(timestampCountMax)),
-		pool(`split_count`, upTo(region.SplitKeysMax)),
-		pool(`tolerance_percent`, upTo(tolerancePercentMax)),
-		pool(`milliseconds|hot_bytes`, func() any { return number(0, 1, 100, 1000, pauseMillisMax+1, 1<<40) }),
-		pool(`barrier_id`, func() any {
+		apigen.Always(`AllocIDRequest\.count`, upTo(idCountMax)),
+		apigen.Always(`count`, upTo(timestampCountMax)),
+		apigen.Always(`split_count`, upTo(region.SplitKeysMax)),
+		apigen.Always(`tolerance_percent`, upTo(tolerancePercentMax)),
+		apigen.Always(`milliseconds|hot_bytes`, func() any { return number(0, 1, 100, 1000, pauseMillisMax+1, 1<<40) }),
+		apigen.Always(`barrier_id`, func() any {
 			return []byte(xrand.Pick(rng, "", barrierPrefix+"a", barrierPrefix+"b", barrierPrefix+"c"))
 		}),
-		pool(`ttl_seconds`, func() any { return number(0, 1, 1<<40, 1<<63-1) }),
-		pool(`location_labels`, func() any { return []byte(xrand.Pick(rng, "zone", "rack", "")) }),
-		pool(`PolicyRequest\.(add|remove)|SchedulerPause\.name`, func() any {
+		apigen.Always(`ttl_seconds`, func() any { return number(0, 1, 1<<40, 1<<63-1) }),
+		apigen.Always(`location_labels`, func() any { return []byte(xrand.Pick(rng, "zone", "rack", "")) }),
+		apigen.Always(`PolicyRequest\.(add|remove)|SchedulerPause\.name`, func() any {
 			name := xrand.Pick(rng, schedule.Schedulers()...).Name
 			// The nemesis owns the schedulers that evict leaders from real stores.
 			if name == string(schedule.KindGrantLeader) {
@@ -148,13 +145,13 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 			return []byte(name)
 		}),
 		// Only a garbage collector that has resolved the locks may raise the GC safe point.
-		pool(`gc_safe_point`, func() any { return orUnallocated(number(0, c.points.GetGcSafePoint())) }),
-		pool(`txn_safe_point`, func() any {
+		apigen.Always(`gc_safe_point`, func() any { return orUnallocated(number(0, c.points.GetGcSafePoint())) }),
+		apigen.Always(`txn_safe_point`, func() any {
 			return orUnallocated(number(0, c.points.GetTxnSafePoint(), c.points.GetTxnSafePoint()+2))
 		}),
 		// A barrier is at most about two seconds of timestamps ahead, so that garbage collection
 		// reaches it.
-		pool(`barrier_ts`, func() any {
+		apigen.Always(`barrier_ts`, func() any {
 			justBelow := max(c.points.GetTxnSafePoint(), 1) - 1
 			return orUnallocated(justBelow + number(0, 1, 2, rng.Uint64N(1<<28), rng.Uint64N(1<<29)))
 		}),
@@ -209,7 +206,7 @@ func (c *PDCaller) candidate(p world.Proc, gen *apigen.Generator) *ordealpb.PDRe
 	var req *ordealpb.PDRequest
 	for range generateTries {
 		req = &ordealpb.PDRequest{}
-		gen.Fill(req)
+		gen.Fill(p.Rand(), req)
 		changesModel := req.GetPolicy() != nil || req.GetSafePoints() != nil
 		if changesModel || req.GetOperator() != nil || c.template(p, req) != nil {
 			break
@@ -221,7 +218,7 @@ func (c *PDCaller) candidate(p world.Proc, gen *apigen.Generator) *ordealpb.PDRe
 		if body == nil {
 			break
 		}
-		gen.Mutate(body)
+		gen.Mutate(p.Rand(), body)
 		req = wire.Wrap(req, body)
 		if c.classify(req) != forbidden {
 			break

@@ -79,11 +79,11 @@ func newRegistryCaller(rng *rand.Rand) *registryCaller {
 	c.cfg.Tick = time.Second
 	c.cfg.ScheduleEvery = registryPause
 	c.cfg.Jitter = func(_, _ uint64) int { return 0 }
-	c.gen = apigen.New(rng,
-		apigen.Pool{Fields: matchFields(`PDMember\.id|remove|member_id`), Draw: func() any { return c.memberID() }},
-		apigen.Pool{Fields: matchFields(`id|ids|store_id`), Draw: func() any { return c.storeID() }},
-		apigen.Pool{Fields: matchFields(`address`), Draw: func() any { return []byte(fmt.Sprint(c.storeID())) }},
-		apigen.Pool{Fields: matchFields(`start_key|end_key|state|peers`), Always: true})
+	c.gen = apigen.New(apigen.Swarm(rng.Uint64()),
+		apigen.Optional(`PDMember\.id|remove|member_id`, func() any { return c.memberID() }),
+		apigen.Optional(`id|ids|store_id`, func() any { return c.storeID() }),
+		apigen.Optional(`address`, func() any { return []byte(fmt.Sprint(c.storeID())) }),
+		apigen.Always(`start_key|end_key|state|peers`, nil))
 	c.gen.DeclaredEnums = true
 	return c
 }
@@ -172,7 +172,7 @@ func (c *registryCaller) generate() proto.Message {
 		// The first valid bootstrap hides the validation of all later ones, so it should come late.
 		c.mutateBootstrap(bootstrap)
 	} else if c.rng.IntN(registryMutateOdds) == 0 {
-		c.gen.Mutate(req)
+		c.gen.Mutate(c.rng, req)
 	}
 	return req
 }
@@ -188,7 +188,7 @@ func (c *registryCaller) mutateBootstrap(req *pdpb.BootstrapRequest) {
 	case 2:
 		req.Region.Peers[0].StoreId = c.storeID()
 	default:
-		c.gen.Mutate(req)
+		c.gen.Mutate(c.rng, req)
 	}
 }
 

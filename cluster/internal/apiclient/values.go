@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"regexp"
 
 	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/apigen"
@@ -24,14 +23,6 @@ var apiKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}
 
 // pools returns the values of the fields for which arbitrary values would rarely be meaningful.
 func (c *Client) pools() []apigen.Pool {
-	// always returns a pool for fields that every call sets.
-	always := func(names string, draw func() any) apigen.Pool {
-		return apigen.Pool{Fields: matchFields(names), Always: true, Draw: draw}
-	}
-	// optional returns a pool for fields that may be left unset.
-	optional := func(names string, draw func() any) apigen.Pool {
-		return apigen.Pool{Fields: matchFields(names), Draw: draw}
-	}
 	// A number that is listed several times is more likely.
 	numbers := func(all ...uint64) func() any {
 		return func() any { return xrand.Pick(c.p.Rand(), all...) }
@@ -47,43 +38,41 @@ func (c *Client) pools() []apigen.Pool {
 	}
 
 	return []apigen.Pool{
-		always("context|mutations|pairs|ranges|pessimistic_actions|assertion", nil),
-		always("key|keys|primary_key|primary_lock|secondaries", c.key),
-		always("start_key|end_key", c.bound),
-		always("value|previous_value", c.value),
-		always("start_version|lock_ts|txn", c.startTimestamp),
-		optional("resolved_locks|committed_locks", c.startTimestamp),
-		always("version|max_version|current_ts", func() any {
+		apigen.Always("context|mutations|pairs|ranges|pessimistic_actions|assertion", nil),
+		apigen.Always("key|keys|primary_key|primary_lock|secondaries", c.key),
+		apigen.Always("start_key|end_key", c.bound),
+		apigen.Always("value|previous_value", c.value),
+		apigen.Always("start_version|lock_ts|txn", c.startTimestamp),
+		apigen.Optional("resolved_locks|committed_locks", c.startTimestamp),
+		apigen.Always("version|max_version|current_ts", func() any {
 			if !c.library && c.hostile && xrand.OneIn(c.p.Rand(), 2) {
 				return xrand.Pick[uint64](c.p.Rand(), apimodel.Unallocated, math.MaxUint64-1)
 			}
 			return c.readTimestamp()
 		}),
-		always("caller_start_ts", c.readTimestamp),
-		always("use_async_commit|force_sync_commit|verify_is_primary", func() any { return xrand.OneIn(c.p.Rand(), 2) }),
-		always("try_one_pc", func() any { return xrand.OneIn(c.p.Rand(), onePhaseOdds) }),
+		apigen.Always("caller_start_ts", c.readTimestamp),
+		apigen.Always("use_async_commit|force_sync_commit|verify_is_primary", func() any {
+			return xrand.OneIn(c.p.Rand(), 2)
+		}),
+		apigen.Always("try_one_pc", func() any { return xrand.OneIn(c.p.Rand(), onePhaseOdds) }),
 		// A recent timestamp usually makes the store fall back to two phases.
-		optional("max_commit_ts", func() any {
+		apigen.Optional("max_commit_ts", func() any {
 			return xrand.Pick[any](c.p.Rand(), c.anyTimestamp(), c.recentTimestamp()+farFuture)
 		}),
-		always("commit_version|status", c.commitTimestamp),
-		optional(`\w+_ts`, c.anyTimestamp),
-		always("op", c.op),
-		always("limit", numbers(0, 1, 1, 2, 3, 5, 9, 9, 300)),
+		apigen.Always("commit_version|status", c.commitTimestamp),
+		apigen.Optional(`\w+_ts`, c.anyTimestamp),
+		apigen.Always("op", c.op),
+		apigen.Always("limit", numbers(0, 1, 1, 2, 3, 5, 9, 9, 300)),
 		// Other clients may have to wait for the locks.
-		optional("lock_ttl|advise_lock_ttl", numbers(1, 20, 300)),
-		always("wait_timeout", numbers(math.MaxUint64, math.MaxUint64, 5, 70)),
-		optional("max_execution_duration_ms", numbers(20, 1000, math.MaxUint64)),
-		optional("cf", rarely([]byte("lock"), []byte("default"))),
-		optional("ttl|ttls", rarely(uint64(1), uint64(0))),
-		optional("key_only", func() any { return !c.library }),
-		optional("error", func() any { return &kvrpcpb.KeyError{} }),
+		apigen.Optional("lock_ttl|advise_lock_ttl", numbers(1, 20, 300)),
+		apigen.Always("wait_timeout", numbers(math.MaxUint64, math.MaxUint64, 5, 70)),
+		apigen.Optional("max_execution_duration_ms", numbers(20, 1000, math.MaxUint64)),
+		apigen.Optional("cf", rarely([]byte("lock"), []byte("default"))),
+		apigen.Optional("ttl|ttls", rarely(uint64(1), uint64(0))),
+		apigen.Optional("key_only", func() any { return !c.library }),
+		apigen.Optional("error", func() any { return &kvrpcpb.KeyError{} }),
 	}
 }
-
-// matchFields returns an expression that matches the full names of the fields that end in one of
-// the alternatives in names.
-func matchFields(names string) *regexp.Regexp { return regexp.MustCompile(`\.(` + names + `)$`) }
 
 // ownKey returns a random one of the generation's keys.
 func (c *Client) ownKey() string { return c.prefix + xrand.Pick(c.p.Rand(), apiKeys...) }

@@ -10,20 +10,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/harness"
-	"ordeal/workloads"
+	"ordeal/harness/process"
 )
 
 // The properties of leases, users and roles.
 var (
-	existenceProperty = checker.Property{
-		Title: harness.KindVanished,
-		Text:  "An object exists from its acknowledged creation until its deletion.",
-	}
-	absenceProperty = checker.Property{
-		Title: "deleted object used",
-		Text:  "No call finds an object whose deletion or absence was known before the call began.",
-	}
 	renewalProperty = checker.Property{
 		Title: "revoked lease renewed",
 		Text:  "No renewal succeeds if the end of its lease was known before the renewal began.",
@@ -39,6 +30,9 @@ func violation(p checker.Property, format string, args ...any) error {
 	return p.Violation(format, args...)
 }
 
+// claim abbreviates the name of a type that this file uses throughout.
+type claim = process.Claim
+
 // The formats of the names of objects.
 const (
 	leaseObject    = "lease %d"
@@ -50,11 +44,11 @@ const (
 
 // exists returns the claim that an object exists.
 func exists(format string, args ...any) claim {
-	return claim{object: fmt.Sprintf(format, args...), exists: true}
+	return claim{Object: fmt.Sprintf(format, args...), Exists: true}
 }
 
 // absent returns the claim that an object does not exist.
-func absent(format string, args ...any) claim { return exists(format, args...).not() }
+func absent(format string, args ...any) claim { return exists(format, args...).Not() }
 
 // authEnabled is the claim that authentication is enabled.
 var authEnabled = exists("authentication")
@@ -64,7 +58,7 @@ var authEnabled = exists("authentication")
 func exactly(listed, pool []string, format string, args ...any) (claims []claim) {
 	for _, name := range pool {
 		object := fmt.Sprintf(format, append(args, name)...)
-		claims = append(claims, claim{object: object, exists: slices.Contains(listed, name)})
+		claims = append(claims, claim{Object: object, Exists: slices.Contains(listed, name)})
 	}
 	return claims
 }
@@ -76,7 +70,7 @@ func initialClaims(auth bool) []claim {
 		guests = []string{guest}
 	}
 	claims := slices.Concat(
-		[]claim{{object: authEnabled.object, exists: auth}},
+		[]claim{{Object: authEnabled.Object, Exists: auth}},
 		exactly(guests, userPool, userObject),
 		exactly(guests, rolePool, roleObject),
 		exactly(guests, rolePool, grantObject, guest),
@@ -129,7 +123,7 @@ func effectsOf(request proto.Message) (claims []claim) {
 	case *pb.AuthEnableRequest:
 		return []claim{authEnabled}
 	case *pb.AuthDisableRequest:
-		return []claim{authEnabled.not()}
+		return []claim{authEnabled.Not()}
 	case *pb.AuthUserAddRequest:
 		passwords := []string{r.Password}
 		if r.Options.GetNoPassword() {
@@ -165,7 +159,7 @@ func effectsOf(request proto.Message) (claims []claim) {
 func listedIn(request, response proto.Message) []claim {
 	switch r := response.(type) {
 	case *pb.AuthStatusResponse:
-		return []claim{{object: authEnabled.object, exists: r.Enabled}}
+		return []claim{{Object: authEnabled.Object, Exists: r.Enabled}}
 	case *pb.AuthUserListResponse:
 		return exactly(r.Users, userPool, userObject)
 	case *pb.AuthRoleListResponse:
@@ -195,8 +189,8 @@ func deniedBy(c *call, err error) (claims []claim) {
 		return nil
 	}
 	for _, required := range requirementsOf(c.request()) {
-		if strings.HasPrefix(required.object, kind) {
-			claims = append(claims, required.not())
+		if strings.HasPrefix(required.Object, kind) {
+			claims = append(claims, required.Not())
 		}
 	}
 	return claims
@@ -204,25 +198,16 @@ func deniedBy(c *call, err error) (claims []claim) {
 
 // checkObjects records the outcome of a call in the ledger, and returns a *checker.Violation if it
 // contradicts earlier calls.
-func (g *generator) checkObjects(c *call, e *entry, response proto.Message, err error) error {
+func (g *generator) checkObjects(c *call, e *process.LedgerEntry, response proto.Message, err error) error {
 	var observed []claim
 	if err == nil {
 		observed = append(requirementsOf(c.request()), listedIn(c.request(), response)...)
-		g.objects.succeed(e, headerOf(response).GetRaftTerm(), observed)
-	} else if errors.Is(err, workloads.ErrNoEffect) {
+		e.Term = headerOf(response).GetRaftTerm()
+	} else {
 		observed = deniedBy(c, err)
-		g.objects.reject(e, observed)
 	}
-	for _, seen := range observed {
-		witness := g.objects.refute(e, seen)
-		if witness != nil && seen.exists {
-			return violation(absenceProperty,
-				"%v found %s, which was absent after %s", c, seen.object, witness.description)
-		}
-		if witness != nil {
-			return violation(existenceProperty,
-				"%v missed %s, which existed after %s", c, seen.object, witness.description)
-		}
+	if violation := g.objects.End(e, err, observed); violation != nil {
+		return violation
 	}
 	if err != nil {
 		return nil
@@ -235,24 +220,24 @@ func (g *generator) checkObjects(c *call, e *entry, response proto.Message, err 
 
 // checkRenewal checks a keep-alive. It does not pass through Raft, so it is no witness for other
 // calls, and a deposed leader cannot know a lease from a later term.
-func (g *generator) checkRenewal(c *call, e *entry, r *pb.LeaseKeepAliveResponse) error {
+func (g *generator) checkRenewal(c *call, e *process.LedgerEntry, r *pb.LeaseKeepAliveResponse) error {
 	seen := exists(leaseObject, r.ID)
-	seen.exists = r.TTL > 0
-	witness := g.objects.refute(e, seen)
+	seen.Exists = r.TTL > 0
+	witness := g.objects.Refute(e, seen)
 	switch {
 	case witness == nil:
 		return nil
-	case seen.exists:
-		return violation(renewalProperty, "%v renewed a lease that was absent after %s", c, witness.description)
-	case witness.term == 0 || e.term < witness.term:
+	case seen.Exists:
+		return violation(renewalProperty, "%v renewed a lease that was absent after %s", c, witness.Description)
+	case witness.Term == 0 || e.Term < witness.Term:
 		return nil
 	}
-	return violation(existenceProperty, "%v missed %s, which existed after %s", c, seen.object, witness.description)
+	return witness.Contradiction(e, seen)
 }
 
 // checkAccess checks that the user of a successful call may have had the permission for it.
-func (g *generator) checkAccess(c *call, e *entry) error {
-	if c.account == root || g.objects.refute(e, authEnabled.not()) == nil {
+func (g *generator) checkAccess(c *call, e *process.LedgerEntry) error {
+	if c.account == root || g.objects.Refute(e, authEnabled.Not()) == nil {
 		return nil
 	}
 	if c.Parent().Name() == "Auth" && !c.isReadOnly() {
@@ -263,7 +248,7 @@ func (g *generator) checkAccess(c *call, e *entry) error {
 	if len(keys) == 0 || isSerializable(op) || isComparisonOnly(op) {
 		return nil // a local read may use outdated permissions
 	}
-	mayHave := func(role string) bool { return g.objects.refute(e, exists(grantObject, c.account, role)) == nil }
+	mayHave := func(role string) bool { return g.objects.Refute(e, exists(grantObject, c.account, role)) == nil }
 	if slices.Contains(keys, reservedKey) || !slices.ContainsFunc(rolePool, mayHave) {
 		return violation(accessProperty, "%v succeeded, although no role of the user grants its keys", c)
 	}

@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +24,7 @@ import (
 //     in pools.go, so that concurrent callers use the same objects.
 //  2. constrain changes the fields that depend on each other, or that would harm the workloads.
 //  3. perform sends the request.
-//  4. The response is checked: the existence of objects in ledger.go and claims.go, keys in
+//  4. The response is checked: the existence of objects in claims.go, keys in
 //     kv_model.go, and members in members.go.
 
 const (
@@ -62,18 +61,16 @@ type generator struct {
 	// comparesOnly is set if some transactions have comparisons and no operations.
 	comparesOnly bool
 	// objects tracks which leases, users and roles exist.
-	objects *ledger
+	objects *process.Ledger
+	// clients holds the connections of the calls.
+	clients process.ClientPool[*client]
 
 	// mu guards the fields below. It is never held during I/O.
 	mu sync.Mutex
-	// source is seeded from each turn.
-	source *rand.PCG
-	// rand draws from source.
+	// rand is that of the turn whose call is being generated.
 	rand *rand.Rand
-	// filler fills requests, using rand.
+	// filler fills requests.
 	filler *apigen.Generator
-	// idle holds the clients that no call is using, by node ID.
-	idle map[int][]*client
 	// revision is the highest revision in any response.
 	revision int64
 	// members is the member list of the current turn, if its method needs one.
@@ -106,7 +103,7 @@ func (c *call) request() proto.Message { return c.requests[0] }
 func (c *call) parameters() string {
 	var all []string
 	for _, r := range c.requests {
-		all = append(all, cmp.Or(describe(r), "no fields"))
+		all = append(all, apigen.Text{Message: r}.String())
 	}
 	if c.account != root {
 		all = append(all, "as "+c.account)
@@ -128,15 +125,12 @@ func (c *client) NewGenerator(stores []*process.Node, r *rand.Rand) process.Gene
 		stores:        stores,
 		auth:          c.auth,
 		comparesOnly:  r.IntN(rareOdds) == 0,
-		source:        rand.NewPCG(r.Uint64(), 0),
-		idle:          map[int][]*client{},
 		revision:      1,
 		removedMember: absentMember,
 	}
-	g.rand = rand.New(g.source)
-	g.objects = newLedger(initialClaims(g.auth))
-	g.objects.begin("the expiry", []claim{absent(leaseObject, shortLease)}) // may happen at any time
-	g.filler = apigen.New(g.rand, g.pools()...)
+	g.objects = process.NewLedger(initialClaims(g.auth))
+	g.objects.Begin("the expiry", []claim{absent(leaseObject, shortLease)}) // may happen at any time
+	g.filler = apigen.New(apigen.Swarm(r.Uint64()), g.pools()...)
 	g.filler.DeclaredEnums = true
 
 	for _, methods := range services() {
@@ -179,7 +173,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 	}
 	valid := turn.Quiet && g.isValid(c)
 	do := func(ctx context.Context) error {
-		err := g.withClient(c.Node, func(via *client) error { return g.perform(ctx, via, c) })
+		err := g.clients.With(ctx, c.Node, func(via *client) error { return g.perform(ctx, via, c) })
 		if valid && errors.Is(err, errors.ErrUnsupported) {
 			return nil // a server with etcd's API need not implement all of it
 		}
@@ -191,7 +185,7 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 // choose returns a call of one of the methods. It prefers one that can succeed, because most random
 // requests name an object that does not exist.
 func (g *generator) choose(ctx context.Context, turn process.Turn, methods []method) (*call, error) {
-	isUnmet := func(required claim) bool { return g.objects.areCertain([]claim{required.not()}) }
+	isUnmet := func(required claim) bool { return g.objects.AreCertain(required.Not()) }
 	for range choiceAttemptsMax {
 		c := &call{method: xrand.Pick(turn.Rand, methods...), Turn: turn, account: root}
 		if err := g.inspect(ctx, c); err != nil {
@@ -209,7 +203,7 @@ func (g *generator) choose(ctx context.Context, turn process.Turn, methods []met
 
 // inspect reads the state from which the request of c is generated.
 func (g *generator) inspect(ctx context.Context, c *call) error {
-	return g.withClient(c.Node, func(via *client) (err error) {
+	return g.clients.With(ctx, c.Node, func(via *client) (err error) {
 		if c.name() == "Downgrade" {
 			c.status, err = via.maintenance().Status(ctx, &pb.StatusRequest{})
 		}
@@ -224,7 +218,7 @@ func (g *generator) inspect(ctx context.Context, c *call) error {
 func (g *generator) generate(c *call) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.source.Seed(c.Rand.Uint64(), 0)
+	g.rand = c.Rand
 	g.members = c.members
 	count := 1
 	if c.name() == "Watch" {
@@ -232,7 +226,7 @@ func (g *generator) generate(c *call) bool {
 	}
 	for range count {
 		request := newMessage(c.Input())
-		g.filler.Fill(request)
+		g.filler.Fill(g.rand, request)
 		c.requests = append(c.requests, request)
 	}
 	if g.auth && xrand.OneIn(g.rand, guestOdds) {
@@ -241,50 +235,8 @@ func (g *generator) generate(c *call) bool {
 	return g.constrain(c)
 }
 
-// takeClient returns an idle client of n, or a new one.
-func (g *generator) takeClient(n *process.Node) (*client, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if idle := g.idle[n.ID]; len(idle) > 0 {
-		g.idle[n.ID] = idle[:len(idle)-1]
-		return idle[len(idle)-1], nil
-	}
-	c, err := n.Dial(context.Background()) // performs no I/O
-	if err != nil {
-		return nil, err
-	}
-	own, ok := c.(*client)
-	if !ok {
-		c.Close()
-		return nil, fmt.Errorf("etcd: generated calls need the stock client, not %T", c)
-	}
-	return own, nil
-}
-
-// withClient calls f with a client of n that no other call is using.
-func (g *generator) withClient(n *process.Node, f func(*client) error) error {
-	c, err := g.takeClient(n)
-	if err != nil {
-		return err
-	}
-	err = f(c)
-
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.idle[n.ID] = append(g.idle[n.ID], c)
-	return err
-}
-
 // Close implements process.Generator. It closes the idle clients, and the generator remains usable.
-func (g *generator) Close() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, n := range g.stores {
-		for _, c := range g.idle[n.ID] {
-			c.Close()
-		}
-	}
-}
+func (g *generator) Close() { g.clients.Close() }
 
 // noteRevision records the revision of a response, and returns the highest one so far.
 func (g *generator) noteRevision(revision int64) int64 {
@@ -297,7 +249,7 @@ func (g *generator) noteRevision(revision int64) int64 {
 // perform makes a call, and checks its outcome.
 func (g *generator) perform(ctx context.Context, via *client, c *call) error {
 	floor := g.noteRevision(0)
-	entry := g.objects.begin(c.String(), effectsOf(c.request()))
+	entry := g.objects.Begin(c.String(), effectsOf(c.request()))
 	response, err := via.invoke(withAccount(ctx, c.account), c.method, c.requests...)
 	if err != nil && (c.isReadOnly() || errors.Is(err, errors.ErrUnsupported)) {
 		err = workloads.NoEffect(err)
@@ -322,7 +274,7 @@ func (g *generator) perform(ctx context.Context, via *client, c *call) error {
 
 // isValid reports whether a call in a quiet turn must succeed.
 func (g *generator) isValid(c *call) bool {
-	if c.account != root || !g.objects.areCertain(requirementsOf(c.request())) {
+	if c.account != root || !g.objects.AreCertain(requirementsOf(c.request())...) {
 		return false
 	}
 	hasSpace := isDefault(c.Node, "quota")

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/checker"
+	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
 	"ordeal/workloads"
@@ -111,7 +112,7 @@ func TestEverythingIsGenerated(t *testing.T) {
 	pools := testGenerator(0).pools()
 	for f, isSent := range sent {
 		require.Equal(t, omitted[f.Name()] == "", isSent, f.FullName())
-		matches := func(p apigen.Pool) bool { return p.Fields.MatchString(string(f.FullName())) }
+		matches := func(p apigen.Pool) bool { return p.Matches(f) }
 		needsPool := f.Kind() != protoreflect.BoolKind && f.Enum() == nil
 		require.True(t, !needsPool || slices.ContainsFunc(pools, matches), "%s has no pool", f.FullName())
 	}
@@ -132,6 +133,8 @@ func TestCheckObjects(t *testing.T) {
 	renew := func(response string) step { return step{method: "LeaseKeepAlive", response: "ID:1 " + response} }
 	write := func(key string) step { return step{method: "Put", request: "key:'" + key + "'", account: guest} }
 	dropRole := step{method: "RoleDelete", request: "role:'guest'"}
+	existenceProperty := checker.Property{Title: harness.KindVanished}
+	absenceProperty := checker.Property{Title: "deleted object used"}
 
 	for name, test := range map[string]struct {
 		steps []step
@@ -161,30 +164,12 @@ func TestCheckObjects(t *testing.T) {
 				if s.account != "" {
 					c.account = s.account
 				}
-				e := g.objects.begin(c.String(), effectsOf(c.request()))
+				e := g.objects.Begin(c.String(), effectsOf(c.request()))
 				err = g.checkObjects(c, e, parse(t, c.Output(), s.response), s.err)
 			}
 			requireViolation(t, test.want, err)
 		})
 	}
-}
-
-// TestLedgerAllowsAnyOrderOfConcurrentCalls overlaps a creation, a deletion and a read.
-func TestLedgerAllowsAnyOrderOfConcurrentCalls(t *testing.T) {
-	t.Parallel()
-	lease := exists(leaseObject, 1)
-	l := newLedger([]claim{lease})
-	read := l.begin("read", nil)
-	revoke := l.begin("revoke", []claim{lease.not()})
-	l.succeed(revoke, 0, nil)
-	require.Nil(t, l.refute(read, lease))
-	require.True(t, l.areCertain([]claim{lease.not()}))
-
-	grant := l.begin("grant", []claim{lease})
-	l.succeed(l.begin("revoke", []claim{lease.not()}), 0, nil)
-	l.succeed(grant, 0, nil)
-	require.False(t, l.areCertain([]claim{lease}))
-	require.False(t, l.areCertain([]claim{lease.not()}))
 }
 
 func TestCheckKeys(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -55,14 +54,6 @@ const (
 // pools returns the values of all fields other than enums and flags. A test fails if a field has no
 // pool. The functions require g.mu.
 func (g *generator) pools() []apigen.Pool {
-	optional := func(fields string, draw func() any) apigen.Pool {
-		return apigen.Pool{Fields: regexp.MustCompile(`\.(` + fields + `)$`), Draw: draw}
-	}
-	always := func(fields string, draw func() any) apigen.Pool {
-		pool := optional(fields, draw)
-		pool.Always = true
-		return pool
-	}
 	texts := func(all ...string) func() any {
 		return func() any { return []byte(xrand.Pick(g.rand, all...)) }
 	}
@@ -75,36 +66,38 @@ func (g *generator) pools() []apigen.Pool {
 	}
 	const permission = `(Permission|AuthRoleRevokePermissionRequest)`
 	return []apigen.Pool{
-		always(`compare|success|failure|request_\w+|\w+_request|perm|action|alarm`, nil),
-		optional(`options`, nil),
-		optional(`ignore_\w+|\w+_only|serializable|no_password`, func() any { return xrand.OneIn(g.rand, rareOdds) }),
-		always(`isLearner`, func() any { return xrand.OneIn(g.rand, 3) }),
+		apigen.Always(`compare|success|failure|request_\w+|\w+_request|perm|action|alarm`, nil),
+		apigen.Optional(`options`, nil),
+		apigen.Optional(`ignore_\w+|\w+_only|serializable|no_password`, func() any {
+			return xrand.OneIn(g.rand, rareOdds)
+		}),
+		apigen.Always(`isLearner`, func() any { return xrand.OneIn(g.rand, 3) }),
 
-		always(permission+`\.key`, texts(keyPool[:2]...)),
-		always(permission+`\.range_end`, texts("", reservedKey)),
-		always(`key`, texts(keyPool...)),
-		optional(`RangeRequest\.range_end`, texts("!c", reservedKey, poolEnd, poolEnd, string(bound("")))),
-		optional(`range_end`, texts("", "!c", reservedKey, poolEnd)),
-		always(`value`, texts("", "x", "y", "z")),
-		always(`CompactionRequest\.revision|Compare\.\w+_revision`, g.drawRevision),
-		optional(`(\w+_)?revision`, seldom(g.drawRevision)),
-		optional(`limit`, numbers(1, 2, 3, 20, math.MaxInt64)),
-		optional(`Compare\.version|watch_id|TTL`, numbers(0, 1, 2, 3)),
+		apigen.Always(permission+`\.key`, texts(keyPool[:2]...)),
+		apigen.Always(permission+`\.range_end`, texts("", reservedKey)),
+		apigen.Always(`key`, texts(keyPool...)),
+		apigen.Optional(`RangeRequest\.range_end`, texts("!c", reservedKey, poolEnd, poolEnd, string(bound("")))),
+		apigen.Optional(`range_end`, texts("", "!c", reservedKey, poolEnd)),
+		apigen.Always(`value`, texts("", "x", "y", "z")),
+		apigen.Always(`CompactionRequest\.revision|Compare\.\w+_revision`, g.drawRevision),
+		apigen.Optional(`(\w+_)?revision`, seldom(g.drawRevision)),
+		apigen.Optional(`limit`, numbers(1, 2, 3, 20, math.MaxInt64)),
+		apigen.Optional(`Compare\.version|watch_id|TTL`, numbers(0, 1, 2, 3)),
 
-		always(`Lease\w+\.ID`, numbers(leasePool...)),
-		optional(`lease`, seldom(numbers(leasePool...))),
+		apigen.Always(`Lease\w+\.ID`, numbers(leasePool...)),
+		apigen.Optional(`lease`, seldom(numbers(leasePool...))),
 
-		always(`Member\w+\.ID|targetID`, g.drawMember),
-		always(`peerURLs`, texts(phantomURLs...)),
+		apigen.Always(`Member\w+\.ID|targetID`, g.drawMember),
+		apigen.Always(`peerURLs`, texts(phantomURLs...)),
 		// The ID distinguishes generated alarms from those that etcd raises.
-		always(`AlarmRequest\.memberID`, numbers(absentMember)),
-		always(`DowngradeRequest\.version`, texts("3.0", "4.0.0", "latest")),
+		apigen.Always(`AlarmRequest\.memberID`, numbers(absentMember)),
+		apigen.Always(`DowngradeRequest\.version`, texts("3.0", "4.0.0", "latest")),
 
-		always(`role|AuthRole\w+\.name`, texts(rolePool...)),
-		always(`user|Auth\w+\.name`, texts(userPool...)),
-		always(`password`, texts(passwordPool...)),
+		apigen.Always(`role|AuthRole\w+\.name`, texts(rolePool...)),
+		apigen.Always(`user|Auth\w+\.name`, texts(userPool...)),
+		apigen.Always(`password`, texts(passwordPool...)),
 		// Not generated: the server computes this field from the password.
-		always(`hashedPassword`, texts("")),
+		apigen.Always(`hashedPassword`, texts("")),
 	}
 }
 

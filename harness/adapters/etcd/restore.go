@@ -33,7 +33,7 @@ func (g *generator) pendingLeftovers() leftovers {
 func (g *generator) Restore(ctx context.Context, n *process.Node) error {
 	g.Close() // faults may have broken the idle connections
 	left := g.pendingLeftovers()
-	err := g.withClient(n, func(c *client) (err error) {
+	err := g.clients.With(ctx, n, func(c *client) (err error) {
 		if left.alarms {
 			err = c.clearAlarms(ctx)
 		}

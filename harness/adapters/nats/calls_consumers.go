@@ -73,10 +73,9 @@ func (d *draw) updateConsumer() call { return d.updateConsumerFrom(d.consumer.co
 // renewConsumer also chooses new values for all common fields that an update may change.
 func (d *draw) renewConsumer() call {
 	config := maps.Clone(d.consumer.config)
-	for _, f := range consumerFields {
-		if f.common && !f.fixed {
-			d.set(config, f)
-		}
+	stays := func(f field) bool { return !f.common || f.fixed }
+	for _, f := range d.schema(slices.DeleteFunc(slices.Clone(consumerFields), stays)) {
+		f.Set(config)
 	}
 	return d.updateConsumerFrom(config)
 }

@@ -84,7 +84,7 @@ func (d *draw) messages(odds int) (all []*nats.Msg) {
 			headers["Nats-Schedule-Target"] = d.subject()
 		}
 		for len(headers) < 2 && xrand.OneIn(d.Rand, odds) {
-			d.set(headers, xrand.Pick(d.Rand, d.available(headerFields)...))
+			xrand.Pick(d.Rand, d.schema(headerFields)...).Set(headers)
 		}
 		for name, value := range headers {
 			m.Header.Set(name, fmt.Sprint(value))

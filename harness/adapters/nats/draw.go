@@ -2,13 +2,11 @@ package nats
 
 import (
 	"fmt"
-	"hash/fnv"
-	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"ordeal/harness/process"
+	"ordeal/internal/apigen"
 	"ordeal/internal/xrand"
 )
 
@@ -24,59 +22,33 @@ type draw struct {
 
 // uses reports whether the run uses the field, header or call with the given name. Each run uses
 // half of them, so that features which suppress each other also occur alone (swarm testing).
-func (g *generator) uses(name string) bool {
-	hash := fnv.New64a()
-	fmt.Fprint(hash, name)
-	return rand.NewPCG(g.swarm, hash.Sum64()).Uint64()%2 == 0
-}
+func (g *generator) uses(name string) bool { return g.swarm.OneIn(2, name) }
 
 // amount returns a number from 1 to 1<<bits; see upTo.
 func (d *draw) amount(bits int) int { return 1 + d.Rand.IntN(2<<d.Rand.IntN(bits)) }
 
-// available returns the fields that the run uses and the servers know.
-func (d *draw) available(fields []field) []field {
-	return slices.DeleteFunc(slices.Clone(fields), func(f field) bool {
-		return f.since > d.minor || !(f.common || d.uses(f.name)) || (d.strict && f.removes)
-	})
-}
-
-// set gives a field of o a new value, or removes the field if it does not apply.
-func (d *draw) set(o object, f field) {
-	delete(o, f.name)
-	if value := f.value(d); value != nil {
-		o[f.name] = value
-	}
-}
-
-// generate returns an object with some of the fields. Many objects have few, because each limit
-// of a stream excuses the absence of messages.
-func (d *draw) generate(fields []field) object {
-	o := object{}
-	odds := xrand.Pick(d.Rand, 2, 4, 12)
-	for _, f := range d.available(fields) {
-		if xrand.OneIn(d.Rand, odds) || (f.common && !xrand.OneIn(d.Rand, 3)) {
-			d.set(o, f)
+// schema returns the fields that the run uses and the servers know.
+func (d *draw) schema(fields []field) (all []apigen.Field) {
+	for _, f := range fields {
+		if f.since > d.minor || !(f.common || d.uses(f.name)) || (d.strict && f.removes) {
+			continue
 		}
+		presence := apigen.Occasional
+		if f.common {
+			presence = apigen.Common
+		}
+		all = append(all, apigen.Field{Name: f.name, Presence: presence, Draw: func() any { return f.value(d) }})
 	}
-	return o
+	return all
 }
+
+// generate returns an object with some of the fields.
+func (d *draw) generate(fields []field) object { return apigen.FillObject(d.Rand, d.schema(fields)) }
 
 // mutate returns a copy of old in which a few fields are changed, added or removed.
 func (d *draw) mutate(old object, fields []field) object {
-	o := maps.Clone(old)
-	fields = slices.DeleteFunc(d.available(fields), func(f field) bool { return f.fixed })
-	if xrand.OneIn(d.Rand, 2) {
-		fields = slices.DeleteFunc(fields, func(f field) bool { return !f.common })
-	}
-	for range d.amount(2) {
-		f := xrand.Pick(d.Rand, fields...)
-		if o[f.name] != nil && xrand.OneIn(d.Rand, 3) {
-			delete(o, f.name)
-		} else {
-			d.set(o, f)
-		}
-	}
-	return o
+	mutable := slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return f.fixed })
+	return apigen.MutateObject(d.Rand, old, d.schema(mutable))
 }
 
 // leaves holds the subjects of a generated stream, without the first token, which is its name.

@@ -3,12 +3,13 @@ package nats
 import (
 	"time"
 
+	"ordeal/internal/apigen"
 	"ordeal/internal/xrand"
 )
 
 // object is a JSON object of the JetStream API. Unlike the client library's types, it holds only the
 // fields that were chosen, and servers reject fields that they do not know.
-type object = map[string]any
+type object = apigen.Object
 
 // field describes how to generate one field of a configuration or a request, or one header.
 type field struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/harness/process"
+	"ordeal/internal/apigen"
 	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
@@ -37,8 +38,8 @@ const (
 // generator generates streams and consumers, and the calls that use them. It has no model of the
 // server: it only remembers what it has requested, and keeps a ledger of the responses.
 type generator struct {
-	// adapter dials the stores.
-	adapter process.Adapter
+	// clients holds the connections of the operations.
+	clients process.ClientPool[*client]
 	// stores lists the servers.
 	stores []*process.Node
 	// replicas is the highest replication factor.
@@ -46,7 +47,7 @@ type generator struct {
 	// storeBytes is the storage limit of each server, or 0 if it is out of reach.
 	storeBytes int
 	// swarm selects the features of the run; see uses.
-	swarm uint64
+	swarm apigen.Swarm
 	// strict is set if the run neither removes messages, nor changes the rules for storing them, nor
 	// gives up a stream. Any one of those features excuses missing or repeated messages, and there are
 	// so many that a random half nearly always has one.
@@ -60,8 +61,6 @@ type generator struct {
 	numbered int
 	// streams lists the streams that may exist, oldest first.
 	streams []*streamRecord
-	// idle holds the clients that no operation is using, by node ID.
-	idle map[int][]*client
 }
 
 // NewGenerator implements process.Generated.
@@ -69,19 +68,19 @@ func (a *adapter) NewGenerator(stores []*process.Node, r *rand.Rand) process.Gen
 	if r.IntN(plainOdds) == 0 {
 		return nil
 	}
-	return newGenerator(a, stores, r.Uint64())
+	g := newGenerator(stores, r.Uint64())
+	g.clients.Dial = a.Dial
+	return g
 }
 
 // newGenerator returns a generator without streams.
-func newGenerator(a process.Adapter, stores []*process.Node, swarm uint64) *generator {
+func newGenerator(stores []*process.Node, swarm uint64) *generator {
 	return &generator{
-		adapter:    a,
 		stores:     stores,
 		replicas:   min(replicas, len(stores)),
 		storeBytes: storeLimit(stores[0]),
-		swarm:      swarm,
+		swarm:      apigen.Swarm(swarm),
 		strict:     swarm%strictOdds == 0,
-		idle:       map[int][]*client{},
 	}
 }
 
@@ -208,32 +207,11 @@ func (g *generator) nextNumber() int {
 
 // withClient calls f with a client of n that nothing else uses meanwhile.
 func (g *generator) withClient(ctx context.Context, n *process.Node, f func(context.Context, *client) error) error {
-	var c *client
-	g.locked(func() {
-		if idle := g.idle[n.ID]; len(idle) > 0 {
-			c = idle[0]
-			g.idle[n.ID] = idle[1:]
-		}
-	})
-	if c == nil {
-		dialed, err := g.adapter.Dial(ctx, n)
-		if err != nil {
-			return workloads.NoEffect(err)
-		}
-		c = dialed.(*client)
-	}
-	defer g.locked(func() { g.idle[n.ID] = append(g.idle[n.ID], c) })
-	return f(ctx, c)
+	return g.clients.With(ctx, n, func(c *client) error { return f(ctx, c) })
 }
 
 // Close implements process.Generator.
-func (g *generator) Close() {
-	for _, n := range g.stores {
-		for _, c := range g.idle[n.ID] {
-			c.Close()
-		}
-	}
-}
+func (g *generator) Close() { g.clients.Close() }
 
 // request returns a call that sends one request to the JetStream API. in may be nil. Unless done is
 // nil, it receives the outcome, with the generator's lock held.

@@ -49,7 +49,7 @@ func generateAll(t *testing.T, minor int) string {
 	var all strings.Builder
 	stores := []*process.Node{{ID: 1}, {ID: 2}, {ID: 3}}
 	for seed := range uint64(30) {
-		g := newGenerator(nil, stores, seed)
+		g := newGenerator(stores, seed)
 		g.minor = minor
 		turn := process.Turn{Node: stores[0], Rand: rand.New(rand.NewPCG(seed, 0))}
 		for range 100 {
@@ -80,7 +80,7 @@ func TestStrictRunsExcuseNothing(t *testing.T) {
 	t.Parallel()
 	stores := []*process.Node{{ID: 1}, {ID: 2}, {ID: 3}}
 	for seed := range uint64(20) {
-		g := newGenerator(nil, stores, seed*strictOdds)
+		g := newGenerator(stores, seed*strictOdds)
 		g.minor = evacuationSince
 		turn := process.Turn{Node: stores[0], Rand: rand.New(rand.NewPCG(seed, 0))}
 		for range 100 {

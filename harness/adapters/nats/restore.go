@@ -147,7 +147,7 @@ func (g *generator) updateConsumers(ctx context.Context, c *client, n *process.N
 			continue
 		}
 		consumer.settled = true
-		turn := process.Turn{Rand: rand.New(rand.NewPCG(g.swarm, uint64(g.nextNumber())))}
+		turn := process.Turn{Rand: rand.New(rand.NewPCG(uint64(g.swarm), uint64(g.nextNumber())))}
 		d := &draw{generator: g, Turn: turn, stream: s, consumer: consumer}
 		update := d.renewConsumer()
 		err := update.do(ctx, c)

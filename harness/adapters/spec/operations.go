@@ -13,6 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/process"
+	"ordeal/internal/apigen"
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
 
@@ -176,6 +178,19 @@ func (a *Adapter) withRole(role string) *operation {
 	return nil
 }
 
+// schema returns the parameters of o as fields, whose values are strings that are chosen with r.
+func (o *operation) schema(r *rand.Rand) (fields []apigen.Field) {
+	for _, name := range slices.Sorted(maps.Keys(o.Parameters)) {
+		draw := func() any {
+			choice := xrand.Pick(r, o.Parameters[name]...)
+			value, _ := process.Sample(choice, r.Float64()) // checkParameters has checked it
+			return value
+		}
+		fields = append(fields, apigen.Field{Name: name, Presence: apigen.Required, Draw: draw})
+	}
+	return fields
+}
+
 // newOperation chooses the parameters of o for a turn. If target is nil, it is any running store.
 func (a *Adapter) newOperation(o *operation, turn process.Turn, target *process.Node) process.Operation {
 	s := a.newScope(turn.Node)
@@ -188,10 +203,9 @@ func (a *Adapter) newOperation(o *operation, turn process.Turn, target *process.
 		described = append(described, "target="+s.target.Name)
 	}
 	s.parameters = map[string]string{}
-	for _, name := range slices.Sorted(maps.Keys(o.Parameters)) {
-		choices := o.Parameters[name]
-		choice := choices[turn.Rand.IntN(len(choices))]
-		value, _ := process.Sample(choice, turn.Rand.Float64()) // checkParameters has checked it
+	values := apigen.FillObject(turn.Rand, o.schema(turn.Rand))
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		value := values[name].(string)
 		described = append(described, name+"="+value)
 		if value == process.Default {
 			value = ""

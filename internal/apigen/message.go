@@ -1,10 +1,3 @@
-// Package apigen generates protobuf requests by reflection, so that a test exercises every field of
-// an API, including the fields that are added later.
-//
-// The caller supplies pools of meaningful values, such as keys and timestamps. Other fields get
-// small and extreme values. Values are drawn independently, so small pools yield duplicate keys and
-// reversed ranges. Each Generator never sets a random subset of the fields (swarm testing), because
-// a field that usually makes a request fail would otherwise hide the code behind it.
 package apigen
 
 import (
@@ -20,16 +13,36 @@ import (
 	"ordeal/internal/xrand"
 )
 
-// Pool supplies the values of some fields.
+// Pool supplies the values of some fields of protobuf messages.
 type Pool struct {
-	// Fields matches the fields' full names, such as "ordeal.kvrpcpb.ScanRequest.limit".
-	Fields *regexp.Regexp
-	// Always exempts the fields from being left unset.
-	Always bool
-	// Draw returns a value, or one element of a repeated field: a uint64 for any integer or enum, a
-	// []byte for bytes or a string, a bool, or a proto.Message. If Draw is nil, or its result has
-	// another type than the field, the value is generated as if there were no pool.
-	Draw func() any
+	// fields matches the fields' full names, such as "ordeal.kvrpcpb.ScanRequest.limit".
+	fields *regexp.Regexp
+	// always exempts the fields from being left unset.
+	always bool
+	// draw is described at Optional.
+	draw func() any
+}
+
+// Optional returns a pool for fields that may be left unset. fields is a regular expression for the
+// last components of their full names, such as `limit|ScanRequest\.version`.
+//
+// draw returns a value, or one element of a repeated field: a uint64 for any integer or enum, a
+// []byte for bytes or a string, a bool, or a proto.Message. If draw is nil, or its result has another
+// type than the field, the value is generated as if there were no pool.
+func Optional(fields string, draw func() any) Pool {
+	return Pool{fields: regexp.MustCompile(`\.(` + fields + `)$`), draw: draw}
+}
+
+// Always is like Optional, for fields that every message sets.
+func Always(fields string, draw func() any) Pool {
+	pool := Optional(fields, draw)
+	pool.always = true
+	return pool
+}
+
+// Matches reports whether the pool applies to a field.
+func (p Pool) Matches(f protoreflect.FieldDescriptor) bool {
+	return p.fields.MatchString(string(f.FullName()))
 }
 
 const (
@@ -49,12 +62,15 @@ const (
 	arbitraryBytes = "\x00a\xff"
 )
 
-// Generator fills messages with random values. Its output depends only on its source of randomness
-// and on its pools.
+// Generator fills protobuf messages with random values. Fields without a pool get small and extreme
+// values. A Generator is not safe for concurrent use.
 type Generator struct {
 	// DeclaredEnums restricts the enums that no pool supplies to their declared values.
 	DeclaredEnums bool
 
+	// swarm selects the fields that are never set.
+	swarm Swarm
+	// rand supplies the choices for the current message.
 	rand *rand.Rand
 	// pools supplies the values. A field uses the first pool that matches it.
 	pools []Pool
@@ -63,13 +79,16 @@ type Generator struct {
 }
 
 // New returns a Generator. A field uses the first pool that matches it.
-func New(rng *rand.Rand, pools ...Pool) *Generator {
-	return &Generator{rand: rng, pools: pools, fields: map[protoreflect.FieldDescriptor]*Pool{}}
+func New(swarm Swarm, pools ...Pool) *Generator {
+	return &Generator{swarm: swarm, pools: pools, fields: map[protoreflect.FieldDescriptor]*Pool{}}
 }
 
 // Fill sets random fields of m, which should be empty. It sets at most one member of each oneof,
 // and no maps or floating-point numbers.
-func (g *Generator) Fill(m proto.Message) { g.fill(m.ProtoReflect(), depthMax) }
+func (g *Generator) Fill(r *rand.Rand, m proto.Message) {
+	g.rand = r
+	g.fill(m.ProtoReflect(), depthMax)
+}
 
 // fill sets random fields of m. depth is the number of levels of messages that may still be filled.
 func (g *Generator) fill(m protoreflect.Message, depth int) {
@@ -97,7 +116,7 @@ func (g *Generator) fillField(m protoreflect.Message, f protoreflect.FieldDescri
 	if pool == nil {
 		return
 	}
-	if !pool.Always && xrand.OneIn(g.rand, unsetOdds) {
+	if !pool.always && xrand.OneIn(g.rand, unsetOdds) {
 		return
 	}
 	if !f.IsList() {
@@ -125,11 +144,10 @@ func (g *Generator) poolOf(f protoreflect.FieldDescriptor) *Pool {
 
 	// A field that matches no pool gets an empty one, and thus arbitrary values.
 	pool = &Pool{}
-	matches := func(p Pool) bool { return p.Fields.MatchString(string(f.FullName())) }
-	if i := slices.IndexFunc(g.pools, matches); i >= 0 {
+	if i := slices.IndexFunc(g.pools, func(p Pool) bool { return p.Matches(f) }); i >= 0 {
 		pool = &g.pools[i]
 	}
-	if f.IsMap() || (!pool.Always && xrand.OneIn(g.rand, disabledOdds)) {
+	if f.IsMap() || (!pool.always && g.swarm.OneIn(disabledOdds, string(f.FullName()))) {
 		pool = nil
 	}
 	g.fields[f] = pool
@@ -141,8 +159,8 @@ func (g *Generator) value(
 	f protoreflect.FieldDescriptor, pool *Pool, zero protoreflect.Value, depth int,
 ) protoreflect.Value {
 	var drawn any
-	if pool.Draw != nil {
-		drawn = pool.Draw()
+	if pool.draw != nil {
+		drawn = pool.draw()
 	}
 	n, isNumber := drawn.(uint64)
 	if !isNumber {
