@@ -21,6 +21,9 @@ import (
 // c.Program is set.
 func (c Config) Reproduction() report.Reproduction {
 	r := report.Reproduction{Summary: SummaryFile, Build: Revision(), RealTime: c.Wall}
+	if c.Out != "" {
+		r.Dir, _ = filepath.Abs(c.Out) // it fails only without a working directory
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		// A report lists the values of the settings anyway.
 		if name != "set" || !strings.Contains(c.Options[name], "=") {

@@ -29,10 +29,12 @@ type Reproduction struct {
 	Build string
 	// RealTime is set if the seed does not determine the timing.
 	RealTime bool
+	// Dir is the run's directory, or "". An issue never shows it.
+	Dir string
 }
 
 // Issue returns a bug report in Markdown, for a maintainer who has no other file of the run. It
-// returns d.Issue if that is set, and "" unless the verdict is FAIL.
+// has no path of this machine. Issue returns d.Issue if that is set, and "" unless the verdict is FAIL.
 func Issue(d Data) string {
 	if d.Verdict != checker.FAIL || d.Issue != "" {
 		return d.Issue
@@ -42,12 +44,13 @@ func Issue(d Data) string {
 		d.Violations = []checker.Violation{{Check: "failure", Message: strings.Join(d.Reasons, "; ")}}
 	}
 	w := &issueWriter{d: &d, v: &d.Violations[0], story: newStory(&d)}
+	w.hideCommandPaths()
 	w.writeSummary()
 	w.writeSetup()
 	w.writeSteps()
 	w.writeOutput()
 	w.writeReproduction()
-	return strings.ToValidUTF8(strings.Join(w.blocks, "\n\n"), "�") + "\n"
+	return strings.ToValidUTF8(w.paths.hide(strings.Join(w.blocks, "\n\n")), "�") + "\n"
 }
 
 // issueWriter builds the issue for the violation v in d.
@@ -57,6 +60,27 @@ type issueWriter struct {
 	story *story
 	// blocks holds the headings, paragraphs and lists so far.
 	blocks []string
+	paths  pathHider
+	// files lists the local files and directories that the commands name.
+	files []string
+}
+
+// hideCommandPaths makes the commands and the options independent of this machine, and prepares
+// w.paths to hide their directories elsewhere.
+func (w *issueWriter) hideCommandPaths() {
+	r := &w.d.Reproduction
+	local := []string{r.Dir}
+	hider := newPathHider(local)
+	portable := func(command string) string {
+		command, files, dirs := hider.portableCommand(command)
+		w.files = append(w.files, files...)
+		local = append(local, dirs...)
+		return command
+	}
+	r.Seed = portable(r.Seed)
+	r.Replay = portable(r.Replay)
+	r.Options = xslices.Map(r.Options, portable)
+	w.paths = newPathHider(local)
 }
 
 // add appends a block.
@@ -169,13 +193,9 @@ func formatStep(s step) string {
 	return marker + text
 }
 
-// deepPath matches an absolute path with many directories, and captures its last three elements.
-// The others describe the tester's machine.
-var deepPath = regexp.MustCompile(`(^|[\s="])(?:/[^\s/"]+){3,}((?:/[^\s/"]+){3})`)
-
 // writeOutput writes the stack trace and the relevant log lines.
 func (w *issueWriter) writeOutput() {
-	shorten := func(line string) string { return clip(deepPath.ReplaceAllString(line, "$1…$2")) }
+	shorten := func(line string) string { return clip(w.paths.hide(line)) }
 	if w.v.Stack != "" {
 		lines := strings.Split(strings.TrimSpace(w.v.Stack), "\n")
 		if more := len(lines) - issueStackLinesMax; more > 0 {
@@ -211,6 +231,9 @@ func (w *issueWriter) writeReproduction() {
 	if r.Seed != "" {
 		w.add("To repeat the whole run from its seed:")
 		w.addCode(r.Seed)
+		if len(w.files) > 0 {
+			w.add("It needs %s from the reporter.", xslices.Join(newDictionary(w.files), ", ", code))
+		}
 	}
 	if r.Replay != "" {
 		w.add("To replay the steps above, save %s (attach it to this issue) in an empty directory, and run there:",
