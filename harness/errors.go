@@ -12,6 +12,9 @@ import (
 // digits matches the parts of an error that vary between occurrences, such as ports.
 var digits = regexp.MustCompile(`\d+`)
 
+// OutageWarning begins the warning for a run in which the system was mostly unavailable.
+const OutageWarning = "most operations failed, so little was tested"
+
 // describeErrors returns a warning if more than half of the operations did not succeed, and ""
 // otherwise. Such a history can hardly show a violation. It ignores attempts to acquire a lock,
 // most of which fail by design, writes that the protocol never confirms, withheld requests, and
@@ -34,8 +37,7 @@ func describeErrors(h *checker.History) string {
 	if 2*len(errs) <= total {
 		return ""
 	}
-	return fmt.Sprintf("most operations failed, so little was tested: %d of %d, most often with %.200q",
-		len(errs), total, mostFrequent(errs))
+	return fmt.Sprintf("%s: %d of %d, most often with %.200q", OutageWarning, len(errs), total, mostFrequent(errs))
 }
 
 // mostFrequent returns an example of the most frequent error, ignoring numbers.

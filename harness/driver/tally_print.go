@@ -17,10 +17,8 @@ const (
 	statesListedMax = 12
 	// evidenceMax bounds a cell of a table, in characters.
 	evidenceMax = 50
-	// outageTopic is the topic of the warning for a run in which the system was mostly unavailable.
-	outageTopic = "most operations failed, so little was tested"
-	// Heavy faults cause such runs now and then. They weaken a search only if they are at
-	// least one in outageOdds.
+	// Heavy faults now and then make a system unavailable for most of a run. Such runs weaken a
+	// search only if they are at least one in outageOdds.
 	outageOdds = 20
 )
 
@@ -54,7 +52,7 @@ func (d *Driver) describeTally(t *Tally) (lines []string) {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
 		n := t.Warnings[topic]
-		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == outageTopic && !d.Verbose {
+		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == harness.OutageWarning && !d.Verbose {
 			continue
 		}
 		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)
