@@ -25,33 +25,48 @@ type Property struct {
 	Follows bool `json:"-"`
 }
 
-// Violation returns a violation of p with a formatted message. The violation concerns the regions
-// and stores that the arguments mention; see package phrase.
+// Violation returns a violation of p with a formatted message. The violation concerns the objects
+// that the arguments mention; see package phrase.
 func (p Property) Violation(format string, args ...any) *Violation {
 	message := phrase.Format(format, args...)
-	v := &Violation{Message: message.String(), Regions: message.Regions(), Stores: message.Stores()}
+	v := &Violation{Message: message.String(), Concerns: message.Objects()}
 	v.SetProperty(p)
 	return v
 }
 
-// Prefix puts a formatted text before the message of v, and returns v. The regions and stores that
-// the arguments mention also come first.
+// Prefix puts a formatted text before the message of v, and returns v. The objects that the
+// arguments mention also come first.
 func (v *Violation) Prefix(format string, args ...any) *Violation {
 	prefix := phrase.Format(format, args...)
 	v.Message = prefix.String() + v.Message
-	v.Regions = union(prefix.Regions(), v.Regions)
-	v.Stores = union(prefix.Stores(), v.Stores)
+	v.Concerns = prefix.Objects().Union(v.Concerns)
 	return v
 }
 
-// union appends to a the elements of b that it lacks.
-func union[ID comparable](a, b []ID) []ID {
-	for _, id := range b {
-		if !slices.Contains(a, id) {
-			a = append(a, id)
+// Objects returns everything that has failed: Key, Concerns, and the keys, regions and nodes of Ops.
+// If the violation has a Key, the other keys of its scans do not count.
+func (v *Violation) Objects() world.Objects {
+	var seen world.Objects
+	if v.Key != "" {
+		seen.Keys = []string{v.Key}
+	}
+	for i := range v.Ops {
+		o := &v.Ops[i]
+		switch {
+		case v.Key != "":
+		case o.Kind == Scan:
+			seen.Ranges = append(seen.Ranges, world.KeyRange{Start: o.Start, End: o.End})
+		case o.Key != "":
+			seen.Keys = append(seen.Keys, o.Key)
+		}
+		if o.Region != 0 {
+			seen.Regions = append(seen.Regions, o.Region)
+		}
+		if o.Store != 0 {
+			seen.Nodes = append(seen.Nodes, world.NodeID(o.Store))
 		}
 	}
-	return a
+	return v.Concerns.Union(seen)
 }
 
 // Error returns the check and the message, so that a function can return a violation in place of an

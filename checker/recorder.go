@@ -15,8 +15,6 @@ type Recorder struct {
 	client int
 	// ops holds pointers, so that the result of Begin stays valid when the slice grows.
 	ops []*Op
-	// lastOK is the return time of the latest successful operation.
-	lastOK world.Time
 }
 
 // NewRecorder returns an empty recorder for a client.
@@ -44,13 +42,7 @@ func (r *Recorder) End(op *Op, outcome Outcome, now world.Time) {
 	}
 	op.Return = now
 	op.Outcome = outcome
-	if outcome == Ok {
-		r.lastOK = now
-	}
 }
-
-// LastOK returns the return time of the latest successful operation, or 0 if there is none.
-func (r *Recorder) LastOK() world.Time { return r.lastOK }
 
 // Len returns the number of recorded operations.
 func (r *Recorder) Len() int { return len(r.ops) }

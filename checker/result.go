@@ -61,24 +61,24 @@ type Violation struct {
 	Events []Event `json:"events,omitempty"`
 	// Workload names the workload whose clients observed the violation, or is "". The harness sets it.
 	Workload string `json:"-"`
-	// Key is the affected key. It is empty for an invariant of the store.
+	// Key is the key whose history is wrong. It is empty for an invariant of the store.
 	Key string `json:"key,omitempty"`
 	// Part, which may be "", distinguishes the bugs that violate one property. It names the kind of
 	// state that is wrong, such as "members", without anything that varies between runs.
 	Part string `json:"part,omitempty"`
 	// Message describes the violation.
 	Message string `json:"message"`
-	// Regions lists the regions that the violation concerns, in addition to those that served Ops.
-	// A report shows their logs, leader changes and faults, and marks the first in its timeline.
-	Regions []uint64 `json:"regions,omitempty"`
-	// Stores lists the stores that the violation concerns. A report shows their logs if the
-	// violation has no region.
-	Stores []world.NodeID `json:"stores,omitempty"`
+	// Concerns lists the keys, regions and nodes that have failed, in addition to Key and to those of
+	// Ops. [Violation.Objects] returns all of them.
+	Concerns world.Objects `json:"concerns,omitzero"`
 	// Stack is the stack trace or the last output of a node that has crashed, or "".
 	Stack string `json:"stack,omitempty"`
 	// At is the time on the world's clock at which an invariant violation was detected. It is 0 if
 	// the time is unknown or given by Ops.
 	At world.Time `json:"-"`
+	// Since is the time at which a lasting condition began, such as an outage that was detected at At.
+	// It is 0 for other violations, and if the time is unknown.
+	Since world.Time `json:"-"`
 	// Ops is a minimized set of operations that has no linearization. It is empty for an invariant.
 	Ops []Op `json:"ops,omitempty"`
 	// Notes has one entry for each operation in Ops. If only part of an operation matters, its

@@ -108,7 +108,7 @@ func (c *Remote) checkQuiescent(p world.Proc) error {
 	if err := checkKeySpace(view.Regions(all)); err != nil {
 		return err
 	}
-	if reason := view.QuiescenceBlocker(all, c.cfg.Replicas); reason != "" {
+	if reason := view.QuiescenceBlocker(all, c.cfg.Replicas).String(); reason != "" {
 		return errors.New(reason)
 	}
 	return nil

@@ -35,7 +35,7 @@ func (s *Session) recoverPanic() {
 	s.panicked = true
 	s.stack = stack
 	if systemPanicked(stack) {
-		s.Violate(NoPanic, "%s", message)
+		s.Violate(NoPanic, "%s", panicText(message, s.Sim))
 		s.failures[len(s.failures)-1].Stack = stack
 	} else {
 		s.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, CrashFile))

@@ -93,6 +93,9 @@ func (s *Session) observe(v checker.Violation) Observation {
 	v.Check = s.detectedBy(&v)
 	v.Workload = cmp.Or(v.Workload, s.Workload)
 	o := Observation{Violation: v, Name: failureName(v), Seen: observedAt(v), Version: s.Subject.Version}
+	// Rules must match the words that the user has read.
+	o.Headline = report.NameNodes(v.Headline, s.serverNodes())
+	o.Message = report.NameNodes(v.Message, s.serverNodes())
 	if o.Seen == 0 {
 		o.Seen = s.Runtime.Now()
 	}

@@ -93,8 +93,8 @@ type repeatingSystem struct {
 	messages []string
 }
 
-func (repeatingSystem) Supervise() bool                     { return false }
-func (repeatingSystem) Diagnose() (string, []checker.Event) { return "", nil }
+func (repeatingSystem) Supervise() bool             { return false }
+func (repeatingSystem) Diagnose() harness.Diagnosis { return harness.Diagnosis{} }
 
 func (s repeatingSystem) Incidents([]harness.Fault) (incidents harness.Incidents) {
 	for i, message := range s.messages {

@@ -7,7 +7,12 @@ import (
 	"reflect"
 	"regexp"
 	"runtime/debug"
+	"strconv"
 	"strings"
+
+	"ordeal/internal/phrase"
+	"ordeal/world"
+	"ordeal/world/sim"
 )
 
 // ErrInternal is wrapped by errors that report a bug in Ordeal itself rather than in the system
@@ -24,6 +29,25 @@ func RecoverInternal(err *error) {
 
 // modulePrefix precedes the directory in the import path of each of Ordeal's packages.
 var modulePrefix = path.Dir(reflect.TypeFor[Session]().PkgPath()) + "/"
+
+// regionInPanic matches the usual ways to name a region, "region 7" and "r7 [a,b)", and captures its ID.
+var regionInPanic = regexp.MustCompile(`\bregion (\d+)\b|\br(\d+) \[`)
+
+// panicText returns the message of a panic with its objects: the node that w was stepping, and the
+// regions in the message. Unlike the message of a check, it comes from the system under test, which
+// provides nothing but text. w is nil in real time.
+func panicText(message string, w *sim.World) phrase.Text {
+	var objects world.Objects
+	if w != nil && w.Stepping() != 0 {
+		objects.Nodes = []world.NodeID{w.Stepping()}
+	}
+	for _, match := range regionInPanic.FindAllStringSubmatch(message, -1) {
+		if id, err := strconv.ParseUint(match[1]+match[2], 10, 64); err == nil {
+			objects.Regions = append(objects.Regions, id)
+		}
+	}
+	return phrase.Mention(message, objects)
+}
 
 // crashedGoroutine matches the first stack in the output of a Go program that has crashed.
 var crashedGoroutine = regexp.MustCompile(`(?ms)^goroutine [1-9].*?(\n\n|\z)`)

@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"fmt"
 	"time"
 
 	"ordeal/checker"
@@ -14,12 +13,21 @@ type Supervised interface {
 	// Supervise restarts the nodes that have exited. It reports whether any node is in a crash
 	// loop.
 	Supervise() (crashLoop bool)
-	// Diagnose lists the nodes that are not serving, each with its cause. It returns "" if all
-	// nodes are serving. If nodes keep exiting, events holds the start and then the failure of the
-	// earliest process that failed to start.
-	Diagnose() (cause string, events []checker.Event)
+	// Diagnose describes the nodes that are not serving. Its result is zero if all are serving.
+	Diagnose() Diagnosis
 	// Incidents is called after Stop, with the faults of the run.
 	Incidents(faults []Fault) Incidents
+}
+
+// Diagnosis explains why a system does not serve.
+type Diagnosis struct {
+	// Cause lists the nodes that are not serving, each with its cause.
+	Cause string
+	// Nodes holds the IDs of those nodes.
+	Nodes []world.NodeID
+	// Events is empty unless nodes keep exiting. It then holds the start and the failure of the
+	// earliest process that failed to start.
+	Events []checker.Event
 }
 
 const (
@@ -52,22 +60,26 @@ func (s *Session) supervise(system System) {
 	})
 }
 
-// failRecovery is like Fail, but appends the system's diagnosis. The failure is dated to the first
-// failed start, if there is one, so that reports show the faults and log lines of that time.
+// failRecovery is like Fail, but adds the system's diagnosis.
 func (s *Session) failRecovery(format string, args ...any) {
-	message := fmt.Sprintf(format, args...)
-	var cause string
-	var events []checker.Event
-	if s.supervised != nil {
-		cause, events = s.supervised.Diagnose()
+	s.AddViolation(s.recoveryViolation(format, args...))
+}
+
+// recoveryViolation returns a failure to recover with the system's diagnosis. It is dated to the first
+// failed start, if there is one, so that reports show the faults and log lines of that time.
+func (s *Session) recoveryViolation(format string, args ...any) *checker.Violation {
+	v := recoveryProperty.Violation(format, args...)
+	if s.supervised == nil {
+		return v
 	}
-	if cause != "" {
-		message += ": " + cause
+	d := s.supervised.Diagnose()
+	if d.Cause != "" {
+		v.Message += ": " + d.Cause
 	}
-	s.Fail("%s", message)
-	if len(events) > 0 {
-		v := &s.failures[len(s.failures)-1] // the failure that Fail has added
-		v.Events = events
-		v.At = events[len(events)-1].At
+	v.Concerns = v.Concerns.Union(world.Objects{Nodes: d.Nodes})
+	if len(d.Events) > 0 {
+		v.Events = d.Events
+		v.At = d.Events[len(d.Events)-1].At
 	}
+	return v
 }

@@ -22,8 +22,8 @@ type crashLoopSystem struct {
 
 func (crashLoopSystem) Supervise() bool { return true }
 
-func (s crashLoopSystem) Diagnose() (string, []checker.Event) {
-	return "n2 exited 10 times in a row", s.events
+func (s crashLoopSystem) Diagnose() harness.Diagnosis {
+	return harness.Diagnosis{Cause: "n2 exited 10 times in a row", Events: s.events}
 }
 
 func (crashLoopSystem) Incidents([]harness.Fault) harness.Incidents { return harness.Incidents{} }

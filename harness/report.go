@@ -79,6 +79,15 @@ func (s *Session) completePage(sum *Summary) report.Data {
 	return page
 }
 
+// focusOf returns the focus of a violation, with the history of the regions that a Reporter provides.
+func (s *Session) focusOf(v *checker.Violation) report.Focus {
+	var page report.Data
+	if r, ok := s.System.(Reporter); ok {
+		r.AddToReport(&page)
+	}
+	return report.NewFocus(v, page.Ranges)
+}
+
 // serverNodes returns the named nodes of the system, without its clients.
 func (s *Session) serverNodes() (all []report.Node) {
 	if s.Target == nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync" //tidy:sync a fault of a real system may choose nodes on several procs
 
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -19,6 +20,8 @@ type choices struct {
 	mu sync.Mutex
 	// names is keyed by the name of a field, such as "To", or by the text of a selector.
 	names map[string]string
+	// nodes lists all nodes that were ever noted.
+	nodes []world.NodeID
 	// nested holds the choices of a fault within the fault, or is nil.
 	nested *choices
 }
@@ -83,6 +86,38 @@ func noteNodes(t Target, field string, nodes ...world.NodeID) {
 		}
 	}
 	note(t, field, strings.Join(names, ", "))
+	if c, ok := As[*choices](t); ok {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.nodes = append(c.nodes, nodes...)
+	}
+}
+
+// allNodes returns the nodes that the fault and those within it have noted. c may be nil.
+func (c *choices) allNodes() []world.NodeID {
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Concat(c.nodes, c.nested.allNodes())
+}
+
+// disturbedNodes returns the servers that an injected fault may have disturbed as a whole, in the order
+// of t.Nodes. There are none if the fault was only a command to some regions. If the fault has noted no
+// server, it may have disturbed any.
+func disturbedNodes(t Target, f Fault, e Evidence, chosen *choices) []world.NodeID {
+	const disturbs = takesLinks | takesStore | takesStores | takesPoint | takesDisk | takesAll | losesReplicas
+	if len(e.Regions) > 0 && traitsOf(f)&disturbs == 0 && !hasDuration(f) {
+		return nil
+	}
+	isServer := func(n Node) bool { return n.Role != RoleClient }
+	servers := xslices.Select(t.Nodes(), isServer, func(n Node) world.NodeID { return n.ID })
+	noted := chosen.allNodes()
+	if some := xslices.Filter(servers, func(id world.NodeID) bool { return slices.Contains(noted, id) }); len(some) > 0 {
+		return some
+	}
+	return servers
 }
 
 // chooseNode returns the k-th of the nodes, wrapping around, and notes it as the choice of a field.

@@ -17,6 +17,12 @@ type RegionMap interface {
 	Regions() []Region
 }
 
+// EncodedBoundaries is implemented by a [RegionMap] whose boundaries are not the keys that clients use.
+type EncodedBoundaries interface {
+	// KeysBetween returns the range of the clients' keys between two boundaries.
+	KeysBetween(start, end []byte) world.KeyRange
+}
+
 // Region is a target's view of a region.
 type Region struct {
 	// ID is not 0.

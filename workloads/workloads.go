@@ -399,41 +399,6 @@ func (d *opMix) selects(pct int) bool {
 	return hit
 }
 
-// Attempts on a key are spaced by a fraction of the time for which it has been unreadable. A system
-// that refuses requests at once would otherwise receive thousands of them.
-const (
-	finalBackoffDivisor = 2
-	finalIntervalMax    = time.Second
-)
-
-// FinalReads reads keys one by one, retrying each until it succeeds, for at most Knobs.FinalWithin
-// in total. It returns the keys that it could not read. Call it at the end of a run after all
-// faults have healed, when an unreadable key is a failure.
-func FinalReads(c *Ctx, keys []string) (unread []string) {
-	deadline := c.Proc.Now().Add(c.Knobs.withDefaults().FinalWithin)
-	final := c.Final
-	if final == nil {
-		final = func(c *Ctx, key string) bool { return c.get(key).known }
-	}
-	for i, key := range keys {
-		first := c.Proc.Now()
-		for {
-			began := c.Proc.Now()
-			if final(c, key) {
-				break
-			}
-			if c.Proc.Now() >= deadline {
-				return keys[i:]
-			}
-			interval := min(max(instantPause, began.Sub(first)/finalBackoffDivisor), finalIntervalMax)
-			if c.Proc.Now().Sub(began) < interval {
-				c.Proc.Sleep(interval)
-			}
-		}
-	}
-	return nil
-}
-
 // Share returns the keys assigned to client id when keys are distributed round-robin among clients.
 func Share(keys []string, id, clients int) []string {
 	var owned []string

@@ -97,7 +97,7 @@ func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, 
 			if faults.Nemesis {
 				p.Sleep(requestDelayMax)
 			}
-			o.unread = append(o.unread, FinalReads(ctx, Share(o.keys.Used(), id, clients))...)
+			o.unread = append(o.unread, FinalReads(ctx, Share(o.keys.Used(), id, clients), FinalProgress{})...)
 			reading--
 			if reading == 0 {
 				o.contents = c.Contents(p)

@@ -112,9 +112,11 @@ type FaultRecord struct {
 	HealS float64 `json:"heal_s"`
 	// Evidence describes the fault's effect, followed by the error that it encountered, if any.
 	Evidence string `json:"evidence,omitempty"`
-	// Regions lists the regions that the evidence concerns. It is empty for a fault of nodes or
-	// links.
+	// Regions lists the regions that the evidence concerns.
 	Regions []uint64 `json:"regions,omitempty"`
+	// Nodes lists the nodes whose process, disk, clock or links the fault may have disturbed. It is
+	// empty if the fault has affected only Regions, as a split does.
+	Nodes []NodeID `json:"nodes,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`
 	// Skipped is the reason why the fault could not be injected, or "" if it was attempted.

@@ -75,36 +75,13 @@ func violationContext(d *Data, v *checker.Violation) []string {
 			all = append(all, fmt.Sprintf(more, n))
 		}
 	}
-	regions := regionsOf(v)
+	regions := v.Objects().Regions
 	// The steps already list the faults and the leaders of the first violation.
 	if len(d.Violations) == 0 || v != &d.Violations[0] {
 		add(faultsAround(d, from, to), "and %d more faults")
 		add(leadersAround(d, regions, from, to), "and %d more leader changes")
 	}
 	add(rangesAround(d, regions, from, to), "and %d more range changes")
-	return all
-}
-
-// regionsOf returns the regions that a violation concerns or that served its operations. It may
-// repeat a region.
-func regionsOf(v *checker.Violation) []uint64 {
-	all := slices.Clone(v.Regions)
-	for i := range v.Ops {
-		if id := v.Ops[i].Region; id != 0 {
-			all = append(all, id)
-		}
-	}
-	return all
-}
-
-// storesOf is like regionsOf for stores.
-func storesOf(v *checker.Violation) []world.NodeID {
-	all := slices.Clone(v.Stores)
-	for i := range v.Ops {
-		if id := v.Ops[i].Store; id != 0 {
-			all = append(all, world.NodeID(id))
-		}
-	}
 	return all
 }
 

@@ -109,8 +109,8 @@ func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
 	if ops := d.ops(); len(ops) > 0 && ops[0].Invoke <= interval.from {
 		from = max(from, ops[0].Invoke)
 	}
-	regions := regionsOf(v)
-	nodes := slices.Concat(xslices.Map(storesOf(v), d.nodeName), namePattern.FindAllString(v.Title(), -1))
+	regions := v.Objects().Regions
+	nodes := slices.Concat(xslices.Map(v.Objects().Nodes, d.nodeName), namePattern.FindAllString(v.Title(), -1))
 	clues := cluesOf(v)
 	for i := range d.Logs {
 		l := &d.Logs[i]

@@ -112,7 +112,7 @@ func relevantLeaderships(d *Data) (all []step) {
 	if sharded && len(d.Violations) == 0 {
 		return nil
 	} else if sharded {
-		regions = regionsOf(&d.Violations[0])
+		regions = d.Violations[0].Objects().Regions
 	}
 	for i, l := range d.Leaders {
 		if l.Store == 0 || !slices.Contains(regions, l.Region) {

@@ -207,7 +207,7 @@ func (l *stepList) mayBeCause(f world.FaultRecord) bool {
 	if l.d.Shrinking != nil {
 		return true
 	}
-	regions := regionsOf(l.v)
+	regions := l.v.Objects().Regions
 	shared := slices.ContainsFunc(f.Regions, func(id uint64) bool { return slices.Contains(regions, id) })
 	// Of overlapping faults, only one may be credited with the effect.
 	inForce := f.Evidence != "" && f.To() >= span(l.v).from

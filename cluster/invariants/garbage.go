@@ -189,7 +189,7 @@ func (w *garbageWatcher) onTxnApplied(e event.TxnApplied) {
 		at := w.collectedAt[string(mvcc.Encode(key))]
 		if e.SafePoint < at && e.Index == w.region(e.Region).data.applied {
 			w.fail(checkGarbageInvisible,
-				untimedEvent("records of key %q were collected at safe point %d", key, at),
+				untimedEvent("records of key %q were collected at safe point %d", phrase.Key(key), at),
 				w.eventNow("%s serves the key in %s with the earlier safe point %d",
 					phrase.Store(e.Store), phrase.Region(e.Region), e.SafePoint))
 		}
@@ -218,7 +218,7 @@ func (w *garbageWatcher) onGarbageRemoved(e event.GarbageRemoved) {
 
 	if lock := w.orphanedLock(data.deleted); lock != "" && !w.rangeDeleted {
 		w.fail(checkGarbageInvisible,
-			untimedEvent("the key %q is still locked by a committed transaction", lock),
+			untimedEvent("the key %q is still locked by a committed transaction", phrase.Key(lock)),
 			w.eventNow("entry %d of %s collected a record of that commit, at safe point %d",
 				e.Index, phrase.Region(e.Region), e.SafePoint))
 	}

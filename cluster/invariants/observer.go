@@ -216,7 +216,7 @@ func (ob *Observer) clock() world.Time {
 // timeAgo returns the current time minus the given duration, or 0 if the observer has no clock.
 func (ob *Observer) timeAgo(ago time.Duration) world.Time { return max(0, ob.clock().Add(-ago)) }
 
-// step is a [checker.Event] whose text still knows the regions and stores that it mentions.
+// step is a [checker.Event] whose text still knows the objects that it mentions.
 type step struct {
 	// at is the time of the event, or 0 if it is unknown.
 	at world.Time
@@ -224,17 +224,16 @@ type step struct {
 	text phrase.Text
 }
 
-// setEvents sets the events of v, and the regions and stores that they mention.
+// setEvents sets the events of v, and the objects that they mention.
 func setEvents(v *checker.Violation, steps ...step) {
 	events := xslices.Map(steps, func(s step) checker.Event { return checker.Event{At: s.at, Text: s.text.String()} })
 	v.SetEvents(events...)
 	all := phrase.Join(xslices.Map(steps, func(s step) phrase.Text { return s.text }), "")
-	v.Regions = all.Regions()
-	v.Stores = all.Stores()
+	v.Concerns = all.Objects()
 }
 
-// eventAt returns an event at the given time. A time of 0 means unknown. Pass regions and stores as
-// [phrase.Region] and [phrase.Store], so that the report can show their context.
+// eventAt returns an event at the given time. A time of 0 means unknown. Pass keys, regions and
+// stores as [phrase.Key], [phrase.Region] and [phrase.Store], so that the report can show their context.
 func eventAt(at world.Time, format string, args ...any) step {
 	return step{at: at, text: phrase.Format(format, args...)}
 }

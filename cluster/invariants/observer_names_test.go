@@ -28,11 +28,11 @@ func TestViolationMentions(t *testing.T) {
 
 	own := v.Violations()[0]
 	require.Contains(t, own.Message, "store 1 was elected leader of region 7")
-	require.Equal(t, []uint64{7}, own.Regions)
-	require.Equal(t, []world.NodeID{1, 2}, own.Stores)
+	require.Equal(t, []uint64{7}, own.Concerns.Regions)
+	require.Equal(t, []world.NodeID{1, 2}, own.Concerns.Nodes)
 
 	renamed := v.Violations()[1]
 	require.Contains(t, renamed.Message, "member 1 was elected leader of the group")
-	require.Empty(t, renamed.Regions)
-	require.Empty(t, renamed.Stores)
+	require.Empty(t, renamed.Concerns.Regions)
+	require.Empty(t, renamed.Concerns.Nodes)
 }

@@ -32,7 +32,7 @@ func watchPessimisticLocks(ob *Observer) {
 			state, _ := ob.pairs.Get(string(mvcc.Encode(key)) + stateSuffix)
 			if commit := decodeState(state.value).GetCommitTs(); commit > req.GetForUpdateTs() {
 				ob.fail(checkLockConflict,
-					untimedEvent("key %q was committed at timestamp %d", key, commit),
+					untimedEvent("key %q was committed at timestamp %d", phrase.Key(key), commit),
 					ob.eventNow("entry %d of %s locked it as of timestamp %d",
 						e.Index, phrase.Region(e.Region), req.GetForUpdateTs()))
 			}

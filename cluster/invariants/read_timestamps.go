@@ -132,6 +132,6 @@ func (w *readWatcher) checkAboveReads(region, index uint64, keys keyRange, ts ui
 	r := w.recent[i]
 	w.fail(checkCommitAboveReads,
 		eventAt(r.at, "%s served a read of key %q at timestamp %d",
-			phrase.Store(r.store), mvcc.Decode([]byte(r.key)), r.ts),
+			phrase.Store(r.store), phrase.Key(mvcc.Decode([]byte(r.key))), r.ts),
 		w.eventNow("entry %d of %s %s at timestamp %d", index, phrase.Region(region), action, ts))
 }

@@ -152,7 +152,8 @@ func (w *txnWatcher) checkPrewrite(e event.TxnApplied) {
 		if committed && !keys[string(key)] {
 			w.fail(checkOneOutcome,
 				untimedEvent("transaction %d: %s", start, w.ends.values[i].describe()),
-				w.eventNow("entry %d of %s is its first prewrite of key %q", e.Index, phrase.Region(e.Region), key))
+				w.eventNow("entry %d of %s is its first prewrite of key %q",
+					e.Index, phrase.Region(e.Region), phrase.Key(key)))
 			return
 		}
 		keys[string(key)] = true

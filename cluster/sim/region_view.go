@@ -7,6 +7,7 @@ import (
 	"ordeal/cluster/internal/view"
 	"ordeal/cluster/invariants"
 	"ordeal/internal/engine"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -70,6 +71,9 @@ func (c *Sim) Disks() []*engine.SimDisk {
 
 // QuiescenceBlocker returns the reason why the cluster is not quiescent, or "" if it is. In a
 // quiescent cluster, every region has a leader and all its replicas are in sync.
-func (c *Sim) QuiescenceBlocker() string {
+func (c *Sim) QuiescenceBlocker() string { return c.ExplainQuiescence().String() }
+
+// ExplainQuiescence is like QuiescenceBlocker, and also mentions the regions and stores of the reason.
+func (c *Sim) ExplainQuiescence() phrase.Text {
 	return view.QuiescenceBlocker(c.storeViews(), c.cfg.Replicas)
 }

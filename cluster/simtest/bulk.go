@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -79,7 +80,8 @@ func (b *bulk) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *
 			pair := &pairs[i]
 			err := retryUntil(p, end, func() error { return do(kv, pair) })
 			if err != nil {
-				b.violate(checkBulk, "key %q with %d bytes cannot be %s: %v", pair.Key, len(pair.Value), what, err)
+				b.violate(checkBulk, "key %q with %d bytes cannot be %s: %v",
+					phrase.Key(pair.Key), len(pair.Value), what, err)
 				return
 			}
 		}

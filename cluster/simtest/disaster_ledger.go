@@ -181,12 +181,13 @@ func (l *ledger) readAll() {
 				return err
 			})
 			if err != nil {
-				l.violate(checkRecovers, "key %q cannot be read after the loss of %s: %v", e.key, l.describe(), err)
+				l.violate(checkRecovers, "key %q cannot be read after the loss of %s: %v",
+					phrase.Key(e.key), l.describe(), err)
 				return
 			}
 			l.countChecks(checkSurvivorWrites, 1)
 			if bad := l.checkValue(e, got); bad != nil {
-				l.AddViolation(bad.Prefix("after the loss of %s, key %q ", l.describe(), e.key))
+				l.AddViolation(bad.Prefix("after the loss of %s, key %q ", l.describe(), phrase.Key(e.key)))
 			}
 		}
 	})

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
@@ -103,7 +104,8 @@ func (l *steadyLoad) write(p world.Proc) {
 		put := func() error { return kv.Put(context.Background(), key, randomBytes(p.Rand(), size)) }
 		limit := l.knobs.Elections(putElections)
 		if err := retryUntil(p, p.Now().Add(limit), put); err != nil {
-			l.violate(checkSustainsLoad, "key %q cannot be written within %v under a load of %s: %v", key, limit, l, err)
+			l.violate(checkSustainsLoad, "key %q cannot be written within %v under a load of %s: %v",
+				phrase.Key(key), limit, l, err)
 			return
 		}
 		l.sizes.Set(key, uint64(len(key)+size))

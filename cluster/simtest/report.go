@@ -15,7 +15,12 @@ import (
 func (sys system) AddToReport(d *report.Data) {
 	r := sys.r
 	d.Settings = r.knobs.Changed(r.cfg.knobParams())
-	d.Ranges = r.observer.timeline.ranges
+	d.Ranges = xslices.Map(r.observer.timeline.ranges, func(g report.Range) report.Range {
+		keys := r.cluster.KeysBetween(g.Start, g.End)
+		g.Start = []byte(keys.Start)
+		g.End = []byte(keys.End)
+		return g
+	})
 	d.Operators = r.observer.timeline.operators
 	d.OperatorsLost = r.observer.timeline.dropped
 	d.Logs = r.log.Since(0)
@@ -25,10 +30,11 @@ func (sys system) AddToReport(d *report.Data) {
 	d.Leaders = r.leaders()
 	// These are the regions at the end of the run. d.Ranges holds their history.
 	for _, g := range r.cluster.Regions() {
+		keys := r.cluster.KeysBetween(g.Start, g.End)
 		d.Regions = append(d.Regions, report.Region{
 			ID:      g.ID,
-			Start:   g.Start,
-			End:     g.End,
+			Start:   []byte(keys.Start),
+			End:     []byte(keys.End),
 			ConfVer: g.ConfVer,
 			Version: g.Version,
 			Leader:  g.Leader,

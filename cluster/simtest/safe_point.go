@@ -7,6 +7,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -88,8 +89,8 @@ func (tx *transactions) callBelowSafePoints(bucket int) {
 			}
 			tx.countChecks(checkBelowSafePoint, 1)
 			if !isExpiredCallRefused(call, resp) {
-				tx.violate(checkBelowSafePoint, "store %d served a %T for key %q just below its safe point %d",
-					r.Leader, call, key, point)
+				tx.violate(checkBelowSafePoint, "%s served a %T for key %q just below its safe point %d",
+					phrase.Store(r.Leader), call, phrase.Key(key), point)
 			}
 		}
 	})

@@ -71,8 +71,8 @@ func (sc script) reportViolation(v *checker.Violation, format string, args ...an
 // The format and its arguments describe when the cluster should have become quiescent. A run that
 // has already failed does not wait.
 func (sc script) settle(c *check, format string, args ...any) {
-	if limit := settleTimeout + sc.snapshotTime(); !sc.hasViolation() {
-		sc.verify(c, sc.cluster.WaitQuiescent(limit), "the cluster is not quiescent %v %s",
+	if limit := settleTimeout + sc.snapshotTime(); !sc.hasViolation() && sc.cluster.WaitQuiescent(limit) != "" {
+		sc.verifyText(c, sc.cluster.ExplainQuiescence(), "the cluster is not quiescent %v %s",
 			limit, phrase.Format(format, args...))
 	}
 }

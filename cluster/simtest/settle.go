@@ -56,9 +56,9 @@ func (q *quiescence) settleAndCompare() {
 		left = 0 // the limit has already been exceeded
 	}
 	q.countChecks(checkSettles, len(q.cluster.Regions()))
-	why := q.cluster.WaitQuiescent(left)
-	if why != "" {
-		q.violate(checkSettles, "the cluster is not quiescent %v"+harness.AfterHealing+": %s", limit, why)
+	if q.cluster.WaitQuiescent(left) != "" {
+		q.violate(checkSettles, "the cluster is not quiescent %v"+harness.AfterHealing+": %s",
+			limit, q.cluster.ExplainQuiescence())
 	}
 
 	q.observer.inv.CheckHashes(q.cluster.Replicas())

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"bytes"
 	"math"
 	"slices"
 
@@ -50,31 +51,36 @@ func newTimeline(now func() world.Time, regions int) *timeline {
 	}
 }
 
-// recordRange records the key range of a region that a store has applied. It uses the version to
-// ignore old ranges from lagging stores.
+// recordRange records the key range and the stores of a region that a store has applied. It uses the
+// version to ignore old ranges from lagging stores.
 func (tl *timeline) recordRange(r *metapb.Region) {
 	id := r.GetId()
 	version := r.GetRegionEpoch().GetVersion()
-	if version <= tl.version[id] || len(tl.ranges) >= tl.rangesMax {
+	if version < tl.version[id] || len(tl.ranges) >= tl.rangesMax {
 		return
 	}
 	tl.version[id] = version
 	i, known := tl.last[id]
-	if known {
-		old := &tl.ranges[i]
-		if string(old.Start) == string(r.GetStartKey()) && string(old.End) == string(r.GetEndKey()) {
-			return
+	if !known || !bytes.Equal(tl.ranges[i].Start, r.GetStartKey()) || !bytes.Equal(tl.ranges[i].End, r.GetEndKey()) {
+		if known {
+			tl.ranges[i].To = tl.now()
 		}
-		old.To = tl.now()
+		i = len(tl.ranges)
+		tl.last[id] = i
+		tl.ranges = append(tl.ranges, report.Range{
+			Region: id,
+			Start:  slices.Clone(r.GetStartKey()),
+			End:    slices.Clone(r.GetEndKey()),
+			From:   tl.now(),
+			To:     report.Open,
+		})
 	}
-	tl.last[id] = len(tl.ranges)
-	tl.ranges = append(tl.ranges, report.Range{
-		Region: id,
-		Start:  slices.Clone(r.GetStartKey()),
-		End:    slices.Clone(r.GetEndKey()),
-		From:   tl.now(),
-		To:     report.Open,
-	})
+	current := &tl.ranges[i]
+	for _, p := range r.GetPeers() {
+		if store := world.NodeID(p.GetStoreId()); !slices.Contains(current.Stores, store) {
+			current.Stores = append(current.Stores, store)
+		}
+	}
 }
 
 // onMerged ends the range of a source region.

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/driver"
+	"ordeal/world"
 )
 
 // alarms returns a violation for each line of output that raises an alarm.
@@ -25,6 +26,7 @@ func (s *System) alarms() (all []checker.Violation) {
 					Guarantee: assertionText,
 					Headline:  headline,
 					Message:   headline,
+					Concerns:  world.Objects{Nodes: []world.NodeID{world.NodeID(m.ID)}},
 					At:        line.At,
 				})
 			}

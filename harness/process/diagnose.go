@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -73,29 +75,31 @@ func (s *System) hasCrashLoop() bool {
 
 // Diagnose implements harness.Supervised. If any nodes keep exiting, it lists only those, because
 // the others may merely lack a quorum.
-func (s *System) Diagnose() (cause string, events []checker.Event) {
-	var exiting, others []string
+func (s *System) Diagnose() harness.Diagnosis {
+	var exiting, others []phrase.Text
+	var events []checker.Event
 	for _, m := range s.nodes {
 		err := s.checkServing(m)
 		if err == nil {
 			continue
 		}
+		node := phrase.Node(world.NodeID(m.ID), m.title())
 		e := m.exits()
 		keepsExiting := e.consecutive > 0 && (e.isRecent() || !m.isUp())
 		if !keepsExiting {
-			text := fmt.Sprintf("%s is not serving (%v)%s", m.title(), err, logSuffix(m.likelyCause()))
+			text := phrase.Format("%s is not serving (%v)%s", node, err, logSuffix(m.likelyCause()))
 			others = append(others, text)
 			continue
 		}
 
-		text := m.title() + " " + e.String()
+		text := phrase.Format("%s %s", node, e.String())
 		exiting = append(exiting, text)
 		// The events show the earliest failed start of any node.
 		earliest := events == nil || e.failed < events[1].At
 		if earliest && !e.crashed {
 			events = []checker.Event{
 				{At: e.started, Text: m.Name + " started"},
-				{At: e.failed, Text: text},
+				{At: e.failed, Text: text.String()},
 			}
 		}
 	}
@@ -104,9 +108,10 @@ func (s *System) Diagnose() (cause string, events []checker.Event) {
 		exiting = others
 	}
 	if services := s.failingServices(); services != "" && len(exiting) > 0 {
-		exiting = slices.Insert(exiting, 0, services)
+		exiting = slices.Insert(exiting, 0, phrase.Format("%s", services))
 	}
-	return strings.Join(exiting, "; "), events
+	cause := phrase.Join(exiting, "; ")
+	return harness.Diagnosis{Cause: cause.String(), Nodes: cause.Objects().Nodes, Events: events}
 }
 
 // failingServices names the services that have exited repeatedly and recently, or returns "". It

@@ -128,7 +128,8 @@ func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
 		}
 		<-m.run.exited
 	}
-	cause, events := s.Diagnose()
+	diagnosis := s.Diagnose()
+	cause, events := diagnosis.Cause, diagnosis.Events
 	require.Equal(t, `n1 exited 2 times in a row, first with exit status 1, log: "Error: log is corrupt"`, cause)
 	line := m.log.Since(2)[0]
 	require.Equal(t, "Error: log is corrupt", line.Text)
@@ -163,7 +164,7 @@ func TestDiagnoseNamesService(t *testing.T) {
 		<-service.run.exited
 		service.lastExits.Load().consecutive = 0 // as after a successful probe
 	}
-	cause, _ := s.Diagnose()
+	cause := s.Diagnose().Cause
 	require.Regexp(t, `^service s3 keeps exiting, with exit status 1, log: "fatal: no bucket"; n1 is not serving`,
 		cause)
 }
@@ -182,7 +183,7 @@ func TestKilledNodeHasNotExited(t *testing.T) {
 	_, err := m.settle()
 	require.NoError(t, err)
 	require.NoError(t, m.start())
-	cause, _ := s.Diagnose()
+	cause := s.Diagnose().Cause
 	require.Equal(t, "n1 is not serving (no quorum)", cause)
 	require.NoError(t, m.retire())
 	lines := m.log.Since(0)

@@ -137,6 +137,7 @@ func (m *machine) recordIncident(in incident) {
 		in.Stack = ""
 		m.log.noteAction(in.Check + " explained by: " + in.cause)
 	}
+	in.Concerns.Nodes = []world.NodeID{world.NodeID(m.ID)}
 	m.incidents = append(m.incidents, in)
 }
 

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -260,6 +261,7 @@ func (q *quietChecks) views(p checker.Property, event string) (viewSet, error) {
 func differenceAfter(event string, difference *checker.Violation, p checker.Property) *checker.Violation {
 	v := p.Violation("%s, after %s", difference.Message, event)
 	v.Part = difference.Part
+	v.Concerns = difference.Concerns
 	return v
 }
 
@@ -329,11 +331,10 @@ func (q *quietChecks) startAll(event string) error {
 
 // notRecovered returns the violation for nodes that do not serve, with their diagnosis.
 func (q *quietChecks) notRecovered(text string, err error) error {
-	cause, _ := q.sys.Diagnose()
-	if cause == "" {
-		cause = err.Error()
-	}
-	return recoveryProperty.Violation("%s: %s", text, cause)
+	diagnosis := q.sys.Diagnose()
+	v := recoveryProperty.Violation("%s: %s", text, cmp.Or(diagnosis.Cause, err.Error()))
+	v.Concerns.Nodes = diagnosis.Nodes
+	return v
 }
 
 // noteFault records that a check is about to stop or start nodes. action begins with a verb.

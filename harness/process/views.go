@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -185,16 +186,19 @@ func compareViews(a, b View, whereA, whereB string) *checker.Violation {
 	}
 	v := agreementProperty.Violation("view %s: %s", a.Name, strings.Join(all, "; "))
 	v.Part = a.kind()
+	v.Concerns.Keys = xslices.Filter(strings.Fields(a.Name), namesObject)
 	return v
 }
 
 // kind returns the name of the view without the names of objects, which differ between the runs of
 // one bug.
 func (v View) kind() string {
-	isObject := func(word string) bool {
-		return word != strings.ToLower(word) || strings.ContainsAny(word, "0123456789")
-	}
-	return strings.Join(slices.DeleteFunc(strings.Fields(v.Name), isObject), " ")
+	return strings.Join(slices.DeleteFunc(strings.Fields(v.Name), namesObject), " ")
+}
+
+// namesObject reports whether a word of a view's name is the name of an object, such as a stream.
+func namesObject(word string) bool {
+	return word != strings.ToLower(word) || strings.ContainsAny(word, "0123456789")
 }
 
 // describeField describes how one field of two views differs, or returns "".

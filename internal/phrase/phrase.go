@@ -1,13 +1,13 @@
-// Package phrase formats messages that record which regions and stores they mention.
+// Package phrase formats messages that record which keys, regions and nodes they mention.
 //
-// A report selects log lines, leader changes and faults by the regions and stores of a violation.
-// It takes them from fields, so that rewording a message cannot change the report. The code that
-// detects a violation fills those fields by passing [Region] and [Store] as format arguments:
+// A report selects its steps and log lines by the objects of a violation. It takes them from fields,
+// so that rewording a message cannot change the report. The code that detects a violation fills
+// those fields by passing [Key], [Region], [Store] and others as format arguments:
 //
 //	t := phrase.Format("%s lost the lease of %s", phrase.Store(store), phrase.Region(region))
-//	t.String()  // "store 2 lost the lease of region 7"
-//	t.Regions() // [7]
-//	t.Stores()  // [2]
+//	t.String()          // "store 2 lost the lease of region 7"
+//	t.Objects().Regions // [7]
+//	t.Objects().Nodes   // [2]
 package phrase
 
 import (
@@ -18,15 +18,13 @@ import (
 	"ordeal/world"
 )
 
-// Text is a formatted message and the regions and stores that it mentions. It is immutable. The
-// zero value is the empty message.
+// Text is a formatted message and the objects that it mentions. It is immutable. The zero value is
+// the empty message.
 type Text struct {
-	text string
-	// regions lists the mentioned regions once each, in the order of their first mention.
-	regions []uint64
-	// stores lists the mentioned stores in the same way.
-	stores []world.NodeID
-	// rename formats the message again with other names. It is nil in the zero value.
+	text    string
+	objects world.Objects
+	// rename formats the message again with other names. It is nil if the message has no name to
+	// replace.
 	rename func(Names) Text
 }
 
@@ -38,22 +36,39 @@ type Names struct {
 	Store func(id world.NodeID) string
 }
 
+// Mention returns a text that mentions the given objects, whatever its words.
+func Mention(text string, objects world.Objects) Text { return Text{text: text, objects: objects} }
+
+// Key returns a mention of a key, or of the name of an object such as a stream. It prints as the
+// bare key, so the verb %q quotes it.
+func Key[K ~string | ~[]byte](key K) Text {
+	return Mention(string(key), world.Objects{Keys: []string{string(key)}})
+}
+
+// Range returns a mention of a key range, which prints as ["a", "b").
+func Range(r world.KeyRange) Text {
+	return Mention(r.String(), world.Objects{Ranges: []world.KeyRange{r}})
+}
+
+// Node returns a mention of a node, which prints as its name.
+func Node(id world.NodeID, name string) Text {
+	return Mention(name, world.Objects{Nodes: []world.NodeID{id}})
+}
+
 // Region returns a mention of a region, which prints as "region 7".
 func Region(id uint64) Text {
 	return Text{
 		text:    fmt.Sprintf("region %d", id),
-		regions: []uint64{id},
+		objects: world.Objects{Regions: []uint64{id}},
 		rename:  func(n Names) Text { return Format("%s", n.Region(id)) },
 	}
 }
 
 // Store returns a mention of a store, which prints as "store 2".
 func Store[ID ~uint64](id ID) Text {
-	return Text{
-		text:   fmt.Sprintf("store %d", id),
-		stores: []world.NodeID{world.NodeID(id)},
-		rename: func(n Names) Text { return Format("%s", n.Store(world.NodeID(id))) },
-	}
+	t := Node(world.NodeID(id), fmt.Sprintf("store %d", id))
+	t.rename = func(n Names) Text { return Format("%s", n.Store(world.NodeID(id))) }
+	return t
 }
 
 // Format is like [fmt.Sprintf]. The result mentions everything that its arguments of type Text
@@ -62,8 +77,7 @@ func Format(format string, args ...any) Text {
 	t := Text{text: fmt.Sprintf(format, args...)}
 	for _, arg := range args {
 		if part, ok := arg.(Text); ok {
-			t.regions = appendNew(t.regions, part.regions)
-			t.stores = appendNew(t.stores, part.stores)
+			t.objects = t.objects.Union(part.objects)
 		}
 	}
 	t.rename = func(n Names) Text {
@@ -89,27 +103,14 @@ func Join(parts []Text, sep string) Text {
 	return Format(strings.Join(verbs, strings.ReplaceAll(sep, "%", "%%")), args...)
 }
 
-// appendNew appends the IDs that all does not contain yet.
-func appendNew[ID comparable](all, ids []ID) []ID {
-	for _, id := range ids {
-		if !slices.Contains(all, id) {
-			all = append(all, id)
-		}
-	}
-	return all
-}
-
 // String returns the message.
 func (t Text) String() string { return t.text }
 
-// Regions returns the mentioned regions in the order of their first mention, or nil.
-func (t Text) Regions() []uint64 { return slices.Clone(t.regions) }
-
-// Stores returns the mentioned stores in the order of their first mention, or nil.
-func (t Text) Stores() []world.NodeID { return slices.Clone(t.stores) }
+// Objects returns the mentioned objects. The caller must not modify their lists.
+func (t Text) Objects() world.Objects { return t.objects }
 
 // Rename returns the message with other names for its regions and stores. The result mentions
-// nothing, since the IDs do not denote regions and stores after all.
+// neither, since the IDs do not denote regions and stores after all.
 //
 // Rename formats the original arguments again, so they must not have changed since [Format].
 func (t Text) Rename(n Names) Text {

@@ -16,8 +16,8 @@ func TestText(t *testing.T) {
 
 	t.Run("mentions", func(t *testing.T) {
 		require.Equal(t, "region 9, store 3 % store 1: region 7, region 9 and region 4", text.String())
-		require.Equal(t, []uint64{9, 7}, text.Regions(), "a plain string mentions nothing")
-		require.Equal(t, []world.NodeID{3, 1}, text.Stores())
+		require.Equal(t, []uint64{9, 7}, text.Objects().Regions, "a plain string mentions nothing")
+		require.Equal(t, []world.NodeID{3, 1}, text.Objects().Nodes)
 	})
 	t.Run("rename", func(t *testing.T) {
 		renamed := text.Rename(Names{
@@ -25,8 +25,13 @@ func TestText(t *testing.T) {
 			Store:  func(id world.NodeID) string { return fmt.Sprint("m", uint64(id)) },
 		})
 		require.Equal(t, "g9, m3 % m1: g7, g9 and region 4", renamed.String())
-		require.Empty(t, renamed.Regions())
-		require.Empty(t, renamed.Stores())
+		require.True(t, renamed.Objects().IsZero())
+	})
+	t.Run("keys", func(t *testing.T) {
+		keys := world.KeyRange{Start: "a"}
+		text := Format("%q in %s", Key([]byte("k\x00")), Range(keys))
+		require.Equal(t, `"k\x00" in ["a", end)`, text.String())
+		require.Equal(t, world.Objects{Keys: []string{"k\x00"}, Ranges: []world.KeyRange{keys}}, text.Objects())
 	})
 	t.Run("zero value", func(t *testing.T) {
 		require.Empty(t, Text{}.Rename(Names{}).String())

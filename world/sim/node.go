@@ -297,6 +297,15 @@ var turns atomic.Uint64
 // concurrent use.
 func Turns() uint64 { return turns.Load() }
 
+// Stepping returns the node whose actor is taking a turn, or has panicked during one. It returns 0
+// between turns.
+func (w *World) Stepping() world.NodeID {
+	if w.stepping == nil {
+		return 0
+	}
+	return w.stepping.id
+}
+
 // runTurn steps an actor with its inbox and converts the effects to events. If a failpoint crashes
 // the node during the step, all of the step's effects are dropped.
 func (w *World) runTurn(n *node, actorID uint16) {

@@ -65,6 +65,18 @@ func (a *Admin) UserKey(boundary []byte) []byte {
 	return boundary
 }
 
+// KeysBetween implements nemesis.EncodedBoundaries. It describes failures, so it accepts a boundary that
+// a broken store has not encoded.
+func (a *Admin) KeysBetween(start, end []byte) world.KeyRange {
+	decode := func(boundary []byte) string {
+		if !mvcc.IsEncodedKey(boundary) {
+			return string(boundary)
+		}
+		return string(a.UserKey(boundary))
+	}
+	return world.KeyRange{Start: decode(start), End: decode(end)}
+}
+
 // Boundary returns the region boundary for a user key.
 func (a *Admin) Boundary(key []byte) []byte {
 	if a.cfg.Txn {

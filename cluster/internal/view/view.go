@@ -4,10 +4,12 @@ package view
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -117,29 +119,29 @@ func Find(all []Region, id uint64) *metapb.Region {
 	return xslices.Find(all, func(r Region) bool { return r.Region.GetId() == id }).Region
 }
 
-// QuiescenceBlocker returns the reason why a cluster is not quiescent, or "" if it is. A cluster is
-// quiescent if all of the following hold:
+// QuiescenceBlocker returns the reason why a cluster is not quiescent, which is empty if it is. A
+// cluster is quiescent if all of the following hold:
 //   - It has at least one region.
 //   - Every region has a leader and the configured number of replicas.
 //   - All replicas are voters on running stores.
 //   - The replicas of each region agree on the descriptor and the applied index.
 //   - No store has a surplus or quarantined peer.
-func QuiescenceBlocker(all []Store, replicas int) string {
+func QuiescenceBlocker(all []Store, replicas int) phrase.Text {
 	current := Regions(all)
 	if len(current) == 0 {
-		return "no region is known yet"
+		return phrase.Format("no region is known yet")
 	}
 	regions := map[uint64]*metapb.Region{}
 	for _, r := range current {
 		if r.Leader == 0 {
-			return region.Format(r.Region) + " has no leader"
+			return phrase.Format("%s has no leader", mention(r.Region))
 		}
 		replicated := len(r.Region.GetPeers()) == replicas && region.CountVoters(r.Region) == replicas
 		if !replicated || region.IsJoint(r.Region) {
-			return region.Format(r.Region) + " does not have the configured replicas"
+			return phrase.Format("%s does not have the configured replicas", mention(r.Region))
 		}
 		if r.Frozen {
-			return region.Format(r.Region) + " is being merged"
+			return phrase.Format("%s is being merged", mention(r.Region))
 		}
 		regions[r.Region.GetId()] = r.Region
 	}
@@ -148,28 +150,28 @@ func QuiescenceBlocker(all []Store, replicas int) string {
 	count := map[uint64]int{}      // the number of peers found, by region ID
 	applied := map[uint64]uint64{} // the applied index of those peers
 	for _, store := range all {
-		name := StoreName(store.ID)
+		name := phrase.Node(store.ID, StoreName(store.ID))
 		if !store.Up {
-			return name + " is down"
+			return phrase.Format("%s is down", name)
 		}
 		if len(store.Quarantined) > 0 {
-			return fmt.Sprintf("%s has a quarantined peer of region %d", name, store.Quarantined[0])
+			return phrase.Format("%s has a quarantined peer of %s", name, phrase.Region(store.Quarantined[0]))
 		}
 		for _, peer := range store.Peers {
 			id := peer.Region.GetId()
 			r := regions[id]
 			switch {
 			case !peer.Initialized:
-				return fmt.Sprintf("%s has uninitialized peer %d of region %d, %s",
-					name, peer.Peer, id, region.Format(r))
+				return phrase.Format("%s has uninitialized peer %d of %s, %s",
+					name, peer.Peer, phrase.Region(id), region.Format(r))
 			case region.FindPeerByID(r, peer.Peer) == nil:
-				return fmt.Sprintf("%s has peer %d, which was removed from %s", name, peer.Peer, region.Format(r))
+				return phrase.Format("%s has peer %d, which was removed from %s", name, peer.Peer, mention(cmp.Or(r, peer.Region)))
 			case !region.SameEpoch(peer.Region.GetRegionEpoch(), r.GetRegionEpoch()):
-				return fmt.Sprintf("peer %d on %s lags behind %s", peer.Peer, name, region.Format(r))
+				return phrase.Format("peer %d on %s lags behind %s", peer.Peer, name, mention(r))
 			}
 			count[id]++
 			if count[id] > 1 && applied[id] != peer.Applied {
-				return "peers have different applied indexes in " + region.Format(r)
+				return phrase.Format("peers have different applied indexes in %s", mention(r))
 			}
 			applied[id] = peer.Applied
 		}
@@ -177,10 +179,15 @@ func QuiescenceBlocker(all []Store, replicas int) string {
 
 	for _, r := range current {
 		if count[r.Region.GetId()] != replicas {
-			return "a store is missing its peer of " + region.Format(r.Region)
+			return phrase.Format("a store is missing its peer of %s", mention(r.Region))
 		}
 	}
-	return ""
+	return phrase.Text{}
+}
+
+// mention returns the descriptor of a region as a text that mentions the region.
+func mention(r *metapb.Region) phrase.Text {
+	return phrase.Mention(region.Format(r), phrase.Region(r.GetId()).Objects())
 }
 
 // StoreName returns the name of a store's node and data directory.

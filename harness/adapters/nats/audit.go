@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 )
 
 // Only the leader's API reads any message of any stream, and it returns one message per round trip.
@@ -39,7 +40,8 @@ func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last 
 		}
 		// A mirror may copy a message to the same sequence again.
 		if s.ledger.deleted[seen.sequence] && !s.had["mirror"] {
-			return violation(deletionProperty, "%s has message %q at sequence %d", s.name, seen.id, seen.sequence)
+			return violation(deletionProperty, "%s has message %q at sequence %d",
+				phrase.Key(s.name), seen.id, seen.sequence)
 		}
 		if first, ok := present[seen.id]; ok && seen.id != "" && !s.repeats {
 			// The first copy may have been removed before the second was stored.

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 )
 
 // The properties of the responses to generated calls. They hold for every configuration.
@@ -103,7 +104,7 @@ func (s *streamRecord) note(now sighting) error {
 	if old, ok := l.bySequence[now.sequence]; ok {
 		if old.id != now.id {
 			return violation(sequenceProperty, "sequence %d of %s has message %q in %s, but %q in %s",
-				now.sequence, s.name, old.id, old.by, now.id, now.by)
+				now.sequence, phrase.Key(s.name), old.id, old.by, now.id, now.by)
 		}
 		return nil
 	}
@@ -122,7 +123,7 @@ func (s *streamRecord) note(now sighting) error {
 // storedTwice returns the violation for two sightings of a message at different sequences.
 func (s *streamRecord) storedTwice(a, b sighting) error {
 	return violation(onceProperty, "message %q has sequence %d of %s in %s, and %d in %s",
-		a.id, a.sequence, s.name, a.by, b.sequence, b.by)
+		a.id, a.sequence, phrase.Key(s.name), a.by, b.sequence, b.by)
 }
 
 // checkGap checks that the stream may lack the sequences from from up to, but excluding, to.
@@ -131,7 +132,7 @@ func (s *streamRecord) checkGap(from, to uint64) error {
 		old, seen := s.ledger.bySequence[sequence]
 		if _, deleted := s.ledger.deleted[sequence]; seen && !deleted {
 			return violation(retentionProperty, "sequence %d of %s has message %q in %s, but a read skips to %d",
-				sequence, s.name, old.id, old.by, to)
+				sequence, phrase.Key(s.name), old.id, old.by, to)
 		}
 	}
 	return nil
@@ -174,7 +175,8 @@ func (l *ledger) nextIncrement() string {
 func (s *streamRecord) checkAck(header nats.Header, ack pubAck) error {
 	expected := header.Get(nats.ExpectedLastSeqHdr)
 	if expected != "" && expected != strconv.FormatUint(ack.Sequence-1, 10) {
-		return violation(expectationProperty, "%s stored a message at %d that expected %s", s.name, ack.Sequence, expected)
+		return violation(expectationProperty, "%s stored a message at %d that expected %s",
+			phrase.Key(s.name), ack.Sequence, expected)
 	}
 	increment := header.Get(incrementHeader)
 	if increment == "" || increment == "0" || ack.Value == "" || s.isFed() {
@@ -183,7 +185,7 @@ func (s *streamRecord) checkAck(header nats.Header, ack pubAck) error {
 	digit := len(ack.Value) - len(increment)
 	if digit < 0 || ack.Value[digit] != '1' || strings.Trim(ack.Value, "01") != "" {
 		return violation(counterProperty, "a counter of %s, whose increments are distinct powers of ten, is %s after +%s",
-			s.name, ack.Value, increment)
+			phrase.Key(s.name), ack.Value, increment)
 	}
 	return nil
 }

@@ -1,0 +1,77 @@
+package harness
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// readerOf returns a reader whose client has read each key at 1 s. At 2 s, it has failed to read those
+// that progress does not list as read.
+func readerOf(node nemesis.Node, progress workloads.FinalProgress) *finalReader {
+	const second = world.Time(time.Second)
+	recorder := checker.NewRecorder(0)
+	for key, read := range progress {
+		get := checker.Op{Kind: checker.Get, Key: key}
+		recorder.End(recorder.Begin(get, second), checker.Ok, second)
+		if !read {
+			recorder.End(recorder.Begin(get, 2*second), checker.Failed, 3*second)
+		}
+	}
+	return &finalReader{node: node, progress: progress, history: []*checker.Recorder{recorder}, clients: []int{0}}
+}
+
+func TestOutages(t *testing.T) {
+	t.Parallel()
+	const times = " since 2.000 s (last served at 1.000 s)"
+	regions := []keyRegion{
+		{id: 1, keys: world.KeyRange{End: "b"}},
+		{id: 7, keys: world.KeyRange{Start: "b", End: "d"}},
+		{id: 9, keys: world.KeyRange{Start: "d"}},
+	}
+	n1 := nemesis.Node{ID: 1, Name: "n1"}
+	n2 := nemesis.Node{ID: 2, Name: "n2"}
+	for name, c := range map[string]struct {
+		readers []*finalReader
+		regions []keyRegion
+		message string
+		objects world.Objects
+	}{
+		"a region, and a key of a region that serves": {
+			readers: []*finalReader{
+				readerOf(nemesis.Node{}, workloads.FinalProgress{"a": true, "b": false, "c": false, "d": true, "e": false}),
+			},
+			regions: regions,
+			message: `["b", "d") (region 7)` + times + `; key "e" (in region 9)` + times,
+			objects: world.Objects{Keys: []string{"e"}, Ranges: []world.KeyRange{regions[1].keys}, Regions: []uint64{7, 9}},
+		},
+		"one node": {
+			readers: []*finalReader{
+				readerOf(n1, workloads.FinalProgress{"a": true, "b": true}),
+				readerOf(n2, workloads.FinalProgress{"a": false, "b": false}),
+			},
+			message: "all keys on n2" + times,
+			objects: world.Objects{Nodes: []world.NodeID{2}},
+		},
+		"one key on all nodes": {
+			readers: []*finalReader{
+				readerOf(n1, workloads.FinalProgress{"a": true, "b": false}),
+				readerOf(n2, workloads.FinalProgress{"a": true, "b": false}),
+			},
+			message: `key "b" on n1, n2` + times,
+			objects: world.Objects{Keys: []string{"b"}, Nodes: []world.NodeID{1, 2}},
+		},
+	} {
+		var v checker.Violation
+		addOutages(&v, findOutages(c.readers, c.regions))
+		require.Equal(t, "; unreadable: "+c.message, v.Message, name)
+		require.Equal(t, c.objects, v.Objects(), name)
+		require.Equal(t, 2.0, v.Since.Seconds(), name)
+	}
+}

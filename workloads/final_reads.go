@@ -1,0 +1,63 @@
+package workloads
+
+import (
+	"slices"
+	"time"
+)
+
+// Attempts are spaced by a fraction of the time since the last success. A system that refuses
+// requests at once would otherwise receive thousands of them.
+const (
+	finalBackoffDivisor = 2
+	finalIntervalMax    = time.Second
+)
+
+// After finalPatience, a client no longer waits for one key, but tries others in between. A failed
+// run then shows which keys are unreadable, instead of only the first. Neighboring keys tend to
+// fail together, so the client skips finalSkipPercent of the remaining ones. That is the golden
+// section, which spreads the attempts evenly.
+const (
+	finalPatience    = 5 * time.Second
+	finalSkipPercent = 38
+)
+
+// FinalProgress has an entry for each key that [FinalReads] has begun to read, which is true once
+// the read has succeeded.
+type FinalProgress map[string]bool
+
+// FinalReads reads keys one by one, retrying each until it succeeds, for at most Knobs.FinalWithin
+// in total. It returns the keys that it could not read, and updates progress meanwhile, which must
+// not be nil. Call it at the end of a run after all faults have healed, when an unreadable key is a
+// failure.
+func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string) {
+	start := c.Proc.Now()
+	deadline := start.Add(c.Knobs.withDefaults().FinalWithin)
+	final := c.Final
+	if final == nil {
+		final = func(c *Ctx, key string) bool { return c.get(key).known }
+	}
+	lastSuccess := start
+	for len(keys) > 0 {
+		began := c.Proc.Now()
+		key := keys[0]
+		progress[key] = false
+		if final(c, key) {
+			progress[key] = true
+			keys = keys[1:]
+			lastSuccess = c.Proc.Now()
+			continue
+		}
+		if c.Proc.Now() >= deadline {
+			return keys
+		}
+		interval := min(max(instantPause, began.Sub(lastSuccess)/finalBackoffDivisor), finalIntervalMax)
+		if c.Proc.Now().Sub(began) < interval {
+			c.Proc.Sleep(interval)
+		}
+		if began.Sub(start) > finalPatience {
+			skipped := 1 + (len(keys)-1)*finalSkipPercent/100
+			keys = slices.Concat(keys[skipped:], keys[:skipped])
+		}
+	}
+	return nil
+}
