@@ -20,7 +20,7 @@ import (
 // system: it makes the run UNKNOWN, unless a violation was found before.
 func (s *Session) recoverPanic() {
 	recovered := recover()
-	if recovered == nil {
+	if recovered == nil || recovered == (cutReached{}) {
 		return
 	}
 	message := fmt.Sprint(recovered)
@@ -138,7 +138,7 @@ func (s *Session) Add(results ...checker.Result) {
 // took effect or a requested upgrade did not begin. stoppedEarly is set if the run was stopped at
 // its first violation.
 func (s *Session) conclude(stoppedEarly bool) {
-	if stoppedEarly {
+	if stoppedEarly && s.verdict == checker.FAIL {
 		s.reasons = append(s.reasons,
 			fmt.Sprintf("the run was stopped at %s, after the first violation", checker.Clock(s.Runtime.Now())))
 	}

@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/nemesis"
 	"ordeal/workloads"
+	"ordeal/world"
 	"ordeal/world/sim"
 )
 
@@ -55,6 +56,9 @@ type Config struct {
 	Script *workloads.Script `json:"script,omitempty"`
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
+	// CutAt, if not 0, ends the run at that time of its clock, and changes nothing before it. The
+	// history is still checked. Later checks stay unfinished, so a run that passes is INCONCLUSIVE.
+	CutAt world.Time `json:"cut_at_ns,omitempty"`
 	// Known lists known failures. A run with only such failures is still a FAIL, but its signature
 	// has StatusKnown.
 	Known []Rule `json:"rules,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/internal/cputime"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -180,14 +181,15 @@ func NewSession(c Config) *Session {
 		seed = WorkloadSeed(seed, c.Workload)
 	}
 	return &Session{
-		Config:    c,
-		original:  c,
-		NodeIDs:   defaultNodeIDs,
-		traffic:   traffic{Keys: workloads.NewKeySet()},
-		verdict:   checker.OK,
-		startTime: startWall(),
-		FaultRand: rand.New(rand.NewPCG(seed, scheduleStream)),
-		close:     func() error { return nil },
+		Config:     c,
+		original:   c,
+		NodeIDs:    defaultNodeIDs,
+		traffic:    traffic{Keys: workloads.NewKeySet()},
+		verdict:    checker.OK,
+		startTime:  startWall(),
+		startUsage: cputime.Self(),
+		FaultRand:  rand.New(rand.NewPCG(seed, scheduleStream)),
+		close:      func() error { return nil },
 	}
 }
 

@@ -61,3 +61,28 @@ func TestUnhealedTraceIsPrefix(t *testing.T) {
 	require.Less(t, len(trace), len(whole)/2)
 	require.NotEmpty(t, s.Faults)
 }
+
+// TestCutTraceIsPrefix checks the same for a run that is cut after the healing, in one of its checks.
+func TestCutTraceIsPrefix(t *testing.T) {
+	t.Parallel()
+	cfg := Config{
+		Workload: "register",
+		Seed:     3,
+		Duration: 100 * time.Millisecond,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  2,
+		Clients:  2,
+	}
+	whole, wholeTrace := traceOf(t, cfg)
+	h := cfg.Encode()
+	h.CutAt = whole.Times.FaultsEnd.Add(time.Second)
+	h.Trace = filepath.Join(t.TempDir(), "trace")
+	cut, err := Execute(h)
+	require.NoError(t, err)
+	require.Equal(t, checker.INCONCLUSIVE, cut.Verdict, "%v", cut.Reasons)
+	trace, err := os.ReadFile(h.Trace)
+	require.NoError(t, err)
+	require.True(t, bytes.HasPrefix(wholeTrace, trace))
+	require.Less(t, len(trace), len(wholeTrace))
+}

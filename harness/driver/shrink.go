@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,10 +104,7 @@ func (s *shrinker) updateReports(original, small *harness.Summary) error {
 // failureTime returns the time of a failure in seconds on the run's clock. If that is unknown, it
 // returns the end of the run.
 func failureTime(s *harness.Summary) float64 {
-	if s.FailedS == 0 || s.Script == nil {
-		return s.VirtualS
-	}
-	return s.Script.Origin.Seconds() + s.FailedS
+	return cmp.Or(s.Times.Failure.Seconds(), s.VirtualS)
 }
 
 // removedFaults returns the indexes of the original faults that were not kept. Shrinking moves faults

@@ -132,7 +132,11 @@ func (s *shrinker) restartFrom(ctx context.Context, generated candidate, summary
 // failedAfter returns the time from the start of the fault phase to the failure of the best run, or
 // 0 if the failure appeared later.
 func (s *shrinker) failedAfter() time.Duration {
-	return time.Duration(s.summary.FailedS * float64(time.Second))
+	t := s.summary.Times
+	if t.FaultsStart == 0 || t.Failure <= t.FaultsStart || (t.FaultsEnd > 0 && t.Failure > t.FaultsEnd) {
+		return 0
+	}
+	return t.Failure.Sub(t.FaultsStart)
 }
 
 // removeUnusedFaults removes the faults that had no effect or never started. It runs even after the

@@ -112,6 +112,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	defer w.Close()
 
 	host := newSimulationHost(w, s, p.Nodes)
+	host.cutAt = t.CutAt
 	console, err := s.simulate(ctx, host, p, dir)
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
@@ -137,6 +138,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 		r.TraceHash = fmt.Sprintf("%016x", host.traceHash)
 	}
 	r.WallS = time.Since(began).Seconds()
+	r.ProcessorS = w.ProcessorTime().Seconds()
 	if t.Out == "" || (t.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
 	}
@@ -186,7 +188,7 @@ func (s *simulator) simulate(
 		Dir:     dir,
 		Output:  &out,
 		TurnMax: checkTimeout,
-		Env:     []string{simulatedVariable + "=1", "TMPDIR=" + filepath.Join(dir, dataDir)},
+		Env:     []string{simulatedSetting(host.cutAt), "TMPDIR=" + filepath.Join(dir, dataDir)},
 	})
 	if err != nil {
 		return "", err
@@ -301,6 +303,7 @@ func (s *simulator) plan(t harness.Config) runPlan {
 	settings := s.settingsOf(t)
 	nodes := s.nodesOf(t)
 	t.Options = nil // the other fields hold the parsed values
+	t.CutAt = 0     // see simulatedVariable
 	knownFailures{}.applyTo(&t)
 	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
 	fixedRate := t.Knobs.Rate != 0

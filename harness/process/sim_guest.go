@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -15,6 +16,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/simproc"
+	"ordeal/world"
 )
 
 // Guest performs one run and exits, if a simulation has started this process. Otherwise it returns
@@ -69,12 +71,26 @@ func runSimulated(a Adapter) error {
 	t.Out = reportDir
 	t.LoadKnown = host.loadKnown
 	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
-	sum, err := new(driver.Driver).Run(context.Background(), t)
+	sum, err := harness.Runner{Executor: guestExecutor{}}.Run(context.Background(), t)
 	if err != nil {
 		return err
 	}
 	script, _ := json.Marshal(sum.Script) // cannot fail
 	return os.WriteFile(scriptFile, script, 0o644)
+}
+
+// guestExecutor performs the run of a guest. It adds the cut only after the Runner has recorded the
+// configuration, so that the cut causes no allocation.
+type guestExecutor struct{}
+
+// Run implements harness.Executor.
+func (guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	cutAt, err := strconv.ParseInt(os.Getenv(simulatedVariable), 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("parse %s: %w", simulatedVariable, err)
+	}
+	c.CutAt = world.Time(cutAt)
+	return harness.Execute(c)
 }
 
 // simulation is the harness process's connection to the simulation.
@@ -181,7 +197,7 @@ func (s *simulation) call(r request) (response, error) {
 }
 
 // reseed resets all randomness in this process from the seed. Runs that differ only in their
-// ending or in later faults therefore start identically.
+// ending or in later faults therefore start alike, until their garbage collections differ.
 func (s *simulation) reseed() {
 	if s != nil {
 		_, _ = s.call(request{Do: doReseed}) // cannot fail

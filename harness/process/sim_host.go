@@ -29,6 +29,8 @@ type simulationHost struct {
 	port int
 	// seed seeds the harness process's random numbers.
 	seed uint64
+	// cutAt is the run's harness.Config.CutAt.
+	cutAt world.Time
 	// pauses is the run's own value of simulator.pauses.
 	pauses int
 	// blocksPath is the path of the run's blocksFile.

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"fmt"
 	"time"
 
 	"ordeal/harness"
@@ -19,8 +20,16 @@ import (
 //
 // This file defines the data that the two exchange.
 
-// simulatedVariable is set if this program runs as the harness process of a simulation.
+// simulatedVariable is set if this program runs as the harness process of a simulation. Its value is
+// harness.Config.CutAt, in nanoseconds. The cut is not a part of the plan, whose text determines the
+// name of the directory and the guest's allocations, and thereby the whole run.
 const simulatedVariable = "ORDEAL_SIMULATED"
+
+// simulatedSetting returns the guest's setting of simulatedVariable. It has the same length for each
+// cut, so that the guest's memory has the same layout.
+func simulatedSetting(cutAt world.Time) string {
+	return fmt.Sprintf("%s=%019d", simulatedVariable, int64(cutAt))
+}
 
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
 type runPlan struct {

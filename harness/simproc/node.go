@@ -272,6 +272,7 @@ func (n *Node) stop(reason string) {
 	}
 	p.stopped.Store(true)
 	status := p.end()
+	n.w.processorTime += p.processorTime()
 	if status == HungStatus {
 		n.hangDump = p.readDump()
 	}

@@ -9,11 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"ordeal/harness/internal/sandbox"
+	"ordeal/internal/cputime"
 )
 
 // process is one incarnation of a program.
@@ -122,6 +124,9 @@ func (p *process) end() string {
 	}
 	return p.cmd.ProcessState.String()
 }
+
+// processorTime returns the processor time of a process that has ended.
+func (p *process) processorTime() time.Duration { return cputime.Of(p.cmd.ProcessState) }
 
 // starter is a thread that never exits, because the kernel kills a child when its parent thread
 // exits.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"ordeal/internal/cputime"
 	"ordeal/internal/heap"
 	"ordeal/world"
 )
@@ -73,6 +74,8 @@ type World struct {
 	trace *xxhash.Digest
 	// turns counts the turns of all processes.
 	turns uint64
+	// processorTime holds the result of ProcessorTime.
+	processorTime time.Duration
 	// turn is the reusable buffer in which startTurn encodes a turn.
 	turn []byte
 	// buf is the reusable buffer through which forwardOutput copies.
@@ -125,6 +128,10 @@ func (w *World) TraceHash() uint64 { return w.trace.Sum64() }
 // Turns returns the total number of turns executed.
 func (w *World) Turns() uint64 { return w.turns }
 
+// ProcessorTime returns the processor time of the processes that have ended, and of the world's own
+// work between their turns.
+func (w *World) ProcessorTime() time.Duration { return w.processorTime }
+
 // Run advances simulated time by d.
 func (w *World) Run(d time.Duration) error {
 	_, err := w.RunWhile(func() bool { return true }, d)
@@ -136,6 +143,8 @@ func (w *World) Run(d time.Duration) error {
 func (w *World) RunWhile(cond func() bool, limit time.Duration) (bool, error) {
 	leave := w.core.enter()
 	defer leave()
+	before := cputime.Thread()
+	defer func() { w.processorTime += cputime.Thread() - before }()
 	end := w.now + int64(limit)
 	for w.err == nil {
 		if !cond() {

@@ -73,6 +73,7 @@ var sharedPackages = []sharedPackage{
 	{pkg: "internal/xslices", why: "it extends the standard library, and must not tie one layer to another"},
 	{pkg: "internal/xrand", why: "it extends the standard library, and must not tie one layer to another"},
 	{pkg: "internal/heap", why: "it extends the standard library, and must not tie one layer to another"},
+	{pkg: "internal/cputime", why: "it extends the standard library, and must not tie one layer to another"},
 	{
 		pkg:       "internal/phrase",
 		importers: []string{"nemesis", "checker", "workloads", "harness", "cluster", "cmd"},

@@ -109,6 +109,7 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 func summarizeCrash(crash *crashError, took time.Duration, dir string) (*harness.Summary, error) {
 	s := harness.Unfinished(checker.FAIL, crash.reason)
 	s.WallS = took.Seconds()
+	s.ProcessorS = crash.processorS
 	s.Kind = harness.PanicSite(crash.stderr)
 	if dir == "" {
 		return s, nil

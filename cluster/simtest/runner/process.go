@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/internal/cputime"
 )
 
 const (
@@ -32,6 +33,8 @@ type crashError struct {
 	reason string
 	// stderr is the worker's output during the job.
 	stderr string
+	// processorS is the processor time in seconds that the worker has used, apart from earlier runs.
+	processorS float64
 }
 
 func (e *crashError) Error() string { return e.reason }
@@ -49,6 +52,8 @@ type process struct {
 	stopped bool
 	// jobs counts the jobs sent to the worker, and so is the current job's ID.
 	jobs int
+	// processorS is the sum of Summary.ProcessorS over the finished jobs.
+	processorS float64
 }
 
 // startProcess starts a worker. An instrumented worker writes its coverage to the directory
@@ -133,6 +138,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 				}
 			case r.Summary != nil:
 				r.Summary.Script = r.Script
+				p.processorS += r.Summary.ProcessorS
 				return r.Summary, nil
 			case r.Usage:
 				return nil, harness.Usagef("%s", r.Err)
@@ -153,7 +159,8 @@ func (p *process) waitForCrash(phase string) error {
 	cause := cmp.Or(panicLine(stderr), p.cmd.ProcessState.String())
 	reason := fmt.Sprintf("the worker process died %s: %s", phase, cause)
 	if strings.Contains(cause, stuckStepMessage) || harness.SystemCrashed(stderr) {
-		return &crashError{reason: reason, stderr: stderr}
+		processorS := cputime.Of(p.cmd.ProcessState).Seconds() - p.processorS
+		return &crashError{reason: reason, stderr: stderr, processorS: processorS}
 	}
 	return p.internalError(reason)
 }

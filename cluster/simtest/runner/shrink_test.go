@@ -13,6 +13,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 const schedule = `+0.500s for 1.000s partition isolate(store(1))
@@ -28,6 +29,12 @@ func failingSummary() *harness.Summary {
 		Nemesis: []string{"partition", "kill", "split", "merge"}, Schedule: schedule,
 	}
 	return &harness.Summary{Verdict: checker.FAIL, Kind: "linearizability", Config: cfg.Encode(), Schedule: schedule}
+}
+
+// failedAfter returns the times of a run that fails d after the start of its faults.
+func failedAfter(d time.Duration) harness.Times {
+	const start = world.Time(time.Second)
+	return harness.Times{FaultsStart: start, Failure: start.Add(d)}
 }
 
 // fakeExecutor is a harness.Executor backed by a function that returns a run's failure kind, or ""
@@ -127,7 +134,7 @@ func TestShrinkRemovesPrefix(t *testing.T) {
 func TestShrinkUsesFailureTime(t *testing.T) {
 	t.Parallel()
 	from := failingSummary()
-	from.FailedS = 2.0005
+	from.Times = failedAfter(2000500 * time.Microsecond)
 	from.Faults = []harness.Fault{
 		{Fault: "partition isolate(store(1))"},
 		{Fault: "kill store(2)", TookEffect: true},
@@ -156,7 +163,7 @@ func TestShrinkUsesFailureTime(t *testing.T) {
 func TestShrinkSkipsHealing(t *testing.T) {
 	t.Parallel()
 	early := failingSummary()
-	early.FailedS = 1.8
+	early.Times = failedAfter(1800 * time.Millisecond)
 	healed := 0
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if !cfg.Unhealed {

@@ -1,0 +1,44 @@
+package harness_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// runWithTrace performs a run, and returns its summary and its trace.
+func runWithTrace(t *testing.T, c harness.Config) (*harness.Summary, string) {
+	t.Helper()
+	c.Trace = filepath.Join(t.TempDir(), "trace")
+	s, err := harness.Run(c)
+	require.NoError(t, err)
+	trace, err := os.ReadFile(c.Trace)
+	require.NoError(t, err)
+	return s, string(trace)
+}
+
+func TestCutRunIsPrefix(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: toy{}, Nemesis: "kill", Duration: 3 * time.Second}
+	whole, wholeTrace := runWithTrace(t, c)
+	require.Equal(t, checker.FAIL, whole.Verdict)
+	require.Positive(t, whole.ProcessorS)
+
+	c.CutAt = whole.Times.Failure.Add(time.Millisecond)
+	cut, trace := runWithTrace(t, c)
+	require.True(t, strings.HasPrefix(wholeTrace, trace))
+	require.Less(t, cut.Ops.All(), whole.Ops.All())
+	require.Equal(t, whole.Kind, cut.Kind)
+	require.Equal(t, whole.Times.Failure, cut.Times.Failure)
+
+	c.CutAt = whole.Times.FaultsStart.Add(10 * time.Millisecond)
+	early, _ := runWithTrace(t, c)
+	require.Equal(t, checker.INCONCLUSIVE, early.Verdict, "the checks after the cut have not passed")
+}
