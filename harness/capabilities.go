@@ -25,6 +25,7 @@ var capabilities = []reflect.Type{
 	reflect.TypeFor[Documenter](),
 	reflect.TypeFor[Reporter](),
 	reflect.TypeFor[SetupChecker](),
+	reflect.TypeFor[Stepper](),
 	reflect.TypeFor[Supervised](),
 }
 

@@ -157,14 +157,22 @@ func (s *Session) conclude(stoppedEarly bool) {
 	if s.missedUpgrade() {
 		s.markInconclusive(KindNoUpgrade, nil)
 	}
-	// Late faults do not count, because no client of the workload has seen them.
-	tookEffect := slices.ContainsFunc(s.Records, func(r nemesis.Record) bool {
-		return r.TookEffect && r.Index < len(s.Schedule)
-	})
-	wantsFaults := s.Config.Schedule != "" || (s.Nemesis != noFaults && s.Script == nil)
-	if wantsFaults && !tookEffect {
+	if s.lacksFaults() {
 		s.markInconclusive(KindNoFaults, nil)
 	}
+}
+
+// lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
+// of steps count only if the workload was to have none, because no client of it has seen them.
+func (s *Session) lacksFaults() bool {
+	if len(s.Schedule) > 0 {
+		return !slices.ContainsFunc(s.Records, func(r nemesis.Record) bool {
+			return r.TookEffect && r.Step == 0 && r.Index < len(s.Schedule)
+		})
+	}
+	wantsFaults := len(s.Plan().Entries()) > 0 || (!s.hasGivenPlan() && s.Nemesis != noFaults)
+	tookEffect := slices.ContainsFunc(s.Records, func(r nemesis.Record) bool { return r.TookEffect })
+	return wantsFaults && !tookEffect && !s.actions.hasFault(anyFamily)
 }
 
 // checkProgress reports a workload whose history is too poor to show a violation.

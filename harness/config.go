@@ -34,7 +34,7 @@ type Config struct {
 	Nemesis string `json:"nemesis"`
 	// Seed determines everything in a simulated run. Run replaces 0 with 1.
 	Seed uint64 `json:"seed"`
-	// SecondSeed changes all random choices except the fault schedule and the system's settings.
+	// SecondSeed changes all random choices except the plan and the system's settings.
 	SecondSeed uint64 `json:"second_seed,omitempty"`
 	// Duration is the length of the phase in which faults are injected. The default is 10 s.
 	Duration time.Duration `json:"duration_ns"`
@@ -49,10 +49,11 @@ type Config struct {
 	// Consistency is the isolation level that is checked for transactions, as txn.ParseLevel
 	// accepts it; "" selects the level that the system declares, or else strict serializability.
 	Consistency string `json:"consistency,omitempty"`
-	// Schedule is the text of the faults to inject; "" generates them from the seed.
+	// Schedule is the text of the run's nemesis.Plan; "" generates the plan from the seed and Nemesis.
+	// A given plan is complete: the run has no other faults and steps.
 	Schedule string `json:"schedule,omitempty"`
-	// Script, if not nil, holds the calls that the clients make instead of generated ones. The faults
-	// during the workload are then exactly those of Schedule.
+	// Script, if not nil, holds the calls that the clients make instead of generated ones. The plan
+	// is then that of Schedule, even if that is "".
 	Script *workloads.Script `json:"script,omitempty"`
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
@@ -160,13 +161,9 @@ func (c Config) StartLimit() time.Duration { return cmp.Or(c.StartTimeout, Defau
 // recoveryLimit returns the time after healing within which every key must be readable.
 func (c Config) recoveryLimit() time.Duration { return max(RecoveryTimeout, c.StartTimeout) }
 
-// WithSchedule returns c with exactly the given faults during the workload, which may be none. Late
-// faults still come from the seed and c.Nemesis, unless text is empty and c has no script.
+// WithSchedule returns c with exactly the faults and steps of a plan's text, which may be empty.
 func (c Config) WithSchedule(text string) Config {
-	c.Schedule = text
-	if text == "" && c.Script == nil {
-		c.Nemesis = noFaults
-	}
+	c.Schedule = cmp.Or(text, nemesis.Plan{}.String())
 	return c
 }
 
@@ -215,7 +212,7 @@ func (c Config) check() error {
 	if _, err := nemesis.ParseFamilies(c.Nemesis); err != nil {
 		return err
 	}
-	if _, err := nemesis.ParseSchedule(c.Schedule); err != nil {
+	if _, err := nemesis.ParsePlan(c.Schedule); err != nil {
 		return err
 	}
 	if c.Script != nil {

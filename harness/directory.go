@@ -135,7 +135,7 @@ func ReadSummary(dir string) (*Summary, error) {
 		return s, nil // the run ended before it had a schedule
 	}
 	if err == nil {
-		_, err = nemesis.ParseSchedule(string(text))
+		_, err = nemesis.ParsePlan(string(text))
 	}
 	if err != nil {
 		return nil, Usagef("%s: %w", file, err)

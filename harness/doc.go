@@ -11,7 +11,7 @@
 //
 // Everything else is optional. A System may implement capabilities of package nemesis: Leader lets
 // faults target the leader, and TransferLeader, AddPeer and others let them use the system's own
-// commands. A [Verifier] adds load and checks to the phases of a run.
+// commands. A [Stepper] adds steps to the plan of a run, and a [Verifier] adds checks.
 //
 // # Many runs
 //

@@ -208,14 +208,11 @@ func (r Runner) runControl(ctx context.Context, s *Summary, e *Excuse) ([]Findin
 	c.OnProgress = nil
 	c.Prevention = e.Flag
 	if len(e.Without) > 0 {
-		schedule, err := nemesis.ParseSchedule(s.Schedule)
+		plan, err := nemesis.ParsePlan(s.Schedule)
 		if err != nil {
 			return nil, err
 		}
-		schedule = slices.DeleteFunc(schedule, func(entry nemesis.Entry) bool {
-			return slices.Contains(e.Without, nemesis.FamilyOf(entry.Fault))
-		})
-		c = c.WithSchedule(schedule.String())
+		c = c.WithSchedule(plan.Without(e.Without).String())
 	}
 	control, err := r.runOnce(ctx, c)
 	if err != nil {

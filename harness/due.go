@@ -81,6 +81,7 @@ func (s *Session) expectChecks(audits bool) {
 		}
 		s.planQuietChecks()
 	}
+	s.expectSteps()
 	if _, ok := s.System.(Supervised); ok {
 		s.Expect(incidentsCheck)
 	}

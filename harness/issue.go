@@ -37,7 +37,7 @@ func (c Config) Reproduction() report.Reproduction {
 	if strings.HasPrefix(c.Program, "ordeal ") {
 		r.Replay = "ordeal replay ."
 	}
-	if c.Schedule == "" && c.Script == nil {
+	if !c.hasGivenPlan() {
 		r.Seed = c.Program + " " + strings.Join(c.Args(), " ")
 	}
 	return r
@@ -81,7 +81,7 @@ func writeMissingIssue(c Config, s *Summary) error {
 	if _, err := os.Stat(filepath.Join(c.Out, ReportDataFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	schedule, err := nemesis.ParseSchedule(s.Schedule)
+	plan, err := nemesis.ParsePlan(s.Schedule)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func writeMissingIssue(c Config, s *Summary) error {
 			Stack:     cmp.Or(s.Stack, string(output)),
 		}},
 	}
-	for _, e := range schedule {
+	for _, e := range plan.Schedule {
 		end := e.At + e.For
 		planned := Fault{Fault: nemesis.Text(e.Fault), AtS: e.At.Seconds(), HealS: end.Seconds(), TookEffect: true}
 		title, description := nemesis.Describe(e.Fault)

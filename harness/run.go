@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 
 	"ordeal/checker"
@@ -53,8 +54,8 @@ func Execute(c Config) (_ *Summary, err error) {
 	return s.Finish()
 }
 
-// Prepare checks the configuration, creates the world, starts the system and generates the fault
-// schedule. No time passes in a simulated world. Close must be called even if Prepare fails.
+// Prepare checks the configuration, creates the world, starts the system and generates the plan.
+// No time passes in a simulated world. Close must be called even if Prepare fails.
 func (s *Session) Prepare() (err error) {
 	if err := cmp.Or(s.checkSystem(), s.check()); err != nil {
 		return Usagef("%w", err)
@@ -71,6 +72,7 @@ func (s *Session) Prepare() (err error) {
 		return err
 	}
 	defer s.recoverPanic()
+	s.BeginStage(startStage)
 	s.testbed.Out = s.Out
 	s.testbed.Workload = s.Load
 	s.testbed.StartTimeout = s.StartLimit()
@@ -87,11 +89,11 @@ func (s *Session) Prepare() (err error) {
 	} else if s.Target == nil {
 		s.Target = nemesis.With(s.testbed.sim, s.System) // the system's capabilities take precedence
 	}
-	if err := s.generateSchedule(); err != nil {
+	if err := s.preparePlan(); err != nil {
 		return Usagef("%w", err)
 	}
-	// The schedule is written first, so that a run that kills its process can be repeated.
-	return s.writeFile(ScheduleFile, s.Schedule.String())
+	// The plan is written first, so that a run that kills its process can be repeated.
+	return s.writeFile(ScheduleFile, s.Plan().String())
 }
 
 // openSimulation creates the simulated world.
@@ -129,21 +131,38 @@ func (s *Session) openSimulation() error {
 	return nil
 }
 
-// generateSchedule parses the configured schedule, or generates one from the seed.
-func (s *Session) generateSchedule() (err error) {
+// hasGivenPlan reports whether the run has exactly the faults and steps of Schedule.
+func (c Config) hasGivenPlan() bool { return c.Schedule != "" || c.Script != nil }
+
+// preparePlan parses the given plan, or generates one from the seed.
+func (s *Session) preparePlan() (err error) {
 	families, _ := nemesis.ParseFamilies(s.Nemesis) // check has reported the error
 	if s.Stores == 0 {
 		s.Stores = len(nemesis.NodesOf(s.Target, nemesis.RoleStore))
 	}
-	if s.Config.Schedule != "" || s.Script != nil {
-		s.Schedule, err = nemesis.ParseSchedule(s.Config.Schedule)
+	var kinds []StepKind
+	if system, ok := s.System.(Stepper); ok {
+		kinds = system.StepKinds()
+	}
+	if s.hasGivenPlan() {
+		plan, _ := nemesis.ParsePlan(s.Config.Schedule) // check has reported the error
+		s.Schedule, s.Steps = plan.Schedule, plan.Steps
+		err = checkSteps(s.Steps, kinds)
 	} else {
+		s.Steps = ChooseSteps(kinds, families, WorkloadSeed(s.Seed, s.Workload))
+		s.Steps = slices.DeleteFunc(s.Steps, func(step nemesis.Step) bool { return s.Unhealed && step.Stage == nemesis.After })
 		err = s.generate(families)
 	}
-	if err == nil && s.Hooks.OnSchedule != nil {
+	if err != nil {
+		return err
+	}
+
+	s.actions.now = s.Runtime.Now
+	s.stepRuns = newStepRuns(s.Steps, kinds, &s.actions)
+	if s.Hooks.OnSchedule != nil {
 		return s.Hooks.OnSchedule(families)
 	}
-	return err
+	return nil
 }
 
 // generate generates the schedule from the requested families, and records those that the system
@@ -168,8 +187,7 @@ func (s *Session) generate(families []nemesis.Family) error {
 	if s.ListVariants {
 		s.Variants = nemesis.Variants(rand.New(rand.NewPCG(s.Seed, variantStream)), s.Stores, *opts)
 	}
-	s.Plan = nemesis.GeneratePlan(s.FaultRand, families, s.Duration, s.Stores, *opts)
-	s.Schedule = s.Plan.Schedule
+	s.Schedule, s.Episodes = nemesis.GenerateEpisodes(s.FaultRand, families, s.Duration, s.Stores, *opts)
 	s.postponeUpgrade()
 	return nil
 }
@@ -199,13 +217,14 @@ func (s *Session) enterPhase(p Phase) bool {
 	return !ok || v.Verify(p)
 }
 
-// Play runs the clients, injects the faults, heals the system and reads all keys. It does nothing
-// if the system has not started. A panic ends it and is recorded.
+// Play runs the clients, injects the faults, heals the system, reads all keys and performs the
+// remaining steps. It does nothing if the system has not started. A panic ends it and is recorded.
 func (s *Session) Play() {
 	defer s.recoverPanic()
 	if !s.SetupOnly {
 		s.Expect(historyCheck)
 	}
+	defer s.BeginStage(noStage)
 	if s.Target == nil || s.panicked || !s.enterPhase(Starting) {
 		return
 	}
@@ -232,6 +251,7 @@ func (s *Session) Play() {
 	audits := s.startOperations()
 	s.expectChecks(audits)
 	s.enterPhase(ClientsStarted)
+	s.startSteps()
 	s.stoppedEarly = s.injectFaults(func() bool {
 		return s.setupError() != nil || (s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop())
 	})
@@ -262,6 +282,9 @@ func (s *Session) Play() {
 		s.checkQuiet(restored)
 	}
 	s.enterPhase(Quiescent)
+	s.runSteps(false /* last */)
+	s.enterPhase(Stepped)
+	s.runSteps(true /* last */)
 }
 
 // Finish stops the system, checks the history, and writes the history and the report. It must

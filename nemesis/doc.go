@@ -20,11 +20,17 @@
 // schedule is generated, and appear in its text as literal numbers. Executing a schedule uses no
 // randomness.
 //
+// # Plans
+//
+// A [Plan] combines a schedule with steps, such as a disaster, which the system under test defines.
+// This package only prints and parses steps. Package harness chooses and runs them.
+//
 // # Files
 //
 // Each fault has a file, such as pause.go, and families.go lists them. The other files are named
-// after their role: generate*.go turns a seed into a schedule, schedule*.go prints and parses
-// schedules, runner*.go executes them, and target*.go describes and queries the system under test.
+// after their role: generate*.go turns a seed into a schedule, schedule*.go and plan*.go print and
+// parse schedules and plans, runner*.go executes schedules, and target*.go describes and queries the
+// system under test.
 //
 // docs/reference/faults.md describes the schedule syntax and all faults.
 package nemesis

@@ -62,7 +62,7 @@ func serverNeeds() map[string]string {
 	for _, c := range []requirement{
 		needClocks, needHeldMessages, needRegions, needMembers, needJointMembers, needSplits, needBatchSplits,
 		needMerges, needDecommissions, needHealth, needDiskDamage, needPD, needPDMembers, needPDFaults,
-		needPDOperators, needOtherClusters, needClientCalls,
+		needPDOperators, needOtherClusters, needClientCalls, needDisasters,
 	} {
 		needs[c.String()] = storeOnly
 	}
@@ -115,7 +115,7 @@ func formSupport(t *testing.T, m form) support {
 // what another server needs for the first form that it can have.
 func supportOf(t *testing.T, f Family) (store, server string) {
 	store = "no"
-	if formSupport(t, f.forms[0]).store {
+	if !f.hasEntries() || formSupport(t, f.forms[0]).store {
 		store = "yes"
 	}
 	for _, m := range f.forms {
@@ -142,6 +142,10 @@ func familySection(t *testing.T, f Family) string {
 	}
 	if f.storesMin > 1 && f.anyStores.supportedBy == nil {
 		intro += fmt.Sprintf(" It needs at least %d nodes.", f.storesMin)
+	}
+
+	if !f.hasEntries() {
+		intro += " It has no entries in a schedule: only [steps](steps.md) inject it."
 	}
 
 	section := "### " + f.Name + "\n\n" + testutil.Wrap(intro, "") + "\n"

@@ -68,42 +68,40 @@ type generator struct {
 	noExits bool
 }
 
-// Plan is a schedule together with the choices from which it was generated.
-type Plan struct {
-	Schedule Schedule
-	// Episodes lists the parts of the run in order. The faults of a rolling upgrade, and power
-	// losses of all stores, may belong to none of them.
-	Episodes []Episode
-}
-
 // Generate generates a schedule for a chaos phase of the given duration on a cluster with the given
 // number of stores. rng determines which families participate, how frequent each is, and how long
 // faults last. Every fault ends before the phase does. Unavailable families are omitted;
 // [Family.Unavailable] gives the reason. The same rng state yields the same schedule.
 func Generate(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) Schedule {
-	return GeneratePlan(rng, families, duration, stores, opts).Schedule
+	s, _ := GenerateEpisodes(rng, families, duration, stores, opts)
+	return s
 }
 
-// GeneratePlan is like Generate, but also returns the episodes of the schedule.
-func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) Plan {
+// GenerateEpisodes is like Generate, but also returns the episodes of the schedule, in order. The
+// faults of a rolling upgrade, and power losses of all stores, may belong to none of them.
+func GenerateEpisodes(
+	rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options,
+) (Schedule, []Episode) {
 	g := newGenerator(rng, duration, stores, opts)
 	if g.end < time.Millisecond {
-		return Plan{}
+		return nil, nil
 	}
-	enabled := filter(families, func(f Family) bool { return f.Unavailable(stores, opts) == "" })
-	plan := g.plan(filter(enabled, Family.isEpisodic))
+	enabled := filter(families, func(f Family) bool { return f.hasEntries() && f.Unavailable(stores, opts) == "" })
+	s, episodes := g.schedule(filter(enabled, Family.isEpisodic))
 	// These two families come last, so that the other faults are the same as without them.
 	if includes(enabled, upgrades.Name) {
-		plan.Schedule = append(plan.Schedule, g.rollout(enabled)...)
+		s = append(s, g.rollout(enabled)...)
 	}
 	if includes(enabled, interruptions.Name) && (len(enabled) <= fewFamilies || !xrand.OneIn(g.rng, uninterruptedOdds)) {
-		plan.Schedule = append(plan.Schedule, g.interruptions()...)
+		s = append(s, g.interruptions()...)
 	}
-	return plan
+	return s, episodes
 }
 
 // isEpisodic reports whether the family's faults take part in episodes and patterns.
-func (f Family) isEpisodic() bool { return f.Name != upgrades.Name && f.Name != interruptions.Name }
+func (f Family) isEpisodic() bool {
+	return f.hasEntries() && f.Name != upgrades.Name && f.Name != interruptions.Name
+}
 
 // newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash
 // points, so that their order does not affect the schedule.
@@ -124,21 +122,20 @@ func newGenerator(rng *rand.Rand, duration time.Duration, stores int, opts Optio
 	}
 }
 
-// plan generates the faults of the given families, which must be available.
-func (g *generator) plan(families []Family) Plan {
+// schedule generates the faults of the given families, which must be available.
+func (g *generator) schedule(families []Family) (Schedule, []Episode) {
 	if len(families) == 0 {
-		return Plan{}
+		return nil, nil
 	}
 	if g.isSharded() && len(g.opts.BusyRegions) == 0 {
 		g.focus = g.randomExtremity()
 	}
 	remaining := g.omitExits(families)
-	plan := g.episodes(remaining)
-	s := g.dropLate(plan.Schedule)
+	s, episodes := g.episodes(remaining)
+	s = g.dropLate(s)
 	s = g.ensureEffect(remaining, s)
 	s = append(s, g.blackout(families)...)
-	plan.Schedule = g.withLeaseFaults(families, s)
-	return plan
+	return g.withLeaseFaults(families, s), episodes
 }
 
 // One in noExitOdds runs has no fault that ends a process.

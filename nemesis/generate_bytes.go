@@ -21,6 +21,7 @@ const (
 // [Generate]: all faults end in time, and a majority of stores stays up. Unavailable families yield
 // no faults, and trailing bytes are ignored.
 func FromBytes(data []byte, families []Family, duration time.Duration, stores int, opts Options) Schedule {
+	families = filter(families, Family.hasEntries)
 	if opts.Target == nil {
 		// Families that simulated systems do not support must not use up byte values.
 		families = filter(families, func(f Family) bool { return opts.missingCapability(f.minCapabilities()) == "" })

@@ -59,7 +59,7 @@ type Episode struct {
 }
 
 // episodes divides the run into episodes of equal length, and generates their faults.
-func (g *generator) episodes(all []Family) (plan Plan) {
+func (g *generator) episodes(all []Family) (schedule Schedule, episodes []Episode) {
 	length := g.logUniform(episodeElectionsMin*g.election(), episodeElectionsMax*g.election())
 	n := min(max(1, g.end/length), generatedMax/episodeEntriesMin)
 	// All episodes get equal shares of the entries, so that faults continue to the end.
@@ -68,10 +68,10 @@ func (g *generator) episodes(all []Family) (plan Plan) {
 		from := (g.end * i / n).Truncate(time.Millisecond)
 		g.episodeEnd = (g.end * (i + 1) / n).Truncate(time.Millisecond)
 		episode, s := g.episode(all, from)
-		plan.Episodes = append(plan.Episodes, episode)
-		plan.Schedule = append(plan.Schedule, s[:min(len(s), g.episodeEntriesMax)]...)
+		episodes = append(episodes, episode)
+		schedule = append(schedule, s[:min(len(s), g.episodeEntriesMax)]...)
 	}
-	return plan
+	return schedule, episodes
 }
 
 // episode generates faults between from and g.episodeEnd.

@@ -42,8 +42,8 @@ func TestPatternsDependOnlyOnCapabilities(t *testing.T) {
 			t.Parallel()
 			var seen []string
 			for seed := range uint64(60) {
-				plan := GeneratePlan(rand.New(rand.NewPCG(seed, 1)), Families(), 10*time.Second, 3, c.opts)
-				for _, e := range plan.Episodes {
+				_, episodes := GenerateEpisodes(rand.New(rand.NewPCG(seed, 1)), Families(), 10*time.Second, 3, c.opts)
+				for _, e := range episodes {
 					seen = append(seen, e.Pattern)
 				}
 			}

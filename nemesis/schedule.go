@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// entriesMax is the maximum number of entries in a schedule. A generated schedule has at most half
-// as many, so that two can be combined.
+// entriesMax is the maximum number of entries in a plan. A generated schedule has at most half as
+// many, so that it can be combined with others.
 const (
 	entriesMax   = 20_000
 	generatedMax = entriesMax / 2
@@ -59,34 +59,17 @@ func formatSeconds(d time.Duration) string {
 	return text[:millis] + strings.TrimRight(text[millis:], "0") + "s"
 }
 
-// ParseSchedule parses the output of [Schedule.String], ignoring blank lines and # comments. An
-// error gives the line, the column and the expected input.
+// ParseSchedule parses the output of [Schedule.String]. It is [ParsePlan] for a text without steps.
 func ParseSchedule(text string) (Schedule, error) {
-	var s Schedule
-	for i, line := range strings.Split(text, "\n") {
-		line, _, _ = strings.Cut(line, "#")
-		line = strings.TrimRight(line, " \t\r")
-		if line == "" {
-			continue
-		}
-		if len(s) == entriesMax {
-			return nil, fmt.Errorf("schedule, line %d: more than %d entries", i+1, entriesMax)
-		}
-		e, err := (&scanner{text: line}).entry()
-		if err != nil {
-			return nil, fmt.Errorf("schedule, line %d, %w", i+1, err)
-		}
-		s = append(s, e)
+	plan, err := ParsePlan(text)
+	if len(plan.Steps) > 0 {
+		return nil, fmt.Errorf("schedule: unexpected step %q", plan.Steps[0])
 	}
-	return s, nil
+	return plan.Schedule, err
 }
 
-// entry parses one line.
+// entry parses a line from its plus sign on.
 func (s *scanner) entry() (e Entry, err error) {
-	s.skipSpace()
-	if !strings.HasPrefix(s.text[s.pos:], "+") {
-		return e, s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
-	}
 	s.pos++
 	if !s.time(&e.At, "") {
 		return e, s.parseError()

@@ -427,12 +427,13 @@ func TestMalformedSchedules(t *testing.T) {
 
 func FuzzParseSchedule(f *testing.F) {
 	f.Add("+1.250s for 0.800s partition isolate(leader(3)) pd=0x5\n# note\n+2s kill pd")
+	f.Add(examplePlan)
 	f.Fuzz(func(t *testing.T, text string) {
-		s, err := ParseSchedule(text)
+		s, err := ParsePlan(text)
 		if err != nil {
 			return
 		}
-		again, err := ParseSchedule(s.String())
+		again, err := ParsePlan(s.String())
 		require.NoError(t, err)
 		require.Equal(t, s.String(), again.String())
 	})
@@ -452,7 +453,7 @@ func TestParseFamilies(t *testing.T) {
 	require.Equal(t, "kill", some[0].Name)
 	require.Equal(t, "split", some[1].Name)
 	_, err = ParseFamilies("kill,fire")
-	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt`)
+	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster`)
 	_, err = ParseFamilies("")
 	require.ErrorContains(t, err, `unknown nemesis "": want all`)
 	_, err = ParseFamilies("kill,all")

@@ -39,7 +39,7 @@ const (
 func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
 	election := timeScaleOf(opts.Target).scale(simElectionTime)
 	g := newGenerator(rng, exampleElections*election, stores, opts)
-	for _, family := range allFamilies {
+	for _, family := range filter(allFamilies, Family.hasEntries) {
 		unavailable := family.Unavailable(stores, opts)
 		var generated map[string][]string
 		if unavailable == "" {

@@ -101,6 +101,12 @@ func (e *LinkEffects) Add(o LinkEffects) {
 type FaultRecord struct {
 	// Kind is the fault's family.
 	Kind string `json:"kind"`
+	// Step is the position in the run's plan of the step whose schedule has the fault, counting from
+	// 1. It is 0 for the faults during the workload.
+	Step int `json:"step,omitempty"`
+	// Entry is the index of the fault in that schedule. The faults that complete an upgrade follow
+	// the last entry.
+	Entry int `json:"entry"`
 	// Fault is the fault's source text, as in the schedule.
 	Fault string `json:"fault"`
 	// Named is Fault with the names of the nodes and the region that it has chosen, or "" if they are

@@ -19,13 +19,34 @@ type Node struct {
 	Name string
 }
 
-// Action is something that the harness did to the nodes and that no fault's record describes, such
-// as one crash among many, a repair, or the restart of a check.
+// Action is something that the harness did to the system and that no fault's record describes, such
+// as a request of a step, one crash among many, or a repair.
 type Action struct {
-	At world.Time
+	// At is when the action began.
+	At world.Time `json:"at_ns"`
+	// Ended is when its result became known, or 0 if it has none.
+	Ended world.Time `json:"ended_ns,omitempty"`
+	// Step is the position of the action's step in the run's plan, counting from 1, or 0 if the action
+	// belongs to no step.
+	Step int `json:"step,omitempty"`
+	// StepName is the name of that step.
+	StepName string `json:"step_name,omitempty"`
+	// Number selects the action in the step's only(...). It is 0 if the action cannot be omitted by
+	// itself. Several actions may share a number, and numbers need not be consecutive.
+	Number int `json:"number,omitempty"`
+	// Family is the fault family of the action, or "" for one that is no fault, such as a read or a
+	// repair.
+	Family string `json:"family,omitempty"`
 	// Node is 0 if Text names the nodes.
-	Node world.NodeID
-	Text string
+	Node world.NodeID `json:"node,omitempty"`
+	// Text describes the action, and starts with a verb, as in "cuts the power of store 2".
+	Text string `json:"text"`
+	// Objects lists what the action concerns.
+	Objects world.Objects `json:"objects,omitzero"`
+	// Result describes the response to a request, or is "".
+	Result string `json:"result,omitempty"`
+	// Inert is set if the action has certainly changed nothing, like a request that was rejected.
+	Inert bool `json:"inert,omitempty"`
 }
 
 // nodeName returns the name of a node. The default is that of a store, such as "s2".

@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
 	"ordeal/cluster/internal/apimodel"
+	"ordeal/harness"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -27,10 +27,6 @@ const (
 	healedCallsTimeout = 30 * time.Second
 	// apiSplitsMax is the number of splits that the client may request during the faults.
 	apiSplitsMax = 2
-	// apiRandStream is the random stream that shapes the client during the faults.
-	apiRandStream = 0xa91
-	// One run in rawAPIOdds of a raw workload has such a client.
-	rawAPIOdds = 3
 )
 
 // apiEnv returns the environment of a generated client whose responses count as evaluations of c.
@@ -52,10 +48,9 @@ func (rs *runState) apiEnv(c *check) apiclient.Env {
 }
 
 // callAPIDuringFaults starts a client whose keys lie outside of the workload's. They can lie after
-// them only in a transactional cluster, because raw workloads scan to the end of the key space. Raw
-// workloads check the common calls themselves, so most of their runs omit the client.
-func (cs *clients) callAPIDuringFaults() {
-	rng := cs.cfg.rand(apiRandStream)
+// them only in a transactional cluster, because raw workloads scan to the end of the key space.
+func (cs *clients) callAPIDuringFaults(step *harness.StepRun) {
+	rng := step.Rand(0)
 	// The workload's keys begin with "k", so "a" lies before them and "z" after them.
 	base := "a"
 	pauseMax := 60 * time.Millisecond
@@ -63,19 +58,13 @@ func (cs *clients) callAPIDuringFaults() {
 		base = xrand.Pick(rng, "a", "z")
 		pauseMax = 20 * time.Millisecond
 	}
-	if !cs.cfg.knobParams().AllowsProductionValues() {
-		return
-	}
-	if !cs.Load.Transactions && rng.IntN(rawAPIOdds) > 0 {
-		return
-	}
 
 	cs.GoTracked(cluster.ProbeNode, "api", func(p world.Proc) {
 		splits := 0
-		if slices.Contains(cs.cfg.Nemesis, "split") {
+		if step.Allows("split") {
 			splits = apiSplitsMax
 		}
-		c := apiclient.New(p, cs.apiEnv(checkAPI), splits)
+		c := apiclient.New(seededProc{Proc: p, rng: step.Rand(1)}, cs.apiEnv(checkAPI), splits)
 		c.Run(base, func() bool {
 			p.Sleep(time.Duration(rng.Int64N(int64(pauseMax))))
 			return !cs.Stopped()

@@ -3,12 +3,12 @@ package simtest
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 
 	"ordeal/checker"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -30,29 +30,43 @@ const bulkValueBytes = 192 << 10
 // MiB to the others.
 var bulkValues = []int{24, 12, 12}
 
-// bulkFaults is the fault schedule for the largest region.
-const bulkFaults = `
+// bulkSchedule is the fault schedule for the largest region.
+const bulkSchedule = `
 +0.000s replace region(%[1]d) 0->0
 +0.200s for 0.200s kill leader(%[1]d)
 +0.500s split region(%[1]d)
 +0.600s for 0.100s kill all`
 
-// bulk runs the phase with large regions.
+// bulk runs the step with large regions.
 type bulk struct {
 	script
 	// quiescence compares the replicas of the large regions.
 	quiescence *quiescence
-	// forced selects the phase in every run whose knobs allow it. Tests use it.
-	forced bool
 }
 
-// fillRegions writes several MiB to some regions, injects bulkFaults, and reads the data back.
-func (b *bulk) fillRegions(rng *rand.Rand) {
+// bulkRegion returns the index of a step's largest region, modulo the number of regions.
+func bulkRegion(step nemesis.Step) int { return step.Rand(0).IntN(raceRegionsMax) }
+
+// bulkFaults returns the entries of bulkSchedule that belong to the families.
+func bulkFaults(_ *run, step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
+	faults, err := nemesis.ParseSchedule(fmt.Sprintf(bulkSchedule, bulkRegion(step)))
+	if err != nil {
+		panic(err) // the schedule is a constant
+	}
+	return xslices.Filter(faults, func(e nemesis.Entry) bool {
+		return slices.ContainsFunc(families, func(f nemesis.Family) bool { return f.Name == nemesis.FamilyOf(e.Fault) })
+	})
+}
+
+// fillRegions writes several MiB to some regions, injects the step's faults, and reads the data back.
+func (b *bulk) fillRegions() {
 	regions := b.cluster.Regions()
-	first := rng.IntN(len(regions))
+	first := bulkRegion(b.step.Step)
 	var pairs []checker.KV
 	for i, n := range bulkValues[:min(len(bulkValues), len(regions))] {
-		prefix := b.cluster.FirstKey(regions[(first+i)%len(regions)])
+		g := regions[(first+i)%len(regions)]
+		prefix := b.cluster.FirstKey(g)
+		b.note("starts to write %d values of %d KiB to %s", n, bulkValueBytes>>10, phrase.Region(g.ID))
 		for j := range n {
 			key := fmt.Sprintf("%sbulk/%02d", prefix, j)
 			pairs = append(pairs, checker.KV{Key: key})
@@ -64,7 +78,7 @@ func (b *bulk) fillRegions(rng *rand.Rand) {
 		func() { b.eachPair("written", pairs, b.writeBulkValue) },
 		// One scan covers all values of the first region, and so spans several pages.
 		func() { b.eachPair("scanned", pairs[:1], scanVerifier(pairs[:bulkValues[0]])) },
-		func() { b.injectBulkFaults(first) },
+		func() { b.InjectStepFaults(b.step.StepRun, drainTimeout, b.hasViolation) },
 		func() { b.eachPair("read", pairs, verifyValue) },
 		b.quiescence.settleAndCompare,
 	)
@@ -125,13 +139,4 @@ func scanVerifier(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 		}
 		return nil
 	}
-}
-
-// injectBulkFaults runs bulkFaults against the region with the given index, in key order.
-func (b *bulk) injectBulkFaults(region int) {
-	faults, err := nemesis.ParseSchedule(fmt.Sprintf(bulkFaults, region))
-	if err != nil {
-		panic(err) // the schedule is a constant
-	}
-	b.do("bulk", drainTimeout, func(p world.Proc) { nemesis.Run(p, b.cluster, faults, drainTimeout, nil) })
 }

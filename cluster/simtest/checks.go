@@ -8,8 +8,8 @@ import (
 	"ordeal/workloads"
 )
 
-// check is a property that a phase of a run verifies, in addition to the history and the
-// invariants. Each check is declared in the file of its phase.
+// check is a property that a step or a phase verifies, in addition to the history and the
+// invariants. Each check is declared in the file of the code that verifies it.
 type check struct {
 	checker.Property
 	// counter points to the check whose evaluation count is reported for this check. That is either
@@ -106,8 +106,9 @@ func (r *run) expectChecks() {
 	}
 }
 
-// perform runs a due check. The check has finished unless one of its steps calls cutShort or skip.
+// perform runs a due check. The check has finished unless it calls cutShort or skip.
 func (rs *runState) perform(name string, check func()) {
+	rs.BeginStage(name)
 	rs.outcome = nil
 	check()
 	rs.EndCheck(name, rs.outcome)

@@ -1,6 +1,6 @@
 // Package simtest implements harness.System for Ordeal's store. It runs a simulated cluster whose
-// knobs are generated from the seed, checks invariants during the run, and runs further checks in
-// phases after the faults have healed.
+// knobs are generated from the seed, checks invariants during the run, and adds steps and checks of
+// its own.
 //
 // A run uses one goroutine, and the same configuration in the same binary produces the same trace.
 // Package runner distributes runs across worker processes.
@@ -9,14 +9,14 @@
 //
 // The harness drives a run, and calls system.Verify at each stage:
 //
-//  1. The seed selects the cluster's shape, the knobs (package knobs) and the fault schedule, and
-//     the cluster bootstraps.
+//  1. The seed selects the cluster's shape, the knobs (package knobs) and the plan, which consists
+//     of a fault schedule and of steps (steps.go). The cluster bootstraps.
 //  2. The workload runs under faults. Meanwhile, an observer checks the invariants of package
-//     invariants, and background procs observe PD, make generated calls (package apiclient) and
-//     collect garbage.
+//     invariants, and steps make generated calls (package apiclient) and collect garbage.
 //  3. The faults heal. Every region must then serve requests within a time limit.
 //  4. The history is checked. The cluster must become quiescent, and its replicas must agree.
-//  5. Scripted phases test the quiescent cluster, one after another; see phases.go.
+//  5. Phases measure the quiescent cluster (phases.go), and the remaining steps disturb it, one
+//     after another.
 //
 // To read the package, start with type run in run.go, which lists the components, and then read
 // system.go.
@@ -48,7 +48,7 @@ type Config struct {
 	// Seed determines the shape, the knobs, the faults and the operations.
 	Seed uint64
 	// SecondSeed varies the simulator's own choices, such as message delays, while the shape, the
-	// knobs and the fault schedule stay the same.
+	// knobs and the plan stay the same.
 	SecondSeed uint64
 	// Nemesis lists the fault families, in the order of nemesis.Families; it may be empty.
 	Nemesis []string
@@ -58,8 +58,8 @@ type Config struct {
 	Clients int
 	// Unhealed ends the run after the faults, without healing or final reads.
 	Unhealed bool
-	// Schedule is a fault schedule in the format of nemesis.ParseSchedule. If it is empty, the
-	// schedule is generated from the seed.
+	// Schedule is the run's plan, in the format of nemesis.ParsePlan. If it is "", the plan is generated
+	// from the seed.
 	Schedule string
 
 	// Stores is the number of stores, including those that join. Decode replaces 0 with a number

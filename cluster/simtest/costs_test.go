@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -8,9 +9,14 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/nemesis"
 )
 
-func shortRun(t *testing.T, stores int) *run {
+// shortRun returns a prepared run without faults.
+func shortRun(t *testing.T, stores int) *run { return shortRunWith(t, stores, "" /* plan */) }
+
+// shortRunWith is like shortRun for a given plan.
+func shortRunWith(t *testing.T, stores int, plan string) *run {
 	r := newRun(Config{
 		Workload: "register",
 		Seed:     2,
@@ -19,6 +25,7 @@ func shortRun(t *testing.T, stores int) *run {
 		Replicas: 3,
 		Regions:  3,
 		Clients:  2,
+		Schedule: plan,
 	})
 	r.tune = func(k *knobs.Knobs) { k.Store.TickInterval = knobs.TickMin }
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
@@ -62,8 +69,8 @@ func TestRegionsOfSeveralMiB(t *testing.T) {
 		Clients:  2,
 		Nemesis:  []string{"split"},
 		Defaults: []string{randomValue},
+		Schedule: "then bulk" + fmt.Sprintf(bulkSchedule, bulkRegion(nemesis.Step{})),
 	})
-	r.bulk.forced = true
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	r.Play()
@@ -84,9 +91,12 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 // TestSustainedFaults runs each shortage with as many stores as replicas, so that PD has no spare
 // store.
 func TestSustainedFaults(t *testing.T) {
-	for _, s := range sustainedFaults {
-		r := shortRun(t, 3)
-		r.shortages.forced = &s
+	for i, s := range sustainedFaults {
+		step := nemesis.Step{Stage: nemesis.After, Name: "shortage"}
+		for sustainedFaultOf(step) != &sustainedFaults[i] {
+			step.Seed++
+		}
+		r := shortRunWith(t, 3, step.String())
 		r.Play()
 		sum, err := r.Finish()
 		require.NoError(t, err)

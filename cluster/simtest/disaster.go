@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -29,9 +30,9 @@ var (
 )
 
 const (
-	// One run in disasterOdds ends with a disaster.
-	disasterOdds = 3
-	// disasterProc is the name of the procs of the phase.
+	// disasterFamily names the step, and the fault family of the losses.
+	disasterFamily = "disaster"
+	// disasterProc is the name of the procs of the step.
 	disasterProc = "disaster"
 	// reshapers is the number of procs that change regions concurrently.
 	reshapers = 3
@@ -47,10 +48,10 @@ var disasterStates = []string{
 	"snapshot-receiving",
 }
 
-// disaster is the state of the phase.
+// disaster is the state of the step.
 type disaster struct {
 	script
-	// rng supplies the choices of the phase. Its procs use their own generators.
+	// rng supplies the choices of the step. Its procs use their own generators.
 	rng *rand.Rand
 	// ledger tracks the writes that must survive.
 	ledger *ledger
@@ -60,13 +61,19 @@ type disaster struct {
 	losesPD bool
 	// copyTime is the time for sending all replicas, computed while PD still knew their sizes.
 	copyTime time.Duration
-	// stopped tells the procs of the phase to return.
+	// stopped tells the procs of the step to return.
 	stopped bool
 }
 
-// runDisaster runs the phase. The steps that concern only the stores or only PD do nothing if the
+// runDisaster runs the step. The parts that concern only the stores or only PD do nothing if the
 // disaster spares them.
-func runDisaster(sc script, rng *rand.Rand) {
+func (r *run) runDisaster(step *harness.StepRun) {
+	if r.realSize.load != nil {
+		r.skip("the step real-size has left slow links behind")
+		return
+	}
+	sc := r.script
+	rng := step.Rand(0)
 	d := &disaster{script: sc, rng: rng, copyTime: sc.snapshotTime()}
 	d.ledger = newLedger(d)
 	// A third of the disasters lose PD, and a third of those lose stores as well. All others lose
@@ -94,7 +101,7 @@ func runDisaster(sc script, rng *rand.Rand) {
 		loss.checkRebuild,
 		func() { awaitLoad() },
 		d.reviveFailedStores,
-		// The remaining steps check the result.
+		// The remaining parts check the result.
 		d.settleAfterDisaster,
 		d.ledger.readAll,
 	)
@@ -125,6 +132,7 @@ func (d *disaster) chooseStores() []world.NodeID {
 
 // startLoad starts to write keys and to change regions. The returned function stops both.
 func (d *disaster) startLoad() (stop func()) {
+	d.note("starts %d clients that write new keys to all regions", ledgerWriters)
 	awaitWriters := d.spawn(cluster.ProbeNode, disasterProc, ledgerWriters, d.ledger.write)
 	awaitReshapers := d.spawn(cluster.SetupNode, disasterProc, reshapers, func(p world.Proc, _ int) {
 		for i := 0; i < reshapesMax && !d.stopped; i++ {
@@ -161,7 +169,8 @@ func (d *disaster) reshape(p world.Proc) {
 	case 0, 1:
 		key := d.cluster.Boundary([]byte(d.ledger.newKey(rng)))
 		right := rng.IntN(2) == 0
-		_ = d.cluster.BatchSplit(p, [][]byte{key}, right)
+		what := phrase.Format("splits the region of the key %q there", phrase.Key(d.cluster.UserKey(key)))
+		_ = d.request("split", what, func() error { return d.cluster.BatchSplit(p, [][]byte{key}, right) })
 	case 2, 3, 4:
 		races := []nemesis.Race{nemesis.RaceNone, nemesis.RaceNone, nemesis.RaceSplit, nemesis.RaceTarget}
 		merge := nemesis.Merge{
@@ -169,15 +178,30 @@ func (d *disaster) reshape(p world.Proc) {
 			Right:  rng.IntN(2) == 0,
 			Race:   races[rng.IntN(len(races))],
 		}
-		_, _ = nemesis.Apply(p, d.cluster, merge)
+		d.merge(p, g, merge)
 	case 5:
 		move := nemesis.OperatorRequest{Kind: nemesis.OperatorMovePeer, Region: g.ID, From: member, To: store}
-		_, _ = d.cluster.Order(p, move)
+		what := phrase.Format("has PD move %s from %s to %s", phrase.Region(g.ID), phrase.Store(member), phrase.Store(store))
+		_ = d.request("replace", what, func() error {
+			_, err := d.cluster.Order(p, move)
+			return err
+		})
 	case 6:
-		_ = d.cluster.AddPeer(p, g.ID, store)
+		_ = d.addPeer(p, g.ID, store)
 	case 7:
-		_ = d.cluster.RemovePeer(p, g.ID, member)
+		_ = d.removePeer(p, g.ID, member)
 	}
+}
+
+// merge attempts a merge of g, and records its evidence as the result.
+func (d *disaster) merge(p world.Proc, g nemesis.Region, merge nemesis.Merge) {
+	if !d.allows("merge") {
+		return
+	}
+	what := phrase.Format("merges %s with a neighbor", phrase.Region(g.ID))
+	end := d.step.Record(newAction("merge", d.action, what))
+	evidence, err := nemesis.Apply(p, d.cluster, merge)
+	end(cmp.Or(evidence.Skipped, evidence.Text, describeResult(err)), evidence.Skipped != "")
 }
 
 // awaitMoment lets the load run until a random time, or until a region reaches a random state.
@@ -212,16 +236,17 @@ func (d *disaster) failStores() {
 		d.observer.placement.disabled = true
 	}
 	for _, n := range d.failed {
+		d.act(disasterFamily, "permanently cuts the power of %s", phrase.Store(n))
 		err := d.cluster.FailStore(n)
 		d.must(err, "fail %s", phrase.Store(n))
 	}
 	for _, n := range d.storesInService() {
-		if d.rng.IntN(2) == 0 {
+		if d.rng.IntN(2) == 0 && d.allows("restart") {
 			d.ledger.recordBeforePowerLoss(n)
 			d.powerCycle(n)
 		}
 	}
-	d.cluster.HealNetwork()
+	d.healNetwork()
 }
 
 // settleLimit returns the time within which the recovered cluster must become quiescent.
@@ -236,8 +261,7 @@ func (d *disaster) settleLimit() time.Duration {
 func (d *disaster) settleAfterDisaster() {
 	missing := max(d.cfg.Replicas-len(d.storesInService()), 0)
 	for range missing {
-		_, err := d.cluster.AddEmptyStore()
-		d.must(err, "add a store")
+		d.addEmptyStore(noFamily)
 	}
 
 	limit := d.settleLimit()

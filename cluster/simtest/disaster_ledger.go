@@ -50,7 +50,7 @@ const (
 // once, with itself as the value, so that no later write can hide a loss.
 type ledger struct {
 	*disaster
-	// prefixes holds the first key of each region at the start of the phase.
+	// prefixes holds the first key of each region at the start of the step.
 	prefixes []string
 	// entries lists all writes, including those in progress.
 	entries []*ledgerEntry
@@ -114,7 +114,7 @@ func (l *ledger) size() uint64 {
 	return xslices.Sum(l.entries, func(e *ledgerEntry) uint64 { return 2 * uint64(len(e.key)) })
 }
 
-// write runs one client until the phase stops it.
+// write runs one client until the step stops it.
 func (l *ledger) write(p world.Proc, _ int) {
 	kv := l.cluster.KV(p, kvclient.Leader)
 	for i := 0; i < ledgerWritesMax && !l.stopped; i++ {

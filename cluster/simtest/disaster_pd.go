@@ -28,7 +28,7 @@ const (
 	checkpointHeartbeats = 5
 )
 
-// pdLoss is the part of a disaster that loses PD's data. Its steps do nothing unless losesPD is
+// pdLoss is the part of a disaster that loses PD's data. Its methods do nothing unless losesPD is
 // set.
 //
 // The new members start with empty disks and rebuild PD's state from the stores, which keep
@@ -67,7 +67,7 @@ func (l *pdLoss) prepare() {
 
 	// If the clocks jump while the stores cannot reach PD, no checkpoint covers the timestamps.
 	// Those in the stores' data must still be exceeded, which the ledger checks.
-	if l.Load.Transactions && len(l.failed) == 0 && l.rng.IntN(2) == 0 {
+	if l.Load.Transactions && len(l.failed) == 0 && l.rng.IntN(2) == 0 && l.allows("pd-partition") {
 		for _, n := range l.cluster.PDs() {
 			l.partition(n, l.cluster.Stores()...)
 		}
@@ -85,6 +85,9 @@ func (l *pdLoss) prepare() {
 
 // jumpClocks sets the clocks of all members ahead by pdClockJump.
 func (l *pdLoss) jumpClocks() {
+	if !l.act("clock", "sets the clocks of %s ahead by %v", l.mention(l.cluster.PDs()...), pdClockJump) {
+		return
+	}
 	for _, n := range l.cluster.PDs() {
 		err := l.w.JumpClock(n, pdClockJump)
 		l.must(err, "set the clock of node %d", n)
@@ -115,6 +118,8 @@ func (l *pdLoss) strike() {
 			l.spared = n
 		}
 	}
+	wiped := xslices.Filter(members, func(n world.NodeID) bool { return n != l.spared })
+	l.act(disasterFamily, "stops PD, and wipes the disks of %s", l.mention(wiped...))
 	l.observer.members.AllowRestartedGroups()
 	err := l.cluster.LosePD(l.spared)
 	l.must(err, "lose PD's data")
@@ -128,6 +133,7 @@ func (l *pdLoss) restartMembers() {
 	}
 	members := l.cluster.PDs()
 	for _, i := range l.rng.Perm(len(members)) {
+		l.note("starts %s for the rebuild", l.mention(members[i]))
 		err := l.cluster.Restart(members[i])
 		l.must(err, "start PD member %d", members[i])
 		l.advance(time.Duration(l.rng.Int64N(int64(time.Second))))

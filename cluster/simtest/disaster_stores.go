@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -20,8 +21,8 @@ import (
 	"ordeal/world"
 )
 
-// This file holds the steps of a disaster that concern lost stores. The administrator removes them
-// with package recovery, as an operator's command does. The steps do nothing if the disaster loses
+// This file holds the parts of a disaster that concern lost stores. The administrator removes them
+// with package recovery, as an operator's command does. The parts do nothing if the disaster loses
 // no store.
 
 var (
@@ -61,6 +62,15 @@ func (d *disaster) removal(p world.Proc) *recovery.Removal {
 	}
 }
 
+// remove runs the removal on p, and records it as an action. when describes the circumstances.
+func (d *disaster) remove(p world.Proc, when string) error {
+	what := phrase.Format("removes %s as failed%s", d.mention(d.failed...), when)
+	return d.request(noFamily, what, func() error {
+		_, err := d.removal(p).Run()
+		return err
+	})
+}
+
 // checkRefusesLiveStores tries to remove the stores before they have failed, while either PD or the
 // administrator cannot reach them.
 func (d *disaster) checkRefusesLiveStores() {
@@ -77,21 +87,23 @@ func (d *disaster) checkRefusesLiveStores() {
 	}
 	d.countChecks(checkLiveStoreKept, 1)
 	d.do(disasterProc, removalTimeout, func(p world.Proc) {
-		_, err := d.removal(p).Run()
-		if err == nil {
+		if err := d.remove(p, ", before any has failed"); err == nil {
 			d.violate(checkLiveStoreKept, "the stores %v were removed (cut off from PD: %t)", d.failed, hiddenFromPD)
 		}
 	})
-	d.cluster.HealNetwork()
+	d.healNetwork()
 }
 
 // spreadRegion gives the recovery a choice between replicas. A region with three voters that loses
-// its majority has only one left. The step therefore adds voters to a region until it has two on
+// its majority has only one left. spreadRegion therefore adds voters to a region until it has two on
 // the surviving stores and two on the others, and then lets one of the survivors lag.
 func (d *disaster) spreadRegion() {
 	survivors := d.storesInService()
 	regions := d.cluster.Regions()
 	if d.losesPD || min(len(survivors), len(d.failed)) < spreadVoters || len(regions) == 0 {
+		return
+	}
+	if !d.act("conf-change", "pauses PD's repairs of replicas for %v", 2*spreadTime) {
 		return
 	}
 	g := regions[d.rng.IntN(len(regions))]
@@ -107,7 +119,7 @@ func (d *disaster) spreadRegion() {
 		pause := &ordealpb.SchedulerPause{Name: string(schedule.KindReplica), Milliseconds: uint64(2 * spreadTime / ms)}
 		_, _ = d.cluster.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 		for _, n := range slices.Concat(missingOn(survivors), missingOn(d.failed)) {
-			_ = d.cluster.AddPeer(p, g.ID, n)
+			_ = d.addPeer(p, g.ID, n)
 		}
 	})
 	wait(spreadTime)
@@ -143,14 +155,11 @@ func (d *disaster) removeFailedStores() {
 		wait := d.spawnOverlapping(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
 			// If the proc is still giving up when the next try starts, the two must not disturb
 			// each other.
-			_, _ = d.removal(&interruptedProc{Proc: p, callsLeft: calls}).Run()
+			_ = d.remove(&interruptedProc{Proc: p, callsLeft: calls}, fmt.Sprintf(", and gives up after %d calls", calls))
 		})
 		wait(d.knobs.PD.StoreDisconnectAfter + time.Second)
 	}
-	err := d.retry(disasterProc, removalTimeout, func(p world.Proc) error {
-		_, err := d.removal(p).Run()
-		return err
-	})
+	err := d.retry(disasterProc, removalTimeout, func(p world.Proc) error { return d.remove(p, "" /* when */) })
 	stop()
 	if err != nil {
 		d.violate(checkRecovers, "%s cannot be recovered from within %v: %v", d.describe(), removalTimeout, err)
@@ -196,6 +205,7 @@ func (d *disaster) reviveFailedStores() {
 	d.countChecks(checkStaysRemoved, len(d.failed))
 	for _, n := range d.failed {
 		d.partition(n, d.cluster.PDs()...)
+		d.act(disasterFamily, "starts the removed %s again, with its old disk", phrase.Store(n))
 		err := d.cluster.ReviveStore(n)
 		d.must(err, "start %s again", phrase.Store(n))
 	}
@@ -213,7 +223,7 @@ func (d *disaster) reviveFailedStores() {
 			phrase.Store(p.Store), phrase.Region(p.Region.GetId()), phrase.Store(p.LeaderStore))
 	}
 
-	d.cluster.HealNetwork()
+	d.healNetwork()
 	for _, n := range d.failed {
 		learned := d.poll(harness.RecoveryTimeout, progressStep, func() bool { return d.cluster.KnowsRemoval(n) })
 		if !learned {
@@ -226,8 +236,10 @@ func (d *disaster) reviveFailedStores() {
 			made, durable := d.w.Commits(n)
 			return made == durable
 		})
-		d.crash(n)
-		err := d.cluster.ReviveStore(n)
+		d.act(disasterFamily, "briefly cuts the power of the removed %s", phrase.Store(n))
+		_, err := d.cluster.Crash(n)
+		d.must(err, "power off %s", phrase.Store(n))
+		err = d.cluster.ReviveStore(n)
 		if !errors.Is(err, store.ErrRemoved) {
 			d.violate(checkStaysRemoved, "%s knew of its removal, but its next start returned %v", phrase.Store(n), err)
 		}

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"ordeal/nemesis"
 )
 
-// TestDisasters checks that a few runs reach every check of the phase, and pass.
+// TestDisasters checks that a few runs reach every check of the step, and pass.
 func TestDisasters(t *testing.T) {
 	unreached := map[*check]bool{
 		checkSurvivorWrites: true, checkLiveStoreKept: true, checkStaysRemoved: true, checkRebuiltPD: true,
@@ -25,8 +26,8 @@ func TestDisasters(t *testing.T) {
 			Replicas: 3,
 			Regions:  3,
 			Clients:  2,
+			Schedule: fmt.Sprintf("then disaster seed(%d)", seed),
 		})
-		r.forcedDisaster = true
 		require.NoError(t, r.Prepare())
 		r.Play()
 		require.NoError(t, r.Close())

@@ -2,11 +2,12 @@ package simtest
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"ordeal/cluster"
 	"ordeal/cluster/invariants"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -17,8 +18,6 @@ import (
 // from the generator, as all others do, and the invariants check the outcome.
 
 const (
-	// racesPerRun is the number of races. The cluster must become quiescent after each.
-	racesPerRun = 4
 	// raceDuration bounds the schedule of one race.
 	raceDuration = 5 * time.Second
 	// raceRegionsMax bounds the index of a race's region. Indexes wrap around.
@@ -36,66 +35,57 @@ const (
 )
 
 const (
-	// outageElections is the length of the outage phase in election timeouts. Its longest outage
+	// outageElections is the length of the step outages in election timeouts. Its longest outage
 	// then exceeds the limits of all liveness invariants.
 	outageElections = 3*invariants.LeaderlessMax + 6
 	// outageBursts is the number of regions whose logs are made to exceed their limit.
 	outageBursts = 2
 )
 
-// shortLogEntries is the largest limit of a Raft log that these phases exceed on purpose. A higher
+// shortLogEntries is the largest limit of a Raft log that steps exceed on purpose. A higher
 // one would take too many writes.
 const shortLogEntries = 32
 
-// idleFaults runs the phases that inject generated faults into the healed cluster.
+// idleFaults runs the steps that inject generated faults into the healed cluster.
 type idleFaults struct {
 	script
 	// pd repairs PD's membership after the faults.
 	pd *pdChecks
 }
 
-// race is a schedule that interrupts an operation on one region.
+// race holds the choices of a race other than its faults.
 type race struct {
 	// region is an index into the list of regions, modulo its length.
 	region uint64
 	// unloaded is set if no client uses the region.
 	unloaded bool
-	// faults includes the operation.
-	faults nemesis.Schedule
 }
 
-// families returns the fault families that the run has enabled.
-func (f *idleFaults) families() []nemesis.Family {
-	families, _ := nemesis.ParseFamilies(f.Nemesis) // Decode has reported the error
-	return families
+// raceOf returns the choices of a step.
+func raceOf(step nemesis.Step) race {
+	rng := step.Rand(0)
+	return race{region: rng.Uint64N(raceRegionsMax), unloaded: xrand.OneIn(rng, raceUnloadedOdds)}
 }
 
-// generateRaces returns the run's races. It returns none if its families have no operations.
-func (f *idleFaults) generateRaces(rng *rand.Rand) (races []race) {
-	for range racesPerRun {
-		region := rng.Uint64N(raceRegionsMax)
-		faults := nemesis.GenerateRace(rng, f.families(), region, raceDuration, f.cfg.Stores, *f.FaultOptions)
-		unloaded := rng.IntN(raceUnloadedOdds) == 0
-		if len(faults) > 0 {
-			races = append(races, race{region: region, unloaded: unloaded, faults: faults})
-		}
+// raceFaults returns an operation on one region, and the faults that interrupt it. It returns none if
+// the families have no operations.
+func raceFaults(r *run, step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
+	return nemesis.GenerateRace(step.Rand(1), families, raceOf(step).region, raceDuration, r.cfg.Stores, *r.FaultOptions)
+}
+
+// runRace runs the race of the current step.
+func (f *idleFaults) runRace() {
+	if f.hasEntries() {
+		f.inject(raceDuration, f.raceClients(raceOf(f.step.Step)))
 	}
-	return races
 }
 
-// raceFaults returns the faults of all races, for -dry-run. Each race starts at time 0.
-func (f *idleFaults) raceFaults(rng *rand.Rand) (all nemesis.Schedule) {
-	for _, r := range f.generateRaces(rng) {
-		all = append(all, r.faults...)
+// hasEntries reports whether the current step has faults, and otherwise marks it as inapplicable.
+func (f *idleFaults) hasEntries() bool {
+	if len(f.step.Schedule) == 0 {
+		f.skip("the plan lists no faults below the step's line")
 	}
-	return all
-}
-
-// runRaces runs the races one after another.
-func (f *idleFaults) runRaces(rng *rand.Rand) {
-	for _, r := range f.generateRaces(rng) {
-		f.untilViolated(func() { f.inject(r.faults, raceDuration, f.raceClients(r)) })
-	}
+	return len(f.step.Schedule) > 0
 }
 
 // raceClients returns a reader and a writer for the region of a race, unless it is unloaded.
@@ -104,7 +94,9 @@ func (f *idleFaults) raceClients(r race) []idleClient {
 	if r.unloaded || len(regions) == 0 {
 		return nil
 	}
-	key := f.cluster.FirstKey(regions[r.region%uint64(len(regions))])
+	g := regions[r.region%uint64(len(regions))]
+	key := f.cluster.FirstKey(g)
+	f.note("starts to read and write the key %q of %s", phrase.Key(key), phrase.Region(g.ID))
 	read := func(p world.Proc, stopped func() bool) {
 		kv := f.cluster.KV(p, kvclient.Leader)
 		for !stopped() {
@@ -121,16 +113,15 @@ func (f *idleFaults) raceClients(r race) []idleClient {
 	return []idleClient{read, write}
 }
 
-// outageFaults returns the schedule of the outage phase, which may be empty.
-func (f *idleFaults) outageFaults(rng *rand.Rand) nemesis.Schedule {
-	return nemesis.GenerateOutages(rng, f.families(), f.knobs.Elections(outageElections), f.cfg.Stores, *f.FaultOptions)
+// outageFaults returns two outages of one node, or none if the families cannot make a node absent.
+func outageFaults(r *run, step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
+	length := r.knobs.Elections(outageElections)
+	return nemesis.GenerateOutages(step.Rand(0), families, length, r.cfg.Stores, *r.FaultOptions)
 }
 
 // runOutages makes a node absent twice, and writes to some regions during the second outage.
-func (f *idleFaults) runOutages(rng *rand.Rand) {
-	faults := f.outageFaults(rng)
-	if len(faults) == 0 {
-		f.skip("the requested faults include no outage")
+func (f *idleFaults) runOutages() {
+	if !f.hasEntries() {
 		return
 	}
 	if f.knobs.Store.HibernateTicks > 0 {
@@ -147,12 +138,14 @@ func (f *idleFaults) runOutages(rng *rand.Rand) {
 		}
 		key := f.cluster.FirstKey(region)
 		writers = append(writers, func(p world.Proc, stopped func() bool) {
-			// The regions must still hibernate when the long outage begins, after a third of the phase.
+			// The regions must still hibernate when the long outage begins, after a third of the step.
 			p.Sleep(length/3 + f.knobs.WakeUpMax())
+			f.note("starts to write the key %q of %s, %d× at once and then slowly",
+				phrase.Key(key), phrase.Region(region.ID), burst+1)
 			f.writeUntil(p, stopped, key, burst, f.knobs.Elections(1))
 		})
 	}
-	f.inject(faults, length, writers)
+	f.inject(length, writers)
 }
 
 // oneRegionPerLeader returns the first region that each store leads, in key order.
@@ -183,17 +176,17 @@ func (f *idleFaults) writeUntil(p world.Proc, stopped func() bool, key string, b
 	}
 }
 
-// inject executes a schedule while the clients run, and waits until the cluster is quiescent again.
-// The faults of these schedules leave nothing behind when they end, except in PD's membership.
-func (f *idleFaults) inject(faults nemesis.Schedule, length time.Duration, clients []idleClient) {
+// inject executes the current step's schedule while the clients run, and waits until the cluster is
+// quiescent again. Generated faults leave nothing behind when they end, except in PD's membership.
+func (f *idleFaults) inject(length time.Duration, clients []idleClient) {
 	// A delayed message can keep a follower from noticing that its leader is gone.
 	limits := &f.observer.inv.Limits
-	limits.WakeUp = max(limits.WakeUp, f.knobs.WakeUpMax()+faults.MessageDelayMax())
+	limits.WakeUp = max(limits.WakeUp, f.knobs.WakeUpMax()+f.step.Schedule.MessageDelayMax())
 	ended := false
 	wait := f.spawn(cluster.ProbeNode, "idle-client", len(clients), func(p world.Proc, i int) {
 		clients[i](p, func() bool { return ended })
 	})
-	cut := f.InjectLateFaults(faults, length, f.hasViolation)
+	cut := f.InjectStepFaults(f.step.StepRun, length, f.hasViolation)
 	ended = true
 	if cut {
 		return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -19,11 +20,8 @@ var checkBalance = phaseCheck("PD does not balance new stores",
 // In some runs, empty stores join a loaded cluster while clients are running. This tests PD's
 // balancing: the stores must become balanced with few moves, and no peer may move back and forth.
 
-// These are the random streams for a run's fault schedule and for its joining stores.
-const (
-	scheduleStream = 0x5c4ed01e
-	joinStream     = 0x10117
-)
+// scheduleStream is the random stream for a run's fault schedule.
+const scheduleStream = 0x5c4ed01e
 
 const (
 	// Stores join within the first 1/joinShare of the fault period.
@@ -64,17 +62,16 @@ type joining struct {
 }
 
 // joinStores schedules each new store to join at a random time.
-func (j *joining) joinStores() {
-	if j.cfg.Join == 0 {
-		return
-	}
-	rng := j.cfg.rand(joinStream)
+func (j *joining) joinStores(step *harness.StepRun) {
+	rng := step.Rand(0)
 	j.observer.placement.startCounting()
 	for range j.cfg.Join {
 		wait := time.Duration(rng.Int64N(int64(j.cfg.Duration) / joinShare))
 		j.w.Go(cluster.SetupNode, "join", func(p world.Proc) {
 			p.Sleep(wait)
-			if id, err := j.cluster.AddEmptyStore(); err != nil {
+			id, err := j.cluster.AddEmptyStore()
+			step.Record(newAction(noFamily, 0 /* number */, phrase.Format("adds the empty %s", phrase.Store(id))))
+			if err != nil {
 				j.Fail("%s could not join: %v", phrase.Store(id), err)
 			}
 		})
@@ -94,6 +91,10 @@ func (j *joining) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
 // quiescent.
 func (j *joining) checkPlacement() {
 	p := j.observer.placement
+	if !p.isCounting() {
+		j.skip("the plan lacks the step join")
+		return
+	}
 	regions := j.cluster.Regions()
 	stores := j.cluster.Stores()
 	b := &Balance{Moves: p.moves, Unfinished: p.unfinished, Others: p.others}

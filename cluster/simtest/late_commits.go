@@ -6,7 +6,9 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apimodel"
+	"ordeal/harness"
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
@@ -27,7 +29,7 @@ const lateCommitAge = 150 << 18
 // startLateCommits sends a late commit to each leader whose term or range has just begun. The
 // workload's clients are then in backoff, and their first read would repair a maximum timestamp
 // that is too low.
-func (tx *transactions) startLateCommits() {
+func (tx *transactions) startLateCommits(step *harness.StepRun) {
 	// due queues the leaders that have not received their late commit yet.
 	var due []peerKey
 	tx.observer.stores.TxnRead.On(func(e event.TxnRead) {
@@ -47,7 +49,7 @@ func (tx *transactions) startLateCommits() {
 				leader := due[0]
 				due = due[1:]
 				if g, _ := tx.findRegion(leader.region); g.Leader == leader.store {
-					tx.commitLate(p, g)
+					tx.commitLate(p, step, g)
 				}
 			}
 			p.Sleep(time.Millisecond)
@@ -58,7 +60,7 @@ func (tx *transactions) startLateCommits() {
 // commitLate sends the one-phase commit of an old transaction to a region's leader. The transaction
 // writes nothing, and any response is allowed. An invariant checks the timestamp that the leader
 // chooses.
-func (tx *transactions) commitLate(p world.Proc, g nemesis.Region) {
+func (tx *transactions) commitLate(p world.Proc, step *harness.StepRun, g nemesis.Region) {
 	ctx := contextOf(g, 0, 0)
 	if ctx.Peer.Id == 0 || tx.lastRead <= lateCommitAge {
 		return
@@ -72,5 +74,8 @@ func (tx *transactions) commitLate(p world.Proc, g nemesis.Region) {
 		TryOnePc:     true,
 		MaxCommitTs:  math.MaxUint64,
 	}
+	step.Record(newAction(noFamily, 0 /* number */, phrase.Format(
+		"sends %s, the new leader of %s, the one-phase commit of an old transaction that checks the key %q",
+		phrase.Store(g.Leader), phrase.Region(g.ID), phrase.Key(key))))
 	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, req, time.Millisecond)
 }

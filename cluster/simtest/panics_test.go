@@ -66,6 +66,7 @@ func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
 	require.NoError(t, r.cluster.InjectDiskFault(r.cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
+	r.step = &currentStep{StepRun: new(harness.StepRun)}
 	require.NotPanics(t, r.pd.rotatePDLeader)
 	require.Equal(t, checker.FAIL, r.Verdict())
 	require.Contains(t, strings.Join(r.Reasons(), "\n"), "restart node")

@@ -16,7 +16,7 @@ import (
 	"ordeal/world"
 )
 
-// This file holds the phases that test PD's own Raft group on the healed cluster. Only the leader
+// This file holds the steps that test PD's own Raft group on the healed cluster. Only the leader
 // serves requests, so a follower whose state is wrong goes unnoticed until it is elected. After
 // the faults, each member is therefore made the leader.
 
@@ -81,7 +81,10 @@ func (pc *pdChecks) makePDLeader(n world.NodeID) string {
 			return "did not become leader within " + pdLeaderTimeout.String()
 		case !leads:
 			// If the transfer is refused, the next iteration repeats it.
-			pc.do(pdProc, pdLeaderTimeout, func(p world.Proc) { _ = pc.cluster.TransferPD(p, n) })
+			what := phrase.Format("transfers PD's leadership to %s", pc.mention(n))
+			pc.do(pdProc, pdLeaderTimeout, func(p world.Proc) {
+				_ = pc.request("pd-leader-transfer", what, func() error { return pc.cluster.TransferPD(p, n) })
+			})
 		}
 		pc.advance(500 * ms)
 	}
@@ -92,12 +95,15 @@ func (pc *pdChecks) makePDLeader(n world.NodeID) string {
 // partition lasts until that member is not the leader and does not know the leader. A new client
 // must then try the next member.
 func (pc *pdChecks) isolatePDMember() {
-	if all := pc.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, pc.cluster.IsFenced) {
-		heal := pc.partition(all[0], all...)
-		pc.advance(pdIsolationTicks * pc.knobs.PD.Tick)
-		pc.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
-		heal()
+	all := pc.cluster.PDs()
+	if len(all) == 1 || slices.ContainsFunc(all, pc.cluster.IsFenced) {
+		pc.skip("PD has no member to spare")
+		return
 	}
+	pc.partition(all[0], all...)
+	pc.advance(pdIsolationTicks * pc.knobs.PD.Tick)
+	pc.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
+	pc.healNetwork()
 }
 
 // checkRetired checks that removed PD members learn of their removal. Otherwise they would query
@@ -128,9 +134,11 @@ func (pc *pdChecks) changePolicyWithLostResponses() {
 		pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
 			// Only the direction from the leader to the client is cut, so the request still
 			// arrives.
-			pc.cluster.Cut(pc.cluster.PDLeader(), cluster.SetupNode)
-			outcome := raiseHotBytes(cl, policy, 1)
-			pc.cluster.HealNetwork()
+			if leader := pc.cluster.PDLeader(); leader != 0 {
+				pc.cutOneWay(leader, cluster.SetupNode)
+			}
+			outcome := pc.raiseHotBytes(cl, policy, 1)
+			pc.healNetwork()
 			now, err := cl.Policy(&ordealpb.PolicyRequest{})
 			applied := err == nil && now.GetRules().GetHotBytes() == policy.GetRules().GetHotBytes()
 			if applied && errors.Is(outcome, kvclient.ErrNotExecuted) {
@@ -146,30 +154,36 @@ func (pc *pdChecks) changePolicyWithLostResponses() {
 // This adds an entry to PD's log, and a change that PD must keep, without causing operators.
 func (pc *pdChecks) changePolicy() {
 	pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
-		return raiseHotBytes(cl, policy, 1<<50)
+		return pc.raiseHotBytes(cl, policy, 1<<50)
 	})
 }
 
 // raiseHotBytes modifies policy, and sends its rules to PD.
-func raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
+func (pc *pdChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
 	policy.GetRules().HotBytes += by
-	_, err := cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
-	return err
+	what := phrase.Format("sets the threshold of hot regions in PD's rules to %d bytes", policy.GetRules().GetHotBytes())
+	return pc.request(noFamily, what, func() error {
+		_, err := cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
+		return err
+	})
 }
 
 // cancelStoreRemoval starts and then cancels the removal of the store that leads the most regions,
-// and returns that store. It returns 0 if no store can be spared.
+// and returns that store. It returns 0 if no store can be spared, or the step may not remove one.
 func (pc *pdChecks) cancelStoreRemoval() world.NodeID {
 	store := pc.busiestStore()
 	staying := xslices.Count(pc.cluster.PD().Stores(), func(s core.StoreInfo) bool { return s.State < core.StoreDown })
-	if store == 0 || staying <= pc.cfg.Replicas {
+	if store == 0 || staying <= pc.cfg.Replicas || !pc.allows("decommission") {
 		return 0
 	}
+	what := phrase.Format("starts to remove %s, and cancels the removal", phrase.Store(store))
 	pc.retryPD(func(cl *kvclient.Client) error {
-		if err := cl.RemoveStore(uint64(store), false); err != nil {
-			return err
-		}
-		return cl.RemoveStore(uint64(store), true)
+		return pc.request("decommission", what, func() error {
+			if err := cl.RemoveStore(uint64(store), false); err != nil {
+				return err
+			}
+			return cl.RemoveStore(uint64(store), true)
+		})
 	})
 	return store
 }

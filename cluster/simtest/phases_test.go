@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -38,7 +39,7 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 	}
 }
 
-// TestOutagesAvoidCorruptDisks checks that no phase takes a replica away while a corrupt block may
+// TestOutagesAvoidCorruptDisks checks that no step takes a replica away while a corrupt block may
 // take another.
 func TestOutagesAvoidCorruptDisks(t *testing.T) {
 	r := shortRun(t, 3)
@@ -66,15 +67,16 @@ func TestOutagesAvoidCorruptDisks(t *testing.T) {
 	require.Equal(t, 1, outages)
 }
 
-// TestStepsReportProblems verifies that steps notice a fault, its healing, and a violation.
-func TestStepsReportProblems(t *testing.T) {
+// TestPrimitivesReportProblems verifies that primitives notice a fault, its healing, and a violation.
+func TestPrimitivesReportProblems(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())
 	g := r.cluster.Regions()[0]
-	heal := r.partition(1, 2, 3)
+	r.step = &currentStep{StepRun: new(harness.StepRun)}
+	r.partition(1, 2, 3)
 	restart := r.crash(2)
 	require.Contains(t, r.write(1, time.Second, g).String(), "does not accept writes")
-	heal()
+	r.healNetwork()
 	restart()
 	require.Empty(t, r.write(1, time.Minute, g).String())
 	r.settle(checkSettles, "after a restart")

@@ -114,7 +114,7 @@ func isBalanceOperator(o *schedule.Operator) bool {
 // be down.
 const reportDelayMax = 2 * time.Second
 
-// fail records a violation. The run reports the first one when it concludes.
+// fail records a violation. The run reports the first one; see reportPlacement.
 func (p *placement) fail(v *checker.Violation) {
 	if p.disabled {
 		return

@@ -12,7 +12,7 @@ import (
 )
 
 // Explain writes the plan of a run to w without executing it: the episodes that the seed selects,
-// all knobs, the phases, and the fault schedule.
+// all knobs, the phases, and the faults and steps in the form that -schedule accepts.
 // It returns a usage error if h is invalid. The output looks like this:
 //
 //	register seed 1: 9 stores, 3 replicas, 4 regions, 8 clients, 10s under faults
@@ -20,14 +20,15 @@ import (
 //	episodes, with their patterns and the families of their independent faults:
 //	    0.000s  chain  split, partition
 //
-//	knobs:
+//	settings:
 //	  log-entries  128
 //
-//	phases after healing:
+//	checks of the quiescent cluster:
 //	  time-to-hibernate
 //
-//	schedule, 51 faults:
+//	plan, 51 faults and 7 steps:
 //	  +0.411s merge region(0) left
+//	  then contention seed(4711)
 func Explain(h harness.Config, w io.Writer) error {
 	cfg, err := Decode(h)
 	if err != nil {
@@ -38,7 +39,7 @@ func Explain(h harness.Config, w io.Writer) error {
 	// Config does not hold the flags that override the generated traffic.
 	r.Knobs = h.Knobs
 	defer r.Close()
-	// Prepare generates the knobs and the schedule, but does not run the simulation.
+	// Prepare generates the knobs and the plan, but does not run the simulation.
 	if err := r.Prepare(); err != nil {
 		return err
 	}
@@ -53,39 +54,34 @@ func Explain(h harness.Config, w io.Writer) error {
 	}
 	table.Flush()
 	r.explainPhases(w)
-	fmt.Fprintf(w, "\nschedule, %d faults:\n", len(r.Schedule))
-	for _, e := range r.Schedule {
-		fmt.Fprintf(w, "  %v\n", e)
+	plan := r.Plan()
+	fmt.Fprintf(w, "\nplan, %s and %s:\n",
+		nemesis.Plural(uint64(len(plan.Entries())), "fault"), nemesis.Plural(uint64(len(plan.Steps)), "step"))
+	for line := range strings.Lines(plan.String()) {
+		fmt.Fprint(w, "  ", line)
 	}
 	return nil
 }
 
-// explainPhases prints the selected phases, each with its own faults if it has a schedule.
+// explainPhases prints the selected phases.
 func (r *run) explainPhases(w io.Writer) {
-	fmt.Fprintln(w, "\nphases after healing:")
+	fmt.Fprintln(w, "\nchecks of the quiescent cluster:")
 	for _, p := range r.phases() {
-		if !p.selected {
-			continue
-		}
-		fmt.Fprintf(w, "  %s\n", p.name)
-		if p.faults == nil {
-			continue
-		}
-		for _, e := range p.faults() {
-			fmt.Fprintf(w, "    %v\n", e)
+		if p.selected {
+			fmt.Fprintf(w, "  %s\n", p.name)
 		}
 	}
 }
 
 // explainFaults prints the episodes of the run, and the requested families that it omits.
 func (r *run) explainFaults(w io.Writer) {
-	if len(r.Plan.Episodes) == 0 {
-		fmt.Fprintln(w, "\nno random faults")
+	if len(r.Episodes) == 0 {
+		fmt.Fprintln(w, "\nno random faults during the workload")
 		return
 	}
 	fmt.Fprintln(w, "\nepisodes, with their patterns and the families of their independent faults:")
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, e := range r.Plan.Episodes {
+	for _, e := range r.Episodes {
 		line := fmt.Sprintf("  %7.3fs\t%s\t%s", e.From.Seconds(), e.Pattern, strings.Join(e.Families, ", "))
 		fmt.Fprintln(table, strings.TrimRight(line, "\t"))
 	}
@@ -96,7 +92,7 @@ func (r *run) explainFaults(w io.Writer) {
 	}
 	out := xslices.Filter(r.cfg.Nemesis, func(name string) bool { return !in[name] })
 	if len(out) > 0 {
-		fmt.Fprintf(w, "not in this run: %s\n", strings.Join(out, ", "))
+		fmt.Fprintf(w, "not in this schedule: %s\n", strings.Join(out, ", "))
 	}
 	for _, why := range r.Unavailable {
 		fmt.Fprintf(w, "  %s\n", why)

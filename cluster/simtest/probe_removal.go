@@ -31,7 +31,7 @@ func (pr *prober) removeLeader(rng *rand.Rand) {
 
 	pr.countChecks(checkLeaderRemoval, 1)
 	err := pr.retry("members", harness.RecoveryTimeout, func(p world.Proc) error {
-		err := pr.cluster.RemovePeer(p, r.ID, leader.Store)
+		err := pr.removePeer(p, r.ID, leader.Store)
 		// The membership decides, because a removal that returns an error may still have taken
 		// effect.
 		now, _ := pr.findRegion(r.ID)

@@ -16,7 +16,7 @@ import (
 )
 
 // A real-size run has the production settings, with all amounts of data divided by knobs.Scale. It
-// ends with this phase, which limits links and disks by the same factor. One load then continues
+// ends with this step, which limits links and disks by the same factor. One load then continues
 // through three stages: a region fills and splits, a store restarts, and a new store joins. A
 // cluster that only converges once the writes stop therefore fails.
 //
@@ -59,26 +59,28 @@ const (
 	moveHeartbeats = 2
 	// joinHeartbeats is the time until PD uses a new store and sees the result, in store heartbeats.
 	joinHeartbeats = 5
-	// realSizePoll is the interval at which the phase checks its bounds.
+	// realSizePoll is the interval at which the step checks its bounds.
 	realSizePoll = 200 * ms
 )
 
-// realSize runs the phase of a real-size run.
+// realSize runs the step of a real-size run.
 type realSize struct {
 	script
 	// quiescence compares the replicas after the load.
 	quiescence *quiescence
 	// costs records how close the run has come to each bound.
 	costs *costMeter
-	// load writes throughout the phase.
+	// load writes throughout the step.
 	load *steadyLoad
-	// transfers accounts for all snapshots of the phase.
+	// transfers accounts for all snapshots of the step.
 	transfers *transfers
 }
 
-// runUnderLoad performs the stages of the phase. It leaves the bandwidths limited.
+// runUnderLoad performs the stages of the step. It leaves the bandwidths limited.
 func (rs *realSize) runUnderLoad(rng *rand.Rand, outage func(func()) func()) {
 	k := rs.knobs.RealSize
+	rs.note("limits the links of all stores to %s/s, and their disks to %s/s",
+		realBytes(k.Bandwidth/knobs.Scale), realBytes(k.DiskBandwidth/knobs.Scale))
 	for _, n := range rs.cluster.Stores() {
 		rs.w.SetBandwidth(n, k.Bandwidth/knobs.Scale)
 		rs.w.SetDiskBandwidth(n, k.DiskBandwidth/knobs.Scale)
@@ -158,6 +160,9 @@ type absence struct {
 
 // restartStore powers off a store of the busiest region for a few seconds, under many small puts.
 func (rs *realSize) restartStore(rng *rand.Rand) {
+	if !rs.allows("kill") {
+		return
+	}
 	k := rs.knobs.RealSize
 	rs.load.offerSmallPuts()
 	if !rs.awaitTime(rs.knobs.Elections(1)) {
@@ -264,11 +269,12 @@ func (rs *realSize) findLagging(a *absence, committed map[uint64]uint64) uint64 
 func (rs *realSize) addStore() {
 	k := rs.knobs.RealSize
 	s := &rs.knobs.Store
-	rs.load.offerBytes(k.JoinRate)
-	id, err := rs.cluster.AddEmptyStore()
-	if !rs.must(err, "add a store") {
+	id := rs.addEmptyStore(addStoreFamily)
+	if id == 0 {
 		return
 	}
+	rs.load.offerBytes(k.JoinRate)
+	rs.note("limits the link of %s to %s/s", phrase.Store(id), realBytes(k.NewStoreBandwidth/knobs.Scale))
 	rs.w.SetBandwidth(id, k.NewStoreBandwidth/knobs.Scale)
 	rs.w.SetDiskBandwidth(id, k.DiskBandwidth/knobs.Scale)
 

@@ -63,6 +63,7 @@ func (l *steadyLoad) offerBytes(rate uint64) {
 	l.prefix = l.base + "a"
 	l.valueBytes = l.knobs.RealSize.ValueBytes
 	l.interval = transferTime(uint64(l.valueBytes), rate/knobs.Scale)
+	l.recordRate()
 }
 
 // offerSmallPuts makes the load write many small values to a range of their own, which starts within
@@ -71,6 +72,12 @@ func (l *steadyLoad) offerSmallPuts() {
 	l.prefix = l.base + "b"
 	l.valueBytes = l.knobs.RealSize.SmallValueBytes
 	l.interval = time.Second / time.Duration(l.knobs.RealSize.SmallPutsPerSecond)
+	l.recordRate()
+}
+
+// recordRate records the current rate as an action.
+func (l *steadyLoad) recordRate() {
+	l.note("starts to write %s after %q", l.String(), phrase.Key(l.prefix))
 }
 
 // String describes the current rate and the key order.

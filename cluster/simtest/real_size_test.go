@@ -27,7 +27,8 @@ func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *run {
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
 	r.w.SetNet(knobs.QuietNet())
-	r.realSize.runUnderLoad(r.cfg.rand(realSizeStream), r.outage)
+	r.step = &currentStep{StepRun: new(harness.StepRun)}
+	r.realSize.runUnderLoad(r.step.Rand(0), r.outage)
 	return r
 }
 

@@ -83,7 +83,8 @@ func TestHealEndsWhilePDIsDown(t *testing.T) {
 		Schedule: "" +
 			"+0.111s for 0.312s bit-rot leader(31) block(52)\n" +
 			"+0.164s for 0.454s kill pd\n" +
-			"+0.175s for 0.092s crash-at crashAfterSplit all\n",
+			"+0.175s for 0.092s crash-at crashAfterSplit all\n" +
+			"during join\n",
 	})
 }
 
@@ -245,7 +246,8 @@ func TestLateFaultsDoNotConcludeARun(t *testing.T) {
 		Clients:  2,
 		Nemesis:  []string{"transfer-leader"},
 		Defaults: []string{"net", "disk", "sizes", "pd"},
-		Schedule: "+0.1s conf-change add region(0) on(0)\n", // every store already has a replica
+		Schedule: "+0.1s conf-change add region(0) on(0)\n" + // every store already has a replica
+			"then race\n+0s transfer-leader region(0) to(0)\n",
 	}
 	s, err := simtest.Execute(cfg.Encode())
 	require.NoError(t, err)

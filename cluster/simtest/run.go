@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-// ms shortens the durations of the phases.
+// ms shortens the durations of steps and checks.
 const ms = time.Millisecond
 
 // Time limits for a healed cluster, in virtual time.
@@ -35,7 +35,7 @@ const (
 // the components at each stage of the run.
 //
 // A run has three layers. runState holds what every part needs: the configuration, the cluster and
-// the violations. script adds the steps from which phases are built. Each component embeds a
+// the violations. script adds the primitives of steps and checks. Each component embeds a
 // script, owns its own state, and reaches another component only through an explicit field.
 type run struct {
 	script
@@ -56,21 +56,21 @@ type run struct {
 	hibernation *hibernation
 	// costs measures the use of disks, network and memory.
 	costs *costMeter
-	// idleFaults runs the phases with races and long outages.
+	// idleFaults runs the steps with races and long outages.
 	idleFaults *idleFaults
-	// shortages runs the phase with a sustained fault.
+	// shortages runs the step with a sustained fault.
 	shortages *shortages
-	// bulk runs the phase with large regions.
+	// bulk runs the step with large regions.
 	bulk *bulk
-	// realSize runs the phase under continuous load.
+	// realSize runs the step under continuous load.
 	realSize *realSize
 
 	// log keeps the lines that the nodes log. It is nil until the system has started.
 	log *nodelog.Writer
 	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
 	tune func(*knobs.Knobs)
-	// forcedDisaster selects the disaster phase regardless of the seed. Tests use it.
-	forcedDisaster bool
+	// reportedPlacement is set once a violation by PD's operators has been added to the verdict.
+	reportedPlacement bool
 	// probeLast is true if the final reads precede the probe.
 	probeLast bool
 	// firstViolationAt is when the first violation was noticed, or 0.
@@ -84,7 +84,7 @@ type run struct {
 // assembleRun returns a run with all of its components. The harness supplies the session and the
 // simulator later; see runState.
 func assembleRun(cfg Config) *run {
-	sc := script{&runState{cfg: cfg, checkCounts: map[*check]uint64{}}}
+	sc := script{runState: &runState{cfg: cfg, checkCounts: map[*check]uint64{}}}
 	r := &run{
 		script:      sc,
 		clients:     &clients{script: sc},

@@ -33,13 +33,16 @@ type runState struct {
 	observer *observer
 	// checkCounts counts the evaluations of each phase check.
 	checkCounts map[*check]uint64
+	// step is the step that is running on the healed cluster, or nil. Checks run without one, so they
+	// cannot disturb the cluster.
+	step *currentStep
 	// outcome is the reason why the current due check is incomplete or does not apply, or nil.
 	outcome error
 }
 
 // hasViolation reports whether a violation has been found so far.
 // Unlike Violated, it includes the violations of PD's operators, which the session learns of only
-// when the run concludes.
+// between steps.
 func (rs *runState) hasViolation() bool {
 	return rs.Violated() || len(rs.observer.placement.violations) > 0
 }

@@ -15,8 +15,8 @@ import (
 	"ordeal/world"
 )
 
-// script provides the steps from which phases are built. For example, this is a phase that checks
-// that a region stays available while its leader's store is down:
+// script provides the primitives from which steps and checks are built. For example, this is a step
+// that checks that a region stays available while its leader's store is down:
 //
 //	restart := sc.crash(g.Leader)
 //	problem := sc.write(1, limit, g)
@@ -24,14 +24,18 @@ import (
 //	restart()
 //	sc.settle(nil, "after %s restarted", phrase.Store(g.Leader))
 //
-// A step that injects a fault returns the function that heals it. A step that waits runs the
+// The primitives that disturb the cluster are in script_actions.go. A primitive that waits runs the
 // simulation, so it must not be called from a proc or an event handler. All limits are in virtual
 // time.
 //
-// A proc's name seeds its random numbers, so renaming a proc changes the trace hash.
-type script struct{ *runState }
+// Outside of steps, a proc's name seeds its random numbers, so renaming it changes the trace hash.
+type script struct {
+	*runState
+	// action is the number of the actions that the script records, or 0; see numbered.
+	action int
+}
 
-// must fails the run if a step that cannot fail in a healthy cluster has returned an error.
+// must fails the run if a command that cannot fail in a healthy cluster has returned an error.
 // It reports whether err is nil.
 func (sc script) must(err error, format string, args ...any) bool {
 	if err != nil {
@@ -77,38 +81,6 @@ func (sc script) settle(c *check, format string, args ...any) {
 	}
 }
 
-// crash powers off a node.
-// The node loses the writes that it has not synced.
-func (sc script) crash(n world.NodeID) (restart func()) {
-	_, err := sc.cluster.Crash(n)
-	sc.must(err, "power off node %d", n)
-	return func() { sc.must(sc.cluster.Restart(n), "restart node %d", n) }
-}
-
-// powerCycle powers off a node and restarts it immediately.
-func (sc script) powerCycle(n world.NodeID) { sc.crash(n)() }
-
-// breakDisks injects f into the disks of the stores.
-// The returned function heals all disks, including those that other steps have broken.
-func (sc script) breakDisks(f nemesis.DiskFault, stores ...world.NodeID) (healAll func()) {
-	for _, n := range stores {
-		sc.must(sc.cluster.InjectDiskFault(n, f), "inject a disk fault into %s", phrase.Store(n))
-	}
-	return func() { sc.cluster.HealDisks() }
-}
-
-// partition cuts the links between n and the other nodes, in both directions.
-// others may include n. The returned function heals the whole network.
-func (sc script) partition(n world.NodeID, others ...world.NodeID) (healAll func()) {
-	for _, other := range others {
-		if other != n {
-			sc.cluster.Cut(n, other)
-			sc.cluster.Cut(other, n)
-		}
-	}
-	return func() { sc.cluster.HealNetwork() }
-}
-
 // onState runs f in a proc when the region reaches the declared state.
 // Region 0 means any region.
 func (sc script) onState(state string, region uint64, f func(world.Proc, nemesis.Match)) (cancel func()) {
@@ -150,13 +122,17 @@ func (sc script) spawn(
 	}
 }
 
-// spawnOverlapping is like spawn for procs that check nothing, and may overlap with later steps.
+// spawnOverlapping is like spawn for procs that check nothing, and may overlap with later work.
 func (sc script) spawnOverlapping(
 	on world.NodeID, name string, n int, f func(world.Proc, int),
 ) (wait func(limit time.Duration) bool) {
 	running := n
+	step := sc.step
 	for i := range n {
 		sc.w.Go(on, name, func(p world.Proc) {
+			if step != nil {
+				p = step.seed(p)
+			}
 			f(p, i)
 			running--
 		})
@@ -184,7 +160,7 @@ func (sc script) retry(name string, limit time.Duration, f func(world.Proc) erro
 
 // retryUntil repeats an operation until it succeeds, returns a wrongResult, or the time is past
 // end.
-// It makes at least one attempt, and returns the last error. Unlike the steps above, it must be
+// It makes at least one attempt, and returns the last error. Unlike the primitives above, it must be
 // called from the proc p.
 func retryUntil(p world.Proc, end world.Time, do func() error) error {
 	for ; ; p.Sleep(probePause) {
@@ -226,14 +202,14 @@ func (sc script) write(n int, limit time.Duration, regions ...nemesis.Region) ph
 // uniqueValue returns a unique value. An invariant treats a repeated value as a repeated write.
 func uniqueValue(p world.Proc) string { return fmt.Sprintf("written at %d", p.Now()) }
 
-// untilViolated runs phases in order until a violation is found. Later failures are mostly
+// untilViolated calls functions in order until a violation is found. Later failures are mostly
 // consequences, and are slow to detect.
-func (sc script) untilViolated(phases ...func()) {
-	for _, phase := range phases {
+func (sc script) untilViolated(parts ...func()) {
+	for _, part := range parts {
 		if sc.hasViolation() {
 			return
 		}
-		phase()
+		part()
 	}
 }
 

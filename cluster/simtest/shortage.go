@@ -3,15 +3,15 @@ package simtest
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -19,7 +19,7 @@ import (
 )
 
 // Injected faults end within seconds, but in production a store stays missing, full or slow until
-// an operator intervenes. Some runs therefore end with a sustained fault that outlasts all timeouts
+// an operator intervenes. Some runs therefore have a sustained fault that outlasts all timeouts
 // of stores and PD. They check that the cluster keeps working during the fault. The code
 // calls such a fault a "shortage".
 
@@ -50,6 +50,10 @@ const (
 type sustainedFault struct {
 	// description completes the sentence "Store 3 ...".
 	description string
+	// families lists the fault families that the fault needs.
+	families []string
+	// weight is the relative frequency of the fault.
+	weight int
 	// begin injects the fault. Healing the network and the disks must end it.
 	begin func(sh *shortages, g nemesis.Region)
 	// diskFull is true if the store must reject writes.
@@ -60,34 +64,74 @@ type sustainedFault struct {
 	losesQuorum bool
 }
 
-// sustainedFaults lists the shortages. A seed selects one by its index.
+// sustainedFaults lists the shortages.
 var sustainedFaults = []sustainedFault{
-	{description: "is partitioned", begin: (*shortages).isolateLeader, unresponsive: true},
-	{description: "has a full disk", begin: (*shortages).fillLeaderDisk, diskFull: true},
-	{description: "has a slow disk", begin: (*shortages).slowLeaderDisk},
-	{description: "is joined by a new store with a full disk", begin: (*shortages).addFullStore},
-	{description: "cannot reach its followers", begin: (*shortages).isolateFollowers, losesQuorum: true},
-	{description: "and all other stores cannot reach PD", begin: (*shortages).isolatePD},
+	{
+		description:  "is partitioned",
+		families:     []string{"partition"},
+		weight:       2,
+		begin:        (*shortages).isolateLeader,
+		unresponsive: true,
+	},
+	{
+		description: "has a full disk",
+		families:    []string{"disk"},
+		weight:      1,
+		begin:       (*shortages).fillLeaderDisk,
+		diskFull:    true,
+	},
+	{
+		description: "has a slow disk",
+		families:    []string{"disk"},
+		weight:      1,
+		begin:       (*shortages).slowLeaderDisk,
+	},
+	{
+		description: "is joined by a new store with a full disk",
+		families:    []string{"disk", addStoreFamily},
+		weight:      1,
+		begin:       (*shortages).addFullStore,
+	},
+	{
+		description: "cannot reach its followers",
+		families:    []string{"partition"},
+		weight:      1,
+		begin:       (*shortages).isolateFollowers,
+		losesQuorum: true,
+	},
+	{
+		description: "and all other stores cannot reach PD",
+		families:    []string{"pd-partition"},
+		weight:      1,
+		begin:       (*shortages).isolatePD,
+	},
 }
 
-// shortages runs the phase with a sustained fault.
+// sustainedFaultOf returns the shortage of a step, which must allow at least one.
+func sustainedFaultOf(step nemesis.Step) *sustainedFault {
+	var choices []*sustainedFault
+	for i, s := range sustainedFaults {
+		if xslices.Count(s.families, step.Allows) == len(s.families) {
+			choices = append(choices, slices.Repeat([]*sustainedFault{&sustainedFaults[i]}, s.weight)...)
+		}
+	}
+	return xrand.Pick(step.Rand(0), choices...)
+}
+
+// shortages runs the step with a sustained fault.
 type shortages struct {
 	script
 	// costs records the traffic and the timeouts during the fault.
 	costs *costMeter
 	// quiescence checks the cluster after the fault.
 	quiescence *quiescence
-	// forced, if not nil, selects the phase and its fault regardless of the seed. Tests use it.
-	forced *sustainedFault
 }
 
 // isolateLeader partitions the store of g's leader.
 func (sh *shortages) isolateLeader(g nemesis.Region) { sh.isolate(g.Leader) }
 
 // fillLeaderDisk leaves the store of g's leader with only its reserve.
-func (sh *shortages) fillLeaderDisk(g nemesis.Region) {
-	sh.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
-}
+func (sh *shortages) fillLeaderDisk(g nemesis.Region) { sh.fillDisk(g.Leader) }
 
 // slowLeaderDisk delays the syncs on the store of g's leader.
 func (sh *shortages) slowLeaderDisk(g nemesis.Region) {
@@ -95,14 +139,13 @@ func (sh *shortages) slowLeaderDisk(g nemesis.Region) {
 	c := sh.knobs.Client
 	opTimeout := cmp.Or(c.OpTimeout, c.CallTimeout)
 	timeout := min(sh.knobs.Elections(1), c.CallTimeout, opTimeout)
-	sh.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
+	sh.slowDisk(g.Leader, timeout/8)
 }
 
 // addFullStore adds a store without replicas, which attracts the balancer, and fills its disk.
 func (sh *shortages) addFullStore(nemesis.Region) {
-	n, err := sh.cluster.AddEmptyStore()
-	if added := sh.must(err, "add a store"); added {
-		sh.breakDisks(nemesis.DiskFault{Low: true}, n)
+	if n := sh.addEmptyStore(addStoreFamily); n != 0 {
+		sh.fillDisk(n)
 	}
 }
 
@@ -124,23 +167,19 @@ func (sh *shortages) isolatePD(nemesis.Region) {
 
 // isolate partitions a store from all nodes and from the clients of a shortage.
 func (sh *shortages) isolate(on world.NodeID) {
-	for _, n := range sh.cluster.Nodes() {
-		sh.partition(on, n.ID)
-	}
-	sh.partition(on, cluster.SetupNode)
+	nodes := xslices.Map(sh.cluster.Nodes(), func(n nemesis.Node) world.NodeID { return n.ID })
+	sh.partition(on, append(nodes, cluster.SetupNode)...)
 }
 
 // runSustainedFault injects a random shortage into the store that leads the most regions. If there
 // are as many replicas as stores, PD has no spare store to replace that store.
-func (sh *shortages) runSustainedFault(rng *rand.Rand) {
-	sh.advance(sh.knobs.Elections(1)) // a merge of an earlier phase may be in progress
+func (sh *shortages) runSustainedFault() {
+	sh.advance(sh.knobs.Elections(1)) // a merge of an earlier step may be in progress
 	sh.settle(nil, "before a prolonged fault")
-	// The first shortage is twice as likely as each of the others.
-	index := rng.IntN(len(sustainedFaults)+1) % len(sustainedFaults)
-	s := cmp.Or(sh.forced, &sustainedFaults[index])
+	s := sustainedFaultOf(sh.step.Step)
 	led := sh.busiestLeaderRegions()
-	if len(led) == 0 || sh.cfg.Regions > knobs.ManyRegions || sh.hasViolation() {
-		sh.skip("the cluster has too many regions, or the busiest store leads none with three peers")
+	if len(led) == 0 || sh.hasViolation() {
+		sh.skip("the busiest store leads no region with three peers")
 		return
 	}
 
@@ -156,8 +195,8 @@ func (sh *shortages) runSustainedFault(rng *rand.Rand) {
 		sh.costs.recordCost(costTimeouts, float64(timeouts), about.String())
 	}
 
-	sh.cluster.HealNetwork()
-	sh.cluster.HealDisks()
+	sh.healNetwork()
+	sh.healDisks()
 	checkWrites := func() {
 		problem := sh.write(1, harness.RecoveryTimeout+sh.snapshotTime(), led...)
 		sh.verifyText(checkAfterShortage, problem, "after %v in which %s", duration, about)
@@ -190,6 +229,8 @@ func (sh *shortages) runClientsDuringFault(
 	// Each round, including the first and the one before the shortage, may use its whole time
 	// limit.
 	limit := duration + (shortageRounds+2)*(harness.RecoveryTimeout+drainTimeout)
+	mentions := xslices.Map(regions, func(g nemesis.Region) phrase.Text { return phrase.Region(g.ID) })
+	sh.note("starts to write and read the first keys of %s", phrase.Join(mentions, ", "))
 	sh.do("shortage", limit, func(p world.Proc) {
 		var began world.Time
 		round := -1 // precedes the shortage and warms the clients' caches

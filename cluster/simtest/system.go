@@ -44,8 +44,8 @@ func newRun(cfg Config) *run {
 	return r
 }
 
-// system adapts a run to harness.System and harness.Verifier. It is a separate type so that the
-// session's methods are not mistaken for capabilities of the system.
+// system adapts a run to harness.System, harness.Stepper and harness.Verifier. It is a separate type
+// so that the session's methods are not mistaken for capabilities of the system.
 type system struct{ r *run }
 
 // Isolation implements harness.Isolated.
@@ -199,14 +199,7 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		r.hibernation.awaitMostHibernate(SampleStart)
 	case harness.ClientsStarted:
 		r.pd.observePD()
-		r.pd.callPD()
-		r.txns.collectGarbage()
 		r.clients.coolRegion()
-		r.clients.callAPIDuringFaults()
-		r.joining.joinStores()
-		if r.Load.Transactions && r.cfg.Regions <= knobs.ManyRegions {
-			r.txns.startLateCommits()
-		}
 	case harness.FaultsEnded:
 		r.hibernation.sampleHibernation(SampleChaos)
 		// The time limits of the remaining checks assume a reliable network.
@@ -234,7 +227,10 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 			r.untilViolated(func() { r.probe() })
 		}
 		r.checkHistory()
-		r.untilViolated(func() { r.perform(quiescenceCheck, r.quiescence.settleAndCompare) }, r.runPhases)
+		r.untilViolated(func() { r.perform(quiescenceCheck, r.quiescence.settleAndCompare) })
+		r.runPhases(r.idlePhases())
+	case harness.Stepped:
+		r.runPhases(r.closingPhases())
 	case harness.Checked:
 		r.conclude()
 	}
@@ -258,11 +254,18 @@ func (r *run) checkHistory() {
 func (r *run) conclude() {
 	r.checkHistory()
 	r.Add(r.observer.inv.Result(), r.logOrder)
-	if p := r.observer.placement; len(p.violations) > 0 {
-		r.AddViolation(p.violations[0])
-	}
+	r.reportPlacement()
 	if r.Panicked() {
 		r.Notes += r.w.DumpState() + "\n"
+	}
+}
+
+// reportPlacement adds the first violation by PD's operators to the verdict, if there is one. The
+// harness then starts no further step.
+func (r *run) reportPlacement() {
+	if p := r.observer.placement; len(p.violations) > 0 && !r.reportedPlacement {
+		r.reportedPlacement = true
+		r.AddViolation(p.violations[0])
 	}
 }
 

@@ -25,10 +25,10 @@ func Traits(h harness.Config) driver.Traits {
 	if r.knobs.RealSize.Enabled {
 		traits[driver.Reserved] = 1
 	}
-	for _, e := range r.Plan.Episodes {
+	for _, e := range r.Episodes {
 		traits["pattern "+string(e.Pattern)]++
 	}
-	for _, e := range r.Plan.Schedule {
+	for _, e := range r.Schedule {
 		traits["faults"]++
 		traits["family "+nemesis.FamilyOf(e.Fault)]++
 	}
@@ -37,17 +37,21 @@ func Traits(h harness.Config) driver.Traits {
 			traits["phase "+p.name] = 1
 		}
 	}
+	for _, step := range r.Steps {
+		traits["step "+step.Name]++
+	}
 	return traits
 }
 
-// plannedRun returns a run that has its knobs and its Plan. Unlike Prepare, it creates no cluster,
+// plannedRun returns a run that has its knobs and its plan. Unlike Prepare, it creates no cluster,
 // which would take most of the time.
 func plannedRun(cfg Config) *run {
 	r := newRun(cfg)
 	r.Load, _ = workloads.ByName(cfg.Workload)      // Decode has checked it
 	families, _ := nemesis.ParseFamilies(r.Nemesis) // likewise
 	system{r}.Configure(r.Session, new(sim.Config))
-	r.Plan = nemesis.GeneratePlan(r.FaultRand, families, cfg.Duration, cfg.Stores, *r.FaultOptions)
+	r.Schedule, r.Episodes = nemesis.GenerateEpisodes(r.FaultRand, families, cfg.Duration, cfg.Stores, *r.FaultOptions)
+	r.Steps = harness.ChooseSteps(system{r}.StepKinds(), families, cfg.randSeed())
 	return r
 }
 

@@ -9,7 +9,9 @@ import (
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -92,27 +94,24 @@ func (tx *transactions) collector(p world.Proc, stop func() bool) *kvclient.Clie
 
 // collectGarbage runs garbage collection during the workload, as PD's leader does in a real
 // cluster. The workload only appends to hot keys, so a transaction races each pass to write and
-// delete keys that may have been idle since before the safe point. Faults may make either fail.
-func (tx *transactions) collectGarbage() {
-	if !tx.Load.Transactions {
-		return
-	}
+// delete keys that may have been idle since before the safe point. Faults may make either fail. The
+// transactions are the actions with odd numbers, and the passes those with even numbers.
+func (tx *transactions) collectGarbage(step *harness.StepRun) {
+	bucket := step.Rand(0).IntN(256)
+	tx.callBelowSafePoints(bucket)
 	tx.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {
-		rng := p.Rand()
-		bucket := rng.IntN(256)
-		tx.callBelowSafePoints(bucket)
 		took := ms // the duration of the last pass
-		for !tx.Stopped() {
-			writes := garbageWrites(rng, bucket)
-			began := p.Now()
-			tx.GoTracked(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
-				// Start at a random moment of the pass, assuming that it takes as long as the last
-				// one.
-				p.Sleep(time.Duration(rng.Int64N(int64(min(took, time.Second)) + 1)))
-				tx.commitGarbage(p, rng, writes)
-			})
-			_ = tx.collector(p, tx.Stopped).CollectGarbage(tx.knobs.GCLifeTime)
-			took = p.Now().Sub(began)
+		for pass := 2; !tx.Stopped(); pass += 2 {
+			if step.Performs(pass - 1) {
+				tx.startGarbageWriter(step, pass-1, bucket, min(took, time.Second))
+			}
+			if step.Performs(pass) {
+				began := p.Now()
+				end := step.Record(newAction(noFamily, pass, phrase.Format("collects garbage in all regions")))
+				collector := tx.collector(seededProc{Proc: p, rng: step.Rand(pass)}, tx.Stopped)
+				end(describeResult(collector.CollectGarbage(tx.knobs.GCLifeTime)), false /* inert */)
+				took = p.Now().Sub(began)
+			}
 
 			// A slow pass is followed by a longer pause.
 			backoff := min(3*took, time.Second)
@@ -121,9 +120,25 @@ func (tx *transactions) collectGarbage() {
 	})
 }
 
+// startGarbageWriter starts the transaction with the given number at a random time within delayMax.
+func (tx *transactions) startGarbageWriter(step *harness.StepRun, number, bucket int, delayMax time.Duration) {
+	rng := step.Rand(number)
+	writes := garbageWrites(rng, bucket)
+	mutations := xslices.Map(writes, func(m *kvrpcpb.Mutation) phrase.Text {
+		return phrase.Format("%v %q", m.GetOp(), phrase.Key(m.GetKey()))
+	})
+	what := phrase.Format("commits a transaction: %s", phrase.Join(mutations, ", "))
+	tx.GoTracked(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
+		p.Sleep(time.Duration(rng.Float64() * float64(delayMax)))
+		end := step.Record(newAction(noFamily, number, what))
+		// Any outcome leaves garbage or nothing.
+		end(describeResult(tx.commitGarbage(p, rng, writes)), false /* inert */)
+	})
+}
+
 // commitGarbage attempts to commit the writes with a random protocol, as a client that often
 // crashes.
-func (tx *transactions) commitGarbage(p world.Proc, rng *rand.Rand, writes []*kvrpcpb.Mutation) {
+func (tx *transactions) commitGarbage(p world.Proc, rng *rand.Rand, writes []*kvrpcpb.Mutation) error {
 	opts := kvclient.TxnOptions{
 		LockTTL:  garbageLockTTL,
 		Protocol: kvclient.Protocol(rng.IntN(int(kvclient.TwoPhase) + 1)),
@@ -131,9 +146,9 @@ func (tx *transactions) commitGarbage(p world.Proc, rng *rand.Rand, writes []*kv
 	}
 	t, err := tx.cluster.InterruptibleClient(p).Begin(opts)
 	if err != nil {
-		return
+		return err
 	}
-	_ = t.Commit(writes) // any outcome leaves garbage or nothing
+	return t.Commit(writes)
 }
 
 // garbageWrites returns mutations for two or an eighth of the garbage keys. A third of them are

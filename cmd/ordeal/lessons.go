@@ -113,6 +113,7 @@ var lessons = []lesson{
 		About:    "an empty store joins, and the placement driver moves a replica to it",
 		regions:  4,
 		joining:  1,
+		schedule: "during join\n",
 		from:     journal.OperatorStarted,
 		fromText: "balance-region",
 		to:       journal.OperatorEnded,

@@ -319,7 +319,7 @@ func TestReplay(t *testing.T) {
 // if the seed generates other faults.
 func TestReplayComparesSchedules(t *testing.T) {
 	t.Parallel()
-	const warning = "the seed now generates different faults"
+	const warning = "the seed now generates a different plan"
 	run := func(state string, args ...string) string {
 		d, out := newDriver(harness.Config{})
 		d.Executor = fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {

@@ -151,7 +151,7 @@ func (d *Driver) defineAdvancedFlags(fs *flag.FlagSet) {
 			return nil
 		})
 	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule",
-		"read the fault schedule from this `file`, such as the schedule.txt of an earlier run")
+		"read all faults and steps from this `file`, such as the schedule.txt of an earlier run")
 	DefineFlag(fs, "second-seed", d.SecondSeed,
 		"secondary `seed`, which varies all random choices except the configuration and the fault schedule",
 		Number(&d.SecondSeed, 0, math.MaxUint64))
@@ -355,7 +355,7 @@ func (d *Driver) readSchedule(file string) error {
 	text, err := os.ReadFile(file)
 	d.Schedule = string(text)
 	if err == nil {
-		_, err = nemesis.ParseSchedule(d.Schedule)
+		_, err = nemesis.ParsePlan(d.Schedule)
 	}
 	if err == nil && d.Schedule == "" {
 		return errors.New("the file is empty; use -nemesis=none for a run without faults")

@@ -191,7 +191,7 @@ func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err er
 		// recorded schedule.
 		generated := c.Schedule == "" && recorded.Schedule != ""
 		if generated && s.Schedule != recorded.Schedule {
-			d.Console.Line("the seed now generates different faults; replaying the recorded ones")
+			d.Console.Line("the seed now generates a different plan; replaying the recorded one")
 			c.Schedule = recorded.Schedule
 			try-- // the attempt does not count
 			continue
@@ -228,7 +228,7 @@ func (d *Driver) printComparison(c Comparison) error {
 	var tally Tally
 	tally.Add(s)
 	// No single run is expected to have all families.
-	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied == 0 })
+	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied+n.InSteps == 0 })
 	for _, line := range d.describeTally(&tally) {
 		fmt.Fprintln(w, Wrap(line, lineWidth, 2))
 	}

@@ -193,7 +193,8 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 // baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
 // directory is kept only if the run is not OK.
 func (d *Driver) baselineFor(workload string) harness.Config {
-	c := d.ConfigFor(workload, d.Seed).WithSchedule("")
+	c := d.ConfigFor(workload, d.Seed)
+	c.Nemesis = "none"
 	c.Duration = min(c.Duration, d.Baseline)
 	c.FailedOnly = true
 	if c.Out != "" {

@@ -47,14 +47,14 @@ func (d *Driver) shrinkWith(
 	if s.Verdict != checker.FAIL {
 		return nil, harness.Usagef("only failed runs can be shrunk, but the verdict was %s", s.Verdict)
 	}
-	schedule, err := nemesis.ParseSchedule(s.Schedule)
+	plan, err := nemesis.ParsePlan(s.Schedule)
 	if err != nil {
 		return nil, err
 	}
 
 	budgetCtx, cancel := context.WithTimeout(ctx, budget)
 	defer cancel()
-	c := s.Config
+	c := s.Config.WithSchedule(s.Schedule)
 	// Candidates write no files; confirm repeats the best one to do so.
 	c.Out = ""
 	c.Trace = ""
@@ -62,7 +62,7 @@ func (d *Driver) shrinkWith(
 	c.OnProgress = nil
 	*search = shrinker{
 		driver:   d,
-		best:     candidate{Config: c, faults: schedule},
+		best:     candidate{Config: c, faults: plan.Schedule},
 		summary:  s,
 		overhead: time.Duration(s.WallS*float64(time.Second)) - c.Duration,
 	}

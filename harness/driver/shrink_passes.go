@@ -68,7 +68,7 @@ func (s *shrinker) simplifyingPasses(secondSeed uint64) (all []pass) {
 	all = append(all, pass{parts: fixedParts(1), smaller: restoreSeed, seeds: 1})
 	all = append(all, pass{parts: fixedParts(1), smaller: s.truncatedAtFailure, seeds: 1})
 	all = append(all, pass{parts: fixedParts(1), smaller: s.withoutIdleClients, seeds: 1})
-	all = append(all, pass{parts: fixedParts(1), smaller: s.withoutLateFaults, seeds: 1})
+	all = append(all, pass{parts: func() int { return len(s.best.plan().Steps) }, smaller: s.fewerSteps, seeds: 1})
 	for _, p := range s.driver.Passes {
 		smaller := func(n int) (all []candidate) {
 			for _, config := range p.Smaller(s.best.Config, n) {
@@ -157,14 +157,14 @@ func (s *shrinker) truncatedAtFailure(int) []candidate {
 	return []candidate{c}
 }
 
-// withoutLateFaults removes the faults that the seed adds after the workload. It returns nil if there
-// are none.
-func (s *shrinker) withoutLateFaults(int) []candidate {
-	const none = "none"
-	if len(s.summary.Faults) <= len(s.best.faults) || s.best.Nemesis == none {
-		return nil
+// fewerSteps returns runs with n consecutive steps removed.
+func (s *shrinker) fewerSteps(n int) (all []candidate) {
+	for at := 0; at < len(s.best.plan().Steps); at += n {
+		plan := s.best.plan()
+		plan.Steps = slices.Delete(plan.Steps, at, min(at+n, len(plan.Steps)))
+		all = append(all, s.with(func(c *candidate) { c.Schedule = plan.String() }))
 	}
-	return []candidate{s.with(func(c *candidate) { c.Nemesis = none })}
+	return all
 }
 
 // withoutIneffective removes the faults that had no effect. It returns nil if there are none.

@@ -65,7 +65,7 @@ type shrinker struct {
 // candidate is a smaller run to try.
 type candidate struct {
 	harness.Config
-	// faults replaces Config.Schedule when the candidate is run.
+	// faults replaces the main schedule of Config.Schedule when the candidate is run.
 	faults nemesis.Schedule
 	// allowMoreOps is set for short runs, which may have more operations than the best run.
 	allowMoreOps bool
@@ -73,6 +73,14 @@ type candidate struct {
 	parts []part
 	// position tells exhaust where to continue if the candidate is adopted.
 	position position
+}
+
+// plan returns the faults and the steps of the candidate.
+func (c candidate) plan() nemesis.Plan {
+	plan, _ := nemesis.ParsePlan(c.Schedule) // it is the text of a valid plan
+	plan.Schedule = c.faults
+	plan.Steps = slices.DeleteFunc(plan.Steps, func(s nemesis.Step) bool { return c.Unhealed && s.Stage == nemesis.After })
+	return plan
 }
 
 // shrink improves s.best until no further reduction is possible or ctx ends.
@@ -283,7 +291,7 @@ func (s *shrinker) tryConcurrently(ctx context.Context, next func() (candidate, 
 				s.timedOut = true
 				continue
 			}
-			c.Config = c.WithSchedule(c.faults.String())
+			c.Config = c.WithSchedule(c.plan().String())
 			tried = append(tried, c)
 			if !yield(c.Config) {
 				return

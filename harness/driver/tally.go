@@ -20,6 +20,8 @@ type FaultCount struct {
 	Applied int `json:"applied"`
 	// Skipped counts the faults that could not be injected.
 	Skipped int `json:"skipped"`
+	// InSteps counts the actions of steps that belong to the family. The other counts omit them.
+	InSteps int `json:"in_steps,omitempty"`
 	// Example is the evidence of a fault that took effect.
 	Example string `json:"example,omitempty"`
 }
@@ -83,6 +85,9 @@ func (t *Tally) Add(s *harness.Summary) {
 		default:
 			t.addFaults(f.Kind, FaultCount{Applied: 1})
 		}
+	}
+	for _, a := range s.FaultActions() {
+		t.addFaults(a.Family, FaultCount{InSteps: 1})
 	}
 	for _, family := range s.Ineffective {
 		t.addFaults(family, FaultCount{}) // lists it even if no schedule had it
@@ -150,6 +155,7 @@ func (t *Tally) addFaults(family string, n FaultCount) {
 	c.TookEffect += n.TookEffect
 	c.Applied += n.Applied
 	c.Skipped += n.Skipped
+	c.InSteps += n.InSteps
 	c.Example = cmp.Or(c.Example, n.Example)
 	t.Faults[family] = c
 }

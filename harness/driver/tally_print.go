@@ -69,7 +69,8 @@ func (d *Driver) describeFaults(t *Tally) string {
 		n := t.Faults[family]
 		total.TookEffect += n.TookEffect
 		total.Applied += n.Applied
-		if n.TookEffect == 0 {
+		total.InSteps += n.InSteps
+		if n.TookEffect+n.InSteps == 0 {
 			ineffective = append(ineffective, family)
 		}
 	}
@@ -78,6 +79,11 @@ func (d *Driver) describeFaults(t *Tally) string {
 	}
 
 	line := fmt.Sprintf("faults: %d of %d took effect", total.TookEffect, total.Applied)
+	if total.InSteps > 0 && total.Applied == 0 {
+		line = fmt.Sprintf("faults: %d in steps", total.InSteps)
+	} else if total.InSteps > 0 {
+		line += fmt.Sprintf(", %d more in steps", total.InSteps)
+	}
 	if len(ineffective) == 0 {
 		return line
 	}
@@ -108,12 +114,12 @@ func (d *Driver) printDetails(w io.Writer, t *Tally) {
 func (d *Driver) printTables(w io.Writer, t *Tally) {
 	tables := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	if len(t.Faults) > 0 {
-		fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tevidence")
+		fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tin steps\tevidence")
 	}
 	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
 		n := t.Faults[family]
-		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n",
-			family, n.TookEffect, n.Applied, n.Skipped, Clip(n.Example, evidenceMax))
+		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%d\t%s\n",
+			family, n.TookEffect, n.Applied, n.Skipped, n.InSteps, Clip(n.Example, evidenceMax))
 	}
 
 	if len(t.Reached) > 0 {

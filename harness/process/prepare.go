@@ -300,9 +300,9 @@ func (c *command) buildGuest() (string, error) {
 // familiesOf returns the value of -nemesis that names the families of a valid schedule. It keeps the
 // quiet checks from injecting other kinds of faults than the user has written.
 func familiesOf(schedule string) string {
-	entries, _ := nemesis.ParseSchedule(schedule) // the flag has reported the error
+	plan, _ := nemesis.ParsePlan(schedule) // the flag has reported the error
 	var names []string
-	for _, e := range entries {
+	for _, e := range plan.Entries() {
 		names = append(names, nemesis.FamilyOf(e.Fault))
 	}
 	return cmp.Or(strings.Join(sortedSet(names), ","), "none")

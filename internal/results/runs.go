@@ -175,6 +175,9 @@ func (r Run) values(filter string) (values []string) {
 				values = append(values, f.Kind)
 			}
 		}
+		for _, a := range r.FaultActions() {
+			values = append(values, a.Family)
+		}
 	}
 	return values
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -37,6 +38,8 @@ type AdminCaller struct {
 	Start, End []byte
 	// Kinds lists the requests to choose from. It must not be empty.
 	Kinds []AdminKind
+	// Allows reports whether the caller may send the requests of a fault family. It must accept Kinds.
+	Allows func(family string) bool
 
 	// used lists the descriptors on which earlier requests were based.
 	used []*metapb.Region
@@ -52,8 +55,9 @@ func (c *AdminCaller) Peers() []event.Peer {
 }
 
 // Call sends one request, usually to a leader, and waits for the response. It prefers the regions
-// with the given IDs. It does nothing if no region in the range has a leader.
-func (c *AdminCaller) Call(p world.Proc, preferred ...uint64) {
+// with the given IDs. It does nothing if no region in the range has a leader, or if it has chosen a
+// request that is not allowed.
+func (c *AdminCaller) Call(p world.Proc, log AdminLog, preferred ...uint64) {
 	peers := c.Peers()
 	leaders := xslices.Filter(peers, func(v event.Peer) bool { return v.Leader })
 	if len(leaders) == 0 {
@@ -87,15 +91,23 @@ func (c *AdminCaller) Call(p world.Proc, preferred ...uint64) {
 		RegionEpoch: g.region.GetRegionEpoch(),
 		Peer:        &metapb.Peer{Id: to.Peer, StoreId: uint64(to.Store)},
 	}
-	body := g.body(c.chooseKind(p, len(leaders)))
-	c.send(p, to, wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, body))
+	kind := c.chooseKind(p, len(leaders))
+	if !c.Allows(string(kind)) {
+		return
+	}
+	req := wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, g.body(kind))
+	end := log(string(kind), describeRequest(to, req))
+	end(c.send(p, to, req))
 }
 
 // LeaveJoints makes one attempt to end each joint configuration that may not end by itself.
-func (c *AdminCaller) LeaveJoints(p world.Proc) {
+func (c *AdminCaller) LeaveJoints(p world.Proc, log AdminLog) {
 	for _, r := range c.Env.Cluster.Regions() {
 		if r.Joint && slices.Contains(c.explicit, r.ID) {
-			_ = c.Env.Cluster.LeaveJoint(p, r.ID) // the region stays joint until the next attempt
+			end := log("" /* family */, phrase.Format("ends the joint configuration of %s", phrase.Region(r.ID)))
+			if err := c.Env.Cluster.LeaveJoint(p, r.ID); err != nil {
+				end(err.Error(), false /* inert */) // the region may stay joint until the next attempt
+			}
 		}
 	}
 }
@@ -125,25 +137,31 @@ func (c *AdminCaller) chooseKind(p world.Proc, regions int) AdminKind {
 	switch {
 	case p.Rand().IntN(maintenanceOdds) == 0 || (kind == adminSplit && regions >= adminRegionsMax):
 		return adminMaintenance
-	case kind == adminMerge && regions < adminRegionsMin:
+	case kind == adminMerge && regions < adminRegionsMin && c.Allows(string(adminSplit)):
 		return xrand.Pick(p.Rand(), adminMerge, adminSplit)
 	}
 	return kind
 }
 
-// send sends a request to a peer and checks the response, if one arrives.
-func (c *AdminCaller) send(p world.Proc, to event.Peer, req *ordealpb.AdminRequest) {
+// send sends a request to a peer and checks the response, if one arrives. It returns the result as
+// AdminLog needs it.
+func (c *AdminCaller) send(p world.Proc, to event.Peer, req *ordealpb.AdminRequest) (result string, inert bool) {
 	if req.GetChangePeerV2().GetExplicitLeave() {
 		c.explicit = append(c.explicit, to.Region.GetId())
 	}
 	resp, err := kvclient.ProcCaller(p).CallStore(world.Addr{Node: to.Store}, req, apiCallTimeout)
 	if err != nil {
-		return
+		return err.Error(), false
 	}
 	c.Env.OnCheck()
 	regionErr, invalid, ok := wire.Errors(req, resp)
-	if !ok || regionErr != nil || invalid != "" {
-		return
+	switch {
+	case !ok:
+		return "unexpected response", false
+	case invalid != "":
+		return "rejected: " + invalid, true
+	case regionErr != nil:
+		return describeRegionError(regionErr)
 	}
 	if isStaleRequest(req, to.Region.GetRegionEpoch()) {
 		epoch := req.GetContext().GetRegionEpoch()
@@ -154,6 +172,7 @@ func (c *AdminCaller) send(p world.Proc, to event.Peer, req *ordealpb.AdminReque
 	for _, r := range resp.GetAdmin().GetRegions() {
 		c.Env.StoreEvents.AdminReplied.Publish(event.AdminReplied{Region: r})
 	}
+	return "ok", false
 }
 
 // isStaleRequest reports whether req depends on a part of the epoch that is older than in applied.

@@ -25,7 +25,7 @@ const (
 	adminConfChange  AdminKind = "conf-change"
 	adminJoint       AdminKind = "joint"
 	adminTransfer    AdminKind = "transfer-leader"
-	adminMaintenance AdminKind = ""
+	adminMaintenance AdminKind = "admin-command"
 )
 
 // AdminKinds returns the kinds of request that change a region. Merges are listed several times,

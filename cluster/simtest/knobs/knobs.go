@@ -80,8 +80,6 @@ type Knobs struct {
 	Traffic workloads.Knobs
 	// Burst makes clients run at full speed only around faults, and pause in between.
 	Burst bool
-	// PDCalls enables a client that sends generated requests to PD.
-	PDCalls bool
 	// ReadFrom is the kind of replica that each client reads from.
 	ReadFrom []kvclient.ReadFrom
 	// RPCClients is the number of clients that use TiKV's protocol; they are the clients with the

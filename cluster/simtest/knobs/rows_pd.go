@@ -10,10 +10,9 @@ import (
 // PD's knobs depend on the stores' heartbeat intervals and split sizes, so they follow the stores'
 // rows in the table.
 
-// pdStreams returns the knobs of PD's own Raft group and of its API.
+// pdStreams returns the knobs of PD's own Raft group.
 func (k *Knobs) pdStreams(cfg Params) []knobStream {
 	p := &k.PD
-	callsAllowed := cfg.AllowsProductionValues() && cfg.Faults && cfg.Join == 0 && cfg.Regions <= ManyRegions
 	clusterID := when(cfg.AllowsProductionValues(), maybe(2, fixed[uint64](0)))
 	return []knobStream{
 		// PD's log is short, so that a member needs a snapshot after a long outage.
@@ -38,15 +37,6 @@ func (k *Knobs) pdStreams(cfg Params) []knobStream {
 				group: "pd",
 				set:   "pd",
 				knob:  newKnob(&p.LogEntriesMax, doubled[uint64](4, 7)),
-			},
-		}},
-		{id: 0x9dca11, rows: []row{
-			// In a third of the eligible runs, a client sends generated requests to PD.
-			{
-				name:  "pd.calls",
-				group: "pd",
-				set:   "pd",
-				knob:  newKnob(&k.PDCalls, when(callsAllowed, oneOf(true, false, false))),
 			},
 		}},
 		// With ID 0, PD generates the cluster ID and the stores learn it, as in a real cluster.

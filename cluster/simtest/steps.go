@@ -1,0 +1,241 @@
+package simtest
+
+import (
+	"ordeal/harness"
+	"ordeal/nemesis"
+)
+
+// stepKinds lists everything that disturbs the cluster, apart from the schedule and the workload.
+// PerRun is the mean number of such steps in a run that can have them. The steps of the stage After
+// run in a random order, except for those that are marked as Last.
+//
+// To add a kind, write a function from the primitives of script.go and script_actions.go, and add a
+// row. The function must heal its faults, because the next step assumes a healthy cluster.
+var stepKinds = []stepKind{
+	{
+		StepKind: harness.StepKind{
+			Name:   "generated-calls",
+			About:  "a client makes generated calls of the key-value API, and compares the responses with a model",
+			Stage:  nemesis.During,
+			PerRun: 0.33, // raw workloads check the common calls themselves
+			Uses:   []string{"split"},
+		},
+		always: hasTransactions.holds,
+		run:    func(r *run, step *harness.StepRun) { r.clients.callAPIDuringFaults(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-calls",
+			About:  "a client makes generated calls of PD's API, which also start operators",
+			Stage:  nemesis.During,
+			PerRun: 0.25,
+			Needs:  []string{"pd-operator-burst"},
+			Uses:   []string{"pd-leader-transfer"},
+		},
+		requires: []precondition{hasFewRegions, hasNoJoiningStores},
+		run:      func(r *run, step *harness.StepRun) { r.pd.callPD(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "garbage-collection",
+			About:     "old versions are collected, while a client that often crashes writes and deletes keys",
+			Stage:     nemesis.During,
+			PerRun:    1,
+			Selective: true,
+		},
+		requires: []precondition{hasTransactions},
+		run:      func(r *run, step *harness.StepRun) { r.txns.collectGarbage(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "late-commits",
+			About:  "each new leader receives the commit of an old transaction before any read",
+			Stage:  nemesis.During,
+			PerRun: 1,
+		},
+		requires: []precondition{hasTransactions, hasFewRegions},
+		run:      func(r *run, step *harness.StepRun) { r.txns.startLateCommits(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "join",
+			About:  "the empty stores of -joining-nodes join the cluster",
+			Stage:  nemesis.During,
+			PerRun: 1,
+		},
+		requires: []precondition{hasJoiningStores},
+		run:      func(r *run, step *harness.StepRun) { r.joining.joinStores(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      contentionName,
+			About:     "valid, invalid and stale admin requests compete for three regions, whose replicas lag",
+			Stage:     nemesis.After,
+			PerRun:    0.5,
+			Needs:     []string{"transfer-leader", "conf-change", "joint", "split", "merge"},
+			Uses:      []string{"partition", "kill", "crash-at", "restart", "net", "disk", "admin-command", "delay-messages"},
+			Selective: true,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *run, _ *harness.StepRun) { runContention(r.script) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "race",
+			About:  "one operation, such as a merge, starts and is interrupted by faults",
+			Stage:  nemesis.After,
+			PerRun: 4,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		faults:       raceFaults,
+		run:          func(r *run, _ *harness.StepRun) { r.idleFaults.runRace() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "outages",
+			About:  "one node is absent twice, the second time for longer than all limits of liveness",
+			Stage:  nemesis.After,
+			PerRun: 0.33,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		faults:       outageFaults,
+		run:          func(r *run, _ *harness.StepRun) { r.idleFaults.runOutages() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "shortage",
+			About:  "for 1,200 ticks, a store is isolated, slow or full, or a quorum or PD is unreachable",
+			Stage:  nemesis.After,
+			PerRun: 0.2,
+			Needs:  []string{"partition", "pd-partition", "disk"},
+			Uses:   []string{addStoreFamily},
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *run, _ *harness.StepRun) { r.shortages.runSustainedFault() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "leader-removal",
+			About:  "the replica that leads a region is removed, which must succeed",
+			Stage:  nemesis.After,
+			PerRun: 0.33,
+			Needs:  []string{"conf-change"},
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *run, step *harness.StepRun) { r.prober.removeLeader(step.Rand(0)) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-rotation",
+			About:  "each PD member becomes the leader, and must have the state of its predecessors",
+			Stage:  nemesis.After,
+			PerRun: 1,
+			Needs:  []string{"pd-leader-transfer"},
+			Uses:   []string{"decommission", "pd-kill"},
+		},
+		run: func(r *run, _ *harness.StepRun) { r.pd.rotatePDLeader() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-isolated-member",
+			About:  "the PD member that clients try first is cut off from the others",
+			Stage:  nemesis.After,
+			PerRun: 0.33,
+			Needs:  []string{"pd-partition"},
+		},
+		requires: []precondition{hasSeveralPDMembers},
+		run:      func(r *run, _ *harness.StepRun) { r.pd.isolatePDMember() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-lost-responses",
+			About:  "PD's rules are changed while its responses are lost",
+			Stage:  nemesis.After,
+			PerRun: 1,
+			Needs:  []string{"pd-partition"},
+		},
+		requires: []precondition{clientsGiveUp},
+		run:      func(r *run, _ *harness.StepRun) { r.pd.changePolicyWithLostResponses() },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-mock-stores",
+			About:  "mock stores report rare states to a separate PD",
+			Stage:  nemesis.After,
+			PerRun: 1,
+		},
+		never: hasNoFaults,
+		run:   func(r *run, step *harness.StepRun) { r.pd.exerciseWithMockStores(step.Rand(0)) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-mock-members",
+			About:  "a separate PD receives membership changes that a real cluster would not survive",
+			Stage:  nemesis.After,
+			PerRun: 1,
+		},
+		never: hasNoFaults,
+		run:   func(r *run, step *harness.StepRun) { r.pd.exerciseWithMockMembers(step.Rand(0)) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-registry",
+			About:  "a separate PD receives the generated calls that would damage a real cluster",
+			Stage:  nemesis.After,
+			PerRun: 0.25,
+		},
+		never: hasNoFaults,
+		run:   func(r *run, step *harness.StepRun) { r.pd.checkRegistry(step.Rand(0)) },
+	},
+	{
+		// Its values are too large for the other steps to finish quickly.
+		StepKind: harness.StepKind{
+			Name:   "bulk",
+			About:  "9 MiB are written, scanned, moved, split and recovered",
+			Stage:  nemesis.After,
+			Last:   true,
+			PerRun: 0.2,
+		},
+		requires: []precondition{allowsLargeRegions},
+		faults:   bulkFaults,
+		run:      func(r *run, _ *harness.StepRun) { r.bulk.fillRegions() },
+	},
+	{
+		// It leaves slow links behind.
+		StepKind: harness.StepKind{
+			Name:   "real-size",
+			About:  "under continuous load on slow links, a region fills, a store restarts and a new one joins",
+			Stage:  nemesis.After,
+			Last:   true,
+			PerRun: 1,
+			Uses:   []string{"kill", addStoreFamily},
+		},
+		requires: []precondition{hasRealSize},
+		never:    (*run).omitsRealSize,
+		run:      func(r *run, step *harness.StepRun) { r.realSize.runUnderLoad(step.Rand(0), r.outage) },
+	},
+	{
+		// It loses data.
+		StepKind: harness.StepKind{
+			Name:   disasterFamily,
+			About:  "any number of stores, PD's data, or both are lost under load, and an operator recovers",
+			Stage:  nemesis.After,
+			Last:   true,
+			PerRun: 0.33,
+			Needs:  []string{disasterFamily},
+			Uses: []string{
+				"partition", "conf-change", "replace", "split", "merge", "pd-kill", "pd-partition", "restart", "clock",
+			},
+		},
+		requires:     []precondition{hasFewRegions},
+		always:       (*run).insistsOnDisaster,
+		never:        hasRealSize.holds,
+		takesReplica: true,
+		run:          (*run).runDisaster,
+	},
+}

@@ -1,0 +1,178 @@
+package simtest
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world/sim"
+)
+
+// TestEveryStepIsChosen verifies that kinds have unique names and valid families, and that no
+// precondition is so narrow that ordinary seeds never meet it.
+func TestEveryStepIsChosen(t *testing.T) {
+	t.Parallel()
+	missing := map[string]bool{}
+	for _, k := range stepKinds {
+		require.False(t, missing[k.Name], "duplicate kind %s", k.Name)
+		require.Subset(t, nemesisNames(), slices.Concat(k.Needs, k.Uses), k.Name)
+		missing[k.Name] = true
+	}
+	for seed := uint64(0); len(missing) > 0; seed++ {
+		require.Less(t, seed, uint64(300), "never chosen: %v", slices.Sorted(maps.Keys(missing)))
+		cfg := Config{Clients: 8, Regions: 4, Duration: time.Second, Nemesis: nemesisNames(), Defaults: []string{randomValue}}
+		if seed == 0 {
+			cfg.Join = 1
+		}
+		for _, step := range plannedRun(cfg.For([]string{"register", "txn"}[seed%2], seed)).Steps {
+			delete(missing, step.Name)
+		}
+	}
+}
+
+// traced is the store with an observer of the simulator's events.
+type traced struct {
+	system
+	onEvent func(sim.TraceEvent)
+}
+
+// Configure implements harness.Verifier.
+func (t traced) Configure(s *harness.Session, w *sim.Config) {
+	t.system.Configure(s, w)
+	w.OnEvent = t.onEvent
+}
+
+// executeTraced performs a run that must pass. It also returns the events in which the simulator
+// injected a fault, which do not depend on what the run has recorded.
+func executeTraced(t *testing.T, h harness.Config) (s *harness.Summary, faults []sim.TraceEvent) {
+	cfg, err := Decode(h)
+	require.NoError(t, err)
+	kinds := []sim.Kind{sim.KindCrash, sim.KindCut, sim.KindPause, sim.KindDisk, sim.KindClock}
+	h.System = traced{system: system{assembleRun(cfg)}, onEvent: func(e sim.TraceEvent) {
+		isLinkFault := e.Kind == sim.KindNet && e.Node != 0
+		if isLinkFault || slices.Contains(kinds, e.Kind) {
+			faults = append(faults, e)
+		}
+	}}
+	s, err = harness.Execute(h)
+	require.NoError(t, err)
+	require.NoError(t, s.Err(), "plan:\n%s", s.Schedule)
+	return s, faults
+}
+
+// shortConfig returns the configuration of a run that consists mostly of its steps.
+func shortConfig(families string, seed uint64) harness.Config {
+	workload := []string{"register", "txn"}[seed%2]
+	return harness.Config{Workload: workload, Seed: seed, Nemesis: families, Duration: 300 * ms, Clients: 2}
+}
+
+// TestNoneMeansNone checks that no node is stopped, wiped or cut off, and no disk is broken. A disk
+// can be wiped only while its node is down.
+func TestNoneMeansNone(t *testing.T) {
+	t.Parallel()
+	for seed := range testutil.Size[uint64](4, 100) {
+		s, faults := executeTraced(t, shortConfig("none", seed+1))
+		require.Empty(t, faults, "seed %d", s.Seed)
+		require.Empty(t, s.FaultActions(), "seed %d", s.Seed)
+	}
+}
+
+// TestSplitMeansSplits checks that one family admits no other. Seed 2 has the settings of a real-size
+// run.
+func TestSplitMeansSplits(t *testing.T) {
+	t.Parallel()
+	for seed := range testutil.Size[uint64](2, 30) {
+		h := shortConfig("split", seed+1)
+		if h.Seed == 1 {
+			h.Schedule = "then contention nemesis(split)"
+		}
+		s, faults := executeTraced(t, h)
+		require.Empty(t, faults, "seed %d", s.Seed)
+		for _, f := range s.Faults {
+			require.Equal(t, "split", f.Kind)
+		}
+		for _, a := range s.Actions {
+			require.Contains(t, []string{noFamily, "split"}, a.Family, a.Text)
+		}
+	}
+}
+
+// TestFaultsOfStepsAreRecorded checks that each crash, cut and disk fault that the simulator has
+// injected during a step coincides with an action of a fault family.
+func TestFaultsOfStepsAreRecorded(t *testing.T) {
+	t.Parallel()
+	for seed := range testutil.Size[uint64](1, 20) {
+		h := shortConfig("all", seed+1)
+		for _, name := range []string{"pd-rotation", "pd-isolated-member", "shortage", "contention", "disaster"} {
+			h.Schedule += fmt.Sprintf("then %s seed(%d)\n", name, seed)
+		}
+		s, faults := executeTraced(t, h)
+		require.NotEmpty(t, faults)
+		for _, e := range faults {
+			isCause := func(a harness.Action) bool { return a.At == e.Time }
+			// The simulator traces the end of a fault of links like its start.
+			isExempt := e.Kind == sim.KindNet
+			require.True(t, isExempt || slices.ContainsFunc(s.FaultActions(), isCause), "seed %d: %v", s.Seed, e)
+		}
+	}
+}
+
+// TestContentionPerformsOnlyTheListedActions also checks that the listed actions keep their times, and
+// that listing all of them changes nothing that the cluster can observe.
+func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
+	t.Parallel()
+	numbered := func(only []int) []harness.Action {
+		h := shortConfig("all", 4)
+		h.Schedule = nemesis.Step{Stage: nemesis.After, Name: contentionName, Seed: 7, Only: only}.String()
+		s, _ := executeTraced(t, h)
+		return xslices.Filter(s.Actions, func(a harness.Action) bool { return a.Number != 0 })
+	}
+	numbersOf := func(actions []harness.Action) []int {
+		numbers := xslices.Map(actions, func(a harness.Action) int { return a.Number })
+		return slices.Compact(slices.Sorted(slices.Values(numbers)))
+	}
+	all := numbered(nil)
+	require.Equal(t, all, numbered(numbersOf(all)))
+
+	writes := xslices.Filter(all, func(a harness.Action) bool { return a.Family == noFamily })
+	kept := []harness.Action{writes[len(writes)/2], writes[len(writes)-1]}
+	few := numbered(numbersOf(kept))
+	require.Equal(t, numbersOf(kept), numbersOf(few))
+	require.Equal(t, kept[1].At, few[1].At)
+}
+
+// TestStepsPage checks that docs/reference/steps.md matches stepKinds.
+func TestStepsPage(t *testing.T) {
+	t.Parallel()
+	quoted := func(names []string) string {
+		return xslices.Join(names, ", ", func(name string) string { return "`" + name + "`" })
+	}
+	var text strings.Builder
+	for _, k := range stepKinds {
+		fmt.Fprintf(&text, "### %s\n\n%s\n", k.Name, testutil.Wrap(testutil.Sentence(k.About), ""))
+		item := func(applies bool, format string, args ...any) {
+			if applies {
+				text.WriteString("-" + testutil.Wrap(fmt.Sprintf(format, args...), "  ")[1:])
+			}
+		}
+		item(true, "Line: `%s %s`. Mean number per run: %v.", k.Stage, k.Name, k.PerRun)
+		item(k.Last, "It is one of the steps that must come last.")
+		item(len(k.requires) > 0, "It needs %s.",
+			xslices.Join(k.requires, " and ", func(p precondition) string { return p.text }))
+		item(len(k.Needs) > 0, "It needs one of these families: %s.", quoted(k.Needs))
+		item(len(k.Uses) > 0, "It also uses %s, as far as they are allowed.", quoted(k.Uses))
+		item(k.faults != nil, "Its faults follow its line, and come from the run's families.")
+		item(k.Selective, "`only(...)` selects its actions.")
+		text.WriteString("\n")
+	}
+	testutil.CheckSection(t, "../../docs/reference/steps.md", "steps", text.String(), *rewrite)
+}

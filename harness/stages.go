@@ -1,0 +1,96 @@
+package harness
+
+import "slices"
+
+// Stage is a period of a run: one of the harness's own, such as "faults", a check of the system, or
+// a step on the healed system. It lasts until the next stage begins.
+type Stage struct {
+	// Name is unique for a step, whose kind it starts with, as in "race #2".
+	Name string `json:"name"`
+	// Step is the position of the step in the plan, counting from 1, or 0 for any other stage.
+	Step int `json:"step,omitempty"`
+	// StartS is the start of the stage on the run's clock, in seconds.
+	StartS float64 `json:"start_s"`
+	// EndS is its end.
+	EndS float64 `json:"end_s"`
+	// Events is the number of events that the simulation processed meanwhile. It is deterministic, but
+	// omits the work of checks.
+	Events uint64 `json:"events"`
+	// WallS is the stage's real duration, in seconds.
+	WallS float64 `json:"wall_s"`
+}
+
+// Names of the harness's own stages, other than those that are named after a check.
+const (
+	startStage  = "start"
+	faultsStage = "faults"
+	// noStage ends the last stage, so that it does not include the report.
+	noStage = ""
+)
+
+// stageStart holds the readings of the run's counters at the start of a stage.
+type stageStart struct {
+	// name and step are those of the Stage.
+	name string
+	step int
+	// virtualS, events and wallS count from the start of the run.
+	virtualS float64
+	events   uint64
+	wallS    float64
+}
+
+// BeginStage ends the current stage, and begins one with the given name. A system calls it for its
+// own checks, so that the summary shows their cost.
+func (s *Session) BeginStage(name string) { s.beginStage(name, 0 /* step */) }
+
+// beginStage is BeginStage for the step at a position of the plan.
+func (s *Session) beginStage(name string, step int) {
+	start := s.readCounters()
+	start.name = name
+	start.step = step
+	s.stageStarts = append(s.stageStarts, start)
+}
+
+// readCounters returns the start of an unnamed stage that begins now.
+func (s *Session) readCounters() stageStart {
+	now := stageStart{virtualS: s.Runtime.Now().Seconds(), wallS: sinceWall(s.startTime).Seconds()}
+	if s.Sim != nil {
+		now.events = s.Sim.Events()
+	}
+	return now
+}
+
+// stages returns the stages so far. One that is still in progress ends now.
+func (s *Session) stages() (all []Stage) {
+	starts := append(slices.Clip(s.stageStarts), s.readCounters())
+	for i, start := range s.stageStarts {
+		if start.name == noStage {
+			continue
+		}
+		end := starts[i+1]
+		all = append(all, Stage{
+			Name:   start.name,
+			Step:   start.step,
+			StartS: start.virtualS,
+			EndS:   end.virtualS,
+			Events: end.events - start.events,
+			WallS:  end.wallS - start.wallS,
+		})
+	}
+	return all
+}
+
+// failedStage returns the stage in which the first violation became observable, or nil if the run has
+// not failed. No step begins after a violation, so the later of two adjacent stages gets their common
+// instant.
+func (s *Summary) failedStage() *Stage {
+	if len(s.Findings) == 0 {
+		return nil
+	}
+	for _, stage := range slices.Backward(s.Stages) {
+		if stage.StartS <= s.cause().AtS {
+			return &stage
+		}
+	}
+	return nil
+}

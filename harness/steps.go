@@ -1,0 +1,163 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+)
+
+// Stepper is implemented by a System that can be disturbed in other ways than by the faults of a
+// schedule. All such disturbances must be steps, so that users can see, select and shrink them.
+type Stepper interface {
+	// StepKinds returns the system's kinds of steps, whose names must differ. It is called once,
+	// after Start.
+	StepKinds() []StepKind
+}
+
+// StepKind declares a kind of step. A generated plan has any number of steps of each kind.
+type StepKind struct {
+	// Name is a word such as "contention", which may contain hyphens.
+	Name string
+	// About describes the kind in one line.
+	About string
+	// Stage is the stage of all steps of the kind.
+	Stage nemesis.Stage
+	// Last marks a kind of the stage After that leaves the system unfit for other steps. A plan has
+	// at most one step of such a kind. These steps end the plan, in the order of their declaration,
+	// whereas the others may have any order.
+	Last bool
+	// PerRun is the mean number of such steps in a generated plan. With 2.5, for example, half of the
+	// plans have two and the others three. With 0, only a given plan can have such a step.
+	PerRun float64
+	// Needs lists fault families of which the step needs at least one. If it is empty, even a run
+	// without faults may have the step.
+	Needs []string
+	// Uses lists the further families of its actions. The step must omit each action whose family
+	// nemesis.Step.Allows rejects.
+	Uses []string
+	// Unavailable is the reason why this run's system cannot have such a step, or "". A step of a
+	// given plan is then reported as inapplicable.
+	Unavailable string
+	// Selective is set if the step numbers its actions, and obeys nemesis.Step.Only.
+	Selective bool
+	// Schedule, unless it is nil, generates the step's own faults from its seed and the run's families.
+	// The step is omitted if there are none. Needs then applies only to the generation.
+	Schedule func(step nemesis.Step, families []nemesis.Family) nemesis.Schedule
+	// Run performs a step. In the stage During, it starts procs and must not block. In the stage After,
+	// it returns once it has healed its faults. Its result is that of a check; see Session.EndCheck.
+	Run func(*StepRun) error
+}
+
+// isAllowed reports whether the kind can do its work with the families that allows accepts.
+func (k StepKind) isAllowed(allows func(family string) bool) bool {
+	return len(k.Needs) == 0 || slices.ContainsFunc(k.Needs, allows)
+}
+
+// ChooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has a
+// random stream of its own, so adding a kind, or changing its frequency, leaves the other steps of a
+// seed unchanged.
+func ChooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nemesis.Step {
+	var during, free, last []nemesis.Step
+	for _, k := range kinds {
+		steps := k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), families)
+		switch {
+		case k.Stage == nemesis.During:
+			during = append(during, steps...)
+		case k.Last:
+			last = append(last, steps[:min(len(steps), 1)]...)
+		default:
+			free = append(free, steps...)
+		}
+	}
+	// The seeds are random, and so is their order.
+	slices.SortStableFunc(free, func(a, b nemesis.Step) int { return cmp.Compare(a.Seed, b.Seed) })
+	return slices.Concat(during, free, last)
+}
+
+// generate returns a random number of steps of the kind.
+func (k StepKind) generate(rng *rand.Rand, families []nemesis.Family) (steps []nemesis.Step) {
+	names := xslices.Map(families, func(f nemesis.Family) string { return f.Name })
+	isRequested := func(family string) bool { return slices.Contains(names, family) }
+	if k.Unavailable != "" || !k.isAllowed(isRequested) {
+		return nil
+	}
+	for range int(k.PerRun + rng.Float64()) {
+		step := nemesis.Step{Stage: k.Stage, Name: k.Name, Seed: uint64(rng.Uint32()), Families: k.limit(names)}
+		if k.Schedule != nil {
+			step.Schedule = k.Schedule(step, families)
+		}
+		if k.Schedule == nil || len(step.Schedule) > 0 {
+			steps = append(steps, step)
+		}
+	}
+	return steps
+}
+
+// limit returns nemesis.Step.Families for a step of a run with the requested families.
+func (k StepKind) limit(requested []string) []string {
+	own := k.Uses
+	if k.Schedule == nil {
+		own = slices.Concat(k.Needs, k.Uses)
+	}
+	isMissing := func(family string) bool { return !slices.Contains(requested, family) }
+	if !slices.ContainsFunc(own, isMissing) {
+		return nil
+	}
+	allowed := xslices.Filter(requested, func(family string) bool { return slices.Contains(own, family) })
+	return append([]string{}, allowed...) // nil would allow all families
+}
+
+// kindOf returns the index of a step's kind, or -1.
+func kindOf(step nemesis.Step, kinds []StepKind) int {
+	return slices.IndexFunc(kinds, func(k StepKind) bool { return k.Name == step.Name })
+}
+
+// checkSteps returns an error if the steps of a given plan do not fit the system's kinds.
+func checkSteps(steps []nemesis.Step, kinds []StepKind) error {
+	lastKind := -1 // the index of the latest kind that must come last
+	for _, step := range steps {
+		i := kindOf(step, kinds)
+		if i < 0 {
+			valid := xslices.Join(kinds, ", ", func(k StepKind) string { return k.Name })
+			return fmt.Errorf("schedule: unknown step %q (valid: %s)", step.Name, cmp.Or(valid, "none for this system"))
+		}
+		if err := kinds[i].check(step); err != nil {
+			return fmt.Errorf("schedule: %v: %w", step, err)
+		}
+		if lastKind >= 0 && (!kinds[i].Last || i <= lastKind) {
+			return fmt.Errorf("schedule: %v: it cannot follow %s; move it up or remove it", step, kinds[lastKind].Name)
+		}
+		if kinds[i].Last {
+			lastKind = i
+		}
+	}
+	return nil
+}
+
+// check returns an error if a step has a part that its kind would ignore.
+func (k StepKind) check(step nemesis.Step) error {
+	switch {
+	case step.Stage != k.Stage:
+		return fmt.Errorf("the line of %s must begin with %q", k.Name, k.Stage)
+	case step.Only != nil && !k.Selective:
+		return fmt.Errorf("the actions of %s depend on each other; remove only(...)", k.Name)
+	case len(step.Schedule) > 0 && k.Schedule == nil:
+		return fmt.Errorf("%s takes no faults; move them above the first %q line", k.Name, nemesis.After)
+	}
+	return nil
+}
+
+// obstacle returns the reason why a step of a given plan cannot be performed, or "".
+func (k StepKind) obstacle(step nemesis.Step) string {
+	if k.Schedule == nil && !k.isAllowed(step.Allows) {
+		return "its nemesis(...) needs one of " + strings.Join(k.Needs, ", ")
+	}
+	return k.Unavailable
+}

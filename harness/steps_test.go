@@ -1,0 +1,132 @@
+package harness_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world/sim"
+)
+
+// stepping is a toy with steps, whose actions do nothing.
+type stepping struct {
+	toy
+	session *harness.Session
+}
+
+func (s *stepping) Configure(session *harness.Session, _ *sim.Config) { s.session = session }
+
+func (*stepping) Verify(harness.Phase) bool { return true }
+
+func (s *stepping) StepKinds() []harness.StepKind {
+	record := func(step *harness.StepRun) error {
+		step.Record(harness.Action{Text: "acts"})
+		return nil
+	}
+	pauseThrice := func(step *harness.StepRun) error {
+		for n := 1; n <= 3; n++ {
+			if step.Performs(n) {
+				step.Record(harness.Action{Number: n, Family: "pause", Text: "pauses"})
+			}
+		}
+		return nil
+	}
+	lose := func(step *harness.StepRun) error {
+		step.RecordLater(func() []harness.Action { return []harness.Action{{Text: "loses"}} })
+		s.session.Violate(checker.Property{Title: "loss"}, "n1 is empty")
+		return harness.ErrViolated
+	}
+	giveUp := func(*harness.StepRun) error { return errors.New("no response") }
+	return []harness.StepKind{
+		{Name: "finale", Stage: nemesis.After, Last: true, PerRun: 3, Uses: []string{"pause", "kill"}, Run: record},
+		{Name: "pauses", Stage: nemesis.After, PerRun: 2, Needs: []string{"pause"}, Selective: true, Run: pauseThrice},
+		{Name: "calls", Stage: nemesis.During, PerRun: 1, Run: record},
+		{Name: "exotic", Stage: nemesis.After, PerRun: 1, Unavailable: "it needs a PD", Run: record},
+		{Name: "loss", Stage: nemesis.After, Run: lose},
+		{Name: "slow", Stage: nemesis.After, Run: giveUp},
+	}
+}
+
+// runSteps performs a short run of the toy with steps.
+func runSteps(families, plan string) (*harness.Summary, error) {
+	return harness.Run(harness.Config{
+		System:   new(stepping),
+		Nemesis:  families,
+		Schedule: plan,
+		Duration: time.Second / 2,
+		Clients:  1,
+	})
+}
+
+func TestGeneratedPlanFollowsTheFamilies(t *testing.T) {
+	t.Parallel()
+	s, err := runSteps("none", "")
+	require.NoError(t, err)
+	require.Regexp(t, `^during calls seed\(\d+\)\nthen finale seed\(\d+\) nemesis\(none\)\n$`, s.Schedule)
+	require.Empty(t, s.FaultActions())
+
+	s, err = runSteps("pause", "")
+	require.NoError(t, err)
+	require.NoError(t, s.Err())
+	require.Regexp(t, `\nduring calls .*\n(then pauses seed\(\d+\)\n){2}then finale .* nemesis\(pause\)\n$`, s.Schedule)
+	require.Contains(t, s.String(), ", 6 more in steps")
+
+	given, err := runSteps("none", s.Schedule)
+	require.NoError(t, err)
+	require.Equal(t, s.TraceHash, given.TraceHash)
+	require.Equal(t, s.Actions, given.Actions)
+}
+
+func TestGivenPlanIsTheWholePlan(t *testing.T) {
+	t.Parallel()
+	s, err := runSteps("all", nemesis.Plan{}.String())
+	require.NoError(t, err)
+	require.NoError(t, s.Err())
+	require.Empty(t, s.Faults)
+	require.Empty(t, s.Actions)
+
+	s, err = runSteps("all", "then exotic\nthen pauses nemesis(kill)\nthen pauses only(2)")
+	require.NoError(t, err)
+	require.Len(t, s.Actions, 1)
+	require.Equal(t, []int{3, 2}, []int{s.Actions[0].Step, s.Actions[0].Number})
+	require.Len(t, s.Warnings, 2)
+	require.Contains(t, s.DescribeChecks(), "inapplicable: exotic (it needs a PD)")
+	require.Contains(t, s.String(), ", 1 fault in steps")
+}
+
+func TestStepsAreDueChecks(t *testing.T) {
+	t.Parallel()
+	s, err := runSteps("all", "then slow")
+	require.NoError(t, err)
+	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
+
+	s, err = runSteps("all", "then pauses only()\nthen loss\nthen finale")
+	require.NoError(t, err)
+	require.Equal(t, checker.FAIL, s.Verdict)
+	require.Equal(t, "loss", s.FailedIn.Name)
+	require.Equal(t, 2, s.FailedIn.Step)
+	require.Equal(t, []string{"loses"}, xslices.Map(s.Actions, func(a harness.Action) string { return a.Text }))
+	require.Equal(t, s.Events, xslices.Sum(s.Stages, func(stage harness.Stage) uint64 { return stage.Events }))
+}
+
+func TestInvalidStepsAreUsageErrors(t *testing.T) {
+	t.Parallel()
+	for plan, want := range map[string]string{
+		"then dance":                       `unknown step "dance" (valid: finale, pauses, calls,`,
+		"then calls":                       `must begin with "during"`,
+		"then finale only(1)":              "remove only(...)",
+		"then pauses\n+0s for 1s kill all": "pauses takes no faults",
+		"then finale\nthen pauses":         "it cannot follow finale",
+		"then finale\nthen finale":         "it cannot follow finale",
+	} {
+		_, err := runSteps("all", plan)
+		require.True(t, harness.IsUsage(err), plan)
+		require.ErrorContains(t, err, want)
+	}
+}

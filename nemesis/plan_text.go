@@ -1,0 +1,176 @@
+package nemesis
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	// stepsMax is the maximum number of steps in a plan.
+	stepsMax = 1000
+	// onlyMax is the maximum number of actions that one step can list in only(...).
+	onlyMax = 100_000
+	// actionRange is the range of the numbers of actions.
+	actionRange = "1..1000000000"
+	// seedRange is the range of the seeds of steps.
+	seedRange = "0..18446744073709551615"
+	// noneWord stands for an empty list of families.
+	noneWord = "none"
+)
+
+// listPattern matches the items between the parentheses of a list.
+var listPattern = regexp.MustCompile(`^[^)]*`)
+
+// ParsePlan parses the output of [Plan.String], ignoring indentation, blank lines and # comments. A
+// step without a seed has the seed 0. An error gives the line, the column and the expected input.
+// ParsePlan accepts any name of a step, because only the system under test knows the valid ones.
+func ParsePlan(text string) (Plan, error) {
+	var p planParser
+	for i, line := range strings.Split(text, "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		line = strings.TrimRight(line, " \t\r")
+		switch {
+		case line == "":
+			continue
+		case p.entries == entriesMax:
+			return Plan{}, fmt.Errorf("schedule, line %d: more than %d entries", i+1, entriesMax)
+		}
+		if err := p.parseLine(&scanner{text: line}); err != nil {
+			return Plan{}, fmt.Errorf("schedule, line %d, %w", i+1, err)
+		}
+	}
+	return p.plan, nil
+}
+
+// planParser builds a plan from its lines.
+type planParser struct {
+	plan Plan
+	// entries counts the entries of all schedules of the plan.
+	entries int
+}
+
+// parseLine adds the entry or the step of a line that is not blank.
+func (p *planParser) parseLine(s *scanner) error {
+	s.skipSpace()
+	start := s.pos
+	if strings.HasPrefix(s.text[start:], "+") {
+		return p.addEntry(s)
+	}
+
+	stage := Stage(s.word())
+	switch {
+	case stage != During && stage != After:
+		return s.errorAt(start, "want a time such as +1.250s, %s or %s, found %q", During, After, s.text[start:])
+	case stage == During && p.hasAfterStep():
+		return s.errorAt(start, "a %q line must precede all %q lines", During, After)
+	case len(p.plan.Steps) == stepsMax:
+		return s.errorAt(start, "more than %d steps", stepsMax)
+	}
+	step, err := s.step(stage)
+	p.plan.Steps = append(p.plan.Steps, step)
+	return err
+}
+
+// hasAfterStep reports whether the latest step belongs to the stage After.
+func (p *planParser) hasAfterStep() bool {
+	steps := p.plan.Steps
+	return len(steps) > 0 && steps[len(steps)-1].Stage == After
+}
+
+// addEntry adds an entry to the latest step of the stage After, or else to the plan's own schedule.
+func (p *planParser) addEntry(s *scanner) error {
+	schedule := &p.plan.Schedule
+	if p.hasAfterStep() {
+		schedule = &p.plan.Steps[len(p.plan.Steps)-1].Schedule
+	}
+	e, err := s.entry()
+	*schedule = append(*schedule, e)
+	p.entries++
+	return err
+}
+
+// step parses the line of a step from its name on.
+func (s *scanner) step(stage Stage) (step Step, err error) {
+	s.skipSpace()
+	step = Step{Stage: stage, Name: s.word()}
+	if step.Name == "" {
+		s.recordExpected(s.pos, "the name of a step")
+		return step, s.parseError()
+	}
+
+	// Each option may appear once, at any position.
+	options := []string{"seed", "nemesis", "only"}
+	for !s.atEnd() {
+		i := s.oneOf(options)
+		if i < 0 || !s.literal("(") {
+			return step, s.parseError()
+		}
+		switch options[i] {
+		case "seed":
+			if !s.number(&step.Seed, seedRange) {
+				err = s.parseError()
+			}
+		case "nemesis":
+			step.Families, err = s.familyNames()
+		case "only":
+			step.Only, err = s.actionNumbers()
+		}
+		if err != nil {
+			return step, err
+		}
+		if !s.literal(")") {
+			return step, s.parseError()
+		}
+		options = slices.Delete(options, i, i+1)
+	}
+	return step, nil
+}
+
+// familyNames parses a list of families as the flag -nemesis has it, and returns it in the form of
+// Step.Families.
+func (s *scanner) familyNames() ([]string, error) {
+	start := s.pos
+	families, err := ParseFamilies(s.take(listPattern))
+	if err != nil {
+		return nil, s.errorAt(start, "%v", err)
+	}
+	if len(families) == len(allFamilies) {
+		return nil, nil
+	}
+	names := []string{}
+	for _, f := range families {
+		names = append(names, f.Name)
+	}
+	return names, nil
+}
+
+// actionNumbers parses a list of numbers and ranges such as 3,7-9, which may be empty. It returns
+// them in the form of Step.Only.
+func (s *scanner) actionNumbers() ([]int, error) {
+	numbers := []int{}
+	for more := !strings.HasPrefix(s.text[s.pos:], ")"); more; more = s.literal(",") {
+		s.skipSpace()
+		start := s.pos
+		var first uint64
+		if !s.number(&first, actionRange) {
+			return nil, s.parseError()
+		}
+		last := first
+		if s.literal("-") && !s.number(&last, actionRange) {
+			return nil, s.parseError()
+		}
+		switch {
+		case last < first:
+			return nil, s.errorAt(start, "the range %d-%d is empty", first, last)
+		case uint64(len(numbers))+last-first >= onlyMax:
+			return nil, s.errorAt(start, "more than %d actions", onlyMax)
+		}
+		for n := first; n <= last; n++ {
+			numbers = append(numbers, int(n))
+		}
+	}
+	slices.Sort(numbers)
+	return slices.Compact(numbers), nil
+}
