@@ -93,6 +93,7 @@ func writeMissingIssue(c Config, s *Summary) error {
 		Verdict:      s.Verdict,
 		Replay:       s.Replay,
 		Reproduction: c.Reproduction(),
+		Stages:       plannedStages(c, plan),
 		Warnings: []string{"the run's process died, so its requests are unknown, and the faults are the planned " +
 			"ones, with times from the start of the schedule"},
 		Violations: []checker.Violation{{

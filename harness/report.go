@@ -56,6 +56,7 @@ func (s *Session) completePage(sum *Summary) report.Data {
 	page.NeedsNoFault = sum.needsNoFault()
 	page.Requests = requestsOf(s.recordedScript())
 	page.Actions = s.actions.list(true /* all */)
+	page.Stages = reportStages(sum, s.stepRuns)
 	page.Known = sum.knownForReport()
 	page.Advice = sum.Advice()
 	page.Seed = s.Seed

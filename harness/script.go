@@ -80,6 +80,7 @@ func requestsOf(script *workloads.Script) (all []report.Request) {
 			Sent:     script.Origin.Add(l.At),
 			Returned: script.Origin.Add(l.End()),
 			Text:     l.Result.Request,
+			Keys:     l.Result.Keys,
 			Response: l.Result.Response,
 			Involved: l.Result.Involved,
 			Final:    l.Phase == workloads.FinalPhase || l.Phase == workloads.QuietPhase,

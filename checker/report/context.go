@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,7 +12,7 @@ import (
 )
 
 const (
-	// contextWindow is how long before a violation an event still counts as context.
+	// contextWindow is how long before a violation a fault still counts as context.
 	contextWindow = 500 * time.Millisecond
 	// contextEventsMax is the maximum number of context events of each kind.
 	contextEventsMax = 4
@@ -30,15 +31,43 @@ type timeRange struct {
 	to   world.Time
 }
 
-// distance returns the distance of t from the range, or 0 if t is inside it.
-func (s timeRange) distance(t world.Time) time.Duration { return max(s.from.Sub(t), t.Sub(s.to), 0) }
+// instant returns the interval that has only the time t.
+func instant(t world.Time) timeRange { return timeRange{from: t, to: t} }
+
+// distance returns the time between two intervals, or 0 if they overlap.
+func (s timeRange) distance(other timeRange) time.Duration {
+	return max(s.from.Sub(other.to), other.from.Sub(s.to), 0)
+}
+
+// nearest returns the limit items whose intervals are nearest to target, the nearest first. Of equally
+// near items, it prefers the later ones. It does not modify items.
+func nearest[T any](items []T, limit int, target timeRange, interval func(T) timeRange) []T {
+	items = slices.Clone(items)
+	slices.Reverse(items)
+	slices.SortStableFunc(items, func(a, b T) int {
+		return cmp.Compare(target.distance(interval(a)), target.distance(interval(b)))
+	})
+	return head(items, limit)
+}
 
 // span returns the time range of a violation. The result is meaningful only if isTimed is true.
 func span(v *checker.Violation) timeRange {
 	if len(v.Ops) == 0 {
-		return timeRange{from: v.At, to: v.At}
+		return instant(v.At)
 	}
 	return spanOfOps(v.Ops)
+}
+
+// onset returns the time near which the cause of a violation is likeliest. For a lasting condition,
+// that is its beginning rather than its detection. If the time is unknown, it is the end of time.
+func onset(v *checker.Violation) timeRange {
+	switch {
+	case v.Since != 0:
+		return instant(v.Since)
+	case !isTimed(v):
+		return instant(Open)
+	}
+	return span(v)
 }
 
 // isTimed reports whether the time of a violation is known.
@@ -50,7 +79,7 @@ func spanOfOps(ops []checker.Op) (s timeRange) {
 	for i := range ops {
 		o := &ops[i]
 		if i == 0 {
-			s = timeRange{from: o.Invoke, to: o.Invoke}
+			s = instant(o.Invoke)
 		}
 		s.from = min(s.from, o.Invoke)
 		s.to = max(s.to, o.Invoke)
@@ -61,28 +90,17 @@ func spanOfOps(ops []checker.Op) (s timeRange) {
 	return s
 }
 
-// violationContext describes the context of a violation: faults, and the leader and range changes
-// of the regions that served its operations.
+// violationContext describes the faults during a violation, and the history of its regions.
 func violationContext(d *Data, v *checker.Violation) []string {
-	from, to := Span(v)
-	if to == 0 {
-		return nil
+	var faults []string
+	// The steps already list the faults of the first violation.
+	if from, to := Span(v); to != 0 && (len(d.Violations) == 0 || v != &d.Violations[0]) {
+		faults = faultsAround(d, from, to)
 	}
-	var all []string
-	add := func(events []string, more string) {
-		all = append(all, head(events, contextEventsMax)...)
-		if n := len(events) - contextEventsMax; n > 0 {
-			all = append(all, fmt.Sprintf(more, n))
-		}
+	if more := len(faults) - contextEventsMax; more > 0 {
+		faults = append(faults[:contextEventsMax], "and "+plural(more, "more fault"))
 	}
-	regions := v.Objects().Regions
-	// The steps already list the faults and the leaders of the first violation.
-	if len(d.Violations) == 0 || v != &d.Violations[0] {
-		add(faultsAround(d, from, to), "and %d more faults")
-		add(leadersAround(d, regions, from, to), "and %d more leader changes")
-	}
-	add(rangesAround(d, regions, from, to), "and %d more range changes")
-	return all
+	return append(faults, describeRegions(d, v)...)
 }
 
 // faultsAround describes the faults that were in force at any time in [from, to].
@@ -94,33 +112,5 @@ func faultsAround(d *Data, from, to world.Time) []string {
 			s += ": " + f.Evidence
 		}
 		return clip(s + ".")
-	})
-}
-
-// leadersAround describes the leaders that the regions elected in [from, to].
-func leadersAround(d *Data, regions []uint64, from, to world.Time) []string {
-	var all []string
-	for i, l := range d.Leaders {
-		if l.From < from || l.From > to || !slices.Contains(regions, l.Region) {
-			continue
-		}
-		s := fmt.Sprintf("Region %d: %s became leader at %s in term %d",
-			l.Region, storeName(l.Store), checker.Clock(l.From), l.Term)
-		if i > 0 && d.Leaders[i-1].Region == l.Region {
-			s += fmt.Sprintf(", after %s in term %d", storeName(d.Leaders[i-1].Store), d.Leaders[i-1].Term)
-		}
-		all = append(all, s+".")
-	}
-	return all
-}
-
-// rangesAround describes the key ranges that the regions took on in [from, to].
-func rangesAround(d *Data, regions []uint64, from, to world.Time) []string {
-	changes := xslices.Filter(d.Ranges, func(r Range) bool {
-		return r.From >= from && r.From <= to && slices.Contains(regions, r.Region)
-	})
-	return xslices.Map(changes, func(r Range) string {
-		return clip(fmt.Sprintf("Region %d covers %s as of %s.",
-			r.Region, keyRange(r.Start, r.End), checker.Clock(r.From)))
 	})
 }

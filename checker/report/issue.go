@@ -48,6 +48,7 @@ func Issue(d Data) string {
 	w.writeSummary()
 	w.writeSetup()
 	w.writeSteps()
+	w.writeRegions()
 	w.writeOutput()
 	w.writeReproduction()
 	return strings.ToValidUTF8(w.paths.hide(strings.Join(w.blocks, "\n\n")), "�") + "\n"
@@ -114,6 +115,9 @@ func (w *issueWriter) writeSummary() {
 	if s := w.story; s.Guarantee != "" {
 		w.add("**%s:** %s", s.GuaranteeLabel(), prose(s.Guarantee))
 	}
+	if s := w.story; s.Failed != "" {
+		w.add("**Concerns:** %s", prose(s.Failed))
+	}
 	for _, k := range w.d.Known {
 		w.add("**%s:** %s", k.Label(), oneLine(prose(k.Name+". "+k.Note)+" "+k.Link))
 	}
@@ -173,9 +177,22 @@ func formatStep(s step) string {
 		details = append(details, label+code(s.Result))
 	case stepFault:
 		text = strings.TrimSuffix("**Fault** "+code(s.Code)+": "+prose(s.Text), ": ")
+		if s.Actor != "" {
+			text = prose(s.Actor) + ": " + text
+		}
 		if s.Result != "" {
 			details = append(details, "effect: "+prose(s.Result))
 		}
+	case stepAction:
+		text = prose(s.Text)
+		if s.Actor != "" {
+			text = prose(s.Actor) + ": " + text
+		}
+		if s.Result != "" {
+			details = append(details, "result: "+prose(s.Result))
+		}
+	case stepPlan:
+		text = strings.TrimSuffix("**Plan** "+code(s.Code)+": "+prose(s.Text), ": ")
 	case stepInvariant:
 		text = "**Invariant violated:** " + prose(s.Text)
 	case stepFailure:
@@ -191,6 +208,14 @@ func formatStep(s step) string {
 		text += "\n" + strings.Repeat(" ", len(marker)) + "- " + detail
 	}
 	return marker + text
+}
+
+// writeRegions writes the history of the failed regions.
+func (w *issueWriter) writeRegions() {
+	if lines := describeRegions(w.d, w.v); len(lines) > 0 {
+		w.add("## History of the regions")
+		w.add("%s", xslices.Join(lines, "\n", func(line string) string { return "- " + prose(line) }))
+	}
 }
 
 // writeOutput writes the stack trace and the relevant log lines.

@@ -80,7 +80,7 @@ func TestNodeLanes(t *testing.T) {
 	d := abortedRead().withNodeNames()
 	d.Leaders = []Leader{{Region: 1, Store: 1}}
 	styles := map[string][]string{}
-	for _, lane := range newTimeline(&d, pageLimits{operations: 1}).Lanes {
+	for _, lane := range newTimeline(&d, pageLimits{operations: 1, actions: 2}).Lanes {
 		for _, item := range lane.Items {
 			styles[lane.Name] = append(styles[lane.Name], item.Style)
 		}

@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // Limits on the log lines in one page. The lines nearest to a violation have priority.
@@ -21,7 +22,7 @@ const (
 	// logLineMax bounds the text of one line, in bytes.
 	logLineMax = 300
 	// logAroundMax is the maximum number of log lines listed with a violation.
-	logAroundMax = 8
+	logAroundMax = 12
 	// logAround is the maximum time between such a line and the violation.
 	logAround = 5 * time.Second
 	// logDelayMax is how long after a violation a line about it may arrive.
@@ -55,8 +56,8 @@ type logColumns struct {
 }
 
 // logsAround returns the few log lines that are most relevant to a violation, sorted by time. It
-// prefers lines that mention its keys or errors, then errors and warnings, then lines of its regions
-// and nodes, and then the nearest. Repetitions of a message are omitted.
+// prefers lines that mention its keys or errors, then errors and warnings, then lines of its nodes, and
+// then the nearest. Repetitions of a message are omitted.
 func logsAround(d *Data, v *checker.Violation) []logRow {
 	if !isTimed(v) {
 		return nil
@@ -67,7 +68,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	})
 	var chosen []logCandidate
 	for _, c := range candidates {
-		repeats := func(o logCandidate) bool { return o.entry.Text == c.entry.Text }
+		repeats := func(o logCandidate) bool { return o.entry.Text == c.entry.Text && o.line.Region == c.line.Region }
 		if len(chosen) < logAroundMax && !slices.ContainsFunc(chosen, repeats) {
 			chosen = append(chosen, c)
 		}
@@ -88,51 +89,68 @@ type logCandidate struct {
 	entry logEntry
 	// relevance is a sum of the weights below.
 	relevance int
-	// distance is the time between the line and the end of the violation.
+	// distance is the time between the line and the end of the violation's onset.
 	distance time.Duration
 }
 
 // The weights of the reasons to list a log line.
 const (
 	nodeWeight    = 1
-	regionWeight  = 2
 	warningWeight = 2
 	errorWeight   = 4
 	clueWeight    = 6
 )
 
-// logCandidates rates the lines near a violation. It omits those that the steps or the stack show,
-// and those that the nodes logged while they started, before the first request.
-func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
-	interval := span(v)
-	from := interval.from.Add(-logAround)
-	if ops := d.ops(); len(ops) > 0 && ops[0].Invoke <= interval.from {
-		from = max(from, ops[0].Invoke)
+// logWindow returns the interval from which the log lines of a violation are chosen. It excludes the
+// start of the nodes, unless the violation precedes the first request, and whatever preceded the step
+// of the plan in which the violation occurred.
+func logWindow(d *Data, v *checker.Violation) timeRange {
+	began := onset(v).from
+	window := timeRange{from: began.Add(-logAround), to: span(v).to.Add(logDelayMax)}
+	if ops := d.ops(); len(ops) > 0 && ops[0].Invoke <= began {
+		window.from = max(window.from, ops[0].Invoke)
 	}
-	regions := v.Objects().Regions
-	nodes := slices.Concat(xslices.Map(v.Objects().Nodes, d.nodeName), namePattern.FindAllString(v.Title(), -1))
+	if stage := d.stageOf(v); stage.Kind == AfterStage && stage.From <= began {
+		window.from = stage.From
+	}
+	return window
+}
+
+// logCandidates rates the lines near a violation. It omits those that the steps or the stack show, and
+// those about regions or stores that are unrelated to the violation.
+func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
+	window := logWindow(d, v)
+	target := instant(onset(v).to)
+	focus := NewFocus(v, d.Ranges)
+	nodes := xslices.Map(focus.Failed.Nodes, d.nodeName)
+	bystanders := xslices.Map(focus.Bystanders, d.nodeName)
+	isUnrelated := func(l *nodelog.Line) bool {
+		if l.Region == 0 {
+			return slices.Contains(bystanders, l.Node)
+		}
+		// A lagging replica may still be in a state that its region has left.
+		return focus.Rate(world.Objects{Regions: []uint64{l.Region}}, l.At.Add(-logAround), l.At) == Unrelated
+	}
 	clues := cluesOf(v)
 	for i := range d.Logs {
 		l := &d.Logs[i]
-		if l.At < from || l.At.Sub(interval.to) > logDelayMax || strings.Contains(v.Stack, l.Message()) {
+		if window.distance(instant(l.At)) > 0 || isUnrelated(l) || strings.Contains(v.Stack, l.Message()) {
 			continue
 		}
-		c := logCandidate{line: l, entry: parseLogLine(l), distance: l.At.Sub(interval.to).Abs()}
+		c := logCandidate{line: l, entry: parseLogLine(l), distance: target.distance(instant(l.At))}
 		switch c.entry.Level {
 		case levelHarness:
 			continue
 		case levelWarn:
-			c.relevance = warningWeight
+			c.relevance += warningWeight
 		case levelError:
-			c.relevance = errorWeight
+			c.relevance += errorWeight
 		}
 		if slices.Contains(nodes, l.Node) {
 			c.relevance += nodeWeight
 		}
-		if l.Region == 0 || slices.Contains(regions, l.Region) {
-			c.relevance += regionWeight
-		}
-		if slices.ContainsFunc(clues, func(clue string) bool { return strings.Contains(l.Text, clue) }) {
+		// The lines of other people's servers have no fields for their keys and streams.
+		if l.Event == "" && slices.ContainsFunc(clues, func(clue string) bool { return strings.Contains(l.Text, clue) }) {
 			c.relevance += clueWeight
 		}
 		all = append(all, c)
@@ -142,10 +160,9 @@ func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
 
 // cluesOf returns the keys of a violation, and the innermost causes of its operations' errors.
 func cluesOf(v *checker.Violation) []string {
-	clues := []string{v.Key}
+	clues := slices.Clone(head(v.Objects().Keys, opsMax))
 	for _, o := range head(v.Ops, opsMax) {
-		cause := o.Err[strings.LastIndex(o.Err, ":")+1:]
-		clues = append(clues, o.Key, strings.TrimSpace(cause))
+		clues = append(clues, strings.TrimSpace(o.Err[strings.LastIndex(o.Err, ":")+1:]))
 	}
 	return slices.DeleteFunc(clues, func(clue string) bool { return len(clue) < clueMin })
 }
@@ -158,7 +175,7 @@ func nearestLines(all []nodelog.Line, indexes []int, ranges []timeRange, limit i
 		for _, i := range indexes {
 			distance[i] = math.MaxInt64
 			for _, s := range ranges {
-				distance[i] = min(distance[i], s.distance(all[i].At))
+				distance[i] = min(distance[i], s.distance(instant(all[i].At)))
 			}
 		}
 		slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(distance[a], distance[b]) })
@@ -175,8 +192,8 @@ func (p *timelineData) packLogs(d *Data, limit int) {
 	*c = logColumns{All: len(d.Logs), At: []int64{}, Node: []int{}, Region: []int{}}
 	var ranges []timeRange
 	for i := range d.Violations {
-		if v := &d.Violations[i]; isTimed(v) && len(ranges) < violationsMax {
-			ranges = append(ranges, span(v))
+		if v := &d.Violations[i]; isTimed(v) && i < violationsMax {
+			ranges = append(ranges, span(v), onset(v))
 		}
 	}
 

@@ -40,13 +40,14 @@ func TestLogsAroundAViolation(t *testing.T) {
 	warning := logEntry{Level: levelWarn, Text: "of no region, in two lines"}
 	require.Contains(t, rows, logRow{At: at, Node: "pd", logEntry: warning})
 	for _, r := range rows {
-		require.Contains(t, []string{"", "region 1003"}, r.Region, "only that region served the operations")
+		require.Contains(t, []string{"", "region 1003", "region 1008"}, r.Region,
+			"only these regions served the operations or have their key")
 	}
 
 	broken := checker.Violation{Check: "two leaders in one term", At: 7 * second}
 	rows = logsAround(&d, &broken)
-	require.Equal(t, "line 6996", rows[0].Text)
-	require.Equal(t, "line 7003", rows[len(rows)-1].Text)
+	require.Equal(t, "line 6994", rows[0].Text)
+	require.Equal(t, "line 7005", rows[len(rows)-1].Text)
 	broken.At = 0
 	require.Empty(t, logsAround(&d, &broken), "the violation has no time")
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,8 +11,13 @@ import (
 	"ordeal/world"
 )
 
-// clusterLane is the name of the lane for what concerns no particular node.
-const clusterLane = "cluster"
+// Names of the lanes that belong to no node. Each kind of step has a lane too, for its requests.
+const (
+	// clusterLane has what concerns no particular node.
+	clusterLane = "cluster"
+	// planLane has the stages of the run.
+	planLane = "plan"
+)
 
 // nodeLane is the lane of one node on the timeline.
 type nodeLane struct {
@@ -22,7 +28,7 @@ type nodeLane struct {
 // laneItem is an interval in a lane.
 type laneItem struct {
 	// Style is "leader", "fault", "idle" for a fault without effect, "removed" for one that shrinking
-	// removed, "action", "request" or "wrong".
+	// removed, "step" for a step of the plan, "stage" for another stage, "action", "request" or "wrong".
 	Style string `json:"style"`
 	From  int64  `json:"from"`
 	To    int64  `json:"to"`
@@ -32,15 +38,22 @@ type laneItem struct {
 	Text string `json:"text"`
 }
 
-// packLanes fills in the lanes of the nodes: their leaderships, their faults, and the requests among
-// the steps of the first violation.
-func (p *timelineData) packLanes(d *Data) {
+// packLanes fills in the lane of the plan, and those of the nodes: their leaderships, their faults, at
+// most actionsMax actions, and the requests among the steps of the first violation.
+func (p *timelineData) packLanes(d *Data, actionsMax int) {
 	p.Lanes = []nodeLane{}
+	for _, s := range d.Stages {
+		item := laneItem{Style: "stage", Label: s.Name, Text: clip(cmp.Or(s.Line, s.Name) + "\n" + s.About)}
+		if s.Step != 0 {
+			item.Style = "step"
+		}
+		p.addToLane(planLane, timeRange{from: s.From, to: s.To}, item)
+	}
 	for _, n := range d.Nodes {
 		p.Lanes = append(p.Lanes, nodeLane{Name: n.Name, Items: []laneItem{}})
 	}
 	for _, s := range head(relevantLeaderships(d), faultsDrawnMax) {
-		p.addToLane(d, s.node, s.timeRange, laneItem{Style: "leader", Text: s.Text})
+		p.addToLane(d.laneOf(s.node), s.timeRange, laneItem{Style: "leader", Text: s.Text})
 	}
 	for i, f := range head(d.Faults, faultsDrawnMax) {
 		item := laneItem{Style: "fault", Label: clip(kindOf(f.Fault)), Text: clip(f.Fault + "\n" + f.Evidence)}
@@ -52,11 +65,11 @@ func (p *timelineData) packLanes(d *Data) {
 			item.Text += "\nno effect"
 		}
 		for _, id := range nodesOfFault(d, f) {
-			p.addToLane(d, id, timeRange{from: f.From(), to: f.To()}, item)
+			p.addToLane(d.laneOf(id), timeRange{from: f.From(), to: f.To()}, item)
 		}
 	}
-	for _, a := range head(d.Actions, faultsDrawnMax) {
-		p.addToLane(d, a.Node, timeRange{from: a.At, to: a.At}, laneItem{Style: "action", Text: clip(a.Text)})
+	for _, a := range nearestActions(d, actionsMax) {
+		p.addAction(d, a)
 	}
 	if len(d.Violations) == 0 || d.Source != "" {
 		return
@@ -69,16 +82,38 @@ func (p *timelineData) packLanes(d *Data) {
 		if s.Wrong {
 			item.Style = "wrong"
 		}
-		p.addToLane(d, s.node, s.timeRange, item)
+		p.addToLane(d.laneOf(s.node), s.timeRange, item)
 	}
 }
 
-// addToLane adds an item to the lane of a node, or to clusterLane if id is 0.
-func (p *timelineData) addToLane(d *Data, id world.NodeID, during timeRange, item laneItem) {
-	name := clusterLane
-	if id != 0 {
-		name = d.nodeName(id)
+// addAction adds an action to the lanes of the nodes that it has disturbed, or else to that of its step.
+func (p *timelineData) addAction(d *Data, a Action) {
+	item := laneItem{Style: "action", Text: clip(a.Text)}
+	if a.StepName != "" {
+		item.Text = a.StepName + ": " + item.Text
 	}
+	if a.Result != "" {
+		item.Text += "\n→ " + clip(a.Result)
+	}
+	lanes := xslices.Map(a.reach().Nodes, d.laneOf)
+	if len(lanes) == 0 {
+		lanes = []string{cmp.Or(a.StepName, clusterLane)}
+	}
+	for _, lane := range lanes {
+		p.addToLane(lane, a.interval(), item)
+	}
+}
+
+// laneOf returns the name of the lane of a node, or clusterLane if id is 0.
+func (d *Data) laneOf(id world.NodeID) string {
+	if id == 0 {
+		return clusterLane
+	}
+	return d.nodeName(id)
+}
+
+// addToLane adds an item to the lane with the given name, which it creates if necessary.
+func (p *timelineData) addToLane(name string, during timeRange, item laneItem) {
 	at := slices.IndexFunc(p.Lanes, func(l nodeLane) bool { return l.Name == name })
 	if at < 0 {
 		at = len(p.Lanes)

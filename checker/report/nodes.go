@@ -85,6 +85,11 @@ func (d Data) withNodeNames() Data {
 		f.Evidence = d.rename(storeInFault, f.Evidence)
 		return f
 	})
+	d.Actions = xslices.Map(d.Actions, func(a Action) Action {
+		a.Text = d.rename(storeInMessage, a.Text)
+		a.Result = d.rename(storeInMessage, a.Result)
+		return a
+	})
 	d.FaultDescriptions = xslices.Map(d.FaultDescriptions, func(text string) string {
 		return storeAsNoun.ReplaceAllString(d.rename(storeInFault, text), "node$1")
 	})
@@ -111,6 +116,9 @@ func (d *Data) renameInViolation(v checker.Violation) checker.Violation {
 
 // rename replaces each match of pattern that captures an ID with the name of that node.
 func (d *Data) rename(pattern *regexp.Regexp, text string) string {
+	if pattern == storeInMessage && !strings.Contains(text, "store ") {
+		return text // a run has thousands of actions
+	}
 	return pattern.ReplaceAllStringFunc(text, func(match string) string {
 		id, err := strconv.Atoi(strings.Join(pattern.FindStringSubmatch(match)[1:], ""))
 		if err != nil {
@@ -124,6 +132,9 @@ func (d *Data) rename(pattern *regexp.Regexp, text string) string {
 func (d *Data) isRemoved(i int) bool {
 	return d.Shrinking != nil && slices.Contains(d.Shrinking.RemovedFaults, i)
 }
+
+// isShrunk reports whether the run is as small as shrinking could make it.
+func (d *Data) isShrunk() bool { return d.Shrinking != nil && d.Shrunk == nil }
 
 // relevantLeaderships returns a step for each leadership in the regions of the first violation, or
 // in the only region.

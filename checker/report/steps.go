@@ -13,18 +13,13 @@ import (
 	"ordeal/world"
 )
 
-// The steps of a failure are one numbered sequence of requests, faults and events. A small run is
-// listed completely. Of a large one, the steps are the counterexample and the latest faults, which
-// are likely causes, not proven ones.
+// The steps of a failure are one numbered sequence of requests, faults, actions and events, with the
+// steps of the plan to which they belong. A small run is listed completely. Of a large one, the steps
+// are the counterexample and what concerns the failed objects, which are likely causes, not proven ones.
 
-// Limits on the steps of each kind. The latest are kept.
 const (
-	// faultStepsMax applies unless shrinking has selected the faults.
-	faultStepsMax = 6
-	// shrunkFaultStepsMax applies if it has.
-	shrunkFaultStepsMax = 30
-	actionStepsMax      = 10
-	leaderStepsMax      = 4
+	// leaderStepsMax bounds the elections among the steps.
+	leaderStepsMax = 4
 	// overlapsMax bounds the concurrent steps that one step names.
 	overlapsMax = 5
 )
@@ -36,29 +31,34 @@ const outageMin = time.Second
 const (
 	stepRequest   = "request"
 	stepFault     = "fault"
+	stepAction    = "action"
+	stepPlan      = "plan"
+	stepStage     = "stage"
 	stepInvariant = "invariant"
 	stepEvent     = "event"
 	stepFailure   = "failure"
 )
 
-// step is a request, a fault or an event on the way to a violation.
+// step is a request, a fault, an action, a stage or an event on the way to a violation.
 type step struct {
 	// timeRange starts at 0 if the time is unknown, and ends at Open if no response arrived.
 	timeRange
 	// node received the request. It is 0 if it is unknown, and in other kinds of steps.
 	node world.NodeID
+	// position is that of the plan's step to which a fault or an action belongs, or 0.
+	position int
 
 	// Number counts from 1.
 	Number int
 	// Kind is one of the kinds of steps above.
 	Kind string
-	// Actor names the client and the node of a request.
+	// Actor names the client and the node of a request, or the step of the plan at position.
 	Actor string
-	// Code is the request, or the title of the fault.
+	// Code is the request, the title of the fault, or the line of the plan.
 	Code string
-	// Text describes a fault or an event.
+	// Text describes any step other than a request.
 	Text string
-	// Result is the response to a request, or the effect of a fault.
+	// Result is the response to a request or an action, or the effect of a fault.
 	Result string
 	// Notes has details, such as the part of a request that matters.
 	Notes []string
@@ -92,6 +92,13 @@ type stepList struct {
 	v *checker.Violation
 	// end is the time of the violation, or Open if it is unknown.
 	end world.Time
+	// onset is the result of the function of that name.
+	onset timeRange
+	// stage is the stage of the violation, or zero if that is unknown.
+	stage Stage
+	focus Focus
+	// omitsRequests is set if steps lacks requests that preceded the violation.
+	omitsRequests bool
 	// steps is in no particular order.
 	steps []step
 	// omissions describes what was left out.
@@ -101,11 +108,19 @@ type stepList struct {
 // listSteps returns the steps of the first violation, and phrases that describe what they omit.
 func listSteps(d *Data) (steps []step, omissions []string) {
 	v := &d.Violations[0]
-	l := &stepList{d: d, v: v, end: cmp.Or(span(v).to, Open)}
+	l := &stepList{
+		d:     d,
+		v:     v,
+		end:   cmp.Or(span(v).to, Open),
+		onset: onset(v),
+		stage: d.stageOf(v),
+		focus: NewFocus(v, d.Ranges),
+	}
 	l.addFaults()
 	l.addActions()
-	l.addLeaders()
 	l.addRequests()
+	l.addStages()
+	l.addLeaders()
 	if d.Cause != nil {
 		l.steps = append(l.steps, eventStep(stepInvariant, d.Cause.At, describeCause(d.Cause)))
 	}
@@ -114,9 +129,10 @@ func listSteps(d *Data) (steps []step, omissions []string) {
 		l.addEvents()
 	}
 
-	// Events without a time directly precede the failure.
+	// Events and steps of the plan without a time directly precede the failure.
 	position := func(s step) world.Time {
-		if s.Kind == stepFailure || (s.Kind == stepEvent && s.from == 0) {
+		isUntimed := s.timeRange == timeRange{}
+		if s.Kind == stepFailure || (isUntimed && (s.Kind == stepEvent || s.Kind == stepPlan)) {
 			return Open
 		}
 		return s.from
@@ -140,12 +156,14 @@ func describeCause(v *checker.Violation) string {
 
 // eventStep returns a step without a duration.
 func eventStep(kind string, at world.Time, text string) step {
-	return step{timeRange: timeRange{from: at, to: at}, Kind: kind, Text: clipTo(text, requestMax)}
+	return step{timeRange: instant(at), Kind: kind, Text: clipTo(text, requestMax)}
 }
 
 // overlaps names the earlier steps that had not ended when s began.
 func overlaps(s step, earlier []step) string {
-	inProgress := func(e step) bool { return s.from > 0 && e.to > s.from }
+	// A stage lasts throughout its own steps, so naming it would add nothing.
+	isStage := func(s step) bool { return s.Kind == stepPlan || s.Kind == stepStage }
+	inProgress := func(e step) bool { return s.from > 0 && e.to > s.from && !isStage(e) }
 	numbers := xslices.Select(earlier, inProgress, func(e step) string { return strconv.Itoa(e.Number) })
 	switch {
 	case len(numbers) == 0:
@@ -165,94 +183,41 @@ func (l *stepList) omit(n int, thing, qualifier string) {
 	}
 }
 
-// addLatest adds the limit steps that began last. thing names one of the others.
-func (l *stepList) addLatest(steps []step, limit int, thing string) {
-	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.from, b.from) })
-	l.steps = append(l.steps, tail(steps, limit)...)
-	l.omit(len(steps)-limit, "earlier "+thing, "")
+// addLeaders adds the elections that preceded the violation. Those of a system with several regions
+// appear in describeRegions instead.
+func (l *stepList) addLeaders() {
+	if l.d.hasSeveralRegions() {
+		return
+	}
+	all := xslices.Filter(relevantLeaderships(l.d), func(s step) bool { return s.from <= l.end })
+	for _, s := range nearest(all, leaderStepsMax, l.onset, func(s step) timeRange { return s.timeRange }) {
+		l.steps = append(l.steps, eventStep(stepEvent, max(s.from, 1), s.Text))
+	}
+	l.omit(len(all)-leaderStepsMax, "leader change", "further from the failure")
 }
 
-// addFaults adds the faults that may have caused the violation.
-func (l *stepList) addFaults() {
-	var steps []step
-	removed := 0
-	for i, f := range l.d.Faults {
-		if l.d.isRemoved(i) {
-			removed++
-		} else if l.mayBeCause(f) {
-			steps = append(steps, step{
-				timeRange: timeRange{from: f.From(), to: f.To()},
-				Kind:      stepFault,
-				Code:      clip(f.Fault),
-				Text:      clip(itemAt(l.d.FaultDescriptions, i)),
-				Result:    clip(f.Evidence),
-			})
-		}
-	}
-	limit := faultStepsMax
-	if l.d.Shrinking != nil {
-		limit = shrunkFaultStepsMax
-	}
-	l.addLatest(steps, limit, "fault")
-	l.omit(removed, "fault", "that shrinking removed")
-	l.omit(len(l.d.Faults)-removed-len(steps), "fault", "that came later or had no related effect")
-}
-
-// mayBeCause reports whether f preceded the violation, and either survived shrinking or may have
-// had an effect that was not confined to other regions.
-func (l *stepList) mayBeCause(f world.FaultRecord) bool {
-	if f.From() > l.end {
-		return false
-	}
-	if l.d.Shrinking != nil {
-		return true
-	}
-	regions := l.v.Objects().Regions
-	shared := slices.ContainsFunc(f.Regions, func(id uint64) bool { return slices.Contains(regions, id) })
-	// Of overlapping faults, only one may be credited with the effect.
-	inForce := f.Evidence != "" && f.To() >= span(l.v).from
-	return (f.TookEffect || inForce) && (shared || len(f.Regions) == 0 || len(regions) == 0)
-}
-
-// addActions adds the actions that preceded the violation.
-func (l *stepList) addActions() {
-	var steps []step
-	for _, a := range l.d.Actions {
-		if a.At > l.end {
+// addOutage adds the last successful operation on the failed keys, or else on any key, if clients kept
+// trying long after it. A violation with the field Since has events of its own for that.
+func (l *stepList) addOutage() {
+	keys := l.focus.keys()
+	var lastSuccess, lastAttempt world.Time
+	for _, o := range l.d.ops() {
+		if o.Invoke > l.end || (keys.HasKeys() && !keys.HasKey(o.Key)) {
 			continue
 		}
-		text := a.Text
-		if a.Node != 0 {
-			text = l.d.nodeName(a.Node) + ": " + text
-		}
-		steps = append(steps, eventStep(stepEvent, a.At, text))
-	}
-	l.addLatest(steps, actionStepsMax, "node event")
-}
-
-// addLeaders adds the elections that preceded the violation.
-func (l *stepList) addLeaders() {
-	var steps []step
-	for _, leadership := range relevantLeaderships(l.d) {
-		if leadership.from <= l.end {
-			steps = append(steps, eventStep(stepEvent, max(leadership.from, 1), leadership.Text))
+		lastAttempt = max(lastAttempt, o.Invoke)
+		if o.Outcome == checker.Ok {
+			lastSuccess = max(lastSuccess, o.Return)
 		}
 	}
-	l.addLatest(steps, leaderStepsMax, "leader change")
-}
-
-// addOutage adds the last successful operation, if clients kept trying long after it.
-func (l *stepList) addOutage() {
-	ops := l.d.ops()
-	last := world.Time(0)
-	for i := range ops {
-		if ops[i].Outcome == checker.Ok {
-			last = max(last, ops[i].Return)
-		}
+	if l.v.Since != 0 || lastSuccess == 0 || lastAttempt <= lastSuccess || l.v.At.Sub(lastSuccess) <= outageMin {
+		return
 	}
-	if last > 0 && l.v.At.Sub(last) > outageMin && ops[len(ops)-1].Invoke > last {
-		l.steps = append(l.steps, eventStep(stepEvent, last, "last successful operation"))
+	text := "last successful operation"
+	if keys.HasKeys() {
+		text += " on the failed keys"
 	}
+	l.steps = append(l.steps, eventStep(stepEvent, lastSuccess, text))
 }
 
 // addEvents adds the events of a violation that has no operations, and the failure itself.

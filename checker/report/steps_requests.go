@@ -14,9 +14,9 @@ import (
 const (
 	// requestStepsMax is the number of requests up to which all are listed.
 	requestStepsMax = 50
-	// latestRequestsMax is the number of requests that are listed from a larger run whose violation
-	// has neither a counterexample nor a sequence of events.
-	latestRequestsMax = 8
+	// relatedRequestsMax is the number of requests that are listed from a larger run whose violation
+	// has no counterexample.
+	relatedRequestsMax = 5
 	// requestMax bounds the text of a request or a response, in bytes.
 	requestMax = 1500
 )
@@ -67,13 +67,33 @@ func (l *stepList) selectRequests() []Request {
 		l.omit(len(all)-len(before), "request", "after the failure or of the final checks")
 		return before
 	}
-	if len(l.v.Ops) == 0 && len(l.v.Events) <= 1 {
-		l.omit(len(all)-latestRequestsMax, "request", "other than the last before the failure")
-		return tail(before, latestRequestsMax)
+	l.omitsRequests = true
+	chosen := tail(xslices.Filter(before, func(r Request) bool { return r.Involved }), opsMax)
+	if len(l.v.Ops) > 0 || len(chosen) > 0 {
+		l.omit(len(all)-len(chosen), "request", "outside the counterexample")
+		return chosen
 	}
-	involved := tail(xslices.Filter(before, func(r Request) bool { return r.Involved }), opsMax)
-	l.omit(len(all)-len(involved), "request", "outside the counterexample")
-	return involved
+	chosen = l.relatedRequests(before)
+	l.omit(len(all)-len(chosen), "request", "for other keys or further from the failure")
+	return chosen
+}
+
+// relatedRequests returns a few requests for a violation without a counterexample: those nearest to it
+// that concern its keys. A step on the healed system does not depend on single requests of the workload.
+func (l *stepList) relatedRequests(all []Request) []Request {
+	if l.stage.Kind == AfterStage {
+		return nil
+	}
+	interval := func(r Request) timeRange { return timeRange{from: r.Sent, to: r.Returned} }
+	related := xslices.Filter(all, func(r Request) bool {
+		return l.focus.Rate(world.Objects{Keys: r.Keys}, r.Sent, r.Returned) != Unrelated
+	})
+	if onKeys := xslices.Filter(related, func(r Request) bool { return len(r.Keys) > 0 }); len(onKeys) > 0 {
+		related = onKeys
+	}
+	related = nearest(related, relatedRequestsMax, l.onset, interval)
+	slices.Reverse(related) // simultaneous requests keep their order
+	return related
 }
 
 // enclosingRequest returns the index of the request that an operation of the counterexample is a part

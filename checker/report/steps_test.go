@@ -50,5 +50,5 @@ func TestSteps(t *testing.T) {
 		"6.000–7.000 s request get x",
 	}, got)
 	require.Equal(t, "during steps 1, 2, 3", steps[4].During)
-	require.Equal(t, []string{"3 faults that came later or had no related effect"}, omissions)
+	require.Equal(t, []string{"2 faults without an effect on what failed", "1 fault after the failure"}, omissions)
 }

@@ -18,6 +18,8 @@ type story struct {
 	Expected string
 	// Guarantee states the violated property.
 	Guarantee string
+	// Failed names the keys, regions and nodes by which the steps were chosen, or is "".
+	Failed string
 	// Steps lists what led to the violation, in order.
 	Steps []step
 	// Scope has sentences about shrinking, and about what Steps omits.
@@ -34,6 +36,7 @@ func newStory(d *Data) *story {
 	steps, omissions := listSteps(d)
 	s.Steps = steps
 	if d.Source == "" {
+		s.Failed = describeFocus(d, NewFocus(v, d.Ranges))
 		s.Scope = append(s.Scope, describeShrinking(d))
 	}
 	if len(omissions) > 0 {

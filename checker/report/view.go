@@ -42,14 +42,6 @@ const (
 	stackMax = 32 << 10
 )
 
-// The height of porcupine's visualization, in pixels, is a base plus one lane for each client, up
-// to pictureLanesMax.
-const (
-	pictureBaseHeight = 100
-	pictureLaneHeight = 50
-	pictureLanesMax   = 10
-)
-
 // view is the input of the template. Its lists are truncated, and hide those of the same name in
 // Data. A field whose name starts with More is the number of omitted entries, if it is positive.
 type view struct {
@@ -98,8 +90,10 @@ type view struct {
 	Kinds []kindRow
 	// OperatorKinds summarizes PD's operators by kind.
 	OperatorKinds []operatorRow
-	Faults        []faultRow
-	MoreFaults    int
+	// Steps lists the steps of the plan with their actions.
+	Steps      []stepRow
+	Faults     []faultRow
+	MoreFaults int
 	// FinalRegions lists the regions at the end of the run.
 	FinalRegions     []Region
 	MoreFinalRegions int
@@ -119,56 +113,14 @@ type pair struct {
 	Text string
 }
 
-// violation is the view of one violated property.
-type violation struct {
-	Check   string
-	Message string
-	Stack   string
-	// Times is the number of violations of this property, or "" if there is only one.
-	Times string
-	// Guarantee states the violated property.
-	Guarantee string
-	// Drawing is nil if there are no operations, or too many.
-	Drawing *drawing
-	// Rows lists the operations of the counterexample.
-	Rows []opRow
-	// More is the number of operations that Rows omits.
-	More int
-	// Noted is set if any row has a note.
-	Noted bool
-	// Traced is set if any row has a node or a log position.
-	Traced bool
-	// Around describes concurrent faults and cluster changes.
-	Around []string
-	// Logs holds the log lines nearest to the violation.
-	Logs []logRow
-	// Mark is the index of the violation's timeline mark, or -1 if it has none.
-	Mark int
-	// Picture is porcupine's visualization as an HTML page, or "".
-	Picture string
-	// PictureHeight is the height of the visualization in pixels, with one lane per client.
-	PictureHeight int
-	// Lost explains why an existing visualization was omitted.
-	Lost string
-}
-
-// opRow is an operation of a counterexample. Class is its CSS class.
-type opRow struct {
-	*checker.Op
-	// Node names the node that received the operation, or is "".
-	Node string
-	// Request is the enclosing request, or "".
-	Request string
-	Note    string
-	Class   string
-}
-
 // faultRow is a fault and the index of the color of its kind.
 type faultRow struct {
 	world.FaultRecord
 	Color int
 	// Removed is set if shrinking has removed the fault.
 	Removed bool
+	// StepName names the step of the plan whose schedule has the fault, or is "".
+	StepName string
 }
 
 // operatorRow summarizes PD's operators of one kind.
@@ -201,6 +153,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		Kinds:            kindRows(d.ops()),
 		OperatorKinds:    operatorRows(d.Operators),
 		Faults:           faultRows(head(d.Faults, faultRowsMax)),
+		Steps:            stepRows(d, size.actions),
 		MoreFaults:       len(d.Faults) - faultRowsMax,
 		FinalRegions:     head(d.Regions, regionRowsMax),
 		MoreFinalRegions: len(d.Regions) - regionRowsMax,
@@ -208,6 +161,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 
 	for i := range v.Faults {
 		v.Faults[i].Removed = d.isRemoved(i)
+		v.Faults[i].StepName = d.stageOfStep(v.Faults[i].Step).Name
 	}
 	v.addFailure(d)
 	for _, full := range head(d.Reasons, reasonsMax) {
@@ -233,51 +187,6 @@ func (v *view) addFailure(d *Data) {
 	if check := cmp.Or(d.DetectedBy, d.Violations[0].Check); !strings.EqualFold(check, v.Headline) {
 		v.DetectedBy = check
 	}
-}
-
-// addViolations adds the first violation of each property, with the number of occurrences.
-func (v *view) addViolations(d *Data, size pageLimits) {
-	// mark counts the timed violations, as newTimeline does when it assigns their marks.
-	mark := -1
-	times := map[string]int{}
-	// counted holds the wrong responses so far. Several checkers may report the same one.
-	counted := map[string]bool{}
-	for i := range d.Violations {
-		from := &d.Violations[i]
-		if isTimed(from) {
-			mark++
-		}
-		name := cmp.Or(from.Anomaly, from.Check)
-		if len(from.Ops) == 0 && from.Count > times[name] {
-			// The first violation of an invariant carries the total count.
-			times[name] = from.Count
-		} else if response := fmt.Sprint(name, from.Wrong); len(from.Ops) > 0 && from.Wrong != 0 {
-			if !counted[response] {
-				times[name]++
-			}
-			counted[response] = true
-		} else if len(from.Ops) > 0 || from.Count == 0 {
-			times[name]++
-		}
-		listed := slices.ContainsFunc(v.Violations, func(v violation) bool { return v.Check == name })
-		if listed || len(v.Violations) == violationsMax {
-			continue
-		}
-		shown := newViolation(d, from, i < size.pictures)
-		shown.Mark = -1
-		if isTimed(from) {
-			shown.Mark = mark
-		}
-		v.Violations = append(v.Violations, shown)
-	}
-
-	v.MoreViolations = len(times) - len(v.Violations)
-	for i := range v.Violations {
-		if n := times[v.Violations[i].Check]; n > 1 {
-			v.Violations[i].Times = formatCount(n)
-		}
-	}
-	v.Further = v.Violations[min(1, len(v.Violations)):]
 }
 
 // spanMin is the minimum duration of an imported history for which a timeline is drawn. The time
@@ -331,63 +240,6 @@ func (v *view) addChecks(d *Data) {
 	}
 	v.Checks = slices.Concat(broken, idle, held)
 	v.Idle = len(idle)
-}
-
-// newViolation returns the view of one violation. Unless picture is set, a note replaces
-// porcupine's visualization.
-func newViolation(d *Data, from *checker.Violation, picture bool) violation {
-	v := violation{
-		Check:     cmp.Or(from.Anomaly, from.Check),
-		Message:   clip(from.Message),
-		Drawing:   newDrawing(from),
-		Rows:      opRows(d, from),
-		Guarantee: guaranteeOf(d, from),
-		Stack:     clipTo(from.Stack, stackMax),
-		Around:    violationContext(d, from),
-		Logs:      logsAround(d, from),
-	}
-
-	if len(from.Ops) == 0 && from.Headline != "" {
-		v.Message = clip(observed(from))
-	}
-	v.More = len(from.Ops) - len(v.Rows)
-	v.Noted = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Note != "" })
-	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Region != 0 || r.Node != "" })
-
-	switch {
-	case len(from.Picture) == 0:
-	case !picture:
-		v.Lost = "Porcupine's visualization is omitted to keep this file small."
-	case len(from.Picture) > pictureMax:
-		v.Lost = fmt.Sprintf("Porcupine's visualization is omitted because of its size (%d KiB).",
-			len(from.Picture)>>10)
-	default:
-		v.Picture = string(from.Picture)
-		lanes := min(len(clientsOf(from.Ops)), pictureLanesMax)
-		v.PictureHeight = pictureBaseHeight + pictureLaneHeight*lanes
-	}
-	return v
-}
-
-// opRows returns the rows of the first opsMax operations of v, and marks the wrong one.
-func opRows(d *Data, v *checker.Violation) []opRow {
-	var rows []opRow
-	for i := range head(v.Ops, opsMax) {
-		o := &v.Ops[i]
-		row := opRow{Op: o, Class: string(o.Outcome)}
-		row.Request = clipTo(itemAt(v.Requests, i), requestMax)
-		if o.Store != 0 {
-			row.Node = d.nodeName(world.NodeID(o.Store))
-		}
-		if i < len(v.Notes) {
-			row.Note = clip(v.Notes[i])
-		}
-		if o.ID != 0 && o.ID == v.Wrong {
-			row.Class += " wrong"
-		}
-		rows = append(rows, row)
-	}
-	return rows
 }
 
 // faultRows gives each kind of fault a color, in order of first occurrence.

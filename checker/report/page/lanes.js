@@ -69,6 +69,8 @@ const NODE_STYLES = {
   fault: {strip: 1, hue: 'unknown'},
   idle: {strip: 1, hue: 'unknown', outline: true},
   removed: {strip: 1, hue: 'unknown', dimmed: true},
+  step: {strip: 1, hue: 'read'},
+  stage: {strip: 1, hue: 'soft', dimmed: true},
   action: {strip: 2, hue: 'ink'},
   request: {strip: 2, hue: 'write', numbered: true},
   wrong: {strip: 2, hue: 'bad', numbered: true},

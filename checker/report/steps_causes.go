@@ -1,0 +1,191 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+
+	"ordeal/internal/xslices"
+)
+
+// A run that was not shrunk has hundreds of faults and actions. The steps list those that concern the
+// violation's Focus, and of these the ones nearest in time. The page's tables have the others.
+
+// causeLimits bounds the faults, or the actions, among the steps.
+type causeLimits struct {
+	// total bounds them all.
+	total int
+	// direct bounds those of the relevance Direct. It leaves room for disturbances of the nodes.
+	direct int
+}
+
+var (
+	faultLimits  = causeLimits{total: 8, direct: 6}
+	actionLimits = causeLimits{total: 16, direct: 12}
+	// shrunkLimits applies to what has survived shrinking. If no more than total have, all are listed.
+	shrunkLimits = causeLimits{total: 30, direct: 24}
+)
+
+const (
+	// inertStepsMax bounds the actions without an effect, which can reveal a bug but hardly cause one.
+	inertStepsMax = 2
+	// remoteStepsMax bounds the faults, or the actions, that precede the step of the plan in which the
+	// violation occurred. That step began on a healthy system.
+	remoteStepsMax = 2
+)
+
+// cause is a fault or an action that may have led to the violation.
+type cause struct {
+	step
+	relevance Relevance
+	// inert is set if it has certainly changed nothing.
+	inert bool
+}
+
+// addFaults adds the faults that may have caused the violation.
+func (l *stepList) addFaults() {
+	var causes []cause
+	removed := 0
+	for i, f := range l.d.Faults {
+		if l.d.isRemoved(i) {
+			removed++
+			continue
+		}
+		c := cause{relevance: l.focus.RateFault(f)}
+		c.step = step{
+			timeRange: timeRange{from: f.From(), to: f.To()},
+			position:  f.Step,
+			Kind:      stepFault,
+			Actor:     l.d.stageOfStep(f.Step).Name,
+			Code:      clip(f.Fault),
+			Text:      clip(itemAt(l.d.FaultDescriptions, i)),
+			Result:    clip(f.Evidence),
+		}
+		// Of overlapping faults, only one may be credited with the effect.
+		inForce := f.Evidence != "" && f.To() >= l.onset.from
+		if !f.TookEffect && !inForce {
+			c.relevance = Unrelated
+		}
+		causes = append(causes, c)
+	}
+	l.omit(removed, "fault", "that shrinking removed")
+	l.addCauses(causes, "fault", faultLimits, l.d.Shrinking != nil)
+}
+
+// addActions adds the actions that may have caused the violation.
+func (l *stepList) addActions() {
+	causes := xslices.Map(l.d.Actions, func(a Action) cause {
+		during := a.interval()
+		c := cause{relevance: l.focus.Rate(a.reach(), during.from, during.to), inert: a.Inert}
+		c.step = step{
+			timeRange: during,
+			position:  a.Step,
+			Kind:      stepAction,
+			Actor:     cmp.Or(l.d.stageOfStep(a.Step).Name, a.StepName),
+			Text:      clipTo(l.d.describeAction(a), requestMax),
+			Result:    clipTo(a.Result, requestMax),
+		}
+		return c
+	})
+	l.addCauses(causes, "action", actionLimits, l.d.isShrunk())
+}
+
+// describeAction returns the text of an action, after the name of its node if it has one.
+func (d *Data) describeAction(a Action) string {
+	if a.Node == 0 {
+		return a.Text
+	}
+	return d.nodeName(a.Node) + ": " + a.Text
+}
+
+// addCauses adds the likeliest of the causes, and records how many it omits and why. thing names one
+// of them. shrunk is set if they have survived shrinking.
+func (l *stepList) addCauses(all []cause, thing string, limits causeLimits, shrunk bool) {
+	earlier := xslices.Filter(all, func(c cause) bool { return c.from <= l.end })
+	chosen := earlier
+	if shrunk {
+		limits = shrunkLimits
+	}
+	if !shrunk || len(earlier) > limits.total {
+		related := xslices.Filter(earlier, func(c cause) bool { return c.relevance != Unrelated })
+		chosen = l.chooseCauses(related, limits)
+		l.omit(len(related)-len(chosen), thing, "further from the failure")
+		l.omit(len(earlier)-len(related), thing, "without an effect on what failed")
+	}
+	l.omit(len(all)-len(earlier), thing, "after the failure")
+	for _, c := range chosen {
+		l.steps = append(l.steps, c.step)
+	}
+}
+
+// chooseCauses returns those of the related causes that the limits admit, in their order.
+func (l *stepList) chooseCauses(related []cause, limits causeLimits) []cause {
+	var direct, indirect, inert, remote []int // indexes into related
+	for i, c := range related {
+		isRemote := l.stage.Kind == AfterStage && c.position != l.stage.Step && c.to <= l.stage.From
+		switch {
+		case c.relevance == Indirect && (isRemote || c.inert):
+		case c.inert:
+			inert = append(inert, i)
+		case isRemote:
+			remote = append(remote, i)
+		case c.relevance == Direct:
+			direct = append(direct, i)
+		default:
+			indirect = append(indirect, i)
+		}
+	}
+
+	var chosen []int
+	choose := func(indexes []int, limit int) {
+		limit = min(limit, limits.total-len(chosen))
+		chosen = append(chosen, nearest(indexes, limit, l.onset, func(i int) timeRange { return related[i].timeRange })...)
+	}
+	choose(inert, inertStepsMax)
+	choose(direct, limits.direct)
+	choose(indirect, limits.total)
+	choose(remote, remoteStepsMax)
+	slices.Sort(chosen)
+	return xslices.Map(chosen, func(i int) cause { return related[i] })
+}
+
+// addStages adds the stages that explain the other steps, which must have been added: the steps of the
+// plan to which they belong, the workload unless all its requests are listed, and the stage of the
+// violation. In a shrunk run, or if the time of the violation is unknown, every step of the plan counts.
+func (l *stepList) addStages() {
+	var steps []step
+	omitted := 0
+	isAlone := len(l.steps) == 0
+	listsAll := l.d.isShrunk() || !isTimed(l.v)
+	for _, s := range l.d.Stages {
+		hasListed := slices.ContainsFunc(l.steps, func(listed step) bool { return listed.position == s.Step })
+		var needed bool
+		switch s.Kind {
+		case DuringStage, AfterStage:
+			needed = hasListed || s == l.stage || (listsAll && s.From <= l.end)
+		case WorkloadStage:
+			needed = s.From <= l.end && (l.omitsRequests || (s == l.stage && isAlone) || !isTimed(l.v))
+		default:
+			needed = s == l.stage && len(l.v.Ops) == 0
+		}
+		if needed {
+			steps = append(steps, stageStep(s))
+		} else if s.Step != 0 {
+			omitted++
+		}
+	}
+	l.omit(omitted, "other step", "of the plan")
+	l.steps = append(steps, l.steps...) // a stage precedes what begins in the same instant
+}
+
+// stageStep returns the step that introduces a stage.
+func stageStep(s Stage) step {
+	introduction := step{timeRange: timeRange{from: s.From, to: s.To}, Kind: stepStage, Text: s.About}
+	switch {
+	case s.Step != 0:
+		introduction.Kind = stepPlan
+		introduction.Code = clip(s.Line)
+	case s.Kind == CheckStage:
+		introduction.Text = "the faults have ended, and the test begins its stage “" + s.Name + "”"
+	}
+	return introduction
+}
