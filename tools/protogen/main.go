@@ -1,6 +1,7 @@
 // Protogen generates Go code from the .proto files under internal/proto without protoc. It compiles
 // them with protocompile, passes the result to the protoc-gen-go that this module's go.mod pins,
-// and writes each .pb.go next to its .proto.
+// and writes each .pb.go next to its .proto. A second file, NAME_codec.pb.go, holds an encoder and
+// a decoder for each message; see internal/proto/codec.
 //
 // From the root of the repository:
 //
@@ -156,23 +157,45 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 	// descriptors. An M parameter gives the import path of each file instead. This module is one
 	// directory below the main one.
 	build, _ := debug.ReadBuildInfo()
+	protoPath := path.Join(path.Dir(build.Main.Path), "internal/proto")
 	parameter := "paths=source_relative"
 	for _, source := range sources {
 		dir := path.Dir(strings.TrimPrefix(source, namespace))
-		parameter += ",M" + source + "=" + path.Join(path.Dir(build.Main.Path), "internal/proto", dir)
+		parameter += ",M" + source + "=" + path.Join(protoPath, dir)
 	}
-	request, err := proto.MarshalOptions{Deterministic: true}.Marshal(&pluginpb.CodeGeneratorRequest{
-		FileToGenerate: sources,
-		Parameter:      &parameter,
-		ProtoFile:      descriptors,
-	})
+	request := &pluginpb.CodeGeneratorRequest{FileToGenerate: sources, Parameter: &parameter, ProtoFile: descriptors}
+
+	messages, err := generateMessages(request)
+	if err != nil {
+		return nil, err
+	}
+	codecs, err := generateCodecs(request, path.Join(protoPath, "codec"))
+	if err != nil {
+		return nil, err
+	}
+	generated := make(map[string][]byte)
+	for _, response := range []*pluginpb.CodeGeneratorResponse{messages, codecs} {
+		if response.Error != nil {
+			return nil, fmt.Errorf("generate code from the .proto files: %s", response.GetError())
+		}
+		for _, file := range response.File {
+			name := strings.TrimPrefix(file.GetName(), namespace)
+			generated[name] = packageDoc.ReplaceAll([]byte(file.GetContent()), []byte("$1$2"))
+		}
+	}
+	return generated, nil
+}
+
+// generateMessages returns the response of protoc-gen-go to a request.
+func generateMessages(request *pluginpb.CodeGeneratorRequest) (*pluginpb.CodeGeneratorResponse, error) {
+	input, err := proto.MarshalOptions{Deterministic: true}.Marshal(request)
 	if err != nil {
 		return nil, fmt.Errorf("encode the request to protoc-gen-go: %w", err)
 	}
 
 	var output bytes.Buffer
 	plugin := exec.Command("go", "tool", "protoc-gen-go")
-	plugin.Stdin = bytes.NewReader(request)
+	plugin.Stdin = bytes.NewReader(input)
 	plugin.Stdout = &output
 	plugin.Stderr = os.Stderr
 	if err := plugin.Run(); err != nil {
@@ -180,19 +203,11 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 			"run protogen in the tools directory, whose go.mod pins that tool", err)
 	}
 
-	var response pluginpb.CodeGeneratorResponse
-	if err := proto.Unmarshal(output.Bytes(), &response); err != nil {
+	response := &pluginpb.CodeGeneratorResponse{}
+	if err := proto.Unmarshal(output.Bytes(), response); err != nil {
 		return nil, fmt.Errorf("decode the response of protoc-gen-go: %w", err)
 	}
-	if response.Error != nil {
-		return nil, fmt.Errorf("protoc-gen-go rejected the .proto files: %s", response.GetError())
-	}
-	generated := make(map[string][]byte)
-	for _, file := range response.File {
-		name := strings.TrimPrefix(file.GetName(), namespace)
-		generated[name] = packageDoc.ReplaceAll([]byte(file.GetContent()), []byte("$1$2"))
-	}
-	return generated, nil
+	return response, nil
 }
 
 // packageDoc matches a package comment and the package clause. protoc-gen-go separates them with an

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,7 +47,7 @@ func TestWriteThenCheck(t *testing.T) {
 		"gone/gone.pb.go": "package gone\n",
 	})
 	require.ErrorContains(t, run(root, true /* check */),
-		"gone/gone.pb.go, leaf/leaf.pb.go, tree/tree.pb.go")
+		"gone/gone.pb.go, leaf/leaf.pb.go, leaf/leaf_codec.pb.go, tree/tree.pb.go, tree/tree_codec.pb.go")
 	require.NoFileExists(t, filepath.Join(root, "leaf/leaf.pb.go"), "-check must write nothing")
 
 	require.NoError(t, run(root, false /* check */))
@@ -76,4 +77,16 @@ func TestErrorsHavePositions(t *testing.T) {
 
 	broken := writeTree(t, map[string]string{"tree/tree.proto": treeProto})
 	require.ErrorContains(t, run(broken, false), "tree/tree.proto:4:8", "the import is missing")
+}
+
+func TestRejectsSchemasWithoutCodec(t *testing.T) {
+	t.Parallel()
+	for field, want := range map[string]string{
+		"double weight = 1;":          "leaf.Leaf.weight: unsupported type of field",
+		"map<string, bool> tags = 1;": "leaf.Leaf.tags: unsupported type of field",
+		"Leaf next = 1;":              "leaf.Leaf: unsupported recursive message",
+	} {
+		source := strings.Replace(leafProto, "uint64 id = 1;", field, 1)
+		require.ErrorContains(t, run(writeTree(t, map[string]string{"leaf/leaf.proto": source}), false), want)
+	}
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -14,6 +15,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/xslices"
 )
 
 // Call is a request of any kind to a store: a call of TiKV's protocol, or an ordealpb.AdminRequest.
@@ -60,12 +62,30 @@ func listKinds() []Kind {
 	return kinds
 }
 
+// kindTypes holds the Go types of the call and the response of each element of Kinds. They are
+// faster to compare than the types of protoreflect.
+var kindTypes = xslices.Map(Kinds, func(k Kind) goTypes {
+	return goTypes{
+		call:     reflect.TypeOf(k.Call.Zero().Interface()),
+		response: reflect.TypeOf(k.Response.Zero().Interface()),
+	}
+})
+
+// goTypes holds the pointer types of the messages of a Kind.
+type goTypes struct {
+	call     reflect.Type
+	response reflect.Type
+}
+
 // KindOf returns the kind of a call. It panics if Kinds does not list the call.
-func KindOf(call Call) Kind {
-	t := call.ProtoReflect().Type()
-	for _, k := range Kinds {
-		if k.Call == t {
-			return k
+func KindOf(call Call) Kind { return Kinds[kindIndex(call)] }
+
+// kindIndex is like KindOf, but returns an index in Kinds.
+func kindIndex(call Call) int {
+	t := reflect.TypeOf(call)
+	for i := range kindTypes {
+		if kindTypes[i].call == t {
+			return i
 		}
 	}
 	panic(fmt.Sprintf("wire: unknown call %T", call))
@@ -121,7 +141,7 @@ func RejectRequest(req *ordealpb.Request, err *errorpb.Error, invalid string) *o
 // resp is not a response to that kind of call.
 func Errors(call Call, resp *ordealpb.Response) (err *errorpb.Error, invalid string, ok bool) {
 	body := Inner(resp)
-	if body == nil || body.ProtoReflect().Type() != KindOf(call).Response {
+	if body == nil || reflect.TypeOf(body) != kindTypes[kindIndex(call)].response {
 		return nil, "", false
 	}
 	err = body.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()

@@ -4,25 +4,29 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/tikvpb"
 )
 
 // An envelope is a message whose only oneof has a field for each kind of request or response:
 // ordealpb.Request and PDRequest, an element of a BatchCommands message, and their responses.
+// The field txn of ordealpb.Request and Response holds transactional calls. Its value is another
+// envelope, an element of BatchCommands.
 
-// nestedEnvelopeField is the field of ordealpb.Request and Response that holds transactional calls.
-// Its value is another envelope, an element of BatchCommands.
-const nestedEnvelopeField = "txn"
+// generatedEnvelope has the methods that protogen generates for an envelope.
+type generatedEnvelope interface {
+	// Content returns the message in the oneof, or nil.
+	Content() any
+	// SetContent puts a message into the first field of its type, and reports whether there is one.
+	SetContent(any) bool
+}
 
 // Inner returns the message in an envelope, or nil if the envelope is empty or the kind is unknown.
 func Inner(envelope proto.Message) proto.Message {
-	m := envelope.ProtoReflect()
-	f := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
-	if f == nil {
-		return nil
-	}
-	inner := m.Get(f).Message().Interface()
-	if f.Name() == nestedEnvelopeField {
+	inner, _ := envelope.(generatedEnvelope).Content().(proto.Message)
+	switch inner.(type) {
+	case *tikvpb.BatchCommandsRequest_Request, *tikvpb.BatchCommandsResponse_Response:
 		return Inner(inner)
 	}
 	return inner
@@ -31,20 +35,20 @@ func Inner(envelope proto.Message) proto.Message {
 // Wrap puts inner into the first field of its type in an empty envelope, and returns the envelope.
 // It panics if there is no such field.
 func Wrap[M proto.Message](envelope M, inner proto.Message) M {
-	m := envelope.ProtoReflect()
-	in := inner.ProtoReflect()
-	fields := m.Descriptor().Oneofs().Get(0).Fields()
-	kind := in.Descriptor()
-	for i := range fields.Len() {
-		if f := fields.Get(i); f.Message() == kind {
-			m.Set(f, protoreflect.ValueOfMessage(in))
-			return envelope
-		}
+	outer := any(envelope).(generatedEnvelope)
+	if outer.SetContent(inner) {
+		return envelope
 	}
-	f := fields.ByName(nestedEnvelopeField)
-	if f == nil {
+	var nested generatedEnvelope
+	switch outer.(type) {
+	case *ordealpb.Request:
+		nested = &tikvpb.BatchCommandsRequest_Request{}
+	case *ordealpb.Response:
+		nested = &tikvpb.BatchCommandsResponse_Response{}
+	}
+	if nested == nil || !nested.SetContent(inner) {
 		panic(fmt.Sprintf("wire: %T has no field for %T", envelope, inner))
 	}
-	Wrap(m.Mutable(f).Message().Interface(), inner)
+	outer.SetContent(nested)
 	return envelope
 }

@@ -33,6 +33,9 @@ func MustDecode[T any, M interface {
 	proto.Message
 }](data []byte) M {
 	m := M(new(T))
+	if decodeKnown(data, m) {
+		return m
+	}
 	err := proto.Unmarshal(data, m)
 	Must(err, "decode %T", m)
 	MustKnow(CheckKnown(m.ProtoReflect().Descriptor(), data))

@@ -7,6 +7,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/internal/proto/codec"
 )
 
 // Protobuf decoders skip the fields, and accept the enum values, that their schema lacks. A replica
@@ -100,7 +102,12 @@ func checkEnum(f protoreflect.FieldDescriptor, number protoreflect.EnumNumber) e
 // replaces unknown enum values with 0, at any depth. The replacement can change the meaning of m,
 // so DropUnknown returns an error that describes one of the replaced values, if there is any. The
 // message must not contain maps.
-func DropUnknown(m proto.Message) error { return dropUnknown(m.ProtoReflect()) }
+func DropUnknown(m proto.Message) error {
+	if generated, ok := m.(codec.Message); ok && generated.IsKnown() {
+		return nil
+	}
+	return dropUnknown(m.ProtoReflect())
+}
 
 func dropUnknown(m protoreflect.Message) (replaced error) {
 	if len(m.GetUnknown()) > 0 {
