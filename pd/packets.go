@@ -32,17 +32,23 @@ func (ps *packets) getOrCreate(to uint64) *ordealpb.PDPacket {
 // add appends a Raft message to the packet for its recipient.
 func (ps *packets) add(m *raft.Message) {
 	p := ps.getOrCreate(m.GetTo())
-	p.Raft = append(p.Raft, wire.Marshal(m))
+	const typicalBytes = 48 // enough for a message without entries
+	p.Raft = append(p.Raft, raft.AppendMessage(make([]byte, 0, typicalBytes), m))
 }
 
 // take returns one packet from the sender for each member, and empties the list.
 func (ps *packets) take(sender *replica) []world.Send {
+	if len(*ps) == 0 {
+		return nil
+	}
 	out := make([]world.Send, 0, len(*ps))
+	req := &ordealpb.PDRequest{SenderVersions: sender.versionReport()}
 	for _, p := range *ps {
 		p.body.ClusterId = sender.clusterID
-		req := &ordealpb.PDRequest{PdPacket: p.body, SenderVersions: sender.versionReport()}
+		req.PdPacket = p.body
 		out = append(out, world.Send{To: addrOfMember(p.to), Payload: wire.Marshal(req)})
 	}
-	*ps = nil
+	clear(*ps)
+	*ps = (*ps)[:0]
 	return out
 }

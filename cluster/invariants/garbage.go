@@ -8,13 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )
@@ -70,7 +69,7 @@ func timestampSuffix(ts uint64) string { return string(binary.BigEndian.AppendUi
 // decodeState decodes the state of a key. An empty value gives an empty state.
 func decodeState(value string) *ordealpb.TxnKey {
 	state := &ordealpb.TxnKey{}
-	_ = proto.Unmarshal([]byte(value), state) // the store panics on an invalid state
+	_ = wire.Unmarshal([]byte(value), state) // the store panics on an invalid state
 	return state
 }
 

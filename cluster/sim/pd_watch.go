@@ -1,10 +1,9 @@
 package sim
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/pd"
 	"ordeal/world"
 )
@@ -56,7 +55,7 @@ func (w *watchedPD) Step(now world.Time, in []world.Event, out *world.Effects) {
 // Any member may list the members, and the response to a leader transfer guarantees nothing.
 func isLeaderResponse(payload []byte) bool {
 	resp := &ordealpb.PDResponse{}
-	if err := proto.Unmarshal(payload, resp); err != nil {
+	if err := wire.Unmarshal(payload, resp); err != nil {
 		return false
 	}
 	return resp.GetNotLeader() == nil && resp.GetGetMembers() == nil && resp.GetTransferPdLeader() == nil

@@ -51,7 +51,7 @@ func (c procCaller) roundTrip(to world.Addr, req, resp proto.Message, timeout ti
 	if err != nil {
 		return err
 	}
-	if err := proto.Unmarshal(reply, resp); err != nil {
+	if err := wire.Unmarshal(reply, resp); err != nil {
 		return fmt.Errorf("decode response: %w", err)
 	}
 	return nil

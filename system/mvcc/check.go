@@ -9,6 +9,7 @@ import (
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 )
 
@@ -115,7 +116,7 @@ var prewriteOps = []kvrpcpb.Op{
 // except a scan or a range deletion needs at least one key.
 func Check(req proto.Message) error {
 	keys := Keys(req)
-	if n := proto.Size(req); len(keys) > keysMax || n > requestSizeMax {
+	if n := wire.Size(req); len(keys) > keysMax || n > requestSizeMax {
 		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)",
 			len(keys), n, keysMax, requestSizeMax)
 	}

@@ -64,7 +64,7 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto
 	defer func() { <-s.running }()
 
 	resp := scan()
-	size := int64(proto.Size(resp))
+	size := int64(wire.Size(resp))
 	if size < heldBytesMin {
 		return resp
 	}

@@ -17,6 +17,8 @@ type outbox struct {
 	spare []*ordealpb.StorePacket
 	// encoded holds the results of encode.
 	encoded []byte
+	// envelopes holds the results of newEnvelope.
+	envelopes []ordealpb.RaftMessage
 }
 
 // outPacket is a packet that is being filled for one store.
@@ -36,8 +38,24 @@ const packetMax = 4 << 20
 // encode returns the encoding of a Raft message. The result is valid until the next take.
 func (o *outbox) encode(msg *raft.Message) []byte {
 	start := len(o.encoded)
-	o.encoded = wire.Append(o.encoded, msg)
+	o.encoded = raft.AppendMessage(o.encoded, msg)
 	return o.encoded[start:]
+}
+
+// envelopesMax is the number of envelopes that an outbox reuses. A burst allocates the others.
+const envelopesMax = 64
+
+// newEnvelope returns an empty message that is valid until the next take.
+func (o *outbox) newEnvelope() *ordealpb.RaftMessage {
+	if o.envelopes == nil {
+		o.envelopes = make([]ordealpb.RaftMessage, 0, envelopesMax)
+	}
+	used := len(o.envelopes)
+	if used == envelopesMax {
+		return &ordealpb.RaftMessage{}
+	}
+	o.envelopes = o.envelopes[:used+1]
+	return &o.envelopes[used]
 }
 
 // envelopeBytes estimates the size of a RaftMessage without its keys and its encoded message. The
@@ -101,12 +119,13 @@ func (o *outbox) take(sends []world.Send, header packetHeader) []world.Send {
 		// The payload is a copy, so the body and its slice of messages can be reused.
 		messages := p.body.GetRaft()
 		clear(messages)
-		p.body.Reset()
-		p.body.Raft = messages[:0]
+		*p.body = ordealpb.StorePacket{Raft: messages[:0]}
 		o.spare = append(o.spare, p.body)
 	}
 	clear(o.packets)
 	o.packets = o.packets[:0]
+	clear(o.envelopes)
+	o.envelopes = o.envelopes[:0]
 	o.encoded = o.encoded[:0]
 	if cap(o.encoded) > packetMax {
 		o.encoded = nil // do not keep the memory of a burst

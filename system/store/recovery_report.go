@@ -4,10 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/raft"
 )
 
@@ -37,7 +36,7 @@ func (s *recovery) report(req *ordealpb.ReportReplicasRequest) (*ordealpb.AdminR
 		}
 		replica := s.reportReplica(id)
 		page.Replicas = append(page.Replicas, replica)
-		size += uint64(proto.Size(replica))
+		size += uint64(wire.Size(replica))
 	}
 	return &ordealpb.AdminResponse{ReplicaReports: page}, nil
 }

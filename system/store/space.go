@@ -4,8 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/errorpb"
@@ -14,6 +12,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/raft"
 )
@@ -263,7 +262,7 @@ func (s *space) isStuck(p *peer, follower uint64) bool {
 // entryAddsData reports whether a log entry has an operation that adds data.
 func entryAddsData(e *raft.Entry) bool {
 	cmd := &ordealpb.Command{}
-	if raft.IsConfChange(e) || proto.Unmarshal(e.GetData(), cmd) != nil {
+	if raft.IsConfChange(e) || wire.Unmarshal(e.GetData(), cmd) != nil {
 		return false
 	}
 	return slices.ContainsFunc(cmd.GetOps(), func(op *ordealpb.Op) bool {
@@ -272,7 +271,7 @@ func entryAddsData(e *raft.Entry) bool {
 			return true
 		case ordealpb.Op_TXN:
 			call := &tikvpb.BatchCommandsRequest_Request{}
-			return proto.Unmarshal(op.GetValue(), call) == nil && prewriteAddsData(call.GetPrewrite())
+			return wire.Unmarshal(op.GetValue(), call) == nil && prewriteAddsData(call.GetPrewrite())
 		}
 		return false
 	})

@@ -72,9 +72,8 @@ func txnLogOp(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 // encodeKnown encodes a call without the fields and enum values that this build does not know.
 // TiKV's clients send many. In the log, they would stop every replica; see wire.MustDecode.
 func encodeKnown(call *tikvpb.BatchCommandsRequest_Request) []byte {
-	data := wire.Marshal(call)
-	if wire.CheckKnown(call.ProtoReflect().Descriptor(), data) == nil {
-		return data
+	if call.IsKnown() {
+		return wire.Marshal(call)
 	}
 	known := proto.CloneOf(call) // a local caller shares the call
 	// mvcc.Check has rejected unknown mutation types. The other enums are options, such as

@@ -44,7 +44,7 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 		if !resp.GetMore() || len(kvs) == 0 {
 			break
 		}
-		size += proto.Size(got)
+		size += wire.Size(got)
 		if size > scanBytesMax {
 			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(),
 				"scan result exceeds 32 MiB; use a lower limit")}

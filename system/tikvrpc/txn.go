@@ -79,7 +79,7 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 		if err := wire.Inner(resp).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(); err != nil {
 			return err
 		}
-		size += proto.Size(resp)
+		size += wire.Size(resp)
 		if size > scanBytesMax {
 			return region.Invalid(req.GetContext().GetRegionId(), "response exceeds 32 MiB; request fewer keys")
 		}

@@ -175,7 +175,7 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 	notRemoved := slices.Contains(now.Schedulers, req.GetRemove())
 	wrongPause := pause.GetMilliseconds() != req.GetPause().GetMilliseconds()
 	// Empty rules restore the configured ones, which the model does not know.
-	wrongRules := proto.Size(req.GetRules()) > 0 && !proto.Equal(req.GetRules(), now.GetRules())
+	wrongRules := wire.Size(req.GetRules()) > 0 && !proto.Equal(req.GetRules(), now.GetRules())
 	switch {
 	case !m.policyUnknown && !proto.Equal(untouchedPolicy(before, req), untouchedPolicy(now, req)):
 		return fmt.Sprintf("the policy changed from {%v}", before)

@@ -211,7 +211,7 @@ func (s *Step) Effect() int {
 	case s.invalid || s.Forbidden || !s.touches:
 		return -1
 	case IsRead(s.call):
-		return proto.Size(s.want)
+		return wire.Size(s.want)
 	case !maps.EqualFunc(s.before.keys, s.Next.keys, same):
 		return 1
 	}

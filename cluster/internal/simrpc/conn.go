@@ -79,7 +79,7 @@ func (c *conn) sendCalls() {
 	for _, m := range c.calls.Take() {
 		c.toServer(func() {
 			batch := &tikvpb.BatchCommandsRequest{}
-			must(proto.Unmarshal(m, batch))
+			must(wire.Unmarshal(m, batch))
 			for i, id := range batch.GetRequestIds() {
 				c.open++
 				c.store.StartBatched(c.ctx, batch.GetRequests()[i], nil, func(resp proto.Message) {
@@ -100,7 +100,7 @@ func (c *conn) sendResponses() {
 		c.open -= n
 		c.toClient(func() {
 			batch := &tikvpb.BatchCommandsResponse{}
-			must(proto.Unmarshal(m.Bytes, batch))
+			must(wire.Unmarshal(m.Bytes, batch))
 			c.calls.Receive(batch)
 		})
 	}
@@ -121,7 +121,7 @@ func (c *conn) invoke(
 	var reply []byte
 	c.unary = append(c.unary, p)
 	c.toServer(func() {
-		must(proto.Unmarshal(sent, got))
+		must(wire.Unmarshal(sent, got))
 		serve(got, func(resp proto.Message, err error) {
 			reply = wire.Marshal(resp)
 			c.toClient(func() { p.Complete(nil, err) })
@@ -130,7 +130,7 @@ func (c *conn) invoke(
 	err := p.wait(timeout)
 	c.unary = slices.DeleteFunc(c.unary, func(o *pendingCall) bool { return o == p })
 	if err == nil {
-		must(proto.Unmarshal(reply, response))
+		must(wire.Unmarshal(reply, response))
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func (h host) Start(to world.Addr, request any, timeout time.Duration, onReply f
 		}
 		reply, err := h.app.w.Current().Call(to, payload, timeout)
 		resp := &ordealpb.Response{}
-		must(proto.Unmarshal(reply, resp))
+		must(wire.Unmarshal(reply, resp))
 		onReply(resp, err)
 	})
 }

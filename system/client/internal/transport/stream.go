@@ -177,5 +177,5 @@ type encodedCodec struct{}
 func (encodedCodec) Name() string                  { return "proto" }
 func (encodedCodec) Marshal(v any) ([]byte, error) { return v.([]byte), nil }
 func (encodedCodec) Unmarshal(b []byte, v any) error {
-	return proto.Unmarshal(b, v.(proto.Message))
+	return wire.Unmarshal(b, v.(proto.Message))
 }
