@@ -27,11 +27,13 @@ func watchMergeEnds(ob *Observer) {
 		if !c.Healthy() {
 			return
 		}
-		leaders := c.availableLeaders()
 		for _, g := range c.groups {
-			source, sourceAvailable := leaders[g.region]
-			target, targetAvailable := leaders[source.MergeTarget]
-			if !sourceAvailable || !source.Merging || !targetAvailable {
+			if leader, _ := g.leader(); !leader.Merging {
+				continue
+			}
+			source, sourceAvailable := c.availableLeader(g)
+			target, targetAvailable := c.availableLeader(c.group(source.MergeTarget))
+			if !sourceAvailable || !targetAvailable {
 				continue
 			}
 			connected := c.canRoundTrip(source.Store, target.Store, source.MergeTarget, event.MessageOther) &&

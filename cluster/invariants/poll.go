@@ -87,7 +87,7 @@ func groupsOf(peers []event.Peer, earlier []group) []group {
 		if merged[id] {
 			continue
 		}
-		i, known := slices.BinarySearchFunc(all, id, func(g group, id uint64) int { return cmp.Compare(g.region, id) })
+		i, known := slices.BinarySearchFunc(all, id, compareGroup)
 		if !known {
 			// Take over the memory of the earlier group that lies just beyond the end of the slice.
 			var spare []event.Peer
@@ -128,9 +128,9 @@ func (l durationTracker[K]) observe(c *pollState, k K) time.Duration {
 // leader returns the leader with the highest term. A deposed leader may still consider itself
 // leader.
 func (g *group) leader() (top event.Peer, ok bool) {
-	for _, p := range g.peers {
-		if p.Leader && p.Term > top.Term {
-			top = p
+	for i := range g.peers {
+		if p := &g.peers[i]; p.Leader && p.Term > top.Term {
+			top = *p
 		}
 	}
 	return top, top.Leader
@@ -189,13 +189,13 @@ func (ps *pollState) mayVote(p event.Peer, m *metapb.Peer) bool {
 	return awake && !ps.Machine(p.Store).Blocked && ps.CanVote(p.Region.GetId(), m)
 }
 
-// availableLeaders returns the available leader of each region that has one, by region ID.
-func (ps *pollState) availableLeaders() map[uint64]event.Peer {
-	leaders := map[uint64]event.Peer{}
-	for _, g := range ps.groups {
-		if p, ok := ps.availableLeader(g); ok {
-			leaders[g.region] = p
-		}
+// group returns the group of a region, which is empty if the region has no peer on a running store.
+func (ps *pollState) group(id uint64) group {
+	if i, found := slices.BinarySearchFunc(ps.groups, id, compareGroup); found {
+		return ps.groups[i]
 	}
-	return leaders
+	return group{region: id}
 }
+
+// compareGroup orders groups by the IDs of their regions.
+func compareGroup(g group, id uint64) int { return cmp.Compare(g.region, id) }

@@ -161,7 +161,7 @@ func (r *regionModel) advanceData(p *peerState, index uint64) {
 	}
 	h.applied = index
 	h.effects = 0
-	h.deleted = map[string]pair{}
+	h.deleted = nil
 }
 
 // shouldRecordEffects reports whether the next effect of a peer's entry at index must be recorded.
@@ -199,6 +199,9 @@ func (ob *Observer) onDeleted(e event.Deleted) {
 	}
 	h := &ob.region(e.Region).data
 	gone, sum := ob.pairsIn(keyRange{start: string(e.Start), end: string(e.End)})
+	if h.deleted == nil {
+		h.deleted = map[string]pair{}
+	}
 	for _, key := range gone {
 		h.deleted[key], _ = ob.pairs.Delete(key)
 	}

@@ -1,7 +1,6 @@
 package invariants
 
 import (
-	"maps"
 	"time"
 
 	"ordeal/internal/event"
@@ -33,10 +32,10 @@ func watchStaleViews(ob *Observer) {
 		if pd == 0 || !c.LinksHealthy() {
 			return
 		}
-		leaders := c.availableLeaders()
-		maps.DeleteFunc(leaders, func(id uint64, p event.Peer) bool {
-			return !c.canRoundTrip(p.Store, pd, id, event.MessageOther)
-		})
+		isAvailable := func(g group) bool {
+			leader, ok := c.availableLeader(g)
+			return ok && c.canRoundTrip(leader.Store, pd, g.region, event.MessageOther)
+		}
 		check := func(s staleView, limit time.Duration) {
 			ob.countCheck(checkStaleView)
 			elapsed := since.observe(c, s)
@@ -57,16 +56,17 @@ func watchStaleViews(ob *Observer) {
 		}
 
 		for _, id := range known {
-			if target := ob.lastMergeTarget(id); target != id && leaders[target].Leader {
+			if target := ob.lastMergeTarget(id); target != id && isAvailable(c.group(target)) {
 				check(staleView{node: pd, region: id, target: target}, ob.Limits.PDView)
 			}
 		}
 		for _, p := range c.peers {
 			id := p.Region.GetId()
 			target := ob.lastMergeTarget(id)
-			leader := leaders[target]
+			g := c.group(target)
+			leader, _ := g.leader()
 			obsolete := target != id || region.FindPeerByID(leader.Region, p.Peer) == nil
-			if !leader.Leader || !obsolete || !c.Machine(p.Store).Healthy {
+			if !obsolete || !isAvailable(g) || !c.Machine(p.Store).Healthy {
 				continue
 			}
 			// The store may need both PD and the leader to learn what it has missed.

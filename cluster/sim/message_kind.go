@@ -3,6 +3,8 @@ package sim
 import (
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"ordeal/internal/proto/codec"
 )
 
 // KindOf returns a hash that classifies a message between nodes, for worldsim.Config.KindOf. The
@@ -15,12 +17,14 @@ func KindOf(payload []byte) uint64 {
 	// Each element is a bit set of field numbers: element 0 for the message itself, and element n
 	// for the message in field n.
 	var fields [1 + nestedMax]uint64
-	eachField(payload, func(n protowire.Number, content []byte) {
+	for d := codec.NewDecoder(payload); d.More(); {
+		n, content := nextField(&d)
 		fields[0] |= 1 << (n % 64)
-		if n <= nestedMax {
-			eachField(content, func(m protowire.Number, _ []byte) { fields[n] |= 1 << (m % 64) })
+		for nested := codec.NewDecoder(content); n <= nestedMax && nested.More(); {
+			m, _ := nextField(&nested)
+			fields[n] |= 1 << (m % 64)
 		}
-	})
+	}
 
 	b := make([]byte, 0, 8*len(fields)) // stays on the stack
 	for _, f := range fields {
@@ -29,19 +33,17 @@ func KindOf(payload []byte) uint64 {
 	return xxhash.Sum64(b)
 }
 
-// eachField calls f for each field of an encoded message, passing the contents of length-delimited
-// fields.
-func eachField(b []byte, f func(protowire.Number, []byte)) {
-	for len(b) > 0 {
-		num, kind, size := protowire.ConsumeField(b)
-		if size < 0 {
-			return
-		}
-		var content []byte
-		if kind == protowire.BytesType {
-			content, _ = protowire.ConsumeBytes(b[protowire.SizeTag(num):])
-		}
-		f(num, content)
-		b = b[size:]
+// nextField reads a field, and returns its number and, if it is length-delimited, its content. A
+// malformed field ends the message.
+func nextField(d *codec.Decoder) (number uint64, content []byte) {
+	tag := d.Number()
+	switch tag & 7 {
+	case codec.Varint:
+		d.Number()
+	case codec.Delimited:
+		content = d.Delimited()
+	default:
+		d.Require(false) // no schema has another wire type
 	}
+	return tag >> 3, content
 }

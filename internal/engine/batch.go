@@ -39,7 +39,7 @@ func (b *Batch) Put(key, value []byte) {
 		b.accountOp(len(key) + len(value))
 		return
 	}
-	b.writers.record(key)
+	b.writers.record(key, b.isRoutine(key))
 	b.countDataOp(key)
 	err := b.batch.Set(key, value, nil)
 	b.accountPebbleOp(len(key)+len(value), err)

@@ -51,15 +51,36 @@ const writerFrames = 4
 
 // writers holds the innermost calls that last wrote each key since a simulated disk was opened. It
 // omits user data and Raft entries, which are written too often and by few functions.
-type writers map[string][writerFrames]uintptr
+type writers map[string]*callStack
 
-// record records the callers of Batch.Put. It does nothing if w is nil.
-func (w writers) record(key []byte) {
-	if w != nil && len(key) > 0 && key[0] != spaceData {
-		var calls [writerFrames]uintptr
-		runtime.Callers(3, calls[:]) // skip Callers, record and Put
+// callStack holds the innermost calls of a write. It is zero for a routine write; see record.
+type callStack [writerFrames]uintptr
+
+// record records the callers of Batch.Put. Unwinding the stack is expensive, so it omits them if
+// the write is routine: that of an apply state after the application of log entries. It does nothing
+// if w is nil.
+func (w writers) record(key []byte, routine bool) {
+	if w == nil || len(key) == 0 || key[0] == spaceData {
+		return
+	}
+	calls := w[string(key)]
+	if calls == nil {
+		calls = &callStack{}
 		w[string(key)] = calls
 	}
+	*calls = callStack{}
+	if !routine {
+		runtime.Callers(3, calls[:]) // skip Callers, record and Put
+	}
+}
+
+// isRoutine reports whether key is the apply state of the region whose log entry b has applied last.
+func (b *Batch) isRoutine(key []byte) bool {
+	if len(b.sources) == 0 {
+		return false
+	}
+	region, isRaftKey := DecodeRaftKey(key)
+	return isRaftKey && key[raftKeyLen-1] == raftApplyState && region == b.sources[len(b.sources)-1].at.region
 }
 
 // LastWriter returns a phrase to append to a description of key, which names the function that
@@ -68,6 +89,9 @@ func (e *Engine) LastWriter(key []byte) string {
 	calls, known := e.writers[string(key)]
 	if !known {
 		return ""
+	}
+	if *calls == (callStack{}) {
+		return ", last written after the application of a log entry"
 	}
 	var names []string
 	frames := runtime.CallersFrames(calls[:])

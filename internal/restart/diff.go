@@ -39,20 +39,34 @@ func (c comparer) compare(a, b reflect.Value, tag string) (all []difference) {
 			return differ("a %v", a.Elem().Kind(), b.Elem().Kind())
 		}
 	case reflect.Struct:
-		for _, f := range fieldsOf(a.Type()) {
-			if f.tag == "volatile" || strings.TrimPrefix(tag, "volatile=") == f.name {
-				continue
-			}
-			found := c.compare(a.Field(f.index), b.Field(f.index), cmp.Or(f.tag, tag))
-			all = appendUnder(all, ".%s", f.name, found)
-		}
+		return c.compareStructs(a, b, tag)
 	case reflect.Slice, reflect.Array:
 		return c.compareLists(a, b, tag)
 	case reflect.Map:
 		return c.compareMaps(a, b, tag)
+	case reflect.Uint64: // the most common kind, for which Equal is slow
+		if a.Uint() != b.Uint() {
+			return differ("%v", a, b)
+		}
 	default:
 		if !a.Equal(b) {
 			return differ("%v", a, b)
+		}
+	}
+	return nil
+}
+
+// compareStructs compares the fields of two structs that a restart must preserve.
+func (c comparer) compareStructs(a, b reflect.Value, tag string) (all []difference) {
+	lost := strings.TrimPrefix(tag, "volatile=")
+	fields := fieldsOf(a.Type())
+	for i := range fields {
+		f := &fields[i]
+		if f.tag == "volatile" || f.name == lost {
+			continue
+		}
+		if found := c.compare(a.Field(f.index), b.Field(f.index), cmp.Or(f.tag, tag)); len(found) > 0 {
+			all = appendUnder(all, ".%s", f.name, found)
 		}
 	}
 	return all
@@ -93,6 +107,9 @@ func presence(v reflect.Value) string {
 
 // compareMaps compares two maps in key order, so that the first difference is deterministic.
 func (c comparer) compareMaps(a, b reflect.Value, tag string) (all []difference) {
+	if a.Len() == 0 && b.Len() == 0 {
+		return nil
+	}
 	keys := append(a.MapKeys(), b.MapKeys()...)
 	slices.SortFunc(keys, order)
 	for _, k := range slices.CompactFunc(keys, reflect.Value.Equal) {

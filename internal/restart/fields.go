@@ -28,10 +28,17 @@ var fieldCache sync.Map
 
 // fieldsOf returns the fields of t, except functions, external fields and the internal fields of
 // protobuf messages.
-func fieldsOf(t reflect.Type) (all []field) {
+func fieldsOf(t reflect.Type) []field {
 	if cached, ok := fieldCache.Load(t); ok {
 		return cached.([]field)
 	}
+	all := listFields(t)
+	fieldCache.Store(t, all)
+	return all
+}
+
+// listFields is like fieldsOf, without the cache.
+func listFields(t reflect.Type) (all []field) {
 	isMessage := reflect.PointerTo(t).Implements(reflect.TypeFor[proto.Message]())
 	for f := range t.Fields() {
 		x := field{index: f.Index[0], name: f.Name, tag: f.Tag.Get("restart")}
@@ -43,7 +50,6 @@ func fieldsOf(t reflect.Type) (all []field) {
 			all = append(all, x)
 		}
 	}
-	fieldCache.Store(t, all)
 	return all
 }
 

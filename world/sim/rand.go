@@ -28,6 +28,19 @@ func newStream(seed uint64, purpose string, ids ...uint64) *rand.Rand {
 	return rand.New(newSource(seed, purpose, ids...))
 }
 
+// embeddedStream is the memory of a stream, which can be a part of a larger struct.
+type embeddedStream struct {
+	rng    rand.Rand
+	source rand.PCG
+}
+
+// init is like newStream. The stream must not be copied afterward.
+func (s *embeddedStream) init(seed uint64, purpose string, ids ...uint64) *rand.Rand {
+	s.source = *newSource(seed, purpose, ids...)
+	s.rng = *rand.New(&s.source)
+	return &s.rng
+}
+
 // newSource returns the generator behind newStream.
 func newSource(seed uint64, purpose string, ids ...uint64) *rand.PCG {
 	s := deriveSeed(seed, purpose, ids...)
