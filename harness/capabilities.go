@@ -24,8 +24,8 @@ var capabilities = []reflect.Type{
 	reflect.TypeFor[nemesis.PDMembers](),
 	reflect.TypeFor[Documenter](),
 	reflect.TypeFor[Reporter](),
-	reflect.TypeFor[SetupChecker](),
-	reflect.TypeFor[Stepper](),
+	reflect.TypeFor[Aborter](),
+	reflect.TypeFor[Extender](),
 	reflect.TypeFor[Supervised](),
 }
 

@@ -29,14 +29,14 @@ var changeByFamily = map[string]string{
 
 // changesByFaults counts the changes that faults have requested and then observed. A kind has an
 // entry, possibly 0, if the run could have had such a fault.
-func (s *Session) changesByFaults() map[string]int {
+func (rec *record) changesByFaults() map[string]int {
 	changes := map[string]int{}
-	for _, family := range slices.Concat(s.available, s.ineffectiveFamilies()) {
+	for _, family := range slices.Concat(rec.plan.available, rec.ineffectiveFamilies()) {
 		if kind, ok := changeByFamily[family]; ok {
 			changes[kind] = 0
 		}
 	}
-	for _, r := range s.Records {
+	for _, r := range rec.injected {
 		f := r.Fault
 		if conditional, ok := f.(nemesis.When); ok {
 			f = conditional.Fault

@@ -66,9 +66,6 @@ type Config struct {
 	// Refuted names the failures that are not documented, because they have also occurred without
 	// their Excuse. Like Known, it does not affect the trace.
 	Refuted []string `json:"refuted,omitempty"`
-	// SetupOnly ends the run once the system is ready and, if it is a SetupChecker, has checked its
-	// setup.
-	SetupOnly bool `json:"setup_only,omitempty"`
 	// ListVariants fills Summary.Variants. It does not affect the trace.
 	ListVariants bool `json:"list_variants,omitempty"`
 	// StartTimeout is how long the system may take to become ready; 0 selects DefaultStartTimeout.

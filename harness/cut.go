@@ -7,7 +7,7 @@ import "ordeal/world"
 // and the limits of checks allow for the longest delay of the plan. Simulated processes even depend
 // on the length of the plan's text, which shifts their garbage collections.
 //
-// A cut avoids all of that. The run keeps its whole configuration, and only this file reads
+// A cut avoids all of that. The run keeps its whole configuration, and only this file acts on
 // Config.CutAt. Up to that time, the run therefore has exactly the events of the uncut one.
 
 // Times holds the moments of a run, on its own clock, to which shrinking relates its steps. A moment
@@ -24,18 +24,16 @@ type Times struct {
 // cutReached is the value of the panic with which runUntilCut ends Play.
 type cutReached struct{}
 
-// runUntilCut is Runtime.RunWhile, but does not return once the clock has reached CutAt. It then
-// unwinds the stack to recoverPanic, so that no check mistakes the cut for a timeout.
-func (s *Session) runUntilCut(cond func() bool, limit world.Time) bool {
+// runUntilCut is RunWhile, but does not return once the clock has reached the cut. It then unwinds the
+// stack to Prepared.recoverPanic, so that no check mistakes the cut for a timeout.
+func (e *environment) runUntilCut(cond func() bool, limit world.Time) bool {
 	// An earlier limit would set another timer, which simulated processes can observe.
-	done := s.Runtime.RunWhile(func() bool { return !s.isCut() && cond() }, limit)
-	if s.isCut() {
-		s.stoppedEarly = true
-		s.stop = true
+	done := e.RunWhile(func() bool { return !e.isCut() && cond() }, limit)
+	if e.isCut() {
 		panic(cutReached{})
 	}
 	return done
 }
 
-// isCut reports whether the clock has reached CutAt.
-func (s *Session) isCut() bool { return s.CutAt > 0 && s.Runtime.Now() >= s.CutAt }
+// isCut reports whether the clock has reached Config.CutAt.
+func (e *environment) isCut() bool { return e.cutAt > 0 && e.Now() >= e.cutAt }

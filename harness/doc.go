@@ -11,7 +11,25 @@
 //
 // Everything else is optional. A System may implement capabilities of package nemesis: Leader lets
 // faults target the leader, and TransferLeader, AddPeer and others let them use the system's own
-// commands. A [Stepper] adds steps to the plan of a run, and a [Verifier] adds checks.
+// commands.
+//
+// # Steps and checks
+//
+// An [Extender] adds steps and checks of its own, in one [Extension]. A step disturbs the system, and
+// is a line of the run's plan that users can see, remove and shrink ([StepKind]). A [Check] only
+// observes the system, at a fixed [Phase] of every run, and a [Monitor] does so continuously. All of
+// them reach the run through a [Handle].
+//
+// # Structure
+//
+//	seed ──> plan ──> run ──> record ──> checks ──> violations ──> findings ──> results
+//	     planner   player                  verdict              triage       results
+//
+// The planner (plan.go) generates or parses the plan. The player (play.go) performs it in an
+// environment, through the clients, the injector of faults and the system's extension. They fill the
+// record (record.go). The verdict (verdict.go) collects the results of all checks, the triage
+// (failures.go) turns its violations into findings, and the results (report.go) become the summary and
+// the files. [Prepare] connects these parts.
 //
 // # Many runs
 //

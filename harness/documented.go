@@ -89,15 +89,15 @@ const (
 )
 
 // observe returns the observation of a violation.
-func (s *Session) observe(v checker.Violation) Observation {
-	v.Check = s.detectedBy(&v)
-	v.Workload = cmp.Or(v.Workload, s.Workload)
-	o := Observation{Violation: v, Name: failureName(v), Seen: observedAt(v), Version: s.Subject.Version}
+func (tr *triage) observe(v checker.Violation) Observation {
+	v.Check = tr.detectedBy(&v)
+	v.Workload = cmp.Or(v.Workload, tr.cfg.Workload)
+	o := Observation{Violation: v, Name: failureName(v), Seen: observedAt(v), Version: tr.cfg.Subject.Version}
 	// Rules must match the words that the user has read.
-	o.Headline = report.NameNodes(v.Headline, s.serverNodes())
-	o.Message = report.NameNodes(v.Message, s.serverNodes())
+	o.Headline = report.NameNodes(v.Headline, tr.env.serverNodes())
+	o.Message = report.NameNodes(v.Message, tr.env.serverNodes())
 	if o.Seen == 0 {
-		o.Seen = s.Runtime.Now()
+		o.Seen = tr.env.Now()
 	}
 	var starts []world.Time
 	for _, op := range v.Ops {
@@ -109,38 +109,39 @@ func (s *Session) observe(v checker.Violation) Observation {
 	if len(starts) > 1 {
 		o.Since = slices.Min(starts)
 	}
-	o.Faults = slices.DeleteFunc(s.faults(), func(f Fault) bool { return !f.During(0, o.Seen) })
+	o.Faults = slices.DeleteFunc(tr.record.faults(), func(f Fault) bool { return !f.During(0, o.Seen) })
 	return o
 }
 
 // excuse returns the system's excuse for a violation, or nil, and whether a control run has refuted
 // it.
-func (s *Session) excuse(v checker.Violation) (e *Excuse, refuted bool) {
-	d, ok := s.System.(Documenter)
+func (tr *triage) excuse(v checker.Violation) (e *Excuse, refuted bool) {
+	d, ok := tr.cfg.System.(Documenter)
 	if !ok {
 		return nil, false
 	}
-	o := s.observe(v)
-	return d.Documented(o), slices.Contains(s.Refuted, o.Name)
+	o := tr.observe(v)
+	return d.Documented(o), slices.Contains(tr.cfg.Refuted, o.Name)
 }
 
-// noteDocumented adds a reason for each kind of failure that has an excuse, or had one until it was
-// refuted. It does not change the verdict.
-func (s *Session) noteDocumented() {
+// documentedReasons returns a reason for each kind of failure that has an excuse, or had one until it was
+// refuted.
+func (tr *triage) documentedReasons() (reasons []string) {
 	noted := map[string]bool{}
-	for _, v := range s.Failures() {
+	for _, v := range tr.failures() {
 		// New failures come first, and must not appear to share the excuse of a later one.
-		name := s.observe(v).Name
-		e, refuted := s.excuse(v)
+		name := tr.observe(v).Name
+		e, refuted := tr.excuse(v)
 		switch {
 		case e == nil || noted[name]:
 		case refuted:
-			s.documented = append(s.documented, refutedPrefix+name+"): the failure also occurs "+e.control())
+			reasons = append(reasons, refutedPrefix+name+"): the failure also occurs "+e.control())
 		default:
-			s.documented = append(s.documented, documentedPrefix+name+"): "+e.String())
+			reasons = append(reasons, documentedPrefix+name+"): "+e.String())
 		}
 		noted[name] = true
 	}
+	return reasons
 }
 
 // confirmExcuses performs a control run for each distinct excuse of the simulated run s. If a

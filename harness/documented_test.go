@@ -10,7 +10,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/world/sim"
 )
 
 // excusing is a toy that loses data, and blames any earlier kill.
@@ -19,19 +18,22 @@ type excusing struct {
 	// needsFault is set if the toy is correct without faults.
 	needsFault bool
 	runs       int
-	session    *harness.Session
 }
 
-func (e *excusing) Configure(s *harness.Session, _ *sim.Config) {
-	e.session = s
+func (e *excusing) Extend(*harness.Handle) harness.Extension {
 	e.runs++
-}
-
-func (e *excusing) Verify(p harness.Phase) bool {
-	if p == harness.Quiescent && (!e.needsFault || len(e.session.Schedule) > 0) {
-		e.session.Violate(checker.Property{Title: "loss"}, "n1 is empty")
+	hasFaults := false
+	notePlan := func(draft *harness.Draft) error {
+		hasFaults = len(draft.Schedule) > 0
+		return nil
 	}
-	return true
+	findLoss := func() error {
+		if e.needsFault && !hasFaults {
+			return nil
+		}
+		return checker.Property{Title: "loss"}.Violation("n1 is empty")
+	}
+	return harness.Extension{Revise: notePlan, Checks: []harness.Check{{At: harness.Quiescent, Run: findLoss}}}
 }
 
 func (*excusing) Documented(o harness.Observation) *harness.Excuse {

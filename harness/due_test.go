@@ -12,16 +12,13 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/workloads"
 	"ordeal/world"
-	"ordeal/world/sim"
 )
 
 // selfChecking is a system with all kinds of checks, one of which has the given flaw.
 type selfChecking struct {
 	*minimalSystem
-	flaw    string
-	session *harness.Session
+	flaw string
 }
 
 // result returns an error if the system has the given flaw.
@@ -32,39 +29,37 @@ func (s *selfChecking) result(flaw string) error {
 	return nil
 }
 
-func (s *selfChecking) Configure(session *harness.Session, _ *sim.Config) { s.session = session }
-func (s *selfChecking) StartOperations(*workloads.Script) bool            { return true }
-func (s *selfChecking) Operations(world.Time, string) []workloads.Line    { return nil }
-func (s *selfChecking) HoldOperations(world.NodeID)                       {}
-func (s *selfChecking) EndOperations() error                              { return s.result("audit") }
-func (s *selfChecking) HasViews() bool                                    { return s.flaw != "no views" }
-func (s *selfChecking) Disturbed() bool                                   { return false }
-
-func (s *selfChecking) Verify(p harness.Phase) bool {
-	if p == harness.Starting && (s.flaw == "forgets" || s.flaw == "inapplicable") {
-		s.session.Expect("own")
+func (s *selfChecking) Extend(run *harness.Handle) (e harness.Extension) {
+	add := func(at harness.Phase, name string, check func() error) {
+		e.Checks = append(e.Checks, harness.Check{Name: name, At: at, Run: check})
 	}
-	if p == harness.Quiescent && s.flaw == "inapplicable" {
-		s.session.EndCheck("own", harness.Inapplicable("no spare node"))
-	}
-	return p != harness.Drained || s.flaw != "returns early"
+	add(harness.Healed, "audit", func() error { return s.result("audit") })
+	add(harness.Drained, "", func() error {
+		if s.flaw == "ends early" {
+			run.End()
+		}
+		return s.result("unnamed")
+	})
+	add(harness.KeysRead, "comparison", func() error { return run.Await("compare", time.Minute, s.compare) })
+	add(harness.Quiescent, "own", func() error {
+		if s.flaw == "inapplicable" {
+			return harness.Inapplicable("no spare node")
+		}
+		return nil
+	})
+	return e
 }
 
-func (s *selfChecking) CompareReplicas(p world.Proc) error {
-	if s.flaw == "hangs" {
+func (s *selfChecking) compare(p world.Proc) error {
+	switch s.flaw {
+	case "hangs":
 		p.Sleep(time.Hour)
-	}
-	if s.flaw == "no response" {
+	case "no response":
 		return harness.ErrNoResponse
+	case "claims a violation":
+		return harness.ErrViolated
 	}
 	return s.result("comparison")
-}
-
-func (s *selfChecking) QuietChecks(harness.QuietFaults) []harness.QuietCheck {
-	return []harness.QuietCheck{
-		{Name: "first", Run: func() error { return s.result("quiet") }},
-		{Name: "second", Run: func() error { return nil }},
-	}
 }
 
 // runWithFlaw performs a short run of a selfChecking system.
@@ -80,12 +75,12 @@ func runWithFlaw(t *testing.T, flaw string, c harness.Config) *harness.Summary {
 func TestUnfinishedCheckIsInconclusive(t *testing.T) {
 	t.Parallel()
 	for flaw, want := range map[string]string{
-		"audit":         "audit of operations: out of luck",
-		"comparison":    "comparison of replicas: out of luck",
-		"hangs":         "comparison of replicas: no result within 15m0s",
-		"quiet":         "first: out of luck",
-		"forgets":       "own: the run ended before it",
-		"returns early": "final reads, comparison of replicas, first, second: the run ended before it",
+		"audit":              "audit: out of luck",
+		"unnamed":            "a check of the system: out of luck",
+		"comparison":         "comparison: out of luck",
+		"hangs":              "comparison: no result within 1m0s",
+		"claims a violation": "own: the run ended before it",
+		"ends early":         "final reads, comparison, own: the run ended before it",
 	} {
 		s := runWithFlaw(t, flaw, harness.Config{})
 		require.Equal(t, checker.INCONCLUSIVE, s.Verdict, flaw)
@@ -96,11 +91,10 @@ func TestUnfinishedCheckIsInconclusive(t *testing.T) {
 
 func TestCheckThatDoesNotApplyIsNotDue(t *testing.T) {
 	t.Parallel()
-	const early = "finished: history, healing, audit of operations, final reads, "
+	const early = "finished: history, healing, audit, final reads, comparison"
 	for flaw, want := range map[string]string{
-		"none":         early + "comparison of replicas, first, second",
-		"no views":     early + "first, second",
-		"inapplicable": early + "comparison of replicas, first, second\ninapplicable: own (no spare node)",
+		"none":         early + ", own",
+		"inapplicable": early + "\ninapplicable: own (no spare node)",
 		"comparison":   "finished: history", // without healing
 	} {
 		s := runWithFlaw(t, flaw, harness.Config{Unhealed: flaw == "comparison"})
@@ -119,11 +113,11 @@ func TestSilentNodeIsViolation(t *testing.T) {
 func TestDueChecksAreSaved(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "run")
-	runWithFlaw(t, "quiet", harness.Config{Out: out})
+	runWithFlaw(t, "comparison", harness.Config{Out: out})
 	saved, err := harness.ReadSummary(out)
 	require.NoError(t, err)
-	require.Contains(t, saved.Due, checker.DueCheck{Name: "first", State: checker.Unfinished, Reason: "out of luck"})
+	require.Contains(t, saved.Due, checker.DueCheck{Name: "comparison", State: checker.Unfinished, Reason: "out of luck"})
 	page, err := os.ReadFile(filepath.Join(out, harness.ReportFile))
 	require.NoError(t, err)
-	require.Regexp(t, `<td>second</td>.*unfinished.*the run ended before it`, string(page))
+	require.Regexp(t, `<td>comparison</td>.*unfinished.*out of luck`, string(page))
 }

@@ -15,10 +15,10 @@ import (
 
 // historyHash returns a hash of the operations of all workloads and of the faults, with their times.
 // It omits the texts of errors and evidence, which no check of a history reads.
-func (s *Session) historyHash() string {
+func (rec *record) historyHash() string {
 	hash := xxhash.New()
 	out := checker.NewWriter(hash)
-	for _, t := range s.allTraffic() {
+	for _, t := range rec.traffic {
 		if t.history == nil {
 			continue // the run has ended before its history was checked
 		}
@@ -29,7 +29,7 @@ func (s *Session) historyHash() string {
 		}
 	}
 	_ = out.Flush() // as above
-	for _, f := range s.faults() {
+	for _, f := range rec.faults() {
 		fmt.Fprintln(hash, f.Fault, f.AtS, f.HealS, f.TookEffect)
 	}
 	return fmt.Sprintf("%016x", hash.Sum64())

@@ -9,38 +9,37 @@ import (
 
 // clientHolds implements nemesis.Holds, which suspends the clients of a run.
 type clientHolds struct {
-	// session owns the hold that the clients share.
-	session *Session
-	// locked runs a function with access to the session; see Runtime.GoBlocking.
+	injector *injector
+	// locked runs a function with access to the run; see scheduler.GoBlocking.
 	locked func(func())
 }
 
 // Hold implements nemesis.Holds.
 func (h clientHolds) Hold(node world.NodeID) {
-	h.holdOperations(node)
-	stores := nemesis.NodesOf(h.session.Target, nemesis.RoleStore)
+	h.holdCalls(node)
+	stores := nemesis.NodesOf(h.injector.env.target, nemesis.RoleStore)
 	index := slices.Index(stores, node)
 	h.locked(func() {
-		h.session.hold.Begin(func(client int) bool { return nodeOfClient(client, len(stores)) == index })
+		h.injector.clients.hold.Begin(func(client int) bool { return nodeOfClient(client, len(stores)) == index })
 	})
 }
 
 // Follow implements nemesis.Holds.
 func (h clientHolds) Follow() {
-	h.locked(func() { h.session.hold.Follow(h.session.Runtime.Now()) })
+	h.locked(func() { h.injector.clients.hold.Follow(h.injector.env.Now()) })
 }
 
 // Release implements nemesis.Holds.
 func (h clientHolds) Release() (reads uint64) {
-	h.holdOperations(0)
-	h.locked(func() { reads = h.session.hold.End() })
+	h.holdCalls(0)
+	h.locked(func() { reads = h.injector.clients.hold.End() })
 	return reads
 }
 
-// holdOperations applies the hold to the calls of an Operated system.
-func (h clientHolds) holdOperations(node world.NodeID) {
-	if system, ok := h.session.System.(Operated); ok {
-		system.HoldOperations(node)
+// holdCalls applies the hold to the calls of the system's steps.
+func (h clientHolds) holdCalls(node world.NodeID) {
+	if h.injector.holdCalls != nil {
+		h.injector.holdCalls(node)
 	}
 }
 

@@ -33,35 +33,35 @@ type journal struct {
 // journalInterval is the interval between journal writes.
 const journalInterval = 250 * time.Millisecond
 
-// openJournal creates the journal in the run's directory, if there is one. A directory that the
-// caller has yet to complete is of no use after a kill, so it gets none.
-func (s *Session) openJournal() error {
-	if s.Out == "" || s.DeferReport {
-		return nil
+// openJournal creates the journal of a real-time run in its directory, or returns nil. A directory that
+// the caller has yet to complete is of no use after a kill, so it gets none.
+func openJournal(c Config) (*journal, error) {
+	if !c.Wall || c.Out == "" || c.DeferReport {
+		return nil, nil
 	}
-	f, err := os.Create(filepath.Join(s.Out, HistoryFile))
+	f, err := os.Create(filepath.Join(c.Out, HistoryFile))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s.journal = &journal{file: f, out: checker.NewWriter(f), written: make([]int, s.Clients)}
-	return nil
+	return &journal{file: f, out: checker.NewWriter(f), written: make([]int, c.Clients)}, nil
 }
 
 // flush writes the operations recorded since the last call. The caller holds the scheduler's lock,
 // which is released during the write.
-func (j *journal) flush(s *Session, now world.Time) {
+func (j *journal) flush(env *environment, recs []*checker.Recorder) {
+	now := env.Now()
 	if j == nil || j.err != nil || now.Sub(j.lastFlush) < journalInterval {
 		return
 	}
 	j.lastFlush = now
 	var ops []checker.Op
-	for i, r := range s.recs {
+	for i, r := range recs {
 		for _, o := range r.Since(j.written[i]) {
 			ops = append(ops, *o)
 		}
 		j.written[i] = r.Len()
 	}
-	s.Runtime.(*wallRuntime).outside(func() { j.write(ops) })
+	env.scheduler.(*wallScheduler).outside(func() { j.write(ops) })
 }
 
 // write writes operations in an order in which no read precedes the write that it observed.

@@ -93,25 +93,25 @@ func (c Config) classify(o Observation, excuse *Excuse, circumstances func(Obser
 }
 
 // classify returns the finding of a single violation, without suggestions.
-func (s *Session) classify(v checker.Violation) Finding {
-	excuse, refuted := s.excuse(v)
+func (tr *triage) classify(v checker.Violation) Finding {
+	excuse, refuted := tr.excuse(v)
 	if refuted {
 		excuse = nil
 	}
-	f := s.Config.classify(s.observe(v), excuse, s.circumstances)
-	f.Follows = s.rank(&v) >= rankRecovery
+	f := tr.cfg.classify(tr.observe(v), excuse, tr.circumstances)
+	f.Follows = tr.rank(&v) >= rankRecovery
 	return f
 }
 
 // circumstances returns the circumstances of a failure, as far as the system knows them.
-func (s *Session) circumstances(o Observation) Circumstances {
-	if system, ok := s.System.(Circumstantial); ok {
+func (tr *triage) circumstances(o Observation) Circumstances {
+	if system, ok := tr.cfg.System.(Circumstantial); ok {
 		return system.Circumstances(o)
 	}
 	return Circumstances{}
 }
 
-// classifySummary classifies a failed run that no session has summarized, such as one whose process
+// classifySummary classifies a failed run that has no summary of its own, such as one whose process
 // died.
 func (c Config) classifySummary(s *Summary) {
 	v := checker.Violation{Check: s.Kind, Headline: s.Headline, Message: s.Reason(), Workload: c.Workload}
@@ -121,15 +121,15 @@ func (c Config) classifySummary(s *Summary) {
 }
 
 // isNew reports whether a violation is neither known nor documented.
-func (s *Session) isNew(v checker.Violation) bool { return s.classify(v).Status == StatusNew }
+func (tr *triage) isNew(v checker.Violation) bool { return tr.classify(v).Status == StatusNew }
 
-// findings groups the failures of the run, in the order of Failures.
-func (s *Session) findings() (all []Finding) {
-	for _, v := range s.Failures() {
+// findings groups the failures of the run, in the order of failures.
+func (tr *triage) findings() (all []Finding) {
+	for _, v := range tr.failures() {
 		if isUndiagnosed(v) && len(all) > 0 {
 			continue // the run is new anyway, and this key would be diagnosed otherwise
 		}
-		f := s.classify(v)
+		f := tr.classify(v)
 		i := slices.IndexFunc(all, f.sameAs)
 		if i < 0 {
 			i = len(all)
@@ -139,16 +139,16 @@ func (s *Session) findings() (all []Finding) {
 		group.AtS = min(group.AtS, f.AtS)
 		group.Rules = sortedUnion(group.Rules, f.Rules)
 		if f.Status == StatusNew {
-			s.suggest(group, v)
+			tr.suggest(group, v)
 		}
 	}
 	return all
 }
 
 // suggest adds a rule for a new violation to its finding, unless an earlier suggestion matches it.
-func (s *Session) suggest(f *Finding, v checker.Violation) {
-	o := s.observe(v)
-	o.Circumstances = s.circumstances(o)
+func (tr *triage) suggest(f *Finding, v checker.Violation) {
+	o := tr.observe(v)
+	o.Circumstances = tr.circumstances(o)
 	if !slices.ContainsFunc(f.Suggested, func(r Rule) bool { return r.Matches(o) }) {
 		f.Suggested = append(f.Suggested, suggestRule(o))
 	}

@@ -16,49 +16,49 @@ func isUndiagnosed(v checker.Violation) bool { return v.Workload != "" && len(v.
 
 // revealHidden adds the omitted violations whose findings differ from those of the listed ones. The
 // known failures must have been loaded.
-func (s *Session) revealHidden() error {
-	for _, t := range s.allTraffic() {
-		if err := s.diagnoseAllKeys(t); err != nil {
+func (tr *triage) revealHidden() error {
+	for _, t := range tr.record.traffic {
+		if err := tr.diagnoseAllKeys(t); err != nil {
 			return err
 		}
 	}
-	s.failures = s.appendDistinct(s.failures, s.repeatedIncidents)
+	tr.verdict.recorded = tr.appendDistinct(tr.verdict.recorded, tr.verdict.repeatedIncidents)
 	return nil
 }
 
 // diagnoseAllKeys checks an abridged history again without the limits, unless one of its diagnosed
 // violations is new.
-func (s *Session) diagnoseAllKeys(t *traffic) error {
+func (tr *triage) diagnoseAllKeys(t *traffic) error {
 	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
-	isNew := func(v checker.Violation) bool { return isOwn(v) && !isUndiagnosed(v) && s.isNew(v) }
-	if !t.abridged || slices.ContainsFunc(s.checkResult.Violations, isNew) {
+	isNew := func(v checker.Violation) bool { return isOwn(v) && !isUndiagnosed(v) && tr.isNew(v) }
+	if !t.abridged || slices.ContainsFunc(tr.verdict.histories.result.Violations, isNew) {
 		return nil
 	}
-	result, err := s.checkTraffic(t, checker.Options{Engine: s.Engine, AllKeys: true})
+	result, err := tr.verdict.histories.checkTraffic(t, checker.Options{Engine: tr.verdict.histories.engine, AllKeys: true})
 	if err != nil {
 		return err
 	}
-	s.explain(t, &result)
+	tr.verdict.histories.explain(t, &result)
 	t.addRequests(result.Violations)
 
-	diagnosed := slices.DeleteFunc(s.checkResult.Violations, func(v checker.Violation) bool {
+	diagnosed := slices.DeleteFunc(tr.verdict.histories.result.Violations, func(v checker.Violation) bool {
 		return isOwn(v) && isUndiagnosed(v)
 	})
-	s.checkResult.Violations = s.appendDistinct(diagnosed, result.Violations)
+	tr.verdict.histories.result.Violations = tr.appendDistinct(diagnosed, result.Violations)
 	return nil
 }
 
 // appendDistinct appends each of the candidates that has a finding or a rule of its own.
-func (s *Session) appendDistinct(listed, candidates []checker.Violation) []checker.Violation {
+func (tr *triage) appendDistinct(listed, candidates []checker.Violation) []checker.Violation {
 	if len(candidates) == 0 {
 		return listed
 	}
 	var seen []Finding
 	for _, v := range listed {
-		seen = append(seen, s.classify(v))
+		seen = append(seen, tr.classify(v))
 	}
 	for _, v := range candidates {
-		f := s.classify(v)
+		f := tr.classify(v)
 		covers := func(other Finding) bool { return f.sameAs(other) && slices.Equal(f.Rules, other.Rules) }
 		if !slices.ContainsFunc(seen, covers) {
 			seen = append(seen, f)

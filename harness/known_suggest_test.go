@@ -28,24 +28,24 @@ func TestSuggestionsAreNarrow(t *testing.T) {
 		{stuck("n1 cannot open /a/1.wal (twice)"), stuck("n2 cannot open /b/2.wal")},
 		{stuck("n1 has no leader"), stuck("n3 has no leader")},
 	}
-	s := failedSession(t)
+	s := failedRun(t)
 	for i, bug := range bugs {
-		r, err := ParseRule(suggestRule(s.observe(bug[0])).String())
+		r, err := ParseRule(suggestRule(s.triage.observe(bug[0])).String())
 		require.NoError(t, err)
-		s.Known = []Rule{r}
+		s.triage.cfg.Known = []Rule{r}
 		for j, other := range bugs {
-			require.Equal(t, i != j, s.isNew(other[1]), "%s against bug %d", r, j)
+			require.Equal(t, i != j, s.triage.isNew(other[1]), "%s against bug %d", r, j)
 		}
 	}
-	s.Known = []Rule{{Pattern: "compacted"}}
-	require.True(t, s.isNew(bugs[0][0]), "a pattern must match the symptom")
+	s.triage.cfg.Known = []Rule{{Pattern: "compacted"}}
+	require.True(t, s.triage.isNew(bugs[0][0]), "a pattern must match the symptom")
 }
 
 func TestAdvice(t *testing.T) {
 	t.Parallel()
-	s := failedSession(t)
-	s.Subject.Version = "v1.2.3"
-	s.failures = []checker.Violation{{Check: "panic in a.go:b", Headline: "Panic on n1: index 7 is out of range"}}
+	s := failedRun(t)
+	s.triage.cfg.Subject.Version = "v1.2.3"
+	s.verdict.recorded = []checker.Violation{{Check: "panic in a.go:b", Headline: "Panic on n1: index 7 is out of range"}}
 	const rule = `{name: "panic in a.go:b", versions: v1.2.3, crash: "a.go:b", message: index.*is out of range}`
-	require.Equal(t, []string{"  -known='" + rule + "'"}, s.Summary().Advice()[1:])
+	require.Equal(t, []string{"  -known='" + rule + "'"}, s.summary().Advice()[1:])
 }

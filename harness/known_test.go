@@ -12,24 +12,20 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/world"
-	"ordeal/world/sim"
 )
 
 // twiceBroken is a toy that violates two properties, and documents the one that it names.
 type twiceBroken struct {
 	toy
 	documented string
-	session    *harness.Session
 }
 
-func (b *twiceBroken) Configure(s *harness.Session, _ *sim.Config) { b.session = s }
-
-func (b *twiceBroken) Verify(p harness.Phase) bool {
-	if p == harness.Quiescent {
-		b.session.Violate(checker.Property{Title: "first (P1)"}, "n1 is red")
-		b.session.Violate(checker.Property{Title: "second"}, "n2 is blue")
+func (*twiceBroken) Extend(run *harness.Handle) harness.Extension {
+	violateBoth := func() error {
+		run.Violate(checker.Property{Title: "first (P1)"}.Violation("n1 is red"))
+		return checker.Property{Title: "second"}.Violation("n2 is blue")
 	}
-	return true
+	return harness.Extension{Checks: []harness.Check{{Name: "colors", At: harness.Quiescent, Run: violateBoth}}}
 }
 
 func (b *twiceBroken) Documented(o harness.Observation) *harness.Excuse {

@@ -28,7 +28,7 @@ func RecoverInternal(err *error) {
 }
 
 // modulePrefix precedes the directory in the import path of each of Ordeal's packages.
-var modulePrefix = path.Dir(reflect.TypeFor[Session]().PkgPath()) + "/"
+var modulePrefix = path.Dir(reflect.TypeFor[Config]().PkgPath()) + "/"
 
 // regionInPanic matches the usual ways to name a region, "region 7" and "r7 [a,b)", and captures its ID.
 var regionInPanic = regexp.MustCompile(`\bregion (\d+)\b|\br(\d+) \[`)

@@ -9,7 +9,7 @@ import (
 
 func TestSystemPanicked(t *testing.T) {
 	t.Parallel()
-	const turn = "@world/sim.(*node).stepGuarded @world/sim.(*World).Run @harness.(*Session).WaitWhile"
+	const turn = "@world/sim.(*node).stepGuarded @world/sim.(*World).Run @harness.(*environment).waitWhile"
 	// Functions are listed from the innermost. An @ stands for the module's path.
 	for functions, want := range map[string]bool{
 		"@system/store.(*Store).apply " + turn:                                                    true,
@@ -26,7 +26,7 @@ func TestSystemPanicked(t *testing.T) {
 		"@pd.(*Member).Counters @cluster/simtest.(*run).pdLeaderRotation":                         false,
 		"@cluster/invariants.watch @internal/event.(*Topic).Tell @pd.(*Member).Step " + turn:      false,
 		"google.golang.org/protobuf/proto.Equal @cluster/simtest.(*run).compare":                  false,
-		"@nemesis.Partition.Apply @harness.(*Session).injectFaults main.main":                     false,
+		"@nemesis.Partition.Apply @harness.(*injector).injectFaults main.main":                    false,
 		"@harness/adapters/etcd.(*client).Get @harness/process.(*client).Get @workloads.register": false,
 	} {
 		stack := "goroutine 1 [running]:\nmain.recovers()\n\t/src/a.go:1\n" +

@@ -38,21 +38,27 @@ const (
 	crashLoopWait = 3 * time.Second
 )
 
-// supervise restarts the exited nodes of a healed system until the run ends.
-func (s *Session) supervise(system System) {
-	var ok bool
-	s.supervised, ok = system.(Supervised)
-	if !ok {
-		return
-	}
-	s.Runtime.GoBlocking(s.NodeIDs.Helper, "supervisor", func(p world.Proc, locked func(func())) {
+// supervisor keeps the nodes of a healed system running, and explains why they do not serve.
+type supervisor struct {
+	env     *environment
+	verdict *verdict
+	// system is nil unless the system is Supervised and has been healed.
+	system Supervised
+	// crashLoopDuration is how long a node has been in a crash loop, or 0 if none is.
+	crashLoopDuration time.Duration
+}
+
+// start restarts the exited nodes of a healed system until the run ends.
+func (sv *supervisor) start(system Supervised) {
+	sv.system = system
+	sv.env.GoBlocking(sv.env.nodes.Helper, "supervisor", func(p world.Proc, locked func(func())) {
 		for {
-			crashLoop := s.supervised.Supervise()
+			crashLoop := system.Supervise()
 			locked(func() {
 				if crashLoop {
-					s.crashLoopDuration += superviseInterval
+					sv.crashLoopDuration += superviseInterval
 				} else {
-					s.crashLoopDuration = 0
+					sv.crashLoopDuration = 0
 				}
 			})
 			p.Sleep(superviseInterval)
@@ -60,19 +66,19 @@ func (s *Session) supervise(system System) {
 	})
 }
 
-// failRecovery is like Fail, but adds the system's diagnosis.
-func (s *Session) failRecovery(format string, args ...any) {
-	s.AddViolation(s.recoveryViolation(format, args...))
+// failRecovery fails the run with a recoveryViolation.
+func (sv *supervisor) failRecovery(format string, args ...any) {
+	sv.verdict.add(sv.recoveryViolation(format, args...))
 }
 
 // recoveryViolation returns a failure to recover with the system's diagnosis. It is dated to the first
 // failed start, if there is one, so that reports show the faults and log lines of that time.
-func (s *Session) recoveryViolation(format string, args ...any) *checker.Violation {
-	v := recoveryProperty.Violation(format, args...)
-	if s.supervised == nil {
+func (sv *supervisor) recoveryViolation(format string, args ...any) *checker.Violation {
+	v := Recovery.Violation(format, args...)
+	if sv.system == nil {
 		return v
 	}
-	d := s.supervised.Diagnose()
+	d := sv.system.Diagnose()
 	if d.Cause != "" {
 		v.Message += ": " + d.Cause
 	}

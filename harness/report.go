@@ -15,56 +15,67 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/objects"
 	"ordeal/checker/report"
-	"ordeal/nemesis"
 )
+
+// results turns the record and the findings of a run into its summary, its report and its other files.
+// It changes nothing of the run.
+type results struct {
+	cfg     Config
+	env     *environment
+	record  *record
+	verdict *verdict
+	triage  *triage
+	// supported is Summary.Supported.
+	supported []string
+}
 
 // Some facts about a run are known only after its report is written, often in another process: the
 // shrunk run, a replay that diverged, or a new name of its directory. A run that is not OK
 // therefore keeps the input of its report in ReportDataFile, from which UpdateReport renders it
 // again.
 
-// writeResults writes the history, the notes and the report.
-func (s *Session) writeResults(sum *Summary) error {
+// write writes the history, the notes and the report.
+func (res *results) write(sum *Summary) error {
 	var errs []error
-	if s.Notes != "" {
-		errs = append(errs, s.writeFile(CrashFile, s.Notes))
+	if res.verdict.notes != "" {
+		errs = append(errs, res.cfg.writeFile(CrashFile, res.verdict.notes))
 	}
-	err := ReplaceFile(filepath.Join(s.Out, HistoryFile), func(w io.Writer) error {
-		return checker.WriteJSONL(w, s.reported().history)
+	err := ReplaceFile(filepath.Join(res.cfg.Out, HistoryFile), func(w io.Writer) error {
+		return checker.WriteJSONL(w, res.triage.reported().history)
 	})
 	errs = append(errs, err)
 
-	page := s.completePage(sum)
-	if s.DeferReport {
-		errs = append(errs, writeReportData(s.Out, page))
+	page := res.completePage(sum)
+	if res.cfg.DeferReport {
+		errs = append(errs, writeReportData(res.cfg.Out, page))
 	} else {
-		errs = append(errs, writeReport(s.Out, page))
+		errs = append(errs, writeReport(res.cfg.Out, page))
 	}
 	return errors.Join(errs...)
 }
 
 // completePage returns page with the parameters of the run and the additions of a Reporter.
-func (s *Session) completePage(sum *Summary) report.Data {
-	page := s.page()
-	page.System = s.Subject.String()
+func (res *results) completePage(sum *Summary) report.Data {
+	page := res.page()
+	page.System = res.triage.cfg.Subject.String()
 	page.Warnings = sum.Warnings
 	// No single run is expected to have all families.
-	if len(sum.Ineffective) > 0 && s.Nemesis != DefaultNemesis {
+	if len(sum.Ineffective) > 0 && res.cfg.Nemesis != DefaultNemesis {
 		warning := "requested faults that never took effect: " + strings.Join(sum.Ineffective, ", ")
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
 	page.NeedsNoFault = sum.needsNoFault()
-	page.Requests = requestsOf(s.recordedScript())
-	page.Actions = s.actions.list(true /* all */)
-	page.Stages = reportStages(sum, s.stepRuns)
+	page.Requests = requestsOf(res.recordedScript())
+	page.Actions = res.record.actions.list(true /* all */)
+	page.Stages = reportStages(sum, res.record.steps)
 	page.Known = sum.knownForReport()
 	page.Advice = sum.Advice()
-	page.Seed = s.Seed
+	page.Seed = res.cfg.Seed
 	page.Flags = strings.Join(sum.Config.Args(), " ")
-	page.Replay = s.Replay
+	page.Replay = res.cfg.Replay
 	page.Reproduction = sum.Config.Reproduction()
-	page.Nodes = s.serverNodes()
-	for _, r := range s.Records {
+	page.Nodes = res.env.serverNodes()
+	for _, r := range res.record.injected {
 		if r.Skipped == "" {
 			page.FaultDescriptions = append(page.FaultDescriptions, r.Description)
 		}
@@ -75,55 +86,42 @@ func (s *Session) completePage(sum *Summary) report.Data {
 	for _, name := range slices.Sorted(maps.Keys(sum.Settings)) {
 		page.Settings = append(page.Settings, name+"="+sum.Settings[name])
 	}
-	if r, ok := s.System.(Reporter); ok {
+	if r, ok := res.cfg.System.(Reporter); ok {
 		r.AddToReport(&page)
 	}
 	return page
 }
 
 // focusOf returns the focus of a violation, with the history of the regions that a Reporter provides.
-func (s *Session) focusOf(v *checker.Violation) report.Focus {
+func (res *results) focusOf(v *checker.Violation) report.Focus {
 	var page report.Data
-	if r, ok := s.System.(Reporter); ok {
+	if r, ok := res.cfg.System.(Reporter); ok {
 		r.AddToReport(&page)
 	}
 	return report.NewFocus(v, page.Ranges)
 }
 
-// serverNodes returns the named nodes of the system, without its clients.
-func (s *Session) serverNodes() (all []report.Node) {
-	if s.Target == nil {
-		return nil
-	}
-	for _, n := range s.Target.Nodes() {
-		if n.Role != nemesis.RoleClient && n.Name != "" {
-			all = append(all, report.Node{ID: n.ID, Name: n.Name})
-		}
-	}
-	return all
-}
-
 // page returns the system-independent report data. A Reporter fills in the rest.
-func (s *Session) page() report.Data {
-	t := s.reported()
+func (res *results) page() report.Data {
+	t := res.triage.reported()
 	d := report.Data{
 		Workload:     t.Load.Name,
-		Verdict:      s.verdict,
-		Reasons:      s.reasons,
-		Violations:   s.reportedFailures(),
-		Due:          s.due,
-		Checked:      s.checkCounts(),
-		Virtual:      s.Runtime.Now().Sub(0),
+		Verdict:      res.verdict.worst,
+		Reasons:      res.verdict.reasons,
+		Violations:   res.triage.reportedFailures(),
+		Due:          res.verdict.due,
+		Checked:      res.verdict.checkCounts(),
+		Virtual:      res.env.Now().Sub(0),
 		History:      t.history,
-		Explained:    FormatCounts(s.explained),
-		Linearizable: !t.Load.Transactions && s.Reads == "" && objects.ByName(t.Load.Model) == nil,
+		Explained:    FormatCounts(res.verdict.explained),
+		Linearizable: !t.Load.Transactions && res.verdict.histories.reads == "" && objects.ByName(t.Load.Model) == nil,
 	}
 	if len(d.Violations) > 0 {
-		d.Cause = s.cause(d.Violations)
-		d.DetectedBy = s.detectedBy(&d.Violations[0])
+		d.Cause = res.triage.cause(d.Violations)
+		d.DetectedBy = res.triage.detectedBy(&d.Violations[0])
 	}
-	d.Faults = slices.DeleteFunc(s.faults(), func(f Fault) bool { return f.Skipped != "" })
-	d.SkippedFaults = len(s.Records) - len(d.Faults)
+	d.Faults = slices.DeleteFunc(res.record.faults(), func(f Fault) bool { return f.Skipped != "" })
+	d.SkippedFaults = len(res.record.injected) - len(d.Faults)
 	return d
 }
 

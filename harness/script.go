@@ -10,6 +10,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 const (
@@ -22,46 +23,53 @@ const (
 
 // clientPart returns the function that the clients run in the current phase: generate, unless the
 // run has a script.
-func (s *Session) clientPart(generate func(*workloads.Ctx)) func(*workloads.Ctx) {
-	if s.Script == nil {
+func (cl *clients) clientPart(generate func(*workloads.Ctx)) func(*workloads.Ctx) {
+	if cl.cfg.Script == nil {
 		return generate
 	}
-	origin := s.Runtime.Now()
+	origin := cl.env.Now()
 	return func(c *workloads.Ctx) {
-		s.activePlayers++
-		workloads.Play(c, origin, func() { s.activePlayers-- })
+		cl.activePlayers++
+		workloads.Play(c, origin, func() { cl.activePlayers-- })
 	}
 }
 
 // setPhase sets the phase of the clients' next calls.
-func (s *Session) setPhase(p workloads.Phase) {
-	for _, t := range s.allTraffic() {
+func (rec *record) setPhase(p workloads.Phase) {
+	for _, t := range rec.traffic {
 		t.transcript.Phase = p
 	}
 }
 
 // awaitScript waits until the clients have made all calls of the script, if there is one.
-func (s *Session) awaitScript() {
-	if s.activePlayers > 0 {
-		s.WaitWhile(func() bool { return s.activePlayers > 0 }, scriptOvertime)
+func (cl *clients) awaitScript() {
+	if cl.activePlayers > 0 {
+		cl.env.waitWhile(func() bool { return cl.activePlayers > 0 }, scriptOvertime)
 	}
 }
 
+// callRecorder is implemented by a System whose generated calls are lines of the script.
+type callRecorder interface {
+	// Operations returns the calls that have ended, with times relative to origin. Those that have
+	// violated the property with the given title are involved.
+	Operations(origin world.Time, violated string) []workloads.Line
+}
+
 // recordedScript returns the calls of a failed run, or nil if it has not failed or had no clients.
-func (s *Session) recordedScript() *workloads.Script {
-	failures := s.Failures()
-	if len(failures) == 0 || len(s.recs) == 0 {
+func (res *results) recordedScript() *workloads.Script {
+	failures := res.triage.failures()
+	if len(failures) == 0 || !res.record.hadClients() {
 		return nil
 	}
-	script := &workloads.Script{Version: workloads.ScriptVersion, Origin: s.faultsStart}
-	for _, t := range s.allTraffic() {
+	script := &workloads.Script{Version: workloads.ScriptVersion, Origin: res.record.faultsStart}
+	for _, t := range res.record.traffic {
 		var evidence []checker.Op
-		if t == s.trafficOf(failures[0]) {
+		if t == res.record.trafficOf(failures[0]) {
 			evidence = failures[0].Ops
 		}
-		script.Lines = append(script.Lines, t.transcript.Lines(script.Origin, s.Runtime.Now(), evidence)...)
+		script.Lines = append(script.Lines, t.transcript.Lines(script.Origin, res.env.Now(), evidence)...)
 	}
-	if system, ok := s.System.(Operated); ok {
+	if system, ok := res.cfg.System.(callRecorder); ok {
 		script.Lines = append(script.Lines, system.Operations(script.Origin, failures[0].Check)...)
 	}
 	slices.SortStableFunc(script.Lines, func(a, b workloads.Line) int { return cmp.Compare(a.At, b.At) })

@@ -9,20 +9,37 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
-	"ordeal/workloads"
 	"ordeal/world"
-	"ordeal/world/sim"
 )
 
-// failedSession returns a session of the register workload without any violation so far.
-func failedSession(t *testing.T, rules ...Rule) *Session {
-	w := sim.New(sim.Config{Seed: 1})
-	t.Cleanup(func() { w.Close() })
-	s := NewSession(Config{Workload: DefaultWorkload, Known: rules})
-	s.Runtime = newSimRuntime(w)
-	s.Load.Name = DefaultWorkload
-	s.verdict = checker.FAIL
-	return s
+// failedRun returns the results of a run of the register workload that has failed, but has no violation
+// so far.
+func failedRun(t *testing.T, rules ...Rule) *results {
+	c := Config{Workload: DefaultWorkload, Known: rules}
+	loads, err := c.Loads()
+	require.NoError(t, err)
+	env, err := openEnvironment(c, c.parameters(), loads[0])
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, env.close()) })
+	rec := newRecord(c, env, loads)
+	vd := newVerdict(env, &historyChecker{record: rec})
+	vd.worst = checker.FAIL
+	return &results{
+		cfg:     c,
+		env:     env,
+		record:  rec,
+		verdict: vd,
+		triage:  &triage{cfg: c, env: env, record: rec, verdict: vd},
+	}
+}
+
+// fixedMonitor is a Monitor that has found the given violations.
+type fixedMonitor []checker.Violation
+
+func (fixedMonitor) Poll()                             {}
+func (fixedMonitor) CheckCounts() []checker.CheckCount { return nil }
+func (m fixedMonitor) Result() checker.Result {
+	return checker.Result{Verdict: checker.FAIL, Violations: m}
 }
 
 func TestRunCountsUnderItsFirstViolation(t *testing.T) {
@@ -32,9 +49,9 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	cause := checker.Violation{Check: "view changed", Part: "members", At: 2 * second}
 	crash := checker.Violation{Check: "panic in a.go:b", Stack: "stack", At: 3 * second}
 	summarize := func(rules ...Rule) *Summary {
-		s := failedSession(t, rules...)
-		s.failures = []checker.Violation{stuck, cause, crash}
-		return s.Summary()
+		s := failedRun(t, rules...)
+		s.verdict.recorded = []checker.Violation{stuck, cause, crash}
+		return s.summary()
 	}
 
 	s := summarize()
@@ -59,9 +76,9 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 // If lastIsWorse is set, the last key returns a value that was never written instead.
 func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 	const keys = 30
-	s := failedSession(t, Rule{Check: List{anomaly.StaleRead}})
-	s.transcript = new(workloads.Transcript)
-	s.history = &checker.History{}
+	s := failedRun(t, Rule{Check: List{anomaly.StaleRead}})
+	main := s.record.main()
+	main.history = &checker.History{}
 	for key := range keys {
 		ops := []checker.Op{
 			{Kind: checker.Put, Value: "1"}, {Kind: checker.Put, Value: "2"},
@@ -71,20 +88,20 @@ func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 			ops[2].Read = "3"
 		}
 		for _, op := range ops {
-			op.ID = len(s.history.Ops) + 1
+			op.ID = len(main.history.Ops) + 1
 			op.Client = 1
 			op.Key = fmt.Sprintf("k%02d", key)
 			op.Invoke = world.Time(2 * op.ID)
 			op.Return = op.Invoke + 1
 			op.Outcome = checker.Ok
-			s.history.Ops = append(s.history.Ops, op)
+			main.history.Ops = append(main.history.Ops, op)
 		}
 	}
-	s.checkResult = checker.Check(s.history, checker.Options{})
-	s.explain(&s.traffic, &s.checkResult)
-	s.abridged = s.checkResult.Abridged
-	require.NoError(t, s.revealHidden())
-	return &Summary{Verdict: s.verdict, Findings: s.findings()}
+	s.verdict.histories.result = checker.Check(main.history, checker.Options{})
+	s.verdict.histories.explain(main, &s.verdict.histories.result)
+	main.abridged = s.verdict.histories.result.Abridged
+	require.NoError(t, s.triage.revealHidden())
+	return &Summary{Verdict: checker.FAIL, Findings: s.triage.findings()}
 }
 
 // TestAllFailingKeysAreClassified checks that the keys beyond the checker's limits neither make a

@@ -1,6 +1,9 @@
 package harness
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Stage is a period of a run: one of the harness's own, such as "faults", a check of the system, or
 // a step on the healed system. It lasts until the next stage begins.
@@ -24,7 +27,7 @@ type Stage struct {
 const (
 	startStage  = "start"
 	faultsStage = "faults"
-	// noStage ends the last stage, so that it does not include the report.
+	// noStage follows the last stage.
 	noStage = ""
 )
 
@@ -39,31 +42,39 @@ type stageStart struct {
 	wallS    float64
 }
 
-// BeginStage ends the current stage, and begins one with the given name. A system calls it for its
-// own checks, so that the summary shows their cost.
-func (s *Session) BeginStage(name string) { s.beginStage(name, 0 /* step */) }
-
-// beginStage is BeginStage for the step at a position of the plan.
-func (s *Session) beginStage(name string, step int) {
-	start := s.readCounters()
-	start.name = name
-	start.step = step
-	s.stageStarts = append(s.stageStarts, start)
+// stageLog records the stages of a run.
+type stageLog struct {
+	env *environment
+	// began is the real time at which the run began.
+	began time.Time
+	// starts lists the stages that have begun.
+	starts []stageStart
 }
 
+// begin ends the current stage, and begins the next. step is Stage.Step.
+func (l *stageLog) begin(name string, step int) {
+	start := l.readCounters()
+	start.name = name
+	start.step = step
+	l.starts = append(l.starts, start)
+}
+
+// end ends the last stage, so that it does not include the report.
+func (l *stageLog) end() { l.begin(noStage, 0 /* step */) }
+
 // readCounters returns the start of an unnamed stage that begins now.
-func (s *Session) readCounters() stageStart {
-	now := stageStart{virtualS: s.Runtime.Now().Seconds(), wallS: sinceWall(s.startTime).Seconds()}
-	if s.Sim != nil {
-		now.events = s.Sim.Events()
+func (l *stageLog) readCounters() stageStart {
+	now := stageStart{virtualS: l.env.Now().Seconds(), wallS: sinceWall(l.began).Seconds()}
+	if l.env.sim != nil {
+		now.events = l.env.sim.Events()
 	}
 	return now
 }
 
-// stages returns the stages so far. One that is still in progress ends now.
-func (s *Session) stages() (all []Stage) {
-	starts := append(slices.Clip(s.stageStarts), s.readCounters())
-	for i, start := range s.stageStarts {
+// list returns the stages so far. One that is still in progress ends now.
+func (l *stageLog) list() (all []Stage) {
+	starts := append(slices.Clip(l.starts), l.readCounters())
+	for i, start := range l.starts {
 		if start.name == noStage {
 			continue
 		}

@@ -13,14 +13,6 @@ import (
 	"ordeal/nemesis"
 )
 
-// Stepper is implemented by a System that can be disturbed in other ways than by the faults of a
-// schedule. All such disturbances must be steps, so that users can see, select and shrink them.
-type Stepper interface {
-	// StepKinds returns the system's kinds of steps, whose names must differ. It is called once,
-	// after Start.
-	StepKinds() []StepKind
-}
-
 // StepKind declares a kind of step. A generated plan has any number of steps of each kind.
 type StepKind struct {
 	// Name is a word such as "contention", which may contain hyphens.
@@ -29,10 +21,17 @@ type StepKind struct {
 	About string
 	// Stage is the stage of all steps of the kind.
 	Stage nemesis.Stage
+	// First marks a kind of the stage After whose effect the final reads must test, such as an upgrade.
+	// Its steps precede the final reads, and all other steps of that stage.
+	First bool
 	// Last marks a kind of the stage After that leaves the system unfit for other steps. A plan has
 	// at most one step of such a kind. These steps end the plan, in the order of their declaration,
 	// whereas the others may have any order.
 	Last bool
+	// ChecksSetup marks a kind of the stage After that tests the test itself, such as the client that a
+	// user has written. Its step must be all of its plan, and replaces the workload. If it returns an
+	// error, the run is INCONCLUSIVE with KindInvalidSetup.
+	ChecksSetup bool
 	// PerRun is the mean number of such steps in a generated plan. With 2.5, for example, half of the
 	// plans have two and the others three. With 0, only a given plan can have such a step.
 	PerRun float64
@@ -51,8 +50,28 @@ type StepKind struct {
 	// The step is omitted if there are none. Needs then applies only to the generation.
 	Schedule func(step nemesis.Step, families []nemesis.Family) nemesis.Schedule
 	// Run performs a step. In the stage During, it starts procs and must not block. In the stage After,
-	// it returns once it has healed its faults. Its result is that of a check; see Session.EndCheck.
+	// it returns once it has healed its faults. Its result is that of a check; see Check.Run.
 	Run func(*StepRun) error
+}
+
+// stepOrder divides the steps of the stage After into groups, which run one after another.
+type stepOrder int
+
+const (
+	orderFirst stepOrder = iota
+	orderFree
+	orderLast
+)
+
+// order returns the group of the kind's steps.
+func (k StepKind) order() stepOrder {
+	switch {
+	case k.First:
+		return orderFirst
+	case k.Last:
+		return orderLast
+	}
+	return orderFree
 }
 
 // isAllowed reports whether the kind can do its work with the families that allows accepts.
@@ -60,16 +79,26 @@ func (k StepKind) isAllowed(allows func(family string) bool) bool {
 	return len(k.Needs) == 0 || slices.ContainsFunc(k.Needs, allows)
 }
 
+// IsPossible reports whether a generated plan of a run with the given families can have such a step.
+func (k StepKind) IsPossible(families []nemesis.Family) bool {
+	isRequested := func(name string) bool {
+		return slices.ContainsFunc(families, func(f nemesis.Family) bool { return f.Name == name })
+	}
+	return k.Unavailable == "" && k.isAllowed(isRequested)
+}
+
 // ChooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has a
 // random stream of its own, so adding a kind, or changing its frequency, leaves the other steps of a
 // seed unchanged.
 func ChooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nemesis.Step {
-	var during, free, last []nemesis.Step
+	var during, first, free, last []nemesis.Step
 	for _, k := range kinds {
 		steps := k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), families)
 		switch {
 		case k.Stage == nemesis.During:
 			during = append(during, steps...)
+		case k.First:
+			first = append(first, steps...)
 		case k.Last:
 			last = append(last, steps[:min(len(steps), 1)]...)
 		default:
@@ -78,16 +107,15 @@ func ChooseSteps(kinds []StepKind, families []nemesis.Family, seed uint64) []nem
 	}
 	// The seeds are random, and so is their order.
 	slices.SortStableFunc(free, func(a, b nemesis.Step) int { return cmp.Compare(a.Seed, b.Seed) })
-	return slices.Concat(during, free, last)
+	return slices.Concat(during, first, free, last)
 }
 
 // generate returns a random number of steps of the kind.
 func (k StepKind) generate(rng *rand.Rand, families []nemesis.Family) (steps []nemesis.Step) {
-	names := xslices.Map(families, func(f nemesis.Family) string { return f.Name })
-	isRequested := func(family string) bool { return slices.Contains(names, family) }
-	if k.Unavailable != "" || !k.isAllowed(isRequested) {
+	if !k.IsPossible(families) {
 		return nil
 	}
+	names := xslices.Map(families, func(f nemesis.Family) string { return f.Name })
 	for range int(k.PerRun + rng.Float64()) {
 		step := nemesis.Step{Stage: k.Stage, Name: k.Name, Seed: uint64(rng.Uint32()), Families: k.limit(names)}
 		if k.Schedule != nil {
@@ -119,10 +147,10 @@ func kindOf(step nemesis.Step, kinds []StepKind) int {
 	return slices.IndexFunc(kinds, func(k StepKind) bool { return k.Name == step.Name })
 }
 
-// checkSteps returns an error if the steps of a given plan do not fit the system's kinds.
-func checkSteps(steps []nemesis.Step, kinds []StepKind) error {
-	lastKind := -1 // the index of the latest kind that must come last
-	for _, step := range steps {
+// checkPlan returns an error if the steps of a plan do not fit the system's kinds.
+func checkPlan(p nemesis.Plan, kinds []StepKind) error {
+	previous := -1 // the kind of the latest step of the stage After
+	for _, step := range p.Steps {
 		i := kindOf(step, kinds)
 		if i < 0 {
 			valid := xslices.Join(kinds, ", ", func(k StepKind) string { return k.Name })
@@ -131,14 +159,26 @@ func checkSteps(steps []nemesis.Step, kinds []StepKind) error {
 		if err := kinds[i].check(step); err != nil {
 			return fmt.Errorf("schedule: %v: %w", step, err)
 		}
-		if lastKind >= 0 && (!kinds[i].Last || i <= lastKind) {
-			return fmt.Errorf("schedule: %v: it cannot follow %s; move it up or remove it", step, kinds[lastKind].Name)
+		if kinds[i].ChecksSetup && (len(p.Steps) > 1 || len(p.Schedule) > 0) {
+			return fmt.Errorf("schedule: %v: it replaces the workload; remove all other lines", step)
 		}
-		if kinds[i].Last {
-			lastKind = i
+		if step.Stage != nemesis.After {
+			continue
 		}
+		if previous >= 0 && !canFollow(kinds, i, previous) {
+			return fmt.Errorf("schedule: %v: it cannot follow %s; move it up or remove it", step, kinds[previous].Name)
+		}
+		previous = i
 	}
 	return nil
+}
+
+// canFollow reports whether a step of the kind with the index next may follow one of the kind previous.
+func canFollow(kinds []StepKind, next, previous int) bool {
+	if kinds[previous].Last {
+		return kinds[next].Last && next > previous
+	}
+	return kinds[next].order() >= kinds[previous].order()
 }
 
 // check returns an error if a step has a part that its kind would ignore.

@@ -11,20 +11,12 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
-	"ordeal/world/sim"
 )
 
 // stepping is a toy with steps, whose actions do nothing.
-type stepping struct {
-	toy
-	session *harness.Session
-}
+type stepping struct{ toy }
 
-func (s *stepping) Configure(session *harness.Session, _ *sim.Config) { s.session = session }
-
-func (*stepping) Verify(harness.Phase) bool { return true }
-
-func (s *stepping) StepKinds() []harness.StepKind {
+func (*stepping) Extend(*harness.Handle) harness.Extension {
 	record := func(step *harness.StepRun) error {
 		step.Record(harness.Action{Text: "acts"})
 		return nil
@@ -39,18 +31,19 @@ func (s *stepping) StepKinds() []harness.StepKind {
 	}
 	lose := func(step *harness.StepRun) error {
 		step.RecordLater(func() []harness.Action { return []harness.Action{{Text: "loses"}} })
-		s.session.Violate(checker.Property{Title: "loss"}, "n1 is empty")
-		return harness.ErrViolated
+		return checker.Property{Title: "loss"}.Violation("n1 is empty")
 	}
 	giveUp := func(*harness.StepRun) error { return errors.New("no response") }
-	return []harness.StepKind{
+	return harness.Extension{Steps: []harness.StepKind{
 		{Name: "finale", Stage: nemesis.After, Last: true, PerRun: 3, Uses: []string{"pause", "kill"}, Run: record},
 		{Name: "pauses", Stage: nemesis.After, PerRun: 2, Needs: []string{"pause"}, Selective: true, Run: pauseThrice},
 		{Name: "calls", Stage: nemesis.During, PerRun: 1, Run: record},
 		{Name: "exotic", Stage: nemesis.After, PerRun: 1, Unavailable: "it needs a PD", Run: record},
 		{Name: "loss", Stage: nemesis.After, Run: lose},
 		{Name: "slow", Stage: nemesis.After, Run: giveUp},
-	}
+		{Name: "prelude", Stage: nemesis.After, First: true, Run: record},
+		{Name: "setup", Stage: nemesis.After, ChecksSetup: true, Run: giveUp},
+	}}
 }
 
 // runSteps performs a short run of the toy with steps.
@@ -129,4 +122,25 @@ func TestInvalidStepsAreUsageErrors(t *testing.T) {
 		require.True(t, harness.IsUsage(err), plan)
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestFirstStepPrecedesTheFinalReads(t *testing.T) {
+	t.Parallel()
+	s, err := runSteps("none", "then prelude\nthen finale")
+	require.NoError(t, err)
+	require.Equal(t, []string{"finished: history, healing, prelude, final reads, finale"}, s.DescribeChecks())
+
+	_, err = runSteps("none", "then pauses\nthen prelude")
+	require.ErrorContains(t, err, "it cannot follow pauses")
+}
+
+func TestCheckOfTheSetupReplacesTheWorkload(t *testing.T) {
+	t.Parallel()
+	s, err := runSteps("none", "then setup")
+	require.NoError(t, err)
+	require.Equal(t, []string{harness.KindInvalidSetup + ": no response"}, s.Reasons)
+	require.Zero(t, s.Ops.All())
+
+	_, err = runSteps("none", "during calls\nthen setup")
+	require.ErrorContains(t, err, "remove all other lines")
 }

@@ -24,15 +24,13 @@ type traffic struct {
 	recs []*checker.Recorder
 	// transcript records the calls of the clients.
 	transcript *workloads.Transcript
-	// history merges recs. It is nil until CheckHistory is called.
+	// history merges recs. It is nil until it is checked.
 	history *checker.History
+	// counts has the number of operations in history by outcome.
+	counts checker.Counts
 	// abridged is set if the check of history has omitted violations or their counterexamples.
 	abridged bool
 }
-
-// companionRate is the default number of operations per second of a companion whose clients would
-// otherwise run at full speed. That would cost nearly as much as a run of its own.
-const companionRate = 100
 
 // Loads returns the main workload followed by the companions. It returns an error if a name is
 // unknown, or if two of the workloads cannot share a cluster.
@@ -53,81 +51,52 @@ func (c Config) Loads() (loads []workloads.Workload, err error) {
 	return loads, nil
 }
 
-// prepareTraffic sets the workloads of the run, and the consistency that is checked.
-func (s *Session) prepareTraffic() error {
-	loads, err := s.Loads()
-	if err != nil {
-		return err
-	}
-	s.Load = loads[0]
-	for _, load := range loads[1:] {
-		s.companions = append(s.companions, &traffic{Load: load, Keys: workloads.NewKeySet()})
-	}
-	for _, t := range s.allTraffic() {
-		t.transcript = workloads.NewTranscript(t.Load.Name, s.Script)
-	}
-	for _, load := range loads {
-		s.Level, err = s.resolveConsistency(load)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// main returns the main workload.
+func (rec *record) main() *traffic { return rec.traffic[0] }
 
-// limitRates creates the rate limiters. A requested rate applies to all workloads together.
-func (s *Session) limitRates() {
-	total := workloads.NewRateLimiter(s.Knobs.Rate)
-	for _, t := range s.allTraffic() {
-		t.rate = s.Knobs.Rate
-		t.limiter = total
-	}
-	for _, t := range s.companions {
-		if t.rate == 0 && !t.Load.Paced {
-			t.rate = companionRate
-			t.limiter = workloads.NewRateLimiter(companionRate)
-		}
-	}
-}
+// companions returns the other workloads.
+func (rec *record) companions() []*traffic { return rec.traffic[1:] }
 
-// allTraffic returns the main workload followed by the companions.
-func (s *Session) allTraffic() []*traffic { return append([]*traffic{&s.traffic}, s.companions...) }
+// hadClients reports whether the clients have started.
+func (rec *record) hadClients() bool { return len(rec.main().recs) > 0 }
 
-// allRecorders returns the recorders of the clients of all workloads.
-func (s *Session) allRecorders() (all []*checker.Recorder) {
-	for _, t := range s.allTraffic() {
-		all = append(all, t.recs...)
+// counts returns the number of operations by outcome. It is zero until the histories are checked.
+func (rec *record) counts() (all Ops) {
+	for _, t := range rec.traffic {
+		all.OK += t.counts.Ok
+		all.Failed += t.counts.Failed
+		all.Unknown += t.counts.Unknown
 	}
 	return all
 }
 
 // trafficOf returns the workload whose clients observed a violation. Any other violation, such as a
 // crash, belongs to the main workload.
-func (s *Session) trafficOf(v checker.Violation) *traffic {
-	for _, t := range s.companions {
+func (rec *record) trafficOf(v checker.Violation) *traffic {
+	for _, t := range rec.companions() {
 		if t.Load.Name == v.Workload {
 			return t
 		}
 	}
-	return &s.traffic
+	return rec.main()
 }
 
 // reported returns the workload whose history the run's report and HistoryFile show. That is the
-// first one with a failure of its own, in the order of Failures, or else the main workload.
-func (s *Session) reported() *traffic {
-	for _, v := range s.Failures() {
+// first one with a failure of its own, in the order of failures, or else the main workload.
+func (tr *triage) reported() *traffic {
+	for _, v := range tr.failures() {
 		if v.Workload != "" {
-			return s.trafficOf(v)
+			return tr.record.trafficOf(v)
 		}
 	}
-	return &s.traffic
+	return tr.record.main()
 }
 
-// reportedFailures returns Failures without those whose operations are not in the reported history.
+// reportedFailures returns the failures without those whose operations are not in the reported history.
 // The reasons of the run still list them.
-func (s *Session) reportedFailures() []checker.Violation {
-	reported := s.reported()
-	return slices.DeleteFunc(s.Failures(), func(v checker.Violation) bool {
-		return len(v.Ops) > 0 && s.trafficOf(v) != reported
+func (tr *triage) reportedFailures() []checker.Violation {
+	reported := tr.reported()
+	return slices.DeleteFunc(tr.failures(), func(v checker.Violation) bool {
+		return len(v.Ops) > 0 && tr.record.trafficOf(v) != reported
 	})
 }

@@ -7,29 +7,31 @@ import (
 	"ordeal/world"
 )
 
-// completesUpgrade reports whether the run must upgrade the remaining nodes after healing.
-func (s *Session) completesUpgrade() bool {
-	_, ok := nemesis.As[nemesis.Upgrades](s.Target)
-	return ok && (s.Schedule.HasUpgrade() || s.hasPostponedUpgrade())
+// hasBegunUpgrade reports whether the schedule upgrades nodes, so that the run must upgrade the
+// remaining ones after healing. Upgrades are skipped during other faults, but the final reads should
+// test the new version.
+func (in *injector) hasBegunUpgrade() bool {
+	_, ok := nemesis.As[nemesis.Upgrades](in.env.target)
+	return ok && in.record.plan.Schedule.HasUpgrade()
 }
 
-// finishUpgrade completes the rolling upgrade that the schedule has begun, while the clients still
-// run. Steps are skipped during other faults, but the final reads should test the new version. A
-// node that does not serve in a healed system fails the run.
-func (s *Session) finishUpgrade() {
-	u, ok := nemesis.As[nemesis.Upgrades](s.Target)
+// finishUpgrade upgrades the nodes that have the old version. It records that as faults of the step at
+// the given position, or of the schedule if that is 0, with indexes from firstIndex. If a node of the
+// healed system does not serve, it fails the run and returns ErrViolated.
+func (in *injector) finishUpgrade(step, firstIndex int) error {
+	u, ok := nemesis.As[nemesis.Upgrades](in.env.target)
 	if !ok {
-		return
+		return Inapplicable("the system has no new version")
 	}
 	done := false
 	var err error
-	s.Runtime.GoBlocking(s.NodeIDs.Helper, "upgrade", func(p world.Proc, locked func(func())) {
-		// The additional steps are recorded as if they followed the schedule.
-		index := len(s.Schedule)
-		result := nemesis.FinishUpgrade(p, s.Target, s.recoveryLimit(), func(r nemesis.Record) {
+	in.env.GoBlocking(in.env.nodes.Helper, "upgrade", func(p world.Proc, locked func(func())) {
+		index := firstIndex
+		result := nemesis.FinishUpgrade(p, in.env.target, in.cfg.recoveryLimit(), func(r nemesis.Record) {
+			r.Step = step
 			r.Index = index
 			index++
-			locked(func() { s.recordFault(r) })
+			locked(func() { in.recordFault(r) })
 		})
 		locked(func() {
 			done = true
@@ -39,22 +41,24 @@ func (s *Session) finishUpgrade() {
 	// The nodes are upgraded one after another, so their time limits add up.
 	limit := drainTimeout
 	for range u.Versions() {
-		limit += 2*s.recoveryLimit() + drainTimeout
+		limit += 2*in.cfg.recoveryLimit() + drainTimeout
 	}
-	finished := s.WaitWhile(func() bool { return !done }, limit)
-	s.EndCheck(upgradeCheck, nil) // a timeout is a violation
-	if !finished {
-		s.failRecovery("the upgrade did not finish within %v"+AfterHealing, limit)
-	} else if err != nil {
-		s.failRecovery("the upgrade cannot be completed"+AfterHealing+" (%v)", err)
+	switch finished := in.env.waitWhile(func() bool { return !done }, limit); {
+	case !finished:
+		in.supervisor.failRecovery("the upgrade did not finish within %v"+AfterHealing, limit)
+	case err != nil:
+		in.supervisor.failRecovery("the upgrade cannot be completed"+AfterHealing+" (%v)", err)
+	default:
+		return nil
 	}
+	return ErrViolated
 }
 
 // missedUpgrade reports whether the system has a new version that no node has received.
-func (s *Session) missedUpgrade() bool {
-	if _, ok := nemesis.As[nemesis.Upgrades](s.Target); !ok {
+func (rec *record) missedUpgrade() bool {
+	if _, ok := nemesis.As[nemesis.Upgrades](rec.env.target); !ok {
 		return false
 	}
 	upgraded := func(r nemesis.Record) bool { return r.TookEffect && nemesis.Schedule{r.Entry}.HasUpgrade() }
-	return !slices.ContainsFunc(s.Records, upgraded)
+	return !slices.ContainsFunc(rec.injected, upgraded)
 }

@@ -16,7 +16,6 @@ import (
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/workloads"
-	"ordeal/world"
 )
 
 // The size of the runs that record and follow scripts.
@@ -31,10 +30,10 @@ type scriptedSystem interface {
 	nemesis.Target
 }
 
-// failsLast fails the final comparison of replicas, because only a failed run returns its script.
+// failsLast fails a check after the final reads, because only a failed run returns its script.
 type failsLast struct{ scriptedSystem }
 
-func (failsLast) CompareReplicas(world.Proc) error { return harness.ErrVanished }
+func (failsLast) Extend(*harness.Handle) harness.Extension { return lastCheck(harness.ErrVanished) }
 
 // scriptCase is a workload with a correct system that can run it.
 type scriptCase struct {

@@ -299,7 +299,13 @@ type comparedService struct {
 	err error
 }
 
-func (s *comparedService) CompareReplicas(world.Proc) error { return s.err }
+func (s *comparedService) Extend(*harness.Handle) harness.Extension { return lastCheck(s.err) }
+
+// lastCheck returns an extension with one check, which follows the final reads and returns err.
+func lastCheck(err error) harness.Extension {
+	check := harness.Check{Name: "comparison", At: harness.KeysRead, Run: func() error { return err }}
+	return harness.Extension{Checks: []harness.Check{check}}
+}
 
 // TestErrorsOfTheComparison checks which errors of the final comparison of replicas fail a run.
 // The others make it INCONCLUSIVE.

@@ -35,14 +35,16 @@ func (rs *runState) apiEnv(c *check) apiclient.Env {
 		World:        rs.w,
 		Cluster:      rs.cluster,
 		StoreEvents:  rs.observer.stores,
-		Transactions: rs.Load.Transactions,
+		Transactions: rs.workload.Transactions,
 		Merging:      rs.knobs.PD.Merging.Enabled(),
 		StreamFaults: rs.knobs.RPCFaults,
-		Stopped:      rs.Stopped,
-		Violated:     rs.Violated,
+		Stopped:      rs.handle.Stopped,
+		Violated:     rs.handle.Violated,
 		OnCheck:      func() { rs.countChecks(c, 1) },
 		Violate: func(calls []checker.Event, format string, args ...any) {
-			rs.ViolateAfter(calls, c.Property, format, args...)
+			v := c.Violation(format, args...)
+			v.SetEvents(calls...)
+			rs.handle.Violate(v)
 		},
 	}
 }
@@ -54,12 +56,12 @@ func (cs *clients) callAPIDuringFaults(step *harness.StepRun) {
 	// The workload's keys begin with "k", so "a" lies before them and "z" after them.
 	base := "a"
 	pauseMax := 60 * time.Millisecond
-	if cs.Load.Transactions {
+	if cs.workload.Transactions {
 		base = xrand.Pick(rng, "a", "z")
 		pauseMax = 20 * time.Millisecond
 	}
 
-	cs.GoTracked(cluster.ProbeNode, "api", func(p world.Proc) {
+	cs.handle.Go(cluster.ProbeNode, "api", func(p world.Proc) {
 		splits := 0
 		if step.Allows("split") {
 			splits = apiSplitsMax
@@ -67,7 +69,7 @@ func (cs *clients) callAPIDuringFaults(step *harness.StepRun) {
 		c := apiclient.New(seededProc{Proc: p, rng: step.Rand(1)}, cs.apiEnv(checkAPI), splits)
 		c.Run(base, func() bool {
 			p.Sleep(time.Duration(rng.Int64N(int64(pauseMax))))
-			return !cs.Stopped()
+			return !cs.handle.Stopped()
 		})
 	})
 }

@@ -78,7 +78,7 @@ func (b *bulk) fillRegions() {
 		func() { b.eachPair("written", pairs, b.writeBulkValue) },
 		// One scan covers all values of the first region, and so spans several pages.
 		func() { b.eachPair("scanned", pairs[:1], scanVerifier(pairs[:bulkValues[0]])) },
-		func() { b.InjectStepFaults(b.step.StepRun, drainTimeout, b.hasViolation) },
+		func() { b.handle.InjectFaults(b.step.StepRun, drainTimeout) },
 		func() { b.eachPair("read", pairs, verifyValue) },
 		b.quiescence.settleAndCompare,
 	)

@@ -54,7 +54,12 @@ func (c *check) countedAs(other *check) *check {
 
 // violate fails the run with a violation of c.
 func (rs *runState) violate(c *check, format string, args ...any) {
-	rs.Violate(c.Property, format, args...)
+	rs.handle.Violate(c.Violation(format, args...))
+}
+
+// fail fails the run because the cluster does not recover.
+func (rs *runState) fail(format string, args ...any) {
+	rs.handle.Violate(harness.Recovery.Violation(format, args...))
 }
 
 // countChecks counts n evaluations of c.
@@ -72,46 +77,19 @@ func (r *run) listChecks() []checker.CheckCount {
 		all = append(all, checker.CheckCount{Property: c.Property, Times: r.checkCounts[c.counter]})
 	}
 	return append(all,
-		checker.CheckCount{Property: workloads.AtomicBatches, Times: r.Keys.Batches()},
-		checker.CheckCount{Property: workloads.AtomicRegionReads, Times: r.Keys.PartialReads()},
+		checker.CheckCount{Property: workloads.AtomicBatches, Times: r.handle.Keys().Batches()},
+		checker.CheckCount{Property: workloads.AtomicRegionReads, Times: r.handle.Keys().PartialReads()},
 		checker.CheckCount{Property: harness.NoPanic, Times: r.w.Events()},
 	)
 }
 
-// Names of the due checks that precede the phases.
-const (
-	locksCheck      = "expiry of locks"
-	garbageCheck    = "garbage collection"
-	probeCheck      = "probe of all regions"
-	quiescenceCheck = "quiescence"
-)
-
-// expectChecks declares the checks that follow the faults, before any time has passed.
-func (r *run) expectChecks() {
-	if r.Unhealed {
-		return
-	}
-	if r.Load.Transactions {
-		r.Expect(locksCheck)
-	}
-	if r.Load.Transactions && r.knobs.GCFinishes {
-		r.Expect(garbageCheck)
-	}
-	r.Expect(probeCheck)
-	r.Expect(quiescenceCheck)
-	for _, p := range r.phases() {
-		if p.selected {
-			r.Expect(p.name)
-		}
-	}
-}
-
-// perform runs a due check. The check has finished unless it calls cutShort or skip.
-func (rs *runState) perform(name string, check func()) {
-	rs.BeginStage(name)
-	rs.outcome = nil
-	check()
-	rs.EndCheck(name, rs.outcome)
+// perform runs a check or a step, and returns its result for the harness. That is nil unless f calls
+// cutShort or skip.
+func (r *run) perform(f func()) error {
+	r.outcome = nil
+	f()
+	r.reportPlacement()
+	return r.outcome
 }
 
 // cutShort records that the current check is incomplete, which makes the run INCONCLUSIVE.

@@ -46,7 +46,7 @@ func (cs *clients) appOf(i int) *simrpc.App {
 		// The application runs on the node of the last client.
 		node := cluster.FirstClient + world.NodeID(cs.cfg.Clients-1)
 		seed := harness.WorldSeed(cs.cfg.randSeed(), cs.cfg.SecondSeed)
-		cs.app = cs.cluster.NewApp(node, seed, cs.knobs.RPCFaults, cs.Stopped)
+		cs.app = cs.cluster.NewApp(node, seed, cs.knobs.RPCFaults, cs.handle.Stopped)
 	}
 	return cs.app
 }
@@ -60,10 +60,10 @@ func (cs *clients) habitsOf(p world.Proc) clustersim.Habits {
 	}
 	return clustersim.Habits{
 		Cold: func(key []byte) bool {
-			return cs.cold != nil && !cs.Stopped() && region.InRange(key, cs.cold.Start, cs.cold.End)
+			return cs.cold != nil && !cs.handle.Stopped() && region.InRange(key, cs.cold.Start, cs.cold.End)
 		},
 		Deadline: func(asked time.Duration) (time.Duration, bool) {
-			if odds == 0 || cs.Stopped() || p.Rand().IntN(odds) > 0 {
+			if odds == 0 || cs.handle.Stopped() || p.Rand().IntN(odds) > 0 {
 				return asked, false
 			}
 			short := deadlineMin << p.Rand().IntN(deadlineDoublings)
@@ -76,11 +76,11 @@ func (cs *clients) habitsOf(p world.Proc) clustersim.Habits {
 // coolRegion makes the key range of a random region cold during a random fault, if the knob is set.
 // The workload leaves the range in whatever state it is, until the final reads.
 func (cs *clients) coolRegion() {
-	if !cs.knobs.Cold || len(cs.Schedule) == 0 {
+	if !cs.knobs.Cold || len(cs.plan.Schedule) == 0 {
 		return
 	}
 	rng := cs.cfg.rand(coldRandStream)
-	fault := cs.Schedule[rng.IntN(len(cs.Schedule))]
+	fault := cs.plan.Schedule[rng.IntN(len(cs.plan.Schedule))]
 	delay := time.Duration(rng.Int64N(int64(fault.For + coldSlack)))
 	cs.w.After(fault.At+delay, func() {
 		// At least two regions must stay in use.

@@ -7,7 +7,7 @@
 //
 // # The course of a run
 //
-// The harness drives a run, and calls system.Verify at each stage:
+// The harness drives a run, and performs the steps and checks that system.Extend lists:
 //
 //  1. The seed selects the cluster's shape, the knobs (package knobs) and the plan, which consists
 //     of a fault schedule and of steps (steps.go). The cluster bootstraps.
@@ -19,7 +19,7 @@
 //     after another.
 //
 // To read the package, start with type run in run.go, which lists the components, and then read
-// system.go.
+// system.go and extension.go.
 package simtest
 
 import (

@@ -192,7 +192,7 @@ func (c *contention) finish(interruption int) {
 	if c.step.Performs(interruption) {
 		c.performAction(interruption, c.interruptChange)
 	}
-	c.WaitWhile(func() bool { return c.pending > 0 }, drainTimeout)
+	c.handle.WaitWhile(func() bool { return c.pending > 0 }, drainTimeout)
 	c.advance(progressStep) // a request that has timed out may still take effect
 	c.settle(checkSettles, "after competing admin requests")
 	settled = true

@@ -123,7 +123,7 @@ func (c *contention) garbleMessages(sc script, rng *rand.Rand, _ []event.Peer) {
 
 // failAtFailpoint makes an operation of a store return errors.
 func (c *contention) failAtFailpoint(sc script, rng *rand.Rand, peers []event.Peer) {
-	point := xrand.Pick(rng, c.FaultOptions.ErrorPoints...)
+	point := xrand.Pick(rng, c.faultOptions.ErrorPoints...)
 	store := xrand.Pick(rng, peers...).Store
 	if sc.act("crash-at", "makes the failpoint %s return errors on %s", point, phrase.Store(store)) {
 		c.hasFaults = true

@@ -13,10 +13,10 @@ import (
 )
 
 // shortRun returns a prepared run without faults.
-func shortRun(t *testing.T, stores int) *run { return shortRunWith(t, stores, "" /* plan */) }
+func shortRun(t *testing.T, stores int) *testRun { return shortRunWith(t, stores, "" /* plan */) }
 
 // shortRunWith is like shortRun for a given plan.
-func shortRunWith(t *testing.T, stores int, plan string) *run {
+func shortRunWith(t *testing.T, stores int, plan string) *testRun {
 	r := newRun(Config{
 		Workload: "register",
 		Seed:     2,
@@ -79,13 +79,15 @@ func TestRegionsOfSeveralMiB(t *testing.T) {
 }
 
 func TestRunsEndSoonAfterAViolation(t *testing.T) {
-	r := shortRun(t, 3)
-	r.cfg.Duration = time.Minute
-	r.Duration = time.Minute
+	r := newRun(Config{Workload: "register", Seed: 2, Duration: time.Minute, Stores: 3, Replicas: 3, Regions: 3, Clients: 2})
+	t.Cleanup(func() { require.NoError(t, r.Close()) })
+	require.NoError(t, r.Prepare())
 	r.w.After(time.Second, func() { r.violate(checkServes, "injected violation") })
 	r.Play()
-	require.True(t, r.canEndEarly())
-	require.Less(t, r.w.Now().Sub(r.firstViolationAt), 2*postViolationPeriod)
+	s := r.Summary()
+	require.Equal(t, checker.FAIL, s.Verdict)
+	require.Less(t, s.Times.FaultsEnd.Sub(max(s.Times.FaultsStart, s.Times.Failure)), 2*time.Second)
+	require.Equal(t, s.Times.FaultsEnd, r.w.Now())
 }
 
 // TestSustainedFaults runs each shortage with as many stores as replicas, so that PD has no spare

@@ -187,7 +187,7 @@ func (l *ledger) readAll() {
 			}
 			l.countChecks(checkSurvivorWrites, 1)
 			if bad := l.checkValue(e, got); bad != nil {
-				l.AddViolation(bad.Prefix("after the loss of %s, key %q ", l.describe(), phrase.Key(e.key)))
+				l.handle.Violate(bad.Prefix("after the loss of %s, key %q ", l.describe(), phrase.Key(e.key)))
 			}
 		}
 	})

@@ -67,7 +67,7 @@ func (l *pdLoss) prepare() {
 
 	// If the clocks jump while the stores cannot reach PD, no checkpoint covers the timestamps.
 	// Those in the stores' data must still be exceeded, which the ledger checks.
-	if l.Load.Transactions && len(l.failed) == 0 && l.rng.IntN(2) == 0 && l.allows("pd-partition") {
+	if l.workload.Transactions && len(l.failed) == 0 && l.rng.IntN(2) == 0 && l.allows("pd-partition") {
 		for _, n := range l.cluster.PDs() {
 			l.partition(n, l.cluster.Stores()...)
 		}

@@ -70,7 +70,7 @@ func raceOf(step nemesis.Step) race {
 // raceFaults returns an operation on one region, and the faults that interrupt it. It returns none if
 // the families have no operations.
 func raceFaults(r *run, step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
-	return nemesis.GenerateRace(step.Rand(1), families, raceOf(step).region, raceDuration, r.cfg.Stores, *r.FaultOptions)
+	return nemesis.GenerateRace(step.Rand(1), families, raceOf(step).region, raceDuration, r.cfg.Stores, r.faultOptions)
 }
 
 // runRace runs the race of the current step.
@@ -116,7 +116,7 @@ func (f *idleFaults) raceClients(r race) []idleClient {
 // outageFaults returns two outages of one node, or none if the families cannot make a node absent.
 func outageFaults(r *run, step nemesis.Step, families []nemesis.Family) nemesis.Schedule {
 	length := r.knobs.Elections(outageElections)
-	return nemesis.GenerateOutages(step.Rand(0), families, length, r.cfg.Stores, *r.FaultOptions)
+	return nemesis.GenerateOutages(step.Rand(0), families, length, r.cfg.Stores, r.faultOptions)
 }
 
 // runOutages makes a node absent twice, and writes to some regions during the second outage.
@@ -186,7 +186,7 @@ func (f *idleFaults) inject(length time.Duration, clients []idleClient) {
 	wait := f.spawn(cluster.ProbeNode, "idle-client", len(clients), func(p world.Proc, i int) {
 		clients[i](p, func() bool { return ended })
 	})
-	cut := f.InjectStepFaults(f.step.StepRun, length, f.hasViolation)
+	cut := f.handle.InjectFaults(f.step.StepRun, length)
 	ended = true
 	if cut {
 		return

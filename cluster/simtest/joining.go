@@ -72,19 +72,19 @@ func (j *joining) joinStores(step *harness.StepRun) {
 			id, err := j.cluster.AddEmptyStore()
 			step.Record(newAction(noFamily, 0 /* number */, phrase.Format("adds the empty %s", phrase.Store(id))))
 			if err != nil {
-				j.Fail("%s could not join: %v", phrase.Store(id), err)
+				j.fail("%s could not join: %v", phrase.Store(id), err)
 			}
 		})
 	}
 }
 
-// addPDFaults adds PD-only faults to a light schedule, because PD is busy throughout such a run.
-func (j *joining) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
+// pdFaults returns PD-only faults for a light schedule, because PD is busy throughout such a run.
+func (j *joining) pdFaults(rng *rand.Rand, families []nemesis.Family) nemesis.Schedule {
 	own := slices.DeleteFunc(slices.Clone(families), func(f nemesis.Family) bool {
 		return f.Name != "pd-kill" && f.Name != "pd-leader-transfer"
 	})
 	opts := nemesis.Options{PDs: j.knobs.PDs}
-	j.Schedule = append(j.Schedule, nemesis.Generate(rng, own, j.cfg.Duration, j.cfg.Stores, opts)...)
+	return nemesis.Generate(rng, own, j.cfg.Duration, j.cfg.Stores, opts)
 }
 
 // checkPlacement checks how PD balanced a cluster in which stores joined. The cluster must be

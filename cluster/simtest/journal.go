@@ -1,7 +1,9 @@
 package simtest
 
 import (
+	"math"
 	"path/filepath"
+	"time"
 
 	"ordeal/cluster"
 	"ordeal/cluster/journal"
@@ -14,12 +16,12 @@ import (
 // bytes.
 const journalMax = 50_000
 
-// openLog opens the run's log and returns the journal that writes to it. If the run has a
-// directory, the log is also written to a file there.
-func (r *run) openLog() (_ *journal.Journal, err error) {
+// openLog opens the run's log and returns the journal that writes to it. Unless out is "", the
+// log is also written to a file in that directory.
+func (r *run) openLog(out string) (_ *journal.Journal, err error) {
 	path := ""
-	if r.Out != "" {
-		path = filepath.Join(r.Out, harness.EventsFile)
+	if out != "" {
+		path = filepath.Join(out, harness.EventsFile)
 	}
 	r.log, err = nodelog.Create(path, journalMax)
 	return journal.New(r.w.Now, r.log.Add), err
@@ -29,15 +31,16 @@ func (r *run) openLog() (_ *journal.Journal, err error) {
 // include all region heartbeats and the commands of PD. firstFault is the time of the first fault,
 // or 0 if the run had none.
 func RunLogged(cfg Config) (lines []nodelog.Line, firstFault world.Time, err error) {
-	r := newRun(cfg)
-	defer r.Close()
-	if err := r.Prepare(); err != nil {
+	r := assembleRun(cfg)
+	prepared, err := r.prepare(cfg.Encode())
+	if err != nil {
 		return nil, 0, err
 	}
+	defer prepared.Close()
 	journal.New(r.w.Now, r.log.Add).ListenToHeartbeats(r.observer.pds, cluster.PDName)
-	r.Play()
-	if len(r.Records) > 0 {
-		firstFault = r.Records[0].AppliedAt
+	prepared.Play()
+	if faults := prepared.Summary().Faults; len(faults) > 0 {
+		firstFault = world.Time(math.Round(faults[0].AtS * float64(time.Second)))
 	}
 	return r.log.Since(0), firstFault, nil
 }

@@ -42,8 +42,8 @@ func (tx *transactions) startLateCommits(step *harness.StepRun) {
 		due = append(due, peerKey{store: e.Store, region: e.Region.GetId()})
 	})
 
-	tx.GoTracked(cluster.ProbeNode, "late-commit", func(p world.Proc) {
-		for !tx.Stopped() {
+	tx.handle.Go(cluster.ProbeNode, "late-commit", func(p world.Proc) {
+		for !tx.handle.Stopped() {
 			// The queue may grow while a commit is being sent.
 			for len(due) > 0 {
 				leader := due[0]

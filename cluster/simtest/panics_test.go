@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/harness/driver"
@@ -21,11 +22,11 @@ import (
 // even if the panic occurs in a function of PD or during a turn of a store.
 func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 	var down *pd.Member
-	for name, plant := range map[string]func(r *run){
-		"in a phase":     func(r *run) { r.Hooks.OnPoll = func() { panic("boom") } },
-		"in an accessor": func(r *run) { r.Hooks.OnPoll = func() { down.Counters() } },
-		"in a proc":      func(r *run) { r.w.Go(r.NodeIDs.Nemesis, "bug", func(world.Proc) { down.Counters() }) },
-		"in an event handler": func(r *run) {
+	for name, plant := range map[string]func(r *testRun){
+		"in a phase":     func(r *testRun) { r.onProgress = func() { panic("boom") } },
+		"in an accessor": func(r *testRun) { r.onProgress = func() { down.Counters() } },
+		"in a proc":      func(r *testRun) { r.w.Go(cluster.NemesisNode, "bug", func(world.Proc) { down.Counters() }) },
+		"in an event handler": func(r *testRun) {
 			r.observer.stores.WriteReplied.On(func(event.WriteReplied) { panic("boom") })
 		},
 	} {
@@ -44,7 +45,7 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 // has called the step directly.
 func TestPanicInStepWithoutSimulator(t *testing.T) {
 	r := shortRun(t, 3)
-	r.Hooks.OnPoll = func() { new(pd.Member).Step(0, nil, &world.Effects{}) }
+	r.onProgress = func() { new(pd.Member).Step(0, nil, &world.Effects{}) }
 	r.Play()
 	_, err := r.Finish()
 	require.NoError(t, err)
@@ -69,5 +70,5 @@ func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	r.step = &currentStep{StepRun: new(harness.StepRun)}
 	require.NotPanics(t, r.pd.rotatePDLeader)
 	require.Equal(t, checker.FAIL, r.Verdict())
-	require.Contains(t, strings.Join(r.Reasons(), "\n"), "restart node")
+	require.Contains(t, strings.Join(r.Summary().Reasons, "\n"), "restart node")
 }

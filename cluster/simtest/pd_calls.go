@@ -29,7 +29,7 @@ func (pc *pdChecks) callPD(step *harness.StepRun) {
 	env := pc.apiEnv(checkPDCalls)
 	env.Violated = pc.hasViolation
 	pc.caller = apiclient.NewPDCaller(env)
-	pc.GoTracked(cluster.ProbeNode, "pd calls", func(p world.Proc) {
+	pc.handle.Go(cluster.ProbeNode, "pd calls", func(p world.Proc) {
 		pc.caller.Run(seededProc{Proc: p, rng: step.Rand(0)})
 	})
 }
@@ -56,7 +56,7 @@ func (pc *pdChecks) exerciseWithMockStores(rng *rand.Rand) {
 	pc.note("runs a separate PD against mock stores")
 	err := pdcheck.Exercise(rng, func(v *checker.Violation) {
 		if !pc.hasViolation() {
-			pc.AddViolation(v.Prefix("in a separate cluster of mock stores, "))
+			pc.handle.Violate(v.Prefix("in a separate cluster of mock stores, "))
 		}
 	})
 	pc.must(err, "run PD against mock stores")
@@ -68,7 +68,7 @@ func (pc *pdChecks) exerciseWithMockMembers(rng *rand.Rand) {
 	pc.note("changes the members of a separate PD")
 	err := pdcheck.ExerciseGroup(rng, func(v *checker.Violation) {
 		if !pc.hasViolation() {
-			pc.AddViolation(v.Prefix("in a separate group of mock members, "))
+			pc.handle.Violate(v.Prefix("in a separate group of mock members, "))
 		}
 	})
 	pc.must(err, "run PD against mock members")

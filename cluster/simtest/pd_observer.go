@@ -89,11 +89,11 @@ type pdRegion struct {
 
 // observePD starts the observer, which runs until the clients are stopped.
 func (pc *pdChecks) observePD() {
-	pc.GoTracked(cluster.ProbeNode, "witness", func(p world.Proc) {
+	pc.handle.Go(cluster.ProbeNode, "witness", func(p world.Proc) {
 		po := &pdObserver{runState: pc.runState}
-		for !pc.Stopped() {
+		for !pc.handle.Stopped() {
 			if bad := po.observe(p); bad != nil {
-				pc.AddViolation(bad)
+				pc.handle.Violate(bad)
 				return
 			}
 			p.Sleep(observeEvery)

@@ -111,7 +111,7 @@ func (pc *pdChecks) isolatePDMember() {
 // could inform it.
 func (pc *pdChecks) checkRetired() {
 	unaware := func(m *pd.Member) bool { return !m.Removed() && !pc.cluster.IsStranded(m) }
-	if !pc.WaitWhile(func() bool { return slices.ContainsFunc(pc.cluster.Retired(), unaware) }, pdLeaderTimeout) {
+	if !pc.handle.WaitWhile(func() bool { return slices.ContainsFunc(pc.cluster.Retired(), unaware) }, pdLeaderTimeout) {
 		pc.violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
 	}
 }

@@ -33,7 +33,7 @@ func (r *run) idlePhases() []phase {
 	// A store that allows few unsynced steps rejects requests while it waits, and clients retry
 	// them.
 	stalls := r.knobs.Store.BarriersMax < store.DefaultConfig().BarriersMax
-	oneCallPerOp := !r.Load.Transactions && !stalls
+	oneCallPerOp := !r.workload.Transactions && !stalls
 	return []phase{
 		{name: "balance", selected: r.cfg.Join > 0, run: r.joining.checkPlacement},
 		{name: "time-to-hibernate", selected: bounded && hibernates, run: r.hibernation.awaitAllHibernate},
@@ -67,13 +67,3 @@ func (r *run) closingPhases() []phase {
 // isEveryThirdSeed reports whether the run is among the third of all runs that have some slow
 // phases.
 func (c Config) isEveryThirdSeed() bool { return c.randSeed()%3 == 0 }
-
-// runPhases runs the selected ones of the phases until the run has failed.
-func (r *run) runPhases(phases []phase) {
-	for _, p := range phases {
-		if p.selected {
-			r.untilViolated(func() { r.perform(p.name, p.run) })
-		}
-	}
-	r.reportPlacement()
-}

@@ -7,10 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -25,9 +23,6 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 			cfg.Join = 1
 		}
 		r := newRun(cfg.For([]string{"register", "register", "txn"}[seed%7%3], seed))
-		var err error
-		r.Load, err = workloads.ByName(r.cfg.Workload)
-		require.NoError(t, err)
 		r.knobs = knobs.Generate(r.cfg.knobParams())
 		for _, p := range r.phases() {
 			selected[p.name] = selected[p.name] || p.selected
@@ -89,7 +84,7 @@ func TestPrimitivesReportProblems(t *testing.T) {
 	r.verify(checkStarts, "a problem", "store %d", 1)
 	r.verify(nil, "a problem", "store %d", 2)
 	require.Len(t, r.Failures(), 2)
-	require.Equal(t, "store 2: a problem", r.Failures()[1].Message)
+	require.Contains(t, r.Summary().Reasons, "s2: a problem")
 	require.Equal(t, checkStarts.Title, r.Failures()[0].Check)
 }
 
@@ -97,10 +92,7 @@ func TestPrimitivesReportProblems(t *testing.T) {
 func TestPhaseThatTimesOutIsUnfinished(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())
-	r.perform("slow", func() { r.do("sleeper", ms, func(p world.Proc) { p.Sleep(time.Second) }) })
-	r.perform("quick", func() { r.do("sleeper", ms, func(world.Proc) {}) })
-	require.Equal(t, []checker.DueCheck{
-		{Name: "slow", State: checker.Unfinished, Reason: "the proc sleeper did not return within 1ms"},
-		{Name: "quick", State: checker.Finished},
-	}, r.Summary().Due)
+	slow := r.perform(func() { r.do("sleeper", ms, func(p world.Proc) { p.Sleep(time.Second) }) })
+	require.EqualError(t, slow, "the proc sleeper did not return within 1ms")
+	require.NoError(t, r.perform(func() { r.do("sleeper", ms, func(world.Proc) {}) }))
 }

@@ -35,18 +35,18 @@ func Explain(h harness.Config, w io.Writer) error {
 		return err
 	}
 	cfg.Bug = "" // it does not affect the output, and may not be compiled in
-	r := newRun(cfg)
-	// Config does not hold the flags that override the generated traffic.
-	r.Knobs = h.Knobs
-	defer r.Close()
-	// Prepare generates the knobs and the plan, but does not run the simulation.
-	if err := r.Prepare(); err != nil {
+	dry := cfg.Encode()
+	dry.Knobs = h.Knobs // Config does not hold the flags that override the generated traffic
+	r := assembleRun(cfg)
+	prepared, err := r.prepare(dry)
+	if err != nil {
 		return err
 	}
+	defer prepared.Close()
 	fmt.Fprintf(w, "%s seed %d: %d stores, %d replicas, %d regions, %d clients, %v under faults\n",
 		cfg.Workload, cfg.Seed,
 		cfg.Stores, cfg.Replicas, cfg.Regions, cfg.Clients, cfg.Duration)
-	r.explainFaults(w)
+	r.explainFaults(w, prepared.Summary().Unavailable)
 	fmt.Fprintln(w, "\nsettings:")
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for name, value := range r.knobs.All() {
@@ -54,7 +54,7 @@ func Explain(h harness.Config, w io.Writer) error {
 	}
 	table.Flush()
 	r.explainPhases(w)
-	plan := r.Plan()
+	plan := r.plan
 	fmt.Fprintf(w, "\nplan, %s and %s:\n",
 		nemesis.Plural(uint64(len(plan.Entries())), "fault"), nemesis.Plural(uint64(len(plan.Steps)), "step"))
 	for line := range strings.Lines(plan.String()) {
@@ -73,28 +73,29 @@ func (r *run) explainPhases(w io.Writer) {
 	}
 }
 
-// explainFaults prints the episodes of the run, and the requested families that it omits.
-func (r *run) explainFaults(w io.Writer) {
-	if len(r.Episodes) == 0 {
+// explainFaults prints the episodes of the run, and the requested families that it omits. unavailable
+// is that of the summary.
+func (r *run) explainFaults(w io.Writer, unavailable []string) {
+	if len(r.episodes) == 0 {
 		fmt.Fprintln(w, "\nno random faults during the workload")
 		return
 	}
 	fmt.Fprintln(w, "\nepisodes, with their patterns and the families of their independent faults:")
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, e := range r.Episodes {
+	for _, e := range r.episodes {
 		line := fmt.Sprintf("  %7.3fs\t%s\t%s", e.From.Seconds(), e.Pattern, strings.Join(e.Families, ", "))
 		fmt.Fprintln(table, strings.TrimRight(line, "\t"))
 	}
 	table.Flush()
 	in := map[string]bool{}
-	for _, e := range r.Schedule {
+	for _, e := range r.plan.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true
 	}
 	out := xslices.Filter(r.cfg.Nemesis, func(name string) bool { return !in[name] })
 	if len(out) > 0 {
 		fmt.Fprintf(w, "not in this schedule: %s\n", strings.Join(out, ", "))
 	}
-	for _, why := range r.Unavailable {
+	for _, why := range unavailable {
 		fmt.Fprintf(w, "  %s\n", why)
 	}
 }

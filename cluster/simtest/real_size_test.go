@@ -11,7 +11,7 @@ import (
 )
 
 // runRealSizePhase performs only the real-size phase, on a new cluster whose knobs tune has changed.
-func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *run {
+func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *testRun {
 	r := newRun(Config{
 		Workload: "register",
 		Seed:     1,
@@ -35,7 +35,7 @@ func runRealSizePhase(t *testing.T, tune func(*knobs.Knobs)) *run {
 func TestDefaultsMeetRealSizeBounds(t *testing.T) {
 	t.Parallel()
 	r := runRealSizePhase(t, nil)
-	require.False(t, r.hasViolation(), "%v", r.Violations())
+	require.False(t, r.hasViolation(), "%v", r.observer.inv.Violations())
 	for _, c := range []*check{checkRegionSize, checkCatchesUp, checkFillsStore, checkMoveBytes} {
 		require.Positive(t, r.checkCounts[c], c.Title)
 	}
@@ -57,7 +57,7 @@ func TestRealSizeRejectsBadDefaults(t *testing.T) {
 			t.Parallel()
 			failures := runRealSizePhase(t, tc.tune).Failures()
 			require.NotEmpty(t, failures)
-			require.Equal(t, tc.want.Title, failures[0].Check, failures[0].Message)
+			require.Equal(t, tc.want.Title, failures[0].Check, failures)
 		})
 	}
 }

@@ -27,7 +27,7 @@ func (sys system) AddToReport(d *report.Data) {
 	for _, n := range r.hibernation.samples {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
 	}
-	d.Leaders = r.leaders()
+	d.Leaders = sys.PastLeaders()
 	// These are the regions at the end of the run. d.Ranges holds their history.
 	for _, g := range r.cluster.Regions() {
 		keys := r.cluster.KeysBetween(g.Start, g.End)
@@ -44,10 +44,10 @@ func (sys system) AddToReport(d *report.Data) {
 	}
 }
 
-// leaders returns the leader history of all regions, sorted by region and time.
-func (r *run) leaders() []report.Leader {
+// PastLeaders implements harness.LeaderHistory.
+func (sys system) PastLeaders() []report.Leader {
 	// The observer lists them by time, which a stable sort preserves.
-	leaders := slices.Clone(r.observer.leaders)
+	leaders := slices.Clone(sys.r.observer.leaders)
 	slices.SortStableFunc(leaders, func(a, b report.Leader) int { return cmp.Compare(a.Region, b.Region) })
 	return leaders
 }

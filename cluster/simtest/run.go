@@ -6,7 +6,8 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/nodelog"
-	"ordeal/world"
+	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
 // ms shortens the durations of steps and checks.
@@ -24,15 +25,12 @@ const (
 	responseTimeout = 10 * time.Second
 	// drainTimeout bounds the time until clients have finished their last operations.
 	drainTimeout = 30 * time.Second
-	// postViolationPeriod is how long faults continue after a violation, so that the report shows
-	// its effect on clients.
-	postViolationPeriod = time.Second
 	// progressStep is how often a run reports its progress, in virtual time.
 	progressStep = 100 * time.Millisecond
 )
 
-// run is one simulated run. The harness drives it through type system, whose Verify method calls
-// the components at each stage of the run.
+// run is one simulated run. The harness drives it through type system, whose Extend method lists the
+// steps and checks of the components.
 //
 // A run has three layers. runState holds what every part needs: the configuration, the cluster and
 // the violations. script adds the primitives of steps and checks. Each component embeds a
@@ -71,20 +69,21 @@ type run struct {
 	tune func(*knobs.Knobs)
 	// reportedPlacement is set once a violation by PD's operators has been added to the verdict.
 	reportedPlacement bool
-	// probeLast is true if the final reads precede the probe.
-	probeLast bool
-	// firstViolationAt is when the first violation was noticed, or 0.
-	firstViolationAt world.Time
+	// probeResult is the result of the probe, or errProbePostponed.
+	probeResult error
+	// episodes describes how the schedule was generated. It is empty for a given plan.
+	episodes []nemesis.Episode
 	// logOrder is the result of checking the log positions of responses.
 	logOrder checker.Result
 	// logOrderCount is the number of responses that logOrder covers.
 	logOrderCount checker.CheckCount
 }
 
-// assembleRun returns a run with all of its components. The harness supplies the session and the
-// simulator later; see runState.
+// assembleRun returns a run with all of its components. The harness supplies the simulator and the
+// handle later; see runState.
 func assembleRun(cfg Config) *run {
-	sc := script{runState: &runState{cfg: cfg, checkCounts: map[*check]uint64{}}}
+	workload, _ := workloads.ByName(cfg.Workload) // the harness reports the error
+	sc := script{runState: &runState{cfg: cfg, workload: workload, checkCounts: map[*check]uint64{}}}
 	r := &run{
 		script:      sc,
 		clients:     &clients{script: sc},
@@ -101,10 +100,4 @@ func assembleRun(cfg Config) *run {
 	r.bulk = &bulk{script: sc, quiescence: r.quiescence}
 	r.realSize = &realSize{script: sc, costs: r.costs, quiescence: r.quiescence}
 	return r
-}
-
-// canEndEarly reports whether the faults can end early because of an earlier violation. An unhealed
-// run continues, because shrinking looks for the violation's effect on clients.
-func (r *run) canEndEarly() bool {
-	return r.firstViolationAt != 0 && !r.cfg.Unhealed && r.w.Now().Sub(r.firstViolationAt) >= postViolationPeriod
 }

@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/pd/core"
+	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -16,15 +17,21 @@ import (
 // runState is the state that all components of a run share. Its methods record violations and
 // inspect the cluster, and never advance the simulation.
 //
-// The fields are set in stages: the session and the knobs by system.Configure, and the simulator,
-// the cluster and the observer by system.Start.
+// The fields are set in stages: the knobs by system.Configure; the simulator, the cluster and the
+// observer by system.Start; the handle by system.Extend; and the plan by run.revise.
 type runState struct {
-	// Session holds the workload, the fault schedule, the history and the violations.
-	*harness.Session
 	// cfg is the run's configuration, with the numbers of stores and replicas filled in.
 	cfg Config
+	// workload is the one that cfg names.
+	workload workloads.Workload
 	// knobs holds the settings that the seed has selected.
 	knobs knobs.Knobs
+	// faultOptions tells the generator of faults what the cluster supports.
+	faultOptions nemesis.Options
+	// handle advances time, and receives the violations.
+	handle *harness.Handle
+	// plan holds the run's faults and steps.
+	plan nemesis.Plan
 	// w is the simulator, whose clock is the run's virtual time.
 	w *sim.World
 	// cluster is the cluster under test.
@@ -41,10 +48,9 @@ type runState struct {
 }
 
 // hasViolation reports whether a violation has been found so far.
-// Unlike Violated, it includes the violations of PD's operators, which the session learns of only
-// between steps.
+// Unlike the harness, it knows at once of the violations of PD's operators; see reportPlacement.
 func (rs *runState) hasViolation() bool {
-	return rs.Violated() || len(rs.observer.placement.violations) > 0
+	return rs.handle.Violated() || len(rs.observer.placement.violations) > 0
 }
 
 // snapshotTime returns the time that one store needs to send all data once per replica, at its

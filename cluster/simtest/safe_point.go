@@ -70,8 +70,8 @@ func (tx *transactions) callBelowSafePoints(bucket int) {
 	safePoint := tx.trackSafePoint(encoded)
 	hasKey := func(r nemesis.Region) bool { return region.Overlaps(r.Start, r.End, encoded, successor(encoded)) }
 
-	tx.GoTracked(cluster.ProbeNode, "expired transaction", func(p world.Proc) {
-		for n := 0; !tx.Stopped(); p.Sleep(expiredCallPause) {
+	tx.handle.Go(cluster.ProbeNode, "expired transaction", func(p world.Proc) {
+		for n := 0; !tx.handle.Stopped(); p.Sleep(expiredCallPause) {
 			point := safePoint()
 			if point == 0 {
 				continue

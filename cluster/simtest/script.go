@@ -39,7 +39,7 @@ type script struct {
 // It reports whether err is nil.
 func (sc script) must(err error, format string, args ...any) bool {
 	if err != nil {
-		sc.Fail("%s: %v", phrase.Format(format, args...), err)
+		sc.fail("%s: %v", phrase.Format(format, args...), err)
 	}
 	return err == nil
 }
@@ -57,7 +57,7 @@ func (sc script) verifyText(c *check, problem phrase.Text, format string, args .
 	}
 	situation := phrase.Format(format, args...)
 	if c == nil {
-		sc.Fail("%s: %s", situation, problem)
+		sc.fail("%s: %s", situation, problem)
 		return
 	}
 	sc.violate(c, "%s: %s", situation, problem)
@@ -67,7 +67,7 @@ func (sc script) verifyText(c *check, problem phrase.Text, format string, args .
 // situation.
 func (sc script) reportViolation(v *checker.Violation, format string, args ...any) {
 	if v != nil {
-		sc.AddViolation(v.Prefix("%s: ", phrase.Format(format, args...)))
+		sc.handle.Violate(v.Prefix("%s: ", phrase.Format(format, args...)))
 	}
 }
 
@@ -92,7 +92,7 @@ func (sc script) onState(state string, region uint64, f func(world.Proc, nemesis
 }
 
 // advance runs the simulation for the duration d.
-func (sc script) advance(d time.Duration) { sc.WaitWhile(func() bool { return true }, d) }
+func (sc script) advance(d time.Duration) { sc.handle.WaitWhile(func() bool { return true }, d) }
 
 // poll evaluates a condition at the given interval until the condition is true or the limit has
 // passed. It returns the condition's last value.
@@ -137,7 +137,7 @@ func (sc script) spawnOverlapping(
 			running--
 		})
 	}
-	return func(limit time.Duration) bool { return sc.WaitWhile(func() bool { return running > 0 }, limit) }
+	return func(limit time.Duration) bool { return sc.handle.WaitWhile(func() bool { return running > 0 }, limit) }
 }
 
 // do runs f in a proc, and waits until it returns or limit has passed, which cuts the check short.
@@ -223,7 +223,7 @@ func (sc script) awaitResolved(c *check, limit func() time.Duration, problem fun
 			sc.verify(c, why, "%v"+harness.AfterHealing, limit())
 			return why == ""
 		}
-		sc.ReportProgress()
+		sc.handle.ReportProgress()
 	}
 }
 

@@ -47,7 +47,7 @@ type quiescence struct{ script }
 // disk, and the repair of damaged disks. Finally, no request may remain pending in a store or in
 // PD. Phases that disturb the cluster for long call settleAndCompare again.
 func (q *quiescence) settleAndCompare() {
-	q.ReportProgress()
+	q.handle.ReportProgress()
 	limit := settleTimeout + q.snapshotTime()
 	q.repairDamage(limit)
 
@@ -81,7 +81,7 @@ func (q *quiescence) repairDamage(limit time.Duration) {
 
 	undetected := func(d nemesis.Damage) bool { return len(d.Undetected) > 0 }
 	if slices.ContainsFunc(q.cluster.Damages(), undetected) {
-		q.HealWith("repair", nemesis.Repair)
+		q.do("repair", drainTimeout, func(p world.Proc) { q.must(nemesis.Repair(p, q.cluster), "healing") })
 	}
 }
 
@@ -107,7 +107,7 @@ func (q *quiescence) checkNoPendingRequests() {
 	pdHasPending := func() bool {
 		return slices.ContainsFunc(q.cluster.PDs(), func(n world.NodeID) bool { return q.w.PendingRequests(n) > 0 })
 	}
-	q.WaitWhile(func() bool { return storeHasPending() || pdHasPending() }, responseTimeout)
+	q.handle.WaitWhile(func() bool { return storeHasPending() || pdHasPending() }, responseTimeout)
 
 	for _, n := range slices.Sorted(maps.Keys(q.observer.waiting)) {
 		q.observer.inv.CheckQueue(n, "client requests that never complete", q.observer.waiting[n], 0)
@@ -179,7 +179,7 @@ func (q *quiescence) awaitPDIdle() bool {
 			q.violate(checkPDIdle, "PD is not idle %v"+harness.AfterHealing+": %s", limit, why)
 			return false
 		}
-		q.ReportProgress()
+		q.handle.ReportProgress()
 		q.w.Run(q.w.Now().Add(idlePollInterval))
 	}
 	return true

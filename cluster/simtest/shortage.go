@@ -235,7 +235,7 @@ func (sh *shortages) runClientsDuringFault(
 		var began world.Time
 		round := -1 // precedes the shortage and warms the clients' caches
 		connect := func() workloads.KV {
-			if sh.Load.Transactions {
+			if sh.workload.Transactions {
 				return sh.cluster.KV(p, kvclient.Leader)
 			}
 			return cluster.NewKV(sh.cluster.Client(p), func(o kvclient.OpStats) {
@@ -332,7 +332,7 @@ func (c *shortageClients) exerciseRegion(writer, reader workloads.KV, key string
 		switch {
 		case !c.fault.diskFull:
 			err = writer.Put(context.Background(), key, uniqueValue(c.p))
-		case !c.Load.Transactions: // a transactional delete also needs space
+		case !c.workload.Transactions: // a transactional delete also needs space
 			err = writer.Delete(context.Background(), key)
 		}
 		if err == nil {

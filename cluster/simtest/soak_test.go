@@ -8,7 +8,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/harness"
 	"ordeal/internal/testutil"
 )
 
@@ -29,7 +28,7 @@ func TestContinuousStoreReplacement(t *testing.T) {
 	}
 	most := 0
 	r := newRun(cfg)
-	r.OnProgress = func(harness.Progress) { most = max(most, len(r.cluster.Stores())) }
+	r.onProgress = func() { most = max(most, len(r.cluster.Stores())) }
 	require.NoError(t, r.Prepare())
 	defer r.Close()
 	r.Play()

@@ -40,7 +40,7 @@ type precondition struct {
 var (
 	hasTransactions = precondition{
 		text:  "a workload with transactions",
-		holds: func(r *run) bool { return r.Load.Transactions },
+		holds: func(r *run) bool { return r.workload.Transactions },
 	}
 	hasFewRegions = precondition{
 		text:  "at most " + nemesis.Plural(knobs.ManyRegions, "region"),
@@ -93,8 +93,8 @@ func (r *run) omitsRealSize() bool {
 	return r.insistsOnDisaster() || (!requested && r.cfg.Size != knobs.SizeReal)
 }
 
-// StepKinds implements harness.Stepper. It needs the run's knobs, but not its cluster.
-func (sys system) StepKinds() []harness.StepKind { return xslices.Map(stepKinds, sys.r.declare) }
+// stepKinds returns the kinds of steps of the run. It needs the run's knobs, but not its cluster.
+func (r *run) stepKinds() []harness.StepKind { return xslices.Map(stepKinds, r.declare) }
 
 // declare completes a row of stepKinds for the run.
 func (r *run) declare(row stepKind) harness.StepKind {
@@ -129,11 +129,8 @@ func (r *run) runStep(row stepKind, step *harness.StepRun) error {
 		perform = r.outage(perform)
 	}
 	r.step = &currentStep{StepRun: step}
-	r.outcome = nil
-	perform()
-	r.step = nil
-	r.reportPlacement()
-	return r.outcome
+	defer func() { r.step = nil }()
+	return r.perform(perform)
 }
 
 // outage wraps a function that takes a replica away and expects its region to continue. The result

@@ -33,7 +33,7 @@ func TestEveryStepIsChosen(t *testing.T) {
 		if seed == 0 {
 			cfg.Join = 1
 		}
-		for _, step := range plannedRun(cfg.For([]string{"register", "txn"}[seed%2], seed)).Steps {
+		for _, step := range plannedRun(cfg.For([]string{"register", "txn"}[seed%2], seed)).plan.Steps {
 			delete(missing, step.Name)
 		}
 	}
@@ -45,10 +45,10 @@ type traced struct {
 	onEvent func(sim.TraceEvent)
 }
 
-// Configure implements harness.Verifier.
-func (t traced) Configure(s *harness.Session, w *sim.Config) {
-	t.system.Configure(s, w)
-	w.OnEvent = t.onEvent
+// Configure implements harness.Configurer.
+func (t traced) Configure(p *harness.Parameters) {
+	t.system.Configure(p)
+	p.World.OnEvent = t.onEvent
 }
 
 // executeTraced performs a run that must pass. It also returns the events in which the simulator

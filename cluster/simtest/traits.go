@@ -6,8 +6,6 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/nemesis"
-	"ordeal/workloads"
-	"ordeal/world/sim"
 )
 
 // Traits implements driver.Driver.Traits. It describes what Explain prints, and returns nil for an
@@ -25,10 +23,10 @@ func Traits(h harness.Config) driver.Traits {
 	if r.knobs.RealSize.Enabled {
 		traits[driver.Reserved] = 1
 	}
-	for _, e := range r.Episodes {
+	for _, e := range r.episodes {
 		traits["pattern "+string(e.Pattern)]++
 	}
-	for _, e := range r.Schedule {
+	for _, e := range r.plan.Schedule {
 		traits["faults"]++
 		traits["family "+nemesis.FamilyOf(e.Fault)]++
 	}
@@ -37,21 +35,22 @@ func Traits(h harness.Config) driver.Traits {
 			traits["phase "+p.name] = 1
 		}
 	}
-	for _, step := range r.Steps {
+	for _, step := range r.plan.Steps {
 		traits["step "+step.Name]++
 	}
 	return traits
 }
 
-// plannedRun returns a run that has its knobs and its plan. Unlike Prepare, it creates no cluster,
+// plannedRun returns a run that has its knobs and its plan. Unlike prepare, it creates no cluster,
 // which would take most of the time.
 func plannedRun(cfg Config) *run {
-	r := newRun(cfg)
-	r.Load, _ = workloads.ByName(cfg.Workload)      // Decode has checked it
-	families, _ := nemesis.ParseFamilies(r.Nemesis) // likewise
-	system{r}.Configure(r.Session, new(sim.Config))
-	r.Schedule, r.Episodes = nemesis.GenerateEpisodes(r.FaultRand, families, cfg.Duration, cfg.Stores, *r.FaultOptions)
-	r.Steps = harness.ChooseSteps(system{r}.StepKinds(), families, cfg.randSeed())
+	r := assembleRun(cfg)
+	var params harness.Parameters
+	system{r}.Configure(&params)
+	families, _ := nemesis.ParseFamilies(cfg.Encode().Nemesis) // Decode has checked them
+	r.plan.Schedule, r.episodes = nemesis.GenerateEpisodes(params.FaultRand, families, cfg.Duration, cfg.Stores,
+		r.faultOptions)
+	r.plan.Steps = harness.ChooseSteps(r.stepKinds(), families, cfg.randSeed())
 	return r
 }
 

@@ -17,9 +17,9 @@ func TestTraitsDescribeTheRun(t *testing.T) {
 	defer prepared.Close()
 	require.NoError(t, prepared.Prepare())
 
-	require.Equal(t, prepared.Plan().String(), plannedRun(cfg).Plan().String())
+	require.Equal(t, prepared.plan.String(), plannedRun(cfg).plan.String())
 	traits := Traits(h)
-	require.EqualValues(t, len(prepared.Schedule), traits["faults"])
+	require.EqualValues(t, len(prepared.plan.Schedule), traits["faults"])
 	require.EqualValues(t, prepared.knobs.PDs, traits["knob pd.members"])
 	require.Positive(t, traits["step race"])
 }

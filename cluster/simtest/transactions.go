@@ -99,16 +99,16 @@ func (tx *transactions) collector(p world.Proc, stop func() bool) *kvclient.Clie
 func (tx *transactions) collectGarbage(step *harness.StepRun) {
 	bucket := step.Rand(0).IntN(256)
 	tx.callBelowSafePoints(bucket)
-	tx.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {
+	tx.handle.Go(cluster.ProbeNode, "garbage", func(p world.Proc) {
 		took := ms // the duration of the last pass
-		for pass := 2; !tx.Stopped(); pass += 2 {
+		for pass := 2; !tx.handle.Stopped(); pass += 2 {
 			if step.Performs(pass - 1) {
 				tx.startGarbageWriter(step, pass-1, bucket, min(took, time.Second))
 			}
 			if step.Performs(pass) {
 				began := p.Now()
 				end := step.Record(newAction(noFamily, pass, phrase.Format("collects garbage in all regions")))
-				collector := tx.collector(seededProc{Proc: p, rng: step.Rand(pass)}, tx.Stopped)
+				collector := tx.collector(seededProc{Proc: p, rng: step.Rand(pass)}, tx.handle.Stopped)
 				end(describeResult(collector.CollectGarbage(tx.knobs.GCLifeTime)), false /* inert */)
 				took = p.Now().Sub(began)
 			}
@@ -128,7 +128,7 @@ func (tx *transactions) startGarbageWriter(step *harness.StepRun, number, bucket
 		return phrase.Format("%v %q", m.GetOp(), phrase.Key(m.GetKey()))
 	})
 	what := phrase.Format("commits a transaction: %s", phrase.Join(mutations, ", "))
-	tx.GoTracked(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
+	tx.handle.Go(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
 		p.Sleep(time.Duration(rng.Float64() * float64(delayMax)))
 		end := step.Record(newAction(noFamily, number, what))
 		// Any outcome leaves garbage or nothing.

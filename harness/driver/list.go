@@ -56,14 +56,15 @@ func (d *Driver) probeFaults(ctx context.Context) (*harness.Summary, error) {
 		return new(harness.Summary), nil
 	}
 
-	s := harness.NewSession(c)
-	if err := s.Prepare(); err != nil {
-		return nil, errors.Join(err, s.Close())
+	run, err := harness.Prepare(c)
+	if err != nil {
+		return nil, err
 	}
-	if s.Verdict() != checker.OK {
-		return nil, errors.Join(errors.New(s.Reasons()[0]), s.Close())
+	s := run.Summary()
+	if s.Verdict != checker.OK {
+		err = errors.New(s.Reasons[0])
 	}
-	return &harness.Summary{Unavailable: s.Unavailable, Variants: s.Variants}, s.Close()
+	return s, errors.Join(err, run.Close())
 }
 
 // printFamily prints the lines of one family, given the result of probeFaults.

@@ -27,7 +27,7 @@ func (l *actionLog) add(at world.Time, text string) {
 	l.all = append(l.all, report.Action{At: at, Text: text})
 }
 
-// addToReport adds the actions to a page, as those of a node, or of none if node is 0.
+// addToReport adds the actions to a page, as those of a node.
 func (l *actionLog) addToReport(page *report.Data, node world.NodeID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

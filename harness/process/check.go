@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
@@ -63,14 +64,15 @@ type setupCheck struct {
 	warnings map[string]string
 }
 
-// CheckSetup implements harness.SetupChecker. It tests each call of every store's client with
-// unusual values, and then pauses and kills the nodes during writes. The system must be ready.
+// CheckSetup tests each call of every store's client with unusual values. It then pauses and kills the
+// nodes during writes, as far as the step allows those faults; the zero step allows both. The system
+// must be ready.
 //
 // An error describes a client that would falsify verdicts. A warning describes a result that a
 // correct client may have: a missing operation, an imprecise error, or an anomaly of the server.
-func (s *System) CheckSetup(kill bool) (warnings []string, err error) {
+func (s *System) CheckSetup(step nemesis.Step) (warnings []string, err error) {
 	c := &setupCheck{sys: s, warnings: map[string]string{}}
-	err = c.run(kill)
+	err = c.run(step.Allows(pauseFamily), step.Allows(killFamily))
 	if errors.Is(err, errNoRecovery) {
 		c.warn("the check is incomplete, probably because of the server, which the runs will test: %v", err)
 		err = nil // the runs will report the server
@@ -81,9 +83,9 @@ func (s *System) CheckSetup(kill bool) (warnings []string, err error) {
 	return slices.Sorted(maps.Values(c.warnings)), err
 }
 
-// run performs the steps of the check, up to the first error. Unless kill is set, it omits the step
-// that kills the stores.
-func (c *setupCheck) run(kill bool) error {
+// run performs the steps of the check, up to the first error. It pauses the stores only if
+// pause is set, and kills them only if kill is.
+func (c *setupCheck) run(pause, kill bool) error {
 	s := c.sys
 	if !c.hasKeys() {
 		// The run without faults tests the client's calls instead.
@@ -113,8 +115,10 @@ func (c *setupCheck) run(kill bool) error {
 		return err
 	}
 
-	if err := c.checkFault("paused", c.pauseAll); err != nil {
-		return err
+	if pause {
+		if err := c.checkFault("paused", c.pauseAll); err != nil {
+			return err
+		}
 	}
 	if !kill {
 		return nil

@@ -243,7 +243,7 @@ func (c layerCheck) continueWithout(l layer) error {
 // is evidently at fault.
 func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Duration) error {
 	d := c.driver
-	// The check is a run that ends after its setup, so its workload and faults are only nominal.
+	// The plan of this run replaces its workload, which is only nominal.
 	run := harness.Config{
 		System:       d.System,
 		Subject:      d.Subject,
@@ -253,8 +253,7 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		Seed:         d.Seed,
 		Duration:     time.Millisecond,
 		Clients:      1,
-		Unhealed:     d.Unhealed,
-		SetupOnly:    true,
+		Schedule:     setupPlan(!d.Unhealed),
 		StartTimeout: startLimit,
 		FailedOnly:   true,
 		Options:      maps.Clone(d.Options),

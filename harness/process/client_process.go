@@ -101,7 +101,7 @@ func (n *Node) StartClient(cmd *exec.Cmd) (*ClientProcess, error) {
 // fault rather than the system. Only the first call has an effect.
 func (n *Node) Abort(err error) { n.clients.aborted.CompareAndSwap(nil, &err) }
 
-// Aborted implements harness.SetupChecker.
+// Aborted implements harness.Aborter.
 func (s *System) Aborted() error {
 	if err := s.clients.aborted.Load(); err != nil {
 		return *err

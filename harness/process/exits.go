@@ -307,6 +307,11 @@ func (s *System) Incidents(faults []harness.Fault) harness.Incidents {
 	}
 	violations, checks := s.findings.results()
 	result.Violations = slices.Concat(result.Violations, s.alarms(), violations)
+	if s.setupCheckedAt > 0 {
+		// The check of the setup pauses and kills nodes, and warns of their exits itself.
+		isLater := func(v checker.Violation) bool { return v.At > s.setupCheckedAt }
+		result.Violations = slices.DeleteFunc(result.Violations, isLater)
+	}
 	result.Assertions = append(checks, assertionChecks(reached)...)
 	return result
 }

@@ -14,8 +14,6 @@ import (
 type findings struct {
 	// now returns the time of the run.
 	now func() world.Time
-	// actions holds what the checks have done to the nodes.
-	actions actionLog
 
 	// mu guards the fields below.
 	mu sync.Mutex

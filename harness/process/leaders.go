@@ -123,5 +123,4 @@ func (s *System) AddToReport(page *report.Data) {
 		page.Logs = append(page.Logs, m.log.Since(0)...)
 		m.log.actions.addToReport(page, world.NodeID(m.ID))
 	}
-	s.findings.actions.addToReport(page, 0)
 }

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/driver"
+	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -21,7 +22,7 @@ import (
 // such as changes of settings. Several callers perform them during the faults, and one does so
 // afterward, for the checks in quiet.go. Each operation is recorded in the log of its node.
 type Generated interface {
-	// NewGenerator returns the generator of one run, once the stores are ready, or nil for a run
+	// NewGenerator returns the generator of one run, before the stores are ready, or nil for a run
 	// without operations. It must not perform I/O. r depends only on the run's seed and workload.
 	NewGenerator(stores []*Node, r *rand.Rand) Generator
 }
@@ -98,7 +99,7 @@ const (
 // operations performs the generated operations of a run.
 type operations struct {
 	sys *System
-	// rand seeds the callers, and makes the choices of the quiet checks.
+	// rand seeds the generator, and makes the choices of the check of the setup.
 	rand *rand.Rand
 	// generator is nil if the run has no operations.
 	generator Generator
@@ -131,18 +132,35 @@ func (o *operations) newRand() *rand.Rand {
 	return rand.New(rand.NewPCG(o.rand.Uint64(), operationsStream))
 }
 
-// StartOperations implements harness.Operated.
-func (s *System) StartOperations(script *workloads.Script) (started bool) {
-	o := s.operations
+// prepare creates the generator, if the adapter has one for this run. script may be nil.
+func (o *operations) prepare(script *workloads.Script) {
 	o.script = script
-	if a, ok := As[Generated](s.cfg.Adapter); ok {
-		o.generator = a.NewGenerator(s.Stores(), o.newRand())
+	if a, ok := As[Generated](o.sys.cfg.Adapter); ok {
+		o.generator = a.NewGenerator(o.sys.Stores(), o.newRand())
 	}
-	if o.generator == nil {
-		return false
+}
+
+// stepKind declares the step that performs operations during the faults.
+func (o *operations) stepKind() harness.StepKind {
+	return harness.StepKind{
+		Name:        "generated-calls",
+		About:       "several callers send generated operations to each node",
+		Stage:       nemesis.During,
+		PerRun:      1,
+		Unavailable: lacking(o.generator != nil, "generated operations"),
+		Run: func(step *harness.StepRun) error {
+			o.start(step.Rand(0))
+			return nil
+		},
 	}
+}
+
+// start starts the callers in the background. With a script, they make only its calls.
+func (o *operations) start(seeds *rand.Rand) {
+	s := o.sys
+	script := o.script
 	for caller := range callersPerStore * s.cfg.Nodes {
-		r := o.newRand()
+		r := rand.New(rand.NewPCG(seeds.Uint64(), operationsStream))
 		if script != nil {
 			o.play(script.LinesOf("", caller, workloads.MainPhase))
 			continue
@@ -155,7 +173,6 @@ func (s *System) StartOperations(script *workloads.Script) (started bool) {
 			return ""
 		})
 	}
-	return true
 }
 
 // play starts a caller that takes the turns of a script.
@@ -197,7 +214,7 @@ type performed struct {
 	violated string
 }
 
-// Operations implements harness.Operated.
+// Operations returns the operations that have ended as lines of a script, with times relative to origin.
 func (s *System) Operations(origin world.Time, violated string) (lines []workloads.Line) {
 	o := s.operations
 	o.mu.Lock()
@@ -212,13 +229,14 @@ func (s *System) Operations(origin world.Time, violated string) (lines []workloa
 	return lines
 }
 
-// HoldOperations implements harness.Operated.
-func (s *System) HoldOperations(node world.NodeID) { s.operations.held.Store(int64(node)) }
+// hold implements harness.Extension.Hold.
+func (o *operations) hold(node world.NodeID) { o.held.Store(int64(node)) }
 
-// EndOperations implements harness.Operated.
-func (s *System) EndOperations() error {
-	s.operations.callers.end()
-	return s.operations.restore()
+// end stops the callers, audits the effects of their operations, and undoes those that would keep the
+// system from serving.
+func (o *operations) end() error {
+	o.callers.end()
+	return o.restore()
 }
 
 // next asks the generator for an operation.

@@ -16,7 +16,7 @@ func TestPast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startInMemory(t, new(counterSystem))
 		require.Zero(t, s.Stores()[0].Past())
-		require.NoError(t, checkQuiet(s, harness.QuietFaults{Replace: true, Recovery: time.Minute}))
+		require.NoError(t, checkQuiet(s, (*quietChecks).checkNewMember))
 		require.Equal(t, Past{Restart: true, Replacement: true}, s.Stores()[0].Past())
 	})
 }

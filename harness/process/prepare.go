@@ -14,7 +14,6 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/internal/build"
 	"ordeal/harness/internal/sandbox"
-	"ordeal/nemesis"
 )
 
 // validate checks the flags, and makes the choices that need no build.
@@ -72,9 +71,6 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	}
 	c.recordVersion(d, requested)
 	c.enableUpgrades(d)
-	if driver.IsSet(c.flags, "schedule") {
-		d.Nemesis = familiesOf(d.Schedule)
-	}
 
 	box, code, err := sandbox.Enter()
 	if box == nil {
@@ -295,15 +291,4 @@ func (c *command) buildGuest() (string, error) {
 		return "", err
 	}
 	return build.Guest(dir, env, c.status)
-}
-
-// familiesOf returns the value of -nemesis that names the families of a valid schedule. It keeps the
-// quiet checks from injecting other kinds of faults than the user has written.
-func familiesOf(schedule string) string {
-	plan, _ := nemesis.ParsePlan(schedule) // the flag has reported the error
-	var names []string
-	for _, e := range plan.Entries() {
-		names = append(names, nemesis.FamilyOf(e.Fault))
-	}
-	return cmp.Or(strings.Join(sortedSet(names), ","), "none")
 }

@@ -4,17 +4,21 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // Once the faults have ended and the clients have stopped, nothing changes the system. That allows
 // checks without a model: read the views, do one thing whose effect is the same in every correct
 // system, and read the views again. The state is the one that the faults have left behind, so a
-// restart shows what a node has failed to persist, and a new member what a snapshot omits.
+// restart shows what a node has failed to persist, and a new member what a snapshot omits. Each check
+// disturbs the system, and is therefore a step of the plan; see quiet_steps.go.
 
 // The properties of the quiet checks.
 var (
@@ -75,54 +79,18 @@ var errUnknownOutcome = errors.New("an operation has an unknown outcome")
 // if it could not be completed.
 type quietChecks struct {
 	*operations
-	// allowed holds the faults that the checks may use.
-	allowed harness.QuietFaults
+	// step is the step that the current check belongs to.
+	step *harness.StepRun
+	// rand makes the choices of that step.
+	rand *rand.Rand
 	// unknown is the error of the latest operation with an unknown outcome, or nil.
 	unknown error
 }
 
-// HasViews implements harness.Operated.
-func (s *System) HasViews() bool {
-	_, ok := As[Views](s.cfg.Adapter)
-	return ok
-}
-
-// Disturbed implements harness.Operated.
-func (s *System) Disturbed() bool { return s.operations.disturbedAt.Load() != 0 }
-
-// QuietChecks implements harness.Operated. A search in simulated time has many runs, each of which
-// performs one check.
-func (s *System) QuietChecks(allowed harness.QuietFaults) (checks []harness.QuietCheck) {
-	q := &quietChecks{operations: s.operations, allowed: allowed}
-	add := func(name string, check func() error) {
-		checks = append(checks, harness.QuietCheck{Name: name, Run: func() error { return q.run(check) }})
-	}
-	if allowed.Upgrade != nil {
-		add("views across an upgrade", q.checkUpgrade)
-		return checks
-	}
-	hasSpare := s.cfg.Nodes >= replaceMinNodes
-	_, hasMembers := As[Members](s.cfg.Adapter)
-	if allowed.Restart && s.HasViews() {
-		add("views across a restart", q.checkRestart)
-	}
-	if allowed.Replace && s.HasViews() && hasMembers && hasSpare {
-		add("views of a new member", q.checkNewMember)
-	}
-	if q.generator != nil {
-		add("operations without faults", q.checkOperations)
-	}
-	if q.generator != nil && allowed.Restart && hasSpare {
-		add("operations while a node is down", q.checkDegraded)
-	}
-	if s.cfg.simulation == nil || len(checks) == 0 {
-		return checks
-	}
-	return []harness.QuietCheck{checks[q.rand.IntN(len(checks))]}
-}
-
-// run performs a check, and records its violation.
-func (q *quietChecks) run(check func() error) error {
+// run performs a check as a part of a step, and records its violation.
+func (q *quietChecks) run(step *harness.StepRun, check func() error) error {
+	q.step = step
+	q.rand = step.Rand(0)
 	err := q.repairSuspects()
 	if err == nil {
 		err = check()
@@ -145,10 +113,10 @@ func (q *quietChecks) repairSuspects() error {
 		if err := q.awaitHealthy("the faults"); err != nil {
 			return err
 		}
-		q.noteFault("repairs " + m.Name + ", which has had damaged files")
-		err := retry(q.allowed.Recovery, q.retryInterval(), func() error { return q.sys.data.repairNow(m) })
+		q.note(noFamily, "repairs "+m.Name+", which has had damaged files", m)
+		err := retry(q.sys.recoveryLimit, q.retryInterval(), func() error { return q.sys.data.repairNow(m) })
 		if err != nil {
-			return fmt.Errorf("repair %s: %w", m.Name, err)
+			return fmt.Errorf("repair %s: %v", m.Name, err) // not wrapped, because it is no violation
 		}
 		if err := q.awaitHealthy("the repair of " + m.Name); err != nil {
 			return err
@@ -173,10 +141,10 @@ func (q *quietChecks) checkRestart() error {
 		return err
 	}
 	if q.rand.IntN(2) == 0 {
-		q.noteFault("stops all nodes with SIGTERM, and restarts them")
+		q.note(q.stopFamily(), "stops all nodes with SIGTERM, and restarts them", q.sys.stores()...)
 		_, err = processes{q.sys}.StopGracefully(nemesis.NodesOf(q.sys, nemesis.RoleStore))
 	} else {
-		q.noteFault("kills all nodes with SIGKILL, and restarts them")
+		q.note(q.stopFamily(), "kills all nodes with SIGKILL, and restarts them", q.sys.stores()...)
 		err = eachConcurrently(q.sys.stores(), (*machine).kill)
 	}
 	if err != nil {
@@ -191,20 +159,17 @@ func (q *quietChecks) checkRestart() error {
 	})
 }
 
-// checkUpgrade performs the run's rolling upgrade.
-func (q *quietChecks) checkUpgrade() error {
-	// This check precedes the final reads, which wait for the recovery otherwise.
+// viewsBeforeUpgrade returns the views for checkUpgraded.
+func (q *quietChecks) viewsBeforeUpgrade() (viewSet, error) {
+	// This step precedes the final reads, which wait for the recovery otherwise.
 	if err := q.startAll("the faults"); err != nil {
-		return err
+		return nil, err
 	}
-	before, err := q.stableViews("the faults")
-	if err != nil {
-		return err
-	}
-	q.noteFault("upgrades the nodes one at a time")
-	if err := q.allowed.Upgrade(); err != nil {
-		return q.notRecovered("the upgrade cannot be completed", err)
-	}
+	return q.stableViews("the faults")
+}
+
+// checkUpgraded compares the views after an upgrade of all nodes with those before it.
+func (q *quietChecks) checkUpgraded(before viewSet) error {
 	return q.expectUnchanged(upgradeProperty, "the upgrade", func(after viewSet) *checker.Violation {
 		after.dropAdditions(before)
 		return after.changeSince(before, Durable)
@@ -215,7 +180,7 @@ func (q *quietChecks) checkUpgrade() error {
 // members.
 func (q *quietChecks) checkNewMember() error {
 	m := q.randomStore()
-	q.noteFault("removes " + m.Name + ", wipes its data, and adds it as a new member")
+	q.note(replaceFamily, "removes "+m.Name+", wipes its data, and adds it as a new member", m)
 	removals := m.Removals()
 	err := retry(q.validLimit(), q.retryInterval(), func() error {
 		m.repairMu.Lock()
@@ -269,7 +234,7 @@ func differenceAfter(event string, difference *checker.Violation, p checker.Prop
 // may complete in the background.
 func (q *quietChecks) stableViews(event string) (viewSet, error) {
 	before, err := q.views(agreementProperty, event)
-	if err != nil || !q.sys.HasViews() {
+	if err != nil || !q.sys.hasViews() {
 		return nil, err
 	}
 	var change *checker.Violation
@@ -315,7 +280,7 @@ func (q *quietChecks) startAll(event string) error {
 		return err
 	}
 	err := eachConcurrently(stores, func(m *machine) error {
-		return retry(q.allowed.Recovery, q.retryInterval(), func() error {
+		return retry(q.sys.recoveryLimit, q.retryInterval(), func() error {
 			err := q.sys.checkServing(m)
 			if m.exits().inCrashLoop() && !m.suspect.Load() {
 				return harness.Permanent(err)
@@ -337,11 +302,25 @@ func (q *quietChecks) notRecovered(text string, err error) error {
 	return v
 }
 
-// noteFault records that a check is about to stop or start nodes. action begins with a verb.
-func (q *quietChecks) noteFault(action string) {
-	now := q.sys.findings.now()
-	q.disturbedAt.CompareAndSwap(0, int64(now))
-	q.sys.findings.actions.add(now, "after the workload and its faults have ended, the test "+action)
+// noFamily is the family of an action that is no fault, such as a repair.
+const noFamily = ""
+
+// note records that the step is about to stop or start nodes. text begins with a verb.
+func (q *quietChecks) note(family, text string, nodes ...*machine) {
+	q.noteDisturbance()
+	ids := xslices.Map(nodes, func(m *machine) world.NodeID { return world.NodeID(m.ID) })
+	q.step.Record(harness.Action{Family: family, Text: text, Objects: world.Objects{Nodes: ids}})
+}
+
+// noteDisturbance records that nodes may be down from now on, which explains some exits of others.
+func (q *quietChecks) noteDisturbance() { q.disturbedAt.CompareAndSwap(0, int64(q.sys.findings.now())) }
+
+// stopFamily returns the family in whose name the step stops nodes.
+func (q *quietChecks) stopFamily() string {
+	if q.step.Allows(killFamily) {
+		return killFamily
+	}
+	return restartFamily
 }
 
 // randomStore returns one of the stores.

@@ -32,7 +32,7 @@ func (q *quietChecks) checkOperations() error {
 		return err
 	}
 	if len(turns) > 0 && len(skipped) == len(turns) {
-		return fmt.Errorf("no operation could be generated: %w", skipped[0])
+		return fmt.Errorf("no operation could be generated: %v", skipped[0]) // not wrapped: no violation
 	}
 	return q.restore()
 }
@@ -76,7 +76,7 @@ func (q *quietChecks) unlessUnknown(err error) error {
 // checkDegraded performs operations while one store is down, which must then catch up.
 func (q *quietChecks) checkDegraded() error {
 	down := q.randomStore()
-	q.noteFault("kills " + down.Name + " with SIGKILL")
+	q.note(q.stopFamily(), "kills "+down.Name+" with SIGKILL", down)
 	if err := down.kill(); err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (q *quietChecks) checkDegraded() error {
 			return err
 		}
 	}
-	q.noteFault("restarts " + down.Name)
+	q.note(noFamily, "restarts "+down.Name, down)
 	if err := down.start(); err != nil {
 		return err
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -131,7 +130,11 @@ func (idleBackend) start(*exec.Cmd) (program, error) { return make(idleProgram),
 
 type idleProgram chan struct{}
 
-func (p idleProgram) signal(syscall.Signal) { close(p) }
+func (p idleProgram) signal(sig syscall.Signal) {
+	if sig != syscall.SIGCONT {
+		close(p)
+	}
+}
 
 func (p idleProgram) wait() string {
 	<-p
@@ -156,16 +159,18 @@ func startInMemory(t *testing.T, a Adapter) *System {
 	}
 	require.NoError(t, s.startNodes())
 	t.Cleanup(func() { require.NoError(t, s.Stop()) })
-	s.StartOperations(nil)
+	s.operations.prepare(nil /* script */)
+	s.operations.start(s.operations.newRand())
 	time.Sleep(5 * time.Second)
-	require.NoError(t, s.EndOperations())
+	require.NoError(t, s.operations.end())
 	return s
 }
 
-// checkQuiet performs the quiet checks as a session does, and returns the first error.
-func checkQuiet(s *System, allowed harness.QuietFaults) error {
-	for _, c := range s.QuietChecks(allowed) {
-		if err := c.Run(); err != nil {
+// checkQuiet performs checks as consecutive steps, and returns the first error.
+func checkQuiet(s *System, checks ...func(*quietChecks) error) error {
+	q := &quietChecks{operations: s.operations}
+	for _, check := range checks {
+		if err := q.run(new(harness.StepRun), func() error { return check(q) }); err != nil {
 			return err
 		}
 	}
@@ -181,8 +186,13 @@ func violatedKinds(s *System) (kinds []string) {
 	return slices.Compact(kinds)
 }
 
-// allQuietFaults allows all checks except that of an upgrade.
-var allQuietFaults = harness.QuietFaults{Restart: true, Replace: true, Recovery: time.Minute}
+// allQuietChecks lists all checks except that of an upgrade.
+var allQuietChecks = []func(*quietChecks) error{
+	(*quietChecks).checkRestart,
+	(*quietChecks).checkNewMember,
+	(*quietChecks).checkOperations,
+	(*quietChecks).checkDegraded,
+}
 
 func TestQuietChecks(t *testing.T) {
 	t.Parallel()
@@ -204,7 +214,7 @@ func TestQuietChecks(t *testing.T) {
 		t.Run(quirk, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := startInMemory(t, &counterSystem{quirk: quirk})
-				err := checkQuiet(s, allQuietFaults)
+				err := checkQuiet(s, allQuietChecks...)
 				require.Equal(t, want, violatedKinds(s))
 				if want == nil {
 					require.NoError(t, err)
@@ -223,7 +233,7 @@ func TestLateEffectIsNoViolation(t *testing.T) {
 		c := &counterSystem{quirk: "applies an increment late"}
 		s := startInMemory(t, c)
 		c.turns = 0 // the increment comes first
-		require.ErrorIs(t, checkQuiet(s, harness.QuietFaults{}), errUnknownOutcome)
+		require.ErrorIs(t, checkQuiet(s, (*quietChecks).checkOperations), errUnknownOutcome)
 		require.Empty(t, violatedKinds(s))
 	})
 }
@@ -234,19 +244,9 @@ func TestSuspectIsRepairedForQuietChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startInMemory(t, &counterSystem{quirk: "applies rejected requests"})
 		s.node(2).suspect.Store(true)
-		require.ErrorIs(t, checkQuiet(s, harness.QuietFaults{Recovery: time.Minute}), harness.ErrViolated)
+		require.ErrorIs(t, checkQuiet(s, (*quietChecks).checkOperations), harness.ErrViolated)
 		require.Equal(t, []string{rejectionProperty.Title}, violatedKinds(s))
 		require.Equal(t, 1, s.node(2).Removals())
-	})
-}
-
-func TestQuietChecksUseOnlyRequestedFaults(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := startInMemory(t, &counterSystem{quirk: "persists nothing"})
-		require.NoError(t, checkQuiet(s, harness.QuietFaults{}))
-		require.False(t, s.Disturbed())
-		require.Empty(t, violatedKinds(s))
 	})
 }
 
@@ -255,12 +255,17 @@ func TestQuietUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := new(counterSystem)
 		s := startInMemory(t, c)
-		require.NoError(t, checkQuiet(s, harness.QuietFaults{Upgrade: func() error { return nil }}))
+		upgrade := func(change func()) error {
+			return checkQuiet(s, func(q *quietChecks) error {
+				before, err := q.viewsBeforeUpgrade()
+				require.NoError(t, err)
+				change()
+				return q.checkUpgraded(before)
+			})
+		}
+		require.NoError(t, upgrade(func() {}))
 		require.Empty(t, violatedKinds(s))
-		err := checkQuiet(s, harness.QuietFaults{Upgrade: func() error {
-			c.increment(s.Stores())
-			return nil
-		}})
+		err := upgrade(func() { c.increment(s.Stores()) })
 		require.ErrorIs(t, err, harness.ErrViolated)
 		require.Equal(t, []string{upgradeProperty.Title}, violatedKinds(s))
 	})
@@ -272,21 +277,10 @@ func TestHeldNodeReceivesNoOperations(t *testing.T) {
 		s := startInMemory(t, new(counterSystem))
 		held := s.node(1).log.Count()
 		other := s.node(2).log.Count()
-		s.HoldOperations(1)
-		s.StartOperations(nil)
+		s.operations.hold(1)
+		s.operations.start(s.operations.newRand())
 		time.Sleep(5 * time.Second)
 		require.Equal(t, held, s.node(1).log.Count())
 		require.Greater(t, s.node(2).log.Count(), other)
-	})
-}
-
-func TestQuietChecksReportTheirActions(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := startInMemory(t, &counterSystem{quirk: "sends empty snapshots"})
-		require.ErrorIs(t, checkQuiet(s, allQuietFaults), harness.ErrViolated)
-		page := report.Data{Verdict: checker.FAIL}
-		s.AddToReport(&page)
-		require.Regexp(t, `(?s)all nodes with SIG.*removes n\d, wipes its data.*FAILURE`, report.Issue(page))
 	})
 }

@@ -170,7 +170,7 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 	}
 
 	stop := startBackground(ctx, func(ctx context.Context) {
-		isFirstCheck := run.SetupOnly && (run.Out == "" || filepath.Base(run.Out) == checkDir)
+		isFirstCheck := isSetupCheck(run) && (run.Out == "" || filepath.Base(run.Out) == checkDir)
 		if isFirstCheck && Sleep(ctx, slowStart) {
 			system.explainWait(c.status)
 		}

@@ -106,6 +106,8 @@ type System struct {
 	ports atomic.Pointer[portDiagnosis]
 	// unusable maps the name of each workload that CheckSetup has found unusable to the reason.
 	unusable sync.Map
+	// setupCheckedAt is the time at which the step setupStep began, or 0.
+	setupCheckedAt world.Time
 	// passedCheck is set if CheckSetup has found no error.
 	passedCheck atomic.Bool
 	// isSetUp is set once the adapter's Setup has succeeded.
@@ -137,9 +139,8 @@ var _ interface {
 	harness.Ready
 	harness.Stopper
 	harness.Supervised
-	harness.SetupChecker
-	harness.Replicated
-	harness.Operated
+	harness.Aborter
+	harness.Extender
 	harness.Documenter
 	harness.Circumstantial
 	harness.Reporter
@@ -173,6 +174,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.startTimeout = cmp.Or(testbed.StartTimeout, harness.DefaultStartTimeout)
 	s.recoveryLimit = cmp.Or(testbed.RecoveryTimeout, harness.RecoveryTimeout)
 	s.isSetUp = false
+	s.setupCheckedAt = 0
 	s.crashes = &targetedCrashes{sys: s}
 	s.points = newFailpoints(s)
 	s.states = newStates(s)

@@ -72,7 +72,13 @@ const (
 // viewSet holds the views on which the nodes agree, by name.
 type viewSet map[string]View
 
-// CompareReplicas implements harness.Replicated.
+// hasViews reports whether the adapter implements Views.
+func (s *System) hasViews() bool {
+	_, ok := As[Views](s.cfg.Adapter)
+	return ok
+}
+
+// CompareReplicas waits until all stores have the same views. Its result is that of a harness.Check.
 func (s *System) CompareReplicas(world.Proc) error {
 	_, err := s.awaitAgreement()
 	return err

@@ -129,7 +129,7 @@ func TestFailedCheckBecomesFinding(t *testing.T) {
 	s.prepare = func(d *driver.Driver) {
 		d.Prepare = func(ctx context.Context) (err error) {
 			c := d.ConfigFor("register", d.Seed)
-			c.SetupOnly = true
+			c = c.WithSchedule("")
 			c.Out = filepath.Join(d.Out, "check")
 			d.Failed, err = d.Run(ctx, c)
 			return err

@@ -249,7 +249,7 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *driver.Find
 
 // countRun adds a finished run to the current nightly run.
 func (s *shard) countRun(sum *harness.Summary) {
-	if !sum.Config.SetupOnly { // the check of the setup has none of the shard's seeds
+	if sum.Config.Schedule == s.Schedule { // the check of the setup has a plan of its own, and none of the shard's seeds
 		s.markDone(sum.Config)
 	}
 	for state, times := range sum.Reached {

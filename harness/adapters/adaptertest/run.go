@@ -13,6 +13,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
+	"ordeal/nemesis"
 )
 
 const (
@@ -51,7 +52,7 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 				checkOptionalInterfaces(t, first, second)
 				checkAdminOperations(t, c)
 			}
-			warnings, err := c.CheckSetup(true /* kill */)
+			warnings, err := c.CheckSetup(nemesis.Step{} /* with all faults */)
 			require.NoError(t, err)
 			require.Empty(t, warnings)
 		})
@@ -82,15 +83,16 @@ type cluster struct {
 func start(t *testing.T, cfg process.Config) cluster {
 	c := cluster{System: process.New(cfg), t: t, adapter: cfg.Adapter}
 	out := t.TempDir()
-	session := harness.NewSession(harness.Config{
+	run, err := harness.Prepare(harness.Config{
 		System:   c.System,
 		Wall:     true,
 		Workload: harness.DefaultWorkload,
 		Nemesis:  "none",
 		Out:      out,
 	})
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		require.NoError(t, session.Close())
+		require.NoError(t, run.Close())
 		if !t.Failed() {
 			return
 		}
@@ -99,8 +101,7 @@ func start(t *testing.T, cfg process.Config) cluster {
 			t.Log(line)
 		}
 	})
-	require.NoError(t, session.Prepare())
-	require.Empty(t, session.Reasons())
+	require.Empty(t, run.Summary().Reasons)
 	c.awaitReady()
 	return c
 }

@@ -7,8 +7,8 @@ import (
 	"ordeal/world/sim"
 )
 
-// Runtime provides the clock and the scheduler of a run, in simulated or real time.
-type Runtime interface {
+// scheduler provides the clock and the procs of a run, in simulated or real time.
+type scheduler interface {
 	// Now returns the time since the start of the run.
 	Now() world.Time
 	// RunWhile advances time while cond holds, until limit at the latest. It reports whether cond
@@ -23,14 +23,11 @@ type Runtime interface {
 	GoBlocking(node world.NodeID, name string, f func(p world.Proc, locked func(func())))
 }
 
-// newSimRuntime returns the Runtime of a simulated world.
-func newSimRuntime(w *sim.World) Runtime { return simRuntime{w} }
+// simScheduler is the scheduler of a simulated world, which provides all methods but GoBlocking.
+type simScheduler struct{ *sim.World }
 
-// simRuntime is the Runtime of a simulated world, which provides all methods but GoBlocking.
-type simRuntime struct{ *sim.World }
-
-// GoBlocking implements Runtime. Nothing blocks in a simulated world.
-func (s simRuntime) GoBlocking(node world.NodeID, name string, f func(world.Proc, func(func()))) {
+// GoBlocking implements scheduler. Nothing blocks in a simulated world.
+func (s simScheduler) GoBlocking(node world.NodeID, name string, f func(world.Proc, func(func()))) {
 	locked := func(do func()) { do() } // only one proc runs at a time, so no lock is needed
 	s.Go(node, name, func(p world.Proc) { f(p, locked) })
 }

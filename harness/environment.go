@@ -1,0 +1,232 @@
+package harness
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// progressInterval is the interval between two polls while a run waits.
+const progressInterval = 100 * time.Millisecond
+
+// Configurer is implemented by a simulated System that derives further parameters of a run from its
+// seed, such as the speed of the network.
+type Configurer interface {
+	// Configure is called before Start, with the parameters that follow from the Config.
+	Configure(*Parameters)
+}
+
+// Parameters holds the choices of a run that a Configurer may replace.
+type Parameters struct {
+	// World configures the simulated world.
+	World sim.Config
+	// NodeIDs must not overlap with the IDs of the system's nodes.
+	NodeIDs NodeIDs
+	// Knobs tune the workload.
+	Knobs workloads.Knobs
+	// Burst, if not nil, slows clients down between faults.
+	Burst *workloads.Burst
+	// Engine checks the history; "" is checker.Auto.
+	Engine checker.Engine
+	// FaultRand generates the schedule.
+	FaultRand *rand.Rand
+	// FaultOptions tells the generator what the system supports. If it is nil, it is derived from the
+	// system's capabilities.
+	FaultOptions *nemesis.Options
+	// Stores is the number of stores that the schedule assumes. If it is 0, the system's are counted.
+	Stores int
+}
+
+// NodeIDs identifies the nodes from which the harness acts on the system. They have no disk or
+// actor, but their calls cross the network and can be partitioned.
+type NodeIDs struct {
+	// FirstClient is the node of client 0; the others follow.
+	FirstClient world.NodeID
+	// Nemesis runs the proc that injects the faults.
+	Nemesis world.NodeID
+	// Helper runs the other procs of the harness, such as the one that heals the system.
+	Helper world.NodeID
+}
+
+// parameters returns the parameters of the run, with the changes of a Configurer.
+func (c Config) parameters() Parameters {
+	faultSeed := c.Seed
+	if c.Wall {
+		faultSeed = WorkloadSeed(c.Seed, c.Workload)
+	}
+	p := Parameters{
+		World:     sim.Config{Seed: WorldSeed(c.Seed, c.SecondSeed), Net: c.Net, Disk: c.Disk},
+		NodeIDs:   defaultNodeIDs,
+		Knobs:     c.Knobs,
+		FaultRand: rand.New(rand.NewPCG(faultSeed, scheduleStream)),
+	}
+	if system, ok := c.System.(Configurer); ok && !c.Wall {
+		system.Configure(&p)
+	}
+	return p
+}
+
+// environment is the world in which a run takes place, in simulated or real time. It owns the clock,
+// the procs and the system's nodes.
+type environment struct {
+	scheduler
+	// sim is the simulated world, or nil in real time.
+	sim *sim.World
+	// nodes holds the nodes on which the procs of the harness run.
+	nodes NodeIDs
+	// testbed is the system's view of the environment.
+	testbed *Testbed
+	// target receives the faults. It is nil until the system has started.
+	target nemesis.Target
+	// cutAt is Config.CutAt.
+	cutAt world.Time
+	// onPoll is called at each step of waitWhile.
+	onPoll func()
+	// close releases the world.
+	close func() error
+}
+
+// openEnvironment creates the environment of a run, without any nodes of the system.
+func openEnvironment(c Config, params Parameters, load workloads.Workload) (*environment, error) {
+	e := &environment{nodes: params.NodeIDs, cutAt: c.CutAt, onPoll: func() {}}
+	var err error
+	if c.Wall {
+		err = e.openWall(c.Seed)
+	} else {
+		err = e.openSimulation(c, params.World)
+	}
+	if err != nil {
+		return nil, err
+	}
+	e.testbed.Seed = c.Seed
+	e.testbed.Out = c.Out
+	e.testbed.Workload = load
+	e.testbed.StartTimeout = c.StartLimit()
+	e.testbed.RecoveryTimeout = c.recoveryLimit()
+	return e, nil
+}
+
+// openSimulation creates the simulated world.
+func (e *environment) openSimulation(c Config, cfg sim.Config) error {
+	closeTrace := func() error { return nil }
+	if c.Trace != "" {
+		f, err := os.Create(c.Trace)
+		if err != nil {
+			return Usagef("trace: %w", err)
+		}
+		trace := bufio.NewWriter(f)
+		cfg.OnEvent = func(event sim.TraceEvent) { fmt.Fprintln(trace, event) } // Flush reports write errors
+		closeTrace = func() error { return errors.Join(trace.Flush(), f.Close()) }
+	}
+	e.sim = sim.New(cfg)
+	e.scheduler = simScheduler{e.sim}
+	// Clients are nodes of the target, so that partitions can separate them from the servers.
+	e.testbed = &Testbed{now: e.sim.Now, sim: &simTarget{World: e.sim}}
+	for i := range c.Clients {
+		e.testbed.sim.add(nemesis.Node{
+			ID:   defaultNodeIDs.FirstClient + world.NodeID(i),
+			Name: fmt.Sprintf("c%d", i),
+			Role: nemesis.RoleClient,
+		})
+	}
+	e.close = func() error {
+		// errors of simulated disks do not matter, since nothing reads them again
+		defer e.sim.Close()
+		return closeTrace()
+	}
+	return nil
+}
+
+// start starts the system, and determines the target of the faults.
+func (e *environment) start(system System) error {
+	if err := system.Start(e.testbed); err != nil {
+		return err
+	}
+	if own, ok := system.(nemesis.Target); e.testbed.target != nil {
+		e.target = e.testbed.target
+	} else if ok {
+		e.target = own
+	} else {
+		e.target = nemesis.With(e.testbed.sim, system) // the system's capabilities take precedence
+	}
+	return nil
+}
+
+// awaitReady polls a system until it is ready, and then returns nil. Otherwise it returns the last
+// error, either at once if that is Permanent or after limit.
+func (e *environment) awaitReady(system Ready, limit time.Duration) error {
+	err := errors.New("no response yet")
+	e.GoBlocking(e.nodes.Helper, "ready", func(p world.Proc, locked func(func())) {
+		for retry := true; retry; {
+			result := system.Ready(p)
+			locked(func() { err = result })
+			retry = result != nil && !IsPermanent(result)
+			if retry {
+				p.Sleep(progressInterval)
+			}
+		}
+	})
+	decided := e.waitWhile(func() bool { return err != nil && !IsPermanent(err) }, limit)
+	if decided {
+		return err
+	}
+	return fmt.Errorf("not ready after %v: %w", limit, err)
+}
+
+// waitWhile advances time while cond holds, for at most limit. It reports whether cond stopped
+// holding. The harness must advance time only through waitWhile, which also calls onPoll.
+func (e *environment) waitWhile(cond func() bool, limit time.Duration) bool {
+	end := e.Now().Add(limit)
+	for {
+		e.onPoll()
+		nextPoll := min(end, e.Now().Add(progressInterval))
+		done := e.runUntilCut(cond, nextPoll)
+		if done {
+			return true
+		}
+		if e.Now() >= end {
+			return false
+		}
+	}
+}
+
+// await runs f in a proc that may block, and waits for at most limit. Only the function that f
+// returns may access the state of the run. It is called even after the limit, unless the run has
+// ended.
+func (e *environment) await(name string, limit time.Duration, f func(world.Proc) (record func())) {
+	done := false
+	e.GoBlocking(e.nodes.Helper, name, func(p world.Proc, locked func(func())) {
+		record := f(p)
+		locked(func() {
+			done = true
+			record()
+		})
+	})
+	e.waitWhile(func() bool { return !done }, limit)
+}
+
+// noResultWithin returns the result of a check whose proc has not returned in time.
+func noResultWithin(limit time.Duration) error { return fmt.Errorf("no result within %v", limit) }
+
+// serverNodes returns the named nodes of the system, without its clients.
+func (e *environment) serverNodes() (all []report.Node) {
+	if e.target == nil {
+		return nil
+	}
+	for _, n := range e.target.Nodes() {
+		if n.Role != nemesis.RoleClient && n.Name != "" {
+			all = append(all, report.Node{ID: n.ID, Name: n.Name})
+		}
+	}
+	return all
+}

@@ -1,0 +1,120 @@
+package harness
+
+import (
+	"errors"
+	"math/rand/v2"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// Extender is implemented by a System that adds steps and checks of its own to a run.
+type Extender interface {
+	// Extend is called once per run, after Start and before the plan is made. It must not advance
+	// time. The functions of the result use run to wait, to start procs and to report violations.
+	Extend(run *Handle) Extension
+}
+
+// Extension holds everything that a system adds to a run. All fields are optional.
+//
+// Whatever disturbs the system must be a step, so that users can see, select and shrink it. Whatever
+// only observes the system, or uses it as a client does, is a check.
+type Extension struct {
+	// Steps declares the kinds of steps that a plan may have. Their names must differ.
+	Steps []StepKind
+	// Checks lists the checks of this run. Those of one phase run in this order.
+	Checks []Check
+	// Monitor checks the system continuously.
+	Monitor Monitor
+	// Revise is called once the plan has been generated or parsed, and may change a generated one. An
+	// error is a usage error.
+	Revise func(*Draft) error
+	// Hold suspends the calls of the system's steps to one node, for a fault that needs the node idle.
+	// Node 0 resumes them. It is called from the proc of the fault.
+	Hold func(node world.NodeID)
+}
+
+// Check is a procedure that runs at a fixed point of every run, whatever the plan.
+type Check struct {
+	// Name identifies the check in Summary.Due. A run is OK only if all named checks have finished.
+	// Checks may share a name, whose last result then counts. A check without a name has no result
+	// unless it returns an error; it may, for example, start a proc that observes the system.
+	Name string
+	// At is the phase in which the check runs.
+	At Phase
+	// Run performs the check. It may advance time, but must not block in any other way; see
+	// Handle.Await. It returns
+	//
+	//   - nil if the check has finished;
+	//   - a *checker.Violation, which fails the run, or ErrViolated if it has reported one itself;
+	//   - an error that wraps ErrVanished, ErrCatchingUp or ErrNoResponse, which also fails the run;
+	//   - an [Inapplicable] if the run lacks a precondition; or
+	//   - any other error, which makes the run INCONCLUSIVE.
+	Run func() error
+}
+
+// Phase is a point in a run.
+type Phase int
+
+// The phases, in order. A run with Config.Unhealed skips those from FaultsEnded to Stepped. Any run
+// skips Quiescent and Stepped once it has a violation, because later ones would mostly be its
+// consequences.
+const (
+	Starting       Phase = iota // the plan exists, and no time has passed
+	ClientsStarted              // the steps of the stage During and the faults are about to begin
+	FaultsEnded                 // healing is about to begin
+	Healed                      // the clients are still running
+	Drained                     // the clients have stopped, and the final reads are about to begin
+	KeysRead                    // the final reads are done
+	Quiescent                   // the steps of the stage After are about to begin
+	Stepped                     // the only steps that remain are those that must come last
+	Checked                     // the system is stopped and the history is checked; always reached
+)
+
+// Results of checks and steps that fail the run.
+var (
+	// ErrViolated is the result of a check that has found a violation, and has reported it through
+	// Handle.Violate or as an incident of a Supervised system.
+	ErrViolated = errors.New("the check has found a violation")
+	// ErrVanished indicates that the system denies the existence of an object, such as a stream or
+	// a table, whose creation it had acknowledged.
+	ErrVanished = errors.New("vanished after its creation was acknowledged")
+	// ErrCatchingUp indicates that a replica is missing or, by its own account, not yet current.
+	ErrCatchingUp = errors.New("the replica has not caught up")
+	// ErrNoResponse indicates that a node of a healed system has left a request unanswered for as
+	// long as the system may take to recover.
+	ErrNoResponse = errors.New("no response")
+)
+
+// Inapplicable is the result of a check whose precondition the run lacks, and names that
+// precondition. It is only for a situation in which a correct system need not pass the check.
+type Inapplicable string
+
+// Error returns the missing precondition.
+func (e Inapplicable) Error() string { return string(e) }
+
+// Monitor checks the invariants of a system while it runs. The faults of a run with a Monitor end
+// one second after the first violation, unless the run has Config.Unhealed.
+type Monitor interface {
+	// Poll is called whenever the run begins to wait, and then every 100 ms of its clock.
+	Poll()
+	// Result returns the verdict so far. It may be called after each event, and must be cheap while
+	// there is no violation.
+	Result() checker.Result
+	// CheckCounts returns the system's properties, with the number of times each was evaluated.
+	CheckCounts() []checker.CheckCount
+}
+
+// Draft is a plan that has not begun.
+type Draft struct {
+	nemesis.Plan
+	// Given is set if the plan comes from the configuration. It must then stay as it is.
+	Given bool
+	// Families lists the requested fault families.
+	Families []nemesis.Family
+	// Episodes describes how the schedule was generated. It is empty for a given plan.
+	Episodes []nemesis.Episode
+	// Rand has generated the schedule, and may generate further faults.
+	Rand *rand.Rand
+}

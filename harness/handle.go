@@ -1,0 +1,88 @@
+package harness
+
+import (
+	"time"
+
+	"ordeal/checker"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// Handle is the access of a system's steps and checks to their run.
+//
+// It is not safe for concurrent use. Procs that Go has started may use it, because they take turns,
+// but must not call the methods that advance time: WaitWhile, Await, InjectFaults and Upgrade. The
+// function that Await runs must not use it at all.
+type Handle struct{ player *player }
+
+// Config returns the configuration of the run.
+func (h *Handle) Config() Config { return h.player.cfg }
+
+// Keys returns the keys that the clients of the main workload have used.
+func (h *Handle) Keys() *workloads.KeySet { return h.player.record.main().Keys }
+
+// History checks the histories of all workloads, unless that has been done, and returns that of the
+// main workload. Violated then includes their violations. The final reads must have ended. The
+// result is nil if a history cannot be checked, in which case the run ends with that error.
+func (h *Handle) History() *checker.History {
+	if _, err := h.player.verdict.histories.check(); err != nil {
+		return nil
+	}
+	return h.player.record.main().history
+}
+
+// Go starts a proc that runs like a client. The run waits for it when it stops the clients, so it must
+// return soon after Stopped reports true.
+func (h *Handle) Go(node world.NodeID, name string, f func(world.Proc)) {
+	h.player.clients.goTracked(node, name, f)
+}
+
+// Stopped reports whether the clients should stop.
+func (h *Handle) Stopped() bool { return h.player.clients.stopping }
+
+// WaitWhile advances time while cond holds, for at most limit. It reports whether cond stopped
+// holding.
+func (h *Handle) WaitWhile(cond func() bool, limit time.Duration) bool {
+	return h.player.env.waitWhile(cond, limit)
+}
+
+// Await runs f in a proc that may block, for example on a process, and returns its result. If f has
+// not returned within limit, Await abandons it and returns an error.
+func (h *Handle) Await(name string, limit time.Duration, f func(world.Proc) error) error {
+	result := noResultWithin(limit)
+	h.player.env.await(name, limit, func(p world.Proc) func() {
+		err := f(p)
+		return func() { result = err }
+	})
+	return result
+}
+
+// ReportProgress calls Config.OnProgress. It is for a check that advances a simulated world itself.
+func (h *Handle) ReportProgress() { h.player.reportProgress() }
+
+// InjectFaults executes the schedule of a step of the stage After, and returns when its faults have
+// ended or the run has a violation. It reports whether any were left. An entry that comes due after
+// length is skipped. It may be called once for each step.
+func (h *Handle) InjectFaults(step *StepRun, length time.Duration) (cut bool) {
+	return h.player.injector.injectStepFaults(step, length)
+}
+
+// Upgrade upgrades the nodes that have the old version one at a time, and records that as faults of
+// the step. The system must implement nemesis.Upgrades. If it does not serve meanwhile, Upgrade fails
+// the run and returns ErrViolated.
+func (h *Handle) Upgrade(step *StepRun) error {
+	return h.player.injector.finishUpgrade(step.Position, len(step.Schedule))
+}
+
+// Violate fails the run. If v.At is 0, the violation occurs at the current time.
+func (h *Handle) Violate(v *checker.Violation) { h.player.verdict.add(v) }
+
+// Violated reports whether the run has a violation so far.
+func (h *Handle) Violated() bool { return h.player.verdict.violated() }
+
+// Warn adds warnings to the summary, about anything that the verdict does not cover.
+func (h *Handle) Warn(warnings ...string) { h.player.verdict.warn(warnings...) }
+
+// End skips the rest of the run once the current check or step has returned, up to the phase Checked.
+// It is for a system that does not serve, whose further checks would only time out.
+func (h *Handle) End() { h.player.ended = true }

@@ -1,0 +1,114 @@
+package harness
+
+import (
+	"errors"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/checker/objects"
+	"ordeal/checker/revision"
+	"ordeal/checker/txn"
+	"ordeal/workloads"
+)
+
+// historyChecker checks the histories of a run's workloads.
+type historyChecker struct {
+	// record holds the histories.
+	record *record
+	// engine checks registers; "" is checker.Auto.
+	engine checker.Engine
+	// reads is the guarantee that is checked for reads of registers; "" means linearizable.
+	reads checker.Reads
+	// level is the isolation level that is checked for transactions.
+	level txn.Level
+
+	// result and err are zero until check has been called, and then hold its results.
+	result checker.Result
+	err    error
+}
+
+// newHistoryChecker returns a checker, without a record, for the consistency that c requests. It
+// returns an error if that does not apply to one of the workloads.
+func newHistoryChecker(c Config, loads []workloads.Workload) (_ *historyChecker, err error) {
+	hc := new(historyChecker)
+	for _, load := range loads {
+		if hc.level, err = c.resolveConsistency(load); err != nil {
+			return nil, err
+		}
+	}
+	hc.reads = c.Reads
+	return hc, nil
+}
+
+// check checks the history of each workload. The clients must have stopped. The result is
+// cached, and affects the verdict only once it is passed to verdict.merge.
+func (hc *historyChecker) check() (checker.Result, error) {
+	if hc.record.main().history != nil {
+		return hc.result, hc.err
+	}
+	for i, t := range hc.record.traffic {
+		t.history = checker.Merge(t.recs...)
+		t.counts = t.history.Count()
+
+		result, err := hc.checkTraffic(t, checker.Options{Engine: hc.engine})
+		t.abridged = result.Abridged
+		hc.err = errors.Join(hc.err, err)
+		hc.explain(t, &result)
+		t.addRequests(result.Violations)
+		if i == 0 {
+			hc.result = result
+			continue
+		}
+		all := &hc.result
+		all.Verdict = checker.Worst(all.Verdict, result.Verdict)
+		all.Violations = append(all.Violations, result.Violations...)
+		all.Reasons = append(all.Reasons, result.Reasons...)
+		all.KeysChecked += result.KeysChecked
+		all.OpsChecked += result.OpsChecked
+	}
+	return hc.result, hc.err
+}
+
+// explain attributes the violations in a result to a workload, and diagnoses them.
+func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
+	for i := range result.Violations {
+		v := &result.Violations[i]
+		v.Workload = t.Load.Name
+		if hc.reads != "" || t.Load.Transactions {
+			continue // anomalies depend on the consistency model, and package txn names its own
+		}
+		// Replace the checker's generic reason with the diagnosis.
+		generic := v.Message
+		checker.Explain(v, t.history)
+		if at := slices.Index(result.Reasons, generic); at >= 0 {
+			result.Reasons[at] = v.Title()
+		}
+	}
+}
+
+// checkTraffic passes a workload's history to the checker that it requires: that of transactions,
+// of an object model, or of registers.
+func (hc *historyChecker) checkTraffic(t *traffic, opts checker.Options) (checker.Result, error) {
+	if t.Load.Transactions {
+		txns := txn.FromOperations(t.history)
+		return txn.Check(txns, txn.Options{Level: hc.level, Rewrites: true}).Result, nil
+	}
+	if m := objects.ByName(t.Load.Model); m != nil {
+		if used := objects.For(t.history); used != nil && !slices.Contains(m.Kinds, used.Kinds[0]) {
+			m = used // the workload chose other operations for this client
+		}
+		return m.Check(t.history, "", opts)
+	}
+	opts.Reads = hc.reads
+	// A history with revisions is first checked as plain registers, unless it has requests that
+	// only package revision understands.
+	ops := revision.FromHistory(t.history)
+	result := checker.Result{Verdict: checker.OK}
+	if !revision.Detailed(ops) {
+		result = checker.Check(t.history, opts)
+	}
+	if ops != nil && hc.reads == "" && result.Verdict == checker.OK {
+		result = revision.Check(ops, revision.Store, opts)
+	}
+	return result, nil
+}

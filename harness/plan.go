@@ -1,0 +1,104 @@
+package harness
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"ordeal/nemesis"
+	"ordeal/workloads"
+)
+
+// These streams separate the random numbers of the schedule, and of the examples of faults, from
+// others of the same seed.
+const (
+	scheduleStream = 1
+	variantStream  = 2
+)
+
+// plan is the plan of a run, with the fault families that were considered for it. It does not change
+// once the run has begun.
+type plan struct {
+	nemesis.Plan
+	// given is set if the plan comes from the configuration.
+	given bool
+	// available names the families from which the schedule was generated.
+	available []string
+	// unavailable has the reason for each requested family that was left out.
+	unavailable []string
+	// variants is set if Config.ListVariants is.
+	variants []nemesis.Variant
+}
+
+// hasGivenPlan reports whether the run has exactly the faults and steps of Schedule.
+func (c Config) hasGivenPlan() bool { return c.Schedule != "" || c.Script != nil }
+
+// planner turns the seed of a run into its plan. It reads the capabilities of a system that has
+// started, and changes nothing.
+type planner struct {
+	cfg    Config
+	params Parameters
+	// load is the main workload.
+	load workloads.Workload
+	// target receives the faults.
+	target nemesis.Target
+	// extension declares the kinds of steps.
+	extension Extension
+}
+
+// makePlan parses the given plan, or generates one. Every error is the user's.
+func (pl planner) makePlan() (plan, error) {
+	families, _ := nemesis.ParseFamilies(pl.cfg.Nemesis) // Config.check has reported the error
+	draft := Draft{Given: pl.cfg.hasGivenPlan(), Families: families, Rand: pl.params.FaultRand}
+	result := plan{given: draft.Given}
+	if draft.Given {
+		draft.Plan, _ = nemesis.ParsePlan(pl.cfg.Schedule) // likewise
+	} else if err := pl.generate(&draft, &result); err != nil {
+		return plan{}, err
+	}
+	if pl.extension.Revise != nil {
+		if err := pl.extension.Revise(&draft); err != nil {
+			return plan{}, err
+		}
+	}
+	result.Plan = draft.Plan
+	return result, checkPlan(draft.Plan, pl.extension.Steps)
+}
+
+// generate fills the draft with faults and steps, and records in result which of the requested
+// families the system supports. It returns an error if that is none of them.
+func (pl planner) generate(draft *Draft, result *plan) error {
+	c := pl.cfg
+	stores := pl.params.Stores
+	if stores == 0 {
+		stores = len(nemesis.NodesOf(pl.target, nemesis.RoleStore))
+	}
+	opts := pl.params.FaultOptions
+	if opts == nil {
+		opts = new(nemesis.OptionsFor(pl.target))
+		opts.Lease = pl.load.Lease
+	}
+	for _, f := range draft.Families {
+		if reason := f.Unavailable(stores, *opts); reason != "" {
+			result.unavailable = append(result.unavailable, reason)
+		} else {
+			result.available = append(result.available, f.Name)
+		}
+	}
+	// A system that sets FaultOptions may support the faults with another seed.
+	if len(draft.Families) > 0 && len(result.available) == 0 && pl.params.FaultOptions == nil {
+		return fmt.Errorf("the system supports none of the requested faults: %s",
+			strings.Join(result.unavailable, "; "))
+	}
+	if c.ListVariants {
+		result.variants = nemesis.Variants(rand.New(rand.NewPCG(c.Seed, variantStream)), stores, *opts)
+	}
+
+	draft.Schedule, draft.Episodes = nemesis.GenerateEpisodes(draft.Rand, draft.Families, c.Duration, stores, *opts)
+	draft.Steps = ChooseSteps(pl.extension.Steps, draft.Families, WorkloadSeed(c.Seed, c.Workload))
+	if c.Unhealed {
+		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return step.Stage == nemesis.After })
+	}
+	return nil
+}

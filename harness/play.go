@@ -1,0 +1,205 @@
+package harness
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"ordeal/world"
+)
+
+// Time limits for a healed system, on the run's clock.
+const (
+	// RecoveryTimeout is the time after healing within which every key must be readable.
+	RecoveryTimeout = 30 * time.Second
+	// drainTimeout bounds the wait for the clients, and for the nemesis, to finish.
+	drainTimeout = 30 * time.Second
+)
+
+// postViolationPeriod is how long the faults continue after a violation, so that the report shows its
+// effect on clients.
+const postViolationPeriod = time.Second
+
+// Progress describes the progress of a run.
+type Progress struct {
+	// VirtualS is the time on the run's clock, in seconds.
+	VirtualS float64 `json:"virtual_s"`
+	// Ops is the number of operations that have been invoked.
+	Ops int `json:"ops"`
+	// Faults is the number of faults that have started or been skipped.
+	Faults int `json:"faults"`
+	// Fault is the most recent fault.
+	Fault string `json:"fault,omitempty"`
+}
+
+// player performs a plan. It decides the order of everything in a run, and leaves the work to the
+// clients, the injector and the system's extension. They write to the record and the verdict.
+type player struct {
+	cfg     Config
+	env     *environment
+	record  *record
+	verdict *verdict
+
+	clients    *clients
+	injector   *injector
+	supervisor *supervisor
+	// extension is zero unless the system is an Extender.
+	extension Extension
+
+	// journal is nil if the history is only written at the end.
+	journal *journal
+	// violatedAt is when a poll first noticed a violation, or 0. It stays 0 without a Monitor.
+	violatedAt world.Time
+	// stoppedEarly is set if the run ended during its faults, or at Config.CutAt.
+	stoppedEarly bool
+	// ended is set once the system has called Handle.End.
+	ended bool
+}
+
+// newPlayer returns a player without a plan.
+func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *verdict) *player {
+	p := &player{cfg: c, env: env, record: rec, verdict: vd}
+	p.supervisor = &supervisor{env: env, verdict: vd}
+	p.clients = &clients{
+		cfg:        c,
+		env:        env,
+		record:     rec,
+		verdict:    vd,
+		supervisor: p.supervisor,
+		knobs:      params.Knobs,
+		burst:      params.Burst,
+	}
+	p.injector = &injector{cfg: c, env: env, record: rec, verdict: vd, clients: p.clients, supervisor: p.supervisor}
+	env.onPoll = p.poll
+	return p
+}
+
+// extend adds the steps and checks of a system that has started.
+func (p *player) extend(system Extender) {
+	p.extension = system.Extend(&Handle{player: p})
+	p.verdict.monitor = p.extension.Monitor
+	p.injector.holdCalls = p.extension.Hold
+}
+
+// play runs the clients under the faults, and then performs the tasks of afterFaults. It returns only
+// errors of the harness.
+func (p *player) play() (err error) {
+	p.performAll(p.checksAt(Starting))
+	if p.ended || !p.awaitReady() {
+		return nil
+	}
+	if step := p.setupStep(); step != nil {
+		p.checkSetup(step)
+		return nil
+	}
+	if p.journal, err = openJournal(p.cfg); err != nil {
+		return err
+	}
+
+	p.clients.start()
+	remaining := p.afterFaults()
+	p.expect(slices.Concat(p.checksAt(ClientsStarted), remaining, p.checksAt(Checked)))
+	if _, ok := p.cfg.System.(Supervised); ok {
+		p.verdict.expect(incidentsCheck)
+	}
+	p.performAll(p.checksAt(ClientsStarted))
+	p.startSteps()
+	p.stoppedEarly = p.injector.injectFaults(p.shouldStop)
+	if p.cfg.Unhealed {
+		p.clients.awaitScript()
+	}
+	if !p.stoppedEarly {
+		p.performAll(remaining)
+	}
+	return nil
+}
+
+// afterFaults returns everything that follows the faults, in order.
+func (p *player) afterFaults() []task {
+	if p.cfg.Unhealed {
+		return nil
+	}
+	var upgrade []task
+	if p.injector.hasBegunUpgrade() {
+		// The additional faults are recorded as if they followed the schedule.
+		finish := func() error { return p.injector.finishUpgrade(0 /* step */, len(p.record.plan.Schedule)) }
+		upgrade = []task{{name: upgradeCheck, run: finish}}
+	}
+	return slices.Concat(
+		p.checksAt(FaultsEnded),
+		[]task{{name: healingCheck, run: p.heal}},
+		p.checksAt(Healed),
+		upgrade,
+		[]task{{run: p.clients.drain}},
+		p.checksAt(Drained),
+		p.stepTasks(orderFirst),
+		[]task{{name: finalReadsCheck, run: p.clients.finalReads}},
+		p.checksAt(KeysRead),
+		p.checksAt(Quiescent),
+		p.stepTasks(orderFree),
+		p.checksAt(Stepped),
+		p.stepTasks(orderLast),
+	)
+}
+
+// awaitReady waits for a system that implements Ready, and reports whether the system serves.
+func (p *player) awaitReady() bool {
+	system, ok := p.cfg.System.(Ready)
+	if !ok {
+		return true
+	}
+	err := p.env.awaitReady(system, p.cfg.StartLimit())
+	if err != nil {
+		p.verdict.markInconclusive(KindNotStarted, err)
+	}
+	return err == nil
+}
+
+// heal ends all faults, and keeps the nodes of a Supervised system running from then on.
+func (p *player) heal() error {
+	err := p.injector.healAll()
+	if system, ok := p.cfg.System.(Supervised); ok {
+		p.supervisor.start(system)
+	}
+	return err
+}
+
+// shouldStop reports whether the faults should end before their time. An unhealed run continues after
+// a violation, because shrinking looks for the violation's effect on clients.
+func (p *player) shouldStop() bool {
+	if p.setupError() != nil || p.ended {
+		return true
+	}
+	return p.violatedAt != 0 && !p.cfg.Unhealed && p.env.Now().Sub(p.violatedAt) >= postViolationPeriod
+}
+
+// setupError returns the reason why the run cannot have a verdict on the system, or nil.
+func (p *player) setupError() error {
+	if p.clients.unsupported != "" {
+		return errors.New(p.clients.unsupported)
+	}
+	if system, ok := p.cfg.System.(Aborter); ok {
+		return system.Aborted()
+	}
+	return nil
+}
+
+// poll reports the progress, and polls the Monitor.
+func (p *player) poll() {
+	p.reportProgress()
+	if p.extension.Monitor == nil {
+		return
+	}
+	if p.violatedAt == 0 && p.verdict.violated() {
+		p.violatedAt = p.env.Now()
+	}
+	p.extension.Monitor.Poll()
+}
+
+// reportProgress calls Config.OnProgress and updates the journal.
+func (p *player) reportProgress() {
+	p.journal.flush(p.env, p.record.main().recs)
+	if p.cfg.OnProgress != nil {
+		p.cfg.OnProgress(p.record.progress())
+	}
+}

@@ -1,0 +1,92 @@
+package process
+
+import (
+	"time"
+
+	"ordeal/harness"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// quietTimeout bounds each check and step of a healed system, whose parts have bounds of their own.
+const quietTimeout = 15 * time.Minute
+
+// Extend implements harness.Extender.
+func (s *System) Extend(run *harness.Handle) harness.Extension {
+	if isSetupCheck(run.Config()) {
+		return harness.Extension{Steps: []harness.StepKind{s.setupKind(run)}}
+	}
+	o := s.operations
+	o.prepare(run.Config().Script)
+	quiet := &quietSteps{run: run, checks: &quietChecks{operations: o}}
+	return harness.Extension{
+		Steps:  append([]harness.StepKind{o.stepKind()}, quiet.kinds()...),
+		Checks: s.checks(run),
+		Revise: quiet.revise,
+		Hold:   o.hold,
+	}
+}
+
+// checks returns the checks that the adapter supports.
+func (s *System) checks(run *harness.Handle) (all []harness.Check) {
+	add := func(at harness.Phase, name string, check func(world.Proc) error) {
+		await := func() error { return run.Await(name, quietTimeout, check) }
+		all = append(all, harness.Check{Name: name, At: at, Run: await})
+	}
+	if s.operations.generator != nil {
+		add(harness.Healed, "audit of operations", func(world.Proc) error { return s.operations.end() })
+	}
+	if s.hasViews() {
+		add(harness.KeysRead, "comparison of replicas", s.CompareReplicas)
+	}
+	return all
+}
+
+// setupStep is the name of the step that performs CheckSetup.
+const setupStep = "check-setup"
+
+// setupCheckStarts bounds CheckSetup, as a multiple of the start limit.
+const setupCheckStarts = 5
+
+// setupPlan returns the text of the plan that only checks the setup. The check pauses nodes, and also
+// kills them if kill is set.
+func setupPlan(kill bool) string {
+	step := nemesis.Step{Stage: nemesis.After, Name: setupStep}
+	if !kill {
+		step.Families = []string{pauseFamily}
+	}
+	return nemesis.Plan{Steps: []nemesis.Step{step}}.String()
+}
+
+// isSetupCheck reports whether the plan of a run begins with the check of the setup.
+func isSetupCheck(c harness.Config) bool {
+	plan, _ := nemesis.ParsePlan(c.Schedule) // the harness reports the error
+	return len(plan.Steps) > 0 && plan.Steps[0].Name == setupStep
+}
+
+// setupKind declares the step that performs CheckSetup.
+func (s *System) setupKind(run *harness.Handle) harness.StepKind {
+	return harness.StepKind{
+		Name:        setupStep,
+		About:       "each call of the client is tested, also while the nodes are paused or killed",
+		Stage:       nemesis.After,
+		ChecksSetup: true,
+		Uses:        []string{killFamily, pauseFamily},
+		Run: func(step *harness.StepRun) error {
+			s.setupCheckedAt = s.findings.now()
+			warnings := make(chan []string, 1) // the check may outlast its limit
+			limit := setupCheckStarts * max(harness.DefaultStartTimeout, s.startTimeout)
+			err := run.Await("check", limit, func(world.Proc) error {
+				found, err := s.CheckSetup(step.Step)
+				warnings <- found
+				return err
+			})
+			select {
+			case found := <-warnings:
+				run.Warn(found...)
+			default:
+			}
+			return err
+		},
+	}
+}

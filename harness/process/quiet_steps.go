@@ -1,0 +1,177 @@
+package process
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// The fault families that steps use, apart from upgradeFamily.
+const (
+	killFamily    = "kill"
+	restartFamily = "restart"
+	pauseFamily   = "pause"
+	replaceFamily = "replace-member"
+)
+
+const (
+	// upgradeStep is the name of the step that upgrades the quiet system.
+	upgradeStep = "upgrade-all"
+	// quietUpgradesPerRun is the share of the runs that have that step, instead of upgrading nodes
+	// during the faults.
+	quietUpgradesPerRun = 0.33
+)
+
+// Results of a quiet step that cannot rely on the state of the system.
+var (
+	errUnrestored = errors.New("the effects of the generated operations were not undone")
+	errAfterError = errors.New("an earlier step did not finish")
+)
+
+// quietSteps offers the checks of quiet.go to the harness, as steps on the healed system.
+type quietSteps struct {
+	run    *harness.Handle
+	checks *quietChecks
+	// failed is set once a step has returned an error. Its proc may then still be running.
+	failed bool
+}
+
+// kinds returns the kinds of the quiet steps.
+func (qs *quietSteps) kinds() []harness.StepKind {
+	q := qs.checks
+	_, hasMembers := As[Members](q.sys.cfg.Adapter)
+	views := lacking(q.sys.hasViews(), "views")
+	members := lacking(hasMembers, "commands that remove and add a member")
+	spare := lacking(q.sys.cfg.Nodes >= replaceMinNodes, fmt.Sprintf("at least %d nodes", replaceMinNodes))
+	operations := lacking(q.generator != nil, "generated operations")
+	stopping := []string{killFamily, restartFamily}
+
+	kinds := []harness.StepKind{
+		{
+			Name:        "restart-all",
+			About:       "all nodes are stopped and restarted, which must change no durable view",
+			Needs:       stopping,
+			Unavailable: views,
+			Run:         qs.runner(q.checkRestart),
+		},
+		{
+			Name:        "new-member",
+			About:       "an empty member replaces a node, and must arrive at the views of the others",
+			Needs:       []string{replaceFamily},
+			Unavailable: cmp.Or(views, members, spare),
+			Run:         qs.runner(q.checkNewMember),
+		},
+		{
+			Name:        "quiet-calls",
+			About:       "generated operations run one at a time, and the views are compared after each",
+			Unavailable: operations,
+			Run:         qs.runner(q.checkOperations),
+		},
+		{
+			Name:        "degraded-calls",
+			About:       "generated operations run while one node is down, which must then catch up",
+			Needs:       stopping,
+			Unavailable: cmp.Or(operations, spare),
+			Run:         qs.runner(q.checkDegraded),
+		},
+	}
+	perRun := qs.perRun(kinds)
+	for i := range kinds {
+		kinds[i].Stage = nemesis.After
+		kinds[i].PerRun = perRun
+	}
+	return append(kinds, qs.upgradeKind())
+}
+
+// lacking returns StepKind.Unavailable for a step that needs something.
+func lacking(has bool, what string) string {
+	if has {
+		return ""
+	}
+	return "it needs " + what
+}
+
+// perRun returns the mean number of steps of each of the kinds. A run in real time has all of them. A
+// search in simulated time has many runs, which have one on average.
+func (qs *quietSteps) perRun(kinds []harness.StepKind) float64 {
+	if qs.checks.sys.cfg.simulation == nil {
+		return 1
+	}
+	families, _ := nemesis.ParseFamilies(qs.run.Config().Nemesis) // the harness has reported the error
+	possible := xslices.Filter(kinds, func(k harness.StepKind) bool { return k.IsPossible(families) })
+	return 1 / float64(max(len(possible), 1))
+}
+
+// upgradeKind declares the step that upgrades the quiet system.
+func (qs *quietSteps) upgradeKind() harness.StepKind {
+	s := qs.checks.sys
+	_, hasUpgrade := nemesis.As[nemesis.Upgrades](s)
+	return harness.StepKind{
+		Name:        upgradeStep,
+		About:       "the nodes are upgraded one at a time, which must change no durable view",
+		Stage:       nemesis.After,
+		First:       true,
+		PerRun:      quietUpgradesPerRun,
+		Needs:       []string{upgradeFamily},
+		Unavailable: cmp.Or(lacking(hasUpgrade, "-upgrade-to"), lacking(s.hasViews(), "views")),
+		Run:         qs.upgrade,
+	}
+}
+
+// revise makes a generated plan upgrade the nodes either during the faults or in a step.
+func (qs *quietSteps) revise(draft *harness.Draft) error {
+	if draft.Given || qs.run.Config().Unhealed || !qs.upgradeKind().IsPossible(draft.Families) {
+		return nil
+	}
+	if slices.ContainsFunc(draft.Steps, func(step nemesis.Step) bool { return step.Name == upgradeStep }) {
+		isUpgrade := func(e nemesis.Entry) bool { return nemesis.Schedule{e}.HasUpgrade() }
+		draft.Schedule = slices.DeleteFunc(draft.Schedule, isUpgrade)
+	} else if !draft.Schedule.HasUpgrade() {
+		during := xslices.Filter(draft.Steps, func(step nemesis.Step) bool { return step.Stage == nemesis.During })
+		draft.Steps = slices.Insert(draft.Steps, len(during), nemesis.Step{Stage: nemesis.After, Name: upgradeStep})
+	}
+	return nil
+}
+
+// runner returns the harness.StepKind.Run of a step that consists of one check.
+func (qs *quietSteps) runner(check func() error) func(*harness.StepRun) error {
+	return func(step *harness.StepRun) error { return qs.await(step, check) }
+}
+
+// await performs a check as a part of a step, provided that the system is fit for it.
+func (qs *quietSteps) await(step *harness.StepRun, check func() error) error {
+	if qs.failed {
+		return errAfterError
+	}
+	if qs.checks.unrestored.Load() {
+		return errUnrestored
+	}
+	err := qs.run.Await(step.Name, quietTimeout, func(world.Proc) error { return qs.checks.run(step, check) })
+	qs.failed = err != nil
+	return err
+}
+
+// upgrade performs the step upgradeStep. It upgrades the nodes even if their views cannot be compared,
+// so that the final reads test the new version.
+func (qs *quietSteps) upgrade(step *harness.StepRun) error {
+	q := qs.checks
+	var before viewSet
+	readErr := qs.await(step, func() (err error) {
+		before, err = q.viewsBeforeUpgrade()
+		return err
+	})
+	if errors.Is(readErr, harness.ErrViolated) {
+		return readErr
+	}
+	q.noteDisturbance()
+	if err := cmp.Or(qs.run.Upgrade(step), readErr); err != nil {
+		return err
+	}
+	return qs.await(step, func() error { return q.checkUpgraded(before) })
+}

@@ -1,0 +1,145 @@
+package harness
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/internal/cputime"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// record holds what has happened in a run: the operations of the clients, the faults and the actions of
+// the steps, with the plan that they follow. The player fills it, and the checks and the results read
+// it. It knows nothing of violations.
+type record struct {
+	cfg Config
+	// env dates the entries.
+	env *environment
+	// plan is zero unless the system has started.
+	plan plan
+	// steps has an entry for each step of the plan.
+	steps []*StepRun
+
+	// traffic holds the main workload, followed by the companions.
+	traffic []*traffic
+	// injected holds the faults that have started or been skipped so far.
+	injected []nemesis.Record
+	// actions holds what the steps have done.
+	actions actionLog
+	// stages divides the run into periods.
+	stages stageLog
+	// faultsStart is the start of the fault phase, or 0 before it.
+	faultsStart world.Time
+	// faultsEnd is the end of the fault phase, or 0 until then.
+	faultsEnd world.Time
+	// startUsage is the processor time that this process had used before the run.
+	startUsage time.Duration
+}
+
+// newRecord returns the empty record of a run with the given workloads, the main one first.
+func newRecord(c Config, env *environment, loads []workloads.Workload) *record {
+	rec := &record{
+		cfg:        c,
+		env:        env,
+		actions:    actionLog{now: env.Now},
+		stages:     stageLog{env: env, began: startWall()},
+		startUsage: cputime.Self(),
+	}
+	for _, load := range loads {
+		rec.traffic = append(rec.traffic, &traffic{
+			Load:       load,
+			Keys:       workloads.NewKeySet(),
+			transcript: workloads.NewTranscript(load.Name, c.Script),
+		})
+	}
+	return rec
+}
+
+// setPlan sets the plan, whose steps must fit the kinds.
+func (rec *record) setPlan(planned plan, kinds []StepKind) {
+	rec.plan = planned
+	rec.steps = newStepRuns(planned.Steps, kinds, &rec.actions)
+}
+
+// progress describes the run so far.
+func (rec *record) progress() Progress {
+	progress := Progress{VirtualS: rec.env.Now().Seconds(), Faults: len(rec.injected)}
+	for _, t := range rec.traffic {
+		progress.Ops += xslices.Sum(t.recs, (*checker.Recorder).Len)
+	}
+	if n := len(rec.injected); n > 0 {
+		progress.Fault = rec.injected[n-1].Title
+	}
+	return progress
+}
+
+// addFault stores the record of a fault, and replaces an earlier one of the same entry.
+func (rec *record) addFault(r nemesis.Record) {
+	isSame := func(old nemesis.Record) bool { return old.Step == r.Step && old.Index == r.Index }
+	if i := slices.IndexFunc(rec.injected, isSame); i >= 0 {
+		rec.injected[i] = r
+	} else {
+		rec.injected = append(rec.injected, r)
+	}
+	// Concurrent faults are logged as their injections end, but are listed in the order of their starts.
+	if rec.cfg.Wall {
+		slices.SortStableFunc(rec.injected, func(a, b nemesis.Record) int { return cmp.Compare(a.AppliedAt, b.AppliedAt) })
+	}
+}
+
+// faults returns the faults of the run so far. Active faults are reported as ending now.
+func (rec *record) faults() []Fault {
+	all := make([]Fault, len(rec.injected))
+	for i, r := range rec.injected {
+		all[i] = r.Outcome(rec.env.Now())
+	}
+	return all
+}
+
+// ineffectiveFamilies returns the requested families that the system supports, but of which no fault
+// has taken effect. A given plan requests the families that it contains.
+func (rec *record) ineffectiveFamilies() (names []string) {
+	entries := rec.plan.Entries()
+	for _, family := range nemesis.Families() {
+		belongs := func(e nemesis.Entry) bool { return nemesis.FamilyOf(e.Fault) == family.Name }
+		tookEffect := func(r nemesis.Record) bool { return r.TookEffect && belongs(r.Entry) }
+		requested := slices.Contains(rec.plan.available, family.Name) || slices.ContainsFunc(entries, belongs)
+		inAction := rec.actions.hasFault(func(name string) bool { return name == family.Name })
+		if requested && !inAction && !slices.ContainsFunc(rec.injected, tookEffect) {
+			names = append(names, family.Name)
+		}
+	}
+	return names
+}
+
+// hadClockFault reports whether a fault of a family such as clock or clock-strobe was attempted.
+func (rec *record) hadClockFault() bool {
+	return slices.ContainsFunc(rec.faults(), func(f Fault) bool {
+		return f.Skipped == "" && strings.HasPrefix(f.Kind, "clock")
+	})
+}
+
+// hadNoFaults reports whether the system has run undisturbed. That is never so in a simulated world
+// of actors, which loses messages even without a fault.
+func (rec *record) hadNoFaults() bool {
+	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && len(rec.injected) == 0 && !rec.actions.hasFault(anyFamily)
+}
+
+// lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
+// of steps count only if the workload was to have none, because no client of it has seen them.
+func (rec *record) lacksFaults() bool {
+	if len(rec.plan.Schedule) > 0 {
+		return !slices.ContainsFunc(rec.injected, func(r nemesis.Record) bool {
+			return r.TookEffect && r.Step == 0 && r.Index < len(rec.plan.Schedule)
+		})
+	}
+	wantsFaults := len(rec.plan.Entries()) > 0 || (!rec.plan.given && rec.cfg.Nemesis != noFaults)
+	tookEffect := slices.ContainsFunc(rec.injected, func(r nemesis.Record) bool { return r.TookEffect })
+	return wantsFaults && !tookEffect && !rec.actions.hasFault(anyFamily)
+}

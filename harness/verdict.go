@@ -1,0 +1,201 @@
+package harness
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/workloads"
+	"ordeal/world/sim"
+)
+
+// verdict collects the results of all checks of a run: which are due, which have finished, and what
+// they have found. It does not rank or explain the violations; see triage.
+type verdict struct {
+	// env dates the violations.
+	env *environment
+	// histories checks the operations of the clients.
+	histories *historyChecker
+	// monitor is nil unless the system has one.
+	monitor Monitor
+
+	// worst is the verdict so far. It never improves.
+	worst checker.Verdict
+	// reasons explains worst, in the order of discovery.
+	reasons []string
+	// kind is the first cause of a verdict of UNKNOWN or INCONCLUSIVE.
+	kind string
+	// warnings become Summary.Warnings.
+	warnings []string
+	// due lists the checks that the run must finish, in the order of their declaration.
+	due []checker.DueCheck
+
+	// recorded lists the violations other than those of histories and monitor, in order.
+	recorded []checker.Violation
+	// announced is set once a check has returned ErrViolated. The violation may be an incident, which
+	// arrives only after the system has stopped.
+	announced bool
+	// repeatedIncidents holds the incidents that recorded omits, because it has one of their kind.
+	repeatedIncidents []checker.Violation
+	// explained counts the incidents that faults explain, by kind and cause.
+	explained map[string]int
+	// assertions lists the assertions of the nodes.
+	assertions []checker.CheckCount
+
+	// panicked is set if a panic ended the run. The world may then be inconsistent.
+	panicked bool
+	// stack is the stack of that panic.
+	stack string
+	// notes is the text of CrashFile; "" for no such file.
+	notes string
+}
+
+// newVerdict returns the verdict of a run that has not begun.
+func newVerdict(env *environment, histories *historyChecker) *verdict {
+	return &verdict{env: env, histories: histories, worst: checker.OK}
+}
+
+// add records a violation and sets the verdict to FAIL. If v.At is 0, the violation occurs at the
+// current time.
+func (vd *verdict) add(v *checker.Violation) {
+	dated := *v
+	dated.At = cmp.Or(v.At, vd.env.Now())
+	vd.worst = checker.FAIL
+	vd.reasons = append(vd.reasons, v.Message)
+	vd.recorded = append(vd.recorded, dated)
+}
+
+// violate records a violation of p at the current time.
+func (vd *verdict) violate(p checker.Property, format string, args ...any) {
+	vd.add(p.Violation(format, args...))
+}
+
+// warn adds warnings to the summary.
+func (vd *verdict) warn(warnings ...string) { vd.warnings = append(vd.warnings, warnings...) }
+
+// monitored returns the violations that the monitor has found.
+func (vd *verdict) monitored() []checker.Violation {
+	if vd.monitor == nil {
+		return nil
+	}
+	return vd.monitor.Result().Violations
+}
+
+// violations returns all violations so far.
+func (vd *verdict) violations() []checker.Violation {
+	return slices.Concat(vd.histories.result.Violations, vd.monitored(), vd.recorded)
+}
+
+// violated reports whether a violation has been found so far, even if worst does not yet show it.
+func (vd *verdict) violated() bool {
+	isKnown := vd.worst == checker.FAIL || vd.announced
+	return isKnown || len(vd.histories.result.Violations) > 0 || len(vd.monitored()) > 0
+}
+
+// recordPanic records the panic that has ended the run, given its value and the stack of the recovering
+// goroutine. A panic of the system under test makes the run FAIL. A panic of the harness proves nothing
+// about the system: it makes the run UNKNOWN, unless a violation was found before.
+func (vd *verdict) recordPanic(recovered any, stack string) {
+	message := fmt.Sprint(recovered)
+	// The panic of a proc was rethrown on that goroutine, whose own stack does not show the cause.
+	var procPanic sim.ProcPanic
+	if err, ok := recovered.(error); ok && errors.As(err, &procPanic) {
+		message = fmt.Sprintf("%s: %v", procPanic.Proc, procPanic.Value)
+		stack = procPanic.Stack
+	}
+
+	vd.panicked = true
+	vd.stack = stack
+	if systemPanicked(stack) {
+		v := NoPanic.Violation("%s", panicText(message, vd.env.sim))
+		v.Stack = stack
+		vd.add(v)
+	} else {
+		vd.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, CrashFile))
+	}
+	vd.notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
+	if vd.env.sim != nil {
+		vd.notes += vd.env.sim.DumpState() + "\n"
+	}
+}
+
+// merge merges results into the run's verdict, keeping the worst, and appends their reasons.
+func (vd *verdict) merge(results ...checker.Result) {
+	for _, r := range results {
+		vd.worst = checker.Worst(vd.worst, r.Verdict)
+		vd.reasons = append(vd.reasons, r.Reasons...)
+	}
+}
+
+// markInternal records an error of the harness, which makes the verdict at best UNKNOWN.
+func (vd *verdict) markInternal(reason string) {
+	vd.kind = KindInternal
+	vd.merge(checker.Result{Verdict: checker.UNKNOWN})
+	vd.reasons = slices.Insert(vd.reasons, 0, fmt.Sprintf("%v: %s", ErrInternal, reason))
+}
+
+// markInconclusive makes the verdict at best INCONCLUSIVE. cause, if not nil, is added to the
+// reason.
+func (vd *verdict) markInconclusive(kind string, cause error) {
+	if vd.worst == checker.OK {
+		vd.worst = checker.INCONCLUSIVE
+		vd.kind = kind
+	}
+	if cause != nil {
+		kind += ": " + cause.Error()
+	}
+	vd.reasons = append(vd.reasons, kind)
+}
+
+// conclude makes the run INCONCLUSIVE if no operation succeeded, no fault
+// took effect or a requested upgrade did not begin. stoppedEarly is set if the run was stopped at
+// its first violation.
+func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
+	if stoppedEarly && vd.worst == checker.FAIL {
+		vd.reasons = append(vd.reasons,
+			fmt.Sprintf("the run was stopped at %s, after the first violation", checker.Clock(vd.env.Now())))
+	}
+	if vd.panicked || stoppedEarly {
+		return // the run was incomplete
+	}
+	if rec.cfg.Script != nil && vd.worst == checker.FAIL {
+		return // a shrunk run has few operations and faults on purpose
+	}
+	if rec.counts().OK == 0 {
+		vd.markInconclusive(KindNoOperations, nil)
+	}
+	for _, t := range rec.traffic {
+		vd.checkProgress(rec, t)
+	}
+	if rec.missedUpgrade() {
+		vd.markInconclusive(KindNoUpgrade, nil)
+	}
+	if rec.lacksFaults() {
+		vd.markInconclusive(KindNoFaults, nil)
+	}
+}
+
+// checkProgress reports a workload whose history is too poor to show a violation.
+func (vd *verdict) checkProgress(rec *record, t *traffic) {
+	if t.history == nil {
+		return
+	}
+	if rec.counts().OK > 0 && rec.hadNoFaults() {
+		if err := neverSucceeded(t.history); err != nil {
+			vd.markInconclusive(KindInvalidSetup, err)
+		}
+	}
+	if slices.ContainsFunc(t.history.Ops, func(o checker.Op) bool { return o.Err == workloads.ErrNoUpdates.Error() }) {
+		vd.markInconclusive(KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
+			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
+	}
+	warning := describeErrors(t.history)
+	if rec.counts().OK > 0 && t.history.Count().Ok == 0 {
+		warning = "one of the workloads had no successful operation: " + t.Load.Name
+	}
+	if warning != "" {
+		vd.warn(warning)
+	}
+}
