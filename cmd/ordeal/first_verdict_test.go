@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -37,6 +38,25 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(replay[2], harness.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "tiny v1.2.3")
+	requireCutKeepsHistory(t, dir, replay[2])
+}
+
+// requireCutKeepsHistory replays a simulated server's run with a cut right after its failure, which must
+// recur at the same nanosecond. It changes the run's summary.
+func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
+	t.Helper()
+	whole, err := harness.ReadSummary(runDir)
+	require.NoError(t, err)
+	whole.Config.CutAt = whole.Times.Failure.Add(time.Millisecond)
+	require.NoError(t, harness.WriteSummary(runDir, whole))
+
+	_, stdout, stderr := ordeal(t, dir, "replay", runDir)
+	cut, err := harness.ReadSummary(filepath.Join(runDir, harness.ReplayDir))
+	require.NoError(t, err, stdout+stderr)
+	require.Equal(t, whole.Times.Failure, cut.Times.Failure)
+	require.Equal(t, whole.Headline, cut.Headline)
+	require.Less(t, cut.Ops.All(), whole.Ops.All())
+	require.Positive(t, cut.ProcessorS)
 }
 
 func TestViolationWithoutFaultComesFirst(t *testing.T) {

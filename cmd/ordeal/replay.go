@@ -47,7 +47,8 @@ func buildReplay() *cli.Command {
 // replayUsage describes the flags that mean something else in a replay than in a search, or whose
 // description depends on the system.
 var replayUsage = map[string]string{
-	"shrink": "maximum `time` to search for a smaller run with the same failure, which is written to DIR/shrunk",
+	"shrink": "maximum processor `time` to search for a smaller run with the same failure, which is written to " +
+		"DIR/shrunk",
 	"repeat": "maximum `number` of attempts to reproduce a failure in real time",
 	"v":      "print the logs of the nodes",
 	"json":   "print only the two summaries, as one JSON object",

@@ -30,7 +30,7 @@ const (
 	repetitionsMax = 1000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100
-	// defaultShrink is the time limit for shrinking a simulated run. It is doubled for real-time
+	// defaultShrink is the processor time for shrinking a simulated run. It is doubled for real-time
 	// runs.
 	defaultShrink = 30 * time.Second
 )
@@ -48,7 +48,7 @@ type Flags struct {
 	untilFail bool
 	// For, if not 0, is the time after which no run starts.
 	For time.Duration
-	// shrinkBudget is the time to spend on shrinking the first failure.
+	// shrinkBudget limits the shrinking of the first failure; see Driver.Shrink.
 	shrinkBudget time.Duration
 	// ReplayPath is the directory of the run to repeat, "" for a search.
 	ReplayPath string
@@ -126,7 +126,8 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 		})
 	DefineFlag(fs, "for", time.Duration(0),
 		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
-	DefineFlag(fs, "shrink", defaultShrink, "maximum `time` to spend shrinking a failed run (0 disables shrinking)",
+	DefineFlag(fs, "shrink", defaultShrink,
+		"maximum processor `time` for shrinking a failed run, or elapsed time if it ran in real time (0 disables it)",
 		timeFlag(&d.shrinkBudget, 0, searchMax))
 	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)",
 		Number(&d.repetitions, 1, repetitionsMax))

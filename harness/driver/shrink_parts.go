@@ -4,189 +4,284 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
+	"ordeal/checker/report"
+	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
-// A part is a call or a fault of a scripted run.
-type part struct {
-	// line is nil for a fault.
-	line *workloads.Line
-	// fault is unused for a call.
-	fault nemesis.Entry
-	// needed is the estimated probability that the failure needs the part.
-	needed float64
+// partKind is a kind of the things that shrinking can remove from a run.
+type partKind int
+
+const (
+	// stepPart is a whole step of the plan.
+	stepPart partKind = iota
+	// faultPart is an entry of the schedule during the workload.
+	faultPart
+	// actionPart is a piece of a step: an entry of its own schedule, a numbered action, or all actions
+	// of one fault family that have no number.
+	actionPart
+	// callPart is a call of one of the workload's clients.
+	callPart
+	// partKinds is the number of kinds.
+	partKinds
+)
+
+// partID identifies a part within its run. Positions and numbers count from 1, and the fields that do
+// not apply are zero.
+type partID struct {
+	// step is the position of the step in the plan.
+	step int
+	// entry is the position of an entry in the schedule of the step or, without a step, of the plan.
+	entry int
+	// action is the number of an action of the step.
+	action int
+	// family is the fault family of actions of the step.
+	family string
+	// call is the position of a line in the recorded script.
+	call int
 }
 
-// The initial estimates of part.needed. They only order the attempts: a wrong estimate costs time.
-// Each applies to the part of its class that is closest to the failure; see decay.
+// A part is something that shrinking can remove from a run.
+type part struct {
+	partID
+	// class groups similar parts. A rare one, such as a compaction, thus does not compete with
+	// thousands of writes.
+	class string
+	// relevance rates how closely the part concerns the objects that have failed.
+	relevance report.Relevance
+	// distance is the time between the part and the failure or, for a call, the closest evidence.
+	distance time.Duration
+	// inert is set if the part has changed nothing, as a read or a rejected request does.
+	inert bool
+	// idle is set if the part has not even begun before the failure.
+	idle bool
+	// essential is set for the calls that the violation cites, and for the step and the action in which
+	// it arose.
+	essential bool
+	// suspicion estimates how likely the failure is to need the part. It only orders the attempts, so
+	// a wrong estimate costs time.
+	suspicion float64
+}
+
+// The factors of part.suspicion, which is 1 for an essential part and 0 for an idle one.
 const (
-	// evidenceNeeded applies to all calls that the violation cites.
-	evidenceNeeded = 0.7
-	// relatedNeeded applies to a change of a key that those calls use.
-	relatedNeeded = 0.3
-	// changeNeeded applies to any other change by a workload.
-	changeNeeded = 0.1
-	// generatedNeeded applies to a generated operation. There are dozens of classes of them.
-	generatedNeeded = 0.02
-	// faultNeeded applies to a fault that took effect.
-	faultNeeded = 0.2
-	// inertFactor scales the estimate of a call or a fault that changed nothing.
-	inertFactor = 0.05
-	// sourceFactor derives the estimate of a call from that of a later call which refers to it.
+	directFactor    = 0.5
+	indirectFactor  = 0.15
+	unrelatedFactor = 0.02
+	inertFactor     = 0.05
+	// sourceFactor derives the suspicion of a call from that of a later call which refers to it.
 	sourceFactor = 0.7
+	// halvingDistance is the distance at which the suspicion of a part is half that of a close one.
+	halvingDistance = 2 * time.Second
+	// classExponent makes the suspicion fall with the number of closer parts of the same class. The sum
+	// of a class is then finite, since few parts of even a long run matter.
+	classExponent = -1.5
 )
 
-// decay returns the factor for the estimate of a part, given the number of parts of its class that
-// are closer to the failure. The factors have a finite sum, since few parts of even a long run matter.
-func decay(closer int) float64 { return math.Pow(float64(closer+1), -1.5) }
+// estimateSuspicion sets the suspicion of all parts.
+func estimateSuspicion(parts []part) {
+	byDistance := make([]*part, len(parts))
+	for i := range parts {
+		byDistance[i] = &parts[i]
+	}
+	slices.SortStableFunc(byDistance, func(a, b *part) int { return cmp.Compare(a.distance, b.distance) })
 
-// faultParts returns the faults of a schedule, given those that took effect.
-func faultParts(all, effective nemesis.Schedule) []part {
-	parts := make([]part, len(all))
-	later := map[string]int{}
-	for i, e := range slices.Backward(all) {
-		family := nemesis.FamilyOf(e.Fault)
-		parts[i] = part{fault: e, needed: faultNeeded * decay(later[family])}
-		if slices.ContainsFunc(effective, func(o nemesis.Entry) bool { return o.At == e.At }) {
-			later[family]++
-		} else {
-			parts[i].needed *= inertFactor
+	type group struct {
+		class  string
+		factor float64
+	}
+	closer := map[group]float64{}
+	for _, p := range byDistance {
+		switch {
+		case p.essential:
+			p.suspicion = 1
+		case !p.idle:
+			g := group{class: p.class, factor: p.factor()}
+			closer[g]++
+			closeness := halvingDistance.Seconds() / (halvingDistance + p.distance).Seconds()
+			p.suspicion = g.factor * math.Pow(closer[g], classExponent) * closeness
 		}
+	}
+}
+
+// factor returns the suspicion of the closest part that is like p.
+func (p part) factor() float64 {
+	factor := unrelatedFactor
+	switch p.relevance {
+	case report.Direct:
+		factor = directFactor
+	case report.Indirect:
+		factor = indirectFactor
+	}
+	if p.inert {
+		factor *= inertFactor
+	}
+	return factor
+}
+
+// listParts returns the parts of each kind, the least suspicious first. It omits those that trimmed
+// removes anyway.
+func (r failedRun) listParts() (parts [partKinds][]part) {
+	parts[faultPart] = r.entryParts(0, r.plan.Schedule)
+	for i, step := range r.plan.Steps[:r.stepsBegun()] {
+		pieces := slices.Concat(r.entryParts(i+1, step.Schedule), r.actionParts(i+1))
+		parts[actionPart] = append(parts[actionPart], pieces...)
+		parts[stepPart] = append(parts[stepPart], r.wholeStep(i+1, pieces))
+	}
+	for _, list := range parts {
+		estimateSuspicion(list)
+	}
+	if r.canScript() {
+		parts[callPart] = r.callParts()
+	}
+	for _, list := range parts {
+		slices.SortStableFunc(list, func(a, b part) int { return cmp.Compare(a.suspicion, b.suspicion) })
 	}
 	return parts
 }
 
-// evidence describes the calls that a violation cites.
-type evidence struct {
-	// keys holds the keys of the calls.
-	keys map[string]bool
-	// times holds the times of the calls, and the end of the fault phase.
-	times []time.Duration
+// entryParts returns the entries of a schedule. step is the position of its step, or 0.
+func (r failedRun) entryParts(step int, schedule nemesis.Schedule) (parts []part) {
+	records := map[int]harness.Fault{}
+	for _, f := range r.summary.Faults {
+		if f.Step == step {
+			records[f.Entry] = f
+		}
+	}
+	for i, e := range schedule {
+		if step == 0 && r.failsDuringFaults() && e.At >= r.faultsNeeded() {
+			continue
+		}
+		f, recorded := records[i]
+		parts = append(parts, part{
+			partID:    partID{step: step, entry: i + 1},
+			class:     nemesis.FamilyOf(e.Fault),
+			relevance: r.summary.Focus.RateFault(f),
+			distance:  max(0, r.failedAt.Sub(f.To())),
+			inert:     recorded && !f.TookEffect && f.To() < r.failedAt, // an active fault lacks its evidence
+			idle:      r.hasRecords() && (!recorded || f.Skipped != "" || f.From() > r.failedAt),
+		})
+	}
+	return parts
 }
 
-// evidenceIn returns the evidence in a script whose fault phase lasts until end.
-func evidenceIn(script *workloads.Script, end time.Duration) evidence {
-	e := evidence{keys: map[string]bool{}, times: []time.Duration{end}}
+// actionParts returns the parts that the actions of the step at a position form.
+func (r failedRun) actionParts(step int) (parts []part) {
+	index := map[partID]int{}
+	partOf := func(id partID) *part {
+		if _, exists := index[id]; !exists {
+			index[id] = len(parts)
+			parts = append(parts, part{partID: id, inert: true, idle: true})
+		}
+		return &parts[index[id]]
+	}
+	for _, number := range r.plan.Steps[step-1].Only {
+		partOf(partID{step: step, action: number}).idle = r.hasRecords()
+	}
+
+	for _, a := range r.summary.Actions {
+		id := partID{step: step, action: a.Number}
+		if a.Number == 0 {
+			id.family = a.Family
+		}
+		if a.Step != step || id == (partID{step: step}) || a.At > r.failedAt {
+			continue
+		}
+		end := max(a.At, a.Ended)
+		p := partOf(id)
+		p.class = classOf(a)
+		p.relevance = max(p.relevance, r.summary.Focus.Rate(a.Objects, a.At, end))
+		p.distance = max(0, r.failedAt.Sub(end))
+		p.inert = p.inert && a.Inert && end < r.failedAt // the response itself may be the failure
+		p.idle = false
+		p.essential = p.essential || r.revealsFailure(a)
+	}
+	return parts
+}
+
+// classOf returns the class of an action: its step, and the first two words of its text, such as
+// "sends LeaseGrant".
+func classOf(a harness.Action) string {
+	words := strings.FieldsFunc(a.Text, func(r rune) bool { return !unicode.IsLetter(r) })
+	return a.StepName + " " + strings.Join(words[:min(2, len(words))], " ")
+}
+
+// wholeStep returns the part for the step at a position, given its pieces.
+func (r failedRun) wholeStep(step int, pieces []part) part {
+	p := part{
+		partID:    partID{step: step},
+		class:     r.plan.Steps[step-1].Name,
+		relevance: report.Indirect, // a step also does things that it does not record
+		distance:  r.failedAt.Sub(r.summary.Times.FaultsEnd),
+		essential: step == r.failingStep(),
+	}
+	if stage, found := r.stageOf(step); found {
+		p.distance = r.failedAt.Sub(secondsToTime(stage.EndS))
+	}
+	if r.failsDuringFaults() || p.distance < 0 {
+		p.distance = 0
+	}
+	for _, piece := range pieces {
+		if !piece.idle {
+			p.relevance = max(p.relevance, piece.relevance)
+		}
+	}
+	return p
+}
+
+// callParts returns the recorded calls that a script can repeat, with their suspicion.
+func (r failedRun) callParts() []part {
+	script := r.summary.Script
+	var cited world.Objects
+	evidenceTimes := []time.Duration{r.failedAt.Sub(script.Origin)}
 	for _, l := range script.Lines {
-		if !l.Result.Involved {
-			continue
-		}
-		e.times = append(e.times, l.At)
-		for _, key := range l.Result.Keys {
-			e.keys[key] = true
+		if l.Result.Involved {
+			cited = cited.Union(world.Objects{Keys: l.Result.Keys})
+			evidenceTimes = append(evidenceTimes, l.At)
 		}
 	}
-	return e
-}
 
-// distanceTo returns the time between a call and the closest evidence.
-func (e evidence) distanceTo(l *workloads.Line) time.Duration {
-	distance := time.Duration(math.MaxInt64)
-	for _, at := range e.times {
-		distance = min(distance, (at - l.At).Abs())
-	}
-	return distance
-}
-
-// callClass groups similar calls. A rare call, such as a compaction, thus does not compete with
-// thousands of writes.
-type callClass struct {
-	workload string
-	name     string
-	// needed is the estimate for the closest call.
-	needed float64
-}
-
-// classOf returns the class of a call.
-func (e evidence) classOf(l *workloads.Line) callClass {
-	class := callClass{workload: l.Workload, name: l.Name(), needed: changeNeeded}
-	if l.Kind == workloads.CallGenerated {
-		class.needed = generatedNeeded
-	} else if slices.ContainsFunc(l.Result.Keys, func(key string) bool { return e.keys[key] }) {
-		class.needed = relatedNeeded
-	}
-	if l.Result.Inert {
-		class.needed *= inertFactor
-	}
-	return class
-}
-
-// callParts returns the calls of a recorded script that c can repeat, in order.
-func callParts(script *workloads.Script, c candidate) []part {
-	e := evidenceIn(script, c.Duration)
 	parts := make([]part, len(script.Lines))
-	var ranked []*part
-	for i := range script.Lines {
-		l := &script.Lines[i]
-		if l.Phase != workloads.FinalPhase && (l.At <= c.Duration || !c.Unhealed || l.Result.Involved) {
-			parts[i].line = l
-			ranked = append(ranked, &parts[i])
+	for i, l := range script.Lines {
+		objects := world.Objects{Keys: l.Result.Keys}
+		sent := script.Origin.Add(l.At)
+		parts[i] = part{
+			partID:    partID{call: i + 1},
+			class:     l.Workload + " " + string(l.Phase) + " " + l.Name(),
+			relevance: r.summary.Focus.Rate(objects, sent, script.Origin.Add(l.End())),
+			distance:  distanceToClosest(l.At, evidenceTimes),
+			inert:     l.Result.Inert && len(evidenceTimes) > 1, // otherwise a read may have caused the failure
+			idle:      sent > r.failedAt || l.Phase == workloads.FinalPhase,
+			essential: l.Result.Involved,
+		}
+		if cited.SharesKeys(objects) {
+			parts[i].relevance = report.Direct
 		}
 	}
-	slices.SortStableFunc(ranked, func(a, b *part) int {
-		return cmp.Compare(e.distanceTo(a.line), e.distanceTo(b.line))
-	})
-
-	closer := map[callClass]int{}
-	for _, p := range ranked {
-		if p.line.Result.Involved {
-			p.needed = evidenceNeeded
-			continue
-		}
-		class := e.classOf(p.line)
-		p.needed = class.needed * decay(closer[class])
-		closer[class]++
-	}
+	estimateSuspicion(parts)
 	for i, sources := range slices.Backward(script.Sources()) {
 		for _, source := range sources {
-			parts[source].needed = max(parts[source].needed, sourceFactor*parts[i].needed)
+			parts[source].suspicion = max(parts[source].suspicion, sourceFactor*parts[i].suspicion)
 		}
 	}
-	return slices.DeleteFunc(parts, func(p part) bool { return p.line == nil })
+
+	return slices.DeleteFunc(parts, func(p part) bool {
+		l := script.Lines[p.call-1]
+		return l.Phase == workloads.FinalPhase || (r.failsDuringFaults() && l.At >= r.faultsNeeded())
+	})
 }
 
-// certainlyNeeded is the estimate from which a part is kept without further attempts.
-const certainlyNeeded = 0.9
-
-// chooseRemoval returns the indexes of the parts to remove next, and the probability that the
-// failure needs none of them. It maximizes the expected logarithm of the factor by which the run
-// shrinks. The list is empty if all parts are needed.
-func chooseRemoval(parts []part) (removed []int, unneeded float64) {
-	var order []int
-	for i, p := range parts {
-		if p.needed < certainlyNeeded {
-			order = append(order, i)
-		}
+// distanceToClosest returns the distance between at and the closest of the times.
+func distanceToClosest(at time.Duration, times []time.Duration) time.Duration {
+	distance := time.Duration(math.MaxInt64)
+	for _, t := range times {
+		distance = min(distance, (t - at).Abs())
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(parts[a].needed, parts[b].needed) })
-
-	probability := 1.0
-	bestGain := 0.0
-	for n, i := range order {
-		probability *= 1 - parts[i].needed
-		gain := probability * math.Log(float64(len(parts)+1)/float64(len(parts)-n))
-		if gain > bestGain {
-			bestGain = gain
-			removed = order[:n+1]
-			unneeded = probability
-		}
-	}
-	return removed, unneeded
-}
-
-// withoutParts returns a copy of parts without those at the given indexes.
-func withoutParts(parts []part, removed []int) (kept []part) {
-	isRemoved := make([]bool, len(parts))
-	for _, i := range removed {
-		isRemoved[i] = true
-	}
-	for i, p := range parts {
-		if !isRemoved[i] {
-			kept = append(kept, p)
-		}
-	}
-	return kept
+	return distance
 }

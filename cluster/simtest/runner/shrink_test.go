@@ -23,6 +23,9 @@ const schedule = `+0.500s for 1.000s partition isolate(store(1))
 +6.000s merge region(0) left
 `
 
+// noFaults is the text of an empty plan. Without a text, the seed would generate a plan.
+var noFaults = nemesis.Plan{}.String()
+
 func failingSummary() *harness.Summary {
 	cfg := simtest.Config{
 		Workload: "register", Seed: 7, Duration: 10 * time.Second, Stores: 5, Replicas: 3, Regions: 4, Clients: 8,
@@ -89,7 +92,7 @@ func TestShrinkToMinimalConfig(t *testing.T) {
 	got, err := s.shrink(t.Context(), failingSummary())
 	require.NoError(t, err)
 	c := got
-	require.Equal(t, "+2.000s for 0.020s kill all\n", c.Schedule)
+	require.Regexp(t, `^\S+ for 0.020s kill all\n$`, c.Schedule)
 	require.Equal(t, 2, c.Clients)
 	require.Equal(t, 1, c.Regions)
 	require.Equal(t, 3, c.Stores)
@@ -124,28 +127,30 @@ func TestShrinkRemovesPrefix(t *testing.T) {
 	})
 	got, err := s.shrink(t.Context(), from)
 	require.NoError(t, err)
-	require.Equal(t, "+0.000s for 0.020s kill store(2)\n+0.003s split region(0)\n", got.Schedule)
+	require.Regexp(t, `^\+0.000s for 0.0\d+s kill store\(2\)\n\+0.0\d+s split region\(0\)\n$`, got.Schedule)
 	require.Less(t, got.Duration, 2*time.Second)
 	require.Less(t, tries, 300)
 }
 
-// TestShrinkUsesFailureTime checks that shrinking immediately truncates the run at its failure, and
-// removes all ineffective faults in one step.
+// TestShrinkUsesFailureTime checks that shrinking immediately ends the run shortly after its failure,
+// and removes all faults that had not begun in one attempt.
 func TestShrinkUsesFailureTime(t *testing.T) {
 	t.Parallel()
 	from := failingSummary()
 	from.Times = failedAfter(2000500 * time.Microsecond)
+	from.VirtualS = from.Times.Failure.Seconds()
 	from.Faults = []harness.Fault{
-		{Fault: "partition isolate(store(1))"},
-		{Fault: "kill store(2)", TookEffect: true},
-		{Fault: "split region(0)", Skipped: "no leader"},
-		{Fault: "kill all", TookEffect: true},
+		{Entry: 0, Skipped: "no leader"},
+		{Entry: 1, TookEffect: true},
+		{Entry: 2, Skipped: "no leader"},
+		{Entry: 3, TookEffect: true},
 	}
+	const shortlyAfter = 2251 * time.Millisecond
 	var steps []int // the sequence numbers of the failing runs
 	tried := 0
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		tried++
-		if cfg.Duration == 2001*time.Millisecond && hasFault(s, "kill store(2)") && hasFault(s, "kill all") {
+		if cfg.Duration == shortlyAfter && len(s) == 2 && hasFault(s, "kill store(2)") && hasFault(s, "kill all") {
 			steps = append(steps, tried)
 			return "linearizability"
 		}
@@ -153,8 +158,8 @@ func TestShrinkUsesFailureTime(t *testing.T) {
 	})
 	got, err := s.shrink(t.Context(), from)
 	require.NoError(t, err)
-	require.Less(t, steps[0], 20, "only the runs without faults come first")
-	require.Equal(t, 2001*time.Millisecond, got.Duration)
+	require.LessOrEqual(t, steps[0], 2, "only the run without any fault comes first")
+	require.Equal(t, shortlyAfter, got.Duration)
 	require.Equal(t, 2, strings.Count(got.Schedule, "\n"), got.Schedule)
 }
 
@@ -191,7 +196,7 @@ func TestShrinkSkipsHealing(t *testing.T) {
 	got, err = s.shrink(t.Context(), failingSummary())
 	require.NoError(t, err)
 	require.False(t, got.Unhealed)
-	require.Empty(t, got.Schedule)
+	require.Equal(t, noFaults, got.Schedule)
 	require.Equal(t, driver.DurationMin, got.Duration)
 	require.Less(t, tries, 10)
 }
@@ -208,8 +213,7 @@ func TestShrinkKeepsTheKind(t *testing.T) {
 	got, err := s.shrink(t.Context(), failingSummary())
 	require.NoError(t, err)
 	require.Equal(t, 8, got.Clients)
-	require.Empty(t, got.Schedule, "the failure needs no fault")
-	require.Empty(t, got.Nemesis, "otherwise random faults would be generated")
+	require.Equal(t, noFaults, got.Schedule, "the failure needs no fault")
 }
 
 // TestShrinkRecoveryFailure checks that all failures to recover count as one kind, whichever

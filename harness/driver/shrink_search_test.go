@@ -22,13 +22,14 @@ import (
 type fakeRun struct {
 	harness.Config
 	faults nemesis.Schedule
+	steps  []nemesis.Step
 	shards int
 }
 
 func parseFakeRun(c harness.Config) fakeRun {
-	faults, _ := nemesis.ParseSchedule(c.Schedule) // the driver has checked it
+	plan, _ := nemesis.ParsePlan(c.Schedule) // the driver has checked it
 	shards, _ := strconv.Atoi(c.Options["shards"])
-	return fakeRun{c, faults, shards}
+	return fakeRun{Config: c, faults: plan.Schedule, steps: plan.Steps, shards: shards}
 }
 
 func (c fakeRun) has(fault string) bool {
@@ -180,7 +181,7 @@ func TestShrinkEndsWithoutOperations(t *testing.T) {
 }
 
 // TestShrinkRemovesIneffectiveFaults checks that ineffective faults are removed even if the
-// deadline has already passed.
+// budget is spent.
 func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	t.Parallel()
 	const effective = "partition isolate(store(1))"
@@ -188,7 +189,7 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	s := newFakeDriver(func(c fakeRun) bool { return c.has(effective) })
 	first := fakeFailure("+0.100s for 0.100s "+effective+"\n+0.200s for 0.100s "+idle, time.Second)
 	first.VirtualS = 1
-	first.Faults = []harness.Fault{{Fault: effective, TookEffect: true}, {Fault: idle}}
+	first.Faults = []harness.Fault{{Fault: effective, TookEffect: true}, {Fault: idle, Entry: 1}}
 	best, err := s.Shrink(t.Context(), first, 0)
 	require.NoError(t, err)
 	require.Len(t, parseFakeRun(best.Config).faults, 1)

@@ -1,0 +1,241 @@
+package driver
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// A candidate is a run to attempt.
+type candidate struct {
+	harness.Config
+	// plan replaces Config.Schedule, unless the run has a cut.
+	plan nemesis.Plan
+}
+
+// config returns the configuration of the run.
+func (c candidate) config() harness.Config {
+	config := c.Config
+	// Candidates write no files; Driver.confirm repeats the best one to do so.
+	config.Out = ""
+	config.Trace = ""
+	config.Replay = ""
+	config.OnProgress = nil
+	if c.CutAt > 0 {
+		return config // even a generated plan must stay a generated one
+	}
+	return config.WithSchedule(c.plan.String())
+}
+
+// withCalls returns c with a script, and without the companions that have no calls in it. It takes
+// ownership of lines.
+func (c candidate) withCalls(lines []workloads.Line) candidate {
+	for i := range lines {
+		lines[i].Result = workloads.CallResult{}
+	}
+	c.Script = &workloads.Script{Version: workloads.ScriptVersion, Lines: lines}
+	c.Companions = slices.DeleteFunc(slices.Clone(c.Companions), func(name string) bool {
+		return !slices.ContainsFunc(lines, func(l workloads.Line) bool { return l.Workload == name })
+	})
+	return c
+}
+
+// A failedRun is a run that has failed. Its methods propose smaller candidates, the most promising
+// first, and never perform them.
+type failedRun struct {
+	candidate
+	summary *harness.Summary
+	// failedAt is the time on the run's clock by which the failure is evident. It is at most the end of
+	// the run.
+	failedAt world.Time
+	// steps counts the faults, actions and requests up to the failure.
+	steps int
+	// parts holds the result of listParts.
+	parts [partKinds][]part
+}
+
+// newFailedRun returns the run of a summary, whose failure is evident only after the given lag. It
+// returns an error if the summary's plan is invalid.
+func newFailedRun(s *harness.Summary, lag time.Duration) (failedRun, error) {
+	// A run whose process has died lacks Summary.Schedule.
+	plan, err := nemesis.ParsePlan(cmp.Or(s.Schedule, s.Config.Schedule))
+	if err != nil {
+		return failedRun{}, err
+	}
+	r := failedRun{
+		candidate: candidate{Config: s.Config, plan: plan},
+		summary:   s,
+		failedAt:  failureTime(s).Add(lag),
+		steps:     countSteps(s),
+	}
+	if lag > 0 {
+		r.failedAt = min(r.failedAt, secondsToTime(s.VirtualS))
+	}
+	r.parts = r.listParts()
+	return r, nil
+}
+
+// failureTime returns the time of a failure on the run's clock or, if that is unknown, its end.
+func failureTime(s *harness.Summary) world.Time {
+	return cmp.Or(s.Times.Failure, secondsToTime(s.VirtualS))
+}
+
+// secondsToTime converts a time in seconds, as summaries have it.
+func secondsToTime(seconds float64) world.Time { return world.Time(seconds * float64(time.Second)) }
+
+// hasRecords reports whether the summary shows what has happened. That of a process that died does not.
+func (r failedRun) hasRecords() bool { return r.summary.VirtualS > 0 }
+
+// canScript reports whether the run's calls were recorded, and can be repeated at the same times.
+func (r failedRun) canScript() bool { return !r.Wall && r.summary.Script != nil }
+
+// isReadable reports whether the run has few steps.
+func (r failedRun) isReadable() bool { return r.steps <= readableSteps }
+
+// isSmallerThan reports whether r has fewer steps than other, or else a plan with fewer lines.
+func (r failedRun) isSmallerThan(other failedRun) bool {
+	lines := func(p nemesis.Plan) int { return len(p.Steps) + len(p.Entries()) }
+	return cmp.Or(r.steps-other.steps, lines(r.plan)-lines(other.plan)) < 0
+}
+
+// failsDuringFaults reports whether the failure is known to precede the healing.
+func (r failedRun) failsDuringFaults() bool {
+	t := r.summary.Times
+	return t.Failure > 0 && (t.FaultsEnd == 0 || r.failedAt <= t.FaultsEnd)
+}
+
+// failedAfter returns the time from the start of the fault phase to the failure, which is not negative.
+func (r failedRun) failedAfter() time.Duration {
+	return max(0, r.failedAt.Sub(r.summary.Times.FaultsStart))
+}
+
+// A candidate may fail a little later than the run from which it is derived. It continues for an
+// eighth of the time until that failure, and at least for slackMin.
+const (
+	slackDivisor = 8
+	slackMin     = 100 * time.Millisecond
+)
+
+// faultsNeeded returns the length of the fault phase for the candidates of a run that fails during it.
+func (r failedRun) faultsNeeded() time.Duration {
+	failed := r.failedAfter().Truncate(time.Millisecond) + time.Millisecond
+	withSlack := failed + max(slackMin, failed/slackDivisor).Truncate(time.Millisecond)
+	// Slow faults can prolong the phase beyond its Duration.
+	return max(failed, min(r.Duration, withSlack))
+}
+
+// stageOf returns the stage of the step at a position, if that step has begun on the healed system.
+func (r failedRun) stageOf(step int) (_ harness.Stage, found bool) {
+	i := slices.IndexFunc(r.summary.Stages, func(s harness.Stage) bool { return s.Step == step })
+	if i < 0 {
+		return harness.Stage{}, false
+	}
+	return r.summary.Stages[i], true
+}
+
+// failingStep returns the position of the step in which the failure arose, or 0. Of the steps that run
+// concurrently, that is the one whose action has revealed the failure.
+func (r failedRun) failingStep() int {
+	if stage := r.summary.FailedIn; stage != nil && stage.Step > 0 {
+		return stage.Step
+	}
+	return xslices.Find(r.summary.Actions, r.revealsFailure).Step
+}
+
+// revealsFailure reports whether an action has ended at the very moment of the failure, as a call with
+// a wrong response does.
+func (r failedRun) revealsFailure(a harness.Action) bool {
+	return a.Ended > 0 && a.Ended == r.summary.Times.Failure
+}
+
+// stepsBegun returns the number of the plan's steps up to the last that began before the failure.
+func (r failedRun) stepsBegun() int {
+	for n := len(r.plan.Steps); n > 0; n-- {
+		stage, found := r.stageOf(n)
+		begun := found && stage.StartS <= r.failedAt.Seconds()
+		if begun || r.plan.Steps[n-1].Stage == nemesis.During || !r.hasRecords() {
+			return n
+		}
+	}
+	return 0
+}
+
+// trimmed returns the run without what follows its failure. All candidates other than cuts start from
+// it. The caller may modify the entries and the steps of its plan.
+func (r failedRun) trimmed() candidate { return r.without(nil) }
+
+// without returns the run without the given parts, and without what follows its failure. If the parts
+// include calls, the candidate makes the other recorded calls instead of generating its own.
+func (r failedRun) without(parts []part) candidate {
+	removed := map[partID]bool{}
+	for _, p := range parts {
+		removed[p.partID] = true
+	}
+	c := candidate{Config: r.Config}
+	c.CutAt = 0
+	c.plan.Schedule = withoutEntries(r.plan.Schedule, 0, removed)
+	for i := range r.stepsBegun() {
+		if !removed[partID{step: i + 1}] {
+			c.plan.Steps = append(c.plan.Steps, r.stepWithout(i+1, removed))
+		}
+	}
+	if slices.ContainsFunc(parts, func(p part) bool { return p.call > 0 }) {
+		c = c.withCalls(r.callsWithout(removed))
+	}
+	if r.failsDuringFaults() {
+		c = c.window(0, r.faultsNeeded())
+		c.Unhealed = true
+	}
+	return c
+}
+
+// withoutEntries returns a copy of a schedule without the removed entries. step is the position of the
+// schedule's step, or 0.
+func withoutEntries(schedule nemesis.Schedule, step int, removed map[partID]bool) (kept nemesis.Schedule) {
+	for i, e := range schedule {
+		if !removed[partID{step: step, entry: i + 1}] {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+// stepWithout returns the step at a position without the removed entries, actions and families.
+func (r failedRun) stepWithout(position int, removed map[partID]bool) nemesis.Step {
+	step := r.plan.Steps[position-1]
+	step.Schedule = withoutEntries(step.Schedule, position, removed)
+	numbers := []int{} // nil would select all actions
+	selects := false
+	for _, p := range r.parts[actionPart] {
+		switch {
+		case p.step != position:
+		case p.action > 0 && !removed[p.partID]:
+			numbers = append(numbers, p.action)
+		case p.action > 0:
+			selects = true
+		case p.family != "" && removed[p.partID]:
+			step.Families = nemesis.Plan{Steps: []nemesis.Step{step}}.Without([]string{p.family}).Steps[0].Families
+		}
+	}
+	if selects {
+		slices.Sort(numbers)
+		step.Only = numbers
+	}
+	return step
+}
+
+// callsWithout returns the recorded calls that are not removed, in their order.
+func (r failedRun) callsWithout(removed map[partID]bool) (lines []workloads.Line) {
+	for i, l := range r.summary.Script.Lines {
+		if l.Phase != workloads.FinalPhase && !removed[partID{call: i + 1}] {
+			lines = append(lines, l)
+		}
+	}
+	return lines
+}

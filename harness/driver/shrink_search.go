@@ -1,0 +1,216 @@
+package driver
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+)
+
+// Shrinking keeps the smallest failing run so far, and tries smaller candidates that it derives from
+// that run. It adopts the first candidate that fails in the same way, and continues from there.
+//
+//  1. It cuts the run right after the failure. This changes nothing before the failure, so a
+//     simulated run fails again.
+//  2. It removes steps, in rounds. A round begins with guesses whose runs are cheap, such as the
+//     failing step alone. It then applies delta debugging (Zeller and Hildebrandt, "Simplifying and
+//     Isolating Failure-Inducing Input", 2002) to each kind of part. The failing keys, regions and
+//     nodes decide which parts are removed first.
+//  3. It simplifies the remaining calls and faults, and the system's settings.
+//
+// Any removal changes the timing of all that follows, so a candidate may pass although it has all
+// that the failure needs. A candidate that is proposed again therefore gets another second seed, and
+// a large run gets several rounds even if they gain nothing.
+//
+// This file has the order of the attempts. shrink_parts.go ranks the parts of a run, and shrink_run.go
+// removes them. shrink_candidates.go and shrink_time.go propose the candidates, and
+// shrink_attempts.go performs them.
+
+const (
+	// readableSteps is the number of faults, actions and requests up to which a run is small enough
+	// to read.
+	readableSteps = 15
+	// stepsPerRound makes the search persist with a large run. It ends after one round without a gain,
+	// and one more for every stepsPerRound steps.
+	stepsPerRound = 4
+	// fruitlessRoundsMax bounds that number of rounds.
+	fruitlessRoundsMax = 8
+	// fewParts is the number of parts of a kind up to which each is removed by itself.
+	fewParts = 32
+	// chunksPerRound bounds the number of chunks into which more parts are divided. Each round
+	// without a gain adds as many.
+	chunksPerRound = 8
+)
+
+// A shrinker minimizes a failing run of any system.
+type shrinker struct {
+	// driver performs the runs.
+	driver *Driver
+	// best is the smallest failing run so far.
+	best failedRun
+	// lag is the time for which a run must continue after its failure, for the checks to recognize it.
+	lag time.Duration
+	// round counts the rounds that have ended.
+	round int
+	// fruitlessRounds counts the latest rounds that have gained nothing.
+	fruitlessRounds int
+
+	// budget is the total cost of the attempts after which no more are made; see costOf.
+	budget time.Duration
+	// spent is the cost of the attempts so far.
+	spent time.Duration
+	// overhead is the time that a run in real time takes in addition to its fault phase.
+	overhead time.Duration
+	// timedOut is set if the budget has prevented an attempt.
+	timedOut bool
+	// attempts counts the attempts.
+	attempts int
+	// repetitions counts the attempts of each candidate, by its fingerprint.
+	repetitions map[uint64]uint64
+
+	// internalError is the reason of the latest attempt that has ended with an internal error, or "".
+	internalError string
+	// err is the first error of a run. No runs follow it.
+	err error
+}
+
+// shrink improves s.best until it finds no further reduction, the budget is spent or ctx ends.
+func (s *shrinker) shrink(ctx context.Context) {
+	s.cut(ctx)
+
+	simplified := false
+	for ; s.mayContinue(ctx) && s.fruitlessRounds < s.patience(); s.round++ {
+		before := s.best
+		s.removeSteps(ctx)
+		// Simpler settings may make the failure rarer, so they wait until removal stalls.
+		if !simplified && !s.best.isSmallerThan(before) {
+			s.simplify(ctx)
+			simplified = true
+		}
+		s.fruitlessRounds++
+		if s.best.isSmallerThan(before) {
+			s.fruitlessRounds = 0
+		}
+	}
+
+	// Faults and steps that did nothing would only puzzle the reader of the plan.
+	s.adoptFirstAtAnyCost(ctx, s.best.withoutIdleParts())
+}
+
+// cut ends the best run after its failure. If the earliest cut hides the failure, all later candidates
+// continue for as long as the cut that shows it, or else to their end.
+func (s *shrinker) cut(ctx context.Context) {
+	cuts := s.best.cuts()
+	switch adopted := s.adoptFirstAtAnyCost(ctx, cuts); {
+	case len(cuts) == 0 || adopted == 0:
+		return
+	case adopted == noCandidate:
+		s.lag = harness.DurationMax
+	default:
+		s.lag = cutDelays[adopted]
+	}
+	s.best, _ = newFailedRun(s.best.summary, s.lag) // its plan has been parsed before
+}
+
+// patience returns the number of consecutive rounds without a gain that end the search.
+func (s *shrinker) patience() int {
+	if s.best.Wall {
+		return 1 // each round repeats its candidates anyway
+	}
+	return min(1+s.best.steps/stepsPerRound, fruitlessRoundsMax)
+}
+
+// removeSteps performs one round. The clients' calls account for most of the cost of a run, so it
+// begins with the candidates that have few calls.
+func (s *shrinker) removeSteps(ctx context.Context) {
+	s.adoptFirst(ctx, s.best.failingStepAlone(s.round))
+	s.adoptFirst(ctx, s.best.withoutUnrelatedParts())
+	if s.best.Script == nil {
+		s.adoptFirst(ctx, s.best.withLikeliest(callPart, fewParts))
+	}
+	s.adoptFirst(ctx, s.best.withPackedFaults())
+	s.adoptWhilePossible(ctx, failedRun.shorterWindows)
+
+	s.removeParts(ctx, stepPart)
+	s.removeParts(ctx, faultPart)
+	s.removeParts(ctx, actionPart)
+	s.adoptWhilePossible(ctx, failedRun.withFewerClients)
+	s.removeParts(ctx, callPart)
+	s.adoptFirst(ctx, s.best.withShorterPauses())
+}
+
+// removeParts removes parts of one kind. It first keeps only the likeliest ones. It then removes one
+// chunk after another, the least likely first, and halves the size of the chunks.
+func (s *shrinker) removeParts(ctx context.Context, kind partKind) {
+	s.adoptFirst(ctx, s.best.withLikeliest(kind, len(s.best.parts[kind])))
+
+	chunksMax := chunksPerRound * (1 + s.fruitlessRounds)
+	for size := len(s.best.parts[kind]); size > 0 && s.mayContinue(ctx); {
+		left := len(s.best.parts[kind])
+		size = max(1, (min(size, left)+1)/2)
+		if left > fewParts && left > size*chunksMax {
+			return
+		}
+		s.removeChunks(ctx, kind, size)
+		if size == 1 {
+			return
+		}
+	}
+}
+
+// removeChunks tries once to remove each chunk of the given size.
+func (s *shrinker) removeChunks(ctx context.Context, kind partKind, size int) {
+	// kept counts the parts whose removal has failed. They remain the least likely ones.
+	for kept := 0; kept < len(s.best.parts[kind]); {
+		chunks := slices.Collect(slices.Chunk(s.best.parts[kind][kept:], size))
+		adopted := s.adoptFirst(ctx, xslices.Map(chunks, s.best.without))
+		if adopted == noCandidate {
+			return
+		}
+		kept += adopted * size
+	}
+}
+
+// adoptWhilePossible adopts candidates until none of those that are proposed for the best run fails.
+func (s *shrinker) adoptWhilePossible(ctx context.Context, propose func(failedRun) []candidate) {
+	for s.adoptFirst(ctx, propose(s.best)) != noCandidate {
+	}
+}
+
+// simplify makes the steps that remain easier to read, and the system smaller.
+func (s *shrinker) simplify(ctx context.Context) {
+	s.adoptFirst(ctx, s.best.withPlainCalls())
+	if s.best.isReadable() {
+		s.adoptWhilePossible(ctx, failedRun.withSimplerCall)
+		s.adoptWhilePossible(ctx, failedRun.withShorterFault)
+	}
+	s.adoptFirst(ctx, s.best.withoutIdleClients())
+	for _, pass := range s.driver.Passes {
+		s.applyPass(ctx, pass)
+	}
+	s.adoptFirst(ctx, s.best.withShorterPauses())
+}
+
+// ShrinkPass shrinks a system-specific part of a configuration, such as the number of regions.
+type ShrinkPass struct {
+	// Parts returns the maximum number of parts that can be removed.
+	Parts func(harness.Config) int
+	// Smaller returns configurations with n parts removed. It must not modify c.
+	Smaller func(c harness.Config, n int) []harness.Config
+}
+
+// applyPass removes all parts of a pass if it can, and otherwise half as many, and so on.
+func (s *shrinker) applyPass(ctx context.Context, pass ShrinkPass) {
+	for n := pass.Parts(s.best.Config); n > 0 && s.mayContinue(ctx); {
+		base := s.best.trimmed()
+		candidates := xslices.Map(pass.Smaller(base.Config, n), func(c harness.Config) candidate {
+			return candidate{Config: c, plan: base.plan}
+		})
+		if s.adoptFirst(ctx, candidates) == noCandidate {
+			n /= 2
+		}
+		n = min(n, pass.Parts(s.best.Config))
+	}
+}

@@ -1,0 +1,202 @@
+package driver
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+const (
+	// stormActions is the number of actions of the step storm. Action n concerns region n%stormRegions.
+	stormActions = 200
+	stormRegions = 10
+	// failingRegion is the region of all failures of a steppingSystem.
+	failingRegion = 7
+)
+
+const stormPlan = `+1.000s for 1.000s kill all
+during calls seed(1)
+then race seed(2)
+  +0.000s split region(0)
+  +0.100s for 0.100s kill store(1)
+  +0.200s merge region(0) left
+then storm seed(3)
+then race seed(4)
+  +0.000s merge region(3) left
+`
+
+// steppingSystem is an Executor whose runs fail at the end of the first step for which it returns
+// true. Each step takes one second, and each run one processor second.
+type steppingSystem func(run fakeRun, step nemesis.Step) (fails bool)
+
+func (fails steppingSystem) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	run := parseFakeRun(c)
+	now := world.Time(time.Second)
+	s := &harness.Summary{Verdict: checker.OK, Schedule: c.Schedule, ProcessorS: 1}
+	s.Times = harness.Times{FaultsStart: now, FaultsEnd: now.Add(c.Duration)}
+	s.Script = &workloads.Script{Version: workloads.ScriptVersion, Origin: now}
+	s.Faults = recordsOf(run.faults, 0, now)
+	now = s.Times.FaultsEnd
+
+	for i, step := range run.steps {
+		if step.Stage != nemesis.After {
+			continue
+		}
+		stage := harness.Stage{Name: step.Name, Step: i + 1, StartS: now.Seconds(), EndS: now.Seconds() + 1}
+		s.Stages = append(s.Stages, stage)
+		s.Faults = append(s.Faults, recordsOf(step.Schedule, i+1, now)...)
+		s.Actions = append(s.Actions, stormOf(step, i+1, now)...)
+		now = now.Add(time.Second)
+		if fails(run, step) {
+			s.Verdict = checker.FAIL
+			s.Kind = "lost region"
+			s.Times.Failure = now.Add(-time.Millisecond)
+			s.FailedIn = &stage
+			s.Focus = report.Focus{Failed: world.Objects{Regions: []uint64{failingRegion}}}
+			break
+		}
+	}
+	s.VirtualS = now.Seconds()
+	return s, nil
+}
+
+// recordsOf returns the records of a schedule that began at start.
+func recordsOf(schedule nemesis.Schedule, step int, start world.Time) (records []harness.Fault) {
+	for i, e := range schedule {
+		records = append(records, harness.Fault{
+			Fault:      nemesis.Text(e.Fault),
+			Step:       step,
+			Entry:      i,
+			AtS:        start.Add(e.At).Seconds(),
+			HealS:      start.Add(e.At + e.For).Seconds(),
+			TookEffect: true,
+		})
+	}
+	return records
+}
+
+// stormOf returns the actions of a step that began at start. Only a storm has any.
+func stormOf(step nemesis.Step, position int, start world.Time) (actions []harness.Action) {
+	for n := 1; n <= stormActions && step.Name == "storm"; n++ {
+		if step.Performs(n) {
+			actions = append(actions, harness.Action{
+				At:       start.Add(time.Duration(n) * time.Millisecond),
+				Step:     position,
+				StepName: step.Name,
+				Number:   n,
+				Text:     fmt.Sprint("sends request ", n),
+				Objects:  world.Objects{Regions: []uint64{uint64(n % stormRegions)}},
+			})
+		}
+	}
+	return actions
+}
+
+// shrinkStorm shrinks the run of stormPlan, and returns the result and the finished search.
+func shrinkStorm(t *testing.T, d *Driver, budget time.Duration) (*harness.Summary, *shrinker) {
+	t.Helper()
+	first, err := d.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
+	require.NoError(t, err)
+	search := d.newShrinker(budget)
+	small, err := search.run(t.Context(), first)
+	require.NoError(t, err)
+	return small, search
+}
+
+// needsThreeActions is a bug that needs two actions on the failing region, and one on another.
+func needsThreeActions(_ fakeRun, step nemesis.Step) bool {
+	return step.Name == "storm" && step.Performs(17) && step.Performs(92) && step.Performs(147)
+}
+
+func TestShrinkKeepsNeededActions(t *testing.T) {
+	t.Parallel()
+	small, _ := shrinkStorm(t, &Driver{Executor: steppingSystem(needsThreeActions)}, time.Hour)
+	require.Equal(t, "then storm seed(3) only(17,92,147)\n", small.Schedule)
+	require.Empty(t, small.Config.Script.Lines)
+
+	var console strings.Builder
+	printSteps(&console, small)
+	require.Regexp(t, `^ +1.020 s  then storm seed\(3\) only\(17,92,147\)\n +1.037 s  storm sends request 17\n`,
+		console.String())
+}
+
+func TestShrinkFollowsTheFailingRegion(t *testing.T) {
+	t.Parallel()
+	system := steppingSystem(func(_ fakeRun, step nemesis.Step) bool {
+		return step.Name == "storm" && step.Performs(failingRegion) && step.Performs(failingRegion+100)
+	})
+	small, _ := shrinkStorm(t, &Driver{Executor: system}, 2*time.Second)
+	require.Len(t, small.Actions, stormActions/stormRegions, "the second attempt has only that region's actions")
+}
+
+func TestShrinkKeepsNeededEntriesOfEarlierStep(t *testing.T) {
+	t.Parallel()
+	isKill := func(e nemesis.Entry) bool { return nemesis.Text(e.Fault) == "kill store(1)" }
+	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
+		return step.Name == "storm" && slices.ContainsFunc(nemesis.Plan{Steps: run.steps}.Entries(), isKill)
+	})
+	small, _ := shrinkStorm(t, &Driver{Executor: system}, time.Hour)
+	require.Equal(t, "then race seed(2)\n  +0.100s for 0.100s kill store(1)\nthen storm seed(3) only()\n", small.Schedule)
+}
+
+func TestShrinkTriesOtherSeedsOfStep(t *testing.T) {
+	t.Parallel()
+	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
+		return step.Name == "storm" && (step.Seed == 5 || len(run.faults) > 0)
+	})
+	small, _ := shrinkStorm(t, &Driver{Executor: system}, time.Hour)
+	require.Equal(t, "then storm seed(5) only()\n", small.Schedule)
+}
+
+func TestShrinkCutsAnIrreducibleRun(t *testing.T) {
+	t.Parallel()
+	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
+		return step.Seed == 2 && run.Schedule == stormPlan && run.SecondSeed == 0 && run.Script == nil
+	})
+	d := &Driver{Executor: system}
+	first, err := d.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
+	require.NoError(t, err)
+	first.VirtualS += 10
+	small, err := d.Shrink(t.Context(), first, 0)
+	require.NoError(t, err)
+	require.Equal(t, first.Times.Failure.Add(time.Millisecond), small.Config.CutAt)
+}
+
+// TestShrinkIsIndependentOfCores uses a bug that also depends on the second seed, and runs that take
+// different times.
+func TestShrinkIsIndependentOfCores(t *testing.T) {
+	t.Parallel()
+	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
+		hash := fingerprintOf(run.Config)
+		for range hash % 100 {
+			runtime.Gosched()
+		}
+		return needsThreeActions(run, step) && (run.Schedule == stormPlan || hash%2 == 0)
+	})
+	for _, budget := range []time.Duration{25 * time.Second, time.Hour} {
+		serial, serialSearch := shrinkStorm(t, &Driver{Executor: system, Workers: 1}, budget)
+		parallel, parallelSearch := shrinkStorm(t, &Driver{Executor: system, Workers: 8}, budget)
+		require.Equal(t, serial.Config, parallel.Config)
+		require.Equal(t, serialSearch.attempts, parallelSearch.attempts)
+	}
+}
+
+func TestShrinkIsBoundedByProcessorTime(t *testing.T) {
+	t.Parallel()
+	_, search := shrinkStorm(t, &Driver{Executor: steppingSystem(needsThreeActions)}, 7*time.Second)
+	require.True(t, search.timedOut)
+	require.Equal(t, 7, search.attempts)
+}
