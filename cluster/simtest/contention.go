@@ -241,13 +241,11 @@ func (c *contention) reactionNumber(kind string) int {
 
 // maybeReact performs an action after one in odds events of a kind, and reports whether it has.
 func (c *contention) maybeReact(kind string, odds int, perform contentionAction) bool {
-	number := c.reactionNumber(kind)
-	rng := c.step.Rand(number)
-	if !c.step.Performs(number) || !xrand.OneIn(rng, odds) {
-		return false
+	sc, rng, occurs := c.choose(c.reactionNumber(kind), odds)
+	if occurs {
+		perform(sc, rng)
 	}
-	perform(c.numbered(number), rng)
-	return true
+	return occurs
 }
 
 // react may follow an event with an admin request for one of the regions involved.
@@ -283,7 +281,8 @@ func (c *contention) writeAndRead(sc script, rng *rand.Rand) {
 	}
 	r := xrand.Pick(rng, peers...).Region
 	key := c.cluster.FirstKey(nemesis.Region{Start: r.GetStartKey(), End: r.GetEndKey()})
-	what := phrase.Format("writes the key %q of %s %d×, and reads it", phrase.Key(key), phrase.Region(r.GetId()), writes)
+	what := phrase.Format("makes %s and a read of the key %q in %s",
+		nemesis.Plural(writes, "write"), phrase.Key(key), phrase.Region(r.GetId()))
 	c.start(rng, func(p world.Proc) {
 		kv := c.cluster.KV(p, kvclient.Leader)
 		_ = sc.request(noFamily, what, func() (err error) {

@@ -51,7 +51,7 @@ var disasterStates = []string{
 // disaster is the state of the step.
 type disaster struct {
 	script
-	// rng supplies the choices of the step. Its procs use their own generators.
+	// rng supplies the choices that belong to no numbered action; see disaster_actions.go.
 	rng *rand.Rand
 	// ledger tracks the writes that must survive.
 	ledger *ledger
@@ -134,10 +134,13 @@ func (d *disaster) chooseStores() []world.NodeID {
 func (d *disaster) startLoad() (stop func()) {
 	d.note("starts %d clients that write new keys to all regions", ledgerWriters)
 	awaitWriters := d.spawn(cluster.ProbeNode, disasterProc, ledgerWriters, d.ledger.write)
-	awaitReshapers := d.spawn(cluster.SetupNode, disasterProc, reshapers, func(p world.Proc, _ int) {
+	awaitReshapers := d.spawn(cluster.SetupNode, disasterProc, reshapers, func(p world.Proc, reshaper int) {
 		for i := 0; i < reshapesMax && !d.stopped; i++ {
-			p.Sleep(time.Duration(p.Rand().Int64N(int64(disasterDelayMax / 4))))
-			d.reshape(p)
+			sc, rng, occurs := d.choose(reshapeActions+i*reshapers+reshaper, certain)
+			p.Sleep(time.Duration(rng.Int64N(int64(disasterDelayMax / 4))))
+			if occurs {
+				d.reshape(sc, seededProc{Proc: p, rng: rng})
+			}
 		}
 	})
 	return func() {
@@ -149,7 +152,7 @@ func (d *disaster) startLoad() (stop func()) {
 
 // reshape attempts one random split, merge or membership change. Many attempts fail, because they
 // race with each other and with the disaster.
-func (d *disaster) reshape(p world.Proc) {
+func (d *disaster) reshape(sc script, p world.Proc) {
 	rng := p.Rand()
 	regions := d.cluster.Regions()
 	stores := d.storesInService()
@@ -170,7 +173,7 @@ func (d *disaster) reshape(p world.Proc) {
 		key := d.cluster.Boundary([]byte(d.ledger.newKey(rng)))
 		right := rng.IntN(2) == 0
 		what := phrase.Format("splits the region of the key %q there", phrase.Key(d.cluster.UserKey(key)))
-		_ = d.request("split", what, func() error { return d.cluster.BatchSplit(p, [][]byte{key}, right) })
+		_ = sc.request("split", what, func() error { return d.cluster.BatchSplit(p, [][]byte{key}, right) })
 	case 2, 3, 4:
 		races := []nemesis.Race{nemesis.RaceNone, nemesis.RaceNone, nemesis.RaceSplit, nemesis.RaceTarget}
 		merge := nemesis.Merge{
@@ -178,47 +181,37 @@ func (d *disaster) reshape(p world.Proc) {
 			Right:  rng.IntN(2) == 0,
 			Race:   races[rng.IntN(len(races))],
 		}
-		d.merge(p, g, merge)
+		sc.merge(p, g, merge)
 	case 5:
 		move := nemesis.OperatorRequest{Kind: nemesis.OperatorMovePeer, Region: g.ID, From: member, To: store}
 		what := phrase.Format("has PD move %s from %s to %s", phrase.Region(g.ID), phrase.Store(member), phrase.Store(store))
-		_ = d.request("replace", what, func() error {
+		_ = sc.request("replace", what, func() error {
 			_, err := d.cluster.Order(p, move)
 			return err
 		})
 	case 6:
-		_ = d.addPeer(p, g.ID, store)
+		_ = sc.addPeer(p, g.ID, store)
 	case 7:
-		_ = d.removePeer(p, g.ID, member)
+		_ = sc.removePeer(p, g.ID, member)
 	}
-}
-
-// merge attempts a merge of g, and records its evidence as the result.
-func (d *disaster) merge(p world.Proc, g nemesis.Region, merge nemesis.Merge) {
-	if !d.allows("merge") {
-		return
-	}
-	what := phrase.Format("merges %s with a neighbor", phrase.Region(g.ID))
-	end := d.step.Record(newAction("merge", d.action, what))
-	evidence, err := nemesis.Apply(p, d.cluster, merge)
-	end(cmp.Or(evidence.Skipped, evidence.Text, describeResult(err)), evidence.Skipped != "")
 }
 
 // awaitMoment lets the load run until a random time, or until a region reaches a random state.
 // Meanwhile, some survivors are cut off from the other stores, so that they lag behind.
 func (d *disaster) awaitMoment() {
-	randomDelay := func() time.Duration { return time.Duration(d.rng.Int64N(int64(disasterDelayMax))) }
-	for _, n := range d.storesInService() {
-		if d.rng.IntN(3) != 0 {
+	randomDelay := func(rng *rand.Rand) time.Duration { return time.Duration(rng.Int64N(int64(disasterDelayMax))) }
+	for i, n := range d.storesInService() {
+		sc, rng, occurs := d.choose(lagActions+i, survivorLagOdds)
+		if !occurs {
 			continue
 		}
-		d.w.After(randomDelay(), func() {
+		d.w.After(randomDelay(rng), func() {
 			if d.ledger.beforeDisaster {
-				d.partition(n, d.cluster.Stores()...)
+				sc.partition(n, d.cluster.Stores()...)
 			}
 		})
 	}
-	d.advance(randomDelay())
+	d.advance(randomDelay(d.rng))
 
 	reached := false
 	state := disasterStates[d.rng.IntN(len(disasterStates))]
@@ -240,10 +233,10 @@ func (d *disaster) failStores() {
 		err := d.cluster.FailStore(n)
 		d.must(err, "fail %s", phrase.Store(n))
 	}
-	for _, n := range d.storesInService() {
-		if d.rng.IntN(2) == 0 && d.allows("restart") {
+	for i, n := range d.storesInService() {
+		if sc, _, occurs := d.choose(powerLossActions+i, powerLossOdds); occurs && sc.allows("restart") {
 			d.ledger.recordBeforePowerLoss(n)
-			d.powerCycle(n)
+			sc.powerCycle(n)
 		}
 	}
 	d.healNetwork()

@@ -53,7 +53,9 @@ func (l *pdLoss) prepare() {
 	if !l.losesPD {
 		return
 	}
-	l.jumpClocks()
+	if sc, _, occurs := l.choose(jumpClocksAction, certain); occurs {
+		l.jumpClocks(sc)
+	}
 	err := l.retry(disasterProc, pdLeaderTimeout, func(p world.Proc) error {
 		cl := l.cluster.Client(p)
 		var policyErr, storesErr error
@@ -67,11 +69,12 @@ func (l *pdLoss) prepare() {
 
 	// If the clocks jump while the stores cannot reach PD, no checkpoint covers the timestamps.
 	// Those in the stores' data must still be exceeded, which the ledger checks.
-	if l.workload.Transactions && len(l.failed) == 0 && l.rng.IntN(2) == 0 && l.allows("pd-partition") {
+	sc, _, hides := l.choose(hidePDAction, hidePDOdds)
+	if hides && l.workload.Transactions && len(l.failed) == 0 && sc.allows("pd-partition") {
 		for _, n := range l.cluster.PDs() {
-			l.partition(n, l.cluster.Stores()...)
+			sc.partition(n, l.cluster.Stores()...)
 		}
-		l.jumpClocks()
+		l.jumpClocks(sc)
 		return
 	}
 	l.w.Go(cluster.ProbeNode, disasterProc, func(p world.Proc) {
@@ -84,8 +87,8 @@ func (l *pdLoss) prepare() {
 }
 
 // jumpClocks sets the clocks of all members ahead by pdClockJump.
-func (l *pdLoss) jumpClocks() {
-	if !l.act("clock", "sets the clocks of %s ahead by %v", l.mention(l.cluster.PDs()...), pdClockJump) {
+func (l *pdLoss) jumpClocks(sc script) {
+	if !sc.act("clock", "sets the clocks of %s ahead by %v", l.mention(l.cluster.PDs()...), pdClockJump) {
 		return
 	}
 	for _, n := range l.cluster.PDs() {
@@ -138,8 +141,9 @@ func (l *pdLoss) restartMembers() {
 		l.must(err, "start PD member %d", members[i])
 		l.advance(time.Duration(l.rng.Int64N(int64(time.Second))))
 	}
-	if leader := l.cluster.PDLeader(); leader != 0 && l.rng.IntN(2) == 0 {
-		l.powerCycle(leader)
+	sc, _, crashes := l.choose(rebuildCrashAction, rebuildCrashOdds)
+	if leader := l.cluster.PDLeader(); crashes && leader != 0 {
+		sc.powerCycle(leader)
 	}
 }
 

@@ -62,10 +62,10 @@ func (d *disaster) removal(p world.Proc) *recovery.Removal {
 	}
 }
 
-// remove runs the removal on p, and records it as an action. when describes the circumstances.
-func (d *disaster) remove(p world.Proc, when string) error {
+// remove runs the removal on p, and records it through sc. when describes the circumstances.
+func (d *disaster) remove(sc script, p world.Proc, when string) error {
 	what := phrase.Format("removes %s as failed%s", d.mention(d.failed...), when)
-	return d.request(noFamily, what, func() error {
+	return sc.request(noFamily, what, func() error {
 		_, err := d.removal(p).Run()
 		return err
 	})
@@ -74,20 +74,21 @@ func (d *disaster) remove(p world.Proc, when string) error {
 // checkRefusesLiveStores tries to remove the stores before they have failed, while either PD or the
 // administrator cannot reach them.
 func (d *disaster) checkRefusesLiveStores() {
-	if len(d.failed) == 0 || d.rng.IntN(4) > 0 {
+	sc, rng, occurs := d.choose(refusalAction, refusalOdds)
+	if len(d.failed) == 0 || !occurs {
 		return
 	}
-	hiddenFromPD := d.rng.IntN(2) == 0
+	hiddenFromPD := rng.IntN(2) == 0
 	for _, n := range d.failed {
 		if hiddenFromPD {
-			d.partition(n, d.cluster.PDs()...)
+			sc.partition(n, d.cluster.PDs()...)
 		} else {
-			d.partition(n, cluster.SetupNode)
+			sc.partition(n, cluster.SetupNode)
 		}
 	}
 	d.countChecks(checkLiveStoreKept, 1)
-	d.do(disasterProc, removalTimeout, func(p world.Proc) {
-		if err := d.remove(p, ", before any has failed"); err == nil {
+	sc.do(disasterProc, removalTimeout, func(p world.Proc) {
+		if err := d.remove(sc, p, ", before any has failed"); err == nil {
 			d.violate(checkLiveStoreKept, "the stores %v were removed (cut off from PD: %t)", d.failed, hiddenFromPD)
 		}
 	})
@@ -103,10 +104,11 @@ func (d *disaster) spreadRegion() {
 	if d.losesPD || min(len(survivors), len(d.failed)) < spreadVoters || len(regions) == 0 {
 		return
 	}
-	if !d.act("conf-change", "pauses PD's repairs of replicas for %v", 2*spreadTime) {
+	sc, rng, occurs := d.choose(spreadAction, certain)
+	if !occurs || !sc.act("conf-change", "pauses PD's repairs of replicas for %v", 2*spreadTime) {
 		return
 	}
-	g := regions[d.rng.IntN(len(regions))]
+	g := regions[rng.IntN(len(regions))]
 	hasPeer := func(n world.NodeID) bool {
 		return slices.ContainsFunc(g.Peers, func(p nemesis.Peer) bool { return p.Store == n })
 	}
@@ -114,17 +116,17 @@ func (d *disaster) spreadRegion() {
 		free := slices.DeleteFunc(slices.Clone(stores), hasPeer)
 		return free[:max(0, spreadVoters-xslices.Count(stores, hasPeer))]
 	}
-	wait := d.spawnOverlapping(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
+	wait := sc.spawnOverlapping(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
 		// If a request fails, the disaster strikes a region with fewer voters, which is valid too.
 		pause := &ordealpb.SchedulerPause{Name: string(schedule.KindReplica), Milliseconds: uint64(2 * spreadTime / ms)}
 		_, _ = d.cluster.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 		for _, n := range slices.Concat(missingOn(survivors), missingOn(d.failed)) {
-			_ = d.addPeer(p, g.ID, n)
+			_ = sc.addPeer(p, g.ID, n)
 		}
 	})
 	wait(spreadTime)
 	holders := append(xslices.Filter(survivors, hasPeer), missingOn(survivors)...)
-	d.partition(holders[d.rng.IntN(len(holders))], d.cluster.Stores()...)
+	sc.partition(holders[rng.IntN(len(holders))], d.cluster.Stores()...)
 }
 
 // interruptedProc is a proc whose process is killed after a number of calls.
@@ -150,16 +152,17 @@ func (d *disaster) removeFailedStores() {
 		return
 	}
 	stop := d.crashDuringRemoval()
-	if d.rng.IntN(2) == 0 {
-		calls := d.rng.IntN(interruptAfterMax)
-		wait := d.spawnOverlapping(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
+	if sc, rng, occurs := d.choose(interruptRemovalAction, interruptRemovalOdds); occurs {
+		calls := rng.IntN(interruptAfterMax)
+		when := fmt.Sprintf(", and gives up after %d calls", calls)
+		wait := sc.spawnOverlapping(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
 			// If the proc is still giving up when the next try starts, the two must not disturb
 			// each other.
-			_ = d.remove(&interruptedProc{Proc: p, callsLeft: calls}, fmt.Sprintf(", and gives up after %d calls", calls))
+			_ = d.remove(sc, &interruptedProc{Proc: p, callsLeft: calls}, when)
 		})
 		wait(d.knobs.PD.StoreDisconnectAfter + time.Second)
 	}
-	err := d.retry(disasterProc, removalTimeout, func(p world.Proc) error { return d.remove(p, "" /* when */) })
+	err := d.retry(disasterProc, removalTimeout, func(p world.Proc) error { return d.remove(d.script, p, "" /* when */) })
 	stop()
 	if err != nil {
 		d.violate(checkRecovers, "%s cannot be recovered from within %v: %v", d.describe(), removalTimeout, err)
@@ -176,15 +179,19 @@ func (d *disaster) crashDuringRemoval() (stop func()) {
 			return
 		}
 		crashesLeft--
-		crashesPD := d.rng.IntN(3) == 0
-		delay := time.Duration(d.rng.Int64N(int64(10 * ms)))
+		sc, rng, occurs := d.choose(removalCrashActions+crashesLeft, certain)
+		if !occurs {
+			return
+		}
+		crashesPD := rng.IntN(3) == 0
+		delay := time.Duration(rng.Int64N(int64(10 * ms)))
 		// The event is published in the middle of the store's step, which must finish first.
 		d.w.RunAfterStep(func() {
 			d.w.After(delay, func() {
 				if leader := d.cluster.PDLeader(); crashesPD && leader != 0 {
 					victim = leader
 				}
-				d.powerCycle(victim)
+				sc.powerCycle(victim)
 			})
 		})
 	}
@@ -199,13 +206,14 @@ func (d *disaster) crashDuringRemoval() (stop func()) {
 // reviveFailedStores starts the removed stores again, with their old disks. At first they cannot
 // reach PD, so they campaign as if nothing had happened.
 func (d *disaster) reviveFailedStores() {
-	if len(d.failed) == 0 || d.rng.IntN(2) == 0 {
+	sc, _, occurs := d.choose(reviveAction, reviveOdds)
+	if len(d.failed) == 0 || !occurs {
 		return
 	}
 	d.countChecks(checkStaysRemoved, len(d.failed))
 	for _, n := range d.failed {
-		d.partition(n, d.cluster.PDs()...)
-		d.act(disasterFamily, "starts the removed %s again, with its old disk", phrase.Store(n))
+		sc.partition(n, d.cluster.PDs()...)
+		sc.act(disasterFamily, "starts the removed %s again, with its old disk", phrase.Store(n))
 		err := d.cluster.ReviveStore(n)
 		d.must(err, "start %s again", phrase.Store(n))
 	}
@@ -236,7 +244,7 @@ func (d *disaster) reviveFailedStores() {
 			made, durable := d.w.Commits(n)
 			return made == durable
 		})
-		d.act(disasterFamily, "briefly cuts the power of the removed %s", phrase.Store(n))
+		sc.act(disasterFamily, "briefly cuts the power of the removed %s", phrase.Store(n))
 		_, err := d.cluster.Crash(n)
 		d.must(err, "power off %s", phrase.Store(n))
 		err = d.cluster.ReviveStore(n)

@@ -140,8 +140,8 @@ func (f *idleFaults) runOutages() {
 		writers = append(writers, func(p world.Proc, stopped func() bool) {
 			// The regions must still hibernate when the long outage begins, after a third of the step.
 			p.Sleep(length/3 + f.knobs.WakeUpMax())
-			f.note("starts to write the key %q of %s, %d× at once and then slowly",
-				phrase.Key(key), phrase.Region(region.ID), burst+1)
+			f.note("makes %s of the key %q in %s, and then one per election timeout",
+				nemesis.Plural(uint64(burst+1), "write"), phrase.Key(key), phrase.Region(region.ID))
 			f.writeUntil(p, stopped, key, burst, f.knobs.Elections(1))
 		})
 	}

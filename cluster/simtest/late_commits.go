@@ -26,6 +26,10 @@ import (
 // A timestamp holds milliseconds above 18 bits of logical counter.
 const lateCommitAge = 150 << 18
 
+// lateCommitSlot is the length of the intervals whose late commits share the number of an action.
+// Unlike a count of the commits, such a number does not depend on earlier elections.
+const lateCommitSlot = 50 * ms
+
 // startLateCommits sends a late commit to each leader whose term or range has just begun. The
 // workload's clients are then in backoff, and their first read would repair a maximum timestamp
 // that is too low.
@@ -43,13 +47,15 @@ func (tx *transactions) startLateCommits(step *harness.StepRun) {
 	})
 
 	tx.handle.Go(cluster.ProbeNode, "late-commit", func(p world.Proc) {
+		began := p.Now()
 		for !tx.handle.Stopped() {
 			// The queue may grow while a commit is being sent.
 			for len(due) > 0 {
 				leader := due[0]
 				due = due[1:]
-				if g, _ := tx.findRegion(leader.region); g.Leader == leader.store {
-					tx.commitLate(p, step, g)
+				number := 1 + int(p.Now().Sub(began)/lateCommitSlot)
+				if g, _ := tx.findRegion(leader.region); g.Leader == leader.store && step.Performs(number) {
+					tx.commitLate(p, step, number, g)
 				}
 			}
 			p.Sleep(time.Millisecond)
@@ -60,7 +66,7 @@ func (tx *transactions) startLateCommits(step *harness.StepRun) {
 // commitLate sends the one-phase commit of an old transaction to a region's leader. The transaction
 // writes nothing, and any response is allowed. An invariant checks the timestamp that the leader
 // chooses.
-func (tx *transactions) commitLate(p world.Proc, step *harness.StepRun, g nemesis.Region) {
+func (tx *transactions) commitLate(p world.Proc, step *harness.StepRun, number int, g nemesis.Region) {
 	ctx := contextOf(g, 0, 0)
 	if ctx.Peer.Id == 0 || tx.lastRead <= lateCommitAge {
 		return
@@ -74,7 +80,7 @@ func (tx *transactions) commitLate(p world.Proc, step *harness.StepRun, g nemesi
 		TryOnePc:     true,
 		MaxCommitTs:  math.MaxUint64,
 	}
-	step.Record(newAction(noFamily, 0 /* number */, phrase.Format(
+	step.Record(newAction(noFamily, number, phrase.Format(
 		"sends %s, the new leader of %s, the one-phase commit of an old transaction that checks the key %q",
 		phrase.Store(g.Leader), phrase.Region(g.ID), phrase.Key(key))))
 	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, req, time.Millisecond)

@@ -131,7 +131,7 @@ func (sc script) spawnOverlapping(
 	for i := range n {
 		sc.w.Go(on, name, func(p world.Proc) {
 			if step != nil {
-				p = step.seed(p)
+				p = step.seed(p, sc.action)
 			}
 			f(p, i)
 			running--

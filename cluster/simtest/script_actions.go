@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -29,19 +31,25 @@ const (
 // currentStep is the step that runs on the healed cluster.
 type currentStep struct {
 	*harness.StepRun
-	// procs counts the procs that the step has spawned.
-	procs int
+	// procs counts the procs that the step has spawned, by the number of their action.
+	procs map[int]int
 	// hasCutLinks is set from a partition until healNetwork.
 	hasCutLinks bool
 	// hasBrokenDisks is set from a disk fault until healDisks.
 	hasBrokenDisks bool
 }
 
-// seed returns p with random numbers from the step's seed. Their streams are negative, and so differ
-// from those of numbered actions.
-func (s *currentStep) seed(p world.Proc) world.Proc {
-	s.procs++
-	return seededProc{Proc: p, rng: s.Rand(-s.procs)}
+// actionProcsMax bounds the procs of one action whose random streams differ from all others.
+const actionProcsMax = 1 << 20
+
+// seed returns a proc of an action with random numbers from the step's seed. Its stream is negative,
+// and so differs from those of the actions themselves.
+func (s *currentStep) seed(p world.Proc, action int) world.Proc {
+	if s.procs == nil {
+		s.procs = map[int]int{}
+	}
+	s.procs[action]++
+	return seededProc{Proc: p, rng: s.Rand(-(action*actionProcsMax + s.procs[action]))}
 }
 
 // seededProc is a proc whose random numbers do not depend on the procs that ran before it.
@@ -58,6 +66,16 @@ func (sc script) numbered(action int) script {
 	sc.action = action
 	return sc
 }
+
+// choose decides whether the action with a number occurs: in one of odds cases, unless the plan omits
+// it. It also returns the script and the random stream for that action.
+func (sc script) choose(action, odds int) (_ script, _ *rand.Rand, occurs bool) {
+	rng := sc.step.Rand(action)
+	return sc.numbered(action), rng, xrand.OneIn(rng, odds) && sc.step.Performs(action)
+}
+
+// certain is the odds of an action that occurs unless the plan omits it.
+const certain = 1
 
 // allows reports whether the current step may perform actions of a fault family.
 func (sc script) allows(family string) bool { return family == noFamily || sc.step.Allows(family) }
@@ -236,4 +254,16 @@ func (sc script) addPeer(p world.Proc, region uint64, store world.NodeID) error 
 func (sc script) removePeer(p world.Proc, region uint64, store world.NodeID) error {
 	what := phrase.Format("removes the replica of %s from %s", phrase.Region(region), phrase.Store(store))
 	return sc.request("conf-change", what, func() error { return sc.cluster.RemovePeer(p, region, store) })
+}
+
+// merge attempts a merge of g, and records its evidence as the result. It must be called from the
+// proc p.
+func (sc script) merge(p world.Proc, g nemesis.Region, merge nemesis.Merge) {
+	if !sc.allows("merge") {
+		return
+	}
+	what := phrase.Format("merges %s with a neighbor", phrase.Region(g.ID))
+	end := sc.step.Record(newAction("merge", sc.action, what))
+	evidence, err := nemesis.Apply(p, sc.cluster, merge)
+	end(cmp.Or(evidence.Skipped, evidence.Text, describeResult(err)), evidence.Skipped != "")
 }

@@ -48,10 +48,11 @@ var stepKinds = []stepKind{
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:   "late-commits",
-			About:  "each new leader receives the commit of an old transaction before any read",
-			Stage:  nemesis.During,
-			PerRun: 1,
+			Name:      "late-commits",
+			About:     "each new leader receives the commit of an old transaction before any read",
+			Stage:     nemesis.During,
+			PerRun:    1,
+			Selective: true,
 		},
 		requires: []precondition{hasTransactions, hasFewRegions},
 		run:      func(r *run, step *harness.StepRun) { r.txns.startLateCommits(step) },
@@ -231,6 +232,7 @@ var stepKinds = []stepKind{
 			Uses: []string{
 				"partition", "conf-change", "replace", "split", "merge", "pd-kill", "pd-partition", "restart", "clock",
 			},
+			Selective: true,
 		},
 		requires:     []precondition{hasFewRegions},
 		always:       (*run).insistsOnDisaster,

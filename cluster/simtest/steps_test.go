@@ -65,7 +65,9 @@ func executeTraced(t *testing.T, h harness.Config) (s *harness.Summary, faults [
 	}}
 	s, err = harness.Execute(h)
 	require.NoError(t, err)
-	require.NoError(t, s.Err(), "plan:\n%s", s.Schedule)
+	if s.Kind != harness.KindNoFaults { // the few faults of a short workload may all miss
+		require.NoError(t, s.Err(), "plan:\n%s", s.Schedule)
+	}
 	return s, faults
 }
 
@@ -84,6 +86,26 @@ func TestNoneMeansNone(t *testing.T) {
 		require.Empty(t, faults, "seed %d", s.Seed)
 		require.Empty(t, s.FaultActions(), "seed %d", s.Seed)
 	}
+}
+
+// TestChecksInjectNoFaults checks that a run with all families has no faults beyond its plan.
+func TestChecksInjectNoFaults(t *testing.T) {
+	t.Parallel()
+	for seed := range testutil.Size[uint64](2, 20) {
+		s, faults := executeTraced(t, shortConfig("all", seed+1).WithSchedule(""))
+		require.Empty(t, faults, "seed %d", s.Seed)
+		require.Empty(t, s.Actions, "seed %d", s.Seed)
+	}
+}
+
+// TestGivenPlanRepeatsTheRun checks that the text of a generated plan is complete.
+func TestGivenPlanRepeatsTheRun(t *testing.T) {
+	t.Parallel()
+	h := shortConfig("kill,split,merge,disaster", 3)
+	generated, _ := executeTraced(t, h)
+	h.Nemesis = harness.DefaultNemesis // as with -schedule
+	given, _ := executeTraced(t, h.WithSchedule(generated.Schedule))
+	require.Equal(t, generated.TraceHash, given.TraceHash)
 }
 
 // TestSplitMeansSplits checks that one family admits no other. Seed 2 has the settings of a real-size
@@ -118,10 +140,10 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 		s, faults := executeTraced(t, h)
 		require.NotEmpty(t, faults)
 		for _, e := range faults {
-			isCause := func(a harness.Action) bool { return a.At == e.Time }
-			// The simulator traces the end of a fault of links like its start.
-			isExempt := e.Kind == sim.KindNet
-			require.True(t, isExempt || slices.ContainsFunc(s.FaultActions(), isCause), "seed %d: %v", s.Seed, e)
+			// The simulator traces the end of a fault of links or disks like its start.
+			mayBeHealing := e.Kind == sim.KindNet || e.Kind == sim.KindDisk
+			isCause := func(a harness.Action) bool { return a.At == e.Time && (a.Family != noFamily || mayBeHealing) }
+			require.True(t, slices.ContainsFunc(s.Actions, isCause), "seed %d: %v", s.Seed, e)
 		}
 	}
 }
@@ -148,6 +170,18 @@ func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 	few := numbered(numbersOf(kept))
 	require.Equal(t, numbersOf(kept), numbersOf(few))
 	require.Equal(t, kept[1].At, few[1].At)
+}
+
+// TestDisasterWithoutCircumstances checks that only() leaves the losses and the recovery.
+func TestDisasterWithoutCircumstances(t *testing.T) {
+	t.Parallel()
+	h := shortConfig("all", 4)
+	h.Schedule = "then disaster seed(3) only()"
+	s, _ := executeTraced(t, h)
+	require.NotEmpty(t, s.FaultActions())
+	for _, a := range s.FaultActions() {
+		require.Equal(t, disasterFamily, a.Family, a.Text)
+	}
 }
 
 // TestStepsPage checks that docs/reference/steps.md matches stepKinds.
