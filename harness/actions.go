@@ -56,7 +56,7 @@ func (r *StepRun) RecordLater(list func() []Action) {
 
 // attribute returns a as an action of the step.
 func (r *StepRun) attribute(a Action) Action {
-	a.Step = r.Position
+	a.Step = r.position
 	a.StepName = r.Name
 	return a
 }

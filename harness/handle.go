@@ -71,7 +71,7 @@ func (h *Handle) InjectFaults(step *StepRun, length time.Duration) (cut bool) {
 // the step. The system must implement nemesis.Upgrades. If it does not serve meanwhile, Upgrade fails
 // the run and returns ErrViolated.
 func (h *Handle) Upgrade(step *StepRun) error {
-	return h.player.injector.finishUpgrade(step.Position, len(step.Schedule))
+	return h.player.injector.finishUpgrade(step.position, len(step.Schedule))
 }
 
 // Violate fails the run. If v.At is 0, the violation occurs at the current time.

@@ -45,7 +45,7 @@ func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
 func plannedStages(c Config, plan nemesis.Plan) []report.Stage {
 	all := []report.Stage{workloadStage(c)}
 	for i, step := range plan.Steps {
-		stage := stageOfStep(&StepRun{Step: step, Position: i + 1, label: step.Name})
+		stage := stageOfStep(&StepRun{Step: step, position: i + 1, label: step.Name})
 		stage.About = xslices.Join(step.Schedule, "; ", func(e nemesis.Entry) string {
 			_, description := nemesis.Describe(e.Fault)
 			return description
@@ -71,7 +71,7 @@ func stageOfStep(step *StepRun) report.Stage {
 	stage := report.Stage{
 		Kind:  report.AfterStage,
 		Name:  step.label,
-		Step:  step.Position,
+		Step:  step.position,
 		Line:  step.Step.String(),
 		About: step.kind.About,
 	}

@@ -9,8 +9,8 @@ import (
 // StepRun is a step that is being performed. The zero value allows all actions, and records none.
 type StepRun struct {
 	nemesis.Step
-	// Position is the step's position in the plan, counting from 1.
-	Position int
+	// position is the step's position in the plan, counting from 1.
+	position int
 
 	// kind is the step's declaration.
 	kind StepKind
@@ -26,7 +26,7 @@ func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (runs [
 	seen := map[string]int{}
 	for i, step := range steps {
 		seen[step.Name]++
-		run := &StepRun{Step: step, Position: i + 1, kind: kinds[kindOf(step, kinds)], label: step.Name, log: log}
+		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindOf(step, kinds)], label: step.Name, log: log}
 		if n := seen[step.Name]; n > 1 {
 			run.label = fmt.Sprintf("%s #%d", step.Name, n)
 		}

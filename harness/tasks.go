@@ -63,7 +63,7 @@ func (p *player) performAll(tasks []task) {
 			continue
 		}
 		if t.step != nil {
-			p.record.stages.begin(t.name, t.step.Position)
+			p.record.stages.begin(t.name, t.step.position)
 		} else if t.name != "" {
 			p.record.stages.begin(t.name, 0 /* step */)
 		}
@@ -141,7 +141,7 @@ func (p *player) setupStep() *StepRun {
 
 // checkSetup performs a step that checks the setup. Its failure is no evidence against the system.
 func (p *player) checkSetup(step *StepRun) {
-	p.record.stages.begin(step.label, step.Position)
+	p.record.stages.begin(step.label, step.position)
 	if err := step.kind.Run(step); err != nil {
 		p.verdict.markInconclusive(KindInvalidSetup, err)
 	}

@@ -37,6 +37,6 @@ func TestClockStrobeError(t *testing.T) {
 	t.Parallel()
 	s := &stuckClocks{processTarget: newProcessTarget(3)}
 	r := runOn(t, s.f, "+1s clock-strobe store(3) by 2s times(2)", s)[0]
-	require.EqualError(t, r.Err, "move the clock of node3: the clock is stuck")
+	require.EqualError(t, r.err, "move the clock of node3: the clock is stuck")
 	require.False(t, r.TookEffect)
 }

@@ -180,21 +180,21 @@ func withPrefix(names []string, prefix string) []string {
 func disarm(f Fault, _ world.Proc, t Target) (Evidence, error) {
 	hits := capability[FailpointControl](t).Disarm()
 	if needServerFailpoints.supportedBy(t) {
-		return f.(crashAt).ownEvidence(Evidence{Hits: hits}), nil
+		return f.(crashAt).ownEvidence(Evidence{hits: hits}), nil
 	}
 	r, err := restartStores(t)
-	r.Hits = hits
+	r.hits = hits
 	return f.(crashAt).ownEvidence(r), err
 }
 
 // ownEvidence derives this fault's evidence from the result of disarming all failpoints.
 func (f crashAt) ownEvidence(healed Evidence) Evidence {
-	verdict := Evidence{TookEffect: slices.Contains(healed.Hits, f.Point), Text: "failpoint not reached"}
+	verdict := Evidence{TookEffect: slices.Contains(healed.hits, f.Point), Text: "failpoint not reached"}
 	if verdict.TookEffect {
 		verdict.Text = "failpoint reached"
 	} else if f.Points != 0 {
-		verdict.TookEffect = len(healed.Hits) > 0
-		verdict.Text = "fired: " + cmp.Or(strings.Join(healed.Hits, ", "), "none")
+		verdict.TookEffect = len(healed.hits) > 0
+		verdict.Text = "fired: " + cmp.Or(strings.Join(healed.hits, ", "), "none")
 	}
 	healed.TookEffect = false // only a hit counts
 	return verdict.merge(healed)
@@ -242,7 +242,7 @@ func (g *generator) chooseAct(f *crashAt) {
 // reached only during a snapshot, a compaction or the like, so arming one at a time would waste
 // runs.
 func (g *generator) randomServerPoints() Fault {
-	all := len(failpointsOf(g.opts.Target))
+	all := len(failpointsOf(g.opts.target))
 	f := crashAt{Points: ^uint64(0) >> max(0, 64-all), Nodes: g.store()}
 	for range g.rng.IntN(3) {
 		f.Points = cmp.Or(f.Points&g.rng.Uint64(), f.Points)

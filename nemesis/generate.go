@@ -108,7 +108,7 @@ func (f Family) isEpisodic() bool {
 func newGenerator(rng *rand.Rand, duration time.Duration, stores int, opts Options) *generator {
 	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
 	opts.Clients = cmp.Or(opts.Clients, clientsDefault)
-	pace := timeScaleOf(opts.Target)
+	pace := timeScaleOf(opts.target)
 	quiet := min(duration/quietShare, pace.scale(quietMax))
 	return &generator{
 		rng:               rng,

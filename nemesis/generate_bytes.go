@@ -22,7 +22,7 @@ const (
 // no faults, and trailing bytes are ignored.
 func FromBytes(data []byte, families []Family, duration time.Duration, stores int, opts Options) Schedule {
 	families = filter(families, Family.hasEntries)
-	if opts.Target == nil {
+	if opts.target == nil {
 		// Families that simulated systems do not support must not use up byte values.
 		families = filter(families, func(f Family) bool { return opts.missingCapability(f.minCapabilities()) == "" })
 	}

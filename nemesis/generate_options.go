@@ -8,10 +8,10 @@ import (
 
 // Options describes the cluster for which a schedule is generated.
 type Options struct {
-	// Target is the system that the schedule is for. Faults that need a capability it lacks are not
+	// target is the system that the schedule is for. Faults that need a capability it lacks are not
 	// generated. Nil means a target with all capabilities of a simulated system and store IDs
 	// starting at 1.
-	Target Target
+	target Target
 	// Clients is the number of clients, for partitions that divide them. Zero selects a default of
 	// 8.
 	Clients int
@@ -55,7 +55,7 @@ type TriggerState struct {
 
 // OptionsFor returns the options that describe t in its current state.
 func OptionsFor(t Target) Options {
-	o := Options{Target: t, Clients: len(clientsOf(t)), PDs: len(pdsOf(t)), FullyReplicated: isFullyReplicated(t)}
+	o := Options{target: t, Clients: len(clientsOf(t)), PDs: len(pdsOf(t)), FullyReplicated: isFullyReplicated(t)}
 	o.CrashPoints, o.ErrorPoints = SplitPoints(failpointsOf(t))
 	if server, ok := As[ServerStates](t); ok {
 		o.States = server.Triggers()
@@ -80,9 +80,9 @@ func (o Options) unsupportedReason(f Fault) string { return o.missingCapability(
 func (o Options) missingCapability(needs []requirement) string {
 	for _, p := range needs {
 		switch {
-		case o.Target == nil && p.processOnly:
+		case o.target == nil && p.processOnly:
 			return fmt.Sprintf("not available here: simulated systems do not support %v", p)
-		case o.Target != nil && !p.supportedBy(o.Target):
+		case o.target != nil && !p.supportedBy(o.target):
 			return fmt.Sprintf("not available here: this system does not support %v", p)
 		}
 	}
@@ -91,11 +91,11 @@ func (o Options) missingCapability(needs []requirement) string {
 
 // supports reports whether the target has a capability.
 func (o Options) supports(p requirement) bool {
-	if o.Target == nil {
+	if o.target == nil {
 		return !p.processOnly
 	}
-	return p.supportedBy(o.Target)
+	return p.supportedBy(o.target)
 }
 
 // hasRole reports whether the target has nodes of a role.
-func (o Options) hasRole(role Role) bool { return o.Target == nil || len(NodesOf(o.Target, role)) > 0 }
+func (o Options) hasRole(role Role) bool { return o.target == nil || len(NodesOf(o.target, role)) > 0 }

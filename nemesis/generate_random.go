@@ -117,10 +117,10 @@ func (g *generator) store() Selector {
 
 // storeAt returns a selector for the i-th store, counting from 0.
 func (g *generator) storeAt(i int) Selector {
-	if g.opts.Target == nil {
+	if g.opts.target == nil {
 		return Store(world.NodeID(1 + i))
 	}
-	return Store(storesOf(g.opts.Target)[i])
+	return Store(storesOf(g.opts.target)[i])
 }
 
 // leader returns a selector for a random region's leader, or for any store if the target cannot

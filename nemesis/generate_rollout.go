@@ -72,7 +72,7 @@ func withoutLastStore(steps []upgradeFault) []upgradeFault {
 // rolloutSteps upgrades all nodes in a random order. It may interrupt that to roll back some of the
 // upgraded nodes, which it then upgrades again.
 func (g *generator) rolloutSteps() (steps []upgradeFault) {
-	t := g.opts.Target
+	t := g.opts.target
 	u := capability[Upgrades](t)
 	nodes := slices.Clone(u.Versions())
 	g.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })

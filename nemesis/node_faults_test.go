@@ -36,7 +36,7 @@ func TestNodeFaults(t *testing.T) {
 		require.Equal(t, c.calls, f.calls, c.text)
 		require.Equal(t, c.want, records[0].Text, c.text)
 		require.True(t, records[0].TookEffect, c.text)
-		require.NoError(t, records[0].Err)
+		require.NoError(t, records[0].err)
 		require.Empty(t, f.paused)
 		require.Empty(t, f.linkFaults)
 		require.Zero(t, f.diskFaultCount)

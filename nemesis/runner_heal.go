@@ -22,7 +22,7 @@ const (
 // skipped. HealAll is idempotent, and continues after a step fails.
 func HealAll(p world.Proc, t Target) (Evidence, error) {
 	// First end the faults of links, disks and processes, which needs no response from the cluster.
-	r := Evidence{Hits: callOptional(t, FailpointControl.Disarm), Text: endTamper(t).Text}
+	r := Evidence{hits: callOptional(t, FailpointControl.Disarm), Text: endTamper(t).Text}
 	healNetwork(t)
 	if h, ok := As[HeldMessages](t); ok {
 		h.ReleaseMessages()

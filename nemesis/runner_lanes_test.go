@@ -140,12 +140,12 @@ func TestRefusedReplacementIsRetried(t *testing.T) {
 	s := &serverTarget{refusesUntil: world.Time(5 * time.Second)}
 	records := s.run(t, "+1s replace-member store(1)\n+2s for 1s kill store(2)")
 	require.True(t, records[0].TookEffect)
-	require.NoError(t, records[0].Err)
+	require.NoError(t, records[0].err)
 	requireSpan(t, records[1], 2, 3)
 
 	s.refusesUntil = world.Time(time.Hour)
 	r := s.run(t, "+8s replace-member store(1)")[0]
-	require.ErrorContains(t, r.Err, "unhealthy cluster")
+	require.ErrorContains(t, r.err, "unhealthy cluster")
 	require.Less(t, r.HealedAt.Seconds(), 11.0, "the attempts end with the run")
 }
 

@@ -82,7 +82,7 @@ var (
 )
 
 // Missing describes a capability that f needs and t lacks. It returns "" if t has them all.
-func Missing(f Fault, t Target) string { return Options{Target: t}.unsupportedReason(f) }
+func Missing(f Fault, t Target) string { return Options{target: t}.unsupportedReason(f) }
 
 // capability returns t's implementation of P. It panics if there is none, so a fault must declare P
 // among its needs.

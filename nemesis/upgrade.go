@@ -246,7 +246,7 @@ func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Recor
 	u := capability[Upgrades](t)
 	inject := func(f Fault) {
 		r := Record{Entry: Entry{Fault: f}, AppliedAt: p.Now()}
-		r.Evidence, r.Err = Apply(p, t, f)
+		r.Evidence, r.err = Apply(p, t, f)
 		r.Evidence = r.merge(withoutEffect("after healing").onlyIf(r.Skipped == ""))
 		r.HealedAt = p.Now()
 		log(r)

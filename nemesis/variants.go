@@ -37,7 +37,7 @@ const (
 // Variants returns all variants of all families for a cluster with the given number of stores. rng
 // determines the examples.
 func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
-	election := timeScaleOf(opts.Target).scale(simElectionTime)
+	election := timeScaleOf(opts.target).scale(simElectionTime)
 	g := newGenerator(rng, exampleElections*election, stores, opts)
 	for _, family := range filter(allFamilies, Family.hasEntries) {
 		unavailable := family.Unavailable(stores, opts)
@@ -102,7 +102,7 @@ func (g *generator) examplesOf(plain Fault, generated []string) (examples []stri
 
 	// Schedules for real servers select failpoints by a mask, but a user may also name one.
 	canCrash := func(name string) bool { return !strings.HasPrefix(name, errorPrefix) }
-	points := filter(failpointsOf(g.opts.Target), canCrash)
+	points := filter(failpointsOf(g.opts.target), canCrash)
 	if crash.Act.Kind == ActError {
 		points = g.opts.ErrorPoints
 	}

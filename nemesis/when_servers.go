@@ -77,7 +77,7 @@ func (g *generator) serverInterruption() Fault {
 	case 6:
 		return transferLeaderFault{To: g.ordinal()}
 	}
-	commands := callOptional(g.opts.Target, AdminCommands.AdminCommands)
+	commands := callOptional(g.opts.target, AdminCommands.AdminCommands)
 	if len(commands) == 0 {
 		return pauseFault{Nodes: matched}
 	}

@@ -84,7 +84,7 @@ func TestCorruptLog(t *testing.T) {
 	f = newFake(3)
 	f.inert, f.adminErr = true, errors.New("no power")
 	records = run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
-	require.ErrorContains(t, records[0].Err, "corrupt the log of s3: no power")
+	require.ErrorContains(t, records[0].err, "corrupt the log of s3: no power")
 }
 
 // TestLostStoresAreReportedToPD checks that reporting a lost store to an unresponsive PD is retried for a
