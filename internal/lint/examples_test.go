@@ -52,6 +52,7 @@ func TestGuideQuotesExamples(t *testing.T) {
 	}
 	files, err := filepath.Glob("examples/*/*.go")
 	require.NoError(t, err)
+	files = append(files, "harness/example_test.go")
 	var code strings.Builder
 	for _, file := range files {
 		source, err := os.ReadFile(file)
