@@ -21,23 +21,27 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 	quiet := &quietSteps{run: run, checks: &quietChecks{operations: o}}
 	return harness.Extension{
 		Steps:  append([]harness.StepKind{o.stepKind()}, quiet.kinds()...),
-		Checks: s.checks(run),
+		Checks: s.checks(run, quiet),
 		Revise: quiet.revise,
 		Hold:   o.hold,
 	}
 }
 
 // checks returns the checks that the adapter supports.
-func (s *System) checks(run *harness.Handle) (all []harness.Check) {
-	add := func(at harness.Phase, name string, check func(world.Proc) error) {
-		await := func() error { return run.Await(name, quietTimeout, check) }
-		all = append(all, harness.Check{Name: name, At: at, Run: await})
-	}
+func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.Check) {
 	if s.operations.generator != nil {
-		add(harness.Healed, "audit of operations", func(world.Proc) error { return s.operations.end() })
+		audit := func() error {
+			err := run.Await("audit", quietTimeout, func(world.Proc) error { return s.operations.end() })
+			if err != nil {
+				quiet.obstacle = errUnrestored
+			}
+			return err
+		}
+		all = append(all, harness.Check{Name: "audit of operations", At: harness.Healed, Run: audit})
 	}
 	if s.hasViews() {
-		add(harness.KeysRead, "comparison of replicas", s.CompareReplicas)
+		compare := func() error { return run.Await("compare", quietTimeout, s.CompareReplicas) }
+		all = append(all, harness.Check{Name: "comparison of replicas", At: harness.KeysRead, Run: compare})
 	}
 	return all
 }

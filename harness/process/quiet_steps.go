@@ -38,8 +38,9 @@ var (
 type quietSteps struct {
 	run    *harness.Handle
 	checks *quietChecks
-	// failed is set once a step has returned an error. Its proc may then still be running.
-	failed bool
+	// obstacle is the reason why no further step can rely on the state of the system, or nil. The proc
+	// of an earlier check or step may then still be running.
+	obstacle error
 }
 
 // kinds returns the kinds of the quiet steps.
@@ -146,14 +147,13 @@ func (qs *quietSteps) runner(check func() error) func(*harness.StepRun) error {
 
 // await performs a check as a part of a step, provided that the system is fit for it.
 func (qs *quietSteps) await(step *harness.StepRun, check func() error) error {
-	if qs.failed {
-		return errAfterError
-	}
-	if qs.checks.unrestored.Load() {
-		return errUnrestored
+	if qs.obstacle != nil {
+		return qs.obstacle
 	}
 	err := qs.run.Await(step.Name, quietTimeout, func(world.Proc) error { return qs.checks.run(step, check) })
-	qs.failed = err != nil
+	if err != nil {
+		qs.obstacle = errAfterError
+	}
 	return err
 }
 

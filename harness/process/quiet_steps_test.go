@@ -5,12 +5,14 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/network"
 	"ordeal/internal/xslices"
@@ -146,5 +148,61 @@ func TestQuietStepsReportTheirActions(t *testing.T) {
 		issue, err := os.ReadFile(filepath.Join(cfg.Out, harness.IssueFile))
 		require.NoError(t, err)
 		require.Regexp(t, `(?s)then new-member.*removes n\d, wipes its data.*FAILURE`, string(issue))
+	})
+}
+
+// upgradeConfig is like inMemoryConfig for a run with a new version.
+func upgradeConfig(quirk string) harness.Config {
+	cfg := inMemoryConfig(quirk, upgradeFamily)
+	cfg.System.(inMemorySystem).cfg.upgrade = &upgrade{From: "v1", To: "v2", Settings: Settings{Bin: newVersion}}
+	return cfg
+}
+
+func TestPlanUpgradesDuringTheFaultsOrInAStep(t *testing.T) {
+	t.Parallel()
+	inStep := map[bool]int{}
+	for seed := range uint64(12) {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := upgradeConfig("none")
+			cfg.Seed = seed
+			cfg.Duration = time.Minute
+			run, err := harness.Prepare(cfg)
+			require.NoError(t, err)
+			defer run.Close()
+			plan, err := nemesis.ParsePlan(run.Summary().Schedule)
+			require.NoError(t, err)
+			hasStep := slices.ContainsFunc(plan.Steps, func(s nemesis.Step) bool { return s.Name == upgradeStep })
+			require.NotEqual(t, hasStep, plan.Schedule.HasUpgrade(), plan)
+			inStep[hasStep]++
+		})
+	}
+	require.Len(t, inStep, 2)
+}
+
+func TestUpgradeStep(t *testing.T) {
+	t.Parallel()
+	for quirk, kind := range map[string]string{"none": "", "misreads old data": upgradeProperty.Title} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := upgradeConfig(quirk)
+			cfg.Schedule = "during generated-calls\nthen upgrade-all"
+			s, err := harness.Execute(cfg)
+			require.NoError(t, err)
+			require.Equal(t, kind, s.Kind, s.Reasons)
+			require.Equal(t, 3, s.TookEffect(), "each node is upgraded")
+			require.Equal(t, 2, s.Faults[0].Step)
+		})
+	}
+}
+
+func TestQuietStepsNeedARestoredSystem(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := inMemoryConfig("cannot be restored", "none")
+		cfg.Schedule = "then restart-all"
+		s, err := harness.Execute(cfg)
+		require.NoError(t, err)
+		require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
+		require.Contains(t, s.Reason(), "restart-all: "+errUnrestored.Error())
+		require.Empty(t, s.Actions)
 	})
 }

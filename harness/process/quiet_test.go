@@ -36,15 +36,24 @@ type counterSystem struct {
 	started time.Time
 }
 
+// newVersion is the executable of an upgraded counterSystem.
+const newVersion = "/new"
+
 func (c *counterSystem) Dial(context.Context, *Node) (Client, error) {
 	return nil, errors.ErrUnsupported
 }
 func (c *counterSystem) Ready(context.Context, *Node) error         { return nil }
 func (c *counterSystem) NewGenerator([]*Node, *rand.Rand) Generator { return c }
-func (c *counterSystem) Restore(context.Context, *Node) error       { return nil }
 func (c *counterSystem) Close()                                     {}
 func (c *counterSystem) Remove(context.Context, *Node, *Node) error { return nil }
 func (c *counterSystem) Add(context.Context, *Node, *Node) error    { return nil }
+
+func (c *counterSystem) Restore(context.Context, *Node) error {
+	if c.quirk == "cannot be restored" {
+		return errors.New("busy")
+	}
+	return nil
+}
 
 func (c *counterSystem) Command(n *Node) (*exec.Cmd, error) {
 	c.mu.Lock()
@@ -53,7 +62,10 @@ func (c *counterSystem) Command(n *Node) (*exec.Cmd, error) {
 	if c.quirk == "persists nothing" || (c.quirk == "sends empty snapshots" && n.Joins) {
 		c.replicas[n.ID-1] = 0
 	}
-	return exec.Command("unused"), nil
+	if c.quirk == "misreads old data" && n.Settings.Bin == newVersion {
+		c.replicas[n.ID-1] = 0
+	}
+	return exec.Command("unused", n.Settings.Bin), nil
 }
 
 func (c *counterSystem) Views(ctx context.Context, n *Node) ([]View, error) {
