@@ -77,6 +77,17 @@ func (h *Handle) Upgrade(step *StepRun) error {
 // Violate fails the run. If v.At is 0, the violation occurs at the current time.
 func (h *Handle) Violate(v *checker.Violation) { h.player.verdict.add(v) }
 
+// NameOutages is for a check of the system that has found it unavailable, and has then tried to read
+// keys throughout the key space. It puts the unreadable ranges at the start of v's message, in the words
+// of the final reads. began is the time at which the check began.
+func (h *Handle) NameOutages(v *checker.Violation, began world.Time, reads workloads.FinalProgress) {
+	reader := &finalReader{began: began, progress: reads, history: h.player.record.main().recs}
+	if outages := findOutages([]*finalReader{reader}, keyRegionsOf(h.player.env.target)); len(outages) > 0 {
+		v.Prefix("%s; ", describeOutages(outages))
+		dateOutages(v, outages)
+	}
+}
+
 // Violated reports whether the run has a violation so far.
 func (h *Handle) Violated() bool { return h.player.verdict.violated() }
 

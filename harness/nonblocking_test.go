@@ -41,5 +41,6 @@ func TestNonblockingClientsStop(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, r.Verdict)
 		require.Contains(t, r.Err().Error(), "cannot be read")
+		require.Regexp(t, `unreadable: .*key.* since [\d.]+ .?s \(never served\)`, r.Headline)
 	}
 }

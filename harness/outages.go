@@ -32,6 +32,8 @@ type finalReader struct {
 	workload string
 	// node is zero if the clients may use any node.
 	node nemesis.Node
+	// began is when the reads began.
+	began world.Time
 	// progress is shared by the clients of the node.
 	progress workloads.FinalProgress
 	// history holds the operations of all clients of the workload.
@@ -68,7 +70,7 @@ type outage struct {
 	nodes []phrase.Text
 	// lastServed is the end of the last successful operation on the keys, or 0 if there was none.
 	lastServed world.Time
-	// since is the start of the first operation after it, or 0 if the history has none.
+	// since is the start of the first operation after it or, if the history has none, of the final reads.
 	since world.Time
 }
 
@@ -192,14 +194,17 @@ func (r *finalReader) lastService(keys world.KeyRange) (lastServed, since world.
 	}
 	failures = slices.DeleteFunc(failures, func(at world.Time) bool { return at < lastServed })
 	if len(failures) == 0 {
-		return lastServed, 0
+		return lastServed, max(lastServed, r.began)
 	}
 	return lastServed, slices.Min(failures)
 }
 
 // hasReceived reports whether an operation was sent to the reader's node, if it has one.
 func (r *finalReader) hasReceived(o *checker.Op) bool {
-	if r.node.ID != 0 && o.Store != 0 {
+	switch {
+	case r.node.ID == 0:
+		return true
+	case o.Store != 0:
 		return world.NodeID(o.Store) == r.node.ID
 	}
 	return slices.Contains(r.clients, o.Client)
@@ -215,37 +220,32 @@ func (o outage) where() phrase.Text {
 
 // describe names the keys, the nodes and the times of the outage.
 func (o outage) describe() phrase.Text {
-	text := o.where()
-	if o.since != 0 {
-		text = phrase.Format("%s since %s", text, checker.Clock(o.since))
-	}
+	text := phrase.Format("%s since %s", o.where(), checker.Clock(o.since))
 	if o.lastServed == 0 {
 		return phrase.Format("%s (never served)", text)
 	}
 	return phrase.Format("%s (last served at %s)", text, checker.Clock(o.lastServed))
 }
 
-// addOutages adds the first outagesMax outages to the message and the objects of v. If v has no
-// events, their beginnings become its events.
-func addOutages(v *checker.Violation, outages []outage) {
-	if len(outages) == 0 {
+// describeOutages returns the word "unreadable" with the first outagesMax outages. There must be some.
+func describeOutages(outages []outage) phrase.Text {
+	shown := outages[:min(len(outages), outagesMax)]
+	text := phrase.Format("unreadable: %s", phrase.Join(xslices.Map(shown, outage.describe), "; "))
+	if more := len(outages) - len(shown); more > 0 {
+		text = phrase.Format("%s; and %d more", text, more)
+	}
+	return text
+}
+
+// dateOutages makes the beginnings of the first outagesMax outages the events of v, unless it has some.
+func dateOutages(v *checker.Violation, outages []outage) {
+	if len(outages) == 0 || len(v.Events) > 0 {
 		return
 	}
 	shown := outages[:min(len(outages), outagesMax)]
-	text := phrase.Join(xslices.Map(shown, outage.describe), "; ")
-	v.Message += "; unreadable: " + text.String()
-	if more := len(outages) - len(shown); more > 0 {
-		v.Message += fmt.Sprintf("; and %d more", more)
-	}
-	v.Concerns = v.Concerns.Union(text.Objects())
-	if len(v.Events) > 0 {
-		return
-	}
+	v.Since = shown[0].since
 	for _, o := range shown {
-		if o.since != 0 {
-			v.Since = cmp.Or(v.Since, o.since)
-			text := fmt.Sprintf("from now on, no operation succeeds for %s", o.where())
-			v.Events = append(v.Events, checker.Event{At: o.since, Text: text})
-		}
+		text := fmt.Sprintf("from now on, no operation succeeds for %s", o.where())
+		v.Events = append(v.Events, checker.Event{At: o.since, Text: text})
 	}
 }

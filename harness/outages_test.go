@@ -68,10 +68,11 @@ func TestOutages(t *testing.T) {
 			objects: world.Objects{Keys: []string{"b"}, Nodes: []world.NodeID{1, 2}},
 		},
 	} {
+		outages := findOutages(c.readers, c.regions)
+		require.Equal(t, "unreadable: "+c.message, describeOutages(outages).String(), name)
+		require.Equal(t, c.objects, describeOutages(outages).Objects(), name)
 		var v checker.Violation
-		addOutages(&v, findOutages(c.readers, c.regions))
-		require.Equal(t, "; unreadable: "+c.message, v.Message, name)
-		require.Equal(t, c.objects, v.Objects(), name)
+		dateOutages(&v, outages)
 		require.Equal(t, 2.0, v.Since.Seconds(), name)
 	}
 }

@@ -29,6 +29,12 @@ const (
 	probePause = 50 * time.Millisecond
 	// probeShare is the minimum number of regions per prober.
 	probeShare = 256
+	// surveyReadersMax bounds the concurrent readers of a survey.
+	surveyReadersMax = 64
+	// surveyPatience is how long a survey retries the read of one region.
+	surveyPatience = 2 * time.Second
+	// surveyTimeout bounds a survey.
+	surveyTimeout = 20 * time.Second
 )
 
 // partitionRegions divides regions among concurrent probers. Each prober has one time limit for all
@@ -60,7 +66,8 @@ func (pr *prober) probe() bool {
 		excused = pr.snapshotTime() // some runs send only a few kB per second
 	}
 	limit := harness.RecoveryTimeout + time.Duration(pr.cfg.Regions)*recoverTimePerRegion + excused
-	deadline := pr.w.Now().Add(limit)
+	began := pr.w.Now()
+	deadline := began.Add(limit)
 
 	wait := pr.spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
 		share := shares[i]
@@ -82,8 +89,34 @@ func (pr *prober) probe() bool {
 	if !finished {
 		failed = checkServes.Violation("not every region served reads and writes")
 	}
+	if failed == nil {
+		return true
+	}
+	failed.At = pr.w.Now()
+	pr.handle.NameOutages(failed, began, pr.survey())
 	pr.reportViolation(failed, "%v"+harness.AfterHealing, limit)
-	return failed == nil
+	return false
+}
+
+// survey reads the first key of each region, because a prober stops at the first region that fails.
+// The result lacks the regions that it has not reached within surveyTimeout.
+func (pr *prober) survey() workloads.FinalProgress {
+	regions := pr.cluster.Regions()
+	reads := workloads.FinalProgress{}
+	readers := min(len(regions), surveyReadersMax)
+	wait := pr.spawnOverlapping(cluster.ProbeNode, "survey", readers, func(p world.Proc, first int) {
+		kv := pr.cluster.KV(p, kvclient.Leader)
+		for i := first; i < len(regions); i += readers {
+			key := pr.cluster.FirstKey(regions[i])
+			err := retryUntil(p, p.Now().Add(surveyPatience), func() error {
+				_, err := kv.Get(context.Background(), key)
+				return err
+			})
+			reads[key] = err == nil
+		}
+	})
+	wait(surveyTimeout)
+	return reads
 }
 
 // quorumNeedsSnapshot reports whether some leader cannot commit until a voter has received a
