@@ -104,7 +104,7 @@ func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", before.describe(), r.describe()))
 		case r.keys.start > next:
 			gap := keyRange{start: next, end: r.keys.start}
-			ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", gap))
+			ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", gap.mention()))
 		}
 		if r.keys.end == "" {
 			ended = true
@@ -115,6 +115,6 @@ func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 		}
 	}
 	if !ended {
-		ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{start: next, end: ""}))
+		ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{start: next, end: ""}.mention()))
 	}
 }

@@ -47,6 +47,11 @@ func (r keyRange) String() string {
 	return fmt.Sprintf("[%s, %s)", checker.KeyName(r.start), end)
 }
 
+// mention returns the range as a text that mentions its keys.
+func (r keyRange) mention() phrase.Text {
+	return phrase.Mention(r.String(), world.Objects{Ranges: []world.KeyRange{{Start: r.start, End: r.end}}})
+}
+
 // keysOf returns the key range of a region.
 func keysOf(r *metapb.Region) keyRange {
 	return keyRange{start: string(r.GetStartKey()), end: string(r.GetEndKey())}

@@ -3,7 +3,6 @@ package simtest
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -272,15 +271,15 @@ func (d *disaster) settleAfterDisaster() {
 }
 
 // describe names what was lost.
-func (d *disaster) describe() string {
-	lost := xslices.Join(d.failed, ", ", func(n world.NodeID) string { return fmt.Sprintf("store %d", n) })
+func (d *disaster) describe() phrase.Text {
+	lost := phrase.Join(xslices.Map(d.failed, phrase.Store), ", ")
 	switch {
 	case !d.losesPD:
 		return lost
-	case lost == "":
-		return "PD"
+	case len(d.failed) == 0:
+		return phrase.Format("PD")
 	}
-	return lost + " and PD"
+	return phrase.Format("%s and PD", lost)
 }
 
 // gapOrOverlap describes the first key that does not belong to exactly one of the regions, which
