@@ -37,6 +37,10 @@ func (c Config) Reproduction() report.Reproduction {
 	if strings.HasPrefix(c.Program, "ordeal ") {
 		r.Replay = "ordeal replay ."
 	}
+	// The summary has the path of the system's file, which the reader must replace with their own.
+	if system, ok := strings.CutPrefix(c.Program, "ordeal test "); ok && filepath.IsAbs(strings.Trim(system, "'")) {
+		r.Replay += " " + system
+	}
 	if !c.hasGivenPlan() {
 		r.Seed = c.Program + " " + strings.Join(c.Args(), " ")
 	}

@@ -11,6 +11,24 @@ import (
 	"ordeal/checker/report"
 )
 
+// TestIssueOfADeadProcess checks that such an issue has the steps of the plan, and no local path.
+func TestIssueOfADeadProcess(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := Config{Out: dir, Program: "ordeal test " + filepath.Join(dir, "db", "ordeal.yaml")}.WithDefaults()
+	sum := Unfinished(checker.FAIL, "the worker died in "+dir)
+	sum.Schedule = "then race seed(3)\n  +0s for 1s kill all\n"
+	require.NoError(t, Runner{}.Record(c, sum))
+	issue, err := os.ReadFile(filepath.Join(dir, IssueFile))
+	require.NoError(t, err)
+	require.NotContains(t, string(issue), filepath.Dir(dir))
+	for _, want := range []string{
+		"`then race seed(3)`: cuts the power of all", "ordeal test ./ordeal.yaml -", "ordeal replay . ./ordeal.yaml",
+	} {
+		require.Contains(t, string(issue), want)
+	}
+}
+
 // TestIssueFollowsShrinking checks that even a run whose process died has an issue, which gets the
 // steps of the shrunk run and keeps its own seed.
 func TestIssueFollowsShrinking(t *testing.T) {

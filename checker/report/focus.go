@@ -70,6 +70,9 @@ func NewFocus(v *checker.Violation, history []Range) Focus {
 		}
 	}
 	if len(f.Ranges) == 0 {
+		f.Ranges = f.Failed.Ranges // the failure may be that no region has them
+	}
+	if len(f.Ranges) == 0 {
 		return f
 	}
 

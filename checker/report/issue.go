@@ -222,7 +222,7 @@ func (w *issueWriter) writeRegions() {
 func (w *issueWriter) writeOutput() {
 	shorten := func(line string) string { return clip(w.paths.hide(line)) }
 	if w.v.Stack != "" {
-		lines := strings.Split(strings.TrimSpace(w.v.Stack), "\n")
+		lines := strings.Split(strings.TrimSpace(withoutRecovery(w.v.Stack)), "\n")
 		if more := len(lines) - issueStackLinesMax; more > 0 {
 			lines = append(lines[:issueStackLinesMax], "… and "+plural(more, "more line"))
 		}
@@ -235,6 +235,17 @@ func (w *issueWriter) writeOutput() {
 			return shorten(oneLine(strings.Join([]string{r.At, r.Node, r.Region, r.Level, r.Text, r.Fields}, " ")))
 		})...)
 	}
+}
+
+// withoutRecovery removes the frames above the last panic from a stack that was taken while recovering
+// from it. They would fill the lines that an issue has for the cause.
+func withoutRecovery(stack string) string {
+	first := strings.Index(stack, "\nruntime/debug.Stack(")
+	last := strings.LastIndex(stack, "\npanic(")
+	if first < 0 || last < first {
+		return stack
+	}
+	return stack[:first] + stack[last:]
 }
 
 // writeReproduction writes the commands that repeat the run.
@@ -256,14 +267,14 @@ func (w *issueWriter) writeReproduction() {
 	if r.Seed != "" {
 		w.add("To repeat the whole run from its seed:")
 		w.addCode(r.Seed)
-		if len(w.files) > 0 {
-			w.add("It needs %s from the reporter.", xslices.Join(newDictionary(w.files), ", ", code))
-		}
 	}
 	if r.Replay != "" {
-		w.add("To replay the steps above, save %s (attach it to this issue) in an empty directory, and run there:",
+		w.add("To replay the steps above, save %s (attach it to this issue) in a directory, and run there:",
 			code(r.Summary))
 		w.addCode(r.Replay)
+	}
+	if len(w.files) > 0 {
+		w.add("The working directory needs a copy of the reporter's %s.", xslices.Join(newDictionary(w.files), ", ", code))
 	}
 }
 

@@ -69,6 +69,14 @@ func TestIssueOfALargeRun(t *testing.T) {
 	require.Contains(t, Issue(d), "100 requests outside the counterexample")
 }
 
+func TestStackStartsAtThePanic(t *testing.T) {
+	t.Parallel()
+	const cause = "\npanic({0x1})\nmain.apply()"
+	stack := "goroutine 1:\nruntime/debug.Stack()\nmain.recover()\npanic({0x1})\nmain.rethrow()" + cause
+	require.Equal(t, "goroutine 1:"+cause, withoutRecovery(stack))
+	require.Equal(t, "out of memory"+cause, withoutRecovery("out of memory"+cause))
+}
+
 func TestMarkdownEscapes(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "`` a`b c ``", code("a`b\nc"))

@@ -59,7 +59,7 @@ func TestIssueHasNoLocalPaths(t *testing.T) {
 		require.NotContains(t, issue, dir)
 	}
 	for _, want := range []string{
-		"ordeal test './ordeal.yaml' -seed=1 -src=./system\n", "`src=./system`", "needs `ordeal.yaml`, `system`",
+		"ordeal test './ordeal.yaml' -seed=1 -src=./system\n", "`src=./system`", "reporter's `ordeal.yaml`, `system`",
 		"\t…/main.go:7\n", "loaded …/NOTICE",
 	} {
 		require.Contains(t, issue, want)

@@ -23,6 +23,8 @@ const (
 	logLineMax = 300
 	// logAroundMax is the maximum number of log lines listed with a violation.
 	logAroundMax = 12
+	// logRegionsMax is the number of regions for which one message may be listed.
+	logRegionsMax = 2
 	// logAround is the maximum time between such a line and the violation.
 	logAround = 5 * time.Second
 	// logDelayMax is how long after a violation a line about it may arrive.
@@ -68,9 +70,13 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	})
 	var chosen []logCandidate
 	for _, c := range candidates {
-		repeats := func(o logCandidate) bool { return o.entry.Text == c.entry.Text && o.line.Region == c.line.Region }
-		if len(chosen) < logAroundMax && !slices.ContainsFunc(chosen, repeats) {
+		equal := xslices.Filter(chosen, func(o logCandidate) bool { return o.entry.Text == c.entry.Text })
+		inRegion := func(o logCandidate) bool { return o.line.Region == c.line.Region }
+		if len(equal) < logRegionsMax && !slices.ContainsFunc(equal, inRegion) {
 			chosen = append(chosen, c)
+		}
+		if len(chosen) == logAroundMax {
+			break
 		}
 	}
 	slices.SortStableFunc(chosen, func(a, b logCandidate) int { return cmp.Compare(a.line.At, b.line.At) })

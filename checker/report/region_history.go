@@ -31,7 +31,9 @@ func describeRegions(d *Data, v *checker.Violation) []string {
 		omitted += len(events) - len(near)
 	}
 	slices.SortStableFunc(chosen, func(a, b checker.Event) int { return cmp.Compare(a.At, b.At) })
-	lines := xslices.Map(chosen, func(e checker.Event) string { return clip(e.String()) })
+	lines := xslices.Map(chosen, func(e checker.Event) string {
+		return clip(step{timeRange: instant(max(e.At, 1))}.When() + ": " + e.Text)
+	})
 	if omitted > 0 {
 		lines = append(lines, "and "+plural(omitted, "more event")+" further from the failure")
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // A run that was not shrunk has hundreds of faults and actions. The steps list those that concern the
@@ -31,12 +32,22 @@ const (
 	// remoteStepsMax bounds the faults, or the actions, that precede the step of the plan in which the
 	// violation occurred. That step began on a healthy system.
 	remoteStepsMax = 2
+	// equalStepsMax bounds the steps with the same words, such as the attempts of one request.
+	equalStepsMax = 2
+	// familyTurn is the number of steps of one family that are chosen before the next family's turn.
+	familyTurn = 3
 )
 
 // cause is a fault or an action that may have led to the violation.
 type cause struct {
 	step
+	// index is the position among the faults, or among the actions.
+	index int
+	// family is the fault family, or "".
+	family    string
 	relevance Relevance
+	// onData is set if it concerns the failed keys or their regions, rather than only nodes.
+	onData bool
 	// inert is set if it has certainly changed nothing.
 	inert bool
 }
@@ -50,7 +61,8 @@ func (l *stepList) addFaults() {
 			removed++
 			continue
 		}
-		c := cause{relevance: l.focus.RateFault(f)}
+		c := cause{family: f.Kind, relevance: l.focus.RateFault(f)}
+		c.onData = l.focus.Rate(world.Objects{Regions: f.Regions}, f.From(), f.To()) == Direct
 		c.step = step{
 			timeRange: timeRange{from: f.From(), to: f.To()},
 			position:  f.Step,
@@ -75,7 +87,9 @@ func (l *stepList) addFaults() {
 func (l *stepList) addActions() {
 	causes := xslices.Map(l.d.Actions, func(a Action) cause {
 		during := a.interval()
-		c := cause{relevance: l.focus.Rate(a.reach(), during.from, during.to), inert: a.Inert}
+		objects := a.reach()
+		c := cause{family: a.Family, relevance: l.focus.Rate(objects, during.from, during.to), inert: a.Inert}
+		c.onData = c.relevance == Direct && len(objects.Nodes) == 0
 		c.step = step{
 			timeRange: during,
 			position:  a.Step,
@@ -100,6 +114,9 @@ func (d *Data) describeAction(a Action) string {
 // addCauses adds the likeliest of the causes, and records how many it omits and why. thing names one
 // of them. shrunk is set if they have survived shrinking.
 func (l *stepList) addCauses(all []cause, thing string, limits causeLimits, shrunk bool) {
+	for i := range all {
+		all[i].index = i
+	}
 	earlier := xslices.Filter(all, func(c cause) bool { return c.from <= l.end })
 	chosen := earlier
 	if shrunk {
@@ -119,33 +136,52 @@ func (l *stepList) addCauses(all []cause, thing string, limits causeLimits, shru
 
 // chooseCauses returns those of the related causes that the limits admit, in their order.
 func (l *stepList) chooseCauses(related []cause, limits causeLimits) []cause {
-	var direct, indirect, inert, remote []int // indexes into related
-	for i, c := range related {
+	var direct, indirect, inert, remote []cause
+	for _, c := range related {
 		isRemote := l.stage.Kind == AfterStage && c.position != l.stage.Step && c.to <= l.stage.From
 		switch {
-		case c.relevance == Indirect && (isRemote || c.inert):
+		case (isRemote || c.inert) && !c.onData:
 		case c.inert:
-			inert = append(inert, i)
+			inert = append(inert, c)
 		case isRemote:
-			remote = append(remote, i)
+			remote = append(remote, c)
 		case c.relevance == Direct:
-			direct = append(direct, i)
+			direct = append(direct, c)
 		default:
-			indirect = append(indirect, i)
+			indirect = append(indirect, c)
 		}
 	}
 
-	var chosen []int
-	choose := func(indexes []int, limit int) {
-		limit = min(limit, limits.total-len(chosen))
-		chosen = append(chosen, nearest(indexes, limit, l.onset, func(i int) timeRange { return related[i].timeRange })...)
+	var chosen []cause
+	choose := func(causes []cause, limit int) {
+		chosen = append(chosen, head(l.rank(causes), min(limit, limits.total-len(chosen)))...)
 	}
 	choose(inert, inertStepsMax)
 	choose(direct, limits.direct)
 	choose(indirect, limits.total)
 	choose(remote, remoteStepsMax)
-	slices.Sort(chosen)
-	return xslices.Map(chosen, func(i int) cause { return related[i] })
+	slices.SortFunc(chosen, func(a, b cause) int { return a.index - b.index })
+	return chosen
+}
+
+// rank orders causes by their distance from the violation, and drops repetitions. The families take
+// turns, so that a stream of requests cannot crowd out the one crash that preceded it.
+func (l *stepList) rank(causes []cause) (ranked []cause) {
+	equal := map[string]int{}
+	inFamily := map[string]int{}
+	turn := map[int]int{} // by cause.index
+	for _, c := range nearest(causes, len(causes), l.onset, func(c cause) timeRange { return c.timeRange }) {
+		words := c.Code + c.Text
+		if equal[words] == equalStepsMax {
+			continue
+		}
+		equal[words]++
+		turn[c.index] = inFamily[c.family] / familyTurn
+		inFamily[c.family]++
+		ranked = append(ranked, c)
+	}
+	slices.SortStableFunc(ranked, func(a, b cause) int { return turn[a.index] - turn[b.index] })
+	return ranked
 }
 
 // addStages adds the stages that explain the other steps, which must have been added: the steps of the
@@ -156,12 +192,15 @@ func (l *stepList) addStages() {
 	omitted := 0
 	isAlone := len(l.steps) == 0
 	listsAll := l.d.isShrunk() || !isTimed(l.v)
+	// Without objects, nothing rules out a concurrent step.
+	isUnexplained := l.stage.Kind == WorkloadStage && l.focus.Failed.IsZero()
 	for _, s := range l.d.Stages {
 		hasListed := slices.ContainsFunc(l.steps, func(listed step) bool { return listed.position == s.Step })
 		var needed bool
 		switch s.Kind {
 		case DuringStage, AfterStage:
-			needed = hasListed || s == l.stage || (listsAll && s.From <= l.end)
+			isSuspect := s.Kind == DuringStage && isUnexplained
+			needed = hasListed || s == l.stage || isSuspect || (listsAll && s.From <= l.end)
 		case WorkloadStage:
 			needed = s.From <= l.end && (l.omitsRequests || (s == l.stage && isAlone) || !isTimed(l.v))
 		default:

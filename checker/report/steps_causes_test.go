@@ -121,6 +121,18 @@ func TestFailureIsNeverTheOnlyStep(t *testing.T) {
 	}
 }
 
+func TestRequestsDoNotCrowdOutACrash(t *testing.T) {
+	t.Parallel()
+	d := contendedRun()
+	d.Violations[0].Concerns = world.Objects{}
+	d.Actions[1].Family = "kill"
+	for range 5 {
+		d.Actions = append(d.Actions, Action{At: 6 * second, Step: 2, Text: "tries again"})
+	}
+	require.Contains(t, Issue(d), "cuts the power of s1")
+	require.Equal(t, equalStepsMax, strings.Count(Issue(d), "tries again"))
+}
+
 func TestOutageShowsTheFaultsAtItsStart(t *testing.T) {
 	t.Parallel()
 	d := Data{Verdict: checker.FAIL, Violations: []checker.Violation{{Check: "outage", Since: 3 * second, At: 90 * second}}}

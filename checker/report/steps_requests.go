@@ -74,14 +74,16 @@ func (l *stepList) selectRequests() []Request {
 		return chosen
 	}
 	chosen = l.relatedRequests(before)
-	l.omit(len(all)-len(chosen), "request", "for other keys or further from the failure")
+	l.omit(len(all)-len(chosen), "request", "of the workload")
 	return chosen
 }
 
 // relatedRequests returns a few requests for a violation without a counterexample: those nearest to it
-// that concern its keys. A step on the healed system does not depend on single requests of the workload.
+// that concern its keys. Single requests of the workload explain neither a failure on the healed system
+// nor, unless it is a crash, a failure of a region as a whole.
 func (l *stepList) relatedRequests(all []Request) []Request {
-	if l.stage.Kind == AfterStage {
+	isOfRegions := l.d.hasSeveralRegions() && !l.focus.Failed.HasKeys() && l.v.Stack == ""
+	if l.stage.Kind == AfterStage || isOfRegions {
 		return nil
 	}
 	interval := func(r Request) timeRange { return timeRange{from: r.Sent, to: r.Returned} }
