@@ -10,7 +10,6 @@ import (
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
-	"ordeal/world"
 )
 
 const (
@@ -48,13 +47,6 @@ func (cl *clients) awaitScript() {
 	}
 }
 
-// callRecorder is implemented by a System whose generated calls are lines of the script.
-type callRecorder interface {
-	// Operations returns the calls that have ended, with times relative to origin. Those that have
-	// violated the property with the given title are involved.
-	Operations(origin world.Time, violated string) []workloads.Line
-}
-
 // recordedScript returns the calls of a failed run, or nil if it has not failed or had no clients.
 func (res *results) recordedScript() *workloads.Script {
 	failures := res.triage.failures()
@@ -68,9 +60,6 @@ func (res *results) recordedScript() *workloads.Script {
 			evidence = failures[0].Ops
 		}
 		script.Lines = append(script.Lines, t.transcript.Lines(script.Origin, res.env.Now(), evidence)...)
-	}
-	if system, ok := res.cfg.System.(callRecorder); ok {
-		script.Lines = append(script.Lines, system.Operations(script.Origin, failures[0].Check)...)
 	}
 	slices.SortStableFunc(script.Lines, func(a, b workloads.Line) int { return cmp.Compare(a.At, b.At) })
 	return script
@@ -91,10 +80,7 @@ func requestsOf(script *workloads.Script) (all []report.Request) {
 			Keys:     l.Result.Keys,
 			Response: l.Result.Response,
 			Involved: l.Result.Involved,
-			Final:    l.Phase == workloads.FinalPhase || l.Phase == workloads.QuietPhase,
-		}
-		if l.Kind == workloads.CallGenerated {
-			r.Client = fmt.Sprint("g", l.Client)
+			Final:    l.Phase == workloads.FinalPhase,
 		}
 		if l.Result.Open {
 			r.Returned = report.Open

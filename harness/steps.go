@@ -32,6 +32,9 @@ type StepKind struct {
 	// user has written. Its step must be all of its plan, and replaces the workload. If it returns an
 	// error, the run is INCONCLUSIVE with KindInvalidSetup.
 	ChecksSetup bool
+	// Once marks a kind of which a plan has at most one step, because two would contradict each other's
+	// models.
+	Once bool
 	// PerRun is the mean number of such steps in a generated plan. With 2.5, for example, half of the
 	// plans have two and the others three. With 0, only a given plan can have such a step.
 	PerRun float64
@@ -116,7 +119,11 @@ func (k StepKind) generate(rng *rand.Rand, families []nemesis.Family) (steps []n
 		return nil
 	}
 	names := xslices.Map(families, func(f nemesis.Family) string { return f.Name })
-	for range int(k.PerRun + rng.Float64()) {
+	count := int(k.PerRun + rng.Float64())
+	if k.Once {
+		count = min(count, 1)
+	}
+	for range count {
 		step := nemesis.Step{Stage: k.Stage, Name: k.Name, Seed: uint64(rng.Uint32()), Families: k.limit(names)}
 		if k.Schedule != nil {
 			step.Schedule = k.Schedule(step, families)
@@ -150,7 +157,7 @@ func kindOf(step nemesis.Step, kinds []StepKind) int {
 // checkPlan returns an error if the steps of a plan do not fit the system's kinds.
 func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 	previous := -1 // the kind of the latest step of the stage After
-	for _, step := range p.Steps {
+	for position, step := range p.Steps {
 		i := kindOf(step, kinds)
 		if i < 0 {
 			valid := xslices.Join(kinds, ", ", func(k StepKind) string { return k.Name })
@@ -158,6 +165,10 @@ func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 		}
 		if err := kinds[i].check(step); err != nil {
 			return fmt.Errorf("schedule: %v: %w", step, err)
+		}
+		isSame := func(earlier nemesis.Step) bool { return earlier.Name == step.Name }
+		if kinds[i].Once && slices.ContainsFunc(p.Steps[:position], isSame) {
+			return fmt.Errorf("schedule: %v: a plan can have only one such step; remove the others", step)
 		}
 		if kinds[i].ChecksSetup && (len(p.Steps) > 1 || len(p.Schedule) > 0) {
 			return fmt.Errorf("schedule: %v: it replaces the workload; remove all other lines", step)

@@ -31,16 +31,13 @@ const (
 	SetupPhase Phase = "setup"
 	// MainPhase lasts from the first fault until the system is healed.
 	MainPhase Phase = ""
-	// QuietPhase holds the generated operations of a healed system. They are made one after another,
-	// without pauses. Line.Client is the index of the store that receives the operation.
-	QuietPhase Phase = "quiet"
 	// FinalPhase checks the healed system. A scripted run generates these calls as usual.
 	FinalPhase Phase = "final"
 )
 
 // Line is a call with its circumstances.
 type Line struct {
-	// Workload names the client's workload. It is "" for a CallGenerated.
+	// Workload names the client's workload.
 	Workload string `json:"workload,omitempty"`
 	// Client is the client's zero-based index.
 	Client int `json:"client"`
@@ -90,9 +87,6 @@ func (l Line) End() time.Duration { return l.At + l.Result.Took }
 
 // CallKind is the type of a Call. The table performers shows the fields that each kind uses.
 type CallKind string
-
-// CallGenerated is an operation that an adapter generates from Call.Seed. Call.Key has its name.
-const CallGenerated CallKind = "generated"
 
 // The calls of workloads.
 const (
@@ -160,16 +154,11 @@ type Call struct {
 	Writes []checker.Change `json:"writes,omitempty"`
 	// Request is a request of the revisions workload.
 	Request *Request `json:"request,omitempty"`
-	// Seed determines a CallGenerated, together with the state of the system.
-	Seed uint64 `json:"seed,omitempty"`
 }
 
 // Name returns the kind of the call or, if that kind has many forms, the form, such as "compact".
 func (c Call) Name() string {
-	switch {
-	case c.Kind == CallGenerated:
-		return c.Key
-	case c.Kind == callExecute && !c.Request.Txn:
+	if c.Kind == callExecute && !c.Request.Txn {
 		return string(c.Request.Then[0].Kind)
 	}
 	return string(c.Kind)
@@ -184,8 +173,7 @@ func (s *Script) Validate(clients int) error {
 	}
 	for i, l := range s.Lines {
 		switch {
-		case l.Kind == CallGenerated && l.Client >= 0:
-		case l.Kind != CallGenerated && performers[l.Kind] == nil:
+		case performers[l.Kind] == nil:
 			return fmt.Errorf("script, call %d: unknown kind %q", i+1, l.Kind)
 		case l.Client < 0 || l.Client >= clients:
 			return fmt.Errorf("script, call %d: client %d, want 0 to %d", i+1, l.Client, clients-1)

@@ -5,29 +5,45 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
 	"ordeal/cluster/internal/apimodel"
 	"ordeal/harness"
+	"ordeal/harness/calls"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
 
-// This file starts the clients of package apiclient that call stores.
+// This file has the steps in which the clients of package apiclient call stores.
 
 var checkAPI = phaseCheck("response differs from the model",
 	"For a single client, a store rejects exactly the invalid calls and answers the others as a reference model does.")
 
 const (
-	// healedCalls is the number of calls in each of three regions of the healed cluster.
-	healedCalls = 60
+	// healedCalls is the number of turns in each of healedRegions regions of the healed cluster.
+	healedCalls   = 60
+	healedRegions = 3
 	// healedCallsTimeout bounds the total time for these calls.
 	healedCallsTimeout = 30 * time.Second
 	// apiSplitsMax is the number of splits that the client may request during the faults.
 	apiSplitsMax = 2
+	// These are the values of calls.Caller.PauseMax for the raw and the transactional API.
+	rawCallPauseMax = 160 * time.Millisecond
+	txnCallPauseMax = 60 * time.Millisecond
 )
+
+// newRunner returns the runner of a step's generated calls.
+func (rs *runState) newRunner(step *harness.StepRun) *calls.Runner {
+	return calls.NewRunner(step, rs.w.Now, rs.handle.Violate)
+}
+
+// runCaller takes the turns of a step in p, until the clients are stopped or the run has failed.
+func (rs *runState) runCaller(p world.Proc, step *harness.StepRun, pauseMax time.Duration, generate calls.Generator) {
+	stopped := func() bool { return rs.handle.Stopped() || rs.hasViolation() }
+	caller := calls.Caller{Count: 1, PauseMax: pauseMax, Sleep: p.Sleep, Stopped: stopped, Generate: generate}
+	rs.newRunner(step).Run(caller)
+}
 
 // apiEnv returns the environment of a generated client whose responses count as evaluations of c.
 func (rs *runState) apiEnv(c *check) apiclient.Env {
@@ -39,13 +55,8 @@ func (rs *runState) apiEnv(c *check) apiclient.Env {
 		Merging:      rs.knobs.PD.Merging.Enabled(),
 		StreamFaults: rs.knobs.RPCFaults,
 		Stopped:      rs.handle.Stopped,
-		Violated:     rs.handle.Violated,
+		Property:     c.Property,
 		OnCheck:      func() { rs.countChecks(c, 1) },
-		Violate: func(calls []checker.Event, format string, args ...any) {
-			v := c.Violation(format, args...)
-			v.SetEvents(calls...)
-			rs.handle.Violate(v)
-		},
 	}
 }
 
@@ -55,40 +66,40 @@ func (cs *clients) callAPIDuringFaults(step *harness.StepRun) {
 	rng := step.Rand(0)
 	// The workload's keys begin with "k", so "a" lies before them and "z" after them.
 	base := "a"
-	pauseMax := 60 * time.Millisecond
+	pauseMax := rawCallPauseMax
 	if cs.workload.Transactions {
 		base = xrand.Pick(rng, "a", "z")
-		pauseMax = 20 * time.Millisecond
+		pauseMax = txnCallPauseMax
 	}
 
 	cs.handle.Go(cluster.ProbeNode, "api", func(p world.Proc) {
-		splits := 0
-		if step.Allows("split") {
-			splits = apiSplitsMax
-		}
-		c := apiclient.New(seededProc{Proc: p, rng: step.Rand(1)}, cs.apiEnv(checkAPI), splits)
-		c.Run(base, func() bool {
-			p.Sleep(time.Duration(rng.Int64N(int64(pauseMax))))
-			return !cs.handle.Stopped()
-		})
+		client := apiclient.New(seededProc{Proc: p, rng: rng}, cs.apiEnv(checkAPI), step.Seed, apiSplitsMax)
+		client.UseKeys(base)
+		cs.runCaller(p, step, pauseMax, client.Next)
+		client.DeleteKeys()
 	})
 }
 
-// callHealedAPI makes calls in the first, the last and a random one of regions.
-// The list must not be empty, and no other client may delete ranges in them meanwhile.
-func (pr *prober) callHealedAPI(p world.Proc, regions []nemesis.Region) {
-	c := apiclient.New(p, pr.apiEnv(checkAPI), 0 /* splits */)
-	deadline := p.Now().Add(healedCallsTimeout)
-	random := xrand.Pick(p.Rand(), regions...)
-	for i, g := range []nemesis.Region{regions[0], regions[len(regions)-1], random} {
-		base := pr.cluster.FirstKey(g) + fmt.Sprint(i)
-		if strings.Contains(base, apimodel.Marker) {
-			continue // delayed deletions may still hit the keys that were used during the faults
+// callHealedAPI makes calls in the first, the last and a random region, without pauses.
+func (sc script) callHealedAPI() {
+	all := sc.cluster.Regions()
+	regions := [healedRegions]nemesis.Region{all[0], all[len(all)-1], xrand.Pick(sc.step.Rand(0), all...)}
+	runner := sc.newRunner(sc.step.StepRun)
+	deadline := sc.w.Now().Add(healedCallsTimeout)
+	wait := sc.spawn(cluster.ProbeNode, "api", 1, func(p world.Proc, _ int) {
+		client := apiclient.New(p, sc.apiEnv(checkAPI), sc.step.Seed, 0 /* splits */)
+		for _, turn := range runner.Turns(healedRegions * healedCalls) {
+			i := (turn.Number - 1) / healedCalls
+			base := sc.cluster.FirstKey(regions[i]) + fmt.Sprint(i)
+			// Delayed deletions may still hit the keys that were used during the faults.
+			if p.Now() < deadline && !sc.hasViolation() && !strings.Contains(base, apimodel.Marker) {
+				client.UseKeys(base)
+				_ = runner.Take(turn, client.Next) // any outcome is acceptable, apart from a violation
+			}
 		}
-		calls := 0
-		c.Run(base, func() bool {
-			calls++
-			return calls <= healedCalls && p.Now() < deadline
-		})
+		client.DeleteKeys()
+	})
+	if wait(healedCallsTimeout + drainTimeout) {
+		sc.settle(checkSettles, "after generated calls")
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
+	"ordeal/harness/calls"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
@@ -69,8 +70,10 @@ const (
 // contention is the state of one such step.
 type contention struct {
 	script
-	// admin sends the requests.
+	// admin generates the admin requests.
 	admin *apiclient.AdminCaller
+	// runner performs them.
+	runner *calls.Runner
 	// began is the start of the step.
 	began world.Time
 	// length is the time over which its actions are spread.
@@ -104,6 +107,7 @@ func runContention(sc script) {
 	rng := sc.step.Rand(0)
 	c := &contention{
 		script:        sc,
+		runner:        sc.newRunner(sc.step.StepRun),
 		began:         sc.w.Now(),
 		length:        sc.knobs.Elections(contentionElections),
 		reactionsLeft: reactionsMax,
@@ -132,7 +136,7 @@ func runContention(sc script) {
 
 // newAdmin returns a caller for a few adjacent regions.
 func (c *contention) newAdmin(rng *rand.Rand) *apiclient.AdminCaller {
-	admin := &apiclient.AdminCaller{Env: c.apiEnv(checkStaleAdmin), Allows: c.allows}
+	admin := &apiclient.AdminCaller{Env: c.apiEnv(checkStaleAdmin)}
 	// Each step has its own mix. With frequent membership changes, for example, few merges are valid.
 	allowed := xslices.Filter(apiclient.AdminKinds(), func(k apiclient.AdminKind) bool { return c.allows(string(k)) })
 	for range allowed {
@@ -186,7 +190,7 @@ func (c *contention) finish(interruption int) {
 	settled := false
 	c.w.Go(cluster.ProbeNode, contentionName, func(p world.Proc) {
 		for ; !settled; p.Sleep(progressStep) {
-			c.admin.LeaveJoints(p, c.logAdminRequest)
+			c.leaveJoints(p)
 		}
 	})
 	if c.step.Performs(interruption) {
@@ -213,13 +217,21 @@ func (c *contention) start(rng *rand.Rand, request func(world.Proc)) {
 // adminRequest returns the action that sends one admin request, preferably for one of the regions.
 func (c *contention) adminRequest(preferred ...uint64) contentionAction {
 	return func(sc script, rng *rand.Rand) {
-		c.start(rng, func(p world.Proc) { c.admin.Call(p, sc.logAdminRequest, preferred...) })
+		turn := calls.Turn{Step: sc.step.Step, Number: sc.action, Rand: rng}
+		c.start(rng, func(p world.Proc) {
+			// Any outcome is acceptable, apart from a violation.
+			_ = c.runner.Take(turn, func(t calls.Turn) (calls.Call, error) { return c.admin.Next(p, t, preferred...) })
+		})
 	}
 }
 
-// logAdminRequest implements apiclient.AdminLog.
-func (sc script) logAdminRequest(family string, what phrase.Text) (end func(result string, inert bool)) {
-	return sc.step.Record(newAction(family, sc.action, what))
+// leaveJoints makes one attempt to end each joint configuration that may not end by itself.
+func (c *contention) leaveJoints(p world.Proc) {
+	for _, id := range c.admin.StuckJoints() {
+		what := phrase.Format("ends the joint configuration of %s", phrase.Region(id))
+		// After an error, the region may stay joint until the next attempt.
+		_ = c.request(noFamily, what, func() error { return c.cluster.LeaveJoint(p, id) })
+	}
 }
 
 // slotEvent is a kind of event within one interval of the step.

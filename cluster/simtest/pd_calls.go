@@ -1,7 +1,9 @@
 package simtest
 
 import (
+	"errors"
 	"math/rand/v2"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/cluster"
@@ -24,30 +26,36 @@ type pdChecks struct {
 	caller *apiclient.PDCaller
 }
 
+// pdCallPauseMax is calls.Caller.PauseMax for the requests to PD.
+const pdCallPauseMax = 100 * time.Millisecond
+
 // callPD sends generated requests to PD until the clients are stopped.
 func (pc *pdChecks) callPD(step *harness.StepRun) {
-	env := pc.apiEnv(checkPDCalls)
-	env.Violated = pc.hasViolation
-	pc.caller = apiclient.NewPDCaller(env)
 	pc.handle.Go(cluster.ProbeNode, "pd calls", func(p world.Proc) {
-		pc.caller.Run(seededProc{Proc: p, rng: step.Rand(0)})
+		pc.caller = apiclient.NewPDCaller(p, pc.apiEnv(checkPDCalls), step.Seed)
+		pc.runCaller(p, step, pdCallPauseMax, pc.caller.Next)
 	})
 }
 
 // checkRegistry sends the requests that callPD must avoid to a separate PD.
-func (pc *pdChecks) checkRegistry(rng *rand.Rand) {
-	pc.note("sends generated calls to a separate PD")
+func (pc *pdChecks) checkRegistry(step *harness.StepRun) {
 	pc.countChecks(checkPDCalls, 1)
-	if err := apiclient.CheckRegistry(rng); err != nil {
-		pc.violate(checkPDCalls, "in a separate PD without real stores: %v", err)
-	}
+	pc.must(apiclient.CheckRegistry(pc.newRunner(step), checkPDCalls.Property), "run a separate PD")
 }
 
 // undoPDCalls reverts the changes of callPD, because later checks assume the initial policy.
 func (pc *pdChecks) undoPDCalls() {
-	if pc.caller != nil {
-		pc.verifyPDServes(pc.caller.Undo)
+	if pc.caller == nil {
+		return
 	}
+	pc.verifyPDServes(func(p world.Proc) error {
+		err := pc.caller.Undo(p)
+		if v, ok := errors.AsType[*checker.Violation](err); ok {
+			pc.handle.Violate(v)
+			return nil
+		}
+		return err
+	})
 }
 
 // exerciseWithMockStores checks the decisions of a separate PD, to which mock stores report states

@@ -55,8 +55,8 @@ type prober struct{ script }
 
 // probe writes and reads in every region of the healed cluster, and reports whether all regions
 // responded correctly within the time limit.
-// The limit grows with the number of regions. One prober then also makes generated calls, and all
-// of them send requests that must be rejected.
+// The limit grows with the number of regions. The probers then send requests
+// that must be rejected.
 func (pr *prober) probe() bool {
 	var failed *checker.Violation
 	regions := pr.cluster.Regions()
@@ -80,12 +80,9 @@ func (pr *prober) probe() bool {
 				return
 			}
 		}
-		if i == 0 {
-			pr.callHealedAPI(p, share) // other probers delete ranges in their regions
-		}
 		sendMisdirected(p, share, pr.observer.inv)
 	})
-	finished := wait(limit + healedCallsTimeout + drainTimeout)
+	finished := wait(limit + drainTimeout)
 	if !finished {
 		failed = checkServes.Violation("not every region served reads and writes")
 	}

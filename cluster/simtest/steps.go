@@ -14,25 +14,29 @@ import (
 var stepKinds = []stepKind{
 	{
 		StepKind: harness.StepKind{
-			Name:   "generated-calls",
-			About:  "a client makes generated calls of the key-value API, and compares the responses with a model",
-			Stage:  nemesis.During,
-			PerRun: 0.33, // raw workloads check the common calls themselves
-			Uses:   []string{"split"},
+			Name:      "generated-calls",
+			About:     "a client makes generated calls of the key-value API, and compares the responses with a model",
+			Stage:     nemesis.During,
+			PerRun:    0.33, // raw workloads check the common calls themselves
+			Uses:      []string{"split"},
+			Selective: true,
+			Once:      true,
 		},
 		always: hasTransactions.holds,
 		run:    func(r *run, step *harness.StepRun) { r.clients.callAPIDuringFaults(step) },
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:   "pd-calls",
-			About:  "a client makes generated calls of PD's API, which also start operators",
-			Stage:  nemesis.During,
-			PerRun: 0.25,
-			Needs:  []string{"pd-operator-burst"},
-			Uses:   []string{"pd-leader-transfer"},
+			Name:      "pd-calls",
+			About:     "a client makes generated calls of PD's API, and compares the responses with a model",
+			Stage:     nemesis.During,
+			PerRun:    0.25,
+			Uses:      []string{"merge", "pd-leader-transfer", "pd-operator-burst", "evict-leader"},
+			Selective: true,
+			Once:      true,
 		},
 		requires: []precondition{hasFewRegions, hasNoJoiningStores},
+		never:    hasNoFaults,
 		run:      func(r *run, step *harness.StepRun) { r.pd.callPD(step) },
 	},
 	{
@@ -66,6 +70,17 @@ var stepKinds = []stepKind{
 		},
 		requires: []precondition{hasJoiningStores},
 		run:      func(r *run, step *harness.StepRun) { r.joining.joinStores(step) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "healed-calls",
+			About:     "a client makes generated calls in three regions, and compares the responses with a model",
+			Stage:     nemesis.After,
+			PerRun:    1,
+			Selective: true,
+			Once:      true,
+		},
+		run: func(r *run, _ *harness.StepRun) { r.script.callHealedAPI() },
 	},
 	{
 		StepKind: harness.StepKind{
@@ -185,13 +200,14 @@ var stepKinds = []stepKind{
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:   "pd-registry",
-			About:  "a separate PD receives the generated calls that would damage a real cluster",
-			Stage:  nemesis.After,
-			PerRun: 0.25,
+			Name:      "pd-registry",
+			About:     "a separate PD receives the generated calls that would damage a real cluster",
+			Stage:     nemesis.After,
+			PerRun:    0.25,
+			Selective: true,
 		},
 		never: hasNoFaults,
-		run:   func(r *run, step *harness.StepRun) { r.pd.checkRegistry(step.Rand(0)) },
+		run:   func(r *run, step *harness.StepRun) { r.pd.checkRegistry(step) },
 	},
 	{
 		// Its values are too large for the other steps to finish quickly.

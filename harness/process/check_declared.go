@@ -97,7 +97,7 @@ func (d *declaredCheck) checkOperations() error {
 				continue
 			}
 			o := byName[op.Name]
-			switch err := d.sys.operations.perform(workloads.Line{Phase: workloads.FinalPhase}, m, op); {
+			switch _, err := d.sys.operations.callOf(m, op).Do(); {
 			case err == nil:
 				o.succeeded = true
 			case errors.Is(err, workloads.ErrNoEffect):

@@ -17,7 +17,7 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 		return harness.Extension{Steps: []harness.StepKind{s.setupKind(run)}}
 	}
 	o := s.operations
-	o.prepare(run.Config().Script)
+	o.prepare()
 	quiet := &quietSteps{run: run, checks: &quietChecks{operations: o}}
 	return harness.Extension{
 		Steps:  append([]harness.StepKind{o.stepKind()}, quiet.kinds()...),

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/workloads"
 )
 
@@ -104,12 +105,13 @@ func (l *Ledger) End(e *LedgerEntry, outcome error, observed []Claim) error {
 // Contradiction returns the *checker.Violation for a later call that has observed a claim, although
 // witness refutes it.
 func (witness *LedgerEntry) Contradiction(later *LedgerEntry, seen Claim) error {
+	object := phrase.Key(seen.Object)
 	if seen.Exists {
 		return absenceProperty.Violation("%s found %s, which was absent after %s",
-			later.Description, seen.Object, witness.Description)
+			later.Description, object, witness.Description)
 	}
 	return existenceProperty.Violation("%s missed %s, which existed after %s",
-		later.Description, seen.Object, witness.Description)
+		later.Description, object, witness.Description)
 }
 
 // record ends a call that has observed some claims, and has then had all of its effects or none.

@@ -6,21 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/calls"
 	"ordeal/harness/driver"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
-	"ordeal/workloads"
 	"ordeal/world"
 )
 
 // Generated is implemented by an adapter that generates operations: calls that no workload makes,
 // such as changes of settings. Several callers perform them during the faults, and one does so
-// afterward, for the checks in quiet.go. Each operation is recorded in the log of its node.
+// afterward, for the checks in quiet.go. Each operation is an action of its step, and is also
+// noted in the log of its node.
 type Generated interface {
 	// NewGenerator returns the generator of one run, before the stores are ready, or nil for a run
 	// without operations. It must not perform I/O. r depends only on the run's seed and workload.
@@ -50,6 +53,9 @@ type Turn struct {
 	Node *Node
 	// Rand is the source of all choices. It belongs to the turn until the operation has ended.
 	Rand *rand.Rand
+	// Step is the step of the plan to which the turn belongs. Its method Allows reports whether the
+	// operation may have a given Family.
+	Step nemesis.Step
 	// Quiet is set if no other request is in progress and no fault is active, except that one store
 	// may be down; see Node.Up. The system has been restored since the faults.
 	Quiet bool
@@ -62,6 +68,12 @@ type Operation struct {
 	Name string
 	// Parameters describes the request, for logs and failures.
 	Parameters string
+	// Objects names the keys, streams or other objects of the request. Reports and shrinking prefer the
+	// operations on the objects that have failed.
+	Objects []string
+	// Family is set for an operation that acts as a fault: TransferFamily or ReplaceFamily. Such an
+	// operation is sent only if Turn.Step allows its family.
+	Family string
 	// Valid is set if the operation must succeed while a quorum is healthy. It is checked in quiet
 	// turns, where Do is repeated after an error.
 	Valid bool
@@ -70,7 +82,17 @@ type Operation struct {
 	// Do performs the operation. An error that wraps workloads.ErrNoEffect is a rejection, which
 	// must not change any view. A *checker.Violation fails the run. Other errors leave the outcome unknown.
 	Do func(ctx context.Context) error
+	// Response, unless it is nil, describes the response after Do has succeeded.
+	Response func() string
 }
+
+// The fault families of operations.
+const (
+	// TransferFamily is the family of an operation that moves or deposes a leader.
+	TransferFamily = "transfer-leader"
+	// ReplaceFamily is the family of an operation that adds, changes or removes a member or a replica.
+	ReplaceFamily = "replace-member"
+)
 
 // String returns the name and the parameters.
 func (o Operation) String() string {
@@ -85,10 +107,8 @@ const (
 	// callersPerStore is the number of callers that send operations to each store during the faults.
 	// With two, a store's operations overlap.
 	callersPerStore = 2
-	// A caller pauses for an election time divided by a power of two up to 1<<pauseShiftMax, so
-	// some operations follow each other closely.
-	pauseShiftMax = 9
-	// callerPauseMax replaces a longer election time, which would leave too few operations.
+	// A caller pauses for up to an election time. callerPauseMax replaces a longer one, which would
+	// leave too few operations.
 	callerPauseMax = 2 * time.Second
 	// operationsStream separates the random numbers of operations from others of the same seed.
 	operationsStream = 0x6f7073
@@ -96,28 +116,24 @@ const (
 	restoreElections = 8
 )
 
-// operations performs the generated operations of a run.
+// operations connects the adapter's generator to package calls.
 type operations struct {
 	sys *System
 	// rand seeds the generator, and makes the choices of the check of the setup.
 	rand *rand.Rand
 	// generator is nil if the run has no operations.
 	generator Generator
-	// script is nil unless the run follows one.
-	script *workloads.Script
 	// callers runs the callers during the faults.
 	callers repeater
-	// held is the ID of the store whose callers are suspended, or 0.
-	held atomic.Int64
+	// runner paces those callers. It is nil until they have started.
+	runner atomic.Pointer[calls.Runner]
 	// disturbedAt is the world.Time at which a quiet check has first stopped a node, or 0.
 	disturbedAt atomic.Int64
 	// unrestored is set if the latest call of restore has failed.
 	unrestored atomic.Bool
 
-	// mu guards the fields below.
+	// mu guards succeeded.
 	mu sync.Mutex
-	// performed lists the operations that have ended.
-	performed []performed
 	// succeeded counts the successes of each kind of operation that was attempted.
 	succeeded map[string]uint64
 }
@@ -127,18 +143,16 @@ func newOperations(s *System, seed uint64) *operations {
 	return &operations{sys: s, rand: rand.New(rand.NewPCG(seed, operationsStream)), succeeded: map[string]uint64{}}
 }
 
-// newRand returns an independent source of random numbers.
-func (o *operations) newRand() *rand.Rand {
-	return rand.New(rand.NewPCG(o.rand.Uint64(), operationsStream))
-}
-
-// prepare creates the generator, if the adapter has one for this run. script may be nil.
-func (o *operations) prepare(script *workloads.Script) {
-	o.script = script
+// prepare creates the generator, if the adapter has one for this run. All steps share it, because it
+// tracks the objects that they create.
+func (o *operations) prepare() {
 	if a, ok := As[Generated](o.sys.cfg.Adapter); ok {
-		o.generator = a.NewGenerator(o.sys.Stores(), o.newRand())
+		o.generator = a.NewGenerator(o.sys.Stores(), rand.New(rand.NewPCG(o.rand.Uint64(), operationsStream)))
 	}
 }
+
+// operationFamilies lists the values of Operation.Family.
+var operationFamilies = []string{TransferFamily, ReplaceFamily}
 
 // stepKind declares the step that performs operations during the faults.
 func (o *operations) stepKind() harness.StepKind {
@@ -147,146 +161,103 @@ func (o *operations) stepKind() harness.StepKind {
 		About:       "several callers send generated operations to each node",
 		Stage:       nemesis.During,
 		PerRun:      1,
+		Once:        true,
+		Uses:        operationFamilies,
+		Selective:   true,
 		Unavailable: lacking(o.generator != nil, "generated operations"),
 		Run: func(step *harness.StepRun) error {
-			o.start(step.Rand(0))
+			o.start(step)
 			return nil
 		},
 	}
 }
 
-// start starts the callers in the background. With a script, they make only its calls.
-func (o *operations) start(seeds *rand.Rand) {
-	s := o.sys
-	script := o.script
-	for caller := range callersPerStore * s.cfg.Nodes {
-		r := rand.New(rand.NewPCG(seeds.Uint64(), operationsStream))
-		if script != nil {
-			o.play(script.LinesOf("", caller, workloads.MainPhase))
-			continue
-		}
+// newRunner returns the runner of a step.
+func (o *operations) newRunner(step *harness.StepRun) *calls.Runner {
+	return calls.NewRunner(step, o.sys.findings.now, o.sys.findings.violate)
+}
+
+// start starts the callers of a step in the background.
+func (o *operations) start(step *harness.StepRun) {
+	runner := o.newRunner(step)
+	o.runner.Store(runner)
+	stores := slices.Repeat(o.sys.stores(), callersPerStore)
+	for i, m := range stores {
 		o.callers.repeat(func(ctx context.Context) string {
-			pause := min(electionMax(s.cfg.Adapter), callerPauseMax) >> r.IntN(pauseShiftMax+1)
-			if Sleep(ctx, pause) {
-				o.takeTurn(caller, r.Uint64())
-			}
+			runner.Run(calls.Caller{
+				Index:    i,
+				Count:    len(stores),
+				Node:     world.NodeID(m.ID),
+				PauseMax: min(electionMax(o.sys.cfg.Adapter), callerPauseMax),
+				Sleep:    func(d time.Duration) { Sleep(ctx, d) },
+				Stopped:  func() bool { return ctx.Err() != nil },
+				Generate: func(turn calls.Turn) (calls.Call, error) {
+					op, err := o.next(turn, m, false /* quiet */)
+					return o.callOf(m, op), err
+				},
+			})
+			<-ctx.Done()
 			return ""
 		})
 	}
 }
 
-// play starts a caller that takes the turns of a script.
-func (o *operations) play(lines []workloads.Line) {
-	origin := time.Now()
-	o.callers.repeat(func(ctx context.Context) string {
-		for _, l := range lines {
-			if Sleep(ctx, l.At-time.Since(origin)) && ctx.Err() == nil {
-				o.takeTurn(l.Client, l.Seed)
-			}
-		}
-		<-ctx.Done()
-		return ""
-	})
-}
-
-// takeTurn generates an operation from a seed and performs it, unless the caller's store is down or
-// held.
-func (o *operations) takeTurn(caller int, seed uint64) {
-	m := o.sys.stores()[caller%o.sys.cfg.Nodes]
-	if !m.isUp() || o.held.Load() == int64(m.ID) {
-		return
-	}
-	line := workloads.Line{Client: caller, Call: workloads.Call{Seed: seed}}
-	turn := performed{line: line, began: o.sys.findings.now()}
-	op, err := o.next(Turn{Node: m.Node, Rand: rand.New(rand.NewPCG(seed, operationsStream))})
-	if err == nil {
-		_ = o.performIn(turn, m, op) // any outcome is possible during faults
-	}
-}
-
-// performed is the record of an operation.
-type performed struct {
-	// line lacks its time.
-	line workloads.Line
-	// began is the start of the turn.
-	began world.Time
-	// violated is the title of the property that the operation has violated, or "".
-	violated string
-}
-
-// Operations returns the operations that have ended as lines of a script, with times relative to origin.
-func (s *System) Operations(origin world.Time, violated string) (lines []workloads.Line) {
-	o := s.operations
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	found := false
-	for _, p := range o.performed {
-		p.line.At = p.began.Sub(origin)
-		p.line.Result.Involved = !found && p.violated == violated
-		found = found || p.line.Result.Involved
-		lines = append(lines, p.line)
-	}
-	return lines
-}
-
 // hold implements harness.Extension.Hold.
-func (o *operations) hold(node world.NodeID) { o.held.Store(int64(node)) }
+func (o *operations) hold(node world.NodeID) {
+	if runner := o.runner.Load(); runner != nil {
+		runner.Hold(node)
+	}
+}
 
 // end stops the callers, audits the effects of their operations, and undoes those that would keep the
-// system from serving.
+// system from serving. Its result is that of a check.
 func (o *operations) end() error {
 	o.callers.end()
 	return o.restore()
 }
 
-// next asks the generator for an operation.
-func (o *operations) next(turn Turn) (op Operation, err error) {
+// next returns the generator's operation for a turn on a store. There is none while the store is down.
+func (o *operations) next(turn calls.Turn, m *machine, quiet bool) (op Operation, err error) {
+	if !m.isUp() {
+		return op, fmt.Errorf("%s is down", m.Name)
+	}
 	err = withTimeout(electionMax(o.sys.cfg.Adapter), func(ctx context.Context) (err error) {
-		op, err = o.generator.Next(ctx, turn)
+		op, err = o.generator.Next(ctx, Turn{Node: m.Node, Rand: turn.Rand, Step: turn.Step, Quiet: quiet})
 		return err
 	})
 	return op, err
 }
 
-// perform performs an operation of a check once. line is its origin, for the script.
-func (o *operations) perform(line workloads.Line, m *machine, op Operation) error {
-	return o.performIn(performed{line: line, began: o.sys.findings.now()}, m, op)
+// callOf returns the call that performs an operation once, and notes it in the log of its store.
+func (o *operations) callOf(m *machine, op Operation) calls.Call {
+	// The record of a call retains this function, which must not retain op.Do.
+	request := op.String()
+	describe := func() phrase.Text {
+		return phrase.Format("calls %s on %s", request, phrase.Node(world.NodeID(m.ID), m.Name))
+	}
+	do := func() (response fmt.Stringer, err error) {
+		o.sys.states.observe(m, stateOperation, op.Name)
+		sent := time.Now()
+		err = withTimeout(cmp.Or(op.Timeout, electionMax(o.sys.cfg.Adapter)), op.Do)
+		took := time.Since(sent).Round(time.Microsecond)
+		m.log.note(fmt.Sprintf(operationNote+"%s, sent %v ago: %s", request, took, calls.Outcome(nil, err)))
+		o.count(op.Name, err == nil)
+		if err == nil && op.Response != nil {
+			response = phrase.Format("%s", op.Response())
+		}
+		return response, err
+	}
+	return calls.Call{Family: op.Family, Describe: describe, Objects: world.Objects{Keys: op.Objects}, Do: do}
 }
 
-// performIn performs the operation of a turn, and records its outcome, including a violation.
-func (o *operations) performIn(turn performed, m *machine, op Operation) error {
-	o.sys.states.observe(m, stateOperation, op.Name)
-	sent := time.Now()
-	err := withTimeout(cmp.Or(op.Timeout, electionMax(o.sys.cfg.Adapter)), op.Do)
-	outcome := "ok"
-	if v, ok := errors.AsType[*checker.Violation](err); ok {
-		o.sys.findings.violate(v)
-		outcome = v.Error()
-		turn.violated = v.Check
-	} else if errors.Is(err, workloads.ErrNoEffect) {
-		outcome = "rejected: " + err.Error()
-	} else if err != nil {
-		outcome = "unknown outcome: " + err.Error()
-	}
-	m.log.note(fmt.Sprintf(operationNote+"%v, sent %v ago: %s", op, time.Since(sent).Round(time.Microsecond), outcome))
-	turn.line.Kind = workloads.CallGenerated
-	turn.line.Key = op.Name
-	turn.line.Result = workloads.CallResult{
-		Took:     o.sys.findings.now().Sub(turn.began),
-		Node:     world.NodeID(m.ID),
-		Request:  op.String(),
-		Response: outcome,
-		Inert:    errors.Is(err, workloads.ErrNoEffect),
-	}
-
+// count counts an attempt at a kind of operation.
+func (o *operations) count(name string, succeeded bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.performed = append(o.performed, turn)
-	o.succeeded[op.Name] += 0 // an operation that never succeeds is listed too
-	if err == nil {
-		o.succeeded[op.Name]++
+	o.succeeded[name] += 0 // an operation that never succeeds is listed too
+	if succeeded {
+		o.succeeded[name]++
 	}
-	return err
 }
 
 // errCrashLoop ends the attempts at Generator.Restore. The checks of recovery report the node.

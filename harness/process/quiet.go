@@ -180,7 +180,7 @@ func (q *quietChecks) checkUpgraded(before viewSet) error {
 // members.
 func (q *quietChecks) checkNewMember() error {
 	m := q.randomStore()
-	q.note(replaceFamily, "removes "+m.Name+", wipes its data, and adds it as a new member", m)
+	q.note(ReplaceFamily, "removes "+m.Name+", wipes its data, and adds it as a new member", m)
 	removals := m.Removals()
 	err := retry(q.validLimit(), q.retryInterval(), func() error {
 		m.repairMu.Lock()

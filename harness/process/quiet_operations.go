@@ -3,11 +3,12 @@ package process
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/calls"
+	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
@@ -21,7 +22,7 @@ func (q *quietChecks) checkOperations() error {
 		if err != nil {
 			return err
 		}
-		op, nextErr := q.generate(turn)
+		op, nextErr := q.next(turn.Turn, turn.store, true /* quiet */)
 		if nextErr != nil {
 			skipped = append(skipped, nextErr)
 			continue
@@ -38,8 +39,8 @@ func (q *quietChecks) checkOperations() error {
 }
 
 // checkOperation performs one operation, and returns the views after it.
-func (q *quietChecks) checkOperation(turn workloads.Line, op Operation, before viewSet) (viewSet, error) {
-	event := fmt.Sprintf("%v on %s", op, q.storeOf(turn).Name)
+func (q *quietChecks) checkOperation(turn quietTurn, op Operation, before viewSet) (viewSet, error) {
+	event := fmt.Sprintf("%v on %s", op, turn.store.Name)
 	err := q.attempt(turn, op, "all nodes were healthy")
 	switch {
 	case errors.Is(err, workloads.ErrNoEffect):
@@ -82,10 +83,10 @@ func (q *quietChecks) checkDegraded() error {
 	}
 	time.Sleep(electionMax(q.sys.cfg.Adapter))
 	for _, turn := range q.turns(degradedOperations) {
-		if q.storeOf(turn) == down {
+		if turn.store == down {
 			continue
 		}
-		op, err := q.generate(turn)
+		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
 		if err != nil {
 			continue
 		}
@@ -107,36 +108,27 @@ func (q *quietChecks) checkDegraded() error {
 	return q.awaitHealthy("operations while " + down.Name + " was down")
 }
 
-// turns returns the quiet turns of the script or, without a script, n random ones.
-func (q *quietChecks) turns(n int) (all []workloads.Line) {
-	if q.script != nil {
-		return xslices.Filter(q.script.Lines, func(l workloads.Line) bool { return l.Phase == workloads.QuietPhase })
-	}
-	for range n {
-		all = append(all, workloads.Line{
-			Phase:  workloads.QuietPhase,
-			Client: q.rand.IntN(q.sys.cfg.Nodes),
-			Call:   workloads.Call{Seed: q.rand.Uint64()},
-		})
-	}
-	return all
+// quietTurn is a turn of a quiet step.
+type quietTurn struct {
+	calls.Turn
+	// runner is that of the step.
+	runner *calls.Runner
+	// store receives the operation.
+	store *machine
 }
 
-// storeOf returns the store that receives the operation of a turn.
-func (q *quietChecks) storeOf(turn workloads.Line) *machine {
-	return q.sys.stores()[turn.Client%q.sys.cfg.Nodes]
-}
-
-// generate returns the operation of a turn.
-func (q *quietChecks) generate(turn workloads.Line) (Operation, error) {
-	r := rand.New(rand.NewPCG(turn.Seed, operationsStream))
-	return q.next(Turn{Node: q.storeOf(turn).Node, Rand: r, Quiet: true})
+// turns returns those of n turns that the current step performs.
+func (q *quietChecks) turns(n int) []quietTurn {
+	runner := q.newRunner(q.step)
+	return xslices.Map(runner.Turns(n), func(turn calls.Turn) quietTurn {
+		return quietTurn{Turn: turn, runner: runner, store: xrand.Pick(turn.Rand, q.sys.stores()...)}
+	})
 }
 
 // attempt performs an operation, and repeats it until it succeeds if it is valid. It returns nil, a
 // rejection, errUnknownOutcome, or an error that ends the check. health describes the cluster.
-func (q *quietChecks) attempt(turn workloads.Line, op Operation, health string) error {
-	m := q.storeOf(turn)
+func (q *quietChecks) attempt(turn quietTurn, op Operation, health string) error {
+	m := turn.store
 	// A slow operation must not fail because Ordeal has canceled it.
 	op.Timeout = max(op.Timeout, commandTimeout, electionMax(q.sys.cfg.Adapter))
 	deadline := time.Now().Add(q.validLimit())
@@ -145,10 +137,9 @@ func (q *quietChecks) attempt(turn workloads.Line, op Operation, health string) 
 	}
 	uncertain := false // set once any attempt may have taken effect, or may yet do so
 	for {
-		err := q.perform(turn, m, op)
-		turn.Phase = workloads.FinalPhase // a script must not list the retries as turns
+		err := turn.runner.Perform(turn.Turn, q.callOf(m, op))
 		rejected := errors.Is(err, workloads.ErrNoEffect)
-		_, violated := errors.AsType[*checker.Violation](err) // perform has recorded it
+		_, violated := errors.AsType[*checker.Violation](err) // the runner has recorded it
 		definite := err == nil || rejected
 		uncertain = uncertain || !definite
 		switch {

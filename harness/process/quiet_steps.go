@@ -12,12 +12,11 @@ import (
 	"ordeal/world"
 )
 
-// The fault families that steps use, apart from upgradeFamily.
+// The fault families that steps use, apart from upgradeFamily and those of operations.
 const (
 	killFamily    = "kill"
 	restartFamily = "restart"
 	pauseFamily   = "pause"
-	replaceFamily = "replace-member"
 )
 
 const (
@@ -64,13 +63,15 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 		{
 			Name:        "new-member",
 			About:       "an empty member replaces a node, and must arrive at the views of the others",
-			Needs:       []string{replaceFamily},
+			Needs:       []string{ReplaceFamily},
 			Unavailable: cmp.Or(views, members, spare),
 			Run:         qs.runner(q.checkNewMember),
 		},
 		{
 			Name:        "quiet-calls",
 			About:       "generated operations run one at a time, and the views are compared after each",
+			Uses:        operationFamilies,
+			Selective:   true,
 			Unavailable: operations,
 			Run:         qs.runner(q.checkOperations),
 		},
@@ -78,6 +79,8 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 			Name:        "degraded-calls",
 			About:       "generated operations run while one node is down, which must then catch up",
 			Needs:       stopping,
+			Uses:        operationFamilies,
+			Selective:   true,
 			Unavailable: cmp.Or(operations, spare),
 			Run:         qs.runner(q.checkDegraded),
 		},

@@ -171,8 +171,8 @@ func startInMemory(t *testing.T, a Adapter) *System {
 	}
 	require.NoError(t, s.startNodes())
 	t.Cleanup(func() { require.NoError(t, s.Stop()) })
-	s.operations.prepare(nil /* script */)
-	s.operations.start(s.operations.newRand())
+	s.operations.prepare()
+	s.operations.start(new(harness.StepRun))
 	time.Sleep(5 * time.Second)
 	require.NoError(t, s.operations.end())
 	return s
@@ -289,8 +289,8 @@ func TestHeldNodeReceivesNoOperations(t *testing.T) {
 		s := startInMemory(t, new(counterSystem))
 		held := s.node(1).log.Count()
 		other := s.node(2).log.Count()
+		s.operations.start(new(harness.StepRun))
 		s.operations.hold(1)
-		s.operations.start(s.operations.newRand())
 		time.Sleep(5 * time.Second)
 		require.Equal(t, held, s.node(1).log.Count())
 		require.Greater(t, s.node(2).log.Count(), other)

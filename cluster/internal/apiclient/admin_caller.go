@@ -1,8 +1,12 @@
 package apiclient
 
 import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
 	"slices"
 
+	"ordeal/harness/calls"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
@@ -13,6 +17,7 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -27,7 +32,7 @@ const (
 
 // AdminCaller sends generated admin requests to the regions of a key range, like administrators who
 // do not coordinate. The requests may be valid, invalid or stale, and are not retried. Several procs
-// may call Call at once.
+// may use a caller at once.
 //
 // The caller checks that stale requests are rejected. The invariants check the other preconditions.
 // A request may leave a region with one voter, so no disk may be damaged while the caller is in use.
@@ -38,8 +43,6 @@ type AdminCaller struct {
 	Start, End []byte
 	// Kinds lists the requests to choose from. It must not be empty.
 	Kinds []AdminKind
-	// Allows reports whether the caller may send the requests of a fault family. It must accept Kinds.
-	Allows func(family string) bool
 
 	// used lists the descriptors on which earlier requests were based.
 	used []*metapb.Region
@@ -54,16 +57,16 @@ func (c *AdminCaller) Peers() []event.Peer {
 	})
 }
 
-// Call sends one request, usually to a leader, and waits for the response. It prefers the regions
-// with the given IDs. It does nothing if no region in the range has a leader, or if it has chosen a
-// request that is not allowed.
-func (c *AdminCaller) Call(p world.Proc, log AdminLog, preferred ...uint64) {
+// Next returns the call of a turn that runs in p. It goes to a leader, unless it is unusual, and
+// prefers the regions with the given IDs. There is no call if no region in the range has a leader, or if
+// the step does not allow the request that was chosen.
+func (c *AdminCaller) Next(p world.Proc, turn calls.Turn, preferred ...uint64) (calls.Call, error) {
 	peers := c.Peers()
 	leaders := xslices.Filter(peers, func(v event.Peer) bool { return v.Leader })
 	if len(leaders) == 0 {
-		return
+		return calls.Call{}, calls.ErrNoCall
 	}
-	g := c.newGenerator(p)
+	g := c.newGenerator(p, turn.Rand)
 	receivers := xslices.Filter(leaders, func(v event.Peer) bool { return slices.Contains(preferred, v.Region.GetId()) })
 	if len(receivers) == 0 {
 		receivers = leaders
@@ -91,34 +94,35 @@ func (c *AdminCaller) Call(p world.Proc, log AdminLog, preferred ...uint64) {
 		RegionEpoch: g.region.GetRegionEpoch(),
 		Peer:        &metapb.Peer{Id: to.Peer, StoreId: uint64(to.Store)},
 	}
-	kind := c.chooseKind(p, len(leaders))
-	if !c.Allows(string(kind)) {
-		return
+	kind := c.chooseKind(turn, len(leaders))
+	if !turn.Step.Allows(string(kind)) {
+		return calls.Call{}, calls.ErrNoCall
 	}
 	req := wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, g.body(kind))
-	end := log(string(kind), describeRequest(to, req))
-	end(c.send(p, to, req))
+	return calls.Call{
+		Family:   string(kind),
+		Describe: func() phrase.Text { return describeRequest(to, req) },
+		Do:       func() (fmt.Stringer, error) { return nil, c.send(p, to, req) },
+	}, nil
 }
 
-// LeaveJoints makes one attempt to end each joint configuration that may not end by itself.
-func (c *AdminCaller) LeaveJoints(p world.Proc, log AdminLog) {
+// StuckJoints returns the IDs of the regions whose joint configurations may not end by themselves.
+func (c *AdminCaller) StuckJoints() (ids []uint64) {
 	for _, r := range c.Env.Cluster.Regions() {
 		if r.Joint && slices.Contains(c.explicit, r.ID) {
-			end := log("" /* family */, phrase.Format("ends the joint configuration of %s", phrase.Region(r.ID)))
-			if err := c.Env.Cluster.LeaveJoint(p, r.ID); err != nil {
-				end(err.Error(), false /* inert */) // the region may stay joint until the next attempt
-			}
+			ids = append(ids, r.ID)
 		}
 	}
+	return ids
 }
 
 // newGenerator returns a generator that lacks only its regions.
-func (c *AdminCaller) newGenerator(p world.Proc) *adminGenerator {
+func (c *AdminCaller) newGenerator(p world.Proc, rng *rand.Rand) *adminGenerator {
 	cluster := c.Env.Cluster
 	leaving := cluster.Decommissioning()
 	inService := func(n world.NodeID) bool { return !slices.Contains(leaving, n) }
 	return &adminGenerator{
-		rng:    p.Rand(),
+		rng:    rng,
 		stores: xslices.Select(cluster.Stores(), inService, func(n world.NodeID) uint64 { return uint64(n) }),
 		allocID: func() uint64 {
 			id, _ := cluster.AdminClient(p).AllocID() // without an ID, the request is merely invalid
@@ -132,47 +136,48 @@ func (c *AdminCaller) newGenerator(p world.Proc) *adminGenerator {
 
 // chooseKind returns the kind of the next request. It keeps the number of regions high enough for
 // merges, and low enough for requests to conflict.
-func (c *AdminCaller) chooseKind(p world.Proc, regions int) AdminKind {
-	kind := xrand.Pick(p.Rand(), c.Kinds...)
+func (c *AdminCaller) chooseKind(turn calls.Turn, regions int) AdminKind {
+	kind := xrand.Pick(turn.Rand, c.Kinds...)
 	switch {
-	case p.Rand().IntN(maintenanceOdds) == 0 || (kind == adminSplit && regions >= adminRegionsMax):
+	case turn.Rand.IntN(maintenanceOdds) == 0 || (kind == adminSplit && regions >= adminRegionsMax):
 		return adminMaintenance
-	case kind == adminMerge && regions < adminRegionsMin && c.Allows(string(adminSplit)):
-		return xrand.Pick(p.Rand(), adminMerge, adminSplit)
+	case kind == adminMerge && regions < adminRegionsMin && turn.Step.Allows(string(adminSplit)):
+		return xrand.Pick(turn.Rand, adminMerge, adminSplit)
 	}
 	return kind
 }
 
-// send sends a request to a peer and checks the response, if one arrives. It returns the result as
-// AdminLog needs it.
-func (c *AdminCaller) send(p world.Proc, to event.Peer, req *ordealpb.AdminRequest) (result string, inert bool) {
+// send sends a request to a peer and checks the response, if one arrives. It returns the error of
+// calls.Call.Do.
+func (c *AdminCaller) send(p world.Proc, to event.Peer, req *ordealpb.AdminRequest) error {
 	if req.GetChangePeerV2().GetExplicitLeave() {
 		c.explicit = append(c.explicit, to.Region.GetId())
 	}
 	resp, err := kvclient.ProcCaller(p).CallStore(world.Addr{Node: to.Store}, req, apiCallTimeout)
 	if err != nil {
-		return err.Error(), false
+		return err
 	}
 	c.Env.OnCheck()
 	regionErr, invalid, ok := wire.Errors(req, resp)
 	switch {
 	case !ok:
-		return "unexpected response", false
+		return errors.New("unexpected response")
 	case invalid != "":
-		return "rejected: " + invalid, true
+		return workloads.NoEffect(errors.New(invalid))
 	case regionErr != nil:
-		return describeRegionError(regionErr)
+		return regionRefusal(regionErr)
 	}
 	if isStaleRequest(req, to.Region.GetRegionEpoch()) {
 		epoch := req.GetContext().GetRegionEpoch()
-		c.Env.Violate(nil, "store %d executed a %s for conf_ver %d and version %d, although it already had %s",
+		return c.Env.Property.Violation(
+			"store %d executed a %s for conf_ver %d and version %d, although it already had %s",
 			to.Store, wire.Inner(req).ProtoReflect().Descriptor().Name(),
 			epoch.GetConfVer(), epoch.GetVersion(), region.Format(to.Region))
 	}
 	for _, r := range resp.GetAdmin().GetRegions() {
 		c.Env.StoreEvents.AdminReplied.Publish(event.AdminReplied{Region: r})
 	}
-	return "ok", false
+	return nil
 }
 
 // isStaleRequest reports whether req depends on a part of the epoch that is older than in applied.

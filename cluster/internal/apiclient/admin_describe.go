@@ -7,7 +7,6 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -15,11 +14,6 @@ import (
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 )
-
-// AdminLog records an admin request before it is sent. family is the name of its fault family, or ""
-// for a repair. The caller passes the result of the request to end. inert is true if the request has
-// certainly had no effect.
-type AdminLog func(family string, what phrase.Text) (end func(result string, inert bool))
 
 // describeRequest describes a request to a peer, starting with a verb.
 func describeRequest(to event.Peer, req *ordealpb.AdminRequest) phrase.Text {
@@ -81,13 +75,4 @@ func describeChange(c *ordealpb.ChangePeerRequest) phrase.Text {
 // describeEpoch formats an epoch.
 func describeEpoch(e *metapb.RegionEpoch) string {
 	return fmt.Sprintf("conf_ver %d, version %d", e.GetConfVer(), e.GetVersion())
-}
-
-// describeRegionError returns the result of a request that has received a region error, as AdminLog
-// needs it.
-func describeRegionError(e *errorpb.Error) (result string, inert bool) {
-	if e.GetUndeterminedResult() != nil {
-		return "undetermined: " + e.GetMessage(), false
-	}
-	return "rejected: " + e.GetMessage(), true
 }

@@ -1,20 +1,19 @@
 package apiclient
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apimodel"
 	"ordeal/cluster/internal/simrpc"
+	"ordeal/harness/calls"
 	"ordeal/internal/apigen"
 	"ordeal/internal/event"
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
@@ -25,8 +24,10 @@ import (
 )
 
 const (
-	// generationCallsMax is the maximum number of calls per generation.
-	generationCallsMax = 80
+	// generationTurnsMax is the maximum number of turns per generation.
+	generationTurnsMax = 80
+	// focusTurns is the mean number of consecutive turns with the same focus key.
+	focusTurns = 5
 	// candidatesMax is the maximum number of candidates for one call.
 	candidatesMax = 8
 	// apiCallTimeout is the timeout of one call.
@@ -40,12 +41,12 @@ const (
 
 // The client makes each of these choices with probability 1/N, where N is the constant.
 const (
-	// libraryOdds applies to a generation whose calls use package kvclient.
+	// libraryOdds applies to a series of turns whose calls use package kvclient.
 	libraryOdds = 3
 	// hostileOdds applies to a call that may get invalid values.
 	hostileOdds = 4
-	// refocusOdds applies to a change of the focus key before a call.
-	refocusOdds = 5
+	// splitOdds applies to a turn that splits the region, as long as the client may request splits.
+	splitOdds = 80
 	// otherAPIOdds applies to a call of the API that the cluster does not serve.
 	otherAPIOdds = 40
 	// frequentOdds applies to the choice of a call from frequentCalls.
@@ -75,8 +76,14 @@ const (
 type Client struct {
 	// env is the run that the client belongs to.
 	env Env
-	// p makes the calls, and supplies all random numbers.
+	// p makes the calls.
 	p world.Proc
+	// rand supplies the random numbers of the current turn.
+	rand *rand.Rand
+	// base begins the prefixes of all generations; see UseKeys.
+	base string
+	// generations counts the generations so far.
+	generations int
 	// cl performs library calls, and queries PD for regions and timestamps.
 	cl *kvclient.Client
 	// app sends calls through TiKV's protocol.
@@ -106,8 +113,12 @@ type Client struct {
 
 // generation is the state of one set of keys.
 type generation struct {
-	// prefix begins every key of the generation.
+	// prefix begins every key of the generation. It is "" if no generation has begun.
 	prefix string
+	// turns counts the turns of the generation.
+	turns int
+	// inaccurate is set once the model may differ from the data of a correct cluster.
+	inaccurate bool
 	// model holds the expected data under prefix.
 	model *apimodel.Model
 	// library is set if the calls use package kvclient.
@@ -123,21 +134,22 @@ type generation struct {
 	disturbed bool
 	// snapshots holds the model at each of the timestamps.
 	snapshots []*apimodel.Model
-	// executed holds the calls that a store has executed, at most generationCallsMax.
+	// executed holds the calls that a store has executed, at most generationTurnsMax.
 	executed []executedCall
 }
 
-// New returns a client that runs in p, on cluster.ProbeNode. In addition to its other calls, the
-// client requests at most splits region splits.
-func New(p world.Proc, env Env, splits int) *Client {
+// New returns a client that runs in p, on cluster.ProbeNode. seed selects the fields that it never
+// sets, and the faults of its streams. The client requests at most splits region splits. UseKeys must
+// precede its first turn.
+func New(p world.Proc, env Env, seed uint64, splits int) *Client {
 	c := &Client{
 		env:    env,
 		p:      p,
 		cl:     env.Cluster.InterruptibleClient(p),
-		app:    env.Cluster.NewApp(cluster.ProbeNode, p.Rand().Uint64(), env.StreamFaults, env.Stopped),
+		app:    env.Cluster.NewApp(cluster.ProbeNode, seed, env.StreamFaults, env.Stopped),
 		splits: splits,
 	}
-	c.gen = apigen.New(apigen.Swarm(p.Rand().Uint64()), c.pools()...)
+	c.gen = apigen.New(apigen.Swarm(seed), c.pools()...)
 	env.StoreEvents.TxnApplied.On(c.onTxnApplied)
 	for _, k := range wire.Kinds {
 		switch {
@@ -158,115 +170,131 @@ func (c *Client) onTxnApplied(e event.TxnApplied) {
 		return
 	}
 	isOwn := func(key []byte) bool { return strings.HasPrefix(string(key), c.prefix) }
-	if slices.ContainsFunc(mvcc.Keys(e.Request), isOwn) {
+	if c.prefix != "" && slices.ContainsFunc(mvcc.Keys(e.Request), isOwn) {
 		c.disturbed = true
 	}
 }
 
-// Run makes calls on keys that begin with base, as long as proceed returns true.
-// The client calls proceed before each call, so proceed may also sleep to pace it. Once proceed has
-// returned false, it must keep doing so. No other client may write keys that begin with base
-// followed by apimodel.Marker.
-func (c *Client) Run(base string, proceed func() bool) {
-	base += apimodel.Marker
-	for n := 0; proceed() && !c.env.Violated(); n++ {
-		c.generation = generation{
-			prefix:  fmt.Sprintf("%s%04d/", base, n),
-			library: xrand.OneIn(c.p.Rand(), libraryOdds),
-		}
-		c.model = apimodel.New(c.prefix, c.env.Transactions && !c.library)
-		for calls := 1; ; calls++ {
-			accurate := c.step()
-			resolvedByOthers := c.disturbed && !c.library
-			if !accurate || resolvedByOthers || calls >= generationCallsMax || !proceed() {
-				break
-			}
-		}
-		// Delete the keys of all generations so far. If this fails, the next generation tries
-		// again.
-		_, _, _ = c.keyValues().DeleteRange([]byte(base), []byte(c.prefix+"\xff"))
+// UseKeys makes the next calls use keys that begin with base. No other client may write keys that
+// begin with base followed by apimodel.Marker.
+func (c *Client) UseKeys(base string) {
+	if base += apimodel.Marker; base != c.base {
+		c.DeleteKeys()
+		c.base = base
 	}
 }
 
-// step makes one call, and reports whether the model is still accurate.
-func (c *Client) step() bool {
+// DeleteKeys ends the current generation, if there is one, and makes one attempt to delete the keys of
+// all generations with its base.
+func (c *Client) DeleteKeys() {
+	if c.prefix != "" {
+		_, _, _ = c.keyValues().DeleteRange([]byte(c.base), []byte(c.prefix+"\xff"))
+	}
+	c.generation = generation{}
+}
+
+// Next implements calls.Generator.
+func (c *Client) Next(turn calls.Turn) (calls.Call, error) {
+	c.rand = turn.Rand
+	c.continueGeneration(xrand.OneIn(turn.Sticky(generationTurnsMax), libraryOdds))
 	if probe := c.model.Probe(); probe != nil {
 		c.hostile = false
 		c.focus = string(probe.StartKey)
 		c.call = probe
-		return !c.locate() || c.callStore()
+		if !c.locate() {
+			return calls.Call{}, calls.ErrNoCall
+		}
+		return c.storeCall()
 	}
 
-	c.hostile = xrand.OneIn(c.p.Rand(), hostileOdds)
-	if c.focus == "" || xrand.OneIn(c.p.Rand(), refocusOdds) {
-		c.focus = c.ownKey()
+	c.hostile = xrand.OneIn(c.rand, hostileOdds)
+	c.focus = c.prefix + xrand.Pick(turn.Sticky(focusTurns), apiKeys...)
+	splits := xrand.OneIn(c.rand, splitOdds) && c.splits > 0 && turn.Step.Allows(string(adminSplit))
+	if c.env.Transactions {
+		if err := c.advanceTime(); err != nil {
+			return calls.Call{}, err
+		}
 	}
-	if c.env.Transactions && !c.advanceTime() {
-		return true
-	}
-	if !c.library && !c.locate() {
-		return true
+	switch {
+	case c.library:
+		c.generate()
+		return c.libraryCall(), nil
+	case !c.locate():
+		return calls.Call{}, calls.ErrNoCall
+	case splits:
+		return c.splitCall(), nil
 	}
 	c.generate()
-	if c.library {
-		return c.callLibrary()
-	}
-	return c.callStore()
+	return c.storeCall()
 }
 
-// advanceTime occasionally obtains a timestamp and switches to another transaction. It reports
-// whether there is a transaction.
-func (c *Client) advanceTime() bool {
-	if c.startTS == 0 || xrand.OneIn(c.p.Rand(), switchTxnOdds) {
-		c.startTS = c.recentTimestamp()
-	} else if !xrand.OneIn(c.p.Rand(), timestampOdds) {
-		return true
+// continueGeneration counts a turn, for which it first begins a new generation if necessary. library
+// specifies whether the turn's call uses package kvclient.
+func (c *Client) continueGeneration(library bool) {
+	resolvedByOthers := c.disturbed && !c.library
+	if c.prefix == "" || c.inaccurate || resolvedByOthers || c.turns == generationTurnsMax || c.library != library {
+		c.DeleteKeys()
+		c.prefix = fmt.Sprintf("%s%04d/", c.base, c.generations)
+		c.library = library
+		c.model = apimodel.New(c.prefix, c.env.Transactions && !library)
+		c.generations++
 	}
-	if ts, err := c.cl.Timestamp(); err == nil {
-		if err := c.model.CheckTimestamp(ts); err != nil && c.isPredictable() {
-			c.env.Violate(nil, "%v", err)
+	c.turns++
+}
+
+// advanceTime occasionally obtains a timestamp, and switches to another transaction. Unless it returns
+// an error, the generation has a transaction.
+func (c *Client) advanceTime() error {
+	if len(c.timestamps) == 0 {
+		if err := c.addTimestamp(); err != nil {
+			return err
 		}
-		c.timestamps = append(c.timestamps, ts)
-		c.snapshots = append(c.snapshots, c.model)
 	}
-	return c.startTS != 0
+	// All choices are made in any state, so that omitting a turn does not shift those of another.
+	switches := xrand.OneIn(c.rand, switchTxnOdds) || c.startTS == 0
+	advances := xrand.OneIn(c.rand, timestampOdds) || switches
+	if recent := c.recentTimestamp(); switches {
+		c.startTS = recent
+	}
+	if !advances {
+		return nil
+	}
+	if err := c.addTimestamp(); !errors.Is(err, calls.ErrNoCall) {
+		return err
+	}
+	return nil // the earlier timestamps suffice
 }
 
-// locate looks up the region of the focus key if necessary, occasionally after splitting it there,
-// and reports whether the region is known.
+// addTimestamp obtains a timestamp from PD. It returns calls.ErrNoCall if that fails, and a violation
+// if the timestamp contradicts the model.
+func (c *Client) addTimestamp() error {
+	ts, err := c.cl.Timestamp()
+	if err != nil {
+		return calls.ErrNoCall
+	}
+	c.timestamps = append(c.timestamps, ts)
+	c.snapshots = append(c.snapshots, c.model)
+	if err := c.model.CheckTimestamp(ts); err != nil && c.isPredictable() {
+		v := c.env.Property.Violation("%v", err)
+		v.Concerns.Ranges = []world.KeyRange{{Start: c.prefix, End: c.prefix + "\xff"}}
+		return v
+	}
+	return nil
+}
+
+// locate looks up the region of the focus key if necessary, and reports whether the region is known.
 func (c *Client) locate() bool {
 	key := []byte(c.focus)
 	if c.env.Transactions {
 		key = mvcc.Encode(key)
 	}
-	cached := c.region != nil && region.Contains(c.region, key)
-	if cached && c.splits > 0 && xrand.OneIn(c.p.Rand(), generationCallsMax) {
-		c.splitAtFocus()
-	}
-	if !cached {
+	if c.region == nil || !region.Contains(c.region, key) {
 		c.region, c.leader, _ = c.cl.LocateRegion(key) // the region is nil on error
 	}
 	if c.leader == nil {
 		c.region = nil
 	}
 	return c.region != nil
-}
-
-// splitAtFocus requests a split of the current region at the focus key. It keeps the cached region,
-// so that the following call may have a stale epoch.
-func (c *Client) splitAtFocus() {
-	c.splits--
-	split := &kvrpcpb.SplitRegionRequest{
-		Context: &kvrpcpb.Context{
-			RegionId:    c.region.GetId(),
-			RegionEpoch: c.region.GetRegionEpoch(),
-			Peer:        c.leader,
-		},
-		SplitKeys: [][]byte{[]byte(c.focus)},
-		IsRawKv:   !c.env.Transactions,
-	}
-	// Any outcome is allowed.
-	_, _ = c.app.Invoke(world.NodeID(c.leader.GetStoreId()), split, apiCallTimeout)
 }
 
 // span returns the range of the current region, or all keys for package kvclient.
@@ -278,97 +306,6 @@ func (c *Client) span() apimodel.Span {
 		Start: string(c.env.Cluster.UserKey(c.region.GetStartKey())),
 		End:   string(c.env.Cluster.UserKey(c.region.GetEndKey())),
 	}
-}
-
-// address fills in the context of the call, and reports whether it is deliberately wrong.
-// rpc is true if the call uses TiKV's protocol. A hostile call may get a stale or future version,
-// an unknown peer or, with that protocol, another cluster's ID. A store must reject each of these.
-func (c *Client) address(rpc bool) (wrong bool) {
-	ctx := c.call.GetContext()
-	peer := c.leader
-	if ctx.ReplicaRead && (c.hostile || apimodel.IsRead(c.call)) {
-		peer = xrand.Pick(c.p.Rand(), c.region.GetPeers()...)
-	}
-	ctx.RegionId = c.region.GetId()
-	ctx.RegionEpoch = proto.CloneOf(c.region.GetRegionEpoch())
-	ctx.Peer = proto.CloneOf(peer)
-	ctx.ClusterId = 0
-	ctx.ResolvedLocks = append(ctx.ResolvedLocks, ownCall)
-
-	n := c.p.Rand().IntN(misaddressOdds)
-	switch {
-	case !c.hostile:
-		return false
-	case n == 0:
-		ctx.RegionEpoch.Version--
-	case n == 1:
-		ctx.RegionEpoch.Version += farFuture
-	case n == 2:
-		ctx.Peer.Id += farFuture
-	case n == 3 && rpc:
-		ctx.ClusterId = farFuture
-	default:
-		return false
-	}
-	return true
-}
-
-// callStore sends the call to a store, and reports whether the model is still accurate.
-func (c *Client) callStore() bool {
-	caller := xrand.Pick(c.p.Rand(), kvclient.ProcCaller(c.p), nil) // nil selects TiKV's protocol
-	switch c.call.(type) {
-	case *kvrpcpb.RawBatchDeleteRequest, *kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawChecksumRequest:
-		caller = nil // only TiKV's protocol has these calls
-	}
-	misaddressed := c.address(caller == nil)
-	step := c.model.Step(c.call, c.span(), misaddressed)
-	if step.Forbidden {
-		return true
-	}
-
-	to := world.NodeID(c.call.GetContext().GetPeer().GetStoreId())
-	var got proto.Message // nil if no response arrives
-	var rejection string
-	var more bool
-	if caller == nil {
-		got, _ = c.app.Invoke(to, c.call, apiCallTimeout)
-	} else {
-		resp, err := caller.CallStore(world.Addr{Node: to}, c.call, apiCallTimeout)
-		if err == nil {
-			got = wire.Inner(resp)
-			rejection = resp.GetError()
-			more = resp.GetMore()
-		}
-	}
-	// Without a response, a write may still take effect at any time.
-	if got == nil {
-		c.region = nil
-		return apimodel.IsRead(c.call)
-	}
-
-	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
-	accurate := c.check(step, got, rejection, more)
-	if hint := regionErr.GetNotLeader().GetLeader(); hint != nil {
-		c.leader = hint
-	} else if regionErr != nil {
-		c.region = nil
-	}
-	outcomeKnown := regionErr == nil || region.IsDefinite(regionErr)
-	return accurate && (outcomeKnown || apimodel.IsRead(c.call))
-}
-
-// check compares a response with the model, and reports whether the model is still accurate.
-func (c *Client) check(step *apimodel.Step, got proto.Message, rejection string, more bool) bool {
-	c.env.OnCheck()
-	executed, err := step.Check(got, rejection, more)
-	if err != nil && c.isPredictable() {
-		c.violate(step, err)
-	}
-	if executed {
-		c.model = step.Next
-		c.executed = append(c.executed, executedCall{at: c.p.Now(), call: c.call, step: step})
-	}
-	return err == nil && (executed || !step.InParts)
 }
 
 // isPredictable reports whether the model must predict the current call. A direct call cannot be

@@ -4,10 +4,10 @@
 // response with a model.
 //
 // A [Client] calls stores, and checks them against package apimodel. A [PDCaller] calls PD, and
-// checks it against a model in this package. Both run in procs of the simulator, draw all random
-// numbers from their procs, and tolerate any fault. An [AdminCaller] requests splits, merges,
-// membership changes and leader transfers. [CheckRegistry] sends the requests that would damage a
-// cluster to a PD of its own.
+// checks it against a model in this package. An [AdminCaller] requests splits, merges, membership
+// changes and leader transfers. All of them are generators for package calls, run in procs of the
+// simulator, and tolerate any fault. [CheckRegistry] sends the requests that would damage a cluster to
+// a PD of its own.
 package apiclient
 
 import (
@@ -34,10 +34,8 @@ type Env struct {
 	StreamFaults simrpc.Faults
 	// Stopped reports whether the run has stopped its clients, after which streams have no faults.
 	Stopped func() bool
-	// Violated reports whether the run has failed. A client then stops making calls soon.
-	Violated func() bool
+	// Property is violated by a response that contradicts the model.
+	Property checker.Property
 	// OnCheck is called for each response that is compared with the model.
 	OnCheck func()
-	// Violate reports a response that contradicts the model, and the calls that led to it, if known.
-	Violate func(calls []checker.Event, format string, args ...any)
 }

@@ -30,16 +30,16 @@ func (c *Client) chooseKind() protoreflect.MessageType {
 	// not serve.
 	txn := false
 	if !c.library {
-		otherAPI := xrand.OneIn(c.p.Rand(), otherAPIOdds)
+		otherAPI := xrand.OneIn(c.rand, otherAPIOdds)
 		txn = c.env.Transactions != otherAPI
 	}
 	kinds := c.rawKinds
 	if txn {
 		kinds = c.txnKinds
 	}
-	kind := xrand.Pick(c.p.Rand(), kinds...).Call
-	if xrand.OneIn(c.p.Rand(), frequentOdds) {
-		kind = xrand.Pick(c.p.Rand(), frequentCalls(txn)...).ProtoReflect().Type()
+	kind := xrand.Pick(c.rand, kinds...).Call
+	if xrand.OneIn(c.rand, frequentOdds) {
+		kind = xrand.Pick(c.rand, frequentCalls(txn)...).ProtoReflect().Type()
 	}
 	return kind
 }
@@ -47,12 +47,12 @@ func (c *Client) chooseKind() protoreflect.MessageType {
 // generate generates the next call. Most random calls do nothing, so it often picks the candidate
 // for which the model predicts the greatest effect, or a refusal that the client has not provoked.
 func (c *Client) generate() {
-	if c.env.Transactions && !c.library && xrand.OneIn(c.p.Rand(), repeatOdds) {
+	if c.env.Transactions && !c.library && xrand.OneIn(c.rand, repeatOdds) {
 		writes := xslices.Filter(c.executed, func(e executedCall) bool {
 			return !apimodel.IsRead(e.call) && e.step.Effect() > 0
 		})
 		if len(writes) > 0 {
-			earlier := xrand.Pick(c.p.Rand(), writes[len(writes)-1], xrand.Pick(c.p.Rand(), writes...))
+			earlier := xrand.Pick(c.rand, writes[len(writes)-1], xrand.Pick(c.rand, writes...))
 			c.call = proto.CloneOf(earlier.call)
 			return
 		}
@@ -63,7 +63,7 @@ func (c *Client) generate() {
 	bestEffect := math.MinInt
 	for range candidatesMax {
 		c.call = kind.New().Interface().(wire.Call)
-		c.gen.Fill(c.p.Rand(), c.call)
+		c.gen.Fill(c.rand, c.call)
 		// A valid prewrite has either no actions or one for each mutation.
 		if r, ok := c.call.(*kvrpcpb.PrewriteRequest); ok && len(r.PessimisticActions) > 0 && !c.hostile {
 			r.PessimisticActions = slices.Repeat(r.PessimisticActions, len(r.Mutations))[:len(r.Mutations)]
@@ -80,18 +80,18 @@ func (c *Client) generate() {
 		}
 		// A hostile call is not meant to have an effect.
 		effective := bestEffect > 0 && !apimodel.IsRead(best)
-		if xrand.OneIn(c.p.Rand(), candidatesMax) || c.hostile || effective {
+		if xrand.OneIn(c.rand, candidatesMax) || c.hostile || effective {
 			break
 		}
 	}
 	c.call = best
-	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && bestEffect >= 0 && xrand.OneIn(c.p.Rand(), oversizeOdds) {
+	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && bestEffect >= 0 && xrand.OneIn(c.rand, oversizeOdds) {
 		c.oversize(r)
 	}
 	// A hostile call usually has several defects, of which one would hide a missing check of another.
 	r, hasMutations := best.(interface{ GetMutations() []*kvrpcpb.Mutation })
-	if hasMutations && bestEffect > 0 && xrand.OneIn(c.p.Rand(), wrongOpOdds) {
-		setWrongOp(xrand.Pick(c.p.Rand(), r.GetMutations()...))
+	if hasMutations && bestEffect > 0 && xrand.OneIn(c.rand, wrongOpOdds) {
+		setWrongOp(xrand.Pick(c.rand, r.GetMutations()...))
 	}
 }
 
@@ -107,7 +107,7 @@ func setWrongOp(m *kvrpcpb.Mutation) {
 // oversize gives a prewrite too many keys or too many bytes, although each key and value is valid.
 func (c *Client) oversize(r *kvrpcpb.PrewriteRequest) {
 	key := []byte(c.focus)
-	if xrand.OneIn(c.p.Rand(), 2) {
+	if xrand.OneIn(c.rand, 2) {
 		r.Secondaries = slices.Repeat([][]byte{key}, apimodel.KeysMax+1)
 		return
 	}

@@ -2,13 +2,19 @@ package apiclient
 
 import (
 	"errors"
+	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
+	"ordeal/cluster/internal/apimodel"
+	"ordeal/harness/calls"
+	"ordeal/internal/apigen"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/xrand"
 	"ordeal/system/kvclient"
+	"ordeal/workloads"
 )
 
 // This file performs generated raw calls with the methods of package kvclient. In a transactional
@@ -22,17 +28,28 @@ func (c *Client) keyValues() cluster.KeyValues {
 	return c.cl
 }
 
-// callLibrary performs the call, and reports whether the model is still accurate.
-func (c *Client) callLibrary() bool {
+// libraryCall returns the call that performs c.call with the library.
+func (c *Client) libraryCall() calls.Call {
+	call := c.call
+	return calls.Call{
+		ReadOnly: apimodel.IsRead(call),
+		Describe: func() phrase.Text { return phrase.Format("calls %s through the client library", describe(call)) },
+		Objects:  c.model.Step(call, c.span(), false /* misaddressed */).Objects(),
+		Do:       c.callLibrary,
+	}
+}
+
+// callLibrary implements calls.Call.Do.
+func (c *Client) callLibrary() (fmt.Stringer, error) {
 	kv := c.keyValues()
 	model := c.model
 	// Garbage collection may abort the scan of an old snapshot, but must not change its result.
 	_, isScan := c.call.(*kvrpcpb.RawScanRequest)
-	if isScan && c.env.Transactions && xrand.OneIn(c.p.Rand(), 2) {
+	if isScan && c.env.Transactions && xrand.OneIn(c.rand, 2) {
 		// The check advances the model to the snapshot's next state, which is not the current one.
 		current := c.model
 		defer func() { c.model = current }()
-		i := c.p.Rand().IntN(len(c.timestamps))
+		i := c.rand.IntN(len(c.timestamps))
 		kv = c.cl.Txn().At(c.timestamps[i])
 		model = c.snapshots[i]
 	}
@@ -41,11 +58,16 @@ func (c *Client) callLibrary() bool {
 	step := model.Step(c.call, c.span(), false /* misaddressed */)
 	switch {
 	case errors.Is(err, kvclient.ErrInvalid):
-		return c.check(step, got, err.Error(), false /* more */)
-	case err != nil || got == nil:
-		return !errors.Is(err, kvclient.ErrOutcomeUnknown)
+		return nil, c.check(step, got, err.Error(), false /* more */)
+	case errors.Is(err, kvclient.ErrOutcomeUnknown):
+		c.inaccurate = true
+		return nil, err
+	case err != nil:
+		return nil, workloads.NoEffect(err)
+	case got == nil:
+		return nil, workloads.NoEffect(errors.New("the library has no such method"))
 	}
-	return c.check(step, got, "", false /* more */)
+	return apigen.Text{Message: got}, c.check(step, got, "", false /* more */)
 }
 
 // libraryResponse performs the call, and returns its result as a response. It returns nil if there
@@ -128,7 +150,7 @@ func (c *Client) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest) (_
 	switch {
 	case r.Reverse:
 		got.Kvs, _, err = c.cl.ReverseScan(r.EndKey, r.StartKey, limit)
-	case xrand.OneIn(c.p.Rand(), 2):
+	case xrand.OneIn(c.rand, 2):
 		got.Kvs, _, err = kv.Scan(r.StartKey, r.EndKey, limit)
 	default:
 		from := r.StartKey

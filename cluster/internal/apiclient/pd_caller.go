@@ -3,31 +3,30 @@ package apiclient
 import (
 	"errors"
 	"fmt"
-	"math"
+	"math/rand/v2"
 	"slices"
-	"time"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/harness/calls"
 	"ordeal/internal/apigen"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xrand"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
 const (
-	// pdCallEvery is the pause between generated calls.
-	pdCallEvery = 20 * time.Millisecond
-	// pdUndoAfter is the number of calls after which changes are undone.
-	pdUndoAfter = 32
+	// One turn in pdUndoOdds undoes the earlier changes.
+	pdUndoOdds = 32
 	// generateTries is the number of requests that are generated in search of one that has many
 	// rules.
 	generateTries = 3
@@ -51,264 +50,164 @@ const (
 type PDCaller struct {
 	// env is the run that the caller belongs to.
 	env Env
+	// p makes the calls of the turns.
+	p world.Proc
+	// gen fills in the fields of requests; see pools.
+	gen *apigen.Generator
+	// rand supplies the random numbers of the current turn.
+	rand *rand.Rand
 	pdModel
+	// served is set if a leader has responded to the last request.
+	served bool
 	// undo lists requests that revert the changes made so far.
 	undo []*ordealpb.PDRequest
+	// undone is the number of requests in undo to which a leader has responded.
+	undone int
 }
 
-// NewPDCaller returns a caller that has made no changes yet.
-func NewPDCaller(env Env) *PDCaller {
-	return &PDCaller{env: env, pdModel: pdModel{mergesConfigured: env.Merging}}
+// NewPDCaller returns a caller whose turns run in p, on cluster.ProbeNode. seed selects the fields that
+// it never sets. Some of its changes to PD may outlast the turns; see Undo.
+func NewPDCaller(p world.Proc, env Env, seed uint64) *PDCaller {
+	c := &PDCaller{env: env, p: p, pdModel: pdModel{mergesConfigured: env.Merging}}
+	c.gen = apigen.New(apigen.Swarm(seed), c.pools()...)
+	return c
 }
 
-// Run sends requests from p, which must run on cluster.ProbeNode, until the run has stopped its
-// clients or has failed. Some changes to PD may remain afterward; see Undo.
-func (c *PDCaller) Run(p world.Proc) {
-	gen := apigen.New(apigen.Swarm(p.Rand().Uint64()), c.pools(p)...)
-	undone := 0     // the number of requests in c.undo that a leader has responded to
-	served := false // whether a leader responded to the last request
-	for n := 1; !c.env.Stopped() && !c.env.Violated(); n++ {
-		p.Sleep(pdCallEvery)
-		// During an outage, only read, because a change without a response weakens the model.
-		req := policyRequest(&ordealpb.PolicyRequest{})
-		if served {
-			req = c.generate(p, gen)
-		}
-		responded := c.send(p, req)
-		served = responded && c.initial != nil
-		if !served || n%pdUndoAfter != 0 {
-			continue
-		}
-
-		for ; undone < len(c.undo); undone++ {
-			if responded := c.send(p, c.undo[undone]); !responded {
-				break
-			}
-		}
-
-		// Any node must drop a malformed message.
-		nodes := slices.Concat(c.env.Cluster.PDs(), c.env.Cluster.Stores())
-		to := xrand.Pick(p.Rand(), nodes...)
-		malformed := append(wire.Marshal(req), 0xff)
-		c.env.World.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: to}, malformed)
+// Next implements calls.Generator.
+func (c *PDCaller) Next(turn calls.Turn) (calls.Call, error) {
+	c.rand = turn.Rand
+	// Some requests go to any member, because a deposed leader must not serve stale state.
+	to := xrand.Pick(c.rand, c.env.Cluster.PDs()...)
+	if leader := c.env.Cluster.PDLeader(); !xrand.OneIn(c.rand, anyMemberOdds) && leader != 0 {
+		to = leader
 	}
-}
-
-// pools returns the values of the fields that identify something, or that must be constrained.
-func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
-	rng := p.Rand()
-	// A value that is listed several times is more likely.
-	number := func(values ...uint64) uint64 { return xrand.Pick(rng, values...) }
-	store := func() uint64 { return uint64(xrand.Pick(rng, c.env.Cluster.Stores()...)) }
-	storeID := func() uint64 { return number(store(), store(), c.knownStore(p).GetId(), number(0, UnknownID)) }
-	known := func() *metapb.Region { return c.knownRegion(p) }
-	// upTo draws numbers on both sides of a limit.
-	upTo := func(limit uint64) func() any {
-		return func() any { return number(0, 1, 2, rng.Uint64N(limit), limit, limit+1) }
+	if err := c.readState(to); err != nil {
+		return calls.Call{}, err
 	}
-	orUnallocated := func(ts uint64) uint64 {
-		if rng.IntN(unallocatedOdds) == 0 {
-			return number(apimodel.Unallocated, math.MaxUint64)
-		}
-		return ts
+	if xrand.OneIn(c.rand, pdUndoOdds) {
+		return c.undoCall(to), nil
 	}
-	return []apigen.Pool{
-		// These messages are always set, and are filled field by field.
-		apigen.Always(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|`+
-			`\w+Request\.(store|leader)|Region\.region_epoch|Store\.state`, nil),
-		apigen.Always(`RequestHeader\.cluster_id`, func() any {
-			return number(0, 0, 0, c.clusterID, c.clusterID, c.clusterID, UnknownID)
-		}),
-		apigen.Always(`Region\.id|ChangePDMemberRequest\.remove`, func() any { return number(0, UnknownID) }),
-		apigen.Always(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.env.Cluster.PDLeader())) }),
-		apigen.Always(`Store\.id|StoreIDs\.ids|store_id|lead_from|from_store|to_store`, func() any { return storeID() }),
-		apigen.Always(`region_id|merge_into`, func() any { return known().GetId() }),
-		apigen.Always(`region_key|start_key|end_key`, func() any {
-			return xrand.Pick(rng, known().GetStartKey(), slices.Concat(known().GetEndKey(), []byte{0}))
-		}),
-		apigen.Always(`AllocIDRequest\.count`, upTo(idCountMax)),
-		apigen.Always(`count`, upTo(timestampCountMax)),
-		apigen.Always(`split_count`, upTo(region.SplitKeysMax)),
-		apigen.Always(`tolerance_percent`, upTo(tolerancePercentMax)),
-		apigen.Always(`milliseconds|hot_bytes`, func() any { return number(0, 1, 100, 1000, pauseMillisMax+1, 1<<40) }),
-		apigen.Always(`barrier_id`, func() any {
-			return []byte(xrand.Pick(rng, "", barrierPrefix+"a", barrierPrefix+"b", barrierPrefix+"c"))
-		}),
-		apigen.Always(`ttl_seconds`, func() any { return number(0, 1, 1<<40, 1<<63-1) }),
-		apigen.Always(`location_labels`, func() any { return []byte(xrand.Pick(rng, "zone", "rack", "")) }),
-		apigen.Always(`PolicyRequest\.(add|remove)|SchedulerPause\.name`, func() any {
-			name := xrand.Pick(rng, schedule.Schedulers()...).Name
-			// The nemesis owns the schedulers that evict leaders from real stores.
-			if name == string(schedule.KindGrantLeader) {
-				name = fmt.Sprint(name, "-", store())
-			}
-			return []byte(name)
-		}),
-		// Only a garbage collector that has resolved the locks may raise the GC safe point.
-		apigen.Always(`gc_safe_point`, func() any { return orUnallocated(number(0, c.points.GetGcSafePoint())) }),
-		apigen.Always(`txn_safe_point`, func() any {
-			return orUnallocated(number(0, c.points.GetTxnSafePoint(), c.points.GetTxnSafePoint()+2))
-		}),
-		// A barrier is at most about two seconds of timestamps ahead, so that garbage collection
-		// reaches it.
-		apigen.Always(`barrier_ts`, func() any {
-			justBelow := max(c.points.GetTxnSafePoint(), 1) - 1
-			return orUnallocated(justBelow + number(0, 1, 2, rng.Uint64N(1<<28), rng.Uint64N(1<<29)))
-		}),
+
+	req := c.generate(turn.Step.Allows)
+	body := wire.Inner(req)
+	call := calls.Call{
+		Family: familyOf(req),
+		Describe: func() phrase.Text {
+			return phrase.Format("calls %s on %s", describe(body), phrase.Node(to, cluster.PDName(to)))
+		},
+		Do: func() (fmt.Stringer, error) { return c.send(c.p, to, req) },
 	}
+	if id := req.GetOperator().GetRegionId(); !neverExists(id) {
+		call.Objects.Regions = []uint64{id}
+	}
+	return call, nil
 }
 
-// knownRegion returns a region from the latest scan, or an empty one.
-func (c *PDCaller) knownRegion(p world.Proc) *metapb.Region {
-	return xrand.Pick(p.Rand(), append(c.regions, &metapb.Region{})...)
-}
-
-// knownStore returns a store from the latest list, or an empty one.
-func (c *PDCaller) knownStore(p world.Proc) *metapb.Store {
-	return xrand.Pick(p.Rand(), append(c.stores, &metapb.Store{})...)
-}
-
-// template returns a request of the same kind as req that PD would accept, if random fields would
-// hardly ever yield one. Otherwise it returns nil. Since no mutation adds distinct peers, a few
-// templates already have too many.
-func (c *PDCaller) template(p world.Proc, req *ordealpb.PDRequest) proto.Message {
-	r := proto.CloneOf(c.knownRegion(p))
-	r.RegionEpoch = &metapb.RegionEpoch{Version: farFuture, ConfVer: farFuture}
-	if p.Rand().IntN(crowdedOdds) == 0 {
-		for peers := region.PeersMax + p.Rand().IntN(2); len(r.Peers) < peers; {
-			id := farFuture + uint64(len(r.Peers))
-			r.Peers = append(r.Peers, &metapb.Peer{Id: id, StoreId: id})
+// readState reads what most requests need and the model lacks. After a request without a response it
+// reads the policy, since a change during an outage would weaken the model. It returns an error unless
+// a leader serves.
+func (c *PDCaller) readState(from world.NodeID) error {
+	var reads []proto.Message
+	if !c.served || c.initial == nil {
+		reads = append(reads, &ordealpb.PolicyRequest{})
+	}
+	if len(c.stores) == 0 {
+		reads = append(reads, &pdpb.GetAllStoresRequest{})
+	}
+	if len(c.regions) == 0 {
+		reads = append(reads, &pdpb.ScanRegionsRequest{})
+	}
+	for _, read := range reads {
+		if _, err := c.send(c.p, from, wire.Wrap(&ordealpb.PDRequest{}, read)); err != nil {
+			return err
 		}
 	}
-	switch req.GetBody().(type) {
-	case *ordealpb.PDRequest_AskBatchSplit:
-		return &pdpb.AskBatchSplitRequest{Region: r, SplitCount: req.GetAskBatchSplit().GetSplitCount()}
-	case *ordealpb.PDRequest_RegionHeartbeat:
-		leader := &metapb.Peer{Id: UnknownID, StoreId: UnknownID}
-		r.Id = UnknownID
-		r.Peers = append(r.Peers, proto.CloneOf(leader))
-		return &pdpb.RegionHeartbeatRequest{Region: r, Leader: leader, Term: 1}
-	case *ordealpb.PDRequest_PutStore:
-		known := proto.CloneOf(c.knownStore(p))
-		added := &metapb.Store{Id: UnknownID, Address: "generated", Labels: known.GetLabels()}
-		return &pdpb.PutStoreRequest{Store: xrand.Pick(p.Rand(), known, known, added)}
-	case *ordealpb.PDRequest_Bootstrap:
-		store := &metapb.Store{Id: UnknownID, Address: "generated", Labels: c.knownStore(p).GetLabels()}
-		peers := []*metapb.Peer{{Id: farFuture, StoreId: UnknownID}}
-		first := &metapb.Region{Id: farFuture, RegionEpoch: r.RegionEpoch, Peers: peers}
-		return &pdpb.BootstrapRequest{Store: proto.CloneOf(store), Region: first}
+	if c.initial == nil || len(c.stores) == 0 || len(c.regions) == 0 {
+		return calls.ErrNoCall
 	}
 	return nil
 }
 
-// candidate returns a random request, which may be forbidden.
-func (c *PDCaller) candidate(p world.Proc, gen *apigen.Generator) *ordealpb.PDRequest {
-	var req *ordealpb.PDRequest
-	for range generateTries {
-		req = &ordealpb.PDRequest{}
-		gen.Fill(p.Rand(), req)
-		changesModel := req.GetPolicy() != nil || req.GetSafePoints() != nil
-		if changesModel || req.GetOperator() != nil || c.template(p, req) != nil {
-			break
-		}
+// undoCall returns the call that reverts the changes since the last such call. It also sends a malformed
+// message, which any node must drop.
+func (c *PDCaller) undoCall(to world.NodeID) calls.Call {
+	receiver := xrand.Pick(c.rand, slices.Concat(c.env.Cluster.PDs(), c.env.Cluster.Stores())...)
+	malformed := append(wire.Marshal(c.candidate()), 0xff)
+	return calls.Call{
+		Describe: func() phrase.Text {
+			return phrase.Format("sends a malformed message to node %d, and restores PD's policy and barriers", receiver)
+		},
+		Objects: world.Objects{Nodes: []world.NodeID{to, receiver}},
+		Do: func() (fmt.Stringer, error) {
+			c.env.World.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: receiver}, malformed)
+			for ; c.undone < len(c.undo); c.undone++ {
+				if err := c.revert(c.p, to, c.undo[c.undone]); err != nil {
+					return nil, err
+				}
+			}
+			return nil, nil
+		},
 	}
-	req.PdPacket = nil
-	for range mutateTries {
-		body := c.template(p, req)
-		if body == nil {
-			break
-		}
-		gen.Mutate(p.Rand(), body)
-		req = wire.Wrap(req, body)
-		if c.classify(req) != forbidden {
-			break
-		}
-	}
-	return req
 }
 
-// generate returns a request, and records how to undo it.
-// It requires that the initial policy is known.
-func (c *PDCaller) generate(p world.Proc, gen *apigen.Generator) *ordealpb.PDRequest {
-	req := c.candidate(p, gen)
-	// Most requests need known stores and regions, so lookups replace the forbidden ones.
-	if len(c.stores) == 0 || len(c.regions) == 0 || c.classify(req) == forbidden {
-		lookup := xrand.Pick[proto.Message](p.Rand(), &pdpb.GetAllStoresRequest{}, &pdpb.ScanRegionsRequest{})
-		return wire.Wrap(&ordealpb.PDRequest{}, lookup)
-	}
-	if r := req.GetPolicy().GetRules(); r != nil {
-		// Other sizes would change the number of regions for the rest of the run.
-		initial := c.initial.GetRules()
-		r.SplitBytes = initial.GetSplitBytes()
-		r.SplitKeys = initial.GetSplitKeys()
-		r.MergeBytes = initial.GetMergeBytes()
-		r.MergeKeys = initial.GetMergeKeys()
-	}
-
-	if undo := c.undoOf(req); undo != nil {
-		// Read first, or the undo would hide a wrong value. An empty request of the same kind is a
-		// read.
-		empty := wire.Inner(undo).ProtoReflect().New().Interface()
-		read := wire.Wrap(&ordealpb.PDRequest{}, empty)
-		c.undo = append(c.undo, read, undo)
-	}
-	return req
-}
-
-// undoOf returns the request that restores the initial state of whatever req changes, or nil if
-// none is needed.
-func (c *PDCaller) undoOf(req *ordealpb.PDRequest) *ordealpb.PDRequest {
-	policy := req.GetPolicy()
-	schedulers := c.initial.GetSchedulers()
-	undo := &ordealpb.PolicyRequest{}
+// familyOf returns the fault family of a request that moves leaders or replicas, or "".
+func familyOf(req *ordealpb.PDRequest) string {
+	added := req.GetPolicy().GetAdd()
 	switch {
-	case policy.GetRules() != nil:
-		undo.Change = &ordealpb.PolicyRequest_Rules{Rules: c.initial.GetRules()}
-	case policy.GetPause() != nil:
-		resume := &ordealpb.SchedulerPause{Name: policy.GetPause().GetName()}
-		undo.Change = &ordealpb.PolicyRequest_Pause{Pause: resume}
-	case slices.Contains(schedulers, policy.GetRemove()):
-		undo.Change = &ordealpb.PolicyRequest_Add{Add: policy.GetRemove()}
-	case policy.GetAdd() != "" && !slices.Contains(schedulers, policy.GetAdd()):
-		undo.Change = &ordealpb.PolicyRequest_Remove{Remove: policy.GetAdd()}
-	case req.GetSafePoints().GetBarrier() != nil:
-		// A barrier without a TTL deletes the barrier with its ID.
-		barrier := &pdpb.GCBarrierInfo{BarrierId: req.GetSafePoints().GetBarrier().GetBarrierId()}
-		return wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{Barrier: barrier})
-	default:
-		return nil
+	case req.GetOperator() != nil || added == string(schedule.KindScatter):
+		return "pd-operator-burst"
+	case req.GetTransferPdLeader() != nil:
+		return "pd-leader-transfer"
+	case strings.HasPrefix(added, string(schedule.KindGrantLeader)):
+		return "evict-leader"
+	case added == string(schedule.KindMerge):
+		return string(adminMerge)
 	}
-	return policyRequest(undo)
+	return ""
 }
 
-// policyRequest wraps req for PD. A request without a change reads the policy.
-func policyRequest(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
-	return wire.Wrap(&ordealpb.PDRequest{}, req)
-}
-
-// send sends a request and checks the response. It reports whether a leader responded.
-func (c *PDCaller) send(p world.Proc, req *ordealpb.PDRequest) bool {
-	to := c.env.Cluster.PDLeader()
-	// Some requests go to any member, because a deposed leader must not serve stale state.
-	if to == 0 || (!c.env.Stopped() && p.Rand().IntN(anyMemberOdds) == 0) {
-		to = xrand.Pick(p.Rand(), c.env.Cluster.PDs()...)
-	}
+// send sends a request to a member and checks the response. It has the results of calls.Call.Do.
+func (c *PDCaller) send(p world.Proc, to world.NodeID, req *ordealpb.PDRequest) (fmt.Stringer, error) {
 	// The response is empty if the outcome is unknown.
 	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: to}, req, apiCallTimeout)
 	c.env.OnCheck()
+	c.served = resp.GetBody() != nil
 	if problem := c.step(req, resp); problem != "" {
-		c.env.Violate(nil, "%s; request to node %d: {%v}; response: {%v}", problem, to, req, resp)
+		return nil, c.env.Property.Violation("%s; request to node %d: {%v}; response: {%v}", problem, to, req, resp)
 	}
-	return resp.GetBody() != nil
+	if !c.served {
+		return nil, errors.New("no response from a leader")
+	}
+	return pdOutcome(resp)
 }
 
-// Undo reverts all changes that Run has made. Changes that were already undone are undone again,
-// since a delayed call may have overtaken its undo. Undo returns an error if no leader responds to
-// a request; the next call then resumes with that request.
+// pdOutcome returns the results of calls.Call.Do for a leader's correct response.
+func pdOutcome(resp *ordealpb.PDResponse) (fmt.Stringer, error) {
+	if rejection := responseHeader(resp).GetError(); rejection != nil {
+		return nil, workloads.NoEffect(errors.New(rejection.GetMessage()))
+	}
+	return apigen.Text{Message: wire.Inner(resp), Omit: []protoreflect.Name{"header"}}, nil
+}
+
+// revert sends a request of c.undo. A leader may reject it, if it has nothing to revert.
+func (c *PDCaller) revert(p world.Proc, to world.NodeID, req *ordealpb.PDRequest) error {
+	if _, err := c.send(p, to, req); !errors.Is(err, workloads.ErrNoEffect) {
+		return err
+	}
+	return nil
+}
+
+// Undo reverts all changes of the caller. Changes that were already undone are undone again, since a
+// delayed call may have overtaken its undo. Undo returns a *checker.Violation for a wrong response, and
+// another error if no leader responds to a request; the next call then resumes with that request.
 func (c *PDCaller) Undo(p world.Proc) error {
 	for len(c.undo) > 0 {
-		if responded := c.send(p, c.undo[0]); !responded {
-			return errors.New("no response from a leader")
+		to := c.env.Cluster.PDLeader()
+		if to == 0 {
+			to = xrand.Pick(p.Rand(), c.env.Cluster.PDs()...)
+		}
+		if err := c.revert(p, to, c.undo[0]); err != nil {
+			return err
 		}
 		c.undo = c.undo[1:]
 	}

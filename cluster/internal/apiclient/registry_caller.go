@@ -9,9 +9,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/harness/calls"
 	"ordeal/internal/apigen"
 	"ordeal/internal/engine"
+	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -26,7 +29,7 @@ import (
 )
 
 const (
-	// registryCalls is the number of requests that CheckRegistry generates.
+	// registryCalls is the number of requests that CheckRegistry generates. One more turn follows them.
 	registryCalls = 180
 	// registryStores is the highest store ID in these requests.
 	registryStores = 5
@@ -50,7 +53,9 @@ type registryCaller struct {
 	registry
 	// w holds only the member and the caller.
 	w *sim.World
-	// rng supplies all random numbers.
+	// property is violated by a difference from the model.
+	property checker.Property
+	// rng supplies the random numbers of the setup, and then those of the current turn.
 	rng *rand.Rand
 	// gen mutates requests.
 	gen *apigen.Generator
@@ -62,13 +67,16 @@ type registryCaller struct {
 
 // CheckRegistry tests the requests that a PDCaller must not send, because they would change its
 // cluster: those that bootstrap it, and that add or remove stores and members. It starts an empty
-// PD in a world of its own, where a model can predict every outcome. It returns an error that
-// describes the first difference from the model.
-func CheckRegistry(rng *rand.Rand) error { return newRegistryCaller(rng).run() }
+// PD in a world of its own, where a model can predict every outcome. The calls end at the first
+// difference from the model, which the runner reports as a violation of the property. CheckRegistry
+// returns an error only if it cannot start or stop that PD.
+func CheckRegistry(runner *calls.Runner, property checker.Property) error {
+	return newRegistryCaller(runner.Turn(0).Rand, property).run(runner)
+}
 
 // newRegistryCaller returns a caller whose member has not started.
-func newRegistryCaller(rng *rand.Rand) *registryCaller {
-	c := &registryCaller{rng: rng, cfg: pd.DefaultConfig(), schedulersMax: schedulersMax}
+func newRegistryCaller(rng *rand.Rand, property checker.Property) *registryCaller {
+	c := &registryCaller{property: property, rng: rng, cfg: pd.DefaultConfig(), schedulersMax: schedulersMax}
 	c.replicas = xrand.Pick(rng, 1, 3)
 	c.lastSeen = map[uint64]time.Duration{}
 	c.lastMember = uint64(cluster.PDNode)
@@ -89,7 +97,7 @@ func newRegistryCaller(rng *rand.Rand) *registryCaller {
 }
 
 // run starts the member and makes all calls.
-func (c *registryCaller) run() error {
+func (c *registryCaller) run(runner *calls.Runner) error {
 	reliable := sim.NetConfig{LatencyMin: time.Microsecond, LatencyMax: time.Millisecond}
 	c.w = sim.New(sim.Config{Seed: c.rng.Uint64(), Net: reliable})
 	disk := engine.NewSimDisk()
@@ -110,19 +118,64 @@ func (c *registryCaller) run() error {
 		return []world.Actor{member}, nil
 	}
 	err := c.w.AddNode(world.Node{ID: cluster.PDNode, Name: "pd", Disk: disk, Actors: 1, Boot: boot})
+	if err != nil {
+		return errors.Join(err, c.w.Close())
+	}
 	done := false
 	c.w.Go(cluster.ProbeNode, "registry", func(p world.Proc) {
 		start := p.Now()
-		for n := 0; n < registryCalls && err == nil && p.Now().Sub(start)-c.now < registryCallTime; n++ {
-			err = errors.Join(c.disturb(p), c.check(p, c.generate()))
-		}
-		if err == nil && c.rng.IntN(registryFillOdds) == 0 {
-			err = c.fillPolicy(p)
+		next := func(turn calls.Turn) (calls.Call, error) { return c.next(p, turn) }
+		for _, turn := range runner.Turns(registryCalls + 1) {
+			isLate := p.Now().Sub(start)-c.now >= registryCallTime
+			if isLate && turn.Number <= registryCalls {
+				continue
+			}
+			if _, violated := errors.AsType[*checker.Violation](runner.Take(turn, next)); violated {
+				break
+			}
 		}
 		done = true
 	})
 	c.w.RunWhile(func() bool { return !done }, c.w.Now().Add(time.Hour))
-	return errors.Join(err, c.w.Close())
+	return c.w.Close()
+}
+
+// next implements calls.Generator for the proc p.
+func (c *registryCaller) next(p world.Proc, turn calls.Turn) (calls.Call, error) {
+	c.rng = turn.Rand
+	if turn.Number > registryCalls {
+		if !xrand.OneIn(c.rng, registryFillOdds) {
+			return calls.Call{}, calls.ErrNoCall
+		}
+		return calls.Call{
+			Describe: func() phrase.Text { return phrase.Format("adds schedulers to a separate PD until it is full") },
+			Do:       func() (fmt.Stringer, error) { return nil, c.violation(c.fillPolicy(p)) },
+		}, nil
+	}
+
+	event, err := c.disturb(p)
+	if err != nil {
+		return calls.Call{}, c.violation(err)
+	}
+	req := c.generate()
+	return calls.Call{
+		Describe: func() phrase.Text { return phrase.Format("calls %s on a separate PD%s", describe(req), event) },
+		Do: func() (fmt.Stringer, error) {
+			resp, err := c.check(p, req)
+			if err != nil {
+				return nil, c.violation(err)
+			}
+			return pdOutcome(resp)
+		},
+	}, nil
+}
+
+// violation returns the violation for a difference from the model, or nil if difference is nil.
+func (c *registryCaller) violation(difference error) error {
+	if difference == nil {
+		return nil
+	}
+	return c.property.Violation("in a separate PD without real stores: %v", difference)
 }
 
 // storeID returns the ID of a store that may be registered.
@@ -193,7 +246,8 @@ func (c *registryCaller) mutateBootstrap(req *pdpb.BootstrapRequest) {
 }
 
 // disturb occasionally pauses, crashes the member, or sends it a message that must have no effect.
-func (c *registryCaller) disturb(p world.Proc) error {
+// event describes that as the end of a sentence about the next call, or is "".
+func (c *registryCaller) disturb(p world.Proc) (event string, err error) {
 	send := func(req *ordealpb.PDRequest) {
 		c.w.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: cluster.PDNode}, wire.Marshal(req))
 	}
@@ -206,23 +260,24 @@ func (c *registryCaller) disturb(p world.Proc) error {
 	case 0:
 		p.Sleep(registryPause)
 		c.now += registryPause
+		return fmt.Sprint(", after a pause of ", registryPause), nil
 	case 1:
 		c.restart()
-		return errors.Join(c.w.Crash(cluster.PDNode), c.w.Restart(cluster.PDNode))
+		return ", after its restart", errors.Join(c.w.Crash(cluster.PDNode), c.w.Restart(cluster.PDNode))
 	case 2:
-		// A store of an incompatible build registers.
 		send(wire.Wrap(&ordealpb.PDRequest{SenderVersions: future}, &pdpb.PutStoreRequest{Store: c.newStore()}))
+		return ", after the registration of a store with an incompatible build", nil
 	case 3:
-		// A member of another cluster sends a query.
 		before, _ := c.w.Sent(cluster.PDNode, cluster.ProbeNode)
 		query := &ordealpb.PDPacket{ClusterId: c.cfg.ClusterID + 1, Question: 1}
 		send(&ordealpb.PDRequest{SenderVersions: future, PdPacket: query})
 		p.Sleep(registrySettleTime)
 		if after, _ := c.w.Sent(cluster.PDNode, cluster.ProbeNode); after != before {
-			return errors.New("the member responded to a member of another cluster")
+			return "", errors.New("the member responded to a member of another cluster")
 		}
+		return ", after a query from a member of another cluster", nil
 	}
-	return nil
+	return "", nil
 }
 
 // call sends a request. It repeats the request while the member has not elected itself.
@@ -241,24 +296,24 @@ func (c *registryCaller) call(p world.Proc, body proto.Message) (*ordealpb.PDRes
 }
 
 // check sends a request, and compares its outcome and the resulting stores with the model.
-func (c *registryCaller) check(p world.Proc, req proto.Message) error {
+func (c *registryCaller) check(p world.Proc, req proto.Message) (*ordealpb.PDResponse, error) {
 	resp, err := c.call(p, req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := c.checkOutcome(req, resp); err != nil {
-		return err
+		return nil, err
 	}
 
-	resp, err = c.call(p, &pdpb.GetAllStoresRequest{})
+	list, err := c.call(p, &pdpb.GetAllStoresRequest{})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	got := resp.GetGetAllStores().GetStores()
+	got := list.GetGetAllStores().GetStores()
 	if !slices.EqualFunc(got, c.stores, func(a, b *metapb.Store) bool { return proto.Equal(a, b) }) {
-		return fmt.Errorf("wrong stores after %T {%v}: got %v, want %v", req, req, got, c.stores)
+		return nil, fmt.Errorf("wrong stores after %T {%v}: got %v, want %v", req, req, got, c.stores)
 	}
-	return nil
+	return resp, nil
 }
 
 // checkOutcome applies a request to the model, and checks the error in its response, if any.

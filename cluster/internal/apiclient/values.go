@@ -25,12 +25,12 @@ var apiKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}
 func (c *Client) pools() []apigen.Pool {
 	// A number that is listed several times is more likely.
 	numbers := func(all ...uint64) func() any {
-		return func() any { return xrand.Pick(c.p.Rand(), all...) }
+		return func() any { return xrand.Pick(c.rand, all...) }
 	}
 	// These values make a call invalid, and package kvclient cannot send them.
 	rarely := func(invalid, valid any) func() any {
 		return func() any {
-			if !c.library && c.hostile && xrand.OneIn(c.p.Rand(), 2) {
+			if !c.library && c.hostile && xrand.OneIn(c.rand, 2) {
 				return invalid
 			}
 			return valid
@@ -45,19 +45,19 @@ func (c *Client) pools() []apigen.Pool {
 		apigen.Always("start_version|lock_ts|txn", c.startTimestamp),
 		apigen.Optional("resolved_locks|committed_locks", c.startTimestamp),
 		apigen.Always("version|max_version|current_ts", func() any {
-			if !c.library && c.hostile && xrand.OneIn(c.p.Rand(), 2) {
-				return xrand.Pick[uint64](c.p.Rand(), apimodel.Unallocated, math.MaxUint64-1)
+			if !c.library && c.hostile && xrand.OneIn(c.rand, 2) {
+				return xrand.Pick[uint64](c.rand, apimodel.Unallocated, math.MaxUint64-1)
 			}
 			return c.readTimestamp()
 		}),
 		apigen.Always("caller_start_ts", c.readTimestamp),
 		apigen.Always("use_async_commit|force_sync_commit|verify_is_primary", func() any {
-			return xrand.OneIn(c.p.Rand(), 2)
+			return xrand.OneIn(c.rand, 2)
 		}),
-		apigen.Always("try_one_pc", func() any { return xrand.OneIn(c.p.Rand(), onePhaseOdds) }),
+		apigen.Always("try_one_pc", func() any { return xrand.OneIn(c.rand, onePhaseOdds) }),
 		// A recent timestamp usually makes the store fall back to two phases.
 		apigen.Optional("max_commit_ts", func() any {
-			return xrand.Pick[any](c.p.Rand(), c.anyTimestamp(), c.recentTimestamp()+farFuture)
+			return xrand.Pick[any](c.rand, c.anyTimestamp(), c.recentTimestamp()+farFuture)
 		}),
 		apigen.Always("commit_version|status", c.commitTimestamp),
 		apigen.Optional(`\w+_ts`, c.anyTimestamp),
@@ -75,12 +75,12 @@ func (c *Client) pools() []apigen.Pool {
 }
 
 // ownKey returns a random one of the generation's keys.
-func (c *Client) ownKey() string { return c.prefix + xrand.Pick(c.p.Rand(), apiKeys...) }
+func (c *Client) ownKey() string { return c.prefix + xrand.Pick(c.rand, apiKeys...) }
 
 // key returns one of the generation's keys, or rarely an invalid key or one at the region's edge.
 func (c *Client) key() any {
 	// The first case that applies wins. At least 12 of the 20 numbers select the focus key.
-	n := c.p.Rand().IntN(20)
+	n := c.rand.IntN(20)
 	other := c.ownKey()
 	switch {
 	case c.hostile && n == 0:
@@ -100,15 +100,15 @@ func (c *Client) edge() []byte {
 	s := c.span()
 	beforeStart := s.Start[:max(len(s.Start)-1, 0)]
 	afterEnd := s.End + "\x00"
-	return []byte(xrand.Pick(c.p.Rand(), beforeStart, s.Start, s.End, s.End, afterEnd))
+	return []byte(xrand.Pick(c.rand, beforeStart, s.Start, s.End, s.End, afterEnd))
 }
 
 // bound returns one end of a range.
 func (c *Client) bound() any {
-	if !c.library && xrand.OneIn(c.p.Rand(), 4) {
-		return xrand.Pick(c.p.Rand(), c.edge(), c.edge(), nil, c.key().([]byte))
+	if !c.library && xrand.OneIn(c.rand, 4) {
+		return xrand.Pick(c.rand, c.edge(), c.edge(), nil, c.key().([]byte))
 	}
-	return []byte(xrand.Pick(c.p.Rand(), c.prefix, c.prefix+"~", c.ownKey(), c.ownKey()))
+	return []byte(xrand.Pick(c.rand, c.prefix, c.prefix+"~", c.ownKey(), c.ownKey()))
 }
 
 // value returns the value that a compare-and-swap needs to succeed, or a new one. Values that may
@@ -121,7 +121,7 @@ func (c *Client) value() any {
 
 	// The first case that applies wins, so a case that does not apply leaves its share of the 400
 	// numbers to the next.
-	n := c.p.Rand().IntN(400)
+	n := c.rand.IntN(400)
 	switch {
 	case n < 2 && c.hostile && !viaTxnClient:
 		return make([]byte, region.MaxValueSize+1)
@@ -140,13 +140,13 @@ func (c *Client) value() any {
 
 // op returns the operation of a mutation. Only a hostile call may get one that does not suit it.
 func (c *Client) op() any {
-	if c.hostile && xrand.OneIn(c.p.Rand(), 4) {
+	if c.hostile && xrand.OneIn(c.rand, 4) {
 		return nil
 	}
 	if _, ok := c.call.(*kvrpcpb.PessimisticLockRequest); ok {
 		return uint64(kvrpcpb.Op_PessimisticLock)
 	}
-	return uint64(xrand.Pick(c.p.Rand(), kvrpcpb.Op_Put, kvrpcpb.Op_Put, kvrpcpb.Op_Put,
+	return uint64(xrand.Pick(c.rand, kvrpcpb.Op_Put, kvrpcpb.Op_Put, kvrpcpb.Op_Put,
 		kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists))
 }
 
@@ -155,7 +155,7 @@ func (c *Client) recentTimestamp() uint64 {
 	if len(c.timestamps) == 0 {
 		return 0
 	}
-	age := xrand.Pick(c.p.Rand(), 0, 0, 0, 0, 1, 2, 5)
+	age := xrand.Pick(c.rand, 0, 0, 0, 0, 1, 2, 5)
 	newest := len(c.timestamps) - 1
 	return c.timestamps[max(0, newest-age)]
 }
@@ -163,30 +163,30 @@ func (c *Client) recentTimestamp() uint64 {
 // readTimestamp returns a valid timestamp for a read: a recent one, or the one for the latest
 // version.
 func (c *Client) readTimestamp() any {
-	return xrand.Pick(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
+	return xrand.Pick(c.rand, c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
 }
 
 // startTimestamp usually returns the current transaction's timestamp, and otherwise a recent one.
 func (c *Client) startTimestamp() any {
-	return xrand.Pick(c.p.Rand(), c.startTS, c.startTS, c.startTS, c.recentTimestamp())
+	return xrand.Pick(c.rand, c.startTS, c.startTS, c.startTS, c.recentTimestamp())
 }
 
 // anyTimestamp returns a timestamp at or right after one that other calls use, or the maximum.
 func (c *Client) anyTimestamp() any {
 	ts := c.recentTimestamp()
-	return xrand.Pick(c.p.Rand(), ts, ts, ts, ts+1, c.startTS, math.MaxUint64)
+	return xrand.Pick(c.rand, ts, ts, ts, ts+1, c.startTS, math.MaxUint64)
 }
 
 // commitTimestamp returns a recent timestamp or, one time in eight, 0, which means a rollback.
 // It also tries both sides of the bound in the lock of the focus key.
 func (c *Client) commitTimestamp() any {
 	ts := c.recentTimestamp()
-	if xrand.OneIn(c.p.Rand(), 8) {
+	if xrand.OneIn(c.rand, 8) {
 		return uint64(0)
 	}
 	bound := c.model.Lock(c.focus).GetMinCommitTs()
-	if bound != 0 && bound != math.MaxUint64 && xrand.OneIn(c.p.Rand(), 2) {
-		return xrand.Pick(c.p.Rand(), bound, bound, bound-1)
+	if bound != 0 && bound != math.MaxUint64 && xrand.OneIn(c.rand, 2) {
+		return xrand.Pick(c.rand, bound, bound, bound-1)
 	}
 	return ts
 }

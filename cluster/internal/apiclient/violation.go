@@ -3,8 +3,6 @@ package apiclient
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/checker"
 	"ordeal/cluster/internal/apimodel"
 	"ordeal/internal/proto/region"
@@ -23,13 +21,13 @@ type executedCall struct {
 	step *apimodel.Step
 }
 
-// violate reports that the response to the current call differs from the model. The difference comes
-// first. The events are the latest writes of the call's keys, and then the call with its context.
-func (c *Client) violate(step *apimodel.Step, difference error) {
+// violation returns the violation for a response to the current call that differs from the model. Its
+// events are the latest writes of the call's keys, and then the call with its context.
+func (c *Client) violation(step *apimodel.Step, difference error) *checker.Violation {
 	var events []checker.Event
 	for _, e := range c.executed {
 		if !apimodel.IsRead(e.call) && step.SharesKeys(e.step) {
-			text := "earlier call on these keys: " + formatCall(e.call)
+			text := "earlier call on these keys: " + describe(e.call)
 			events = append(events, checker.Event{At: e.at, Text: text})
 		}
 	}
@@ -39,14 +37,9 @@ func (c *Client) violate(step *apimodel.Step, difference error) {
 	if !c.library {
 		to = fmt.Sprintf("%s, with the context {%.300v}", region.Format(c.region), c.call.GetContext())
 	}
-	text := fmt.Sprintf("the call with the wrong response: %s to %s", formatCall(c.call), to)
+	text := fmt.Sprintf("the call with the wrong response: %s to %s", describe(c.call), to)
 	events = append(events, checker.Event{At: c.p.Now(), Text: text})
-	c.env.Violate(events, "%v, for %s", difference, c.call.ProtoReflect().Descriptor().Name())
-}
-
-// formatCall formats a call without its context, which would crowd out the keys.
-func formatCall(call wire.Call) string {
-	bare := proto.Clone(call).ProtoReflect()
-	bare.Clear(bare.Descriptor().Fields().ByName("context"))
-	return fmt.Sprintf("%s {%.500v}", bare.Descriptor().Name(), bare.Interface())
+	v := c.env.Property.Violation("%v, for %s", difference, c.call.ProtoReflect().Descriptor().Name())
+	v.SetEvents(events...)
+	return v
 }

@@ -24,7 +24,9 @@ import (
 	kv "ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
+	"ordeal/world"
 )
 
 // Marker is part of every prefix. Checks that assume well-behaved clients ignore such keys.
@@ -264,6 +266,15 @@ func (s *Step) keysIn(span Span) []string {
 	keys = slices.DeleteFunc(keys, outside)
 	s.keys = append(s.keys, keys...)
 	return keys
+}
+
+// Objects returns the keys and the range of the call. It omits keys that are too long to be stored.
+func (s *Step) Objects() (o world.Objects) {
+	o.Keys = xslices.Filter(s.keys, func(key string) bool { return len(key) <= region.MaxKeySize })
+	if s.scanned != (Span{}) && (s.scanned.End == "" || s.scanned.Start < s.scanned.End) {
+		o.Ranges = []world.KeyRange{{Start: s.scanned.Start, End: s.scanned.End}}
+	}
+	return o
 }
 
 // SharesKeys reports whether the call names or scans a key of an earlier call.

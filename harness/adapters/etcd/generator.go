@@ -12,9 +12,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/harness/calls"
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
 
@@ -56,8 +58,8 @@ type generator struct {
 	auth bool
 	// busy holds the methods of the turns during the faults, by service.
 	busy [][]method
-	// quiet holds the methods of the quiet turns, by service.
-	quiet [][]method
+	// changesMembers is set if the quiet turns concern only the members, provided that they may.
+	changesMembers bool
 	// comparesOnly is set if some transactions have comparisons and no operations.
 	comparesOnly bool
 	// objects tracks which leases, users and roles exist.
@@ -94,6 +96,8 @@ type call struct {
 	members []*pb.Member
 	// status is the status of the node before the call, or nil if the method does not depend on it.
 	status *pb.StatusResponse
+	// response is the latest response.
+	response proto.Message
 }
 
 // request returns the first request.
@@ -109,6 +113,16 @@ func (c *call) parameters() string {
 		all = append(all, "as "+c.account)
 	}
 	return strings.Join(all, "; ")
+}
+
+// objects returns the keys of the request, and the leases, users and roles that it requires or changes.
+func (c *call) objects() []string {
+	names := keysOf(operationOf(c.request()))
+	for _, claim := range slices.Concat(requirementsOf(c.request()), effectsOf(c.request())) {
+		names = append(names, claim.Object)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // String describes the call for a failure.
@@ -140,26 +154,34 @@ func (c *client) NewGenerator(stores []*process.Node, r *rand.Rand) process.Gene
 		omitted := func(m method) bool { return slices.Contains(disruptive, m.name()) && r.IntN(rareOdds) != 0 }
 		g.busy = append(g.busy, slices.DeleteFunc(slices.Clone(methods), omitted))
 	}
-	g.quiet = services()
-	if r.IntN(membershipOdds) == 0 {
-		// The other changes need a member that was added before.
-		add := methodNamed("MemberAdd")
-		g.quiet = [][]method{{add}, services()[add.Parent().Index()]}
-	}
+	g.changesMembers = r.IntN(membershipOdds) == 0
 	return g
 }
 
-// errNoCall skips a turn.
-var errNoCall = errors.New("etcd: no call is possible in this turn")
+// methodsOf returns the methods from which a turn chooses, by service. It omits the faults that the
+// turn's step does not allow.
+func (g *generator) methodsOf(turn process.Turn) (allowed [][]method) {
+	all := g.busy
+	if turn.Quiet {
+		all = services()
+	}
+	if turn.Quiet && g.changesMembers && turn.Step.Allows(process.ReplaceFamily) {
+		// The other changes need a member that was added before.
+		add := methodNamed("MemberAdd")
+		all = [][]method{{add}, services()[add.Parent().Index()]}
+	}
+	isAllowed := func(m method) bool { return m.family() == "" || turn.Step.Allows(m.family()) }
+	for _, methods := range all {
+		allowed = append(allowed, xslices.Filter(methods, isAllowed)) // each service has a read
+	}
+	return allowed
+}
 
 // Next implements process.Generator.
 func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operation, error) {
-	choices := g.busy
-	if turn.Quiet {
-		choices = g.quiet
-	}
+	choices := g.methodsOf(turn)
 	if len(choices) == 0 {
-		return process.Operation{}, errNoCall
+		return process.Operation{}, calls.ErrNoCall
 	}
 	if turn.Quiet && g.pendingLeftovers().alarms {
 		// An alarm leaves the outcome of writes unknown, which would weaken the quiet checks.
@@ -179,7 +201,15 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 		}
 		return err
 	}
-	return process.Operation{Name: c.name(), Parameters: c.parameters(), Valid: valid, Do: do}, nil
+	return process.Operation{
+		Name:       c.name(),
+		Parameters: c.parameters(),
+		Objects:    c.objects(),
+		Family:     c.family(),
+		Valid:      valid,
+		Do:         do,
+		Response:   func() string { return apigen.Text{Message: c.response}.String() },
+	}, nil
 }
 
 // choose returns a call of one of the methods. It prefers one that can succeed, because most random
@@ -198,7 +228,7 @@ func (g *generator) choose(ctx context.Context, turn process.Turn, methods []met
 			return c, nil
 		}
 	}
-	return nil, errNoCall
+	return nil, calls.ErrNoCall
 }
 
 // inspect reads the state from which the request of c is generated.
@@ -251,6 +281,7 @@ func (g *generator) perform(ctx context.Context, via *client, c *call) error {
 	floor := g.noteRevision(0)
 	entry := g.objects.Begin(c.String(), effectsOf(c.request()))
 	response, err := via.invoke(withAccount(ctx, c.account), c.method, c.requests...)
+	c.response = response
 	if err != nil && (c.isReadOnly() || errors.Is(err, errors.ErrUnsupported)) {
 		err = workloads.NoEffect(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
+	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
@@ -95,7 +96,7 @@ func TestEverythingIsGenerated(t *testing.T) {
 	for seed := range uint64(60) {
 		g := testGenerator(seed)
 		r := rand.New(rand.NewPCG(seed, 1))
-		for _, m := range slices.Concat(g.quiet...) {
+		for _, m := range slices.Concat(g.methodsOf(process.Turn{Quiet: true})...) {
 			c := testCall(t, m.name(), "")
 			c.requests = nil
 			c.Rand = r
@@ -115,6 +116,21 @@ func TestEverythingIsGenerated(t *testing.T) {
 		matches := func(p apigen.Pool) bool { return p.Matches(f) }
 		needsPool := f.Kind() != protoreflect.BoolKind && f.Enum() == nil
 		require.True(t, !needsPool || slices.ContainsFunc(pools, matches), "%s has no pool", f.FullName())
+	}
+}
+
+func TestMethodsRespectFamilies(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		for _, quiet := range []bool{false, true} {
+			turn := process.Turn{Step: nemesis.Step{Families: []string{}}, Quiet: quiet}
+			for _, methods := range testGenerator(seed).methodsOf(turn) {
+				require.NotEmpty(t, methods)
+				for _, m := range methods {
+					require.NotRegexp(t, `^(Member(Add|Remove|Update|Promote)|MoveLeader)$`, m.name())
+				}
+			}
+		}
 	}
 }
 

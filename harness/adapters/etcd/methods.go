@@ -53,6 +53,17 @@ var readOnlyMethods = regexp.MustCompile(
 // isReadOnly reports whether the method changes no view, whatever its outcome.
 func (m method) isReadOnly() bool { return readOnlyMethods.MatchString(m.name()) }
 
+// family returns the fault family of a method that changes the members or their leader, or "".
+func (m method) family() string {
+	switch {
+	case m.name() == "MoveLeader":
+		return process.TransferFamily
+	case m.Parent().Name() == "Cluster" && !m.isReadOnly():
+		return process.ReplaceFamily
+	}
+	return ""
+}
+
 // newMessage returns an empty message of etcd's API.
 func newMessage(d protoreflect.MessageDescriptor) proto.Message {
 	t, err := protoregistry.GlobalTypes.FindMessageByName(d.FullName())

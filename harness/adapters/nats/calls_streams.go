@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"ordeal/harness/process"
 	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
@@ -21,8 +22,20 @@ var streamKinds = []kind{
 	{name: "List", weight: 2, applies: (*draw).hasStream, choose: (*draw).list},
 	{name: "Purge", weight: 5, applies: (*draw).mayRemove, choose: (*draw).purge},
 	{name: "MessageDelete", weight: 8, applies: (*draw).mayRemove, choose: (*draw).deleteMessage},
-	{name: "StreamStepDown", weight: 3, applies: (*draw).mayDisturb, choose: (*draw).stepDownStream},
-	{name: "PeerChange", weight: 4, applies: (*draw).mayMove, choose: (*draw).changePeer},
+	{
+		name:    "StreamStepDown",
+		weight:  3,
+		applies: (*draw).mayDisturb,
+		choose:  (*draw).stepDownStream,
+		family:  process.TransferFamily,
+	},
+	{
+		name:    "PeerChange",
+		weight:  4,
+		applies: (*draw).mayMove,
+		choose:  (*draw).changePeer,
+		family:  process.ReplaceFamily,
+	},
 	{name: "Snapshot", weight: 2, applies: (*draw).mayDisturb, choose: (*draw).snapshot},
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"ordeal/harness/calls"
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
 	"ordeal/internal/xrand"
@@ -104,6 +105,8 @@ type kind struct {
 	weight int
 	// common is set if all runs use the kind.
 	common bool
+	// family is process.Operation.Family.
+	family string
 	// applies reports whether the objects that the call needs exist.
 	applies func(d *draw) bool
 	// choose chooses the parameters.
@@ -112,9 +115,6 @@ type kind struct {
 
 // kinds lists all kinds of operations.
 var kinds = slices.Concat(streamKinds, messageKinds, consumerKinds)
-
-// errNothingToDo skips a turn.
-var errNothingToDo = errors.New("nats: no operation applies")
 
 // Next implements process.Generator.
 func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operation, error) {
@@ -126,18 +126,21 @@ func (g *generator) Next(ctx context.Context, turn process.Turn) (process.Operat
 	d := g.newDraw(turn)
 	var candidates []*kind
 	for i, k := range kinds {
-		if k.since <= g.minor && (k.common || g.uses(k.name)) && k.applies(d) {
+		isAllowed := k.family == "" || turn.Step.Allows(k.family)
+		if isAllowed && k.since <= g.minor && (k.common || g.uses(k.name)) && k.applies(d) {
 			candidates = append(candidates, slices.Repeat([]*kind{&kinds[i]}, k.weight)...)
 		}
 	}
 	if len(candidates) == 0 {
-		return process.Operation{}, errNothingToDo
+		return process.Operation{}, calls.ErrNoCall
 	}
 	k := xrand.Pick(turn.Rand, candidates...)
 	chosen := k.choose(d)
 	op := process.Operation{
 		Name:       k.name,
 		Parameters: chosen.parameters,
+		Objects:    d.objects(),
+		Family:     k.family,
 		Valid:      chosen.valid && g.storeBytes == 0,
 		Do:         func(ctx context.Context) error { return g.withClient(ctx, turn.Node, chosen.do) },
 	}
@@ -170,6 +173,14 @@ func (g *generator) newDraw(turn process.Turn) *draw {
 		d.consumer = xrand.Pick(turn.Rand, d.stream.consumers...)
 	}
 	return d
+}
+
+// objects returns the name of the turn's stream, if it has one.
+func (d *draw) objects() []string {
+	if d.stream == nil {
+		return nil
+	}
+	return []string{d.stream.name}
 }
 
 // degraded reports whether the turn is a quiet one in which a store is down.

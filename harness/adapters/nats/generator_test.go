@@ -20,6 +20,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/adapters/internal/fakeserver"
 	"ordeal/harness/process"
+	"ordeal/nemesis"
 )
 
 var _ process.Generated = (*adapter)(nil)
@@ -45,13 +46,13 @@ func TestFieldsAreComplete(t *testing.T) {
 }
 
 // generateAll returns the operations of many runs, as if all creations succeeded.
-func generateAll(t *testing.T, minor int) string {
+func generateAll(t *testing.T, minor int, step nemesis.Step) string {
 	var all strings.Builder
 	stores := []*process.Node{{ID: 1}, {ID: 2}, {ID: 3}}
 	for seed := range uint64(30) {
 		g := newGenerator(stores, seed)
 		g.minor = minor
-		turn := process.Turn{Node: stores[0], Rand: rand.New(rand.NewPCG(seed, 0))}
+		turn := process.Turn{Node: stores[0], Step: step, Rand: rand.New(rand.NewPCG(seed, 0))}
 		for range 100 {
 			op, err := g.Next(t.Context(), turn)
 			require.NoError(t, err)
@@ -64,8 +65,8 @@ func generateAll(t *testing.T, minor int) string {
 
 func TestOperationsFitTheVersion(t *testing.T) {
 	t.Parallel()
-	newest := generateAll(t, 15)
-	oldest := generateAll(t, oldestMinor)
+	newest := generateAll(t, 15, nemesis.Step{})
+	oldest := generateAll(t, oldestMinor, nemesis.Step{})
 	for _, k := range kinds {
 		require.True(t, strings.Contains(newest, k.name+"("), k.name)
 		require.False(t, k.since > 0 && strings.Contains(oldest, k.name+"("), k.name)
@@ -73,6 +74,12 @@ func TestOperationsFitTheVersion(t *testing.T) {
 	for _, f := range slices.Concat(streamFields, consumerFields, pullFields, headerFields) {
 		require.False(t, f.since > 0 && strings.Contains(oldest, f.name), f.name)
 	}
+}
+
+func TestOperationsRespectFamilies(t *testing.T) {
+	t.Parallel()
+	all := generateAll(t, evacuationSince, nemesis.Step{Families: []string{}})
+	require.False(t, strings.Contains(all, "STEPDOWN") || strings.Contains(all, ".PEER."))
 }
 
 // TestStrictRunsExcuseNothing fails when a strict run gains a field or a call that weakens a check.

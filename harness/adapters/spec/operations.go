@@ -3,7 +3,6 @@ package spec
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/harness/calls"
 	"ordeal/harness/process"
 	"ordeal/internal/apigen"
 	"ordeal/internal/xrand"
@@ -315,7 +315,7 @@ type generator struct{ a *Adapter }
 func (g generator) Next(_ context.Context, turn process.Turn) (process.Operation, error) {
 	choices := g.a.generated(turn.Quiet)
 	if len(choices) == 0 {
-		return process.Operation{}, errors.New("no operation is declared for this turn")
+		return process.Operation{}, calls.ErrNoCall
 	}
 	return g.a.newOperation(choices[turn.Rand.IntN(len(choices))], turn, nil /* target */), nil
 }

@@ -1,0 +1,129 @@
+package calls
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// Turn is the opportunity to make one call.
+type Turn struct {
+	// Step is the step to which the turn belongs. It specifies the fault families that are allowed.
+	Step nemesis.Step
+	// Number identifies the turn within its step, counting from 1.
+	Number int
+	// Rand is the source of the turn's choices. It belongs to the turn until the call has ended.
+	Rand *rand.Rand
+}
+
+// Sticky returns random numbers that consecutive turns share, and that change after span turns on
+// average. span must be positive, and different spans yield independent numbers.
+//
+// It is for choices that make calls build on each other, such as their key. If the generator kept such
+// a choice in a variable, omitting the turn that has made it would change the calls of the next ones.
+func (t Turn) Sticky(span int) *rand.Rand {
+	for first := t.Number; ; first-- {
+		source := rand.NewPCG(t.Step.Seed^uint64(span)<<stickyShift, uint64(first))
+		if source.Uint64()%uint64(span) == 0 || first <= 1 {
+			return rand.New(source)
+		}
+	}
+}
+
+// These constants change a step's seed, to separate other random numbers from those of Turn.Rand.
+const (
+	stickyShift = 32
+	pauseMask   = 1 << 63
+)
+
+// Generator returns the call of a turn without performing it. It may read the system's state. After an
+// error the turn is skipped, and a *checker.Violation also fails the run.
+type Generator func(Turn) (Call, error)
+
+// ErrNoCall is the error of a Generator that has nothing to do in a turn.
+var ErrNoCall = errors.New("no call is possible in this turn")
+
+// Call is a request whose parameters have been chosen.
+type Call struct {
+	// Family is the fault family of a call that acts as a fault, such as "transfer-leader", or "".
+	Family string
+	// ReadOnly is set if the call changes nothing, whatever its outcome.
+	ReadOnly bool
+	// Describe returns the text of the call's action, which begins with a verb. Most calls are
+	// described only after a run has failed, so Describe must not read state that later calls change.
+	Describe func() phrase.Text
+	// Objects lists what the call concerns, in addition to the objects that its text mentions.
+	Objects world.Objects
+	// Do sends the request and checks the response, which it returns if it is worth recording. An error
+	// that wraps workloads.ErrNoEffect is a rejection, and a *checker.Violation fails the run. Other
+	// errors leave the outcome unknown.
+	Do func() (response fmt.Stringer, err error)
+}
+
+// resultMax is the number of characters at which the description of an outcome is cut.
+const resultMax = 500
+
+// Outcome describes the results of Call.Do. response may be nil.
+func Outcome(response fmt.Stringer, err error) string {
+	var text string
+	switch _, violated := errors.AsType[*checker.Violation](err); {
+	case violated:
+		text = err.Error()
+	case errors.Is(err, workloads.ErrNoEffect):
+		text = "rejected: " + err.Error()
+	case err != nil:
+		text = "unknown outcome: " + err.Error()
+	case response != nil:
+		text = "ok: " + response.String()
+	default:
+		text = "ok"
+	}
+	return fmt.Sprintf("%.*s", resultMax, text)
+}
+
+// record holds a call and its results.
+type record struct {
+	Call
+	// number is that of the call's turn.
+	number int
+	// began is the time at which the call was sent.
+	began world.Time
+	// ended is the time at which it returned, provided that hasEnded is set.
+	ended    world.Time
+	hasEnded bool
+	// response and err are the results of Call.Do.
+	response fmt.Stringer
+	err      error
+}
+
+// isInert reports whether the call has certainly changed nothing. A call that has failed the run
+// matters in any case.
+func (r *record) isInert() bool {
+	_, violated := errors.AsType[*checker.Violation](r.err)
+	return !violated && (r.ReadOnly || errors.Is(r.err, workloads.ErrNoEffect))
+}
+
+// action returns the record as an action.
+func (r *record) action() harness.Action {
+	text := r.Describe()
+	a := harness.Action{
+		At:      r.began,
+		Number:  r.number,
+		Family:  r.Family,
+		Text:    text.String(),
+		Objects: text.Objects().Union(r.Objects),
+	}
+	if r.hasEnded {
+		a.Ended = r.ended
+		a.Result = Outcome(r.response, r.err)
+		a.Inert = r.isInert()
+	}
+	return a
+}
