@@ -1,7 +1,17 @@
 package engine
 
-// chunkBytes is the size of a full chunk.
-const chunkBytes = 32 << 10
+import "sync" //tidy:sync parallel tests share the pool, whose old content is never read
+
+const (
+	// chunkBytes is the size of a full chunk.
+	chunkBytes = 32 << 10
+	// smallFileBytes is the size up to which a file takes less memory than a full chunk.
+	smallFileBytes = 4 << 10
+)
+
+// chunkPool holds the chunks of deleted files. Compactions replace files so often that new memory
+// for them would be a large part of what a run allocates.
+var chunkPool = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
 // chunks is the content of a file in memory. All chunks but the last are full, so a growing file
 // never copies its existing content. The zero value is an empty file.
@@ -41,16 +51,14 @@ func (c *chunks) writeAt(p []byte, off int) {
 		i := off / chunkBytes
 		at := off % chunkBytes
 		if i == len(*c) {
-			// The first chunk grows on demand, because most files are small.
-			var fresh []byte
-			if i > 0 {
-				fresh = make([]byte, 0, chunkBytes)
-			}
-			*c = append(*c, fresh)
+			*c = append(*c, nil)
 		}
-		// Overwrite what the chunk already has, and append the rest.
 		n := min(len(p), chunkBytes-at)
 		chunk := (*c)[i]
+		if cap(chunk) < chunkBytes && off+n > smallFileBytes {
+			chunk = append(chunkPool.Get().(*[chunkBytes]byte)[:0], chunk...)
+		}
+		// Overwrite what the chunk already has, and append the rest.
 		overwritten := copy(chunk[at:], p[:n])
 		(*c)[i] = append(chunk, p[overwritten:n]...)
 		p = p[n:]
@@ -64,4 +72,14 @@ func (c *chunks) truncate(n int) {
 	if n%chunkBytes > 0 {
 		(*c)[n/chunkBytes] = (*c)[n/chunkBytes][:n%chunkBytes]
 	}
+}
+
+// release empties the file, and lets other files reuse its memory.
+func (c *chunks) release() {
+	for _, chunk := range *c {
+		if cap(chunk) == chunkBytes {
+			chunkPool.Put((*[chunkBytes]byte)(chunk[:chunkBytes]))
+		}
+	}
+	*c = nil
 }

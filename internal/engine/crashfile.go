@@ -14,6 +14,7 @@ type file struct {
 	name       string
 	inode      *inode
 	readOffset int
+	closed     bool
 }
 
 // Read implements vfs.File.
@@ -81,7 +82,15 @@ func (f *file) Stat() (vfs.FileInfo, error) {
 }
 
 // Close implements vfs.File.
-func (f *file) Close() error { return nil }
+func (f *file) Close() error {
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	if !f.closed {
+		f.closed = true
+		f.inode.handles--
+	}
+	return nil
+}
 
 // Preallocate implements vfs.File.
 func (f *file) Preallocate(int64, int64) error { return nil }
@@ -109,6 +118,9 @@ func (d *dir) Sync() error {
 
 // SyncData implements vfs.File.
 func (d *dir) SyncData() error { return d.Sync() }
+
+// Close implements vfs.File.
+func (d *dir) Close() error { return nil }
 
 // Stat implements vfs.File.
 func (d *dir) Stat() (vfs.FileInfo, error) { return d.fs.Stat(d.path) }

@@ -29,6 +29,8 @@ type crashFS struct {
 	names map[string]*inode
 	// durable holds the entries that survive a crash. The two maps share their inodes.
 	durable map[string]*inode
+	// unlinked holds the inodes that Remove has taken a name from since the directory was synced.
+	unlinked []*inode
 	// frozen is set on power loss. Writes are then ignored, including those of a database that is
 	// being closed.
 	frozen bool
@@ -49,6 +51,8 @@ type inode struct {
 	synced int
 	// lostPages are the pages that are visible to reads but never reached the disk.
 	lostPages []page
+	// handles counts the open files of the inode.
+	handles int
 }
 
 // simDir is the path of the only directory.
@@ -76,6 +80,7 @@ func (fs *crashFS) thaw() {
 		n.revertLostPages()
 		fs.names[name] = n
 	}
+	fs.unlinked = nil
 	fs.frozen = false
 	fs.locked = false
 }
@@ -86,9 +91,33 @@ func (fs *crashFS) thaw() {
 func (fs *crashFS) syncDir() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if !fs.frozen {
-		fs.durable = maps.Clone(fs.names)
+	if fs.frozen {
+		return
 	}
+	fs.durable = maps.Clone(fs.names)
+	for _, n := range fs.unlinked {
+		if n.handles == 0 && !fs.hasName(n) {
+			n.data.release() // not even a crash can bring the file back
+		}
+	}
+	fs.unlinked = nil
+}
+
+// hasName reports whether a current directory entry refers to n. The caller must hold the mutex.
+func (fs *crashFS) hasName(n *inode) bool {
+	//tidy:maporder the result does not depend on the order
+	for _, named := range fs.names {
+		if named == n {
+			return true
+		}
+	}
+	return false
+}
+
+// openInode returns an open file of n. The caller must hold the mutex.
+func (fs *crashFS) openInode(name string, n *inode) *file {
+	n.handles++
+	return &file{fs: fs, name: name, inode: n}
 }
 
 // baseName returns the name of p within the directory. inside is false for the directory itself and
@@ -106,31 +135,42 @@ func notExistError(op, p string) error {
 func (fs *crashFS) Create(p string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	return fs.linkInode("create", p, &inode{})
+	return fs.createInode("create", p)
 }
 
-// linkInode links n into the directory. If the file system is frozen, the directory is unchanged
-// but the returned file is usable.
-func (fs *crashFS) linkInode(op, p string, n *inode) (vfs.File, error) {
+// createInode links a new inode into the directory, and opens it. The caller must hold the mutex.
+func (fs *crashFS) createInode(op, p string) (vfs.File, error) {
+	n := &inode{}
+	name, err := fs.linkInode(op, p, n)
+	if err != nil {
+		return nil, err
+	}
+	return fs.openInode(name, n), nil
+}
+
+// linkInode links n into the directory, unless the file system is frozen, and returns the base name
+// of path p. The caller must hold the mutex.
+func (fs *crashFS) linkInode(op, p string, n *inode) (string, error) {
 	name, inside := baseName(p)
 	if !inside {
-		return nil, notExistError(op, p)
+		return "", notExistError(op, p)
 	}
 	if !fs.frozen {
 		fs.names[name] = n
 	}
-	return &file{fs: fs, name: name, inode: n}, nil
+	return name, nil
 }
 
 // Open implements vfs.FS.
 func (fs *crashFS) Open(p string, opts ...vfs.OpenOption) (vfs.File, error) {
 	fs.mu.Lock()
 	n, name, err := fs.lookup("open", p)
-	fs.mu.Unlock()
 	if err != nil {
+		fs.mu.Unlock()
 		return nil, err
 	}
-	f := &file{fs: fs, name: name, inode: n}
+	f := fs.openInode(name, n)
+	fs.mu.Unlock()
 	for _, o := range opts {
 		o.Apply(f)
 	}
@@ -154,9 +194,9 @@ func (fs *crashFS) OpenReadWrite(p string, _ vfs.DiskWriteCategory, _ ...vfs.Ope
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	if n, name, err := fs.lookup("open for writing", p); err == nil {
-		return &file{fs: fs, name: name, inode: n}, nil
+		return fs.openInode(name, n), nil
 	}
-	return fs.linkInode("open for writing", p, &inode{})
+	return fs.createInode("open for writing", p)
 }
 
 // OpenDir implements vfs.FS.
@@ -168,9 +208,10 @@ func (fs *crashFS) OpenDir(p string) (vfs.File, error) {
 func (fs *crashFS) Remove(p string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	_, name, err := fs.lookup("remove", p)
+	n, name, err := fs.lookup("remove", p)
 	if err == nil && !fs.frozen {
 		delete(fs.names, name)
+		fs.unlinked = append(fs.unlinked, n)
 	}
 	return err
 }
