@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync" //tidy:sync real processes print at any time
 	"time"
+	"unicode/utf8"
 
 	"ordeal/world"
 )
@@ -33,14 +34,42 @@ type Line struct {
 func (l Line) Message() string { return strings.TrimSpace(l.Event + " " + l.Text) }
 
 // String formats the line in columns: time, node, region (only for an event) and message.
-func (l Line) String() string {
-	region := ""
+func (l Line) String() string { return string(l.appendTo(nil)) }
+
+// The widths of the columns of a line, in characters.
+const (
+	timeWidth   = 11
+	nodeWidth   = 4
+	regionWidth = 12
+)
+
+// appendTo appends the result of String to b. It avoids package fmt, because every run formats
+// thousands of lines.
+func (l Line) appendTo(b []byte) []byte {
+	seconds := strconv.FormatFloat(l.At.Seconds(), 'f', 6, 64)
+	b = appendSpaces(b, timeWidth-len(seconds))
+	b = appendColumn(b, seconds, 0)
+	b = appendColumn(b, l.Node, nodeWidth)
 	if l.Region != 0 {
-		region = fmt.Sprintf("region %-5d ", l.Region)
+		b = appendColumn(b, "region "+strconv.FormatUint(l.Region, 10), regionWidth)
 	} else if l.Event != "" {
-		region = fmt.Sprintf("%-12s ", "-")
+		b = appendColumn(b, "-", regionWidth)
 	}
-	return fmt.Sprintf("%11.6f %-4s %s%s", l.At.Seconds(), l.Node, region, l.Message())
+	return append(b, l.Message()...)
+}
+
+// appendColumn appends text, which it pads to the given width, and a separating space.
+func appendColumn(b []byte, text string, width int) []byte {
+	padding := max(0, width-utf8.RuneCountInString(text))
+	return appendSpaces(append(b, text...), padding+1)
+}
+
+// appendSpaces appends n spaces, or none if n is negative.
+func appendSpaces(b []byte, n int) []byte {
+	for range n {
+		b = append(b, ' ')
+	}
+	return b
 }
 
 // textMax is the number of bytes of a line's text that are kept in memory.
@@ -107,7 +136,8 @@ func (w *Writer) Add(l Line) {
 	switch {
 	case w.file == nil:
 	case l.Event != "":
-		fmt.Fprintln(w.out, l)
+		line := append(l.appendTo(w.out.AvailableBuffer()), '\n')
+		_, _ = w.out.Write(line) // the buffer keeps the error for Close
 	default:
 		fmt.Fprintf(w.out, "%10.3f %s\n", l.At.Seconds(), l.Text)
 		_ = w.out.Flush() // the buffer keeps the error for Close
