@@ -27,6 +27,7 @@ import (
 	"ordeal/internal/browsertest"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/results"
+	"ordeal/world"
 )
 
 func TestMain(m *testing.M) {
@@ -457,11 +458,11 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 func failureReport(t *testing.T) []byte {
 	const at = 5e9 // nanoseconds
 	v := checker.Violation{
-		Check:   "two leaders in one term",
-		At:      at,
-		Regions: []uint64{7},
-		Message: "store 1 and store 2 lead region 7 in term 5",
-		Events:  []checker.Event{{At: at, Text: "store 2 was elected"}},
+		Check:    "two leaders in one term",
+		At:       at,
+		Concerns: world.Objects{Regions: []uint64{7}},
+		Message:  "store 1 and store 2 lead region 7 in term 5",
+		Events:   []checker.Event{{At: at, Text: "store 2 was elected"}},
 	}
 	d := report.Data{
 		Workload:   "register",
