@@ -29,22 +29,23 @@ func (tr *triage) revealHidden() error {
 // diagnoseAllKeys checks an abridged history again without the limits, unless one of its diagnosed
 // violations is new.
 func (tr *triage) diagnoseAllKeys(t *traffic) error {
+	histories := tr.verdict.histories
 	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
 	isNew := func(v checker.Violation) bool { return isOwn(v) && !isUndiagnosed(v) && tr.isNew(v) }
-	if !t.abridged || slices.ContainsFunc(tr.verdict.histories.result.Violations, isNew) {
+	if !t.abridged || slices.ContainsFunc(histories.result.Violations, isNew) {
 		return nil
 	}
-	result, err := tr.verdict.histories.checkTraffic(t, checker.Options{Engine: tr.verdict.histories.engine, AllKeys: true})
+	result, err := histories.checkTraffic(t, checker.Options{Engine: histories.engine, AllKeys: true})
 	if err != nil {
 		return err
 	}
-	tr.verdict.histories.explain(t, &result)
+	histories.explain(t, &result)
 	t.addRequests(result.Violations)
 
-	diagnosed := slices.DeleteFunc(tr.verdict.histories.result.Violations, func(v checker.Violation) bool {
+	diagnosed := slices.DeleteFunc(histories.result.Violations, func(v checker.Violation) bool {
 		return isOwn(v) && isUndiagnosed(v)
 	})
-	tr.verdict.histories.result.Violations = tr.appendDistinct(diagnosed, result.Violations)
+	histories.result.Violations = tr.appendDistinct(diagnosed, result.Violations)
 	return nil
 }
 

@@ -73,14 +73,14 @@ func (p *player) performAll(tasks []task) {
 
 // perform performs a task, and records its result.
 func (p *player) perform(t task) {
-	if err := p.judge(t.run()); err != nil || t.name != "" {
+	if err := p.recordViolation(t.run()); err != nil || t.name != "" {
 		p.verdict.endCheck(cmp.Or(t.name, unnamedCheck), err)
 	}
 }
 
-// judge records the violation that the result of a check or a step stands for, and then returns
-// ErrViolated. It returns any other result as it is.
-func (p *player) judge(result error) error {
+// recordViolation records the violation that the result of a check or a step stands for, and then
+// returns ErrViolated. It returns any other result as it is.
+func (p *player) recordViolation(result error) error {
 	v, isViolation := errors.AsType[*checker.Violation](result)
 	switch {
 	case errors.Is(result, ErrViolated):
@@ -107,7 +107,7 @@ func (p *player) startSteps() {
 	for _, step := range p.record.steps {
 		var err error
 		if step.Stage == nemesis.During {
-			err = p.judge(p.runStep(step))
+			err = p.recordViolation(p.runStep(step))
 		} else if p.cfg.Unhealed {
 			err = p.omitStep(step, "the run ends without healing")
 		}

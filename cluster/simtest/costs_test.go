@@ -79,7 +79,15 @@ func TestRegionsOfSeveralMiB(t *testing.T) {
 }
 
 func TestRunsEndSoonAfterAViolation(t *testing.T) {
-	r := newRun(Config{Workload: "register", Seed: 2, Duration: time.Minute, Stores: 3, Replicas: 3, Regions: 3, Clients: 2})
+	r := newRun(Config{
+		Workload: "register",
+		Seed:     2,
+		Duration: time.Minute,
+		Stores:   3,
+		Replicas: 3,
+		Regions:  3,
+		Clients:  2,
+	})
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	r.w.After(time.Second, func() { r.violate(checkServes, "injected violation") })
