@@ -31,7 +31,8 @@ var constantLimits = map[string]string{
 	"an estimate, threshold or retry count that divides no work into parts": `
 		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax
 		weightUnit newStoreBytes receivingSnapshotsMax TimeoutFactorMax`,
-	"bounds a random sample, which no later step resumes": `regionsScannedMax candidatesMax sourcesMax targetsMax`,
+	"the initial capacity of a buffer, which changes no result": `envelopesMax typicalBytes`,
+	"bounds a random sample, which no later step resumes":       `regionsScannedMax candidatesMax sourcesMax targetsMax`,
 }
 
 // TestLimitsAreConfigurable rejects constants that are named or written like a size or a limit.
