@@ -68,9 +68,9 @@ type outage struct {
 	subject phrase.Text
 	// nodes lists the nodes through which they were read. It is empty if clients may use any node.
 	nodes []phrase.Text
-	// lastServed is the end of the last successful operation on the keys, or 0 if there was none.
+	// lastServed is the end of the last successful read of the keys, or 0 if there was none.
 	lastServed world.Time
-	// since is the start of the first operation after it or, if the history has none, of the final reads.
+	// since is the start of the first read after it, or that of the final reads if it is earlier.
 	since world.Time
 }
 
@@ -178,25 +178,30 @@ func listFirst(items []phrase.Text) phrase.Text {
 	return phrase.Join(items, ", ")
 }
 
-// lastService returns the fields lastServed and since of an outage in a range.
+// lastService returns the fields lastServed and since of an outage in a range. If a get has failed there,
+// only gets count, because a system may still accept writes that it cannot read.
 func (r *finalReader) lastService(keys world.KeyRange) (lastServed, since world.Time) {
-	var failures []world.Time
+	var ops []*checker.Op
 	for _, recorder := range r.history {
-		for _, o := range recorder.Since(0) {
-			switch {
-			case o.Kind == checker.Scan || !keys.Contains(o.Key) || !r.hasReceived(o):
-			case o.Outcome == checker.Ok:
-				lastServed = max(lastServed, o.Return)
-			default:
-				failures = append(failures, o.Invoke)
-			}
+		ops = append(ops, xslices.Filter(recorder.Since(0), func(o *checker.Op) bool {
+			return o.Kind != checker.Scan && keys.Contains(o.Key) && r.hasReceived(o)
+		})...)
+	}
+	if slices.ContainsFunc(ops, func(o *checker.Op) bool { return o.Kind == checker.Get && o.Outcome != checker.Ok }) {
+		ops = xslices.Filter(ops, func(o *checker.Op) bool { return o.Kind == checker.Get })
+	}
+	for _, o := range ops {
+		if o.Outcome == checker.Ok {
+			lastServed = max(lastServed, o.Return)
 		}
 	}
-	failures = slices.DeleteFunc(failures, func(at world.Time) bool { return at < lastServed })
-	if len(failures) == 0 {
-		return lastServed, max(lastServed, r.began)
+	since = max(lastServed, r.began)
+	for _, o := range ops {
+		if o.Outcome != checker.Ok && o.Invoke >= lastServed {
+			since = min(since, o.Invoke)
+		}
 	}
-	return lastServed, slices.Min(failures)
+	return lastServed, since
 }
 
 // hasReceived reports whether an operation was sent to the reader's node, if it has one.
@@ -245,7 +250,7 @@ func dateOutages(v *checker.Violation, outages []outage) {
 	shown := outages[:min(len(outages), outagesMax)]
 	v.Since = shown[0].since
 	for _, o := range shown {
-		text := fmt.Sprintf("from now on, no operation succeeds for %s", o.where())
+		text := fmt.Sprintf("from now on, %s cannot be read", o.where())
 		v.Events = append(v.Events, checker.Event{At: o.since, Text: text})
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // readerOf returns a reader whose client has read each key at 1 s. At 2 s, it has failed to read those
-// that progress does not list as read.
+// that progress does not list as read, although it has then written them.
 func readerOf(node nemesis.Node, progress workloads.FinalProgress) *finalReader {
 	const second = world.Time(time.Second)
 	recorder := checker.NewRecorder(0)
@@ -22,9 +22,16 @@ func readerOf(node nemesis.Node, progress workloads.FinalProgress) *finalReader 
 		recorder.End(recorder.Begin(get, second), checker.Ok, second)
 		if !read {
 			recorder.End(recorder.Begin(get, 2*second), checker.Failed, 3*second)
+			recorder.End(recorder.Begin(checker.Op{Kind: checker.Put, Key: key}, 3*second), checker.Ok, 4*second)
 		}
 	}
-	return &finalReader{node: node, progress: progress, history: []*checker.Recorder{recorder}, clients: []int{0}}
+	return &finalReader{
+		node:     node,
+		began:    5 * second,
+		progress: progress,
+		history:  []*checker.Recorder{recorder},
+		clients:  []int{0},
+	}
 }
 
 func TestOutages(t *testing.T) {
