@@ -14,9 +14,6 @@ import (
 // stack traces, errors and log lines. Keys and URLs can look the same, so a path counts as local only
 // if this machine has it, or if it is that of a source file.
 
-// pathElementsMax is the number of trailing elements that remain of a local path.
-const pathElementsMax = 2
-
 var (
 	// absolutePath captures the character before an absolute path, and the path.
 	absolutePath = regexp.MustCompile(`(^|[^\w./…~@%-]|\\[nt]|(?:file|unix)://)((?:/[^\s/"'\x60:,;()\[\]{}<>=]+)+)`)
@@ -84,8 +81,16 @@ func (h pathHider) shorten(name string) string {
 	if rest == name {
 		elements = elements[min(2, len(elements)-1):]
 	}
-	return path.Join("…", path.Join(tail(elements, pathElementsMax)...))
+	// A source file keeps the directory of its package. Other directories have random or private names.
+	kept := 1
+	if isSourceFile(name) {
+		kept = 2
+	}
+	return path.Join("…", path.Join(tail(elements, kept)...))
 }
+
+// isSourceFile reports whether a path has one of the sourceExtensions.
+func isSourceFile(name string) bool { return slices.Contains(sourceExtensions, path.Ext(name)) }
 
 // isLocalPath reports whether an absolute path is that of a source file, or begins with two elements
 // that exist on this machine.
@@ -94,7 +99,7 @@ func isLocalPath(name string) bool {
 	if len(elements) < 2 || slices.Contains(kernelDirs, elements[0]) {
 		return false
 	}
-	if slices.Contains(sourceExtensions, path.Ext(name)) {
+	if isSourceFile(name) {
 		return true
 	}
 	second := strings.TrimRight(strings.ReplaceAll(elements[1], `\`, ""), ".") // without Markdown and punctuation

@@ -16,12 +16,12 @@ func TestHidePaths(t *testing.T) {
 	h := newPathHider([]string{"/home/ann/out/run-1", "/home/ann/My Servers"})
 	for text, want := range map[string]string{
 		"open /home/ann/out/run-1/n1.log: denied":                       "open …/n1.log: denied",
-		`{"dir":"/home/ann/out/run-1/n1/data/member/wal"}`:              `{"dir":"…/member/wal"}`,
+		`{"dir":"/home/ann/out/run-1/n1/data/member/wal"}`:              `{"dir":"…/wal"}`,
 		"in /home/ann/My Servers/db":                                    "in …/db",
 		"\t/ci/job/go/src/runtime/panic.go:860 +0x13a":                  "\t…/runtime/panic.go:860 +0x13a",
 		`"stack":"main.f\n\t/home/bob/main.go:7"`:                       `"stack":"main.f\n\t…/main.go:7"`,
 		"\t/home/bob/go/pkg/mod/go.etcd.io/raft/v3@v3.6.0/log.go:3":     "\tgo.etcd.io/raft/v3@v3.6.0/log.go:3",
-		"dial unix://" + filepath.Join(os.TempDir(), "gone/n1/db.sock"): "dial unix://…/n1/db.sock",
+		"dial unix://" + filepath.Join(os.TempDir(), "gone/n1/db.sock"): "dial unix://…/db.sock",
 	} {
 		require.Equal(t, want, h.hide(text))
 	}

@@ -13,7 +13,9 @@ import (
 
 const (
 	// requestStepsMax is the number of requests up to which all are listed.
-	requestStepsMax = 50
+	requestStepsMax = 15
+	// shrunkRequestStepsMax is that number for a shrunk run, whose requests are all likely to matter.
+	shrunkRequestStepsMax = 50
 	// relatedRequestsMax is the number of requests that are listed from a larger run whose violation
 	// has no counterexample.
 	relatedRequestsMax = 5
@@ -58,12 +60,16 @@ func (l *stepList) addRequests() {
 // selectRequests returns the requests to list, and records the omission of the others.
 func (l *stepList) selectRequests() []Request {
 	all := l.d.Requests
+	limit := requestStepsMax
+	if l.d.isShrunk() {
+		limit = shrunkRequestStepsMax
+	}
 	before := xslices.Filter(all, func(r Request) bool { return r.Involved || r.Sent <= l.end })
 	// Without a counterexample, a request of the final checks may be the cause.
-	if len(l.v.Ops) > 0 || len(before) > requestStepsMax {
+	if len(l.v.Ops) > 0 || len(before) > limit {
 		before = slices.DeleteFunc(before, func(r Request) bool { return r.Final && !r.Involved })
 	}
-	if len(before) <= requestStepsMax {
+	if len(before) <= limit {
 		l.omit(len(all)-len(before), "request", "after the failure or of the final checks")
 		return before
 	}
