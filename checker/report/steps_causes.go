@@ -139,8 +139,10 @@ func (l *stepList) chooseCauses(related []cause, limits causeLimits) []cause {
 	var direct, indirect, inert, remote []cause
 	for _, c := range related {
 		isRemote := l.stage.Kind == AfterStage && c.position != l.stage.Step && c.to <= l.stage.From
+		// Even a read can be the call whose response has revealed the violation.
+		isCurrent := l.onset.distance(c.timeRange) == 0
 		switch {
-		case (isRemote || c.inert) && !c.onData:
+		case (isRemote || c.inert) && !c.onData && !isCurrent:
 		case c.inert:
 			inert = append(inert, c)
 		case isRemote:

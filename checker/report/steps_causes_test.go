@@ -133,6 +133,17 @@ func TestRequestsDoNotCrowdOutACrash(t *testing.T) {
 	require.Equal(t, equalStepsMax, strings.Count(Issue(d), "tries again"))
 }
 
+func TestFailingReadIsListed(t *testing.T) {
+	t.Parallel()
+	d := contendedRun()
+	d.Violations[0].Concerns = world.Objects{}
+	d.Actions = append(d.Actions,
+		Action{At: 4 * second, Ended: 5 * second, Step: 2, Text: "reads a", Inert: true},
+		Action{At: 5 * second, Ended: 6 * second, Step: 2, Text: "reads b", Inert: true})
+	require.NotContains(t, Issue(d), "reads a")
+	require.Contains(t, Issue(d), "reads b")
+}
+
 func TestOutageShowsTheFaultsAtItsStart(t *testing.T) {
 	t.Parallel()
 	d := Data{Verdict: checker.FAIL, Violations: []checker.Violation{{Check: "outage", Since: 3 * second, At: 90 * second}}}
