@@ -393,9 +393,10 @@ func (s *storeModel) recordContact(id uint64, from *metapb.Peer) *contact {
 	return c
 }
 
-// silence returns the number of ticks for which the leader r has expected a message from m.
+// silence returns the number of ticks for which the leader r has expected a message from m. A
+// hibernating leader expects none.
 func (r *replica) silence(m *metapb.Peer) uint64 {
-	if m.GetId() == r.self().GetId() {
+	if m.GetId() == r.self().GetId() || r.hibernating {
 		return 0
 	}
 	return r.store.ticks - max(r.activeSince, getOrCreate(r.contacts, m.GetId()).tick)

@@ -275,6 +275,8 @@ func TestConfChangePreconditions(t *testing.T) {
 	expectObjection(t, "", transfer)
 	expectObjection(t, "not a voter", demoted, transfer)
 	expectObjection(t, "lost contact", waits(11), transfer)
+	hibernates := func(f fixture) { f.Hibernated.Publish(event.Hibernation{Store: 1, Region: leftID, Leader: true}) }
+	expectObjection(t, "", hibernates, waits(11), transfer)
 	expectObjection(t, "no entry of its term", isReelected, transfer)
 	expectObjection(t, "not the leader", follows, transfer)
 	hasContact := receives(&ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{envelope(12, 11)}})
