@@ -80,6 +80,7 @@ func TestDisconnectedStoresGetMemberList(t *testing.T) {
 
 	// The other members have been replaced, and the new leader has no heartbeat from store 3.
 	h.m.rep.members = &ordealpb.PDMembers{Version: 5, LastId: 100, Members: []*ordealpb.PDMember{{Id: 100}}}
+	h.m.rep.quorum.durableVersion = 5
 	h.m.storeAddrs = map[uint64]world.Addr{}
 	h.advance(h.cfg.ScheduleEvery)
 	require.Equal(t, uint64(5), announcedVersion(3))

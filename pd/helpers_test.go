@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/audit"
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -83,6 +84,9 @@ func (h *memberHarness) crash(keep uint64) {
 func (h *memberHarness) step(in ...world.Event) {
 	var out world.Effects
 	h.m.Step(h.now, in, &out)
+	var report audit.Report
+	h.m.Audit(&report)
+	require.Nil(h.t, report.Mismatch)
 	for _, b := range out.Barriers {
 		require.Empty(h.t, b.Then)
 		h.barriers = append(h.barriers, b.Token)

@@ -67,10 +67,6 @@ func (m *Member) Rules() schedule.Rules { return m.cfg.Rules }
 // Operators returns the running operators, sorted by region ID.
 func (m *Member) Operators() []*schedule.Operator { return m.ctl.Operators() }
 
-// CheckOperatorCounts describes a discrepancy in the counts of running operators, or returns "" if
-// there is none.
-func (m *Member) CheckOperatorCounts() string { return m.ctl.CheckCounts() }
-
 // History returns the outcomes of the most recent operators, oldest first.
 func (m *Member) History() []schedule.OperatorRecord { return m.ctl.History() }
 

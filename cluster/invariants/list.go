@@ -54,6 +54,7 @@ var registry = []struct {
 	{watch: watchStaleViews, checks: []*check{checkStaleView}},
 	{watch: watchMergeHistory, checks: []*check{checkMergeHistory}},
 	{watch: watchMemory, checks: []*check{checkMemoryMatchesDisk, checkLeftoverData}},
+	{watch: watchAudits, checks: []*check{checkSelfConsistent}},
 	{watch: watchReads, checks: []*check{checkReadIndex, checkOwnTerm}},
 	{watch: watchPDRequests, checks: []*check{checkRequestID}},
 	{watch: watchPDPolling, checks: []*check{checkPDPolling}},

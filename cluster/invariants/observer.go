@@ -123,13 +123,14 @@ func (ob *Observer) AllowLostHistory() {
 	ob.enforced = []*check{
 		checkLeader, checkLogMatch, checkOrder, checkHardState, checkTombstone, checkEpoch, checkRange, checkMembers,
 		checkIDs, checkHashes, checkMemoryMatchesDisk, checkLeftoverData, checkRecoveryDurable, checkRecoveryStep,
+		checkSelfConsistent,
 	}
 }
 
 // AllowRestartedGroups prepares the observer for groups that start over under their old IDs, as
 // PD's does when it is rebuilt. From then on, it only compares the state of nodes.
 func (ob *Observer) AllowRestartedGroups() {
-	ob.enforced = []*check{checkHashes, checkMemoryMatchesDisk, checkLeftoverData}
+	ob.enforced = []*check{checkHashes, checkMemoryMatchesDisk, checkLeftoverData, checkSelfConsistent}
 }
 
 // Violations returns the first few violations of each invariant, in the order in which they

@@ -25,6 +25,8 @@ type failpoints struct {
 	// refuseSnapshot, if not nil, reports whether snapshot generation should fail now,
 	// independently of the armed failpoints.
 	refuseSnapshot func(storeID world.NodeID, region uint64) bool
+	// compacting lists the regions whose leaders must compact their logs at their next tick.
+	compacting []uint64
 }
 
 // armedFailpoint is the action that awaits a store at a failpoint.
@@ -60,6 +62,24 @@ func (fp *failpoints) RefuseSnapshots(refuse func(storeID world.NodeID, region u
 	return enableFailpoint(snapshotFailpoint)
 }
 
+// compactFailpoint is the failpoint that makes a leader compact its whole log.
+const compactFailpoint = "forceCompactLog"
+
+// ForceCompaction makes a region's leader drop its applied entries at its next tick, so that a
+// lagging follower needs a snapshot. Otherwise that would take hundreds of writes. A frozen or
+// hibernating region waits. Disarm cancels the request.
+func (fp *failpoints) ForceCompaction(region uint64) error {
+	fp.compacting = append(fp.compacting, region)
+	return enableFailpoint(compactFailpoint)
+}
+
+// takeCompaction reports whether a compaction of the region was requested, and forgets the request.
+func (fp *failpoints) takeCompaction(region uint64) bool {
+	requests := len(fp.compacting)
+	fp.compacting = slices.DeleteFunc(fp.compacting, func(id uint64) bool { return id == region })
+	return len(fp.compacting) < requests
+}
+
 // Arm implements nemesis.FailpointControl. A failpoint has one action at a time: a later call
 // replaces the earlier action.
 func (fp *failpoints) Arm(point string, n world.NodeID, act nemesis.Act) error {
@@ -86,12 +106,16 @@ func (fp *failpoints) Disarm() []string {
 	hit := fp.triggered
 	fp.triggered = nil
 	fp.armed = nil
+	fp.compacting = nil
 	return hit
 }
 
 // onFailpoint is called when a store reaches an enabled failpoint, and reports whether the
 // operation should fail. It may also crash or stall the store.
 func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (fail bool) {
+	if point == compactFailpoint {
+		return fp.takeCompaction(region)
+	}
 	fp.sim.notifyWaiters(nemesis.Condition{State: point, AtFailpoint: true}, nemesis.Match{Store: n, Region: region})
 	i := slices.IndexFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point && a.affects(n) })
 	if i < 0 {

@@ -48,6 +48,8 @@ const (
 	faultLinks
 	// faultDisk is active while a disk has an injected fault.
 	faultDisk
+	// faultDrops is active while messages of chosen types are dropped.
+	faultDrops
 )
 
 // faultState describes the faults of one machine, or of the whole cluster.
@@ -164,6 +166,17 @@ func (mf *machineFaults) RestoreLinks(family string) nemesis.LinkEffects {
 	return done
 }
 
+// setDropping records whether messages of chosen types are being dropped.
+func (mf *machineFaults) setDropping(active bool) {
+	switch {
+	case active:
+		mf.beginFault(wholeCluster, faultDrops)
+	case mf.faults[wholeCluster].active&faultDrops != 0:
+		mf.endFault(faultDrops)
+		mf.linksHealthyFrom = mf.faults[wholeCluster].healthyFrom
+	}
+}
+
 // Tamper implements nemesis.PDFaults.
 func (mf *machineFaults) Tamper(f nemesis.LinkFault) {
 	for _, n := range mf.sim.PDs() {
@@ -182,5 +195,5 @@ func (mf *machineFaults) EndTamper() (done nemesis.LinkEffects) {
 
 // LinksHealthy implements event.View.
 func (mf *machineFaults) LinksHealthy() bool {
-	return mf.faults[wholeCluster].active&faultLinks == 0 && mf.sim.World.Now() >= mf.linksHealthyFrom
+	return mf.faults[wholeCluster].active&(faultLinks|faultDrops) == 0 && mf.sim.World.Now() >= mf.linksHealthyFrom
 }

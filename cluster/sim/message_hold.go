@@ -16,6 +16,8 @@ type messageHolds struct {
 	sim *Sim
 	// holds lists the active holds. Each sees only the messages that the earlier ones let pass.
 	holds []*messageHold
+	// drops lists the active drops, which apply before the holds.
+	drops []*activeDrop
 	// garbleRand chooses the packets to garble. It is nil unless GarbleMessages is in effect.
 	garbleRand *rand.Rand
 }
@@ -60,7 +62,7 @@ func (mh *messageHolds) HeldCount() (n uint64, to world.NodeID) {
 }
 
 // ReleaseMessages implements nemesis.HeldMessages.
-// It ends all holds, and forwards the packets of each in their original order.
+// It ends all holds and drops, and forwards the packets of each in their original order.
 func (mh *messageHolds) ReleaseMessages() {
 	mh.sim.World.SetMessageFilter(nil)
 	for _, h := range mh.holds {
@@ -70,12 +72,13 @@ func (mh *messageHolds) ReleaseMessages() {
 	}
 	mh.holds = nil
 	mh.garbleRand = nil
+	mh.setDrops(nil)
 }
 
 // CanDeliver implements event.View. It applies the rules that drop and hold real messages: those of
 // the network and those of filterPacket.
 func (mh *messageHolds) CanDeliver(from, to world.NodeID, m event.Message) bool {
-	if !mh.sim.World.Delivers(from, to) {
+	if !mh.sim.World.Delivers(from, to) || mh.mayDrop(to, m) {
 		return false
 	}
 	if !mh.isFilteredLink(from, to) {
@@ -93,7 +96,7 @@ func (mh *messageHolds) isFilteredLink(from, to world.NodeID) bool {
 
 // filterPacket removes the held and dropped messages from a packet. It returns nil if none is left.
 func (mh *messageHolds) filterPacket(from, to world.Addr, payload []byte) []byte {
-	payload = mh.garble(from, to, payload)
+	payload = mh.dropFromPacket(from.Node, to.Node, mh.garble(from, to, payload))
 	for _, h := range mh.holds {
 		if payload == nil || !mh.isFilteredLink(from.Node, to.Node) {
 			break

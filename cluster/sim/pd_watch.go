@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"ordeal/internal/audit"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
@@ -19,6 +20,8 @@ type watchedPD struct {
 	// pending holds the requests that the member has not responded to. Call IDs are unique in a
 	// simulated world.
 	pending map[world.CallID]pendingRequest
+	// pacer decides after which steps the member is audited.
+	pacer audit.Pacer
 }
 
 // pendingRequest describes the moment at which a member received a request.
@@ -37,6 +40,7 @@ func (w *watchedPD) Step(now world.Time, in []world.Event, out *world.Effects) {
 		}
 	}
 	w.Member.Step(now, in, out)
+	publishAudit(&w.c.cfg.PD.Events.Bus, w.id, w.pacer.AfterStep(w.Member, auditWorkPerStep))
 	for _, r := range out.Replies {
 		if isLeaderResponse(r.Payload) {
 			request := w.pending[r.Call]

@@ -15,7 +15,7 @@ func (c *Sim) publishRecovered(s *simStore) {
 		return
 	}
 	err := s.disk.Inspect(func(g *engine.DiskReader) error {
-		s.publishData(&c.cfg.Store.Events.Recovered, g.Scan)
+		s.eachReplica(g.Scan, c.cfg.Store.Events.Recovered.Publish)
 		return nil
 	})
 	if err != nil {
@@ -23,13 +23,13 @@ func (c *Sim) publishRecovered(s *simStore) {
 	}
 }
 
-// publishData publishes the data of each peer that is an initialized member of its region.
-func (s *simStore) publishData(
-	to *event.Topic[event.Data], scan func(start, end []byte, fn func(key, value []byte) bool) error,
+// eachReplica calls f with the data of each peer that is an initialized member of its region.
+func (s *simStore) eachReplica(
+	scan func(start, end []byte, fn func(key, value []byte) bool) error, f func(event.Data),
 ) {
 	for _, v := range s.store.Peers() {
 		if v.Initialized && region.FindPeerByID(v.Region, v.Peer) != nil {
-			to.Publish(event.Data{
+			f(event.Data{
 				Store:  s.id,
 				Region: v.Region.GetId(),
 				Index:  v.Applied,
@@ -54,7 +54,8 @@ func (c *Sim) InspectData() {
 		s.inspectIn = inspectEvery
 		s.inspectedAt = s.disk.Position()
 		view := s.engine.View()
-		s.disk.WithoutFaults(func() { s.publishData(&c.cfg.Store.Events.DataInspected, view.Scan) })
+		publish := func(e event.Data) { c.cfg.Store.Events.DataInspected.Publish(c.withSizeAudit(s, e)) }
+		s.disk.WithoutFaults(func() { s.eachReplica(view.Scan, publish) })
 		view.Close()
 	}
 }

@@ -46,6 +46,8 @@ type Sim struct {
 	confChanges
 	// comparisons checks each node's memory against what it would load from its disk.
 	comparisons
+	// audits checks each store's memory against itself.
+	audits
 }
 
 // base provides the capabilities that need no state of the components. It embeds them one level
@@ -79,6 +81,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.confChanges = confChanges{sim: c, inFlight: map[uint64]int{}, expires: map[uint64]world.Time{}}
 	c.comparisons = comparisons{sim: c, compared: map[world.NodeID]comparison{}}
 
+	c.audits = audits{sim: c}
 	c.subscribe()
 	c.Admin = admin.New(admin.Config{
 		FindRegion: func(_ world.Proc, id uint64) *metapb.Region { return c.region(id) },
@@ -127,6 +130,7 @@ func (c *Sim) subscribe() {
 	pds.Applied.On(func(e event.Applied) { c.markChanged(e.Store) })
 
 	stores.Load.On(c.recordDiskStall)
+	c.subscribeAudits(stores)
 	stores.RegistrationRefused.On(c.onRegistrationRefused)
 	stores.Reached.On(func(e event.Reached) {
 		match := nemesis.Match{Store: e.Store, Region: e.Region, Other: e.Other}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
+	"ordeal/internal/audit"
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
@@ -51,6 +52,8 @@ type simStore struct {
 	inspectedAt uint64
 	// inspectIn counts the calls of InspectData down to the next inspection.
 	inspectIn int
+	// pacer decides after which turns the store is audited.
+	pacer audit.Pacer
 	// lost is true if the store has lost its disk or has failed for good. Restart refuses such a
 	// store.
 	lost bool

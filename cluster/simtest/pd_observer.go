@@ -34,8 +34,6 @@ var (
 		"A key belongs to one region in PD's view.").countedAs(checkPDView)
 	checkOperatorEnds = phaseCheck("PD operator never finishes",
 		"Every operator finishes, is canceled or times out.").countedAs(checkSafeOperators)
-	checkOperatorCounts = phaseCheck("PD counts operators that are not running",
-		"Only running operators count against the limits.").countedAs(checkPDView)
 )
 
 // Parameters and time limits of the PD checks.
@@ -118,9 +116,6 @@ func (po *pdObserver) observe(p world.Proc) *checker.Violation {
 		if bad := po.checkView(po.cluster.PD()); bad != nil {
 			return bad
 		}
-	}
-	if miscounted := po.cluster.PD().CheckOperatorCounts(); miscounted != "" {
-		return checkOperatorCounts.Violation("PD's operator counts are wrong: %s", miscounted)
 	}
 	// A member that is down, was stalled or had a clock jump may not have checked its timeouts yet.
 	if po.cluster.PDLeader() != 0 && po.cluster.Healthy() {

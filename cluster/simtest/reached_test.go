@@ -1,12 +1,15 @@
 package simtest
 
 import (
+	"maps"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	clustersim "ordeal/cluster/sim"
+	"ordeal/harness"
 )
 
 // TestRunsCountStates checks that a run reports how often it reached each declared coverage state.
@@ -27,7 +30,9 @@ func TestRunsCountStates(t *testing.T) {
 	}
 	s, err := Execute(cfg.Encode())
 	require.NoError(t, err)
-	require.Len(t, s.Reached, len(clustersim.States()))
+	states := maps.Clone(s.Reached)
+	maps.DeleteFunc(states, func(name string, _ uint64) bool { return strings.Contains(name, harness.SituationSeparator) })
+	require.Len(t, states, len(clustersim.States()))
 	for _, state := range []string{
 		"split",
 		"peer-by-message",

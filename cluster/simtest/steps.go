@@ -110,6 +110,34 @@ var stepKinds = []stepKind{
 	},
 	{
 		StepKind: harness.StepKind{
+			Name:      "straggler",
+			About:     "a store misses several changes of a few regions, and is used while and after it catches up",
+			Stage:     nemesis.After,
+			PerRun:    0.5,
+			Needs:     []string{dropFamily, "partition", "kill"},
+			Uses:      []string{"split", "merge", "conf-change", "learner", "joint", "transfer-leader", "restart"},
+			Selective: true,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *run, _ *harness.StepRun) { runStraggler(r.script) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "repeated-failures",
+			About:     "in three regions, one stage of an operation fails for several timeouts, and must then succeed",
+			Stage:     nemesis.After,
+			PerRun:    0.15,
+			Needs:     []string{dropFamily, "disk", "crash-at"},
+			Uses:      []string{"split", "merge", "conf-change", "joint", "transfer-leader", "pd-operator-burst"},
+			Selective: true,
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		run:          func(r *run, _ *harness.StepRun) { runRepeatedFailures(r.script) },
+	},
+	{
+		StepKind: harness.StepKind{
 			Name:   "outages",
 			About:  "one node is absent twice, the second time for longer than all limits of liveness",
 			Stage:  nemesis.After,

@@ -123,6 +123,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r := sys.r
 	r.w = testbed.World()
 	r.observer = newObserver(r.w, r.cfg.Regions)
+	r.observer.watchSituations(&r.knobs)
 	journal, err := r.openLog(testbed.Out)
 	if err := cmp.Or(r.enableBug(), err); err != nil {
 		return harness.Usagef("%w", err)
@@ -176,10 +177,9 @@ type Details struct {
 func (sys system) AddToSummary(s *harness.Summary) {
 	r := sys.r
 	s.Reached = r.observer.reached
-	pairs := r.cluster.InterruptedSteps()
-	for _, name := range slices.Sorted(maps.Keys(pairs)) {
-		s.Reached[harness.InterruptionPrefix+name] = pairs[name]
-	}
+	addSituations(s, "client interruptions", r.cluster.InterruptedSteps())
+	addSituations(s, "catch-ups", r.observer.catchUps.Counts)
+	addSituations(s, "repeated failures", r.observer.retries.Counts)
 	s.Changes = r.observer.changes.counts
 	s.Costs = r.costs.highest
 	details := Details{
@@ -190,4 +190,11 @@ func (sys system) AddToSummary(s *harness.Summary) {
 		Balance:     r.joining.balance,
 	}
 	s.Details, _ = json.Marshal(details) // plain data cannot fail to encode
+}
+
+// addSituations adds the counts of a group of situations to a summary.
+func addSituations(s *harness.Summary, group string, counts map[string]uint64) {
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		s.Reached[group+harness.SituationSeparator+name] = counts[name]
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
 	"ordeal/cluster/internal/pdcheck"
+	"ordeal/cluster/internal/situations"
 	"ordeal/cluster/invariants"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
@@ -49,6 +50,10 @@ type observer struct {
 	changes *changeCounter
 	// reached counts how often the run reached each coverage state.
 	reached map[string]uint64
+	// catchUps counts what lagging replicas have missed. It is nil until watchSituations is called.
+	catchUps *situations.CatchUps
+	// retries counts consecutive failures. It is set together with catchUps.
+	retries *situations.Retries
 }
 
 // pdNames holds the names for violations in PD's own Raft group. The invariants see that group as
@@ -143,6 +148,13 @@ func (ob *observer) subscribe() {
 		ob.placement.onOperatorEnded(e.OperatorRecord)
 		ob.timeline.onOperatorEnded(e.OperatorRecord)
 	})
+}
+
+// watchSituations starts to count situations. A lag counts once the replica has missed a heartbeat,
+// and a retry if it follows the previous attempt by half an election timeout.
+func (ob *observer) watchSituations(k *knobs.Knobs) {
+	ob.catchUps = situations.WatchCatchUps(ob.stores, ob.w.Now, k.Ticks(k.Store.HeartbeatTicks))
+	ob.retries = situations.WatchRetries(ob.stores, ob.pds, ob.w.Now, k.Elections(1)/2)
 }
 
 // onMerged records that a region was merged into another.

@@ -85,11 +85,11 @@ func scale(traits Traits) Traits {
 	return scaled
 }
 
-// goalsOf returns the goals that a run has reached. Interruptions of clients are not goals: there
-// are several times as many pairs as other states, and they would decide every score.
+// goalsOf returns the goals that a run has reached. Situations are not goals: there are several
+// times as many of them as states, and they would decide every score.
 func goalsOf(sum *harness.Summary) (goals []string) {
 	for _, state := range slices.Sorted(maps.Keys(sum.Reached)) {
-		if sum.Reached[state] > 0 && !strings.HasPrefix(state, harness.InterruptionPrefix) {
+		if sum.Reached[state] > 0 && !strings.Contains(state, harness.SituationSeparator) {
 			goals = append(goals, state)
 		}
 	}

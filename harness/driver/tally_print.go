@@ -136,7 +136,6 @@ func (d *Driver) printTables(w io.Writer, t *Tally) {
 // that no run has. A few states without descriptions get one line each instead.
 func (d *Driver) printStates(w io.Writer, t *Tally) {
 	var states, unreached []string
-	var pairs, unreachedPairs []string
 	var failpoints, failpointsReached int
 	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
 		// Failpoints are counted like states, but get a line of their own.
@@ -147,11 +146,7 @@ func (d *Driver) printStates(w io.Writer, t *Tally) {
 			}
 			continue
 		}
-		if pair, ok := strings.CutPrefix(name, harness.InterruptionPrefix); ok {
-			pairs = append(pairs, pair)
-			if t.Reached[name] == 0 {
-				unreachedPairs = append(unreachedPairs, pair)
-			}
+		if strings.Contains(name, harness.SituationSeparator) {
 			continue
 		}
 		states = append(states, name)
@@ -168,12 +163,29 @@ func (d *Driver) printStates(w io.Writer, t *Tally) {
 			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], plural(t.Count(), "run"))
 		}
 	}
-	if len(pairs) > 0 {
-		line := fmt.Sprintf("client interruptions: %d of %d reached", len(pairs)-len(unreachedPairs), len(pairs))
-		printWithNames(w, line, "never", unreachedPairs)
-	}
+	printSituations(w, t)
 	if failpoints > 0 {
 		fmt.Fprintf(w, "failpoints: %d of %d reached\n", failpointsReached, failpoints)
+	}
+}
+
+// printSituations prints a line for each group of situations, which names those that no run reached.
+func printSituations(w io.Writer, t *Tally) {
+	total := map[string]int{}
+	unreached := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
+		group, situation, ok := strings.Cut(name, harness.SituationSeparator)
+		if !ok {
+			continue
+		}
+		total[group]++
+		if t.Reached[name] == 0 {
+			unreached[group] = append(unreached[group], situation)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(total)) {
+		line := fmt.Sprintf("%s: %d of %d reached", group, total[group]-len(unreached[group]), total[group])
+		printWithNames(w, line, "never", unreached[group])
 	}
 }
 

@@ -3,6 +3,7 @@ package event
 import (
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/audit"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
@@ -30,6 +31,7 @@ type DataTopics struct {
 	GarbageScanned      Topic[GarbageScanned]
 	GarbageRemoved      Topic[GarbageRemoved]
 	MemoryCompared      Topic[MemoryCompared]
+	Audited             Topic[Audited]
 }
 
 // Pairs calls visit for each key-value pair in a set. It returns an error if a block is corrupt.
@@ -177,4 +179,11 @@ type MemoryCompared struct {
 	// Stray describes a key that belongs to nothing that the node would load, or is empty if there
 	// is none.
 	Stray string
+}
+
+// Audited reports a comparison of the facts that a node holds twice.
+type Audited struct {
+	Store world.NodeID
+	// Mismatch is the first fact whose copies differ, or nil.
+	Mismatch *audit.Mismatch
 }

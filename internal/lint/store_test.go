@@ -5,6 +5,7 @@ import (
 	"go/types"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,7 +34,8 @@ var storeComponents = map[string][]string{
 }
 
 // TestStoreComponentsOwnTheirFields checks that a component's fields are used only in the files
-// listed in storeComponents. A composite literal may initialize the fields anywhere.
+// listed in storeComponents. A composite literal may initialize the fields anywhere, and the audit
+// compares the fields of different components.
 func TestStoreComponentsOwnTheirFields(t *testing.T) {
 	t.Parallel()
 	repo := loadTypes(t)
@@ -57,6 +59,9 @@ func TestStoreComponentsOwnTheirFields(t *testing.T) {
 		})
 	}
 	for _, file := range files {
+		if strings.HasPrefix(file.path, "system/store/audit") {
+			continue
+		}
 		literalKeys := make(map[ast.Node]bool)
 		ast.Inspect(file.syntax, func(node ast.Node) bool {
 			if pair, ok := node.(*ast.KeyValueExpr); ok {

@@ -26,6 +26,10 @@ var (
 	errorPropose       = newFailpoint("errorPropose")
 	errorRead          = newFailpoint("errorRead")
 	errorSnapshotChunk = newFailpoint("errorSnapshotChunk")
+
+	// At this point a leader can be made to compact its log as if the store's logs exceeded their
+	// budget. Its prefix hides it from the nemesis.
+	forceCompactLog = newFailpoint("forceCompactLog")
 )
 
 // failpoint is a named place in the store's code at which a test can inject a fault.

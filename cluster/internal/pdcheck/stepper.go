@@ -4,6 +4,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"ordeal/checker"
+	"ordeal/cluster/invariants"
+	"ordeal/internal/audit"
 	"ordeal/internal/engine"
 	"ordeal/pd"
 	"ordeal/world"
@@ -18,6 +21,10 @@ type stepper struct {
 	beforeStep func([]world.Event)
 	// afterStep receives the outputs of each step. Sends includes the messages that wait for a sync.
 	afterStep func(*world.Effects)
+	// report receives the mismatches that audits of the member find.
+	report func(*checker.Violation)
+	// pacer decides after which steps the member is audited.
+	pacer audit.Pacer
 	// engine is nil until the first start.
 	engine *engine.Engine
 	member *pd.Member
@@ -25,6 +32,10 @@ type stepper struct {
 	// timers holds the member's pending timers.
 	timers []timer
 }
+
+// auditWorkPerStep is the average audit.Report.Work per step. It is higher than in a cluster, because
+// one step handles a whole round.
+const auditWorkPerStep = 64
 
 // timer is a pending timer of the member.
 type timer struct {
@@ -82,6 +93,9 @@ func (st *stepper) step(events []world.Event) {
 		}
 		var out world.Effects
 		st.member.Step(st.now, events, &out)
+		if r := st.pacer.AfterStep(st.member, auditWorkPerStep); r != nil && r.Mismatch != nil {
+			st.report(invariants.SelfConsistent.Violation("on a PD member with mock peers, %s", r.Mismatch))
+		}
 		for _, t := range out.Timers {
 			st.timers = append(st.timers, timer{at: st.now.Add(t.Delay), token: t.Token})
 		}

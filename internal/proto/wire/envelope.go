@@ -32,6 +32,16 @@ func Inner(envelope proto.Message) proto.Message {
 	return inner
 }
 
+// BodyName returns the name of the field that holds the message in an envelope, or "" if the envelope
+// is empty.
+func BodyName(envelope proto.Message) string {
+	m := envelope.ProtoReflect()
+	if f := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); f != nil {
+		return string(f.Name())
+	}
+	return ""
+}
+
 // Wrap puts inner into the first field of its type in an empty envelope, and returns the envelope.
 // It panics if there is no such field.
 func Wrap[M proto.Message](envelope M, inner proto.Message) M {

@@ -1,0 +1,30 @@
+package invariants
+
+import (
+	"ordeal/internal/audit"
+	"ordeal/internal/event"
+	"ordeal/internal/phrase"
+)
+
+var checkSelfConsistent = newCheck("node contradicts itself",
+	"The copies of a fact that a node holds twice agree, such as a counter and the things that it counts.")
+
+// SelfConsistent is the property that audits check, for nodes that run without an Observer.
+var SelfConsistent = checkSelfConsistent.Property
+
+// watchAudits reports the mismatches that audits of nodes have found.
+func watchAudits(ob *Observer) {
+	ob.Audited.On(func(e event.Audited) {
+		ob.countCheck(checkSelfConsistent)
+		m := e.Mismatch
+		if m == nil {
+			return
+		}
+		// PD's observer would call any region "PD's group".
+		found := ob.eventNow("on %s, %s", phrase.Store(e.Store), m)
+		if m.Subject.Kind == audit.Region && ob.parent == nil {
+			found = ob.eventNow("on %s, for %s, %s", phrase.Store(e.Store), phrase.Region(m.Subject.ID), m.Text)
+		}
+		ob.fail(checkSelfConsistent, untimedEvent("%s completed a step", phrase.Store(e.Store)), found)
+	})
+}

@@ -1,0 +1,25 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/audit"
+	"ordeal/internal/event"
+)
+
+func TestAudits(t *testing.T) {
+	t.Parallel()
+	mismatch := &audit.Mismatch{Subject: audit.Subject{Kind: audit.Region, ID: 7}, Text: "the count is 3, but the sum is 2"}
+	runScenarios(t, []scenario{
+		{
+			name:  "two copies of a fact differ",
+			check: checkSelfConsistent,
+			do:    func(v *Observer) { v.Audited.Publish(event.Audited{Store: 1, Mismatch: mismatch}) },
+		},
+		{
+			name:  "all copies agree",
+			check: nil,
+			do:    func(v *Observer) { v.Audited.Publish(event.Audited{Store: 1}) },
+		},
+	})
+}

@@ -1,0 +1,160 @@
+package sim
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// MessageType is the type of a message between stores, or between a store and PD. The type of a Raft
+// message has the library's name, such as "MsgApp". That of another message between peers has the
+// name of its field in ordealpb.ExtraMessage, such as "hibernate". See also [PDRequest] and
+// [PDResponse].
+type MessageType string
+
+// The types of the remaining messages between stores.
+const (
+	SnapshotChunk MessageType = "snapshot chunk"
+	SnapshotAck   MessageType = "snapshot acknowledgment"
+	MergeQuery    MessageType = "merge query"
+	MergeAnswer   MessageType = "merge answer"
+	RemovalNotice MessageType = "removal notice"
+)
+
+// PDRequest returns the type of a store's request, given its field in ordealpb.PDRequest.
+func PDRequest(field string) MessageType { return MessageType(field + " request") }
+
+// PDResponse returns the type of PD's response or command, given its field in ordealpb.PDResponse.
+func PDResponse(field string) MessageType { return MessageType(field + " response") }
+
+// MessageDrop selects messages to drop.
+type MessageDrop struct {
+	// Types lists the types of the messages.
+	Types []MessageType
+	// Region restricts the drop to the messages of one region, unless it is 0. A merge query and its
+	// answer belong to the source. Messages to and from PD that name no region are always dropped.
+	Region uint64
+	// To restricts the drop to one receiver, unless it is 0.
+	To world.NodeID
+}
+
+// activeDrop is a MessageDrop that is in effect.
+type activeDrop struct {
+	MessageDrop
+	// count is the number of messages that it has dropped.
+	count int
+}
+
+// DropMessages drops the selected messages until the returned function or ReleaseMessages is called.
+// That function returns the number of dropped messages. The links count as degraded meanwhile, so
+// that no invariant expects progress.
+func (mh *messageHolds) DropMessages(selector MessageDrop) (end func() (dropped int)) {
+	drop := &activeDrop{MessageDrop: selector}
+	mh.setDrops(append(mh.drops, drop))
+	return func() int {
+		mh.setDrops(slices.DeleteFunc(mh.drops, func(d *activeDrop) bool { return d == drop }))
+		return drop.count
+	}
+}
+
+// setDrops replaces the list of the active drops.
+func (mh *messageHolds) setDrops(drops []*activeDrop) {
+	mh.drops = drops
+	mh.sim.setDropping(len(drops) > 0)
+	if len(drops) > 0 {
+		mh.sim.World.SetMessageFilter(mh.filterPacket)
+	} else if len(mh.holds) == 0 && mh.garbleRand == nil {
+		mh.sim.World.SetMessageFilter(nil)
+	}
+}
+
+// mayDrop reports whether a drop may apply to a message for the given receiver.
+func (mh *messageHolds) mayDrop(to world.NodeID, m event.Message) bool {
+	return slices.ContainsFunc(mh.drops, func(d *activeDrop) bool { return d.covers(to, m.Region) })
+}
+
+// covers reports whether the drop applies to some messages of a region for the given receiver. A
+// region of 0 stands for any.
+func (d *activeDrop) covers(to world.NodeID, region uint64) bool {
+	return (d.To == 0 || d.To == to) && (d.Region == 0 || region == 0 || d.Region == region)
+}
+
+// dropFromPacket returns a packet without the messages that the drops select, or nil if the whole
+// packet is dropped. A packet that cannot be decoded is returned unchanged.
+func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []byte {
+	if !mh.mayDrop(to, event.Message{}) {
+		return payload
+	}
+	dropped := false
+	drops := func(t MessageType, region uint64) bool {
+		for _, d := range mh.drops {
+			if d.covers(to, region) && slices.Contains(d.Types, t) {
+				d.count++
+				dropped = true
+				return true
+			}
+		}
+		return false
+	}
+
+	switch {
+	case mh.sim.store(to) != nil:
+		packet := &ordealpb.StorePacket{}
+		if proto.Unmarshal(payload, packet) == nil {
+			dropFromStorePacket(packet, drops)
+		}
+		if dropped {
+			return wire.Marshal(packet)
+		}
+	case mh.sim.store(from) != nil:
+		req := &ordealpb.PDRequest{}
+		isValid := proto.Unmarshal(payload, req) == nil
+		if isValid && drops(PDRequest(wire.BodyName(req)), req.GetRegionHeartbeat().GetRegion().GetId()) {
+			return nil
+		}
+	}
+	return payload
+}
+
+// dropFromStorePacket removes the messages from p for which drops returns true.
+func dropFromStorePacket(p *ordealpb.StorePacket, drops func(t MessageType, region uint64) bool) {
+	p.Raft = slices.DeleteFunc(p.Raft, func(m *ordealpb.RaftMessage) bool {
+		return drops(typeOfPeerMessage(m), m.GetRegionId())
+	})
+	p.SnapshotChunks = slices.DeleteFunc(p.SnapshotChunks, func(c *ordealpb.SnapshotChunk) bool {
+		return drops(SnapshotChunk, c.GetRegionId())
+	})
+	p.SnapshotAcks = slices.DeleteFunc(p.SnapshotAcks, func(a *ordealpb.SnapshotAck) bool {
+		return drops(SnapshotAck, a.GetRegionId())
+	})
+	p.MergeQueries = slices.DeleteFunc(p.MergeQueries, func(q *ordealpb.MergeQuery) bool {
+		return drops(MergeQuery, q.GetSourceId())
+	})
+	p.MergeAnswers = slices.DeleteFunc(p.MergeAnswers, func(a *ordealpb.MergeAnswer) bool {
+		return drops(MergeAnswer, a.GetSourceId())
+	})
+	if p.Pd != nil && drops(PDResponse(wire.BodyName(p.Pd)), p.Pd.GetRegionHeartbeat().GetRegionId()) {
+		p.Pd = nil
+	}
+}
+
+// typeOfPeerMessage returns the type of a message between two peers, or "" if it is malformed.
+func typeOfPeerMessage(m *ordealpb.RaftMessage) MessageType {
+	switch {
+	case m.GetIsTombstone():
+		return RemovalNotice
+	case m.GetExtra() != nil:
+		return MessageType(wire.BodyName(m.GetExtra()))
+	}
+	msg := &raft.Message{}
+	if proto.Unmarshal(m.GetMessage(), msg) != nil {
+		return ""
+	}
+	return MessageType(msg.GetType().String())
+}

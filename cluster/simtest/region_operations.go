@@ -1,0 +1,370 @@
+package simtest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	clustersim "ordeal/cluster/sim"
+	"ordeal/internal/phrase"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// A regionOperation is a valid request that makes a region do a certain kind of work. The steps
+// straggler and repeated-failures combine these operations with their faults.
+type regionOperation struct {
+	// name is a noun, such as "split".
+	name string
+	// families lists the fault families that the operation needs.
+	families []string
+	// request makes one attempt. A nil error means that the cluster has accepted the request, which it
+	// may still be working on.
+	request func(*administrator, nemesis.Region) error
+}
+
+// dropFamily is the fault family of dropping messages by their type.
+const dropFamily = "delay-messages"
+
+// The operations. Those that concern a follower choose the administrator's victim.
+var (
+	opWrite    = regionOperation{name: "write", request: (*administrator).writeKey}
+	opRead     = regionOperation{name: "read", request: (*administrator).readKey}
+	opSplit    = regionOperation{name: "split", families: []string{"split"}, request: (*administrator).split}
+	opMergeOut = regionOperation{name: "merge", families: []string{"merge"}, request: (*administrator).mergeOut}
+	opMergeIn  = regionOperation{name: "merge", families: []string{"merge"}, request: (*administrator).mergeIn}
+	opRollback = regionOperation{
+		name:     "doomed merge",
+		families: []string{"merge", "split", dropFamily},
+		request:  (*administrator).mergeIntoChangingTarget,
+	}
+	opAddLearner = regionOperation{
+		name:     "conf change",
+		families: []string{"learner"},
+		request:  (*administrator).addLearner,
+	}
+	opDemote  = regionOperation{name: "demotion", families: []string{"joint"}, request: (*administrator).demote}
+	opRemove  = regionOperation{name: "removal", families: []string{"conf-change"}, request: (*administrator).remove}
+	opReplace = regionOperation{
+		name:     "replacement",
+		families: []string{"conf-change", "learner"},
+		request:  (*administrator).replace,
+	}
+	opTransfer = regionOperation{
+		name:     "leader transfer",
+		families: []string{"transfer-leader"},
+		request:  (*administrator).transfer,
+	}
+	opSnapshot = regionOperation{name: "snapshot", families: []string{dropFamily}, request: (*administrator).outrunVictim}
+	opOperator = regionOperation{
+		name:     "operator",
+		families: []string{"pd-operator-burst"},
+		request:  (*administrator).orderMove,
+	}
+)
+
+// errInapplicable is wrapped by the result of an operation that the region's state rules out.
+var errInapplicable = errors.New("the operation does not apply")
+
+// quorumPeersMin is the size of the smallest region that keeps its quorum without one peer.
+const quorumPeersMin = 3
+
+// administrator performs operations from a proc.
+type administrator struct {
+	script
+	p   world.Proc
+	rng *rand.Rand
+	// victim is the store whose replicas the step makes lag.
+	victim world.NodeID
+}
+
+// allowsAll reports whether the current step may perform actions of all the fault families.
+func (sc script) allowsAll(families []string) bool {
+	return !slices.ContainsFunc(families, func(family string) bool { return !sc.allows(family) })
+}
+
+// regionsWithSpareReplica returns the regions that have a leader, and can continue without any one
+// of their peers.
+func (rs *runState) regionsWithSpareReplica() []nemesis.Region {
+	return xslices.Filter(rs.cluster.Regions(), func(g nemesis.Region) bool {
+		return g.Leader != 0 && !g.Joint && len(voterStores(g)) >= quorumPeersMin
+	})
+}
+
+// voterStores returns the stores of a region's voters, in ascending order.
+func voterStores(g nemesis.Region) []world.NodeID {
+	isVoter := func(m nemesis.Peer) bool { return !m.Learner }
+	stores := xslices.Select(g.Peers, isVoter, func(m nemesis.Peer) world.NodeID { return m.Store })
+	slices.Sort(stores)
+	return stores
+}
+
+// hasPeerOn reports whether a region has a peer of any role on a store.
+func hasPeerOn(g nemesis.Region, store world.NodeID) bool {
+	return slices.ContainsFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == store })
+}
+
+// regionAt returns the region that now contains a key, given as a region boundary. Its ID is 0 if
+// there is none, as between the halves of a split.
+func (rs *runState) regionAt(key []byte) nemesis.Region {
+	return xslices.Find(rs.cluster.Regions(), func(g nemesis.Region) bool { return region.InRange(key, g.Start, g.End) })
+}
+
+// dropMessages drops the selected messages until the returned function is called. It does nothing if
+// the step does not allow that.
+func (sc script) dropMessages(d clustersim.MessageDrop) (end func()) {
+	name := func(t clustersim.MessageType) string { return string(t) }
+	what := phrase.Format("every %s", xslices.Join(d.Types, " and ", name))
+	if d.Region != 0 {
+		what = phrase.Format("%s of %s", what, phrase.Region(d.Region))
+	}
+	if d.To != 0 {
+		what = phrase.Format("%s to %s", what, phrase.Store(d.To))
+	}
+	if !sc.act(dropFamily, "drops %s", what) {
+		return func() {}
+	}
+	stop := sc.cluster.DropMessages(d)
+	return func() { sc.note("stops dropping %s, after %d messages", what, stop()) }
+}
+
+// forceCompaction makes the leader of a region drop its applied entries at its next tick.
+func (sc script) forceCompaction(id uint64) {
+	sc.note("makes %s compact its whole log", phrase.Region(id))
+	sc.must(sc.cluster.ForceCompaction(id), "compact the log of %s", phrase.Region(id))
+}
+
+// perform makes one attempt at an operation on the region that now contains a key.
+func (a *administrator) perform(op regionOperation, key []byte) error {
+	g := a.regionAt(key)
+	if g.ID == 0 {
+		return fmt.Errorf("no region contains %s", region.FormatKey(key))
+	}
+	return op.request(a, g)
+}
+
+// writeKey overwrites or deletes a key that no workload uses.
+func (a *administrator) writeKey(g nemesis.Region) error {
+	const deleteOdds = 3
+	key := a.cluster.FirstKey(g)
+	kv := a.cluster.KV(a.p, kvclient.Leader)
+	if a.rng.IntN(deleteOdds) == 0 {
+		what := phrase.Format("deletes %q in %s", phrase.Key(key), phrase.Region(g.ID))
+		return a.request(noFamily, what, func() error { return kv.Delete(context.Background(), key) })
+	}
+	value := fmt.Sprint(uniqueValue(a.p), " ", a.rng.Uint64()) // several procs may write at once
+	what := phrase.Format("writes %q in %s", phrase.Key(key), phrase.Region(g.ID))
+	return a.request(noFamily, what, func() error { return kv.Put(context.Background(), key, value) })
+}
+
+// readKey reads the key of writeKey from any replica.
+func (a *administrator) readKey(g nemesis.Region) error {
+	key := a.cluster.FirstKey(g)
+	what := phrase.Format("reads %q from any replica of %s", phrase.Key(key), phrase.Region(g.ID))
+	return a.request(noFamily, what, func() error {
+		_, err := a.cluster.KV(a.p, kvclient.AnyReplica).Get(context.Background(), key)
+		return err
+	})
+}
+
+// split splits a region in two.
+func (a *administrator) split(g nemesis.Region) error { return a.splitInto(g, 2) }
+
+// splitInto splits a region into up to n parts. Either the first or the last keeps its ID.
+func (a *administrator) splitInto(g nemesis.Region, n int) error {
+	keys := a.cluster.SplitKeys(a.p, g.ID, n-1)
+	if len(keys) == 0 {
+		return fmt.Errorf("%w: the region has no split key", errInapplicable)
+	}
+	right := a.rng.IntN(2) == 0
+	what := phrase.Format("splits %s at %s", phrase.Region(g.ID), xslices.Join(keys, ", ", region.FormatKey))
+	return a.request("split", what, func() error { return a.cluster.BatchSplit(a.p, keys, right) })
+}
+
+// neighbor returns a random neighbor with which g can merge.
+func (a *administrator) neighbor(g nemesis.Region) (nemesis.Region, error) {
+	precedes := func(x, y nemesis.Region) bool { return len(x.End) > 0 && bytes.Equal(x.End, y.Start) }
+	hasOnlyVoters := func(x nemesis.Region) bool { return !x.Joint && len(voterStores(x)) == len(x.Peers) }
+	candidates := xslices.Filter(a.cluster.Regions(), func(n nemesis.Region) bool {
+		return (precedes(g, n) || precedes(n, g)) && hasOnlyVoters(n) && slices.Equal(voterStores(g), voterStores(n))
+	})
+	if len(candidates) == 0 || !hasOnlyVoters(g) {
+		return nemesis.Region{}, fmt.Errorf("%w: no neighbor has the same stores", errInapplicable)
+	}
+	return xrand.Pick(a.rng, candidates...), nil
+}
+
+// merge requests a merge.
+func (a *administrator) merge(source, target nemesis.Region) error {
+	what := phrase.Format("merges %s into %s", phrase.Region(source.ID), phrase.Region(target.ID))
+	return a.request("merge", what, func() error { return a.cluster.Merge(a.p, source.ID, target.ID) })
+}
+
+// mergeOut merges a region into a neighbor.
+func (a *administrator) mergeOut(g nemesis.Region) error {
+	target, err := a.neighbor(g)
+	if err != nil {
+		return err
+	}
+	return a.merge(g, target)
+}
+
+// mergeIn merges a neighbor into a region.
+func (a *administrator) mergeIn(g nemesis.Region) error {
+	source, err := a.neighbor(g)
+	if err != nil {
+		return err
+	}
+	return a.merge(source, g)
+}
+
+// mergeIntoChangingTarget merges a region into a neighbor whose log holds an uncommitted split, so
+// that the merge must be rolled back.
+func (a *administrator) mergeIntoChangingTarget(g nemesis.Region) error {
+	target, err := a.neighbor(g)
+	if err != nil {
+		return err
+	}
+	end := a.dropMessages(clustersim.MessageDrop{Types: []clustersim.MessageType{"MsgApp"}, Region: target.ID})
+	defer end()
+	_ = a.split(target) // it times out
+	return a.merge(g, target)
+}
+
+// spareStore returns a random store that could receive a peer of g, or 0.
+func (a *administrator) spareStore(g nemesis.Region) world.NodeID {
+	spare := xslices.Filter(a.cluster.Stores(), func(n world.NodeID) bool { return !hasPeerOn(g, n) })
+	leaving := a.cluster.Decommissioning()
+	spare = slices.DeleteFunc(spare, func(n world.NodeID) bool { return slices.Contains(leaving, n) })
+	if len(spare) == 0 {
+		return 0
+	}
+	return xrand.Pick(a.rng, spare...)
+}
+
+// addLearner adds a learner on a spare store.
+func (a *administrator) addLearner(g nemesis.Region) error {
+	store := a.spareStore(g)
+	if store == 0 {
+		return fmt.Errorf("%w: every store has a peer", errInapplicable)
+	}
+	return a.addLearnerOn(g, store)
+}
+
+// addLearnerOn adds a learner on a store. PD later promotes or removes it.
+func (a *administrator) addLearnerOn(g nemesis.Region, store world.NodeID) error {
+	what := phrase.Format("adds a learner of %s on %s", phrase.Region(g.ID), phrase.Store(store))
+	changes := []nemesis.PeerChange{{Kind: nemesis.MakeLearner, Store: store}}
+	return a.request("learner", what, func() error {
+		return a.cluster.ChangePeers(a.p, g.ID, changes, false /* explicitLeave */)
+	})
+}
+
+// checkVictimIsSpare returns an error unless the victim has a voter that g can do without.
+func (a *administrator) checkVictimIsSpare(g nemesis.Region) error {
+	if voters := voterStores(g); len(voters) < quorumPeersMin || !slices.Contains(voters, a.victim) {
+		return fmt.Errorf("%w: the store has no spare voter", errInapplicable)
+	}
+	return nil
+}
+
+// demote makes the victim a learner. If there is a spare store, a joint change also adds a voter.
+func (a *administrator) demote(g nemesis.Region) error {
+	if err := a.checkVictimIsSpare(g); err != nil {
+		return err
+	}
+	what := phrase.Format("demotes the voter of %s on %s", phrase.Region(g.ID), phrase.Store(a.victim))
+	changes := []nemesis.PeerChange{{Kind: nemesis.MakeLearner, Store: a.victim}}
+	if store := a.spareStore(g); store != 0 {
+		what = phrase.Format("%s, and adds one on %s", what, phrase.Store(store))
+		changes = append(changes, nemesis.PeerChange{Kind: nemesis.MakeVoter, Store: store})
+	}
+	return a.request("joint", what, func() error {
+		return a.cluster.ChangePeers(a.p, g.ID, changes, false /* explicitLeave */)
+	})
+}
+
+// remove removes the victim's peer.
+func (a *administrator) remove(g nemesis.Region) error {
+	if err := a.checkVictimIsSpare(g); err != nil {
+		return err
+	}
+	return a.removePeer(a.p, g.ID, a.victim)
+}
+
+// replace removes the victim's peer, and adds a new one on the same store.
+func (a *administrator) replace(g nemesis.Region) error {
+	if err := a.remove(g); err != nil {
+		return err
+	}
+	return a.addLearnerOn(g, a.victim)
+}
+
+// successor returns a random follower of g that is not the victim.
+func (a *administrator) successor(g nemesis.Region) (world.NodeID, error) {
+	candidates := slices.DeleteFunc(voterStores(g), func(n world.NodeID) bool { return n == g.Leader || n == a.victim })
+	if len(candidates) == 0 {
+		return 0, fmt.Errorf("%w: the region has no other follower", errInapplicable)
+	}
+	return xrand.Pick(a.rng, candidates...), nil
+}
+
+// transfer transfers leadership to a follower other than the victim.
+func (a *administrator) transfer(g nemesis.Region) error {
+	to, err := a.successor(g)
+	if err != nil {
+		return err
+	}
+	return a.transferTo(g, to)
+}
+
+// transferTo transfers leadership to a store.
+func (a *administrator) transferTo(g nemesis.Region, to world.NodeID) error {
+	what := phrase.Format("transfers the leadership of %s to %s", phrase.Region(g.ID), phrase.Store(to))
+	return a.request("transfer-leader", what, func() error { return a.cluster.TransferLeader(a.p, g.ID, to) })
+}
+
+// outrunVictim makes the victim need a snapshot: the leader drops an entry that the victim lacks.
+func (a *administrator) outrunVictim(g nemesis.Region) error {
+	if err := a.checkVictimIsSpare(g); err != nil {
+		return err
+	}
+	end := a.dropMessages(clustersim.MessageDrop{Types: []clustersim.MessageType{"MsgApp"}, Region: g.ID, To: a.victim})
+	defer end()
+	if err := a.writeKey(g); err != nil {
+		return err
+	}
+	a.forceCompaction(g.ID)
+	a.p.Sleep(a.knobs.Ticks(compactionTicks))
+	return nil
+}
+
+// compactionTicks is the time that a forced compaction usually takes.
+const compactionTicks = 2
+
+// orderMove requests an operator from PD that moves the victim's peer or, without a spare store, the
+// leadership. PD may refuse that for good reasons, such as a store that it considers slow.
+func (a *administrator) orderMove(g nemesis.Region) error {
+	order := nemesis.OperatorRequest{Kind: nemesis.OperatorMovePeer, Region: g.ID, From: a.victim, To: a.spareStore(g)}
+	what := phrase.Format("orders PD to move %s from %s to %s",
+		phrase.Region(g.ID), phrase.Store(order.From), phrase.Store(order.To))
+	if order.To == 0 {
+		order = nemesis.OperatorRequest{Kind: nemesis.OperatorTransferLeader, Region: g.ID, To: a.victim}
+		what = phrase.Format("orders PD to make %s the leader of %s", phrase.Store(order.To), phrase.Region(g.ID))
+	}
+	err := a.request("pd-operator-burst", what, func() error {
+		_, err := a.cluster.Order(a.p, order)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w: %w", errInapplicable, err)
+	}
+	return nil
+}

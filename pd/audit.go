@@ -1,0 +1,97 @@
+package pd
+
+import (
+	"maps"
+	"slices"
+
+	"ordeal/internal/audit"
+)
+
+// afterStep is the situation in which a member is audited.
+const afterStep = "after a step"
+
+// Audit compares the copies of all facts that the member holds twice; see package audit. Observers
+// may call it between steps.
+func (m *Member) Audit(r *audit.Report) {
+	r.AboutNode()
+	m.rep.audit(r)
+	m.auditOutbox(r)
+	m.auditLeaderState(r)
+	m.cluster.Audit(r)
+	m.ctl.Audit(r)
+	m.rep.eng.Audit(r)
+}
+
+// audit compares the replica's state with its Raft group and its pending syncs.
+func (r *replica) audit(report *audit.Report) {
+	audit.Zero(report, "the number of uncommitted writes", r.batch.Count(), afterStep)
+	audit.Zero(report, "the number of unsent packets", len(r.sendNow)+len(r.sendAfterSync), afterStep)
+
+	members := r.newestMembers()
+	if r.isEmpty() {
+		members = r.members // the group adopts a newer list only with its first snapshot
+	}
+	r.group.Audit(report, r.applied, confState(members))
+	if r.quorum.adopted != nil {
+		audit.AtMost(report, "the version after that of the applied members", r.members.GetVersion()+1,
+			"the version of the adopted members", r.quorum.adopted.GetVersion())
+	}
+
+	written := r.quorum.durableVersion
+	if n := len(r.barriers); n > 0 {
+		written = r.barriers[n-1].membersVersion
+	}
+	audit.Equal(report, "the version of the members that are synced or being synced", written,
+		"the version of the applied members", r.members.GetVersion())
+}
+
+// auditOutbox compares the sequence numbers of the outbox with the proposals and rounds that they
+// number.
+func (m *Member) auditOutbox(r *audit.Report) {
+	o := m.outbox
+	last := m.rep.appliedSeq
+	for _, p := range m.rep.inflight {
+		audit.AtMost(r, "the index after the applied one", m.rep.applied.Index+1, "the index of a proposal", p.at.Index)
+		last = p.seq
+	}
+	audit.Equal(r, "the number of the last proposal", o.proposed, "that of the last one in the log", last)
+	audit.AtMost(r, "the last confirmed round", m.rep.confirmedRound, "the last round", o.rounds)
+	audit.Zero(r, "the number of queued messages", len(o.queued)+len(m.pendingHeartbeats), afterStep)
+	if len(o.held) > 0 {
+		newest := &o.held[len(o.held)-1]
+		audit.AtMost(r, "the proposal that a response waits for", newest.afterSeq, "the next proposal", o.proposed+1)
+		audit.AtMost(r, "the round that a response waits for", newest.round, "the last round", o.rounds)
+	}
+}
+
+// auditLeaderState compares the state of a leader with the Raft group, and its counters with what
+// they count.
+func (m *Member) auditLeaderState(r *audit.Report) {
+	audit.Equal(r, "the term as leader", m.term, "that of the Raft group", m.rep.leaderTerm())
+	if m.term == 0 {
+		pending := len(m.outbox.writes) + len(m.outbox.held) + len(m.changes)
+		audit.Zero(r, "the number of pending writes, responses and member changes", pending, "on a follower")
+		audit.Zero(r, "the number of regions", m.cluster.RegionCount(), "on a follower")
+		return
+	}
+
+	audit.AtMost(r, "the last allocated ID", m.ids.next-1, "the last reserved one", m.ids.bound)
+	if m.oracle.bound >= 0 {
+		audit.AtMost(r, "the last allocated millisecond", m.oracle.physical, "the last reserved one", m.oracle.bound)
+	}
+
+	edges := 0
+	//tidy:maporder a sum does not depend on the order
+	for _, waits := range m.waits.edges {
+		edges += len(waits)
+	}
+	audit.Equal(r, "the count of wait-for edges", m.waits.count, "their number", edges)
+
+	if len(m.pauses) > 0 {
+		for _, name := range slices.Sorted(maps.Keys(m.pauses)) {
+			if !m.schedulers.Has(name) {
+				r.Differ("a paused scheduler", name, "the list of schedulers", m.schedulers.Names())
+			}
+		}
+	}
+}
