@@ -6,9 +6,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -41,22 +41,32 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 	requireCutKeepsHistory(t, dir, replay[2])
 }
 
-// requireCutKeepsHistory replays a simulated server's run with a cut right after its failure, which must
-// recur at the same nanosecond. It changes the run's summary.
+// requireCutKeepsHistory replays a simulated server's run with a cut in the middle of its faults. Each
+// operation that succeeds must be one of the original run, to the nanosecond. It changes the run's
+// summary.
 func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
 	t.Helper()
-	whole, err := harness.ReadSummary(runDir)
+	summary, err := harness.ReadSummary(runDir)
 	require.NoError(t, err)
-	whole.Config.CutAt = whole.Times.Failure.Add(time.Millisecond)
-	require.NoError(t, harness.WriteSummary(runDir, whole))
-
+	require.Positive(t, summary.ProcessorS)
+	summary.Config.CutAt = (summary.Times.FaultsStart + summary.Times.FaultsEnd) / 2
+	require.NoError(t, harness.WriteSummary(runDir, summary))
 	_, stdout, stderr := ordeal(t, dir, "replay", runDir)
-	cut, err := harness.ReadSummary(filepath.Join(runDir, harness.ReplayDir))
-	require.NoError(t, err, stdout+stderr)
-	require.Equal(t, whole.Times.Failure, cut.Times.Failure)
-	require.Equal(t, whole.Headline, cut.Headline)
-	require.Less(t, cut.Ops.All(), whole.Ops.All())
-	require.Positive(t, cut.ProcessorS)
+
+	successesIn := func(runDir string) []string {
+		history, err := os.ReadFile(filepath.Join(runDir, harness.HistoryFile))
+		require.NoError(t, err, stdout+stderr)
+		return regexp.MustCompile(`(?m)^.*"outcome":"ok".*$`).FindAllString(string(history), -1)
+	}
+	whole := successesIn(runDir)
+	cut := successesIn(filepath.Join(runDir, harness.ReplayDir))
+	require.NotEmpty(t, cut)
+	require.Less(t, len(cut), len(whole))
+	slices.Sort(whole)
+	for _, op := range cut {
+		_, found := slices.BinarySearch(whole, op)
+		require.True(t, found, op)
+	}
 }
 
 func TestViolationWithoutFaultComesFirst(t *testing.T) {

@@ -17,6 +17,6 @@
 //     it shows the first difference (difference.go).
 //   - -nemesis=list prints the fault families that the system supports.
 //
-// A failure is then shrunk. shrink.go has the entry points, shrink_strategy.go decides what to try
-// next, and shrink_passes.go and shrink_short_runs.go build the smaller runs.
+// A failure is then shrunk. shrink.go has the entry point, and shrink_search.go explains the order of
+// the attempts.
 package driver
