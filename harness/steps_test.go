@@ -37,7 +37,7 @@ func (*stepping) Extend(*harness.Handle) harness.Extension {
 	return harness.Extension{Steps: []harness.StepKind{
 		{Name: "finale", Stage: nemesis.After, Last: true, PerRun: 3, Uses: []string{"pause", "kill"}, Run: record},
 		{Name: "pauses", Stage: nemesis.After, PerRun: 2, Needs: []string{"pause"}, Selective: true, Run: pauseThrice},
-		{Name: "calls", Stage: nemesis.During, PerRun: 1, Run: record},
+		{Name: "calls", Stage: nemesis.During, PerRun: 2, Once: true, Run: record},
 		{Name: "exotic", Stage: nemesis.After, PerRun: 1, Unavailable: "it needs a PD", Run: record},
 		{Name: "loss", Stage: nemesis.After, Run: lose},
 		{Name: "slow", Stage: nemesis.After, Run: giveUp},
@@ -113,6 +113,7 @@ func TestInvalidStepsAreUsageErrors(t *testing.T) {
 	for plan, want := range map[string]string{
 		"then dance":                       `unknown step "dance" (valid: finale, pauses, calls,`,
 		"then calls":                       `must begin with "during"`,
+		"during calls\nduring calls":       "only one such step",
 		"then finale only(1)":              "remove only(...)",
 		"then pauses\n+0s for 1s kill all": "pauses takes no faults",
 		"then finale\nthen pauses":         "it cannot follow finale",

@@ -209,8 +209,8 @@ func (c Call) hasArguments() bool {
 	return true
 }
 
-// LinesOf returns the lines of one client in one phase.
-func (s *Script) LinesOf(workload string, client int, phase Phase) (lines []Line) {
+// linesOf returns the lines of one client in one phase.
+func (s *Script) linesOf(workload string, client int, phase Phase) (lines []Line) {
 	for _, l := range s.Lines {
 		if l.Workload == workload && l.Client == client && l.Phase == phase {
 			lines = append(lines, l)

@@ -35,7 +35,7 @@ func Play(c *Ctx, origin world.Time, done func()) {
 		batches: &batchClient{hotSet: hotSet{Ctx: c}},
 		feeds:   &feedClient{Ctx: c, feedRun: c.Keys.feed},
 	}
-	for _, l := range t.script.LinesOf(t.workload, c.ID, t.Phase) {
+	for _, l := range t.script.linesOf(t.workload, c.ID, t.Phase) {
 		if l.Phase == MainPhase && !p.sleepUntil(origin.Add(l.At)) {
 			break
 		}

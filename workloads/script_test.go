@@ -95,8 +95,8 @@ func TestScriptIsFollowed(t *testing.T) {
 		replayed := c.record(t, 2, recorded)
 		compared := 0
 		for client := range scriptClients {
-			want := slices.DeleteFunc(recorded.LinesOf(c.workload, client, workloads.MainPhase), isConditional)
-			got := slices.DeleteFunc(replayed.LinesOf(c.workload, client, workloads.MainPhase), isConditional)
+			want := slices.DeleteFunc(recorded.linesOf(c.workload, client, workloads.MainPhase), isConditional)
+			got := slices.DeleteFunc(replayed.linesOf(c.workload, client, workloads.MainPhase), isConditional)
 			for i := range min(len(want), len(got)) {
 				require.Equal(t, want[i].Kind, got[i].Kind)
 				require.Equal(t, want[i].Key, got[i].Key)

@@ -205,6 +205,7 @@ func TestStepsPage(t *testing.T) {
 		item(len(k.Needs) > 0, "It needs one of these families: %s.", quoted(k.Needs))
 		item(len(k.Uses) > 0, "It also uses %s, as far as they are allowed.", quoted(k.Uses))
 		item(k.faults != nil, "Its faults follow its line, and come from the run's families.")
+		item(k.Once, "A plan has at most one.")
 		item(k.Selective, "`only(...)` selects its actions.")
 		text.WriteString("\n")
 	}

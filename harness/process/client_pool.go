@@ -12,7 +12,7 @@ import (
 // ClientPool lends clients of the type C to the concurrent operations of a Generator. It holds at
 // most as many clients of a node as were in use at once. It is safe for concurrent use.
 type ClientPool[C Client] struct {
-	// Dial returns a new client of a node. If it is nil, the pool uses Node.Dial.
+	// Dial returns a new client of a node. It must be set before the first use.
 	Dial func(context.Context, *Node) (Client, error)
 
 	// mu guards idle.
@@ -61,12 +61,7 @@ func (p *ClientPool[C]) take(n *Node) (c C, ok bool) {
 
 // dial returns a new client of n.
 func (p *ClientPool[C]) dial(ctx context.Context, n *Node) (c C, err error) {
-	var dialed Client
-	if p.Dial != nil {
-		dialed, err = p.Dial(ctx, n)
-	} else {
-		dialed, err = n.Dial(ctx)
-	}
+	dialed, err := p.Dial(ctx, n)
 	if err != nil {
 		return c, err
 	}

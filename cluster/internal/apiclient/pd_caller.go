@@ -135,7 +135,7 @@ func (c *PDCaller) undoCall(to world.NodeID) calls.Call {
 	malformed := append(wire.Marshal(c.candidate()), 0xff)
 	return calls.Call{
 		Describe: func() phrase.Text {
-			return phrase.Format("sends a malformed message to node %d, and restores PD's policy and barriers", receiver)
+			return phrase.Format("sends a malformed message to node %d, and undoes the changes to PD", receiver)
 		},
 		Objects: world.Objects{Nodes: []world.NodeID{to, receiver}},
 		Do: func() (fmt.Stringer, error) {

@@ -45,7 +45,9 @@ func (c *PDCaller) pools() []apigen.Pool {
 		}),
 		apigen.Always(`Region\.id|ChangePDMemberRequest\.remove`, func() any { return number(0, UnknownID) }),
 		apigen.Always(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.env.Cluster.PDLeader())) }),
-		apigen.Always(`Store\.id|StoreIDs\.ids|store_id|lead_from|from_store|to_store`, func() any { return storeID() }),
+		apigen.Always(`Store\.id|StoreIDs\.ids|store_id|lead_from|from_store|to_store`, func() any {
+			return storeID()
+		}),
 		apigen.Always(`region_id|merge_into`, func() any { return c.knownRegion().GetId() }),
 		apigen.Always(`region_key|start_key|end_key`, func() any {
 			afterEnd := slices.Concat(c.knownRegion().GetEndKey(), []byte{0})

@@ -129,12 +129,13 @@ func (c *Client) storeCall() (calls.Call, error) {
 // sendToStore implements calls.Call.Do. rpc selects TiKV's protocol.
 func (c *Client) sendToStore(step *apimodel.Step, rpc bool) (fmt.Stringer, error) {
 	to := world.NodeID(c.call.GetContext().GetPeer().GetStoreId())
+	direct := kvclient.ProcCaller(c.p)
 	var got proto.Message // nil if no response arrives
 	var rejection string
 	var more bool
 	if rpc {
 		got, _ = c.app.Invoke(to, c.call, apiCallTimeout)
-	} else if resp, err := kvclient.ProcCaller(c.p).CallStore(world.Addr{Node: to}, c.call, apiCallTimeout); err == nil {
+	} else if resp, err := direct.CallStore(world.Addr{Node: to}, c.call, apiCallTimeout); err == nil {
 		got = wire.Inner(resp)
 		rejection = resp.GetError()
 		more = resp.GetMore()

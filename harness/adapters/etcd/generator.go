@@ -142,6 +142,7 @@ func (c *client) NewGenerator(stores []*process.Node, r *rand.Rand) process.Gene
 		revision:      1,
 		removedMember: absentMember,
 	}
+	g.clients.Dial = func(ctx context.Context, n *process.Node) (process.Client, error) { return n.Dial(ctx) }
 	g.objects = process.NewLedger(initialClaims(g.auth))
 	g.objects.Begin("the expiry", []claim{absent(leaseObject, shortLease)}) // may happen at any time
 	g.filler = apigen.New(apigen.Swarm(r.Uint64()), g.pools()...)
