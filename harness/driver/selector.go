@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/internal/xrand"
 	"ordeal/workloads"
 )
 
@@ -49,7 +50,7 @@ type selector struct {
 	groups []*workloadGroup
 	// model is nil if candidates are not scored.
 	model *rewardModel
-	// rng decides which runs explore.
+	// rng decides which runs explore, and which objective each other run pursues.
 	rng *rand.Rand
 }
 
@@ -178,7 +179,7 @@ type offer struct {
 // thus have the same share of the runs as of the seeds.
 func (s *selector) bestCandidate(sources []*seedSource) (best offer, found bool) {
 	best, found = s.nextCandidate(sources)
-	if !found || s.model == nil || !s.model.isTrained() || s.rng.IntN(exploreOdds) == 0 {
+	if !found || s.model == nil || !s.model.isTrained() || xrand.OneIn(s.rng, exploreOdds) {
 		return best, found
 	}
 	traits := s.traitsOf(best.config)
@@ -186,7 +187,8 @@ func (s *selector) bestCandidate(sources []*seedSource) (best offer, found bool)
 		return best, true
 	}
 
-	bestScore := s.model.score(traits)
+	weights := s.model.chooseWeights(s.rng)
+	bestScore := weights.score(traits)
 	for range candidatesPerRun - 1 {
 		other, found := s.nextCandidate(sources)
 		if !found {
@@ -194,7 +196,7 @@ func (s *selector) bestCandidate(sources []*seedSource) (best offer, found bool)
 		}
 		loser := other
 		traits := s.traitsOf(other.config)
-		if score := s.model.score(traits); score > bestScore && traits[Reserved] == 0 {
+		if score := weights.score(traits); score > bestScore && traits[Reserved] == 0 {
 			loser = best
 			best = other
 			bestScore = score
@@ -229,7 +231,7 @@ func (s *selector) nextCandidate(sources []*seedSource) (_ offer, found bool) {
 // otherwise random, and each group is equally likely to come next.
 func (s *selector) companions(main *seedSource, seed uint64) (names []string) {
 	rng := rand.New(rand.NewPCG(seed, uint64(slices.Index(s.sources, main))))
-	if rng.IntN(soloOdds) == 0 {
+	if xrand.OneIn(rng, soloOdds) {
 		return nil
 	}
 	// Among exponential delays, each is the shortest with a probability inverse to its mean.

@@ -3,10 +3,12 @@ package driver
 import (
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 
 	"ordeal/harness"
+	"ordeal/internal/xrand"
 )
 
 // Traits describes the plan of a run by non-negative numbers, such as the value of a setting or the
@@ -26,9 +28,17 @@ const (
 	noiseLevel = 4
 )
 
-// A rewardModel learns from the runs of a search which traits of a plan lead to rare states. The
-// reward of a run is higher the fewer other runs have reached its goals, and the model is linear in
-// the logarithms of the traits.
+// An objective names a set of goals that a run can pursue: statesObjective, or a group of situations;
+// see harness.SituationSeparator. Plans that lead to the goals of one objective often lead away from
+// those of another, and in a common score the largest set would always win.
+type objective string
+
+// statesObjective holds the system's states, and its guards if coverage is measured.
+const statesObjective objective = ""
+
+// A rewardModel learns from the runs of a search which traits of a plan lead to the rare goals of each
+// objective. The reward of a run is higher the fewer other runs have reached its goals, and the model
+// is linear in the logarithms of the traits.
 type rewardModel struct {
 	// samples describes the recent runs, oldest first.
 	samples []sample
@@ -36,43 +46,71 @@ type rewardModel struct {
 	reachedBy map[string]int
 	// runs counts the finished runs.
 	runs int
-	// weights holds the estimated gain per unit of each scaled trait. It is nil at first.
-	weights map[string]float64
+	// weights has an entry for each objective of which a run has reached a goal. It is nil at first.
+	weights map[objective]traitWeights
 }
+
+// traitWeights holds the estimated gain per unit of each scaled trait.
+type traitWeights map[string]float64
 
 // sample describes a finished run.
 type sample struct {
 	// traits holds the scaled traits.
 	traits Traits
-	// goals lists the states that the run has reached, and the guards that have refused something.
-	goals []string
+	// goals lists the goals that the run has reached.
+	goals map[objective][]string
 }
 
 // newRewardModel returns a model that has seen no run.
 func newRewardModel() *rewardModel { return &rewardModel{reachedBy: map[string]int{}} }
 
 // isTrained reports whether the model has seen enough runs to score plans.
-func (m *rewardModel) isTrained() bool { return m.weights != nil }
+func (m *rewardModel) isTrained() bool { return len(m.weights) > 0 }
+
+// chooseWeights returns the weights of a random objective. Half of the choices are statesObjective, and
+// the groups of situations share the others. The model must be trained.
+func (m *rewardModel) chooseWeights(rng *rand.Rand) traitWeights {
+	groups := slices.Sorted(maps.Keys(m.weights))
+	groups = slices.DeleteFunc(groups, func(o objective) bool { return o == statesObjective })
+	if len(groups) == 0 || xrand.OneIn(rng, 2) {
+		return m.weights[statesObjective]
+	}
+	return m.weights[xrand.Pick(rng, groups...)]
+}
 
 // score returns the estimated reward of a plan, apart from a constant.
-func (m *rewardModel) score(traits Traits) (sum float64) {
+func (w traitWeights) score(traits Traits) (sum float64) {
 	scaled := scale(traits)
 	for _, name := range slices.Sorted(maps.Keys(scaled)) { // equal plans must round equally
-		sum += m.weights[name] * scaled[name]
+		sum += w[name] * scaled[name]
 	}
 	return sum
 }
 
 // add records a finished run, and updates the weights if that is due.
-func (m *rewardModel) add(traits Traits, goals []string) {
-	for _, goal := range goals {
-		m.reachedBy[goal]++
+func (m *rewardModel) add(traits Traits, goals map[objective][]string) {
+	for _, names := range goals {
+		for _, goal := range names {
+			m.reachedBy[goal]++
+		}
 	}
 	m.samples = append(m.samples, sample{traits: scale(traits), goals: goals})
 	m.samples = m.samples[max(0, len(m.samples)-samplesMax):]
 	m.runs++
 	if m.runs%trainEvery == 0 {
-		m.weights = regress(m.samples, m.gains())
+		m.train()
+	}
+}
+
+// train derives the weights from the samples.
+func (m *rewardModel) train() {
+	m.weights = map[objective]traitWeights{}
+	for _, s := range m.samples {
+		for o := range s.goals {
+			if m.weights[o] == nil {
+				m.weights[o] = regress(m.samples, m.gains(o))
+			}
+		}
 	}
 }
 
@@ -85,29 +123,34 @@ func scale(traits Traits) Traits {
 	return scaled
 }
 
-// goalsOf returns the goals that a run has reached. Situations are not goals: there are several
-// times as many of them as states, and they would decide every score.
-func goalsOf(sum *harness.Summary) (goals []string) {
-	for _, state := range slices.Sorted(maps.Keys(sum.Reached)) {
-		if sum.Reached[state] > 0 && !strings.Contains(state, harness.SituationSeparator) {
-			goals = append(goals, state)
+// goalsOf returns the states and situations that a run has reached, and the guards that have refused
+// something.
+func goalsOf(sum *harness.Summary) map[objective][]string {
+	goals := map[objective][]string{}
+	for _, name := range slices.Sorted(maps.Keys(sum.Reached)) {
+		o := statesObjective
+		if group, _, isSituation := strings.Cut(name, harness.SituationSeparator); isSituation {
+			o = objective(group)
+		}
+		if sum.Reached[name] > 0 {
+			goals[o] = append(goals[o], name)
 		}
 	}
 	for _, b := range sum.Coverage.Blocks {
 		if b.Guard != "" && b.Runs > 0 {
-			goals = append(goals, b.Guard)
+			goals[statesObjective] = append(goals[statesObjective], b.Guard)
 		}
 	}
 	return goals
 }
 
-// gains returns, for each sample, the difference between its reward and the mean. Each goal has the
-// same reward, which is divided among the runs that have reached it.
-func (m *rewardModel) gains() []float64 {
+// gains returns, for each sample, the difference between its reward and the mean. Each goal of the
+// objective has the same reward, which is divided among the runs that have reached it.
+func (m *rewardModel) gains(o objective) []float64 {
 	gains := make([]float64, len(m.samples))
 	total := 0.0
 	for i, s := range m.samples {
-		for _, goal := range s.goals {
+		for _, goal := range s.goals[o] {
 			gains[i] += 1 / float64(m.reachedBy[goal])
 		}
 		total += gains[i]
@@ -120,7 +163,7 @@ func (m *rewardModel) gains() []float64 {
 
 // regress returns the slope of the gains, whose mean must be 0, against each trait alone. There are
 // more traits than runs at first, so slopes that chance could explain are damped.
-func regress(samples []sample, gains []float64) map[string]float64 {
+func regress(samples []sample, gains []float64) traitWeights {
 	type sums struct{ values, squares, products float64 }
 	byTrait := map[string]sums{}
 	gainSquares := 0.0
@@ -137,7 +180,7 @@ func regress(samples []sample, gains []float64) map[string]float64 {
 
 	const roundingError = 1e-6
 	n := float64(len(samples))
-	slopes := map[string]float64{}
+	slopes := traitWeights{}
 	for name, t := range byTrait {
 		spread := t.squares - t.values*t.values/n
 		if spread < roundingError || gainSquares == 0 {

@@ -21,6 +21,8 @@ type fakeSystem struct {
 	traits func(harness.Config) driver.Traits
 	// reachesRareState, if not nil, reports whether a run reaches a state that few others reach.
 	reachesRareState func(harness.Config) bool
+	// reachesSituations, if not nil, reports whether a run reaches many rare situations of one group.
+	reachesSituations func(harness.Config) bool
 }
 
 // search returns the first n runs of a search with -until-fail and the given flags.
@@ -34,6 +36,11 @@ func (f fakeSystem) search(t *testing.T, n int, args ...string) (runs []harness.
 		runs = append(runs, c)
 		if f.reachesRareState != nil && f.reachesRareState(c) {
 			s.Reached[fmt.Sprint("rare ", c.Seed%10)] = 1
+		}
+		if f.reachesSituations != nil && f.reachesSituations(c) {
+			for i := range 20 {
+				s.Reached[fmt.Sprint("pairs", harness.SituationSeparator, c.Seed%10, "/", i)] = 1
+			}
 		}
 		if len(runs) >= n {
 			s.Verdict = checker.FAIL
@@ -135,6 +142,22 @@ func TestSelectorLearnsWorkload(t *testing.T) {
 	require.Equal(t, 100, counts["lock"])
 	require.Greater(t, counts["scan"], 60)
 	require.Greater(t, min(counts["register"], counts["set"]), 5, "other workloads are still explored")
+}
+
+// TestSelectorPursuesEachObjective has one kind of plan that reaches a rare state, and another that
+// reaches twenty times as many situations. Both must get more than their eighth of the runs.
+func TestSelectorPursuesEachObjective(t *testing.T) {
+	t.Parallel()
+	kindOf := func(c harness.Config) int { return rand.New(rand.NewPCG(c.Seed, 2)).IntN(8) }
+	system := fakeSystem{
+		traits:            func(c harness.Config) driver.Traits { return driver.Traits{fmt.Sprint(kindOf(c)): 1} },
+		reachesRareState:  func(c harness.Config) bool { return kindOf(c) == 0 },
+		reachesSituations: func(c harness.Config) bool { return kindOf(c) == 1 },
+	}
+	const n = 400
+	runs := system.search(t, n)
+	require.Greater(t, countRuns(runs, system.reachesRareState), n/5)
+	require.Greater(t, countRuns(runs, system.reachesSituations), n/5)
 }
 
 // TestReservedPlansKeepTheirShare checks that such plans get neither fewer runs if they reach no rare
