@@ -84,7 +84,7 @@ main.go
 	require.Equal(t, []string{"bug_puts_in_1", "bug_puts_in_2", "bug_takes_out_1", "bug_takes_out_2"}, points)
 	require.Equal(t, before, readTree(t, root), "the source tree must not change")
 	bin := filepath.Join(root, "bugged")
-	out, err := runCommand(root, goBin, "build", "-o", bin, "-overlay="+overlay, ".")
+	out, err := runCommand(root, goBin, "build", "-mod=mod", "-o", bin, "-overlay="+overlay, ".")
 	require.NoError(t, err, out)
 	// The program prints sum(3) and the position of its Println, line 34 of sampleMain.
 	for want, on := range map[string][]string{
@@ -110,7 +110,7 @@ func TestBugDoesNotCompile(t *testing.T) {
 	})
 	overlay, _, err := Build(root, filepath.Join(root, ".cache"))
 	require.NoError(t, err)
-	out, err := runCommand(root, goBin, "build", "-o", filepath.Join(root, "bugged"), "-overlay="+overlay, ".")
+	out, err := runCommand(root, goBin, "build", "-mod=mod", "-o", filepath.Join(root, "bugged"), "-overlay="+overlay, ".")
 	require.Error(t, err)
 	require.Contains(t, out, BugDir+"/wrong.txt:4: undefined: nothing")
 }

@@ -51,7 +51,7 @@ func goModWithGofail(dir string) string {
 func runCommand(root string, args ...string) (output string, err error) {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir = root
-	cmd.Env = append(cmd.Environ(), "GOFLAGS=-mod=mod", "GOPROXY=off", "GOWORK=off")
+	cmd.Env = append(cmd.Environ(), "GOPROXY=off", "GOWORK=off")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

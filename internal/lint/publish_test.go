@@ -75,7 +75,7 @@ func serveModule(t *testing.T, dir string) []string {
 		"GOCACHE=" + setting("GOCACHE"),
 		"XDG_CACHE_HOME=" + t.TempDir(),
 		"GONOSUMDB=example.com",
-		"GOFLAGS=-modcacherw",
+		"GOFLAGS=-modcacherw " + setting("GOFLAGS"),
 	}
 }
 
