@@ -58,6 +58,8 @@ type setupCheck struct {
 	// keys is the number of keys that newKey has returned.
 	keys atomic.Int64
 
+	// step limits the faults of the check.
+	step nemesis.Step
 	// mu guards warnings, to which abandoned calls may add even after the check has ended.
 	mu sync.Mutex
 	// warnings holds the first warning of each format.
@@ -71,8 +73,8 @@ type setupCheck struct {
 // An error describes a client that would falsify verdicts. A warning describes a result that a
 // correct client may have: a missing operation, an imprecise error, or an anomaly of the server.
 func (s *System) CheckSetup(step nemesis.Step) (warnings []string, err error) {
-	c := &setupCheck{sys: s, warnings: map[string]string{}}
-	err = c.run(step.Allows(pauseFamily), step.Allows(killFamily))
+	c := &setupCheck{sys: s, step: step, warnings: map[string]string{}}
+	err = c.run()
 	if errors.Is(err, errNoRecovery) {
 		c.warn("the check is incomplete, probably because of the server, which the runs will test: %v", err)
 		err = nil // the runs will report the server
@@ -83,13 +85,12 @@ func (s *System) CheckSetup(step nemesis.Step) (warnings []string, err error) {
 	return slices.Sorted(maps.Values(c.warnings)), err
 }
 
-// run performs the steps of the check, up to the first error. It pauses the stores only if
-// pause is set, and kills them only if kill is.
-func (c *setupCheck) run(pause, kill bool) error {
+// run performs the steps of the check, up to the first error.
+func (c *setupCheck) run() error {
 	s := c.sys
 	if !c.hasKeys() {
 		// The run without faults tests the client's calls instead.
-		return c.checkAdmin(kill)
+		return c.checkAdmin()
 	}
 	// The stores are checked one at a time, because concurrent transactions could conflict even on
 	// different keys.
@@ -111,27 +112,27 @@ func (c *setupCheck) run(pause, kill bool) error {
 			return fmt.Errorf("%w%s", err, logSuffix(s.nodes[n.ID-1].likelyCause()))
 		}
 	}
-	if err := c.checkAdmin(kill); err != nil {
+	if err := c.checkAdmin(); err != nil {
 		return err
 	}
 
-	if pause {
+	if c.step.Allows(pauseFamily) {
 		if err := c.checkFault("paused", c.pauseAll); err != nil {
 			return err
 		}
 	}
-	if !kill {
+	if !c.step.Allows(killFamily) {
 		return nil
 	}
 	return c.checkFault("killed", c.killStores)
 }
 
 // checkAdmin tests the calls that no workload makes.
-func (c *setupCheck) checkAdmin(kill bool) error {
+func (c *setupCheck) checkAdmin() error {
 	if err := checkLeader(c.sys.cfg.Adapter, c.sys.Stores(), leaderCheckTimeout); err != nil {
 		return err
 	}
-	return c.checkDeclared(kill)
+	return c.checkDeclared()
 }
 
 // hasKeys reports whether the client reads and writes keys.

@@ -37,9 +37,9 @@ type declaredCheck struct {
 	unstable []unstableField
 }
 
-// checkDeclared performs the steps of a declaredCheck, up to the first error. Unless kill is set,
-// it omits those that stop nodes.
-func (c *setupCheck) checkDeclared(kill bool) error {
+// checkDeclared performs the steps of a declaredCheck, up to the first error. It omits those whose
+// faults are not allowed.
+func (c *setupCheck) checkDeclared() error {
 	adapter, ok := As[Declared](c.sys.cfg.Adapter)
 	if !ok {
 		return nil
@@ -49,8 +49,11 @@ func (c *setupCheck) checkDeclared(kill bool) error {
 		c.sys.leaders.Leader() // waits for a poll, on which operations for the leader depend
 	}
 	// The operations come first, because they create the state that the views describe.
-	steps := []func() error{d.checkOperations, d.checkQuietViews, d.checkTransfer}
-	if kill {
+	steps := []func() error{d.checkOperations, d.checkQuietViews}
+	if c.step.Allows(TransferFamily) {
+		steps = append(steps, d.checkTransfer)
+	}
+	if c.step.Allows(killFamily) {
 		steps = append(steps, d.checkRestartedViews, d.checkMembers)
 	}
 	for _, step := range steps {

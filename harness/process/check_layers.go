@@ -253,7 +253,7 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		Seed:         d.Seed,
 		Duration:     time.Millisecond,
 		Clients:      1,
-		Schedule:     setupPlan(!d.Unhealed),
+		Schedule:     setupPlan(d.Config),
 		StartTimeout: startLimit,
 		FailedOnly:   true,
 		Options:      maps.Clone(d.Options),

@@ -52,12 +52,16 @@ const setupStep = "check-setup"
 // setupCheckStarts bounds CheckSetup, as a multiple of the start limit.
 const setupCheckStarts = 5
 
-// setupPlan returns the text of the plan that only checks the setup. The check pauses nodes, and also
-// kills them if kill is set.
-func setupPlan(kill bool) string {
+// setupPlan returns the text of the plan that only checks the setup for runs like c. Any fault can make
+// a call time out or be refused, so the check pauses and kills nodes unless those runs have no faults.
+func setupPlan(c harness.Config) string {
 	step := nemesis.Step{Stage: nemesis.After, Name: setupStep}
-	if !kill {
-		step.Families = []string{pauseFamily}
+	families, _ := nemesis.ParseFamilies(c.Nemesis) // the driver has reported the error
+	switch {
+	case len(families) == 0 && c.Schedule == "":
+		step.Families = []string{} // nil would allow all families
+	case c.Unhealed:
+		step.Families = []string{TransferFamily, pauseFamily}
 	}
 	return nemesis.Plan{Steps: []nemesis.Step{step}}.String()
 }
@@ -75,7 +79,7 @@ func (s *System) setupKind(run *harness.Handle) harness.StepKind {
 		About:       "each call of the client is tested, also while the nodes are paused or killed",
 		Stage:       nemesis.After,
 		ChecksSetup: true,
-		Uses:        []string{killFamily, pauseFamily},
+		Uses:        []string{killFamily, TransferFamily, pauseFamily},
 		Run: func(step *harness.StepRun) error {
 			s.setupCheckedAt = s.findings.now()
 			warnings := make(chan []string, 1) // the check may outlast its limit

@@ -3,7 +3,9 @@ package process_test
 import (
 	"context"
 	"errors"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -97,6 +99,9 @@ func (c *flawedClient) CompareAndSwap(
 // setup has neither.
 func TestSetupCheck(t *testing.T) {
 	t.Parallel()
+	// The check has faults only if the runs do.
+	faults := filepath.Join(t.TempDir(), "faults")
+	require.NoError(t, os.WriteFile(faults, []byte("+0.000s for 0.010s pause all"), 0o644))
 	for _, c := range []struct {
 		flaw string
 		code int
@@ -141,7 +146,7 @@ func TestSetupCheck(t *testing.T) {
 		t.Run(c.flaw, func(t *testing.T) {
 			t.Parallel()
 			code, text, _ := runCommand(t, "check:"+c.flaw,
-				"-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
+				"-net=plain", "-schedule="+faults, "-duration=100ms", "-rate=200")
 			require.Equal(t, c.code, code, "%s", text)
 			require.Contains(t, text, c.want)
 			if c.flaw == "none" {
@@ -149,6 +154,14 @@ func TestSetupCheck(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestSetupCheckObeysNone uses a client whose flaw shows only while its node is paused.
+func TestSetupCheckObeysNone(t *testing.T) {
+	t.Parallel()
+	code, text, _ := runCommand(t, "check:timeouts have no effect",
+		"-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
+	require.Equal(t, driver.ExitOK, code, "%s", text)
 }
 
 // TestPanicBeforeReadiness verifies that a panic at the first start fails the command, whether or not
