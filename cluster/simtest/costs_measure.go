@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"ordeal/harness"
 	"ordeal/internal/engine"
@@ -27,6 +28,10 @@ const (
 	reclaimRounds = 20
 )
 
+// measurementPatience is how long a measurement retries an operation. Even in a healthy cluster, a slow
+// sync can outlast a short timeout. The few retries do not change a median.
+const measurementPatience = 2 * time.Second
+
 // measureWrites records the disk usage and the network amplification of a healthy cluster.
 func (cm *costMeter) measureWrites() {
 	regions := cm.cluster.Regions()
@@ -44,10 +49,10 @@ func (cm *costMeter) measureWrites() {
 		kv := cm.cluster.KV(p, kvclient.Leader)
 		key := cm.cluster.FirstKey(regions[0])
 		nodes := slices.Concat(cm.cluster.Stores(), cm.cluster.PDs())
-		for i := range measuredWrites {
+		put := func() error { return kv.Put(context.Background(), key, fmt.Sprintf("%*d", measuredBytes, p.Now())) }
+		for range measuredWrites {
 			_, before := cm.trafficFrom(nodes...)
-			value := fmt.Sprintf("%*d", measuredBytes, i)
-			if err := kv.Put(context.Background(), key, value); err != nil {
+			if err := retryUntil(p, p.Now().Add(measurementPatience), put); err != nil {
 				cm.cutShort("a write has failed: %v", err)
 				return
 			}

@@ -128,12 +128,15 @@ func (cm *costMeter) measureSmallOps() {
 		for i := range len(regions) + smallOps {
 			key := cm.cluster.FirstKey(regions[i%len(regions)])
 			before, _ := cm.trafficFrom(cluster.SetupNode)
-			if err := kv.Put(context.Background(), key, uniqueValue(p)); err != nil {
-				cm.cutShort("a write has failed: %v", err)
-				return
+			putAndGet := func() error {
+				if err := kv.Put(context.Background(), key, uniqueValue(p)); err != nil {
+					return err
+				}
+				_, err := kv.Get(context.Background(), key)
+				return err
 			}
-			if _, err := kv.Get(context.Background(), key); err != nil {
-				cm.cutShort("a read has failed: %v", err)
+			if err := retryUntil(p, p.Now().Add(measurementPatience), putAndGet); err != nil {
+				cm.cutShort("a write or a read has failed: %v", err)
 				return
 			}
 			after, _ := cm.trafficFrom(cluster.SetupNode)
