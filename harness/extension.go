@@ -95,7 +95,8 @@ type Inapplicable string
 func (e Inapplicable) Error() string { return string(e) }
 
 // Monitor checks the invariants of a system while it runs. The faults of a run with a Monitor end
-// one second after the first violation, unless the run has Config.Unhealed.
+// one second after the first violation, and do not begin if that precedes them, unless the run has
+// Config.Unhealed.
 type Monitor interface {
 	// Poll is called whenever the run begins to wait, and then every 100 ms of its clock.
 	Poll()

@@ -50,6 +50,8 @@ type player struct {
 	journal *journal
 	// violatedAt is when a poll first noticed a violation, or 0. It stays 0 without a Monitor.
 	violatedAt world.Time
+	// violatedBeforeFaults is set if a run with a Monitor has failed before its first fault was due.
+	violatedBeforeFaults bool
 	// stoppedEarly is set if the run ended during its faults, or at Config.CutAt.
 	stoppedEarly bool
 	// ended is set once the system has called Handle.End.
@@ -104,6 +106,7 @@ func (p *player) play() (err error) {
 	}
 	p.performAll(p.checksAt(ClientsStarted))
 	p.startSteps()
+	p.violatedBeforeFaults = p.extension.Monitor != nil && p.verdict.violated()
 	p.stoppedEarly = p.injector.injectFaults(p.shouldStop)
 	if p.cfg.Unhealed {
 		p.clients.awaitScript()
@@ -170,7 +173,11 @@ func (p *player) shouldStop() bool {
 	if p.setupError() != nil || p.ended {
 		return true
 	}
-	return p.violatedAt != 0 && !p.cfg.Unhealed && p.env.Now().Sub(p.violatedAt) >= postViolationPeriod
+	if p.cfg.Unhealed {
+		return false
+	}
+	// Faults would only distract from a violation that has needed none.
+	return p.violatedBeforeFaults || (p.violatedAt != 0 && p.env.Now().Sub(p.violatedAt) >= postViolationPeriod)
 }
 
 // setupError returns the reason why the run cannot have a verdict on the system, or nil.
