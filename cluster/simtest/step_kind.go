@@ -121,6 +121,8 @@ func (r *run) declare(row stepKind) harness.StepKind {
 // runStep implements harness.StepKind.Run.
 func (r *run) runStep(row stepKind, step *harness.StepRun) error {
 	perform := func() { row.run(r, step) }
+	r.step = &currentStep{StepRun: step}
+	defer func() { r.step = nil }()
 	if step.Stage == nemesis.During {
 		perform()
 		return nil
@@ -128,8 +130,6 @@ func (r *run) runStep(row stepKind, step *harness.StepRun) error {
 	if row.takesReplica {
 		perform = r.outage(perform)
 	}
-	r.step = &currentStep{StepRun: step}
-	defer func() { r.step = nil }()
 	return r.perform(perform)
 }
 

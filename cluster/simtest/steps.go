@@ -7,11 +7,44 @@ import (
 
 // stepKinds lists everything that disturbs the cluster, apart from the schedule and the workload.
 // PerRun is the mean number of such steps in a run that can have them. The steps of the stage After
-// run in a random order, except for those that are marked as Last.
+// run in a random order, except for those that are marked as Last. The numbers follow the planted bugs
+// that each kind finds per processor second; docs/decisions/plans.md has the measurement.
 //
 // To add a kind, write a function from the primitives of script.go and script_actions.go, and add a
 // row. The function must heal its faults, because the next step assumes a healthy cluster.
 var stepKinds = []stepKind{
+	{
+		// The steps with a separate PD come first, because they are cheap and need no cluster.
+		StepKind: harness.StepKind{
+			Name:   "pd-mock-stores",
+			About:  "mock stores report rare states to a separate PD",
+			Stage:  nemesis.During,
+			PerRun: 0.6,
+		},
+		never: hasNoFaults,
+		run:   func(r *run, step *harness.StepRun) { r.pd.exerciseWithMockStores(step.Rand(0)) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "pd-mock-members",
+			About:  "a separate PD receives membership changes that a real cluster would not survive",
+			Stage:  nemesis.During,
+			PerRun: 1,
+		},
+		never: hasNoFaults,
+		run:   func(r *run, step *harness.StepRun) { r.pd.exerciseWithMockMembers(step.Rand(0)) },
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:      "pd-registry",
+			About:     "a separate PD receives the generated calls that would damage a real cluster",
+			Stage:     nemesis.During,
+			PerRun:    0.4,
+			Selective: true,
+		},
+		never: hasNoFaults,
+		run:   func(r *run, step *harness.StepRun) { r.pd.checkRegistry(step) },
+	},
 	{
 		StepKind: harness.StepKind{
 			Name:      "generated-calls",
@@ -76,7 +109,7 @@ var stepKinds = []stepKind{
 			Name:      "healed-calls",
 			About:     "a client makes generated calls in three regions, and compares the responses with a model",
 			Stage:     nemesis.After,
-			PerRun:    1,
+			PerRun:    0.6,
 			Selective: true,
 			Once:      true,
 		},
@@ -87,7 +120,7 @@ var stepKinds = []stepKind{
 			Name:      contentionName,
 			About:     "valid, invalid and stale admin requests compete for three regions, whose replicas lag",
 			Stage:     nemesis.After,
-			PerRun:    0.5,
+			PerRun:    0.8,
 			Needs:     []string{"transfer-leader", "conf-change", "joint", "split", "merge"},
 			Uses:      []string{"partition", "kill", "crash-at", "restart", "net", "disk", "admin-command", "delay-messages"},
 			Selective: true,
@@ -101,7 +134,7 @@ var stepKinds = []stepKind{
 			Name:   "race",
 			About:  "one operation, such as a merge, starts and is interrupted by faults",
 			Stage:  nemesis.After,
-			PerRun: 4,
+			PerRun: 3,
 		},
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
@@ -141,7 +174,7 @@ var stepKinds = []stepKind{
 			Name:   "outages",
 			About:  "one node is absent twice, the second time for longer than all limits of liveness",
 			Stage:  nemesis.After,
-			PerRun: 0.33,
+			PerRun: 0.1,
 		},
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
@@ -153,7 +186,7 @@ var stepKinds = []stepKind{
 			Name:   "shortage",
 			About:  "for 1,200 ticks, a store is isolated, slow or full, or a quorum or PD is unreachable",
 			Stage:  nemesis.After,
-			PerRun: 0.2,
+			PerRun: 0.12,
 			Needs:  []string{"partition", "pd-partition", "disk"},
 			Uses:   []string{addStoreFamily},
 		},
@@ -178,7 +211,7 @@ var stepKinds = []stepKind{
 			Name:   "pd-rotation",
 			About:  "each PD member becomes the leader, and must have the state of its predecessors",
 			Stage:  nemesis.After,
-			PerRun: 1,
+			PerRun: 0.6,
 			Needs:  []string{"pd-leader-transfer"},
 			Uses:   []string{"decommission", "pd-kill"},
 		},
@@ -200,42 +233,11 @@ var stepKinds = []stepKind{
 			Name:   "pd-lost-responses",
 			About:  "PD's rules are changed while its responses are lost",
 			Stage:  nemesis.After,
-			PerRun: 1,
+			PerRun: 0.6,
 			Needs:  []string{"pd-partition"},
 		},
 		requires: []precondition{clientsGiveUp},
 		run:      func(r *run, _ *harness.StepRun) { r.pd.changePolicyWithLostResponses() },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "pd-mock-stores",
-			About:  "mock stores report rare states to a separate PD",
-			Stage:  nemesis.After,
-			PerRun: 1,
-		},
-		never: hasNoFaults,
-		run:   func(r *run, step *harness.StepRun) { r.pd.exerciseWithMockStores(step.Rand(0)) },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:   "pd-mock-members",
-			About:  "a separate PD receives membership changes that a real cluster would not survive",
-			Stage:  nemesis.After,
-			PerRun: 1,
-		},
-		never: hasNoFaults,
-		run:   func(r *run, step *harness.StepRun) { r.pd.exerciseWithMockMembers(step.Rand(0)) },
-	},
-	{
-		StepKind: harness.StepKind{
-			Name:      "pd-registry",
-			About:     "a separate PD receives the generated calls that would damage a real cluster",
-			Stage:     nemesis.After,
-			PerRun:    0.25,
-			Selective: true,
-		},
-		never: hasNoFaults,
-		run:   func(r *run, step *harness.StepRun) { r.pd.checkRegistry(step) },
 	},
 	{
 		// Its values are too large for the other steps to finish quickly.
@@ -244,7 +246,7 @@ var stepKinds = []stepKind{
 			About:  "9 MiB are written, scanned, moved, split and recovered",
 			Stage:  nemesis.After,
 			Last:   true,
-			PerRun: 0.2,
+			PerRun: 0.06,
 		},
 		requires: []precondition{allowsLargeRegions},
 		faults:   bulkFaults,
@@ -271,7 +273,7 @@ var stepKinds = []stepKind{
 			About:  "any number of stores, PD's data, or both are lost under load, and an operator recovers",
 			Stage:  nemesis.After,
 			Last:   true,
-			PerRun: 0.33,
+			PerRun: 0.2,
 			Needs:  []string{disasterFamily},
 			Uses: []string{
 				"partition", "conf-change", "replace", "split", "merge", "pd-kill", "pd-partition", "restart", "clock",

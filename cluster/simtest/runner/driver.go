@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest"
@@ -24,6 +25,9 @@ const Program = "ordeal run"
 const (
 	defaultSeeds   = 5
 	defaultClients = 8
+	// defaultDuration is shorter than for other systems. The store's elections are fast, and its steps
+	// find more bugs per second than a longer workload does.
+	defaultDuration = 3 * time.Second
 )
 
 // NewDriver returns the driver for Ordeal's store and adds its flags to fs.
@@ -36,6 +40,7 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	d := driver.New(Program, fs, harness.Config{
 		Workload: strings.Join(workloads.Defaults(), ","),
 		Clients:  defaultClients,
+		Duration: defaultDuration,
 		Subject:  harness.Subject{Name: "ordeal", Version: harness.Revision()},
 	})
 	d.SetDefault("seeds", defaultSeeds)
