@@ -29,8 +29,8 @@ const (
 	// apiSplitsMax is the number of splits that the client may request during the faults.
 	apiSplitsMax = 2
 	// These are the values of calls.Caller.PauseMax for the raw and the transactional API.
-	rawCallPauseMax = 160 * time.Millisecond
-	txnCallPauseMax = 60 * time.Millisecond
+	rawCallPauseMax = 80 * time.Millisecond
+	txnCallPauseMax = 30 * time.Millisecond
 )
 
 // newRunner returns the runner of a step's generated calls.

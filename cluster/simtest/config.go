@@ -130,7 +130,7 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	driver.DefineFlag(fs, "set", randomValue, defaultsUsage, c.setDefaults)
 
 	sizeUsage := fmt.Sprintf("`size` of the store's limits: %s keeps the production ratios and ends each run under "+
-		"continuous load, %s never does; %s picks %[1]s for a tenth of the runs with faults",
+		"continuous load, %s never does; %s picks %[1]s for about 5%% of the runs with faults",
 		knobs.SizeReal, knobs.SizeSmall, randomValue)
 	driver.DefineFlag(fs, "size", randomValue, sizeUsage, c.setSize)
 

@@ -27,7 +27,7 @@ type pdChecks struct {
 }
 
 // pdCallPauseMax is calls.Caller.PauseMax for the requests to PD.
-const pdCallPauseMax = 100 * time.Millisecond
+const pdCallPauseMax = 30 * time.Millisecond
 
 // callPD sends generated requests to PD until the clients are stopped.
 func (pc *pdChecks) callPD(step *harness.StepRun) {

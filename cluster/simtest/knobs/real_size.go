@@ -29,7 +29,8 @@ const (
 )
 
 // realSizeEvery is the number of seeds after which a workload has its next real-size run.
-const realSizeEvery = 9
+// It has no factor in common with ProductionEvery, so all workloads lose as many to that.
+const realSizeEvery = 19
 
 // KeyOrder is the order in which a load writes new keys.
 type KeyOrder string
@@ -117,7 +118,7 @@ func (p Params) PrefersRealSize() bool {
 	}
 	eligible := p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
 	// The workloads take turns. The first run of a search is small, because those find most bugs.
-	offset := 2 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
+	offset := 4 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
 	return p.Size == SizeReal || (eligible && (p.Seed+offset)%realSizeEvery == 2)
 }
 

@@ -43,7 +43,7 @@ func TestScalingKeepsLimitsEnabled(t *testing.T) {
 		testutil.Fields(limits))
 }
 
-// TestRealSizeRunsAreEvenlySpaced checks that a tenth of the runs are real-size runs, and that any 20
+// TestRealSizeRunsAreEvenlySpaced checks that one run in 21 is a real-size run, and that any 45
 // consecutive runs of the default workloads include one.
 func TestRealSizeRunsAreEvenlySpaced(t *testing.T) {
 	t.Parallel()
@@ -57,8 +57,8 @@ func TestRealSizeRunsAreEvenlySpaced(t *testing.T) {
 				realSize++
 				gap = 0
 			}
-			require.Less(t, gap, 20, "%s, seed %d", w, seed)
+			require.Less(t, gap, 45, "%s, seed %d", w, seed)
 		}
 	}
-	require.Equal(t, runs/10, realSize)
+	require.Equal(t, runs/21, realSize)
 }

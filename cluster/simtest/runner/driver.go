@@ -38,7 +38,7 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	var options simtest.Config
 	options.DefineOptions(fs)
 	d := driver.New(Program, fs, harness.Config{
-		Workload: strings.Join(workloads.Defaults(), ","),
+		Workload: strings.Join(defaultWorkloads(), ","),
 		Clients:  defaultClients,
 		Duration: defaultDuration,
 		Subject:  harness.Subject{Name: "ordeal", Version: harness.Revision()},
@@ -76,6 +76,15 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 		return err
 	}
 	return d
+}
+
+// defaultWorkloads returns workloads.Defaults in the order of a search. Transactions come second,
+// because they alone reach a large part of the store, whereas the raw workloads mostly find the same
+// bugs.
+func defaultWorkloads() []string {
+	const transactions = "txn"
+	raw := slices.DeleteFunc(workloads.Defaults(), func(name string) bool { return name == transactions })
+	return slices.Insert(raw, 1, transactions)
 }
 
 // checkFlags rejects flags that have no effect and invalid options, before a worker is built or

@@ -43,7 +43,7 @@ func TestFlagsDefault(t *testing.T) {
 	t.Parallel()
 	d, err := parse(t)
 	require.NoError(t, err)
-	require.Equal(t, []string{"register", "scan", "churn", "batch", "txn"}, d.Workloads())
+	require.Equal(t, []string{"register", "txn", "scan", "churn", "batch"}, d.Workloads())
 	require.Equal(t, "out", d.Out)
 	all := decodeArgs(t)
 	require.Len(t, all, 25)
