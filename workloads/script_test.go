@@ -95,8 +95,11 @@ func TestScriptIsFollowed(t *testing.T) {
 		replayed := c.record(t, 2, recorded)
 		compared := 0
 		for client := range scriptClients {
-			want := slices.DeleteFunc(recorded.linesOf(c.workload, client, workloads.MainPhase), isConditional)
-			got := slices.DeleteFunc(replayed.linesOf(c.workload, client, workloads.MainPhase), isConditional)
+			isOther := func(l workloads.Line) bool {
+				return l.Workload != c.workload || l.Client != client || l.Phase != workloads.MainPhase || isConditional(l)
+			}
+			want := slices.DeleteFunc(slices.Clone(recorded.Lines), isOther)
+			got := slices.DeleteFunc(slices.Clone(replayed.Lines), isOther)
 			for i := range min(len(want), len(got)) {
 				require.Equal(t, want[i].Kind, got[i].Kind)
 				require.Equal(t, want[i].Key, got[i].Key)

@@ -106,7 +106,7 @@ type FaultRecord struct {
 	Step int `json:"step,omitempty"`
 	// Entry is the index of the fault in that schedule. The faults that complete an upgrade follow
 	// the last entry.
-	Entry int `json:"entry"`
+	Entry int `json:"entry,omitempty"`
 	// Fault is the fault's source text, as in the schedule.
 	Fault string `json:"fault"`
 	// Named is Fault with the names of the nodes and the region that it has chosen, or "" if they are
