@@ -194,12 +194,13 @@ func generateMessages(request *pluginpb.CodeGeneratorRequest) (*pluginpb.CodeGen
 	}
 
 	var output bytes.Buffer
-	plugin := exec.Command("go", "tool", "protoc-gen-go")
+	// Unlike `go tool`, `go run` obeys GOFLAGS, and so shares the packages that are already compiled.
+	plugin := exec.Command("go", "run", "google.golang.org/protobuf/cmd/protoc-gen-go")
 	plugin.Stdin = bytes.NewReader(input)
 	plugin.Stdout = &output
 	plugin.Stderr = os.Stderr
 	if err := plugin.Run(); err != nil {
-		return nil, fmt.Errorf("`go tool protoc-gen-go`: %w: "+
+		return nil, fmt.Errorf("run protoc-gen-go: %w: "+
 			"run protogen in the tools directory, whose go.mod pins that tool", err)
 	}
 
