@@ -29,7 +29,8 @@ func (cl *clients) clientPart(generate func(*workloads.Ctx)) func(*workloads.Ctx
 	origin := cl.env.Now()
 	return func(c *workloads.Ctx) {
 		cl.activePlayers++
-		workloads.Play(c, origin, func() { cl.activePlayers-- })
+		until := func(at time.Duration) time.Duration { return cl.clock.Until(origin.Add(at), c.Proc.Now()) }
+		workloads.Play(c, until, func() { cl.activePlayers-- })
 	}
 }
 

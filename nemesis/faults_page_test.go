@@ -50,6 +50,7 @@ func serverNeeds() map[string]string {
 		needUpgrades.String():           "`-upgrade-to`",
 		needRollbacks.String():          "the key `rollback`",
 		needManyRuns.String():           "simulated time",
+		needGoroutinePauses.String():    "simulated time",
 		fileDamage.needs[0].String():    "file patterns under `tolerates`",
 		nodeWipes.needs[0].String():     "`wipe` under `tolerates`, or " + replacement,
 	}

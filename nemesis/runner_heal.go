@@ -40,6 +40,9 @@ func HealAll(p world.Proc, t Target) (Evidence, error) {
 		a.EndTargetedCommands()
 	}
 	callOptional(t, Pauses.Resume)
+	if g, ok := As[GoroutinePauses](t); ok {
+		g.EndGoroutinePauses()
+	}
 	callOptional(t, Disks.HealDisks)
 	// Start PD first, because stores contact it as soon as they are up.
 	up, pdErr := restart(t, pdsOf(t))

@@ -100,7 +100,13 @@ func (r *runner) runQueued(p world.Proc, q queuedFault, lane string) {
 // healLater sleeps for the duration of a fault that p has just injected, and then heals it.
 func (r *runner) healLater(p world.Proc, record int) {
 	duration := min(r.records[record].For, max(0, r.deadline().Sub(p.Now())))
-	r.unlocked(func() { p.Sleep(duration) })
+	due := p.Now().Add(duration - r.clock.Lag(p.Now()))
+	r.unlocked(func() {
+		p.Sleep(duration)
+		for r.clock.Until(due, p.Now()) > 0 {
+			p.Sleep(r.clock.Until(due, p.Now()))
+		}
+	})
 	r.heal(p, record)
 }
 

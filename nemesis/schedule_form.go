@@ -31,6 +31,9 @@ type form struct {
 	storesMin int
 	// traits is added to the family's traits.
 	traits faultTraits
+	// written marks a form that is never generated, because it needs knowledge of a failure. It has no
+	// variants.
+	written bool
 	// about describes the form for docs/reference/faults.md.
 	about string
 	// step describes one fault of the form as a step of a report, and starts with a verb. {Field}
@@ -328,6 +331,8 @@ func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
 
 	if _, isWhen := (*to).(When); isWhen {
 		s.nestedErr = s.errorAt(start, "\"when\" faults cannot be nested")
+	} else if _, isAwait := (*to).(Await); isAwait {
+		s.nestedErr = s.errorAt(start, "\"await\" cannot be nested")
 	} else if valid != "" && hasDuration(*to) {
 		s.nestedErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", FamilyOf(*to))
 	}

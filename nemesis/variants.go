@@ -47,6 +47,9 @@ func Variants(rng *rand.Rand, stores int, opts Options) (all []Variant) {
 		}
 		for i := range family.forms {
 			m := &family.forms[i]
+			if m.written {
+				continue
+			}
 			for _, f := range g.plainFaults(m, m.newFault(), m.parts) {
 				v := Variant{Family: family.Name, Name: m.variantName(f, m.parts), Unavailable: unavailable}
 				if v.Unavailable == "" && stores < m.storesMin {
@@ -166,6 +169,8 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 		return []any{g.election() / 2}
 	case of == reflect.TypeFor[Condition]():
 		return []any{Condition{State: AnyState}}
+	case of == reflect.TypeFor[Site]():
+		return []any{Site{Function: "main.main"}}
 	case of == reflect.TypeFor[Fault]():
 		return []any{splitFault{}}
 	case of.Kind() == reflect.String:
@@ -205,6 +210,8 @@ func placeholder(of reflect.Type, p formToken) string {
 		return "SIDE"
 	case field.Type == reflect.TypeFor[Condition]():
 		return "STATE"
+	case field.Type == reflect.TypeFor[Site]():
+		return "FUNCTION"
 	case field.Type == reflect.TypeFor[time.Duration]():
 		return "TIME"
 	case strings.ContainsAny(p.valid, ".|"):

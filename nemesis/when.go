@@ -26,7 +26,7 @@ var conditionalFaults = Family{
 			"with \"at\", the given failpoint. Append region(N) to the state to restrict it to one " +
 			"region, `then STATE` to wait for a second state, and `after TIME` to delay the fault",
 		step: "waits for \"{Cond}\", and then {Fault}",
-	}},
+	}, awaitForm},
 	precondition:     func(o Options) bool { return len(o.States) > 0 },
 	preconditionText: "observable states, but there are none",
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/world"
 )
 
 // idlePollInterval is the interval at which an idle client of a script checks Ctx.Stop.
@@ -23,9 +22,9 @@ type player struct {
 }
 
 // Play makes the client's calls of the current phase in the transcript's script, until Stop returns
-// true. origin is the start of the fault phase. Play calls done after the last call, and may then
-// keep watches open until the client is stopped.
-func Play(c *Ctx, origin world.Time, done func()) {
+// true. until returns the time that is left before a call with the given Line.At is due, or a part of
+// it. Play calls done after the last call, and may then keep watches open until the client is stopped.
+func Play(c *Ctx, until func(at time.Duration) time.Duration, done func()) {
 	t := c.Transcript
 	if c.Keys.feed == nil {
 		c.Keys.feed = &feedRun{keys: feedKeysMax}
@@ -36,22 +35,22 @@ func Play(c *Ctx, origin world.Time, done func()) {
 		feeds:   &feedClient{Ctx: c, feedRun: c.Keys.feed},
 	}
 	for _, l := range t.script.linesOf(t.workload, c.ID, t.Phase) {
-		if l.Phase == MainPhase && !p.sleepUntil(origin.Add(l.At)) {
+		if l.Phase == MainPhase && !p.sleep(func() time.Duration { return until(l.At) }) {
 			break
 		}
 		p.perform(l)
 	}
 	done()
 	if len(p.feeds.watches) > 0 {
-		p.sleepUntil(checker.Never)
+		p.sleep(func() time.Duration { return idlePollInterval })
 		p.feeds.catchUp(0 /* from */)
 	}
 }
 
-// sleepUntil waits for a time. It returns false as soon as the client is stopped.
-func (p *player) sleepUntil(at world.Time) bool {
+// sleep waits until no time is left. It returns false as soon as the client is stopped.
+func (p *player) sleep(timeLeft func() time.Duration) bool {
 	for !p.Stop() {
-		left := at.Sub(p.Proc.Now())
+		left := timeLeft()
 		if left <= 0 {
 			return true
 		}

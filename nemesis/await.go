@@ -1,0 +1,190 @@
+package nemesis
+
+import (
+	"fmt"
+	"sync" //tidy:sync clients read the clock while the runner stops it
+	"time"
+
+	"ordeal/world"
+)
+
+// awaitForm is the form of [Await], which belongs to the family of conditional faults.
+var awaitForm = form{
+	text:      fmt.Sprintf("await {State} [on store({Store:1..1000000})] within {Within:1ns..%v}", whenMax),
+	prototype: Await{},
+	written:   true,
+	about: "stops the clock of the schedule until a store reaches the state. All later faults and scripted " +
+		"calls, and the ends of the active faults, then follow that event at their distance from this entry",
+	step: "waits for \"{State}\"[ on store {Store}], and so does all that follows",
+}
+
+// Await is an entry that ties the rest of a schedule to an event instead of a time. It injects nothing,
+// but stops the [Clock] until the event. If the event does not occur, the entry is skipped, and the
+// schedule continues.
+type Await struct {
+	// State is one of StateWatch.States.
+	State string
+	// Store, if not 0, is the ID of the store that must reach the state.
+	Store uint64
+	// Within is the maximum time to wait.
+	Within time.Duration
+}
+
+// apply implements Fault. It is [Run] that waits.
+func (Await) apply(world.Proc, Target) (Evidence, error) {
+	return Evidence{Skipped: "only a schedule can wait"}, nil
+}
+
+// WaitMax returns the longest time for which the schedule can stop its clock.
+func (s Schedule) WaitMax() (total time.Duration) {
+	for _, e := range s {
+		if f, ok := e.Fault.(Await); ok {
+			total += f.Within
+		}
+	}
+	return total
+}
+
+// Procs that wait for a stopped clock read it at these intervals. A simulated server pays more for each
+// wake-up, and its network is slower anyway.
+const (
+	clockPoll           = time.Millisecond
+	concurrentClockPoll = 10 * time.Millisecond
+)
+
+// A Clock tells how far a schedule lags behind the world, because of its [Await] entries. [Run] stops
+// and starts the clock of its target, which others may read. It is safe for concurrent use, and the
+// zero value has no lag.
+type Clock struct {
+	// mu guards the fields below.
+	mu sync.Mutex
+	// lag is the total length of the waits that have ended.
+	lag time.Duration
+	// stopped is set during a wait, which began at stoppedAt.
+	stopped   bool
+	stoppedAt world.Time
+	// poll is the shortest result of Until during a wait.
+	poll time.Duration
+}
+
+// Lag returns the time for which the clock has been stopped until now.
+func (c *Clock) Lag(now world.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stopped {
+		return c.lag + max(0, now.Sub(c.stoppedAt))
+	}
+	return c.lag
+}
+
+// Until returns how long a proc may sleep before something is due, which would be due at the given time
+// if the clock had never stopped. The result is positive until then, and the proc must ask again after
+// it has slept.
+func (c *Clock) Until(due, now world.Time) time.Duration {
+	left := due.Add(c.Lag(now)).Sub(now)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stopped && left > 0 {
+		return max(left, c.poll)
+	}
+	return left
+}
+
+// stop stops the clock.
+func (c *Clock) stop(now world.Time, poll time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopped = true
+	c.stoppedAt = now
+	c.poll = poll
+}
+
+// start starts the clock, and returns the length of the wait.
+func (c *Clock) start(now world.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	waited := now.Sub(c.stoppedAt)
+	c.stopped = false
+	c.lag += waited
+	return waited
+}
+
+// stopClock performs the Await of a record. It blocks the event loop until the wait is over.
+func (r *runner) stopClock(at int, f Await) {
+	cond := Condition{State: f.State}
+	if why := cond.UnsupportedReason(r.t); why != "" {
+		r.skip(at, why)
+		return
+	}
+	w := &clockWait{runner: r, await: f, record: at}
+	if err := w.watch(); err != nil {
+		r.skip(at, err.Error())
+		return
+	}
+
+	due := r.p.Now().Add(f.Within)
+	poll := clockPoll
+	if has[Concurrent](r.t) {
+		poll = concurrentClockPoll
+	}
+	r.clock.stop(r.p.Now(), poll)
+	for !w.over && r.p.Now() < due {
+		r.sleep(min(poll, due.Sub(r.p.Now())))
+	}
+	if !w.over {
+		w.cancel()
+		w.end(r.p.Now())
+		r.skip(at, fmt.Sprintf("waited %s for %s, which did not occur", formatSeconds(f.Within), f.State))
+	}
+}
+
+// clockWait is an Await in progress. runner.mu guards its fields.
+type clockWait struct {
+	*runner
+	await Await
+	// record is the entry's index in runner.records.
+	record int
+	// cancel makes the target stop watching for the state.
+	cancel func()
+	// over is set once the clock runs again.
+	over bool
+}
+
+// watch makes the target report the next occurrence of the state.
+func (w *clockWait) watch() (err error) {
+	w.cancel, err = capability[StateWatch](w.t).Await(Condition{State: w.await.State}, 0 /* region */, w.onState)
+	return err
+}
+
+// onState runs in its own proc when a store has reached the state.
+func (w *clockWait) onState(p world.Proc, seen Match) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case w.over:
+	case w.await.Store != 0 && uint64(seen.Store) != w.await.Store:
+		_ = w.watch() // the target has accepted this condition before
+	default:
+		waited := w.end(p.Now())
+		rec := &w.records[w.record]
+		rec.Title, rec.Description = Describe(w.await)
+		rec.Evidence = withEffect("occurred after %s", formatSeconds(waited.Truncate(time.Microsecond)))
+		rec.HealedAt = p.Now()
+		w.log(*rec)
+	}
+}
+
+// end starts the clock, postpones all that the runner has planned by the length of the wait, and
+// returns that length.
+func (w *clockWait) end(now world.Time) time.Duration {
+	w.over = true
+	waited := w.clock.start(now)
+	w.start = w.start.Add(waited)
+	for i := range w.active {
+		w.active[i].due = w.active[i].due.Add(waited)
+	}
+	for i := range w.waiting {
+		w.waiting[i].due = w.waiting[i].due.Add(waited)
+	}
+	return waited
+}
