@@ -35,6 +35,7 @@ func TestPowerLoss(t *testing.T) {
 	for name, check := range map[string]func(*testing.T, string){
 		"stopped":         checkPausedPowerLoss,
 		"traps":           checkTraps,
+		"delays":          checkDelays,
 		"random":          checkRandomSequences,
 		"affected calls":  checkAffectedCalls,
 		"frame pointers":  checkFramePointers,

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -65,12 +66,16 @@ type Node struct {
 	trap Trap
 	// trapped describes where trap has triggered in the current turn, or is "".
 	trapped string
+	// pauses holds the argument of SetPauses.
+	pauses []nemesis.GoroutinePause
 }
 
 // Command specifies the process that a node runs.
 type Command struct {
 	// Path is an executable built by package toolchain.
 	Path string
+	// File, if not "", is executed in place of Path, which remains the name of the program.
+	File string
 	Args []string
 	// Env is added to the minimal default environment, in which HOME and TMPDIR name a directory
 	// that belongs to the node.
@@ -91,6 +96,12 @@ type Command struct {
 	// acquisitions and channel operations, which exposes races within the process. Most delays are
 	// below 2 ms. The longest, in code that runs rarely, are 256 ms.
 	GoroutinePauses int
+	// OnDelay, if not nil, is called for each pause that Node.SetPauses has caused, before the end of
+	// its turn.
+	OnDelay func(Delay)
+	// ReportsAllDelays makes OnDelay receive the random pauses and the file operations too. That slows
+	// the process down, but does not change what it does.
+	ReportsAllDelays bool
 }
 
 // hostIP is the address at which a process reaches the simulation itself.
@@ -160,7 +171,8 @@ func (n *Node) Start(c Command) error {
 	var err error
 	c.Path, err = filepath.Abs(c.Path)
 	if err == nil {
-		err = toolchain.Check(c.Path)
+		c.File = cmp.Or(c.File, c.Path)
+		err = toolchain.Check(c.File)
 	}
 	if err == nil {
 		err = n.prepareFiles()
@@ -201,6 +213,9 @@ func (n *Node) Start(c Command) error {
 	if n.trap.Ops != 0 {
 		n.SetTrap(n.trap)
 	}
+	if len(n.pauses) > 0 {
+		n.SetPauses(n.pauses)
+	}
 	return nil
 }
 
@@ -208,13 +223,17 @@ func (n *Node) Start(c Command) error {
 // can override the defaults, but not the settings of the simulated runtime, which come last.
 func (n *Node) environment(c Command) []string {
 	seed := n.w.rng.Uint32()
+	observes := 0
+	if c.ReportsAllDelays {
+		observes = 1
+	}
 	defaults := []string{"TZ=UTC", "HOME=" + n.tempDir(), "TMPDIR=" + n.tempDir(), "PATH=/usr/bin:/bin"}
 	settings := []string{
 		"GOMAXPROCS=1",
 		"GOGC=off",
 		fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax),
 		"PWD=" + c.Dir,
-		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.GoroutinePauses),
+		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.GoroutinePauses, " 0 ", observes),
 		"SIM_IP=" + n.IP(),
 		fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),

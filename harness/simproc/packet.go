@@ -35,6 +35,7 @@ const (
 	kindDisk     = 'I' // data: [8] extra sync latency in ns, [1] flags
 	kindSeed     = 'X' // data: [8] new random seed
 	kindTrap     = 'A' // data: see Node.SetTrap
+	kindPauses   = 'G' // data: see Node.SetPauses
 	kindAffected = 'E' // the disk's fault has delayed or failed a call
 	kindTrapped  = 'Y' // the trap has triggered; data: a description
 )

@@ -88,7 +88,8 @@ func startProcess(c Command, out *os.File, cpu *core) (*process, error) {
 	}
 	defer childOut.Close()
 
-	p := &process{cmd: exec.Command(c.Path, c.Args...), files: [2]*os.File{toChild, fromChild}}
+	p := &process{cmd: exec.Command(c.File, c.Args...), files: [2]*os.File{toChild, fromChild}}
+	p.cmd.Args[0] = c.Path
 	p.cmd.Dir = c.Dir
 	p.cmd.Env = c.Env
 	p.cmd.Stdout = out

@@ -58,6 +58,10 @@ func (n *Node) finishTurn() {
 	w := n.w
 	var head [reportHeaderSize]byte
 	packets, err := n.run.readReport(head[:])
+	for err == nil && binary.LittleEndian.Uint64(head[:]) == timerDelay {
+		n.noteDelay(packets)
+		packets, err = n.run.readReport(head[:])
+	}
 	if err != nil {
 		n.stop("")
 		return

@@ -110,7 +110,7 @@ var edits = []edit{
 	},
 	{
 		file: "runtime/malloc.go", decl: "mallocgc", at: before, anchor: "gcBlackenEnabled deductAssistCredit",
-		code: "if simArgs.pause != 0 { simPause() }",
+		code: "if simArgs.pause != 0 || simChosenPoints != 0 { simPause() }",
 	},
 	{
 		file: "runtime/malloc.go", decl: "mallocgc", at: before, anchor: "gcBlackenEnabled elemsize",
@@ -118,12 +118,12 @@ var edits = []edit{
 	},
 
 	// Goroutines pause before they synchronize. RWMutex.Lock begins with Mutex.Lock.
-	{file: "sync/mutex.go", decl: "Mutex.Lock", at: entry, code: "simPauseAtSync()"},
-	{file: "sync/rwmutex.go", decl: "RWMutex.RLock", at: entry, code: "simPauseAtSync()"},
-	{file: "runtime/chan.go", decl: "chansend", at: entry, code: "simPauseAtSync()"},
-	{file: "runtime/chan.go", decl: "chanrecv", at: entry, code: "simPauseAtSync()"},
-	{file: "runtime/chan.go", decl: "closechan", at: entry, code: "simPauseAtSync()"},
-	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "simPauseAtSync()"},
+	{file: "sync/mutex.go", decl: "Mutex.Lock", at: entry, code: "simPauseAtSync(simAtLock)"},
+	{file: "sync/rwmutex.go", decl: "RWMutex.RLock", at: entry, code: "simPauseAtSync(simAtLock)"},
+	{file: "runtime/chan.go", decl: "chansend", at: entry, code: "simPauseAtSync(simAtChannel)"},
+	{file: "runtime/chan.go", decl: "chanrecv", at: entry, code: "simPauseAtSync(simAtChannel)"},
+	{file: "runtime/chan.go", decl: "closechan", at: entry, code: "simPauseAtSync(simAtChannel)"},
+	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "simPauseAtSync(simAtChannel)"},
 
 	// A crash in the overlay is reported as such; see also fatalthrow.
 	{file: "runtime/panic.go", decl: "gopanic", at: entry, code: "if simOn { simCheckPanic(e) }"},

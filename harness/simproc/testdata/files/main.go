@@ -98,12 +98,37 @@ var ways = map[string]func(){
 			}
 		}
 	},
+	"sites": func() {
+		for disktest.Run("create f"); ; time.Sleep(100 * time.Millisecond) {
+			flush()
+			checkpoint()
+		}
+	},
 	"count": func() {
 		for disktest.Run("create f"); ; time.Sleep(10 * time.Millisecond) {
 			disktest.Run("open f append; write f x; fsync f; close f")
 		}
 	},
 }
+
+// flush takes a lock, allocates in the standard library, and syncs a file.
+//
+//go:noinline
+func flush() {
+	flushMu.Lock()
+	defer flushMu.Unlock()
+	f, err := os.Open("f")
+	check(err)
+	func() { check(f.Sync()) }()
+	check(f.Close())
+}
+
+var flushMu sync.Mutex
+
+// checkpoint is another caller of flush.
+//
+//go:noinline
+func checkpoint() { flush() }
 
 // sink makes allocations escape to the heap.
 var sink []byte

@@ -17,7 +17,7 @@ import (
 // simOn is set at startup and never changes.
 var simOn bool
 
-// simArgs holds the values of the environment variable SIM="SEED TIME PAUSE NOTES".
+// simArgs holds the values of the environment variable SIM="SEED TIME PAUSE NOTES OBSERVES".
 var simArgs struct {
 	seed uint64
 	// time is the start time in Unix nanoseconds.
@@ -26,6 +26,8 @@ var simArgs struct {
 	pause uint64
 	// notes, if not 0, logs each random draw and allocation to file descriptor 5.
 	notes uint64
+	// observes, if not 0, reports each delay to the scheduler; see simReportDelay.
+	observes uint64
 }
 
 var (
@@ -52,7 +54,7 @@ func simReadEnvironment() {
 			continue
 		}
 		simOn = true
-		args := [...]*uint64{&simArgs.seed, &simArgs.time, &simArgs.pause, &simArgs.notes}
+		args := [...]*uint64{&simArgs.seed, &simArgs.time, &simArgs.pause, &simArgs.notes, &simArgs.observes}
 		field := 0
 		for _, c := range []byte(s[len(prefix):]) {
 			if c == ' ' {
@@ -299,6 +301,10 @@ func simPause() {
 	if !simMayPause() {
 		return
 	}
+	simPauseIfChosen(simAtAllocation)
+	if simArgs.pause == 0 {
+		return
+	}
 	// Bit 1 of the seed selects the processes that have long pauses.
 	cold := simArgs.seed&2 != 0 && simVisit(sys.GetCallerPC(), sys.GetCallerSP()) > simColdMs
 	if simDraw()%simArgs.pause != 0 {
@@ -307,10 +313,10 @@ func simPause() {
 	if now := simNow(); cold && now >= simNextLongPause {
 		long := int64(2e6) << (simDraw() % 8) // 2 to 256 ms
 		simNextLongPause = now + simLongPauseShare*long
-		timeSleep(long)
+		simDelay(simAtAllocation, long)
 		return
 	}
-	timeSleep(1000 << (simDraw() % 12)) // 1 µs to 2 ms
+	simDelay(simAtAllocation, 1000<<(simDraw()%12)) // 1 µs to 2 ms
 }
 
 // Code that runs rarely, such as the installation of a snapshot, needs pauses that outlast a round

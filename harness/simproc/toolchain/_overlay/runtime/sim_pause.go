@@ -22,8 +22,12 @@ var simNextSyncPause int64
 //
 // A long pause lets a request or a disk sync overtake the goroutine. Its probability grows with the
 // time since the site's last visit, so that all busy sites get the same number per second.
-func simPauseAtSync() {
-	if simArgs.pause == 0 || !simMayPause() {
+func simPauseAtSync(point int) {
+	if (simArgs.pause == 0 && simChosenPoints == 0) || !simMayPause() {
+		return
+	}
+	simPauseIfChosen(point)
+	if simArgs.pause == 0 {
 		return
 	}
 	idleMs := simVisit(sys.GetCallerPC(), sys.GetCallerSP())
@@ -33,8 +37,8 @@ func simPauseAtSync() {
 	if now := simNow(); now >= simNextSyncPause && simDraw()%simColdMs < uint64(idleMs) {
 		long := int64(1e6) << (simDraw() % 7) // 1 to 64 ms
 		simNextSyncPause = now + simSyncPauseShare*long
-		timeSleep(long)
+		simDelay(point, long)
 		return
 	}
-	timeSleep(1000) // lets all runnable goroutines pass, and seldom costs another turn
+	simDelay(point, 1000) // lets all runnable goroutines pass, and seldom costs another turn
 }

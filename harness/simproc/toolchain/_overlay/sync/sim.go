@@ -4,5 +4,8 @@ package sync
 
 import _ "unsafe" // for go:linkname
 
+// simAtLock is the constant of the same name in the overlay of package runtime.
+const simAtLock = 2
+
 //go:linkname simPauseAtSync runtime.simPauseAtSync
-func simPauseAtSync()
+func simPauseAtSync(point int)

@@ -84,6 +84,9 @@ type simLostPage struct {
 // simWriteFile writes at an offset, or at the descriptor's position if offset is negative. It first
 // saves the bytes that the write replaces. With O_SYNC or O_DSYNC, it then syncs the file.
 func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
+	if simDescribed(fd).file != nil {
+		simBeforeFileChange()
+	}
 	d := simDescribed(fd)
 	f := d.file
 	if f != nil && n > 0 {
@@ -201,6 +204,7 @@ func (f *simFile) drop(n int) {
 // simTruncate implements ftruncate. Shrinking saves the removed bytes, as an overwrite does, and
 // growing saves only the previous size.
 func simTruncate(fd int, size int64) (uintptr, Errno) {
+	simBeforeFileChange()
 	if size < 0 {
 		return 0, EINVAL
 	}

@@ -57,6 +57,7 @@ func simIsOutput(name string) bool {
 
 // simOpenToChange is simOpen for flags that can write or create a file.
 func simOpenToChange(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
+	simBeforeFileChange()
 	simHold(true)
 	defer simHold(false)
 	creates := false

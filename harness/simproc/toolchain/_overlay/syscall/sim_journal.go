@@ -99,6 +99,7 @@ func simSymlink(target *byte, dir int, name *byte) Errno {
 
 // simUnlink implements unlinkat.
 func simUnlink(dir int, name *byte, flags uintptr) Errno {
+	simBeforeFileChange()
 	simHold(true)
 	defer simHold(false)
 	c := simNameChange{kind: simRemoval, path: simResolve(dir, name)}
@@ -120,6 +121,7 @@ const simRenameExchange = 2
 
 // simRename implements renameat2.
 func simRename(dir int, name *byte, newDir int, newName *byte, flags uintptr) Errno {
+	simBeforeFileChange()
 	simHold(true)
 	defer simHold(false)
 	c := simNameChange{kind: simExchange, old: simNoEntry}

@@ -5,6 +5,7 @@ import "unsafe"
 // simSync syncs a file. If onlyData is set and the size is unchanged, it does not commit directory
 // changes.
 func simSync(fd int, onlyData bool) Errno {
+	simBeforeSync()
 	simHold(true)
 	f := simDescribed(fd).file
 	if f == nil { // a read-only descriptor can sync too
@@ -57,7 +58,7 @@ func simDiskSyncs() Errno {
 	if simDisk.slow > 0 {
 		affect()
 	}
-	simSleep(100_000<<(simDraw()%8) + int64(simDraw()%100_000) + simDisk.slow)
+	simAwaitSync(100_000<<(simDraw()%8) + int64(simDraw()%100_000) + simDisk.slow)
 	for simDisk.faults&simSyncsHang != 0 {
 		affect()
 		simSleep(10e6)

@@ -33,25 +33,26 @@ func simSetSeed(state uint64)
 
 // Packet kinds.
 const (
-	simSyn      = 'S' // port: destination, port2: source
-	simAck      = 'K'
-	simReset    = 'R'
-	simData     = 'D'
-	simWindow   = 'W' // data: [8] total bytes read
-	simFin      = 'F' // end of stream
-	simGone     = 'Z' // all connections with this address are reset
-	simGram     = 'U' // datagram; port: destination, port2: source
-	simPower    = 'P' // power loss
-	simKilled   = 'Q' // exit as on SIGKILL
-	simLost     = 'L' // response to a power loss; data: [8] lost writes
-	simSignaled = 'T' // port: a signal
-	simJumps    = 'J' // the process was paused until now
-	simAhead    = 'C' // data: [8] wall clock offset
-	simDiskIs   = 'I' // data: [8] extra sync latency in ns, [1] flags
-	simSeedIs   = 'X' // data: [8] new random seed
-	simTrapIs   = 'A' // data: [1] operations, [1] cuts power, [8] odds, [8] interval in ns, words
-	simAffected = 'E' // the disk's fault has delayed or failed a call
-	simTrapped  = 'Y' // the trap has triggered; data: a description
+	simSyn       = 'S' // port: destination, port2: source
+	simAck       = 'K'
+	simReset     = 'R'
+	simData      = 'D'
+	simWindow    = 'W' // data: [8] total bytes read
+	simFin       = 'F' // end of stream
+	simGone      = 'Z' // all connections with this address are reset
+	simGram      = 'U' // datagram; port: destination, port2: source
+	simPower     = 'P' // power loss
+	simKilled    = 'Q' // exit as on SIGKILL
+	simLost      = 'L' // response to a power loss; data: [8] lost writes
+	simSignaled  = 'T' // port: a signal
+	simJumps     = 'J' // the process was paused until now
+	simAhead     = 'C' // data: [8] wall clock offset
+	simDiskIs    = 'I' // data: [8] extra sync latency in ns, [1] flags
+	simSeedIs    = 'X' // data: [8] new random seed
+	simTrapIs    = 'A' // data: [1] operations, [1] cuts power, [8] odds, [8] interval in ns, words
+	simPausesAre = 'G' // data: see simproc.Node.SetPauses
+	simAffected  = 'E' // the disk's fault has delayed or failed a call
+	simTrapped   = 'Y' // the trap has triggered; data: a description
 )
 
 // simPacket is [4]length kind side [8]time [8]connection [4]ip [2]port [2]port2 data.
@@ -304,6 +305,8 @@ func simArrive(p simPacket) {
 		simDisk.slow, simDisk.faults = int64(simGet64(p.data())), p.data()[8]
 	case simTrapIs:
 		simSetTrap(p.data())
+	case simPausesAre:
+		simSetPauses(p.data())
 	case simGone:
 		for _, s := range simOpenConnections() {
 			if s.peer.ip == p.address().ip {

@@ -1,0 +1,61 @@
+package simproc
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis"
+)
+
+// checkDelays checks that observing a process does not change it, and that a pause falls exactly at its
+// site.
+func checkDelays(t *testing.T, program string) {
+	t.Helper()
+	dir := t.TempDir()
+	run := func(observes bool, pauses ...nemesis.GoroutinePause) (trace uint64, delays []Delay) {
+		w, err := New(Config{Seed: 1, Dir: dir, Latency: 10 * time.Millisecond})
+		require.NoError(t, err)
+		defer w.Close()
+		n := w.AddNode("server")
+		n.SetPauses(pauses)
+		require.NoError(t, n.Start(Command{
+			Path:             program,
+			Args:             []string{"sites"},
+			GoroutinePauses:  5,
+			ReportsAllDelays: observes,
+			OnDelay:          func(d Delay) { delays = append(delays, d) },
+		}))
+		require.NoError(t, w.Run(2*time.Second))
+		require.True(t, n.Up())
+		return w.TraceHash(), delays
+	}
+
+	plain, none := run(false /* observes */)
+	require.Empty(t, none)
+	observed, all := run(true /* observes */)
+	require.Equal(t, plain, observed)
+	seen := map[nemesis.Point]bool{}
+	for _, d := range all {
+		if stack := d.Stack(); len(stack) > 0 && stack[0] == "main.flush" {
+			seen[d.Point] = true
+		}
+	}
+	require.Equal(t, map[nemesis.Point]bool{nemesis.AtAllocation: true, nemesis.AtLock: true, nemesis.AtSync: true}, seen)
+
+	for point := range seen {
+		site := nemesis.Site{Function: "main.flush", Caller: "main.checkpoint"}
+		_, chosen := run(false /* observes */, nemesis.GoroutinePause{Site: site, Point: point, Length: time.Millisecond})
+		require.NotEmpty(t, chosen)
+		for _, d := range chosen {
+			require.True(t, d.Chosen)
+			require.Equal(t, point, d.Point)
+			require.Equal(t, site.Function, d.Stack()[0])
+			require.Contains(t, d.Stack(), site.Caller)
+		}
+	}
+	elsewhere := nemesis.Site{Function: "main.checkpoint"}
+	_, none = run(false /* observes */, nemesis.GoroutinePause{Site: elsewhere, Point: nemesis.AtSync, Length: 1})
+	require.Empty(t, none)
+}
