@@ -24,6 +24,9 @@ type Config struct {
 	// Options maps the names of the system's non-default flags to their values. A Driver fills it
 	// in, and sets the flags from it to replay a run.
 	Options map[string]string `json:"options,omitempty"`
+	// Settings replaces the values that the seed would choose for the settings of a server, by name; see
+	// Summary.Settings. An option that names a setting takes precedence.
+	Settings map[string]string `json:"settings,omitempty"`
 	// Workload is the name of one of workloads.Names. The default is register.
 	Workload string `json:"workload"`
 	// Companions names workloads that run on the same cluster, each with Clients clients and a history
@@ -68,6 +71,8 @@ type Config struct {
 	Refuted []string `json:"refuted,omitempty"`
 	// ListVariants fills Summary.Variants. It does not affect the trace.
 	ListVariants bool `json:"list_variants,omitempty"`
+	// Observe fills Summary.Moments if a simulated run fails. It does not affect the trace.
+	Observe bool `json:"observe,omitempty"`
 	// StartTimeout is how long the system may take to become ready; 0 selects DefaultStartTimeout.
 	// If it exceeds RecoveryTimeout, it also replaces that, because a recovery restarts nodes.
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`

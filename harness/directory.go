@@ -28,7 +28,9 @@ const (
 const partSuffix = ".part"
 
 // runFiles are the names that a run writes, in addition to logs.
-var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CrashFile}
+var runFiles = []string{
+	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CrashFile,
+}
 
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or
 // its replay.
@@ -142,6 +144,7 @@ func ReadSummary(dir string) (*Summary, error) {
 	}
 	if string(text) != s.Schedule {
 		s.Config = s.Config.WithSchedule(string(text))
+		s.Edited = s.Schedule != ""
 		s.Schedule = string(text)
 	}
 	return s, nil

@@ -33,6 +33,8 @@ type Runner struct {
 	ReplayCommand func(dir string) string
 	// Executor, if not nil, performs the runs.
 	Executor Executor
+	// Build, if not nil, returns Summary.Build. It may be called concurrently.
+	Build func() Build
 	// Interrupted, if not nil, is closed when the program receives a signal.
 	Interrupted <-chan struct{}
 }
@@ -149,6 +151,9 @@ func (r Runner) Record(c Config, s *Summary) error {
 
 	if c.Out == "" {
 		return nil
+	}
+	if s.Verdict == checker.FAIL && r.Build != nil {
+		s.Build = r.Build()
 	}
 	if s.Schedule == "" { // the process may have exited after writing the file
 		text, _ := os.ReadFile(filepath.Join(c.Out, ScheduleFile))

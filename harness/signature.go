@@ -19,6 +19,9 @@ const (
 	StatusKnown Status = "known"
 	// StatusDocumented is a failure that the system's authors have documented; see Documenter.
 	StatusDocumented Status = "documented"
+	// StatusOnBase is a failure that would be new, but that the revision with which a search compares has
+	// too. Only that search assigns it.
+	StatusOnBase Status = "on base"
 )
 
 // Signature identifies the cause of a run that is not OK. Runs with equal signatures belong to one

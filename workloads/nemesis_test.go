@@ -29,7 +29,7 @@ var short = map[string]string{"seeds": "1", "duration": "5s", "out": filepath.Jo
 
 // notInTests lists the flags of `ordeal run` that go test already defines, or that control a
 // search.
-var notInTests = []string{"until-fail", "known", "for", "shrink", "repeat", "with", "v", "json", "junit"}
+var notInTests = []string{"until-fail", "known", "for", "shrink", "repeat", "with", "v", "json", "junit", "base"}
 
 // TestMain exposes the flags of storeDriver as test flags. If none is set, the tests use the short
 // defaults.
@@ -58,6 +58,9 @@ func TestMain(m *testing.M) {
 	// Directories are relative to the module's root, as for `go run ./cmd/ordeal`.
 	if !filepath.IsAbs(storeDriver.Out) && storeDriver.Out != "" {
 		storeDriver.Out = filepath.Join("..", storeDriver.Out)
+	}
+	if cases := storeDriver.FlagSet.Lookup("cases").Value; !filepath.IsAbs(cases.String()) && cases.String() != "" {
+		_ = cases.Set(filepath.Join("..", cases.String())) // it accepts any text
 	}
 	storeDriver.ReplayCommand = func(dir string) string {
 		return "go run ./cmd/ordeal replay " + harness.ShellQuote(strings.TrimPrefix(dir, "../"))

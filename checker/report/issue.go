@@ -155,6 +155,9 @@ func (w *issueWriter) writeSetup() {
 func (w *issueWriter) writeSteps() {
 	w.add("## Steps")
 	w.add("%s", strings.Join(xslices.Map(w.story.Steps, formatStep), "\n"))
+	if w.story.Race != "" {
+		w.add("The failure depends on %s.", prose(w.story.Race))
+	}
 	if len(w.story.Scope) > 0 {
 		w.add("%s", strings.Join(w.story.Scope, " "))
 	}

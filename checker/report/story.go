@@ -22,6 +22,8 @@ type story struct {
 	Failed string
 	// Steps lists what led to the violation, in order.
 	Steps []step
+	// Race describes the pauses on which the failure depends, or is "".
+	Race string
 	// Scope has sentences about shrinking, and about what Steps omits.
 	Scope []string
 }
@@ -41,6 +43,10 @@ func newStory(d *Data) *story {
 	}
 	if len(omissions) > 0 {
 		s.Scope = append(s.Scope, "Not listed: "+strings.Join(omissions, "; ")+".")
+	}
+	if c := d.Case; c != nil {
+		s.Race = strings.Join(c.Pauses, "; and ")
+		s.Scope = append(s.Scope, fmt.Sprintf("Its case, %s, has failed in %s with other timings.", c.File, c.Rate))
 	}
 	if d.NeedsNoFault {
 		s.Scope = append(s.Scope, "This failure needs no fault: none was injected.")

@@ -61,6 +61,8 @@ type Config struct {
 	// Schedule is the run's plan, in the format of nemesis.ParsePlan. If it is "", the plan is generated
 	// from the seed.
 	Schedule string
+	// Observe is harness.Config.Observe.
+	Observe bool
 
 	// Stores is the number of stores, including those that join. Decode replaces 0 with a number
 	// that it generates from the seed.
@@ -156,6 +158,7 @@ func Decode(h harness.Config) (Config, error) {
 		Clients:    h.Clients,
 		Unhealed:   h.Unhealed,
 		Schedule:   h.Schedule,
+		Observe:    h.Observe,
 		Nemesis:    xslices.Map(families, func(f nemesis.Family) string { return f.Name }),
 	}
 
@@ -200,6 +203,7 @@ func (c Config) Encode() harness.Config {
 		Clients:    c.Clients,
 		Unhealed:   c.Unhealed,
 		Schedule:   c.Schedule,
+		Observe:    c.Observe,
 		Nemesis:    cmp.Or(strings.Join(c.Nemesis, ","), noNames),
 		Options: map[string]string{
 			"nodes":         fmt.Sprint(c.Stores),

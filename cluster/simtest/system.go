@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/checker/txn"
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/sim"
@@ -123,6 +124,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r := sys.r
 	r.w = testbed.World()
 	r.observer = newObserver(r.w, r.cfg.Regions)
+	r.observer.keepsMoments = r.cfg.Observe
 	r.observer.watchSituations(&r.knobs)
 	journal, err := r.openLog(testbed.Out)
 	if err := cmp.Or(r.enableBug(), err); err != nil {
@@ -177,6 +179,9 @@ type Details struct {
 func (sys system) AddToSummary(s *harness.Summary) {
 	r := sys.r
 	s.Reached = r.observer.reached
+	if r.cfg.Observe && s.Verdict == checker.FAIL {
+		s.SetMoments(slices.Clone(r.observer.moments))
+	}
 	addSituations(s, "client interruptions", r.cluster.InterruptedSteps())
 	addSituations(s, "catch-ups", r.observer.catchUps.Counts)
 	addSituations(s, "repeated failures", r.observer.retries.Counts)

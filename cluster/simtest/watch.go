@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"slices"
+
 	"ordeal/checker/report"
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
@@ -9,6 +11,7 @@ import (
 	"ordeal/cluster/invariants"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/pd"
@@ -50,6 +53,10 @@ type observer struct {
 	changes *changeCounter
 	// reached counts how often the run reached each coverage state.
 	reached map[string]uint64
+	// keepsMoments is Config.Observe.
+	keepsMoments bool
+	// moments holds the latest times at which states were reached, if keepsMoments is set.
+	moments []harness.Moment
 	// catchUps counts what lagging replicas have missed. It is nil until watchSituations is called.
 	catchUps *situations.CatchUps
 	// retries counts consecutive failures. It is set together with catchUps.
@@ -109,9 +116,8 @@ func (ob *observer) subscribe() {
 	for _, s := range clustersim.States() {
 		ob.reached[s.Name] = 0
 	}
-	reached := func(e event.Reached) { ob.reached[e.State]++ }
-	ob.stores.Reached.On(reached)
-	ob.pds.Reached.On(reached)
+	ob.stores.Reached.On(func(e event.Reached) { ob.noteReached(e.State, e.Store) })
+	ob.pds.Reached.On(func(e event.Reached) { ob.noteReached(e.State, 0 /* store */) })
 
 	ob.stores.RegionChanged.On(func(e event.RegionChanged) {
 		// A lagging replica may still report a region that has been merged away.
@@ -185,4 +191,16 @@ func (ob *observer) comparePDMembers(c *clustersim.Sim) {
 		})
 	}
 	ob.members.CheckHashes(hashes)
+}
+
+// noteReached counts a state, and keeps its moment if the run is observed. store is 0 for a state of PD.
+func (ob *observer) noteReached(state string, store world.NodeID) {
+	ob.reached[state]++
+	if !ob.keepsMoments {
+		return
+	}
+	if len(ob.moments) == harness.MomentsObservedMax {
+		ob.moments = slices.Delete(ob.moments, 0, len(ob.moments)/2)
+	}
+	ob.moments = append(ob.moments, harness.Moment{At: ob.w.Now(), Node: store, State: state})
 }

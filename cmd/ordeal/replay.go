@@ -20,17 +20,22 @@ import (
 // on to the driver of that system.
 var replayCommand = command{
 	name:       "replay",
-	args:       "DIR [SYSTEM]",
+	args:       "DIR|CASE [SYSTEM]",
 	ownSignals: true,
-	short:      "Repeat a recorded run of any system, and compare the two runs",
+	short:      "Repeat a recorded run, or tell whether a changed build has fixed its failure",
 	details: `The new run is written to DIR/replay. You can edit DIR/schedule.txt first, in which case the traces
 will differ. A real-time run that failed is tried up to 5 times to reproduce the failure.
+
+A seed belongs to one build. If the build has changed, the command therefore performs attempts of the
+failure's case, DIR/case.yaml, which it first makes if necessary. Its answer is "still fails" (exit
+code 1), "fixed" (0) or "cannot tell" (3). CASE is a copy of such a file.
 
 SYSTEM replaces the system of a run of ` + "`ordeal test`" + `: with another version, or with your copy of its
 ordeal.yaml. Likewise, a flag of the system replaces the recorded value.`,
 	examples: `  ordeal replay out/register-7
   ordeal replay out/register-7 -shrink=5m
-  ordeal replay out/register-7 etcd@v3.7.4`,
+  ordeal replay out/register-7 etcd@v3.7.4
+  ordeal replay testdata/cases/lost-write.yaml`,
 }
 
 // buildReplay returns the command for package cli.
@@ -48,8 +53,8 @@ func buildReplay() *cli.Command {
 // description depends on the system.
 var replayUsage = map[string]string{
 	"shrink": "maximum processor `time` to search for a smaller run with the same failure, which is written to " +
-		"DIR/shrunk",
-	"repeat": "maximum `number` of attempts to reproduce a failure in real time",
+		"DIR/shrunk, and again to make its case",
+	"repeat": "maximum `number` of attempts to reproduce a failure in real time or on a changed build",
 	"v":      "print the logs of the nodes",
 	"json":   "print only the two summaries, as one JSON object",
 	"nodes":  "`number` of nodes that store data",
@@ -115,7 +120,7 @@ func storeReplayFlags(d *driver.Driver) driver.FlagList {
 // recorded. Otherwise the result carries the exit code of the replay.
 func replayRun(args []string, fs *flag.FlagSet) error {
 	if len(args) == 0 || len(args) > 2 {
-		return harness.Usagef("replay takes a run directory, and optionally a system; got %d arguments", len(args))
+		return harness.Usagef("replay takes a run directory or a case, and optionally a system; got %d arguments", len(args))
 	}
 	dir := args[0]
 	system, err := systemToReplay(dir, args[1:])
@@ -149,9 +154,12 @@ func replayRun(args []string, fs *flag.FlagSet) error {
 // systemToReplay returns the system that the run in dir has tested, or the one that the user has
 // named instead. named has at most one element.
 func systemToReplay(dir string, named []string) (string, error) {
-	summary, err := harness.ReadSummary(dir)
+	summary, recordedCase, err := driver.ReadRecorded(dir)
 	if err != nil {
 		return "", err
+	}
+	if recordedCase != nil && recordedCase.Program == "" {
+		return systemOfCase(dir, named)
 	}
 	system, isTest := strings.CutPrefix(summary.Program, testPrefix)
 	switch {
@@ -172,6 +180,25 @@ func systemToReplay(dir string, named []string) (string, error) {
 		}
 	}
 	return system, nil
+}
+
+// systemOfCase returns the user's system for the case in a file. Unless the user has named it, that is the
+// nearest ordeal.yaml in or above the directory of the case, or else that of the working directory.
+func systemOfCase(path string, named []string) (string, error) {
+	if len(named) > 0 {
+		return named[0], nil
+	}
+	for dir := harness.Absolute(path); dir != filepath.Dir(dir); {
+		dir = filepath.Dir(dir)
+		if file := systems.File(dir); file != "" {
+			return file, nil
+		}
+	}
+	if file := systems.File("."); file != "" {
+		return harness.Absolute(file), nil
+	}
+	return "", harness.Usagef("%s is a case of your own system, whose ordeal.yaml is not in sight; name it: "+
+		"ordeal replay %[1]s SYSTEM", path)
 }
 
 // replayAnywhere returns a command that replays the run in dir, whatever the working directory. It

@@ -35,7 +35,7 @@ const (
 )
 
 // slowPages lists the pages whose commands compile a program or search for a while.
-var slowPages = []string{tutorial, chapters, "docs/guides/known-failures.md"}
+var slowPages = []string{tutorial, chapters, "docs/guides/known-failures.md", "docs/guides/check-a-fix.md"}
 
 // sample is one step of a page: a command to run, or an edit of a file.
 type sample struct {

@@ -60,6 +60,7 @@ func isAdapter(name string) bool { return systems.IsDirectory(name) && systems.F
 func newTestDriver(name, version string) (*driver.Driver, error) {
 	in := process.Invocation{Version: version}
 	var adapter process.Adapter
+	casesDir := driver.CasesDir
 	if name == ownStore {
 		adapter = ordealkv.New()
 		in.GuestDir = sourceOf("cmd/ordeal")
@@ -71,6 +72,7 @@ func newTestDriver(name, version string) (*driver.Driver, error) {
 			return nil, err
 		}
 		if file := systems.File(name); file != "" {
+			casesDir = filepath.Join(filepath.Dir(file), casesDir)
 			name = harness.Absolute(file) // guests and replays have other working directories
 		}
 		in.GuestDir = sourceOf("cmd/internal/guest")
@@ -81,7 +83,9 @@ func newTestDriver(name, version string) (*driver.Driver, error) {
 	if version != "" {
 		in.Name += "@" + version
 	}
-	return process.NewDriver(adapter, in), nil
+	d := process.NewDriver(adapter, in)
+	d.SetDefault("cases", casesDir)
+	return d, nil
 }
 
 // sourceOf returns a function that locates a directory of Ordeal's source.

@@ -30,7 +30,7 @@ func (d *Driver) Parse(args []string) error {
 	err := d.FlagSet.Parse(args)
 	if err == nil && isReplay {
 		if d.FlagSet.NArg() == 0 {
-			return harness.Usagef("replay takes one argument, a run directory; got 0")
+			return harness.Usagef("replay takes one argument, a run directory or a case; got 0")
 		}
 		d.ReplayPath = d.FlagSet.Arg(0)
 		err = d.FlagSet.Parse(d.FlagSet.Args()[1:]) // package flag stops at an argument

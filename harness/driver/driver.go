@@ -15,6 +15,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/cases"
 )
 
 // A Driver performs many runs of one system: it searches seeds, shrinks and replays failures, and
@@ -82,6 +83,20 @@ type Driver struct {
 	// Suffix is appended to the names of the runs' directories.
 	Suffix string
 
+	// Build lists the files of the code under test, without their hashes. The default is this program.
+	Build harness.Build
+	// OpenBuild, if not nil, returns an Executor for the Build of an earlier run. paths maps the path of
+	// each needed file to where that file is now. The Executor is closed if it is an io.Closer.
+	OpenBuild func(b harness.Build, paths map[string]string) (harness.Executor, error)
+	// BuildOptions names the system's options that select a build, and so do not belong to a case.
+	BuildOptions []string
+	// RunOptions names the system's options that the Executor takes from each run's Config.Options. The
+	// others are fixed once Prepare has returned.
+	RunOptions []string
+	// Base performs runs on the revision of -base. If that flag is set, Prepare must set Base. Close closes
+	// it if it is an io.Closer.
+	Base harness.Executor
+
 	// FlagSet holds all flags: the system's, the common ones and the command's.
 	FlagSet *flag.FlagSet
 	// options names the flags that belong to the system.
@@ -96,14 +111,24 @@ type Driver struct {
 	interrupted <-chan struct{}
 	// recorded is the run in ReplayPath.
 	recorded *harness.Summary
+	// recordedCase is the case in ReplayPath if that is a file. recorded then describes its timeline.
+	recordedCase *cases.Case
+	// overrides names the options to which the user has given other values than those of recorded.
+	overrides []string
+	// corpus holds the cases of -cases.
+	corpus []corpusCase
+	// files is nil unless New has made the driver.
+	files *fileHashes
 }
 
-// Close releases the Executor.
-func (d *Driver) Close() error {
-	if c, ok := d.Executor.(io.Closer); ok {
-		return c.Close()
+// Close releases the Executor and Base.
+func (d *Driver) Close() (err error) {
+	for _, executor := range []harness.Executor{d.Executor, d.Base} {
+		if c, ok := executor.(io.Closer); ok {
+			err = errors.Join(err, c.Close())
+		}
 	}
-	return nil
+	return err
 }
 
 // ConfigFor returns the configuration of one run. Its directory is a subdirectory of Out, such as
@@ -141,6 +166,7 @@ func (d *Driver) runner() harness.Runner {
 		Name:          d.Name,
 		ReplayCommand: d.ReplayCommand,
 		Executor:      d.Executor,
+		Build:         d.keepBuild,
 		Interrupted:   d.interrupted,
 	}
 }

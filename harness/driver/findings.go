@@ -21,6 +21,8 @@ const (
 const (
 	// labelSeenBefore replaces harness.StatusNew once a later nightly run has begun.
 	labelSeenBefore = "seen before"
+	// labelRegression replaces both for a finding that has returned after it was fixed.
+	labelRegression = "regression"
 	// labelFixed marks a finding that no longer occurs.
 	labelFixed = "fixed"
 )
@@ -82,6 +84,10 @@ type History struct {
 	Gap int `json:"gap"`
 	// Fixed is the reason why the finding counts as fixed, or "" if it does not.
 	Fixed string `json:"fixed,omitempty"`
+	// Unsure is the reason why the latest nightly run could not tell whether the finding is fixed, or "".
+	Unsure string `json:"unsure,omitempty"`
+	// Regressed is set if the finding has returned after it was fixed.
+	Regressed bool `json:"regressed,omitempty"`
 	// SeenBefore is set if NightlyRun is not the latest one. Merging the shards determines it.
 	SeenBefore bool `json:"-"`
 }
@@ -116,11 +122,13 @@ func (f *Finding) IsFixed() bool { return f.History.Fixed != "" }
 // affectsVerdict reports whether the finding is neither known, documented nor fixed.
 func (f *Finding) affectsVerdict() bool { return f.Status == harness.StatusNew && !f.IsFixed() }
 
-// Label returns the status of the finding, "seen before" or "fixed".
+// Label returns the status of the finding, "seen before", "regression" or "fixed".
 func (f *Finding) Label() string {
 	switch {
 	case f.IsFixed():
 		return labelFixed
+	case f.Status == harness.StatusNew && f.History.Regressed:
+		return labelRegression
 	case f.Status == harness.StatusNew && f.History.SeenBefore:
 		return labelSeenBefore
 	}
@@ -165,8 +173,8 @@ func (all Findings) Find(signature harness.Signature) *Finding {
 
 // labelOrder lists the labels by their importance to the reader.
 var labelOrder = []string{
-	string(harness.StatusNew), labelSeenBefore, string(harness.StatusKnown), string(harness.StatusDocumented),
-	labelFixed,
+	labelRegression, string(harness.StatusNew), labelSeenBefore, string(harness.StatusOnBase), string(harness.StatusKnown),
+	string(harness.StatusDocumented), labelFixed,
 }
 
 // Sorted returns the findings in the order in which they are shown. Those that affect the verdict come

@@ -55,7 +55,11 @@ func (d *Driver) printVerdict(r *Results, elapsed time.Duration, verdict checker
 		findings.printTable(w, d.Verbose)
 	}
 	if len(open) < len(findings) {
-		fmt.Fprintln(w, "known, documented and fixed failures do not affect the verdict")
+		excused := "known, documented and fixed failures"
+		if d.BaseRevision != "" {
+			excused = "known and documented failures, and those that " + d.BaseRevision + " has too,"
+		}
+		fmt.Fprintln(w, excused, "do not affect the verdict")
 	}
 	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
 	open.Print(w, d.Verbose)
@@ -112,6 +116,12 @@ func (f *Finding) print(w io.Writer, verbose bool) {
 	lines := append([]string{describeFailure(e)}, e.Context...)
 	if e.Divergence != "" {
 		lines = append(lines, harness.DivergenceWarning(e.Divergence))
+	}
+	if f.History.Regressed {
+		lines = append(lines, "This is a regression: the failure had been fixed.")
+	}
+	if f.History.Unsure != "" {
+		lines = append(lines, "It may have been fixed, but "+f.History.Unsure+".")
 	}
 	if verbose || f.Status != harness.StatusNew {
 		lines = append(lines, e.Related...)

@@ -27,7 +27,7 @@ const (
 	// searchMax bounds -for and -shrink.
 	searchMax = 1000 * time.Hour
 	// repetitionsMax bounds -repeat.
-	repetitionsMax = 1000
+	repetitionsMax = 1_000_000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100
 	// defaultShrink is the processor time for shrinking a simulated run. It is doubled for real-time
@@ -50,7 +50,11 @@ type Flags struct {
 	For time.Duration
 	// shrinkBudget limits the shrinking of the first failure; see Driver.Shrink.
 	shrinkBudget time.Duration
-	// ReplayPath is the directory of the run to repeat, "" for a search.
+	// BaseRevision, if not "", is the revision whose failures do not count.
+	BaseRevision string
+	// casesPath is the directory or the file of the cases that precede a search, or "".
+	casesPath string
+	// ReplayPath is the directory of the run to repeat or the file of a case, "" for a search.
 	ReplayPath string
 	// keepCount is the number of initial seeds whose passing runs keep their directories.
 	keepCount int
@@ -72,6 +76,7 @@ func New(name string, fs *flag.FlagSet, c harness.Config) *Driver {
 		Usage:         "Usage:\n  " + name + " [flags]\n  " + name + " replay DIR [flags]\n",
 		ShortHelp:     slices.Clip(shortFlags),
 		FlagSet:       fs,
+		files:         newFileHashes(),
 		options:       FlagsExcept(fs),
 		Stdout:        os.Stdout,
 		Console:       NewConsole(os.Stderr),
@@ -98,7 +103,8 @@ func (d *Driver) defineRunFlags(fs *flag.FlagSet) {
 		"comma-separated `names` of fault families, or \"all\" or \"none\"; \"list\" prints the available families",
 		d.setNemesis)
 	DefineFlag(fs, "seed", d.Seed, "first random `seed` to run", Number(&d.Seed, 0, math.MaxUint64))
-	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run for each workload", Number(&d.Seeds, 1, SeedsMax))
+	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run for each workload; 0 runs only the cases",
+		Number(&d.Seeds, 0, SeedsMax))
 	DefineFlag(fs, "duration", d.Duration,
 		"`duration` of fault injection in each run", timeFlag(&d.Duration, DurationMin, harness.DurationMax))
 	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, harness.ClientsMax))
@@ -124,10 +130,15 @@ func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
 			}
 			return nil
 		})
+	fs.StringVar(&d.BaseRevision, "base", "",
+		"fail only for failures that this `revision` does not have, such as origin/main, and list the others")
+	fs.StringVar(&d.casesPath, "cases", CasesDir,
+		"`directory` or file of the cases that run first, as regression tests; an empty value skips them")
 	DefineFlag(fs, "for", time.Duration(0),
 		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
 	DefineFlag(fs, "shrink", defaultShrink,
-		"maximum processor `time` for shrinking a failed run, or elapsed time if it ran in real time (0 disables it)",
+		"maximum processor `time` for shrinking a failed run, and again for making its case, or elapsed time if "+
+			"it ran in real time (0 disables both)",
 		timeFlag(&d.shrinkBudget, 0, searchMax))
 	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)",
 		Number(&d.repetitions, 1, repetitionsMax))
@@ -205,6 +216,10 @@ func (d *Driver) CheckFlags() error {
 		}
 	}
 
+	if err := d.loadCorpus(); err != nil {
+		return err
+	}
+
 	// Only options that differ from their original defaults are recorded. A default that SetDefault
 	// has changed therefore counts as a choice.
 	d.Options = map[string]string{}
@@ -239,13 +254,18 @@ func (d *Driver) Open(ctx context.Context) error {
 			return err
 		}
 	}
-	if d.repetitions > 1 && !d.Wall {
-		err := harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
+	var err error
+	switch {
+	case d.repetitions > 1 && !d.Wall && d.ReplayPath == "":
+		err = harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
 			d.repetitions)
-		closeErr := d.Close()
-		return errors.Join(err, closeErr)
+	case d.BaseRevision != "" && d.Base == nil:
+		err = harness.Usagef("-base does not apply to a system that Ordeal does not build; remove it")
+	default:
+		return nil
 	}
-	return nil
+	closeErr := d.Close()
+	return errors.Join(err, closeErr)
 }
 
 // commonExcept returns the names of the common flags, except for the given ones.
@@ -276,7 +296,7 @@ func (d *Driver) checkFlags() error {
 		// Use as many seeds as fit without an overflow of the last one.
 		d.Seeds = int(min(SeedsMax-1, math.MaxUint64-d.Seed)) + 1
 	}
-	if d.Seed+uint64(d.Seeds-1) < d.Seed {
+	if d.Seeds > 0 && d.Seed+uint64(d.Seeds-1) < d.Seed {
 		return fmt.Errorf("-seed=%d -seeds=%d: the last seed would be larger than %d",
 			d.Seed, d.Seeds, uint64(math.MaxUint64))
 	}

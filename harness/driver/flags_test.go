@@ -13,12 +13,12 @@ import (
 func TestUsageExitCodes(t *testing.T) {
 	t.Parallel()
 	for argument, want := range map[string]string{
-		"-seeds=0":        "-seeds=0: want an integer from 1",
+		"-seeds=0":        "-seeds=0: want 1 or more, since there are no cases",
 		"-workload=scan":  "workload scan needs a client that scans",
 		"-schedule=/none": "open /none",
 		"-duration=soon":  "-duration=soon: want a duration",
 		"-repeat=2":       "use -seeds=2",
-		"-again=2":        "unknown flag -again (valid: -clients, ",
+		"-again=2":        "unknown flag -again (valid: -base, -cases, -clients, ",
 		"more":            `unexpected argument "more"`,
 	} {
 		code, text := runMain(harness.Config{System: toy{}}, "-out=", argument)

@@ -155,7 +155,7 @@ var commonFlags = []FlagGroup{
 	},
 	{
 		Title: "Search and shrinking",
-		Names: []string{"until-fail", "for", "known", "shrink", "repeat"},
+		Names: []string{"until-fail", "for", "known", "base", "cases", "shrink", "repeat"},
 	},
 	{
 		Title: "Output",
@@ -180,7 +180,13 @@ func (d *Driver) FlagList() FlagList {
 	groups := append(slices.Clone(commonFlags),
 		FlagGroup{Title: "The system", Names: d.options},
 		FlagGroup{Title: "This command", Names: own})
-	return FlagList{FlagSet: d.FlagSet, Groups: d.accepted(groups), Short: d.ShortHelp}
+	groups = d.accepted(groups)
+	if !d.Wall { // only a replay repeats simulated runs
+		for i, g := range groups {
+			groups[i].Names = slices.DeleteFunc(g.Names, func(name string) bool { return name == "repeat" })
+		}
+	}
+	return FlagList{FlagSet: d.FlagSet, Groups: groups, Short: d.ShortHelp}
 }
 
 // ReplayFlagList returns the flags that a replay accepts. The system's flags replace recorded values.
@@ -192,7 +198,7 @@ func (d *Driver) ReplayFlagList() FlagList {
 // accepted returns the groups without the flags that never apply to this command and system.
 func (d *Driver) accepted(groups []FlagGroup) []FlagGroup {
 	isRejected := func(name string) bool {
-		return slices.Contains(d.Unlisted, name) || name == "repeat" && !d.Wall || name == "with" && !d.SharesCluster
+		return slices.Contains(d.Unlisted, name) || name == "with" && !d.SharesCluster
 	}
 	for i, g := range groups {
 		groups[i].Names = slices.DeleteFunc(slices.Clone(g.Names), isRejected)

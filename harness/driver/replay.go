@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/cases"
 )
 
 // replayTries is the default number of attempts to reproduce a failure in real time, where the
@@ -25,7 +26,7 @@ const replayTries = 5
 // It returns a usage error if a different program recorded the run, or if the run has an option
 // that this program lacks or cannot parse.
 func (d *Driver) loadRecorded() (err error) {
-	d.recorded, err = harness.ReadSummary(d.ReplayPath)
+	d.recorded, d.recordedCase, err = ReadRecorded(d.ReplayPath)
 	if err != nil {
 		return err
 	}
@@ -35,6 +36,15 @@ func (d *Driver) loadRecorded() (err error) {
 	}
 
 	c := d.recorded.Config
+	for i, name := range d.options {
+		value, isRecorded := c.Options[name]
+		if !isRecorded {
+			value = d.defaults[i]
+		}
+		if IsSet(d.FlagSet, name) && d.FlagSet.Lookup(name).Value.String() != value {
+			d.overrides = append(d.overrides, name)
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		if !slices.Contains(d.options, name) {
 			return harness.Usagef("%s uses the unknown option -%s; it was recorded by %q",
@@ -48,7 +58,34 @@ func (d *Driver) loadRecorded() (err error) {
 		}
 	}
 
-	// These fields are not recorded.
+	c = d.withUnrecorded(c)
+	c.Trace = d.Trace
+	c.Out = d.ReplayPath
+	if d.recordedCase != nil {
+		c.Out = d.Out
+	}
+	d.Config = c
+	return nil
+}
+
+// ReadRecorded reads what a replay repeats: the summary of the run in a directory, or else the case in a
+// file, for which it returns a summary with only a verdict, a program and a configuration. Every error is
+// a usage error.
+func ReadRecorded(path string) (*harness.Summary, *cases.Case, error) {
+	if info, err := os.Stat(path); err != nil || info.IsDir() {
+		s, err := harness.ReadSummary(path)
+		return s, nil, err
+	}
+	c, err := cases.Read(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	replay := "ordeal replay " + harness.ShellQuote(path)
+	return &harness.Summary{Verdict: checker.FAIL, Program: c.Program, Config: c.Run(), Replay: replay}, c, nil
+}
+
+// withUnrecorded returns the configuration of a recorded run with the fields that no file has.
+func (d *Driver) withUnrecorded(c harness.Config) harness.Config {
 	c.System = d.System
 	c.Subject = d.Subject
 	if len(c.Known) == 0 {
@@ -57,10 +94,7 @@ func (d *Driver) loadRecorded() (err error) {
 	c.Wall = d.Wall
 	c.Net = d.Net
 	c.Disk = d.Disk
-	c.Trace = d.Trace
-	c.Out = d.ReplayPath
-	d.Config = c
-	return nil
+	return c
 }
 
 // builtinSystem returns the name of an ordeal command without the version of its system, so that a
@@ -119,24 +153,47 @@ func (d *Driver) checkReplay(ctx context.Context, s *harness.Summary) (err error
 type Comparison struct {
 	// Recorded is the summary that was read from the directory.
 	Recorded *harness.Summary `json:"recorded"`
-	// Replayed is the summary of the last attempt to repeat the run.
+	// Replayed is the summary of the last attempt to repeat the run. With an Answer, it is Answer.Run.
 	Replayed *harness.Summary `json:"replayed"`
 	// Agree reports whether the trace hashes are equal, or else whether Replayed reproduces the history
 	// and the failure. If the recorded run has no trace, because it ran in real time or its process
 	// died, Agree reports whether the verdicts are equal.
 	Agree bool `json:"agree"`
+	// Answer is nil unless the recorded run has failed, and was not repeated exactly.
+	Answer *Answer `json:"answer,omitempty"`
 }
 
 // replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
-// verdict is that of the new run, or UNKNOWN if it has diverged.
+// verdict is that of the new run, or UNKNOWN if it has diverged. A failure that cannot be repeated exactly
+// gets an answer instead; see answerReplay.
 func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	recorded := d.recorded
 	if d.shrinkBudget > 0 && recorded.Verdict != checker.FAIL {
 		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
+	// A user who edits the plan wants to see that very run.
+	isFailure := recorded.Verdict == checker.FAIL && !recorded.Edited
+	hasCase := exists(filepath.Join(d.ReplayPath, harness.CaseFile))
+	// In real time, the system may have changed in a script or a file that its build does not list.
+	if d.recordedCase != nil || (isFailure && (d.hasChanged(recorded) || (d.Wall && hasCase))) {
+		a, err := d.answerReplay(ctx)
+		// Another executable may have the same code, as those of `go test` and `go run` do.
+		if err != nil || !a.isExact || len(d.overrides) > 0 {
+			return d.reportAnswer(ctx, a, err)
+		}
+	}
 	s, err := d.repeatRecorded(ctx)
 	if err != nil {
 		return "", err
+	}
+	if isFailure && s.Verdict != checker.FAIL && d.Wall {
+		return d.reportAnswer(ctx, cannotTell("the failure did not recur, but the build is unchanged, and timing "+
+			"varies in real time; -repeat=20 allows more attempts"), nil)
+	}
+	if isFailure && s.Verdict != checker.FAIL && hasCase {
+		d.Console.Line("the replay diverged although the build seems unchanged")
+		a, err := d.answerReplay(ctx)
+		return d.reportAnswer(ctx, a, err)
 	}
 
 	result := Comparison{Recorded: recorded, Replayed: s}
@@ -167,6 +224,58 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	return verdict, nil
 }
 
+// answerReplay tells whether the build under test still has the recorded failure.
+func (d *Driver) answerReplay(ctx context.Context) (Answer, error) {
+	if d.recordedCase != nil {
+		return d.ask(ctx, d.recordedCase, d.caseDir(d.ReplayPath))
+	}
+	return d.answerFor(ctx, d.ReplayPath, d.recorded)
+}
+
+// reportAnswer prints an answer and its run, and shrinks that run if -shrink is set. If err is not nil, it
+// only returns that.
+func (d *Driver) reportAnswer(ctx context.Context, a Answer, err error) (checker.Verdict, error) {
+	if err != nil {
+		return "", err
+	}
+	verdict := a.Outcome.Verdict()
+	if d.JSON {
+		return verdict, harness.WriteJSON(d.Stdout, Comparison{Recorded: d.recorded, Replayed: a.Run, Answer: &a})
+	}
+	if d.recordedCase == nil && d.hasChanged(d.recorded) {
+		fmt.Fprintln(d.Stdout, "the build or its options have changed, so the seed alone cannot show a fix")
+	}
+	fmt.Fprintln(d.Stdout, Wrap(a.String(), lineWidth, 2))
+	if a.Run == nil {
+		return verdict, nil
+	}
+	if err := d.printLogs(a.Run); err != nil {
+		return "", err
+	}
+	var findings Findings
+	findings.Add(a.Run)
+	findings.Print(d.Stdout, d.Verbose)
+	example := exampleOf(d.ShrinkAndPrint(ctx, a.Run))
+	d.printReplay(example)
+	d.printPage(example)
+	if a.Outcome == StillFails && d.recordedCase == nil && d.shrinkBudget > 0 {
+		err = copyCase(a.Run.RunDir, d.ReplayPath) // the next replay removes the new run
+	}
+	return verdict, err
+}
+
+// printLogs prints the logs of a run's nodes if -v is set.
+func (d *Driver) printLogs(s *harness.Summary) error {
+	if !d.Verbose {
+		return nil
+	}
+	lines, err := harness.ReadLogs(os.DirFS(s.RunDir))
+	for _, line := range lines {
+		fmt.Fprintln(d.Stdout, line)
+	}
+	return err
+}
+
 // repeatRecorded performs the recorded run until it fails or the attempts are used up, and returns
 // the summary of the last attempt. The number of attempts is -repeat. If that flag is not set, a
 // failure in real time gets replayTries.
@@ -175,7 +284,10 @@ func (d *Driver) repeatRecorded(ctx context.Context) (s *harness.Summary, err er
 	c := d.Config
 	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
 	tries := d.repetitions
-	if c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat") {
+	switch {
+	case !c.Wall:
+		tries = 1
+	case recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat"):
 		tries = replayTries
 	}
 
@@ -216,14 +328,8 @@ func (d *Driver) printComparison(c Comparison) error {
 	w := d.Stdout
 	recorded := c.Recorded
 	s := c.Replayed
-	if d.Verbose {
-		lines, err := harness.ReadLogs(os.DirFS(s.RunDir))
-		if err != nil {
-			return err
-		}
-		for _, line := range lines {
-			fmt.Fprintln(w, line)
-		}
+	if err := d.printLogs(s); err != nil {
+		return err
 	}
 	var tally Tally
 	tally.Add(s)

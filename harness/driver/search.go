@@ -57,6 +57,14 @@ type search struct {
 	series  Series
 	// around is the parameter of each, for the runs of seeds.
 	around func(harness.Config, func())
+	// aroundCase is called with the name of each case, and with a function that runs it.
+	aroundCase func(name string, perform func())
+	// caseNotes has a line for each case.
+	caseNotes []string
+	// casesPassed counts the cases whose failures are fixed.
+	casesPassed int
+	// foundOnBase counts the latest consecutive failures that the base has too, by their names.
+	foundOnBase map[string]int
 	// verdicts counts the runs of this search, by their verdicts alone.
 	verdicts Tally
 	// examples holds the summaries of the findings' first runs, or is nil if none will be shrunk.
@@ -78,13 +86,15 @@ type search struct {
 // newSearch returns a search that has not begun.
 func (d *Driver) newSearch(results *Results, series Series) *search {
 	s := &search{
-		Driver:  d,
-		results: results,
-		series:  series,
-		around:  directly,
-		matches: map[string]int{},
-		began:   time.Now(),
-		planned: d.Seeds * len(d.Workloads()) * d.repetitions,
+		Driver:      d,
+		results:     results,
+		series:      series,
+		around:      directly,
+		aroundCase:  func(_ string, perform func()) { perform() },
+		foundOnBase: map[string]int{},
+		matches:     map[string]int{},
+		began:       time.Now(),
+		planned:     d.Seeds * len(d.Workloads()) * d.repetitions,
 	}
 	if d.RunsMax > 0 {
 		s.planned = min(s.planned, d.RunsMax)
@@ -100,8 +110,8 @@ func (d *Driver) Search(ctx context.Context, results *Results, series Series) (n
 	return s.notes(), err
 }
 
-// run performs the runs without faults, and then the seeds. It returns the error that has ended the
-// search, or nil.
+// run performs the cases, the runs without faults, and then the seeds. It returns the error that has
+// ended the search, or nil.
 func (s *search) run(ctx context.Context) error {
 	defer s.Console.done()
 	// The progress within a run is shown only if runs do not overlap.
@@ -111,9 +121,12 @@ func (s *search) run(ctx context.Context) error {
 				s.verdicts.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
-	if s.Failed != nil && isNewFailure(s.Failed) {
+	if s.Failed != nil && isNewFailure(s.Failed) { // without a working setup, nothing can be compared
 		s.planned = 1
 		return s.add(ctx, s.Failed)
+	}
+	if ends, err := s.runCorpus(ctx); err != nil || ends || s.Seeds == 0 {
+		return err
 	}
 	if failed, err := s.runBaseline(ctx); err != nil || failed {
 		return err
@@ -144,6 +157,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 
 	var last *harness.Summary
 	err := s.each(ctx, configs, s.around, func(_ int, sum *harness.Summary) bool {
+		s.compareWithBase(ctx, sum)
 		ends := s.untilFail && isNewFailure(sum)
 		if ends && s.workers() > 1 {
 			last = sum // the other runs are canceled first, since they would delay the replay
@@ -179,6 +193,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	}
 	var addErr error
 	err = s.Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
+		s.compareWithBase(ctx, sum)
 		failed = isNewFailure(sum) || sum.Kind == harness.KindInvalidSetup
 		addErr = s.addBaseline(ctx, sum, failed)
 		return addErr == nil && !failed
@@ -206,7 +221,7 @@ func (d *Driver) baselineFor(workload string) harness.Config {
 // addBaseline counts a run of the baseline if it has failed or has met an internal error. Other such
 // runs are too short to mean anything, and leave no directory.
 func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed bool) error {
-	if failed || sum.Kind == harness.KindInternal {
+	if failed || sum.Kind == harness.KindInternal || sum.Signature().Status == harness.StatusOnBase {
 		s.planned++
 		return s.add(ctx, sum)
 	}

@@ -33,7 +33,8 @@ func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
 	}
 
 	verdict := s.results.Findings.Verdict()
-	if runs == 0 {
+	onlyCasesPassed := s.Seeds == 0 && s.casesPassed > 0 && ctx.Err() == nil
+	if runs == 0 && !onlyCasesPassed {
 		verdict = checker.INCONCLUSIVE
 	}
 	notes := s.notes()
@@ -84,9 +85,9 @@ func (s *search) runAndReport(ctx context.Context) (checker.Verdict, error) {
 	return verdict, err
 }
 
-// notes returns lines about the unavailable faults, and one line for each -known flag.
+// notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
 func (s *search) notes() []string {
-	lines := s.describeUnavailable(s.unavailable)
+	lines := slices.Concat(s.caseNotes, s.describeUnavailable(s.unavailable))
 	for _, name := range s.knownFlags {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")

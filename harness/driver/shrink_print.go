@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -22,8 +23,9 @@ import (
 const retryFactor = 4
 
 // ShrinkAndPrint shrinks a failed run with the budget of -shrink, and prints the size and the steps of
-// the result. It returns the smaller run, or else s. It does nothing if that budget is 0 or the run has
-// not failed. Errors are printed instead of returned, so that they do not hide the verdict.
+// the result. With the same budget again, it makes the case of the failure. It returns the smaller run, or
+// else s. It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
+// returned, so that they do not hide the verdict.
 func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
 	if d.shrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return s
@@ -57,6 +59,14 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harnes
 	if search.timedOut && ctx.Err() == nil {
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
 			plural(search.attempts, "attempt"), retryFactor*d.shrinkBudget)
+	}
+	if s.RunDir == "" || ctx.Err() != nil {
+		return small
+	}
+	if _, err := d.makeAndSaveCase(ctx, s, small, d.shrinkBudget); err == nil {
+		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
+	} else if ctx.Err() == nil {
+		fmt.Fprintf(w, "making a case failed: %v\n", err)
 	}
 	return small
 }

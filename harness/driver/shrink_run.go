@@ -21,12 +21,7 @@ type candidate struct {
 
 // config returns the configuration of the run.
 func (c candidate) config() harness.Config {
-	config := c.Config
-	// Candidates write no files; Driver.confirm repeats the best one to do so.
-	config.Out = ""
-	config.Trace = ""
-	config.Replay = ""
-	config.OnProgress = nil
+	config := withoutFiles(c.Config) // shrinker.confirm repeats the best candidate to write its files
 	if c.CutAt > 0 {
 		return config // even a generated plan must stay a generated one
 	}

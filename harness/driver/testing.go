@@ -26,6 +26,7 @@ const testShrinkBudget = 5 * time.Second
 // Test performs a search in which each run is a subtest: `go test -run 'TestStore/seed=7$'` repeats
 // one. A run that is not OK leaves its files below out/TESTNAME in the package's directory, and fails
 // its subtest unless its failure is known or documented. The first finding is shrunk for a few seconds.
+// The cases in the package's testdata/cases run first, each as a subtest such as "case=lost-write".
 //
 // The flags in the environment variable ORDEAL_FLAGS override c and seeds. They are split at white
 // space, without quoting, and -json and -junit are rejected.
@@ -69,6 +70,7 @@ func (d *Driver) RunSubtests(ctx context.Context, t *testing.T) error {
 	tests := &subtests{parent: t, workload: d.Workload, running: map[runID]*testing.T{}}
 	s := d.newSearch(new(Results), tests)
 	s.around = tests.run
+	s.aroundCase = tests.runCase
 	_, err := s.runAndReport(ctx)
 	return err
 }
@@ -81,6 +83,8 @@ type subtests struct {
 	workload string
 	// running holds the subtest of each run in progress.
 	running map[runID]*testing.T
+	// runningCase is the subtest of the case in progress, or nil.
+	runningCase *testing.T
 }
 
 // runID identifies a run within a search.
@@ -103,10 +107,19 @@ func (s *subtests) run(c harness.Config, perform func()) {
 	})
 }
 
+// runCase runs a case in a subtest, unless the flag -run of `go test` excludes that subtest.
+func (s *subtests) runCase(name string, perform func()) {
+	s.parent.Run("case="+name, func(t *testing.T) {
+		s.runningCase = t
+		perform()
+		s.runningCase = nil
+	})
+}
+
 // Record implements Series. A run outside of a subtest, such as one without faults that precedes the
 // search, is reported in the parent test.
 func (s *subtests) Record(_ context.Context, sum *harness.Summary, f *Finding) error {
-	t := cmp.Or(s.running[runID{workload: sum.Workload, seed: sum.Seed}], s.parent)
+	t := cmp.Or(s.runningCase, s.running[runID{workload: sum.Workload, seed: sum.Seed}], s.parent)
 	if f != nil && f.affectsVerdict() {
 		t.Errorf("%s: %s", sum.Verdict, describeFailure(exampleOf(sum)))
 	}

@@ -9,6 +9,7 @@ package ordealtest
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io/fs"
@@ -35,7 +36,7 @@ const (
 )
 
 // ownFlags matches the flags that would conflict with one subtest per seed.
-var ownFlags = regexp.MustCompile(`^--?(seeds?|for|until-fail|out|keep)(=|$)`)
+var ownFlags = regexp.MustCompile(`^--?(seeds?|for|until-fail|out|keep|cases)(=|$)`)
 
 // exitUsage is the exit code of `ordeal test` for a mistake in the file or in the flags.
 const exitUsage = 2
@@ -43,6 +44,9 @@ const exitUsage = 2
 // Run tests the system in file, whose path is relative to the test's package, with the seeds from 1
 // to seeds. Each is a subtest: `go test -run 'TestFaults/seed=7$'` repeats one. flags are those of
 // `ordeal test`, such as "-nemesis=partition", except for those that select seeds or the output.
+//
+// The cases in testdata/cases run first, each as a subtest such as "case=lost-write". That directory may be
+// in the test's package, next to file, or both.
 //
 // A seed that is not OK fails its subtest, which prints the replay command and the path of the
 // report below out/TESTNAME. The first failure is shrunk. A mistake in the setup ends the whole test.
@@ -64,9 +68,39 @@ func Run(t *testing.T, file string, seeds int, flags ...string) {
 	dependOnSource(file)
 
 	s := series{bin: bin, file: file, flags: flags, out: filepath.Join("out", t.Name())}
-	for seed := 1; seed <= seeds && !s.invalid; seed++ {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { s.run(t, seed) })
+	for _, path := range caseFiles(t, file) {
+		name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
+		t.Run("case="+name, func(t *testing.T) { s.run(t, "case-"+name, "-seeds=0", "-cases="+path) })
 	}
+	s.invalid = false // a damaged case does not affect the seeds
+	for seed := 1; seed <= seeds && !s.invalid; seed++ {
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			s.run(t, fmt.Sprint("seed-", seed), fmt.Sprint("-seed=", seed), "-cases=")
+		})
+	}
+}
+
+// caseFiles returns the cases of the test's package and of the system in file. Like `ordeal test`, it
+// passes over only hidden files and a README.
+func caseFiles(t *testing.T, file string) (paths []string) {
+	t.Helper()
+	systemDir := file
+	if info, err := os.Stat(file); err != nil || !info.IsDir() {
+		systemDir = filepath.Dir(file)
+	}
+	const casesDir = "testdata/cases"
+	for _, dir := range slices.Compact([]string{casesDir, filepath.Join(systemDir, casesDir)}) {
+		entries, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			t.Fatal(err)
+		}
+		for _, e := range entries {
+			if !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), "README") {
+				paths = append(paths, filepath.Join(dir, e.Name()))
+			}
+		}
+	}
+	return paths
 }
 
 // series is the state of one call of Run.
@@ -88,10 +122,10 @@ type series struct {
 	invalid bool
 }
 
-// run tests one seed.
-func (s *series) run(t *testing.T, seed int) {
-	out := filepath.Join(s.out, fmt.Sprint("seed-", seed))
-	args := []string{"test", s.file, fmt.Sprint("-seed=", seed), "-out=" + out}
+// run tests the seed or the case that the flags select. name is that of its directory.
+func (s *series) run(t *testing.T, name string, selection ...string) {
+	out := filepath.Join(s.out, name)
+	args := append([]string{"test", s.file, "-out=" + out}, selection...)
 	if s.failed {
 		args = append(args, "-shrink=0")
 	}
@@ -104,7 +138,7 @@ func (s *series) run(t *testing.T, seed int) {
 		s.failed = true
 		s.invalid = cmd.ProcessState.ExitCode() == exitUsage
 	}
-	if s.checked == nil {
+	if s.checked == nil && strings.HasPrefix(name, "seed-") { // a case has options of its own
 		s.checked = flagsAfterCheck(out, began)
 	}
 }

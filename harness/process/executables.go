@@ -38,6 +38,8 @@ type source struct {
 	version string
 	// bin is the path of an existing executable.
 	bin string
+	// isWhole applies version to all programs that are built from directories, not only to the server.
+	isWhole bool
 	// built describes the version that was built, once the source has been fetched.
 	built string
 }
@@ -116,7 +118,11 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err
 		if paths[name] != "" {
 			continue // -bin replaces the server, but not the other programs
 		}
-		p, err := build.Pin(programs[name], c.status)
+		p := programs[name]
+		if from.isWhole && p.Dir != "" {
+			p.Version = version
+		}
+		p, err := build.Pin(p, c.status)
 		if err != nil {
 			return s, err
 		}

@@ -100,6 +100,8 @@ type command struct {
 	source
 	// upgradeTo is the new version of an upgrade, or "".
 	upgradeTo string
+	// base holds the settings of the revision of -base, or is nil.
+	base *Settings
 	// args is the value of -args, which check splits into Settings.Args.
 	args string
 	// pins is the value of -set, which tune applies.
@@ -216,7 +218,7 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.StringVar(&c.pins, setOption, "", "comma-separated `name=value` pairs for settings that seeds otherwise "+
 		"choose; \"default\" selects the first choice of all others")
 	fs.StringVar(&c.Settings.Read, readModeOption, "", "read `mode` of the clients; list prints the valid modes")
-	fs.DurationVar(&c.timeout, "timeout", c.timeout, "maximum `duration` of each request")
+	fs.DurationVar(&c.timeout, timeoutOption, c.timeout, "maximum `duration` of each request")
 	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
 		"without link faults); auto selects the first that this machine supports")
 	fs.BoolVar(&c.noDisk, "no-disk", false, "in real time, disable disk faults and the loss of unsynced writes")
@@ -224,7 +226,7 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 		"in real time, disable clock jumps, for which the nodes are started under ptrace")
 	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
 		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
-	fs.IntVar(&c.pauses, "pauses", pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
+	fs.IntVar(&c.pauses, pausesOption, pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
 		"allocations, locks and channel operations to expose races; 0 disables it")
 }
 

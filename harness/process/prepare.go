@@ -36,6 +36,9 @@ func (c *command) validate(d *driver.Driver) error {
 			}
 		}
 	}
+	if err := driver.RejectFlags(c.flags, c.upgradeTo != "", "with -"+upgradeFlag, "base"); err != nil {
+		return err
+	}
 	if err := c.check(); err != nil {
 		return harness.Usagef("%w", err)
 	}
@@ -60,7 +63,7 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	c.dryRun = d.Nemesis == driver.ListValue
 	c.listsVariants = c.dryRun && (d.Verbose || d.JSON)
 	requested := "@" + c.version
-	if err := c.build(c.automatic); err != nil {
+	if err := c.build(c.automatic, d.BaseRevision); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	if err := c.chooseWorkloads(d); err != nil {
@@ -108,10 +111,27 @@ func (c *command) prepareInSandbox(ctx context.Context, d *driver.Driver, box *s
 		}
 	}
 	c.setDefaults(d)
+	c.offerBuilds(d, box)
 	if _, native := c.Adapter.(Native); native {
 		return nil
 	}
 	return d.OmitUnsupported(ctx) // "all" is still unresolved if Dial requires a running node
+}
+
+// offerBuilds tells the driver how to run other builds.
+func (c *command) offerBuilds(d *driver.Driver, box *sandbox.Sandbox) {
+	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
+		return c.openBuild(box, b, paths)
+	}
+	d.BuildOptions = []string{"bin"}
+	if c.simulated {
+		d.RunOptions = runOptions
+	}
+	if c.base != nil {
+		d.Base = c.baseExecutor(box)
+	} else {
+		d.BaseRevision = "" // buildBase has printed a warning
+	}
 }
 
 // setDefaults applies the defaults that depend on the kind of time.
@@ -164,6 +184,7 @@ func (c *command) recordVersion(d *driver.Driver, requested string) {
 func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	c.Settings.Simulated = c.simulated
 	d.Wall = !c.simulated || c.dryRun
+	d.Build = c.describeBuild() // the check of the setup may fail
 	switch {
 	case !c.simulated && !c.dryRun:
 		// The process of each run creates its own System.
@@ -186,14 +207,7 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	default:
 		// The guest of each run creates its own System.
 		d.System = nil
-		executor := &simulator{
-			Config:  c.Config,
-			sandbox: box,
-			program: c.guest,
-			args:    c.invocation.GuestArgs,
-			pauses:  c.pauses,
-			blocks:  c.blocks,
-		}
+		executor := c.newSimulator(box)
 		d.Executor = executor
 		d.Workers = 0 // one for each processor
 		d.Passes = executor.shrinkPasses()
@@ -234,11 +248,11 @@ func (c *command) useRealTime(reason string, announce bool) error {
 const builtVariable = "ORDEAL_BUILT"
 
 // build builds the system and, for simulated time, the guest. With fallBack, it selects real
-// time if they can be built only for that.
-func (c *command) build(fallBack bool) error {
+// time if they can be built only for that. baseRevision is the value of -base.
+func (c *command) build(fallBack bool, baseRevision string) error {
 	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
 	// build changes.
-	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.upgrade, &c.upgradeTo, &c.subject}
+	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.upgrade, &c.upgradeTo, &c.subject, &c.base}
 	if sandbox.Inside() {
 		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
 	}
@@ -269,6 +283,11 @@ func (c *command) build(fallBack bool) error {
 			if err := c.tune(&c.upgrade.Settings); err != nil {
 				return err
 			}
+		}
+	}
+	if baseRevision != "" {
+		if err := c.buildBase(baseRevision); err != nil {
+			return err
 		}
 	}
 	text, err := json.Marshal(results)

@@ -87,7 +87,7 @@ func (e realExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 		Subject:         c.Subject,
 		FailedOnly:      c.FailedOnly,
 		ReportsProgress: c.OnProgress != nil,
-		Settings:        e.Settings,
+		Settings:        e.Settings.pinnedFor(c),
 		Net:             e.net,
 		NoDisk:          e.noDisk,
 		NoClock:         e.noClock,

@@ -5,17 +5,39 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
 )
 
-// The runs of a simulator may differ in two options. A replay sets the flags from them, which must
-// lead to the same plan.
+// The runs of a simulator may differ in these options. Shrinking changes the first two, and each case has
+// its own. A replay sets the flags from them, which must lead to the same plan.
 const (
-	nodesOption = "nodes"
-	setOption   = "set"
+	nodesOption   = "nodes"
+	setOption     = "set"
+	timeoutOption = "timeout"
+	pausesOption  = "pauses"
 )
+
+// runOptions is driver.Driver.RunOptions in simulated time.
+var runOptions = []string{nodesOption, setOption, timeoutOption, pausesOption, readModeOption}
+
+// timeoutOf returns the time limit of the requests in a run.
+func (s *simulator) timeoutOf(c harness.Config) time.Duration {
+	if timeout, err := time.ParseDuration(c.Options[timeoutOption]); err == nil {
+		return timeout
+	}
+	return s.timeout
+}
+
+// pausesOf returns the odds of the random pauses in a run.
+func (s *simulator) pausesOf(c harness.Config) int {
+	if odds, err := strconv.Atoi(c.Options[pausesOption]); err == nil {
+		return odds
+	}
+	return s.pauses
+}
 
 // withOption returns c with an option changed.
 func withOption(c harness.Config, name, value string) harness.Config {
@@ -40,20 +62,40 @@ func (s *simulator) nodesOf(c harness.Config) int {
 	return s.Nodes
 }
 
-// settingsOf returns the settings from which the seed of a run chooses. Those that the flags have
-// fixed stay as they are.
+// settingsOf returns the settings from which the seed of a run chooses.
 func (s *simulator) settingsOf(c harness.Config) Settings {
-	settings := s.Settings
-	settings.Tunables = slices.Clone(settings.Tunables)
-	for _, pin := range splitPins(c.Options[setOption]) {
-		name, value, _ := strings.Cut(pin, "=")
-		for i, t := range s.Settings.Tunables {
-			if t.Name == name && len(t.Choices) > 1 {
-				settings.Tunables[i].Choices = []string{value}
-			}
-		}
+	settings := s.Settings.pinnedFor(c)
+	if mode, ok := c.Options[readModeOption]; ok {
+		settings.Read = mode
 	}
 	return settings
+}
+
+// pinnedFor returns s with the values that a run prescribes, in Config.Settings or in its option -set. A
+// setting that this version lacks stays as it is, and so does one that only the flags have fixed.
+func (s Settings) pinnedFor(c harness.Config) Settings {
+	pins := splitPins(c.Options[setOption])
+	s.Tunables = slices.Clone(s.Tunables)
+	for i, t := range s.Tunables {
+		value, isPrescribed := c.Settings[t.Name]
+		if t.Missing != "" || (!isPrescribed && len(t.Choices) == 1) {
+			continue
+		}
+		isPinned := isPrescribed && !slices.Contains(pins, Default)
+		for _, pin := range pins {
+			if pinned, ok := strings.CutPrefix(pin, t.Name+"="); ok {
+				value = pinned
+				isPinned = true
+			}
+		}
+		switch {
+		case isPinned:
+			s.Tunables[i].Choices = []string{value}
+		case isPrescribed:
+			s.Tunables[i].Choices = t.Choices[:1]
+		}
+	}
+	return s
 }
 
 // shrinkPasses returns the passes that restore the first choices of settings, and remove nodes.

@@ -38,14 +38,16 @@ type simulator struct {
 	pauses int
 	// blocks lists the server's basic blocks if summaries must include their coverage.
 	blocks []harness.Block
+	// locations maps the paths of an earlier build's executables to where they are now.
+	locations map[string]string
 }
 
 // Files in the working directory of a simulated run.
 const (
 	// planFile holds the runPlan, which the host writes for the guest.
 	planFile = "plan.json"
-	// scriptFile holds Summary.Script, which the guest writes for the host.
-	scriptFile = "script.json"
+	// resultsFile holds the guestResults, which the guest writes for the host.
+	resultsFile = "results.json"
 	// reportDir is the guest's output directory.
 	reportDir = "report"
 	// dataDir is the guest's TMPDIR, and so holds the directories of the nodes.
@@ -113,6 +115,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 
 	host := newSimulationHost(w, s, p.Nodes)
 	host.cutAt = t.CutAt
+	host.observes = t.Observe
 	console, err := s.simulate(ctx, host, p, dir)
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
@@ -129,7 +132,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(s.addCoverage(dir, r), addScript(dir, r)); err != nil {
+	if err := errors.Join(s.addCoverage(dir, r), host.addResults(dir, r)); err != nil {
 		return nil, err
 	}
 	// The guest cannot know these values.
@@ -160,13 +163,21 @@ func keepPartialResults(dir, out string) error {
 	return os.CopyFS(out, os.DirFS(results))
 }
 
-// addScript reads r.Script from the working directory of its run.
-func addScript(dir string, r *harness.Summary) error {
-	text, err := os.ReadFile(filepath.Join(dir, scriptFile))
+// addResults sets r.Script and r.Moments, given the working directory of the run.
+func (h *simulationHost) addResults(dir string, r *harness.Summary) error {
+	text, err := os.ReadFile(filepath.Join(dir, resultsFile))
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(text, &r.Script)
+	var results guestResults
+	if err := json.Unmarshal(text, &results); err != nil {
+		return err
+	}
+	r.Script = results.Script
+	if h.observes && r.Verdict == checker.FAIL {
+		r.SetMoments(momentsOf(h.delays, results.Origin))
+	}
+	return nil
 }
 
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the
@@ -184,6 +195,7 @@ func (s *simulator) simulate(
 	var out bytes.Buffer
 	err = host.harnessNode.Start(simproc.Command{
 		Path:    s.program,
+		File:    s.locations[s.program],
 		Args:    s.args,
 		Dir:     dir,
 		Output:  &out,
@@ -302,8 +314,12 @@ const steadyOdds = 3
 func (s *simulator) plan(t harness.Config) runPlan {
 	settings := s.settingsOf(t)
 	nodes := s.nodesOf(t)
-	t.Options = nil // the other fields hold the parsed values
-	t.CutAt = 0     // see simulatedVariable
+	timeout := s.timeoutOf(t)
+	pauses := s.pausesOf(t)
+	t.Settings = nil
+	t.Options = nil   // the other fields hold the parsed values
+	t.CutAt = 0       // see simulatedVariable
+	t.Observe = false // only the host observes
 	knownFailures{}.applyTo(&t)
 	steadySeed := harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds == 0
 	fixedRate := t.Knobs.Rate != 0
@@ -313,7 +329,7 @@ func (s *simulator) plan(t harness.Config) runPlan {
 		Settings: settings,
 		Upgrade:  s.upgrade,
 		Nodes:    nodes,
-		Timeout:  s.timeout,
-		Pauses:   s.pauses,
+		Timeout:  timeout,
+		Pauses:   pauses,
 	}
 }

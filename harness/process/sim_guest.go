@@ -11,11 +11,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/simproc"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -75,8 +77,10 @@ func runSimulated(a Adapter) error {
 	if err != nil {
 		return err
 	}
-	script, _ := json.Marshal(sum.Script) // cannot fail
-	return os.WriteFile(scriptFile, script, 0o644)
+	// No simulated time has passed since the summary was made.
+	origin := simproc.Time(time.Now()) - time.Duration(sum.VirtualS*float64(time.Second))
+	results, _ := json.Marshal(guestResults{Script: sum.Script, Origin: origin}) // cannot fail
+	return os.WriteFile(resultsFile, results, 0o644)
 }
 
 // guestExecutor performs the run of a guest. It adds the cut only after the Runner has recorded the
@@ -110,6 +114,8 @@ type simulation struct {
 	// traps holds, by node, the channel that receives the location at which its trap triggers. A
 	// trap triggers at most once.
 	traps map[int]chan string
+	// onPause receives the notifications of pauses. It must not block.
+	onPause func(node int, p nemesis.GoroutinePause)
 }
 
 // responseMax bounds a datagram from the simulation.
@@ -147,6 +153,7 @@ func (s *simulation) receive() {
 		s.mu.Lock()
 		waiter := s.waiting[r.ID]
 		p := s.running[r.Node]
+		onPause := s.onPause
 		delete(s.waiting, r.ID)
 		if r.Ended != "" {
 			delete(s.running, r.Node)
@@ -160,6 +167,8 @@ func (s *simulation) receive() {
 		switch {
 		case waiter != nil:
 			waiter <- r
+		case r.Paused != nil:
+			onPause(r.Node, *r.Paused)
 		case p != nil:
 			_, _ = p.output.Write(r.Output)
 			if r.Ended != "" {

@@ -12,6 +12,7 @@ import (
 	"ordeal/harness/internal/build"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -33,6 +34,12 @@ type simulationHost struct {
 	cutAt world.Time
 	// pauses is the run's own value of simulator.pauses.
 	pauses int
+	// observes is the run's harness.Config.Observe.
+	observes bool
+	// delays holds the latest delays of the system's nodes if observes is set.
+	delays []nodeDelay
+	// chosenPauses holds the pauses that the harness process has added, by node ID.
+	chosenPauses map[int][]nemesis.GoroutinePause
 	// blocksPath is the path of the run's blocksFile.
 	blocksPath string
 	// started is set once a process of the system has been started.
@@ -59,7 +66,7 @@ func (h *simulationHost) noteExit(path, status string) {
 // newSimulationHost adds the system's nodes to w in ID order, followed by the node of the harness.
 // simproc.IP then gives each node's address by its ID.
 func newSimulationHost(w *simproc.World, s *simulator, nodes int) *simulationHost {
-	h := &simulationHost{simulator: s, world: w}
+	h := &simulationHost{simulator: s, world: w, chosenPauses: map[int][]nemesis.GoroutinePause{}}
 	for _, n := range ExampleNodes(s.Adapter, nodes, s.Settings) {
 		h.nodes = append(h.nodes, w.AddNode(n.Name))
 	}
@@ -113,6 +120,9 @@ func (h *simulationHost) do(r request, resp *response) error {
 	case doReadFile:
 		resp.Output = readPart(r.Path, r.Offset, io.SeekStart, readMax)
 		return nil
+	case doRemovePause:
+		h.removePause(r.Pause)
+		return nil
 	case doEndTrace:
 		h.traceHash = h.world.TraceHash()
 		h.turns = h.world.Turns()
@@ -130,7 +140,7 @@ func (h *simulationHost) doOnNode(r request, resp *response) error {
 	n := h.node(r.Node)
 	switch r.Do {
 	case doStart:
-		if err := toolchain.Check(r.Path); err != nil {
+		if err := toolchain.Check(cmp.Or(h.locations[r.Path], r.Path)); err != nil {
 			resp.Unsupported = true
 			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 		}
@@ -139,13 +149,16 @@ func (h *simulationHost) doOnNode(r request, resp *response) error {
 			r.Env = append(r.Env, build.BlocksVariable+"="+h.blocksPath)
 		}
 		return n.Start(simproc.Command{
-			Path:            r.Path,
-			Args:            r.Args,
-			Env:             r.Env,
-			Dir:             r.Dir,
-			Stdio:           r.Stdio,
-			GoroutinePauses: h.pauses,
-			Output:          outputForwarder{host: h, node: r.Node},
+			Path:             r.Path,
+			File:             h.locations[r.Path],
+			Args:             r.Args,
+			Env:              r.Env,
+			Dir:              r.Dir,
+			Stdio:            r.Stdio,
+			GoroutinePauses:  h.pauses,
+			Output:           outputForwarder{host: h, node: r.Node},
+			ReportsAllDelays: h.observes && r.Stdio == "",
+			OnDelay:          func(d simproc.Delay) { h.noteDelay(r.Node, d) },
 			OnExit: func(status string) {
 				h.dump = cmp.Or(h.dump, n.HangDump())
 				h.noteExit(r.Path, status)
@@ -157,6 +170,8 @@ func (h *simulationHost) doOnNode(r request, resp *response) error {
 		resp.LostFiles = n.TakeLostFiles()
 	case doTrap:
 		n.SetTrap(r.Trap)
+	case doAddPause:
+		h.addPause(r.Node, r.Pause)
 	case doDisk:
 		n.SetDisk(r.Disk)
 	case doHealDisk:

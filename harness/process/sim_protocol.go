@@ -6,6 +6,8 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/simproc"
+	"ordeal/nemesis"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -49,6 +51,14 @@ func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.seed(), p.Secon
 // seed returns the seed for the run's faults, load and network latency.
 func (p runPlan) seed() uint64 { return harness.WorkloadSeed(p.Seed, p.Workload) }
 
+// guestResults holds what the guest passes to the host in addition to its summary.
+type guestResults struct {
+	// Script is Summary.Script.
+	Script *workloads.Script
+	// Origin is the start of the run's clock on that of the world.
+	Origin time.Duration
+}
+
 // The guest reports its outcome on its standard output. Any other output is the text of an error.
 const (
 	// doneLine is the last line if the guest has written a summary.
@@ -85,6 +95,8 @@ type request struct {
 	Disk world.DiskFault
 	// Trap replaces the node's trap. The zero value removes it.
 	Trap simproc.Trap `json:",omitzero"`
+	// Pause is the pause to add or remove.
+	Pause nemesis.GoroutinePause `json:",omitzero"`
 	// Offset is a position in the file Path.
 	Offset int64 `json:",omitempty"`
 	// Ahead is the offset of the wall clock.
@@ -107,6 +119,10 @@ const (
 	doHealDisk = "heal-disk"
 	// doTrap sets Trap on Node.
 	doTrap = "trap"
+	// doAddPause adds Pause to Node. Each of its occurrences arrives as a notification.
+	doAddPause = "add-pause"
+	// doRemovePause removes Pause from all nodes.
+	doRemovePause = "remove-pause"
 	// doClock sets the offset of Node's clock to Ahead.
 	doClock = "clock"
 	// doReseed resets the randomness of the harness process.
@@ -122,7 +138,7 @@ const (
 )
 
 // response is the response to the request with the same ID. Without an ID, it is a notification of
-// a node's output or exit.
+// a node's output, pause or exit.
 type response struct {
 	// ID is that of the request, or 0 in a notification.
 	ID uint64 `json:",omitempty"`
@@ -142,6 +158,8 @@ type response struct {
 	Node int `json:",omitempty"`
 	// Output is a part of the node's output, or the result of doReadFile.
 	Output []byte `json:",omitempty"`
+	// Paused is set in the notification that a goroutine has begun a pause.
+	Paused *nemesis.GoroutinePause `json:",omitempty"`
 	// Ended is the exit status in the last notification of a process.
 	Ended string `json:",omitempty"`
 }

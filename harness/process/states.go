@@ -148,6 +148,9 @@ func commandCause(name string) string { return "admin-command " + name + " store
 // States implements nemesis.StateWatch.
 func (s *states) States() []string {
 	names := []string{nemesis.AnyState}
+	if s.sys.cfg.simulation != nil {
+		names = append(names, nemesis.GoroutinePaused)
+	}
 	for _, t := range s.Triggers() {
 		names = append(names, t.State)
 	}

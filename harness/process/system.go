@@ -78,6 +78,8 @@ type System struct {
 	points *failpoints
 	// states notifies the faults that wait for a state.
 	states *states
+	// pauses pauses single goroutines, in simulated time.
+	pauses *goroutinePauses
 	// spawn starts a proc for a fault.
 	spawn func(func(world.Proc))
 	// data damages files and repairs the affected nodes.
@@ -130,6 +132,7 @@ func New(cfg Config) *System {
 	}
 	s.points = newFailpoints(s)
 	s.states = newStates(s)
+	s.pauses = newGoroutinePauses(s)
 	s.operations = newOperations(s, 0 /* seed */)
 	return s
 }
@@ -178,6 +181,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.crashes = &targetedCrashes{sys: s}
 	s.points = newFailpoints(s)
 	s.states = newStates(s)
+	s.pauses = newGoroutinePauses(s)
 	s.spawn = testbed.GoFault
 	s.data = &dataFaults{sys: s}
 

@@ -54,7 +54,7 @@ func (s *System) Unwrap() []any {
 		parts = append(parts, disks{s}, s.crashes)
 	}
 	if s.cfg.simulation != nil {
-		parts = append(parts, manyRuns{})
+		parts = append(parts, manyRuns{}, s.pauses)
 	}
 	if s.cfg.clocks {
 		parts = append(parts, clocks{s})

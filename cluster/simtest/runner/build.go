@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,8 +50,16 @@ type tree struct {
 // findTree returns the source tree, or a usage error that names the flag that needs it.
 func findTree(flag string) (*tree, error) {
 	root, rootErr := sourceTree()
-	goCommand, goErr := failpoint.Toolchain()
-	if err := cmp.Or(goErr, rootErr); err != nil {
+	if rootErr != nil {
+		return nil, harness.Usagef("%s compiles a worker: %w", flag, rootErr)
+	}
+	return treeAt(root, flag)
+}
+
+// treeAt is findTree for a given tree.
+func treeAt(root, flag string) (*tree, error) {
+	goCommand, err := failpoint.Toolchain()
+	if err != nil {
 		return nil, harness.Usagef("%s compiles a worker: %w", flag, err)
 	}
 	cache, err := os.UserCacheDir()
@@ -86,6 +93,29 @@ func buildWithBugs(ctx context.Context, console *driver.Console) (string, error)
 		return err
 	})
 	return o.Out, err
+}
+
+// newBasePool builds a worker from a revision of the source tree, without the planted bugs, and returns a
+// pool of such workers. Every error is a usage error.
+func newBasePool(ctx context.Context, console *driver.Console, revision string) (harness.Executor, error) {
+	const flag = "-base"
+	current, err := findTree(flag)
+	if err != nil {
+		return nil, err
+	}
+	root, _, err := toolchain.Checkout(current.root, revision)
+	if err != nil {
+		return nil, harness.Usagef("%s=%s: %w", flag, revision, err)
+	}
+	t, err := treeAt(root, flag)
+	if err != nil {
+		return nil, err
+	}
+	worker, err := t.build(ctx, console, "the code of "+revision)
+	if err != nil {
+		return nil, harness.Usagef("%s=%s: %w", flag, revision, err)
+	}
+	return newPoolOf(worker), nil
 }
 
 // ownModule clears the settings of the go command that the user may have made for another module.

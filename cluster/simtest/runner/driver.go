@@ -37,6 +37,7 @@ const (
 func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	var options simtest.Config
 	options.DefineOptions(fs)
+	optionNames := driver.FlagsExcept(fs)
 	d := driver.New(Program, fs, harness.Config{
 		Workload: strings.Join(defaultWorkloads(), ","),
 		Clients:  defaultClients,
@@ -48,6 +49,11 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 		"), or \"all\""
 	d.ReplayCommand = ReplayCommand
 	d.Passes = simtest.Passes
+	d.BuildOptions = []string{"bug"}
+	d.RunOptions = optionNames
+	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
+		return newPoolOf(paths[b.Files[0].Path]), nil
+	}
 	d.Traits = simtest.Traits
 	d.States = map[string]string{}
 	for _, s := range clustersim.States() {
@@ -71,7 +77,11 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 			d.Suffix = "-" + options.Bug
 		}
 		if err == nil && *cover {
-			return pool.MeasureCoverage(ctx, d.Console)
+			err = pool.MeasureCoverage(ctx, d.Console)
+		}
+		d.Build.Files = []harness.BuildFile{{Path: pool.path, Needed: true}}
+		if err == nil && d.BaseRevision != "" {
+			d.Base, err = newBasePool(ctx, d.Console, d.BaseRevision)
 		}
 		return err
 	}

@@ -79,7 +79,7 @@ func TestInvalidFlags(t *testing.T) {
 		{args: "-nemesis=none,kill", want: "-nemesis=none,kill: "},
 		{args: "-seed=-1", want: "-seed=-1: want an integer from 0 to 18446744073709551615"},
 		{args: "-seed=x", want: "-seed=x: want an integer"},
-		{args: "-seeds=0", want: "-seeds=0: want an integer from 1 to 1000000"},
+		{args: "-seeds=0", want: "-seeds=0: want 1 or more, since there are no cases"},
 		{args: "-seeds=1e3", want: "-seeds=1e3: want an integer"},
 		{args: "-seed=18446744073709551615 -seeds=2", want: "the last seed would be larger"},
 		{args: "-duration=60", want: "-duration=60: want a duration from 20ms to 24h0m0s, such as 30s or 2m"},

@@ -32,9 +32,17 @@ type Pool struct {
 // NewPool returns a pool whose workers start on demand. If bugs is true, it first builds a worker
 // with the planted bugs, and returns a usage error if Go or the source tree is missing.
 func NewPool(ctx context.Context, console *driver.Console, bugs bool) (p *Pool, err error) {
-	p = &Pool{
-		// On Linux, this path refers to the running binary even after its file has been replaced.
-		path:          "/proc/self/exe",
+	path := driver.OwnExecutable()
+	if bugs {
+		path, err = buildWithBugs(ctx, console)
+	}
+	return newPoolOf(path), err
+}
+
+// newPoolOf returns a pool whose workers run the given executable.
+func newPoolOf(path string) *Pool {
+	p := &Pool{
+		path:          path,
 		stallTimeout:  defaultStallTimeout,
 		jobsPerWorker: recycleAfter,
 		idle:          make(chan *process, driver.Parallel()),
@@ -42,12 +50,7 @@ func NewPool(ctx context.Context, console *driver.Console, bugs bool) (p *Pool, 
 	for range cap(p.idle) {
 		p.idle <- nil
 	}
-	if bugs {
-		p.path, err = buildWithBugs(ctx, console)
-	} else if _, missing := os.Stat(p.path); missing != nil {
-		p.path, err = os.Executable()
-	}
-	return p, err
+	return p
 }
 
 // Close stops the workers. It must not be called during a Run, and the pool cannot be used

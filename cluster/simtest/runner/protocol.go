@@ -23,8 +23,8 @@ import (
 //	worker: {"id":1,"progress":{...}}
 //	worker: {"id":1,"summary":{...}}
 //
-// The protocol has no version. A worker is either the driver's own binary or built from the source
-// tree on demand.
+// The protocol has no version. A worker is usually the driver's own binary or built from the source
+// tree on demand. One of another revision may reject a job, which never counts as a pass.
 
 const (
 	// lineMax bounds the length of a worker's report. It fits a summary with the longest script.

@@ -1,10 +1,8 @@
 package build
 
 import (
-	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -70,29 +68,15 @@ func importPath(dir string) string {
 }
 
 // atRevision returns the program of a directory as of the Git revision p.Version, which becomes the
-// hash of the commit. The commit's files are copied to the user's cache once. The repository is not
-// modified.
+// hash of the commit.
 func (p Program) atRevision() (Program, error) {
-	commit, err := git(p.Dir, nil, "rev-parse", "--verify", "--end-of-options", p.Version+"^{commit}")
+	dir, commit, err := toolchain.Checkout(p.Dir, p.Version)
 	if err != nil {
-		return p, fmt.Errorf("look up %s in the repository of %s (want a commit, a tag or a branch, or a path that "+
-			"starts with . or /): %w", p.Version, p.Dir, err)
-	}
-
-	root, rootErr := git(p.Dir, nil, "rev-parse", "--show-toplevel")
-	within, withinErr := git(p.Dir, nil, "rev-parse", "--show-prefix")
-	sources, cacheErr := toolchain.CacheDir("sources")
-	if err := cmp.Or(rootErr, withinErr, cacheErr); err != nil {
 		return p, err
 	}
-	tree := filepath.Join(sources, commit)
-	if err := exportCommit(root, commit, tree); err != nil {
-		return p, fmt.Errorf("check out %s: %w", p.title(), err)
-	}
 	p.Version = commit
-	p.Dir = filepath.Join(tree, within)
-	_, err = os.Stat(p.Dir)
-	return p, err
+	p.Dir = dir
+	return p, nil
 }
 
 // Describe returns the version of a pinned program for reports. For a directory, that is its Git
@@ -101,48 +85,5 @@ func (p Program) Describe() string {
 	if p.Version != "" && !IsPath(p.Version) {
 		return VersionName(p.Version)
 	}
-	revision, _ := git(p.Dir, nil, "describe", "--tags", "--always", "--dirty")
-	return revision
-}
-
-// exportCommit atomically creates the directory tree with the files of a commit, unless it exists.
-func exportCommit(repository, commit, tree string) error {
-	if _, err := os.Stat(tree); err == nil {
-		return nil
-	}
-	work, err := os.MkdirTemp(filepath.Dir(tree), "export-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(work) }() // leftovers in the cache are harmless
-
-	files := filepath.Join(work, "files")
-	// A separate index leaves the user's staged changes alone.
-	index := []string{"GIT_INDEX_FILE=" + filepath.Join(work, "index")}
-	if _, err := git(repository, index, "read-tree", commit); err != nil {
-		return err
-	}
-	if _, err := git(repository, index, "checkout-index", "--all", "--prefix="+files+"/"); err != nil {
-		return err
-	}
-	err = os.Rename(files, tree)
-	if os.IsExist(err) { // another process was faster
-		return nil
-	}
-	return err
-}
-
-// git runs Git in a directory with additional environment variables, and returns its output without
-// the final newline.
-func git(dir string, env []string, args ...string) (string, error) {
-	var stderr strings.Builder
-	cmd := exec.Command("git", args...)
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), env...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("git %s: %s", args[0], cmp.Or(strings.TrimSpace(stderr.String()), err.Error()))
-	}
-	return strings.TrimSuffix(string(out), "\n"), nil
+	return toolchain.DescribeCheckout(p.Dir)
 }

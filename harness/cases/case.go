@@ -1,0 +1,169 @@
+// Package cases describes a failure in a form that survives a rebuild of the system.
+//
+// A seed belongs to one build: almost any change of the code shifts the timing of its run, so that the
+// run misses a race that is still there. A [Case] describes a family of runs instead, called its
+// attempts. They share a plan, whose faults and calls may wait for events, and differ in all other
+// random choices. The case records how often its attempts failed on the build that had the failure.
+// From that [Rate] follows how many attempts must pass before another build may be called fixed.
+//
+// Package driver makes cases and performs their attempts.
+package cases
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/nemesis"
+)
+
+// Case is a family of runs that fail in one way, at a measured rate.
+type Case struct {
+	// Headline describes the failure from which the case was made. It is only a comment in the file.
+	Headline string
+	// Program is the command that tests the system, such as "ordeal test etcd", without a version. It is
+	// "" for a user's own system.
+	Program string
+	// Failure identifies the failure.
+	Failure Failure
+	// Timeline is the run from which the attempts are derived.
+	Timeline
+	// Needs lists what has happened in every failed attempt, as Happenings names it. An attempt that
+	// lacks any of it says nothing about a fix.
+	Needs []string
+	// Also holds the names of the signatures of the attempts that have neither passed nor had a new failure.
+	Also []string
+	// Rate was measured with attempts that played no part in choosing the timeline.
+	Rate Rate
+	// Effort is the processor time that was allowed for making the case. More might yield a higher rate.
+	Effort time.Duration
+}
+
+// Failure identifies a failure across runs and builds.
+type Failure struct {
+	// Symptom is harness.Finding.Symptom.
+	Symptom string `json:"symptom"`
+	// Known is the name of the rule or the excuse that has matched the failure, or "" if it was new.
+	Known string `json:"known,omitempty"`
+	// Stuck is set for a liveness failure. Which check detects one first varies between runs.
+	Stuck bool `json:"stuck,omitempty"`
+}
+
+// FailureOf returns the main failure of a failed run.
+func FailureOf(s *harness.Summary) Failure {
+	main := s.MainFinding()
+	f := Failure{Symptom: main.Symptom, Stuck: main.Follows || s.Kind == harness.KindNoRecovery}
+	if main.Status != harness.StatusNew {
+		f.Known = main.Name
+	}
+	return f
+}
+
+// In reports whether a run has the failure. One that a different rule explains is another bug with the
+// same symptom.
+func (f Failure) In(s *harness.Summary) bool {
+	if s.Verdict != checker.FAIL {
+		return false
+	}
+	return slices.ContainsFunc(append([]harness.Finding{s.MainFinding()}, s.Findings...), func(g harness.Finding) bool {
+		alike := g.Symptom == f.Symptom || (f.Stuck && FailureOf(s).Stuck)
+		return alike && (g.Status == harness.StatusNew || g.Name == f.Known)
+	})
+}
+
+// Happenings names the faults that took effect before a run's failure or end, and whether any
+// operation has succeeded. The names are sorted, and do not say when something has happened.
+func Happenings(s *harness.Summary) (names []string) {
+	inTime := func(seconds float64) bool { return s.Times.Failure == 0 || seconds <= s.Times.Failure.Seconds() }
+	if s.Ops.OK > 0 {
+		names = append(names, "a successful operation")
+	}
+	for _, f := range s.Faults {
+		if f.TookEffect && inTime(f.AtS) {
+			names = append(names, f.Fault)
+		}
+	}
+	for _, a := range s.FaultActions() {
+		if !a.Inert && inTime(a.At.Seconds()) {
+			names = append(names, a.Family+" in step "+a.StepName)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Passes reports whether an attempt has passed all its checks. A script may have no call that can succeed,
+// so the lack of one is left to Lacks.
+func (c *Case) Passes(s *harness.Summary) bool {
+	if s.Verdict == checker.INCONCLUSIVE && s.Kind == harness.KindNoOperations && c.Script != nil {
+		return !slices.ContainsFunc(s.Due, func(d checker.DueCheck) bool { return d.State == checker.Unfinished })
+	}
+	return s.Verdict == checker.OK
+}
+
+// Lacks returns the first of the case's needs that is not among the Happenings of a run, or "".
+func (c *Case) Lacks(happened []string) string {
+	for _, need := range c.Needs {
+		if !slices.Contains(happened, need) {
+			return need
+		}
+	}
+	return ""
+}
+
+// evidenceMin is the number of failures below which the pauses of a case may have been chosen by accident.
+const evidenceMin = 3
+
+// Pauses describes the pauses of goroutines on which the case depends. They usually name the race.
+func (c *Case) Pauses() (descriptions []string) {
+	if c.Rate.Failures < evidenceMin {
+		return nil
+	}
+	for _, e := range c.Plan.Schedule {
+		if p, ok := e.Fault.(nemesis.PauseGoroutine); ok {
+			descriptions = append(descriptions, p.GoroutinePause.String())
+		}
+	}
+	return descriptions
+}
+
+// An unrelated change can shift a periodic activity, or make the system a little faster or slower. The
+// attempts therefore begin after a random lead, and proceed at a random pace. A timeline that depends on
+// a coincidence of clock times then has a low rate, as it should.
+const (
+	// leadMax bounds the usual lead.
+	leadMax = 500 * time.Millisecond
+	// One in longLeadOdds attempts has a lead of up to longLeadMax instead.
+	longLeadOdds = 8
+	longLeadMax  = 5 * time.Second
+	// The times of an attempt are multiplied by a factor from paceMin to paceMax.
+	paceMin = 0.85
+	paceMax = 1.2
+)
+
+// AnySeed is the seed of a step that gets another seed in each attempt.
+const AnySeed = 0
+
+// Attempt returns attempt number n, which is a pure function of the timeline and n. The rates in
+// existing files rest on this function, so a change of its distribution needs a new Version.
+func (t Timeline) Attempt(n uint64) Timeline {
+	rng := rand.New(rand.NewPCG(n, t.Seed))
+	t.SecondSeed = uint64(rng.Uint32()) + 1
+	lead := time.Duration(rng.Int64N(int64(leadMax)))
+	if rng.IntN(longLeadOdds) == 0 {
+		lead = time.Duration(rng.Int64N(int64(longLeadMax)))
+	}
+	pace := paceMin + (paceMax-paceMin)*rng.Float64()
+	t.Plan.Steps = slices.Clone(t.Plan.Steps)
+	for i, step := range t.Plan.Steps {
+		if step.Seed == AnySeed {
+			t.Plan.Steps[i].Seed = uint64(rng.Uint32()) + 1
+		}
+	}
+	if len(t.Times()) == 0 {
+		return t
+	}
+	return t.Retimed(func(at time.Duration) time.Duration { return lead + time.Duration(pace*float64(at)) })
+}

@@ -1,0 +1,134 @@
+package cases
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// golden is a case that version 1 has written. Every later version must read it, and derive the same
+// attempts from it.
+const golden = "testdata/version-1.yaml"
+
+func TestFileIsStable(t *testing.T) {
+	t.Parallel()
+	c, err := Read(golden)
+	require.NoError(t, err)
+	require.Equal(t, []string{"a pause of 60ms in main.syncPath, before a sync"}, c.Pauses())
+	attempt := c.Attempt(7)
+	require.Equal(t, "195783233 4.94359s 2.77683s", fmt.Sprint(attempt.SecondSeed, attempt.Duration, attempt.Times()[0]))
+
+	want, err := os.ReadFile(golden)
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "case.yaml")
+	require.NoError(t, c.Write(path))
+	got, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, string(want), string(got))
+}
+
+func TestValuesThatResembleOthersSurvive(t *testing.T) {
+	t.Parallel()
+	c, err := Read(golden)
+	require.NoError(t, err)
+	c.Seed = math.MaxUint64
+	c.Options["set"] = "007"
+	for i, value := range []string{"null", "1e3", "2026-01-01", "a: b, #c", "\x00\n", " "} {
+		c.Script.Lines[i].Value = value
+	}
+	path := filepath.Join(t.TempDir(), "case.yaml")
+	require.NoError(t, c.Write(path))
+	again, err := Read(path)
+	require.NoError(t, err)
+	require.Equal(t, c, again)
+}
+
+func TestDamagedOrNewerFileIsAnError(t *testing.T) {
+	t.Parallel()
+	bytes, err := os.ReadFile(golden)
+	require.NoError(t, err)
+	text := string(bytes)
+	errorOf := func(text string) error {
+		path := filepath.Join(t.TempDir(), "my-case.yaml")
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
+		_, err := Read(path)
+		if err != nil {
+			require.True(t, harness.IsUsage(err))
+			require.ErrorContains(t, err, path)
+		}
+		return err
+	}
+	require.ErrorContains(t, errorOf(strings.Replace(text, "version: 1", "version: 2", 1)), "upgrade Ordeal")
+	require.ErrorContains(t, errorOf(strings.Replace(text, "kill all", "pause all", 1)), "wrong checksum")
+	require.ErrorContains(t, errorOf("nodes: 3\n"), "is not a case")
+	require.NoError(t, errorOf("# See issue 12.\n"+strings.ReplaceAll(text, "\n", "\r\n")))
+	for end := range len(text) - 1 {
+		_, err := parse(bytes[:end])
+		require.Error(t, err, "cut off after %d bytes", end)
+	}
+}
+
+// TestUnfixedBuildIsRarelyCalledFixed measures rates as a driver does, and then asks about a build on which
+// the failure has become half as likely.
+func TestUnfixedBuildIsRarelyCalledFixed(t *testing.T) {
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(1, 1))
+	for _, p := range []float64{0.005, 0.05, 0.3, 0.9} {
+		for _, attemptsMax := range []int{2, 10, 300} {
+			const measurements = 1000
+			wrong := 0.0
+			for range measurements {
+				var r Rate
+				for ; r.Failures < 12 && r.Attempts < attemptsMax; r.Attempts++ {
+					if rng.Float64() < p {
+						r.Failures++
+					}
+				}
+				wrong += math.Pow(1-p/2, float64(r.PassesNeeded()))
+			}
+			require.Less(t, wrong/measurements, ErrorMax, "rate %v, %d attempts", p, attemptsMax)
+		}
+	}
+	require.Equal(t, passesMin, Rate{Failures: 12, Attempts: 12}.PassesNeeded())
+	require.InDelta(t, 2*199*40, Rate{Failures: 1, Attempts: 40}.PassesNeeded(), 2, "one failure says little")
+}
+
+func TestAttemptsKeepTheOrderAndVaryTheTimes(t *testing.T) {
+	t.Parallel()
+	c, err := Read(golden)
+	require.NoError(t, err)
+	before := c.Run()
+	leads := map[time.Duration]bool{}
+	for n := range uint64(50) {
+		attempt := c.Attempt(n)
+		require.Len(t, attempt.Times(), len(c.Times()))
+		leads[attempt.Times()[0]] = true
+	}
+	require.Len(t, leads, 50)
+	require.Equal(t, before, c.Run())
+}
+
+func TestFailureIsNotConfusedWithAnother(t *testing.T) {
+	t.Parallel()
+	run := func(symptom, name string, status harness.Status) *harness.Summary {
+		signature := harness.Signature{Verdict: checker.FAIL, Name: name, Status: status}
+		return &harness.Summary{Verdict: checker.FAIL, Findings: []harness.Finding{{Signature: signature, Symptom: symptom}}}
+	}
+	fresh := run("stale read", "stale read", harness.StatusNew)
+	listed := run("stale read", "issue 1", harness.StatusKnown)
+	require.True(t, FailureOf(fresh).In(fresh))
+	require.False(t, FailureOf(fresh).In(run("lost write", "lost write", harness.StatusNew)))
+	require.False(t, FailureOf(fresh).In(listed))
+	require.True(t, FailureOf(listed).In(fresh), "the rule may not cover the next version")
+	require.False(t, FailureOf(listed).In(run("stale read", "issue 2", harness.StatusKnown)))
+}

@@ -1,0 +1,50 @@
+package cases
+
+import (
+	"fmt"
+	"math"
+)
+
+// Rate counts attempts on a build that has the failure.
+type Rate struct {
+	// Failures is the number of attempts that had the failure.
+	Failures int `json:"failures"`
+	// Attempts also includes those that passed, but not those that lacked one of Case.Needs.
+	Attempts int `json:"attempts"`
+}
+
+// String returns a text such as "12 of 40 attempts".
+func (r Rate) String() string { return fmt.Sprintf("%d of %d attempts", r.Failures, r.Attempts) }
+
+const (
+	// ErrorMax bounds the probability with which a build that still has the failure is called fixed.
+	ErrorMax = 0.01
+	// margin multiplies the number of attempts, so that ErrorMax also holds if a change has made the
+	// failure that many times rarer.
+	margin = 2
+	// passesMin is the minimum number of attempts. A rate near 1 says little about how much an unrelated
+	// change can lower it.
+	passesMin = 20
+	// passesMax is the largest result of PassesNeeded.
+	passesMax = math.MaxInt32
+)
+
+// PassesNeeded returns the number of consecutive attempts that must pass before a build may be called
+// fixed. It returns math.MaxInt32 if no attempt has failed.
+//
+// This is Fisher's exact test. If the failure were as likely as before, its k occurrences would be spread
+// evenly over the n earlier and the m new attempts. All would then be among the earlier ones with
+// probability C(n, k) / C(n+m, k). Unlike (1 - k/n)^m, that allows for a rate that was measured too high.
+func (r Rate) PassesNeeded() int {
+	if r.Failures == 0 {
+		return passesMax
+	}
+	probability := 1.0
+	passes := 0
+	// A measurement ends at a failure, which flatters the rate a little. Half of ErrorMax allows for that.
+	for probability >= ErrorMax/2 && passes < passesMax/margin {
+		passes++
+		probability *= 1 - float64(r.Failures)/float64(r.Attempts+passes)
+	}
+	return max(passesMin, margin*passes)
+}

@@ -1,0 +1,310 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/cases"
+)
+
+// Outcome is the answer to the question whether a build still has a failure.
+type Outcome string
+
+// The outcomes.
+const (
+	// StillFails means that a run on the build has had the failure.
+	StillFails Outcome = "still fails"
+	// Fixed means that so many attempts have passed that a build with the failure would have passed
+	// them with a probability below cases.ErrorMax.
+	Fixed Outcome = "fixed"
+	// CannotTell means that neither has been shown.
+	CannotTell Outcome = "cannot tell"
+)
+
+// Verdict returns the verdict whose exit code stands for the outcome.
+func (o Outcome) Verdict() checker.Verdict {
+	switch o {
+	case StillFails:
+		return checker.FAIL
+	case Fixed:
+		return checker.OK
+	}
+	return checker.INCONCLUSIVE
+}
+
+// Answer tells whether a build still has a failure.
+type Answer struct {
+	Outcome Outcome `json:"outcome"`
+	// Reason gives the evidence, or what is missing.
+	Reason string `json:"reason"`
+	// Attempts is the number of runs that were performed on the build.
+	Attempts int `json:"attempts"`
+	// ProcessorS is the processor time of those runs in seconds, or their duration in real time.
+	ProcessorS float64 `json:"processor_s"`
+	// NowKnown is the status of a failure that was new, if a rule or an excuse now explains it; otherwise "".
+	NowKnown harness.Status `json:"now_known,omitempty"`
+	// Run is the run that has had the failure. With CannotTell, it is nil or a run that has had another.
+	Run *harness.Summary `json:"-"`
+	// isExact is set if Run has the trace of a recorded run, so that the builds behave alike.
+	isExact bool
+}
+
+// String returns the outcome and its reason.
+func (a Answer) String() string { return string(a.Outcome) + ": " + a.Reason }
+
+// cannotTell returns an answer with the outcome CannotTell.
+func cannotTell(format string, args ...any) Answer {
+	return Answer{Outcome: CannotTell, Reason: fmt.Sprintf(format, args...)}
+}
+
+const (
+	// answerBudget bounds the cost of the attempts of one answer, unless -repeat is set; see costOf.
+	answerBudget = 15 * time.Minute
+	// answerAttemptsMax bounds their number likewise.
+	answerAttemptsMax = 10_000
+	// unmeasuredAttempts is the number of attempts of a case that can never be called fixed.
+	unmeasuredAttempts = 100
+	// An answer gives up if fewer than one in wasteMax attempts counts, after wasteMin attempts.
+	wasteMax = 20
+	wasteMin = 60
+	// undecidedMax is the number of UNKNOWN attempts that still permits the answer Fixed.
+	undecidedMax = 1
+	// serialAttempts is the number of attempts that are performed one at a time, and write their files
+	// in case they fail. For most cases, that is all it takes to show the failure.
+	serialAttempts = 6
+	// firstAnswerAttempt keeps the numbers of the attempts apart from those that made the case.
+	firstAnswerAttempt = 1 << 32
+)
+
+// inquiry is the state of the attempts of a case on one build.
+type inquiry struct {
+	*cases.Case
+	// needed is the number of passes after which the failure is fixed.
+	needed int
+	// attemptsMax and budget end the attempts.
+	attemptsMax int
+	budget      time.Duration
+
+	attempts int
+	spent    time.Duration
+	// passes counts the attempts that have passed, and had all needs.
+	passes int
+	// wasted counts the other attempts without the failure, by their reasons.
+	wasted map[string]int
+	// undecided counts those among them that were UNKNOWN, for a reason that the recorded build did not have.
+	undecided int
+	// failed is the first attempt with the failure, and other the first with a failure that the recorded
+	// build did not have, or did not have as a known one.
+	failed, other *harness.Summary
+}
+
+// take adds the result of an attempt.
+func (q *inquiry) take(s *harness.Summary) {
+	q.attempts++
+	q.spent += costOf(s)
+	name := s.Signature().Name
+	switch lacking := q.Lacks(cases.Happenings(s)); {
+	case q.Failure.In(s):
+		q.failed = s
+	case s.Verdict == checker.FAIL:
+		q.wasted["failed with "+name]++
+		// A rule that was added since may explain the very failure of the case.
+		maybeSame := s.MainFinding().Symptom == q.Failure.Symptom && !slices.Contains(q.Also, name)
+		if q.other == nil && (isNewFailure(s) || maybeSame) {
+			q.other = s
+		}
+	case !q.Passes(s):
+		if s.Verdict == checker.UNKNOWN && !slices.Contains(q.Also, name) {
+			q.undecided++
+		}
+		q.wasted[fmt.Sprintf("were %s (%s)", s.Verdict, name)]++
+	case lacking != "":
+		q.wasted[fmt.Sprintf("lacked %q", lacking)]++
+	default:
+		q.passes++
+	}
+}
+
+// isOver reports whether further attempts are useless or too expensive.
+func (q *inquiry) isOver() bool {
+	isWasteful := q.attempts >= wasteMin && q.passes*wasteMax < q.attempts
+	return q.failed != nil || q.passes >= q.needed || q.attempts >= q.attemptsMax || q.spent >= q.budget || isWasteful
+}
+
+// answer returns the result of the attempts so far.
+func (q *inquiry) answer() Answer {
+	a := Answer{Outcome: CannotTell, Attempts: q.attempts, ProcessorS: q.spent.Seconds(), Run: cmp.Or(q.failed, q.other)}
+	passed := plural(q.passes, "attempt") + " passed"
+	switch {
+	case q.failed != nil:
+		a.Outcome = StillFails
+		a.Reason = fmt.Sprintf("attempt %d had the same failure", q.attempts)
+	case q.other != nil:
+		a.Reason = fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
+			plural(q.attempts, "attempt"), q.other.Signature().Name, q.other.Signature().Status)
+	case q.undecided > undecidedMax:
+		a.Reason = fmt.Sprintf("%d of %d attempts were UNKNOWN, which may be the same bug in another form",
+			q.undecided, q.attempts)
+	case q.passes >= q.needed:
+		a.Outcome = Fixed
+		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v, and would pass that many with a chance below %g%%",
+			passed, q.Rate, 100*cases.ErrorMax)
+	case 2*q.passes < q.attempts:
+		reasons := slices.Sorted(maps.Keys(q.wasted))
+		main := slices.MaxFunc(reasons, func(x, y string) int { return q.wasted[x] - q.wasted[y] })
+		a.Reason = fmt.Sprintf("%d of %d attempts %s, so they did not test the failure", q.wasted[main], q.attempts, main)
+	case q.Rate.Failures == 0:
+		a.Reason = fmt.Sprintf("%s, but the unfixed build also passed all %d; on that build, "+
+			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails", passed, q.Rate.Attempts)
+	default:
+		a.Reason = fmt.Sprintf("%s, but the unfixed build failed only %v, so %d must pass; -repeat=%d allows more",
+			passed, q.Rate, q.needed, min(repetitionsMax, 2*q.needed))
+	}
+	return a
+}
+
+// ask performs the attempts of a case until they give an answer. It writes Answer.Run to the directory
+// out, unless that is "". The error is that of a run, or of ctx.
+func (d *Driver) ask(ctx context.Context, c *cases.Case, out string) (Answer, error) {
+	defer d.Console.done()
+	timeline, unusable := d.timelineFor(c)
+	if unusable != "" {
+		return cannotTell("%s", unusable), nil
+	}
+	q := d.newInquiry(c)
+	take := func(_ int, s *harness.Summary) bool {
+		d.Console.Status(fmt.Sprintf("attempt %d: %d of %d passes", q.attempts+1, q.passes, min(q.needed, q.attemptsMax)))
+		q.take(s)
+		return q.failed == nil // attempts that have begun must end, because a failure may take longer than a pass
+	}
+	started := uint64(0)
+	next := func() harness.Config {
+		started++
+		return timeline.Attempt(firstAnswerAttempt + started).Run()
+	}
+
+	// A run in real time cannot be repeated, so each writes its files.
+	for !q.isOver() && (started < serialAttempts || c.Wall) {
+		attempt := next()
+		attempt.Out = out
+		attempt.FailedOnly = true
+		s, err := d.Run(ctx, attempt)
+		if err != nil {
+			return Answer{}, err
+		}
+		take(0, s)
+	}
+	rest := func(yield func(harness.Config) bool) {
+		for !q.isOver() && yield(next()) {
+		}
+	}
+	if err := cmp.Or(d.Each(ctx, rest, take), ctx.Err()); err != nil {
+		return Answer{}, err
+	}
+	a := q.answer()
+	err := d.saveAttempt(ctx, &a, out)
+	return a, err
+}
+
+// newInquiry returns an inquiry without attempts.
+func (d *Driver) newInquiry(c *cases.Case) *inquiry {
+	q := &inquiry{
+		Case:        c,
+		needed:      c.Rate.PassesNeeded(),
+		attemptsMax: answerAttemptsMax,
+		budget:      answerBudget,
+		wasted:      map[string]int{},
+	}
+	switch {
+	case d.ReplayPath != "" && IsSet(d.FlagSet, "repeat"):
+		q.attemptsMax = d.repetitions
+		q.budget = searchMax
+	case c.Rate.Failures == 0 && c.Wall:
+		q.attemptsMax = replayTries
+	case c.Rate.Failures == 0:
+		q.attemptsMax = unmeasuredAttempts
+	}
+	return q
+}
+
+// saveAttempt makes the directory out hold a.Run, or nothing if that is nil.
+func (d *Driver) saveAttempt(ctx context.Context, a *Answer, out string) (err error) {
+	if out == "" {
+		return nil
+	}
+	if a.Run == nil {
+		return harness.RemoveRun(out)
+	}
+	if saved, err := harness.ReadSummary(out); err == nil && saved.Config.SecondSeed == a.Run.Config.SecondSeed {
+		return nil
+	}
+	c := a.Run.Config
+	c.Out = out
+	c.FailedOnly = false
+	if c.Wall { // a later attempt has replaced the files
+		return errors.Join(harness.RemoveRun(out), os.MkdirAll(out, 0o755), d.runner().Record(c, a.Run))
+	}
+	again, err := d.Run(ctx, c)
+	if err != nil {
+		return err
+	}
+	if again.Verdict != checker.FAIL {
+		a.Run.Divergence = fmt.Sprintf("the verdict was %s when the attempt was repeated", again.Verdict)
+		return d.runner().Record(c, a.Run)
+	}
+	a.Run = again
+	return nil
+}
+
+// caseOptions returns the options of a run without those that select a build.
+func (d *Driver) caseOptions(options map[string]string) map[string]string {
+	options = maps.Clone(options)
+	maps.DeleteFunc(options, func(name, _ string) bool { return slices.Contains(d.BuildOptions, name) })
+	return options
+}
+
+// timelineFor returns the timeline of a case on the build under test, with the options that the user has
+// overridden. If this driver cannot perform it, timelineFor returns the reason instead.
+func (d *Driver) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string) {
+	t := c.Timeline
+	t.Config = d.withUnrecorded(t.Config)
+	t.Known = d.Known
+	t.Options = map[string]string{}
+	maps.Copy(t.Options, c.Options)
+	if c.Wall != d.Wall {
+		kind := map[bool]string{true: "real", false: "simulated"}[c.Wall]
+		return t, "the case needs " + kind + " time; run it with `ordeal replay`"
+	}
+	for name := range c.Options {
+		if !slices.Contains(d.options, name) {
+			return t, "the case uses the unknown option -" + name
+		}
+	}
+
+	for i, name := range d.options {
+		want, inCase := c.Options[name]
+		have, inDriver := d.Options[name]
+		isPerRun := d.Executor != nil && slices.Contains(d.RunOptions, name)
+		switch {
+		case slices.Contains(d.BuildOptions, name) || slices.Contains(d.overrides, name):
+			t.Options[name] = have
+			if !inDriver {
+				delete(t.Options, name)
+			}
+		case inCase == inDriver && want == have:
+		case !isPerRun:
+			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, cmp.Or(want, d.defaults[i]))
+		case !inCase:
+			t.Options[name] = d.defaults[i]
+		}
+	}
+	return t, ""
+}

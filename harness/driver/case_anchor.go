@@ -1,0 +1,252 @@
+package driver
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/cases"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// A race needs something to happen at a certain moment: a request while a goroutine is between two
+// critical sections, or a crash right after a state. This file guesses that moment from a failed run, and
+// proposes timelines that wait for it instead of hitting it by luck.
+
+// Factors by which a moment is more suspect if something else has happened during it or right after it.
+const (
+	nearEvidence = 30 // a call that the violation cites
+	nearFault    = 10 // the start or the end of a fault
+	nearFailure  = 10 // the violation itself
+)
+
+// nearby is how long before or after a moment something still counts as near to it. It covers the
+// delivery of a request.
+const nearby = 15 * time.Millisecond
+
+// suspects returns up to n moments that the failure may depend on, the likeliest first. They differ in
+// their states or sites.
+func (w *witness) suspects(n int) (all []harness.Moment) {
+	s := w.summary
+	// marks holds the times at which the evidence, the faults and the failure took place.
+	type mark struct {
+		from, to world.Time
+		factor   float64
+	}
+	marks := []mark{{from: failureTime(s), to: failureTime(s), factor: nearFailure}}
+	for _, f := range s.Faults {
+		for _, at := range []world.Time{secondsToTime(f.AtS), secondsToTime(f.HealS)} {
+			if f.TookEffect {
+				marks = append(marks, mark{from: at, to: at, factor: nearFault})
+			}
+		}
+	}
+	if s.Script != nil {
+		for _, l := range s.Script.Lines {
+			if l.Result.Involved {
+				origin := s.Script.Origin
+				marks = append(marks, mark{from: origin.Add(l.At), to: origin.Add(l.End()), factor: nearEvidence})
+			}
+		}
+	}
+
+	suspicion := map[harness.Moment]float64{}
+	for _, m := range s.Moments {
+		factor := 1.0
+		for _, k := range marks {
+			if k.from <= m.At.Add(m.Length+nearby) && m.At <= k.to {
+				factor = max(factor, k.factor)
+			}
+		}
+		// A state matters only through what the timeline does next.
+		if m.State == "" || (factor > 1 && m.At <= cmp.Or(s.Times.FaultsEnd, failureTime(s))) {
+			suspicion[m] = factor * m.Weight()
+			all = append(all, m)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b harness.Moment) int { return cmp.Compare(suspicion[b], suspicion[a]) })
+	seen := map[harness.Moment]bool{}
+	all = slices.DeleteFunc(all, func(m harness.Moment) bool {
+		kind := harness.Moment{State: m.State, Site: m.Site, Point: m.Point}
+		isRepetition := seen[kind]
+		seen[kind] = true
+		return isRepetition
+	})
+	return all[:min(n, len(all))]
+}
+
+// entryOf returns the entry of the witness's timeline that a fault of its run belongs to, if there is one.
+func (w *witness) entryOf(f harness.Fault) (_ nemesis.Entry, ok bool) {
+	schedule := w.timeline.Plan.Schedule
+	if f.Step > 0 || f.Entry >= len(schedule) || nemesis.Text(schedule[f.Entry].Fault) != f.Fault {
+		return nemesis.Entry{}, false
+	}
+	return schedule[f.Entry], true
+}
+
+// planTime returns the time of the witness's timeline that corresponds to a time of its run.
+func (w *witness) planTime(at world.Time) time.Duration {
+	elapsed := at.Sub(w.summary.Times.FaultsStart)
+	for _, f := range w.summary.Faults {
+		e, _ := w.entryOf(f)
+		if _, isAwait := e.Fault.(nemesis.Await); isAwait {
+			elapsed -= max(0, min(at, secondsToTime(f.HealS)).Sub(secondsToTime(f.AtS)))
+		}
+	}
+
+	// An attempt differs from its timeline by a linear function.
+	from, to := w.performed.Times(), w.timeline.Times()
+	if len(from) == 0 || w.performed.Duration == from[0] {
+		return elapsed
+	}
+	pace := float64(w.timeline.Duration-to[0]) / float64(w.performed.Duration-from[0])
+	return max(0, to[0]+time.Duration(pace*float64(elapsed-from[0])))
+}
+
+const (
+	// pauseLengthMin is the initial length of a pause. The harness must learn of the pause, and a request
+	// must arrive and be served.
+	pauseLengthMin = 60 * time.Millisecond
+	// armingTime is how long before its cause a pause is put into effect.
+	armingTime = 20 * time.Millisecond
+	// causesMax bounds the number of faults and calls before a moment that may belong after it instead.
+	causesMax = 2
+)
+
+// firstOdds holds the initial odds of a pause at each point. A function has several such operations, of
+// which the first is not always the one that matters.
+var firstOdds = [...]uint64{
+	nemesis.AtAllocation: 4,
+	nemesis.AtLock:       2,
+	nemesis.AtChannel:    2,
+	nemesis.AtSync:       1,
+	nemesis.AtFile:       2,
+}
+
+// dependingOn returns timelines that bring about a moment and wait for it.
+func (w *witness) dependingOn(m harness.Moment) (all []cases.Timeline) {
+	a := anchor{moment: m, at: w.planTime(m.At)}
+	t := w.withLateFaultsAfter(a.at)
+	if m.State == "" {
+		length := max(pauseLengthMin, 2*m.Length).Round(time.Millisecond)
+		a.pause = nemesis.PauseGoroutine{
+			Nodes:          nemesis.Store(m.Node),
+			GoroutinePause: nemesis.GoroutinePause{Site: m.Site, Point: m.Point, Length: length, Odds: firstOdds[m.Point]},
+		}
+	}
+
+	// A call that was sent just before the moment may have caused it, or may have raced with it.
+	times := t.Times()
+	before, _ := slices.BinarySearch(times, a.at+1)
+	var waiting []cases.Timeline
+	for n := before; n >= max(0, before-causesMax); n-- {
+		if n < len(times) {
+			waiting = append(waiting, a.awaitedAfter(t, times[:n]))
+		}
+		if n == 0 || times[n-1] < a.at-nearby {
+			break
+		}
+	}
+	if m.State != "" {
+		return waiting
+	}
+
+	// Generated calls and the system's own activities meet a pause without waiting for it.
+	repeated := a.pause
+	repeated.Nodes = nemesis.Selector{Kind: nemesis.SelectAll}
+	isSame := func(e nemesis.Entry) bool {
+		p, ok := e.Fault.(nemesis.PauseGoroutine)
+		return ok && p.Site == m.Site && p.Point == m.Point
+	}
+	if slices.ContainsFunc(t.Plan.Schedule, isSame) {
+		return waiting
+	}
+	always := w.timeline.With(nemesis.Entry{For: w.timeline.Duration, Fault: repeated})
+	return append(waiting, always)
+}
+
+const (
+	// lateMin is the delay beyond which a fault counts as late.
+	lateMin = 5 * time.Millisecond
+	// lateMax is the time that is allowed for such a fault.
+	lateMax = time.Second
+)
+
+// withLateFaultsAfter returns the witness's timeline, in which the faults that have struck late, and after
+// the given time, are due when they struck. A power loss, for example, first waits for a write that it can
+// undo. It will wait again, perhaps for longer, so all that has followed such a fault is delayed.
+func (w *witness) withLateFaultsAfter(after time.Duration) cases.Timeline {
+	t := w.timeline
+	for _, f := range slices.Backward(w.summary.Faults) {
+		planned, ok := w.entryOf(f)
+		if !ok || !f.TookEffect {
+			continue
+		}
+		struck := w.planTime(secondsToTime(f.AtS))
+		if _, waits := planned.Fault.(nemesis.When); waits || struck <= after || struck < planned.At+lateMin {
+			continue
+		}
+		t = delayedAfter(t, struck+planned.For, lateMax)
+		planned.At = struck.Round(time.Millisecond)
+		t.Plan.Schedule[f.Entry] = planned // delayedAfter has made a copy
+		t.Duration = max(t.Duration, planned.At+planned.For+lateMax)
+	}
+	return t
+}
+
+// An anchor is a moment to which the rest of a timeline can be tied.
+type anchor struct {
+	moment harness.Moment
+	// at is the time of the moment in the timeline.
+	at time.Duration
+	// pause prolongs the moment. It is zero for a state.
+	pause nemesis.PauseGoroutine
+}
+
+const (
+	// waitMin is the minimum time for which a timeline waits for its anchor.
+	waitMin = 2 * time.Second
+	// loadKept is the time before the anchor up to which generated calls continue before the wait begins.
+	loadKept = 100 * time.Millisecond
+)
+
+// awaitedAfter returns t with a wait for the anchor. earlier holds the times of t that precede the wait.
+// All later ones keep their distance from the start of the moment or, if they have followed the moment,
+// from its end.
+func (a anchor) awaitedAfter(t cases.Timeline, earlier []time.Duration) cases.Timeline {
+	last := time.Duration(-1)
+	if len(earlier) > 0 {
+		last = earlier[len(earlier)-1]
+	}
+	begin := max(0, last)
+	if t.Script == nil {
+		begin = max(begin, a.at-loadKept).Round(time.Millisecond)
+	}
+	// What has followed a delay must still follow it in an attempt with a faster pace, and the goroutine
+	// needs time to finish its work.
+	var growth time.Duration
+	if a.pause.Length > 0 {
+		growth = 2*a.pause.Length - a.moment.Length
+	}
+	const step = 100 * time.Microsecond // keeps the later times after the wait
+	t = t.Retimed(func(at time.Duration) time.Duration {
+		switch {
+		case at <= last:
+			return armingTime + at
+		case at <= a.at+a.moment.Length:
+			return armingTime + begin + step + max(0, at-a.at)
+		}
+		return armingTime + begin + step + at - a.at + growth
+	})
+
+	// A periodic activity may take as long to recur as it took to occur.
+	within := max(waitMin, 2*time.Duration(a.moment.At)).Round(time.Second)
+	wait := nemesis.Await{State: a.moment.State, Store: uint64(a.moment.Node), Within: within}
+	if a.pause.Length > 0 {
+		wait.State = nemesis.GoroutinePaused
+		t = t.With(nemesis.Entry{At: begin, For: armingTime + time.Millisecond, Fault: a.pause})
+	}
+	return t.With(nemesis.Entry{At: armingTime + begin, Fault: wait})
+}

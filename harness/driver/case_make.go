@@ -1,0 +1,323 @@
+package driver
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/cases"
+	"ordeal/nemesis"
+)
+
+// Making a case is a search for a timeline whose attempts fail often, followed by a measurement.
+//
+// The search is a hill climb. It keeps the best timeline so far, and lets proposals challenge it. Each
+// proposal is a guess at what the failure depends on, and is derived from a failed run; see
+// case_propose.go. A challenge is a sequential probability ratio test (Wald, 1945), so most wrong guesses
+// cost four attempts. Later rounds aim at lower rates, and are more patient.
+//
+// The winner of many challenges has been lucky, so its rate is then measured again with new attempts.
+
+const (
+	// goodRate is the rate at which the search ends.
+	goodRate = 0.55
+	// firstGoal is the rate that a proposal of the first round is expected to have if it is right. Each
+	// round without a gain divides it by goalDivisor.
+	firstGoal   = 0.3
+	goalDivisor = 3
+	// fruitlessGoalsMax is the number of such rounds that ends the search.
+	fruitlessGoalsMax = 3
+	// A challenge ends once the likelihood ratio is above acceptRatio or below rejectRatio, or after
+	// challengeAttemptsMax attempts.
+	acceptRatio          = 10.0
+	rejectRatio          = 1.0 / 3
+	challengeAttemptsMax = 200
+	// attemptsPerBatch is the number of attempts that are performed at a time. It does not depend on the
+	// machine, so neither does the case.
+	attemptsPerBatch = 2
+	// measuredFailures is the number of failures after which a rate is precise enough.
+	measuredFailures = 12
+	// measuredAttemptsMax bounds the attempts of the measurement.
+	measuredAttemptsMax = 2000
+	// searchShare is the part of the budget that the search may use.
+	searchShare = 0.6
+)
+
+// A contender is a timeline with the results of some of its attempts.
+type contender struct {
+	cases.Timeline
+	// rate counts all attempts, whether or not they had the needs of the case.
+	rate cases.Rate
+	// events is the sum of Summary.Events, which measures cost without depending on the machine.
+	events uint64
+	// failed is the latest attempt that had the failure, or nil.
+	failed *witness
+}
+
+// estimate returns the probable rate. It is neither 0 nor 1.
+func (s *contender) estimate() float64 {
+	return (float64(s.rate.Failures) + 0.5) / (float64(s.rate.Attempts) + 1)
+}
+
+// cost returns the mean cost of an attempt, which is positive.
+func (s *contender) cost() float64 { return float64(s.events+1) / float64(max(1, s.rate.Attempts)) }
+
+// A caseMaker makes the case of one failure.
+type caseMaker struct {
+	driver  *Driver
+	failure cases.Failure
+	// best is the best timeline so far.
+	best *contender
+	// challenged holds the fingerprints of the proposals that have had a challenge at the current goal.
+	challenged map[uint64]bool
+
+	// budget is the total cost of the attempts after which no more are made; see costOf.
+	budget time.Duration
+	// spent is the cost of the attempts so far.
+	spent time.Duration
+	// attempts counts the attempts, and numbers them.
+	attempts uint64
+	// err is the first error of a run. No runs follow it.
+	err error
+}
+
+// makeCase returns the case of a failure, and the cost of making it. small is the result of shrinking
+// original, or original itself. The rate of the case may be 0.
+func (d *Driver) makeCase(
+	ctx context.Context, original, small *harness.Summary, budget time.Duration,
+) (_ *cases.Case, spent time.Duration, err error) {
+	defer harness.RecoverInternal(&err)
+	defer d.Console.done()
+	m := &caseMaker{driver: d, failure: cases.FailureOf(small), budget: budget, challenged: map[uint64]bool{}}
+	starts, err := startingTimelines(original, small)
+	if err != nil {
+		return nil, 0, err
+	}
+	m.best = &contender{Timeline: starts[0]}
+	if !small.Config.Wall {
+		m.search(ctx, small, starts[1:])
+	}
+
+	c := &cases.Case{
+		Headline: small.Headline,
+		Program:  builtinSystem(d.Name),
+		Failure:  m.failure,
+		Timeline: m.best.Timeline,
+	}
+	m.measure(ctx, c)
+	c.Options = d.caseOptions(c.Options)
+	if m.err == nil {
+		m.err = ctx.Err()
+	}
+	return c, m.spent, m.err
+}
+
+// measureWhole returns a case of one of a run's failures whose timeline is the whole run.
+func (d *Driver) measureWhole(
+	ctx context.Context, s *harness.Summary, f harness.Finding, budget time.Duration,
+) (*cases.Case, error) {
+	plan, err := nemesis.ParsePlan(s.Schedule)
+	if err != nil {
+		return nil, err
+	}
+	c := &cases.Case{Failure: cases.Failure{Symptom: f.Symptom}}
+	c.Timeline = cases.Timeline{Config: withoutFiles(s.Config), Plan: plan}
+	m := &caseMaker{driver: d, failure: c.Failure, budget: budget}
+	m.measure(ctx, c)
+	c.Options = d.caseOptions(c.Options)
+	return c, m.err
+}
+
+// mayContinue reports whether less than the given part of the budget has been spent.
+func (m *caseMaker) mayContinue(ctx context.Context, share float64) bool {
+	return float64(m.spent) < share*float64(m.budget) && m.err == nil && ctx.Err() == nil
+}
+
+// search improves m.best. others holds further timelines to start from.
+func (m *caseMaker) search(ctx context.Context, small *harness.Summary, others []cases.Timeline) {
+	goal := firstGoal
+	var first *witness
+	for fruitless := 0; fruitless < fruitlessGoalsMax && m.mayContinue(ctx, searchShare); {
+		m.refine(ctx, goal)
+		if m.best.estimate() >= goodRate {
+			return
+		}
+		if first == nil {
+			first = m.observe(ctx, small)
+		}
+
+		// The original failure is the only one whose timing is known until an attempt fails too.
+		var proposals []cases.Timeline
+		if m.best.failed != nil {
+			proposals = m.best.failed.propose(fruitless)
+		}
+		if m.best.estimate() < firstGoal/goalDivisor {
+			proposals = interleave(proposals, first.propose(fruitless), others)
+		}
+		if !slices.ContainsFunc(proposals, func(t cases.Timeline) bool { return m.challenge(ctx, t, goal) }) {
+			fruitless++
+			goal /= goalDivisor
+			clear(m.challenged)
+		}
+	}
+}
+
+// observe repeats a failed run exactly, and returns it with its moments.
+func (m *caseMaker) observe(ctx context.Context, failed *harness.Summary) *witness {
+	c := withoutFiles(failed.Config)
+	c.Observe = true
+	again, err := m.driver.Run(ctx, c)
+	if err == nil && m.failure.In(again) {
+		m.spent += costOf(again)
+		again.Schedule = failed.Schedule // a process that has died leaves none
+		failed = again
+	}
+	timeline, _ := timelineOf(failed) // startingTimelines has parsed the plan
+	return &witness{timeline: timeline, performed: timeline, summary: failed}
+}
+
+// refine adds attempts to the best timeline, so that its rate can be compared with goal.
+func (m *caseMaker) refine(ctx context.Context, goal float64) {
+	const failuresWanted = 6
+	attemptsWanted := int(2.5 / goal)
+	for m.best.rate.Failures < failuresWanted && m.best.rate.Attempts < attemptsWanted {
+		if !m.mayContinue(ctx, searchShare) {
+			return
+		}
+		m.extend(ctx, m.best)
+	}
+}
+
+// challenge reports whether a proposal fails more often for its cost than the best timeline, which it then
+// replaces. goal is the rate that the proposal would have if it were right.
+func (m *caseMaker) challenge(ctx context.Context, proposal cases.Timeline, goal float64) bool {
+	fingerprint := fingerprintOf(proposal.Run())
+	if m.challenged[fingerprint] || !m.mayContinue(ctx, searchShare) {
+		return false
+	}
+	m.challenged[fingerprint] = true
+
+	s := &contender{Timeline: proposal}
+	for s.rate.Attempts < challengeAttemptsMax && m.mayContinue(ctx, searchShare) {
+		m.extend(ctx, s)
+		// The proposal is as good as the best timeline at the rate even, and clearly better at the rate
+		// better. A start costs time but few events, so only a part of the difference in events counts.
+		even := min(m.best.estimate()*math.Sqrt(s.cost()/m.best.cost()), goodRate)
+		if m.best.rate.Failures == 0 { // a timeline that never fails is not cheap
+			even = min(even, m.best.estimate())
+		}
+		better := min(max(2*even, goal), (1+even)/2)
+		passes := s.rate.Attempts - s.rate.Failures
+		ratio := math.Pow(better/even, float64(s.rate.Failures)) * math.Pow((1-better)/(1-even), float64(passes))
+		switch {
+		case ratio < rejectRatio:
+			return false
+		case s.rate.Failures >= 2 && ratio > acceptRatio:
+			m.best = s
+			return true
+		}
+	}
+	return false
+}
+
+// extend adds a batch of attempts to a contender.
+func (m *caseMaker) extend(ctx context.Context, s *contender) {
+	m.attempt(ctx, s.Timeline, true /* observe */, func(performed cases.Timeline, result *harness.Summary) {
+		s.rate.Attempts++
+		s.events += result.Events
+		if m.failure.In(result) {
+			s.rate.Failures++
+			s.failed = &witness{timeline: s.Timeline, performed: performed, summary: result}
+		}
+	})
+}
+
+// attempt performs the next batch of attempts of a timeline, and passes their results to take in order.
+func (m *caseMaker) attempt(
+	ctx context.Context, t cases.Timeline, observe bool, take func(cases.Timeline, *harness.Summary),
+) {
+	size := attemptsPerBatch
+	if t.Wall {
+		size = 1
+	}
+	var attempts []cases.Timeline
+	var configs []harness.Config
+	for range size {
+		m.attempts++
+		attempt := t.Attempt(m.attempts)
+		attempt.Observe = observe
+		attempts = append(attempts, attempt)
+		configs = append(configs, attempt.Run())
+	}
+	results := make([]*harness.Summary, size)
+	m.err = m.driver.Each(ctx, slices.Values(configs), func(i int, result *harness.Summary) bool {
+		results[i] = result
+		return true
+	})
+	for i, result := range results {
+		if result != nil {
+			m.spent += costOf(result)
+			take(attempts[i], result)
+		}
+	}
+	m.driver.Console.Status("making a case: " + plural(int(m.attempts), "attempt"))
+}
+
+// measure sets the fields Rate, Needs and Also of a case.
+func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
+	var passed [][]string // the happenings of each attempt that has passed
+	hasNeeds := false
+	take := func(_ cases.Timeline, result *harness.Summary) {
+		switch {
+		case c.Failure.In(result):
+			c.Rate.Failures++
+			if result.VirtualS == 0 { // a process that has died leaves no records
+				return
+			}
+			happened := cases.Happenings(result)
+			if !hasNeeds {
+				c.Needs = happened
+				hasNeeds = true
+			}
+			c.Needs = slices.DeleteFunc(c.Needs, func(need string) bool { return !slices.Contains(happened, need) })
+		case c.Passes(result):
+			passed = append(passed, cases.Happenings(result))
+		case !isNewFailure(result) && !slices.Contains(c.Also, result.Signature().Name):
+			c.Also = append(c.Also, result.Signature().Name)
+		}
+	}
+	// The first batch is performed even if the budget is spent.
+	for first := m.attempts; m.attempts == first || m.mayContinue(ctx, 1 /* share */); {
+		m.attempt(ctx, c.Timeline, false /* observe */, take)
+		if c.Rate.Failures >= measuredFailures || m.attempts-first >= measuredAttemptsMax {
+			break
+		}
+	}
+
+	// An event that the plan waits for is needed even if no failed attempt has shown that.
+	for _, need := range awaitedBy(c.Plan) {
+		if !hasNeeds && !slices.Contains(c.Needs, need) {
+			c.Needs = append(c.Needs, need)
+		}
+	}
+	c.Rate.Attempts = c.Rate.Failures
+	for _, happened := range passed {
+		if c.Lacks(happened) == "" {
+			c.Rate.Attempts++
+		}
+	}
+}
+
+// interleave returns the first elements of all lists, then the second ones, and so on.
+func interleave[T any](lists ...[]T) (all []T) {
+	for i := 0; slices.ContainsFunc(lists, func(list []T) bool { return i < len(list) }); i++ {
+		for _, list := range lists {
+			if i < len(list) {
+				all = append(all, list[i])
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,209 @@
+package driver
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/cases"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+)
+
+const (
+	// caseCallsMax bounds the calls of a case, which must stay readable. A failure that needs more gets
+	// generated calls.
+	caseCallsMax = 500
+	// caseTail is added to a run that ends without healing, since the failure may come later in another
+	// attempt or build.
+	caseTail = 300 * time.Millisecond
+)
+
+// withoutFiles returns the configuration of a run that writes nothing.
+func withoutFiles(c harness.Config) harness.Config {
+	c.Out = ""
+	c.Trace = ""
+	c.Replay = ""
+	c.OnProgress = nil
+	return c
+}
+
+// timelineOf returns a failed run without what follows its failure, and without its random numbers.
+func timelineOf(s *harness.Summary) (cases.Timeline, error) {
+	// A check may need later responses to name an anomaly.
+	r, err := newFailedRun(s, cutDelays[2])
+	if err != nil {
+		return cases.Timeline{}, err
+	}
+	c := r.trimmed()
+	t := cases.Timeline{Config: withoutFiles(c.Config), Plan: c.plan}
+	t.Schedule = ""
+	t.SecondSeed = 0
+	t.Observe = false
+	t.Settings = s.Settings // the seed chooses others once the system offers other choices
+	if t.Unhealed {
+		t.Duration += caseTail
+	}
+	if t.Script == nil || len(t.Script.Lines) > caseCallsMax {
+		t.Script = nil
+		return t, nil
+	}
+	lines := slices.Clone(t.Script.Lines)
+	for i := range lines {
+		lines[i].Random = nil
+		lines[i].Result = workloads.CallResult{}
+	}
+	t.Script = &workloads.Script{Version: workloads.ScriptVersion, Lines: lines}
+	return t, nil
+}
+
+// startingTimelines returns the timelines from which the search for a case starts, the smallest first.
+// Shrinking may have kept a run that failed only by luck, so larger ones follow.
+func startingTimelines(original, small *harness.Summary) ([]cases.Timeline, error) {
+	smallest, smallErr := timelineOf(small)
+	whole, wholeErr := timelineOf(original)
+	if err := cmp.Or(smallErr, wholeErr); err != nil {
+		return nil, err
+	}
+	all := []cases.Timeline{smallest}
+	if smallest.Script != nil && len(smallest.Times()) > 0 {
+		generated := smallest
+		generated.Script = nil
+		all = append(all, generated)
+	}
+	if small != original {
+		all = append(all, whole)
+	}
+	return all, nil
+}
+
+// awaitedBy returns the texts of the entries of a plan that wait for an event or cause one.
+func awaitedBy(plan nemesis.Plan) (texts []string) {
+	for _, e := range plan.Schedule {
+		switch e.Fault.(type) {
+		case nemesis.Await, nemesis.PauseGoroutine:
+			texts = append(texts, nemesis.Text(e.Fault))
+		}
+	}
+	return texts
+}
+
+// A witness is a failed run of a timeline. Its methods propose timelines that may fail more often.
+type witness struct {
+	timeline cases.Timeline
+	// performed is the attempt of the timeline that has failed.
+	performed cases.Timeline
+	summary   *harness.Summary
+}
+
+// suspectsPerRound is the number of moments that each round of the search adds to its suspects.
+const suspectsPerRound = 6
+
+// propose returns the proposals of a round of the search, counting from 0. The likeliest come first.
+func (w *witness) propose(round int) []cases.Timeline {
+	var anchored []cases.Timeline
+	for _, m := range w.suspects(suspectsPerRound * (round + 1)) {
+		anchored = append(anchored, w.dependingOn(m)...)
+	}
+	return slices.Concat(w.withOtherPauses(), interleave(anchored, slices.Concat(w.withOtherSteps(), w.widened())))
+}
+
+// pauseLengthMax bounds the pause of a goroutine.
+const pauseLengthMax = 4 * time.Second
+
+// withOtherPauses returns the timeline with one of its pauses made longer, rarer or more frequent. A rarer
+// pause falls on a later operation of its function.
+func (w *witness) withOtherPauses() (all []cases.Timeline) {
+	for i, e := range w.timeline.Plan.Schedule {
+		p, ok := e.Fault.(nemesis.PauseGoroutine)
+		if !ok {
+			continue
+		}
+		if longer := p; p.Length*4 <= pauseLengthMax {
+			longer.Length *= 4
+			t := w.timeline.WithFault(i, longer)
+			if isAwaited := e.For < p.Length; isAwaited {
+				t = delayedAfter(t, e.At+e.For+p.Length, longer.Length-p.Length)
+			}
+			all = append(all, t)
+		}
+		for _, odds := range []uint64{p.Odds / 2, p.Odds * 2} {
+			if other := p; odds > 0 {
+				other.Odds = odds
+				all = append(all, w.timeline.WithFault(i, other))
+			}
+		}
+	}
+	return all
+}
+
+// delayedAfter returns a timeline in which all that follows a time is delayed.
+func delayedAfter(t cases.Timeline, after, delay time.Duration) cases.Timeline {
+	return t.Retimed(func(at time.Duration) time.Duration {
+		if at > after {
+			return at + delay
+		}
+		return at
+	})
+}
+
+const (
+	// gapsMax is the number of a timeline's times up to which each gap between them is changed by itself.
+	gapsMax = 12
+	// gapGrowthMin is the minimum time by which a gap is widened.
+	gapGrowthMin = 30 * time.Millisecond
+)
+
+// widened returns the timeline with more time for what it sets in motion: with healing and final reads,
+// with a longer end, at a slower pace, and with each gap wider. A gap may also have to be narrower, if a
+// fault must interrupt an activity.
+func (w *witness) widened() (all []cases.Timeline) {
+	t := w.timeline
+	times := t.Times()
+	if len(times) == 0 {
+		return nil
+	}
+	if healed := t; t.Unhealed {
+		healed.Unhealed = false
+		all = append(all, healed)
+	}
+	all = append(all,
+		t.Retimed(func(at time.Duration) time.Duration { return 3 * at }),
+		t.Retimed(func(at time.Duration) time.Duration { return at / 3 }))
+	if len(times) > gapsMax {
+		return all
+	}
+	var narrower []cases.Timeline
+	for i, to := range times[1:] {
+		gap := to - times[i]
+		all = append(all, delayedAfter(t, times[i], max(2*gap, gapGrowthMin)))
+		if gap > time.Millisecond {
+			narrower = append(narrower, delayedAfter(t, times[i], -gap*3/4))
+		}
+	}
+	return append(all, narrower...)
+}
+
+// withOtherSteps returns the timeline with its last step changed. Shrinking has kept only the actions that
+// one run needed, and a seed whose luck may not hold. The step therefore gets all its actions, and any seed.
+// A seed with which it has then failed may be a better one.
+func (w *witness) withOtherSteps() (all []cases.Timeline) {
+	steps := w.timeline.Plan.Steps
+	if len(steps) == 0 {
+		return nil
+	}
+	last := len(steps) - 1
+	for _, seed := range slices.Compact([]uint64{w.performed.Plan.Steps[last].Seed, cases.AnySeed}) {
+		whole := steps[last]
+		whole.Seed = seed
+		whole.Only = nil
+		whole.Families = nil
+		if whole.String() != steps[last].String() {
+			t := w.timeline
+			t.Plan.Steps = append(slices.Clone(steps[:last]), whole)
+			all = append(all, t)
+		}
+	}
+	return all
+}

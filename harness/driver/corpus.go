@@ -1,0 +1,141 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/cases"
+)
+
+// CasesDir is the default of -cases: the directory of a project whose cases precede each search.
+const CasesDir = "testdata/cases"
+
+// CaseRunPrefix starts the name of the directory of a run that comes from a case's file.
+const CaseRunPrefix = "case-"
+
+// A corpusCase is a regression test.
+type corpusCase struct {
+	*cases.Case
+	// path is the case's file.
+	path string
+}
+
+// caseName returns the name of the case in a file.
+func caseName(path string) string { return strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)) }
+
+// caseDir returns the directory for a failed attempt of the case in a file, or "".
+func (d *Driver) caseDir(path string) string {
+	if d.Out == "" {
+		return ""
+	}
+	return filepath.Join(d.Out, CaseRunPrefix+caseName(path)+d.Suffix)
+}
+
+// loadCorpus reads the cases of -cases.
+func (d *Driver) loadCorpus() error {
+	d.corpus = nil
+	if d.ReplayPath != "" {
+		return nil
+	}
+	paths, err := caseFiles(d.casesPath)
+	if err != nil && (IsSet(d.FlagSet, "cases") || !errors.Is(err, fs.ErrNotExist)) {
+		return harness.Usagef("-cases=%s: %w", d.casesPath, err)
+	}
+	for _, path := range paths {
+		c, err := cases.Read(path)
+		if err != nil {
+			return err
+		}
+		d.corpus = append(d.corpus, corpusCase{Case: c, path: path})
+	}
+	if d.Seeds == 0 && len(d.corpus) == 0 {
+		return harness.Usagef("-seeds=0: want 1 or more, since there are no cases in %q", d.casesPath)
+	}
+	return nil
+}
+
+// caseFiles returns the files that a value of -cases selects: none for "", a file itself, or all entries of
+// a directory that are neither hidden nor a README. Each must be a case, so that none is skipped because
+// of its name.
+func caseFiles(path string) (files []string, err error) {
+	if path == "" {
+		return nil, nil
+	}
+	if info, err := os.Stat(path); err == nil && !info.IsDir() {
+		return []string{path}, nil
+	}
+	entries, err := os.ReadDir(path)
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), "README") {
+			files = append(files, filepath.Join(path, e.Name()))
+		}
+	}
+	return files, err
+}
+
+// runCorpus performs the attempts of each case, and reports whether the search should end with them.
+func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
+	for _, c := range s.corpus {
+		if builtinSystem(c.Program) != builtinSystem(s.Name) {
+			s.Console.Line("warning: case %s is not run, because it belongs to %s", c.path,
+				cmp.Or(c.Program, "a system of your own"))
+			continue
+		}
+		s.aroundCase(caseName(c.path), func() { ends, err = s.runCase(ctx, c) })
+		if ends || err != nil || ctx.Err() != nil {
+			break
+		}
+	}
+	if ctx.Err() != nil {
+		return true, nil
+	}
+	return ends, err
+}
+
+// runCase performs the attempts of one case. Unless its failure is fixed, it adds one run to the results.
+func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err error) {
+	dir := s.caseDir(c.path)
+	a, err := s.ask(ctx, c.Case, dir)
+	if err != nil {
+		return false, fmt.Errorf("case %s: %w", c.path, err)
+	}
+	if a.Outcome == Fixed {
+		s.casesPassed++
+		s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, plural(a.Attempts, "attempt")))
+		return false, nil
+	}
+	s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: %v", c.path, a))
+
+	sum := a.Run
+	switch {
+	case a.Outcome == CannotTell && (sum == nil || !isNewFailure(sum)): // a test that has not run is not a pass
+		sum = harness.Unfinished(checker.INCONCLUSIVE, fmt.Sprintf("case %s: %v", c.path, a))
+		sum.Kind = "case " + caseName(c.path) + " has no answer"
+		run := s.withUnrecorded(c.Run())
+		run.Out = dir
+		if dir != "" {
+			err = errors.Join(harness.RemoveRun(dir), os.MkdirAll(dir, 0o755))
+		}
+		err = errors.Join(err, s.runner().Record(run, sum))
+	case a.Outcome == StillFails && dir != "":
+		err = c.Write(filepath.Join(dir, harness.CaseFile))
+	}
+	if err != nil {
+		return false, err
+	}
+	s.planned++
+	s.compareWithBase(ctx, sum)
+	ends = s.untilFail && isNewFailure(sum)
+	if ends {
+		s.planned = s.verdicts.Count() + 1
+	}
+	return ends, s.add(ctx, sum)
+}

@@ -1,0 +1,291 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/cases"
+)
+
+const (
+	// lateShrinkBudget and lateCaseBudget bound the work on the kept build of a failure that has no
+	// useful case yet; see costOf. The user is waiting for the answer, so they are generous.
+	lateShrinkBudget = time.Minute
+	lateCaseBudget   = 5 * time.Minute
+	// usefulPassesMax is the number of passes beyond which a case is worth making again.
+	usefulPassesMax = 300
+	// usefulWallPassesMax replaces it in real time, where about that many attempts fit in answerBudget.
+	usefulWallPassesMax = 30
+)
+
+// Verify tells whether the build under test still has the failure of the run in dir. On the build that has
+// failed, that takes one exact replay. Otherwise it performs the attempts of the run's case, which it first
+// makes on the kept build if necessary. Answer.Run is written to the subdirectory ReplayDir.
+//
+// It returns a usage error if dir does not hold a failed run, or if its case is damaged.
+func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
+	recorded, err := harness.ReadSummary(dir)
+	if err != nil {
+		return Answer{}, err
+	}
+	if recorded.Verdict != checker.FAIL {
+		return Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
+	}
+	a, err := d.answerFor(ctx, dir, recorded)
+	if a.Run == nil || !isNewFailure(recorded) || isNewFailure(a.Run) {
+		return a, err
+	}
+	// An old rule that matches an attempt has matched another bug, or it would have matched the run.
+	isAdded := func(label string) bool {
+		return !slices.ContainsFunc(recorded.Config.Known, func(r harness.Rule) bool { return r.Label() == label })
+	}
+	if a.isExact || slices.ContainsFunc(a.Run.MainFinding().Rules, isAdded) {
+		a.NowKnown = a.Run.Signature().Status
+	}
+	return a, err
+}
+
+// EnsureCase makes the case of the failed run in dir on that run's build, unless it has one. The budget is
+// that of -shrink, or else its usual default.
+func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
+	if exists(filepath.Join(dir, harness.CaseFile)) {
+		return nil
+	}
+	recorded, err := harness.ReadSummary(dir)
+	if err != nil {
+		return err
+	}
+	budget := cmp.Or(d.shrinkBudget, defaultShrink)
+	if d.Wall {
+		budget = max(budget, lateCaseBudget)
+	}
+	_, err = d.makeCaseLate(ctx, dir, recorded, budget)
+	return err
+}
+
+// hasChanged reports whether the build or the options differ from those of a recorded run. It is also
+// true if the run's build is unknown.
+func (d *Driver) hasChanged(recorded *harness.Summary) bool {
+	return len(d.overrides) > 0 || !recorded.Build.SameAs(d.identifyBuild())
+}
+
+// answerFor implements Verify.
+//
+// A recorded run that fails again settles the question, and costs little if it was shrunk. The whole run is
+// repeated only as a last resort, since it costs more than most attempts.
+func (d *Driver) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (a Answer, err error) {
+	out := filepath.Join(dir, harness.ReplayDir)
+	smallest := recorded
+	if shrunk, err := harness.ReadSummary(filepath.Join(dir, harness.ShrunkDir)); err == nil && !shrunk.Edited {
+		smallest = shrunk
+	}
+	if a, err = d.repeatSeed(ctx, smallest, out); err != nil || a.Outcome == StillFails {
+		return a, errors.Join(err, copyCase(dir, out))
+	}
+
+	c, missing, err := d.caseOf(ctx, dir, recorded)
+	if err != nil {
+		return Answer{}, err
+	}
+	a, err = d.ask(ctx, c, out)
+	if err == nil && a.Run == nil && smallest != recorded {
+		var last Answer
+		if last, err = d.repeatSeed(ctx, recorded, out); last.Outcome == StillFails {
+			a = last
+		}
+	}
+	switch {
+	case err != nil:
+	case a.Outcome == StillFails:
+		err = copyCase(dir, out)
+	case a.Outcome == CannotTell && missing != nil && a.Run == nil:
+		a.Reason = fmt.Sprintf("%s did not fail, but the run has no case, and %v; "+
+			"on that build, `ordeal replay -shrink=1m DIR` makes one", plural(a.Attempts, "attempt"), missing)
+	case a.Outcome == Fixed && !d.Wall && !d.hasChanged(recorded):
+		a.Outcome = CannotTell
+		a.Reason = "the failure did not recur, but the build is unchanged"
+	}
+	return a, err
+}
+
+// repeatSeed performs a recorded run in simulated time on the build under test. The answer is StillFails if
+// that run has the same failure, and is then in the directory out. Otherwise the answer is zero.
+func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out string) (Answer, error) {
+	if d.Wall {
+		return Answer{}, nil
+	}
+	c := &cases.Case{Failure: cases.FailureOf(recorded)}
+	c.Config = recorded.Config
+	c.Options = d.caseOptions(c.Options)
+	t, unusable := d.timelineFor(c)
+	if unusable != "" {
+		return Answer{}, nil
+	}
+	t.Out = out
+	t.FailedOnly = true
+	s, err := d.Run(ctx, t.Config)
+	if err != nil {
+		return Answer{}, err
+	}
+	isExact := s.TraceHash != "" && s.Reproduces(recorded)
+	if !isExact && !c.Failure.In(s) {
+		return Answer{}, harness.RemoveRun(out)
+	}
+	reason := "the recorded seed had the same failure"
+	return Answer{Outcome: StillFails, Reason: reason, Attempts: 1, ProcessorS: s.ProcessorS, Run: s, isExact: isExact}, nil
+}
+
+// copyCase copies the case in one run's directory to another, unless there is none or the other has one
+// that needs no more passes.
+func copyCase(from, to string) error {
+	path := filepath.Join(from, harness.CaseFile)
+	if !exists(path) || !exists(to) {
+		return nil
+	}
+	c, err := cases.Read(path)
+	if err != nil {
+		return err
+	}
+	_, err = saveCase(c, to)
+	return err
+}
+
+// saveCase writes a case to a run's directory, unless the one that is there needs fewer passes. It returns
+// the case that the directory then has.
+func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
+	path := filepath.Join(dir, harness.CaseFile)
+	if earlier, err := cases.Read(path); err == nil && earlier.Rate.PassesNeeded() < c.Rate.PassesNeeded() {
+		earlier.Effort = max(earlier.Effort, c.Effort)
+		c = earlier
+	}
+	return c, c.Write(path)
+}
+
+// caseOf returns the case of the failed run in dir. If it has none or a weak one, caseOf makes it on the
+// recorded build, and saves it. If there is no case and none can be made, it returns the reason as missing,
+// and a case without a rate, which can at least show that the failure remains.
+func (d *Driver) caseOf(
+	ctx context.Context, dir string, recorded *harness.Summary,
+) (c *cases.Case, missing, err error) {
+	if path := filepath.Join(dir, harness.CaseFile); exists(path) {
+		if c, err = cases.Read(path); err != nil {
+			return nil, nil, err
+		}
+		passesMax := usefulPassesMax
+		if d.Wall {
+			passesMax = usefulWallPassesMax
+		}
+		if c.Rate.PassesNeeded() <= passesMax || c.Effort >= lateCaseBudget {
+			return c, nil, nil
+		}
+	}
+
+	made, missing := d.makeCaseLate(ctx, dir, recorded, lateCaseBudget)
+	switch {
+	case ctx.Err() != nil:
+		return nil, nil, ctx.Err()
+	case missing == nil:
+		return made, nil, nil
+	case c != nil:
+		return c, nil, nil
+	}
+	c = &cases.Case{Headline: recorded.Headline, Program: builtinSystem(d.Name), Failure: cases.FailureOf(recorded)}
+	c.Timeline, err = timelineOf(recorded)
+	c.Options = d.caseOptions(c.Options)
+	c.Wall = d.Wall
+	return c, missing, err
+}
+
+// makeCaseLate shrinks the run in dir on its own build unless that has been done, and makes and saves its
+// case. The error completes a sentence about why that is impossible.
+func (d *Driver) makeCaseLate(
+	ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration,
+) (_ *cases.Case, err error) {
+	old := d
+	if d.hasChanged(recorded) {
+		if old, err = d.onRecordedBuild(recorded); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, old.Close()) }()
+	}
+	d.Console.Line("making a case of %s on the build that failed; this is done once", recorded.Title())
+
+	// repeat returns a recorded run with what its summary omits, and shows that the old build still works.
+	repeat := func(s *harness.Summary) (*harness.Summary, error) {
+		s.Config = old.withUnrecorded(s.Config)
+		if d.Wall {
+			return s, nil
+		}
+		again, err := old.Run(ctx, s.Config)
+		if err != nil {
+			return nil, err
+		}
+		if !cases.FailureOf(s).In(again) {
+			return nil, errors.New("the build that failed no longer repeats the run")
+		}
+		again.Schedule = s.Schedule // a process that has died leaves none
+		return again, nil
+	}
+	original, err := repeat(recorded)
+	if err != nil {
+		return nil, err
+	}
+	original.RunDir = dir
+	small := original
+	shrunkDir := filepath.Join(dir, harness.ShrunkDir)
+	if shrunk, readErr := harness.ReadSummary(shrunkDir); readErr == nil && shrunk.Build.SameAs(recorded.Build) {
+		if small, err = repeat(shrunk); err == nil {
+			small.RunDir = shrunkDir
+		}
+	} else if !d.Wall { // in real time, the measurement needs all the time there is
+		small, err = old.Shrink(ctx, original, min(budget, lateShrinkBudget))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return old.makeAndSaveCase(ctx, original, small, budget)
+}
+
+// makeAndSaveCase makes the case of a failure, and adds it to the directories and reports of both runs.
+// It prints a description to the console.
+func (d *Driver) makeAndSaveCase(
+	ctx context.Context, original, small *harness.Summary, budget time.Duration,
+) (*cases.Case, error) {
+	c, spent, err := d.makeCase(ctx, original, small, budget)
+	if err != nil {
+		return nil, err
+	}
+	c.Effort = budget
+	dirs := []string{original.RunDir}
+	if small != original {
+		// The issue of the original run is built from the other, and either may have a better case.
+		dirs = []string{original.RunDir, small.RunDir, original.RunDir}
+	}
+	d.Console.Line("made a case in %.1fs that fails %v", spent.Seconds(), c.Rate)
+	for _, dir := range dirs {
+		if dir == "" {
+			continue
+		}
+		if c, err = saveCase(c, dir); err != nil {
+			return nil, err
+		}
+		err = harness.UpdateReport(dir, func(page *report.Data) {
+			page.Case = &report.Case{File: harness.CaseFile, Rate: c.Rate.String(), Pauses: c.Pauses()}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, pause := range c.Pauses() {
+		d.Console.Line("%s", Wrap("the failure depends on "+pause, lineWidth, 2))
+	}
+	return c, nil
+}
