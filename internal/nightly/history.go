@@ -10,20 +10,26 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/cases"
 	"ordeal/harness/driver"
 	"ordeal/internal/results"
 )
 
 // A finding is new in the nightly run in which it first occurs, and seen before in later ones. It
-// becomes fixed if its example passes with the current code (rerunExamples), or if it has not occurred
-// for long enough (expireFindings). If it occurs again, it is new again.
+// becomes fixed if the case of its example shows that (verifyExamples), or if it has not occurred for long
+// enough (expireFindings). One replay that passes shows nothing, because any change of the code can make a
+// seed miss its bug. A fixed failure that occurs again is a regression.
 
 const (
-	// rerunsMax bounds the number of examples that are rerun when a nightly run starts.
-	rerunsMax = 50
-	// fixedAfter is a factor: a finding counts as fixed after that many times the number of runs
-	// that it took to find.
-	fixedAfter = 3
+	// verifiedMax bounds the number of examples that are checked when a nightly run starts.
+	verifiedMax = 50
+	// No further example is checked after the time of -for divided by verifyTimeDivisor, or after
+	// verifyTimeMin if that is longer. The time does not count toward -for.
+	verifyTimeDivisor = 4
+	verifyTimeMin     = 10 * time.Minute
+	// gapsUntilGone is a factor: a finding that is not a bug counts as fixed after that many times the
+	// number of runs that it took to find.
+	gapsUntilGone = 3
 	// gapMin is the lower bound of that number of runs, because a failure may be found early by
 	// luck.
 	gapMin = 30
@@ -44,11 +50,10 @@ func (s *shard) addOccurrence(sum *harness.Summary, f *driver.Finding) {
 		h.Last = runs - 1 - n.Runs
 	}
 	if f.Runs == 1 || f.IsFixed() {
-		h.Found = time.Now()
-		h.NightlyRun = n.Number
-		h.Revision = sum.Revision
-		h.Fixed = ""
+		s.reopen(f, sum.Revision)
 	}
+	h.Regressed = h.Regressed || (isFromCase(sum) && sum.Verdict == checker.FAIL)
+	h.Unsure = ""
 	h.Gap = max(h.Gap, gapMin, runs-h.Last)
 	h.Last = runs
 	h.Confirmed = n.Number
@@ -56,56 +61,97 @@ func (s *shard) addOccurrence(sum *harness.Summary, f *driver.Finding) {
 	maps.DeleteFunc(h.ByNightlyRun, func(number, _ int) bool { return number <= n.Number-results.NightlyRunsMax })
 }
 
+// reopen records that a finding has appeared, for the first time or after a fix.
+func (s *shard) reopen(f *driver.Finding, revision string) {
+	h := &f.History
+	h.Found = time.Now()
+	h.NightlyRun = s.Latest().Number
+	h.Revision = revision
+	h.Regressed = h.Regressed || (f.IsFixed() && f.Verdict == checker.FAIL)
+	h.Fixed = ""
+}
+
 // expireFindings marks the findings that have not occurred for long enough as fixed.
 func (s *shard) expireFindings() {
 	for _, f := range s.Findings {
 		h := &f.History
+		since := s.Tally.Count() - h.Last
 		// A finding that this nightly run has confirmed stays open, however rare it is.
-		if f.IsFixed() || h.Confirmed >= s.Latest().Number {
+		if f.IsFixed() || h.Confirmed >= s.Latest().Number || since < gapsUntilGone*h.Gap {
 			continue
 		}
-		if since := s.Tally.Count() - h.Last; since >= fixedAfter*h.Gap {
+		// The seeds are the attempts of a case whose rate is at least one in Gap.
+		rate := cases.Rate{Failures: f.Runs, Attempts: f.Runs * h.Gap}
+		if !isBug(f) || since >= rate.PassesNeeded() {
 			h.Fixed = fmt.Sprintf("not seen in the last %d runs (it took %d runs to find)", since, h.Gap)
+			h.Unsure = ""
 		}
 	}
 }
 
-// rerunExamples reruns the examples of the open findings with the current code and the current known
-// failures when a nightly run starts. A finding whose simulated run now passes, or is no longer new,
-// is marked as fixed. At most rerunsMax examples are rerun, and they do not count toward the tally.
-func (s *shard) rerunExamples(ctx context.Context) error {
-	// A shard that resumes has rerun them already, and a pass in real time proves nothing.
-	if s.Latest().Runs > 0 || s.c.Wall {
-		return nil
+// isBug reports whether a finding is a failure of the system that nothing explains.
+func isBug(f *driver.Finding) bool { return f.Verdict == checker.FAIL && f.Status == harness.StatusNew }
+
+// bugs returns up to verifiedMax findings for which isBug is true, the open ones first.
+func (s *shard) bugs() driver.Findings {
+	all := slices.DeleteFunc(s.Findings.Sorted(), func(f *driver.Finding) bool { return !isBug(f) })
+	return all[:min(len(all), verifiedMax)]
+}
+
+// verifyExamples asks whether the current code still has each bug, when a nightly run starts. That includes
+// the fixed ones, which may have returned. These runs do not count toward the tally.
+func (s *shard) verifyExamples(ctx context.Context) {
+	if s.Latest().Runs > 0 { // a shard that resumes has done this already
+		return
 	}
-	var findings driver.Findings
-	var configs []harness.Config
-	for _, f := range s.Findings.Sorted() {
-		if f.IsFixed() || len(findings) == rerunsMax {
+	began := time.Now()
+	defer func() { s.resumed = s.resumed.Add(time.Since(began)) }()
+	for _, f := range s.bugs() {
+		if time.Since(began) > max(verifyTimeMin, s.c.For/verifyTimeDivisor) {
+			s.applyAnswer(f, driver.Answer{Outcome: driver.CannotTell, Reason: "there was no time to check"})
 			continue
 		}
-		sum, err := harness.ReadSummary(s.path(f.Example.Dir))
+		a, err := s.c.Verify(ctx, s.path(f.Example.Dir))
+		if ctx.Err() != nil {
+			return
+		}
 		if err != nil {
-			s.c.Console.Line("cannot rerun %s: %v", f.Name, err)
+			s.c.Console.Line("cannot check %s: %v", f.Name, err)
+			a = driver.Answer{Outcome: driver.CannotTell, Reason: err.Error()}
+		}
+		s.applyAnswer(f, a)
+	}
+}
+
+// applyAnswer updates the history of a bug with the answer for its example.
+func (s *shard) applyAnswer(f *driver.Finding, a driver.Answer) {
+	h := &f.History
+	h.Unsure = ""
+	switch {
+	case a.NowKnown != "":
+		h.Fixed = cmp.Or(h.Fixed, fmt.Sprintf("the failure of its saved run is now %s", a.NowKnown))
+	case a.Outcome == driver.StillFails:
+		if f.IsFixed() {
+			s.reopen(f, a.Run.Revision)
+		}
+		h.Confirmed = s.Latest().Number
+	case f.IsFixed():
+	case a.Outcome == driver.Fixed:
+		h.Fixed = a.Reason
+	default:
+		h.Unsure = a.Reason
+	}
+}
+
+// makeCases makes the cases that the examples of the open bugs lack. The next nightly run may have another
+// build, on a machine that has not kept this one.
+func (s *shard) makeCases(ctx context.Context) {
+	for _, f := range s.bugs() {
+		if f.IsFixed() || ctx.Err() != nil {
 			continue
 		}
-		c := sum.Config
-		c.System = s.c.System
-		c.Subject = s.c.Subject
-		c.Known = s.c.Known
-		findings = append(findings, f)
-		configs = append(configs, c)
-	}
-	return s.c.Each(ctx, slices.Values(configs), func(i int, sum *harness.Summary) bool {
-		f := findings[i]
-		switch status := sum.Signature().Status; {
-		case sum.Verdict == checker.OK:
-			f.History.Fixed = "its saved run now passes"
-		case f.Status == harness.StatusNew && status != harness.StatusNew:
-			f.History.Fixed = fmt.Sprintf("the failure of its saved run is now %s", status)
-		default:
-			f.History.Confirmed = s.Latest().Number
+		if err := s.c.EnsureCase(ctx, s.path(f.Example.Dir)); err != nil && ctx.Err() == nil {
+			s.c.Console.Line("cannot make a case of %s: %v", f.Name, err)
 		}
-		return true
-	})
+	}
 }

@@ -113,7 +113,8 @@ func (c *command) checkFlags() error {
 	}
 	return cmp.Or(
 		driver.RejectFlags(fs, c.merge, "with -merge", driver.FlagsExcept(fs, "merge", "out", "junit", "v")...),
-		driver.RejectFlags(fs, true, "to a nightly run, which runs each seed once", "repeat"))
+		driver.RejectFlags(fs, true, "to a nightly run, which runs each seed once", "repeat"),
+		driver.RejectFlags(fs, true, "to a nightly run, which remembers earlier failures by itself", "base"))
 }
 
 // defineFlags adds the flags of a nightly run, and changes the defaults of the common ones. The
@@ -129,7 +130,7 @@ func (c *command) defineFlags(now time.Time) {
 	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new finding, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 
-	c.Unlisted = append(c.Unlisted, "repeat")
+	c.Unlisted = append(c.Unlisted, "repeat", "base")
 	c.ShortHelp = []string{
 		"workload", "nemesis", "duration", "for", "known", "out", "junit", "nodes", "simulated", "shard", "merge",
 		"notify",

@@ -7,6 +7,7 @@ import (
 	"encoding/xml"
 	"flag"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/url"
 	"os"
@@ -202,7 +203,7 @@ func TestOneRunOfEachKindIsKept(t *testing.T) {
 	}, kept, "the fastest of each kind")
 	for _, want := range []string{
 		"stale read of k1",
-		`href="shard-0/runs/register-104/summary.json"`,
+		`href="shard-0/runs/register-104/report.html"`,
 		"toy replay ",
 		`<td>split</td><td class="num">8</td>`,
 	} {
@@ -214,6 +215,7 @@ func TestSearchFlagsApply(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{102: "stale read"})
 	junit := filepath.Join(t.TempDir(), "junit.xml")
+	s.prepare = func(d *driver.Driver) { d.Console = driver.NewConsole(io.Discard) }
 	require.Equal(t, 3, strings.Count(s.main(driver.ExitFail, "-until-fail -keep=1 -json", "-junit="+junit), "\n"))
 	require.FileExists(t, junit)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
@@ -259,8 +261,26 @@ func TestInterruptedShardResumes(t *testing.T) {
 	require.Equal(t, 1, r.Latest().States)
 }
 
-// TestFindingsBecomeSeenBeforeAndFixed checks that a failure stays open as long as its saved run fails,
-// however rarely it recurs.
+// rebuild makes the following commands test a build with the given version, and keeps them from using
+// earlier builds.
+func (f *fixture) rebuild(version string) {
+	file := filepath.Join(f.t.TempDir(), "server")
+	require.NoError(f.t, os.WriteFile(file, []byte(version), 0o644))
+	f.prepare = func(d *driver.Driver) { d.Build.Files = []harness.BuildFile{{Path: file}} }
+}
+
+// passIf makes the runs pass for which the condition holds.
+func (f *fixture) passIf(condition func(harness.Config) bool) {
+	f.hook = func(c harness.Config, sum *harness.Summary) error {
+		if condition(c) {
+			*sum = harness.Summary{Verdict: checker.OK}
+		}
+		return nil
+	}
+}
+
+// TestFindingsBecomeSeenBeforeAndFixed checks that a failure stays open as long as its case fails, however
+// rarely it recurs, and although its saved run passes.
 func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 102: "stale read"})
@@ -274,27 +294,65 @@ func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 		require.Equal(t, status, s.report().Findings[0].Label())
 		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
+	s.rebuild("first")
 	night(driver.ExitFail, 100, "new", 1)
-	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"), "the run of the notification")
+	require.FileExists(t, filepath.Join(s.dir, "shard-0/runs/register-100", harness.CaseFile))
 	night(driver.ExitFail, 1, "seen before", 1)
-	s.kinds = map[uint64]string{202: "stale read"}
+
+	s.rebuild("unrelated change")
+	s.passIf(func(c harness.Config) bool { return c.SecondSeed%2 == 0 })
+	night(driver.ExitFail, 1, "seen before", 1)
+
+	s.rebuild("fix")
+	s.passIf(func(harness.Config) bool { return true })
 	night(driver.ExitOK, 1, "fixed", 1)
-	require.Equal(t, "its saved run now passes", s.report().Findings[0].History.Fixed)
+	require.Contains(t, s.report().Findings[0].History.Fixed, "20 attempts passed")
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
-	night(driver.ExitFail, 1, "new", 2)
+
+	s.rebuild("fix reverted")
+	s.hook = nil
+	night(driver.ExitFail, 1, "regression", 2)
+	night(driver.ExitFail, 1, "regression", 2)
 }
 
-// TestFailuresExpireInRealTime checks expiry for runs that cannot be replayed exactly. A failure
-// that took 40 runs to find counts as fixed after 120 runs without it, but not in the nightly run
-// in which it occurred.
-func TestFailuresExpireInRealTime(t *testing.T) {
+// TestFailureThatOnlyItsSeedShowsStaysOpen checks a failure whose case never fails. Only as many seeds as
+// Fisher's test requires can show that it is gone.
+func TestFailureThatOnlyItsSeedShowsStaysOpen(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{139: "stale read"})
+	s.rebuild("first")
+	s.passIf(func(c harness.Config) bool { return c.SecondSeed != 0 })
+	s.main(driver.ExitFail, "-runs=40")
+
+	s.rebuild("unrelated change")
+	s.kinds = nil
+	require.Contains(t, s.main(driver.ExitFail, "-runs=120"), "It may have been fixed, but")
+	s.edit("shard-0", func(state *results.Shard) { state.Findings[0].History.Last -= 16000 })
+	s.main(driver.ExitOK, "-runs=1")
+	require.Equal(t, "not seen in the last 16121 runs (it took 40 runs to find)", s.report().Findings[0].History.Fixed)
+}
+
+// TestFailureInRealTimeIsFixedByItsRate checks runs that cannot be replayed exactly.
+func TestFailureInRealTimeIsFixedByItsRate(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{139: "stale read"})
 	s.wall = true
 	s.main(driver.ExitFail, "-runs=40")
-	s.main(driver.ExitFail, "-runs=119")
+	s.main(driver.ExitFail, "-runs=200")
+	s.kinds = nil
 	s.main(driver.ExitOK, "-runs=1")
-	require.Equal(t, "not seen in the last 120 runs (it took 40 runs to find)", s.report().Findings[0].History.Fixed)
+	require.Contains(t, s.report().Findings[0].History.Fixed, "the unfixed build failed 12 of 12 attempts")
+}
+
+func TestFixOfEarlierFormatIsReopened(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "stale read"})
+	s.main(driver.ExitFail, "-runs=1")
+	s.edit("shard-0", func(state *results.Shard) {
+		state.Format = 4
+		state.Findings[0].History.Fixed = "its saved run now passes"
+	})
+	s.main(driver.ExitFail, "-merge")
 }
 
 func TestStateIsBounded(t *testing.T) {
@@ -490,7 +548,7 @@ func TestStateOfEarlierBuildIsRefused(t *testing.T) {
 	before := s.files()
 	for _, args := range []string{"-runs=1", "-merge"} {
 		text := s.main(driver.ExitUsage, args)
-		require.Contains(t, text, "unsupported format version 3, want 4")
+		require.Contains(t, text, "unsupported format version 3, want 5")
 		require.Contains(t, text, "elsewhere")
 	}
 	require.Equal(t, before, s.files())

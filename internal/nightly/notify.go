@@ -92,19 +92,20 @@ func (c *command) foundEarlier(f *driver.Finding) bool {
 }
 
 // announce runs the -notify command. A failure is printed and does not end the nightly run. The
-// command gets a JSON object on stdin with the keys verdict, kind, reason, workload, seed, replay
-// and report. The kind and the replay command are also in the environment variables ORDEAL_KIND and
+// command gets a JSON object on stdin with the keys verdict, kind, regression, reason, workload, seed,
+// replay and report. The kind and the replay command are also in the environment variables ORDEAL_KIND and
 // ORDEAL_REPLAY. The command is killed after notifyTimeout.
 func (c *command) announce(f *driver.Finding) {
 	dir := filepath.Join(c.name, f.Example.Dir)
 	input, _ := json.Marshal(map[string]any{ // cannot fail
-		"verdict":  f.Verdict,
-		"kind":     f.Name,
-		"reason":   f.Example.Reason,
-		"workload": f.Example.Workload,
-		"seed":     f.Example.Seed,
-		"replay":   c.replayCommand(dir),
-		"report":   filepath.Join(c.root, dir, harness.ReportFile),
+		"verdict":    f.Verdict,
+		"kind":       f.Name,
+		"regression": f.History.Regressed,
+		"reason":     f.Example.Reason,
+		"workload":   f.Example.Workload,
+		"seed":       f.Example.Seed,
+		"replay":     c.replayCommand(dir),
+		"report":     filepath.Join(c.root, dir, harness.ReportFile),
 	})
 
 	ctx, cancel := context.WithTimeout(context.Background(), notifyTimeout)

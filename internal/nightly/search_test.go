@@ -65,7 +65,8 @@ func TestRunWithoutFaultsComesFirst(t *testing.T) {
 	s.prepare = func(d *driver.Driver) { d.Baseline = time.Second }
 	s.main(driver.ExitFail, "-runs=5")
 	s.main(driver.ExitFail, "-runs=1")
-	require.Equal(t, []string{"register-100-no-faults", "register-101-no-faults", "register-101"}, s.performed)
+	want := []string{"register-100-no-faults", harness.ReplayDir, "register-101-no-faults", "register-101"}
+	require.Equal(t, want, s.performed)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100-no-faults"))
 }
 

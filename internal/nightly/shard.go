@@ -158,6 +158,8 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	s.Status = results.Finished
 	if cmp.Or(err, ctx.Err()) != nil {
 		s.Status = results.Interrupted
+	} else if err = s.save(false /* publish */); err == nil {
+		s.makeCases(ctx)
 	}
 	saveErr := s.save(true /* publish */)
 	if saveErr != nil || (err != nil && s.Latest().Runs == 0) {
@@ -179,9 +181,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 // search continues the current nightly run. The limits of -runs and -for include what the shard did
 // before an interruption.
 func (s *shard) search(ctx context.Context) (notes []string, err error) {
-	if err := s.rerunExamples(ctx); err != nil {
-		return nil, err
-	}
+	s.verifyExamples(ctx)
 	d := s.c.Driver
 	d.Seed = s.First
 	d.Stride = uint64(s.Count)
@@ -210,6 +210,11 @@ func (s *shard) adopt(sum *harness.Summary) error {
 	return driver.MoveRun(sum, dir)
 }
 
+// isFromCase reports whether a run is an attempt of one of the cases that precede the search.
+func isFromCase(sum *harness.Summary) bool {
+	return strings.HasPrefix(filepath.Base(sum.RunDir), driver.CaseRunPrefix)
+}
+
 // path returns the path of a file in the shard's directory.
 func (s *shard) path(name string) string { return filepath.Join(s.c.root, s.Dir, name) }
 
@@ -229,6 +234,11 @@ func (s *shard) markDone(c harness.Config) { s.Done[c.Workload] = s.Done[c.Workl
 // that the run has made obsolete, if any.
 func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *driver.Finding) error {
 	obsolete := ""
+	if isFromCase(sum) { // the next nightly run reuses the case's directory
+		if err := s.adopt(sum); err != nil {
+			return err
+		}
+	}
 	if f != nil {
 		obsolete = s.chooseExample(ctx, sum, f)
 		s.addOccurrence(sum, f)
@@ -269,7 +279,9 @@ func (s *shard) countRun(sum *harness.Summary) {
 func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driver.Finding) (obsolete string) {
 	// A run whose path was in a notification is not replaced by a faster one.
 	// Neither is a run whose replay diverged, which is the evidence of another bug.
-	replaceable := s.c.notify == "" && f.Example.Divergence == ""
+	// Nor is one with a case, which has taken longer to make than the run.
+	_, caseErr := os.Stat(s.path(path.Join(f.Example.Dir, harness.CaseFile)))
+	replaceable := s.c.notify == "" && f.Example.Divergence == "" && caseErr != nil
 	dir := path.Join(results.RunsDir, filepath.Base(sum.RunDir))
 	occurrences := f.History.ByNightlyRun[s.Latest().Number]
 	switch {

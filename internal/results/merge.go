@@ -152,6 +152,7 @@ func mergeHistory(f *driver.Finding, other driver.Finding) {
 	if other.IsFixed() {
 		return
 	}
+	f.History.Regressed = other.History.Regressed || (f.History.Regressed && !f.IsFixed())
 	if f.IsFixed() || other.History.Found.Before(f.History.Found) {
 		f.History.Found = other.History.Found
 		f.History.NightlyRun = other.History.NightlyRun
@@ -162,6 +163,7 @@ func mergeHistory(f *driver.Finding, other driver.Finding) {
 	if f.IsFixed() || better {
 		f.Example = other.Example
 		f.History.Fixed = ""
+		f.History.Unsure = other.History.Unsure
 	}
 }
 

@@ -32,9 +32,11 @@ const (
 )
 
 const (
-	// Format is the version of StateFile. Earlier versions cannot be converted, because their groups
-	// mix new failures with known ones.
-	Format = 4
+	// Format is the version of StateFile. Versions before formatWithoutCases cannot be converted, because
+	// their groups mix new failures with known ones.
+	Format = 5
+	// formatWithoutCases is the version in which one passing replay counted as a fix.
+	formatWithoutCases = 4
 	// ShardsMax bounds the number of shards.
 	ShardsMax = 10_000
 	// NightlyRunsMax bounds the history of nightly runs in a shard's state and on the page.
@@ -192,7 +194,7 @@ func decodeShard(text []byte) (*Shard, error) {
 	if err := json.Unmarshal(text, &header); err != nil {
 		return nil, err
 	}
-	if header.Format != Format {
+	if header.Format != Format && header.Format != formatWithoutCases {
 		return nil, fmt.Errorf("unsupported format version %d, want %d", header.Format, Format)
 	}
 	s := &Shard{}
@@ -200,6 +202,14 @@ func decodeShard(text []byte) (*Shard, error) {
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(s); err != nil {
 		return nil, err
+	}
+	if s.Format == formatWithoutCases {
+		s.Format = Format
+		for _, f := range s.Findings {
+			if f != nil && f.Status == harness.StatusNew && f.History.Fixed == "its saved run now passes" {
+				f.History.Fixed = ""
+			}
+		}
 	}
 	return s, s.check()
 }
