@@ -175,6 +175,11 @@ func (r *Prepared) check() error {
 	if err != nil {
 		return err
 	}
+	if result.Verdict == checker.INCONCLUSIVE && r.cfg.Script != nil {
+		// A script may leave a workload without operations. A case that needs one lists that need.
+		result.Verdict = checker.OK
+		result.Reasons = nil
+	}
 	hadClients := r.record.hadClients() // otherwise the only reason is that the system did not start
 	if hadClients {
 		vd.merge(result)

@@ -163,7 +163,7 @@ func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
 	if rec.cfg.Script != nil && vd.worst == checker.FAIL {
 		return // a shrunk run has few operations and faults on purpose
 	}
-	if rec.counts().OK == 0 {
+	if rec.counts().OK == 0 && rec.cfg.Script == nil {
 		vd.markInconclusive(KindNoOperations, nil)
 	}
 	for _, t := range rec.traffic {

@@ -94,15 +94,6 @@ func Happenings(s *harness.Summary) (names []string) {
 	return slices.Compact(names)
 }
 
-// Passes reports whether an attempt has passed all its checks. A script may have no call that can succeed,
-// so the lack of one is left to Lacks.
-func (c *Case) Passes(s *harness.Summary) bool {
-	if s.Verdict == checker.INCONCLUSIVE && s.Kind == harness.KindNoOperations && c.Script != nil {
-		return !slices.ContainsFunc(s.Due, func(d checker.DueCheck) bool { return d.State == checker.Unfinished })
-	}
-	return s.Verdict == checker.OK
-}
-
 // Lacks returns the first of the case's needs that is not among the Happenings of a run, or "".
 func (c *Case) Lacks(happened []string) string {
 	for _, need := range c.Needs {

@@ -55,6 +55,8 @@ type Answer struct {
 	Run *harness.Summary `json:"-"`
 	// isExact is set if Run has the trace of a recorded run, so that the builds behave alike.
 	isExact bool
+	// untested names the other failures of the recorded run, about which the outcome Fixed says nothing.
+	untested []string
 }
 
 // String returns the outcome and its reason.
@@ -121,7 +123,7 @@ func (q *inquiry) take(s *harness.Summary) {
 		if q.other == nil && (isNewFailure(s) || maybeSame) {
 			q.other = s
 		}
-	case !q.Passes(s):
+	case s.Verdict != checker.OK:
 		if s.Verdict == checker.UNKNOWN && !slices.Contains(q.Also, name) {
 			q.undecided++
 		}

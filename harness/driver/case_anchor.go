@@ -26,8 +26,14 @@ const (
 // delivery of a request.
 const nearby = 15 * time.Millisecond
 
-// suspects returns up to n moments that the failure may depend on, the likeliest first. They differ in
-// their states or sites.
+// Of the moments with one state or site, at most occurrencesMax are suspects, and they are at least
+// occurrenceGapMin apart.
+const (
+	occurrencesMax   = 4
+	occurrenceGapMin = 100 * time.Millisecond
+)
+
+// suspects returns up to n moments that the failure may depend on, the likeliest first.
 func (w *witness) suspects(n int) (all []harness.Moment) {
 	s := w.summary
 	// marks holds the times at which the evidence, the faults and the failure took place.
@@ -66,14 +72,22 @@ func (w *witness) suspects(n int) (all []harness.Moment) {
 			all = append(all, m)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b harness.Moment) int { return cmp.Compare(suspicion[b], suspicion[a]) })
-	seen := map[harness.Moment]bool{}
+	bySuspicion := func(a, b harness.Moment) int { return cmp.Compare(suspicion[b], suspicion[a]) }
+	slices.SortStableFunc(all, bySuspicion)
+
+	// The first guess at a state or a site may be the wrong occurrence, but other kinds deserve a turn.
+	chosen := map[harness.Moment][]world.Time{}
 	all = slices.DeleteFunc(all, func(m harness.Moment) bool {
 		kind := harness.Moment{State: m.State, Site: m.Site, Point: m.Point}
-		isRepetition := seen[kind]
-		seen[kind] = true
-		return isRepetition
+		isClose := func(at world.Time) bool { return m.At.Sub(at).Abs() < occurrenceGapMin }
+		if len(chosen[kind]) == occurrencesMax || slices.ContainsFunc(chosen[kind], isClose) {
+			return true
+		}
+		chosen[kind] = append(chosen[kind], m.At)
+		suspicion[m] /= float64(len(chosen[kind]))
+		return false
 	})
+	slices.SortStableFunc(all, bySuspicion)
 	return all[:min(n, len(all))]
 }
 
@@ -221,8 +235,12 @@ func (a anchor) awaitedAfter(t cases.Timeline, earlier []time.Duration) cases.Ti
 		last = earlier[len(earlier)-1]
 	}
 	begin := max(0, last)
-	if t.Script == nil {
-		begin = max(begin, a.at-loadKept).Round(time.Millisecond)
+	switch gap := a.at - begin; {
+	case gap < 2*loadKept:
+	case t.Script == nil:
+		begin = (a.at - loadKept).Round(time.Millisecond)
+	default: // the last fault or call may pass the same site, as a restart does
+		begin = (begin + gap/2).Round(time.Millisecond)
 	}
 	// What has followed a delay must still follow it in an attempt with a faster pace, and the goroutine
 	// needs time to finish its work.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/nemesis"
@@ -282,7 +283,7 @@ func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
 				hasNeeds = true
 			}
 			c.Needs = slices.DeleteFunc(c.Needs, func(need string) bool { return !slices.Contains(happened, need) })
-		case c.Passes(result):
+		case result.Verdict == checker.OK:
 			passed = append(passed, cases.Happenings(result))
 		case !isNewFailure(result) && !slices.Contains(c.Also, result.Signature().Name):
 			c.Also = append(c.Also, result.Signature().Name)

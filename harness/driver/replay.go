@@ -178,7 +178,7 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	if d.recordedCase != nil || (isFailure && (d.hasChanged(recorded) || (d.Wall && hasCase))) {
 		a, err := d.answerReplay(ctx)
 		// Another executable may have the same code, as those of `go test` and `go run` do.
-		if err != nil || !a.isExact || len(d.overrides) > 0 {
+		if err != nil || !a.isExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
 			return d.reportAnswer(ctx, a, err)
 		}
 	}

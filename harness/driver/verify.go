@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -30,6 +31,9 @@ const (
 // failed, that takes one exact replay. Otherwise it performs the attempts of the run's case, which it first
 // makes on the kept build if necessary. Answer.Run is written to the subdirectory ReplayDir.
 //
+// Unlike a replay, it answers for the run's signature: the outcome is not Fixed if the case tests only another
+// failure of the run.
+//
 // It returns a usage error if dir does not hold a failed run, or if its case is damaged.
 func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 	recorded, err := harness.ReadSummary(dir)
@@ -40,6 +44,9 @@ func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 		return Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
 	}
 	a, err := d.answerFor(ctx, dir, recorded)
+	if name := recorded.Signature().Name; a.Outcome == Fixed && slices.Contains(a.untested, name) {
+		return cannotTell("its case tests only another failure of the same run, which is fixed"), err
+	}
 	if a.Run == nil || !isNewFailure(recorded) || isNewFailure(a.Run) {
 		return a, err
 	}
@@ -112,8 +119,27 @@ func (d *Driver) answerFor(ctx context.Context, dir string, recorded *harness.Su
 	case a.Outcome == Fixed && !d.Wall && !d.hasChanged(recorded):
 		a.Outcome = CannotTell
 		a.Reason = "the failure did not recur, but the build is unchanged"
+	case a.Outcome == Fixed:
+		if a.untested = lostInShrinking(dir, recorded); len(a.untested) > 0 {
+			a.Reason += "; the case does not test the run's other failures: " + strings.Join(a.untested, ", ")
+		}
 	}
 	return a, err
+}
+
+// lostInShrinking returns the names of the new failures of the run in dir that its shrunk run lacks. They
+// may be consequences of the main failure, or other bugs.
+func lostInShrinking(dir string, recorded *harness.Summary) (names []string) {
+	shrunk, err := harness.ReadSummary(filepath.Join(dir, harness.ShrunkDir))
+	if err != nil {
+		return nil
+	}
+	for _, f := range recorded.Findings {
+		if f.Status == harness.StatusNew && !f.Follows && !(cases.Failure{Symptom: f.Symptom}).In(shrunk) {
+			names = append(names, f.Name)
+		}
+	}
+	return slices.Compact(names)
 }
 
 // repeatSeed performs a recorded run in simulated time on the build under test. The answer is StillFails if
