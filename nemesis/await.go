@@ -67,8 +67,8 @@ type Clock struct {
 	poll time.Duration
 }
 
-// Lag returns the time for which the clock has been stopped until now.
-func (c *Clock) Lag(now world.Time) time.Duration {
+// lagAt returns the time for which the clock has been stopped until now.
+func (c *Clock) lagAt(now world.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
@@ -81,7 +81,7 @@ func (c *Clock) Lag(now world.Time) time.Duration {
 // if the clock had never stopped. The result is positive until then, and the proc must ask again after
 // it has slept.
 func (c *Clock) Until(due, now world.Time) time.Duration {
-	left := due.Add(c.Lag(now)).Sub(now)
+	left := due.Add(c.lagAt(now)).Sub(now)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped && left > 0 {

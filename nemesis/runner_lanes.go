@@ -100,7 +100,7 @@ func (r *runner) runQueued(p world.Proc, q queuedFault, lane string) {
 // healLater sleeps for the duration of a fault that p has just injected, and then heals it.
 func (r *runner) healLater(p world.Proc, record int) {
 	duration := min(r.records[record].For, max(0, r.deadline().Sub(p.Now())))
-	due := p.Now().Add(duration - r.clock.Lag(p.Now()))
+	due := p.Now().Add(duration - r.clock.lagAt(p.Now()))
 	r.unlocked(func() {
 		p.Sleep(duration)
 		for r.clock.Until(due, p.Now()) > 0 {

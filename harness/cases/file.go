@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"os"
 	"strings"
 	"time"
@@ -134,12 +135,8 @@ func decodeValues(text []byte) (values map[string]any, checksum string, err erro
 	if err := yaml.Unmarshal(text, &values); err != nil {
 		return nil, "", err
 	}
-	covered := map[string]any{}
-	for key, value := range values {
-		if key != "checksum" {
-			covered[key] = value
-		}
-	}
+	covered := maps.Clone(values)
+	delete(covered, "checksum")
 	canonical, err := json.Marshal(covered) // it sorts the keys
 	return values, fmt.Sprintf("crc32-%08x", crc32.ChecksumIEEE(canonical)), err
 }

@@ -113,9 +113,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	}
 	defer w.Close()
 
-	host := newSimulationHost(w, s, p.Nodes)
-	host.cutAt = t.CutAt
-	host.observes = t.Observe
+	host := newSimulationHost(w, s, p.Nodes, t)
 	console, err := s.simulate(ctx, host, p, dir)
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)

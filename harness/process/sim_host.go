@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"ordeal/harness"
 	"ordeal/harness/internal/build"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
@@ -65,8 +66,14 @@ func (h *simulationHost) noteExit(path, status string) {
 
 // newSimulationHost adds the system's nodes to w in ID order, followed by the node of the harness.
 // simproc.IP then gives each node's address by its ID.
-func newSimulationHost(w *simproc.World, s *simulator, nodes int) *simulationHost {
-	h := &simulationHost{simulator: s, world: w, chosenPauses: map[int][]nemesis.GoroutinePause{}}
+func newSimulationHost(w *simproc.World, s *simulator, nodes int, run harness.Config) *simulationHost {
+	h := &simulationHost{
+		simulator:    s,
+		world:        w,
+		cutAt:        run.CutAt,
+		observes:     run.Observe,
+		chosenPauses: map[int][]nemesis.GoroutinePause{},
+	}
 	for _, n := range ExampleNodes(s.Adapter, nodes, s.Settings) {
 		h.nodes = append(h.nodes, w.AddNode(n.Name))
 	}
