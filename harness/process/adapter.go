@@ -98,9 +98,27 @@ type Helper struct {
 	Name string
 	// Role decides which faults select the node.
 	Role nemesis.Role
+	// Service is the name that the nodes of one service share, such as "scheduler". Faults of nodes with
+	// nemesis.RolePD then use this name and those of the nodes, instead of "pd".
+	Service string
 	// RunsServer is set if the helper runs the same executable as the stores, and is therefore
 	// upgraded with them.
 	RunsServer bool
+}
+
+// Coordinator is implemented by an adapter with a service whose nodes have nemesis.RolePD and elect a
+// leader. Faults can then target that leader. At most one service may report a leader.
+type Coordinator interface {
+	// LeadsService reports whether the helper n considers itself the leader of its service, and returns
+	// false with any error. It is polled several times per second, concurrently for all running helpers
+	// with that role, including those of other services.
+	LeadsService(ctx context.Context, n *Node) (bool, error)
+}
+
+// CoordinatorTransfer is implemented by a Coordinator that can transfer the leadership of its service.
+type CoordinatorTransfer interface {
+	// TransferService asks from, the last known leader, to hand its leadership to the helper to.
+	TransferService(ctx context.Context, from, to *Node) error
 }
 
 // Native is implemented by the adapter of a system whose nodes exchange the messages of package

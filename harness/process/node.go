@@ -19,6 +19,8 @@ type Node struct {
 	Name string
 	// Role is nemesis.RoleStore, except for helpers.
 	Role nemesis.Role
+	// Service is Helper.Service, and "" for a store.
+	Service string
 	// Dir is the absolute path of the node's data directory.
 	Dir string
 	// All lists the cluster's initial nodes in ID order, including this one.

@@ -261,6 +261,7 @@ func (s *System) planNodes(dir string) []*Node {
 	if h, ok := s.cfg.Adapter.(Helpers); ok {
 		for _, helper := range h.Helpers(s.cfg.Nodes) {
 			add(helper.Name, helper.Role, helper.RunsServer)
+			all[len(all)-1].Service = helper.Service
 		}
 	}
 	for _, n := range all {
