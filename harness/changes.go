@@ -12,6 +12,7 @@ const (
 	ConfChange     = "conf change"
 	Split          = "split"
 	Merge          = "merge"
+	Move           = "move"
 )
 
 // changeByFamily maps the fault families that request a change to the kind of that change.
@@ -25,6 +26,7 @@ var changeByFamily = map[string]string{
 	"split":           Split,
 	"batch-split":     Split,
 	"merge":           Merge,
+	"move":            Move,
 }
 
 // changesByFaults counts the changes that faults have requested and then observed. A kind has an

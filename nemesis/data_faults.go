@@ -124,7 +124,7 @@ func (f damageFile) apply(p world.Proc, t Target) (Evidence, error) {
 	what, err := capability[DataFaults](t).InjectDataFault(n, f.How, f.Choice)
 	err = wrapf(err, "damage %s", nameOf(t, n))
 	if what == "" {
-		return withoutEffect("%s was restarted, but has no eligible file", nameOf(t, n)), err
+		return withoutEffect("%s was restarted, but has no eligible file", nameOf(t, n)).onlyIf(err == nil), err
 	}
 	return withEffect("%s: %s", nameOf(t, n), what), err
 }

@@ -70,8 +70,8 @@ const transferCutDuration = 400 * time.Millisecond
 // apply requests the transfer and waits briefly for the new leader.
 func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectPDLeader(t)
-	others := nonEmpty(upOnly(t, without(pdsOf(t), []world.NodeID{before})),
-		"the placement driver has no other running member")
+	isPeer := func(n world.NodeID) bool { return n != before && serviceOf(t, n) == serviceOf(t, before) }
+	others := nonEmpty(upOnly(t, filter(pdsOf(t), isPeer)), "the placement driver has no other running member")
 	to := chooseNode(t, "To", others, f.To)
 	if f.DropRequest {
 		return transferWithDroppedRequest(p, t, before, to)
@@ -79,7 +79,7 @@ func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
 	err := transferPD(p, t, before, to)
 	now := pdLeader(t)
 	for poll := 0; err == nil && poll < settlePolls && (now == before || now == 0); poll++ {
-		p.Sleep(settleInterval)
+		p.Sleep(timeScaleOf(t).scale(settleInterval))
 		now = pdLeader(t)
 	}
 	from := pdNames(t, []world.NodeID{before})
@@ -91,7 +91,8 @@ func (f transferPDFault) apply(p world.Proc, t Target) (Evidence, error) {
 
 // transferPD requests the transfer, and does not wait for it. from appears only in the error.
 func transferPD(p world.Proc, t Target, from, to world.NodeID) error {
-	return wrapf(capability[PDMembers](t).TransferPD(p, to), "transfer pd from node %d to node %d", from, to)
+	return wrapf(capability[PDMembers](t).TransferPD(p, to), "transfer the leadership from %s to %s",
+		pdNames(t, []world.NodeID{from}), pdNames(t, []world.NodeID{to}))
 }
 
 // transferWithDroppedRequest cuts the link from the leader to the transferee during a transfer. The

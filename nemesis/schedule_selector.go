@@ -76,6 +76,9 @@ func (sel Selector) selectsPD() bool {
 
 // needs returns the capabilities required to resolve the selector.
 func (sel Selector) needs() []requirement {
+	if sel.Kind == SelectPDLeader {
+		return []requirement{needPD, needPDLeader}
+	}
 	if sel.selectsPD() {
 		return []requirement{needPD}
 	}
@@ -160,8 +163,12 @@ func (sel Selector) names(t Target, nodes []world.NodeID) string {
 	return formatNodes(t, nodes)
 }
 
-// pdNames formats members by position, as in "pd1 pd2", or returns "pd" for all of them.
+// pdNames formats members by position, as in "pd1 pd2", or returns "pd" for all of them. The members of
+// a named service keep their own names.
 func pdNames(t Target, nodes []world.NodeID) string {
+	if pdService(t) != "" {
+		return formatNodes(t, nodes)
+	}
 	all := pdsOf(t)
 	if len(nodes) == len(all) {
 		return "pd"
@@ -210,11 +217,9 @@ func selectRegionWithLeader(t Target, k uint64) Region {
 	return r
 }
 
-// regionWithLeader returns the first region, starting at the k-th, whose leader is known and up.
+// regionWithLeader returns the first of regionsFrom whose leader is known and up.
 func regionWithLeader(t Target, k uint64) (Region, bool) {
-	regions := regionsOf(t)
-	for i := range regions {
-		r := nth(regions, k+uint64(i))
+	for _, r := range regionsFrom(t, k) {
 		if r.Leader != 0 && t.Up(r.Leader) {
 			return r, true
 		}

@@ -49,7 +49,8 @@ var (
 	needDecommissions = requirementOf[Decommissions]("store decommissioning")
 	needHealth        = requirementOf[Health]("consistency checks")
 	needDiskDamage    = requirementOf[DiskDamage]("disk corruption and loss")
-	needPDMembers     = requirementOf[PDMembers]("PD leader detection")
+	needPDLeader      = requirementOf[PDLeaders]("PD leader detection")
+	needPDMembers     = requirementOf[PDMembers]("PD leader transfers")
 	needPDFaults      = requirementOf[PDFaults]("faults of PD's disks, members and messages")
 	needPDOperators   = requirementOf[PDOperators]("PD operators and leader eviction")
 	needOtherClusters = requirementOf[OtherClusters]("messages from another cluster")
@@ -70,6 +71,10 @@ var (
 	needClockJumps = requirement{
 		description: "clock jumps",
 		supportedBy: func(t Target) bool { return has[Clocks](t) || has[WallClocks](t) },
+	}
+	needReplicaMoves = requirement{
+		description: "moves of replicas",
+		supportedBy: func(t Target) bool { return has[JointMembers](t) || has[ReplicaMoves](t) },
 	}
 	needPD = requirement{
 		description: "PD faults",

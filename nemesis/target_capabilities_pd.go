@@ -2,10 +2,15 @@ package nemesis
 
 import "ordeal/world"
 
-// PDMembers is implemented by targets that can identify and transfer PD's leader.
-type PDMembers interface {
+// PDLeaders is implemented by targets that can identify PD's leader.
+type PDLeaders interface {
 	// PDLeader returns the node of PD's leader, or 0 if it is unknown.
 	PDLeader() world.NodeID
+}
+
+// PDMembers is implemented by targets that can also transfer PD's leadership.
+type PDMembers interface {
+	PDLeaders
 	// TransferPD requests a transfer of PD's leadership to another member.
 	TransferPD(p world.Proc, to world.NodeID) error
 }

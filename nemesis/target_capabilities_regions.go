@@ -45,6 +45,9 @@ type Region struct {
 	Joint bool
 	// ExplicitLeave is true if the region stays in that configuration until LeaveJoint is called.
 	ExplicitLeave bool
+	// Idle is true if clients are known not to use the region's keys at present. Faults prefer other
+	// regions.
+	Idle bool
 }
 
 // Peer is one replica of a region.
@@ -80,6 +83,12 @@ type JointMembers interface {
 	ChangePeers(p world.Proc, region uint64, changes []PeerChange, explicitLeave bool) error
 	// LeaveJoint takes the region out of its joint configuration.
 	LeaveJoint(p world.Proc, region uint64) error
+}
+
+// ReplicaMoves is implemented by targets that can move a replica, but have no [JointMembers].
+type ReplicaMoves interface {
+	// MoveReplica moves the region's replica from one store to another that has none.
+	MoveReplica(p world.Proc, region uint64, from, to world.NodeID) error
 }
 
 // Splits is implemented by targets that can split regions.

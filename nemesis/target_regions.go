@@ -11,11 +11,25 @@ import (
 // region may split, merge or move during any call that blocks. A fault therefore resolves its index
 // once, and refers to the region by ID from then on.
 
-// regionAt returns the k-th region by start key, wrapping around, or the zero Region if there is
-// none.
+// regionsFrom returns the regions in the order in which a fault with the index k tries them. It starts at
+// the k-th by start key and wraps around, but idle regions come last.
+func regionsFrom(t Target, k uint64) []Region {
+	regions := regionsOf(t)
+	var busy, idle []Region
+	for i := range regions {
+		if r := nth(regions, k+uint64(i)); r.Idle {
+			idle = append(idle, r)
+		} else {
+			busy = append(busy, r)
+		}
+	}
+	return append(busy, idle...)
+}
+
+// regionAt returns the first of regionsFrom, or the zero Region if there is none.
 func regionAt(t Target, k uint64) Region {
-	if regions := regionsOf(t); len(regions) > 0 {
-		return nth(regions, k)
+	if regions := regionsFrom(t, k); len(regions) > 0 {
+		return regions[0]
 	}
 	return Region{}
 }

@@ -66,7 +66,7 @@ func regionsOf(t Target) []Region {
 	return []Region{whole}
 }
 
-func pdLeader(t Target) world.NodeID { return callOptional(t, PDMembers.PDLeader) }
+func pdLeader(t Target) world.NodeID { return callOptional(t, PDLeaders.PDLeader) }
 
 func healNetwork(t Target) {
 	if l, ok := As[Links](t); ok {

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"fmt"
 	"time"
 
 	"ordeal/internal/phrase"
@@ -51,8 +52,12 @@ func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evi
 		return withoutEffect("leadership of %s did not move from %s",
 			phrase.Region(before.ID), nameOf(t, before.Leader)), err
 	}
-	return withEffect("leadership of %s moved from %s to %s (term %d to %d)",
-		phrase.Region(before.ID), nameOf(t, before.Leader), nameOf(t, now.Leader), before.Term, now.Term), err
+	e := withEffect("leadership of %s moved from %s to %s",
+		phrase.Region(before.ID), nameOf(t, before.Leader), nameOf(t, now.Leader))
+	if now.Term != 0 {
+		e.Text += fmt.Sprintf(" (term %d to %d)", before.Term, now.Term)
+	}
+	return e, err
 }
 
 func randomTransferLeader(g *generator) Fault {

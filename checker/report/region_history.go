@@ -91,7 +91,10 @@ func describeOrigin(r Range, earlier []Range) string {
 func elections(d *Data, focus Focus) []checker.Event {
 	inLineage := func(l Leader) bool { return l.Store != 0 && focus.hasRegion(l.Region, instant(l.From)) }
 	return xslices.Select(d.Leaders, inLineage, func(l Leader) checker.Event {
-		text := fmt.Sprintf("%s becomes the leader of region %d in term %d", d.nodeName(l.Store), l.Region, l.Term)
+		text := fmt.Sprintf("%s becomes the leader of region %d", d.nodeName(l.Store), l.Region)
+		if l.Term != 0 {
+			text += fmt.Sprintf(" in term %d", l.Term)
+		}
 		return checker.Event{At: l.From, Text: text}
 	})
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // changeKinds lists the keys of Tally.Changes in the order in which they are printed.
-var changeKinds = []string{harness.LeaderTransfer, harness.ConfChange, harness.Split, harness.Merge}
+var changeKinds = []string{harness.LeaderTransfer, harness.ConfChange, harness.Split, harness.Merge, harness.Move}
 
 // describeTally returns the lines that state what the runs have tested, followed by the warnings.
 func (d *Driver) describeTally(t *Tally) (lines []string) {

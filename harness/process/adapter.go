@@ -184,6 +184,6 @@ const Server = ""
 
 // As returns the adapter's implementation of the optional interface I. An adapter whose features
 // depend on its configuration can provide Setup, LeaderReporter, Transfer, Members, Maintenance,
-// Generated, Views and harness.Isolated through a method Unwrap() []any. Its own methods take
-// precedence.
+// Shards, Coordinator, CoordinatorTransfer, Generated, Views and harness.Isolated through a method
+// Unwrap() []any. Its own methods take precedence.
 func As[I any](a Adapter) (I, bool) { return nemesis.As[I](nemesis.With(nil, a)) }

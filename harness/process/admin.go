@@ -15,7 +15,10 @@ import (
 // provide.
 func (s *System) adapterCapabilities() (parts []any) {
 	a := s.cfg.Adapter
-	if s.leaders != nil {
+	parts = s.coordinatorCapabilities()
+	if s.shards != nil {
+		parts = append(parts, s.shards.capabilities()...)
+	} else if s.leaders != nil {
 		parts = append(parts, s.leaders)
 		if t, ok := As[Transfer](a); ok {
 			parts = append(parts, leaderTransferer{sys: s, adapter: t})

@@ -12,6 +12,7 @@
 //   - The start of a cluster: [Helpers], [Setup] and [Ready].
 //   - The command line: [Flags], [Tuner] and [Builder].
 //   - Faults: [LeaderReporter], [Transfer], [Members] and [Maintenance].
+//   - Sharded systems: [Shards], [Coordinator] and [CoordinatorTransfer].
 //   - Checks and their results: [Generated], [Views] and [Documenter].
 //
 // # Real and simulated time

@@ -118,7 +118,9 @@ func (s *System) failure(o harness.Observation) Failure {
 		Nodes:       s.cfg.Nodes,
 		losses:      s.lossesBetween(o.Since, o.Seen),
 	}
-	if s.leaders != nil {
+	if s.shards != nil {
+		f.leaders = s.shards.pastLeaders()
+	} else if s.leaders != nil {
 		f.leaders = s.leaders.history
 	}
 	for _, m := range s.nodes {

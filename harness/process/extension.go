@@ -29,6 +29,9 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 
 // checks returns the checks that the adapter supports.
 func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.Check) {
+	if s.shards != nil {
+		all = s.shards.checks(run)
+	}
 	if s.operations.generator != nil {
 		audit := func() error {
 			err := run.Await("audit", quietTimeout, func(world.Proc) error { return s.operations.end() })

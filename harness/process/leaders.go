@@ -13,13 +13,16 @@ import (
 // leaderTracker tracks the leader by polling. Faults need the current leader immediately, and
 // reports need the history of leaders.
 type leaderTracker struct {
-	adapter LeaderReporter
-	// nodes is indexed by ID-1.
+	// leads reports whether a node claims to be the leader.
+	leads func(context.Context, *Node) (bool, error)
+	// nodes lists the candidates.
 	nodes []*machine
 	// now returns the time of the run, on the scale of its history.
 	now func() world.Time
-	// stop ends the polling.
-	stop func()
+	// stopPolling ends the polling.
+	stopPolling func()
+	// publish is called with the result of each poll.
+	publish func(leader int)
 
 	// current is the ID of the leader, or 0 if none is known.
 	current atomic.Int64
@@ -38,20 +41,38 @@ const leaderTimeout = time.Second
 // leaderWaitInterval is the interval at which such a fault checks the result of the latest poll.
 const leaderWaitInterval = leaderPollInterval / 4
 
-// watchLeaders starts polling. It returns nil if the adapter does not implement Leads.
-func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaderTracker {
-	reporter, ok := As[LeaderReporter](a)
-	if !ok {
-		return nil
+// watchLeaders starts polling for the leader of the system and that of its coordinator, if the adapter
+// can report them.
+func (s *System) watchLeaders(now func() world.Time) {
+	if reporter, ok := As[LeaderReporter](s.cfg.Adapter); ok {
+		s.leaders = startLeaderTracker(reporter.Leads, s.nodes, now, func(leader int) {
+			for _, m := range s.nodes {
+				m.member.leads.Store(m.ID == leader)
+			}
+		})
 	}
-	l := &leaderTracker{adapter: reporter, nodes: nodes, now: now}
-	l.stop = startBackground(context.Background(), func(ctx context.Context) {
+	s.watchCoordinator(now)
+}
+
+// startLeaderTracker starts polling the nodes.
+func startLeaderTracker(
+	leads func(context.Context, *Node) (bool, error), nodes []*machine, now func() world.Time, publish func(int),
+) *leaderTracker {
+	l := &leaderTracker{leads: leads, nodes: nodes, now: now, publish: publish}
+	l.stopPolling = startBackground(context.Background(), func(ctx context.Context) {
 		l.poll()
 		for Sleep(ctx, leaderPollInterval) {
 			l.poll()
 		}
 	})
 	return l
+}
+
+// stop ends the polling. l may be nil.
+func (l *leaderTracker) stop() {
+	if l != nil {
+		l.stopPolling()
+	}
 }
 
 // poll polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
@@ -62,7 +83,7 @@ func (l *leaderTracker) poll() {
 	isLeader := make([]bool, len(l.nodes))
 	_ = eachConcurrently(l.nodes, func(m *machine) (err error) { // a failing node is not the leader
 		if m.isUp() {
-			isLeader[m.ID-1], err = queryNode(l.adapter.Leads, m.Node)
+			isLeader[slices.Index(l.nodes, m)], err = queryNode(l.leads, m.Node)
 		}
 		return err
 	})
@@ -74,9 +95,7 @@ func (l *leaderTracker) poll() {
 			leader = m.ID
 		}
 	}
-	for _, m := range l.nodes {
-		m.member.leads.Store(m.ID == leader)
-	}
+	l.publish(leader)
 	l.current.Store(int64(leader))
 	l.record(leader, isLeader)
 }
@@ -113,9 +132,11 @@ func (l *leaderTracker) Leader() world.NodeID {
 // group.
 const singleRegion = 1
 
-// AddToReport implements harness.Reporter. It adds the leaders, the logs and the actions.
+// AddToReport implements harness.Reporter. It adds the regions, the leaders, the logs and the actions.
 func (s *System) AddToReport(page *report.Data) {
-	if s.leaders != nil {
+	if s.shards != nil {
+		s.shards.addToReport(page)
+	} else if s.leaders != nil {
 		page.Ranges = []report.Range{{Region: singleRegion, To: report.Open}}
 		page.Leaders = s.leaders.history
 	}

@@ -79,6 +79,9 @@ func (d *dataFaults) InjectDataFault(
 	m := d.sys.node(id)
 	m.repairMu.Lock()
 	defer m.repairMu.Unlock()
+	if err := d.sys.shards.checkReplicasIntact(); err != nil {
+		return "", err
+	}
 	switch f {
 	case nemesis.LoseDisk:
 		m.lost.Store(true)

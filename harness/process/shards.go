@@ -33,10 +33,12 @@ type Sharding struct {
 	// SlotOf returns the slot of a key. It is nil if Slots is 0, or if the hash function is unknown.
 	SlotOf func(key string) int
 	// Replicas is the number of replicas that each shard of a healthy cluster has, or 0 if that varies.
+	// Any other value is a claim that the system, or RepairShards, restores this number after the faults.
 	Replicas int
 	// Roles lists the changes that ChangeShard can make.
 	Roles []ShardRole
-	// MoveSteps names the steps of a move, in order. It is empty if a move takes one call.
+	// MoveSteps names the steps of a move, in order. It is empty if a move takes one call. A step is
+	// retried after an error, and must be idempotent.
 	MoveSteps []string
 }
 
@@ -86,10 +88,13 @@ type Shards interface {
 	// Sharding returns facts that do not change during a run.
 	Sharding() Sharding
 	// ListShards returns all shards, in any order, as the store n or its coordinator knows them. It is
-	// polled several times per second. An error that wraps ErrMalformedShards is a mistake in the setup.
+	// polled up to several times per second, concurrently for all running stores. The result may be stale,
+	// and must not be modified later. An error that wraps ErrMalformedShards is a mistake in the
+	// setup.
 	ListShards(ctx context.Context, n *Node) ([]Shard, error)
 	// ChangeShard requests a change, and need not wait until it has taken effect. Only one change of a shard
-	// is in progress at a time. Faults are active meanwhile, so an error does not fail the run.
+	// is in progress at a time. Faults are active meanwhile, so an error does not fail the run. An error should
+	// wrap workloads.ErrNoEffect if the request can never take effect.
 	ChangeShard(ctx context.Context, c ShardChange) error
 }
 

@@ -116,7 +116,9 @@ func (s *states) Triggers() []nemesis.TriggerState {
 	if _, ok := As[Generated](a); ok {
 		all = append(all, nemesis.TriggerState{State: stateOperation})
 	}
-	if _, ok := As[Transfer](a); ok {
+	if sharded, ok := As[Shards](a); ok {
+		all = append(all, shardTriggers(sharded.Sharding())...)
+	} else if _, ok := As[Transfer](a); ok {
 		all = append(all, nemesis.TriggerState{State: stateTransfer, By: "transfer-leader"})
 	}
 	if _, ok := As[Members](a); ok {

@@ -65,6 +65,10 @@ type System struct {
 	links *links
 	// leaders is nil unless the adapter implements LeaderReporter.
 	leaders *leaderTracker
+	// shards is nil unless the adapter implements Shards.
+	shards *shardTracker
+	// coordinator is nil unless the adapter implements Coordinator.
+	coordinator *leaderTracker
 	// ready is set once all nodes have served for the first time. Faults do not clear it.
 	ready atomic.Bool
 	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
@@ -162,6 +166,8 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.net = nil
 	s.nodes = nil
 	s.leaders = nil
+	s.shards = nil
+	s.coordinator = nil
 	s.operations = newOperations(s, harness.WorkloadSeed(testbed.Seed, testbed.Workload.Name))
 	s.findings = &findings{now: testbed.Now}
 
@@ -200,10 +206,13 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		n.Reach(s.nodes[0].All, testbed)
 	}
 
+	if s.shards, err = newShardTracker(s, testbed.Now); err != nil {
+		return harness.Usagef("%w", err)
+	}
 	if err := s.startNodes(); err != nil {
 		return err
 	}
-	s.leaders = watchLeaders(s.cfg.Adapter, s.nodes, testbed.Now)
+	s.watchLeaders(testbed.Now)
 	s.completeReplacements()
 	return nil
 }
@@ -310,6 +319,9 @@ func (s *System) Ready(world.Proc) error {
 		return harness.Permanent(err)
 	}
 	err := s.checkAllServing()
+	if err == nil && s.shards != nil && !s.ready.Load() {
+		err = s.shards.checkReady()
+	}
 	s.notReady.Store(&err)
 	if err == nil {
 		wasReady := s.ready.Swap(true)
@@ -411,9 +423,9 @@ func (s *System) services() []*machine { return s.nodes[s.cfg.Nodes:] }
 // Stop implements harness.Stopper. It kills all nodes.
 func (s *System) Stop() error {
 	var errs []error
-	if s.leaders != nil {
-		s.leaders.stop()
-	}
+	s.leaders.stop()
+	s.coordinator.stop()
+	s.shards.stop()
 	// Background faults end first, so that they do not act on nodes that are being retired.
 	s.operations.close()
 	s.clients.stop()

@@ -24,7 +24,7 @@ const clientsNode world.NodeID = network.Clients
 // Nodes implements nemesis.Target.
 func (s *System) Nodes() (all []nemesis.Node) {
 	for _, m := range s.nodes {
-		all = append(all, nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role})
+		all = append(all, nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role, Service: m.Service})
 	}
 	return append(all, nemesis.Node{ID: clientsNode, Name: "clients", Role: nemesis.RoleClient})
 }

@@ -281,7 +281,7 @@ func (c *targetedCrashes) leads(m *machine) bool {
 		isLed := func(r nemesis.Region) bool { return r.Leader == world.NodeID(m.ID) }
 		return slices.ContainsFunc(regions.Regions(), isLed)
 	}
-	leads, err := queryNode(c.sys.leaders.adapter.Leads, m.Node)
+	leads, err := queryNode(c.sys.leaders.leads, m.Node)
 	return err == nil && leads
 }
 

@@ -1,0 +1,147 @@
+package nemesis
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/internal/phrase"
+	"ordeal/world"
+)
+
+// Moves is implemented by targets that move hash slots between regions, or that move replicas in several
+// steps. At most one move is in progress.
+type Moves interface {
+	// MovesSlots reports whether a move takes a slot to another region. Otherwise it takes a replica to
+	// another store.
+	MovesSlots() bool
+	// BeginMove reserves the regions of m until its last step has succeeded, and returns m with Subject
+	// and Steps. pick selects the slot among those that clients use, modulo their number.
+	BeginMove(p world.Proc, m Move, pick uint64) (Move, error)
+	// UnfinishedMove returns the move that is in progress, with its remaining steps.
+	UnfinishedMove() (m Move, ok bool)
+	// ContinueMove performs the next step of that move. After an error, the same step is next.
+	ContinueMove() error
+	// EndMove waits a bounded time until the regions show the result of a move whose steps have all
+	// succeeded, and reports whether they do. It gives up a move that has certainly changed nothing.
+	EndMove(p world.Proc) (moved bool)
+}
+
+// Move describes a move of a slot or a replica.
+type Move struct {
+	// Region loses the slot to Other. Other is 0 if a replica moves.
+	Region, Other uint64
+	// From and To are the leaders of the two regions, or the stores that lose and gain the replica.
+	From, To world.NodeID
+	// Subject names the slot or the replica, as in `slot 866 (key "k12")`.
+	Subject string
+	// Steps names the steps that remain, in order.
+	Steps []string
+}
+
+var needMoves = processOnly(requirementOf[Moves]("moves of slots, or moves in steps"))
+
+var moves = Family{
+	Name:      "move",
+	About:     "a hash slot or a replica moves in steps, with requests and faults between them",
+	weight:    8,
+	busy:      150 * time.Millisecond,
+	storesMin: 2,
+	traits:    changesReplicas,
+	needs:     []requirement{needRegions, needMoves},
+	generate:  randomMove,
+	forms: []form{{
+		text:      "move region({Region}) pick({Pick}) to({To}) hold({Hold:1ns..1h})",
+		prototype: moveFault{},
+		about: "moves a slot that clients use to another region, or a replica to another store, and waits " +
+			"for TIME between the steps. If an earlier move is unfinished, it resumes that one instead",
+		step: "moves [{Pick} from ]{Region} to {To}, and waits for {Hold} between the steps",
+	}},
+}
+
+// moveFault moves a slot or a replica. It stays at each intermediate state for a while, because clients
+// and other faults would otherwise rarely meet that state.
+type moveFault struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// Pick is an index into the region's slots that clients use, or into its voters.
+	Pick uint64
+	// To is an index into the other regions that have a running leader, or into the spare stores.
+	To uint64
+	// Hold is the time between two steps.
+	Hold time.Duration
+}
+
+// apply performs the steps in order, and stops at one that keeps failing. The next move then resumes
+// there, because a second move of a region that is half moved would be an operator's error.
+func (f moveFault) apply(p world.Proc, t Target) (e Evidence, err error) {
+	mover := capability[Moves](t)
+	m, resumed := mover.UnfinishedMove()
+	if resumed {
+		e = withoutEffect("resumed an unfinished move")
+	} else if m, err = mover.BeginMove(p, f.choose(t), f.Pick); err != nil {
+		skipf("%v", err)
+	}
+	m.note(t)
+
+	for i, step := range m.Steps {
+		if i > 0 {
+			p.Sleep(f.Hold)
+		}
+		if err := retryChange(p, mover.ContinueMove); err != nil {
+			mover.EndMove(p)
+			stopped := withoutEffect("the move of %s stopped at the step %s", m.describe(t), step)
+			stopped.TookEffect = i > 0
+			return e.merge(stopped), err
+		}
+	}
+	if mover.EndMove(p) {
+		return e.merge(withEffect("moved %s", m.describe(t))), nil
+	}
+	unconfirmed := withoutEffect("requested the move of %s, which the regions do not show yet", m.describe(t))
+	unconfirmed.TookEffect = len(m.Steps) > 1
+	return e.merge(unconfirmed), nil
+}
+
+// choose selects the regions and the stores of a new move.
+func (f moveFault) choose(t Target) Move {
+	r := selectRegionWithLeader(t, f.Region)
+	if !capability[Moves](t).MovesSlots() {
+		from, to := selectReplicaMove(t, r, f.Pick, f.To)
+		return Move{Region: r.ID, From: from, To: to}
+	}
+	others := filter(regionsOf(t), func(o Region) bool { return o.ID != r.ID && o.Leader != 0 && t.Up(o.Leader) })
+	if len(others) == 0 {
+		skipf("no region other than %d has a running leader", r.ID)
+	}
+	other := nth(others, f.To)
+	return Move{Region: r.ID, Other: other.ID, From: r.Leader, To: other.Leader}
+}
+
+// note records the move for the fault's description.
+func (m Move) note(t Target) {
+	noteRegion(t, Region{ID: m.Region})
+	note(t, "Pick", m.Subject)
+	if m.Other == 0 {
+		note(t, "To", nameOf(t, m.To))
+		return
+	}
+	note(t, "To", fmt.Sprintf("region %d", m.Other))
+}
+
+// describe names the subject, the source and the destination of the move.
+func (m Move) describe(t Target) phrase.Text {
+	if m.Other == 0 {
+		return phrase.Format("the replica of %s from %s to %s",
+			phrase.Region(m.Region), nameOf(t, m.From), nameOf(t, m.To))
+	}
+	return phrase.Format("%s from %s on %s to %s on %s",
+		m.Subject, phrase.Region(m.Region), nameOf(t, m.From), phrase.Region(m.Other), nameOf(t, m.To))
+}
+
+// randomMove holds each step for up to an election time. Short holds suffice for requests, and long ones
+// let a failover happen between two steps.
+func randomMove(g *generator) Fault {
+	shortest, _ := g.electionRange()
+	hold := g.logUniform(shortest, g.election())
+	return moveFault{Region: g.region(), Pick: g.ordinal(), To: g.ordinal(), Hold: hold}
+}
