@@ -23,6 +23,7 @@ var changeByFamily = map[string]string{
 	"learner":         ConfChange,
 	"replace":         ConfChange,
 	"replace-member":  ConfChange,
+	"resize":          ConfChange,
 	"split":           Split,
 	"batch-split":     Split,
 	"merge":           Merge,

@@ -39,6 +39,9 @@ const (
 // replacement is what a server needs for the replacement of a member.
 const replacement = "a `remove` operation"
 
+// replicaChanges is what a server needs for conf changes.
+const replicaChanges = "the operations `add-replica` and `remove-replica`"
+
 // serverNeeds maps the description of each capability to what a server needs to have it.
 func serverNeeds() map[string]string {
 	needs := map[string]string{
@@ -46,6 +49,15 @@ func serverNeeds() map[string]string {
 		needTransfers.String():          "a `transfer` operation",
 		needAdminCommands.String():      "a `maintenance` operation",
 		needMemberReplacements.String(): replacement,
+		needRegions.String():            "the key `shards`",
+		needMembers.String():            replicaChanges,
+		needReplicaMoves.String():       replicaChanges + ", or a `move` of one call",
+		needSplits.String():             "a `split` operation",
+		needMerges.String():             "a `merge` operation",
+		needMoves.String():              "a `move` operation",
+		needResizes.String():            "the key `spares`",
+		needPD.String():                 "a coordinator under `services`",
+		needPDMembers.String():          "its keys `leader` and `transfer`",
 		needFailpoints.String():         "failpoints",
 		needUpgrades.String():           "`-upgrade-to`",
 		needRollbacks.String():          "the key `rollback`",
@@ -61,9 +73,8 @@ func serverNeeds() map[string]string {
 		needs[c.String()] = always
 	}
 	for _, c := range []requirement{
-		needClocks, needHeldMessages, needRegions, needMembers, needJointMembers, needSplits, needBatchSplits,
-		needMerges, needDecommissions, needHealth, needDiskDamage, needPD, needPDMembers, needPDFaults,
-		needPDOperators, needOtherClusters, needClientCalls, needDisasters,
+		needClocks, needHeldMessages, needJointMembers, needBatchSplits, needDecommissions, needHealth,
+		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
 	} {
 		needs[c.String()] = storeOnly
 	}

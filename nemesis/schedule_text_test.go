@@ -145,7 +145,7 @@ func anyFault(t *rapid.T) Fault {
 		end := learnerEnd(rapid.IntRange(int(learnerStays), int(learnerDemoted)).Draw(t, "end"))
 		return learnerFault{Region: n("region"), On: n("on"), End: end}
 	case 9:
-		return replaceFault{Region: n("region"), From: n("from"), To: n("to"), Joint: rapid.Bool().Draw(t, "joint")}
+		return replaceFault{Region: n("region"), From: n("from"), To: n("to"), Joint: jointSwap(rapid.Bool().Draw(t, "joint"))}
 	case 10:
 		return batchSplit{Region: n("region"), Keys: n("keys"), Right: rapid.Bool().Draw(t, "right")}
 	case 11:
@@ -453,7 +453,7 @@ func TestParseFamilies(t *testing.T) {
 	require.Equal(t, "kill", some[0].Name)
 	require.Equal(t, "split", some[1].Name)
 	_, err = ParseFamilies("kill,fire")
-	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster`)
+	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster,move,resize`)
 	_, err = ParseFamilies("")
 	require.ErrorContains(t, err, `unknown nemesis "": want all`)
 	_, err = ParseFamilies("kill,all")

@@ -139,10 +139,11 @@ type Native interface {
 // gateway.
 //
 // The fault that replaces a member requires at least three stores. Members also lets Ordeal repair
-// a node that has lost its disk.
+// a node that has lost its disk, and resize a cluster with Traits.Spares.
 type Members interface {
 	// Remove permanently removes n from the cluster. n may be down. Remove is retried after an
-	// error, and must succeed if an earlier attempt took effect.
+	// error, and must succeed if an earlier attempt took effect. In a sharded system, it must not succeed
+	// while n has the only copy of any data.
 	Remove(ctx context.Context, gateway, n *Node) error
 	// Add adds n as a new member. The node is then started with an empty directory and n.Joins set.
 	// Add is retried after an error and must be idempotent, because a duplicate member for the same

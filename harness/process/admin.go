@@ -24,6 +24,9 @@ func (s *System) adapterCapabilities() (parts []any) {
 			parts = append(parts, leaderTransferer{sys: s, adapter: t})
 		}
 	}
+	if s.resizer != nil {
+		parts = append(parts, s.resizer)
+	}
 	if m, ok := As[Maintenance](a); ok {
 		parts = append(parts, adminCommander{sys: s, Maintenance: m})
 	}
@@ -117,19 +120,8 @@ const memberChangeTimeout = 3 * time.Second
 // replace removes a node from the cluster, wipes it, adds it as a new member and starts it. After
 // an error, the next call resumes. m.repairMu must be held.
 func (s *System) replace(m *machine) error {
-	_, admits := As[Admitter](s.cfg.Adapter)
-	if !m.removed.Load() {
-		m.replaced.Store(true)
-		m.setCause(&m.removal, "member removal")
-		s.rollout.noteRemoval(m)
-		if err := s.changeMembers(Members.Remove, m); err != nil {
-			if admits && !errors.Is(err, workloads.ErrNoEffect) {
-				m.member.leaving.Store(true)
-			}
-			return fmt.Errorf("remove %s: %w", m.Name, err)
-		}
-		m.removed.Store(true)
-		m.member.removals.Add(1)
+	if err := s.removeMember(m); err != nil {
+		return err
 	}
 
 	// The node stays down after the wipe, because m.removed prevents starts until it has rejoined.
@@ -142,10 +134,31 @@ func (s *System) replace(m *machine) error {
 
 	m.undo = nil // the damaged files are gone
 	m.attempts = 0
+	_, admits := As[Admitter](s.cfg.Adapter)
 	m.member.joining.Store(admits)
+	m.member.absent.Store(false)
 	m.member.leaving.Store(false)
 	m.rejoined()
 	return m.start()
+}
+
+// removeMember removes a node from the cluster, unless that has been done. m.repairMu must be held.
+func (s *System) removeMember(m *machine) error {
+	if m.removed.Load() {
+		return nil
+	}
+	m.replaced.Store(true)
+	m.setCause(&m.removal, "member removal")
+	s.rollout.noteRemoval(m)
+	if err := s.changeMembers(Members.Remove, m); err != nil {
+		if _, admits := As[Admitter](s.cfg.Adapter); admits && !errors.Is(err, workloads.ErrNoEffect) {
+			m.member.leaving.Store(true)
+		}
+		return fmt.Errorf("remove %s: %w", m.Name, err)
+	}
+	m.removed.Store(true)
+	m.member.removals.Add(1)
+	return nil
 }
 
 // changeMembers adds or removes m through another store that is serving.

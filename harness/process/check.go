@@ -88,6 +88,9 @@ func (s *System) CheckSetup(step nemesis.Step) (warnings []string, err error) {
 // run performs the steps of the check, up to the first error.
 func (c *setupCheck) run() error {
 	s := c.sys
+	if err := s.resizer.addSpares(); err != nil {
+		return err
+	}
 	if !c.hasKeys() {
 		// The run without faults tests the client's calls instead.
 		return c.checkAdmin()

@@ -41,7 +41,7 @@ type client struct {
 	sys    *System
 	// proc is the proc of the workload that makes the requests.
 	proc world.Proc
-	// node is the store that the client dials. It never changes.
+	// node is the store that the client dials. It changes only if that store is no member.
 	node *Node
 	// failingSince is the time of the first of the current series of errors, or 0.
 	failingSince world.Time
@@ -57,6 +57,11 @@ func (c *client) Unwrap() workloads.KV { return c.Client }
 // acknowledged, which decides the moment of a power cut; see powerCutSyncDelay.
 func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, error)) (err error) {
 	timeout = cmp.Or(timeout, c.sys.cfg.timeout)
+	if c.node.isAbsent() {
+		c.Disconnect()
+		members := c.sys.Stores()
+		c.node = members[c.node.ID%len(members)]
+	}
 	harness.Outside(c.proc, func() {
 		err = withTimeout(timeout, func(ctx context.Context) error {
 			if !c.connected {

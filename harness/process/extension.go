@@ -29,8 +29,11 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 
 // checks returns the checks that the adapter supports.
 func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.Check) {
+	if s.resizer != nil {
+		all = append(all, s.resizer.check(run))
+	}
 	if s.shards != nil {
-		all = s.shards.checks(run)
+		all = append(all, s.shards.checks(run)...)
 	}
 	if s.operations.generator != nil {
 		audit := func() error {

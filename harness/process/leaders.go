@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker/report"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -140,7 +141,11 @@ func (s *System) AddToReport(page *report.Data) {
 		page.Ranges = []report.Range{{Region: singleRegion, To: report.Open}}
 		page.Leaders = s.leaders.history
 	}
+	page.Nodes = nil // the harness lists only those that are still members
 	for _, m := range s.nodes {
+		if m.Role != nemesis.RoleClient {
+			page.Nodes = append(page.Nodes, report.Node{ID: world.NodeID(m.ID), Name: m.Name})
+		}
 		page.Logs = append(page.Logs, m.log.Since(0)...)
 		m.log.actions.addToReport(page, world.NodeID(m.ID))
 	}

@@ -28,6 +28,8 @@ type membership struct {
 	leaving atomic.Bool
 	// joining is set from the start of a new member until Admitter.Admit has succeeded.
 	joining atomic.Bool
+	// absent is set while the node is a spare; see resize.go.
+	absent atomic.Bool
 }
 
 // Removals returns how often the node has been removed from the cluster. An adapter can derive a
@@ -66,7 +68,7 @@ func (s *System) completeReplacements() {
 	if !ok {
 		return
 	}
-	for _, m := range s.stores() {
+	for _, m := range s.allStores() {
 		s.data.repeat(func(ctx context.Context) string {
 			if !Sleep(ctx, repairInterval) {
 				return ""

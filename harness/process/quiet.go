@@ -324,7 +324,10 @@ func (q *quietChecks) stopFamily() string {
 }
 
 // randomStore returns one of the stores.
-func (q *quietChecks) randomStore() *machine { return q.sys.stores()[q.rand.IntN(q.sys.cfg.Nodes)] }
+func (q *quietChecks) randomStore() *machine {
+	stores := q.sys.stores()
+	return stores[q.rand.IntN(len(stores))]
+}
 
 // validLimit returns the time within which a valid operation must succeed.
 func (q *quietChecks) validLimit() time.Duration {

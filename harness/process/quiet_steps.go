@@ -48,7 +48,7 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 	_, hasMembers := As[Members](q.sys.cfg.Adapter)
 	views := lacking(q.sys.hasViews(), "views")
 	members := lacking(hasMembers, "commands that remove and add a member")
-	spare := lacking(q.sys.cfg.Nodes >= replaceMinNodes, fmt.Sprintf("at least %d nodes", replaceMinNodes))
+	spare := lacking(len(q.sys.stores()) >= replaceMinNodes, fmt.Sprintf("at least %d nodes", replaceMinNodes))
 	operations := lacking(q.generator != nil, "generated operations")
 	stopping := []string{killFamily, restartFamily}
 

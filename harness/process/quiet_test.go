@@ -135,7 +135,7 @@ func (c *counterSystem) Next(_ context.Context, turn Turn) (Operation, error) {
 	}}, nil
 }
 
-// idleBackend starts programs that do nothing until they receive a signal.
+// idleBackend starts programs that do nothing until a signal ends them.
 type idleBackend struct{ backend }
 
 func (idleBackend) start(*exec.Cmd) (program, error) { return make(idleProgram), nil }
@@ -143,8 +143,12 @@ func (idleBackend) start(*exec.Cmd) (program, error) { return make(idleProgram),
 type idleProgram chan struct{}
 
 func (p idleProgram) signal(sig syscall.Signal) {
-	if sig != syscall.SIGCONT {
-		close(p)
+	select {
+	case <-p:
+	default:
+		if sig != syscall.SIGCONT && sig != syscall.SIGSTOP {
+			close(p)
+		}
 	}
 }
 

@@ -7,18 +7,80 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // readyKey is read to check that a node responds. No workload writes it.
 const readyKey = "ordeal-ready"
+
+// Ready implements harness.Ready. It returns nil once every node responds, and a permanent error
+// if a node is in a crash loop.
+func (s *System) Ready(world.Proc) error {
+	if err := s.Aborted(); err != nil {
+		return harness.Permanent(err)
+	}
+	err := s.checkAllServing()
+	if err == nil && s.shards != nil && !s.ready.Load() {
+		err = s.shards.checkReady()
+	}
+	s.notReady.Store(&err)
+	if err == nil {
+		wasReady := s.ready.Swap(true)
+		if !wasReady {
+			s.cfg.simulation.reseed()
+		}
+		return nil
+	}
+	if services := s.failingServices(); services != "" {
+		return fmt.Errorf("%s; %w", services, err)
+	}
+	if !s.ready.Load() {
+		return s.examinePorts(err)
+	}
+	return err
+}
+
+// checkAllServing performs the adapter's setup, and returns the first reason why a node is not
+// ready.
+func (s *System) checkAllServing() error {
+	for _, m := range s.nodes {
+		if e := m.exits(); e.inCrashLoop() {
+			return harness.Permanent(fmt.Errorf("%s %v", m.title(), e))
+		}
+	}
+	for _, m := range s.nodes {
+		if m.unexpectedExit() != "" {
+			return fmt.Errorf("%s %v", m.title(), m.exits())
+		}
+	}
+	if a, ok := As[Setup](s.cfg.Adapter); ok && !s.isSetUp {
+		first := s.nodes[0]
+		err := withTimeout(commandTimeout, func(ctx context.Context) error { return a.Setup(ctx, first.Node) })
+		if err != nil {
+			return fmt.Errorf("set up %s: %w%s", first.Name, err, logSuffix(first.likelyCause()))
+		}
+		s.isSetUp = true
+	}
+	// All nodes are probed even after an error, because it matters whether any of them serves.
+	return eachConcurrently(s.nodes, func(m *machine) error {
+		if err := s.checkServing(m); err != nil {
+			return m.explainNotServing(err)
+		}
+		return nil
+	})
+}
 
 // checkServing returns nil if the node is ready.
 //
 // A successful probe also ends the node's series of consecutive exits, unless the node has exited
 // again during the probe.
 func (s *System) checkServing(m *machine) error {
+	if m.isAbsent() {
+		return nil // a spare need not serve
+	}
 	if err := m.checkMember(); err != nil {
 		return err
 	}

@@ -143,7 +143,7 @@ func (m *machine) whileStopped(change func() error) error {
 // Impaired implements nemesis.DataFaults.
 func (d *dataFaults) Impaired() (ids []world.NodeID) {
 	for _, m := range d.sys.stores() {
-		if m.impaired.Load() || m.checkMember() != nil {
+		if m.impaired.Load() || m.checkMember() != nil || d.sys.resizer.isChanging(m) {
 			ids = append(ids, world.NodeID(m.ID))
 		}
 	}

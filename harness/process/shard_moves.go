@@ -146,7 +146,8 @@ func (t *shardTracker) repair() error {
 		attempts := 0
 		attempt = func() error {
 			attempts++
-			return t.repairThrough(t.sys.stores()[(attempts-1)%t.sys.cfg.Nodes])
+			stores := t.sys.stores()
+			return t.repairThrough(stores[(attempts-1)%len(stores)])
 		}
 	}
 	return retry(t.patience(), t.pollInterval(), attempt)

@@ -113,7 +113,7 @@ func newShardTracker(s *System, now func() world.Time) (*shardTracker, error) {
 		regionIDs: map[uint64]bool{},
 		reserved:  map[string]bool{},
 	}
-	for _, m := range s.stores() {
+	for _, m := range s.allStores() {
 		t.listings = append(t.listings, listing{node: m.Node, err: errNotPolled})
 	}
 	return t, t.sharding.check()
@@ -132,7 +132,7 @@ func (t *shardTracker) start() {
 	if t.stopPolling != nil {
 		return
 	}
-	stores := t.sys.stores()
+	stores := t.sys.allStores()
 	t.stopPolling = startBackground(context.Background(), func(ctx context.Context) {
 		_ = eachConcurrently(stores, func(m *machine) error {
 			t.poll(ctx, m)
@@ -382,7 +382,7 @@ func (t *shardTracker) usedKeys(s Shard) []string {
 }
 
 // replicasWanted returns Sharding.Replicas, but not more than the number of stores.
-func (t *shardTracker) replicasWanted() int { return min(t.sharding.Replicas, t.sys.cfg.Nodes) }
+func (t *shardTracker) replicasWanted() int { return min(t.sharding.Replicas, len(t.sys.stores())) }
 
 // checkReady starts the polling, and returns nil once every key has a shard with a leader and enough
 // replicas. A system that lists no leader at all, and transfers none, needs no leaders.
@@ -414,7 +414,7 @@ func (t *shardTracker) checkReady() error {
 // held.
 func (t *shardTracker) firstListError() error {
 	for _, l := range t.listings {
-		if l.err != nil {
+		if l.err != nil && !l.node.isAbsent() {
 			return fmt.Errorf("list the shards through %s: %w", l.node.Name, l.err)
 		}
 	}

@@ -325,7 +325,6 @@ func TestChecksOfShards(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := execute(t, shardedConfig(rangeSystem(quirk), changes))
 			require.Equal(t, kind, s.Kind, "%s: %v", quirk, s.Reasons)
-			t.Log(s.Reasons)
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -388,7 +387,8 @@ func TestMoveHoldsEachStep(t *testing.T) {
 		cfg := shardedConfig(a, "+1s move region(0) pick(0) to(0) hold(2s)\n+1.5s transfer-leader region(0) to(0)")
 		s := execute(t, cfg)
 		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
-		require.Equal(t, map[string]int{harness.Move: 1}, s.Changes, "a shard has one change at a time")
+		want := map[string]int{harness.Move: 1, harness.LeaderTransfer: 0}
+		require.Equal(t, want, s.Changes, "a shard has one change at a time")
 		require.Equal(t, []int{0, 1, 2}, a.steps())
 		require.Contains(t, cfg.System.(inMemorySystem).data, a.requests[0].Key)
 		require.Equal(t, RepairShards, a.requests[3].Role)
@@ -408,7 +408,6 @@ func TestIssueShowsAMove(t *testing.T) {
 		issue, err := os.ReadFile(filepath.Join(cfg.Out, harness.IssueFile))
 		require.NoError(t, err)
 		require.Regexp(t, `moves slot \d+ \(key ".+"\) from region \d to region \d`, string(issue))
-		t.Log(string(issue))
 	})
 }
 

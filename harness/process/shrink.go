@@ -129,6 +129,6 @@ func (s *simulator) withFewerSettings(c harness.Config, n int) (all []harness.Co
 
 // withFewerNodes removes pairs of nodes, so that the size of a cluster stays odd.
 func (s *simulator) withFewerNodes(c harness.Config, pairs int) []harness.Config {
-	nodes := max(1, s.nodesOf(c)-2*pairs)
+	nodes := max(1+TraitsOf(s.Adapter).Spares, s.nodesOf(c)-2*pairs)
 	return []harness.Config{withOption(c, nodesOption, strconv.Itoa(nodes))}
 }

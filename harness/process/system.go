@@ -17,6 +17,7 @@ import (
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/network"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -69,6 +70,8 @@ type System struct {
 	shards *shardTracker
 	// coordinator is nil unless the adapter implements Coordinator.
 	coordinator *leaderTracker
+	// resizer is nil unless the system has spare nodes.
+	resizer *resizer
 	// ready is set once all nodes have served for the first time. Faults do not clear it.
 	ready atomic.Bool
 	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
@@ -200,12 +203,15 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		s.nodes = append(s.nodes, m)
 	}
 	s.rollout = newRollout(s, testbed.Seed, testbed.Workload.Name)
-	s.links = newLinks(net, s.Nodes())
+	s.links = newLinks(net, targetNodes(s.nodes))
 	s.workload = testbed.Workload
 	if n, ok := s.cfg.Adapter.(Native); ok {
 		n.Reach(s.nodes[0].All, testbed)
 	}
 
+	if s.resizer, err = newResizer(s); err != nil {
+		return harness.Usagef("%w", err)
+	}
 	if s.shards, err = newShardTracker(s, testbed.Now); err != nil {
 		return harness.Usagef("%w", err)
 	}
@@ -223,7 +229,7 @@ func (s *System) startNodes() error {
 	if !s.cfg.dryRun {
 		delay = TraitsOf(s.cfg.Adapter).JoinDelay
 	}
-	for _, m := range slices.Concat(s.services(), s.stores()) {
+	for _, m := range slices.Concat(s.services(), s.allStores()) {
 		if m.Role == nemesis.RoleStore && m.ID == 2 {
 			time.Sleep(delay)
 		}
@@ -312,63 +318,6 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	return m, err
 }
 
-// Ready implements harness.Ready. It returns nil once every node responds, and a permanent error
-// if a node is in a crash loop.
-func (s *System) Ready(world.Proc) error {
-	if err := s.Aborted(); err != nil {
-		return harness.Permanent(err)
-	}
-	err := s.checkAllServing()
-	if err == nil && s.shards != nil && !s.ready.Load() {
-		err = s.shards.checkReady()
-	}
-	s.notReady.Store(&err)
-	if err == nil {
-		wasReady := s.ready.Swap(true)
-		if !wasReady {
-			s.cfg.simulation.reseed()
-		}
-		return nil
-	}
-	if services := s.failingServices(); services != "" {
-		return fmt.Errorf("%s; %w", services, err)
-	}
-	if !s.ready.Load() {
-		return s.examinePorts(err)
-	}
-	return err
-}
-
-// checkAllServing performs the adapter's setup, and returns the first reason why a node is not
-// ready.
-func (s *System) checkAllServing() error {
-	for _, m := range s.nodes {
-		if e := m.exits(); e.inCrashLoop() {
-			return harness.Permanent(fmt.Errorf("%s %v", m.title(), e))
-		}
-	}
-	for _, m := range s.nodes {
-		if m.unexpectedExit() != "" {
-			return fmt.Errorf("%s %v", m.title(), m.exits())
-		}
-	}
-	if a, ok := As[Setup](s.cfg.Adapter); ok && !s.isSetUp {
-		first := s.nodes[0]
-		err := withTimeout(commandTimeout, func(ctx context.Context) error { return a.Setup(ctx, first.Node) })
-		if err != nil {
-			return fmt.Errorf("set up %s: %w%s", first.Name, err, logSuffix(first.likelyCause()))
-		}
-		s.isSetUp = true
-	}
-	// All nodes are probed even after an error, because it matters whether any of them serves.
-	return eachConcurrently(s.nodes, func(m *machine) error {
-		if err := s.checkServing(m); err != nil {
-			return m.explainNotServing(err)
-		}
-		return nil
-	})
-}
-
 // WithClient calls f with a new client of the store n. The client must implement C.
 func WithClient[C any](ctx context.Context, a Adapter, n *Node, f func(C) error) error {
 	if n.Role != nemesis.RoleStore {
@@ -389,8 +338,7 @@ func (s *System) Client(p world.Proc, i int) workloads.KV {
 	if native && i%2 == 0 {
 		return n.Client(p, i)
 	}
-	stores := s.stores()
-	c := &client{sys: s, proc: p, node: stores[i%len(stores)].Node}
+	c := &client{sys: s, proc: p, node: s.allStores()[i%s.cfg.Nodes].Node}
 	// An empty request dials. If that fails, the next request tries again and reports the error.
 	_ = c.Request(0, func(context.Context) (bool, error) { return false, nil })
 	if native && c.Client != nil && s.workload.MissingFeature(c) != "" {
@@ -411,11 +359,16 @@ func (s *System) Isolation() txn.Level {
 // lastAckTime returns the time at which a client last received an acknowledgment of a write.
 func (s *System) lastAckTime() time.Time { return time.Unix(0, s.lastAck.Load()) }
 
-// Stores returns the nodes that store data. The system must have started.
-func (s *System) Stores() []*Node { return s.nodes[0].All[:s.cfg.Nodes] }
+// Stores returns the members that store data. The system must have started.
+func (s *System) Stores() []*Node {
+	return xslices.Map(s.stores(), func(m *machine) *Node { return m.Node })
+}
 
-// stores returns the machines of the nodes that store data.
-func (s *System) stores() []*machine { return s.nodes[:s.cfg.Nodes] }
+// stores returns the machines of the members that store data.
+func (s *System) stores() []*machine { return present(s.allStores()) }
+
+// allStores is like stores, but includes the spares.
+func (s *System) allStores() []*machine { return s.nodes[:s.cfg.Nodes] }
 
 // services returns the machines of the adapter's helpers.
 func (s *System) services() []*machine { return s.nodes[s.cfg.Nodes:] }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/harness/internal/network"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -22,11 +23,17 @@ import (
 const clientsNode world.NodeID = network.Clients
 
 // Nodes implements nemesis.Target.
-func (s *System) Nodes() (all []nemesis.Node) {
-	for _, m := range s.nodes {
-		all = append(all, nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role, Service: m.Service})
-	}
-	return append(all, nemesis.Node{ID: clientsNode, Name: "clients", Role: nemesis.RoleClient})
+func (s *System) Nodes() []nemesis.Node { return targetNodes(present(s.nodes)) }
+
+// targetNodes describes the machines and the clients to package nemesis.
+func targetNodes(machines []*machine) []nemesis.Node {
+	clients := nemesis.Node{ID: clientsNode, Name: "clients", Role: nemesis.RoleClient}
+	return append(xslices.Map(machines, (*machine).asTarget), clients)
+}
+
+// asTarget describes the machine to package nemesis.
+func (m *machine) asTarget() nemesis.Node {
+	return nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role, Service: m.Service}
 }
 
 // node returns the machine with the given ID, which must be valid.

@@ -23,6 +23,10 @@ type Traits struct {
 	Name string
 	// Nodes is the default of -nodes, from 1 to NodesMax. 0 selects 3.
 	Nodes int
+	// Spares is the number of nodes, among those of -nodes, that are no members when the cluster starts.
+	// They are the last ones. Faults add them through Members, and then remove any nodes until the cluster
+	// has its initial size again. Node.Members lists the current members.
+	Spares int
 
 	// StartTimeout is how long the nodes may take to become ready. 0 selects
 	// harness.DefaultStartTimeout.

@@ -75,7 +75,7 @@ func newRollout(s *System, seed uint64, workload string) *rollout {
 func (r *rollout) Versions() (all []nemesis.NodeVersion) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, m := range r.sys.nodes {
+	for _, m := range present(r.sys.nodes) {
 		if v := r.nodes[m]; v != nil {
 			v.Failing = m.exits().consecutive > 0
 			all = append(all, v.NodeVersion)

@@ -1,0 +1,123 @@
+package nemesis
+
+import (
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/world"
+)
+
+// Resizes is implemented by targets with spare machines, which can join the cluster. Target.Nodes omits
+// the machines that are no members.
+type Resizes interface {
+	// Spares returns the machines that can join.
+	Spares() []Node
+	// StoresMin returns the number of stores below which the cluster must not shrink.
+	StoresMin() int
+	// Grow adds a spare machine to the cluster as an empty store, and starts it.
+	Grow(n world.NodeID) error
+	// Shrink removes a store from the cluster, stops it and deletes its data. Its machine becomes a spare.
+	Shrink(n world.NodeID) error
+	// FinishResize retries a call of Grow or Shrink whose outcome is unknown. It returns a description of
+	// that change, or "" if there is none.
+	FinishResize() (change string, err error)
+}
+
+var needResizes = processOnly(requirementOf[Resizes]("adding and removing nodes"))
+
+var resizes = Family{
+	Name:      "resize",
+	About:     "a new store joins the cluster, or a store leaves it permanently",
+	weight:    2,
+	busy:      300 * time.Millisecond,
+	storesMin: 1,
+	traits:    changesReplicas,
+	needs:     []requirement{needResizes},
+	generate:  randomResize,
+	forms: []form{
+		{
+			text:      "resize grow",
+			prototype: growFault{},
+			about:     "adds a spare node to the cluster",
+			step:      "adds an empty store to the cluster",
+		},
+		{
+			text:      "resize shrink {Nodes}",
+			prototype: shrinkFault{},
+			about: "removes the first of STORES that is up, and deletes its data. If the cluster has only " +
+				"its initial size, it adds a spare node first",
+			step: "permanently removes {Nodes} from the cluster",
+		},
+	},
+}
+
+// growFault adds a store to the cluster.
+type growFault struct{}
+
+// apply does not wait for the new store to serve, so that other faults can meet its first start.
+func (growFault) apply(_ world.Proc, t Target) (Evidence, error) {
+	resizer := capability[Resizes](t)
+	if change, err := resizer.FinishResize(); change != "" {
+		return resumedResize(change, err)
+	}
+	spares := resizer.Spares()
+	if len(spares) == 0 {
+		skipf("all nodes are members already")
+	}
+	if err := resizer.Grow(spares[0].ID); err != nil {
+		return Evidence{}, wrapf(err, "add %s", spares[0].Name)
+	}
+	noteNodes(t, "Nodes", spares[0].ID)
+	return withEffect("%s joined, which makes %d stores", spares[0].Name, len(storesOf(t))), nil
+}
+
+// resumedResize returns the result of a fault that has only retried the change of an earlier one.
+func resumedResize(change string, err error) (Evidence, error) {
+	return withEffect("completed %s", change).onlyIf(err == nil), wrapf(err, "complete %s", change)
+}
+
+// shrinkFault removes a store from the cluster. No system guarantees to survive this while another copy
+// of its data is missing, so the fault is injected only when all stores are serving.
+type shrinkFault struct {
+	// Nodes selects the store: the first selected one that is up.
+	Nodes Selector
+}
+
+// apply removes the store, and adds another one first if too few would remain.
+func (f shrinkFault) apply(p world.Proc, t Target) (e Evidence, err error) {
+	resizer := capability[Resizes](t)
+	if change, err := resizer.FinishResize(); change != "" {
+		return resumedResize(change, err)
+	}
+	n := f.Nodes.narrow(t, f.Nodes.resolveUp(t)[0])
+	name := nameOf(t, n)
+	if impaired := callOptional(t, DataFaults.Impaired); len(impaired) > 0 {
+		skipf("cannot remove %s: %s may lack data", name, nameOf(t, impaired[0]))
+	}
+	if len(storesOf(t)) <= resizer.StoresMin() {
+		if e, err = (growFault{}).apply(p, t); err != nil {
+			return e, err
+		}
+	}
+
+	allServe := func() bool { return firstNotServing(p, t) == 0 }
+	if !waitUntil(p, patience(p, t, replaceElections), electionOf(t)/replaceTriesPerElection, allServe) {
+		if !e.TookEffect {
+			skipf("cannot remove %s: some store is not serving", name)
+		}
+		return e.merge(withoutEffect("%s stays, because some store is not serving", name)), nil
+	}
+	if err := resizer.Shrink(n); err != nil {
+		return e, wrapf(err, "remove %s", name)
+	}
+	return e.merge(withEffect("%s left, which makes %d stores", name, len(storesOf(t)))), nil
+}
+
+// randomResize aims half of the removals at a leader. The others select a store by its position among the
+// running ones, which include those that join during the run.
+func randomResize(g *generator) Fault {
+	if xrand.OneIn(g.rng, 2) {
+		return growFault{}
+	}
+	return shrinkFault{Nodes: g.maybeLeader(2, Selector{Kind: SelectAny, N: g.ordinal()})}
+}
