@@ -38,6 +38,9 @@ type Tunable struct {
 	Choices []string
 	// Flag, if not "", passes the value to the server, as an argument of the form Flag=value.
 	Flag string
+	// Service, if not "", is the Helper.Service that has the setting. Its Flag is then not part of
+	// Settings.Args, and Adapter.Command must pass it.
+	Service string
 	// Missing, if not "", is the reason why this version of the server lacks the setting.
 	Missing string
 }
@@ -84,7 +87,7 @@ func (s Settings) choose(seed uint64, workload string) Settings {
 		choice := t.Choices[r.IntN(len(t.Choices))]
 		value, _ := Sample(choice, r.Float64()) // the choices have been validated
 		s.Values[t.Name] = value
-		if t.Flag != "" && value != Default {
+		if t.Flag != "" && t.Service == "" && value != Default {
 			flags = append(flags, t.Flag+"="+value)
 		}
 	}
@@ -123,7 +126,7 @@ func (c *command) tune(s *Settings) error {
 	}
 
 	// Seeds do not choose a setting whose flag the user has passed in -args.
-	isPassed := func(t Tunable) bool { return t.Flag != "" && hasFlag(s.Args, t.Flag) }
+	isPassed := func(t Tunable) bool { return t.Flag != "" && t.Service == "" && hasFlag(s.Args, t.Flag) }
 	s.Tunables = slices.DeleteFunc(slices.Clone(all), isPassed)
 	if len(missing) > 0 {
 		first := all[slices.Index(names, missing[0])]

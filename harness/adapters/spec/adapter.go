@@ -2,12 +2,9 @@ package spec
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,9 +41,13 @@ type Adapter struct {
 	pool program.Pool
 	// milestones holds the patterns of the key reached.
 	milestones map[string]*regexp.Regexp
+	// settings holds the settings of the server and of all services, by name.
+	settings map[string]setting
+	// stockShards is nil unless the stock client lists shards.
+	stockShards process.Shards
 	// operations holds the entries of the key operations, sorted by name.
 	operations []*operation
-	// realTimeCall is the name of an operation or view that runs a command, or "" if none does.
+	// realTimeCall is the name of a call that runs a command, or "" if none does.
 	realTimeCall string
 	// traits is computed once the file is valid, because finding the read modes creates clients.
 	traits process.Traits
@@ -66,7 +67,7 @@ func (a *Adapter) findTraits() process.Traits {
 	d := process.Traits{
 		Name:          a.file.Name,
 		StartTimeout:  a.file.StartTimeout,
-		Nodes:         a.file.Nodes,
+		Nodes:         a.file.Server.Nodes,
 		Check:         !a.embedded,
 		ClientProgram: a.clientProgram != nil,
 		Known:         a.file.Known,
@@ -77,11 +78,11 @@ func (a *Adapter) findTraits() process.Traits {
 		Tolerances:    a.tolerances(),
 		Rollbacks:     a.file.Rollback,
 		Milestones:    a.milestones,
-		NoSettings:    len(a.file.Settings) == 0,
+		NoSettings:    len(a.settings) == 0,
 	}
 	for _, n := range a.exampleNodes() {
 		s := a.serviceOf(n)
-		_, built := a.programs[a.programOf(n)]
+		_, built := a.programs[a.programOf(n.Service)]
 		if !built {
 			d.RealTime = cmp.Or(d.RealTime,
 				"only Go servers can be simulated, and "+n.Name+" is not built from Go source")
@@ -100,7 +101,7 @@ func (a *Adapter) findTraits() process.Traits {
 	return d
 }
 
-// noSimulatedCommands is the reason why the given operation or view needs real time.
+// noSimulatedCommands is the reason why the given call needs real time.
 const noSimulatedCommands = "%s uses run, but only HTTP requests and calls of a client program can be simulated"
 
 // noSimulatedUsers is the reason why the key unprivileged needs real time.
@@ -144,78 +145,6 @@ func (a *Adapter) Programs(version string) (map[string]process.GoProgram, error)
 	server.Version = version
 	programs[process.Server] = server
 	return programs, nil
-}
-
-// roles maps the values of a service's faults key to the role that receives those faults.
-var roles = map[string]nemesis.Role{"all": nemesis.RolePD, "network": nemesis.RoleClient}
-
-// binPattern matches a use of $BIN.
-var binPattern = regexp.MustCompile(`\$\{?BIN\b`)
-
-// Helpers implements process.Helpers. Each service has one node. The number of stores makes no
-// difference. The helpers are sorted by name.
-func (a *Adapter) Helpers(int) (all []process.Helper) {
-	for _, name := range slices.Sorted(maps.Keys(a.file.Services)) {
-		s := a.file.Services[name]
-		runsServer := !s.hasExecutable() && binPattern.MatchString(s.Start.text)
-		all = append(all, process.Helper{Name: name, Role: roles[s.Faults], RunsServer: runsServer})
-	}
-	return all
-}
-
-// serviceOf returns the part of the file that describes n.
-func (a *Adapter) serviceOf(n *process.Node) service {
-	if n.Role == nemesis.RoleStore {
-		return a.file.Server
-	}
-	return a.file.Services[n.Name]
-}
-
-// programOf returns the name of the service whose executable a node uses. A service without an
-// executable of its own uses the server's.
-func (a *Adapter) programOf(n *process.Node) string {
-	if n.Role != nemesis.RoleStore && a.serviceOf(n).hasExecutable() {
-		return n.Name
-	}
-	return process.Server
-}
-
-// bin returns the value of $BIN. In order of precedence, that is the executable that was built or
-// given with -bin, the key bin, and the name of a program that is yet to be built.
-func (s scope) bin() (string, error) {
-	name := s.programOf(s.node)
-	owner := s.file.Server
-	built := s.node.Settings.Bin
-	if name != process.Server {
-		owner = s.file.Services[name]
-		built = s.node.Settings.Programs[name]
-	}
-	if !owner.hasExecutable() {
-		return "", errors.New("the file needs build or bin")
-	}
-	if built != "" {
-		return built, nil
-	}
-	return cmp.Or(s.findExecutable(owner.Bin), s.programs[name].Name), nil
-}
-
-// findExecutable returns the first installed executable among the candidates of the key bin. Among
-// the matches of a pattern, it prefers the last in alphabetical order, which is usually the newest
-// version. If none is installed, it returns the first candidate, or "" if there is none.
-func (a *Adapter) findExecutable(candidates list) string {
-	for _, candidate := range candidates {
-		paths := []string{a.executable(candidate)}
-		if strings.Contains(candidate, "/") {
-			matches, _ := filepath.Glob(paths[0]) // parseService has checked the pattern
-			paths = append(matches, paths[0])
-		}
-		for _, path := range slices.Backward(paths) {
-			if _, err := exec.LookPath(path); err == nil {
-				return path
-			}
-		}
-	}
-	return a.executable(candidates.first())
 }
 
 // Command implements process.Adapter. It writes only the files that are missing, because some
@@ -282,6 +211,8 @@ func (a *Adapter) render(n *process.Node) (*exec.Cmd, map[string]string, error) 
 	cmd.Dir = n.Dir
 	if n.Role == nemesis.RoleStore {
 		cmd.Args = append(cmd.Args, n.Settings.Args...)
+	} else {
+		cmd.Args = append(cmd.Args, in.serviceFlags()...)
 	}
 
 	cmd.Env = in.constants()
@@ -314,73 +245,12 @@ func (a *Adapter) exampleNodes() []*process.Node {
 	return process.ExampleNodes(a, 2, process.Settings{})
 }
 
-// checkTemplates expands the templates of all nodes, to find their mistakes. It returns all errors
-// joined, or nil.
+// checkTemplates expands the templates with which the server and each service start, to find their
+// mistakes. It returns all errors joined, or nil.
 func (a *Adapter) checkTemplates() (errs error) {
-	nodes := a.exampleNodes()[1:] // the second store and the services
-	for _, n := range nodes {
-		_, _, commandErr := a.render(n)
-		_, _, readyErr := a.serviceOf(n).Ready.expand(a.newScope(n))
-		errs = errors.Join(errs, commandErr, readyErr)
+	for _, name := range a.serviceNames() {
+		_, _, err := a.render(a.exampleOf(name))
+		errs = errors.Join(errs, err)
 	}
-	_, _, err := a.file.Leader.expand(a.newScope(nodes[0]))
-	return errors.Join(errs, err)
-}
-
-// expand returns the URL and the expected text for a node. Both are "" if p is nil.
-func (p *probe) expand(s scope) (url, contains string, err error) {
-	if p != nil {
-		url = s.expand(p.Get)
-		contains = s.expand(p.Contains)
-	}
-	return url, contains, *s.errs
-}
-
-// probeClient uses a new connection for each probe, and no proxy.
-var probeClient = http.Client{Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true}}
-
-// responseMax is the number of bytes that a probe reads.
-const responseMax = 16 << 20
-
-// run returns nil if the probe succeeds. That requires a 2xx status and the expected text within
-// the first responseMax bytes of the body. Only ctx bounds the request.
-func (p *probe) run(ctx context.Context, s scope) error {
-	url, contains, err := p.expand(s)
-	if err != nil {
-		return err
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
-	}
-	response, err := probeClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-
-	body, err := io.ReadAll(io.LimitReader(response.Body, responseMax))
-	if err != nil {
-		return err
-	}
-	if response.StatusCode < http.StatusOK || response.StatusCode >= http.StatusMultipleChoices {
-		return fmt.Errorf("get %s: %s", url, response.Status)
-	}
-	if !strings.Contains(string(body), contains) {
-		return fmt.Errorf("get %s: the response does not contain %q", url, contains)
-	}
-	return nil
-}
-
-// leaderProbe implements process.LeaderReporter for the leader key. On other nodes, its error
-// describes the response, which reveals a probe that can never match.
-type leaderProbe struct{ a *Adapter }
-
-// Leads reports whether the probe succeeds on n. A service never leads and is not probed.
-func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	if n.Role != nemesis.RoleStore {
-		return false, nil
-	}
-	err := l.a.file.Leader.run(ctx, l.a.newScope(n))
-	return err == nil, err
+	return errs
 }

@@ -25,8 +25,8 @@ import (
 	"ordeal/workloads"
 )
 
-// call holds the keys that operations and views share. Exactly one of the keys from Get to Call is
-// set.
+// call holds the keys that operations, views and probes share. Exactly one of the keys from Get to Call
+// is set.
 type call struct {
 	// Get is the URL of a GET request.
 	//
@@ -67,11 +67,13 @@ type call struct {
 	Headers map[string]template `yaml:"headers"`
 	// On sends the call to the leader, for a call that other nodes reject. It needs the key
 	// `leader`, or a client with `admin: true`. A view that only the leader serves cannot be
-	// compared between nodes.
+	// compared between nodes. The key `shards` and the operations that change shards may instead name
+	// a service, whose nodes Ordeal then tries in turn. For those operations, `leader` is the leader of
+	// the shard, and `source` and `target` are valid too.
 	//
-	// Default: any node
+	// Default: any node, or the leader of the shard that an operation changes
 	// Example: leader
-	On string `yaml:"on" jsonschema:"enum=leader"`
+	On string `yaml:"on"`
 	// OK is a regular expression for a successful response. It is matched against the start of the
 	// HTTP status or the exit code, followed by a space and the body or the output. For `call`, it
 	// is matched against the result. In a view, a group in parentheses selects the part to compare.
@@ -91,12 +93,14 @@ const (
 	kindRun = "run"
 	// kindCall is the kind of a call of the client program.
 	kindCall = "call"
-	// onLeader is the only value of the key on.
+	// onLeader is the value of the key on that all operations and views can have.
 	onLeader = "leader"
 	// needsLeader is the message for a key that depends on finding the leader.
 	needsLeader = "%s needs the key leader, or a stock client with admin: true"
 	// redirectsMax is the number of redirects that an operation follows.
 	redirectsMax = 5
+	// responseMax is the maximum size of an HTTP response, in bytes.
+	responseMax = 16 << 20
 )
 
 // pattern is a regular expression for the start of a response. The zero value matches nothing.
@@ -123,7 +127,8 @@ func (p pattern) matches(r response) bool {
 var callName = regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
 
 // parse validates a call that was decoded from node, by expanding it in the scope of an example.
-func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes) {
+// receivers lists the values of the key on that the caller resolves, and that are therefore valid.
+func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes, receivers ...string) {
 	m.require(callName.MatchString(name), node, "invalid name %q: want lower-case letters, digits, - and _", name)
 	kinds := map[string]template{
 		"get": c.Get, "post": c.Post, "put": c.Put, "patch": c.Patch, "delete": c.Delete,
@@ -146,8 +151,11 @@ func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes) {
 	}
 	m.require(c.kind != kindCall || example.clientProgram != nil, at,
 		"call needs a client program; use an HTTP request, or run with a command")
-	m.require(c.On == "" || c.On == onLeader, child(node, "on"), "on: want leader, or no such key for any node")
-	m.require(c.On != onLeader || example.findsLeader(), child(node, "on"), needsLeader, "on: leader")
+	if c.On != "" && !slices.Contains(receivers, c.On) {
+		valid := slices.Compact(append([]string{onLeader}, receivers...))
+		m.require(c.On == onLeader, child(node, "on"), "on: want %s, or no such key", strings.Join(valid, ", "))
+		m.require(c.On != onLeader || example.findsLeader(), child(node, "on"), needsLeader, "on: leader")
+	}
 	if c.kind == kindRun {
 		example.realTimeCall = cmp.Or(example.realTimeCall, name)
 	}
@@ -208,6 +216,31 @@ func (c *call) send(ctx context.Context, s scope, redirects int) (r response, er
 			return r, workloads.NoEffect(errors.New("no known leader"))
 		}
 	}
+	return c.sendToNode(ctx, s, redirects)
+}
+
+// sendToService sends the call to the running nodes of the service c.On in turn, until one succeeds. It
+// otherwise returns the last result. The node of s decides which comes first, so that a node that does
+// not respond delays only some of the callers.
+func (c *call) sendToService(ctx context.Context, s scope) (r response, err error) {
+	nodes := nodesOf(c.On, s.node)
+	first := (s.node.ID - 1) % len(nodes)
+	err = fmt.Errorf("no node of %s is running", c.On)
+	for _, n := range slices.Concat(nodes[first:], nodes[:first]) {
+		if !n.Up() {
+			continue
+		}
+		s.node = n
+		r, err = c.sendToNode(ctx, s, redirectsMax)
+		if (err == nil && r.ok) || ctx.Err() != nil {
+			break
+		}
+	}
+	return r, err
+}
+
+// sendToNode is like send, but ignores the key on.
+func (c *call) sendToNode(ctx context.Context, s scope, redirects int) (r response, err error) {
 	text := s.expand(c.text)
 	switch c.kind {
 	case kindRun:
@@ -249,6 +282,9 @@ func (c *call) newRequest(ctx context.Context, s scope, url string) (*http.Reque
 	return request, *s.errs
 }
 
+// httpTransport uses a new connection for each request, and no proxy.
+var httpTransport = &http.Transport{DisableKeepAlives: true, DisableCompression: true}
+
 // sendHTTP sends an HTTP request. Unlike http.Client, it keeps the method and the body after any
 // redirect, because followers also use 301 and 302 to name the leader. 303 reports a result
 // instead.
@@ -257,7 +293,7 @@ func (c *call) sendHTTP(ctx context.Context, s scope, url string, redirects int)
 	if err != nil {
 		return response{}, workloads.NoEffect(err)
 	}
-	r, err := probeClient.Transport.RoundTrip(request) // never retries, because its connection is new
+	r, err := httpTransport.RoundTrip(request) // never retries, because its connection is new
 	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
 		err = workloads.NoEffect(err)
 	}
@@ -309,13 +345,18 @@ func (c *call) runCommand(ctx context.Context, s scope) (response, error) {
 	return response{status: fmt.Sprint(code, " "), body: stdout.String(), ok: code == 0}, nil
 }
 
-// callProgram calls the client program.
+// callProgram calls the client program. A service has no client, so its calls go to that of the first
+// store.
 func (c *call) callProgram(ctx context.Context, s scope) (r response, err error) {
 	words, err := s.words(c.text)
 	if err != nil {
 		return r, workloads.NoEffect(err)
 	}
-	err = process.WithClient(ctx, s.Adapter, s.node, func(client program.Caller) (err error) {
+	store := s.node
+	if store.Service != process.Server {
+		store = store.All[0]
+	}
+	err = process.WithClient(ctx, s.Adapter, store, func(client program.Caller) (err error) {
 		r.body, err = client.Call(ctx, words[0], words[1:])
 		return err
 	})

@@ -36,6 +36,10 @@ type Protocol struct {
 // adapter also uses process.LeaderReporter, process.Transfer, process.Maintenance, process.Views
 // and process.Generated. It calls each method on a new client of the method's first node, and then
 // closes that client, so a generator needs connections of its own.
+//
+// The client of a sharded system implements process.Shards, and [Coordinated] if a service has a leader.
+// Neither needs admin: true. Sharding is called once, on a client of a node that never starts, and its
+// zero result means that the client's options describe a system without shards.
 func NewProtocol[O any, C process.Client](
 	name string, newClient func(address string, options O) (C, error), reads ...process.Read,
 ) Protocol {
@@ -63,6 +67,9 @@ func (p Protocol) Verbatim(keys ...string) Protocol {
 	p.verbatim = func(key string) bool { return len(keys) == 0 || slices.Contains(keys, key) }
 	return p
 }
+
+// Uses reports whether the file selects the given protocol.
+func (a *Adapter) Uses(p Protocol) bool { return a.protocol.name == p.name }
 
 // client holds the keys that all clients have.
 type client struct {
@@ -163,6 +170,12 @@ func (a *Adapter) addClientInterfaces(node *yaml.Node) error {
 		a.parts = append(a.parts, struct{ harness.Isolated }{isolated})
 	}
 	forward[process.Setup](a, example, setup{a})
+	if _, ok := example.(Coordinated); ok {
+		a.parts = append(a.parts, stockCoordinator{a})
+	}
+	if shards, ok := example.(process.Shards); ok {
+		a.addStockShards(shards.Sharding())
+	}
 	if !a.client.Admin {
 		return nil
 	}
@@ -310,15 +323,6 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 		return nil, *in.errs
 	}
 	return a.protocol.dial(address, &keys)
-}
-
-// Ready implements process.Ready. Without a probe, a store is ready once its client says so or can
-// read, and a service is always ready.
-func (a *Adapter) Ready(ctx context.Context, n *process.Node) error {
-	if p := a.serviceOf(n).Ready; p != nil {
-		return p.run(ctx, a.newScope(n))
-	}
-	return process.ProbeClient(ctx, a, n)
 }
 
 // Each of these types implements an optional interface of package process by calling the client.

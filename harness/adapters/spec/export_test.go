@@ -22,6 +22,9 @@ var Types = map[string]reflect.Type{
 	"clientProgram": reflect.TypeFor[clientProgram](),
 	"call":          reflect.TypeFor[call](),
 	"operation":     reflect.TypeFor[operation](),
+	"shardList":     reflect.TypeFor[shardList](),
+	"shardFields":   reflect.TypeFor[shardFields](),
+	"step":          reflect.TypeFor[step](),
 	"view":          reflect.TypeFor[view](),
 }
 

@@ -80,7 +80,7 @@ func (a *Adapter) Operations(settings process.Settings) ([]string, error) {
 	if a.clientProgram == nil {
 		return nil, nil
 	}
-	cmd, err := a.clientCommand(process.ExampleNodes(a, cmp.Or(a.file.Nodes, 3), settings)[0])
+	cmd, err := a.clientCommand(process.ExampleNodes(a, cmp.Or(a.file.Server.Nodes, 3), settings)[0])
 	if err != nil {
 		return nil, err
 	}

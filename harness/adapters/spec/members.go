@@ -30,7 +30,7 @@ func (s scope) joins() bool {
 }
 
 // memberID returns the value of $MEMBER: $ID at first, and an unused number after each removal.
-func (s scope) memberID() int { return s.node.ID + s.node.Removals()*len(s.node.All) }
+func (s scope) memberID() int { return s.number() + s.node.Removals()*len(s.node.All) }
 
 // peer returns the store of $PEER, through which the node can join: the leader if that is known and
 // is another store, or else the first other store. A single store is its own peer.
@@ -81,7 +81,7 @@ func (a *Adapter) foundsCluster() bool {
 
 // clusterParts returns the implementations of the interfaces that clusterRoles enable.
 func (a *Adapter) clusterParts() (parts []any) {
-	if a.withRole(roleTransfer) != nil {
+	if a.withRole(roleTransfer) != nil && !a.isSharded() {
 		parts = append(parts, declaredTransfer{a})
 	}
 	if a.withRole(roleRemove) != nil {

@@ -28,7 +28,13 @@ type operation struct {
 	// Default: the operation's name if that is a role, `maintenance` for the name snapshot,
 	// otherwise `none`
 	// Example: transfer
-	Role string `yaml:"role" jsonschema:"enum=init,enum=transfer,enum=remove,enum=add,enum=promote,enum=maintenance,enum=none"`
+	Role string `yaml:"role" jsonschema:"enum=init,enum=transfer,enum=remove,enum=add,enum=promote,enum=add-replica,enum=remove-replica,enum=split,enum=merge,enum=move,enum=repair,enum=maintenance,enum=none"`
+	// Steps divides an operation with the role `move` into several calls, which replace its own. Ordeal
+	// sends them in order, with requests and other faults between them. It repeats a step after an
+	// error, so each must be idempotent.
+	//
+	// Example: [{name: copy, run: mydbctl copy $SLOT}, {name: assign, run: mydbctl assign $SLOT}]
+	Steps []*step `yaml:"steps"`
 	// Parameters lists values that Ordeal chooses anew for each call, by name. They are written
 	// like the `values` of a setting. The request uses a parameter as a variable, with its name in
 	// upper case.
@@ -71,10 +77,10 @@ const (
 )
 
 var (
-	// clusterRoles lists the roles that at most one operation may have.
+	// clusterRoles lists the roles that change the whole cluster. At most one operation may have each.
 	clusterRoles = []string{roleInit, roleTransfer, roleRemove, roleAdd, rolePromote}
 	// operationRoles lists all roles.
-	operationRoles = append(slices.Clone(clusterRoles), roleMaintenance, roleNone)
+	operationRoles = slices.Concat(clusterRoles, shardRoles, []string{roleMaintenance, roleNone})
 )
 
 // parseDeclared validates the keys operations and views, and adds the interfaces that they enable.
@@ -91,6 +97,9 @@ func (a *Adapter) parseDeclared(root *yaml.Node) (m mistakes) {
 		a.file.Views[name].parse(name, child(child(root, "views"), name), example, &m)
 	}
 	a.checkMembership(root, &m)
+	if a.isSharded() {
+		a.parts = append(a.parts, declaredShards{a})
+	}
 	if len(a.operations)+len(a.file.Views) == 0 {
 		return m
 	}
@@ -114,21 +123,25 @@ func (a *Adapter) parseDeclared(root *yaml.Node) (m mistakes) {
 
 // parseOperation validates an operation that was decoded from node, and resolves its role.
 func (a *Adapter) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
-	stores := a.exampleNodes()
-	example := a.newScope(stores[0])
-	example.target = stores[1]
-	example.parameters = map[string]string{}
-	for name := range o.Parameters {
-		example.parameters[strings.ToUpper(name)] = "1"
-	}
-	o.Request.parse(o.name, node, example, m)
-	a.checkParameters(o, child(node, "parameters"), m)
-
 	if o.name == "snapshot" {
 		o.Role = cmp.Or(o.Role, roleMaintenance)
 	} else if slices.Contains(operationRoles, o.name) {
 		o.Role = cmp.Or(o.Role, o.name)
 	}
+	example := a.newScope(a.exampleNodes()[0])
+	example.parameters = map[string]string{}
+	for name := range o.Parameters {
+		example.parameters[strings.ToUpper(name)] = "1"
+	}
+	m.require(o.Steps == nil || o.Role == string(process.MoveShard), child(node, "steps"), "steps needs the role move")
+	if a.changesShard(o) {
+		a.parseShardOperation(o, node, example, m)
+	} else {
+		example.target = a.exampleOf(process.Server)
+		o.Request.parse(o.name, node, example, m)
+	}
+	a.checkParameters(o, child(node, "parameters"), m)
+
 	valid := strings.Join(operationRoles, ", ")
 	o.hasTarget = o.Request.uses("target")
 	// Membership changes that are sent at random would destroy any cluster.
@@ -138,13 +151,13 @@ func (a *Adapter) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
 		"unknown role %q (valid: %s)", o.Role, valid)
 	m.require(!o.BeforeStart || o.Role == roleAdd, child(node, "before_start"), "before_start needs the role add")
 
-	if slices.Contains(clusterRoles, o.Role) {
+	if slices.Contains(clusterRoles, o.Role) || a.changesShard(o) {
 		m.require(a.withRole(o.Role) == nil, node, "only one operation can have the role %s", o.Role)
 		m.require(!o.Valid, child(node, "valid"), "remove valid: the role %s decides when it must succeed", o.Role)
 	}
 	switch o.Role {
 	case roleTransfer:
-		m.require(a.findsLeader(), node, needsLeader, "the role transfer")
+		m.require(a.findsLeader() || a.isSharded(), node, needsLeader, "the role transfer")
 	case roleRemove, roleAdd, rolePromote:
 		m.require(o.hasTarget, node, "%s must name the member, as in ${target $MEMBER}", o.name)
 	}
@@ -154,12 +167,13 @@ func (a *Adapter) parseOperation(o *operation, node *yaml.Node, m *mistakes) {
 func (a *Adapter) checkParameters(o *operation, node *yaml.Node, m *mistakes) {
 	for _, name := range slices.Sorted(maps.Keys(o.Parameters)) {
 		at := child(node, name)
-		_, isSetting := a.file.Settings[name]
+		_, isSetting := a.settings[name]
 		_, isService := a.file.Services[name]
 		m.require(isValidName(name) && !isSetting && !isService, at, "parameter %s: want lower-case letters, "+
 			"digits and _, other than the name of a node, service, setting or variable", name)
 		variable := strings.ToUpper(name)
-		m.require(o.Request.uses(variable), at, "parameter %s is unused: use $%s", name, variable)
+		isUsed := slices.ContainsFunc(o.calls(), func(c *call) bool { return c.uses(variable) })
+		m.require(isUsed, at, "parameter %s is unused: use $%s", name, variable)
 		m.require(len(o.Parameters[name]) > 0, at, "parameter %s: want values, such as [0, 1..1000]", name)
 		for _, choice := range o.Parameters[name] {
 			_, err := process.Sample(choice, 0)
@@ -202,36 +216,51 @@ func (a *Adapter) newOperation(o *operation, turn process.Turn, target *process.
 		s.target = running[turn.Rand.IntN(len(running))]
 		described = append(described, "target="+s.target.Name)
 	}
-	s.parameters = map[string]string{}
-	values := apigen.FillObject(turn.Rand, o.schema(turn.Rand))
+	var values []string
+	s.parameters, values = o.chooseParameters(turn.Rand)
+	described = append(described, values...)
+
+	do := func(ctx context.Context) error { return o.outcome(o.Request.send(ctx, s, redirectsMax)) }
+	return process.Operation{Name: o.name, Parameters: strings.Join(described, " "), Valid: o.Valid, Do: do}
+}
+
+// chooseParameters returns values for the parameters of o, by the names of their variables. described
+// has each as NAME=VALUE.
+func (o *operation) chooseParameters(r *rand.Rand) (variables map[string]string, described []string) {
+	variables = map[string]string{}
+	values := apigen.FillObject(r, o.schema(r))
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		value := values[name].(string)
 		described = append(described, name+"="+value)
 		if value == process.Default {
 			value = ""
 		}
-		s.parameters[strings.ToUpper(name)] = value
+		variables[strings.ToUpper(name)] = value
 	}
-
-	do := func(ctx context.Context) error {
-		r, err := o.Request.send(ctx, s, redirectsMax)
-		switch {
-		case err != nil:
-			return err
-		case o.Rejected.matches(r):
-			return workloads.NoEffect(r.asError())
-		case !r.ok:
-			return r.asError()
-		}
-		return nil
-	}
-	return process.Operation{Name: o.name, Parameters: strings.Join(described, " "), Valid: o.Valid, Do: do}
+	return variables, described
 }
 
-// perform sends o to n on behalf of a fault. Faults have no source of random numbers, but the
-// global one depends only on the seed in simulated time.
+// outcome converts the result of one of o's calls to an error, which wraps workloads.ErrNoEffect for a
+// rejection.
+func (o *operation) outcome(r response, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case o.Rejected.matches(r):
+		return workloads.NoEffect(r.asError())
+	case !r.ok:
+		return r.asError()
+	}
+	return nil
+}
+
+// faultRand returns a source of random numbers for a fault. Faults have none of their own, but the global
+// one depends only on the seed in simulated time.
+func faultRand() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), 0)) }
+
+// perform sends o to n on behalf of a fault.
 func (a *Adapter) perform(ctx context.Context, o *operation, n, target *process.Node) error {
-	turn := process.Turn{Node: n, Rand: rand.New(rand.NewPCG(rand.Uint64(), 0))}
+	turn := process.Turn{Node: n, Rand: faultRand()}
 	return a.newOperation(o, turn, target).Do(ctx)
 }
 
@@ -241,7 +270,7 @@ type declared struct{ a *Adapter }
 // DeclaredOperations implements process.Declared.
 func (d declared) DeclaredOperations(turn process.Turn) (all []process.Operation) {
 	for _, o := range d.a.operations {
-		if !slices.Contains(clusterRoles, o.Role) {
+		if o.Role == roleMaintenance || o.Role == roleNone {
 			all = append(all, d.a.newOperation(o, turn, nil /* target */))
 		}
 	}

@@ -63,7 +63,9 @@ func TestGeneratedSchema(t *testing.T) {
 	t.Parallel()
 	g := newGenerator(t)
 	schema := g.object(spec.Types["file"])
-	schema.Properties.Delete("faults") // only services have it
+	// Only services have these keys.
+	schema.Properties.Delete("faults")
+	schema.Properties.Delete("transfer")
 	schema.Required = []string{"start", "client"}
 	schema.Version = "http://json-schema.org/draft-07/schema#" // which most editors support
 	schema.Title = "ordeal.yaml"

@@ -18,10 +18,9 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/process"
-	"ordeal/nemesis"
 )
 
-// setting describes a setting of the server that each seed chooses.
+// setting describes a setting of the server or of a service that each seed chooses.
 type setting struct {
 	// Values lists the choices, which are equally likely. A choice is a value, a range of positive
 	// integers or durations such as 5..5000 or 1ms..2s, or `default`, which passes nothing to the
@@ -47,6 +46,9 @@ type setting struct {
 	//
 	// Example: snapshot_interval
 	Needs string `yaml:"needs"`
+
+	// service is the name of the service that has the setting, or process.Server.
+	service string
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler. A list or a string is short for only the values.
@@ -100,9 +102,20 @@ func (k *knownRules) UnmarshalYAML(node *yaml.Node) error {
 // parseSettings validates the keys settings and reached. It records each error in m and
 // continues, so that all of them are reported at once. It also compiles a.milestones.
 func (a *Adapter) parseSettings(root *yaml.Node, m *mistakes) {
-	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
-		err := a.parseSetting(name, a.file.Settings[name])
-		m.require(err == nil, child(child(root, "settings"), name), "setting %s: %v", name, err)
+	a.settings = map[string]setting{}
+	for _, owner := range a.serviceNames() {
+		declared := a.service(owner).Settings
+		for _, name := range slices.Sorted(maps.Keys(declared)) {
+			at := child(child(mappingOf(owner, root), "settings"), name)
+			_, isTaken := a.settings[name]
+			m.require(!isTaken, at, "setting %s is declared twice: rename one, or use $%s in both places",
+				name, strings.ToUpper(name))
+			s := declared[name]
+			s.service = owner
+			a.settings[name] = s
+			err := a.parseSetting(name, s)
+			m.require(err == nil, at, "setting %s: %v", name, err)
+		}
 	}
 	a.milestones = map[string]*regexp.Regexp{}
 	for _, name := range slices.Sorted(maps.Keys(a.file.Reached)) {
@@ -112,13 +125,14 @@ func (a *Adapter) parseSettings(root *yaml.Node, m *mistakes) {
 	}
 }
 
-// parseSetting validates a setting, and adds its constant, if any, to the server's program.
+// parseSetting validates a setting, and adds its constant, if any, to the program of its service.
 //
 // A setting must be able to reach the server: through a flag, a constant, or a template that uses
 // its variable.
 func (a *Adapter) parseSetting(name string, s setting) error {
 	variable := strings.ToUpper(name)
 	_, isService := a.file.Services[name]
+	program := a.programOf(s.service)
 	inspectsExecutable := s.Flag != nil || s.Needs != ""
 	constant := constantPattern.FindStringSubmatch(s.Constant)
 	switch {
@@ -127,19 +141,19 @@ func (a *Adapter) parseSetting(name string, s setting) error {
 			"other than the name of a node, service or variable")
 	case len(s.Values) == 0:
 		return errors.New("want values, such as [default, 5..5000]")
-	case inspectsExecutable && !a.file.Server.hasExecutable():
+	case inspectsExecutable && !a.service(program).hasExecutable():
 		return errors.New("flag and needs require build or bin")
-	case s.Constant != "" && (constant == nil || a.file.Server.Build == nil):
+	case s.Constant != "" && (constant == nil || a.service(program).Build == nil):
 		return errors.New("constant requires build, and the form PACKAGE.NAME TYPE, such as wal.segmentSize int64")
 	case constant != nil:
-		server := a.programs[process.Server]
+		server := a.programs[program]
 		server.Constants = append(server.Constants, process.Constant{
 			Package: constant[1],
 			Name:    constant[2],
 			Type:    constant[3],
 			Env:     constantVariable(name),
 		})
-		a.programs[process.Server] = server
+		a.programs[program] = server
 	case s.Flag == nil && !a.usesVariable(variable):
 		return errors.New("unused: add a flag, or use $" + variable)
 	}
@@ -166,10 +180,18 @@ const helpTimeout = 10 * time.Second
 // Tunables implements process.Tuner. It inspects the executable instead of comparing versions, so
 // it also works for a commit and for -bin. An executable that cannot be run has no settings.
 //
-// The result has an entry for every setting, sorted by name. Missing is set in those that the
-// executable lacks.
+// The result has an entry for every setting, sorted by service and name. Missing is set in those that
+// the executable lacks.
 func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
-	bin, _ := a.newScope(&process.Node{Settings: settings}).bin() // parseSettings has checked it
+	for _, service := range a.serviceNames() {
+		all = append(all, a.tunablesOf(service, settings)...)
+	}
+	return all
+}
+
+// tunablesOf returns the settings of one service, or of the server.
+func (a *Adapter) tunablesOf(service string, settings process.Settings) (all []process.Tunable) {
+	bin, _ := a.newScope(&process.Node{Service: service, Settings: settings}).bin() // parseSettings has checked it
 	// The executable is run only if a setting has a flag, and at most once.
 	help := sync.OnceValue(func() []byte {
 		ctx, cancel := context.WithTimeout(context.Background(), helpTimeout)
@@ -182,9 +204,9 @@ func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
 	content := mapExecutable(bin)
 	defer func() { _ = syscall.Munmap(content) }() // fails if nothing is mapped
 
-	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
-		s := a.file.Settings[name]
-		t := process.Tunable{Name: name, Choices: s.Values}
+	for _, name := range slices.Sorted(maps.Keys(a.service(service).Settings)) {
+		s := a.settings[name]
+		t := process.Tunable{Name: name, Choices: s.Values, Service: service}
 		isMentioned := func(flag string) bool {
 			word := regexp.QuoteMeta(strings.TrimLeft(flag, "-"))
 			// Match the flag as a whole word, with one dash or two.
@@ -223,16 +245,27 @@ func mapExecutable(bin string) (content []byte) {
 	return content
 }
 
-// constants returns the environment variables that set the constants of a store. A constant whose
-// value is the default gets no variable, and a service gets none at all.
+// constants returns the environment variables that set the constants of the node's service. A
+// constant whose value is the default gets no variable.
 func (s scope) constants() (env []string) {
-	for _, name := range slices.Sorted(maps.Keys(s.file.Settings)) {
+	for _, name := range slices.Sorted(maps.Keys(s.serviceOf(s.node).Settings)) {
 		value, _ := s.setting(strings.ToUpper(name))
-		if value != "" && s.file.Settings[name].Constant != "" && s.node.Role == nemesis.RoleStore {
+		if value != "" && s.settings[name].Constant != "" {
 			env = append(env, constantVariable(name)+"="+value)
 		}
 	}
 	return env
+}
+
+// serviceFlags returns the arguments that pass the settings of a service to its node.
+func (s scope) serviceFlags() (args []string) {
+	for _, t := range s.node.Settings.Tunables {
+		value := s.node.Settings.Values[t.Name]
+		if t.Service == s.node.Service && t.Flag != "" && value != process.Default {
+			args = append(args, t.Flag+"="+value)
+		}
+	}
+	return args
 }
 
 // setting returns the value of the variable of a setting, and whether there is such a setting. The
@@ -243,7 +276,7 @@ func (s scope) setting(variable string) (string, bool) {
 		return value, true
 	}
 	name := strings.ToLower(variable)
-	declared, ok := s.file.Settings[name]
+	declared, ok := s.settings[name]
 	if !ok || variable != strings.ToUpper(name) {
 		return "", false
 	}

@@ -74,7 +74,6 @@ func TestMistakesHaveLines(t *testing.T) {
 		start + "build: {}\n":                       ":1: start does not use $BIN",
 		start + "build: {module: a.b/c}\n":          ":2: build: want a module with a version",
 		start + "build: {package: ./gone}\n":        ":2: build: stat ",
-		start + "leader: {contains: x}\n":           ":2: want get:",
 		start + "files:\n  ../x: y\n":               `:3: file name "../x"`,
 		start + "services:\n  s3: {start: x}\n":     ":3: service s3 needs faults",
 		start + "services:\n  dir: {faults: all}\n": `:3: invalid service name "dir"`,
@@ -90,6 +89,7 @@ func TestMistakesHaveLines(t *testing.T) {
 		validClient + "start: a ${if $IS_SINGLE $X}\n":     ":2: $X: unknown variable",
 		validClient + "start: a && b\n":                    ":2: && needs a shell",
 		validClient + "start: a 'b\n":                      ":2: unclosed quote",
+		validClient + start + "leader: {contains: x}":      ":3: leader: want exactly one of the keys",
 		validClient + start + "env: {A: $B}\n":             ":3: $B: unknown variable",
 		validClient + start + "files:\n a: |\n  b\n  $C\n": ":6: $C: unknown variable",
 		validClient + start + "ready: {get: 'http://$X'}":  ":3: $X: unknown variable",
@@ -177,7 +177,8 @@ client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
 	cmd, err = a.Command(nodes[2])
 	require.NoError(t, err)
 	require.Equal(t, []string{"/bin/db", "s3", "in3:13"}, cmd.Args)
-	require.Equal(t, []process.Helper{{Name: "s3", Role: nemesis.RoleClient, RunsServer: true}}, a.Helpers(2))
+	require.Equal(t, []process.Helper{{Name: "s3", Service: "s3", Role: nemesis.RoleClient, RunsServer: true}},
+		a.Helpers(2))
 
 	c, err := a.Dial(t.Context(), n)
 	require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/process"
+	"ordeal/workloads"
 )
 
 // template is a text with variables, and the line at which it starts. The syntax is:
@@ -59,7 +60,10 @@ type scope struct {
 	node *process.Node
 	// target is the node to which an operation applies. It is nil outside of operations.
 	target *process.Node
-	// parameters holds the values of an operation's parameters, by the names of their variables.
+	// source is the node that loses something in a change of a shard. It is nil otherwise.
+	source *process.Node
+	// parameters holds the values of an operation's parameters, by the names of their variables. For a
+	// change of a shard, it also holds those of changeVariables.
 	parameters map[string]string
 	// listen makes $HOST the address that the node binds, instead of the one that others dial.
 	listen bool
@@ -81,26 +85,38 @@ var variables = map[string]func(scope) (string, error){
 	"TMPDIR":    func(s scope) (string, error) { return s.node.Dir + ".tmp", nil },
 	"SRC":       func(s scope) (string, error) { return s.dir, nil },
 	"NAME":      func(s scope) (string, error) { return s.node.Name, nil },
-	"ID":        func(s scope) (string, error) { return strconv.Itoa(s.node.ID), nil },
+	"ID":        func(s scope) (string, error) { return strconv.Itoa(s.number()), nil },
 	"MEMBER":    func(s scope) (string, error) { return strconv.Itoa(s.memberID()), nil },
 	"JOINS":     func(s scope) (string, error) { return strconv.FormatBool(s.joins()), nil },
-	"INDEX":     func(s scope) (string, error) { return strconv.Itoa(s.node.ID - 1), nil },
+	"INDEX":     func(s scope) (string, error) { return strconv.Itoa(s.number() - 1), nil },
 	"NODES":     func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())), nil },
 	"MAJORITY":  func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())/2 + 1), nil },
-	"IS_FIRST":  func(s scope) (string, error) { return strconv.FormatBool(s.node.ID == 1), nil },
+	"IS_FIRST":  func(s scope) (string, error) { return strconv.FormatBool(s.number() == 1), nil },
 	"IS_SINGLE": func(s scope) (string, error) { return strconv.FormatBool(len(s.node.Stores()) == 1), nil },
+
+	"IS_TXN": scope.usesTransactions,
+}
+
+// usesTransactions returns the value of $IS_TXN. It is false outside of a run.
+func (s scope) usesTransactions() (string, error) {
+	w, err := workloads.ByName(s.node.Workload)
+	return strconv.FormatBool(err == nil && w.Transactions), nil
 }
 
 // addresses returns the variables that are addresses. Each maps a port to a host and port. Besides
-// $HOST, $ADDR, $FIRST and $PEER, each service has a variable with its name in upper case.
+// $HOST, $ADDR, $FIRST and $PEER, each service and each of its nodes has a variable with its name in
+// upper case. That of a service stands for its first node.
 func (s scope) addresses() map[string]func(port int) string {
 	all := map[string]func(int) string{"HOST": s.node.Addr, "ADDR": s.node.Addr, "FIRST": s.node.All[0].Addr}
 	all["PEER"] = func(port int) string { return s.peer().Addr(port) }
 	if s.listen {
 		all["HOST"] = s.node.Listen
 	}
-	for _, n := range s.node.All[len(s.node.Stores()):] {
-		all[strings.ToUpper(n.Name)] = n.Addr
+	for _, n := range slices.Backward(s.node.All) {
+		if n.Service != process.Server {
+			all[strings.ToUpper(n.Name)] = n.Addr
+			all[strings.ToUpper(n.Service)] = n.Addr
+		}
 	}
 	return all
 }
@@ -204,8 +220,8 @@ func (s scope) variable(name, port string) (string, error) {
 		value, err = builtIn(s)
 	} else if !isSetting {
 		valid := names(s.addresses()) + ", " + names(variables)
-		if len(s.file.Settings) > 0 {
-			valid += ", " + strings.ToUpper(names(s.file.Settings))
+		if len(s.settings) > 0 {
+			valid += ", " + strings.ToUpper(names(s.settings))
 		}
 		if len(s.parameters) > 0 {
 			valid += ", " + names(s.parameters)
@@ -231,6 +247,9 @@ func parsePort(text string) (int, error) {
 	return int(port), nil
 }
 
+// functions lists the functions of scope.call, other than those of services.
+var functions = []string{"each", "first", "if", "others", "port", "source", "target", "unless"}
+
 // call evaluates ${function argument}. The functions are:
 //
 //	${port 8080}        the port that the node binds in place of 8080
@@ -240,6 +259,8 @@ func parsePort(text string) (int, error) {
 //	${others TEXT}      TEXT for every store but this node
 //	${first TEXT}       TEXT for the first store
 //	${target TEXT}      TEXT for the target of an operation
+//	${source TEXT}      TEXT for the node that loses a leader, a replica or a slot
+//	${SERVICE TEXT}     TEXT for every node of a service
 //
 // The items of a list are joined with commas, unless TEXT ends with white space or with a separator
 // of its own.
@@ -260,15 +281,25 @@ func (s scope) call(function string, argument template) string {
 		stores = stores[:1]
 	case "target":
 		if s.target == nil {
-			return fail(errors.New("only operations have a target"))
+			return fail(errors.New("only operations that apply to a node have a target"))
 		}
 		s.node = s.target
+		return s.expand(argument)
+	case "source":
+		if s.source == nil {
+			return fail(errors.New("only the roles transfer, remove-replica and move of a sharded server have a source"))
+		}
+		s.node = s.source
 		return s.expand(argument)
 	case "others":
 		stores = slices.DeleteFunc(stores, func(n *process.Node) bool { return n.ID == s.node.ID })
 	case "each":
 	default:
-		return fail(errors.New("unknown function (valid: each, first, if, others, port, target, unless)"))
+		if _, isService := s.file.Services[function]; !isService {
+			valid := slices.Concat(functions, s.serviceNames()[1:])
+			return fail(fmt.Errorf("unknown function (valid: %s)", strings.Join(valid, ", ")))
+		}
+		return s.list(nodesOf(function, s.node), argument)
 	}
 	return s.list(stores, argument)
 }
@@ -280,7 +311,7 @@ func (s scope) conditional(function string, argument template) string {
 	condition := s.expand(argument.withText(firstWord))
 	_, isSetting := s.setting(strings.Trim(firstWord, "${}"))
 	if !isSetting && condition != "true" && condition != "false" {
-		err := errors.New("want $IS_FIRST, $IS_SINGLE, $JOINS, a setting or a parameter, and then the text")
+		err := errors.New("want $IS_FIRST, $IS_SINGLE, $IS_TXN, $JOINS, a setting or a parameter, and then the text")
 		return s.fail(argument, "${"+function, err)
 	}
 	holds := condition != "" && condition != "false" // a setting is "" for its default

@@ -1,0 +1,198 @@
+package spec
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"ordeal/harness/process"
+)
+
+// shardList is the value of the key shards.
+type shardList struct {
+	// Request describes the call.
+	Request call `yaml:",inline"`
+	// Fields locates the facts about the shards in a response that has a format of its own.
+	//
+	// Default: the standard format
+	// Example: {list: regions, replicas: peers.store_id}
+	Fields shardFields `yaml:"fields"`
+	// Node is the text by which the response refers to a node.
+	//
+	// Default: any of `$NAME`, `$MEMBER` and an address or a URL with the node's IP address
+	// Example: store-$ID
+	Node template `yaml:"node"`
+	// Keys is the encoding of the bounds of the shards in the response, and of `$KEY` in operations:
+	// `text`, `hex`, `base64`, or `memcomparable-hex` for the transactional keys of TiKV.
+	//
+	// Default: text
+	// Example: hex
+	Keys template `yaml:"keys"`
+	// Replicas declares how many replicas each shard has, if there are that many nodes. The workload
+	// starts once all shards have that number. After the faults, the server or the operation `repair`
+	// must restore it.
+	//
+	// Default: any number is accepted
+	// Example: 3
+	Replicas int `yaml:"replicas"`
+	// Slots is the number of hash slots of a server that divides its keys by their hashes. The response
+	// then lists the slots of each shard instead of its bounds.
+	//
+	// Default: shards hold ranges of keys
+	// Example: 16384
+	Slots int `yaml:"slots"`
+	// Hash is the function whose result, modulo `slots`, is the slot of a key: `crc16` with the hash
+	// tags of Redis Cluster, `crc32` (IEEE), or `fnv1a` (32 bits). With it, faults aim at the slots of the
+	// workload's keys.
+	//
+	// Default: unknown
+	// Example: crc16
+	Hash string `yaml:"hash" jsonschema:"enum=crc16,enum=crc32,enum=fnv1a"`
+}
+
+// slotsMax bounds the key slots.
+const slotsMax = 1 << 20
+
+// isSharded reports whether the file or its stock client lists shards. The client must have been parsed.
+func (a *Adapter) isSharded() bool { return a.file.Shards != nil || a.stockShards != nil }
+
+// parseShards validates the key shards, if the file has it.
+func (a *Adapter) parseShards(root *yaml.Node, m *mistakes) {
+	l := a.file.Shards
+	if l == nil {
+		return
+	}
+	node := child(root, "shards")
+	example := a.newScope(a.exampleOf(process.Server))
+	example.expand(l.Node) // the call reports the mistakes of the scope
+	_, err := example.keyEncoding()
+	m.require(err == nil, child(node, "keys"), "%v", err)
+	l.Request.parse("shards", node, example, m, a.serviceNames()[1:]...)
+
+	m.require(l.Replicas >= 0 && l.Replicas <= process.NodesMax, child(node, "replicas"),
+		"replicas: want 1 to %d", process.NodesMax)
+	m.require(l.Slots >= 0 && l.Slots <= slotsMax, child(node, "slots"), "slots: want 1 to %d", slotsMax)
+	if l.Hash != "" {
+		m.require(hashes[l.Hash] != nil, child(node, "hash"), "unknown hash %q (valid: %s)", l.Hash, names(hashes))
+		m.require(l.Slots > 0, child(node, "hash"), "hash needs the key slots, such as slots: 16384")
+	}
+	fields := child(node, "fields")
+	m.require(l.Slots > 0 || l.Fields.Slots == "", fields, "the field slots needs the key slots, such as slots: 16384")
+	m.require(l.Slots == 0 || l.Fields.Start+l.Fields.End == "", fields, "want slots, or start and end, but not both")
+}
+
+// declaredShards implements process.Shards. The key shards and each operation replace the
+// corresponding call of the stock client.
+type declaredShards struct{ a *Adapter }
+
+// Sharding implements process.Shards.
+func (d declaredShards) Sharding() (s process.Sharding) {
+	if d.a.stockShards != nil {
+		s = d.a.stockShards.Sharding()
+	}
+	if l := d.a.file.Shards; l != nil {
+		s.Slots = l.Slots
+		s.Replicas = l.Replicas
+		s.SlotOf = nil
+		if hash := hashes[l.Hash]; hash != nil {
+			s.SlotOf = func(key string) int { return int(hash(key) % uint32(l.Slots)) }
+		}
+	}
+
+	s.Roles = slices.Clone(s.Roles)
+	for _, o := range d.a.operations {
+		if role := process.ShardRole(o.Role); d.a.changesShard(o) && !slices.Contains(s.Roles, role) {
+			s.Roles = append(s.Roles, role)
+		}
+	}
+	if move := d.a.withRole(string(process.MoveShard)); move != nil {
+		s.MoveSteps = nil
+		for _, step := range move.Steps {
+			s.MoveSteps = append(s.MoveSteps, step.Name)
+		}
+	}
+	return s
+}
+
+// ListShards implements process.Shards.
+func (d declaredShards) ListShards(ctx context.Context, n *process.Node) (all []process.Shard, err error) {
+	l := d.a.file.Shards
+	if l == nil {
+		return d.a.stockShards.ListShards(ctx, n)
+	}
+	s := d.a.newScope(n)
+	var r response
+	if _, isService := d.a.file.Services[l.Request.On]; isService {
+		r, err = l.Request.sendToService(ctx, s)
+	} else {
+		r, err = l.Request.send(ctx, s, redirectsMax)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !r.ok {
+		return nil, r.asError()
+	}
+
+	all, err = l.decode(r.body, s)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w\n%s: response:\n%.*s", process.ErrMalformedShards, err,
+			r.request, quotedResponseMax, r.body)
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("the list of shards is empty: %w", r.asError())
+	}
+	return all, nil
+}
+
+// quotedResponseMax is the number of characters of a malformed list that its error shows.
+const quotedResponseMax = 2000
+
+// ChangeShard implements process.Shards.
+func (d declaredShards) ChangeShard(ctx context.Context, c process.ShardChange) error {
+	if o := d.a.withRole(string(c.Role)); o != nil {
+		return d.a.changeShard(ctx, o, c)
+	}
+	if d.a.stockShards == nil {
+		return fmt.Errorf("no operation has the role %s", c.Role)
+	}
+	return d.a.stockShards.ChangeShard(ctx, c)
+}
+
+// addStockShards sets a.stockShards, unless the client's sharding is zero.
+func (a *Adapter) addStockShards(s process.Sharding) {
+	if s.Slots > 0 || s.Replicas > 0 || len(s.Roles) > 0 {
+		a.stockShards = stockShards{a: a, sharding: s}
+	}
+}
+
+// stockShards implements process.Shards by calling the stock client.
+type stockShards struct {
+	a *Adapter
+	// sharding is that of the example client.
+	sharding process.Sharding
+}
+
+// Sharding implements process.Shards.
+func (p stockShards) Sharding() process.Sharding { return p.sharding }
+
+// ListShards implements process.Shards with a client of n.
+func (p stockShards) ListShards(ctx context.Context, n *process.Node) (all []process.Shard, err error) {
+	err = process.PollClient(ctx, p.a, n, func(c process.Shards) (err error) {
+		all, err = c.ListShards(ctx, n)
+		return err
+	})
+	return all, err
+}
+
+// ChangeShard implements process.Shards with a new client of c.From, or else of a replica.
+func (p stockShards) ChangeShard(ctx context.Context, c process.ShardChange) error {
+	n := cmp.Or(c.From, receiverOf(c))
+	if n == nil {
+		return errNoReplica
+	}
+	return process.WithClient(ctx, p.a, n, func(client process.Shards) error { return client.ChangeShard(ctx, c) })
+}

@@ -1,0 +1,176 @@
+package spec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"ordeal/harness/process"
+)
+
+// shardRoles lists the roles that only a sharded system has. The role transfer has both meanings.
+var shardRoles = []string{
+	string(process.AddReplica), string(process.RemoveReplica), string(process.SplitShard),
+	string(process.MergeShard), string(process.MoveShard), string(process.RepairShards),
+}
+
+// Values of the key on for a change of a shard, in addition to onLeader and the services.
+const (
+	onSource = "source"
+	onTarget = "target"
+)
+
+// step is an item of the key steps.
+type step struct {
+	// Name identifies the step in reports.
+	//
+	// Example: copy
+	Name string `yaml:"name" jsonschema:"required"`
+	// Request describes the call.
+	Request call `yaml:",inline"`
+}
+
+// calls returns the calls of the operation's steps, or else its own.
+func (o *operation) calls() (all []*call) {
+	for _, s := range o.Steps {
+		all = append(all, &s.Request)
+	}
+	if all == nil {
+		return []*call{&o.Request}
+	}
+	return all
+}
+
+// changesShard reports whether o has a role of process.Shards.
+func (a *Adapter) changesShard(o *operation) bool {
+	return slices.Contains(shardRoles, o.Role) || (o.Role == roleTransfer && a.isSharded())
+}
+
+// parseShardOperation validates the calls of an operation that changes a shard. example has its
+// parameters.
+func (a *Adapter) parseShardOperation(o *operation, node *yaml.Node, example scope, m *mistakes) {
+	if !a.isSharded() {
+		m.require(false, node, "the role %s needs the key shards; for another meaning, add role: none", o.Role)
+		return
+	}
+	change := exampleChange(process.ShardRole(o.Role), example.node.All)
+	for _, name := range slices.Sorted(maps.Keys(example.changeVariables(change))) {
+		lower := strings.ToLower(name)
+		_, isParameter := o.Parameters[lower]
+		_, isSetting := a.settings[lower]
+		_, isService := a.file.Services[lower]
+		m.require(!isParameter && !isSetting && !isService, node,
+			"rename the parameter, setting or service %s: the role %s has the variable $%s", lower, o.Role, name)
+	}
+	example = example.withChange(change)
+	receivers := append([]string{onLeader}, a.serviceNames()[1:]...)
+	if example.source != nil {
+		receivers = append(receivers, onSource)
+	}
+	if example.target != nil {
+		receivers = append(receivers, onTarget)
+	}
+	if len(o.Steps) == 0 {
+		o.Request.parse(o.name, node, example, m, receivers...)
+		return
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(fieldsOf(reflect.TypeFor[call]()))) {
+		m.require(!hasKey(node, key), child(node, key), "move %s into the steps", key)
+	}
+	steps := child(node, "steps")
+	for i, s := range o.Steps {
+		example.errs = new(error)
+		s.Request.parse(s.Name, cmp.Or(steps.Alias, steps).Content[i], example, m, receivers...)
+	}
+}
+
+// exampleChange returns a change with the nodes that its role has, which are the first two of nodes.
+func exampleChange(role process.ShardRole, nodes []*process.Node) process.ShardChange {
+	c := process.ShardChange{Role: role, Shard: process.Shard{ID: "1"}, Other: process.Shard{ID: "2"}, Key: "k"}
+	switch role {
+	case process.TransferShard, process.MoveShard:
+		c.From = nodes[0]
+		c.To = nodes[1]
+	case process.AddReplica:
+		c.To = nodes[1]
+	case process.RemoveReplica:
+		c.From = nodes[0]
+	}
+	return c
+}
+
+// changeVariables returns the variables that describe a change, by name. It has only those that have
+// a meaning for the change's role and the system.
+func (s scope) changeVariables(c process.ShardChange) map[string]string {
+	if c.Role == process.RepairShards {
+		return nil
+	}
+	all := map[string]string{"SHARD": c.Shard.ID, "KEY": c.Key}
+	if encoding, err := s.keyEncoding(); err == nil { // ListShards reports the error
+		all["KEY"] = encoding.encode([]byte(c.Key))
+	}
+	hasSlots := declaredShards{s.Adapter}.Sharding().Slots > 0
+	if hasSlots {
+		all["SLOT"] = strconv.Itoa(c.Slot)
+	}
+	if c.Role == process.MergeShard || (c.Role == process.MoveShard && hasSlots) {
+		all["OTHER"] = c.Other.ID
+	}
+	return all
+}
+
+// withChange returns a scope that also has the variables and the nodes of a change. The target of a
+// removal is the node that loses its replica, as in the role remove.
+func (s scope) withChange(c process.ShardChange) scope {
+	s.parameters = maps.Clone(s.parameters)
+	maps.Copy(s.parameters, s.changeVariables(c))
+	if c.Role != process.RepairShards {
+		s.source = c.From
+		s.target = cmp.Or(c.To, c.From)
+	}
+	return s
+}
+
+// errNoReplica is the error for a change that no node can receive.
+var errNoReplica = errors.New("the shard has no replica")
+
+// receiverOf returns the node that receives a change by default: the shard's leader, or else a replica,
+// preferably one that is running. It returns nil if the change names no node at all.
+func receiverOf(c process.ShardChange) *process.Node {
+	candidates := slices.Concat([]*process.Node{c.Shard.Leader}, c.Shard.Replicas, []*process.Node{c.From, c.To})
+	if i := slices.IndexFunc(candidates, func(n *process.Node) bool { return n != nil && n.Up() }); i >= 0 {
+		return candidates[i]
+	}
+	return cmp.Or(candidates...)
+}
+
+// changeShard sends the call of o for a change, or that of its step c.Step.
+func (a *Adapter) changeShard(ctx context.Context, o *operation, c process.ShardChange) error {
+	n := receiverOf(c)
+	if n == nil {
+		return errNoReplica
+	}
+	s := a.newScope(n)
+	s.parameters, _ = o.chooseParameters(faultRand())
+	s = s.withChange(c)
+
+	request := o.calls()[c.Step]
+	switch request.On {
+	case "", onLeader:
+	case onSource:
+		s.node = s.source
+	case onTarget:
+		s.node = s.target
+	default:
+		return o.outcome(request.sendToService(ctx, s))
+	}
+	return o.outcome(request.sendToNode(ctx, s, redirectsMax))
+}

@@ -1,0 +1,304 @@
+package spec
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ordeal/harness/process"
+)
+
+// shardFields is the value of the key fields. Each path consists of names that are separated by dots.
+type shardFields struct {
+	// List is the path of the list of shards in the response. The other paths start at a shard.
+	//
+	// Default: the response itself
+	// Example: regions
+	List string `yaml:"list"`
+	// ID is the path of a string or a number that identifies the shard. It should not change when the
+	// shard's leader does.
+	//
+	// Default: id
+	// Example: region.id
+	ID string `yaml:"id"`
+	// Start is the path of the shard's first key. An empty or absent key is the start of the key space.
+	//
+	// Default: start
+	// Example: start_key
+	Start string `yaml:"start"`
+	// End is the path of the first key after the shard. An empty or absent key is the end of the key
+	// space.
+	//
+	// Default: end
+	// Example: end_key
+	End string `yaml:"end"`
+	// Slots is the path of the list of the shard's hash slots. Each item is a slot, or an inclusive range
+	// such as `[0, 5460]` or `"0-5460"`.
+	//
+	// Default: slots
+	// Example: owned
+	Slots string `yaml:"slots"`
+	// Replicas is the path of the nodes that hold the shard. They need not include the leader.
+	//
+	// Default: replicas
+	// Example: peers.store_id
+	Replicas string `yaml:"replicas"`
+	// Leader is the path of the node that accepts the shard's writes. It is absent, null, "" or 0 while
+	// there is none.
+	//
+	// Default: leader
+	// Example: leader.store_id
+	Leader string `yaml:"leader"`
+	// Epoch lists the paths of counters that never decrease. Of two, the first must count the changes of
+	// the replicas, and the second those of the keys. A path may also lead to a list of counters.
+	//
+	// Default: epoch, if the shard has that field
+	// Example: [epoch.conf_ver, epoch.version]
+	Epoch list `yaml:"epoch"`
+}
+
+// decode converts a response to shards. s is the scope of any node of the cluster. An error names the
+// field that is wrong.
+func (l *shardList) decode(body string, s scope) (all []process.Shard, err error) {
+	if !json.Valid([]byte(body)) {
+		return nil, errors.New("want JSON")
+	}
+	var document any
+	decoder := json.NewDecoder(strings.NewReader(body))
+	decoder.UseNumber()           // a float64 would round 64-bit IDs
+	_ = decoder.Decode(&document) // the text is valid
+
+	value, found := lookUp(document, l.Fields.List)
+	items, isList := value.([]any)
+	if !found || (!isList && value != nil) {
+		return nil, fmt.Errorf("found no list at the path %q: set the path of the shards in fields.list", l.Fields.List)
+	}
+	d := shardDecoder{shardList: l, stores: l.storesByName(s)}
+	d.encoding, err = s.keyEncoding()
+	if err != nil {
+		return nil, err
+	}
+	for i, item := range items {
+		shard, err := d.shard(item)
+		if err != nil {
+			return nil, fmt.Errorf("item %d: %w", i+1, err)
+		}
+		all = append(all, shard)
+	}
+	return all, nil
+}
+
+// lookUp returns the JSON value at a path. Where the path meets a list, it continues in each element, and
+// the result is the list of their values. found is false if any name is absent. Below null, all is null.
+func lookUp(value any, path string) (result any, found bool) {
+	if path == "" || value == nil {
+		return value, true
+	}
+	switch value := value.(type) {
+	case map[string]any:
+		name, rest, _ := strings.Cut(path, ".")
+		if member, ok := value[name]; ok {
+			return lookUp(member, rest)
+		}
+	case []any:
+		var results []any
+		for _, element := range value {
+			result, found := lookUp(element, path)
+			if !found {
+				return nil, false
+			}
+			results = append(results, result)
+		}
+		return results, true
+	}
+	return nil, false
+}
+
+// elementsOf returns the elements of a JSON list, none for null, or else the value itself.
+func elementsOf(value any) []any {
+	if elements, isList := value.([]any); isList || value == nil {
+		return elements
+	}
+	return []any{value}
+}
+
+// textOf returns the text of a JSON string or number, or "" for null.
+func textOf(value any) (string, error) {
+	switch value.(type) {
+	case nil:
+		return "", nil
+	case string, json.Number:
+		return fmt.Sprint(value), nil
+	}
+	return "", errors.New("want a string or a number")
+}
+
+// storesByName returns the stores by each text that may refer to them. An IP address that several stores
+// share refers to nil.
+func (l *shardList) storesByName(s scope) map[string]*process.Node {
+	all := map[string]*process.Node{}
+	add := func(name string, n *process.Node) {
+		if other, isTaken := all[name]; isTaken && other != n {
+			n = nil
+		}
+		all[name] = n
+	}
+	for _, n := range nodesOf(process.Server, s.node) {
+		s.node = n
+		if l.Node.text != "" {
+			add(s.expand(l.Node), n)
+			continue
+		}
+		add(n.Name, n)
+		for removals := range n.Removals() + 1 { // the list may still have a former member
+			add(strconv.Itoa(n.ID+removals*len(n.All)), n)
+		}
+		for _, address := range []string{n.Addr(anyPort), n.Listen(anyPort)} {
+			host, _ := process.HostPort(address)
+			add(host, n)
+		}
+	}
+	return all
+}
+
+// shardDecoder converts the items of one response.
+type shardDecoder struct {
+	*shardList
+	// stores is the result of storesByName.
+	stores map[string]*process.Node
+	// encoding is that of the bounds.
+	encoding keyEncoding
+}
+
+// shard converts an item of the list.
+func (d shardDecoder) shard(item any) (shard process.Shard, err error) {
+	// read passes the value of a field to convert. name is its key in fields, and its default path.
+	read := func(name, path string, required bool, convert func(value any) error) {
+		path = cmp.Or(path, name)
+		value, found := lookUp(item, path)
+		if required && !found {
+			err = cmp.Or(err, fmt.Errorf("missing field %q: set its path in fields.%s", path, name))
+		} else if invalid := convert(value); invalid != nil {
+			err = cmp.Or(err, fmt.Errorf("field %q: %w", path, invalid))
+		}
+	}
+
+	f := d.Fields
+	read("id", f.ID, true /* required */, func(value any) (err error) {
+		if shard.ID, err = textOf(value); err == nil && shard.ID == "" {
+			return errors.New("the ID is empty")
+		}
+		return err
+	})
+	if d.Slots > 0 {
+		read("slots", f.Slots, true /* required */, func(value any) error { return d.addSlots(&shard, value) })
+	} else {
+		read("start", f.Start, false /* required */, func(value any) error { return d.setKey(&shard.Start, value) })
+		read("end", f.End, false /* required */, func(value any) error { return d.setKey(&shard.End, value) })
+	}
+	read("replicas", f.Replicas, true /* required */, func(value any) error { return d.addReplicas(&shard, value) })
+	read("leader", f.Leader, false /* required */, func(value any) error { return d.setLeader(&shard, value) })
+	epochs := f.Epoch
+	if epochs == nil {
+		epochs = list{"epoch"}
+	}
+	for _, path := range epochs {
+		read("epoch", path, f.Epoch != nil /* required */, func(value any) error { return addEpoch(&shard, value) })
+	}
+	return shard, err
+}
+
+// setKey decodes a bound.
+func (d shardDecoder) setKey(bound *string, value any) error {
+	text, err := textOf(value)
+	if err != nil || text == "" {
+		return err
+	}
+	key, err := d.encoding.decode(text)
+	*bound = string(key)
+	return err
+}
+
+// addSlots adds a list of slots and ranges of slots.
+func (d shardDecoder) addSlots(shard *process.Shard, value any) error {
+	for _, item := range elementsOf(value) {
+		var ends []int
+		parts := elementsOf(item)
+		if text, isString := item.(string); isString {
+			if first, last, isRange := strings.Cut(text, "-"); isRange {
+				parts = []any{first, last}
+			}
+		}
+		for _, part := range parts {
+			if slot, err := strconv.Atoi(fmt.Sprint(part)); err == nil && 0 <= slot && slot < d.Slots {
+				ends = append(ends, slot)
+			}
+		}
+		if len(ends) != len(parts) || len(ends) == 0 || len(ends) > 2 || !slices.IsSorted(ends) {
+			return fmt.Errorf("invalid item %v: want a slot from 0 to %d, or a range such as [0, 9]", item, d.Slots-1)
+		}
+		shard.Slots = append(shard.Slots, process.SlotRange{First: ends[0], Last: ends[len(ends)-1]})
+	}
+	return nil
+}
+
+// store returns the store to which a value refers.
+func (d shardDecoder) store(value any) (*process.Node, error) {
+	text, err := textOf(value)
+	if err != nil {
+		return nil, err
+	}
+	host, _, _ := net.SplitHostPort(text)
+	if u, err := url.Parse(text); err == nil && u.Host != "" {
+		host = u.Hostname()
+	}
+	if n := cmp.Or(d.stores[text], d.stores[host]); n != nil {
+		return n, nil
+	}
+	return nil, fmt.Errorf("%q identifies no single node (valid: %s): describe it with the key node, "+
+		"as in node: $ADDR:7000", text, names(d.stores))
+}
+
+// addReplicas adds a list of nodes, except for those that the shard has already.
+func (d shardDecoder) addReplicas(shard *process.Shard, value any) error {
+	for _, item := range elementsOf(value) {
+		n, err := d.store(item)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(shard.Replicas, n) {
+			shard.Replicas = append(shard.Replicas, n)
+		}
+	}
+	return nil
+}
+
+// setLeader sets the leader, if there is one, and adds it to the replicas.
+func (d shardDecoder) setLeader(shard *process.Shard, value any) (err error) {
+	shard.Leader, err = d.store(value)
+	if err == nil {
+		return d.addReplicas(shard, value)
+	}
+	if value == nil || value == "" || value == json.Number("0") {
+		return nil
+	}
+	return err
+}
+
+// addEpoch adds a counter or a list of counters.
+func addEpoch(shard *process.Shard, value any) error {
+	for _, item := range elementsOf(value) {
+		counter, err := strconv.ParseUint(fmt.Sprint(item), 10, 64)
+		if err != nil {
+			return fmt.Errorf("invalid counter %v: want an integer of 0 or more", item)
+		}
+		shard.Epoch = append(shard.Epoch, counter)
+	}
+	return nil
+}
