@@ -38,6 +38,7 @@ import (
 //go:embed go.mod go.sum source.go
 //go:embed checker/*.go checker/*/*.go checker/*/*/*.go checker/report/page checker/report/uplot
 //go:embed cluster/*.go cluster/*/*.go cluster/*/*/*.go cluster/daemon/page.* cluster/simtest/bugs
+//go:embed cluster/ordealkv/ordeal.yaml
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*
 //go:embed harness/*.* harness/*/*.go harness/driver/*.tmpl harness/adapters/*/*.* harness/internal/*/*.*
 //go:embed harness/internal/build/_hook harness/simproc/toolchain/*.go harness/simproc/toolchain/_overlay

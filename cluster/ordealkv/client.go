@@ -2,75 +2,130 @@ package ordealkv
 
 import (
 	"context"
+	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/txn"
 	"ordeal/cluster"
-	"ordeal/harness/process"
+	"ordeal/harness/adapters/spec"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/system/client"
+	"ordeal/system/kvclient"
 	"ordeal/workloads"
 )
 
-// Dial implements process.Adapter. It returns the client that applications import, which connects
-// to the stores as TiKV's clients do: with batched gRPC requests served by system/server.
-func (a *adapter) Dial(context.Context, *process.Node) (process.Client, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	members := xslices.Map(a.pdMembers, func(n *process.Node) string { return n.Addr(clientsPort) })
-	c, err := client.New(members, client.Options{})
-	if a.txn {
-		return txnClient{rawClient{c}}, err
+// Protocol is the client that applications import, which connects to the stores as TiKV's clients do.
+// Its address lists the client addresses of PD's members.
+var Protocol = spec.NewProtocol("ordeal", newClient)
+
+// options holds the client's keys in the file.
+type options struct {
+	// Transactions is set if the cluster serves the transactional API, and so rejects raw requests.
+	Transactions bool `yaml:"transactions"`
+}
+
+// storeClient adapts a client.Client to the interfaces of package workloads. Its errors pass through
+// cluster.Classify.
+type storeClient struct {
+	c       *client.Client
+	options options
+	// positions has one element for each response from which the result of the last call was assembled.
+	positions []workloads.LogPosition
+}
+
+// newClient returns a client that connects on its first call.
+func newClient(address string, o options) (*storeClient, error) {
+	c, err := client.New(strings.Split(address, ","), client.Options{})
+	return &storeClient{c: c, options: o}, err
+}
+
+// call performs the one request of f, and records its positions.
+func call[T any](ctx context.Context, s *storeClient, f func(*cluster.KV) (T, error)) (result T, err error) {
+	s.positions = nil
+	err = s.c.Do(ctx, func(c *kvclient.Client) (err error) {
+		kv := cluster.NewKV(c, nil /* onStats */)
+		kv.PageBytes = region.ScanBytesMax
+		result, err = f(kv)
+		s.positions = kv.Positions()
+		return err
+	})
+	return result, cluster.Classify(err)
+}
+
+// write is like call, for a request without a result.
+func write(ctx context.Context, s *storeClient, f func(*cluster.KV) error) error {
+	_, err := call(ctx, s, func(kv *cluster.KV) (struct{}, error) { return struct{}{}, f(kv) })
+	return err
+}
+
+// Positions implements workloads.LogPositions. A call that spans regions is not atomic.
+func (s *storeClient) Positions() []workloads.LogPosition { return s.positions }
+
+// Get implements workloads.KV. A transactional cluster needs a read-only transaction.
+func (s *storeClient) Get(ctx context.Context, key string) (workloads.Value, error) {
+	if !s.options.Transactions {
+		return call(ctx, s, func(kv *cluster.KV) (workloads.Value, error) { return kv.Get(ctx, key) })
 	}
-	return rawClient{c}, err
-}
-
-func valueOf(v client.Value) workloads.Value {
-	return workloads.Value{Value: string(v.Value), Found: v.Found}
-}
-
-// rawClient adapts a client.Client to workloads.KV. Its errors pass through cluster.Classify.
-type rawClient struct{ c *client.Client }
-
-// Get implements workloads.KV.
-func (r rawClient) Get(ctx context.Context, key string) (workloads.Value, error) {
-	value, found, err := r.c.Get(ctx, []byte(key))
-	return valueOf(client.Value{Value: value, Found: found}), cluster.Classify(err)
+	seen, err := s.Transact(ctx, []string{key}, nil /* change */)
+	if err != nil {
+		return workloads.Value{}, err
+	}
+	return seen[0], nil
 }
 
 // Put implements workloads.KV.
-func (r rawClient) Put(ctx context.Context, key, value string) error {
-	err := r.c.Put(ctx, []byte(key), []byte(value))
-	return cluster.Classify(err)
+func (s *storeClient) Put(ctx context.Context, key, value string) error {
+	return write(ctx, s, func(kv *cluster.KV) error { return kv.Put(ctx, key, value) })
 }
 
 // Delete implements workloads.KV.
-func (r rawClient) Delete(ctx context.Context, key string) error {
-	err := r.c.Delete(ctx, []byte(key))
-	return cluster.Classify(err)
+func (s *storeClient) Delete(ctx context.Context, key string) error {
+	return write(ctx, s, func(kv *cluster.KV) error { return kv.Delete(ctx, key) })
 }
 
 // CompareAndSwap implements workloads.KV.
-func (r rawClient) CompareAndSwap(
+func (s *storeClient) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
-	expected := client.Value{Value: []byte(old.Value), Found: old.Found}
-	swapped, seen, err := r.c.CompareAndSwap(ctx, []byte(key), expected, []byte(value))
-	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, cluster.Classify(err)
+	return call(ctx, s, func(kv *cluster.KV) (workloads.Swap, error) { return kv.CompareAndSwap(ctx, key, old, value) })
 }
 
-// Close implements process.Client. It only closes connections, so an error is of no consequence.
-func (r rawClient) Close() { _ = r.c.Close() }
+// CompareAndDelete implements workloads.CompareAndDeleter.
+func (s *storeClient) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
+	return call(ctx, s, func(kv *cluster.KV) (workloads.Swap, error) { return kv.CompareAndDelete(ctx, key, old) })
+}
 
-// txnClient is the client for a transactional cluster, which rejects raw requests.
-type txnClient struct{ rawClient }
+// Scan implements workloads.Ranges.
+func (s *storeClient) Scan(ctx context.Context, start, end string, limit int, reverse bool) ([]checker.KV, error) {
+	return call(ctx, s, func(kv *cluster.KV) ([]checker.KV, error) { return kv.Scan(ctx, start, end, limit, reverse) })
+}
+
+// DeleteRange implements workloads.Ranges.
+func (s *storeClient) DeleteRange(ctx context.Context, start, end string) (done string, err error) {
+	return call(ctx, s, func(kv *cluster.KV) (string, error) { return kv.DeleteRange(ctx, start, end) })
+}
+
+// BatchGet implements workloads.Batches.
+func (s *storeClient) BatchGet(ctx context.Context, keys []string) ([]workloads.Value, error) {
+	return call(ctx, s, func(kv *cluster.KV) ([]workloads.Value, error) { return kv.BatchGet(ctx, keys) })
+}
+
+// BatchPut implements workloads.Batches.
+func (s *storeClient) BatchPut(ctx context.Context, pairs []checker.KV) error {
+	return write(ctx, s, func(kv *cluster.KV) error { return kv.BatchPut(ctx, pairs) })
+}
 
 // Transact implements workloads.Transactions.
-func (t txnClient) Transact(
+func (s *storeClient) Transact(
 	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
 ) (seen []workloads.Value, err error) {
+	s.positions = nil
 	raw := xslices.Map(keys, func(key string) []byte { return []byte(key) })
-	err = t.c.Transact(ctx, raw, func(values []client.Value) []client.Write {
-		seen = append(seen, xslices.Map(values, valueOf)...)
+	err = s.c.Transact(ctx, raw, func(values []client.Value) []client.Write {
+		seen = xslices.Map(values, func(v client.Value) workloads.Value {
+			return workloads.Value{Value: string(v.Value), Found: v.Found}
+		})
 		if change == nil {
 			return nil
 		}
@@ -81,11 +136,8 @@ func (t txnClient) Transact(
 	return seen, cluster.Classify(err)
 }
 
-// Get implements workloads.KV with a read-only transaction.
-func (t txnClient) Get(ctx context.Context, key string) (workloads.Value, error) {
-	seen, err := t.Transact(ctx, []string{key}, nil)
-	if err != nil {
-		return workloads.Value{}, err
-	}
-	return seen[0], nil
-}
+// Isolation implements harness.Isolated.
+func (*storeClient) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
+
+// Close implements process.Client. It only closes connections, so an error is of no consequence.
+func (s *storeClient) Close() { _ = s.c.Close() }

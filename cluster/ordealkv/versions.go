@@ -9,15 +9,15 @@ import (
 
 	"ordeal"
 	"ordeal/cluster/journal"
+	"ordeal/harness"
 	"ordeal/harness/process"
 	"ordeal/internal/failpoint"
 	"ordeal/internal/version"
-	"ordeal/nemesis"
 )
 
 // Programs implements process.Builder. A version is a Git revision of Ordeal's source tree, or the
 // path of another checkout. The default version is this program, which needs no build.
-func (*adapter) Programs(revision string) (map[string]process.GoProgram, error) {
+func (adapter) Programs(revision string) (map[string]process.GoProgram, error) {
 	if revision == "" {
 		return nil, nil
 	}
@@ -52,10 +52,16 @@ var alarms = map[string]*regexp.Regexp{
 }
 
 // Traits implements process.Describer.
-func (*adapter) Traits() process.Traits {
-	return process.Traits{
-		// The cluster's version rises once all nodes support the new one, and never falls.
-		Rollbacks: nemesis.RollbackMixed,
-		Alarms:    alarms,
+func (a adapter) Traits() process.Traits {
+	t := a.Adapter.Traits()
+	t.Alarms = alarms
+	return t
+}
+
+// Version implements process.Inspector. Without another executable, it is that of this program.
+func (a adapter) Version(s process.Settings, built string) (string, error) {
+	if s.Bin == "" {
+		return cmp.Or(built, harness.Revision()), nil
 	}
+	return a.Adapter.Version(s, built)
 }

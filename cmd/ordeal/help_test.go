@@ -159,7 +159,7 @@ func TestHelpOmitsInapplicableFlags(t *testing.T) {
 		"run":         {"repeat", "with", "simulated"},
 		"nightly":     {"repeat", "with", "trace"},
 		"hashes":      {"out", "keep", "json"},
-		"test ordeal": {"check", "with", "read-mode", "set"},
+		"test ordeal": {"check", "with", "read-mode"},
 		"test redis":  {"check", "with", "simulated", "pauses", "cover", "set"},
 		"ctl get":     {"bytes", "yes"},
 		"ctl bench":   {"json", "timeout", "yes"},

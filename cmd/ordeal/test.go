@@ -56,27 +56,31 @@ const ownStore = "ordeal"
 // isAdapter reports whether a system, without its version, is the directory of an adapter in Go.
 func isAdapter(name string) bool { return systems.IsDirectory(name) && systems.File(name) == "" }
 
+// loadSystem returns the adapter of Ordeal's store, of a bundled system or of a file.
+func loadSystem(name string) (process.Adapter, error) {
+	if name == ownStore {
+		return ordealkv.New(), nil
+	}
+	return systems.Load(name, ordealkv.Protocol)
+}
+
 // newTestDriver returns the driver of Ordeal's store, of a bundled system or of a file.
 func newTestDriver(name, version string) (*driver.Driver, error) {
 	in := process.Invocation{Version: version}
-	var adapter process.Adapter
+	adapter, err := loadSystem(name)
+	if err != nil {
+		return nil, err
+	}
 	casesDir := driver.CasesDir
-	if name == ownStore {
-		adapter = ordealkv.New()
+	if file := systems.File(name); file != "" {
+		casesDir = filepath.Join(filepath.Dir(file), casesDir)
+		name = harness.Absolute(file) // guests and replays have other working directories
+	}
+	in.GuestDir = sourceOf("cmd/internal/guest")
+	in.GuestArgs = []string{name}
+	if ordealkv.IsClientOf(adapter) { // the usual guest omits the store and its client
 		in.GuestDir = sourceOf("cmd/ordeal")
 		in.GuestArgs = []string{"test", name}
-	} else {
-		var err error
-		adapter, err = systems.Load(name)
-		if err != nil {
-			return nil, err
-		}
-		if file := systems.File(name); file != "" {
-			casesDir = filepath.Join(filepath.Dir(file), casesDir)
-			name = harness.Absolute(file) // guests and replays have other working directories
-		}
-		in.GuestDir = sourceOf("cmd/internal/guest")
-		in.GuestArgs = []string{name}
 	}
 	in.System = filepath.Base(name)
 	in.Name = testPrefix + name

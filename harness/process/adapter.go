@@ -5,10 +5,8 @@ import (
 	"flag"
 	"os/exec"
 
-	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/workloads"
-	"ordeal/world"
 )
 
 // Adapter describes how to start the nodes of a system and connect to them.
@@ -42,7 +40,8 @@ type Client interface {
 }
 
 // Redirected is implemented by a client that may send a request to a node other than its own.
-// Reports otherwise attribute every response to the client's node.
+// Reports otherwise attribute every response to the client's node. A client that assembles a response
+// from several shards implements [workloads.LogPositions] instead.
 type Redirected interface {
 	// Redirected reports whether the last request went to another node.
 	Redirected() bool
@@ -119,20 +118,6 @@ type Coordinator interface {
 type CoordinatorTransfer interface {
 	// TransferService asks from, the last known leader, to hand its leadership to the helper to.
 	TransferService(ctx context.Context, from, to *Node) error
-}
-
-// Native is implemented by the adapter of a system whose nodes exchange the messages of package
-// world. Its clients are procs that call the nodes directly. Dial is still used; it must succeed
-// without a connection, and its client may use any node.
-type Native interface {
-	// Reach registers the address of each node with Testbed.Reach. It is called before any node
-	// starts.
-	Reach(nodes []*Node, testbed *harness.Testbed)
-	// Client returns the client with index i, which runs in p.
-	Client(p world.Proc, i int) workloads.KV
-	// Capabilities returns values that implement further capabilities of package nemesis, such as
-	// splits. State that they share with the run must be protected by a lock.
-	Capabilities() []any
 }
 
 // Members is implemented by an adapter that can change the cluster's membership through the node

@@ -33,9 +33,6 @@ func (s *System) adapterCapabilities() (parts []any) {
 	if _, ok := As[Members](a); ok && len(s.stores()) >= replaceMinNodes {
 		parts = append(parts, memberReplacer{sys: s})
 	}
-	if n, ok := a.(Native); ok {
-		parts = append(parts, n.Capabilities()...)
-	}
 	return parts
 }
 

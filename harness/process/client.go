@@ -105,16 +105,17 @@ func (c *client) Pin() { c.pinned = true }
 
 // Node returns the ID of the node that the client dials, or 0 if it may use any node.
 func (c *client) Node() uint64 {
-	if _, native := c.sys.cfg.Adapter.(Native); native {
+	if _, routes := c.Client.(workloads.LogPositions); routes {
 		return 0
 	}
 	return uint64(c.node.ID)
 }
 
-// Positions implements workloads.LogPositions. Only the node and the revision are known.
+// Positions implements workloads.LogPositions. Unless the adapter's client reports positions, only
+// the node and the revision are known.
 func (c *client) Positions() []workloads.LogPosition {
-	if _, native := c.sys.cfg.Adapter.(Native); native {
-		return nil // a native client may use any node
+	if own, ok := c.Client.(workloads.LogPositions); ok {
+		return own.Positions()
 	}
 	at := workloads.LogPosition{Store: uint64(c.node.ID)}
 	if r, ok := c.Client.(Redirected); ok && r.Redirected() {
@@ -130,7 +131,7 @@ func (c *client) Positions() []workloads.LogPosition {
 // the adapter's client does not support. If Dial requires a running node, the check is left to the
 // runs.
 func (c *command) chooseWorkloads(d *driver.Driver) error {
-	if _, native := c.Adapter.(Native); native || d.ReplayPath != "" {
+	if d.ReplayPath != "" {
 		return nil
 	}
 	node := ExampleNodes(c.Adapter, 1, c.Settings)[0]

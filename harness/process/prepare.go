@@ -112,9 +112,6 @@ func (c *command) prepareInSandbox(ctx context.Context, d *driver.Driver, box *s
 	}
 	c.setDefaults(d)
 	c.offerBuilds(d, box)
-	if _, native := c.Adapter.(Native); native {
-		return nil
-	}
 	return d.OmitUnsupported(ctx) // "all" is still unresolved if Dial requires a running node
 }
 

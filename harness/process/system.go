@@ -58,8 +58,6 @@ type System struct {
 	net network.Network
 	// nodes is indexed by ID-1. The first cfg.Nodes are the stores, and the helpers follow.
 	nodes []*machine
-	// workload is that of the current run. Client consults it for a Native adapter.
-	workload workloads.Workload
 	// settings is cfg.Settings with the choices of the current run.
 	settings Settings
 	// links holds the current faults of net.
@@ -204,10 +202,6 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	}
 	s.rollout = newRollout(s, testbed.Seed, testbed.Workload.Name)
 	s.links = newLinks(net, targetNodes(s.nodes))
-	s.workload = testbed.Workload
-	if n, ok := s.cfg.Adapter.(Native); ok {
-		n.Reach(s.nodes[0].All, testbed)
-	}
 
 	if s.resizer, err = newResizer(s); err != nil {
 		return harness.Usagef("%w", err)
@@ -331,20 +325,11 @@ func WithClient[C any](ctx context.Context, a Adapter, n *Node, f func(C) error)
 	return f(c.(C))
 }
 
-// Client implements harness.System. Clients are assigned to stores round-robin. For a Native
-// adapter, every second client comes from Dial, provided that it supports the workload.
+// Client implements harness.System. Clients are assigned to stores round-robin.
 func (s *System) Client(p world.Proc, i int) workloads.KV {
-	n, native := s.cfg.Adapter.(Native)
-	if native && i%2 == 0 {
-		return n.Client(p, i)
-	}
 	c := &client{sys: s, proc: p, node: s.allStores()[i%s.cfg.Nodes].Node}
 	// An empty request dials. If that fails, the next request tries again and reports the error.
 	_ = c.Request(0, func(context.Context) (bool, error) { return false, nil })
-	if native && c.Client != nil && s.workload.MissingFeature(c) != "" {
-		c.Close()
-		return n.Client(p, i)
-	}
 	return c
 }
 

@@ -127,8 +127,10 @@ func (c *Client) Close() error {
 	return c.net.Close()
 }
 
-// do runs f as one call, once fewer than Options.CallsMax are in progress.
-func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
+// Do runs f as one call, once fewer than Options.CallsMax are in progress. It gives access to reads and
+// writes that have no method here, such as batches. f must not retain its client, and must not make
+// administrative requests. Unlike this package, kvclient may change in any release.
+func (c *Client) Do(ctx context.Context, f func(*kvclient.Client) error) error {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
@@ -191,7 +193,7 @@ func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error
 // Get returns the value of key. found is false if the key does not exist; an empty value counts as
 // found.
 func (c *Client) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
-	err = c.do(ctx, func(kv *kvclient.Client) (err error) {
+	err = c.Do(ctx, func(kv *kvclient.Client) (err error) {
 		value, found, _, err = kv.Get(key)
 		return err
 	})
@@ -200,7 +202,7 @@ func (c *Client) Get(ctx context.Context, key []byte) (value []byte, found bool,
 
 // Put sets the value of key.
 func (c *Client) Put(ctx context.Context, key, value []byte) error {
-	return c.do(ctx, func(kv *kvclient.Client) error {
+	return c.Do(ctx, func(kv *kvclient.Client) error {
 		_, err := kv.Put(key, value)
 		return err
 	})
@@ -208,7 +210,7 @@ func (c *Client) Put(ctx context.Context, key, value []byte) error {
 
 // Delete removes key. Deleting a missing key is not an error.
 func (c *Client) Delete(ctx context.Context, key []byte) error {
-	return c.do(ctx, func(kv *kvclient.Client) error {
+	return c.Do(ctx, func(kv *kvclient.Client) error {
 		_, err := kv.Delete(key)
 		return err
 	})
@@ -222,7 +224,7 @@ type Value = kvclient.Value
 func (c *Client) CompareAndSwap(
 	ctx context.Context, key []byte, old Value, value []byte,
 ) (swapped bool, seen Value, err error) {
-	err = c.do(ctx, func(kv *kvclient.Client) (err error) {
+	err = c.Do(ctx, func(kv *kvclient.Client) (err error) {
 		swapped, seen.Value, seen.Found, _, err = kv.CompareAndSwap(key, old.Value, !old.Found, value)
 		return err
 	})
@@ -236,7 +238,7 @@ type Pair struct{ Key, Value []byte }
 // upper bound. The pairs of one region are read atomically, up to 4 MiB at a time.
 func (c *Client) Scan(ctx context.Context, start, end []byte, limit int) ([]Pair, error) {
 	var pairs []Pair
-	err := c.do(ctx, func(kv *kvclient.Client) error {
+	err := c.Do(ctx, func(kv *kvclient.Client) error {
 		found, _, err := kv.Scan(start, end, limit)
 		pairs = xslices.Map(found, func(p *kvrpcpb.KvPair) Pair { return Pair{Key: p.GetKey(), Value: p.GetValue()} })
 		return err
@@ -247,7 +249,7 @@ func (c *Client) Scan(ctx context.Context, start, end []byte, limit int) ([]Pair
 // DeleteRange removes the keys in [start, end), one region at a time. An empty end means no upper
 // bound. After ErrUnknown, some of the keys may have been deleted.
 func (c *Client) DeleteRange(ctx context.Context, start, end []byte) error {
-	return c.do(ctx, func(kv *kvclient.Client) error {
+	return c.Do(ctx, func(kv *kvclient.Client) error {
 		_, _, err := kv.DeleteRange(start, end)
 		return err
 	})

@@ -23,7 +23,7 @@ type Write struct {
 //
 // It uses one-phase or async commit if possible, and releases its locks after it has returned.
 func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Value) []Write) error {
-	return c.do(ctx, func(kv *kvclient.Client) error {
+	return c.Do(ctx, func(kv *kvclient.Client) error {
 		t, err := kv.Begin(kvclient.TxnOptions{})
 		if err != nil {
 			return err

@@ -10,8 +10,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/system/kvclient"
 	"ordeal/system/tikvrpc"
@@ -20,7 +22,8 @@ import (
 
 // operatorRequest is the body of a request to add an operator. Name determines which fields apply.
 type operatorRequest struct {
-	// Name is transfer-leader, transfer-peer, merge-region, scatter-region or split-region.
+	// Name is transfer-leader, transfer-peer, add-peer, remove-peer, merge-region, scatter-region or
+	// split-region.
 	Name string `json:"name"`
 	// Region is the region to change, for all operators except merge-region.
 	Region uint64 `json:"region_id"`
@@ -28,6 +31,8 @@ type operatorRequest struct {
 	From uint64 `json:"from_store_id"`
 	// To is the destination of transfer-leader and transfer-peer.
 	To uint64 `json:"to_store_id"`
+	// Store gains a peer in add-peer, and loses its peer in remove-peer.
+	Store uint64 `json:"store_id"`
 	// Source is the region that merge-region merges into Target.
 	Source uint64 `json:"source_region_id"`
 	// Target is the neighbor that absorbs Source and keeps its ID.
@@ -51,6 +56,10 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: o.To}
 	case "transfer-peer":
 		req.What = &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: o.From, ToStore: o.To}}
+	case "add-peer":
+		return svc.changePeer(r.Context(), o, pdpb.ConfChangeType_AddNode)
+	case "remove-peer":
+		return svc.changePeer(r.Context(), o, pdpb.ConfChangeType_RemoveNode)
 	case "merge-region":
 		req.RegionId = o.Source
 		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: o.Target}
@@ -65,7 +74,7 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 		return nil, &httpError{
 			status: http.StatusBadRequest,
 			text: fmt.Sprintf("unknown operator %q (valid: transfer-leader, "+
-				"transfer-peer, merge-region, scatter-region, split-region)", o.Name),
+				"transfer-peer, add-peer, remove-peer, merge-region, scatter-region, split-region)", o.Name),
 		}
 	}
 	return svc.operator(r.Context(), req)
@@ -113,6 +122,41 @@ func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) 
 		return nil, err
 	})
 	return "split", err
+}
+
+// changePeer adds a voter on a store, or removes the store's peer. Like splitAt, it sends the change to
+// the region directly. PD later restores the configured number of replicas.
+func (svc *pdService) changePeer(ctx context.Context, o operatorRequest, change pdpb.ConfChangeType) (any, error) {
+	got, err := svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{RegionId: o.Region})
+	if _, err := regionResult(got, err); err != nil {
+		return nil, err
+	}
+	peer := region.FindPeer(got.GetRegion(), o.Store)
+	if change == pdpb.ConfChangeType_RemoveNode && peer == nil {
+		return nil, &httpError{
+			status: http.StatusBadRequest,
+			text:   fmt.Sprintf("region %d has no peer on store %d", o.Region, o.Store),
+		}
+	}
+	if change == pdpb.ConfChangeType_AddNode {
+		if _, err := svc.store(ctx, o.Store); err != nil {
+			return nil, err
+		}
+	}
+
+	_, err = svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
+		c := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
+		if change == pdpb.ConfChangeType_AddNode {
+			id, err := c.AllocID()
+			if err != nil {
+				return nil, err
+			}
+			peer = &metapb.Peer{Id: id, StoreId: o.Store}
+		}
+		_, err := c.ChangePeer(got.GetRegion(), change, peer)
+		return nil, err
+	})
+	return "changed", err
 }
 
 // removeStore takes a store offline. It returns before the store's peers have moved.

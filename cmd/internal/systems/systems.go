@@ -78,10 +78,11 @@ var protocols = []spec.Protocol{
 	etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, zookeeper.Protocol,
 }
 
-// Load returns the adapter of a bundled system or of a file. system has no version.
-func Load(system string) (process.Adapter, error) {
+// Load returns the adapter of a bundled system or of a file. system has no version. A file can also select
+// one of the extra protocols.
+func Load(system string, extra ...spec.Protocol) (process.Adapter, error) {
 	if file := File(system); file != "" {
-		return spec.Load(file, protocols...)
+		return spec.Load(file, slices.Concat(protocols, extra)...)
 	}
 	newAdapter, ok := bundled[system]
 	if !ok {

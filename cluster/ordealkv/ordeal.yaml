@@ -1,0 +1,69 @@
+# The system of `ordeal test ordeal`. As `ordeal test ./cluster/ordealkv`, the file also works by itself,
+# and then builds the store from this checkout.
+name: ordeal
+build: {dir: ../.., package: ./cmd/ordeal}
+# The fourth store leaves room for a replica to move.
+nodes: 4
+# A tick of 20ms gives an election timeout of 0.2 s to 0.4 s.
+start: >
+  $BIN store -id=$ID -data=$DIR -insecure -tick=20ms ${if $IS_TXN -api=txn}
+  -listen=$HOST:7451 -advertise=$ADDR:7451 -clients=$HOST:7401 -advertise-clients=$ADDR:7401
+  -pd=${pd $ADDR:7451} -pd-clients=${pd $ADDR:7401} -stores=${each $ID=$ADDR:7451}
+env:
+  # Builds from before this variable ignore it, whereas they would reject a flag.
+  ORDEAL_SET: ${if $INGEST_BYTES store.snapshot-ingest-bytes=$INGEST_BYTES}
+settings:
+  # The snapshots of a run are small, so by default no store writes one to files.
+  ingest_bytes: [default, 0]
+ready: {get: "http://$HOST:7401/readyz"}
+# The cluster's version rises once all nodes support the new one, and never falls.
+rollback: mixed
+client: {protocol: ordeal, address: "${pd $ADDR:7401}", transactions: $IS_TXN}
+
+services:
+  pd:
+    nodes: 3
+    # -down-after is short enough for a store's replicas to be replaced within a run.
+    start: >
+      $BIN pd -id=$ID -data=$DIR -insecure -tick=20ms -down-after=10s
+      -listen=$HOST:7451 -advertise=$ADDR:7451 -clients=$HOST:7401 -advertise-clients=$ADDR:7401
+      -pd=${pd $ADDR:7451} -pd-clients=${pd $ADDR:7401} -stores=${each $ID=$ADDR:7451}
+    ready: {get: "http://$HOST:7401/readyz"}
+    leader: {get: "http://$HOST:7401/pd/api/v1/leader", contains: '"name":"$NAME"'}
+    transfer: {post: "http://$HOST:7401/pd/api/v1/leader/transfer/${target $NAME}"}
+
+shards:
+  get: http://$HOST:7401/pd/api/v1/regions
+  on: pd
+  replicas: 3
+  keys: ${if $IS_TXN memcomparable-}hex
+  fields:
+    list: regions
+    start: start_key
+    end: end_key
+    replicas: peers.store_id
+    leader: leader.store_id
+    epoch: [epoch.conf_ver, epoch.version]
+
+# Every store accepts operators, and passes them to PD.
+operations:
+  transfer:
+    post: &operators http://$HOST:7401/pd/api/v1/operators
+    body: '{"name": "transfer-leader", "region_id": $SHARD, "to_store_id": ${target $ID}}'
+  add-replica:
+    post: *operators
+    body: '{"name": "add-peer", "region_id": $SHARD, "store_id": ${target $ID}}'
+  remove-replica:
+    post: *operators
+    body: '{"name": "remove-peer", "region_id": $SHARD, "store_id": ${target $ID}}'
+  move:
+    post: *operators
+    body: >
+      {"name": "transfer-peer", "region_id": $SHARD,
+      "from_store_id": ${source $ID}, "to_store_id": ${target $ID}}
+  split:
+    post: *operators
+    body: '{"name": "split-region", "region_id": $SHARD, "keys": ["$KEY"]}'
+  merge:
+    post: *operators
+    body: '{"name": "merge-region", "source_region_id": $SHARD, "target_region_id": $OTHER}'
