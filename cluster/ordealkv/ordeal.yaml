@@ -2,7 +2,7 @@
 # and then builds the store from this checkout.
 name: ordeal
 build: {dir: ../.., package: ./cmd/ordeal}
-# The fourth store leaves room for a replica to move.
+# With three replicas, a fourth store gives a replica a place to move to.
 nodes: 4
 # A tick of 20ms gives an election timeout of 0.2 s to 0.4 s.
 start: >
