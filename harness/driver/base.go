@@ -71,18 +71,27 @@ func (s *search) isOnBase(sum *harness.Summary, f harness.Finding, ask func() (A
 	return false
 }
 
-// askBaseAboutMain makes the case of a failed run unless it has one, and performs its attempts on the base.
-func (s *search) askBaseAboutMain(ctx context.Context, sum *harness.Summary) (_ Answer, err error) {
-	var c *cases.Case
-	if path := filepath.Join(sum.RunDir, harness.CaseFile); sum.RunDir != "" && exists(path) {
-		c, err = cases.Read(path)
-	} else {
-		budget := cmp.Or(s.shrinkBudget, defaultShrink)
-		var small *harness.Summary
-		if small, err = s.Shrink(ctx, sum, budget); err == nil {
-			c, err = s.makeAndSaveCase(ctx, sum, small, budget)
-		}
+// askBaseAboutMain tells whether the base has the main failure of a run. Unless the run's seed fails there
+// too, that takes its case.
+func (s *search) askBaseAboutMain(ctx context.Context, sum *harness.Summary) (Answer, error) {
+	a, err := s.onBase().repeatSeed(ctx, sum, "" /* out */)
+	if err != nil || a.Outcome == StillFails {
+		return a, err
 	}
+	if path := filepath.Join(sum.RunDir, harness.CaseFile); sum.RunDir != "" && exists(path) {
+		c, err := cases.Read(path)
+		if err != nil {
+			return Answer{}, err
+		}
+		return s.askBase(ctx, c)
+	}
+
+	small, err := s.Shrink(ctx, sum, cmp.Or(s.shrinkBudget, defaultShrink))
+	if err != nil {
+		return Answer{}, err
+	}
+	// A case that seldom fails would blame the change for an old bug, so it gets a generous budget.
+	c, err := s.makeAndSaveCase(ctx, sum, small, max(s.shrinkBudget, lateCaseBudget))
 	if err != nil {
 		return Answer{}, err
 	}
@@ -103,11 +112,12 @@ func (s *search) askBaseAboutOther(ctx context.Context, sum *harness.Summary, f 
 
 // askBase performs the attempts of a case on the base.
 func (s *search) askBase(ctx context.Context, c *cases.Case) (Answer, error) {
+	return s.onBase().ask(ctx, c, "" /* out */)
+}
+
+// onBase returns a driver that performs its runs on the base.
+func (s *search) onBase() *Driver {
 	base := s.withExecutor(s.Base, s.Subject)
 	base.Options = s.caseOptions(s.Options)
-	a, err := base.ask(ctx, c, "" /* out */)
-	if a.Outcome == StillFails {
-		a.Reason = s.BaseRevision + " has it too"
-	}
-	return a, err
+	return base
 }

@@ -42,8 +42,10 @@ const (
 	measuredFailures = 12
 	// measuredAttemptsMax bounds the attempts of the measurement.
 	measuredAttemptsMax = 2000
-	// searchShare is the part of the budget that the search may use.
-	searchShare = 0.6
+	// searchShare is the part of the budget that the search may use. While the best timeline has never
+	// failed, a measurement would be wasted, so the search may use blindSearchShare.
+	searchShare      = 0.6
+	blindSearchShare = 0.85
 )
 
 // A contender is a timeline with the results of some of its attempts.
@@ -136,11 +138,19 @@ func (m *caseMaker) mayContinue(ctx context.Context, share float64) bool {
 	return float64(m.spent) < share*float64(m.budget) && m.err == nil && ctx.Err() == nil
 }
 
+// maySearch reports whether the search has some of its budget left.
+func (m *caseMaker) maySearch(ctx context.Context) bool {
+	if m.best.rate.Failures == 0 {
+		return m.mayContinue(ctx, blindSearchShare)
+	}
+	return m.mayContinue(ctx, searchShare)
+}
+
 // search improves m.best. others holds further timelines to start from.
 func (m *caseMaker) search(ctx context.Context, small *harness.Summary, others []cases.Timeline) {
 	goal := firstGoal
 	var first *witness
-	for fruitless := 0; fruitless < fruitlessGoalsMax && m.mayContinue(ctx, searchShare); {
+	for fruitless := 0; fruitless < fruitlessGoalsMax && m.maySearch(ctx); {
 		m.refine(ctx, goal)
 		if m.best.estimate() >= goodRate {
 			return
@@ -155,7 +165,7 @@ func (m *caseMaker) search(ctx context.Context, small *harness.Summary, others [
 			proposals = m.best.failed.propose(fruitless)
 		}
 		if m.best.estimate() < firstGoal/goalDivisor {
-			proposals = interleave(proposals, first.propose(fruitless), others)
+			proposals = append(interleave(proposals, first.proposeAnchors(fruitless), others), first.widened()...)
 		}
 		if !slices.ContainsFunc(proposals, func(t cases.Timeline) bool { return m.challenge(ctx, t, goal) }) {
 			fruitless++
@@ -184,7 +194,7 @@ func (m *caseMaker) refine(ctx context.Context, goal float64) {
 	const failuresWanted = 6
 	attemptsWanted := int(2.5 / goal)
 	for m.best.rate.Failures < failuresWanted && m.best.rate.Attempts < attemptsWanted {
-		if !m.mayContinue(ctx, searchShare) {
+		if !m.maySearch(ctx) {
 			return
 		}
 		m.extend(ctx, m.best)
@@ -195,13 +205,13 @@ func (m *caseMaker) refine(ctx context.Context, goal float64) {
 // replaces. goal is the rate that the proposal would have if it were right.
 func (m *caseMaker) challenge(ctx context.Context, proposal cases.Timeline, goal float64) bool {
 	fingerprint := fingerprintOf(proposal.Run())
-	if m.challenged[fingerprint] || !m.mayContinue(ctx, searchShare) {
+	if m.challenged[fingerprint] || !m.maySearch(ctx) {
 		return false
 	}
 	m.challenged[fingerprint] = true
 
 	s := &contender{Timeline: proposal}
-	for s.rate.Attempts < challengeAttemptsMax && m.mayContinue(ctx, searchShare) {
+	for s.rate.Attempts < challengeAttemptsMax && m.maySearch(ctx) {
 		m.extend(ctx, s)
 		// The proposal is as good as the best timeline at the rate even, and clearly better at the rate
 		// better. A start costs time but few events, so only a part of the difference in events counts.

@@ -102,11 +102,16 @@ const suspectsPerRound = 6
 
 // propose returns the proposals of a round of the search, counting from 0. The likeliest come first.
 func (w *witness) propose(round int) []cases.Timeline {
+	return slices.Concat(w.withOtherPauses(), interleave(w.proposeAnchors(round), w.widened()))
+}
+
+// proposeAnchors returns those proposals of a round that can help even if the timeline fails only by luck.
+func (w *witness) proposeAnchors(round int) []cases.Timeline {
 	var anchored []cases.Timeline
 	for _, m := range w.suspects(suspectsPerRound * (round + 1)) {
 		anchored = append(anchored, w.dependingOn(m)...)
 	}
-	return slices.Concat(w.withOtherPauses(), interleave(anchored, slices.Concat(w.withOtherSteps(), w.widened())))
+	return interleave(anchored, w.withOtherSteps())
 }
 
 // pauseLengthMax bounds the pause of a goroutine.

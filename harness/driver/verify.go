@@ -163,7 +163,10 @@ func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out 
 	}
 	isExact := s.TraceHash != "" && s.Reproduces(recorded)
 	if !isExact && !c.Failure.In(s) {
-		return Answer{}, harness.RemoveRun(out)
+		if out != "" {
+			err = harness.RemoveRun(out)
+		}
+		return Answer{}, err
 	}
 	reason := "the recorded seed had the same failure"
 	return Answer{Outcome: StillFails, Reason: reason, Attempts: 1, ProcessorS: s.ProcessorS, Run: s, isExact: isExact}, nil
