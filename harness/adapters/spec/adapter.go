@@ -68,6 +68,7 @@ func (a *Adapter) findTraits() process.Traits {
 		Name:          a.file.Name,
 		StartTimeout:  a.file.StartTimeout,
 		Nodes:         a.file.Server.Nodes,
+		Spares:        a.file.Spares,
 		Check:         !a.embedded,
 		ClientProgram: a.clientProgram != nil,
 		Known:         a.file.Known,

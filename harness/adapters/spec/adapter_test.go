@@ -20,3 +20,12 @@ func TestJoinDelay(t *testing.T) {
 		require.Equal(t, want, a.joinDelay(), text)
 	}
 }
+
+func TestSpares(t *testing.T) {
+	t.Parallel()
+	const server = "start: db\nclient: {run: client}\n"
+	const remove = "operations: {remove: {post: 'http://$HOST:1/${target $MEMBER}'}}\n"
+	require.NoError(t, new(Adapter).parse(server+remove+"nodes: 5\nspares: 2", nil))
+	require.ErrorContains(t, new(Adapter).parse(server+remove+"spares: 2", nil), "one less than the key nodes")
+	require.ErrorContains(t, new(Adapter).parse(server+"nodes: 5\nspares: 2", nil), "the role remove")
+}

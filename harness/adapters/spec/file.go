@@ -54,6 +54,13 @@ type file struct {
 	// Default: 3s if `start`, `files` or `env` use `$FIRST`, `$PEER` or `${first}`, otherwise 0s
 	// Example: 5s
 	JoinDelay *time.Duration `yaml:"join_delay"`
+	// Spares is how many of the `nodes` are no members when the cluster starts. The fault `resize` adds
+	// them later, and permanently removes other nodes, with the operations `add` and `remove`. The cluster
+	// never becomes smaller than it was at the start. `${each}` and `$NODES` cover only the members.
+	//
+	// Default: 0
+	// Example: 2
+	Spares int `yaml:"spares"`
 	// Services describes other programs that the server needs, such as a coordinator or an object
 	// store, by name. Each runs on nodes of its own.
 	//

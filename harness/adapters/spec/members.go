@@ -35,7 +35,7 @@ func (s scope) memberID() int { return s.number() + s.node.Removals()*len(s.node
 // peer returns the store of $PEER, through which the node can join: the leader if that is known and
 // is another store, or else the first other store. A single store is its own peer.
 func (s scope) peer() *process.Node {
-	for _, n := range append([]*process.Node{s.node.Leader()}, s.node.Stores()...) {
+	for _, n := range append([]*process.Node{s.node.Leader()}, s.node.Members()...) {
 		if n != nil && n.ID != s.node.ID {
 			return n
 		}
@@ -52,6 +52,11 @@ func (a *Adapter) checkMembership(root *yaml.Node, m *mistakes) {
 	usesJoins := refersTo("JOINS", a.file.Server.templates())
 	m.require(!first || a.withRole(roleAdd) != nil || usesJoins, at,
 		"bootstrap: first needs an operation with the role add, or $JOINS in start")
+	spares := child(root, "spares")
+	m.require(a.file.Spares == 0 || (a.file.Spares > 0 && a.file.Spares < a.file.Server.Nodes), spares,
+		"spares: want a number from 0 to one less than the key nodes, which must be set and includes them")
+	m.require(a.file.Spares == 0 || a.withRole(roleRemove) != nil, spares,
+		"spares needs an operation with the role remove")
 
 	for _, o := range a.operations {
 		node := child(child(root, "operations"), o.name)
@@ -139,7 +144,7 @@ func (p members) Admit(ctx context.Context, n *process.Node) error {
 // change sends a membership change to the leader. If no leader is known, it tries the stores in
 // turn. The error wraps workloads.ErrNoEffect only if every attempt was rejected.
 func (p members) change(ctx context.Context, o *operation, target *process.Node) error {
-	receivers := slices.DeleteFunc(target.Stores(), func(n *process.Node) bool { return n.ID == target.ID })
+	receivers := slices.DeleteFunc(target.Members(), func(n *process.Node) bool { return n.ID == target.ID })
 	receivers = append(receivers, target) // last, because it is useful only if it leads
 	if leader := target.Leader(); leader != nil {
 		receivers = []*process.Node{leader}
@@ -184,7 +189,7 @@ func (f formation) Setup(ctx context.Context, first *process.Node) error {
 		steps = append(steps, func() error { return f.a.perform(ctx, o, first, first) })
 	}
 	if f.a.file.Bootstrap == bootstrapFirst {
-		for _, n := range first.Stores()[1:] {
+		for _, n := range first.Members()[1:] {
 			steps = append(steps, func() error { return members{f.a}.Admit(ctx, n) })
 		}
 	}

@@ -89,10 +89,10 @@ var variables = map[string]func(scope) (string, error){
 	"MEMBER":    func(s scope) (string, error) { return strconv.Itoa(s.memberID()), nil },
 	"JOINS":     func(s scope) (string, error) { return strconv.FormatBool(s.joins()), nil },
 	"INDEX":     func(s scope) (string, error) { return strconv.Itoa(s.number() - 1), nil },
-	"NODES":     func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())), nil },
-	"MAJORITY":  func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())/2 + 1), nil },
+	"NODES":     func(s scope) (string, error) { return strconv.Itoa(len(s.node.Members())), nil },
+	"MAJORITY":  func(s scope) (string, error) { return strconv.Itoa(len(s.node.Members())/2 + 1), nil },
 	"IS_FIRST":  func(s scope) (string, error) { return strconv.FormatBool(s.number() == 1), nil },
-	"IS_SINGLE": func(s scope) (string, error) { return strconv.FormatBool(len(s.node.Stores()) == 1), nil },
+	"IS_SINGLE": func(s scope) (string, error) { return strconv.FormatBool(len(s.node.Members()) == 1), nil },
 
 	"IS_TXN": scope.usesTransactions,
 }
@@ -266,7 +266,7 @@ var functions = []string{"each", "first", "if", "others", "port", "source", "tar
 // of its own.
 func (s scope) call(function string, argument template) string {
 	fail := func(err error) string { return s.fail(argument, "${"+function, err) }
-	stores := s.node.Stores()
+	stores := s.node.Members()
 	switch function {
 	case "port":
 		port, err := parsePort(argument.text)
