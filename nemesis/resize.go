@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"fmt"
 	"time"
 
 	"ordeal/internal/xrand"
@@ -55,7 +56,7 @@ var resizes = Family{
 type growFault struct{}
 
 // apply does not wait for the new store to serve, so that other faults can meet its first start.
-func (growFault) apply(_ world.Proc, t Target) (Evidence, error) {
+func (growFault) apply(p world.Proc, t Target) (Evidence, error) {
 	resizer := capability[Resizes](t)
 	if change, err := resizer.FinishResize(); change != "" {
 		return resumedResize(change, err)
@@ -64,11 +65,21 @@ func (growFault) apply(_ world.Proc, t Target) (Evidence, error) {
 	if len(spares) == 0 {
 		skipf("all nodes are members already")
 	}
-	if err := resizer.Grow(spares[0].ID); err != nil {
-		return Evidence{}, wrapf(err, "add %s", spares[0].Name)
+	if err := retryResize(p, t, func() error { return resizer.Grow(spares[0].ID) }); err != nil {
+		return Evidence{}, err
 	}
 	noteNodes(t, "Nodes", spares[0].ID)
 	return withEffect("%s joined, which makes %d stores", spares[0].Name, len(storesOf(t))), nil
+}
+
+// retryResize calls change until it succeeds, for as long as a replacement of a member is attempted. It
+// returns the last result.
+func retryResize(p world.Proc, t Target, change func() error) (err error) {
+	waitUntil(p, patience(p, t, replaceElections), electionOf(t)/replaceTriesPerElection, func() bool {
+		err = change()
+		return err == nil
+	})
+	return err
 }
 
 // resumedResize returns the result of a fault that has only retried the change of an earlier one.
@@ -91,26 +102,34 @@ func (f shrinkFault) apply(p world.Proc, t Target) (e Evidence, err error) {
 	}
 	n := f.Nodes.narrow(t, f.Nodes.resolveUp(t)[0])
 	name := nameOf(t, n)
-	if impaired := callOptional(t, DataFaults.Impaired); len(impaired) > 0 {
-		skipf("cannot remove %s: %s may lack data", name, nameOf(t, impaired[0]))
-	}
 	if len(storesOf(t)) <= resizer.StoresMin() {
 		if e, err = (growFault{}).apply(p, t); err != nil {
 			return e, err
 		}
 	}
 
-	allServe := func() bool { return firstNotServing(p, t) == 0 }
-	if !waitUntil(p, patience(p, t, replaceElections), electionOf(t)/replaceTriesPerElection, allServe) {
+	// A store that has just joined is impaired until it is a full member.
+	if unfit := retryResize(p, t, func() error { return checkStoresIntact(p, t) }); unfit != nil {
 		if !e.TookEffect {
-			skipf("cannot remove %s: some store is not serving", name)
+			skipf("cannot remove %s: %v", name, unfit)
 		}
-		return e.merge(withoutEffect("%s stays, because some store is not serving", name)), nil
+		return e.merge(withoutEffect("%s stays, because %v", name, unfit)), nil
 	}
 	if err := resizer.Shrink(n); err != nil {
-		return e, wrapf(err, "remove %s", name)
+		return e, err
 	}
 	return e.merge(withEffect("%s left, which makes %d stores", name, len(storesOf(t)))), nil
+}
+
+// checkStoresIntact returns an error unless all stores have their data and are serving.
+func checkStoresIntact(p world.Proc, t Target) error {
+	if impaired := callOptional(t, DataFaults.Impaired); len(impaired) > 0 {
+		return fmt.Errorf("%s may lack data", nameOf(t, impaired[0]))
+	}
+	if n := firstNotServing(p, t); n != 0 {
+		return fmt.Errorf("%s is not serving", nameOf(t, n))
+	}
+	return nil
 }
 
 // randomResize aims half of the removals at a leader. The others select a store by its position among the

@@ -126,7 +126,7 @@ func (s *System) replace(m *machine) error {
 		return err
 	}
 	if err := s.changeMembers(Members.Add, m); err != nil {
-		return fmt.Errorf("add %s again: %w", m.Name, err)
+		return fmt.Errorf("add %s as a new member: %w", m.Name, err)
 	}
 
 	m.undo = nil // the damaged files are gone
