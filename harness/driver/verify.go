@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +20,8 @@ const (
 	// useful case yet; see costOf. The user is waiting for the answer, so they are generous.
 	lateShrinkBudget = time.Minute
 	lateCaseBudget   = 5 * time.Minute
+	// ensuredCaseBudget replaces lateCaseBudget for a simulated failure that no user is asking about yet.
+	ensuredCaseBudget = 2 * time.Minute
 	// usefulPassesMax is the number of passes beyond which a case is worth making again.
 	usefulPassesMax = 300
 	// usefulWallPassesMax replaces it in real time, where about that many attempts fit in answerBudget.
@@ -60,8 +61,8 @@ func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 	return a, err
 }
 
-// EnsureCase makes the case of the failed run in dir on that run's build, unless it has one. The budget is
-// that of -shrink, or else its usual default.
+// EnsureCase makes the case of the failed run in dir on that run's build, unless it has one. It allows more
+// time than a search does, because that build may not be available later.
 func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
 	if exists(filepath.Join(dir, harness.CaseFile)) {
 		return nil
@@ -70,7 +71,7 @@ func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	budget := cmp.Or(d.shrinkBudget, defaultShrink)
+	budget := max(d.shrinkBudget, ensuredCaseBudget)
 	if d.Wall {
 		budget = max(budget, lateCaseBudget)
 	}
