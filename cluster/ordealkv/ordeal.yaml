@@ -28,6 +28,11 @@ services:
       $BIN pd -id=$ID -data=$DIR -insecure -tick=20ms -down-after=10s
       -listen=$HOST:7451 -advertise=$ADDR:7451 -clients=$HOST:7401 -advertise-clients=$ADDR:7401
       -pd=${pd $ADDR:7451} -pd-clients=${pd $ADDR:7401} -stores=${each $ID=$ADDR:7451}
+    env:
+      ORDEAL_SET: ${if $SCHEDULERS pd.schedulers=$SCHEDULERS}
+    settings:
+      # A merge needs both regions on the same stores, which is rare while PD balances the replicas.
+      schedulers: [default, balance-leader]
     ready: {get: "http://$HOST:7401/readyz"}
     leader: {get: "http://$HOST:7401/pd/api/v1/leader", contains: '"name":"$NAME"'}
     transfer: {post: "http://$HOST:7401/pd/api/v1/leader/transfer/${target $NAME}"}
