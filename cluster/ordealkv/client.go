@@ -2,6 +2,8 @@ package ordealkv
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 
 	"ordeal/checker"
@@ -121,6 +123,9 @@ func (s *storeClient) Transact(
 	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
 ) (seen []workloads.Value, err error) {
 	s.positions = nil
+	if !s.options.Transactions {
+		return nil, workloads.NoEffect(fmt.Errorf("%w with -api=raw", errors.ErrUnsupported))
+	}
 	raw := xslices.Map(keys, func(key string) []byte { return []byte(key) })
 	err = s.c.Transact(ctx, raw, func(values []client.Value) []client.Write {
 		seen = xslices.Map(values, func(v client.Value) workloads.Value {

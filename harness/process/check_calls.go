@@ -256,6 +256,9 @@ func (c *callCheck) checkTransactions(x workloads.Transactions) error {
 		}
 		seen, err := x.Transact(c.ctx, keys, change)
 		switch {
+		case errors.Is(err, errors.ErrUnsupported): // the server may be started differently for them
+			c.warn("transactions are not checked: %v", err)
+			return nil
 		case err != nil:
 			return err
 		case slices.Equal(seen, []workloads.Value{want, want}):
