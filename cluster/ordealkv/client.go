@@ -23,7 +23,9 @@ var Protocol = spec.NewProtocol("ordeal", newClient)
 
 // options holds the client's keys in the file.
 type options struct {
-	// Transactions is set if the cluster serves the transactional API, and so rejects raw requests.
+	// Transactions declares that the stores run with `-api=txn`, and so reject raw requests.
+	//
+	// Example: $IS_TXN
 	Transactions bool `yaml:"transactions"`
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/cluster/ordealkv"
 	"ordeal/harness"
 	"ordeal/harness/adapters/etcd"
 	"ordeal/harness/adapters/httpkv"
@@ -45,6 +46,7 @@ const root = "../../.."
 // stockClients lists the protocols that `ordeal test` offers.
 var stockClients = []spec.Protocol{
 	etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, zookeeper.Protocol,
+	ordealkv.Protocol,
 }
 
 // requireGenerated checks that a file of the repository has the given text, or rewrites it.
@@ -208,6 +210,12 @@ func (g *generator) value(t reflect.Type) *jsonschema.Schema {
 		return anyOf(&jsonschema.Schema{Type: "string"}, g.object(t))
 	case "setting":
 		return anyOf(scalar(), arrayOf(scalar()), g.object(t))
+	case "service":
+		schema := g.object(t)
+		for _, key := range []string{"faults", "nodes", "leader"} { // the last two imply the first
+			schema.AnyOf = append(schema.AnyOf, &jsonschema.Schema{Required: []string{key}})
+		}
+		return schema
 	case "knownRules":
 		return anyOf(g.object(t.Elem()), arrayOf(g.object(t.Elem())))
 	}
