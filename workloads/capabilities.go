@@ -21,7 +21,7 @@ type capability struct {
 
 var (
 	rangesCapability = capability{
-		description: "that scans and deletes ranges (Ranges)",
+		description: "that scans ranges (Ranges)",
 		supportedBy: offers[Ranges]("Scan"),
 	}
 	batchesCapability = capability{
@@ -52,6 +52,14 @@ var (
 		description: "with locks (Locks)",
 		supportedBy: offers[Locks]("Lock"),
 	}
+	pipelinesCapability = capability{
+		description: "with pipelines (Pipelines)",
+		supportedBy: offers[Pipelines]("Pipeline"),
+	}
+	concurrentCapability = capability{
+		description: "that makes concurrent calls (ConcurrentCalls)",
+		supportedBy: offers[ConcurrentCalls]("Concurrently"),
+	}
 )
 
 // Partial is implemented by a client whose system supports only some of the client's methods.
@@ -80,6 +88,21 @@ type PartialSwaps interface {
 func CanSwap(kv KV, old Value) bool {
 	p, ok := unwrap(kv).(PartialSwaps)
 	return Supports(kv, "CompareAndSwap") && (!ok || p.SwapsFrom(old))
+}
+
+// HashTags is implemented by a client whose system may place keys by a part of their name, as Redis
+// Cluster does. The method of a Wrapper counts, not that of the client that it wraps.
+type HashTags interface {
+	// HasHashTags reports whether keys that start with the same text in braces lie in one shard.
+	// Workloads then use such tags for keys that one request uses together, and to give a shard both
+	// old and new keys. The result must be the same for all clients of a run.
+	HasHashTags() bool
+}
+
+// hasHashTags reports whether the keys of a client should have tags.
+func hasHashTags(kv KV) bool {
+	h, ok := kv.(HashTags)
+	return ok && h.HasHashTags()
 }
 
 // implements reports whether a client implements the interface A.
@@ -126,7 +149,7 @@ func (w Workload) keyValueMethods(kv KV) []string {
 
 // swaps reports whether the workload updates objects through the CompareAndSwap of kv.
 func (w Workload) swaps(kv KV) bool {
-	return w.IsKeyValue() && w.Model != "" && !w.Transactions && !w.isNativeTo(kv)
+	return w.IsKeyValue() && w.Model != "" && !w.Transactions && !w.testsLibrary && !w.isNativeTo(kv)
 }
 
 // Swapping returns the names of the workloads that depend on the client's CompareAndSwap.

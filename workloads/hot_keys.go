@@ -20,6 +20,10 @@ type hotSet struct {
 	// members returns the keys that are retired with a slot's key. If it is nil, only the key
 	// itself is retired.
 	members func(key string) []string
+	// tagged is set if keys start with a hash tag, which all generations of a slot share.
+	tagged bool
+	// oneTag gives all slots the same hash tag.
+	oneTag bool
 }
 
 // hotSlot is the last state that a client observed in one generation of a slot.
@@ -37,6 +41,7 @@ func (c *Ctx) newHotSet(dir string) hotSet {
 		dir:         dir,
 		slots:       make([]hotSlot, k.HotKeys),
 		rotateAfter: k.RotateAfter,
+		tagged:      hasHashTags(c.Client),
 	}
 }
 
@@ -47,13 +52,28 @@ func (g grid) hotKey(dir string, slot, slots, generation int) string {
 	return g.key(g.slotBucket(slot, slots, generation), fmt.Sprintf("%s/%d/%d", dir, slot, generation))
 }
 
+// key returns the key of a slot's generation, with its hash tag.
+func (h *hotSet) key(slot, generation int) string {
+	key := h.grid.hotKey(h.dir, slot, len(h.slots), generation)
+	switch {
+	case !h.tagged:
+		return key
+	case h.oneTag:
+		return hashTag(0) + key
+	}
+	return hashTag(slot) + key
+}
+
+// hashTag returns the i-th hash tag. The first hundred sort by their index.
+func hashTag(i int) string { return fmt.Sprintf("{%02d}", i) }
+
 // use counts an operation on slot i. It returns the slot's key and a pointer to the state in which
 // this client last saw the key. The caller updates that state.
 func (h *hotSet) use(i int) (key string, last *keyState) {
 	generation, rotated := h.Keys.advance(i, len(h.slots), h.rotateAfter)
 	// Only the client that causes a rotation retires the old key, so that it is retired once.
 	if rotated {
-		old := []string{h.grid.hotKey(h.dir, i, len(h.slots), generation-1)}
+		old := []string{h.key(i, generation-1)}
 		if h.members != nil {
 			old = h.members(old[0])
 		}
@@ -62,7 +82,7 @@ func (h *hotSet) use(i int) (key string, last *keyState) {
 	if h.slots[i].generation != generation {
 		h.slots[i] = hotSlot{generation: generation}
 	}
-	return h.grid.hotKey(h.dir, i, len(h.slots), generation), &h.slots[i].last
+	return h.key(i, generation), &h.slots[i].last
 }
 
 // useRandom calls use for a random slot.

@@ -1,6 +1,10 @@
 package workloads
 
-import "fmt"
+import (
+	"fmt"
+
+	"ordeal/checker"
+)
 
 // grid is the number of buckets in the key space. Every key starts with its bucket number in
 // fixed-width hexadecimal, so keys sort by bucket. There are two digits (k00 to kff) for up to 256
@@ -111,6 +115,11 @@ type KeySet struct {
 	feed *feedRun
 	// outstanding has the undelivered or unacknowledged messages of each queue.
 	outstanding map[string]map[string]bool
+	// precedes maps an element that a pipeline has appended to the previous append of that pipeline
+	// to the same list, if both were acknowledged.
+	precedes map[string]*checker.Op
+	// reportedDisorder is set once a pipeline was reported for the order of its commands.
+	reportedDisorder bool
 	// reportedStall is set once a consumer was reported for not making progress.
 	reportedStall bool
 	// revisions is nil until a client of the revisions workload starts.
@@ -146,6 +155,7 @@ func NewKeySet() *KeySet {
 		groups:      map[string]*atomicityTracker{},
 		acked:       map[string]int64{},
 		outstanding: map[string]map[string]bool{},
+		precedes:    map[string]*checker.Op{},
 	}
 }
 

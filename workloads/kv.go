@@ -108,7 +108,8 @@ type Incrementer interface {
 }
 
 // Ranges is required by the scan and batch workloads. Each call must be atomic, unless
-// [LogPositions] reports several positions for it.
+// [LogPositions] reports several positions for it. The scan workload does not rely on that, and omits
+// DeleteRange if the client declares through [Partial] that it lacks it.
 type Ranges interface {
 	// Scan returns up to limit pairs in [start, end) in ascending order or, if reverse is set, the
 	// last pairs in descending order. An empty end means the end of the key space.

@@ -121,3 +121,47 @@ func (c memoryClient) Transact(
 	})
 	return values, err
 }
+
+// Pipeline performs one command after the other. Its bugs resemble those of a library that repeats or
+// redirects a part of a pipeline.
+func (c memoryClient) Pipeline(_ context.Context, commands []workloads.Command) ([]workloads.CommandResult, error) {
+	order := make([]int, len(commands))
+	for i := range order {
+		order[i] = i
+	}
+	if c.triggers("reorders commands") {
+		slices.Reverse(order)
+	}
+	if c.triggers("repeats commands") {
+		order = append(order, order...)
+	}
+	return c.perform(commands, order), nil
+}
+
+func (c memoryClient) Concurrently(_ context.Context, commands []workloads.Command) ([]workloads.CommandResult, error) {
+	order := c.p.Rand().Perm(len(commands))
+	if c.triggers("repeats commands") {
+		order = append(order, order...)
+	}
+	return c.perform(commands, order), nil
+}
+
+// perform performs the commands with the given indexes.
+func (c memoryClient) perform(commands []workloads.Command, order []int) []workloads.CommandResult {
+	results := make([]workloads.CommandResult, len(commands))
+	for _, i := range order {
+		var values []workloads.Value
+		err := c.do(func() error {
+			for _, key := range commands[i].Keys {
+				if commands[i].Suffix == "" {
+					values = append(values, c.data[key])
+				} else {
+					c.data[key] = workloads.Some(c.data[key].Value + commands[i].Suffix)
+				}
+			}
+			return nil
+		})
+		results[i] = workloads.CommandResult{Values: values, Err: err}
+	}
+	return results
+}

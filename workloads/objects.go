@@ -189,5 +189,6 @@ func (c *Ctx) recordRead(op *checker.Op, v Value) {
 	case v.Found:
 		// A list that an Appender has created starts with a separator.
 		op.Items = strings.Split(strings.TrimPrefix(v.Value, objectSeparator), objectSeparator)
+		c.checkAppendOrder(op)
 	}
 }

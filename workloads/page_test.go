@@ -46,7 +46,7 @@ func availability(w Workload) string {
 	text := "The built-in store cannot run `" + w.Name + "`."
 	if slices.Contains(Defaults(), w.Name) {
 		text = "`ordeal run` runs `" + w.Name + "` by default."
-	} else if w.IsKeyValue() {
+	} else if slices.Contains(ForStore(), w.Name) {
 		text = "`ordeal run` runs `" + w.Name + "` only on request."
 	}
 	var needs []string

@@ -30,6 +30,11 @@ var (
 		Title: "incomplete response to a transaction",
 		Text:  "A transaction returns one value for each key that it reads.",
 	}
+	// pipelineOrder is checked by every pipeline, and by every later read of its lists.
+	pipelineOrder = checker.Property{
+		Title: "the commands of a pipeline take effect out of order",
+		Text:  "The successful commands of a pipeline on one key take effect in the order in which they were sent.",
+	}
 	// consumerProgress is checked when a stream or a watch catches up at the end of a run.
 	consumerProgress = checker.Property{
 		Title:   "a consumer does not catch up",

@@ -11,13 +11,13 @@ import (
 // range in order, and must omit none that exists.
 func scan(c *Ctx) {
 	k := c.Knobs.withDefaults()
-	s := &scanClient{Ctx: c, windows: newWindows(k.Regions), rotateAfter: k.RotateAfter}
+	s := &scanClient{Ctx: c, windows: c.windows(), rotateAfter: k.RotateAfter}
 	c.loop(s.step)
 }
 
 // scanSetup writes the shared keys of all windows.
 func scanSetup(c *Ctx) {
-	for _, w := range newWindows(c.Knobs.withDefaults().Regions) {
+	for _, w := range c.windows() {
 		for side := range sides {
 			for n := range windowShared {
 				c.put(w.sharedKey(side, n), c.value())
@@ -44,6 +44,8 @@ type window struct {
 	grid grid
 	// bucket is the first bucket after the boundary.
 	bucket int
+	// tag is the hash tag of the window's keys, or "".
+	tag string
 	// generation is the latest generation that this client has seen; see KeySet.advance.
 	generation int
 	// seen holds the last observed state of each key. It is used only for lookups, because
@@ -66,6 +68,17 @@ func newWindows(regions int) []window {
 	return windows
 }
 
+// windows returns the windows of the run. With hash tags, each lies in one shard.
+func (c *Ctx) windows() []window {
+	windows := newWindows(c.Knobs.withDefaults().Regions)
+	if hasHashTags(c.Client) {
+		for i := range windows {
+			windows[i].tag = hashTag(i)
+		}
+	}
+	return windows
+}
+
 // windowBuckets returns the buckets on both sides of each window.
 func windowBuckets(k Knobs) []int {
 	var buckets []int
@@ -80,9 +93,9 @@ func windowBuckets(k Knobs) []int {
 // boundary sees no retired key.
 func (w *window) key(side int, name string) string {
 	if side == 0 {
-		return w.grid.key(w.bucket-1, fmt.Sprintf("/s/%06d/%s", w.generation, name))
+		return w.tag + w.grid.key(w.bucket-1, fmt.Sprintf("/s/%06d/%s", w.generation, name))
 	}
-	return w.grid.key(w.bucket, fmt.Sprintf("/s/%06d/%s", generationsMax-1-w.generation, name))
+	return w.tag + w.grid.key(w.bucket, fmt.Sprintf("/s/%06d/%s", generationsMax-1-w.generation, name))
 }
 
 // sharedKey returns the n-th of the keys on one side that all clients write.
@@ -93,7 +106,7 @@ func (w *window) privateKey(id int) string { return w.key(id%sides, fmt.Sprintf(
 
 // boundaryKeys returns the key closest to the boundary on each side. They have no generations.
 func (w *window) boundaryKeys() []string {
-	return []string{w.grid.key(w.bucket-1, "/t/0"), w.grid.key(w.bucket, "/r/0")}
+	return []string{w.tag + w.grid.key(w.bucket-1, "/t/0"), w.tag + w.grid.key(w.bucket, "/r/0")}
 }
 
 // rotate advances the window to a generation and returns the keys of the previous one.
@@ -193,7 +206,7 @@ func (s *scanClient) scanWide(w, next *window) {
 	case w.bucket < next.bucket && next.bucket <= far:
 		end = next.key(0, "")
 	case far < int(w.grid):
-		end = w.grid.key(far, "")
+		end = w.tag + w.grid.key(far, "")
 	}
 	s.scan(w.key(0, ""), end, scanWideLimit, false /* reverse */)
 }
@@ -230,7 +243,7 @@ func (s *scanClient) scanWindow(w *window) {
 // them, so they can be deleted as one range, which may succeed in one region and fail in the other.
 func (s *scanClient) mutateBoundaryKeys(w *window) {
 	keys := w.boundaryKeys()
-	if !s.percent(boundaryDeletePct) {
+	if !s.percent(boundaryDeletePct) || !Supports(s.Client, "DeleteRange") {
 		key := xrand.Pick(s.Rand, keys...)
 		s.put(key, s.value())
 		return

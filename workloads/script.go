@@ -3,6 +3,7 @@ package workloads
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"ordeal/checker"
@@ -103,6 +104,8 @@ const (
 	callDeleteGroup      CallKind = "delete batch"
 	callUpdate           CallKind = "update"
 	callTransact         CallKind = "transaction"
+	callPipeline         CallKind = "pipeline"
+	callConcurrently     CallKind = "concurrent calls"
 	callExecute          CallKind = "execute"
 	callLock             CallKind = "lock"
 	callEnqueue          CallKind = "enqueue"
@@ -152,6 +155,8 @@ type Call struct {
 	Watch *checker.Watch `json:"watch,omitempty"`
 	// Writes holds the changes of a commit.
 	Writes []checker.Change `json:"writes,omitempty"`
+	// Commands holds the commands of a pipeline, or of concurrent calls.
+	Commands []Command `json:"commands,omitempty"`
 	// Request is a request of the revisions workload.
 	Request *Request `json:"request,omitempty"`
 }
@@ -205,6 +210,8 @@ func (c Call) hasArguments() bool {
 		return len(c.Writes) > 0
 	case callCompareAndDelete:
 		return c.Expect != nil
+	case callPipeline, callConcurrently:
+		return len(c.Commands) > 0 && !slices.ContainsFunc(c.Commands, func(c Command) bool { return len(c.Keys) == 0 })
 	}
 	return true
 }

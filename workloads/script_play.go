@@ -98,6 +98,8 @@ var performers = map[CallKind]func(*player, Call){
 	callDeleteGroup:      func(p *player, c Call) { p.batches.deleteGroup(group{c.Key}) },
 	callUpdate:           func(p *player, c Call) { p.update(c.Key, c.Value) },
 	callTransact:         func(p *player, c Call) { p.transact(c.Keys, c.Count, c.Value) },
+	callPipeline:         func(p *player, c Call) { p.sendCommands(c.Kind, c.Commands) },
+	callConcurrently:     func(p *player, c Call) { p.sendCommands(c.Kind, c.Commands) },
 	callExecute:          (*player).executeRequest,
 	callLock:             func(p *player, c Call) { p.holdLock(c.Key, c.For, c.Abandon) },
 	callEnqueue:          func(p *player, c Call) { p.enqueue(c.Key, c.Value) },

@@ -28,6 +28,10 @@ func (c Call) Simpler() (all []Call) {
 		for _, writes := range eachWithoutOne(c.Writes) {
 			add(func(s *Call) { s.Writes = writes })
 		}
+	case callPipeline, callConcurrently:
+		for _, commands := range eachWithoutOne(c.Commands) {
+			add(func(s *Call) { s.Commands = commands })
+		}
 	case callTransact:
 		for i, keys := range eachWithoutOne(c.Keys) {
 			add(func(s *Call) {

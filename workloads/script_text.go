@@ -22,6 +22,8 @@ func (r *recordedCall) formatRequest() string {
 		return c.Request.String()
 	case callCommit:
 		return "commit " + formatList(c.Writes, checker.Change.String)
+	case callPipeline, callConcurrently:
+		return string(c.Kind) + " " + formatList(c.Commands, Command.String)
 	case callCompact:
 		return Step{Kind: checker.Compact, Revision: c.Revision}.String()
 	case callScan, callScanGroup:
@@ -58,7 +60,8 @@ func (r *recordedCall) formatResponse() string {
 		return "sent"
 	}
 	results := xslices.Map(ops, formatOutcome)
-	if last := ops[len(ops)-1]; last.Outcome != checker.Ok && last.Kind != checker.Notify {
+	sharesOutcome := len(r.line.Commands) == 0
+	if last := ops[len(ops)-1]; sharesOutcome && last.Outcome != checker.Ok && last.Kind != checker.Notify {
 		return formatOutcome(last) // writes come last, and only they can be indeterminate
 	}
 	if len(slices.Compact(slices.Clone(results))) == 1 && r.line.Kind != callReceive {
@@ -109,6 +112,14 @@ func (p *phrases) addIf(condition bool, format string, args ...any) {
 	if condition {
 		*p = append(*p, fmt.Sprintf(format, args...))
 	}
+}
+
+// String describes the command: "get a, b" or `append "x" to a`.
+func (c Command) String() string {
+	if c.Suffix == "" {
+		return "get " + strings.Join(c.Keys, ", ")
+	}
+	return fmt.Sprintf("append %q to %s", c.operation().Value, c.Keys[0])
 }
 
 // watchName returns a name such as "watch 7".

@@ -14,6 +14,7 @@ import (
 // any two calls of a commit.
 func accounts(c *Ctx) {
 	a := &accountClient{hotSet: c.newObjectSet("/b")}
+	a.oneTag = true // a transaction may use any of the accounts
 	c.loop(a.step)
 }
 

@@ -52,6 +52,9 @@ type Workload struct {
 	Lease time.Duration
 	// Paced is set if the clients limit their own rate.
 	Paced bool
+	// testsLibrary is set if the workload needs calls that the client of the built-in store lacks,
+	// although it only uses keys.
+	testsLibrary bool
 	// domain is the state that no other workload of the run may use.
 	domain domain
 	// initialBuckets returns the buckets that clients use first.
@@ -77,10 +80,13 @@ func (w Workload) Busy(k Knobs) []uint64 {
 	return indexes
 }
 
-// allWorkloads returns all workloads. docs/reference/workloads.md describes them.
-func allWorkloads() []Workload { return append(keyValueWorkloads(), serviceWorkloads()...) }
+// allWorkloads returns all workloads. docs/reference/workloads.md describes them. New ones go to the
+// end, because the faults of a seed depend on the workload's index.
+func allWorkloads() []Workload {
+	return slices.Concat(keyValueWorkloads(), serviceWorkloads(), libraryWorkloads())
+}
 
-// keyValueWorkloads returns the workloads for which IsKeyValue holds.
+// keyValueWorkloads returns the workloads that the built-in store can run.
 func keyValueWorkloads() []Workload {
 	return []Workload{
 		{Name: "register", Client: register, initialBuckets: hotBuckets},
@@ -116,7 +122,8 @@ func keyValueWorkloads() []Workload {
 // watchWorkload is the name of the workload that watches keys.
 const watchWorkload = "watch"
 
-// serviceWorkloads returns the other workloads, each of which has an interface of its own.
+// serviceWorkloads returns the workloads for which IsKeyValue does not hold. Each has an interface of
+// its own.
 func serviceWorkloads() []Workload {
 	return []Workload{
 		{
@@ -170,11 +177,35 @@ func serviceWorkloads() []Workload {
 	}
 }
 
+// libraryWorkloads returns the workloads that keep several requests of one client in flight.
+func libraryWorkloads() []Workload {
+	return []Workload{
+		{
+			Name:           "pipeline",
+			Client:         pipelines,
+			Model:          modelAppend,
+			testsLibrary:   true,
+			initialBuckets: hotBuckets,
+			needs:          []capability{pipelinesCapability},
+		},
+		{
+			Name:           "concurrent",
+			Client:         concurrentCalls,
+			Model:          modelAppend,
+			testsLibrary:   true,
+			initialBuckets: hotBuckets,
+			needs:          []capability{concurrentCapability},
+		},
+	}
+}
+
 // Names returns the names of the workloads.
 func Names() []string { return namesOf(func(Workload) bool { return true }) }
 
 // ForStore returns the names of the workloads that Ordeal's own store can run.
-func ForStore() []string { return namesOf(Workload.IsKeyValue) }
+func ForStore() []string {
+	return namesOf(func(w Workload) bool { return w.IsKeyValue() && !w.testsLibrary })
+}
 
 // Defaults returns the names of the default workloads. They exercise all operations of the store,
 // whereas lists, sets and counters use only two.

@@ -197,7 +197,7 @@ func requireFinalReads(t *testing.T, o runResult) {
 		value, found := o.contents[key]
 		require.Equal(t, found, last[key].Found, key)
 		want := checker.Op{}
-		(&Ctx{Model: o.model}).recordRead(&want, Value{found, value})
+		(&Ctx{Model: o.model, Keys: o.keys}).recordRead(&want, Value{found, value})
 		require.Equal(t, want.Read, last[key].Read, key)
 		require.Equal(t, want.Items, last[key].Items, key)
 	}

@@ -20,8 +20,8 @@ import (
 // the first run, the check therefore tests the setup itself:
 //
 //  1. The nodes must start (check_start.go explains why they do not).
-//  2. Each call of the client must return the right result without faults (check_calls.go and
-//     check_updates.go).
+//  2. Each call of the client must return the right result without faults (check_calls.go,
+//     check_multi_key.go and check_updates.go).
 //  3. A node must report that it is the leader (check_leader.go).
 //  4. The user's operations must work, and the user's views must be stable (check_declared.go and
 //     check_views.go).
@@ -104,6 +104,9 @@ func (c *setupCheck) run() error {
 				if err := checkCalls(ctx, client, c.newKey()+"/2", c.warn); err != nil || n.ID > 1 {
 					return err
 				}
+				if err := c.checkMultiKeyCalls(ctx, client); err != nil {
+					return err
+				}
 				return c.checkUpdates(ctx, client)
 			})
 		})
@@ -156,8 +159,15 @@ func (c *setupCheck) warn(format string, args ...any) {
 	c.warnings[format] = cmp.Or(c.warnings[format], fmt.Sprintf(format, args...))
 }
 
-// newKey returns a key that has never been written.
-func (c *setupCheck) newKey() string { return fmt.Sprint("check/", c.keys.Add(1)) }
+// newKey returns a key that has never been written. Keys that start with it have the same hash tag, if
+// the system has those.
+func (c *setupCheck) newKey() string {
+	key := fmt.Sprint("check/", c.keys.Add(1))
+	if hasHashTags(c.sys.cfg.Adapter) {
+		return "{" + key + "}"
+	}
+	return key
+}
 
 // retry repeats f, which uses a client of n, until it succeeds or fails permanently, for at most
 // the start limit. timeout applies to each attempt. Nodes that have exited are restarted,

@@ -92,6 +92,19 @@ func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, e
 	return err
 }
 
+// HasHashTags implements workloads.HashTags.
+func (c *client) HasHashTags() bool { return hasHashTags(c.sys.cfg.Adapter) }
+
+// hasHashTags reports whether the system computes the slot of a key from its hash tag.
+func hasHashTags(a Adapter) bool {
+	shards, ok := As[Shards](a)
+	if !ok {
+		return false
+	}
+	slotOf := shards.Sharding().SlotOf
+	return slotOf != nil && slotOf("{tag}a") == slotOf("tag") && slotOf("{tag}b") == slotOf("tag")
+}
+
 // Disconnect closes the adapter's client. The next request dials again.
 func (c *client) Disconnect() {
 	if c.connected {
