@@ -54,6 +54,7 @@ func writeTemplates(ctx context.Context, language string) error {
 	case "go":
 		files["testclient/main.go"] = clientTemplate("main.go")
 		files["testclient/ordeal.go"] = clientTemplate("ordeal.go")
+		files["testclient/ordeal_serve.go"] = clientTemplate("ordeal_serve.go")
 		client = scaffold.GoClient
 		// Outside of a module, or without Go, the client needs a module of its own.
 		module, _ := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()

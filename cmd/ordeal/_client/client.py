@@ -1,12 +1,15 @@
 """A client for `ordeal test`. Fill in the functions, and remove those that your server lacks.
 
 Raise Rejected if a request had no effect and never will, as when a node is not the leader: the next
-node is then tried. Let any other exception propagate: its outcome is unknown. Timeouts and
-reconnects are handled for you. Disable your library's retries, because each write must be sent
-once. Arguments are str, and results may be str or bytes.
+node is then tried. Rejected(node="host:port") also names that node. Let any other exception
+propagate: its outcome is unknown. Timeouts and reconnects are handled for you. Disable your
+library's retries, because each write must be sent once. Arguments are str, and results may be str
+or bytes.
 
-ordeal_client.py lists the functions for compare-and-swap, appends, increments, queues, streams,
-watches, locks, transactions, and the calls of ordeal.yaml.
+If your library routes requests and reconnects by itself, replace connect with connect_cluster.
+ordeal_client.py describes it, and lists the functions for compare-and-swap, appends, increments,
+scans, pipelines, concurrent calls, queues, streams, watches, locks, transactions, and the calls of
+ordeal.yaml.
 """
 
 from ordeal_client import Rejected, serve

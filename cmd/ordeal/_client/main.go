@@ -1,11 +1,13 @@
 // This program is a client for `ordeal test`. Fill in the functions, and remove those that your
-// server lacks. ordeal.go lists those for compare-and-swap, appends, increments, queues, streams,
-// watches, locks, transactions, and the calls of ordeal.yaml.
+// server lacks. ordeal.go lists those for compare-and-swap, appends, increments, scans, pipelines,
+// concurrent calls, queues, streams, watches, locks, transactions, and the calls of ordeal.yaml.
 //
 // Return errRejected, or an error that wraps it, if a request had no effect and never will, as when
-// a node is not the leader: the next node is then tried. Return any other error as it is: its
-// outcome is unknown. Timeouts and reconnects are handled for you. Disable your library's retries,
-// because each write must be sent once.
+// a node is not the leader: the next node is then tried. redirect("host:port") also names that node.
+// Return any other error as it is: its outcome is unknown. Timeouts and reconnects are handled for
+// you. Disable your library's retries, because each write must be sent once.
+//
+// If your library routes requests and reconnects by itself, replace connect with connectCluster.
 package main
 
 import (

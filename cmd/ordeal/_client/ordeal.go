@@ -1,17 +1,12 @@
-// This file is the part of a client for `ordeal test` that needs no changes. It compiles with any
-// version of Go in go.mod.
+// This file and ordeal_serve.go are the part of a client for `ordeal test` that needs no changes.
+// They compile with any version of Go in go.mod.
 
 package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
-	"os"
-	"reflect"
-	"strings"
 	"sync"
 	"time"
 )
@@ -23,10 +18,22 @@ var (
 	errCompacted = errors.New("compacted")
 )
 
-// client holds connect, and any of the groups of functions that follow it. Each group enables a
-// workload. Queues, streams and locks must be created on first use.
+// redirect is like errRejected, but names the node to try next, as in redirect("10.0.0.2:8080"). That
+// may be the same node, or one that the program's argument does not list.
+type redirect string
+
+func (r redirect) Error() string        { return "redirected to " + string(r) }
+func (r redirect) Is(target error) bool { return target == errRejected }
+
+// client holds connect or connectCluster, and any of the groups of functions that follow them. Each
+// group enables a workload. Queues, streams and locks must be created on first use.
 type client struct {
+	// connect connects to one node. The connection is closed after an error and at a timeout.
 	connect func(ctx context.Context, addr string) (conn, error)
+	// connectCluster is for a library that finds the right node and reconnects by itself. Its result
+	// is never closed, so that the test covers the library's state after errors. It must outlive ctx,
+	// and its calls must end with their contexts.
+	connectCluster func(ctx context.Context, addrs []string) (conn, error)
 
 	get func(ctx context.Context, c conn, key string) (value string, found bool, err error)
 	put func(ctx context.Context, c conn, key, value string) error
@@ -40,6 +47,16 @@ type client struct {
 	// increment is optional. It adds 1 to the key's decimal value in one request; an absent key is
 	// 0.
 	increment func(ctx context.Context, c conn, key string) error
+
+	// scan returns the first pairs from start up to but excluding end, in ascending order, or if
+	// reverse is set, the last ones in descending order. An empty end is no bound. It need not be
+	// atomic, and also needs put.
+	scan func(ctx context.Context, c conn, start, end string, limit int, reverse bool) ([]pair, error)
+
+	// pipeline sends all commands at once, and returns a result for each. It also needs get.
+	pipeline func(ctx context.Context, c conn, commands []command) []result
+	// concurrent performs one command, while other goroutines do the same with c. It also needs get.
+	concurrent func(ctx context.Context, c conn, cmd command) result
 
 	// enqueue waits for the server's confirmation.
 	enqueue func(ctx context.Context, c conn, queue, value string) error
@@ -72,7 +89,7 @@ type client struct {
 	// begin starts a transaction, which must outlive ctx. It returns the values of the keys, with
 	// nil for an absent key. Transactions also need get.
 	begin func(ctx context.Context, c conn, keys []string) ([]*string, error)
-	// commit returns errRejected for a conflict. writes may be empty.
+	// commit ends the transaction, and returns errRejected for a conflict. writes may be empty.
 	commit func(ctx context.Context, c conn, writes map[string]string) error
 
 	// call performs "call: NAME ARGS..." for the operations and views of ordeal.yaml, and is never
@@ -89,6 +106,27 @@ type record struct {
 	Value  string `json:"value"`
 }
 
+// pair is a key with its value.
+type pair struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+}
+
+// command appends Suffix to the only key, as concat does. If Suffix is "", it reads all keys, with
+// one request if the server has such a request.
+type command struct {
+	Keys   []string
+	Suffix string
+}
+
+// result is the outcome of a command.
+type result struct {
+	// values holds the values that were read, with nil for an absent key.
+	values []*string
+	// err may be errRejected only if this command had no effect.
+	err error
+}
+
 // operation is one request from Ordeal.
 type operation struct {
 	ID        int
@@ -98,7 +136,10 @@ type operation struct {
 	Expect    *string
 	Receipt   string
 	After     int64
+	End       string
+	Reverse   bool
 	Limit     int
+	Commands  []command
 	Keys      []string
 	Args      []string
 	Writes    map[string]string
@@ -110,13 +151,15 @@ type operation struct {
 // fields is a response to Ordeal.
 type fields = map[string]interface{}
 
-// session is the connection to one node, and the state that ends with it.
+// session is the connection to one node or to the cluster, and the state that ends with it.
 type session struct {
 	conn conn
 	// receipts holds the client's receipts, by those that Ordeal was given.
 	receipts map[string]receipt
 	// inTransaction is set from a begin until its commit has succeeded.
 	inTransaction bool
+	// broken is set after an error that is no rejection.
+	broken bool
 	// closing guards the call of Close.
 	closing sync.Once
 }
@@ -145,26 +188,62 @@ func (s *session) accepts(op operation) bool {
 	return op.Kind != "commit" || s.inTransaction
 }
 
-// open connects to a node.
-func (c client) open(ctx context.Context, addr string) (*session, error) {
-	// Many libraries connect lazily, and then hide whether a request was sent.
-	probe, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return nil, err
+// encodeResults returns the responses to commands. If all have failed, it returns an error instead,
+// which is a rejection only if all are.
+func encodeResults(results []result) (responses []fields, err error) {
+	succeeded := false
+	for _, r := range results {
+		if r.err == nil {
+			succeeded = true
+			responses = append(responses, fields{"outcome": "ok", "values": r.values})
+			continue
+		}
+		responses = append(responses, failure(r.err))
+		if err == nil || errors.Is(err, errRejected) {
+			err = r.err
+		}
 	}
-	probe.Close()
-	connection, err := c.connect(ctx, addr)
-	if err != nil {
-		return nil, err
+	if succeeded {
+		return responses, nil
 	}
-	return &session{conn: connection, receipts: map[string]receipt{}}, nil
+	return nil, err
+}
+
+// failure returns the response for an error.
+func failure(err error) fields {
+	if errors.Is(err, errRejected) {
+		return fields{"outcome": "failed", "err": err.Error()}
+	}
+	return fields{"outcome": "unknown", "err": err.Error(), "compacted": errors.Is(err, errCompacted)}
+}
+
+// sendCommands performs a pipeline or concurrent calls, and returns the responses as encodeResults does.
+func (c client) sendCommands(ctx context.Context, s *session, op operation) ([]fields, error) {
+	results := make([]result, len(op.Commands))
+	if op.Kind == "pipeline" {
+		results = c.pipeline(ctx, s.conn, op.Commands)
+	} else {
+		var calls sync.WaitGroup
+		calls.Add(len(results))
+		for i := range results {
+			go func(i int) {
+				defer calls.Done()
+				results[i] = c.concurrent(ctx, s.conn, op.Commands[i])
+			}(i)
+		}
+		calls.Wait()
+	}
+	for _, r := range results {
+		s.broken = s.broken || (r.err != nil && !errors.Is(r.err, errRejected))
+	}
+	return encodeResults(results)
 }
 
 // dispatch calls the function of an operation, and returns the fields of a successful response.
 func (c client) dispatch(ctx context.Context, s *session, op operation) (r fields, err error) {
 	r = fields{"outcome": "ok"}
 	ttl := time.Duration(op.TTLMS) * time.Millisecond
-	var records []record
+	records, pairs := []record(nil), []pair(nil)
 	switch op.Kind {
 	case "get":
 		r["read"], r["found"], err = c.get(ctx, s.conn, op.Key)
@@ -178,6 +257,11 @@ func (c client) dispatch(ctx context.Context, s *session, op operation) (r field
 		err = c.concat(ctx, s.conn, op.Key, op.Value)
 	case "increment":
 		err = c.increment(ctx, s.conn, op.Key)
+	case "scan":
+		pairs, err = c.scan(ctx, s.conn, op.Key, op.End, op.Limit, op.Reverse)
+		r["pairs"] = append([]pair{}, pairs...)
+	case "pipeline", "concurrent":
+		r["results"], err = c.sendCommands(ctx, s, op)
 	case "enqueue":
 		err = c.enqueue(ctx, s.conn, op.Key, op.Value)
 	case "take":
@@ -225,91 +309,4 @@ func (c client) dispatch(ctx context.Context, s *session, op operation) (r field
 	}
 	delete(s.receipts, op.Receipt)
 	return r, err
-}
-
-// perform tries the nodes in order until one does not reject the operation, and returns the
-// response. sessions has an element for each address, which is nil without a connection.
-func (c client) perform(addrs []string, sessions []*session, op operation) fields {
-	deadline := time.Now().Add(time.Duration(op.TimeoutMS) * time.Millisecond)
-	ctx, cancel := context.WithDeadline(context.Background(), deadline)
-	defer cancel()
-	if op.Kind == "call" {
-		addrs = addrs[:1]
-	}
-	err := errors.New("its connection has been closed")
-	for i, addr := range addrs {
-		if !sessions[i].accepts(op) || ctx.Err() != nil {
-			continue
-		}
-		if sessions[i] == nil {
-			sessions[i], err = c.open(ctx, addr)
-			if err != nil && op.Probe && i == 0 {
-				break
-			} else if err != nil {
-				continue
-			}
-		}
-
-		timer := time.AfterFunc(time.Until(deadline), sessions[i].close)
-		var response fields
-		response, err = c.dispatch(ctx, sessions[i], op)
-		inTime := timer.Stop()
-		rejected := errors.Is(err, errRejected)
-		if !inTime || (err != nil && !rejected) {
-			sessions[i].close() // a late reply must not be taken for that of the next operation
-			sessions[i] = nil
-		}
-		if err == nil {
-			response["redirected"] = i > 0
-			return response
-		}
-		if !rejected {
-			return fields{"outcome": "unknown", "err": err.Error(), "compacted": errors.Is(err, errCompacted)}
-		}
-	}
-	return fields{"outcome": "failed", "err": err.Error()}
-}
-
-// operations returns the names of the functions that are set, apart from connect.
-func (c client) operations() []string {
-	names := []string{}
-	functions := reflect.ValueOf(c)
-	for i := 1; i < functions.NumField(); i++ {
-		if !functions.Field(i).IsNil() {
-			names = append(names, functions.Type().Field(i).Name)
-		}
-	}
-	return names
-}
-
-// serve performs operations until stdin ends. The program's argument lists the nodes, its own
-// first.
-func serve(c client) {
-	addrs := strings.Split(strings.Trim(os.Args[1], ","), ",")
-	sessions := make([]*session, len(addrs))
-	in := json.NewDecoder(os.Stdin)
-	out := json.NewEncoder(os.Stdout)
-	os.Stdout = os.Stderr // printing writes logs
-	respond := func(response fields) {
-		if err := out.Encode(response); err != nil {
-			panic(err)
-		}
-	}
-
-	respond(fields{"operations": c.operations()})
-	for in.More() {
-		var op operation
-		if err := in.Decode(&op); err != nil {
-			panic(err)
-		}
-		for i, s := range sessions {
-			if s != nil && s.inTransaction && op.Kind != "commit" {
-				s.close() // rolls back
-				sessions[i] = nil
-			}
-		}
-		response := c.perform(addrs, sessions, op)
-		response["id"] = op.ID
-		respond(response)
-	}
 }

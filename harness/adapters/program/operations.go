@@ -24,6 +24,9 @@ var _ interface {
 	workloads.Partial
 	workloads.Appender
 	workloads.Incrementer
+	workloads.Ranges
+	workloads.Pipelines
+	workloads.ConcurrentCalls
 	workloads.Queues
 	workloads.Releases
 	workloads.Backlogs
@@ -94,6 +97,42 @@ func (c *client) AppendValue(ctx context.Context, key, suffix string) error {
 func (c *client) Increment(ctx context.Context, key string) error {
 	_, err := c.do(ctx, request{Kind: "increment", Key: checker.Text(key)})
 	return err
+}
+
+// Scan implements workloads.Ranges.
+func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse bool) (pairs []checker.KV, err error) {
+	op := request{Kind: "scan", Key: checker.Text(start), End: new(checker.Text(end)), Limit: limit, Reverse: reverse}
+	r, err := c.do(ctx, op)
+	for _, p := range r.Pairs {
+		pairs = append(pairs, checker.KV{Key: string(p.Key), Value: string(p.Value)})
+	}
+	return pairs, err
+}
+
+// DeleteRange implements workloads.Ranges. The protocol has no such operation, as Supports reports.
+func (c *client) DeleteRange(context.Context, string, string) (done string, err error) {
+	return "", workloads.NoEffect(errors.ErrUnsupported)
+}
+
+// Pipeline implements workloads.Pipelines.
+func (c *client) Pipeline(ctx context.Context, commands []workloads.Command) ([]workloads.CommandResult, error) {
+	return c.sendCommands(ctx, "pipeline", commands)
+}
+
+// Concurrently implements workloads.ConcurrentCalls.
+func (c *client) Concurrently(ctx context.Context, commands []workloads.Command) ([]workloads.CommandResult, error) {
+	return c.sendCommands(ctx, "concurrent", commands)
+}
+
+// sendCommands performs an operation that has commands.
+func (c *client) sendCommands(
+	ctx context.Context, kind string, commands []workloads.Command,
+) (results []workloads.CommandResult, err error) {
+	r, err := c.do(ctx, request{Kind: kind, Commands: commands})
+	for _, result := range r.Results {
+		results = append(results, workloads.CommandResult{Values: result.values(), Err: result.outcome()})
+	}
+	return results, err
 }
 
 // Enqueue implements workloads.Queues.
@@ -209,12 +248,7 @@ func (c *client) Transact(
 	if err != nil {
 		return nil, workloads.NoEffect(err) // nothing has been written yet
 	}
-	seen := make([]workloads.Value, len(keys))
-	for i, value := range r.Values {
-		if value != nil {
-			seen[i] = workloads.Some(string(*value))
-		}
-	}
+	seen := r.values()
 
 	writes := map[string]checker.Text{}
 	if change != nil {

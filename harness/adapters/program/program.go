@@ -250,15 +250,11 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 
 	r, err := w.await(ctx)
 	c.redirected = r.Redirected
-	if err != nil || r.Outcome == "ok" {
-		return r, err
+	if err == nil {
+		err = r.outcome()
 	}
-	if r.Compacted {
-		return response{}, workloads.ErrCompacted
+	if err != nil {
+		return response{}, err
 	}
-	err = errors.New(cmp.Or(r.Err, r.Outcome))
-	if r.Outcome == "failed" {
-		err = workloads.NoEffect(err)
-	}
-	return response{}, err
+	return r, nil
 }

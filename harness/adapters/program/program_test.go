@@ -116,6 +116,20 @@ func TestInvalidLines(t *testing.T) {
 	require.ErrorContains(t, err, `missing "swapped"`)
 }
 
+func TestInvalidResults(t *testing.T) {
+	t.Parallel()
+	node := process.NodeFor(process.Node{Settings: process.Settings{Operations: []string{"pipeline"}}}, nil)
+	for results, want := range map[string]string{
+		`[]`:                 `want one of "results" for each command`,
+		`[{}]`:               `result 1: "outcome" must be`,
+		`[{"outcome":"ok"}]`: `result 1: want one of "values" for each key`,
+	} {
+		c := new(program.Pool).Client(node, shell(`read op; echo "$1"`, `{"id":1,"outcome":"ok","results":`+results+`}`))
+		_, err := c.(workloads.Pipelines).Pipeline(within(t, time.Minute), []workloads.Command{{Keys: []string{"x"}}})
+		require.ErrorContains(t, err, want)
+	}
+}
+
 // expiring is a context with a given deadline that ends when a call first waits for it, so
 // that the call has always sent its operation.
 type expiring struct {

@@ -2,6 +2,7 @@ package program
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,8 +28,14 @@ type request struct {
 	Receipt string `json:"receipt,omitempty"`
 	// After is the offset or revision after which a read or a watch continues.
 	After *int64 `json:"after,omitempty"`
-	// Limit is the maximum number of records to return.
+	// End is the exclusive end of a scan that starts at Key. An empty end is no bound.
+	End *checker.Text `json:"end,omitempty"`
+	// Reverse makes a scan return the last pairs of its range, in descending order.
+	Reverse bool `json:"reverse,omitempty"`
+	// Limit is the maximum number of records or pairs to return.
 	Limit int `json:"limit,omitempty"`
+	// Commands holds the commands of a pipeline, or of concurrent calls.
+	Commands []workloads.Command `json:"commands,omitempty"`
 	// TTLMS is the lease of a lock or the redelivery timeout of a message, in milliseconds.
 	TTLMS int64 `json:"ttl_ms,omitempty"`
 	// Keys lists the keys that a transaction reads.
@@ -64,6 +71,10 @@ type response struct {
 	Offset int64 `json:"offset"`
 	// Records holds the result of a read or a watch.
 	Records []record `json:"records"`
+	// Pairs holds the result of a scan.
+	Pairs []pair `json:"pairs"`
+	// Results holds a response for each of Commands, of which only the outcome, Err and Values count.
+	Results []response `json:"results"`
 	// Compacted is set if a watch has failed because the server has discarded its next change.
 	Compacted bool `json:"compacted"`
 	// Fence is the fencing token of a lock, or 0.
@@ -86,6 +97,12 @@ type record struct {
 	Value checker.Text `json:"value"`
 }
 
+// pair is a key that a scan has found, with its value.
+type pair struct {
+	Key   checker.Text `json:"key"`
+	Value checker.Text `json:"value"`
+}
+
 // parse decodes and validates the response to a request.
 func parse(line []byte, to request) (r response, err error) {
 	dec := json.NewDecoder(bytes.NewReader(line))
@@ -99,19 +116,20 @@ func parse(line []byte, to request) (r response, err error) {
 		return r, fmt.Errorf("want one JSON object per line, and logs on stderr: %w", err)
 	case r.ID != to.ID:
 		return r, fmt.Errorf(`want "id":%d`, to.ID)
-	case r.Outcome == "failed" || r.Outcome == "unknown": // needs no other field
-		return r, nil
-	case r.Outcome != "ok":
-		return r, errors.New(`"outcome" must be "ok", "failed" or "unknown"`)
 	}
 	return r, r.checkResult(to)
 }
 
-// checkResult returns an error unless a successful response has the result of its operation.
+// checkResult returns an error unless the response has an outcome and, after a success, the result of
+// its operation.
 func (r response) checkResult(to request) error {
 	is := func(kinds ...string) bool { return slices.Contains(kinds, to.Kind) }
 	found := r.Found != nil && *r.Found
 	switch {
+	case r.Outcome == "failed" || r.Outcome == "unknown": // needs no other field
+		return nil
+	case r.Outcome != "ok":
+		return errors.New(`"outcome" must be "ok", "failed" or "unknown"`)
 	case r.Err != "":
 		return errors.New(`"err" contradicts the outcome "ok"`)
 	case is("get", "take") && r.Found == nil:
@@ -130,10 +148,48 @@ func (r response) checkResult(to request) error {
 		return errors.New(`want an "offset" of 1 or more`)
 	case is("read", "watch") && r.Records == nil:
 		return errors.New(`missing "records"`)
-	case is("begin") && len(r.Values) != len(to.Keys):
+	case is("scan") && r.Pairs == nil:
+		return errors.New(`missing "pairs"`)
+	case len(to.Keys) > 0 && len(r.Values) != len(to.Keys):
 		return errors.New(`want one of "values" for each key`)
+	case len(r.Results) != len(to.Commands):
+		return errors.New(`want one of "results" for each command`)
+	}
+	for i, command := range to.Commands {
+		var reads request
+		if command.Suffix == "" {
+			reads.Keys = command.Keys
+		}
+		if err := r.Results[i].checkResult(reads); err != nil {
+			return fmt.Errorf("result %d: %w", i+1, err)
+		}
 	}
 	return nil
+}
+
+// outcome returns the error that the response stands for, or nil after a success.
+func (r response) outcome() error {
+	err := errors.New(cmp.Or(r.Err, r.Outcome))
+	switch {
+	case r.Outcome == "ok":
+		return nil
+	case r.Compacted:
+		return workloads.ErrCompacted
+	case r.Outcome == "failed":
+		return workloads.NoEffect(err)
+	}
+	return err
+}
+
+// values converts Values.
+func (r response) values() []workloads.Value {
+	values := make([]workloads.Value, len(r.Values))
+	for i, value := range r.Values {
+		if value != nil {
+			values[i] = workloads.Some(string(*value))
+		}
+	}
+	return values
 }
 
 // seen returns the value that the operation observed, or nil if the response has none.

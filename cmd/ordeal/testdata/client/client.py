@@ -1,4 +1,7 @@
-"""The functions of TestInitClient. A connection is whether its node is the leader."""
+"""The functions of TestInitClient. A connection is whether its node is a leader.
+
+The second argument is a leader that the first one does not list, or "cluster".
+"""
 
 import signal
 import sys
@@ -11,6 +14,10 @@ data = {}
 def put(leader, key, value):
     if key == "broken" and not leader:
         raise ConnectionResetError
+    if key == "redirected" and not leader:
+        raise Rejected(node=sys.argv[2])
+    if key == "circle":
+        raise Rejected(node=sys.argv[2])
     if key == "rejected" or not leader:
         raise Rejected
     data[key] = value.encode()
@@ -24,8 +31,36 @@ def fail(*_):
     raise ConnectionResetError
 
 
+def command(leader, keys, suffix):
+    if suffix is None:
+        return [data.get(key) for key in keys]
+    if keys[0] == "rejected":
+        raise Rejected
+    data[keys[0]] = data.get(keys[0], "") + suffix
+
+
+def pipeline(leader, commands):
+    for keys, suffix in commands:
+        try:
+            yield command(leader, keys, suffix)
+        except Rejected as err:
+            yield err
+
+
+def connect(host, port):
+    return sys.argv[1].endswith(f":{port}") or sys.argv[2].endswith(f":{port}")
+
+
+def connect_cluster(addresses):
+    data["connects"] = data.get("connects", "") + "+"
+    return True
+
+
 serve({
-    "connect": lambda host, port: sys.argv[1].endswith(f":{port}"),
+    **({"connect_cluster": connect_cluster} if sys.argv[2] == "cluster" else {"connect": connect}),
+    "scan": lambda conn, start, end, limit, reverse: [(start, f"{end} {limit} {reverse}".lower())],
+    "pipeline": lambda conn, commands: list(pipeline(conn, commands)),
+    "concurrent": command,
     "get": lambda conn, key: data.get(key),
     "put": put,
     "delete": lambda conn, key: signal.pause(),

@@ -1,12 +1,15 @@
-// This program holds the functions of TestInitClient.
+// This program holds the functions of TestInitClient. Its second argument is a leader that the first
+// one does not list, or "cluster".
 package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"os"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -23,6 +26,9 @@ func put(_ context.Context, c conn, key, value string) error {
 	if key == "broken" && !c.leader {
 		return io.EOF
 	}
+	if key == "circle" || (key == "redirected" && !c.leader) {
+		return redirect(os.Args[2])
+	}
 	if key == "rejected" || !c.leader {
 		return errRejected
 	}
@@ -30,11 +36,48 @@ func put(_ context.Context, c conn, key, value string) error {
 	return nil
 }
 
+// commandMu guards data during concurrent calls.
+var commandMu sync.Mutex
+
+func perform(_ context.Context, _ conn, cmd command) result {
+	commandMu.Lock()
+	defer commandMu.Unlock()
+	if cmd.Suffix == "" {
+		return result{values: valuesOf(cmd.Keys)}
+	}
+	if cmd.Keys[0] == "rejected" {
+		return result{err: errRejected}
+	}
+	data[cmd.Keys[0]] += cmd.Suffix
+	return result{}
+}
+
+func valuesOf(keys []string) []*string {
+	values := make([]*string, len(keys))
+	for i, key := range keys {
+		if value, found := data[key]; found {
+			values[i] = &value
+		}
+	}
+	return values
+}
+
 func main() {
-	serve(client{
+	c := client{
 		connect: func(_ context.Context, addr string) (conn, error) {
-			return conn{leader: strings.HasSuffix(os.Args[1], addr), closed: make(chan struct{})}, nil
+			leader := strings.HasSuffix(os.Args[1], addr) || addr == os.Args[2]
+			return conn{leader: leader, closed: make(chan struct{})}, nil
 		},
+		scan: func(_ context.Context, _ conn, start, end string, limit int, reverse bool) ([]pair, error) {
+			return []pair{{Key: start, Value: fmt.Sprintf("%s %d %t", end, limit, reverse)}}, nil
+		},
+		pipeline: func(ctx context.Context, c conn, commands []command) (results []result) {
+			for _, cmd := range commands {
+				results = append(results, perform(ctx, c, cmd))
+			}
+			return results
+		},
+		concurrent: perform,
 		get: func(_ context.Context, _ conn, key string) (string, bool, error) {
 			return data[key], data[key] != "", nil
 		},
@@ -69,18 +112,18 @@ func main() {
 		},
 		renew:  func(context.Context, conn, string, time.Duration) error { return io.EOF },
 		unlock: func(context.Context, conn, string) error { return io.EOF },
-		begin: func(_ context.Context, _ conn, keys []string) ([]*string, error) {
-			values := make([]*string, len(keys))
-			for i, key := range keys {
-				if value, found := data[key]; found {
-					values[i] = &value
-				}
-			}
-			return values, nil
-		},
+		begin:  func(_ context.Context, _ conn, keys []string) ([]*string, error) { return valuesOf(keys), nil },
 		commit: func(_ context.Context, _ conn, writes map[string]string) error {
 			maps.Copy(data, writes)
 			return nil
 		},
-	})
+	}
+	if os.Args[2] == "cluster" {
+		c.connect = nil
+		c.connectCluster = func(context.Context, []string) (conn, error) {
+			data["connects"] += "+"
+			return conn{leader: true}, nil
+		}
+	}
+	serve(c)
 }
