@@ -35,7 +35,7 @@ func TestInitClient(t *testing.T) {
 			dir := t.TempDir()
 			const down = "127.0.0.1:1"
 			nodes := []string{down, listen(t), listen(t)}
-			args := append(strings.Fields(c.command), strings.Join(nodes, ","))
+			args := append(strings.Fields(c.command), strings.Join(nodes, ","), listen(t))
 			if _, err := exec.LookPath(args[0]); err != nil {
 				t.Skip(err)
 			}
@@ -69,13 +69,20 @@ func TestInitClient(t *testing.T) {
 			checkProgramOutcomes(ctx, t, client)
 			checkProgramQueue(ctx, t, client)
 			checkProgramInterfaces(ctx, t, client)
+			checkProgramCommands(ctx, t, client)
 
 			_, err = client.(program.Caller).Call(ctx, "echo", nil)
 			require.ErrorIs(t, err, workloads.ErrNoEffect, "a call goes only to the client's own node")
-			args[len(args)-1] = nodes[1]
-			result, err := startProgram(t, command).(program.Caller).Call(ctx, "echo", []string{"a"})
+			args[len(args)-2] = nodes[1] + "," + down
+			client = startProgram(t, command)
+			result, err := client.(program.Caller).Call(ctx, "echo", []string{"a"})
 			require.NoError(t, err)
 			require.JSONEq(t, `{"echo": ["a"]}`, result)
+			require.NoError(t, client.Put(ctx, "redirected", "v"), "only the named node accepts it")
+			require.ErrorIs(t, client.Put(ctx, "circle", "v"), workloads.ErrNoEffect)
+
+			args[len(args)-1] = "cluster"
+			checkClusterIsKept(ctx, t, startProgram(t, command))
 		})
 	}
 }
@@ -119,6 +126,38 @@ func checkProgramOutcomes(ctx context.Context, t *testing.T, c process.Client) {
 	got, err = c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Some("v"), got)
+}
+
+// checkClusterIsKept checks that a library that routes by itself is not replaced after an error.
+func checkClusterIsKept(ctx context.Context, t *testing.T, c process.Client) {
+	err := c.(workloads.Locks).Unlock(ctx, "l")
+	require.Error(t, err)
+	require.NotErrorIs(t, err, workloads.ErrNoEffect)
+	require.ErrorIs(t, c.Put(ctx, "rejected", "v"), workloads.ErrNoEffect)
+	got, err := c.Get(ctx, "connects")
+	require.NoError(t, err)
+	require.Equal(t, workloads.Some("+"), got)
+}
+
+// checkProgramCommands checks scans, and that each of several commands has its own outcome.
+func checkProgramCommands(ctx context.Context, t *testing.T, c process.Client) {
+	pairs, err := c.(workloads.Ranges).Scan(ctx, "a", "b", 3, true /* reverse */)
+	require.NoError(t, err)
+	require.Equal(t, []checker.KV{{Key: "a", Value: "b 3 true"}}, pairs)
+
+	rejected := workloads.Command{Keys: []string{"rejected"}, Suffix: "x"}
+	commands := []workloads.Command{{Keys: []string{"list"}, Suffix: "x"}, rejected, {Keys: []string{"n", "absent"}}}
+	for _, send := range []func(context.Context, []workloads.Command) ([]workloads.CommandResult, error){
+		c.(workloads.Pipelines).Pipeline, c.(workloads.ConcurrentCalls).Concurrently,
+	} {
+		results, err := send(ctx, commands)
+		require.NoError(t, err)
+		require.NoError(t, results[0].Err)
+		require.ErrorIs(t, results[1].Err, workloads.ErrNoEffect)
+		require.Equal(t, []workloads.Value{workloads.Some("10"), {}}, results[2].Values)
+		_, err = send(ctx, []workloads.Command{rejected, rejected})
+		require.ErrorIs(t, err, workloads.ErrNoEffect)
+	}
 }
 
 // checkProgramQueue checks that a receipt is valid only on its connection.
@@ -187,9 +226,13 @@ func TestInitAddsClientLater(t *testing.T) {
 
 func TestExampleHasCurrentTemplate(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(root + "/examples/rabbitmq/ordeal_client.py")
-	require.NoError(t, err)
-	require.Equal(t, clientTemplate("ordeal_client.py"), string(text))
+	for _, copied := range []string{
+		"rabbitmq/ordeal_client.py", "go-redis/testclient/ordeal.go", "go-redis/testclient/ordeal_serve.go",
+	} {
+		text, err := os.ReadFile(filepath.Join(root, "examples", copied))
+		require.NoError(t, err)
+		require.Equal(t, clientTemplate(filepath.Base(copied)), string(text))
+	}
 }
 
 // TestInitStockClients checks that the commented clients in the file are valid.
