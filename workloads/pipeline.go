@@ -59,15 +59,11 @@ const (
 	commandGroupsMax = 2
 	// commandAppendPct is the percentage of commands that are appends. The rest are reads.
 	commandAppendPct = 55
-	// commandRotateMax is the maximum number of calls before a group is retired. It is low because a
-	// system may treat absent keys differently, and only a new group has any.
-	commandRotateMax = 12
 )
 
 // runCommandClient runs a client on a few hot groups of lists under dir.
 func (c *Ctx) runCommandClient(dir string, kind CallKind) {
-	h := c.newHotSet(dir)
-	h.rotateAfter = min(h.rotateAfter, commandRotateMax)
+	h := c.newObjectSet(dir)
 	h.members = func(key string) []string { return groupOf(key).keys() }
 	c.loop(func() {
 		if c.percent(objectRetiredPct) && len(c.Keys.retired) > 0 {
@@ -83,13 +79,14 @@ func (c *Ctx) runCommandClient(dir string, kind CallKind) {
 	})
 }
 
-// generateCommands returns at least two commands, each on one of the groups.
+// generateCommands returns at least two commands, each on one of the groups. No command writes a group's
+// companion, because a system may treat a read differently if one of its keys is absent.
 func (c *Ctx) generateCommands(groups []group) []Command {
 	tag := c.unpaddedValue()
 	commands := make([]Command, 2+c.Rand.IntN(commandsMax-1))
 	for i := range commands {
-		keys := xrand.Pick(c.Rand, groups...).keys()
-		first := c.Rand.IntN(len(keys))
+		keys := xrand.Pick(c.Rand, groups...).all()
+		first := c.Rand.IntN(groupKeys)
 		if c.percent(commandAppendPct) && !c.isReadOnly() {
 			commands[i] = Command{Keys: keys[first : first+1], Suffix: fmt.Sprintf("%s%s.%d", objectSeparator, tag, i)}
 		} else {

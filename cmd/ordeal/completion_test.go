@@ -26,7 +26,7 @@ func TestBashCompletion(t *testing.T) {
 		"ordeal ctl get -by":                     "",
 		"ordeal help ctl ben":                    "bench",
 		"ordeal help test et":                    "etcd",
-		"ordeal test ":                           "etcd nats ordeal postgres redis zookeeper",
+		"ordeal test ":                           "etcd nats ordeal postgres redis redis-cluster zookeeper",
 		"ordeal test etcd ":                      "",
 		"ordeal test postgres -iso":              "-isolation=",
 		"ordeal test -sim":                       "-simulated",

@@ -78,6 +78,7 @@ func TestEveryVariantTakesEffect(t *testing.T) {
 		"nats-simulated":   {"nats", "-simulated"},
 		"postgres":         {"postgres"},
 		"redis":            {"redis"},
+		"redis-cluster":    {"redis-cluster"},
 		"zookeeper":        {"zookeeper"},
 	} {
 		t.Run(name, func(t *testing.T) {

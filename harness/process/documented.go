@@ -73,6 +73,22 @@ func (f Failure) faultsSince(from world.Time) (families []string, evidence strin
 	return slices.Compact(families), evidence
 }
 
+// LeaderChanged reports whether the system, or one of its shards, got another leader during the failure's
+// operations or at most window before them.
+func (f Failure) LeaderChanged(window time.Duration) bool {
+	from := cmp.Or(f.Since, f.Seen).Add(-window)
+	to := f.Seen.Add(listTimeout + shardPollMax) // a poll reveals a change only later
+	previous := map[uint64]world.NodeID{}
+	for _, l := range f.leaders {
+		old := previous[l.Region]
+		if old != 0 && l.Store != 0 && l.Store != old && l.From >= from && l.From <= to {
+			return true
+		}
+		previous[l.Region] = cmp.Or(l.Store, old)
+	}
+	return false
+}
+
 // IsStaleRead reports whether stale reads can explain the failure.
 func (f Failure) IsStaleRead() bool {
 	return f.Name == anomaly.StaleRead || f.Name == anomaly.LostOrStale

@@ -63,11 +63,12 @@ func File(system string) string {
 
 // bundled maps the names of the built-in systems to their adapters.
 var bundled = map[string]func() process.Adapter{
-	"etcd":      etcd.New,
-	"nats":      nats.New,
-	"redis":     redis.New,
-	"zookeeper": zookeeper.New,
-	"postgres":  sqldb.NewPostgres,
+	"etcd":          etcd.New,
+	"nats":          nats.New,
+	"redis":         redis.New,
+	"redis-cluster": redis.NewCluster,
+	"zookeeper":     zookeeper.New,
+	"postgres":      sqldb.NewPostgres,
 }
 
 // Bundled returns the names of the built-in systems in alphabetical order.

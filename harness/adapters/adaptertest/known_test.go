@@ -77,7 +77,7 @@ func (o observed) matchedBy(version string) func(harness.Rule) bool {
 // similar, and does not hide a regression in a later release or in a checkout.
 func TestKnownFailures(t *testing.T) {
 	t.Parallel()
-	cases := map[string][]ruleCase{"etcd": etcdCases(), "nats": natsCases()}
+	cases := map[string][]ruleCase{"etcd": etcdCases(), "nats": natsCases(), "redis-cluster": redisClusterCases()}
 	for system, a := range bundledAdapters() {
 		rules := process.TraitsOf(a).Known
 		// A rule and its case have the same position.
@@ -86,6 +86,15 @@ func TestKnownFailures(t *testing.T) {
 			t.Run(system+"/"+r.Name, func(t *testing.T) { checkRule(t, r, cases[system][i], rules) })
 		}
 	}
+}
+
+func redisClusterCases() []ruleCase {
+	const exits = "a node failed to start: n1 exited 30 times in a row, first with exit status 1, log: "
+	return []ruleCase{{
+		name:    "corrupted cluster config file",
+		bug:     failure(harness.KindNoRecovery, exits+`"Unrecoverable error: corrupted cluster config file."`),
+		similar: failure(harness.KindNoRecovery, exits+`"Bad file format reading the append only file"`),
+	}}
 }
 
 // checkRule checks one of the rules of a system.

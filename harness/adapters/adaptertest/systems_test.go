@@ -18,11 +18,12 @@ import (
 // bundledAdapters returns the adapters for other people's servers, by name.
 func bundledAdapters() map[string]process.Adapter {
 	return map[string]process.Adapter{
-		"etcd":      etcd.New(),
-		"postgres":  sqldb.NewPostgres(),
-		"redis":     redis.New(),
-		"nats":      nats.New(),
-		"zookeeper": zookeeper.New(),
+		"etcd":          etcd.New(),
+		"postgres":      sqldb.NewPostgres(),
+		"redis":         redis.New(),
+		"redis-cluster": redis.NewCluster(),
+		"nats":          nats.New(),
+		"zookeeper":     zookeeper.New(),
 	}
 }
 
@@ -33,7 +34,8 @@ func TestAdapters(t *testing.T) {
 	for name, a := range bundledAdapters() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			adaptertest.Run(t, a, process.Settings{Bin: os.Getenv("ORDEAL_" + strings.ToUpper(name))})
+			program, _, _ := strings.Cut(name, "-")
+			adaptertest.Run(t, a, process.Settings{Bin: os.Getenv("ORDEAL_" + strings.ToUpper(program))})
 		})
 	}
 }

@@ -24,14 +24,17 @@ func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	if stringElem(role, roleName) != "master" && stringElem(role, roleLinkState) != "connected" {
 		return fmt.Errorf("replica %s has not synced", c.addr)
 	}
-	if c.master.master != "" {
-		_, err = callOnce(ctx, c.master.addr, "SENTINEL", "CKQUORUM", c.master.master)
+	if sentinel := c.master.home; sentinel.master != "" {
+		_, err = callOnce(ctx, sentinel.addr, "SENTINEL", "CKQUORUM", sentinel.master)
 	}
 	return err
 }
 
+// replicatedClient is the client of a system in which one master has all keys.
+type replicatedClient struct{ *client }
+
 // Leads reports whether the server is a master. After a partition there may be two.
-func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
+func (c replicatedClient) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	role, err := callOnce(ctx, c.addr, "ROLE")
 	return stringElem(role, roleName) == "master", err
 }

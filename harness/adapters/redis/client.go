@@ -23,6 +23,11 @@ type clientOptions struct {
 	//
 	// Example: mymaster
 	Master string `yaml:"master"`
+	// Cluster is for Redis Cluster. Ordeal forms a cluster from the empty nodes, lists its shards,
+	// moves slots and orders failovers. Half of the nodes become masters, but at least three.
+	//
+	// Example: true
+	Cluster bool `yaml:"cluster"`
 	// Read selects who serves reads: the `master`, or with `replica` the client's own node, which
 	// may lag.
 	//
@@ -40,6 +45,8 @@ type clientOptions struct {
 // from the sentinel and then connects to that server, which usually runs on another node. Results
 // therefore reflect this sentinel's view of the cluster. The client resolves the master again after
 // any failure.
+//
+// In Redis Cluster, the client follows MOVED and ASK, and remembers the owners of slots.
 var Protocol = spec.NewProtocol("redis", newProtocolClient,
 	process.Read{Name: "master", About: "default; reads from the master"},
 	process.Read{Name: replica, About: "reads from the node's local server, which may lag"},
@@ -63,6 +70,9 @@ func newClient(addr string, o clientOptions) (*client, error) {
 		return nil, errors.New(
 			"redis: set both sentinel (its address) and master (the name that it monitors), or neither")
 	}
+	if o.Cluster && (o.Sentinel != "" || o.Read == replica || o.commands != commands{}) {
+		return nil, errors.New("redis: cluster cannot be combined with sentinel, read: replica or commands")
+	}
 	c := &client{addr: addr}
 	c.commands = cmp.Or(o.commands, commands{
 		Get:       "GET $KEY",
@@ -71,10 +81,10 @@ func newClient(addr string, o clientOptions) (*client, error) {
 		Append:    "APPEND $KEY $VALUE",
 		Increment: "INCR $KEY",
 	})
-	c.master = &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master, commands: o.commands}
+	c.master = newRouter(&link{addr: cmp.Or(o.Sentinel, addr), master: o.Master, commands: o.commands})
 	c.reads = c.master
 	if o.Read == replica {
-		c.reads = &link{addr: addr, commands: o.commands}
+		c.reads = newRouter(&link{addr: addr, commands: o.commands})
 	}
 	return c, nil
 }

@@ -139,4 +139,12 @@ var _ interface {
 	process.Ready
 	process.LeaderReporter
 	process.Maintenance
-} = (*client)(nil)
+} = replicatedClient{}
+
+var _ interface {
+	process.Ready
+	process.Setup
+	process.Shards
+	process.Redirected
+	process.Maintenance
+} = clusterClient{}

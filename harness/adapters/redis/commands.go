@@ -62,10 +62,10 @@ var variable = regexp.MustCompile(`\$\w+`)
 
 // commandClient implements the key-value operations with Commands.
 type commandClient struct {
-	// master is the link for writes.
-	master *link
-	// reads is master, or a link to the client's own server.
-	reads    *link
+	// master is the router for writes.
+	master *router
+	// reads is master, or a router that starts at the client's own server.
+	reads    *router
 	commands commands
 }
 
@@ -98,8 +98,13 @@ func (c templateClient) SwapsFrom(old workloads.Value) bool {
 // newProtocolClient returns a templateClient if o has templates, and otherwise a client of Redis.
 func newProtocolClient(addr string, o clientOptions) (process.Client, error) {
 	c, err := newClient(addr, o)
-	if err != nil || o.commands == (commands{}) {
-		return c, err
+	switch {
+	case err != nil:
+		return nil, err
+	case o.Cluster:
+		return clusterClient{c}, nil
+	case o.commands == (commands{}):
+		return replicatedClient{c}, nil
 	}
 	// check adds an error unless the template uses exactly the variables want, which are sorted.
 	check := func(name, template string, want ...string) {
@@ -122,9 +127,9 @@ func newProtocolClient(addr string, o clientOptions) (process.Client, error) {
 	return templateClient{c.commandClient}, err
 }
 
-// do sends a command on l and returns the reply, which is nil for an absent key. Variables are
+// do sends a command through r and returns the reply, which is nil for an absent key. Variables are
 // replaced after the split, so a key or value with white space stays one argument.
-func (c commandClient) do(ctx context.Context, l *link, template, key, value, old string) (any, error) {
+func (c commandClient) do(ctx context.Context, r *router, template, key, value, old string) (any, error) {
 	if template == "" {
 		return nil, workloads.NoEffect(fmt.Errorf("redis: no command template: %w", errors.ErrUnsupported))
 	}
@@ -133,7 +138,7 @@ func (c commandClient) do(ctx context.Context, l *link, template, key, value, ol
 	for word := range strings.FieldsSeq(template) {
 		args = append(args, values.Replace(word))
 	}
-	return l.do(ctx, args...)
+	return r.do(ctx, key, args...)
 }
 
 func (c commandClient) Close() {

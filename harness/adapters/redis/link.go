@@ -24,6 +24,9 @@ type link struct {
 	// commands is zero for Redis. The error replies of other servers are never rejections.
 	commands commands
 
+	// asking makes each command follow ASKING, with which a server accepts keys of a slot that it is
+	// importing.
+	asking bool
 	// conn carries all commands. It is nil while the link is closed.
 	conn redis.Conn
 }
@@ -77,7 +80,8 @@ func (l *link) close() {
 // timeout or a lost leadership for a write that commits later.
 var rejections = []string{
 	"READONLY ", "LOADING ", "MASTERDOWN ", "NOREPLICAS ", "MISCONF ", "OOM ", "BUSY ", "NOAUTH ",
-	"MOVED ", "EXECABORT ", "WRONGTYPE ", "NOGROUP ", "unknown command",
+	"MOVED ", "ASK ", "TRYAGAIN ", "CLUSTERDOWN ", "CROSSSLOT ",
+	"EXECABORT ", "WRONGTYPE ", "NOGROUP ", "unknown command",
 }
 
 // isRejection reports whether err is an error reply that implies that nothing was written.
@@ -98,6 +102,12 @@ func hasErrorPrefix(err error, prefix string) bool {
 func (l *link) do(ctx context.Context, args ...any) (any, error) {
 	if err := l.open(ctx); err != nil {
 		return nil, workloads.NoEffect(err)
+	}
+	if l.asking {
+		if _, err := redis.DoContext(l.conn, ctx, "ASKING"); err != nil {
+			l.close()
+			return nil, workloads.NoEffect(err)
+		}
 	}
 	reply, err := redis.DoContext(l.conn, ctx, fmt.Sprint(args[0]), args[1:]...)
 	if err == nil {
@@ -128,12 +138,6 @@ func withStrings(reply any) any {
 		}
 	}
 	return reply
-}
-
-// eval runs a script, and returns its reply as do does.
-func (l *link) eval(ctx context.Context, script string, keys []string, args ...any) (any, error) {
-	command := redis.Args{"EVAL", script, len(keys)}.AddFlat(keys).Add(args...)
-	return l.do(ctx, command...)
 }
 
 // expect sends a command and returns an error unless the reply is want.

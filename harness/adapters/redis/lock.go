@@ -41,7 +41,8 @@ func (c *client) Unlock(ctx context.Context, name string) error {
 
 // runLockScript runs a lock script, which returns 0 if the client does not own the lock.
 func (c *client) runLockScript(ctx context.Context, script, name string, ttl time.Duration) (int64, error) {
-	n, err := c.evalInt(ctx, script, []string{name, name + "-fence"}, c.token, ttl.Milliseconds())
+	counter := "{" + name + "}-fence" // the hash tag puts it in the slot of the lock
+	n, err := c.evalInt(ctx, script, []string{name, counter}, c.token, ttl.Milliseconds())
 	if err == nil && n == 0 {
 		err = errors.New("lock is not held by this client")
 	}

@@ -1,10 +1,13 @@
-// Package redis is the adapter for Redis 7 with Sentinel. Each node runs a server and a sentinel.
+// Package redis has the adapters for Redis 7 with Sentinel, in which each node runs a server and a
+// sentinel, and for Redis Cluster.
+//
 // Redis acknowledges a write before replicating it, so a failover can lose acknowledged writes.
 // Such failures are real and not false positives.
 package redis
 
 import (
 	_ "embed"
+	"slices"
 	"time"
 
 	"ordeal/harness"
@@ -15,16 +18,20 @@ import (
 //go:embed ordeal.yaml
 var file string
 
-// New returns the adapter.
+// New returns the adapter for Redis with Sentinel.
 func New() process.Adapter { return adapter{spec.Embedded(file, Protocol)} }
 
 // adapter extends the file with documented failures.
 type adapter struct{ *spec.Adapter }
 
+// asynchronous is the name of the documented failure.
+const asynchronous = "asynchronous replication"
+
+// failoverMax bounds the time from the end of a fault to the end of the failover that it causes.
+const failoverMax = 30 * time.Second
+
 // Documented implements process.Documenter.
 func (adapter) Documented(f process.Failure) *harness.Excuse {
-	// failoverMax bounds the time from the end of a fault to the end of the failover that it causes.
-	const failoverMax = 30 * time.Second
 	_, fault := f.RecentFaults(failoverMax)
 	lags := f.IsStaleRead() && f.Settings.Read == replica
 	// A failover loses writes, but the replicas must then converge on the new master.
@@ -33,11 +40,40 @@ func (adapter) Documented(f process.Failure) *harness.Excuse {
 		return nil
 	}
 	return &harness.Excuse{
-		Name: "asynchronous replication",
+		Name: asynchronous,
 		Note: "Redis replicates asynchronously, so a failover loses acknowledged writes, " +
 			"and a former master or a replica returns stale values " +
 			"(https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/)",
 		Evidence: fault,
 		Flag:     "-nodes=1",
+	}
+}
+
+//go:embed cluster.yaml
+var clusterFile string
+
+// NewCluster returns the adapter for Redis Cluster.
+func NewCluster() process.Adapter { return clusterAdapter{spec.Embedded(clusterFile, Protocol)} }
+
+// clusterAdapter extends the file of Redis Cluster with documented failures.
+type clusterAdapter struct{ *spec.Adapter }
+
+// Documented implements process.Documenter. Neither a move nor a manual failover may lose writes, so it
+// requires a fault that disturbs nodes, and a new master.
+func (clusterAdapter) Documented(f process.Failure) *harness.Excuse {
+	isPlanned := func(fault harness.Fault) bool { return fault.Kind == "move" || fault.Kind == "transfer-leader" }
+	f.Faults = slices.DeleteFunc(slices.Clone(f.Faults), isPlanned)
+	_, fault := f.RecentFaults(failoverMax)
+	// Violations of the list of shards have no operations.
+	if fault == "" || len(f.Ops) == 0 || !f.IsLoss() || !f.LeaderChanged(failoverMax) {
+		return nil
+	}
+	return &harness.Excuse{
+		Name: asynchronous,
+		Note: "Redis Cluster replicates asynchronously, so a failover loses acknowledged writes, " +
+			"and a former master returns stale values " +
+			"(https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#write-safety)",
+		Evidence: fault,
+		Flag:     "-nodes=3",
 	}
 }

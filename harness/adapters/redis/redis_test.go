@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
 	"ordeal/checker/anomaly"
 	"ordeal/harness"
 	"ordeal/harness/process"
@@ -27,4 +28,15 @@ func TestDocumented(t *testing.T) {
 
 	f.Name = harness.KindDiverged
 	require.Nil(t, adapter{}.Documented(f), "a lasting divergence")
+}
+
+// TestClusterNeedsFailover checks that a fault alone excuses no loss in Redis Cluster.
+func TestClusterNeedsFailover(t *testing.T) {
+	t.Parallel()
+	f := process.Failure{Nodes: 6}
+	f.Name = anomaly.LostWrite
+	f.Seen = 10
+	f.Ops = []checker.Op{{Kind: checker.Get}}
+	f.Faults = []harness.Fault{{Kind: "kill", Fault: "kill n1"}}
+	require.Nil(t, clusterAdapter{}.Documented(f))
 }

@@ -35,7 +35,7 @@ func decodeEntry(entry any) (id, value string) {
 
 // Append implements workloads.Streams.
 func (c *client) Append(ctx context.Context, stream, value string) (int64, error) {
-	id, err := redis.String(c.master.do(ctx, "XADD", stream, "*", valueField, value))
+	id, err := redis.String(c.master.do(ctx, stream, "XADD", stream, "*", valueField, value))
 	if err != nil {
 		return 0, err
 	}
@@ -48,7 +48,7 @@ func (c *client) Read(
 ) (records []workloads.Record, err error) {
 	// The parenthesis excludes the start of the range.
 	from := fmt.Sprintf("(%d-%d", after/sequenceMax, after%sequenceMax)
-	entries, err := redis.Values(c.reads.do(ctx, "XRANGE", stream, from, "+", "COUNT", limit))
+	entries, err := redis.Values(c.reads.do(ctx, stream, "XRANGE", stream, from, "+", "COUNT", limit))
 	for _, entry := range entries {
 		id, value := decodeEntry(entry)
 		offset, err := parseOffset(id)
@@ -84,10 +84,10 @@ func (c *client) Enqueue(ctx context.Context, queue, value string) error {
 func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
 	const consumer = "worker"
 	idle := redeliverAfter.Milliseconds()
-	pending, err := c.master.do(ctx, "XPENDING", queue, consumerGroup, "IDLE", idle, "-", "+", 1)
+	pending, err := c.master.do(ctx, queue, "XPENDING", queue, consumerGroup, "IDLE", idle, "-", "+", 1)
 	// The first call for a queue creates its group, and a later call takes a message.
 	if hasErrorPrefix(err, "NOGROUP") {
-		err = c.master.expect(ctx, "OK", "XGROUP", "CREATE", queue, consumerGroup, "0", "MKSTREAM")
+		_, err = c.master.do(ctx, queue, "XGROUP", "CREATE", queue, consumerGroup, "0", "MKSTREAM")
 		return workloads.Message{}, err
 	}
 	if err != nil {
@@ -95,12 +95,13 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 	}
 
 	if id := stringElem(elem(pending, 0), 0); id != "" {
-		claimed, err := c.master.do(ctx, "XCLAIM", queue, consumerGroup, consumer, idle, id)
+		claimed, err := c.master.do(ctx, queue, "XCLAIM", queue, consumerGroup, consumer, idle, id)
 		return firstMessage(claimed), err
 	}
 
 	// The reply is nil or [[queue, entries]].
-	streams, err := c.master.do(ctx, "XREADGROUP", "GROUP", consumerGroup, consumer, "COUNT", 1, "STREAMS", queue, ">")
+	streams, err := c.master.do(ctx, queue,
+		"XREADGROUP", "GROUP", consumerGroup, consumer, "COUNT", 1, "STREAMS", queue, ">")
 	entries := elem(elem(streams, 0), 1)
 	return firstMessage(entries), err
 }
@@ -113,5 +114,5 @@ func (c *client) Acknowledge(ctx context.Context, queue string, m workloads.Mess
 
 // Backlog implements workloads.Queues.
 func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
-	return redis.Int(c.master.do(ctx, "XLEN", queue))
+	return redis.Int(c.master.do(ctx, queue, "XLEN", queue))
 }

@@ -12,33 +12,48 @@ import (
 )
 
 // Transact implements workloads.Transactions with WATCH, MULTI and EXEC. An error closes the
-// connection, which discards the transaction.
+// connection, which discards the transaction. After a redirect, it starts again on the named server.
 func (c *client) Transact(
 	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
-) ([]workloads.Value, error) {
+) (seen []workloads.Value, err error) {
 	if change == nil {
-		return getAll(ctx, c.reads, keys)
+		err = c.reads.follow(keys[0], func(l *link) (err error) {
+			seen, err = getAll(ctx, l, keys)
+			return err
+		})
+		return seen, err
 	}
+	err = c.master.follow(keys[0], func(l *link) (err error) {
+		seen, err = transact(ctx, l, keys, change)
+		return err
+	})
+	return seen, err
+}
 
+// transact performs a transaction that writes, on one connection.
+func transact(
+	ctx context.Context, l *link, keys []string, change func([]workloads.Value) []checker.KV,
+) ([]workloads.Value, error) {
 	// Nothing is written before EXEC, so all errors until then have no effect.
 	watch := redis.Args{"WATCH"}.AddFlat(keys)
-	if err := c.master.expect(ctx, "OK", watch...); err != nil {
+	if err := l.expect(ctx, "OK", watch...); err != nil {
 		return nil, workloads.NoEffect(err)
 	}
-	seen, err := getAll(ctx, c.master, keys)
+	seen, err := getAll(ctx, l, keys)
 	if err == nil {
-		err = c.master.expect(ctx, "OK", "MULTI")
+		err = l.expect(ctx, "OK", "MULTI")
 	}
+	l.asking = false // the ASKING before MULTI lasts until EXEC
 	if err != nil {
 		return nil, workloads.NoEffect(err)
 	}
 	for _, w := range change(seen) {
-		if err := c.master.expect(ctx, "QUEUED", "SET", w.Key, w.Value); err != nil {
+		if err := l.expect(ctx, "QUEUED", "SET", w.Key, w.Value); err != nil {
 			return nil, workloads.NoEffect(err)
 		}
 	}
 
-	replies, err := redis.Values(c.master.do(ctx, "EXEC"))
+	replies, err := redis.Values(l.do(ctx, "EXEC"))
 	// EXEC returns nil, and executes nothing, if a watched key has changed.
 	if errors.Is(err, redis.ErrNil) {
 		return nil, workloads.NoEffect(errors.New("redis: transaction conflict"))
