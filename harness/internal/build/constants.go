@@ -8,15 +8,20 @@ import (
 	"go/token"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Constant is an integer or a duration in a Go program's source that a build makes adjustable. It
 // lets runs vary a limit for which the server has no flag. It stands for every constant or variable
 // with its name in every package with its name, including those that functions declare.
+//
+// It may instead be a field of a struct type. It then stands for the values of that field in all
+// literals that name both the type and the field.
 type Constant struct {
 	// Package is the name in the package clause, not the import path.
 	Package string
-	// Name must be the only name in its declaration, and must have an explicit value.
+	// Name must be the only name in its declaration, and must have an explicit value. For a field, it
+	// has the form STRUCT.FIELD.
 	Name string
 	// Type is the type that its uses require, such as uint64.
 	Type string
@@ -44,17 +49,14 @@ func ordealSetting(env string, original int64) int64 {
 `
 
 // adjustConstants returns a source file of the named package in which the constants are adjustable,
-// or nil if it declares none. Each declaration is renamed, and followed by a variable with the
-// original name. Line numbers do not change.
-//
-// For example, with the type int and the variable SIZE, "const size = 64" becomes these
-// declarations, on one line:
-//
-//	const ordeal_size = 64
-//	var size = int(ordealSetting("SIZE", int64(ordeal_size)))
-//	var _ = size
+// or nil if it has none. Line numbers do not change.
 func adjustConstants(text []byte, pkg string, constants []Constant) []byte {
-	mentioned := func(c Constant) bool { return c.Package == pkg && bytes.Contains(text, []byte(c.Name)) }
+	mentioned := func(c Constant) bool {
+		if _, field, isField := strings.Cut(c.Name, "."); isField {
+			return bytes.Contains(text, []byte(field)) // other packages may have literals too
+		}
+		return c.Package == pkg && bytes.Contains(text, []byte(c.Name))
+	}
 	if !slices.ContainsFunc(constants, mentioned) {
 		return nil
 	}
@@ -65,21 +67,12 @@ func adjustConstants(text []byte, pkg string, constants []Constant) []byte {
 
 	insertions := map[token.Pos]string{}
 	for node := range ast.Preorder(file) {
-		decl, ok := node.(*ast.GenDecl)
-		if !ok {
-			continue
-		}
-		for _, s := range decl.Specs {
-			spec, ok := s.(*ast.ValueSpec)
-			if !ok || len(spec.Values) != 1 {
-				continue
-			}
-			for _, c := range constants {
-				if c.Package == pkg && c.Name == spec.Names[0].Name {
-					const variable = "; var %s = %s(ordealSetting(%q, int64(ordeal_%[1]s))); var _ = %[1]s"
-					insertions[spec.Pos()] = "ordeal_"
-					insertions[decl.End()] += fmt.Sprintf(variable, c.Name, c.Type, c.Env)
-				}
+		for _, c := range constants {
+			switch node := node.(type) {
+			case *ast.GenDecl:
+				c.adjustDeclaration(node, pkg, insertions)
+			case *ast.CompositeLit:
+				c.adjustLiteral(node, pkg, insertions)
 			}
 		}
 	}
@@ -93,4 +86,50 @@ func adjustConstants(text []byte, pkg string, constants []Constant) []byte {
 		text = slices.Insert(text, int(at-file.FileStart), []byte(insertions[at])...)
 	}
 	return text
+}
+
+// adjustDeclaration adds the insertions that rename c, if decl in the package pkg declares it, and that
+// declare a variable with the original name.
+//
+// For example, with the type int and the variable SIZE, "const size = 64" becomes these
+// declarations, on one line:
+//
+//	const ordeal_size = 64
+//	var size = int(ordealSetting("SIZE", int64(ordeal_size)))
+//	var _ = size
+func (c Constant) adjustDeclaration(decl *ast.GenDecl, pkg string, insertions map[token.Pos]string) {
+	for _, s := range decl.Specs {
+		spec, ok := s.(*ast.ValueSpec)
+		if ok && len(spec.Values) == 1 && c.Package == pkg && c.Name == spec.Names[0].Name {
+			const variable = "; var %s = %s(ordealSetting(%q, int64(ordeal_%[1]s))); var _ = %[1]s"
+			insertions[spec.Pos()] = "ordeal_"
+			insertions[decl.End()] += fmt.Sprintf(variable, c.Name, c.Type, c.Env)
+		}
+	}
+}
+
+// adjustLiteral adds the insertions that replace the value of c, if it is a field that a literal in the
+// package pkg sets.
+//
+// For example, with the type int and the variable SIZE, "Config{Size: 64}" becomes:
+//
+//	Config{Size: int(ordealSetting("SIZE", int64(64)))}
+func (c Constant) adjustLiteral(literal *ast.CompositeLit, pkg string, insertions map[token.Pos]string) {
+	var typeName string
+	switch t := literal.Type.(type) {
+	case *ast.Ident:
+		typeName = pkg + "." + t.Name
+	case *ast.SelectorExpr:
+		typeName = fmt.Sprint(t.X, ".", t.Sel)
+	}
+	for _, element := range literal.Elts {
+		pair, ok := element.(*ast.KeyValueExpr)
+		if !ok {
+			continue
+		}
+		if key, ok := pair.Key.(*ast.Ident); ok && typeName+"."+key.Name == c.Package+"."+c.Name {
+			insertions[pair.Value.Pos()] += fmt.Sprintf("%s(ordealSetting(%q, int64(", c.Type, c.Env)
+			insertions[pair.Value.End()] += ")))"
+		}
+	}
 }

@@ -52,3 +52,28 @@ func main() {
 	require.Equal(t, "66 5\n", out)
 	require.Contains(t, status, "constants cannot be made adjustable")
 }
+
+// TestAdjustableFields checks that a field is replaced in the literals of its own type, in any package,
+// and nowhere else.
+func TestAdjustableFields(t *testing.T) {
+	t.Parallel()
+	tick := []Constant{{Package: "config", Name: "Config.Tick", Type: "time.Duration", Env: "TICK"}}
+	const adjusted = `time.Duration(ordealSetting("TICK", int64(2 * time.Second)))`
+	for _, c := range []struct {
+		pkg, literal string
+		changes      bool
+	}{
+		{pkg: "config", literal: "&Config{Size: 1, Tick: 2 * time.Second}", changes: true},
+		{pkg: "main", literal: "config.Config{Tick: 2 * time.Second}", changes: true},
+		{pkg: "main", literal: "Config{Tick: 2 * time.Second}"},
+		{pkg: "config", literal: "Other{Tick: 2 * time.Second}"},
+		{pkg: "config", literal: "Config{TickMax: 2 * time.Second}"},
+	} {
+		source := "package " + c.pkg + "\nvar c = " + c.literal
+		want := ""
+		if c.changes {
+			want = strings.Replace(source, "2 * time.Second", adjusted, 1)
+		}
+		require.Equal(t, want, string(adjustConstants([]byte(source), c.pkg, tick)), source)
+	}
+}
