@@ -51,6 +51,8 @@ type Node struct {
 	runsServer bool
 	// clients is shared by the nodes of a run.
 	clients *clientProcesses
+	// resources is shared by the nodes of a run. It is nil for a node that no System runs.
+	resources *resources
 }
 
 // Up reports whether the node's process is running.

@@ -62,6 +62,8 @@ type System struct {
 	settings Settings
 	// links holds the current faults of net.
 	links *links
+	// resources holds what the adapter keeps for the current run. It is nil before the first run.
+	resources *resources
 	// leaders is nil unless the adapter implements LeaderReporter.
 	leaders *leaderTracker
 	// shards is nil unless the adapter implements Shards.
@@ -202,6 +204,10 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	}
 	s.rollout = newRollout(s, testbed.Seed, testbed.Workload.Name)
 	s.links = newLinks(net, targetNodes(s.nodes))
+	s.resources = &resources{links: s.links}
+	for _, m := range s.nodes {
+		m.resources = s.resources
+	}
 
 	if s.resizer, err = newResizer(s); err != nil {
 		return harness.Usagef("%w", err)
@@ -378,6 +384,7 @@ func (s *System) Stop() error {
 		}
 	}
 	s.watchers.Wait()
+	s.resources.close()
 
 	for _, m := range s.nodes {
 		if s.outDir != "" && s.cfg.simulation == nil {
