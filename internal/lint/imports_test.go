@@ -141,7 +141,7 @@ var restrictedLibraries = []struct {
 	},
 	{
 		library: "google.golang.org/grpc",
-		only:    []string{"system/server", "system/client/...", "harness/adapters/etcd"},
+		only:    []string{"system/server", "system/client/...", "harness/adapters/etcd", "harness/adapters/tinykv"},
 		why:     "nodes use their own framing; gRPC is only for clients",
 	},
 	{

@@ -25,8 +25,8 @@ start: >
 services:
 {{.}}{{end}}
 # The client must be able to read and write through every node. Stock protocols are etcd, http,
-# nats, redis, sql and zookeeper. For others, `ordeal init -client=python` or `-client=go` writes a
-# program to fill in; adjust the port below.
+# nats, redis, sql, tinykv and zookeeper. For others, `ordeal init -client=python` or `-client=go`
+# writes a program to fill in; adjust the port below.
 client: {{.Client}}
 # client: {protocol: http, port: {{.Port}}, get: {path: /keys/$KEY}, put: {method: PUT, path: /keys/$KEY, body: $VALUE}}
 #   Patterns match the status and the body. In get, ok: '200 .*"value":"(.*?)"' extracts the value.

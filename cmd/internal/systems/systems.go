@@ -16,6 +16,7 @@ import (
 	"ordeal/harness/adapters/redis"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/adapters/sqldb"
+	"ordeal/harness/adapters/tinykv"
 	"ordeal/harness/adapters/zookeeper"
 	"ordeal/harness/process"
 )
@@ -76,7 +77,8 @@ func Bundled() []string { return slices.Sorted(maps.Keys(bundled)) }
 
 // protocols holds the clients that an ordeal.yaml can select.
 var protocols = []spec.Protocol{
-	etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, zookeeper.Protocol,
+	etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, tinykv.Protocol,
+	zookeeper.Protocol,
 }
 
 // Load returns the adapter of a bundled system or of a file. system has no version. A file can also select

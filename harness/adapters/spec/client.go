@@ -26,6 +26,10 @@ type Protocol struct {
 	keys reflect.Type
 	// dial returns a client of address. keys is the client's mapping, with its templates expanded.
 	dial func(address string, keys *yaml.Node) (process.Client, error)
+	// defaults is the argument of Defaults, or "".
+	defaults string
+	// variables holds the arguments of Variable.
+	variables map[string]func(*process.Node) (string, error)
 }
 
 // NewProtocol returns the protocol with the given name and constructor, which must not perform I/O.

@@ -180,6 +180,9 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 		return errorAt(1, "this is a Compose file, and Ordeal does not run containers; "+
 			"`ordeal init` translates it to an ordeal.yaml")
 	}
+	if err := a.applyDefaults(root, protocols); err != nil {
+		return err
+	}
 	if err := decode(root, &a.file); err != nil {
 		return err
 	}

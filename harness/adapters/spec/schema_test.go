@@ -25,6 +25,7 @@ import (
 	"ordeal/harness/adapters/redis"
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/adapters/sqldb"
+	"ordeal/harness/adapters/tinykv"
 	"ordeal/harness/adapters/zookeeper"
 )
 
@@ -45,8 +46,8 @@ const root = "../../.."
 
 // stockClients lists the protocols that `ordeal test` offers.
 var stockClients = []spec.Protocol{
-	etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, zookeeper.Protocol,
-	ordealkv.Protocol,
+	etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, tinykv.Protocol,
+	zookeeper.Protocol, ordealkv.Protocol,
 }
 
 // requireGenerated checks that a file of the repository has the given text, or rewrites it.

@@ -37,7 +37,8 @@ type setting struct {
 	Flag list `yaml:"flag"`
 	// Constant names an integer or a duration that is fixed in the server's Go source, as
 	// PACKAGE.NAME TYPE. Ordeal makes it adjustable in its own build, without changing your files.
-	// It needs `build`, and is used only if the executable has none of the names in `flag`.
+	// PACKAGE.STRUCT.FIELD TYPE names the value of a field in all literals of a struct type. The key
+	// needs `build`, and is used only if the executable has none of the names in `flag`.
 	//
 	// Example: wal.segmentSize int64
 	Constant string `yaml:"constant"`
@@ -61,7 +62,7 @@ func (s *setting) UnmarshalYAML(node *yaml.Node) error {
 }
 
 // constantPattern matches setting.Constant.
-var constantPattern = regexp.MustCompile(`^(\w+)\.(\w+) +([\w.]+)$`)
+var constantPattern = regexp.MustCompile(`^(\w+)\.(\w+(?:\.\w+)?) +([\w.]+)$`)
 
 // constantVariable returns the environment variable that holds the value of a setting's constant.
 // The executable contains this name only if the build has found the constant.
@@ -167,11 +168,11 @@ func (a *Adapter) parseSetting(name string, s setting) error {
 	return errors.Join(errs...)
 }
 
-// usesVariable reports whether the text of the file refers to a variable, even if only in a
-// comment.
+// usesVariable reports whether the text of the file or of its protocol's defaults refers to a
+// variable, even if only in a comment.
 func (a *Adapter) usesVariable(variable string) bool {
 	use := regexp.MustCompile(`\$\{?` + variable + `\b`)
-	return slices.ContainsFunc(a.lines, use.MatchString)
+	return slices.ContainsFunc(a.lines, use.MatchString) || use.MatchString(a.protocol.defaults)
 }
 
 // helpTimeout bounds the time that an executable takes to print its help.

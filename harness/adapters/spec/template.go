@@ -218,6 +218,8 @@ func (s scope) variable(name, port string) (string, error) {
 	value, isSetting := s.setting(name)
 	if builtIn := variables[name]; builtIn != nil {
 		value, err = builtIn(s)
+	} else if added := s.protocol.variables[name]; added != nil {
+		value, err = added(s.node)
 	} else if !isSetting {
 		valid := names(s.addresses()) + ", " + names(variables)
 		if len(s.settings) > 0 {
