@@ -156,9 +156,14 @@ func TestTwoNodes(t *testing.T) { ordealtest.Run(t, "../ordeal.yaml", 1, "-nodes
 `
 	file := filepath.Join(dir, "used", "a_test.go")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, source, failpoint.ModuleName), 0o644))
+	damaged := filepath.Join(dir, driver.CasesDir, "damaged.yaml")
+	require.NoError(t, os.MkdirAll(filepath.Dir(damaged), 0o755))
+	require.NoError(t, os.WriteFile(damaged, []byte("version: 1\n"), 0o644))
 	cmd := exec.Command("go", "-C", filepath.Dir(file), "test", "-vet=off", "-v")
 	cmd.Env = append(cmd.Environ(), ordealtest.BinVariable+"="+binary)
-	out, _ := cmd.CombinedOutput() // the second test fails
+	out, _ := cmd.CombinedOutput() // the case and the second test fail
+	require.Contains(t, string(out), "--- FAIL: TestFaults/case=damaged")
+	require.Contains(t, string(out), "damaged.yaml: wrong checksum")
 	require.Contains(t, string(out), "--- PASS: TestFaults/seed=1")
 	require.Contains(t, string(out), "--- PASS: TestFaults/seed=2")
 	require.Contains(t, string(out), "--- FAIL: TestTwoNodes/seed=1")
