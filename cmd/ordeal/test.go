@@ -28,8 +28,8 @@ var testCommand = search{
 		details: `Without SYSTEM, the command tests the server that ./ordeal.yaml describes; see ` + "`ordeal init`" + `.
 SYSTEM is one of etcd, nats, ordeal, postgres, redis, redis-cluster, zookeeper; a YAML file; or a
 directory, such as ./mine, with an ordeal.yaml or with an adapter in Go. For a server that is built
-from Go source, SYSTEM@VERSION selects a release, a commit, a branch or the path of another checkout.
-The flags depend on the system: ` + "`ordeal help test SYSTEM`" + ` lists those of a system.
+from Go source, SYSTEM@VERSION selects a release, a commit, a branch or the path of another
+checkout. The flags depend on the system: ` + "`ordeal help test SYSTEM`" + ` lists those of a system.
 
 Without -seed, -seeds, -duration, -schedule, -repeat, -for or -until-fail, the command searches for
 a minute, and stops at the first failure.`,
