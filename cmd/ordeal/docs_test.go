@@ -88,10 +88,11 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	for _, text := range documents(t) {
 		all = append(all, commandsOf(text)...)
 	}
-	// -schedule reads its file even with -h. TestSamples runs these commands, and creates that file.
+	// -schedule reads its file even with -h, and -seeds=0 needs a case. TestSamples runs these commands,
+	// and creates those files.
 	for _, steps := range sessions(t) {
 		for _, s := range steps {
-			if strings.Contains(s.command, " -schedule=") {
+			if strings.Contains(s.command, " -schedule=") || strings.Contains(s.command, " -seeds=0") {
 				all = slices.DeleteFunc(all, func(line string) bool { return line == s.command })
 			}
 		}

@@ -22,11 +22,11 @@ var replayCommand = command{
 	name:       "replay",
 	args:       "DIR|CASE [SYSTEM]",
 	ownSignals: true,
-	short:      "Repeat a recorded run, or tell whether a changed build has fixed its failure",
+	short:      "Repeat a recorded run, or tell whether its failure is fixed",
 	details: `The new run is written to DIR/replay. You can edit DIR/schedule.txt first, in which case the traces
 will differ. A real-time run that failed is tried up to 5 times to reproduce the failure.
 
-A seed belongs to one build. If the build has changed, the command therefore performs attempts of the
+A seed belongs to one build. If the build has changed, the command performs attempts of the
 failure's case, DIR/case.yaml, which it first makes if necessary. Its answer is "still fails" (exit
 code 1), "fixed" (0) or "cannot tell" (3). CASE is a copy of such a file.
 
