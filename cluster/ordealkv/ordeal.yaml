@@ -11,10 +11,14 @@ start: >
   -pd=${pd $ADDR:7451} -pd-clients=${pd $ADDR:7401} -stores=${each $ID=$ADDR:7451}
 env:
   # Builds from before this variable ignore it, whereas they would reject a flag.
-  ORDEAL_SET: ${if $INGEST_BYTES store.snapshot-ingest-bytes=$INGEST_BYTES}
+  ORDEAL_SET: >
+    ${if $INGEST_BYTES store.snapshot-ingest-bytes=$INGEST_BYTES}
+    ${if $LOG_ENTRIES store.log-entries-max=$LOG_ENTRIES}
 settings:
   # The snapshots of a run are small, so by default no store writes one to files.
   ingest_bytes: [default, 0]
+  # By default, no follower lags far enough to need a snapshot.
+  log_entries: [default, 256]
 ready: {get: "http://$HOST:7401/readyz"}
 # The cluster's version rises once all nodes support the new one, and never falls.
 rollback: mixed
