@@ -18,7 +18,7 @@ services:
     faults: all
     settings:
       # The course's scheduler adds a region to the size of its stores with every update, and never
-      # subtracts it. Even a correct balance-region therefore moves replicas forever.
+      # subtracts it. Even a correct balance-region may therefore move replicas forever.
       balance_limit: 0
 client:
   port: 20160
