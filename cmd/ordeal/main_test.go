@@ -109,7 +109,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{args: "run fly", want: []string{`"fly"`, "only flags are accepted"}},
 		{args: "run -fly", want: []string{"unknown flag -fly", "-workload"}},
 		{args: "run -nemesis=fly", want: []string{`unknown nemesis "fly"`, "partition"}},
-		{args: "run --seeds=many", want: []string{"-seeds=many", "1 to 1000000"}},
+		{args: "run --seeds=many", want: []string{"-seeds=many", "0 to 1000000"}},
 		{args: "run -workload=register -seeds=1", want: []string{"out/register-1", "refusing to replace"}},
 		{args: "run -trace=x -seeds=2 -out=traces", want: []string{"-trace=x", "requires a single run"}},
 		{args: "run -out=cut.jsonl/deep -seeds=1", want: []string{"cut.jsonl/deep", "not a directory"}},

@@ -39,14 +39,15 @@ func (d *Driver) caseDir(path string) string {
 	return filepath.Join(d.Out, CaseRunPrefix+caseName(path)+d.Suffix)
 }
 
-// loadCorpus reads the cases of -cases.
+// loadCorpus reads the cases of -cases. The default directory may be missing.
 func (d *Driver) loadCorpus() error {
 	d.corpus = nil
 	if d.ReplayPath != "" {
 		return nil
 	}
 	paths, err := caseFiles(d.casesPath)
-	if err != nil && (IsSet(d.FlagSet, "cases") || !errors.Is(err, fs.ErrNotExist)) {
+	isDefault := !IsSet(d.FlagSet, "cases") || d.casesPath == d.FlagSet.Lookup("cases").DefValue
+	if err != nil && (!isDefault || !errors.Is(err, fs.ErrNotExist)) {
 		return harness.Usagef("-cases=%s: %w", d.casesPath, err)
 	}
 	for _, path := range paths {

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,8 +51,9 @@ type tree struct {
 // findTree returns the source tree, or a usage error that names the flag that needs it.
 func findTree(flag string) (*tree, error) {
 	root, rootErr := sourceTree()
-	if rootErr != nil {
-		return nil, harness.Usagef("%s compiles a worker: %w", flag, rootErr)
+	_, goErr := failpoint.Toolchain()
+	if err := cmp.Or(goErr, rootErr); err != nil {
+		return nil, harness.Usagef("%s compiles a worker: %w", flag, err)
 	}
 	return treeAt(root, flag)
 }

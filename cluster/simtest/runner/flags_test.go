@@ -105,7 +105,7 @@ func TestInvalidFlags(t *testing.T) {
 		{args: "-workload=set,set", want: "set is listed twice"},
 		{args: "-set=foo", want: `unknown group "foo"`},
 		{args: "-no-heal=perhaps", want: `invalid boolean value "perhaps" for -no-heal`},
-		{args: "-fly", want: "unknown flag -fly (valid: -bug, -checker, -clients"},
+		{args: "-fly", want: "unknown flag -fly (valid: -base, -bug, -cases, -checker"},
 		{args: "-nemsis=all", want: "unknown flag -nemsis (did you mean -nemesis?)"},
 		{args: "-seed", want: "flag needs an argument"},
 	} {

@@ -18,8 +18,8 @@ var ErrUnknownRevision = errors.New("unknown revision")
 func Checkout(dir, revision string) (copied, commit string, err error) {
 	commit, err = git(dir, nil, "rev-parse", "--verify", "--end-of-options", revision+"^{commit}")
 	if err != nil {
-		return "", "", fmt.Errorf("%w: look up %s in the repository of %s (want a commit, a tag or a branch, or a "+
-			"path that starts with . or /): %w", ErrUnknownRevision, revision, dir, err)
+		return "", "", fmt.Errorf("look up %s in the repository of %s (want a commit, a tag or a branch, or a "+
+			"path that starts with . or /): %w: %w", revision, dir, ErrUnknownRevision, err)
 	}
 
 	root, rootErr := git(dir, nil, "rev-parse", "--show-toplevel")
