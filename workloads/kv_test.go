@@ -95,14 +95,16 @@ func TestNoEffect(t *testing.T) {
 func TestMinimalClient(t *testing.T) {
 	t.Parallel()
 	lacking := map[string]bool{
-		"scan":      true,
-		"batch":     true,
-		"txn":       true,
-		"queue":     true,
-		"stream":    true,
-		"watch":     true,
-		"lock":      true,
-		"revisions": true,
+		"scan":       true,
+		"batch":      true,
+		"txn":        true,
+		"queue":      true,
+		"stream":     true,
+		"watch":      true,
+		"lock":       true,
+		"revisions":  true,
+		"pipeline":   true,
+		"concurrent": true,
 	}
 	for _, w := range allWorkloads() {
 		kv := &minimalKV{data: map[string]string{}}

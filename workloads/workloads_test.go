@@ -416,7 +416,7 @@ func TestByName(t *testing.T) {
 	}
 	_, err := ByName("banking")
 	require.EqualError(t, err, `unknown workload "banking" (valid: register, scan, churn, batch, `+
-		`append, set, counter, txn, queue, stream, watch, lock, revisions)`)
+		`append, set, counter, txn, queue, stream, watch, lock, revisions, pipeline, concurrent)`)
 }
 
 func TestShort(t *testing.T) {

@@ -486,14 +486,14 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 func TestBrowserPageLinksToViolation(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
-	s.hook = func(c harness.Config, sum *harness.Summary) error {
-		if c.Out == "" {
-			return nil
-		}
-		return os.WriteFile(filepath.Join(c.Out, harness.ReportFile), failureReport(t), 0o644)
-	}
 	s.main(driver.ExitFail, "-shard=1/3 -runs=2")
 	s.main(driver.ExitFail, "-shard=2/3 -runs=2")
+	// A fake run has no logs, so its report is replaced.
+	reports, err := filepath.Glob(filepath.Join(s.dir, "*", results.RunsDir, "*", harness.ReportFile))
+	require.NoError(t, err)
+	for _, file := range reports {
+		require.NoError(t, os.WriteFile(file, failureReport(t), 0o644))
+	}
 	ctx := browsertest.Open(t, (&url.URL{Scheme: "file", Path: filepath.Join(s.dir, results.IndexFile)}).String())
 	text := func(selector string) string {
 		return browsertest.Eval[string](t, ctx,
@@ -502,7 +502,7 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 	browsertest.OnScreens(t, ctx, "night", nil)
 	require.Equal(t, "2", text(".cell.met"))
 	require.Equal(t, "missing", text("#shards .warn"))
-	_, err := chromedp.RunResponse(ctx, chromedp.Click(chromedp.CSS(".grid a")))
+	_, err = chromedp.RunResponse(ctx, chromedp.Click(chromedp.CSS(".grid a")))
 	require.NoError(t, err)
 	browsertest.Await(t, ctx, `document.querySelector('#lines li') !== null`)
 	browsertest.OnScreens(t, ctx, "report-invariant", func(browsertest.Screen) {
