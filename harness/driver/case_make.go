@@ -278,7 +278,7 @@ func (m *caseMaker) attempt(
 
 // measure sets the fields Rate, Needs and Also of a case.
 func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
-	var passed [][]string // the happenings of each attempt that has passed
+	var missed [][]string // the happenings of each attempt without the failure
 	hasNeeds := false
 	take := func(_ cases.Timeline, result *harness.Summary) {
 		switch {
@@ -293,10 +293,14 @@ func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
 				hasNeeds = true
 			}
 			c.Needs = slices.DeleteFunc(c.Needs, func(need string) bool { return !slices.Contains(happened, need) })
-		case result.Verdict == checker.OK:
-			passed = append(passed, cases.Happenings(result))
-		case !isNewFailure(result) && !slices.Contains(c.Also, result.Signature().Name):
-			c.Also = append(c.Also, result.Signature().Name)
+		default:
+			// An attempt without a verdict or with another failure lowers the rate too, because it might
+			// pass on a changed build.
+			missed = append(missed, cases.Happenings(result))
+			name := result.Signature().Name
+			if result.Verdict != checker.OK && !isNewFailure(result) && !slices.Contains(c.Also, name) {
+				c.Also = append(c.Also, name)
+			}
 		}
 	}
 	// The first batch is performed even if the budget is spent.
@@ -314,7 +318,7 @@ func (m *caseMaker) measure(ctx context.Context, c *cases.Case) {
 		}
 	}
 	c.Rate.Attempts = c.Rate.Failures
-	for _, happened := range passed {
+	for _, happened := range missed {
 		if c.Lacks(happened) == "" {
 			c.Rate.Attempts++
 		}
