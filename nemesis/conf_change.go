@@ -97,11 +97,13 @@ func (f ConfChange) apply(p world.Proc, t Target) (Evidence, error) {
 	var err error
 	if f.Kind != RemoveReplica {
 		steps++
-		err = wrapf(capability[Members](t).AddPeer(p, before.ID, to), "add a peer of region %d on s%d", before.ID, to)
+		err = capability[Members](t).AddPeer(p, before.ID, to)
+		err = wrapf(err, "add a peer of region %d on %s", before.ID, nameOf(t, to))
 	}
 	if f.Kind != AddReplica && err == nil {
 		steps++
-		err = wrapf(removePeer(p, t, before.ID, from), "remove the peer of region %d from s%d", before.ID, from)
+		err = removePeer(p, t, before.ID, from)
+		err = wrapf(err, "remove the peer of region %d from %s", before.ID, nameOf(t, from))
 	}
 	return membershipEvidence(p, t, before, steps, err == nil), err
 }
@@ -132,7 +134,7 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 			}
 			return capability[Members](t).RemovePeer(p, before.ID, away[i])
 		})
-		err = wrapf(err, "remove the peer of region %d from s%d", before.ID, away[i])
+		err = wrapf(err, "remove the peer of region %d from %s", before.ID, nameOf(t, away[i]))
 	}
 	return membershipEvidence(p, t, before, uint64(len(away)), err == nil), err
 }

@@ -97,9 +97,7 @@ func (f moveFault) apply(p world.Proc, t Target) (e Evidence, err error) {
 	if mover.EndMove(p) {
 		return e.merge(withEffect("moved %s", m.describe(t))), nil
 	}
-	unconfirmed := withoutEffect("requested the move of %s, which the regions do not show yet", m.describe(t))
-	unconfirmed.TookEffect = len(m.Steps) > 1
-	return e.merge(unconfirmed), nil
+	return e.merge(withoutEffect("requested the move of %s, which the regions do not show yet", m.describe(t))), nil
 }
 
 // choose selects the regions and the stores of a new move.

@@ -44,7 +44,7 @@ func (f transferLeaderFault) apply(p world.Proc, t Target) (Evidence, error) {
 // transferLeader transfers a region's leadership to a store, and waits briefly for the new leader.
 func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evidence, error) {
 	err := capability[Transfers](t).TransferLeader(p, before.ID, to)
-	err = wrapf(err, "transfer region %d from s%d to s%d", before.ID, before.Leader, to)
+	err = wrapf(err, "transfer region %d from %s to %s", before.ID, nameOf(t, before.Leader), nameOf(t, to))
 	now, moved := awaitRegion(p, t, before.ID, err == nil, func(r Region) bool {
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})

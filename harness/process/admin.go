@@ -94,6 +94,9 @@ func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	if err := m.checkMember(); err != nil {
 		return err // a late addition could otherwise follow the removal
 	}
+	if err := s.sys.shards.checkReplicasIntact(); err != nil {
+		return err
+	}
 	err := s.sys.replace(m)
 	if err == nil {
 		return nil

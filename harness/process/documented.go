@@ -74,14 +74,18 @@ func (f Failure) faultsSince(from world.Time) (families []string, evidence strin
 }
 
 // LeaderChanged reports whether the system, or one of its shards, got another leader during the failure's
-// operations or at most window before them.
+// operations or at most window before them. A change that a leader transfer has caused does not count.
 func (f Failure) LeaderChanged(window time.Duration) bool {
 	from := cmp.Or(f.Since, f.Seen).Add(-window)
 	to := f.Seen.Add(listTimeout + shardPollMax) // a poll reveals a change only later
 	previous := map[uint64]world.NodeID{}
 	for _, l := range f.leaders {
 		old := previous[l.Region]
-		if old != 0 && l.Store != 0 && l.Store != old && l.From >= from && l.From <= to {
+		isTransfer := func(fault harness.Fault) bool {
+			return fault.Kind == TransferFamily && fault.TookEffect && fault.During(l.From, l.From)
+		}
+		changed := old != 0 && l.Store != 0 && l.Store != old && !slices.ContainsFunc(f.Faults, isTransfer)
+		if changed && l.From >= from && l.From <= to {
 			return true
 		}
 		previous[l.Region] = cmp.Or(l.Store, old)

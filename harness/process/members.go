@@ -88,6 +88,8 @@ func (s *System) continueReplacement(admitter Admitter, m *machine) error {
 	switch {
 	case m.lost.Load() || m.checkMember() == nil:
 		return nil // the operator replaces a lost node
+	case s.resizer.isRemoving(m):
+		return nil // the node must not join again
 	case m.member.leaving.Load():
 		return s.replace(m)
 	case !m.isUp():

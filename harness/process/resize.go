@@ -90,7 +90,12 @@ func (r *resizer) Grow(id world.NodeID) error {
 }
 
 // Shrink implements nemesis.Resizes.
-func (r *resizer) Shrink(id world.NodeID) error { return r.perform(&resize{node: r.sys.node(id)}) }
+func (r *resizer) Shrink(id world.NodeID) error {
+	if err := r.sys.shards.checkReplicasIntact(); err != nil {
+		return err
+	}
+	return r.perform(&resize{node: r.sys.node(id)})
+}
 
 // FinishResize implements nemesis.Resizes.
 func (r *resizer) FinishResize() (change string, err error) {
@@ -128,6 +133,7 @@ func (r *resizer) dismiss(m *machine) error {
 		return err
 	}
 	m.member.leaving.Store(false)
+	m.member.joining.Store(false)
 	m.member.absent.Store(true)
 	return m.whileStopped(m.wipe)
 }
@@ -139,6 +145,15 @@ func (r *resizer) isChanging(m *machine) bool {
 	}
 	c := r.unfinished.Load()
 	return c != nil && c.node == m
+}
+
+// isRemoving reports whether the removal of the node is unfinished. r may be nil.
+func (r *resizer) isRemoving(m *machine) bool {
+	if r == nil {
+		return false
+	}
+	c := r.unfinished.Load()
+	return c != nil && c.node == m && !c.joins
 }
 
 // check returns the check that completes an unfinished change once the faults have ended. If it cannot,

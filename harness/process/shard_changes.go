@@ -186,8 +186,8 @@ func (t *shardTracker) request(c ShardChange) error {
 
 // noteRemoval records that a replica is about to be removed, or returns an error if it must not be.
 func (t *shardTracker) noteRemoval() error {
-	if slices.ContainsFunc(t.sys.stores(), func(m *machine) bool { return m.impaired.Load() }) {
-		return workloads.NoEffect(errors.New("a node has lost data, so all other replicas are needed"))
+	if len(t.sys.data.Impaired()) > 0 {
+		return workloads.NoEffect(errors.New("a node may lack data, so all other replicas are needed"))
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -262,6 +262,14 @@ type replicaSwaps struct{ members shardMembers }
 func (s replicaSwaps) MoveReplica(p world.Proc, region uint64, from, to world.NodeID) error {
 	if err := s.members.AddPeer(p, region, to); err != nil {
 		return err
+	}
+	t := s.members.tracker
+	shard, err := t.shardOf(region)
+	if err != nil {
+		return err
+	}
+	if target := t.sys.node(to); !shard.hasReplica(target.Node) {
+		return fmt.Errorf("the system has removed the new replica on %s again", target.Name)
 	}
 	return s.members.RemovePeer(p, region, from)
 }

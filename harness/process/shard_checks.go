@@ -48,8 +48,10 @@ const (
 	settlePatiences = 4
 	// The shards have settled if none has changed for an election time, and at least for stillMin. The
 	// first change multiplies that time by stillFactor, because it shows that a balancer is at work.
-	stillMin    = time.Second
-	stillFactor = 3
+	// Simulated time is cheap while a system is idle, and so allows for a slower balancer.
+	stillMin          = time.Second
+	stillMinSimulated = 5 * time.Second
+	stillFactor       = 3
 	// returnsMax is how often a shard may return to one placement. A balancer whose statistics lag may
 	// undo a few of its own moves.
 	returnsMax = 5
@@ -80,6 +82,9 @@ func (t *shardTracker) checks(run *harness.Handle) []harness.Check {
 	if t.sharding.can(RepairShards) || len(t.sharding.MoveSteps) > 1 {
 		all = append(all, harness.Check{Name: "repair of shards", At: harness.Healed, Run: func() error {
 			repairErr = run.Await("repair", limit, func(world.Proc) error { return t.repair() })
+			if repairErr != nil {
+				run.End() // the keys of a shard that is half moved need not be readable
+			}
 			return repairErr
 		}})
 	}
@@ -90,7 +95,11 @@ func (t *shardTracker) checks(run *harness.Handle) []harness.Check {
 		}
 		results := make(chan shardResults, 1) // the proc may outlast its limit
 		err := run.Await("settle", limit, func(world.Proc) error {
-			results <- t.settle()
+			settled := t.settle()
+			if errors.Is(settled.ownership, ErrMalformedShards) {
+				t.sys.nodes[0].Abort(settled.ownership)
+			}
+			results <- settled
 			return nil
 		})
 		if err != nil {
@@ -128,6 +137,9 @@ func (t *shardTracker) settle() shardResults {
 	began := time.Now()
 	history := placementHistory{changedAt: began}
 	still := max(t.election, stillMin)
+	if t.sys.cfg.simulation != nil {
+		still = max(still, stillMinSimulated)
+	}
 	for ; ; time.Sleep(t.pollInterval()) {
 		results := t.inspect(&history)
 		unchanged := time.Since(history.changedAt)
@@ -172,7 +184,8 @@ func (t *shardTracker) inspect(history *placementHistory) shardResults {
 	if !ok {
 		return undecided(t.firstListError())
 	}
-	history.record(best.shards, t.isSound(best))
+	// While a store does not respond, the best list may be that of one which lags.
+	history.record(best.shards, t.isSound(best) && t.firstListError() == nil)
 	results := shardResults{
 		ownership: t.checkOwnership(best),
 		epochs:    t.checkEpochs(best),
@@ -212,7 +225,8 @@ func (t *shardTracker) checkOwnership(best listing) error {
 // checkEpochs checks that each shard of the best list has its highest epoch in some list. t.mu must be
 // held.
 func (t *shardTracker) checkEpochs(best listing) error {
-	if t.sys.data.injected.Load() {
+	wasWiped := func(m *machine) bool { return m.Removals() > 0 }
+	if t.sys.data.injected.Load() || slices.ContainsFunc(t.sys.allStores(), wasWiped) {
 		return harness.Inapplicable("a fault has destroyed data, which may have held the only copy of an epoch")
 	}
 	if len(best.shards) > 0 && !slices.ContainsFunc(best.shards, func(s Shard) bool { return len(s.Epoch) > 0 }) {
@@ -231,10 +245,12 @@ func (t *shardTracker) checkEpochs(best listing) error {
 	return nil
 }
 
-// checkReplicas checks the number of replicas of each shard in the best list. t.mu must be held.
+// checkReplicas checks the number of replicas of each shard in the best list. One on a node that has left
+// the cluster does not count. t.mu must be held.
 func (t *shardTracker) checkReplicas(best listing) error {
 	wanted := t.replicasWanted()
 	for _, s := range best.shards {
+		s.Replicas = slices.DeleteFunc(slices.Clone(s.Replicas), (*Node).isAbsent)
 		if wanted > 0 && len(s.Replicas) != wanted {
 			return t.violationLocked(replicationProperty, s, "shard %s is on %s"+harness.AfterHealing+", but needs %s",
 				s.ID, s.replicaNames(), nemesis.Plural(uint64(wanted), "replica"))
@@ -248,6 +264,8 @@ func (t *shardTracker) checkReplicas(best listing) error {
 type placementHistory struct {
 	// states maps the ID of each shard to its latest placement and epoch.
 	states map[string]string
+	// soundStates is like states, for the latest sound list.
+	soundStates map[string]string
 	// visits counts how often each placement was entered.
 	visits map[string]int
 	// changes counts the lists that differed from the previous one, and changedAt is the time of the last.
@@ -273,7 +291,7 @@ func (h *placementHistory) record(list []Shard, sound bool) {
 		if len(s.Epoch) >= 2 { // it reveals a change that was undone between two polls
 			states[s.ID] += fmt.Sprint(s.Epoch[:2])
 		}
-		if !sound || states[s.ID] == h.states[s.ID] {
+		if !sound || states[s.ID] == h.soundStates[s.ID] {
 			continue
 		}
 		if returns := h.visits[s.placement()]; returns > h.returns {
@@ -283,9 +301,15 @@ func (h *placementHistory) record(list []Shard, sound bool) {
 		}
 		h.visits[s.placement()]++
 	}
-	if h.states != nil && !maps.Equal(states, h.states) {
+	switch {
+	case h.states == nil: // a defect is no older than the first list
+		h.changedAt = time.Now()
+	case !maps.Equal(states, h.states):
 		h.changes++
 		h.changedAt = time.Now()
 	}
 	h.states = states
+	if sound {
+		h.soundStates = states
+	}
 }

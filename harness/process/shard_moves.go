@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,10 @@ func (s shardMoves) ContinueMove() error {
 	if m == nil {
 		return errors.New("no move is in progress")
 	}
+	if t.sharding.Slots > 0 { // a failover may have replaced either end
+		m.change.From = cmp.Or(t.leaderOf(m.change.Shard), m.change.From)
+		m.change.To = cmp.Or(t.leaderOf(m.change.Other), m.change.To)
+	}
 	c := m.change
 	action := fmt.Sprintf("step %s of the move of %s to %s", m.move.Steps[0], m.move.Subject, c.To.Name)
 	err := t.request(c)
@@ -112,6 +117,12 @@ func (s shardMoves) EndMove(p world.Proc) (moved bool) {
 	}
 	defer t.forgetMove()
 	return complete && t.await(p, m.change.Shard.ID, m.change.hasMoved)
+}
+
+// leaderOf returns the current leader of a shard, or nil.
+func (t *shardTracker) leaderOf(s Shard) *Node {
+	now, _ := t.currentShard(func(other Shard) bool { return other.ID == s.ID })
+	return now.Leader
 }
 
 // currentMove returns the move in progress, or nil.

@@ -158,7 +158,8 @@ func (t *shardTracker) stop() {
 	}
 }
 
-// poll requests the list of one store. A malformed one aborts the run.
+// poll requests the list of one store. A malformed one aborts the run, unless the system has been ready. A
+// coordinator that has just restarted may omit fields, so the checks decide about later lists.
 func (t *shardTracker) poll(ctx context.Context, m *machine) {
 	l := listing{node: m.Node, err: errors.New("the node is down")}
 	if m.isUp() {
@@ -169,7 +170,7 @@ func (t *shardTracker) poll(ctx context.Context, m *machine) {
 	if l.err == nil {
 		l.shards, l.err = t.sharding.normalize(l.shards)
 	}
-	if errors.Is(l.err, ErrMalformedShards) {
+	if errors.Is(l.err, ErrMalformedShards) && !t.sys.ready.Load() {
 		m.Abort(fmt.Errorf("list the shards through %s: %w", m.Name, l.err))
 	}
 	t.update(l)

@@ -8,7 +8,8 @@ import (
 // A Shard is a part of the keys with its own replicas. It holds either a range of keys or a set of hash
 // slots.
 type Shard struct {
-	// ID identifies the shard while it exists, such as "7" or the ID of a node. It is not "".
+	// ID identifies the shard, such as "7" or the ID of a node. It is not "". If shards have epochs, a new
+	// shard must not get the ID of a former one.
 	ID string
 	// Start and End bound the keys of a shard without Slots. End is exclusive, and "" is no bound.
 	Start, End string

@@ -123,6 +123,8 @@ func (s *shardedSystem) ListShards(_ context.Context, n *Node) ([]Shard, error) 
 	case s.quirk == "has two owners" && n.ID == 3:
 		list[0].Slots = []SlotRange{{0, 30}}
 		list[1].Slots = []SlotRange{{31, 63}}
+	case s.quirk == "omits fields for a while" && age < faultsTime:
+		return nil, fmt.Errorf("%w: {}", ErrMalformedShards)
 	case s.quirk == "responds with nonsense":
 		return nil, fmt.Errorf("%w: <html>", ErrMalformedShards)
 	}
@@ -203,8 +205,13 @@ func (s *shardedSystem) apply(i int, c ShardChange) {
 		raise(1)
 		s.shards = slices.Delete(s.shards, i, i+1)
 	case MoveShard:
-		if c.Step == len(s.sharding.MoveSteps)-1 {
+		switch {
+		case c.Step < len(s.sharding.MoveSteps)-1 || s.quirk == "ignores moves":
+		case s.sharding.Slots > 0:
 			s.giveSlot(c.Slot, c.Other.ID)
+		default:
+			s.apply(i, ShardChange{Role: AddReplica, To: c.To})
+			s.apply(i, ShardChange{Role: RemoveReplica, From: c.From})
 		}
 	}
 }
@@ -316,6 +323,7 @@ func TestChecksOfShards(t *testing.T) {
 		"has a stale node":         "",
 		"restarts its coordinator": "",
 		"balances for long":        "",
+		"omits fields for a while": "",
 		"forgets its epochs":       epochProperty.Title,
 		"loses a shard":            ownershipProperty.Title,
 		"loses a shard and a node": harness.KindUnchecked,
@@ -397,6 +405,43 @@ func TestMoveHoldsEachStep(t *testing.T) {
 		require.Regexp(t, `^moved slot \d+ \(key ".+"\) from region \d on n\d to region \d on n\d$`, move.Evidence)
 		require.GreaterOrEqual(t, move.HealS-move.AtS, 4.0)
 	})
+}
+
+func TestMovesOfReplicas(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		schedule string
+		steps    []string
+	}{
+		{schedule: "+1s replace region(0) 1->0"},
+		{schedule: "+1s move region(0) pick(1) to(0) hold(0.1s)", steps: []string{"copy", "switch"}},
+	} {
+		for _, quirk := range []string{"none", "ignores moves"} {
+			synctest.Test(t, func(t *testing.T) {
+				sharding := Sharding{Replicas: 3, Roles: []ShardRole{MoveShard}, MoveSteps: c.steps}
+				a := &shardedSystem{quirk: quirk, sharding: sharding}
+				s := execute(t, shardedConfig(a, c.schedule))
+				require.NotEqual(t, checker.FAIL, s.Verdict, s.Reasons)
+				require.Len(t, a.steps(), max(len(c.steps), 1))
+
+				request := a.requests[0]
+				now, _ := findShard(a.shards, request.Shard.ID)
+				require.Equal(t, quirk == "none", request.hasMoved(now))
+				require.Equal(t, quirk == "none", s.Faults[0].TookEffect, s.Faults[0].Evidence)
+			})
+		}
+	}
+}
+
+func TestAStaleListIsNoReturn(t *testing.T) {
+	t.Parallel()
+	nodes := []*Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}}
+	var history placementHistory
+	for range 2 * returnsMax {
+		history.record([]Shard{{ID: "1", Replicas: nodes[:1]}}, true /* sound */)
+		history.record([]Shard{{ID: "1", Replicas: nodes[1:]}}, false /* sound */)
+	}
+	require.Zero(t, history.returns)
 }
 
 func TestIssueShowsAMove(t *testing.T) {
