@@ -220,23 +220,31 @@ func (c *call) send(ctx context.Context, s scope, redirects int) (r response, er
 }
 
 // sendToService sends the call to the running nodes of the service c.On in turn, until one succeeds. It
-// otherwise returns the last result. The node of s decides which comes first, so that a node that does
-// not respond delays only some of the callers.
+// otherwise returns the first error after which the call may have been executed, or else the last result.
+// The node of s decides which comes first, so that a node that does not respond delays only some of the
+// callers.
 func (c *call) sendToService(ctx context.Context, s scope) (r response, err error) {
 	nodes := nodesOf(c.On, s.node)
 	first := (s.node.ID - 1) % len(nodes)
-	err = fmt.Errorf("no node of %s is running", c.On)
+	err = workloads.NoEffect(fmt.Errorf("no node of %s is running", c.On))
+	var indeterminate error
 	for _, n := range slices.Concat(nodes[first:], nodes[:first]) {
 		if !n.Up() {
 			continue
 		}
 		s.node = n
 		r, err = c.sendToNode(ctx, s, redirectsMax)
-		if (err == nil && r.ok) || ctx.Err() != nil {
+		if err == nil && r.ok {
+			return r, nil
+		}
+		if !errors.Is(err, workloads.ErrNoEffect) {
+			indeterminate = cmp.Or(indeterminate, err)
+		}
+		if ctx.Err() != nil {
 			break
 		}
 	}
-	return r, err
+	return r, cmp.Or(indeterminate, err)
 }
 
 // sendToNode is like send, but ignores the key on.

@@ -51,9 +51,10 @@ func (c *call) parseForNode(name string, node *yaml.Node, example scope, m *mist
 	c.parse(name, node, example, m, c.On)
 }
 
-// run returns nil if the probe succeeds on the node of s. Only ctx bounds the call.
-func (p *probe) run(ctx context.Context, s scope) error {
-	r, err := p.Request.sendToNode(ctx, s, redirectsMax)
+// run returns nil if the probe succeeds on the node of s. Only ctx bounds the call. A probe for the leader
+// must follow no redirects, because the leader would otherwise respond for every node.
+func (p *probe) run(ctx context.Context, s scope, redirects int) error {
+	r, err := p.Request.sendToNode(ctx, s, redirects)
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (p *probe) run(ctx context.Context, s scope) error {
 // read, and a service is always ready.
 func (a *Adapter) Ready(ctx context.Context, n *process.Node) error {
 	if p := a.serviceOf(n).Ready; p != nil {
-		return p.run(ctx, a.newScope(n))
+		return p.run(ctx, a.newScope(n), redirectsMax)
 	}
 	return process.ProbeClient(ctx, a, n)
 }
@@ -99,7 +100,7 @@ func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	if n.Service != process.Server {
 		return false, nil
 	}
-	err := l.a.file.Server.Leader.run(ctx, l.a.newScope(n))
+	err := l.a.file.Server.Leader.run(ctx, l.a.newScope(n), 0 /* redirects */)
 	return err == nil, err
 }
 
@@ -112,7 +113,7 @@ func (c coordinatorProbe) LeadsService(ctx context.Context, n *process.Node) (bo
 	if p == nil {
 		return false, nil
 	}
-	err := p.run(ctx, c.a.newScope(n))
+	err := p.run(ctx, c.a.newScope(n), 0 /* redirects */)
 	return err == nil, err
 }
 

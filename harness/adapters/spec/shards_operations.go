@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/process"
@@ -159,7 +161,11 @@ func (a *Adapter) changeShard(ctx context.Context, o *operation, c process.Shard
 		return errNoReplica
 	}
 	s := a.newScope(n)
-	s.parameters, _ = o.chooseParameters(faultRand())
+	random := faultRand()
+	if len(o.calls()) > 1 { // all steps of a move get the same parameters
+		random = rand.New(rand.NewPCG(xxhash.Sum64String(c.Shard.ID+c.Key), uint64(c.Slot)))
+	}
+	s.parameters, _ = o.chooseParameters(random)
 	s = s.withChange(c)
 
 	request := o.calls()[c.Step]

@@ -91,7 +91,26 @@ func (l *shardList) decode(body string, s scope) (all []process.Shard, err error
 		}
 		all = append(all, shard)
 	}
-	return all, nil
+	return all, l.checkBounds(items)
+}
+
+// checkBounds returns an error if there are several ranges, and none has a start or none has an end. A
+// single shard may omit both, so a wrong path shows only after the first split.
+func (l *shardList) checkBounds(items []any) error {
+	if l.Slots > 0 || len(items) < 2 {
+		return nil
+	}
+	for _, field := range []struct{ name, path string }{{"start", l.Fields.Start}, {"end", l.Fields.End}} {
+		path := cmp.Or(field.path, field.name)
+		hasField := func(item any) bool {
+			_, found := lookUp(item, path)
+			return found
+		}
+		if !slices.ContainsFunc(items, hasField) {
+			return fmt.Errorf("no item has the field %q: set its path in fields.%s", path, field.name)
+		}
+	}
+	return nil
 }
 
 // lookUp returns the JSON value at a path. Where the path meets a list, it continues in each element, and

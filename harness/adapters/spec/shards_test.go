@@ -64,6 +64,7 @@ func TestMalformedListOfShards(t *testing.T) {
 		{response: `[{"id": 1, "replicas": [9]}]`, want: `"9" identifies no single node`},
 		{response: `[{"id": 1, "replicas": [], "leader": "x"}]`, want: `field "leader"`},
 		{response: `[{"id": 1, "replicas": [], "epoch": -1}]`, want: "invalid counter -1"},
+		{response: `[{"id": 1, "replicas": [], "to": "m"}, {"id": 2, "replicas": [], "start": "m"}]`, want: "fields.end"},
 		{keys: "fields: {epoch: version}", response: `[{"id": 1, "replicas": []}]`, want: `missing field "version"`},
 		{keys: "keys: hex", response: `[{"id": 1, "end": "m", "replicas": []}]`, want: `field "end"`},
 		{keys: "slots: 4", response: `[{"id": 1, "slots": [[0, 4]], "replicas": []}]`, want: "from 0 to 3"},
