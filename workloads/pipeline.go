@@ -155,6 +155,8 @@ func (c *Ctx) checkPipeline(ops []*checker.Op) {
 				c.reportDisorder(earlier, later.Call(), later)
 			case later.Kind == checker.Append && slices.Contains(earlier.Items, later.Value):
 				c.reportDisorder(earlier, later.Call(), earlier)
+			case earlier.Kind == later.Kind && len(later.Items) < len(earlier.Items):
+				c.reportDisorder(earlier, later.Call(), later)
 			}
 		}
 	}

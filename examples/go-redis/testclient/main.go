@@ -54,7 +54,12 @@ func get(ctx context.Context, c conn, key string) (value string, found bool, err
 
 // increment updates a counter in an optimistic transaction.
 func increment(ctx context.Context, c conn, key string) error {
+	// unknown is the error of an attempt that may have committed. The library may make another attempt.
+	var unknown error
 	err := c.Watch(ctx, func(tx *redis.Tx) error {
+		if unknown != nil {
+			return unknown
+		}
 		count, err := tx.Get(ctx, key).Int()
 		if err != nil && !errors.Is(err, redis.Nil) {
 			return errors.Join(errRejected, err) // nothing has been written yet
@@ -62,8 +67,14 @@ func increment(ctx context.Context, c conn, key string) error {
 		_, err = tx.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			return p.Set(ctx, key, count+1, 0 /* expiration */).Err()
 		})
+		if _, isReply := errors.AsType[redis.Error](err); !isReply {
+			unknown = err
+		}
 		return err
 	}, key)
+	if unknown != nil {
+		return unknown
+	}
 	if errors.Is(err, redis.TxFailedErr) {
 		return errors.Join(errRejected, err)
 	}

@@ -152,7 +152,7 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 
 // receiptPrefix distinguishes the receipts of the current process. Another process may use the same
 // receipt for a different message.
-func (c *client) receiptPrefix() string { return fmt.Sprint(c.starts, " ") }
+func (c *client) receiptPrefix() string { return fmt.Sprintf("%d/%d ", c.node.ID, c.starts) }
 
 // settle acknowledges or releases a message, provided that the current process has taken it.
 func (c *client) settle(ctx context.Context, kind, queue string, m workloads.Message) (response, error) {

@@ -125,7 +125,10 @@ func parse(line []byte, to request) (r response, err error) {
 func (r response) checkResult(to request) error {
 	is := func(kinds ...string) bool { return slices.Contains(kinds, to.Kind) }
 	found := r.Found != nil && *r.Found
+	mayHaveEffect := func(result response) bool { return result.Outcome != "failed" }
 	switch {
+	case r.Outcome == "failed" && slices.ContainsFunc(r.Results, mayHaveEffect):
+		return errors.New(`a result that has not failed contradicts the outcome "failed"`)
 	case r.Outcome == "failed" || r.Outcome == "unknown": // needs no other field
 		return nil
 	case r.Outcome != "ok":

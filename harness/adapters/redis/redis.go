@@ -62,10 +62,11 @@ type clusterAdapter struct{ *spec.Adapter }
 // requires a fault that disturbs nodes, and a new master.
 func (clusterAdapter) Documented(f process.Failure) *harness.Excuse {
 	isPlanned := func(fault harness.Fault) bool { return fault.Kind == "move" || fault.Kind == "transfer-leader" }
+	failedOver := f.LeaderChanged(failoverMax)
 	f.Faults = slices.DeleteFunc(slices.Clone(f.Faults), isPlanned)
 	_, fault := f.RecentFaults(failoverMax)
 	// Violations of the list of shards have no operations.
-	if fault == "" || len(f.Ops) == 0 || !f.IsLoss() || !f.LeaderChanged(failoverMax) {
+	if fault == "" || len(f.Ops) == 0 || !f.IsLoss() || !failedOver {
 		return nil
 	}
 	return &harness.Excuse{
