@@ -8,7 +8,7 @@ import (
 
 var diskFaults = Family{
 	Name:      "disk",
-	About:     "fsyncs are slow, stall or fail; disks are full or unreadable",
+	About:     "fsyncs are slow, stall or fail; disks are full or unreadable; files cannot be opened",
 	weight:    3,
 	storesMin: 1,
 	traits:    takesDisk,
@@ -33,7 +33,7 @@ var diskFaults = Family{
 			text:      "disk {Nodes:nodes} fails",
 			prototype: diskFault{DiskFault: DiskFault{Fails: true}},
 			traits:    takesStore,
-			about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data " +
+			about: "the next fsync fails, and the node may exit. As on Linux, the unwritten data " +
 				"stays readable until a power loss, and no later fsync writes it",
 			step: "makes the next fsync of {Nodes} fail; the unwritten data stays readable until a power loss",
 		},
@@ -49,8 +49,9 @@ var diskFaults = Family{
 			prototype: diskFault{DiskFault: DiskFault{Full: true}},
 			needs:     []requirement{needStorage},
 			traits:    takesStore,
-			about:     "all writes fail: the node exits, and cannot start until there is space",
-			step:      "fills the disk of {Nodes}, so that all writes fail",
+			about: "a write stores what fits into the last block of its file, and then fails. The node may " +
+				"exit, and need not start until there is space",
+			step: "fills the disk of {Nodes}, so that writes are cut short and fail",
 		},
 		{
 			text:      "disk {Nodes:nodes} unreadable",
@@ -59,6 +60,14 @@ var diskFaults = Family{
 			traits:    takesStore,
 			about:     "restarts the nodes and makes all tables unreadable: a node exits when it first reads a table",
 			step:      "restarts {Nodes} with unreadable tables",
+		},
+		{
+			text:      "disk {Nodes:nodes} exhausted",
+			prototype: diskFault{DiskFault: DiskFault{NoDescriptors: true}},
+			needs:     []requirement{needStorage},
+			traits:    takesStore,
+			about:     "the node has no file descriptors left, so that it cannot open files. It may exit",
+			step:      "leaves {Nodes} without file descriptors, so that files cannot be opened",
 		},
 	},
 }
@@ -106,12 +115,12 @@ const (
 )
 
 // randomDisk returns a random disk fault. It picks one that makes the node exit only if the cluster
-// has a store to spare.
+// has a store to spare, or has only one store.
 func randomDisk(g *generator) Fault {
 	f := diskFault{Nodes: g.randomNodeSelector(4)}
 	weights := []float64{3, 2, 2} // slow, stalls, low
-	if g.downMax() != 0 {
-		weights = append(weights, 2, 1, 1) // fails, full, unreadable
+	if g.stoppedMax() != 0 {
+		weights = append(weights, 2, 1, 1, 1) // fails, full, unreadable, exhausted
 	}
 	switch g.weightedIndex(weights) {
 	case 0:
@@ -126,6 +135,8 @@ func randomDisk(g *generator) Fault {
 		f.Full = true
 	case 5:
 		f.Unreadable = true
+	case 6:
+		f.NoDescriptors = true
 	}
 	return f
 }

@@ -42,7 +42,16 @@ func (g *generator) countOverlaps(e Entry, match func(Fault) bool) (n int) {
 // earlier than scheduled, but never later.
 func (g *generator) keepsMajority(e Entry) bool {
 	mayStopStore := func(f Fault) bool { return stopsStore(f) || armsFailpoint(f) }
-	return !mayStopStore(e.Fault) || g.countOverlaps(e, mayStopStore) < g.downMax()
+	return !mayStopStore(e.Fault) || g.countOverlaps(e, mayStopStore) < g.stoppedMax()
+}
+
+// stoppedMax is like downMax, but lets faults stop a single store. It has no majority to keep, and would
+// otherwise never get the faults that may end a process.
+func (g *generator) stoppedMax() int {
+	if g.stores == 1 {
+		return 1
+	}
+	return g.downMax()
 }
 
 // downMax returns the number of stores that may be down at the same time.

@@ -95,7 +95,7 @@ type Disks interface {
 	HealDisks() (touched uint64)
 }
 
-// Storage marks Disks that also support the faults Full, Low and Unreadable.
+// Storage marks Disks that also support the faults Full, Low, Unreadable and NoDescriptors.
 type Storage interface{ SupportsStorageFaults() }
 
 // Clocks is implemented by targets whose nodes' clocks can be manipulated.

@@ -15,7 +15,8 @@ type DiskFault struct {
 	// Fails makes the next fsync fail with EIO. The data may or may not be durable, so the node
 	// must stop.
 	Fails bool
-	// Full refuses writes with ENOSPC: the node must stop, and cannot start.
+	// Full leaves no free block. A write is cut short where it would need one, and then fails with
+	// ENOSPC.
 	Full bool
 	// Low makes the disk report that only a reserve of space is left: the node must refuse requests
 	// that would use more. For processes it is the same as Full.
@@ -23,6 +24,14 @@ type DiskFault struct {
 	// Unreadable causes EIO. A simulated disk fails reads of data that is not cached; the disk of a
 	// process fails writes.
 	Unreadable bool
+	// NoDescriptors makes the opening of a file fail with EMFILE, as in a process whose connections have
+	// used up its descriptors.
+	NoDescriptors bool
+}
+
+// CausesErrors reports whether calls may fail, as opposed to being delayed.
+func (f DiskFault) CausesErrors() bool {
+	return f.Fails || f.OutOfSpace() || f.Unreadable || f.NoDescriptors
 }
 
 // OutOfSpace reports whether the disk is full or nearly full.

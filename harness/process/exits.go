@@ -69,7 +69,7 @@ func (c *exitCauses) expectExitsUntilWiped(reason string) { c.setCause(&c.untilW
 func (c *exitCauses) expectDiskFault(f world.DiskFault) {
 	c.causesMu.Lock()
 	defer c.causesMu.Unlock()
-	if f.Fails || f.OutOfSpace() || f.Unreadable {
+	if f.CausesErrors() {
 		c.diskFails = true
 		c.diskError = "disk error"
 	}
