@@ -58,6 +58,9 @@ type NodeIDs struct {
 	Helper world.NodeID
 }
 
+// dataStream separates the choices of a run's data from others of the same seed.
+const dataStream = 0x64617461
+
 // parameters returns the parameters of the run, with the changes of a Configurer.
 func (c Config) parameters() Parameters {
 	faultSeed := c.Seed
@@ -72,6 +75,10 @@ func (c Config) parameters() Parameters {
 	}
 	if system, ok := c.System.(Configurer); ok && !c.Wall {
 		system.Configure(&p)
+	}
+	if system, ok := c.System.(Sized); ok {
+		r := rand.New(rand.NewPCG(WorkloadSeed(c.Seed, c.Workload), dataStream))
+		p.Knobs = p.Knobs.WithRandomData(r, system.ValueBytesMax())
 	}
 	return p
 }

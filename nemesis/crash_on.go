@@ -32,14 +32,14 @@ const (
 	// simulated time, every event that is a file operation triggers either before or after the
 	// operation.
 	OnSync CrashEvent = iota + 1
-	// OnRename triggers after a rename, which is durable.
+	// OnRename triggers before or after a rename.
 	OnRename
 	// OnSnapshot triggers at an operation on a file whose name suggests a snapshot.
 	OnSnapshot
 	// OnNewLeader triggers when a store reports that it is the leader.
 	OnNewLeader
-	// OnFileOp triggers at a sync, rename or creation and, in simulated time, at a write,
-	// truncation or removal.
+	// OnFileOp triggers at a sync, rename, creation, write, truncation or removal. It prefers the kinds
+	// of files and operations at which the run has not crashed yet.
 	OnFileOp
 	// OnAdminCommand runs admin commands on the store, and triggers at a file operation during one.
 	OnAdminCommand

@@ -60,7 +60,7 @@ func (g *generator) randomState() TriggerState { return g.opts.States[g.rng.IntN
 // not support it.
 func (g *generator) serverInterruption() Fault {
 	matched := Selector{Kind: SelectMatchedStore}
-	switch g.weightedIndex([]float64{6, 2, 1, 1, 2, 1, 1, 2}) {
+	switch g.weightedIndex([]float64{6, 2, 2, 1, 2, 1, 1, 3, 2}) {
 	case 0:
 		return killProcess{Nodes: matched} // more precise than a power loss, which waits for a write
 	case 1:
@@ -76,6 +76,9 @@ func (g *generator) serverInterruption() Fault {
 		return diskFault{Nodes: matched, DiskFault: DiskFault{Stalls: true}}
 	case 6:
 		return transferLeaderFault{To: g.ordinal()}
+	case 7:
+		failure := xrand.Pick(g.rng, DiskFault{Fails: true}, DiskFault{Full: true}, DiskFault{NoDescriptors: true})
+		return diskFault{Nodes: matched, DiskFault: failure}
 	}
 	commands := callOptional(g.opts.target, AdminCommands.AdminCommands)
 	if len(commands) == 0 {

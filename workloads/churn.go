@@ -9,8 +9,15 @@ import (
 // churn keeps creating keys, so that regions grow until they split. Most new keys go to a hot range
 // that moves over time, so that regions grow unevenly. Each key must be linearizable. A client
 // needs only get and put.
+//
+// Half of a server's runs instead fill up to 4,000 keys before the faults, and then delete, overwrite
+// and read them back in waves.
 func churn(c *Ctx) {
 	c.Knobs = c.Knobs.withDefaults()
+	if c.Knobs.WaveKeys > 0 {
+		waves(c)
+		return
+	}
 	if c.Knobs.ValueMax <= 0 {
 		c.Knobs.ValueMin = churnValueMin
 		c.Knobs.ValueMax = churnValueMax

@@ -25,13 +25,13 @@ const (
 // the read has succeeded.
 type FinalProgress map[string]bool
 
-// FinalReads reads keys one by one, retrying each until it succeeds, for at most Knobs.FinalWithin
-// in total. It returns the keys that it could not read, and updates progress meanwhile, which must
+// FinalReads reads keys one by one, retrying each until it succeeds, and gives up if none has for
+// Knobs.FinalWithin. It returns the keys that it could not read, and updates progress meanwhile, which must
 // not be nil. Call it at the end of a run after all faults have healed, when an unreadable key is a
 // failure.
 func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string) {
 	start := c.Proc.Now()
-	deadline := start.Add(c.Knobs.withDefaults().FinalWithin)
+	patience := c.Knobs.withDefaults().FinalWithin
 	final := c.Final
 	if final == nil {
 		final = func(c *Ctx, key string) bool { return c.get(key).known }
@@ -47,7 +47,7 @@ func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string)
 			lastSuccess = c.Proc.Now()
 			continue
 		}
-		if c.Proc.Now() >= deadline {
+		if c.Proc.Now().Sub(lastSuccess) >= patience {
 			return keys
 		}
 		interval := min(max(instantPause, began.Sub(lastSuccess)/finalBackoffDivisor), finalIntervalMax)

@@ -124,6 +124,8 @@ type KeySet struct {
 	reportedStall bool
 	// revisions is nil until a client of the revisions workload starts.
 	revisions *revisionRun
+	// largeBytes is the total size of the values that Knobs.LargeValueMax has caused.
+	largeBytes int64
 	// batches counts the atomicity checks of groups.
 	batches uint64
 	// partialReads counts the multi-key reads that were served in parts.

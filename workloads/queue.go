@@ -120,7 +120,7 @@ func (q *queueClient) step() {
 
 	queue := xrand.Pick(q.Rand, QueueNames()...)
 	if !q.isReadOnly() && q.percent(q.enqueuePct) && len(q.outstanding(queue)) < queueLengthMax {
-		q.enqueue(queue, q.unpaddedValue())
+		q.enqueue(queue, q.message())
 		return
 	}
 
@@ -140,6 +140,12 @@ func (q *queueClient) step() {
 	default:
 		q.finish(d)
 	}
+}
+
+// message returns a unique message, which is padded only in a run with large values.
+func (q *queueClient) message() string {
+	size, _ := q.largeSize()
+	return q.newValue(size, size)
 }
 
 // finish acknowledges a message. After a failure, it holds the message for another attempt.
@@ -189,18 +195,20 @@ func (c *Ctx) outstanding(queue string) map[string]bool {
 
 // enqueue adds a unique message. The message is outstanding before the request, because another
 // client may take and acknowledge it before the response arrives.
-func (c *Ctx) enqueue(queue, value string) {
+func (c *Ctx) enqueue(queue, padded string) {
+	value := short(padded)
 	defer c.endCall(c.beginCall(Call{Kind: callEnqueue, Key: queue, Value: value}))
 	c.outstanding(queue)[value] = true
 	op := c.begin(checker.Op{Kind: checker.Enqueue, Key: queue, Value: value})
-	err := write(c, func(ctx context.Context, q Queues) error { return q.Enqueue(ctx, queue, value) })
+	err := write(c, func(ctx context.Context, q Queues) error { return q.Enqueue(ctx, queue, padded) })
 	c.end(op, err)
 	if err != nil {
 		delete(c.outstanding(queue), value)
 	}
 }
 
-// take returns a message, if there is one, and reports whether the queue responded.
+// take returns a message, if there is one, and reports whether the queue responded. The value of the
+// message is abbreviated.
 func (c *Ctx) take(queue string) (_ Message, responded bool) {
 	defer c.endCall(c.beginCall(Call{Kind: callTake, Key: queue}))
 	op := c.begin(checker.Op{Kind: checker.Dequeue, Key: queue})
@@ -210,6 +218,7 @@ func (c *Ctx) take(queue string) (_ Message, responded bool) {
 	if err != nil {
 		m = Message{}
 	}
+	m.Value = short(m.Value)
 	op.Found = m.Found
 	op.Read = m.Value
 	// A take removes nothing, so one without a response has no effect on the model.
@@ -217,11 +226,17 @@ func (c *Ctx) take(queue string) (_ Message, responded bool) {
 	return m, err == nil
 }
 
+// padded returns a result of take as the client has returned it.
+func (m Message) padded() Message {
+	m.Value = long(m.Value)
+	return m
+}
+
 // acknowledge acknowledges a message, and returns false if that must be repeated.
 func (c *Ctx) acknowledge(queue string, m Message) bool {
 	defer c.endCall(c.beginCall(Call{Kind: callAcknowledge, Key: queue, Value: m.Value}))
 	op := c.begin(checker.Op{Kind: checker.Ack, Key: queue, Value: m.Value})
-	err := write(c, func(ctx context.Context, q Queues) error { return q.Acknowledge(ctx, queue, m) })
+	err := write(c, func(ctx context.Context, q Queues) error { return q.Acknowledge(ctx, queue, m.padded()) })
 	if !errors.Is(err, ErrNoEffect) {
 		delete(c.outstanding(queue), m.Value)
 	}
@@ -233,7 +248,7 @@ func (c *Ctx) acknowledge(queue string, m Message) bool {
 func (c *Ctx) release(queue string, m Message) {
 	defer c.endCall(c.beginCall(Call{Kind: callRelease, Key: queue, Value: m.Value}))
 	// The error is ignored: the message must be redelivered in either case.
-	_ = write(c, func(ctx context.Context, r Releases) error { return r.Release(ctx, queue, m) })
+	_ = write(c, func(ctx context.Context, r Releases) error { return r.Release(ctx, queue, m.padded()) })
 }
 
 // dropConnection disconnects the client.

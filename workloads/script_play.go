@@ -102,7 +102,7 @@ var performers = map[CallKind]func(*player, Call){
 	callConcurrently:     func(p *player, c Call) { p.sendCommands(c.Kind, c.Commands) },
 	callExecute:          (*player).executeRequest,
 	callLock:             func(p *player, c Call) { p.holdLock(c.Key, c.For, c.Abandon) },
-	callEnqueue:          func(p *player, c Call) { p.enqueue(c.Key, c.Value) },
+	callEnqueue:          func(p *player, c Call) { p.enqueue(c.Key, long(c.Value)) },
 	callTake:             (*player).takeMessage,
 	callAcknowledge:      (*player).finishMessage,
 	callRelease:          (*player).finishMessage,

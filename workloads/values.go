@@ -18,11 +18,19 @@ func (c *Ctx) newValue(sizeMin, sizeMax int) string {
 	if sizeMax > sizeMin {
 		size += c.Rand.IntN(sizeMax - sizeMin + 1)
 	}
+	if c.Knobs.ValueLimit > 0 {
+		size = min(size, c.Knobs.ValueLimit)
+	}
 	return pad(tag, size)
 }
 
 // value calls newValue with the sizes from the knobs.
-func (c *Ctx) value() string { return c.newValue(c.Knobs.ValueMin, c.Knobs.ValueMax) }
+func (c *Ctx) value() string {
+	if size, ok := c.largeSize(); ok {
+		return c.newValue(size, size)
+	}
+	return c.newValue(c.Knobs.ValueMin, c.Knobs.ValueMax)
+}
 
 // unpaddedValue returns a unique value without padding.
 func (c *Ctx) unpaddedValue() string { return c.newValue(0 /* sizeMin */, 0 /* sizeMax */) }

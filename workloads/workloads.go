@@ -31,7 +31,7 @@ import (
 type Workload struct {
 	// Name is the value of -workload that selects the workload.
 	Name string
-	// Setup, if not nil, writes the initial data. One client runs it before the others start.
+	// Setup, if not nil, writes the initial data before the faults and Client start; see SetupClients.
 	// Failed writes are recorded and not retried.
 	Setup func(*Ctx)
 	// Client runs one client until Ctx.Stop returns true. The doc comment of this function is the
@@ -63,6 +63,17 @@ type Workload struct {
 	needs []capability
 	// isNative, if not nil, reports whether a client updates the workload's objects in one request.
 	isNative func(KV) bool
+}
+
+// SetupClients returns how many of a run's clients run Setup, concurrently.
+func (w Workload) SetupClients(k Knobs, clients int) int {
+	switch {
+	case w.Name == ManyKeys && k.WaveKeys > 0:
+		return clients
+	case w.Name == ManyKeys || w.Setup == nil:
+		return 0
+	}
+	return 1
 }
 
 // Busy returns the indexes, in key order, of the regions that clients use first, given k.Regions
@@ -98,7 +109,7 @@ func keyValueWorkloads() []Workload {
 			domain:         allDomains,
 			needs:          []capability{rangesCapability},
 		},
-		{Name: "churn", Client: churn, initialBuckets: churnBuckets},
+		{Name: ManyKeys, Setup: fillWaveKeys, Client: churn, initialBuckets: churnBuckets},
 		{
 			Name:           "batch",
 			Client:         batch,
@@ -118,6 +129,9 @@ func keyValueWorkloads() []Workload {
 		},
 	}
 }
+
+// ManyKeys is the name of the workload that uses thousands of keys.
+const ManyKeys = "churn"
 
 // watchWorkload is the name of the workload that watches keys.
 const watchWorkload = "watch"
@@ -271,13 +285,21 @@ type Knobs struct {
 	ValueMin int
 	// ValueMax is the maximum size. The default is 1000 for churn, and 0 otherwise.
 	ValueMax int
+	// LargeValueMax, if not 0, replaces those two sizes for keys and messages. The size of each value is
+	// then log-uniform up to this many bytes.
+	LargeValueMax int
+	// ValueLimit, if not 0, is the size in bytes that no padding may exceed.
+	ValueLimit int
+	// WaveKeys, if not 0, is the number of keys that churn fills before the faults, and then changes in
+	// waves.
+	WaveKeys int
 	// Readers is the number of read-only clients, which have the lowest IDs. A writer soon blocks
 	// on a partitioned leader, whereas a reader keeps querying that leader. In callers that replace
 	// 0 with a default, a negative value means no readers.
 	Readers int
 	// KeysMax is the maximum number of keys that one churn client creates. The default is 4000.
 	KeysMax int
-	// FinalWithin is the time limit of FinalReads. The default is 60 s.
+	// FinalWithin is how long FinalReads may go without a success. The default is 60 s.
 	FinalWithin time.Duration
 	// PageBytes is the size, in bytes of keys and values, at which a region may truncate a scan
 	// response. 0 means unknown, in which case scans are allowed to observe several states of one

@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"regexp"
@@ -35,7 +36,7 @@ type backend interface {
 	// fault f. The program must have exited.
 	settle(f world.DiskFault) (nemesis.LostWrites, error)
 	// awaitTrap sets a trap and returns where it has stopped the program, or "" if ctx ends first.
-	// The caller must then kill the program and call settle.
+	// Unless the trap only holds the program, the caller must then kill it and call settle.
 	awaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	// injectDiskFault sets the disk's fault, which outlives the program.
 	injectDiskFault(f world.DiskFault)
@@ -220,10 +221,13 @@ func (b *localBackend) cutPower(p program, acked func() time.Time) {
 	}
 	if b.disk != nil {
 		b.disk.CutPower()
+		if rand.IntN(2) == 0 {
+			b.disk.KeepPartOfAppends()
+		}
 	}
 }
 
-// awaitTrap supports only syncs, renames and creations, and ignores the trap's Interval.
+// awaitTrap ignores the trap's Interval.
 func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location string) {
 	// A file's name cannot contain a slash, so it can separate the words while they are quoted.
 	quoted := regexp.QuoteMeta(strings.Join(t.Words, "/"))
@@ -232,15 +236,15 @@ func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location 
 		Syncs:     t.Ops&simproc.Syncs != 0,
 		Renames:   t.Ops&simproc.Renames != 0,
 		Creations: t.Ops&simproc.Creations != 0,
+		Removals:  t.Ops&simproc.Removals != 0,
+		Changes:   t.Ops&(simproc.Writes|simproc.Truncations) != 0,
 		Name:      regexp.MustCompile("(?i)" + words),
 		Odds:      t.Odds,
 		CutsPower: t.CutsPower,
+		Hold:      t.Hold,
+		Skips:     func(location string) bool { return slices.Contains(t.Skip, simproc.PointOf(location)) },
 	}
-	call := b.disk.Await(ctx, trap)
-	if call == "" {
-		return ""
-	}
-	return "at the " + call
+	return b.disk.Await(ctx, trap)
 }
 
 // settle implements backend. It counts each lost page and directory change as a write, and logs the

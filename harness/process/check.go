@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -104,6 +105,9 @@ func (c *setupCheck) run() error {
 				if err := checkCalls(ctx, client, c.newKey()+"/2", c.warn); err != nil || n.ID > 1 {
 					return err
 				}
+				if err := c.checkLargeValue(ctx, client); err != nil {
+					return err
+				}
 				if err := c.checkMultiKeyCalls(ctx, client); err != nil {
 					return err
 				}
@@ -131,6 +135,24 @@ func (c *setupCheck) run() error {
 		return nil
 	}
 	return c.checkFault("killed", c.killStores)
+}
+
+// checkLargeValue tests the largest value that the runs will write. A refusal only makes them test less,
+// but a value that comes back cut short would later look like corruption.
+func (c *setupCheck) checkLargeValue(ctx context.Context, client Client) error {
+	const advice = "if the server or the client has a limit, declare it with the key value_bytes"
+	size := c.sys.ValueBytesMax()
+	key := c.newKey()
+	value := strings.Repeat("v", size)
+	err := withTimeout(commandTimeout, func(ctx context.Context) error { return client.Put(ctx, key, value) })
+	if err != nil {
+		c.warn("a value of %d bytes cannot be written; "+advice+": %v", size, err)
+		return nil
+	}
+	if _, err := awaitValue(ctx, client, key, workloads.Some(value)); err != nil {
+		return fmt.Errorf("a value of %d bytes: %w; "+advice, size, err)
+	}
+	return nil
 }
 
 // checkAdmin tests the calls that no workload makes.

@@ -209,11 +209,12 @@ func (c *command) searchesAllWorkloads(d *driver.Driver) bool {
 	return c.simulated && d.IsOpenEnded() && !c.traits.Check && !restricted
 }
 
-// onePerInterface removes all but the first of the workloads that need only workloads.KV. The result
-// still uses every operation that the user has taken the trouble to implement.
+// onePerInterface removes all but two of the workloads that need only workloads.KV: the first, which has
+// few keys, and the one with many. The result still uses every operation that the user has taken the
+// trouble to implement.
 func onePerInterface(names []string) []string {
 	keyValue := workloads.Select("all")
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		return name != names[0] && slices.Contains(keyValue, name)
+		return name != names[0] && name != workloads.ManyKeys && slices.Contains(keyValue, name)
 	})
 }

@@ -46,6 +46,8 @@ type exitCauses struct {
 	failedSync string
 	// diskFails is set if the current process has run on a disk that returns errors.
 	diskFails bool
+	// survived is set if such an error has actually occurred.
+	survived bool
 	// losses lists the faults that have taken data from the node, in order.
 	losses []Loss
 }
@@ -87,6 +89,7 @@ func (c *exitCauses) resetCauses() {
 	defer c.causesMu.Unlock()
 	c.orderlyExit = ""
 	c.diskFails = false
+	c.survived = false
 }
 
 // wipe deletes all data of the node. It must be called through whileStopped.
@@ -351,15 +354,17 @@ func isStoreRollout(f harness.Fault) bool {
 
 // restartAfterDiskErrors restarts a process that has survived errors of its disk, as an operator
 // would. Such a server may have shut down a part of itself, which a readiness probe need not
-// notice. touched reports whether the disk's fault has affected any call. m.mu must be held.
+// notice. While System.keepsSurvivors is set, the process keeps running instead, with whatever the errors
+// have left in its buffers. touched reports whether the disk's fault has affected any call. m.mu must be
+// held.
 func (m *machine) restartAfterDiskErrors(touched bool) {
 	m.causesMu.Lock()
-	restart := m.diskFails && touched && m.isRunningLocked()
+	m.survived = m.diskFails && (touched || m.survived) && m.isRunningLocked()
+	restart := m.survived && !m.sys.keepsSurvivors.Load()
 	if restart {
 		m.recordIncident(incident{Violation: checker.Violation{Check: "restart", At: m.log.now()}, cause: m.diskError})
-	} else {
-		m.diskFails = false
 	}
+	m.diskFails = m.survived
 	m.causesMu.Unlock()
 	if !restart {
 		return

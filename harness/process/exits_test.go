@@ -221,6 +221,21 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 	require.Equal(t, map[string]int{"restart (disk error)": 1}, incidents.Explained)
 }
 
+func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
+	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
+	m.backend = faultyBackend{m.backend}
+	require.NoError(t, m.start())
+	before := m.run
+	s.keepsSurvivors.Store(true)
+	m.injectDiskFault(world.DiskFault{NoDescriptors: true})
+	m.healDisk()
+	require.Same(t, before, m.run)
+
+	s.keepsSurvivors.Store(false)
+	m.healDisk()
+	require.NotSame(t, before, m.run, "it is restarted when the faults end")
+}
+
 // TestAssertions checks which records of the Antithesis SDK become incidents, and how often each
 // assertion counts as checked. Records without a file come from the SDK itself and are ignored.
 func TestAssertions(t *testing.T) {

@@ -1,10 +1,12 @@
 package process
 
 import (
+	"slices"
 	"time"
 
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -18,7 +20,8 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 	}
 	o := s.operations
 	o.prepare()
-	quiet := &quietSteps{run: run, checks: &quietChecks{operations: o}}
+	loads := append([]string{run.Config().Workload}, run.Config().Companions...)
+	quiet := &quietSteps{run: run, checks: &quietChecks{operations: o, loads: loads}}
 	return harness.Extension{
 		Steps:  append([]harness.StepKind{o.stepKind()}, quiet.kinds()...),
 		Checks: s.checks(run, quiet),
@@ -29,6 +32,11 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 
 // checks returns the checks that the adapter supports.
 func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.Check) {
+	restartSurvivors := func() error {
+		s.keepsSurvivors.Store(false) // the healing follows
+		return nil
+	}
+	all = append(all, harness.Check{At: harness.FaultsEnded, Run: restartSurvivors})
 	if s.resizer != nil {
 		all = append(all, s.resizer.check(run))
 	}
@@ -48,6 +56,11 @@ func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.C
 	if s.hasViews() {
 		compare := func() error { return run.Await("compare", quietTimeout, s.CompareReplicas) }
 		all = append(all, harness.Check{Name: "comparison of replicas", At: harness.KeysRead, Run: compare})
+	}
+	loads, _ := run.Config().Loads() // the harness has reported the error
+	if slices.ContainsFunc(loads, workloads.Workload.IsKeyValue) {
+		progress := func() error { return run.Await("progress", quietTimeout, s.checkProgress) }
+		all = append(all, harness.Check{Name: "calls through each node", At: harness.Quiescent, Run: progress})
 	}
 	return all
 }

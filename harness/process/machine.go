@@ -62,6 +62,8 @@ type machine struct {
 	lastExits atomic.Pointer[exitHistory]
 	// paused is set while a fault has stopped the node's processes.
 	paused atomic.Bool
+	// hasTrap is set while a fault waits for a trap of the backend.
+	hasTrap atomic.Bool
 	// served is set once the current or last process has been seen serving.
 	served atomic.Bool
 	// restarted is set once a second process is about to start.

@@ -89,7 +89,11 @@ func serve(mode, listen, path string) {
 	for old := json.NewDecoder(log); ; {
 		var r request
 		if old.Decode(&r) != nil {
-			break // EOF or a torn record
+			// A torn record must be removed, or it would hide all later ones.
+			if err := log.Truncate(old.InputOffset()); err != nil {
+				panic(err)
+			}
+			break
 		}
 		apply(data, r)
 	}
@@ -334,14 +338,14 @@ func runFaultEvidence(t *testing.T, mode, fault, duration string, wantCode int) 
 func TestTargetedCrashes(t *testing.T) {
 	t.Parallel()
 	for event, want := range map[string]string{
-		"sync":     "sync of log",
-		"rename":   "rename to snapshot",
-		"snapshot": "((creation|sync) of snapshot.tmp|rename to snapshot)",
+		"sync":     "before the sync of log",
+		"rename":   "(before|after) the rename to snapshot",
+		"snapshot": "(before|after) the (((creation|sync) of|write to) snapshot.tmp|rename to snapshot)",
 	} {
 		t.Run(event, func(t *testing.T) {
 			t.Parallel()
 			got := runFaultEvidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", driver.ExitOK)
-			require.Regexp(t, `^crashed \d+ times?, most recently n1 at the `+want+`$`, got)
+			require.Regexp(t, `^crashed \d+ times?, most recently n1 `+want+`$`, got)
 		})
 	}
 }

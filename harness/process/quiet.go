@@ -79,6 +79,8 @@ var errUnknownOutcome = errors.New("an operation has an unknown outcome")
 // if it could not be completed.
 type quietChecks struct {
 	*operations
+	// loads names the workloads of the run.
+	loads []string
 	// step is the step that the current check belongs to.
 	step *harness.StepRun
 	// rand makes the choices of that step.

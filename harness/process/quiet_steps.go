@@ -84,6 +84,20 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 			Unavailable: cmp.Or(operations, spare),
 			Run:         qs.runner(q.checkDegraded),
 		},
+		{
+			Name:        "every-call",
+			About:       "each kind of generated operation is sent through each node, and must be answered",
+			Uses:        operationFamilies,
+			Selective:   true,
+			Unavailable: operations,
+			Run:         qs.runner(q.checkEveryCall),
+		},
+		{
+			Name:        "client-rounds",
+			About:       "clients come and go, which must not make a server's goroutines or descriptors grow",
+			Unavailable: lacking(q.sys.cfg.simulation != nil, "simulated time"),
+			Run:         qs.runner(q.checkLeaks),
+		},
 	}
 	perRun := qs.perRun(kinds)
 	for i := range kinds {

@@ -95,9 +95,9 @@ func inMemoryConfig(quirk, families string) harness.Config {
 func TestRequestedFaultsSelectQuietSteps(t *testing.T) {
 	t.Parallel()
 	for families, want := range map[string][]string{
-		"none":           {"generated-calls", "quiet-calls"},
-		"restart":        {"generated-calls", "quiet-calls", "restart-all", "degraded-calls"},
-		"replace-member": {"generated-calls", "quiet-calls", "new-member"},
+		"none":           {"generated-calls", "quiet-calls", "every-call"},
+		"restart":        {"generated-calls", "quiet-calls", "every-call", "restart-all", "degraded-calls"},
+		"replace-member": {"generated-calls", "quiet-calls", "every-call", "new-member"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			run, err := harness.Prepare(inMemoryConfig("none", families))

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -26,6 +27,8 @@ import (
 type counterSystem struct {
 	// quirk names a bug, or an unusual behavior that is correct.
 	quirk string
+	// hung is set once a quiet call has had no answer.
+	hung atomic.Bool
 
 	mu sync.Mutex
 	// replicas holds the counter of each node.
@@ -101,7 +104,13 @@ func (c *counterSystem) Next(_ context.Context, turn Turn) (Operation, error) {
 	all := turn.Node.All
 	refused := workloads.NoEffect(errors.New("refused"))
 	if c.turns%2 == 0 {
-		return Operation{Name: "invalid", Do: func(context.Context) error {
+		return Operation{Name: "invalid", Do: func(ctx context.Context) error {
+			hangs := c.quirk == "leaves a call unanswered" || (c.quirk == "answers late once" && !c.hung.Load())
+			if hangs && turn.Node.ID == 2 && turn.Quiet {
+				c.hung.Store(true)
+				<-ctx.Done()
+				return ctx.Err()
+			}
 			if c.quirk == "applies rejected requests" || c.quirk == "applies an increment late" {
 				c.increment(all)
 			}

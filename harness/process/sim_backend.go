@@ -104,7 +104,11 @@ func (b *simulatedBackend) cutPower(p program, acked func() time.Time) {
 func (b *simulatedBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location string) {
 	fired := make(chan string, 2) // the trap that this one replaces may trigger too
 	b.mu.Lock()
-	b.traps[b.node.ID] = fired
+	if t.Hold > 0 {
+		b.holds[b.node.ID] = fired
+	} else {
+		b.traps[b.node.ID] = fired
+	}
 	b.mu.Unlock()
 	_, _ = b.call(request{Do: doTrap, Node: b.node.ID, Trap: t}) // cannot fail
 	select {
@@ -116,6 +120,21 @@ func (b *simulatedBackend) awaitTrap(ctx context.Context, t simproc.Trap) (locat
 		}
 	}
 	return strings.Replace(location, b.node.Dir+"/", "", 1)
+}
+
+// usage returns the resources that the process of a node uses.
+func (s *simulation) usage(ctx context.Context, n *Node) (simproc.Usage, error) {
+	reported := make(chan simproc.Usage, 1)
+	s.mu.Lock()
+	s.usages[n.ID] = reported
+	s.mu.Unlock()
+	_, _ = s.call(request{Do: doUsage, Node: n.ID}) // cannot fail
+	select {
+	case u := <-reported:
+		return u, nil
+	case <-ctx.Done():
+		return simproc.Usage{}, fmt.Errorf("%s is not running", n.Name)
+	}
 }
 
 // settle implements backend. The host has already reverted the writes in cutPower.

@@ -114,6 +114,10 @@ type simulation struct {
 	// traps holds, by node, the channel that receives the location at which its trap triggers. A
 	// trap triggers at most once.
 	traps map[int]chan string
+	// holds is like traps, for the traps that only hold a goroutine.
+	holds map[int]chan string
+	// usages holds, by node, the channel that awaits the next report of its usage.
+	usages map[int]chan simproc.Usage
 	// onPause receives the notifications of pauses. It must not block.
 	onPause func(node int, p nemesis.GoroutinePause)
 }
@@ -132,6 +136,8 @@ func joinSimulation() (*simulation, error) {
 		waiting: map[uint64]chan response{},
 		running: map[int]*simulatedProgram{},
 		traps:   map[int]chan string{},
+		holds:   map[int]chan string{},
+		usages:  map[int]chan simproc.Usage{},
 	}
 	go s.receive()
 	return s, nil
@@ -161,6 +167,14 @@ func (s *simulation) receive() {
 		if location, ok := strings.CutPrefix(r.Ended, simproc.TrapStatus); ok {
 			s.traps[r.Node] <- location
 		}
+		if r.Held != "" && s.holds[r.Node] != nil {
+			s.holds[r.Node] <- r.Held
+			delete(s.holds, r.Node)
+		}
+		if r.Usage != nil && s.usages[r.Node] != nil {
+			s.usages[r.Node] <- *r.Usage
+			delete(s.usages, r.Node)
+		}
 		s.mu.Unlock()
 
 		// A write of output may block, so it happens without the lock.
@@ -169,7 +183,7 @@ func (s *simulation) receive() {
 			waiter <- r
 		case r.Paused != nil:
 			onPause(r.Node, *r.Paused)
-		case p != nil:
+		case p != nil && r.Held == "" && r.Usage == nil:
 			_, _ = p.output.Write(r.Output)
 			if r.Ended != "" {
 				_ = p.output.Close()

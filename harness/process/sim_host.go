@@ -166,6 +166,8 @@ func (h *simulationHost) doOnNode(r request, resp *response) error {
 			Output:           outputForwarder{host: h, node: r.Node},
 			ReportsAllDelays: h.observes && r.Stdio == "",
 			OnDelay:          func(d simproc.Delay) { h.noteDelay(r.Node, d) },
+			OnHold:           func(location string) { h.send(response{Node: r.Node, Held: location}) },
+			OnUsage:          func(u simproc.Usage) { h.send(response{Node: r.Node, Usage: &u}) },
 			OnExit: func(status string) {
 				h.dump = cmp.Or(h.dump, n.HangDump())
 				h.noteExit(r.Path, status)
@@ -177,6 +179,8 @@ func (h *simulationHost) doOnNode(r request, resp *response) error {
 		resp.LostFiles = n.TakeLostFiles()
 	case doTrap:
 		n.SetTrap(r.Trap)
+	case doUsage:
+		n.RequestUsage()
 	case doAddPause:
 		h.addPause(r.Node, r.Pause)
 	case doDisk:

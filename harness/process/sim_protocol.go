@@ -119,6 +119,8 @@ const (
 	doHealDisk = "heal-disk"
 	// doTrap sets Trap on Node.
 	doTrap = "trap"
+	// doUsage requests the resources that the process of Node uses. They arrive as a notification.
+	doUsage = "usage"
 	// doAddPause adds Pause to Node. Each of its occurrences arrives as a notification.
 	doAddPause = "add-pause"
 	// doRemovePause removes Pause from all nodes.
@@ -138,7 +140,7 @@ const (
 )
 
 // response is the response to the request with the same ID. Without an ID, it is a notification of
-// a node's output, pause or exit.
+// an event of a node, such as its output or its exit.
 type response struct {
 	// ID is that of the request, or 0 in a notification.
 	ID uint64 `json:",omitempty"`
@@ -160,6 +162,10 @@ type response struct {
 	Output []byte `json:",omitempty"`
 	// Paused is set in the notification that a goroutine has begun a pause.
 	Paused *nemesis.GoroutinePause `json:",omitempty"`
+	// Held is the location in the notification that a trap holds a goroutine.
+	Held string `json:",omitempty"`
+	// Usage is set in the notification that follows doUsage.
+	Usage *simproc.Usage `json:",omitempty"`
 	// Ended is the exit status in the last notification of a process.
 	Ended string `json:",omitempty"`
 }

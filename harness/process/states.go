@@ -20,6 +20,7 @@ import (
 //   - The store logs a message that mentions a topic. A milestone usually marks the end of an
 //     activity, when it is too late to interrupt it. The first word of its name is therefore a topic:
 //     "compaction finished" yields the state mentions-compaction, which "compacting index" reaches.
+//   - The store performs a file operation that it seldom does; see stateRareFileOp.
 const (
 	stateStart        = "start"
 	stateOperation    = "operation"
@@ -131,6 +132,12 @@ func (s *states) Triggers() []nemesis.TriggerState {
 	for _, name := range commands {
 		all = append(all, nemesis.TriggerState{State: commandPrefix + name, By: commandCause(name)})
 	}
+	if s.sys.cfg.disks {
+		all = append(all, nemesis.TriggerState{State: stateRareFileOp})
+		for _, name := range commands {
+			all = append(all, nemesis.TriggerState{State: stateRareFileOp, By: commandCause(name)})
+		}
+	}
 	for _, l := range s.logged {
 		// The isolation of a store leads to an election, or to catching up. A command probably causes
 		// the states that are named after it.
@@ -170,7 +177,28 @@ func (s *states) Await(c nemesis.Condition, _ uint64, then func(world.Proc, neme
 	notify := func(seen nemesis.Match) {
 		s.sys.spawn(func(p world.Proc) { then(p, seen) })
 	}
-	return s.watch(&stateWaiter{state: c.State, notify: notify}), nil
+	stopWaiting := s.watch(&stateWaiter{state: c.State, notify: notify})
+	if c.State != stateRareFileOp {
+		return stopWaiting, nil
+	}
+	removeTraps := s.watchFileOps()
+	return func() {
+		stopWaiting()
+		removeTraps()
+	}, nil
+}
+
+// notify ends the waits for exactly one state, which a node has reached.
+func (s *states) notify(m *machine, state string, seen nemesis.Match) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waiters = slices.DeleteFunc(s.waiters, func(w *stateWaiter) bool {
+		matches := w.state == state && (w.node == nil || w.node == m)
+		if matches {
+			w.notify(seen)
+		}
+		return matches
+	})
 }
 
 // watch begins a wait, and returns a function that cancels it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -79,6 +80,9 @@ type System struct {
 	lastAck atomic.Int64
 	// powerLost is set once any node has lost power in this run.
 	powerLost atomic.Bool
+	// keepsSurvivors postpones the restart of a process that has survived errors of its disk. In half of
+	// the runs, it is set until the faults end.
+	keepsSurvivors atomic.Bool
 	// crashes repeats the crashes that wait for an event.
 	crashes *targetedCrashes
 	// points arms the failpoints that are compiled into the server.
@@ -147,6 +151,7 @@ func New(cfg Config) *System {
 var _ interface {
 	harness.System
 	harness.Ready
+	harness.Sized
 	harness.Stopper
 	harness.Supervised
 	harness.Aborter
@@ -156,6 +161,9 @@ var _ interface {
 	harness.Reporter
 	nemesis.Target
 } = (*System)(nil)
+
+// survivorsStream separates the choice of System.keepsSurvivors from others of the same seed.
+const survivorsStream = 0x737572
 
 // Start implements harness.System. It starts all nodes.
 func (s *System) Start(testbed *harness.Testbed) error {
@@ -182,6 +190,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.settings = s.cfg.Settings.choose(testbed.Seed, testbed.Workload.Name)
 	s.ready.Store(false)
 	s.powerLost.Store(false)
+	s.keepsSurvivors.Store(rand.New(rand.NewPCG(testbed.Seed, survivorsStream)).IntN(2) == 0)
 	s.outDir = testbed.Out
 	s.startTimeout = cmp.Or(testbed.StartTimeout, harness.DefaultStartTimeout)
 	s.recoveryLimit = cmp.Or(testbed.RecoveryTimeout, harness.RecoveryTimeout)

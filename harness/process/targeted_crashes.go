@@ -26,6 +26,8 @@ import (
 type targetedCrashes struct {
 	sys *System
 	repeater
+	// points counts where the traps of the run have triggered.
+	points trapPoints
 }
 
 // repeater repeats faults in the background and counts them.
@@ -148,8 +150,11 @@ func (c *targetedCrashes) awaitEvent(
 	trap := traps[trigger]
 	trap.CutsPower = powerLoss
 	serving := trigger == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
+	group := servingCrashes
 	if serving {
 		c.awaitServing(ctx, m)
+	} else if !m.served.Load() {
+		group = recoveryCrashes
 	}
 
 	admin, hasAdmin := As[Maintenance](c.sys.cfg.Adapter)
@@ -163,6 +168,10 @@ func (c *targetedCrashes) awaitEvent(
 		defer stop()
 	}
 
+	if trigger == nemesis.OnFileOp && rand.IntN(2) == 0 {
+		trap.Odds = 2 // so that a short recovery is not always interrupted at its first operation
+		return m.awaitNewPoint(ctx, trap, group)
+	}
 	switch {
 	case c.sys.cfg.simulation != nil:
 		trap.Odds = trapOdds
@@ -181,11 +190,7 @@ func (c *targetedCrashes) awaitEvent(
 		}
 		Sleep(ctx, logUniform(trapDelayMin, trapDelayMax))
 	}
-
-	if ctx.Err() != nil {
-		return ""
-	}
-	return m.backend.awaitTrap(ctx, trap)
+	return m.awaitTrap(ctx, trap, group)
 }
 
 // awaitServing waits until the node serves or ctx ends.
@@ -224,7 +229,7 @@ func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, tra
 	defer stop()
 
 	trap.Odds = 2 << rand.IntN(commandOddsBits)
-	location = m.backend.awaitTrap(ctx, trap)
+	location = m.awaitNewPoint(ctx, trap, servingCrashes)
 	if location != "" {
 		location += " during " + name
 	}

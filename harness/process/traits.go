@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"regexp"
 	"time"
 
@@ -38,6 +39,10 @@ type Traits struct {
 	// leader. Fault durations and intervals are scaled to match. 0 selects 2 s.
 	ElectionMax time.Duration
 
+	// ValueBytesMax is the size of the largest value that the system accepts, from ValueBytesMin to
+	// ValueBytesLimit. 0 selects DefaultValueBytesMax.
+	ValueBytesMax int
+
 	// Reads lists the read modes of a system that has several. Settings.Read holds the selected
 	// mode, or "" for the default.
 	Reads []Read
@@ -71,6 +76,22 @@ type Traits struct {
 	SharesCluster bool
 	// NoSettings is set if the adapter is a Tuner, but has no settings. The help then omits -set.
 	NoSettings bool
+}
+
+// Bounds on the size of values, in bytes.
+const (
+	// ValueBytesMin leaves room for the tag that makes a value unique.
+	ValueBytesMin = 16
+	// ValueBytesLimit keeps a response with several values within what the stock clients read.
+	ValueBytesLimit = 1 << 20
+	// DefaultValueBytesMax spans several pages, but lets the two values of a compare-and-swap fit into a
+	// buffer of 64 KiB.
+	DefaultValueBytesMax = 30_000
+)
+
+// ValueBytesMax implements harness.Sized.
+func (s *System) ValueBytesMax() int {
+	return cmp.Or(TraitsOf(s.cfg.Adapter).ValueBytesMax, DefaultValueBytesMax)
 }
 
 // Read is a read mode.

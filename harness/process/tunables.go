@@ -191,6 +191,7 @@ func (s *System) AddToSummary(sum *harness.Summary) {
 	sum.Reached = s.points.countReached()
 	s.rollout.addReached(sum.Reached)
 	s.operations.addReached(sum.Reached)
+	s.crashes.points.addReached(sum.Reached)
 	milestones := TraitsOf(s.cfg.Adapter).Milestones
 	if len(milestones) == 0 {
 		return

@@ -98,7 +98,13 @@ func runPowerLossCase(t *testing.T, program string, seed uint64, c *disktest.Cas
 	t.Helper()
 	n := newNode(t, seed)
 	n.SetDisk(world.DiskFault{Fails: c.SyncFails})
-	runScripts(t, n, program, c.Scripts)
+	scripts := c.Scripts
+	if last := len(scripts) - 1; c.Fault.CausesErrors() {
+		runScripts(t, n, program, scripts[:last])
+		n.SetDisk(c.Fault)
+		scripts = scripts[last:]
+	}
+	runScripts(t, n, program, scripts)
 	before, err := disktest.Describe(n.Dir())
 	require.NoError(t, err)
 	lost := n.CutPower()

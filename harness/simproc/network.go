@@ -88,22 +88,27 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 // PacketCounts returns the cumulative effects of link faults.
 func (w *World) PacketCounts() world.LinkEffects { return w.counts }
 
-// send routes a packet from a process. The packet keeps b. The reports of a power loss and of a
-// trap are addressed to the world, and only update the node.
+// send routes a packet from a process. The packet keeps b. The reports of the process itself,
+// such as that of a power loss, are addressed to the world, and only update the node.
 func (w *World) send(from *Node, b []byte) {
 	ip := [4]byte(b[offsetIP:])
 	at := int64(binary.LittleEndian.Uint64(b[offsetTime:]))
-	if b[offsetKind] == kindLost {
-		from.lost = int(binary.LittleEndian.Uint64(b[headerSize:]))
-		from.lostPaths = string(b[headerSize+8:])
+	switch data := b[headerSize:]; b[offsetKind] {
+	case kindLost:
+		from.lost = int(binary.LittleEndian.Uint64(data))
+		from.lostPaths = string(data[8:])
 		return
-	}
-	if b[offsetKind] == kindAffected {
+	case kindAffected:
 		from.affectedCalls++
 		return
-	}
-	if b[offsetKind] == kindTrapped {
-		from.trapped = string(b[headerSize:])
+	case kindTrapped:
+		from.trapped = string(data)
+		return
+	case kindHeld:
+		from.noteHold(string(data))
+		return
+	case kindUsage:
+		from.noteUsage(data)
 		return
 	}
 

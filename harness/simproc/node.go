@@ -102,6 +102,11 @@ type Command struct {
 	// ReportsAllDelays makes OnDelay receive the random pauses and the file operations too. That slows
 	// the process down, but does not change what it does.
 	ReportsAllDelays bool
+	// OnHold, if not nil, is called when a trap begins to hold a goroutine. location is a phrase such as
+	// "after the creation of /dir/backup".
+	OnHold func(location string)
+	// OnUsage, if not nil, receives the response to Node.RequestUsage.
+	OnUsage func(Usage)
 }
 
 // hostIP is the address at which a process reaches the simulation itself.
@@ -411,7 +416,8 @@ func (n *Node) Resume() {
 
 // diskFlags encodes the boolean faults of the node's disk for the simulated runtime.
 func (n *Node) diskFlags() (all byte) {
-	for i, active := range []bool{n.disk.Stalls, n.disk.Fails, n.disk.OutOfSpace(), n.disk.Unreadable} {
+	d := n.disk
+	for i, active := range []bool{d.Stalls, d.Fails, d.OutOfSpace(), d.Unreadable, d.NoDescriptors} {
 		if active {
 			all |= 1 << i
 		}

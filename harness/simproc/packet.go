@@ -38,6 +38,8 @@ const (
 	kindPauses   = 'G' // data: see Node.SetPauses
 	kindAffected = 'E' // the disk's fault has delayed or failed a call
 	kindTrapped  = 'Y' // the trap has triggered; data: a description
+	kindHeld     = 'H' // the trap holds a goroutine; data: a description
+	kindUsage    = 'N' // a request for a Usage, or its response; see Node.noteUsage
 )
 
 // packet is an encoded packet on its way through the network.

@@ -2,7 +2,10 @@ package simproc
 
 import (
 	"encoding/binary"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -40,6 +43,24 @@ type Trap struct {
 	Interval time.Duration
 	// CutsPower makes the crash a power loss, as in CutPower. Otherwise it is like Kill.
 	CutsPower bool
+	// Hold, if not 0, replaces the crash. The goroutine then waits for that time after the operation,
+	// while the others run, and Command.OnHold is called.
+	Hold time.Duration
+	// Skip lists results of PointOf at which the trap does not trigger.
+	Skip []string
+}
+
+// numberPattern matches a decimal or hexadecimal number in the name of a file.
+var numberPattern = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f]*`)
+
+// PointOf returns what a location of a trap has in common with others of its kind: the side, the operation
+// and the kind of file. For "before the sync of /data/wal/0017.log", that is "before the sync of *.log".
+func PointOf(location string) string {
+	const wordsBeforePath = 4
+	words := strings.SplitN(location, " ", wordsBeforePath+1)
+	file := &words[len(words)-1]
+	*file = numberPattern.ReplaceAllString(filepath.Base(*file), "*")
+	return strings.Join(words, " ")
 }
 
 // TrapStatus is the prefix of the exit status of a process that a trap has crashed. The rest is a
@@ -53,15 +74,17 @@ func (n *Node) SetTrap(t Trap) {
 	if n.run == nil {
 		return
 	}
-	// The data is: [1] operations [1] cuts power [8] odds [8] interval in ns, and then the words,
-	// each followed by a zero byte.
+	// The data is: [1] operations [1] cuts power [8] odds [8] interval in ns [8] hold in ns [8] number
+	// of skipped points. The points and the words follow, each with a zero byte.
 	data := []byte{byte(t.Ops), 0}
 	if t.CutsPower {
 		data[1] = 1
 	}
 	data = binary.LittleEndian.AppendUint64(data, max(t.Odds, 1))
 	data = binary.LittleEndian.AppendUint64(data, uint64(t.Interval))
-	for _, word := range t.Words {
+	data = binary.LittleEndian.AppendUint64(data, uint64(t.Hold))
+	data = binary.LittleEndian.AppendUint64(data, uint64(len(t.Skip)))
+	for _, word := range slices.Concat(t.Skip, t.Words) {
 		data = append(data, word...)
 		data = append(data, 0)
 	}
@@ -75,6 +98,16 @@ func (n *Node) SetTrap(t Trap) {
 		}
 	}
 	n.inbox = slices.Insert(n.inbox, at, newPacket(kindTrap, 0, n.ip, data...))
+}
+
+// noteHold handles the report of a trap that holds a goroutine.
+func (n *Node) noteHold(location string) {
+	if n.trap.Hold > 0 { // otherwise another trap has replaced it meanwhile
+		n.trap = Trap{}
+	}
+	if n.command.OnHold != nil {
+		n.command.OnHold(location)
+	}
 }
 
 // stopIfTrapped ends a process whose trap has triggered in this turn.

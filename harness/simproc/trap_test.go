@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/internal/disk/disktest"
+	"ordeal/world"
 )
 
 // checkTraps checks that a trap crashes a process exactly where it reports, and hits rare
@@ -38,6 +39,12 @@ func checkTraps(t *testing.T, program string) {
 			want: []string{"after the creation of Snap1: Snap1= f=new", "before the creation of Snap1: f=new"},
 		},
 		{
+			trap: Trap{Ops: Creations | Renames, Skip: []string{
+				"before the creation of Snap*", "after the creation of Snap*", "before the rename to g",
+			}},
+			want: []string{"after the rename to g: Snap1= g=new"},
+		},
+		{
 			trap: Trap{Ops: Writes, CutsPower: true},
 			want: []string{"after the write to f: f=new", "after the write to f: f=old",
 				"before the write to f: f=", "before the write to f: f=old"},
@@ -58,6 +65,29 @@ func checkTraps(t *testing.T, program string) {
 		}
 	}
 	require.InDelta(t, 10, rare, 8)
+	checkHold(t, program)
+}
+
+// checkHold checks that a fault which follows a hold meets the next operation.
+func checkHold(t *testing.T, program string) {
+	t.Helper()
+	n := newNode(t, 1)
+	held := ""
+	require.NoError(t, n.Start(Command{Path: program, Args: []string{"replace"}, OnHold: func(at string) { held = at }}))
+	n.SetTrap(Trap{Ops: Truncations, Hold: time.Second})
+	_, err := n.w.RunWhile(func() bool { return held == "" }, time.Minute)
+	require.NoError(t, err)
+	require.Equal(t, "after the truncation of f", PointOf(held))
+
+	n.SetDisk(world.DiskFault{Full: true})
+	require.NoError(t, n.w.Run(2*time.Second))
+	require.EqualValues(t, 1, n.TakeAffectedCalls())
+}
+
+func TestPointOf(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "before the sync of *-*.wal", PointOf("before the sync of /my data/wal/0000-00af.wal"))
+	require.Equal(t, "after the rename to db", PointOf("after the rename to snap/db"))
 }
 
 // runTrap sets a trap in a running process, and returns where it triggered and the files that are

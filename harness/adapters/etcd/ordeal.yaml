@@ -2,6 +2,8 @@
 build: {module: go.etcd.io/etcd/server/v3@v3.7.4}
 bin: etcd
 shared: true
+# A compare-and-swap must fit into the smallest request_bytes.
+value_bytes: 12000
 start: >
   $BIN --name $NAME --data-dir $DIR/data
   --listen-client-urls http://$HOST:2379 --advertise-client-urls http://$ADDR:2379

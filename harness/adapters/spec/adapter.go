@@ -75,6 +75,7 @@ func (a *Adapter) findTraits() process.Traits {
 		SharesCluster: a.file.Shared,
 		JoinDelay:     a.joinDelay(),
 		ElectionMax:   a.file.Election,
+		ValueBytesMax: a.file.ValueBytes,
 		Reads:         a.readModes(),
 		Tolerances:    a.tolerances(),
 		Rollbacks:     a.file.Rollback,

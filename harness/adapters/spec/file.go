@@ -79,6 +79,13 @@ type file struct {
 	// Default: 2s
 	// Example: 5s
 	Election time.Duration `yaml:"election"`
+	// ValueBytes is the size of the largest value that the server and its client accept, from 16 to
+	// 1048576. Each seed chooses how large its values are, up to this limit. A request may carry two such
+	// values.
+	//
+	// Default: 30000
+	// Example: 1000
+	ValueBytes int `yaml:"value_bytes"`
 	// Bootstrap specifies which nodes form the cluster at first. With `all`, every node is a member
 	// from its first start. With `first`, n1 founds the cluster alone, and the others join it. They
 	// then need an operation with the role `add`, or `$JOINS` in `start`.
@@ -213,6 +220,10 @@ func (f *file) checkTopLevel(root *yaml.Node, m *mistakes) {
 	}
 	if hasKey(root, "start_timeout") {
 		m.require(f.StartTimeout >= time.Second, child(root, "start_timeout"), "start_timeout: want 1s or more")
+	}
+	if hasKey(root, "value_bytes") {
+		m.require(f.ValueBytes >= process.ValueBytesMin && f.ValueBytes <= process.ValueBytesLimit,
+			child(root, "value_bytes"), "value_bytes: want %d to %d", process.ValueBytesMin, process.ValueBytesLimit)
 	}
 	if f.JoinDelay != nil {
 		m.require(*f.JoinDelay >= 0 && *f.JoinDelay <= time.Minute, child(root, "join_delay"),

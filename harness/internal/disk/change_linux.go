@@ -59,6 +59,14 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		return emulated(unix.EIO)
 	}
 
+	kind := trapWrite
+	if c.nr == unix.SYS_FTRUNCATE {
+		kind = trapTruncation
+	}
+	if s.fireTrapOnDescriptor(c, fd, kind) {
+		return verdict{kind: actionHang}
+	}
+
 	link := fdFile(c.tid, fd)
 	switch c.nr {
 	case unix.SYS_FTRUNCATE:
@@ -76,9 +84,12 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		return passThrough // the kernel will reject it
 	}
 	f := d.track(&st, link, e)
-	if d.fault.OutOfSpace() && needsSpace(&st, f, e) {
-		d.affectedCalls++
-		return emulated(unix.ENOSPC)
+	if d.fault.OutOfSpace() {
+		if end := allocatedEnd(&st, f, e.at); end < e.end {
+			d.affectedCalls++
+			e.end = end
+			return s.writePart(c, &st, f, e)
+		}
 	}
 	if e.durable {
 		d.beginDurableWrite(c.tid, durableWrite{extent: e, id: inodeOf(&st), fd: fd})
@@ -178,22 +189,6 @@ func newExtent(st *unix.Stat_t, at, length int64, flags int, callFlags uint32) (
 	}
 	durable := flags&(unix.O_SYNC|unix.O_DSYNC) != 0 || callFlags&(unix.RWF_SYNC|unix.RWF_DSYNC) != 0
 	return extent{at: at, end: at + length, durable: durable}, at >= 0 && length >= 0
-}
-
-// statBlockSize is the unit of Stat_t.Blocks in bytes, regardless of the file system.
-const statBlockSize = 512
-
-// needsSpace reports whether a write must allocate new blocks.
-func needsSpace(st *unix.Stat_t, f *file, e extent) bool {
-	if e.end > st.Size {
-		return true
-	}
-	// Within its size, only a sparse file needs new blocks, where the write reaches a hole.
-	if st.Blocks*statBlockSize >= st.Size || f == nil {
-		return false
-	}
-	hole, err := unix.Seek(int(f.f.Fd()), e.at, unix.SEEK_HOLE)
-	return err == nil && hole < e.end
 }
 
 // resize sets the size of a file on behalf of the process, and reports whether it has done so.

@@ -117,12 +117,8 @@ func (s *supervisor) handleSync(c *call, fd uint32) verdict {
 	if isRegular(&st) && !s.fds.intercepts(fd) {
 		s.untrackCallerFD(c, fd) // if it is writable, it may have arrived over a socket
 	}
-	if s.d.trap != nil && !s.d.poweredOff {
-		if path, err := os.Readlink(fdFile(c.tid, fd)); err == nil {
-			if fired := s.d.fireTrap(trapSync, path); fired {
-				return verdict{kind: actionHang}
-			}
-		}
+	if s.fireTrapOnDescriptor(c, fd, trapSync) {
+		return verdict{kind: actionHang}
 	}
 	return s.hangIfPoweredOff(verdict{kind: actionSync, sync: inodeOf(&st)})
 }

@@ -1,21 +1,33 @@
 package disk
 
-import "regexp"
+import (
+	"regexp"
+	"time"
+)
 
 // Trap selects the system calls at which a process is stopped. See Disk.Await.
 type Trap struct {
 	// Syncs selects syncs, which are stopped before they have any effect.
 	Syncs bool
-	// Renames selects renames, which are stopped after they are durable.
+	// Renames selects renames, which are stopped before they have any effect, or once they are durable.
 	Renames bool
-	// Creations selects the creation of files, which is stopped after it is durable.
+	// Creations selects the creation of files, which is stopped as a rename is.
 	Creations bool
+	// Removals selects the removal of files and directories, which is stopped before it has any effect.
+	Removals bool
+	// Changes selects writes and changes of a file's size, which are stopped before they have any effect.
+	// Only a few writes trigger the trap, because they would hide all other calls.
+	Changes bool
 	// Name, if not nil, must match the file's base name.
 	Name *regexp.Regexp
 	// Odds, if greater than 1, lets only one in this many matching calls trigger the trap.
 	Odds uint64
 	// CutsPower cuts the power when the trap triggers.
 	CutsPower bool
+	// Hold, if not 0, lets the call succeed, but delays the next intercepted calls for that time.
+	Hold time.Duration
+	// Skips, if not nil, reports whether to pass over a call. It receives the result that Await would have.
+	Skips func(location string) bool
 }
 
 // Loss describes the changes that a power loss reverted.

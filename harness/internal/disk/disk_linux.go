@@ -34,6 +34,10 @@ type Disk struct {
 	affectedCalls uint64
 	// trap is nil unless Await is waiting.
 	trap *activeTrap
+	// heldUntil is the end of the latest Trap.Hold.
+	heldUntil time.Time
+	// tears is set from KeepPartOfAppends until Settle.
+	tears bool
 	// poweredOff is set from a power cut until Settle.
 	poweredOff bool
 	// changed is broadcast when the power state or the fault changes, or processes exit.
@@ -137,6 +141,14 @@ func (d *Disk) cutPower() {
 	d.changed.Broadcast()
 }
 
+// KeepPartOfAppends makes the next power loss lose less than it could. A file that has grown since its last
+// sync then keeps its new content up to a random page boundary, which usually tears a record.
+func (d *Disk) KeepPartOfAppends() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.tears = true
+}
+
 // Settle reverts the changes that were unsynced when the power was cut. All processes must have
 // been killed. It does nothing if the power was not cut, because a process kill alone loses no
 // data.
@@ -148,6 +160,10 @@ func (d *Disk) Settle() (Loss, error) {
 	}
 	if err := d.awaitExit(); err != nil {
 		return Loss{}, err
+	}
+	if d.tears {
+		d.tears = false
+		d.undo.writeBackPart()
 	}
 	l, err := d.undo.revert()
 	for i, path := range l.Files {

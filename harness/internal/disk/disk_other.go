@@ -38,6 +38,9 @@ func (*Disk) Holds() time.Time { return time.Time{} }
 // CutPower does nothing on this platform.
 func (*Disk) CutPower() {}
 
+// KeepPartOfAppends does nothing on this platform.
+func (*Disk) KeepPartOfAppends() {}
+
 // Settle is unsupported on this platform.
 func (*Disk) Settle() (Loss, error) { return Loss{}, errOther }
 

@@ -7,7 +7,7 @@
 // down.
 //
 // After a power loss, the files are as ext4 would leave them if it wrote nothing earlier than
-// required; see undoLog. Syncs do not reach the real disk and are instantaneous unless a fault
+// required; see undoLog. [Disk.KeepPartOfAppends] selects another outcome. Syncs do not reach the real disk and are instantaneous unless a fault
 // delays them. Slow syncs expose more bugs.
 //
 // No system call is refused unless a fault requires it. If the package cannot follow a change, it

@@ -64,7 +64,8 @@ func newExt4(t *testing.T) *ext4 {
 		return nil
 	}
 	e := &ext4{t: t, dir: t.TempDir(), image: filepath.Join(t.TempDir(), "image")}
-	out, err := exec.Command("mkfs.ext4", "-q", "-E", "lazy_itable_init=1,nodiscard", e.image, "32M").CombinedOutput()
+	out, err := exec.Command("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=1,nodiscard", e.image, "32M").
+		CombinedOutput()
 	require.NoError(t, err, string(out))
 	if err := e.mount(); err != nil {
 		t.Skip("cannot mount a loop device: ", err)
@@ -91,6 +92,28 @@ func (e *ext4) wipe() {
 		require.NoError(e.t, os.RemoveAll(filepath.Join(e.dir, entry.Name())))
 	}
 	e.onRoot(unix.Syncfs)
+}
+
+// fillerName is the name of the directory with which fill takes all space.
+const fillerName = "filler"
+
+// fill takes all free blocks. A large file may fail to get the last ones, so it continues until a new file
+// gets none.
+func (e *ext4) fill() {
+	dir := filepath.Join(e.dir, fillerName)
+	require.NoError(e.t, os.Mkdir(dir, 0o700))
+	for grew := true; grew; {
+		f, err := os.CreateTemp(dir, "")
+		require.NoError(e.t, err)
+		for grew = false; ; grew = true {
+			if _, err = f.Write(make([]byte, pageSize)); err != nil {
+				break
+			}
+		}
+		require.ErrorIs(e.t, err, unix.ENOSPC)
+		require.NoError(e.t, f.Close())
+		e.onRoot(unix.Syncfs)
+	}
 }
 
 // start starts a test program on the file system.
@@ -128,12 +151,19 @@ func TestCasesMatchExt4(t *testing.T) {
 		return
 	}
 	for _, c := range disktest.Cases() {
-		if c.SyncFails || c.Name == "sync" {
-			// a loop device does not fail on demand, and sync would flush the whole machine
+		if c.SyncFails || c.Fault.NoDescriptors || c.Name == "sync" {
+			// A loop device does not fail on demand, descriptors do not depend on the file system, and sync
+			// would flush the whole machine.
 			continue
 		}
 		e.wipe()
-		e.losePower(runScripts(c.Scripts, func(script string) *process { return e.start("script", script) }))
+		e.losePower(runScripts(c.Scripts, func(script string) *process {
+			if c.Fault.Full && script == c.Scripts[len(c.Scripts)-1] {
+				e.fill()
+			}
+			return e.start("script", script)
+		}))
+		require.NoError(t, os.RemoveAll(filepath.Join(e.dir, fillerName)))
 		if left := describe(t, e.dir); !slices.Contains(c.Ext4, left) {
 			assert.Equal(t, c.Outcomes[0], left, c.Name)
 		}
@@ -144,5 +174,22 @@ func TestCasesMatchExt4(t *testing.T) {
 		p.awaitLine("done")
 		e.losePower(p)
 		assert.Equal(t, l.left, readFiles(t, e.dir), l.name)
+	}
+}
+
+// TestExt4TearsAppends shows that one write can survive in part. The script only decides the moments at
+// which the kernel writes pages back and commits its journal, as it may do by itself at any time.
+func TestExt4TearsAppends(t *testing.T) {
+	t.Parallel()
+	e := newExt4(t)
+	if e == nil {
+		return
+	}
+	for writtenBack, want := range map[string]string{"4096": "f=olda{4093} other=", "8192": "f=olda{8189} other="} {
+		e.wipe()
+		p := e.start("script", "create f old; write f a{8192}; sync_file_range f "+writtenBack+"; create other")
+		p.awaitLine("done")
+		e.losePower(p)
+		assert.Equal(t, want, describe(t, e.dir))
 	}
 }

@@ -138,6 +138,9 @@ func TestSharedCases(t *testing.T) {
 			d, dir := newDisk(t)
 			d.Inject(world.DiskFault{Fails: c.SyncFails})
 			runScripts(c.Scripts, func(script string) *process {
+				if c.Fault.CausesErrors() && script == c.Scripts[len(c.Scripts)-1] {
+					d.Inject(c.Fault)
+				}
 				return startOnDisk(t, d, "script", script)
 			}).losePower()
 			require.Equal(t, c.Outcomes[0], describe(t, dir))
@@ -149,6 +152,16 @@ func TestSharedCases(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPowerLossKeepsPartOfAnAppend(t *testing.T) {
+	t.Parallel()
+	d, dir := newDisk(t)
+	p := startOnDisk(t, d, "script", "create f old; create g old; write f a{8192}; write g new")
+	p.awaitLine("done")
+	d.KeepPartOfAppends()
+	p.losePower()
+	require.Contains(t, []string{"f=olda{4093} g=old", "f=olda{8189} g=old"}, describe(t, dir))
 }
 
 func TestPowerLossDropsUnsyncedData(t *testing.T) {

@@ -43,6 +43,9 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	case unix.SYS_RENAMEAT2:
 		return d.rename(paths[0], paths[1], uint(a[4]))
 	case unix.SYS_UNLINKAT:
+		if unix.Lstat(paths[0], new(unix.Stat_t)) == nil && d.fireTrap(beforeCall, trapRemoval, paths[0]) {
+			return verdict{kind: actionHang}
+		}
 		return emulated(d.undo.remove(paths[0], int(a[2])))
 	case unix.SYS_MKDIRAT:
 		return emulated(d.mkdir(paths[0], uint32(a[2]), c.tid))
@@ -82,11 +85,14 @@ func (s *supervisor) changedPaths(c *call) []string {
 
 // rename performs a rename. If that triggers the trap, the call never returns.
 func (d *Disk) rename(from, to string, flags uint) verdict {
+	if d.fireTrap(beforeCall, trapRename, to) {
+		return verdict{kind: actionHang}
+	}
 	err := d.undo.rename(from, to, flags)
 	if err != nil {
 		return emulated(err)
 	}
-	if fired := d.fireTrap(trapRename, to); fired {
+	if d.fireTrap(afterCall, trapRename, to) {
 		return verdict{kind: actionHang}
 	}
 	return emulated(nil)

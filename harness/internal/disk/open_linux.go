@@ -33,7 +33,12 @@ func (s *supervisor) handleOpen(c *call, flags int, mode uint32) verdict {
 	if existed && !isRegular(&st) {
 		return passThrough
 	}
-	if d.poweredOff {
+	if d.fault.NoDescriptors && !d.poweredOff {
+		d.affectedCalls++
+		return emulated(unix.EMFILE)
+	}
+	creates := !existed && !unnamed && flags&unix.O_CREAT != 0
+	if d.poweredOff || (creates && d.fireTrap(beforeCall, trapCreation, path)) {
 		return verdict{kind: actionHang}
 	}
 
@@ -52,7 +57,7 @@ func (s *supervisor) handleOpen(c *call, flags int, mode uint32) verdict {
 		return emulated(err)
 	}
 	defer unix.Close(fd)
-	if created := !existed && !unnamed; created && d.fireTrap(trapCreation, path) {
+	if creates && d.fireTrap(afterCall, trapCreation, path) {
 		return verdict{kind: actionHang}
 	}
 	closeOnExec := flags&unix.O_CLOEXEC != 0

@@ -4,6 +4,7 @@ package disk
 
 import (
 	"errors"
+	"math/rand/v2"
 	"os"
 	"slices"
 
@@ -35,6 +36,29 @@ func (u *undoLog) revert() (Loss, error) {
 	u.copies = nil
 	u.markAllDurable()
 	return l, errors.Join(errs...)
+}
+
+// writeBackPart makes the start of each unsynced append durable, up to a random page boundary. ext4 raises
+// the size on the disk whenever it has written some pages back, regardless of where a write ends.
+func (u *undoLog) writeBackPart() {
+	u.commitJournal() // the journal has the new sizes, so it also has all earlier changes
+	for _, f := range u.files {
+		st, err := f.f.Stat()
+		if err != nil {
+			continue // revert reports the error
+		}
+		first := f.size/pageSize + 1
+		last := (st.Size() - 1) / pageSize
+		if first > last {
+			continue
+		}
+		// The page in which the file ended has been written too.
+		if _, ok := f.old[first-1]; ok {
+			delete(f.old, first-1)
+			u.pages--
+		}
+		f.setDurableSize((first + rand.Int64N(last-first+1)) * pageSize)
+	}
 }
 
 // revert restores the durable size and content, and returns the number of pages that it has

@@ -4,9 +4,12 @@ package disk
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // activeTrap is an active Trap. call receives a description of the call that triggers it.
@@ -16,8 +19,8 @@ type activeTrap struct {
 }
 
 // Await blocks until a process makes a call that matches the trap, and returns a description such
-// as "sync of data/wal". That call never returns, so the caller must kill the processes and call
-// Settle. If ctx ends first, Await returns "".
+// as "before the sync of data/wal". Unless the trap has a Hold, that call never returns, so the caller
+// must kill the processes and call Settle. If ctx ends first, Await returns "".
 //
 // A disk has one trap, so a concurrent call replaces the earlier one, which then waits for its ctx.
 func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
@@ -43,30 +46,66 @@ func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 type trapCall string
 
 const (
-	trapSync     trapCall = "sync of"
-	trapRename   trapCall = "rename to"
-	trapCreation trapCall = "creation of"
+	trapSync       trapCall = "sync of"
+	trapRename     trapCall = "rename to"
+	trapCreation   trapCall = "creation of"
+	trapRemoval    trapCall = "removal of"
+	trapTruncation trapCall = "truncation of"
+	trapWrite      trapCall = "write to"
 )
 
-// matches reports whether the trap selects a call on path, regardless of its odds.
-func (t Trap) matches(call trapCall, path string) bool {
-	selected := (call == trapSync && t.Syncs) ||
-		(call == trapRename && t.Renames) ||
-		(call == trapCreation && t.Creations)
-	return selected && (t.Name == nil || t.Name.MatchString(filepath.Base(path)))
+// trapSide is the moment at which a call triggers a trap. Its text begins descriptions.
+type trapSide string
+
+const (
+	beforeCall trapSide = "before the"
+	afterCall  trapSide = "after the"
+)
+
+// One in writeOdds writes may trigger a trap.
+const writeOdds = 8
+
+// selects reports whether a call may trigger the trap, regardless of its path and the trap's odds. It
+// makes random choices.
+func (t Trap) selects(side trapSide, call trapCall) bool {
+	// A call with two sides is equally likely to trigger at either.
+	atThisSide := side == afterCall || rand.IntN(2) == 0
+	switch call {
+	case trapSync:
+		return t.Syncs
+	case trapRename:
+		return t.Renames && atThisSide
+	case trapCreation:
+		return t.Creations && atThisSide
+	case trapRemoval:
+		return t.Removals
+	case trapTruncation:
+		return t.Changes
+	}
+	return t.Changes && rand.IntN(writeOdds) == 0
 }
 
-// fireTrap fires the trap if it matches a call on path, and reports whether it fired. d.mu must be
-// held.
-func (d *Disk) fireTrap(call trapCall, path string) bool {
+// fireTrap fires the trap if it matches a call on path, and reports whether that call must never return.
+// d.mu must be held.
+func (d *Disk) fireTrap(side trapSide, call trapCall, path string) bool {
 	t := d.trap
-	if t == nil || !t.matches(call, path) {
+	if t == nil || d.poweredOff || !t.selects(side, call) {
 		return false
 	}
-	if t.Odds > 1 && rand.Uint64N(t.Odds) > 0 {
+	if t.Name != nil && !t.Name.MatchString(filepath.Base(path)) {
 		return false
 	}
-	if call != trapSync {
+	location := fmt.Sprint(side, " ", call, " ", strings.TrimPrefix(path, d.realDir+"/"))
+	if (t.Skips != nil && t.Skips(location)) || (t.Odds > 1 && rand.Uint64N(t.Odds) > 0) {
+		return false
+	}
+	d.trap = nil
+	t.call <- location
+	if t.Hold > 0 {
+		d.heldUntil = time.Now().Add(t.Hold)
+		return false
+	}
+	if side == afterCall {
 		// ext4 may commit its journal at any time. Without a commit here, the crash would be
 		// equivalent to one before the call.
 		d.undo.commitJournal()
@@ -74,7 +113,14 @@ func (d *Disk) fireTrap(call trapCall, path string) bool {
 	if t.CutsPower {
 		d.cutPower()
 	}
-	d.trap = nil
-	t.call <- string(call) + " " + strings.TrimPrefix(path, d.realDir+"/")
 	return true
+}
+
+// fireTrapOnDescriptor is fireTrap before a call on a descriptor of the caller.
+func (s *supervisor) fireTrapOnDescriptor(c *call, fd uint32, kind trapCall) bool {
+	if s.d.trap == nil {
+		return false
+	}
+	path, err := os.Readlink(fdFile(c.tid, fd))
+	return err == nil && s.d.fireTrap(beforeCall, kind, path)
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -20,6 +22,8 @@ func init() {
 				must(f.Sync())
 				must(f.Close())
 				must(os.Rename(name+".tmp", name))
+				must(os.Link(name, name+".old"))
+				must(os.Remove(name + ".old"))
 			}
 		}
 	}
@@ -32,9 +36,13 @@ func TestTrapStopsAtSelectedCall(t *testing.T) {
 		call string
 		file string
 	}{
-		{Trap{Syncs: true}, "sync of", "snapshot.tmp"},
-		{Trap{Renames: true}, "rename to", "snapshot"},
-		{Trap{Creations: true}, "creation of", "snapshot.tmp"},
+		{Trap{Syncs: true}, "before the sync of", "snapshot.tmp"},
+		{Trap{Renames: true}, "before the rename to", "snapshot"},
+		{Trap{Renames: true}, "after the rename to", "snapshot"},
+		{Trap{Creations: true}, "before the creation of", "snapshot.tmp"},
+		{Trap{Creations: true}, "after the creation of", "snapshot.tmp"},
+		{Trap{Removals: true}, "before the removal of", "snapshot.old"},
+		{Trap{Changes: true}, "before the write to", "snapshot.tmp"},
 	} {
 		t.Run(test.call, func(t *testing.T) {
 			t.Parallel()
@@ -42,12 +50,23 @@ func TestTrapStopsAtSelectedCall(t *testing.T) {
 			p := startOnDisk(t, d, "replaces files")
 			test.trap.Name = regexp.MustCompile("snap")
 			test.trap.CutsPower = true
+			test.trap.Skips = func(location string) bool { return !strings.HasPrefix(location, test.call) }
 			require.Equal(t, fmt.Sprint(test.call, " ", test.file), d.Await(t.Context(), test.trap))
 
 			p.losePower()
-			if !test.trap.Syncs {
+			if strings.HasPrefix(test.call, "after") {
 				require.FileExists(t, dir+"/"+test.file, "the change of the name must be durable")
 			}
 		})
 	}
+}
+
+func TestTrapHoldsAndContinues(t *testing.T) {
+	t.Parallel()
+	d, _ := newDisk(t)
+	p := startOnDisk(t, d, "replaces files")
+	for range 2 {
+		require.Contains(t, d.Await(t.Context(), Trap{Syncs: true, Hold: time.Millisecond}), "before the sync of")
+	}
+	p.losePower()
 }

@@ -64,6 +64,8 @@ type verdict struct {
 	kind action
 	// errno is the result for actionReturn. It is 0 for success.
 	errno unix.Errno
+	// value is the result of a successful actionReturn.
+	value int64
 	// sync identifies the files that must be made durable first.
 	sync inode
 }
@@ -91,6 +93,9 @@ const (
 func (s *supervisor) handle(c call) {
 	d := s.d
 	d.mu.Lock()
+	for time.Now().Before(d.heldUntil) && !d.poweredOff {
+		d.wait(time.Until(d.heldUntil))
+	}
 	v := s.decide(&c)
 	if v.kind == actionSync || v.kind == actionSyncThenContinue {
 		if d.fault.Slow > 0 || d.fault.Stalls {
@@ -111,7 +116,7 @@ func (s *supervisor) send(c *call, v verdict) {
 	case actionContinue:
 		s.l.send(&response{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
 	case actionReturn:
-		s.l.send(&response{id: c.id, errno: -int32(v.errno)})
+		s.l.send(&response{id: c.id, value: v.value, errno: -int32(v.errno)})
 	}
 }
 

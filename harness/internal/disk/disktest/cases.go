@@ -17,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"ordeal/world"
 )
 
 // A Case is a sequence of file operations that ends in a power loss.
@@ -27,6 +29,8 @@ type Case struct {
 	Scripts []string
 	// SyncFails makes the first sync fail with EIO.
 	SyncFails bool
+	// Fault begins with the last process.
+	Fault world.DiskFault
 	// Outcomes lists the possible contents of the directory, in the format of Describe.
 	Outcomes []string
 	// Ext4 lists further outcomes that only real ext4 produces.
@@ -50,6 +54,8 @@ func Cases() (cases []*Case) {
 			c.Scripts = append(c.Scripts, value)
 		case "sync-fails":
 			c.SyncFails = true
+		case "fault":
+			c.Fault = world.DiskFault{Full: value == "full", NoDescriptors: value == "exhausted"}
 		case "left":
 			c.Outcomes = append(c.Outcomes, value)
 		case "ext4":

@@ -1,6 +1,7 @@
 package disktest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -168,6 +169,11 @@ func (r *runner) runOnDescriptor(s step) (err error) {
 		_, err = unix.Read(fd, make([]byte, number(s.arg)))
 	case "write":
 		_, err = unix.Write(fd, expand(s.arg))
+	case "write-part": // arg is the number of bytes that the call must write
+		var n int
+		if n, err = unix.Write(fd, expand(s.text)); err == nil && int64(n) != number(s.arg) {
+			err = fmt.Errorf("%d bytes were written", n)
+		}
 	case "pwrite":
 		_, err = unix.Pwrite(fd, expand(s.text), number(s.arg))
 	case "ftruncate":
@@ -182,8 +188,8 @@ func (r *runner) runOnDescriptor(s step) (err error) {
 		err = unix.Fsync(fd)
 	case "fdatasync":
 		err = unix.Fdatasync(fd)
-	case "sync_file_range":
-		err = unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
+	case "sync_file_range": // arg is the length of the range, which is otherwise the whole file
+		err = unix.SyncFileRange(fd, 0, number(cmp.Or(s.arg, "0")), unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
 	case "syncfs":
 		err = unix.Syncfs(fd)
 	case "sync":

@@ -16,8 +16,9 @@ var simDisk struct {
 const (
 	simSyncsHang = 1 << iota // until the fault is cleared
 	simSyncFails             // the next sync only
-	simDiskFull              // for writes that extend a file
+	simDiskFull              // no file can get another block
 	simWritesFail
+	simOpensFail
 )
 
 // simCountAffected reports to the scheduler that the disk's fault has delayed or failed a call.
@@ -103,6 +104,10 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 			}
 			at = d.offset
 		}
+		if fits := f.allocated() - at; simDisk.faults&simDiskFull != 0 && 0 < fits && fits < int64(n) {
+			simCountAffected()
+			n = int(fits) // the error follows when the program writes the rest
+		}
 		if err := f.change(at, int64(n), at+int64(n)); err != 0 {
 			return 0, err
 		}
@@ -147,7 +152,7 @@ func (f *simFile) change(offset, n, size int64) Errno {
 		simCountAffected()
 		return EIO
 	}
-	if simDisk.faults&simDiskFull != 0 && size > f.size {
+	if simDisk.faults&simDiskFull != 0 && size > f.allocated() {
 		simCountAffected()
 		return ENOSPC
 	}
@@ -164,6 +169,9 @@ func (f *simFile) change(offset, n, size int64) Errno {
 	f.append(c)
 	return 0
 }
+
+// allocated returns the size up to which the file can grow without another block.
+func (f *simFile) allocated() int64 { return (f.size + simPage - 1) / simPage * simPage }
 
 // readSize corrects f.size after the kernel has rejected a change, or a part of one.
 func (f *simFile) readSize() {

@@ -29,6 +29,9 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 	switch {
 	case simHidden(name):
 		return 0, ENOENT
+	case simDisk.faults&simOpensFail != 0 && !simIsOutput(name):
+		simCountAffected()
+		return 0, EMFILE
 	case name == "/etc/hosts" && simHosts != "":
 		own, _ := BytePtrFromString(simHosts)
 		path = own

@@ -105,6 +105,10 @@ func (f *simFile) crash() (lost int) {
 		}
 	}
 
+	if !anyOrder && inOrder < len(f.changes) {
+		f.tear(&f.changes[inOrder], salt)
+	}
+
 	// kept reports whether change i has reached the disk for a page. In any order, a hash of the
 	// page selects how many of the changes it has.
 	kept := func(i int, page int64) bool {
@@ -129,6 +133,21 @@ func (f *simFile) crash() (lost int) {
 		}
 	}
 	return lost + f.loseLost()
+}
+
+// tear usually makes the start of an append durable, up to a page boundary that the random number choice
+// selects. The rest remains as the change c. ext4 raises the size on the disk whenever it has written
+// some pages back, regardless of where a write ends.
+func (f *simFile) tear(c *simChange, choice uint64) {
+	const wholeOdds = 3 // one in this many appends is lost as a whole
+	first := max(c.size, c.offset)/simPage + 1
+	last := (c.end - 1) / simPage
+	if c.size < 0 || c.erases || first > last || choice%wholeOdds == 0 {
+		return
+	}
+	boundary := (first + int64(choice/wholeOdds%uint64(last-first+1))) * simPage
+	f.rewritten(&simChange{offset: c.offset, end: boundary})
+	*c = simChange{at: c.at, offset: boundary, end: c.end, size: boundary}
 }
 
 // undo reverts a change, except on the pages where it is kept. The file's size is kept or reverted

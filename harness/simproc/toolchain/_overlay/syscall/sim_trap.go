@@ -1,6 +1,7 @@
 package syscall
 
-// A trap crashes the process immediately before or after a file operation. See simproc.Trap.
+// A trap crashes the process immediately before or after a file operation, or holds a goroutine after
+// one. See simproc.Trap.
 
 // File operations, in the order of the bits of simproc.FileOps.
 const (
@@ -21,8 +22,16 @@ var simTrap struct {
 	cutsPower bool
 	odds      uint64
 	interval  int64
+	hold      int64
 	words     string // each word ends in a zero byte
+	skipped   []uint // results of simHashPoint
 }
+
+// The starts of the description of a point, by its side of the operation.
+const (
+	simPointBefore = "before the "
+	simPointAfter  = "after the "
+)
 
 // simLastOps holds the time of the latest operation of each kind, by hash.
 var simLastOps [1 << 10]int64
@@ -30,24 +39,56 @@ var simLastOps [1 << 10]int64
 // simSetTrap decodes the data of a simTrapIs packet, which simproc.Node.SetTrap encodes.
 func simSetTrap(b []byte) {
 	t := &simTrap
-	t.ops, t.cutsPower, t.odds, t.interval, t.words = b[0], b[1] != 0,
-		simGet64(b[2:]), int64(simGet64(b[10:])), string(b[18:])
+	t.ops = b[0]
+	t.cutsPower = b[1] != 0
+	t.odds = simGet64(b[2:])
+	t.interval = int64(simGet64(b[10:]))
+	t.hold = int64(simGet64(b[18:]))
+	points := simGet64(b[26:])
+	b = b[34:]
+	t.skipped = t.skipped[:0]
+	for range points {
+		t.skipped = append(t.skipped, simHashPoint(0, string(b[:clen(b)])))
+		b = b[clen(b)+1:]
+	}
+	t.words = string(b)
+}
+
+// simHashPoint continues a hash with a text. It ignores hexadecimal digits, because numbered files are of
+// one kind, and the asterisks that stand for them.
+func simHashPoint(hash uint, text string) uint {
+	for i := range len(text) {
+		if c := text[i]; (c < '0' || c > '9') && (c < 'a' || c > 'f') && c != '*' {
+			hash = hash*31 + uint(c)
+		}
+	}
+	return hash
+}
+
+// simSkips reports whether the trap passes over one side of an operation.
+func simSkips(side string, op int, path string) bool {
+	base := len(path)
+	for base > 0 && path[base-1] != '/' {
+		base--
+	}
+	point := simHashPoint(simHashPoint(simHashPoint(0, side), simOpNames[op]), path[base:])
+	for _, skipped := range simTrap.skipped {
+		if skipped == point {
+			return true
+		}
+	}
+	return false
 }
 
 // simBefore is called before a file operation, and may crash the process. The caller must pass the
 // result to simAfter once the operation is complete.
 //
-// If the operation triggers the trap, it is equally likely to crash before and after. The result is
-// then the operation's description, and otherwise "". Callers use:
+// If the operation triggers the trap, both sides are equally likely, unless the trap skips one. If
+// the side is after, the result is the operation's description, and otherwise "". Callers use:
 //
 //	defer simAfter(simBefore(simOpWrite, path))
 func simBefore(op int, path string) (after string) {
-	kind := uint(op)
-	for _, c := range []byte(path) {
-		if (c < '0' || c > '9') && (c < 'a' || c > 'f') { // numbered files are of one kind
-			kind = kind*31 + uint(c)
-		}
-	}
+	kind := simHashPoint(uint(op), path)
 	t, last := &simTrap, &simLastOps[kind%uint(len(simLastOps))]
 	idle := simNow() - *last
 	*last = simNow()
@@ -61,17 +102,30 @@ func simBefore(op int, path string) (after string) {
 
 	simHold(true) // a delay here would let other goroutines see the caller's state
 	defer simHold(false)
-	if simDraw()%2 == 0 {
-		simSpring("before the ", simOpNames[op]+path)
+	skipsBefore := t.hold > 0 || simSkips(simPointBefore, op, path)
+	skipsAfter := simSkips(simPointAfter, op, path)
+	if !skipsBefore && (skipsAfter || simDraw()%2 == 0) {
+		simSpring(simPointBefore, simOpNames[op]+path)
+	}
+	if skipsAfter {
+		return ""
 	}
 	return simOpNames[op] + path
 }
 
-// simAfter crashes the process if simBefore has selected the operation and the trap is still set.
+// simAfter triggers the trap if simBefore has selected the operation and the trap is still set.
 func simAfter(operation string) {
-	if operation != "" && simTrap.ops != 0 {
-		simSpring("after the ", operation)
+	if operation == "" || simTrap.ops == 0 {
+		return
 	}
+	if simTrap.hold == 0 {
+		simSpring(simPointAfter, operation)
+	}
+	simTrap.ops = 0
+	simHold(true)
+	simSend(simTrapHolds, 0, 0, simAddress{ip: SimIP}, 0, []byte(simPointAfter+operation))
+	simHold(false)
+	simSleep(simTrap.hold)
 }
 
 // simHasWord reports whether there are no words, or the base name of path contains one in any case.

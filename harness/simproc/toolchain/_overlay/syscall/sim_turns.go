@@ -49,10 +49,12 @@ const (
 	simAhead     = 'C' // data: [8] wall clock offset
 	simDiskIs    = 'I' // data: [8] extra sync latency in ns, [1] flags
 	simSeedIs    = 'X' // data: [8] new random seed
-	simTrapIs    = 'A' // data: [1] operations, [1] cuts power, [8] odds, [8] interval in ns, words
+	simTrapIs    = 'A' // data: see simproc.Node.SetTrap
 	simPausesAre = 'G' // data: see simproc.Node.SetPauses
 	simAffected  = 'E' // the disk's fault has delayed or failed a call
 	simTrapped   = 'Y' // the trap has triggered; data: a description
+	simTrapHolds = 'H' // the trap holds a goroutine; data: a description
+	simUsage     = 'N' // a request for the resources in use, or its response; see simReportUsage
 )
 
 // simPacket is [4]length kind side [8]time [8]connection [4]ip [2]port [2]port2 data.
@@ -307,6 +309,8 @@ func simArrive(p simPacket) {
 		simSetTrap(p.data())
 	case simPausesAre:
 		simSetPauses(p.data())
+	case simUsage:
+		simReportUsage()
 	case simGone:
 		for _, s := range simOpenConnections() {
 			if s.peer.ip == p.address().ip {

@@ -1,0 +1,35 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/driver"
+)
+
+// TestLeaksAreReported checks that leaks are reported, and that pools and sessions with a timeout are not.
+func TestLeaksAreReported(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "leaky")
+	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/leaky")))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module leaky\n\ngo 1.26\n"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "plan"), []byte("then client-rounds seed(1)\n"), 0o644))
+	for keeps, want := range map[string]string{
+		"goroutine":  "the goroutines started by main.keep of n1 grew",
+		"descriptor": "the descriptors of n1 grew",
+		"session":    "",
+		"worker":     "",
+	} {
+		code, stdout, stderr := ordeal(t, dir, "test", "-simulated", "-nemesis=none", "-schedule=plan", "-workload=register",
+			"-duration=1s", "-seeds=1", "-shrink=0", "-set=keeps="+keeps, "-out="+t.TempDir())
+		if want == "" {
+			require.Equal(t, driver.ExitOK, code, stdout+stderr)
+		} else {
+			require.Equal(t, driver.ExitFail, code, stdout+stderr)
+			require.Contains(t, stdout, want)
+		}
+	}
+}

@@ -1,0 +1,227 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// During the faults, a timeout is an unknown outcome, which no checker can object to. A call that always
+// times out would thus go unnoticed. Once the system is healthy, each kind of call is therefore sent
+// through each node. Any prompt response counts as an answer, even an error, because most generated
+// requests may be refused.
+
+// The properties of progress.
+var (
+	answerProperty = checker.Property{
+		Title: "call not answered",
+		Text:  "In a healthy cluster, each kind of call is answered through each node.",
+	}
+	successProperty = checker.Property{
+		Title: harness.KindNoRecovery,
+		Text:  "Once all faults are healed, a system that has accepted writes accepts them again.",
+	}
+)
+
+const (
+	// unansweredMin is the time after which an error is no answer. Many servers give up before a client does.
+	unansweredMin = commandTimeout / 2
+	// unansweredAttempts is the number of generated requests of one kind that a node must leave unanswered.
+	unansweredAttempts = 3
+
+	// everyCallTurns bounds the operations that are generated in search of new kinds.
+	everyCallTurns = 600
+	// After stuckTurns operations without a new kind, the generator may be waiting for a Restore. After
+	// exhaustedTurns, it probably has no other kinds.
+	stuckTurns     = 20
+	exhaustedTurns = 80
+)
+
+// answerTimeout returns the timeout of a call whose answer is due.
+func (s *System) answerTimeout() time.Duration {
+	return max(commandTimeout, s.cfg.timeout, electionMax(s.cfg.Adapter))
+}
+
+// isUnanswered reports whether a call that began at the given time has just ended without an answer.
+func (s *System) isUnanswered(began time.Time, err error) bool {
+	return err != nil && time.Since(began) >= max(unansweredMin, s.answerTimeout()/2)
+}
+
+// keyCall is a call of workloads.KV on a key that no workload uses.
+type keyCall struct {
+	// method is the name of the method.
+	method string
+	// mustSucceed is unset for a call that a server may lack without its client knowing.
+	mustSucceed bool
+	do          func(ctx context.Context, c Client, key string) error
+}
+
+// keyCalls returns the writes of workloads.KV. The final reads have covered Get.
+func keyCalls() []keyCall {
+	return []keyCall{
+		{method: "Put", mustSucceed: true, do: func(ctx context.Context, c Client, key string) error {
+			return c.Put(ctx, key, one.Value)
+		}},
+		{method: "CompareAndSwap", do: func(ctx context.Context, c Client, key string) error {
+			if !workloads.CanSwap(c, one) {
+				return errors.ErrUnsupported
+			}
+			_, err := c.CompareAndSwap(ctx, key, one, two.Value)
+			return err
+		}},
+		{method: "Delete", do: func(ctx context.Context, c Client, key string) error { return c.Delete(ctx, key) }},
+	}
+}
+
+// checkProgress checks that each kind of write is answered through each store, and that a put succeeds
+// through at least one. Its result is that of a harness.Check.
+func (s *System) checkProgress(world.Proc) error {
+	clients := ClientPool[Client]{Dial: s.cfg.Adapter.Dial}
+	defer clients.Close()
+	for _, call := range keyCalls() {
+		err := retry(s.recoveryLimit, electionMax(s.cfg.Adapter)/4, func() error { return s.callAll(&clients, call) })
+		s.findings.count(answerProperty, len(s.stores()))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// callAll makes a call through all stores at once, and returns a violation or nil.
+func (s *System) callAll(clients *ClientPool[Client], call keyCall) error {
+	stores := s.stores()
+	results := make([]error, len(stores))
+	err := eachConcurrently(stores, func(m *machine) error {
+		began := time.Now()
+		err := withTimeout(s.answerTimeout(), func(ctx context.Context) error {
+			return clients.With(ctx, m.Node, func(c Client) error {
+				if !workloads.Supports(c, call.method) {
+					return errors.ErrUnsupported
+				}
+				return call.do(ctx, c, "progress/"+m.Name)
+			})
+		})
+		results[slices.Index(stores, m)] = err
+		if s.isUnanswered(began, err) {
+			return unanswered(call.method, m, err)
+		}
+		return nil
+	})
+	if v, ok := errors.AsType[*checker.Violation](err); ok {
+		return v
+	}
+	isFine := func(err error) bool { return err == nil || errors.Is(err, errors.ErrUnsupported) }
+	hasEverWritten := s.lastAck.Load() != 0
+	if !call.mustSucceed || !hasEverWritten || slices.ContainsFunc(results, isFine) {
+		return nil
+	}
+	return successProperty.Violation("%s fails through all nodes %v"+harness.AfterHealing+": %v",
+		call.method, s.recoveryLimit, cmp.Or(results...))
+}
+
+// unanswered returns the violation for a kind of call that a node keeps leaving without an answer. err is
+// the error of the last attempt.
+func unanswered(kind string, m *machine, err error) *checker.Violation {
+	v := answerProperty.Violation("%s on %s keeps timing out with %q, although the cluster is healthy", kind, m.Name, err)
+	v.Part = kind
+	v.Concerns.Nodes = []world.NodeID{world.NodeID(m.ID)}
+	return v
+}
+
+// checkEveryCall sends each kind of generated operation once through each store.
+func (q *quietChecks) checkEveryCall() error {
+	if err := q.awaitHealthy("the faults"); err != nil {
+		return err
+	}
+	type kindOnStore struct {
+		name  string
+		store *machine
+	}
+	sent := map[kindOnStore]bool{}
+	idleTurns := 0
+	var skipped error
+	for _, turn := range q.turns(everyCallTurns) {
+		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
+		skipped = cmp.Or(skipped, err)
+		kind := kindOnStore{name: op.Name, store: turn.store}
+		idleTurns++
+		switch {
+		case err == nil && !sent[kind]:
+			sent[kind] = true
+			idleTurns = 0
+			err = q.checkAnswer(turn, op)
+		case idleTurns == stuckTurns:
+			err = q.restore()
+		default:
+			err = nil
+		}
+		if err != nil {
+			return err
+		}
+		if idleTurns == exhaustedTurns {
+			break
+		}
+	}
+	if len(sent) == 0 && skipped != nil {
+		return fmt.Errorf("no operation could be generated: %v", skipped) // not wrapped: no violation
+	}
+	if err := q.restore(); err != nil {
+		return err
+	}
+	return q.awaitHealthy("an operation of each kind")
+}
+
+// checkAnswer performs an operation. As long as it gets no answer, it tries others of the same kind, because
+// a correct server may keep a particular request waiting.
+func (q *quietChecks) checkAnswer(turn quietTurn, op Operation) error {
+	q.sys.findings.count(answerProperty, 1)
+	for attempt := 1; ; attempt++ {
+		op.Timeout = max(op.Timeout, q.sys.answerTimeout())
+		began := time.Now()
+		err := turn.runner.Perform(turn.Turn, q.callOf(turn.store, op))
+		answered := !q.sys.isUnanswered(began, err)
+		if isViolation(err) {
+			return harness.ErrViolated // the runner has recorded it
+		}
+		if err != nil && !errors.Is(err, workloads.ErrNoEffect) {
+			q.unknown = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
+		}
+		if answered {
+			return nil
+		}
+		// The operation may have harmed the cluster, which would explain the next timeout.
+		if err := cmp.Or(q.restore(), q.awaitHealthy(op.String())); err != nil {
+			return err
+		}
+		if attempt == unansweredAttempts {
+			return unanswered(op.Name, turn.store, err)
+		}
+		var found bool
+		if op, found = q.nextNamed(turn, op.Name); !found {
+			return nil // the generator no longer considers such an operation possible
+		}
+	}
+}
+
+// nextNamed returns another operation of a kind for the store of a turn, unless the generator yields none.
+func (q *quietChecks) nextNamed(turn quietTurn, name string) (op Operation, found bool) {
+	for i := 1; i <= everyCallTurns; i++ {
+		op, err := q.next(turn.Turn, turn.store, true /* quiet */)
+		if err == nil && op.Name == name {
+			return op, true
+		}
+		if i%stuckTurns == 0 && q.restore() != nil {
+			break
+		}
+	}
+	return op, false
+}

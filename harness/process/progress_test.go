@@ -1,0 +1,88 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/workloads"
+)
+
+func TestEveryCallIsAnswered(t *testing.T) {
+	t.Parallel()
+	for quirk, want := range map[string][]string{
+		"none":                     nil,
+		"answers late once":        nil,
+		"leaves a call unanswered": {answerProperty.Title},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &counterSystem{quirk: quirk}
+			s := startInMemory(t, c)
+			err := checkQuiet(s, (*quietChecks).checkEveryCall)
+			require.Equal(t, want, violatedKinds(s), quirk)
+			require.Equal(t, want != nil, errors.Is(err, harness.ErrViolated), err)
+			require.Equal(t, quirk != "none", c.hung.Load())
+		})
+	}
+}
+
+// writingSystem has clients whose puts have a given result on each node.
+type writingSystem struct {
+	*counterSystem
+	put func(ctx context.Context, node int) error
+}
+
+func (s writingSystem) Dial(_ context.Context, n *Node) (Client, error) {
+	return writingClient{system: s, node: n.ID}, nil
+}
+
+type writingClient struct {
+	workloads.NoKV
+	system writingSystem
+	node   int
+}
+
+func (writingClient) Supports(method string) bool { return method == "Put" }
+func (writingClient) Close()                      {}
+
+func (c writingClient) Put(ctx context.Context, _, _ string) error { return c.system.put(ctx, c.node) }
+
+func TestWritesMakeProgress(t *testing.T) {
+	t.Parallel()
+	refused := errors.New("read-only")
+	for _, c := range []struct {
+		name string
+		// results is indexed by the node's ID-1. context.DeadlineExceeded stands for no answer.
+		results [3]error
+		want    string
+	}{
+		{name: "all succeed"},
+		{name: "followers refuse", results: [3]error{refused, nil, refused}},
+		{name: "all refuse", results: [3]error{refused, refused, refused}, want: harness.KindNoRecovery},
+		{name: "one hangs", results: [3]error{nil, context.DeadlineExceeded, nil}, want: answerProperty.Title},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			put := func(ctx context.Context, node int) error {
+				if c.results[node-1] == context.DeadlineExceeded {
+					<-ctx.Done()
+				}
+				return c.results[node-1]
+			}
+			s := startInMemory(t, writingSystem{counterSystem: new(counterSystem), put: put})
+			s.lastAck.Store(1)
+			err := s.checkProgress(nil)
+			if c.want == "" {
+				require.NoError(t, err, c.name)
+				return
+			}
+			v, ok := errors.AsType[*checker.Violation](err)
+			require.True(t, ok, c.name)
+			require.Equal(t, c.want, v.Check)
+		})
+	}
+}
