@@ -23,7 +23,7 @@ func TestLeaksAreReported(t *testing.T) {
 		"session":    "",
 		"worker":     "",
 	} {
-		code, stdout, stderr := ordeal(t, dir, "test", "-simulated", "-nemesis=none", "-schedule=plan", "-workload=register",
+		code, stdout, stderr := ordeal(t, dir, "test", "-simulated", "-schedule=plan", "-workload=register",
 			"-duration=1s", "-seeds=1", "-shrink=0", "-set=keeps="+keeps, "-out="+t.TempDir())
 		if want == "" {
 			require.Equal(t, driver.ExitOK, code, stdout+stderr)

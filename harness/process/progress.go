@@ -34,8 +34,13 @@ var (
 const (
 	// unansweredMin is the time after which an error is no answer. Many servers give up before a client does.
 	unansweredMin = commandTimeout / 2
-	// unansweredAttempts is the number of generated requests of one kind that a node must leave unanswered.
-	unansweredAttempts = 3
+	// A node must leave timeoutsMax generated requests of one kind unanswered, among answerAttemptsMax of
+	// which none succeeds.
+	timeoutsMax       = 3
+	answerAttemptsMax = 6
+	// refusalsMax is the number of failures after which a kind counts as covered. One would not do, because
+	// a request is often refused before it reaches most of its code.
+	refusalsMax = 3
 
 	// everyCallTurns bounds the operations that are generated in search of new kinds.
 	everyCallTurns = 600
@@ -137,7 +142,7 @@ func unanswered(kind string, m *machine, err error) *checker.Violation {
 	return v
 }
 
-// checkEveryCall sends each kind of generated operation once through each store.
+// checkEveryCall sends each kind of generated operation through each store.
 func (q *quietChecks) checkEveryCall() error {
 	if err := q.awaitHealthy("the faults"); err != nil {
 		return err
@@ -146,7 +151,7 @@ func (q *quietChecks) checkEveryCall() error {
 		name  string
 		store *machine
 	}
-	sent := map[kindOnStore]bool{}
+	attempts := map[kindOnStore]int{}
 	idleTurns := 0
 	var skipped error
 	for _, turn := range q.turns(everyCallTurns) {
@@ -155,10 +160,13 @@ func (q *quietChecks) checkEveryCall() error {
 		kind := kindOnStore{name: op.Name, store: turn.store}
 		idleTurns++
 		switch {
-		case err == nil && !sent[kind]:
-			sent[kind] = true
+		case err == nil && attempts[kind] < refusalsMax:
 			idleTurns = 0
-			err = q.checkAnswer(turn, op)
+			attempts[kind]++
+			var succeeded bool
+			if succeeded, err = q.checkAnswer(turn, op); succeeded {
+				attempts[kind] = refusalsMax
+			}
 		case idleTurns == stuckTurns:
 			err = q.restore()
 		default:
@@ -171,7 +179,7 @@ func (q *quietChecks) checkEveryCall() error {
 			break
 		}
 	}
-	if len(sent) == 0 && skipped != nil {
+	if len(attempts) == 0 && skipped != nil {
 		return fmt.Errorf("no operation could be generated: %v", skipped) // not wrapped: no violation
 	}
 	if err := q.restore(); err != nil {
@@ -180,36 +188,40 @@ func (q *quietChecks) checkEveryCall() error {
 	return q.awaitHealthy("an operation of each kind")
 }
 
-// checkAnswer performs an operation. As long as it gets no answer, it tries others of the same kind, because
-// a correct server may keep a particular request waiting.
-func (q *quietChecks) checkAnswer(turn quietTurn, op Operation) error {
+// checkAnswer performs an operation, and reports whether it has succeeded. If it gets no answer, others of
+// the same kind follow, because a correct server may keep a particular request waiting.
+func (q *quietChecks) checkAnswer(turn quietTurn, op Operation) (succeeded bool, err error) {
 	q.sys.findings.count(answerProperty, 1)
-	for attempt := 1; ; attempt++ {
+	timeouts := 0
+	for range answerAttemptsMax {
 		op.Timeout = max(op.Timeout, q.sys.answerTimeout())
 		began := time.Now()
-		err := turn.runner.Perform(turn.Turn, q.callOf(turn.store, op))
-		answered := !q.sys.isUnanswered(began, err)
-		if isViolation(err) {
-			return harness.ErrViolated // the runner has recorded it
+		result := turn.runner.Perform(turn.Turn, q.callOf(turn.store, op))
+		if isViolation(result) {
+			return false, harness.ErrViolated // the runner has recorded it
 		}
-		if err != nil && !errors.Is(err, workloads.ErrNoEffect) {
+		if result != nil && !errors.Is(result, workloads.ErrNoEffect) {
 			q.unknown = fmt.Errorf("%w: %s", errUnknownOutcome, op.Name)
 		}
-		if answered {
-			return nil
+		if q.sys.isUnanswered(began, result) {
+			timeouts++
+			// The operation may have harmed the cluster, which would explain the next timeout.
+			if err := cmp.Or(q.restore(), q.awaitHealthy(op.String())); err != nil {
+				return false, err
+			}
 		}
-		// The operation may have harmed the cluster, which would explain the next timeout.
-		if err := cmp.Or(q.restore(), q.awaitHealthy(op.String())); err != nil {
-			return err
-		}
-		if attempt == unansweredAttempts {
-			return unanswered(op.Name, turn.store, err)
+		switch {
+		case timeouts == timeoutsMax:
+			return false, unanswered(op.Name, turn.store, result)
+		case timeouts == 0 || result == nil:
+			return result == nil, nil
 		}
 		var found bool
 		if op, found = q.nextNamed(turn, op.Name); !found {
-			return nil // the generator no longer considers such an operation possible
+			break // the generator no longer considers such an operation possible
 		}
 	}
+	return false, nil
 }
 
 // nextNamed returns another operation of a kind for the store of a turn, unless the generator yields none.
