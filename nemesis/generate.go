@@ -168,15 +168,19 @@ func endsProcess(f Fault) bool {
 	return traitsOf(f)&(takesStore|takesStores) != 0
 }
 
-// fewFaults is the length below which a schedule must include a fault that is guaranteed to take
-// effect.
+// fewFaults is the number of different faults below which a schedule must include one that is guaranteed
+// to take effect.
 const fewFaults = 8
 
 // ensureEffect adds a fault halfway through the run if all faults of s might have no effect. Such a
 // run would test nothing.
 func (g *generator) ensureEffect(families []Family, s Schedule) Schedule {
 	isEffective := func(f Fault) bool { return traitsOf(f)&alwaysEffective != 0 }
-	if len(s) < fewFaults {
+	different := map[string]bool{}
+	for _, e := range s {
+		different[Text(e.Fault)] = true
+	}
+	if len(different) < fewFaults {
 		s = g.ensureFault(families, s, isEffective)
 	}
 	needsNoSpareStore := func(f Fault) bool { return traitsOf(f)&needsSpareStore == 0 }
