@@ -57,6 +57,7 @@ func etcdCrashes() []ruleCase {
 func etcdAnomalies() []ruleCase {
 	const reverted = "a power loss reverted unsynced changes of "
 	twoHolders := failure("lock held by two clients", "c1 and c2 hold lock-0")
+	unanswered := failure("call not answered", "MemberPromote on n2 keeps timing out")
 	diverged := failure(harness.KindDiverged, `view keys: hash is "1" on n1 but "2" on n2`)
 	return []ruleCase{
 		{
@@ -88,6 +89,11 @@ func etcdAnomalies() []ruleCase {
 			name:    "RangeStream omits or repeats keys",
 			bug:     failure("wrong result of a request", `1 key for RangeStream(key:"a" limit:2 sort_target:MOD)`),
 			similar: failure("wrong result of a request", `1 key for Range(key:"a" limit:2 sort_target:MOD)`),
+		},
+		{
+			name:    "a promotion times out with a token that the leader has forgotten",
+			bug:     unanswered.logging(`"failed to promote a member","error":"auth: invalid auth token"`),
+			similar: unanswered.logging(`"failed to promote a member","error":"auth: user name is empty"`),
 		},
 	}
 }

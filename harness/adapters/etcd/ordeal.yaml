@@ -140,6 +140,12 @@ known:
     versions: *tested
     check: wrong result of a request
     message: for RangeStream\(.* limit:\d+ (revision:\S+ )?sort_target:\w
+  - name: a promotion times out with a token that the leader has forgotten
+    link: findings/etcd-promotion-times-out-with-a-token-that-only-a-follower-knows.sh
+    versions: [v3.5.30..v3.5.37, v3.6.6..v3.6.17, v3.7.0..v3.7.5]
+    check: call not answered
+    message: MemberPromote
+    log: failed to promote a member.*invalid auth token
 reached:
   snapshot taken: '"saved snapshot'
   snapshot sent: '"sent database snapshot"'
