@@ -95,7 +95,7 @@ func TestSimulated(t *testing.T) {
 }
 
 // TestDiskErrors fails syncs and fills the disk, between restarts and power losses. Random schedules
-// do that only to a cluster with a node to spare.
+// do that far less often.
 func TestDiskErrors(t *testing.T) {
 	for _, engine := range engines {
 		for mode, runs := range map[string]int{"simulated=true": *simulated, "simulated=false": *realTime} {

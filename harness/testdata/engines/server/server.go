@@ -11,6 +11,7 @@ package server
 import (
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"log"
 	"net/http"
@@ -131,12 +132,12 @@ func (s *server) delete(_ http.ResponseWriter, r *http.Request) {
 	Check(s.engine.Delete([]byte(r.PathValue("key"))))
 }
 
-// scan responds with a line for each key, which holds the key and its value.
+// scan responds with a line for each key, which holds the key and a checksum of its value.
 func (s *server) scan(w http.ResponseWriter, _ *http.Request) {
 	var lines []byte
 	s.mu.RLock()
 	Check(s.engine.Scan(func(key, record []byte) {
-		lines = fmt.Appendf(lines, "%s %s\n", key, s.records.decode(key, record))
+		lines = fmt.Appendf(lines, "%s %08x\n", key, crc32.ChecksumIEEE(s.records.decode(key, record)))
 	}))
 	s.mu.RUnlock()
 	_, _ = w.Write(lines) // the client may have left
