@@ -48,7 +48,7 @@ func TestCorruptionIsDetected(t *testing.T) {
 	}
 	for name, f := range dir.files {
 		for at := range 36 {
-			if name == markName {
+			if name == MarkName {
 				continue
 			}
 			f.data[at] ^= 1 << (at % 8)
@@ -65,7 +65,7 @@ func TestCorruptionIsDetected(t *testing.T) {
 func TestCorruptionWithoutMark(t *testing.T) {
 	t.Parallel()
 	dir := newClosedLog(t, 60)
-	delete(dir.files, markName)
+	delete(dir.files, MarkName)
 	var records []Record
 	require.NoError(t, Scan(dir, func(r Record) error {
 		records = append(records, r)
@@ -86,10 +86,10 @@ func TestMissingFile(t *testing.T) {
 	for name := range dir.files {
 		partial := dir.clone()
 		delete(partial.files, name)
-		require.Equal(t, name != markName, isDamaged(partial), "without %s", name)
+		require.Equal(t, name != MarkName, isDamaged(partial), "without %s", name)
 	}
 	for name := range dir.files {
-		if name != markName {
+		if name != MarkName {
 			delete(dir.files, name)
 		}
 	}
@@ -156,7 +156,7 @@ func TestScanCreatesNoFile(t *testing.T) {
 	l, _ := open(t, dir)
 	write(l, records)
 	require.NoError(t, l.Close())
-	require.NoError(t, dir.Remove(markName))
+	require.NoError(t, dir.Remove(MarkName))
 	before, err := dir.List()
 	require.NoError(t, err)
 

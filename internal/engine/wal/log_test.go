@@ -113,6 +113,9 @@ func TestPowerFailures(t *testing.T) {
 			l, first := open(t, dir)
 			require.GreaterOrEqual(t, l.Next()-1, synced, "seed %d", seed)
 			require.LessOrEqual(t, first, max(needed, 1))
+			if first > 0 {
+				needed = first
+			}
 			synced = l.Next() - 1
 			for range r.IntN(12) {
 				write(l, r.IntN(40))
@@ -124,7 +127,7 @@ func TestPowerFailures(t *testing.T) {
 					s := segs[r.IntN(len(segs)-1)]
 					if s.Last <= synced {
 						l.Release(s.Number + 1)
-						needed = s.Last + 1
+						needed = max(needed, s.Last+1) // an earlier release may be pending
 					}
 				}
 			}

@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// markName is the name of the file that holds the mark.
-const markName = "turns-synced"
+// MarkName is the name of the file that holds the mark.
+const MarkName = "turns-synced"
 
 // mark records that all records up to synced are durable.
 type mark struct {
@@ -56,7 +56,7 @@ type markWriter struct {
 // openMark opens the mark file in dir, creating it if necessary, and reads the latest mark. The
 // file stays open.
 func openMark(dir Dir) (m markWriter, err error) {
-	m.file, err = dir.Open(markName)
+	m.file, err = dir.Open(MarkName)
 	if err != nil {
 		return m, err
 	}
@@ -76,7 +76,7 @@ func openExistingMark(dir Dir) (markWriter, error) {
 	if err != nil {
 		return markWriter{}, fmt.Errorf("wal: list files: %w", err)
 	}
-	if !slices.Contains(names, markName) {
+	if !slices.Contains(names, MarkName) {
 		return markWriter{}, nil
 	}
 	return openMark(dir)

@@ -46,7 +46,26 @@ func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return openWith(dir, opts, mark, (*Log).rewrite, fn)
+	l, err := openWith(dir, opts, mark, (*Log).rewrite, fn)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.removeUnusedFiles(); err != nil {
+		return nil, errors.Join(fmt.Errorf("wal: %w", err), l.closeFiles())
+	}
+	return l, nil
+}
+
+// removeUnusedFiles removes the files in which recovery has found no live segment. They must not be
+// recycled: if a power loss has torn the first write of a segment, one of them may hold records of
+// that segment without its header. The next segment gets the same number, and thus the same salt, so
+// that a later recovery could take those records for its own.
+func (l *Log) removeUnusedFiles() (err error) {
+	for _, s := range l.free {
+		err = errors.Join(err, l.remove(s))
+	}
+	l.free = nil
+	return err
 }
 
 // openWith is like Open, but uses persist to make the recovered records durable before passing them
@@ -64,16 +83,25 @@ func openWith(
 
 // Scan calls fn for the records of a closed log, like Open, but does not modify the log.
 func Scan(dir Dir, fn func(Record) error) error {
+	_, err := scan(dir, fn)
+	return err
+}
+
+// LastSeq returns the sequence number of the last record of a closed log, which it does not modify.
+func LastSeq(dir Dir) (uint64, error) { return scan(dir, func(Record) error { return nil }) }
+
+// scan implements Scan and LastSeq.
+func scan(dir Dir, fn func(Record) error) (last uint64, err error) {
 	mark, err := openExistingMark(dir)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	skipPersist := func(*Log, *slot) error { return nil }
 	l, err := openWith(dir, Options{}, mark, skipPersist, fn)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return l.closeFiles()
+	return l.next - 1, l.closeFiles()
 }
 
 // recover loads the segments that the newest header needs, and passes their records to fn. The log
@@ -212,11 +240,11 @@ func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Reco
 	return nil
 }
 
-// slotPrefix begins the name of every segment file. The number that follows identifies the file,
+// SlotPrefix begins the name of every segment file. The number that follows identifies the file,
 // not the segment, because files are reused.
-const slotPrefix = "turns-"
+const SlotPrefix = "turns-"
 
-func slotName(n int) string { return fmt.Sprintf(slotPrefix+"%04d", n) }
+func slotName(n int) string { return fmt.Sprintf(SlotPrefix+"%04d", n) }
 
 // openSlots opens all segment files and initially treats them as free. A file without a valid
 // header keeps segment number 0. Files with other names are ignored.
@@ -227,7 +255,7 @@ func (l *Log) openSlots() error {
 	}
 	for _, name := range names {
 		var n int
-		if _, err := fmt.Sscanf(name, slotPrefix+"%d", &n); err != nil || slotName(n) != name {
+		if _, err := fmt.Sscanf(name, SlotPrefix+"%d", &n); err != nil || slotName(n) != name {
 			continue
 		}
 		l.lastSlotNumber = max(l.lastSlotNumber, n)

@@ -55,6 +55,7 @@ func (l *Log) SyncUpTo(upTo uint64) error {
 	next := l.next
 	done := l.truncateTail(max(upTo, l.synced), false /* torn */)
 	l.tail = nil
+	l.bufferedBytes = 0
 	l.next = next
 	l.synced = max(upTo, l.synced)
 	for i, c := range tail {
@@ -65,6 +66,10 @@ func (l *Log) SyncUpTo(upTo uint64) error {
 		}
 		if len(c.data) > 0 {
 			l.tail = append(l.tail, c)
+			l.bufferedBytes += len(c.data)
+			if c.off == 0 {
+				l.bufferedBytes -= headerBytes
+			}
 		}
 	}
 	if len(done) == 0 {
