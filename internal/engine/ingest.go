@@ -134,7 +134,14 @@ func (e *Engine) recoverIngestion() (err error) {
 	if err != nil {
 		return err
 	}
-	e.FinishIngestion()
+	if _, unfinished := e.Get(IngestionKey()); unfinished {
+		e.FinishIngestion()
+		// This incarnation reuses the names of the tables. If a power loss brought the key back, it
+		// would name the tables of another snapshot.
+		if err := e.makeDurable(); err != nil {
+			return err
+		}
+	}
 	return e.removeFiles(names)
 }
 
