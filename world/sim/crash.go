@@ -6,8 +6,8 @@ import (
 	"ordeal/world"
 )
 
-// OnCrash adds a handler that is called after each crash caused by a failpoint or a failed fsync
-// (FsyncFailed). It is not called for CrashNode or Crash.
+// OnCrash adds a handler that is called after each crash caused by a failpoint, a disk or a
+// failed fsync (FsyncFailed). It is not called for CrashNode or Crash. The handler may restart the node.
 func (w *World) OnCrash(f func(node world.NodeID, c *world.Crash)) {
 	w.crashHandlers = append(w.crashHandlers, f)
 }
@@ -32,9 +32,14 @@ func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 	return w.crash(n), nil
 }
 
-// failpointCrash crashes a node at the request of its own code.
+// failpointCrash crashes a node at the request of its own code or of its disk.
 func (w *World) failpointCrash(n *node, c *world.Crash) {
-	w.crash(n)
+	committed := n.position()
+	if disk, ok := n.disk.(world.FileDisk); ok && disk.FinishCrash() {
+		w.endIncarnation(n, committed-n.position(), false /* torn */)
+	} else {
+		w.crash(n)
+	}
 	w.notifyCrash(n, c)
 }
 

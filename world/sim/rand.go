@@ -28,6 +28,11 @@ func newStream(seed uint64, purpose string, ids ...uint64) *rand.Rand {
 	return rand.New(newSource(seed, purpose, ids...))
 }
 
+// NewRand returns a random source that depends only on the world's seed, the purpose and the node.
+func (w *World) NewRand(purpose string, id world.NodeID) *rand.Rand {
+	return newStream(w.cfg.Seed, "external "+purpose, uint64(id))
+}
+
 // embeddedStream is the memory of a stream, which can be a part of a larger struct.
 type embeddedStream struct {
 	rng    rand.Rand
