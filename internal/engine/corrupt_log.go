@@ -16,13 +16,14 @@ func (d *SimDisk) CorruptLog(n uint64) (desc string, err error) {
 		return "", errors.New("corrupt disk: simulated disk is open")
 	}
 	var records []wal.Record
-	err = wal.Scan(logDir{fs: d.fs, path: simDir}, func(r wal.Record) error {
+	collect := func(r wal.Record) error {
 		r.Body = nil // valid only during the call
 		if r.Seq >= d.firstUnflushed {
 			records = append(records, r)
 		}
 		return nil
-	})
+	}
+	d.WithoutFaults(func() { err = wal.Scan(logDir{fs: d.fs, path: simDir}, collect) })
 	if len(records) == 0 || err != nil {
 		return "", err
 	}
@@ -33,6 +34,7 @@ func (d *SimDisk) CorruptLog(n uint64) (desc string, err error) {
 	r := records[i]
 	quotient := n / count
 	at := int(r.From) + int(quotient%uint64(r.To-r.From))
+	d.lastSeq = 0 // the log itself must notice the loss
 	d.fs.flipBit(r.File, at, uint(quotient%8))
 	return fmt.Sprintf("corrupted record %d of %d, in %s at offset %d", i+1, count, r.File, at), nil
 }
@@ -43,6 +45,7 @@ func (d *SimDisk) Wipe() error {
 		return errors.New("wipe: simulated disk is open")
 	}
 	d.fs = newCrashFS()
+	d.lastSeq = 0
 	d.flushes = 0
 	d.tableBytes = 0
 	d.synced = d.committed.Load()

@@ -98,12 +98,14 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 				if i == whole {
 					d.fs.truncateDurable(r.File, int(at))
 				} else if i > whole && later.File != r.File {
-					delete(d.fs.names, later.File)
+					require.NoError(t, d.fs.Remove(simDir+"/"+later.File))
 				}
 			}
-			delete(d.fs.names, "turns-synced") // the sync mark would record a later position
+			// The sync mark would record a later position.
+			require.NoError(t, d.fs.Remove(simDir+"/"+wal.MarkName))
 			d.fs.syncDir()
 			d.fs.thaw()
+			d.lastSeq = uint64(whole)
 			require.NotPanics(t, func() { requireNumbered(t, open(t, d), whole) }, "log truncated at byte %d", at)
 			require.NoError(t, d.Close())
 		}

@@ -3,6 +3,7 @@ package engine
 import (
 	"io"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -12,6 +13,7 @@ import (
 type file struct {
 	fs         *crashFS
 	name       string
+	kind       fileKind
 	inode      *inode
 	readOffset int
 	closed     bool
@@ -51,21 +53,33 @@ func (f *file) Write(p []byte) (int, error) { return f.WriteAt(p, int64(f.inode.
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	if !f.fs.frozen {
-		f.inode.markDirty(int(off), len(p), f.fs.syncsFail)
-		f.inode.data.writeAt(p, int(off))
+	if f.kind.isWrittenInBackground() {
+		if !f.fs.frozen {
+			f.inode.writeAt(p, int(off))
+		}
+		return len(p), nil
 	}
-	return len(p), nil
+
+	fits := f.fs.bytesThatFit(f, int(off), len(p))
+	f.fs.perform(opWriteFile, f.kind, func() {
+		if picker := f.fs.picker; picker != nil && fits > 1 {
+			f.inode.writeAt(p[:picker.tearAt(fits)], int(off))
+			picker.visit(f.kind, opWriteFile, duringOp)
+		}
+		f.inode.writeAt(p[:fits], int(off))
+	})
+	if fits < len(p) {
+		return fits, &os.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
+	}
+	return fits, nil
 }
 
 // Sync implements vfs.File.
-func (f *file) Sync() error {
+func (f *file) Sync() (err error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	if f.fs.frozen {
-		return nil
-	}
-	return f.inode.sync(f.fs.syncsFail)
+	f.fs.perform(OpSyncFile, f.kind, func() { err = f.inode.sync(f.fs.syncsFail) })
+	return err
 }
 
 // SyncData implements vfs.File.

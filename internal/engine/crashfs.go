@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"path"
 	"slices"
@@ -15,22 +17,20 @@ import (
 // crashFS is an in-memory file system that simulates power loss. It has a single directory, which
 // is all that Pebble needs.
 //
-// A crash preserves only the state that POSIX guarantees: the synced bytes of each file, under the
-// names that the directory had when it was last synced. Pebble only appends to files. The engine's
-// log also overwrites existing bytes, but only with writes that all become durable. The durable
-// part of a file is therefore always a prefix, and a sync only has to record its length.
+// A power loss preserves the state that POSIX guarantees: the synced bytes of each file, under the
+// names that the directory had when it was last synced. As on Linux, a random part of the later
+// changes survives too; see crashdir.go and page_cache.go.
 type crashFS struct {
 	// FS is nil. It stands for the methods that only the checkpoints and the WAL of Pebble call,
 	// neither of which the engine uses.
 	vfs.FS
 	// mu guards the fields below and all inodes. Pebble's goroutines use the file system too.
 	mu sync.Mutex
-	// names holds the current directory entries.
-	names map[string]*inode
-	// durable holds the entries that survive a crash. The two maps share their inodes.
-	durable map[string]*inode
-	// unlinked holds the inodes that Remove has taken a name from since the directory was synced.
-	unlinked []*inode
+	directory
+	// rng decides which unsynced changes survive a power loss. If it is nil, none do.
+	rng *rand.Rand
+	// picker is notified of each file operation. It is nil unless the current activity crashes.
+	picker *crashPicker
 	// frozen is set on power loss. Writes are then ignored, including those of a database that is
 	// being closed.
 	frozen bool
@@ -44,22 +44,11 @@ type crashFS struct {
 	syncsFail bool
 }
 
-// inode is the content of a file. It is guarded by the mutex of its file system.
-type inode struct {
-	data chunks
-	// synced is the length of the prefix of data that survives a crash.
-	synced int
-	// lostPages are the pages that are visible to reads but never reached the disk.
-	lostPages []page
-	// handles counts the open files of the inode.
-	handles int
-}
-
 // simDir is the path of the only directory.
 const simDir = "/disk"
 
 func newCrashFS() *crashFS {
-	return &crashFS{names: map[string]*inode{}, durable: map[string]*inode{}}
+	return &crashFS{directory: directory{names: map[string]*inode{}, durable: map[string]*inode{}}}
 }
 
 // freeze simulates power loss.
@@ -69,55 +58,57 @@ func (fs *crashFS) freeze() {
 	fs.frozen = true
 }
 
-// thaw ends the power loss and resets the directory to its durable state.
+// thaw ends the power loss and resets the directory to its state on disk.
 func (fs *crashFS) thaw() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.names = make(map[string]*inode, len(fs.durable))
-	//tidy:maporder only fills another map
-	for name, n := range fs.durable {
-		n.data.truncate(n.synced)
-		n.revertLostPages()
-		fs.names[name] = n
-	}
-	fs.unlinked = nil
+	fs.losePower(fs.rng)
 	fs.frozen = false
 	fs.locked = false
 }
 
-// syncDir makes the current directory entries durable. Pebble syncs the directory after creating
-// files but not after removing them, so without this a disk that crashes often would accumulate
-// obsolete files.
+// restore replaces all files. None of the old ones may be used afterward.
+func (fs *crashFS) restore(files directory) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.release()
+	fs.directory = files
+}
+
+// setPicker sets the picker, which may be nil.
+func (fs *crashFS) setPicker(p *crashPicker) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.picker = p
+}
+
+// syncDir makes the current directory entries durable.
 func (fs *crashFS) syncDir() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	fs.perform(OpSyncFile, directoryFile, fs.sync)
+}
+
+// perform calls do between the crash points of a file operation, unless the file system is frozen.
+// The caller must hold the mutex.
+func (fs *crashFS) perform(op FileOp, kind fileKind, do func()) {
 	if fs.frozen {
 		return
 	}
-	fs.durable = maps.Clone(fs.names)
-	for _, n := range fs.unlinked {
-		if n.handles == 0 && !fs.hasName(n) {
-			n.data.release() // not even a crash can bring the file back
-		}
-	}
-	fs.unlinked = nil
+	fs.picker.visit(kind, op, beforeOp)
+	do()
+	fs.picker.visit(kind, op, afterOp)
 }
 
-// hasName reports whether a current directory entry refers to n. The caller must hold the mutex.
-func (fs *crashFS) hasName(n *inode) bool {
-	//tidy:maporder the result does not depend on the order
-	for _, named := range fs.names {
-		if named == n {
-			return true
-		}
-	}
-	return false
+// changeDir performs an operation that changes the directory. The caller must hold the mutex.
+func (fs *crashFS) changeDir(op FileOp, c dirChange) {
+	fs.perform(op, kindOfFile(cmp.Or(c.added, c.removed)), func() { fs.change(c) })
 }
 
 // openInode returns an open file of n. The caller must hold the mutex.
 func (fs *crashFS) openInode(name string, n *inode) *file {
 	n.handles++
-	return &file{fs: fs, name: name, inode: n}
+	return &file{fs: fs, name: name, kind: kindOfFile(name), inode: n}
 }
 
 // baseName returns the name of p within the directory. inside is false for the directory itself and
@@ -140,31 +131,25 @@ func (fs *crashFS) Create(p string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 
 // createInode links a new inode into the directory, and opens it. The caller must hold the mutex.
 func (fs *crashFS) createInode(op, p string) (vfs.File, error) {
-	n := &inode{}
-	name, err := fs.linkInode(op, p, n)
-	if err != nil {
-		return nil, err
-	}
-	return fs.openInode(name, n), nil
-}
-
-// linkInode links n into the directory, unless the file system is frozen, and returns the base name
-// of path p. The caller must hold the mutex.
-func (fs *crashFS) linkInode(op, p string, n *inode) (string, error) {
 	name, inside := baseName(p)
 	if !inside {
-		return "", notExistError(op, p)
+		return nil, notExistError(op, p)
 	}
-	if !fs.frozen {
-		fs.names[name] = n
+	if err := fs.checkDescriptors(p); err != nil {
+		return nil, err
 	}
-	return name, nil
+	n := &inode{}
+	fs.changeDir(opCreateFile, dirChange{added: name, inode: n})
+	return fs.openInode(name, n), nil
 }
 
 // Open implements vfs.FS.
 func (fs *crashFS) Open(p string, opts ...vfs.OpenOption) (vfs.File, error) {
 	fs.mu.Lock()
 	n, name, err := fs.lookup("open", p)
+	if err == nil {
+		err = fs.checkDescriptors(p)
+	}
 	if err != nil {
 		fs.mu.Unlock()
 		return nil, err
@@ -188,19 +173,27 @@ func (fs *crashFS) lookup(op, p string) (*inode, string, error) {
 	return n, name, nil
 }
 
-// OpenReadWrite implements vfs.FS. Only the engine's log uses it; Pebble does not in this
-// configuration.
+// OpenReadWrite implements vfs.FS. Only the engine uses it; Pebble does not in this configuration.
 func (fs *crashFS) OpenReadWrite(p string, _ vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if n, name, err := fs.lookup("open for writing", p); err == nil {
-		return fs.openInode(name, n), nil
+	n, name, err := fs.lookup("open for writing", p)
+	if err != nil {
+		return fs.createInode("open for writing", p)
 	}
-	return fs.createInode("open for writing", p)
+	if err := fs.checkDescriptors(p); err != nil {
+		return nil, err
+	}
+	return fs.openInode(name, n), nil
 }
 
 // OpenDir implements vfs.FS.
 func (fs *crashFS) OpenDir(p string) (vfs.File, error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if err := fs.checkDescriptors(p); err != nil {
+		return nil, err
+	}
 	return &dir{fs: fs, path: path.Clean(p)}, nil
 }
 
@@ -209,38 +202,40 @@ func (fs *crashFS) Remove(p string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	n, name, err := fs.lookup("remove", p)
-	if err == nil && !fs.frozen {
-		delete(fs.names, name)
-		fs.unlinked = append(fs.unlinked, n)
+	if err == nil {
+		fs.changeDir(opRemoveFile, dirChange{removed: name, inode: n})
 	}
 	return err
 }
 
 // Rename implements vfs.FS.
 func (fs *crashFS) Rename(oldPath, newPath string) error {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	n, name, err := fs.lookup("rename", oldPath)
-	if err != nil {
-		return err
-	}
-	if !fs.frozen {
-		delete(fs.names, name)
-	}
-	_, err = fs.linkInode("rename", newPath, n)
-	return err
+	return fs.addName(OpRenameFile, oldPath, newPath)
 }
 
 // Link implements vfs.FS.
 func (fs *crashFS) Link(oldPath, newPath string) error {
+	return fs.addName(opLinkFile, oldPath, newPath)
+}
+
+// addName performs a rename or a link.
+func (fs *crashFS) addName(op FileOp, oldPath, newPath string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	n, _, err := fs.lookup("link", oldPath)
+	n, oldName, err := fs.lookup(string(op), oldPath)
 	if err != nil {
 		return err
 	}
-	_, err = fs.linkInode("link", newPath, n)
-	return err
+	newName, inside := baseName(newPath)
+	if !inside {
+		return notExistError(string(op), newPath)
+	}
+	c := dirChange{added: newName, inode: n}
+	if op == OpRenameFile {
+		c.removed = oldName
+	}
+	fs.changeDir(op, c)
+	return nil
 }
 
 // MkdirAll implements vfs.FS. The directory always exists.

@@ -3,9 +3,11 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"syscall"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -25,6 +27,7 @@ var _ world.DiskFailure = (*FailedError)(nil)
 const (
 	DiskFull       = "disk full"
 	DiskUnreadable = "disk unreadable"
+	DiskExhausted  = "out of file descriptors"
 	diskFailed     = "disk failed"
 )
 
@@ -54,6 +57,8 @@ func (e *FailedError) DiskFailure() string {
 		return DiskFull
 	case errors.Is(e.Cause, syscall.EIO):
 		return DiskUnreadable
+	case errors.Is(e.Cause, syscall.EMFILE):
+		return DiskExhausted
 	default:
 		return diskFailed
 	}
@@ -64,17 +69,25 @@ type diskFault struct {
 	world.DiskFault
 	// permanent makes all reads and writes fail until the disk is wiped.
 	permanent bool
+	// acceptsCommits is set while a full disk has not yet cut a write of the log short.
+	acceptsCommits bool
 	// failedOps counts failed operations and reports of no free space.
 	failedOps uint64
 }
 
-// InjectFault injects a fault; the zero value clears it. Full makes commits and Open fail. Low
-// makes the disk report little space. Unreadable fails reads of uncached table blocks and of Raft
-// entries written by earlier incarnations. Fsync faults are handled by the simulator.
+// InjectFault injects a fault; the zero value clears it. Fsync faults are handled by the simulator.
+//
+//   - Full makes everything fail that needs a new file. Commits fail either at once or, as Rand
+//     decides, after a write of the log has filled the last page of its file.
+//   - Low makes the disk report little space.
+//   - Unreadable fails reads of uncached table blocks and of Raft entries written by earlier
+//     incarnations.
+//   - NoDescriptors makes everything fail that opens or creates a file.
 func (d *SimDisk) InjectFault(f world.DiskFault) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	d.fs.fault.DiskFault = f
+	d.fs.fault.acceptsCommits = f.Full && d.Rand != nil && xrand.OneIn(d.Rand, 2)
 }
 
 // SetFreeBytes makes the disk report the given free space, regardless of its content. Zero restores
@@ -113,13 +126,16 @@ func (d *SimDisk) ClearFaults() (failedOps uint64) {
 	return failedOps
 }
 
-// WithoutFaults calls f with all faults suspended. It is intended for observers.
+// WithoutFaults calls f with all faults and crashes suspended. It is intended for observers.
 func (d *SimDisk) WithoutFaults(f func()) {
 	d.fs.mu.Lock()
 	saved := d.fs.fault
 	d.fs.fault = diskFault{}
 	d.fs.mu.Unlock()
+	crashes := d.crashes
+	d.crashes = nil
 	defer func() {
+		d.crashes = crashes
 		d.fs.mu.Lock()
 		defer d.fs.mu.Unlock()
 		d.fs.fault = saved
@@ -127,28 +143,75 @@ func (d *SimDisk) WithoutFaults(f func()) {
 	f()
 }
 
-// checkWritable returns ENOSPC if the disk is full, and EIO if it has failed permanently.
+// checkWritable returns the error with which a commit fails: ENOSPC if the disk is full, and EIO if it
+// has failed permanently.
 func (fs *crashFS) checkWritable() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	var errno syscall.Errno
 	switch {
 	case fs.fault.permanent:
-		errno = syscall.EIO
-	case fs.fault.Full:
-		errno = syscall.ENOSPC
-	default:
-		return nil
+		return fs.fault.fail(syscall.EIO)
+	case fs.fault.Full && !fs.fault.acceptsCommits:
+		return fs.fault.fail(syscall.ENOSPC)
 	}
-	fs.fault.failedOps++
+	return nil
+}
+
+// checkNewFiles returns the error with which work that needs new files fails. Such work must not be
+// passed to Pebble, which would retry it forever.
+func (fs *crashFS) checkNewFiles() error {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	switch {
+	case fs.fault.permanent:
+		return fs.fault.fail(syscall.EIO)
+	case fs.fault.Full:
+		return fs.fault.fail(syscall.ENOSPC)
+	case fs.fault.NoDescriptors:
+		return fs.fault.fail(syscall.EMFILE)
+	}
+	return nil
+}
+
+// fail counts a failed operation, and returns its error.
+func (f *diskFault) fail(errno syscall.Errno) error {
+	f.failedOps++
 	return errno
 }
 
-// isFull reports whether checkWritable would fail, without counting a failed operation.
-func (fs *crashFS) isFull() bool {
+// refusesNewFiles reports whether checkNewFiles would fail, without counting a failed operation.
+func (fs *crashFS) refusesNewFiles() bool {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	return fs.fault.Full || fs.fault.permanent
+	return fs.fault.Full || fs.fault.permanent || fs.fault.NoDescriptors
+}
+
+// mayFailLogWrites reports whether the fault can make a write of the log fail.
+func (fs *crashFS) mayFailLogWrites() bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.fault.Full || fs.fault.NoDescriptors
+}
+
+// checkDescriptors returns EMFILE if no file can be opened. The caller must hold the mutex.
+func (fs *crashFS) checkDescriptors(path string) error {
+	if !fs.fault.NoDescriptors {
+		return nil
+	}
+	return &os.PathError{Op: "open", Path: path, Err: fs.fault.fail(syscall.EMFILE)}
+}
+
+// bytesThatFit returns how many of n bytes can be written to f at offset off. A full disk has no
+// space beyond the last page of a log's file. The caller must hold the mutex.
+func (fs *crashFS) bytesThatFit(f *file, off, n int) int {
+	allocated := (f.inode.data.size() + pageBytes - 1) / pageBytes * pageBytes
+	isLog := f.kind == segmentFile || f.kind == markFile
+	if !fs.fault.Full || !isLog || off+n <= allocated {
+		return n
+	}
+	fs.fault.failedOps++
+	fs.fault.acceptsCommits = false
+	return max(0, allocated-off)
 }
 
 // checkReadable returns EIO if the file is unreadable. The caller must hold the mutex.

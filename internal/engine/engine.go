@@ -22,8 +22,9 @@
 // A [Disk] outlives the engines opened on it, just as a physical disk survives crashes. [DirDisk]
 // is a directory in the real file system. [SimDisk] runs Pebble on an in-memory file system that
 // simulates power loss: a crash keeps an exact number of commits, chosen by the caller, and may
-// leave a torn record after them. A given sequence of commits, crashes and opens always produces
-// the same SimDisk content, regardless of how Pebble's goroutines are scheduled.
+// leave a torn record after them. It can also crash at any file operation (file_crashes.go). A given
+// sequence of commits, crashes and opens always produces the same SimDisk content, regardless of how
+// Pebble's goroutines are scheduled.
 //
 // # Errors
 //
@@ -62,6 +63,8 @@ type Engine struct {
 	dir string
 	// committed is owned by the disk, so that the count continues when the disk is reopened.
 	committed *atomic.Uint64
+	// sim is the disk if it is simulated, and otherwise nil.
+	sim *SimDisk
 	// flusher makes Pebble's flushes deterministic. It is nil on a real disk.
 	flusher *flushScheduler
 	// reclaimer runs the passes of Reclaim. It is nil on a simulated disk.

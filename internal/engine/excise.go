@@ -18,9 +18,8 @@ import (
 // falls inside a corrupt block, it returns a *CorruptError and removes nothing. The excision and
 // all earlier commits are durable when it returns.
 func (e *Engine) Excise(start, end []byte) error {
+	defer e.sim.beginActivity(excisionActivity)()
 	if e.flusher != nil {
-		err := e.flusher.fs.checkWritable()
-		panicIfFailed(err, "excise [%x, %x)", start, end)
 		e.flusher.flush()
 	} else {
 		err := e.db.Flush()

@@ -81,7 +81,7 @@ func TestFailedSyncKeepsSyncedCommits(t *testing.T) {
 			require.GreaterOrEqual(t, left, uint64(durable))
 			d.fs.freeze()
 			d.fs.thaw() // power fails before the restart
-			d.committed.Store(uint64(durable))
+			d.rollBack(uint64(durable), uint64(durable))
 			requireNumbered(t, open(t, d), durable)
 			require.NoError(t, d.Close())
 		}

@@ -37,11 +37,14 @@ const (
 // its own goroutines, at times that depend on skiplist node heights drawn from an unseedable random
 // source. Flushes determine which commits are durable, so they must depend on the commits alone.
 type flushScheduler struct {
-	db        database
-	fs        *crashFS
+	disk *SimDisk
+	db   database
+	fs   *crashFS
+	// pebbleFS is the file system that db uses.
+	pebbleFS  *deferringFS
 	log       *engineLog
 	committed *atomic.Uint64
-	// flushed is the number of commits that are durable in tables.
+	// flushed is the number of commits that are durable in tables, or that syncLog has written.
 	flushed uint64
 	// nextSeq is the log sequence number of the following commit.
 	nextSeq uint64
@@ -95,7 +98,11 @@ func (s *flushScheduler) beforeCommit(b *Batch) {
 			panic(fmt.Sprintf("engine: commit %d: unscheduled Pebble flush at %d bytes",
 				s.committed.Load(), s.pendingBytes))
 		}
-		s.flush()
+		s.flushOrCrash()
+	}
+	if isLargeBatch(b) {
+		// Pebble starts to flush such a batch as soon as it is applied.
+		panicIfFailed(s.fs.checkNewFiles(), "flush commit %d", s.committed.Load()+1)
 	}
 	s.reclaimed = false
 	*s.writtenBytes += uint64(b.payloadBytes)
@@ -103,8 +110,10 @@ func (s *flushScheduler) beforeCommit(b *Batch) {
 	s.memTableBytes += b.pebbleBytes + pebbleEntries*entryBytes
 }
 
-// afterCommit flushes a large batch, which Pebble would otherwise flush at an arbitrary time.
+// afterCommit flushes a large batch, which Pebble would otherwise flush at an arbitrary time. That
+// flush may already be running, so its file operations are no crash points.
 func (s *flushScheduler) afterCommit(b *Batch) {
+	s.disk.lastSeq = s.log.log.Next() - 1
 	if isLargeBatch(b) {
 		s.flush()
 	}
@@ -132,12 +141,39 @@ func (s *flushScheduler) seqForCommit(commit uint64) uint64 {
 
 // flush makes all commits durable and waits until Pebble is idle.
 func (s *flushScheduler) flush() {
-	err := s.log.log.Sync()
+	panicIfFailed(s.fs.checkNewFiles(), "flush after commit %d", s.committed.Load())
+	// As on a real disk, orderedFS syncs the log during the flush, if Pebble has anything to write.
+	err := errors.Join(s.db.Flush(), s.log.log.Sync())
 	s.flushing = err == nil
-	err = errors.Join(err, s.db.Flush())
 	panicIfFailed(err, "flush after commit %d", s.committed.Load())
 	*s.tableBytes += s.pendingBytes
 	s.afterFlush()
+}
+
+// flushOrCrash is like flush, but is an activity that may crash.
+func (s *flushScheduler) flushOrCrash() {
+	defer s.disk.beginActivity(flushActivity)()
+	s.flush()
+}
+
+// syncLog makes all commits durable without a flush.
+func (s *flushScheduler) syncLog() error {
+	if err := s.log.log.Sync(); err != nil {
+		return err
+	}
+	s.flushed = s.committed.Load()
+	s.nextSeq = s.log.log.Next()
+	return nil
+}
+
+// recycleLog starts a segment, flushes, and releases as many old segments as a disk would that
+// tolerates no garbage. Their files are kept for recycling.
+func (s *flushScheduler) recycleLog() {
+	garbageBytes := s.log.sizes.GarbageBytes
+	defer func() { s.log.sizes.GarbageBytes = garbageBytes }()
+	s.log.sizes.GarbageBytes = 0
+	s.log.startSegment()
+	s.flush()
 }
 
 // reclaim is a pass of [Engine.Reclaim]. A simulated disk is small, so it compacts all tables if
@@ -145,21 +181,27 @@ func (s *flushScheduler) flush() {
 func (s *flushScheduler) reclaim(hasViews bool) {
 	compacts := !hasViews && !s.reclaimed
 	hasWork := compacts || s.log.isOversized()
-	if !hasWork || s.fs.isFull() {
+	if !hasWork || s.fs.refusesNewFiles() {
 		return
 	}
+	defer s.disk.beginActivity(reclaimActivity)()
 	if compacts {
 		s.reclaimed = true
 		*s.flushes = compactFlushes // makes the next flush compact
 	}
 	s.flush()
 	if s.log.isOversized() {
-		s.flushing = true // the log is synced, and shrink adds records that are not commits
-		hasSpace := func() bool { return true }
-		err := s.log.shrink(s.db, hasSpace)
-		panicIfFailed(err, "shrink log after commit %d", s.committed.Load())
-		s.waitAndReleaseLog()
+		s.shrinkLog()
 	}
+}
+
+// shrinkLog removes the log's files as far as possible. It must follow a flush.
+func (s *flushScheduler) shrinkLog() {
+	s.flushing = true // the log is synced, and shrink adds records that are not commits
+	hasSpace := func() bool { return true }
+	err := s.log.shrink(s.db, hasSpace)
+	panicIfFailed(err, "shrink log after commit %d", s.committed.Load())
+	s.waitAndReleaseLog()
 }
 
 // afterFlush runs a compaction if one is due.
@@ -167,6 +209,7 @@ func (s *flushScheduler) afterFlush() {
 	*s.flushes++
 	if *s.flushes >= compactFlushes {
 		*s.flushes = 0
+		s.db.TestOnlyWaitForCleaning() // its progress decides whether Pebble syncs the directory
 		// A corrupt block makes the compaction fail until it is excised; see TakeDamages.
 		err := s.db.Compact(context.Background(), nil, keysEnd, false)
 		if err != nil && !pebble.IsCorruptionError(err) {
@@ -183,10 +226,7 @@ func (s *flushScheduler) afterFlush() {
 
 // waitAndReleaseLog waits for Pebble's background work and releases obsolete parts of the log.
 func (s *flushScheduler) waitAndReleaseLog() {
-	// Another goroutine removes obsolete files. Despite its name, this method is the way to wait
-	// for it.
-	s.db.TestOnlyWaitForCleaning()
-	s.fs.syncDir()
+	panicIfFailed(s.pebbleFS.removeObsolete(s.db), "remove obsolete files")
 	for more := true; more; {
 		var err error
 		more, err = s.log.release(s.db)

@@ -24,8 +24,9 @@ func (e *Engine) UseVersion(v version.Version) {
 		return
 	}
 	if e.flusher != nil {
-		panicIfFailed(e.flusher.fs.checkWritable(), "raise the format to version %d", v)
+		panicIfFailed(e.flusher.fs.checkNewFiles(), "raise the format to version %d", v)
 	}
+	defer e.sim.beginActivity(formatActivity)()
 	err := e.db.(*pebble.DB).RatchetFormatMajorVersion(formatVersion2)
 	panicIfFailed(err, "raise the format to version %d", v)
 	e.log.mu.Lock()

@@ -59,6 +59,7 @@ func (e *Engine) FinishIngestion() {
 
 // ingest passes staged tables to Pebble, which removes their files if it succeeds.
 func (e *Engine) ingest(names []string) error {
+	defer e.sim.beginActivity(ingestionActivity)()
 	if err := e.makeDurable(); err != nil {
 		return err
 	}
@@ -78,14 +79,16 @@ func (e *Engine) ingest(names []string) error {
 // makeDurable makes all commits durable. A simulated disk flushes them, so that Pebble has no reason
 // to start a flush of its own.
 func (e *Engine) makeDurable() error {
-	if e.flusher == nil {
-		return e.log.log.Sync()
+	if e.flusher != nil {
+		if err := e.flusher.fs.checkNewFiles(); err != nil {
+			return err
+		}
 	}
-	if err := e.flusher.fs.checkWritable(); err != nil {
-		return err
+	err := e.log.log.Sync()
+	if err == nil && e.flusher != nil {
+		e.flusher.flush()
 	}
-	e.flusher.flush()
-	return nil
+	return err
 }
 
 // copyTables commits the pairs of staged tables, which reads no other table, and removes the files.
@@ -110,6 +113,7 @@ func (e *Engine) copyTables(names []string) error {
 		}
 	}
 	e.Commit(b)
+	defer e.sim.beginActivity(ingestionActivity)()
 	if err := e.makeDurable(); err != nil {
 		return err
 	}

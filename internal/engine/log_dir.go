@@ -52,6 +52,9 @@ func (f logFile) Size() (int64, error) {
 // Sync implements wal.File.
 func (f logFile) Sync() error { return f.SyncData() }
 
+// manifestPrefix starts the names of Pebble's manifests.
+const manifestPrefix = "MANIFEST-"
+
 // orderedFS syncs the engine's log before every write to Pebble's manifest, which is how Pebble
 // makes a flush durable. Otherwise tables could contain commits that the log has lost, such as an
 // apply state without the entries it refers to.
@@ -67,7 +70,7 @@ func (fs *orderedFS) Unwrap() vfs.FS { return fs.FS }
 // Create implements vfs.FS.
 func (fs *orderedFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.Create(path, c)
-	if err != nil || !strings.HasPrefix(fs.PathBase(path), "MANIFEST-") {
+	if err != nil || !strings.HasPrefix(fs.PathBase(path), manifestPrefix) {
 		return f, err
 	}
 	return &manifest{File: f, fs: fs}, nil

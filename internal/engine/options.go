@@ -30,6 +30,9 @@ const (
 	bloomBitsPerKey = 10
 	// simBlockBytes is small, so that even a simulation's small data set spans many blocks.
 	simBlockBytes = 1 << 10
+	// simPreallocBytes is the preallocation of the log in an incarnation that starts between
+	// StartCrashes and StopCrashes. Other incarnations save that work.
+	simPreallocBytes = 1 << 10
 	// simFiles bounds the number of open tables of a simulated disk.
 	simFiles = 64
 )

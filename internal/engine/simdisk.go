@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic" //tidy:sync see engine.go
 
 	"github.com/cockroachdb/pebble/v2"
@@ -11,12 +12,15 @@ import (
 )
 
 // SimDisk is a simulated disk: a real Pebble on an in-memory file system, with crashes that lose
-// exactly the commits that the caller chooses. Like everything in the simulation, it is not safe
-// for concurrent use.
+// exactly the commits that the caller chooses. After StartCrashes, it also crashes by itself at file
+// operations. Like everything in the simulation, it is not safe for concurrent use.
 type SimDisk struct {
 	// Shrink makes the disk flush, and move the live entries of its log, after 2^Shrink times less
 	// data. It takes effect when the disk is opened.
 	Shrink int
+	// Rand decides which unsynced changes of files survive a power loss, and where the crashes of
+	// StartCrashes fall. If it is nil, no such change survives. It must be set before Open.
+	Rand *rand.Rand
 
 	fs *crashFS
 	db database
@@ -26,8 +30,11 @@ type SimDisk struct {
 	views *viewSet
 	// committed counts the commits on the disk, whether or not they are durable.
 	committed atomic.Uint64
-	// synced is the position at the last Sync or Close.
+	// synced is the number of commits that a sync has covered, or that a power loss has kept.
 	synced uint64
+	// lastSeq is the sequence number up to which recovery must find all log records. While the disk is
+	// open, it is that of the last commit.
+	lastSeq uint64
 	// flushes counts flushes since the last compaction, across incarnations.
 	flushes int
 	// tableBytes is the approximate size of all tables in bytes.
@@ -37,11 +44,16 @@ type SimDisk struct {
 	// firstUnflushed is the sequence number of the first log record that was not flushed when the
 	// last incarnation ended.
 	firstUnflushed uint64
+	// crashes is nil unless StartCrashes is in effect.
+	crashes *crashState
+	// image is set from a crash at a file operation until FinishCrash.
+	image *crashImage
 }
 
 var (
 	_ Disk             = (*SimDisk)(nil)
 	_ world.SyncFailer = (*SimDisk)(nil)
+	_ world.FileDisk   = (*SimDisk)(nil)
 	_ world.WriteMeter = (*SimDisk)(nil)
 )
 
@@ -55,12 +67,17 @@ func (d *SimDisk) Open() (*Engine, error) {
 	if d.db != nil {
 		return nil, errors.New("open simulated disk: already open; close or crash it first")
 	}
-	if err := d.fs.checkWritable(); err != nil {
+	if err := d.fs.checkNewFiles(); err != nil {
 		return nil, &FailedError{Op: "open simulated disk", Cause: err} // recovery needs to write
 	}
+	defer d.beginActivity(recoveryActivity)()
+	d.fs.rng = d.Rand
 	tracker := &damageTracker{}
+	ordered := &orderedFS{FS: d.fs}
 	flusher := &flushScheduler{
+		disk:           d,
 		fs:             d.fs,
+		pebbleFS:       &deferringFS{FS: ordered},
 		committed:      &d.committed,
 		flushes:        &d.flushes,
 		tableBytes:     &d.tableBytes,
@@ -68,13 +85,13 @@ func (d *SimDisk) Open() (*Engine, error) {
 		flushesStarted: &atomic.Uint64{},
 		shrink:         d.Shrink,
 	}
-	o := simOptions(d.fs, tracker, flusher.flushesStarted)
+	o := simOptions(flusher.pebbleFS, tracker, flusher.flushesStarted)
 	separation := newValueSeparation(o)
 	db, err := pebble.Open(simDir, o)
 	if err == nil {
 		separation.rewritesAll.Store(true)
 		flusher.db = db
-		err = d.recover(flusher)
+		err = d.recover(flusher, ordered)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open simulated disk after %d commits: %w", d.committed.Load(), err)
@@ -88,6 +105,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 		fs:        d.fs,
 		dir:       simDir,
 		committed: &d.committed,
+		sim:       d,
 		flusher:   flusher,
 		views:     d.views,
 		damages:   tracker,
@@ -103,7 +121,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 
 // recover opens the log and replays it into the newly opened database. This may trigger a
 // compaction. On failure, such as an unreadable disk, it closes the database.
-func (d *SimDisk) recover(flusher *flushScheduler) (err error) {
+func (d *SimDisk) recover(flusher *flushScheduler, ordered *orderedFS) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			bad, ok := r.(*FailedError)
@@ -116,14 +134,25 @@ func (d *SimDisk) recover(flusher *flushScheduler) (err error) {
 			err = errors.Join(err, flusher.db.Close())
 		}
 	}()
+	if err := flusher.pebbleFS.removeObsolete(flusher.db); err != nil {
+		return err
+	}
 	sizes := simLogSizes
 	sizes.GarbageBytes >>= d.Shrink
 	sizes.MoveBytes >>= d.Shrink
+	if d.crashes != nil {
+		sizes.PreallocBytes = simPreallocBytes
+	}
 	var replayed bool
 	flusher.log, replayed, err = openLog(d.fs, simDir, flusher.db, sizes)
 	if err != nil {
 		return err
 	}
+	if last := flusher.log.log.Next() - 1; last < d.lastSeq {
+		err := fmt.Errorf("log has lost synced records: got %d records, want %d", last, d.lastSeq)
+		return errors.Join(err, flusher.log.log.Close())
+	}
+	ordered.log.Store(flusher.log.log)
 	flusher.start(replayed)
 	flusher.log.checkReadable = d.fs.checkEntriesReadable // set only now, so that recovery is not affected
 	return nil
@@ -169,17 +198,19 @@ func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 
 	// Commits since the last flush exist only in memory, and each is one log record, so truncating
 	// the log fully determines which of them survive.
-	if err := d.flusher.log.log.SimulateCrash(d.flusher.seqForCommit(keep), torn); err != nil {
+	var err error
+	d.WithoutFaults(func() { err = d.flusher.log.log.SimulateCrash(d.flusher.seqForCommit(keep), torn) })
+	if err != nil {
 		panic(fmt.Sprintf("engine: crash: write log of %d commits: %v", position, err))
 	}
-	d.abort(keep, d.fs.thaw)
+	d.abort(d.fs.thaw)
+	d.rollBack(keep, keep)
 	return position - keep
 }
 
-// abort closes the database after a simulated process exit, discarding any further writes, and sets
-// the position to the number of surviving commits. The callback runs after the close and restores
-// the file system.
-func (d *SimDisk) abort(surviving uint64, resetFS func()) {
+// abort closes the database after a simulated process exit, discarding any further writes. The
+// callback runs after the close and restores the file system.
+func (d *SimDisk) abort(resetFS func()) {
 	d.fs.freeze()
 	d.views.closeAll()
 	if err := d.db.Close(); err != nil {
@@ -189,7 +220,14 @@ func (d *SimDisk) abort(surviving uint64, resetFS func()) {
 	d.firstUnflushed = d.flusher.nextSeq
 	d.db = nil
 	d.flusher = nil
+}
+
+// rollBack forgets the commits that a crash has lost. Of the surviving commits, the first durable ones
+// are on disk, and the others may be only in the page cache.
+func (d *SimDisk) rollBack(surviving, durable uint64) {
+	d.lastSeq -= d.committed.Load() - surviving
 	d.committed.Store(surviving)
+	d.synced = durable
 }
 
 // Close implements world.Disk. It does nothing if the disk is not open.
@@ -203,7 +241,9 @@ func (d *SimDisk) Close() error {
 	d.db = nil
 	d.flusher = nil
 	d.views.closeAll()
-	if err := errors.Join(log.Close(), db.Close()); err != nil {
+	var err error
+	d.WithoutFaults(func() { err = errors.Join(log.Close(), db.Close()) })
+	if err != nil {
 		return fmt.Errorf("close simulated disk after %d commits: %w", d.committed.Load(), err)
 	}
 	d.synced = d.committed.Load()

@@ -73,10 +73,11 @@ func (s *Staging) Add(userKey, value []byte) error {
 // startTable creates the next table.
 func (s *Staging) startTable() error {
 	e := s.eng
+	defer e.sim.beginActivity(stagingActivity)()
 	// The word "snapshot" lets a harness that sees only file names aim crashes at these tables.
 	name := fmt.Sprintf("%ssnapshot-%d-%d", stagedPrefix, s.number, len(s.names))
 	if e.flusher != nil {
-		if err := e.flusher.fs.checkWritable(); err != nil {
+		if err := e.flusher.fs.checkNewFiles(); err != nil {
 			return fmt.Errorf("create table %s: %w", name, err)
 		}
 	}
@@ -110,6 +111,7 @@ func (s *Staging) endTable() error {
 	if s.writer == nil {
 		return nil
 	}
+	defer s.eng.sim.beginActivity(stagingActivity)()
 	err := s.writer.Close()
 	s.writer = nil
 	s.eng.views.setWriting(s, false)
@@ -121,6 +123,7 @@ func (s *Staging) endTable() error {
 
 // Finish makes the tables durable. Afterward they must be either ingested or discarded.
 func (s *Staging) Finish() error {
+	defer s.eng.sim.beginActivity(stagingActivity)()
 	if err := s.endTable(); err != nil {
 		return err
 	}
@@ -129,6 +132,7 @@ func (s *Staging) Finish() error {
 
 // Discard deletes the tables. It must not be called once a batch ingests them.
 func (s *Staging) Discard() error {
+	defer s.eng.sim.beginActivity(stagingActivity)()
 	_ = s.endTable() // the table is deleted anyway
 	err := s.eng.removeFiles(s.names)
 	s.names = nil
