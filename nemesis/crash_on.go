@@ -17,7 +17,8 @@ var targetedCrashes = Family{
 		text:      "crash-on {Event:sync|rename|snapshot|new-leader|file-op|admin-command} {Nodes} [process]",
 		prototype: CrashOn{},
 		about: "each of STORES repeatedly loses power at the event and restarts immediately; with " +
-			"`process`, only its process is killed",
+			"`process`, only its process is killed. The simulated built-in store has only the events " +
+			"that are file operations. There, a power loss is sometimes preceded by a kill of the process",
 		step: "crashes and restarts {Nodes} each time at this event: {Event}[; only the process is " +
 			"killed{Process}]",
 	}},
@@ -49,14 +50,14 @@ const (
 func (e CrashEvent) needs() []requirement {
 	switch e {
 	case OnNewLeader:
-		return []requirement{needLeader}
+		return []requirement{needLeader, needProcesses}
 	case OnAdminCommand:
-		return []requirement{needAdminCommands}
+		return []requirement{needAdminCommands, needProcesses}
 	}
 	return nil
 }
 
-// TargetedCrashes is implemented by targets that can crash an unmodified process at a chosen event.
+// TargetedCrashes is implemented by targets that can crash a node at a chosen event.
 type TargetedCrashes interface {
 	// StartTargetedCrashes repeatedly crashes a node at an event and restarts it immediately, so
 	// crashes hit recovery as well as normal operation. In the meantime the node may be throttled,
@@ -67,7 +68,7 @@ type TargetedCrashes interface {
 	EndTargetedCrashes() (crashes uint64, last string)
 }
 
-// CrashOn crashes a real server in the middle of an update to its disk. Crashes at random times
+// CrashOn crashes a store in the middle of an update to its disk. Crashes at random times
 // rarely hit these windows.
 type CrashOn struct {
 	// Event triggers each crash.
@@ -110,6 +111,9 @@ var crashEventWeights = []float64{
 // randomCrashOn kills only the process in half of the faults. Unless the event is an election, it
 // aims a third of them at a leader.
 func randomCrashOn(g *generator) Fault {
+	if g.hasSimulatedDisks() {
+		return g.randomFileCrashes()
+	}
 	event := OnSync + CrashEvent(g.weightedIndex(crashEventWeights[OnSync:]))
 	f := CrashOn{Event: event, Process: g.rng.IntN(2) == 0}
 	f.Nodes = g.store()

@@ -16,7 +16,8 @@ import (
 //  2. Faults for which the runner would have no time are dropped (generate_fit.go).
 //  3. Power losses of all stores, and faults that outlast leases, are added (generate_systems.go).
 //  4. A rolling upgrade (generate_rollout.go) and interruptions of clients
-//     (generate_interruptions.go) are added.
+//     (generate_interruptions.go) are added, and so are the crashes of a simulated store at its file
+//     operations (generate_file_crashes.go).
 //
 // The target's capabilities decide which faults are generated. Its election time only stretches
 // durations.
@@ -87,19 +88,25 @@ func GenerateEpisodes(
 		return nil, nil
 	}
 	enabled := filter(families, func(f Family) bool { return f.hasEntries() && f.Unavailable(stores, opts) == "" })
-	s, episodes := g.schedule(filter(enabled, Family.isEpisodic))
-	// These two families come last, so that the other faults are the same as without them.
+	s, episodes := g.schedule(filter(enabled, g.isEpisodic))
+	// These families come last, so that the other faults are the same as without them.
 	if includes(enabled, upgrades.Name) {
 		s = append(s, g.rollout(enabled)...)
 	}
 	if includes(enabled, interruptions.Name) && (len(enabled) <= fewFamilies || !xrand.OneIn(g.rng, uninterruptedOdds)) {
 		s = append(s, g.interruptions()...)
 	}
+	if includes(enabled, targetedCrashes.Name) && g.hasSimulatedDisks() {
+		s = append(g.fileCrashes(enabled), s...)
+	}
 	return s, episodes
 }
 
-// isEpisodic reports whether the family's faults take part in episodes and patterns.
-func (f Family) isEpisodic() bool {
+// isEpisodic reports whether a family's faults take part in episodes and patterns.
+func (g *generator) isEpisodic(f Family) bool {
+	if f.Name == targetedCrashes.Name {
+		return !g.hasSimulatedDisks()
+	}
 	return f.hasEntries() && f.Name != upgrades.Name && f.Name != interruptions.Name
 }
 

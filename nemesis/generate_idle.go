@@ -18,7 +18,8 @@ func GenerateRace(
 	rng *rand.Rand, families []Family, region uint64, duration time.Duration, stores int, opts Options,
 ) Schedule {
 	g := newGenerator(rng, duration, stores, opts)
-	return g.race(g.idleFamilies(families), region, 0 /* at */)
+	race := g.race(g.idleFamilies(families), region, 0 /* at */)
+	return append(g.snapshotCrashesDuring(race, families), race...)
 }
 
 // outageFaultsMax bounds the expected number of independent faults in GenerateOutages.
@@ -61,6 +62,6 @@ func GenerateOutages(rng *rand.Rand, families []Family, duration time.Duration, 
 // idleFamilies returns the available families that leave every store with its data and its build.
 func (g *generator) idleFamilies(all []Family) []Family {
 	return filter(all, func(f Family) bool {
-		return f.Unavailable(g.stores, g.opts) == "" && f.traits&losesReplicas == 0 && f.isEpisodic()
+		return f.Unavailable(g.stores, g.opts) == "" && f.traits&losesReplicas == 0 && g.isEpisodic(f)
 	})
 }

@@ -56,8 +56,9 @@ var (
 	needOtherClusters = requirementOf[OtherClusters]("messages from another cluster")
 	needManyRuns      = requirementOf[ManyRuns]("simulated time")
 
+	needTargetedCrashes = requirementOf[TargetedCrashes]("crashes triggered by syncs")
+
 	needProcesses          = processOnly(requirementOf[Processes]("killing and stopping processes"))
-	needTargetedCrashes    = processOnly(requirementOf[TargetedCrashes]("crashes triggered by syncs"))
 	needDataFaults         = processOnly(requirementOf[DataFaults]("damaged files"))
 	needTargetedCommands   = processOnly(requirementOf[TargetedCommands]("maintenance commands"))
 	needLatencies          = processOnly(requirementOf[Latencies]("message delay injection"))

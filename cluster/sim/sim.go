@@ -36,6 +36,8 @@ type Sim struct {
 	damage
 	machineFaults
 	failpoints
+	// fileCrashes crashes stores at the file operations of their disks.
+	fileCrashes
 	// conditions lets a nemesis wait until a node reaches a coverage state.
 	conditions
 	// clientSteps lets it wait until a client makes a certain call.
@@ -75,6 +77,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.damage = damage{sim: c}
 	c.machineFaults = machineFaults{sim: c, faults: map[world.NodeID]faultState{}}
 	c.failpoints = failpoints{sim: c}
+	c.fileCrashes = fileCrashes{sim: c, hits: map[string]uint64{}}
 	c.conditions = conditions{sim: c}
 	c.clientSteps = clientSteps{sim: c, lastCall: map[callShape]world.Time{}, pairs: map[string]uint64{}}
 	c.messageHolds = messageHolds{sim: c}
@@ -141,6 +144,13 @@ func (c *Sim) subscribe() {
 	})
 }
 
+// newDisk returns an empty disk for a node.
+func (c *Sim) newDisk(id world.NodeID) *engine.SimDisk {
+	disk := engine.NewSimDisk()
+	disk.Rand = c.World.NewRand("disk", id)
+	return disk
+}
+
 // disk returns the disk of a store or a PD member, or nil.
 func (c *Sim) disk(id world.NodeID) *engine.SimDisk {
 	if s := c.store(id); s != nil {
@@ -153,6 +163,7 @@ func (c *Sim) disk(id world.NodeID) *engine.SimDisk {
 func (c *Sim) onCrash(n world.NodeID, crash *world.Crash) {
 	c.recordCrashPoint(crash.Point)
 	c.recordStoreCrash(n)
+	c.restartAfterFileCrash(n, crash.Point)
 }
 
 // adminTimeout bounds one admin call that a nemesis makes.

@@ -66,7 +66,8 @@ func (ss *storeSet) AddEmptyStore() (world.NodeID, error) {
 		return 0, fmt.Errorf("cluster: cannot add a store: %d exist, and the limit is %d",
 			len(ss.stores), cluster.StoresMax)
 	}
-	s := &simStore{id: ss.allocStoreID(), disk: engine.NewSimDisk()}
+	s := &simStore{id: ss.allocStoreID()}
+	s.disk = ss.sim.newDisk(s.id)
 	s.disk.Shrink = ss.sim.cfg.DiskShrink
 	ss.stores = append(ss.stores, s)
 	boot := func(cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {

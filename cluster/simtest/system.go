@@ -185,6 +185,7 @@ func (sys system) AddToSummary(s *harness.Summary) {
 	addSituations(s, "client interruptions", r.cluster.InterruptedSteps())
 	addSituations(s, "catch-ups", r.observer.catchUps.Counts)
 	addSituations(s, "repeated failures", r.observer.retries.Counts)
+	addSituations(s, "crashes at file operations", r.cluster.FileCrashes())
 	s.Changes = r.observer.changes.counts
 	s.Costs = r.costs.highest
 	details := Details{

@@ -1,0 +1,104 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/internal/view"
+	"ordeal/internal/engine"
+	"ordeal/internal/xrand"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// crashRequestGap is the mean time between two crashes that are requested from the disks of all stores
+// together. The disks add crashes during their recoveries and their rare activities.
+const crashRequestGap = 150 * time.Millisecond
+
+// fileCrashes is the component of [Sim] that crashes stores at the file operations of their disks, and
+// restarts them at once.
+type fileCrashes struct {
+	sim *Sim
+	// disks holds the disks that may crash.
+	disks []*engine.SimDisk
+	// requesting is set while a request for a crash is scheduled.
+	requesting bool
+	// rng chooses the times and disks of the requests. It is nil until the first fault.
+	rng *rand.Rand
+	// hits counts all crashes of the run; see engine.FileCrashes.
+	hits map[string]uint64
+	// crashes counts the crashes since the last call of EndTargetedCrashes.
+	crashes uint64
+	// last describes the last of those crashes.
+	last string
+}
+
+// StartTargetedCrashes implements nemesis.TargetedCrashes. The event must be a file operation.
+func (fc *fileCrashes) StartTargetedCrashes(n world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
+	c := engine.FileCrashes{PowerLoss: powerLoss, Hits: fc.hits}
+	switch on {
+	case nemesis.OnFileOp:
+	case nemesis.OnSync:
+		c.Op = engine.OpSyncFile
+	case nemesis.OnRename:
+		c.Op = engine.OpRenameFile
+	case nemesis.OnSnapshot:
+		c.SnapshotsOnly = true
+	default:
+		panic(fmt.Sprintf("cluster: unsupported crash event %d", on))
+	}
+	disk := fc.sim.disk(n)
+	disk.StartCrashes(c)
+	fc.disks = append(fc.disks, disk)
+
+	if fc.rng == nil {
+		fc.rng = fc.sim.World.NewRand("crash requests", cluster.NemesisNode)
+	}
+	if !fc.requesting && !c.SnapshotsOnly {
+		fc.scheduleCrashRequest()
+	}
+}
+
+// scheduleCrashRequest requests crashes from random disks, until there are none.
+func (fc *fileCrashes) scheduleCrashRequest() {
+	fc.requesting = true
+	fc.sim.World.After(time.Duration(fc.rng.Int64N(int64(2*crashRequestGap))), func() {
+		fc.requesting = false
+		if len(fc.disks) > 0 {
+			xrand.Pick(fc.rng, fc.disks...).RequestCrash()
+			fc.scheduleCrashRequest()
+		}
+	})
+}
+
+// EndTargetedCrashes implements nemesis.TargetedCrashes.
+func (fc *fileCrashes) EndTargetedCrashes() (crashes uint64, last string) {
+	for _, disk := range fc.disks {
+		disk.StopCrashes()
+	}
+	crashes, last = fc.crashes, fc.last
+	fc.disks = nil
+	fc.crashes = 0
+	fc.last = ""
+	return crashes, last
+}
+
+// FileCrashes returns the number of crashes so far, by activity, file operation and kind of file.
+func (fc *fileCrashes) FileCrashes() map[string]uint64 { return fc.hits }
+
+// restartAfterFileCrash restarts node n if it has crashed at a file operation. A store that does not
+// start stays down until a fault is healed, which reports the error if it persists.
+func (fc *fileCrashes) restartAfterFileCrash(n world.NodeID, point string) {
+	description, isFileCrash := strings.CutPrefix(point, engine.FileCrash)
+	if !isFileCrash {
+		return
+	}
+	fc.crashes++
+	fc.last = fmt.Sprintf("on %s: %s", view.StoreName(n), description)
+	if err := fc.sim.Restart(n); err != nil {
+		fc.last += fmt.Sprintf(", and it did not start: %v", err)
+	}
+}

@@ -1,0 +1,41 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// TestFileCrashes checks that stores crash only at the requested file operations, restart at once,
+// and stop crashing when the fault ends.
+func TestFileCrashes(t *testing.T) {
+	t.Parallel()
+	c := newLoadedCluster(t)
+	write := func(p world.Proc) {
+		for i := range 100 {
+			_, _ = c.Client(p).Put(fmt.Appendf(nil, "k%d", i%20), []byte("w"))
+			p.Sleep(20 * time.Millisecond)
+		}
+	}
+	for _, n := range c.Stores() {
+		c.StartTargetedCrashes(n, nemesis.OnSync, false /* powerLoss */)
+	}
+	do(t, c, write)
+	crashes, last := c.EndTargetedCrashes()
+	require.Positive(t, crashes)
+	require.Contains(t, last, "process killed")
+	for situation := range c.FileCrashes() {
+		require.Contains(t, situation, ", sync of ")
+	}
+	require.Empty(t, c.Down())
+
+	do(t, c, write)
+	crashes, _ = c.EndTargetedCrashes()
+	require.Zero(t, crashes)
+	require.Empty(t, c.WaitQuiescent(time.Minute))
+}
