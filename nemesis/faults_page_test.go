@@ -59,6 +59,7 @@ func serverNeeds() map[string]string {
 		needPD.String():                 "a coordinator under `services`",
 		needPDMembers.String():          "its keys `leader` and `transfer`",
 		needFailpoints.String():         "failpoints",
+		needReconfigurations.String():   "a `changeable` setting",
 		needUpgrades.String():           "`-upgrade-to`",
 		needRollbacks.String():          "the key `rollback`",
 		needManyRuns.String():           "simulated time",

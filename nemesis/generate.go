@@ -17,7 +17,7 @@ import (
 //  3. Power losses of all stores, and faults that outlast leases, are added (generate_systems.go).
 //  4. A rolling upgrade (generate_rollout.go) and interruptions of clients
 //     (generate_interruptions.go) are added, and so are the crashes of a simulated store at its file
-//     operations (generate_file_crashes.go).
+//     operations (generate_file_crashes.go), and restarts with other settings (reconfigure.go).
 //
 // The target's capabilities decide which faults are generated. Its election time only stretches
 // durations.
@@ -99,6 +99,9 @@ func GenerateEpisodes(
 	if includes(enabled, targetedCrashes.Name) && g.hasSimulatedDisks() {
 		s = append(g.fileCrashes(enabled), s...)
 	}
+	if includes(enabled, reconfigurations.Name) {
+		s = append(s, g.reconfigurations(len(enabled) <= fewFamilies)...)
+	}
 	return s, episodes
 }
 
@@ -107,7 +110,8 @@ func (g *generator) isEpisodic(f Family) bool {
 	if f.Name == targetedCrashes.Name {
 		return !g.hasSimulatedDisks()
 	}
-	return f.hasEntries() && f.Name != upgrades.Name && f.Name != interruptions.Name
+	return f.hasEntries() && f.Name != upgrades.Name && f.Name != interruptions.Name &&
+		f.Name != reconfigurations.Name
 }
 
 // newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash
@@ -169,7 +173,7 @@ func endsProcess(f Fault) bool {
 		return f.Act.Kind == ActCrash
 	case deposedLeader:
 		return !f.Transfer
-	case restartFault, replaceMember:
+	case restartFault, reconfigureFault, replaceMember:
 		return true
 	}
 	return traitsOf(f)&(takesStore|takesStores) != 0

@@ -453,7 +453,7 @@ func TestParseFamilies(t *testing.T) {
 	require.Equal(t, "kill", some[0].Name)
 	require.Equal(t, "split", some[1].Name)
 	_, err = ParseFamilies("kill,fire")
-	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster,move,resize`)
+	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster,move,resize,reconfigure`)
 	_, err = ParseFamilies("")
 	require.ErrorContains(t, err, `unknown nemesis "": want all`)
 	_, err = ParseFamilies("kill,all")
