@@ -187,7 +187,7 @@ func (o *op) updateRoute(act retryAction, e *entry) {
 			e.failedPeers = 0
 			// Look up unresponsive stores again along with the region, since they may have
 			// restarted at another address.
-			maps.DeleteFunc(o.c.stores, func(_ uint64, a storeAddr) bool { return a.unresponsive })
+			maps.DeleteFunc(o.c.stores, func(_ uint64, a storeAddr) bool { return a.unanswered > 0 })
 		}
 	}
 }

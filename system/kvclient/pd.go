@@ -157,24 +157,46 @@ func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 // storeAddr is the cached address of a store.
 type storeAddr struct {
 	addr world.Addr
-	// unresponsive is set if the last request to this address got no response.
-	unresponsive bool
+	// unanswered counts the consecutive requests to this address that got no response.
+	unanswered int
 }
+
+// unansweredMax is the number of consecutive requests without a response after which a store is looked
+// up again. Operations may keep succeeding on other stores, as reads from any replica do, and would then
+// never notice that the store has restarted at another address.
+const unansweredMax = 8
 
 // recordResponse records whether a store responded at its cached address.
 func (c *Client) recordResponse(storeID uint64, responded bool) {
-	unresponsive := !responded
-	if a := c.stores[storeID]; a.unresponsive != unresponsive {
-		a.unresponsive = unresponsive
-		c.stores[storeID] = a
+	a := c.stores[storeID]
+	switch {
+	case !responded:
+		a.unanswered++
+	case a.unanswered == 0:
+		return
+	default:
+		a.unanswered = 0
 	}
+	c.stores[storeID] = a
 }
 
 // address returns the address of a store.
 func (o *op) address(storeID uint64) (world.Addr, *failure) {
-	if a, ok := o.c.stores[storeID]; ok {
-		return a.addr, nil
+	cached, ok := o.c.stores[storeID]
+	if ok && cached.unanswered < unansweredMax {
+		return cached.addr, nil
 	}
+	addr, f := o.lookUpStore(storeID)
+	if ok && f != nil && f.cause != outOfTime {
+		// The store may return at the same address while PD is unavailable.
+		o.c.stores[storeID] = storeAddr{addr: cached.addr, unanswered: 1}
+		return cached.addr, nil
+	}
+	return addr, f
+}
+
+// lookUpStore requests the address of a store from PD, and caches it.
+func (o *op) lookUpStore(storeID uint64) (world.Addr, *failure) {
 	req := &pdpb.GetStoreRequest{StoreId: storeID}
 	got, f := attemptPDRequest[*pdpb.GetStoreResponse](o, req)
 	if f != nil {
