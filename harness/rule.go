@@ -68,7 +68,8 @@ type Rule struct {
 	//
 	// Example: partition
 	Fault string `json:"fault,omitempty" yaml:"fault"`
-	// Setting lists the values of settings with which the bug occurs, by the setting's name.
+	// Setting lists the values of settings with which the bug occurs, by the setting's name. A changeable
+	// setting matches if any node has had one of them by the time of the failure.
 	//
 	// Example: {sync_interval: [default, 2s]}
 	Setting map[string]List `json:"setting,omitempty" yaml:"setting"`
@@ -98,8 +99,10 @@ type Rule struct {
 type Circumstances struct {
 	// UpgradedTo is the new version if an upgrade had begun before the failure, and otherwise "".
 	UpgradedTo string
-	// Settings holds the settings of the run, by name.
+	// Settings holds the settings with which the run started, by name.
 	Settings map[string]string
+	// ChangedSettings holds the values that faults had given to any node before the failure, by name.
+	ChangedSettings map[string][]string
 	// Log holds the lines that any node logged during the failure or shortly before it.
 	Log []string
 	// LogBeforePowerLoss holds the lines that a node of the failure logged just before a power loss
@@ -161,7 +164,9 @@ func (r Rule) matchesSymptom(o Observation) bool {
 func (r Rule) matchesCircumstances(o Observation) bool {
 	c := o.Circumstances
 	for _, name := range slices.Sorted(maps.Keys(r.Setting)) {
-		if value, ok := c.Settings[name]; !ok || !slices.Contains(r.Setting[name], value) {
+		isListed := func(value string) bool { return slices.Contains(r.Setting[name], value) }
+		first, ok := c.Settings[name]
+		if !(ok && isListed(first)) && !slices.ContainsFunc(c.ChangedSettings[name], isListed) {
 			return false
 		}
 	}

@@ -26,7 +26,7 @@ operations:
     parameters: {limit: [quota, ttl], value: [0, 1..1000]}
     rejected: 400|503
 settings:
-  trailing: {values: [default, 1..100], flag: -trailing}
+  trailing: {values: [default, 1..100], flag: -trailing, changeable: true}
 reached:
   snapshot installed: Installed remote snapshot
 views:

@@ -27,6 +27,9 @@ type Failure struct {
 	harness.Observation
 	// Settings includes the values that the run's seed has chosen.
 	Settings Settings
+	// ChangedSettings holds the values that faults had given to any node by the time of the failure, by
+	// the name of the setting.
+	ChangedSettings map[string][]string
 	// Nodes is the number of data nodes.
 	Nodes int
 
@@ -133,10 +136,11 @@ func (s *System) Documented(o harness.Observation) *harness.Excuse {
 // failure completes an observation with the settings and the events of the run.
 func (s *System) failure(o harness.Observation) Failure {
 	f := Failure{
-		Observation: o,
-		Settings:    s.settings,
-		Nodes:       s.cfg.Nodes,
-		losses:      s.lossesBetween(o.Since, o.Seen),
+		Observation:     o,
+		Settings:        s.settings,
+		ChangedSettings: s.changedValues(o.Seen),
+		Nodes:           s.cfg.Nodes,
+		losses:          s.lossesBetween(o.Since, o.Seen),
 	}
 	if s.shards != nil {
 		f.leaders = s.shards.pastLeaders()

@@ -149,6 +149,7 @@ func describeSimultaneous(losses []Loss, from world.Time) (texts []string) {
 func (s *System) Circumstances(o harness.Observation) harness.Circumstances {
 	f := s.failure(o)
 	c := harness.Circumstances{Settings: f.Settings.Values, Log: s.recentLogs(o), Operations: s.operationsOn(o)}
+	c.ChangedSettings = f.ChangedSettings
 	_, c.MajorityLostPower = f.LostData(func(l Loss) bool { return l.Power })
 	for _, l := range f.losses {
 		if l.Power && f.reaches(l) {

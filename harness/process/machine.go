@@ -66,6 +66,8 @@ type machine struct {
 	hasTrap atomic.Bool
 	// served is set once the current or last process has been seen serving.
 	served atomic.Bool
+	// reconfigured is set from a change of the node's settings until the node is next seen serving.
+	reconfigured atomic.Bool
 	// restarted is set once a second process is about to start.
 	restarted atomic.Bool
 	// replaced is set once a replacement of the member has begun.

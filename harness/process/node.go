@@ -27,8 +27,9 @@ type Node struct {
 	All []*Node
 	// Joins is set if the node joins a running cluster instead of bootstrapping a new one.
 	Joins bool
-	// Settings includes the values that the run's seed has chosen. After an upgrade of the node,
-	// Adapter.Command sees the settings of the new version.
+	// Settings includes the values that the run's seed has chosen. Adapter.Command sees those of the
+	// node's next start instead, which differ after an upgrade or a change of settings. Other methods
+	// must read a changeable setting with Node.Setting.
 	Settings Settings
 	// Workload is the name of the run's main workload, or "" if clients may use any interface.
 	Workload string
@@ -47,6 +48,9 @@ type Node struct {
 	note func(text string)
 	// poller holds the client that PollClient keeps. It is nil for a node that no System runs.
 	poller *atomic.Pointer[Client]
+	// changes is shared by the copies of the node; see reconfigure.go. It is nil for a node that no
+	// System runs.
+	changes *atomic.Pointer[[]settingChange]
 	// runsServer is set if the node's executable is Settings.Bin.
 	runsServer bool
 	// clients is shared by the nodes of a run.

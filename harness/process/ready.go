@@ -101,6 +101,7 @@ func (s *System) checkServing(m *machine) error {
 	}
 	if m.lastExits.CompareAndSwap(before, &after) {
 		m.served.Store(true)
+		m.reconfigured.Store(false)
 		s.rollout.noteServing(m)
 	}
 	return nil

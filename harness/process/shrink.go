@@ -73,15 +73,16 @@ func (s *simulator) settingsOf(c harness.Config) Settings {
 
 // pinnedFor returns s with the values that a run prescribes, in Config.Settings or in its option -set. A
 // setting that this version lacks stays as it is, and so does one that only the flags have fixed.
+// Config.Settings prescribes only the first value of a changeable setting.
 func (s Settings) pinnedFor(c harness.Config) Settings {
 	pins := splitPins(c.Options[setOption])
 	s.Tunables = slices.Clone(s.Tunables)
 	for i, t := range s.Tunables {
 		value, isPrescribed := c.Settings[t.Name]
-		if t.Missing != "" || (!isPrescribed && len(t.Choices) == 1) {
+		if t.Missing != "" || (!isPrescribed && len(t.Choices) == 1 && !t.Changeable) {
 			continue
 		}
-		isPinned := isPrescribed && !slices.Contains(pins, Default)
+		isPinned := false
 		for _, pin := range pins {
 			if pinned, ok := strings.CutPrefix(pin, t.Name+"="); ok {
 				value = pinned
@@ -90,9 +91,12 @@ func (s Settings) pinnedFor(c harness.Config) Settings {
 		}
 		switch {
 		case isPinned:
-			s.Tunables[i].Choices = []string{value}
+			s.Tunables[i].fix(value)
+		case isPrescribed && slices.Contains(pins, Default):
+			s.Tunables[i].fix(t.Choices[0])
 		case isPrescribed:
-			s.Tunables[i].Choices = t.Choices[:1]
+			s.Tunables[i].ChangeTo = t.laterChoices()
+			s.Tunables[i].Choices = []string{value}
 		}
 	}
 	return s
@@ -106,12 +110,15 @@ func (s *simulator) shrinkPasses() []driver.ShrinkPass {
 	}
 }
 
-// variedSettings returns the settings for which the seed has not taken the first choice.
+// variedSettings returns the settings for which the seed has not taken the first choice, and those
+// that the run's faults may change.
 func (s *simulator) variedSettings(c harness.Config) []Tunable {
 	settings := s.settingsOf(c)
 	values := settings.choose(c.Seed, c.Workload).Values
+	reconfigures := strings.Contains(c.Schedule, reconfigureFamily)
 	return slices.DeleteFunc(settings.Tunables, func(t Tunable) bool {
-		return len(t.Choices) == 1 || values[t.Name] == t.Choices[0]
+		startsSimple := len(t.Choices) == 1 || values[t.Name] == t.Choices[0]
+		return startsSimple && !(t.Changeable && reconfigures)
 	})
 }
 

@@ -310,6 +310,7 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	n.past = s.past
 	n.note = log.note
 	n.poller = new(atomic.Pointer[Client])
+	n.changes = new(atomic.Pointer[[]settingChange])
 	points := s.points // the next Start replaces the field
 	log.onHook = func(report string) { points.handleReport(m, report) }
 	states := s.states

@@ -53,7 +53,7 @@ func (s *System) Restart(id world.NodeID) error { return s.node(id).start() }
 // Unwrap returns the values in which nemesis.As searches for capabilities: those that this machine
 // supports, and those of the adapter.
 func (s *System) Unwrap() []any {
-	parts := []any{processes{s}, s.data, s.states}
+	parts := []any{processes{s}, reconfigurations{s}, s.data, s.states}
 	if _, plain := s.net.(*network.NoFaults); !plain {
 		parts = append(parts, s.links)
 	}

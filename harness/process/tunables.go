@@ -28,7 +28,7 @@ type Tuner interface {
 // Default is the choice that leaves a setting to the server.
 const Default = "default"
 
-// Tunable is a setting of the server. All nodes of a run have the same value.
+// Tunable is a setting of the server. All nodes of a run start with the same value.
 type Tunable struct {
 	// Name identifies the setting in -set, in Settings.Values and in summaries.
 	Name string
@@ -43,6 +43,29 @@ type Tunable struct {
 	Service string
 	// Missing, if not "", is the reason why this version of the server lacks the setting.
 	Missing string
+
+	// Changeable lets the fault reconfigure restart a node with another value; see Node.Setting. The
+	// server must then keep all its guarantees, even if it had crashed, and even while the values of its
+	// nodes differ. A value that -set has fixed never changes.
+	Changeable bool
+	// ChangeTo, if not empty, replaces Choices for those changes.
+	ChangeTo []string
+	// ChangeTogether restricts them to times at which all nodes are down. All then get the same value.
+	ChangeTogether bool
+}
+
+// laterChoices returns the choices for a change of the setting.
+func (t Tunable) laterChoices() []string {
+	if len(t.ChangeTo) > 0 {
+		return t.ChangeTo
+	}
+	return t.Choices
+}
+
+// fix restricts the setting to one choice, for the whole run.
+func (t *Tunable) fix(choice string) {
+	t.Choices = []string{choice}
+	t.Changeable = false
 }
 
 // Sample returns the value of a choice at a position from 0 to 1 in its range. A choice that is not
@@ -78,21 +101,36 @@ func Sample(choice string, position float64) (string, error) {
 // choose returns the settings of one run. Each value depends only on the seed, the workload and its
 // own Tunable, so it survives shrinking and changes to other settings.
 func (s Settings) choose(seed uint64, workload string) Settings {
-	var flags []string
 	s.Values = map[string]string{}
 	for _, t := range s.Tunables {
-		hash := fnv.New64a()
-		fmt.Fprint(hash, workload, " ", t.Name)
-		r := rand.New(rand.NewPCG(seed, hash.Sum64()))
-		choice := t.Choices[r.IntN(len(t.Choices))]
-		value, _ := Sample(choice, r.Float64()) // the choices have been validated
-		s.Values[t.Name] = value
-		if t.Flag != "" && t.Service == "" && value != Default {
+		s.Values[t.Name] = sampleAny(t.Choices, settingRand(seed, workload, t.Name))
+	}
+	s.Args = append(s.flags(), s.Args...)
+	return s
+}
+
+// settingRand returns a random stream for one purpose and the setting with the given name.
+func settingRand(seed uint64, purpose, name string) *rand.Rand {
+	hash := fnv.New64a()
+	fmt.Fprint(hash, purpose, " ", name)
+	return rand.New(rand.NewPCG(seed, hash.Sum64()))
+}
+
+// sampleAny returns a random value of a random choice. The choices must be valid.
+func sampleAny(choices []string, r *rand.Rand) string {
+	choice := choices[r.IntN(len(choices))]
+	value, _ := Sample(choice, r.Float64())
+	return value
+}
+
+// flags returns the arguments that pass s.Values to the server.
+func (s Settings) flags() (flags []string) {
+	for _, t := range s.Tunables {
+		if value := s.Values[t.Name]; t.Flag != "" && t.Service == "" && value != Default {
 			flags = append(flags, t.Flag+"="+value)
 		}
 	}
-	s.Args = append(flags, s.Args...)
-	return s
+	return flags
 }
 
 // tune sets s.Tunables to the adapter's settings, restricted by -set and -args. It must be
@@ -106,7 +144,7 @@ func (c *command) tune(s *Settings) error {
 	for i, t := range all {
 		names = append(names, t.Name)
 		if t.Missing != "" {
-			all[i].Choices = []string{Default}
+			all[i].fix(Default)
 			missing = append(missing, t.Name)
 		}
 	}
@@ -146,7 +184,7 @@ func splitPins(list string) []string {
 func applyPins(all []Tunable, names, pins []string) error {
 	if slices.Contains(pins, Default) {
 		for i := range all {
-			all[i].Choices = all[i].Choices[:1]
+			all[i].fix(all[i].Choices[0])
 		}
 	}
 	for _, pin := range pins {
@@ -165,7 +203,7 @@ func applyPins(all []Tunable, names, pins []string) error {
 		if all[i].Missing != "" && value != Default {
 			return fmt.Errorf("-set=%s: %s", pin, all[i].Missing)
 		}
-		all[i].Choices = []string{value}
+		all[i].fix(value)
 	}
 	return nil
 }

@@ -125,7 +125,7 @@ var errSameCommand = errors.New("-upgrade-to has no effect on the command that s
 func (r *rollout) command(m *machine) (*exec.Cmd, error) {
 	adapter := m.sys.cfg.Adapter
 	if r == nil || r.nodes[m] == nil {
-		return adapter.Command(m.Node)
+		return adapter.Command(withChangedSettings(m.Node))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,7 +137,7 @@ func (r *rollout) command(m *machine) (*exec.Cmd, error) {
 	if v.New {
 		node = withSettings(node, r.plan.Settings)
 	}
-	c, err := adapter.Command(node)
+	c, err := adapter.Command(withChangedSettings(node))
 	if err != nil {
 		return nil, err
 	}

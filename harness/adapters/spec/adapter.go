@@ -149,9 +149,9 @@ func (a *Adapter) Programs(version string) (map[string]process.GoProgram, error)
 	return programs, nil
 }
 
-// Command implements process.Adapter. It writes only the files that are missing, because some
-// servers store state in their configuration. They need no sync: a power loss reverts only the
-// writes of the node's own processes.
+// Command implements process.Adapter. It writes only the files that are missing or that use a
+// changed setting, because some servers store state in their configuration. They need no sync: a
+// power loss reverts only the writes of the node's own processes.
 func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if n.Settings.Simulated && a.realTimeCall != "" {
 		return nil, fmt.Errorf(noSimulatedCommands, a.realTimeCall)
@@ -188,7 +188,7 @@ func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		path := filepath.Join(n.Dir, name)
-		if _, err := os.Stat(path); err == nil {
+		if _, err := os.Stat(path); err == nil && !a.usesChangedSetting(n, a.serviceOf(n).Files[name]) {
 			continue
 		}
 		dirErr := os.MkdirAll(filepath.Dir(path), 0o755)

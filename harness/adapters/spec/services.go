@@ -38,7 +38,8 @@ type service struct {
 	Start template `yaml:"start" jsonschema:"required"`
 	// Files holds files that Ordeal writes into the node's directory, `$DIR`, by relative path.
 	// Their content may use variables. Ordeal writes a file only if it is missing, so the server
-	// may change it.
+	// may change it. The exception is a file that uses a changeable setting: once that has changed,
+	// Ordeal writes the file before each start.
 	//
 	// Example: {server.conf: "listen = $HOST:7000"}
 	Files map[string]template `yaml:"files"`

@@ -47,6 +47,22 @@ type setting struct {
 	//
 	// Example: snapshot_interval
 	Needs string `yaml:"needs"`
+	// Changeable lets the fault `reconfigure` restart nodes with another value. Set it only if the
+	// server keeps all its guarantees then, even after a crash, and while the values of its nodes differ.
+	// A value that -set has fixed never changes.
+	//
+	// Example: true
+	Changeable bool `yaml:"changeable"`
+	// ChangeTo lists the choices for those changes, for a server that allows only some of them.
+	//
+	// Default: the choices in `values`
+	// Example: [aes, chacha]
+	ChangeTo list `yaml:"change_to"`
+	// ChangeTogether is for a changeable setting on which all nodes must agree. It then changes only
+	// while all of them are down.
+	//
+	// Example: true
+	ChangeTogether bool `yaml:"change_together"`
 
 	// service is the name of the service that has the setting, or process.Server.
 	service string
@@ -142,6 +158,10 @@ func (a *Adapter) parseSetting(name string, s setting) error {
 			"other than the name of a node, service or variable")
 	case len(s.Values) == 0:
 		return errors.New("want values, such as [default, 5..5000]")
+	case !s.Changeable && (s.ChangeTo != nil || s.ChangeTogether):
+		return errors.New("change_to and change_together require changeable: true")
+	case s.Changeable && s.service != process.Server && a.service(s.service).Faults != allFaults:
+		return errors.New("changeable requires a service with faults: all")
 	case inspectsExecutable && !a.service(program).hasExecutable():
 		return errors.New("flag and needs require build or bin")
 	case s.Constant != "" && (constant == nil || a.service(program).Build == nil):
@@ -161,7 +181,7 @@ func (a *Adapter) parseSetting(name string, s setting) error {
 
 	var errs []error
 	// Sampling at an arbitrary position validates the syntax of each choice.
-	for _, choice := range s.Values {
+	for _, choice := range slices.Concat(s.Values, s.ChangeTo) {
 		_, err := process.Sample(choice, 0)
 		errs = append(errs, err)
 	}
@@ -207,7 +227,14 @@ func (a *Adapter) tunablesOf(service string, settings process.Settings) (all []p
 
 	for _, name := range slices.Sorted(maps.Keys(a.service(service).Settings)) {
 		s := a.settings[name]
-		t := process.Tunable{Name: name, Choices: s.Values, Service: service}
+		t := process.Tunable{
+			Name:           name,
+			Choices:        s.Values,
+			Service:        service,
+			Changeable:     s.Changeable,
+			ChangeTo:       s.ChangeTo,
+			ChangeTogether: s.ChangeTogether,
+		}
 		isMentioned := func(flag string) bool {
 			word := regexp.QuoteMeta(strings.TrimLeft(flag, "-"))
 			// Match the flag as a whole word, with one dash or two.
@@ -278,10 +305,13 @@ func (s scope) setting(variable string) (string, bool) {
 	}
 	name := strings.ToLower(variable)
 	declared, ok := s.settings[name]
-	if !ok || variable != strings.ToUpper(name) {
+	if variable != strings.ToUpper(name) {
 		return "", false
 	}
-	value, chosen := s.node.Settings.Values[name]
+	if !ok {
+		return s.previousSetting(variable)
+	}
+	value, chosen := s.node.Setting(name)
 	if !chosen {
 		value, _ = process.Sample(declared.Values[0], 0) // parseSettings has checked it
 	}
@@ -289,4 +319,34 @@ func (s scope) setting(variable string) (string, bool) {
 		return "", true
 	}
 	return value, true
+}
+
+// previousPrefix starts the variable that holds the value of a changeable setting before its latest change.
+const previousPrefix = "PREVIOUS_"
+
+// previousSetting is like setting, for a variable that starts with previousPrefix. The value is also ""
+// until the setting has changed.
+func (s scope) previousSetting(variable string) (string, bool) {
+	upper, hasPrefix := strings.CutPrefix(variable, previousPrefix)
+	name := strings.ToLower(upper)
+	if !hasPrefix || !s.settings[name].Changeable {
+		return "", false
+	}
+	value, _ := s.node.PreviousSetting(name)
+	if value == process.Default {
+		return "", true
+	}
+	return value, true
+}
+
+// usesChangedSetting reports whether a template uses a setting that a fault has changed on node n.
+func (a *Adapter) usesChangedSetting(n *process.Node, t template) bool {
+	for name := range a.settings {
+		variable := strings.ToUpper(name)
+		_, changed := n.PreviousSetting(name)
+		if changed && (refersTo(variable, []template{t}) || refersTo(previousPrefix+variable, []template{t})) {
+			return true
+		}
+	}
+	return false
 }

@@ -49,17 +49,19 @@ func TestKnownRules(t *testing.T) {
 func TestMistakesInSettings(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"settings: {a: 0..5}":                  "invalid range 0..5",
-		"settings: {a: []}":                    "want values",
-		"settings: {a: 1, b: 1}":               "b: unused",
-		"settings: {a: 1, dir: 1}":             "other than the name of",
-		"settings: {a: {values: 1, flag: -a}}": "require build or bin",
-		"reached: {a: '('}":                    "missing closing )",
-		"known: [{link: x}]":                   "invalid known failure",
-		"known: [{check: x, url: y}]":          `unknown key "url"`,
-		"known: [{match: x, link: y}]":         "want a rule such as {name: ",
-		"known: ['a && b']":                    "want a rule such as {name: ",
-		"known: {message: '('}":                "missing closing )",
+		"settings: {a: 0..5}":                                           "invalid range 0..5",
+		"settings: {a: []}":                                             "want values",
+		"settings: {a: 1, b: 1}":                                        "b: unused",
+		"settings: {a: 1, dir: 1}":                                      "other than the name of",
+		"settings: {a: {values: 1, flag: -a}}":                          "require build or bin",
+		"settings: {a: {values: 1, change_to: 2}}":                      "require changeable",
+		"settings: {a: {values: 1, changeable: true, change_to: 2..1}}": "invalid range 2..1",
+		"reached: {a: '('}":                                             "missing closing )",
+		"known: [{link: x}]":                                            "invalid known failure",
+		"known: [{check: x, url: y}]":                                   `unknown key "url"`,
+		"known: [{match: x, link: y}]":                                  "want a rule such as {name: ",
+		"known: ['a && b']":                                             "want a rule such as {name: ",
+		"known: {message: '('}":                                         "missing closing )",
 	} {
 		_, err := load(t, validClient+"start: db $A\n"+text)
 		require.ErrorContains(t, err, "ordeal.yaml:3: ", text)
