@@ -16,9 +16,9 @@ env:
     ${if $LOG_ENTRIES store.log-entries-max=$LOG_ENTRIES}
 settings:
   # The snapshots of a run are small, so by default no store writes one to files.
-  ingest_bytes: [default, 0]
+  ingest_bytes: {values: [default, 0], changeable: true}
   # By default, no follower lags far enough to need a snapshot.
-  log_entries: [default, 256]
+  log_entries: {values: [default, 256], changeable: true}
 ready: {get: "http://$HOST:7401/readyz"}
 # The cluster's version rises once all nodes support the new one, and never falls.
 rollback: mixed
@@ -36,7 +36,7 @@ services:
       ORDEAL_SET: ${if $SCHEDULERS pd.schedulers=$SCHEDULERS}
     settings:
       # A merge needs both regions on the same stores, which is rare while PD balances the replicas.
-      schedulers: [default, balance-leader]
+      schedulers: {values: [default, balance-leader], changeable: true}
     ready: {get: "http://$HOST:7401/readyz"}
     leader: {get: "http://$HOST:7401/pd/api/v1/leader", contains: '"name":"$NAME"'}
     transfer: {post: "http://$HOST:7401/pd/api/v1/leader/transfer/${target $NAME}"}

@@ -18,16 +18,18 @@ tolerates: {corruption: ["*.wal", "*.snap"], truncation: ["*.snap"]}
 # Once all members have run a new minor version, a downgrade needs its own procedure.
 rollback: mixed
 client: {protocol: etcd, port: 2379, admin: true, auth: $AUTH}
+# Only flags that tune a single member are changeable, and none that package etcd reads.
 settings:
   auth: [false, false, false, true]
   # etcd checks its own invariants, and panics. With all, it also captures a stack trace for each lock
   # of its database, and a run costs up to 70% more processor time.
   verify: [all, assert, assert]
-  snapshot_count: {values: [default, 10..50, 10..50, 10..50, 50..500], flag: --snapshot-count}
+  snapshot_count: {values: [default, 10..50, 10..50, 10..50, 50..500], flag: --snapshot-count, changeable: true}
   catchup_entries:
     values: [default, 1..10, 1..10, 1..10, 10..200]
     flag: [--snapshot-catchup-entries, --experimental-snapshot-catchup-entries]
     constant: etcdserver.DefaultSnapshotCatchUpEntries uint64
+    changeable: true
   wal_bytes: {values: [default, 16000..256000, 16000..256000], constant: wal.SegmentSizeBytes int64}
   purge_interval: {values: [default, 1s..5s], constant: etcdserver.purgeFileInterval time.Duration}
   watch_buffer: {values: [default, 4..32], constant: mvcc.chanBufLen int}
@@ -37,13 +39,13 @@ settings:
   health_interval: {values: [default, 100ms..1s, 100ms..1s, 100ms..1s], constant: etcdserver.HealthInterval time.Duration}
   checkpoint_interval: {values: [default, 100ms..2s, 100ms..2s], constant: lease.defaultLeaseCheckpointInterval time.Duration}
   auto_compaction_interval: {values: [default, 1s..5s, 1s..5s], constant: v3compactor.revInterval time.Duration}
-  compaction_batch: {values: [default, 2..100], flag: [--compaction-batch-limit, --experimental-compaction-batch-limit]}
-  compaction_sleep: {values: [default, 1ms..100ms], flag: [--compaction-sleep-interval, --experimental-compaction-sleep-interval]}
-  batch_interval: {values: [default, default, 20ms..2s], flag: --backend-batch-interval}
-  batch_limit: {values: [default, default, 10..1000], flag: --backend-batch-limit}
-  progress_interval: {values: [default, 100ms..2s, 100ms..2s], flag: [--watch-progress-notify-interval, --experimental-watch-progress-notify-interval]}
-  max_wals: {values: [default, 1..3], flag: --max-wals}
-  max_snapshots: {values: [default, 2..4], flag: --max-snapshots}
+  compaction_batch: {values: [default, 2..100], flag: [--compaction-batch-limit, --experimental-compaction-batch-limit], changeable: true}
+  compaction_sleep: {values: [default, 1ms..100ms], flag: [--compaction-sleep-interval, --experimental-compaction-sleep-interval], changeable: true}
+  batch_interval: {values: [default, default, 20ms..2s], flag: --backend-batch-interval, changeable: true}
+  batch_limit: {values: [default, default, 10..1000], flag: --backend-batch-limit, changeable: true}
+  progress_interval: {values: [default, 100ms..2s, 100ms..2s], flag: [--watch-progress-notify-interval, --experimental-watch-progress-notify-interval], changeable: true}
+  max_wals: {values: [default, 1..3], flag: --max-wals, changeable: true}
+  max_snapshots: {values: [default, 2..4], flag: --max-snapshots, changeable: true}
   pre_vote: {values: [default, default, default, false], flag: --pre-vote}
   # Package etcd reads $JOIN_AS.
   join_as: [voter, learner]
@@ -54,7 +56,7 @@ settings:
   request_bytes: {values: [default, default, 32000..64000], flag: --max-request-bytes}
   # A duration or a number of revisions. Package etcd passes the matching mode.
   auto_compaction: {values: [default, default, default, default, default, default, default, default, 3s..8s, 10..500], flag: --auto-compaction-retention}
-  defrag_at_start: {values: [default, default, default, 1], flag: [--bootstrap-defrag-threshold-megabytes, --experimental-bootstrap-defrag-threshold-megabytes]}
+  defrag_at_start: {values: [default, default, default, 1], flag: [--bootstrap-defrag-threshold-megabytes, --experimental-bootstrap-defrag-threshold-megabytes], changeable: true}
   corrupt_check_interval: {values: [default, default, default, default, 1s..5s], flag: [--corrupt-check-time, --experimental-corrupt-check-time]}
   hash_check_interval: {values: [default, 1s..3s, 1s..3s], flag: --compact-hash-check-time}
   # The names of these settings are those of their feature gates.

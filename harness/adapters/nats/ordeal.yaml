@@ -27,11 +27,13 @@ client: {protocol: nats, port: 4222, nodes: $NODES, admin: true, system: operato
 settings:
   retention: [workqueue, workqueue, interest, limits]
   sync_interval: [default, default, 2s, always, always, always, always, always, always]
-  catchup_bytes: [default, 1024..65536]
+  catchup_bytes: {values: [default, 1024..65536], changeable: true}
   # In bytes. It applies only to the workloads register and counter.
   store_bytes: [default, default, 500000..2000000]
-  cipher: [default, default, default, default, aes, chacha]
-  meta_compact: {values: [default, 1..100], needs: meta_compact_size}
+  # An operator may enable encryption or change the cipher, but may not disable it:
+  # https://docs.nats.io/running-a-nats-service/nats_admin/jetstream_admin/encryption_at_rest
+  cipher: {values: [default, default, default, default, aes, chacha], changeable: true, change_to: [aes, chacha]}
+  meta_compact: {values: [default, 1..100], needs: meta_compact_size, changeable: true}
   snapshot_entries: {values: [default, 20..1000, 20..1000], constant: server.compactNumMin uint64}
   snapshot_pause: {values: [default, 100ms..2s, 100ms..2s], constant: server.minSnapDelta time.Duration}
   bucket_block_bytes: {values: [default, 8000..64000], constant: server.defaultKVBlockSize uint64}

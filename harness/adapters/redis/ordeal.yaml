@@ -1,7 +1,13 @@
 # The system of `ordeal test redis`. The server is the node's process, and the sentinel is its child.
 bin: redis-server
 version: $BIN --version
-start: /bin/sh -c '"$$0" sentinel.conf --sentinel & exec "$$0" redis.conf "$$@"' $BIN
+start: >
+  /bin/sh -c '"$$0" sentinel.conf --sentinel & exec "$$0" redis.conf "$$@"' $BIN
+  --aof-use-rdb-preamble $AOF_PREAMBLE --rdbcompression $RDB_COMPRESSION
+# Redis saves its settings in redis.conf at a failover, so each start must pass a value.
+settings:
+  aof_preamble: {values: ["yes", "no"], changeable: true}
+  rdb_compression: {values: ["yes", "no"], changeable: true}
 files:
   redis.conf: |
     bind $HOST
