@@ -35,6 +35,7 @@ var (
 	_ nemesis.PDFaults         = (*Sim)(nil)
 	_ nemesis.PDOperators      = (*Sim)(nil)
 	_ nemesis.ClientCalls      = (*Sim)(nil)
+	_ nemesis.Reconfigurations = (*Sim)(nil)
 	_ nemesis.OtherClusters    = (*Sim)(nil)
 )
 

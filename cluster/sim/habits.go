@@ -31,11 +31,11 @@ type Habits struct {
 }
 
 // ClientWith returns a client of the cluster that has the given habits. Faults may hold it at any
-// of its steps.
+// of its steps. It reaches a store only at the store's current address.
 func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits Habits) *kvclient.Client {
 	steps := &stepCaller{Caller: caller, sim: c, positions: map[protoreflect.FullName]position{}}
 	h := &habitCaller{Caller: steps, Habits: habits, admin: c.Admin}
-	h.client = kvclient.NewCaller(h, c.cfg.PDAddrs(), opts)
+	h.client = kvclient.NewCaller(newAddressCaller(c, h), c.cfg.PDAddrs(), opts)
 	steps.client = h.client
 	return h.client
 }

@@ -53,6 +53,7 @@ func (g *pdGroup) addPD(id world.NodeID, join bool) error {
 func (g *pdGroup) bootPD(
 	id world.NodeID, join bool, cfg pd.Config, env world.Env, eng *engine.Engine,
 ) (world.Actor, error) {
+	cfg = g.sim.withChanges(id, cluster.Config{PD: cfg}).PD
 	// The Raft library's own election jitter does not depend on the run's seed. The shift keeps the
 	// result nonnegative.
 	jitter := env.Rand.Uint64()

@@ -3,13 +3,18 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/pd/core"
+	"ordeal/system/store"
+	"ordeal/world"
 )
 
 // PDViewDiff describes the first difference between PD's view and the actual regions, or returns ""
-// if there is none. It compares the set of regions and their ranges, epochs, peers and leaders. PD
-// may lag, but must converge eventually.
+// if there is none. It compares the set of regions and their ranges, epochs, peers and leaders, and
+// the addresses and labels of the stores. PD may lag, but must converge eventually.
 func (c *Sim) PDViewDiff() string {
 	if c.PDLeader() == 0 {
 		return "PD has no leader"
@@ -41,5 +46,31 @@ func (c *Sim) PDViewDiff() string {
 			}
 		}
 	}
+	return c.storeLabelsDiff()
+}
+
+// storeLabelsDiff describes the first running store whose labels differ in PD, or returns "". They
+// include its address. PD accepts no changes from a store that is lost or removed.
+func (c *Sim) storeLabelsDiff() string {
+	for _, inPD := range c.PD().Stores() {
+		s := c.store(world.NodeID(inPD.ID()))
+		if s == nil || s.lost || !c.World.Up(s.id) || inPD.State == core.StoreTombstone {
+			continue
+		}
+		var got []store.Label
+		for _, l := range inPD.Meta.GetLabels() {
+			if !IsReservedLabel(l) {
+				got = append(got, store.Label{Key: l.GetKey(), Value: l.GetValue()})
+			}
+		}
+		if !slices.Equal(got, s.labels) {
+			return fmt.Sprintf("PD has the labels %v of store %d, want %v", got, s.id, s.labels)
+		}
+	}
 	return ""
+}
+
+// IsReservedLabel reports whether a store sets a label itself, so that no operator can change it.
+func IsReservedLabel(l *metapb.StoreLabel) bool {
+	return l.GetKey() == region.DiskLabel || l.GetKey() == region.APILabel
 }

@@ -26,12 +26,16 @@ type Sim struct {
 	base
 	// cfg describes the cluster. Its PDNodes follow PD's membership.
 	cfg cluster.Config
+	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address. calls
+	// counts such calls since that client last tried to look the store up.
+	OnOutdatedAddress func(store world.NodeID, calls int)
 
 	// storeSet holds the stores, with their disks and engines.
 	storeSet
 	// pdGroup holds PD's members and changes its membership.
 	pdGroup
 	replacements
+	reconfigurations
 	// damage corrupts and destroys disks, and tracks whether the cluster has repaired the loss.
 	damage
 	machineFaults
@@ -74,6 +78,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.storeSet = storeSet{sim: c}
 	c.pdGroup = pdGroup{sim: c, fencedPDs: map[world.NodeID]bool{}}
 	c.replacements = replacements{sim: c}
+	c.reconfigurations = reconfigurations{sim: c, changes: map[world.NodeID][]cluster.Change{}}
 	c.damage = damage{sim: c}
 	c.machineFaults = machineFaults{sim: c, faults: map[world.NodeID]faultState{}}
 	c.failpoints = failpoints{sim: c}

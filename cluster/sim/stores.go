@@ -36,6 +36,10 @@ type simStore struct {
 	store *store.Store
 	// engine is the engine of that incarnation.
 	engine *engine.Engine
+	// labels are the labels of that incarnation.
+	labels []store.Label
+	// relabeled is set once an incarnation has had other labels than its predecessor.
+	relabeled bool
 	// lastPeers is the state that the store's peers had when the store went down.
 	lastPeers []event.Peer
 	// downSince is when the store last went down.
@@ -79,6 +83,7 @@ func (ss *storeSet) AddEmptyStore() (world.NodeID, error) {
 
 // bootStore creates the next incarnation of s.
 func (ss *storeSet) bootStore(s *simStore, cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {
+	cfg = ss.sim.withChanges(s.id, cluster.Config{Store: cfg}).Store
 	// The Raft library's own election jitter does not depend on the run's seed.
 	jitter := env.Rand.Uint64()
 	ticks := uint64(cfg.ElectionTicks)
@@ -90,8 +95,10 @@ func (ss *storeSet) bootStore(s *simStore, cfg store.Config, env world.Env, eng 
 	if err != nil {
 		return nil, err
 	}
+	s.relabeled = s.relabeled || s.store != nil && !slices.Equal(s.labels, cfg.Labels)
 	s.store = started
 	s.engine = eng
+	s.labels = cfg.Labels
 	s.upSince = ss.sim.World.Now()
 	ss.sim.publishRecovered(s)
 	return started, nil

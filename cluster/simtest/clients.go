@@ -34,6 +34,8 @@ type clients struct {
 	cold *nemesis.Region
 	// tooManyAttempts is true once a violation of checkAttempts has been reported.
 	tooManyAttempts bool
+	// keepsAddress is the same for checkAddresses.
+	keepsAddress bool
 }
 
 // appOf returns the application that client i uses for TiKV's protocol, or nil if the client calls

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
@@ -187,9 +188,21 @@ func (l *pdLoss) compare(cl *kvclient.Client) (problem string, err error) {
 	}
 	for _, want := range l.stores {
 		got := xslices.Find(stores, func(s *metapb.Store) bool { return s.GetId() == want.GetId() })
-		if !proto.Equal(got, want) && !slices.Contains(l.failed, world.NodeID(want.GetId())) {
+		if !proto.Equal(l.stablePart(got), l.stablePart(want)) && !slices.Contains(l.failed, world.NodeID(want.GetId())) {
 			return fmt.Sprintf("PD has the store {%v}, want {%v}", got, want), nil
 		}
 	}
 	return "", nil
+}
+
+// stablePart returns the part of a store's record that cannot have changed since prepare. If a fault has
+// relabeled the store, a replayed registration may have restored former labels for a while. Those are
+// compared once the cluster has settled instead; see Sim.PDViewDiff. s may be nil.
+func (l *pdLoss) stablePart(s *metapb.Store) *metapb.Store {
+	if !l.cluster.IsRelabeled(world.NodeID(s.GetId())) {
+		return s
+	}
+	s = proto.CloneOf(s)
+	s.Labels = xslices.Filter(s.GetLabels(), clustersim.IsReservedLabel)
+	return s
 }

@@ -70,7 +70,7 @@ var (
 		text: "a small cluster with fast snapshots and a large split size",
 		holds: func(r *run) bool {
 			s := &r.knobs.Store
-			fastSnapshots := s.SnapshotBytesPerTick >= 1<<20 && s.SnapshotChunkBytes >= 4<<10
+			fastSnapshots := s.SnapshotBytesPerTick >= 1<<20 && s.SnapshotChunkBytes >= knobs.FastChunkBytes
 			return r.cfg.bounded() && fastSnapshots && !r.knobs.SplitsSmall()
 		},
 	}

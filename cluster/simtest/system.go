@@ -141,6 +141,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 		return harness.Usagef("%w", err)
 	}
 	testbed.SetTarget(r.cluster)
+	r.cluster.OnOutdatedAddress = r.clients.checkOutdatedCalls
 	r.observer.inv.View = r.cluster
 	r.observer.members.View = r.cluster
 	r.observer.inv.Limits = r.knobs.LivenessLimits()

@@ -24,6 +24,8 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/simrpc"
 	"ordeal/harness"
+	"ordeal/internal/xrand"
+	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
@@ -66,7 +68,7 @@ func (p Params) Rand(stream uint64) *rand.Rand {
 // Knobs holds the settings that a seed selects in addition to the fault schedule. The table in
 // table.go describes each of them; most rows point directly into the cluster's configuration.
 type Knobs struct {
-	// Config lacks the split keys and the labels; ClusterConfig adds them.
+	// Config lacks the split keys, the labels and the changes; ClusterConfig adds them.
 	cluster.Config
 	// Net is the network's behavior until the faults end.
 	Net sim.NetConfig
@@ -181,7 +183,11 @@ func productionKnobs(cfg Params) Knobs {
 // Generate generates the knobs of a run. It applies the rows of the table in order, and then the
 // constraints between them.
 // The result depends only on cfg.
-func Generate(cfg Params) Knobs {
+func Generate(cfg Params) Knobs { return generate(cfg, nil /* other */) }
+
+// generate implements Generate. If other is not nil, it supplies the values of the changeable knobs, which
+// the constraints then fit to the run's remaining knobs.
+func generate(cfg Params, other *rand.Rand) Knobs {
 	k := productionKnobs(cfg)
 	production := pickProductionSets(cfg)
 	if cfg.Regions > ManyRegions {
@@ -195,6 +201,9 @@ func Generate(cfg Params) Knobs {
 			// The bounds of a real-size run hold only for the production values.
 			useSimplest := slices.Contains(cfg.Defaults, row.group) && !(useProduction && cfg.IsRealSize())
 			row.apply(rng, useSimplest, useProduction)
+			if other != nil && row.isChangeable() {
+				row.apply(other, useSimplest, xrand.OneIn(other, ProductionOdds))
+			}
 		}
 	}
 
@@ -360,6 +369,9 @@ func (k *Knobs) SplitsSmall() bool {
 func (k Knobs) ClusterConfig(params Params) cluster.Config {
 	k.SplitKeys = workloads.SplitKeys(params.Regions)
 	k.Labels = k.labelsOf
+	k.Changes = func(id world.NodeID, role nemesis.Role, pick uint64) []cluster.Change {
+		return k.changes(params, id, role, pick)
+	}
 	return k.Config
 }
 

@@ -91,6 +91,8 @@ type knob interface {
 	apply(rng *rand.Rand, useSimplest, useProduction bool)
 	// value returns the knob's current value.
 	value() any
+	// setValue replaces it with a value of the same type.
+	setValue(v any)
 }
 
 // typedKnob is a knob whose values have the type T.
@@ -128,6 +130,8 @@ func (k typedKnob[T]) apply(rng *rand.Rand, useSimplest, useProduction bool) {
 }
 
 func (k typedKnob[T]) value() any { return *k.field }
+
+func (k typedKnob[T]) setValue(v any) { *k.field = v.(T) }
 
 // A generator returns either a random value for a knob or the fallback value.
 type generator[T any] func(rng *rand.Rand, fallback T) T
