@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -58,8 +59,13 @@ type NodeIDs struct {
 	Helper world.NodeID
 }
 
-// dataStream separates the choices of a run's data from others of the same seed.
-const dataStream = 0x64617461
+const (
+	// dataStream separates the choices of a run's data from others of the same seed.
+	dataStream = 0x64617461
+	// One in sharedDataOdds runs with several workloads makes these choices. Such runs look for races between
+	// features, which large data only makes more expensive.
+	sharedDataOdds = 4
+)
 
 // parameters returns the parameters of the run, with the changes of a Configurer.
 func (c Config) parameters() Parameters {
@@ -78,7 +84,10 @@ func (c Config) parameters() Parameters {
 	}
 	if system, ok := c.System.(Sized); ok {
 		r := rand.New(rand.NewPCG(WorkloadSeed(c.Seed, c.Workload), dataStream))
-		p.Knobs = p.Knobs.WithRandomData(r, system.ValueBytesMax())
+		p.Knobs.ValueLimit = system.ValueBytesMax()
+		if len(c.Companions) == 0 || xrand.OneIn(r, sharedDataOdds) {
+			p.Knobs = p.Knobs.WithRandomData(r, p.Knobs.ValueLimit)
+		}
 	}
 	return p
 }

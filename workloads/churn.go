@@ -10,7 +10,7 @@ import (
 // that moves over time, so that regions grow unevenly. Each key must be linearizable. A client
 // needs only get and put.
 //
-// Half of a server's runs instead fill up to 4,000 keys before the faults, and then delete, overwrite
+// Some runs instead fill up to 4,000 keys before the faults, and then delete, overwrite
 // and read them back in waves.
 func churn(c *Ctx) {
 	c.Knobs = c.Knobs.withDefaults()

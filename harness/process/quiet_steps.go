@@ -115,15 +115,18 @@ func lacking(has bool, what string) string {
 	return "it needs " + what
 }
 
+// In simulated time, at least one run in quietStepOdds has a step of each kind.
+const quietStepOdds = 4
+
 // perRun returns the mean number of steps of each of the kinds. A run in real time has all of them. A
-// search in simulated time has many runs, which have one on average.
+// search in simulated time has many runs, which have about one.
 func (qs *quietSteps) perRun(kinds []harness.StepKind) float64 {
 	if qs.checks.sys.cfg.simulation == nil {
 		return 1
 	}
 	families, _ := nemesis.ParseFamilies(qs.run.Config().Nemesis) // the harness has reported the error
 	possible := xslices.Filter(kinds, func(k harness.StepKind) bool { return k.IsPossible(families) })
-	return 1 / float64(max(len(possible), 1))
+	return 1 / float64(min(max(len(possible), 1), quietStepOdds))
 }
 
 // upgradeKind declares the step that upgrades the quiet system.

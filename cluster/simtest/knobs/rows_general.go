@@ -177,6 +177,17 @@ func (k *Knobs) clientStreams(cfg Params) []knobStream {
 				knob:  newKnob(&k.RPCFaults, when(faults, ifSet(&k.RPCClients, randomStreamFaults))),
 			},
 		}},
+		// Records that span pages, and many deleted keys, are expensive in the tiny regions of most runs.
+		{id: 0xda7a, rows: []row{
+			{
+				name: "traffic.value-bytes",
+				knob: newKnob(&k.Traffic.LargeValueMax, when(mayBurst, maybe(largeDataOdds, oneOf(2000, 20_000)))),
+			},
+			{
+				name: "traffic.wave-keys",
+				knob: newKnob(&k.Traffic.WaveKeys, when(mayBurst, maybe(largeDataOdds, oneOf(400, 2000)))),
+			},
+		}},
 		// Faults start after the bootstrap, so without this knob the bootstrap would always have a
 		// reliable network.
 		{id: 0x20c6, rows: []row{

@@ -17,6 +17,8 @@ const (
 	contendedKeysMax = 4
 	// contendedClientsMax is the number of clients above which a run is exempt from contention.
 	contendedClientsMax = 16
+	// One run in largeDataOdds has large values. As many runs of churn have waves of many keys.
+	largeDataOdds = 12
 )
 
 // regionBytes is the typical size of a region for each workload.
