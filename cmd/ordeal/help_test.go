@@ -156,14 +156,15 @@ func TestListedFlagsOfSearchesAreAccepted(t *testing.T) {
 func TestHelpOmitsInapplicableFlags(t *testing.T) {
 	t.Parallel()
 	for command, names := range map[string][]string{
-		"run":         {"repeat", "with", "simulated"},
-		"nightly":     {"repeat", "with", "trace"},
-		"hashes":      {"out", "keep", "json"},
-		"test ordeal": {"check", "with", "read-mode"},
-		"test redis":  {"check", "with", "simulated", "pauses", "cover", "set"},
-		"ctl get":     {"bytes", "yes"},
-		"ctl bench":   {"json", "timeout", "yes"},
-		"ctl verify":  {"at", "timeout"},
+		"run":            {"repeat", "with", "simulated"},
+		"nightly":        {"repeat", "with", "trace"},
+		"hashes":         {"out", "keep", "json"},
+		"test ordeal":    {"check", "with", "read-mode"},
+		"test redis":     {"check", "with", "simulated", "pauses", "cover"},
+		"test zookeeper": {"set"},
+		"ctl get":        {"bytes", "yes"},
+		"ctl bench":      {"json", "timeout", "yes"},
+		"ctl verify":     {"at", "timeout"},
 	} {
 		listed := listedFlags(fullHelp(t, command))
 		for _, name := range names {

@@ -31,7 +31,7 @@ func TestSimulatedServerWithQuirks(t *testing.T) {
 	test := func(mode, seeds string) (code int, output string) {
 		require.NoError(t, os.WriteFile(noise, []byte("0x1a2b3c0"), 0o644))
 		code, stdout, stderr := ordeal(t, dir, "test", "-simulated", "-check=false", "-nemesis=none",
-			"-duration=300ms", "-clients=2", "-args="+noise+" "+mode, "-out="+mode, "-seeds="+seeds)
+			"-workload=register", "-duration=300ms", "-clients=2", "-args="+noise+" "+mode, "-out="+mode, "-seeds="+seeds)
 		return code, stdout + stderr
 	}
 	replay := func(t *testing.T, mode string) (code int, output string) {

@@ -89,9 +89,12 @@ const (
 	DefaultValueBytesMax = 30_000
 )
 
+// encodingBytes is the room for a client that escapes the one punctuation mark in a padded value.
+const encodingBytes = 4
+
 // ValueBytesMax implements harness.Sized.
 func (s *System) ValueBytesMax() int {
-	return cmp.Or(TraitsOf(s.cfg.Adapter).ValueBytesMax, DefaultValueBytesMax)
+	return cmp.Or(TraitsOf(s.cfg.Adapter).ValueBytesMax, DefaultValueBytesMax) - encodingBytes
 }
 
 // Read is a read mode.
