@@ -90,13 +90,13 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 			Uses:        operationFamilies,
 			Selective:   true,
 			Unavailable: operations,
-			Run:         qs.runner(q.checkEveryCall),
+			Run:         qs.unlessFailed(q.checkEveryCall),
 		},
 		{
 			Name:        "client-rounds",
 			About:       "clients come and go, which must not make a server's goroutines or descriptors grow",
 			Unavailable: lacking(q.sys.cfg.simulation != nil, "simulated time"),
-			Run:         qs.runner(q.checkLeaks),
+			Run:         qs.unlessFailed(q.checkLeaks),
 		},
 	}
 	perRun := qs.perRun(kinds)
@@ -163,6 +163,18 @@ func (qs *quietSteps) revise(draft *harness.Draft) error {
 // runner returns the harness.StepKind.Run of a step that consists of one check.
 func (qs *quietSteps) runner(check func() error) func(*harness.StepRun) error {
 	return func(step *harness.StepRun) error { return qs.await(step, check) }
+}
+
+// unlessFailed is like runner, for a check that can take minutes of the run's time. It first checks the
+// history, and omits the step if the run has failed anyway.
+func (qs *quietSteps) unlessFailed(check func() error) func(*harness.StepRun) error {
+	return func(step *harness.StepRun) error {
+		qs.run.History()
+		if qs.run.Violated() {
+			return harness.Inapplicable("the history has a violation already")
+		}
+		return qs.await(step, check)
+	}
 }
 
 // await performs a check as a part of a step, provided that the system is fit for it.
