@@ -59,7 +59,10 @@ func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.C
 	}
 	loads, _ := run.Config().Loads() // the harness has reported the error
 	if slices.ContainsFunc(loads, workloads.Workload.IsKeyValue) {
-		progress := func() error { return run.Await("progress", quietTimeout, s.checkProgress) }
+		progress := func() error {
+			acceptedPuts := hasAcknowledgedPut(run.History())
+			return run.Await("progress", quietTimeout, func(world.Proc) error { return s.checkProgress(acceptedPuts) })
+		}
 		all = append(all, harness.Check{Name: "calls through each node", At: harness.Quiescent, Run: progress})
 	}
 	return all

@@ -86,12 +86,27 @@ func keyCalls() []keyCall {
 	}
 }
 
-// checkProgress checks that each kind of write is answered through each store, and that a put succeeds
-// through at least one. Its result is that of a harness.Check.
-func (s *System) checkProgress(world.Proc) error {
+// hasAcknowledgedPut reports whether a put has succeeded in h, which may be nil. Other writes do not show
+// that a system accepts puts: it may be configured to serve only transactions, for example.
+func hasAcknowledgedPut(h *checker.History) bool {
+	if h == nil {
+		return false
+	}
+	for _, op := range checker.Each(h) {
+		if op.Kind == checker.Put && op.Outcome == checker.Ok {
+			return true
+		}
+	}
+	return false
+}
+
+// checkProgress checks that each kind of write is answered through each store. If the system has accepted
+// puts, one must also succeed through at least one store. The result is that of a harness.Check.
+func (s *System) checkProgress(acceptedPuts bool) error {
 	clients := ClientPool[Client]{Dial: s.cfg.Adapter.Dial}
 	defer clients.Close()
 	for _, call := range keyCalls() {
+		call.mustSucceed = call.mustSucceed && acceptedPuts
 		err := retry(s.recoveryLimit, electionMax(s.cfg.Adapter)/4, func() error { return s.callAll(&clients, call) })
 		s.findings.count(answerProperty, len(s.stores()))
 		if err != nil {
@@ -125,8 +140,7 @@ func (s *System) callAll(clients *ClientPool[Client], call keyCall) error {
 		return v
 	}
 	isFine := func(err error) bool { return err == nil || errors.Is(err, errors.ErrUnsupported) }
-	hasEverWritten := s.lastAck.Load() != 0
-	if !call.mustSucceed || !hasEverWritten || slices.ContainsFunc(results, isFine) {
+	if !call.mustSucceed || slices.ContainsFunc(results, isFine) {
 		return nil
 	}
 	return successProperty.Violation("%s fails through all nodes %v"+harness.AfterHealing+": %v",

@@ -59,11 +59,14 @@ func TestWritesMakeProgress(t *testing.T) {
 		name string
 		// results is indexed by the node's ID-1. context.DeadlineExceeded stands for no answer.
 		results [3]error
-		want    string
+		// noPuts is set if the system has accepted other writes, but never a put.
+		noPuts bool
+		want   string
 	}{
 		{name: "all succeed"},
 		{name: "followers refuse", results: [3]error{refused, nil, refused}},
 		{name: "all refuse", results: [3]error{refused, refused, refused}, want: harness.KindNoRecovery},
+		{name: "all have always refused", results: [3]error{refused, refused, refused}, noPuts: true},
 		{name: "one hangs", results: [3]error{nil, context.DeadlineExceeded, nil}, want: answerProperty.Title},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -75,7 +78,7 @@ func TestWritesMakeProgress(t *testing.T) {
 			}
 			s := startInMemory(t, writingSystem{counterSystem: new(counterSystem), put: put})
 			s.lastAck.Store(1)
-			err := s.checkProgress(nil)
+			err := s.checkProgress(!c.noPuts)
 			if c.want == "" {
 				require.NoError(t, err, c.name)
 				return
