@@ -18,7 +18,8 @@ var targetedCrashes = Family{
 		prototype: CrashOn{},
 		about: "each of STORES repeatedly loses power at the event and restarts immediately; with " +
 			"`process`, only its process is killed. The simulated built-in store has only the events " +
-			"that are file operations. There, a power loss is sometimes preceded by a kill of the process",
+			"that are file operations, and renames files only when another fault restarts it. There, a power " +
+			"loss is sometimes preceded by a kill of the process",
 		step: "crashes and restarts {Nodes} each time at this event: {Event}[; only the process is " +
 			"killed{Process}]",
 	}},

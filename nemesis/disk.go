@@ -38,6 +38,14 @@ var diskFaults = Family{
 			step: "makes the next fsync of {Nodes} fail; the unwritten data stays readable until a power loss",
 		},
 		{
+			text:      "disk {Nodes:nodes} keeps-failing",
+			prototype: diskFault{DiskFault: DiskFault{Fails: true, KeepsFailing: true}},
+			needs:     []requirement{needProcesses},
+			traits:    takesStore,
+			about:     "like `fails`, for every fsync until the fault ends, including those of a recovery",
+			step:      "makes every fsync of {Nodes} fail; the unwritten data stays readable until a power loss",
+		},
+		{
 			text:      "disk {Nodes:nodes} low",
 			prototype: diskFault{DiskFault: DiskFault{Low: true}},
 			needs:     []requirement{needStorage},
@@ -122,6 +130,9 @@ func randomDisk(g *generator) Fault {
 	if g.stoppedMax() != 0 {
 		weights = append(weights, 2, 1, 1, 1) // fails, full, unreadable, exhausted
 	}
+	if g.stoppedMax() != 0 && g.opts.supports(needProcesses) {
+		weights = append(weights, 2) // keeps-failing
+	}
 	switch g.weightedIndex(weights) {
 	case 0:
 		f.Slow = g.logUniform(fsyncMin, g.pace.scale(fsyncMax))
@@ -137,6 +148,15 @@ func randomDisk(g *generator) Fault {
 		f.Unreadable = true
 	case 6:
 		f.NoDescriptors = true
+	case 7:
+		f.Fails = true
+		f.KeepsFailing = true
 	}
 	return f
+}
+
+// failsSyncs reports whether a fault makes an fsync fail, at once or when its condition holds.
+func failsSyncs(f Fault) bool {
+	d, ok := unwrapWhen(f).(diskFault)
+	return ok && d.Fails
 }

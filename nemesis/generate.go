@@ -145,7 +145,7 @@ func (g *generator) schedule(families []Family) (Schedule, []Episode) {
 	s, episodes := g.episodes(remaining)
 	s = g.dropLate(s)
 	s = g.ensureEffect(remaining, s)
-	s = append(s, g.blackout(families)...)
+	s = append(s, g.blackout(families, s)...)
 	return g.withLeaseFaults(families, s), episodes
 }
 

@@ -108,3 +108,30 @@ func TestChain(t *testing.T) {
 		require.Greater(t, crashes, 20)
 	}
 }
+
+// manyRunsTarget is a target whose processes run in simulated time, on simulated disks.
+type manyRunsTarget struct {
+	*processTarget
+	Disks
+}
+
+func (manyRunsTarget) ManyRuns() {}
+
+func TestPowerLossFollowsFailedSync(t *testing.T) {
+	t.Parallel()
+	var withFailedSync, withoutBlackout int
+	for seed := range uint64(300) {
+		target := manyRunsTarget{processTarget: newProcessTarget(1)}
+		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), 10*time.Second, target)
+		last := s[len(s)-1]
+		endsInBlackout := last.Fault == killFault{Nodes: everyStore} && last.At > 8*time.Second
+		if slices.ContainsFunc(s, func(e Entry) bool { return failsSyncs(e.Fault) }) {
+			withFailedSync++
+			require.True(t, endsInBlackout, "seed %d:\n%s", seed, s)
+		} else if !endsInBlackout {
+			withoutBlackout++
+		}
+	}
+	require.Greater(t, withFailedSync, 15)
+	require.Greater(t, withoutBlackout, 75)
+}

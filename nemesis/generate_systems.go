@@ -12,9 +12,15 @@ import (
 // recovered from all other faults. The final reads then detect any write that was acknowledged but not
 // synced. A single blackout could miss it by luck. If the target has ManyRuns, half of the runs have
 // only the last blackout, and the others have none, because it can hide the effects of other faults.
-func (g *generator) blackout(families []Family) Schedule {
+// It is never omitted after a failed sync of a process, whose loss the page cache hides until then.
+func (g *generator) blackout(families []Family, earlier Schedule) Schedule {
+	if !includes(families, kills.Name) || g.opts.Light {
+		return nil
+	}
 	many := g.opts.supports(needManyRuns)
-	if !includes(families, kills.Name) || g.opts.Light || many && xrand.OneIn(g.rng, 2) {
+	hidesLoss := g.opts.supports(needProcesses) &&
+		slices.ContainsFunc(earlier, func(e Entry) bool { return failsSyncs(e.Fault) })
+	if many && xrand.OneIn(g.rng, 2) && !hidesLoss {
 		return nil
 	}
 	all := killFault{Nodes: Selector{Kind: SelectAll}}

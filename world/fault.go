@@ -15,6 +15,8 @@ type DiskFault struct {
 	// Fails makes the next fsync fail with EIO. The data may or may not be durable, so the node
 	// must stop.
 	Fails bool
+	// KeepsFailing extends Fails, which must also be set, to every fsync until the fault ends.
+	KeepsFailing bool
 	// Full leaves no free block. A write is cut short where it would need one, and then fails with
 	// ENOSPC.
 	Full bool

@@ -417,7 +417,7 @@ func (n *Node) Resume() {
 // diskFlags encodes the boolean faults of the node's disk for the simulated runtime.
 func (n *Node) diskFlags() (all byte) {
 	d := n.disk
-	for i, active := range []bool{d.Stalls, d.Fails, d.OutOfSpace(), d.Unreadable, d.NoDescriptors} {
+	for i, active := range []bool{d.Stalls, d.Fails, d.OutOfSpace(), d.Unreadable, d.NoDescriptors, d.KeepsFailing} {
 		if active {
 			all |= 1 << i
 		}

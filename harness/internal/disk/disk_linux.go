@@ -28,7 +28,7 @@ type Disk struct {
 	// durableWrites holds the synchronous writes that the kernel may still be executing, by thread.
 	// An entry lasts until the next intercepted call of its thread.
 	durableWrites map[uint32]durableWrite
-	// fault is the current fault. Its field Fails is cleared once a sync has failed.
+	// fault is the current fault. Its field Fails is cleared once the last sync has failed.
 	fault world.DiskFault
 	// affectedCalls counts the calls that a fault has delayed or failed since the last Heal.
 	affectedCalls uint64

@@ -149,12 +149,12 @@ func (s *supervisor) delaySync(c call, v verdict) {
 
 // sync performs a simulated sync, or fails it if the fault requires that.
 //
-// Only one sync fails for each injection. Like Linux, the disk reports the error once, and a retry
-// succeeds without writing the lost pages. d.mu must be held.
+// Unless the disk keeps failing, only one sync fails for each injection. Like Linux, the disk reports the
+// error once, and a retry succeeds without writing the lost pages. d.mu must be held.
 func (s *supervisor) sync(v verdict) verdict {
 	d := s.d
 	if d.fault.Fails {
-		d.fault.Fails = false
+		d.fault.Fails = d.fault.KeepsFailing
 		d.affectedCalls++
 		d.undo.recordFailedSync(v.sync)
 		return verdict{kind: actionReturn, errno: unix.EIO}

@@ -40,6 +40,13 @@ type Case struct {
 //go:embed cases.txt
 var table string
 
+// faults holds the faults that a case can name.
+var faults = map[string]world.DiskFault{
+	"full":          {Full: true},
+	"exhausted":     {NoDescriptors: true},
+	"keeps-failing": {Fails: true, KeepsFailing: true},
+}
+
 // Cases returns all cases.
 func Cases() (cases []*Case) {
 	var c *Case
@@ -55,7 +62,7 @@ func Cases() (cases []*Case) {
 		case "sync-fails":
 			c.SyncFails = true
 		case "fault":
-			c.Fault = world.DiskFault{Full: value == "full", NoDescriptors: value == "exhausted"}
+			c.Fault = faults[value]
 		case "left":
 			c.Outcomes = append(c.Outcomes, value)
 		case "ext4":

@@ -15,10 +15,11 @@ var simDisk struct {
 // The disk faults, in the order in which simproc.Node.diskFlags encodes them.
 const (
 	simSyncsHang = 1 << iota // until the fault is cleared
-	simSyncFails             // the next sync only
+	simSyncFails             // the next sync
 	simDiskFull              // no file can get another block
 	simWritesFail
 	simOpensFail
+	simSyncsKeepFailing // simSyncFails remains set
 )
 
 // simCountAffected reports to the scheduler that the disk's fault has delayed or failed a call.

@@ -64,7 +64,9 @@ func simDiskSyncs() Errno {
 		simSleep(10e6)
 	}
 	if simDisk.faults&simSyncFails != 0 {
-		simDisk.faults &^= simSyncFails
+		if simDisk.faults&simSyncsKeepFailing == 0 {
+			simDisk.faults &^= simSyncFails
+		}
 		affect()
 		return EIO
 	}
