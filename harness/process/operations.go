@@ -34,7 +34,8 @@ type Generated interface {
 // must not change the data of the workloads, but may make their requests fail until Restore.
 type Generator interface {
 	// Next returns an operation without performing it. It may read the system's state. After an
-	// error, the turn is skipped.
+	// error, the turn is skipped. The operation may be discarded, so the objects that it creates
+	// must not appear in later requests before its Do is called.
 	Next(ctx context.Context, turn Turn) (Operation, error)
 	// Restore undoes, through the store n, whatever keeps the system from serving or from becoming
 	// quiet, such as an alarm. It is retried with each store in turn until it succeeds.

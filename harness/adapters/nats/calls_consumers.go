@@ -67,10 +67,23 @@ func (d *draw) createConsumer() call {
 		config["durable_name"] = name
 	}
 	d.consumer = &consumerRecord{name: name, config: config}
-	s.consumers = append(s.consumers, d.consumer)
 
 	restricted := s.had["max_consumers"] || s.had["consumer_limits"] || s.had["sealed"] || removesOnAck(s.config)
-	return d.configureConsumer("create", config).validIf(!restricted && config["num_replicas"] == nil)
+	creation := d.configureConsumer("create", config).validIf(!restricted && config["num_replicas"] == nil)
+	send := creation.do
+	creation.do = func(ctx context.Context, c *client) error {
+		d.locked(d.rememberConsumer)
+		return send(ctx, c)
+	}
+	return creation
+}
+
+// rememberConsumer lets later turns use the consumer. It must not be called before the creation is sent:
+// that operation may be discarded, and the server does not answer every request for an unknown consumer.
+func (d *draw) rememberConsumer() {
+	if !slices.Contains(d.stream.consumers, d.consumer) {
+		d.stream.consumers = append(d.stream.consumers, d.consumer)
+	}
 }
 
 // updateConsumer changes a few fields.

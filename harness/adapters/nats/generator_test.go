@@ -57,10 +57,31 @@ func generateAll(t *testing.T, minor int, step nemesis.Step) string {
 			op, err := g.Next(t.Context(), turn)
 			require.NoError(t, err)
 			fmt.Fprintln(&all, op)
-			g.streams[len(g.streams)-1].created = true
+			s := g.streams[len(g.streams)-1]
+			s.created = true
+			if len(s.consumers) == 0 && op.Name == "ConsumerCreate" {
+				s.consumers = []*consumerRecord{{name: "consumer", config: object{}}}
+			}
 		}
 	}
 	return all.String()
+}
+
+func TestDiscardedOperationsCreateNoConsumers(t *testing.T) {
+	t.Parallel()
+	node := &process.Node{ID: 1}
+	g := newGenerator([]*process.Node{node}, 1)
+	g.minor = oldestMinor
+	turn := process.Turn{Node: node, Rand: rand.New(rand.NewPCG(1, 0))}
+	var names []string
+	for range 100 {
+		op, err := g.Next(t.Context(), turn)
+		require.NoError(t, err)
+		names = append(names, op.Name)
+		g.streams[0].created = true
+	}
+	require.Contains(t, names, "ConsumerCreate")
+	require.Empty(t, g.streams[0].consumers)
 }
 
 func TestOperationsFitTheVersion(t *testing.T) {
