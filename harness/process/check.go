@@ -102,7 +102,8 @@ func (c *setupCheck) run() error {
 		err := c.retry(callsTimeout, n, func(ctx context.Context) error {
 			// A key's value is unknown after an error, so each attempt has its own.
 			return WithClient(ctx, s.cfg.Adapter, n, func(client Client) error {
-				if err := checkCalls(ctx, client, c.newKey()+"/2", c.warn); err != nil || n.ID > 1 {
+				err := checkCalls(ctx, client, c.newKey()+"/2", s.ValueBytesMax(), c.warn)
+				if err != nil || n.ID > 1 {
 					return err
 				}
 				if err := c.checkLargeValue(ctx, client); err != nil {

@@ -17,6 +17,7 @@ func TrickyValues() []string {
 	return []string{
 		"", " ", "0", "null", // resemble a missing value
 		"\x00", "\r\n$-1\r\n", "\"quoted\"", // contain delimiters of common protocols
+		"a+b",                      // changes in the query of a URL, unless it is escaped; large values contain a plus sign
 		"\xff\xfe\x80", "später ☃", // invalid and valid UTF-8
 		string(make([]byte, 5000)), // exceeds a buffer of 4 KiB
 	}
@@ -73,13 +74,14 @@ type callCheck struct {
 
 // checkCalls tests the methods of a client with a fixed sequence of calls, and returns the first
 // error. It uses keys that start with key, which must be new, and reads key without its last two
-// bytes. It only warns of stale reads and of operations that the client does not support.
-func checkCalls(ctx context.Context, client Client, key string, warn func(string, ...any)) error {
+// bytes. Its values are cut to valueBytesMax. It only warns of stale reads and of operations that the
+// client does not support.
+func checkCalls(ctx context.Context, client Client, key string, valueBytesMax int, warn func(string, ...any)) error {
 	c := &callCheck{Client: client, ctx: ctx, key: key, warn: warn}
 	c.expect(key, absent)
 	c.set(absent) // deleting an absent key is not an error
 	for _, value := range TrickyValues() {
-		c.set(workloads.Some(value))
+		c.set(workloads.Some(value[:min(len(value), valueBytesMax)]))
 	}
 	// A client that looks keys up by prefix would find the longer key here.
 	c.expect(key[:len(key)-2], absent)

@@ -35,6 +35,8 @@ func (c *mapClient) Get(_ context.Context, key string) (workloads.Value, error) 
 func (c *mapClient) Put(_ context.Context, key, value string) error {
 	if c.flaw == "trims" {
 		value = strings.TrimSpace(value)
+	} else if c.flaw == "decodes plus signs" {
+		value = strings.ReplaceAll(value, "+", " ")
 	} else if c.flaw == "short values" && len(value) > 100 {
 		return harness.Permanent(errors.New("too long"))
 	}
@@ -67,6 +69,7 @@ func TestCheckCalls(t *testing.T) {
 	for _, c := range []struct{ flaw, err, warning string }{
 		{flaw: ""},
 		{flaw: "trims", err: "wrong result: get"},
+		{flaw: "decodes plus signs", err: "wrong result: get"},
 		{flaw: "short values", err: "(5000 bytes): too long"},
 		{flaw: "always swaps", err: "returned swapped=true"},
 		{flaw: "stale", warning: "a read returned a stale value"},
@@ -79,7 +82,7 @@ func TestCheckCalls(t *testing.T) {
 			warnings := ""
 			var err error
 			synctest.Test(t, func(t *testing.T) { // the check waits for stale reads to catch up
-				err = checkCalls(t.Context(), &mapClient{data: map[string]workloads.Value{}, flaw: c.flaw}, "key/1",
+				err = checkCalls(t.Context(), &mapClient{data: map[string]workloads.Value{}, flaw: c.flaw}, "key/1", 1<<20,
 					func(format string, args ...any) { warnings += fmt.Sprintf(format, args...) })
 			})
 			if c.err != "" {
@@ -92,4 +95,10 @@ func TestCheckCalls(t *testing.T) {
 			require.Equal(t, c.warning == "", warnings == "", warnings)
 		})
 	}
+}
+
+func TestCheckCallsRespectsTheLimitOfValues(t *testing.T) {
+	t.Parallel()
+	client := &mapClient{data: map[string]workloads.Value{}, flaw: "short values"}
+	require.NoError(t, checkCalls(t.Context(), client, "key/1", 100, t.Errorf))
 }
