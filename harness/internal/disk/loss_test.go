@@ -164,6 +164,16 @@ func TestPowerLossKeepsPartOfAnAppend(t *testing.T) {
 	require.Contains(t, []string{"f=olda{4093} g=old", "f=olda{8189} g=old"}, describe(t, dir))
 }
 
+func TestPowerLossWithoutTornAppendLosesNames(t *testing.T) {
+	t.Parallel()
+	d, dir := newDisk(t)
+	p := startOnDisk(t, d, "script", "create f old; open g; write g new")
+	p.awaitLine("done")
+	d.KeepPartOfAppends()
+	p.losePower()
+	require.Equal(t, "f=old", describe(t, dir))
+}
+
 func TestPowerLossDropsUnsyncedData(t *testing.T) {
 	t.Parallel()
 	for _, l := range lossCases {

@@ -41,14 +41,18 @@ func (u *undoLog) revert() (Loss, error) {
 // writeBackPart makes the start of each unsynced append durable, up to a random page boundary. ext4 raises
 // the size on the disk whenever it has written some pages back, regardless of where a write ends.
 func (u *undoLog) writeBackPart() {
+	canTear := false
+	for _, f := range u.files {
+		first, last := f.appendedBoundaries()
+		canTear = canTear || first <= last
+	}
+	if !canTear {
+		return
+	}
+
 	u.commitJournal() // the journal has the new sizes, so it also has all earlier changes
 	for _, f := range u.files {
-		st, err := f.f.Stat()
-		if err != nil {
-			continue // revert reports the error
-		}
-		first := f.size/pageSize + 1
-		last := (st.Size() - 1) / pageSize
+		first, last := f.appendedBoundaries()
 		if first > last {
 			continue
 		}
@@ -59,6 +63,16 @@ func (u *undoLog) writeBackPart() {
 		}
 		f.setDurableSize((first + rand.Int64N(last-first+1)) * pageSize)
 	}
+}
+
+// appendedBoundaries returns the numbers of the first and the last page that begin within the unsynced
+// appends. first exceeds last if there is none.
+func (f *file) appendedBoundaries() (first, last int64) {
+	st, err := f.f.Stat()
+	if err != nil {
+		return 1, 0 // revert reports the error
+	}
+	return f.size/pageSize + 1, (st.Size() - 1) / pageSize
 }
 
 // revert restores the durable size and content, and returns the number of pages that it has
