@@ -227,7 +227,11 @@ func (b *localBackend) cutPower(p program, acked func() time.Time) {
 	}
 }
 
-// awaitTrap ignores the trap's Interval.
+// trapWarmUp is the time within which a server under load touches each of its busy files.
+const trapWarmUp = 100 * time.Millisecond
+
+// awaitTrap implements backend. The disk keeps no history of calls, so a trap with an Interval only avoids
+// the files that are busy when it is set.
 func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location string) {
 	// A file's name cannot contain a slash, so it can separate the words while they are quoted.
 	quoted := regexp.QuoteMeta(strings.Join(t.Words, "/"))
@@ -243,6 +247,9 @@ func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (location 
 		CutsPower: t.CutsPower,
 		Hold:      t.Hold,
 		Skips:     func(location string) bool { return slices.Contains(t.Skip, simproc.PointOf(location)) },
+	}
+	if t.Interval > 0 {
+		trap.WarmUp = trapWarmUp
 	}
 	return b.disk.Await(ctx, trap)
 }

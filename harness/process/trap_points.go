@@ -16,7 +16,7 @@ import (
 // A server appends to its log thousands of times for each compaction or backup, so a fault at a random
 // file operation nearly always meets the same few. A run therefore counts the points at which its traps
 // have triggered, and later traps skip them for a while. A point is a side of an operation on a kind of
-// file; see simproc.PointOf. A search prefers the runs that reach new points.
+// file; see simproc.PointOf. A search reports the points that its runs have reached.
 
 // The groups of points in harness.Summary.Reached.
 const (
@@ -85,6 +85,9 @@ func (m *machine) awaitTrap(ctx context.Context, t simproc.Trap, group string) (
 		return ""
 	}
 	location = m.backend.awaitTrap(ctx, t)
+	if group == recoveryCrashes && m.served.Load() { // the recovery has ended meanwhile
+		group = servingCrashes
+	}
 	if location != "" {
 		m.sys.crashes.points.add(group, location)
 	}

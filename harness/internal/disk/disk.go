@@ -26,6 +26,9 @@ type Trap struct {
 	CutsPower bool
 	// Hold, if not 0, lets the call succeed, but delays the next intercepted calls for that time.
 	Hold time.Duration
+	// WarmUp is the time in which the trap learns the busy files: those that are written or synced
+	// meanwhile. Their writes and syncs never trigger it.
+	WarmUp time.Duration
 	// Skips, if not nil, reports whether to pass over a call. It receives the result that Await would have.
 	Skips func(location string) bool
 }

@@ -16,6 +16,20 @@ import (
 type activeTrap struct {
 	Trap
 	call chan string
+	// warmUpEnd is the end of Trap.WarmUp, and busy holds the paths that were learned until then.
+	warmUpEnd time.Time
+	busy      map[string]bool
+}
+
+// isRoutine reports whether a call writes or syncs a busy file. It learns those files during the warm-up.
+func (t *activeTrap) isRoutine(call trapCall, path string) bool {
+	if call != trapWrite && call != trapSync {
+		return false
+	}
+	if time.Now().Before(t.warmUpEnd) {
+		t.busy[path] = true
+	}
+	return t.busy[path]
 }
 
 // Await blocks until a process makes a call that matches the trap, and returns a description such
@@ -24,7 +38,7 @@ type activeTrap struct {
 //
 // A disk has one trap, so a concurrent call replaces the earlier one, which then waits for its ctx.
 func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
-	a := &activeTrap{Trap: t, call: make(chan string, 1)}
+	a := &activeTrap{Trap: t, call: make(chan string, 1), warmUpEnd: time.Now().Add(t.WarmUp), busy: map[string]bool{}}
 	d.mu.Lock()
 	d.trap = a
 	d.mu.Unlock()
@@ -89,7 +103,7 @@ func (t Trap) selects(side trapSide, call trapCall) bool {
 // d.mu must be held.
 func (d *Disk) fireTrap(side trapSide, call trapCall, path string) bool {
 	t := d.trap
-	if t == nil || d.poweredOff || !t.selects(side, call) {
+	if t == nil || d.poweredOff || t.isRoutine(call, path) || !t.selects(side, call) {
 		return false
 	}
 	if t.Name != nil && !t.Name.MatchString(filepath.Base(path)) {

@@ -70,3 +70,14 @@ func TestTrapHoldsAndContinues(t *testing.T) {
 	}
 	p.losePower()
 }
+
+func TestTrapAvoidsBusyFiles(t *testing.T) {
+	t.Parallel()
+	d, _ := newDisk(t)
+	p := startOnDisk(t, d, "replaces files")
+	trap := Trap{Syncs: true, Changes: true, Removals: true, Hold: time.Millisecond, WarmUp: time.Hour}
+	for range 8 {
+		require.Contains(t, d.Await(t.Context(), trap), "removal of")
+	}
+	p.losePower()
+}
