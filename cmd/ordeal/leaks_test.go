@@ -20,6 +20,7 @@ func TestLeaksAreReported(t *testing.T) {
 	for keeps, want := range map[string]string{
 		"goroutine":  "the goroutines started by main.keep of n1 grew",
 		"descriptor": "the descriptors of n1 grew",
+		"most":       "the goroutines started by main.keep of n1 grew",
 		"session":    "",
 		"worker":     "",
 	} {

@@ -89,8 +89,9 @@ func (q *quietChecks) checkLeaks() error {
 		if err != nil {
 			return err
 		}
-		// A server that has released anything will release the rest.
-		growing = slices.DeleteFunc(growing, func(r resource) bool { return now[r] < last[r] })
+		// A server that has released half of the growth will release the rest. A smaller decline may be
+		// unrelated to the clients.
+		growing = slices.DeleteFunc(growing, func(r resource) bool { return now[r] <= (first[r]+last[r])/2 })
 		if len(growing) == 0 {
 			return nil
 		}
@@ -99,7 +100,7 @@ func (q *quietChecks) checkLeaks() error {
 		return strings.Compare(a.name+a.store.Name, b.name+b.store.Name)
 	})
 	v := leakProperty.Violation("the %s of %s grew with each of %d rounds of clients, from %d to %d, "+
-		"and remain %v after the clients have left", r.name, r.store.Name, leakRounds, first[r], last[r], leakPatience)
+		"and mostly remain %v after the clients have left", r.name, r.store.Name, leakRounds, first[r], last[r], leakPatience)
 	v.Part = r.name
 	v.Concerns.Nodes = []world.NodeID{world.NodeID(r.store.ID)}
 	return v

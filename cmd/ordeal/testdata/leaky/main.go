@@ -58,6 +58,20 @@ func keep(resource string) {
 	case "descriptor":
 		f, _ := os.Open(".")
 		files = append(files, f)
+	case "most":
+		// One goroutine of the early rounds ends, which must not excuse the others.
+		_, visited := values.Load("visit")
+		ends := visited && workers == 0
+		if ends {
+			workers++
+		}
+		go func() {
+			if ends {
+				time.Sleep(time.Minute)
+				return
+			}
+			select {}
+		}()
 	case "session":
 		go time.Sleep(5 * time.Minute)
 	case "worker":
