@@ -120,7 +120,7 @@ func (q *queueClient) step() {
 
 	queue := xrand.Pick(q.Rand, QueueNames()...)
 	if !q.isReadOnly() && q.percent(q.enqueuePct) && len(q.outstanding(queue)) < queueLengthMax {
-		q.enqueue(queue, q.message())
+		_ = q.enqueue(queue, q.message()) // the history has the outcome
 		return
 	}
 
@@ -195,7 +195,7 @@ func (c *Ctx) outstanding(queue string) map[string]bool {
 
 // enqueue adds a unique message. The message is outstanding before the request, because another
 // client may take and acknowledge it before the response arrives.
-func (c *Ctx) enqueue(queue, padded string) {
+func (c *Ctx) enqueue(queue, padded string) error {
 	value := short(padded)
 	defer c.endCall(c.beginCall(Call{Kind: callEnqueue, Key: queue, Value: value}))
 	c.outstanding(queue)[value] = true
@@ -205,6 +205,7 @@ func (c *Ctx) enqueue(queue, padded string) {
 	if err != nil {
 		delete(c.outstanding(queue), value)
 	}
+	return err
 }
 
 // take returns a message, if there is one, and reports whether the queue responded. The value of the
@@ -276,14 +277,26 @@ func (c *Ctx) drainPolls() int {
 	return drainPollsUncounted
 }
 
-// finalQueue consumes messages until none is left, or until a working queue has delivered none to
+// finalQueue checks that a queue still answers an enqueue, and then drains it. A refusal is an answer,
+// and a long queue gets no message, because it may have a limit.
+func finalQueue(c *Ctx, queue string) bool {
+	if len(c.outstanding(queue)) < queueLengthMax {
+		err := c.enqueue(queue, c.unpaddedValue())
+		if err != nil && !errors.Is(err, ErrNoEffect) && !errors.Is(err, ErrUnconfirmed) {
+			return false
+		}
+	}
+	return drainQueue(c, queue)
+}
+
+// drainQueue consumes messages until none is left, or until a working queue has delivered none to
 // any client for drainPollsMax polls. It records the result as a drain, for which the checker
 // requires that no message is outstanding. An empty backlog alone does not end the drain, because a
 // replica that is catching up may report one.
 //
 // If a backlog remains after a clock fault, the drain is recorded as failed, which is not a
 // violation: a wall clock that has jumped can delay a redelivery for hours.
-func finalQueue(c *Ctx, queue string) bool {
+func drainQueue(c *Ctx, queue string) bool {
 	// polls counts the empty polls since the last progress of any client. An error reduces the
 	// count, and ends the attempt if the count would become negative. A slow poll counts for several.
 	polls := 0

@@ -76,3 +76,30 @@ func TestQueueThatRedeliversOnClose(t *testing.T) {
 		}
 	}
 }
+
+// wedgedBroker is a broker whose enqueues time out from a certain time on.
+type wedgedBroker struct{ broker }
+
+func (b *wedgedBroker) Client(p world.Proc, i int) workloads.KV {
+	return &wedgedClient{brokerClient: b.broker.Client(p, i).(*brokerClient), p: p}
+}
+
+type wedgedClient struct {
+	*brokerClient
+	p world.Proc
+}
+
+func (c *wedgedClient) Enqueue(ctx context.Context, queue, value string) error {
+	if time.Duration(c.p.Now()) < time.Second {
+		return c.brokerClient.Enqueue(ctx, queue, value)
+	}
+	c.p.Sleep(time.Second)
+	return context.DeadlineExceeded
+}
+
+func TestQueueMustAnswerEnqueues(t *testing.T) {
+	t.Parallel()
+	r, err := harness.Run(harness.Config{System: new(wedgedBroker), Workload: "queue", Nemesis: "none", Seed: 1})
+	require.NoError(t, err)
+	require.Equal(t, checker.FAIL, r.Verdict, r.Reasons)
+}

@@ -60,7 +60,7 @@ func (s *System) isUnanswered(began time.Time, err error) bool {
 	return err != nil && time.Since(began) >= max(unansweredMin, s.answerTimeout()/2)
 }
 
-// keyCall is a call of workloads.KV on a key that no workload uses.
+// keyCall is a call on a key that no workload uses.
 type keyCall struct {
 	// method is the name of the method.
 	method string
@@ -69,8 +69,21 @@ type keyCall struct {
 	do          func(ctx context.Context, c Client, key string) error
 }
 
-// keyCalls returns the writes of workloads.KV. The final reads have covered Get.
-func keyCalls() []keyCall {
+// optionalCall returns a call of an interface that a client need not implement.
+func optionalCall[I any](method string, do func(ctx context.Context, c I, key string) error) keyCall {
+	return keyCall{method: method, do: func(ctx context.Context, c Client, key string) error {
+		if implementation, ok := c.(I); ok {
+			return do(ctx, implementation, key)
+		}
+		return errors.ErrUnsupported
+	}}
+}
+
+// keyCalls returns the calls of the key-value workloads. The final reads have covered Get.
+func keyCalls() []keyCall { return slices.Concat(basicKeyCalls(), optionalKeyCalls()) }
+
+// basicKeyCalls returns the writes of workloads.KV.
+func basicKeyCalls() []keyCall {
 	return []keyCall{
 		{method: "Put", mustSucceed: true, do: func(ctx context.Context, c Client, key string) error {
 			return c.Put(ctx, key, one.Value)
@@ -83,6 +96,42 @@ func keyCalls() []keyCall {
 			return err
 		}},
 		{method: "Delete", do: func(ctx context.Context, c Client, key string) error { return c.Delete(ctx, key) }},
+	}
+}
+
+// optionalKeyCalls returns the calls that only some clients have.
+func optionalKeyCalls() []keyCall {
+	return []keyCall{
+		optionalCall("Increment", func(ctx context.Context, c workloads.Incrementer, key string) error {
+			return c.Increment(ctx, key+"/counter")
+		}),
+		optionalCall("AppendValue", func(ctx context.Context, c workloads.Appender, key string) error {
+			return c.AppendValue(ctx, key, one.Value)
+		}),
+		optionalCall("CompareAndDelete", func(ctx context.Context, c workloads.CompareAndDeleter, key string) error {
+			_, err := c.CompareAndDelete(ctx, key, one.Value)
+			return err
+		}),
+		optionalCall("BatchPut", func(ctx context.Context, c workloads.Batches, key string) error {
+			return c.BatchPut(ctx, []checker.KV{{Key: key, Value: one.Value}})
+		}),
+		optionalCall("BatchGet", func(ctx context.Context, c workloads.Batches, key string) error {
+			_, err := c.BatchGet(ctx, []string{key})
+			return err
+		}),
+		optionalCall("Scan", func(ctx context.Context, c workloads.Ranges, key string) error {
+			_, err := c.Scan(ctx, key, key+"/", 1, false /* reverse */)
+			return err
+		}),
+		optionalCall("DeleteRange", func(ctx context.Context, c workloads.Ranges, key string) error {
+			_, err := c.DeleteRange(ctx, key, key+"/")
+			return err
+		}),
+		optionalCall("Transact", func(ctx context.Context, c workloads.Transactions, key string) error {
+			write := func([]workloads.Value) []checker.KV { return []checker.KV{{Key: key, Value: one.Value}} }
+			_, err := c.Transact(ctx, []string{key}, write)
+			return err
+		}),
 	}
 }
 
@@ -100,7 +149,7 @@ func hasAcknowledgedPut(h *checker.History) bool {
 	return false
 }
 
-// checkProgress checks that each kind of write is answered through each store. If the system has accepted
+// checkProgress checks that each kind of call is answered through each store. If the system has accepted
 // puts, one must also succeed through at least one store. The result is that of a harness.Check.
 func (s *System) checkProgress(acceptedPuts bool) error {
 	clients := ClientPool[Client]{Dial: s.cfg.Adapter.Dial}
