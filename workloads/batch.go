@@ -83,7 +83,8 @@ func (b *batchClient) step() {
 	case d.selects(batchRetiredPct) && len(b.Keys.retired) > 0:
 		b.getRetired()
 	case d.selects(batchPutPct) && !b.isReadOnly():
-		b.putGroup(g, b.value())
+		// The values of a group cannot be abbreviated, so large ones would inflate the history.
+		b.putGroup(g, b.newValue(b.Knobs.ValueMin, b.Knobs.ValueMax))
 	case d.selects(batchDeletePct) && !b.isReadOnly():
 		b.deleteGroup(g)
 	case d.selects(batchCompanionPct) && !b.isReadOnly():
