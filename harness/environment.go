@@ -62,6 +62,9 @@ type NodeIDs struct {
 const (
 	// dataStream separates the choices of a run's data from others of the same seed.
 	dataStream = 0x64617461
+	// sharedDataStream decides whether a run with companions makes those choices. It has its own stream,
+	// so that such a run keeps its data when shrinking removes the companions.
+	sharedDataStream = 0x73686172
 	// One in sharedDataOdds runs with several workloads makes these choices. Such runs look for races between
 	// features, which large data only makes more expensive.
 	sharedDataOdds = 4
@@ -83,10 +86,10 @@ func (c Config) parameters() Parameters {
 		system.Configure(&p)
 	}
 	if system, ok := c.System.(Sized); ok {
-		r := rand.New(rand.NewPCG(WorkloadSeed(c.Seed, c.Workload), dataStream))
+		seed := WorkloadSeed(c.Seed, c.Workload)
 		p.Knobs.ValueLimit = system.ValueBytesMax()
-		if len(c.Companions) == 0 || xrand.OneIn(r, sharedDataOdds) {
-			p.Knobs = p.Knobs.WithRandomData(r, p.Knobs.ValueLimit)
+		if len(c.Companions) == 0 || xrand.OneIn(rand.New(rand.NewPCG(seed, sharedDataStream)), sharedDataOdds) {
+			p.Knobs = p.Knobs.WithRandomData(rand.New(rand.NewPCG(seed, dataStream)), p.Knobs.ValueLimit)
 		}
 	}
 	return p
