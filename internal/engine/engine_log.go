@@ -161,20 +161,14 @@ func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (l *engineL
 		})
 		return nil
 	}
-	l.log, err = wal.Open(logDir{fs: fs, path: dirPath}, sizes.Options, index)
+	opts := sizes.Options
+	// The log is synced before each flush, so the tables can be ahead of it only if it has lost records.
+	opts.AppliedSeq = marker
+	l.log, err = wal.Open(logDir{fs: fs, path: dirPath}, opts, index)
 	if err != nil {
 		return nil, false, err
 	}
 
-	// The log is synced before each flush, so the tables can be ahead of it only if it lost
-	// records.
-	if last := l.log.Next() - 1; last < marker {
-		err := &LogDamagedError{
-			File:   "the log",
-			Reason: fmt.Sprintf("last record is %d, but the tables contain record %d", last, marker),
-		}
-		return nil, false, errors.Join(err, l.log.Close())
-	}
 	if segs := l.log.Segments(); len(segs) > 0 {
 		l.lastRecoveredSegment = segs[len(segs)-1].Number
 	}

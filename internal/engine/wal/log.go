@@ -15,6 +15,9 @@ type Options struct {
 	PreallocBytes int
 	// FreeMax is the maximum number of files kept for recycling.
 	FreeMax int
+	// AppliedSeq is the last record whose effect the caller has stored elsewhere, or 0. Open refuses a log
+	// that ends before it.
+	AppliedSeq uint64
 }
 
 // Addr is the address of a byte in the log.

@@ -50,6 +50,11 @@ func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	// This precedes the removal, because the missing records may be in a file with a damaged header.
+	if last := l.next - 1; last < opts.AppliedSeq {
+		reason := fmt.Sprintf("last record is %d, but the tables contain record %d", last, opts.AppliedSeq)
+		return nil, errors.Join(&DamagedError{File: "the log", Reason: reason}, l.closeFiles())
+	}
 	if err := l.removeUnusedFiles(); err != nil {
 		return nil, errors.Join(fmt.Errorf("wal: %w", err), l.closeFiles())
 	}

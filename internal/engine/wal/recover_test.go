@@ -42,3 +42,23 @@ func TestTornSegmentStartStaysLost(t *testing.T) {
 	require.NoError(t, reopen().Close())
 	require.Equal(t, "xc", string(recovered))
 }
+
+func TestRefusedLogKeepsItsFiles(t *testing.T) {
+	t.Parallel()
+	dir := newMemDir()
+	ignore := func(Record) error { return nil }
+	for range 2 {
+		l, err := Open(dir, smallOptions, ignore)
+		require.NoError(t, err)
+		l.Append(bytes.Repeat([]byte{'x'}, sectorBytes))
+		require.NoError(t, l.Close())
+	}
+	clear(dir.files[slotName(2)].data[:sectorBytes])
+	delete(dir.files, MarkName)
+
+	opts := smallOptions
+	opts.AppliedSeq = 2
+	_, err := Open(dir, opts, ignore)
+	require.ErrorContains(t, err, "last record is 1, but the tables contain record 2")
+	require.Contains(t, dir.files, slotName(2))
+}
