@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,8 @@ type fileCrashes struct {
 	sim *Sim
 	// disks holds the disks that may crash.
 	disks []*engine.SimDisk
+	// ofAllStores holds the crashes that a new store gets. It is nil unless every running store has them.
+	ofAllStores *engine.FileCrashes
 	// requesting is set while a request for a crash is scheduled.
 	requesting bool
 	// rng chooses the times and disks of the requests. It is nil until the first fault.
@@ -53,12 +56,24 @@ func (fc *fileCrashes) StartTargetedCrashes(n world.NodeID, on nemesis.CrashEven
 	disk := fc.sim.disk(n)
 	disk.StartCrashes(c)
 	fc.disks = append(fc.disks, disk)
+	isSpared := func(s *simStore) bool { return fc.sim.World.Up(s.id) && !slices.Contains(fc.disks, s.disk) }
+	if !slices.ContainsFunc(fc.sim.stores, isSpared) {
+		fc.ofAllStores = &c
+	}
 
 	if fc.rng == nil {
 		fc.rng = fc.sim.World.NewRand("crash requests", cluster.NemesisNode)
 	}
 	if !fc.requesting && !c.SnapshotsOnly {
 		fc.scheduleCrashRequest()
+	}
+}
+
+// includeNewStore extends crashes of all stores to one that has just started for the first time.
+func (fc *fileCrashes) includeNewStore(disk *engine.SimDisk) {
+	if fc.ofAllStores != nil {
+		disk.StartCrashes(*fc.ofAllStores)
+		fc.disks = append(fc.disks, disk)
 	}
 }
 
@@ -81,6 +96,7 @@ func (fc *fileCrashes) EndTargetedCrashes() (crashes uint64, last string) {
 	}
 	crashes, last = fc.crashes, fc.last
 	fc.disks = nil
+	fc.ofAllStores = nil
 	fc.crashes = 0
 	fc.last = ""
 	return crashes, last
@@ -90,7 +106,8 @@ func (fc *fileCrashes) EndTargetedCrashes() (crashes uint64, last string) {
 func (fc *fileCrashes) FileCrashes() map[string]uint64 { return fc.hits }
 
 // restartAfterFileCrash restarts node n if it has crashed at a file operation. A store that does not
-// start stays down until a fault is healed, which reports the error if it persists.
+// start stays down until a fault is healed, which reports the error if it persists. Unless a fault of the
+// disk explains the error, Sim.OnFailedRestart receives it at once.
 func (fc *fileCrashes) restartAfterFileCrash(n world.NodeID, point string) {
 	description, isFileCrash := strings.CutPrefix(point, engine.FileCrash)
 	if !isFileCrash {
@@ -98,7 +115,19 @@ func (fc *fileCrashes) restartAfterFileCrash(n world.NodeID, point string) {
 	}
 	fc.crashes++
 	fc.last = fmt.Sprintf("on %s: %s", view.StoreName(n), description)
-	if err := fc.sim.Restart(n); err != nil {
-		fc.last += fmt.Sprintf(", and it did not start: %v", err)
+	err := fc.sim.Restart(n)
+	if err == nil {
+		return
 	}
+	fc.last += fmt.Sprintf(", and it did not start: %v", err)
+	if fc.sim.OnFailedRestart != nil && fc.hasSoundDisk(fc.sim.store(n)) {
+		fc.sim.OnFailedRestart(n, description, err)
+	}
+}
+
+// hasSoundDisk reports whether the disk of a store has no fault, and was never damaged.
+func (fc *fileCrashes) hasSoundDisk(s *simStore) bool {
+	isCorrupted := func(c *corruption) bool { return c.storeID == s.id }
+	return !s.lost && !s.diskFault.CausesErrors() && !slices.ContainsFunc(fc.sim.corruptions, isCorrupted) &&
+		len(fc.sim.wiped) == 0
 }

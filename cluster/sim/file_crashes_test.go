@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -38,4 +39,23 @@ func TestFileCrashes(t *testing.T) {
 	crashes, _ = c.EndTargetedCrashes()
 	require.Zero(t, crashes)
 	require.Empty(t, c.WaitQuiescent(time.Minute))
+}
+
+func TestNewStoreJoinsFileCrashes(t *testing.T) {
+	t.Parallel()
+	c := newLoadedCluster(t)
+	stores := c.Stores()
+	add := func() bool {
+		id, err := c.AddEmptyStore()
+		require.NoError(t, err)
+		return slices.Contains(c.fileCrashes.disks, c.disk(id))
+	}
+	c.StartTargetedCrashes(stores[0], nemesis.OnSnapshot, true /* powerLoss */)
+	require.False(t, add(), "only one store crashes")
+	for _, n := range c.Stores()[1:] {
+		c.StartTargetedCrashes(n, nemesis.OnSnapshot, true /* powerLoss */)
+	}
+	require.True(t, add(), "all stores crash")
+	c.EndTargetedCrashes()
+	require.False(t, add(), "the fault has ended")
 }

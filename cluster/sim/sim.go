@@ -29,6 +29,9 @@ type Sim struct {
 	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address. calls
 	// counts such calls since that client last tried to look the store up.
 	OnOutdatedAddress func(store world.NodeID, calls int)
+	// OnFailedRestart, if not nil, is called if a store with a sound disk does not start after a crash at a
+	// file operation. crash describes that operation.
+	OnFailedRestart func(store world.NodeID, crash string, err error)
 
 	// storeSet holds the stores, with their disks and engines.
 	storeSet

@@ -77,8 +77,11 @@ func (ss *storeSet) AddEmptyStore() (world.NodeID, error) {
 	boot := func(cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {
 		return ss.bootStore(s, cfg, env, eng)
 	}
-	err := ss.sim.World.AddNode(cluster.NewStoreNode(ss.sim.cfg, s.id, s.disk, boot))
-	return s.id, err
+	if err := ss.sim.World.AddNode(cluster.NewStoreNode(ss.sim.cfg, s.id, s.disk, boot)); err != nil {
+		return s.id, err
+	}
+	ss.sim.includeNewStore(s.disk)
+	return s.id, nil
 }
 
 // bootStore creates the next incarnation of s.

@@ -142,6 +142,9 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	}
 	testbed.SetTarget(r.cluster)
 	r.cluster.OnOutdatedAddress = r.clients.checkOutdatedCalls
+	r.cluster.OnFailedRestart = func(store world.NodeID, crash string, err error) {
+		r.fail("store %d does not start after a crash (%s): %v", store, crash, err)
+	}
 	r.observer.inv.View = r.cluster
 	r.observer.members.View = r.cluster
 	r.observer.inv.Limits = r.knobs.LivenessLimits()

@@ -222,7 +222,7 @@ func (d *SimDisk) crashAt(picker *crashPicker) {
 		panic(crashError{description: "power loss " + picker.point.String()})
 	}
 	if c.awaitsPowerLoss {
-		d.RequestCrash() // tests whether recovery makes the content of the page cache durable
+		c.requested = true // tests whether recovery makes the content of the page cache durable
 	}
 	panic(crashError{description: "process killed " + picker.point.String()})
 }
