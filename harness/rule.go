@@ -73,6 +73,10 @@ type Rule struct {
 	//
 	// Example: {sync_interval: [default, 2s]}
 	Setting map[string]List `json:"setting,omitempty" yaml:"setting"`
+	// Changed lists changeable settings, of which a fault must have changed one before the failure.
+	//
+	// Example: compression
+	Changed List `json:"changed,omitempty" yaml:"changed"`
 	// Log is a regular expression for a line that any node logged during the failure, or up to 10 s
 	// before it.
 	//
@@ -171,6 +175,7 @@ func (r Rule) matchesCircumstances(o Observation) bool {
 		}
 	}
 	return r.Workload.allows(func(name string) bool { return name == o.Workload }) &&
+		r.Changed.allows(func(name string) bool { return len(c.ChangedSettings[name]) > 0 }) &&
 		(c.MajorityLostPower || !r.MajorityLostPower) &&
 		matchesAny(r.Error, o.errors()...) &&
 		matchesAny(r.Fault, o.activeFaults()...) &&

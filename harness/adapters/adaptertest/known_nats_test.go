@@ -100,6 +100,10 @@ func natsLosses() []ruleCase {
 	interest := divergence("contents of interest stream GEN1", "first_seq")
 	reset := failure("assertion", `Reset clustered state {"err":"last sequence mismatch","stream":"GEN3"}`)
 	reset.Circumstances.Settings = map[string]string{"sync_interval": "default"}
+	converted := limits
+	converted.Circumstances.ChangedSettings = map[string][]string{"cipher": {"aes"}}
+	encrypted := limits
+	encrypted.Circumstances.Settings = map[string]string{"cipher": "aes"}
 	return []ruleCase{
 		{
 			name:    "a replica skips new messages after a power loss",
@@ -136,6 +140,7 @@ func natsLosses() []ruleCase {
 			bug:     limits.beforePowerLoss("[INF] Catchup for stream '$G > GEN1' complete"),
 			similar: limits.beforePowerLoss("[INF] JetStream cluster new stream leader"),
 		},
+		{name: "messages are lost while encryption is enabled", bug: converted, similar: encrypted},
 		{
 			name:    "purged messages return after a restart",
 			bug:     limits.after(`Purge(GEN1 {"keep":3}), sent 1ms ago: ok`),

@@ -139,6 +139,11 @@ known:
     check: replicas diverged
     message: view contents of limits stream .*messages is
     log_before_power_loss: catchup
+  - name: messages are lost while encryption is enabled
+    link: findings/nats-loses-messages-while-it-enables-encryption.sh
+    versions: v2.15.3
+    check: [lost write, lost message, skipped record, replicas diverged]
+    changed: cipher
   - name: purged messages return after a restart
     link: findings/nats-purged-messages-return-after-a-restart.sh
     versions: *tested
