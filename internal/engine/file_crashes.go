@@ -60,6 +60,8 @@ const (
 	// recyclingRoundsMax bounds the rounds of log recycling before such a segment. The first round
 	// releases files, and the second makes them available.
 	recyclingRoundsMax = 2
+	// One in fallbackOdds activities that have a fallback use it without need.
+	fallbackOdds = 5
 )
 
 // FileCrashes selects the file operations at which a simulated disk crashes its node.
@@ -164,6 +166,12 @@ func (d *SimDisk) provokeCrash() {
 		s.flush()
 		s.shrinkLog()
 	}
+}
+
+// forcesFallback reports whether the engine must take a path that is otherwise only for a damaged disk.
+// Damage and a crash would hardly ever coincide there. It returns false if d is nil.
+func (d *SimDisk) forcesFallback() bool {
+	return d != nil && d.crashes != nil && xrand.OneIn(d.Rand, fallbackOdds)
 }
 
 // beginActivity marks the start of an activity, which may crash. The caller must defer the returned

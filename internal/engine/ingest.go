@@ -45,16 +45,24 @@ func (e *Engine) FinishIngestion() {
 		_, err := e.fs.Stat(e.path(name))
 		return errors.Is(err, os.ErrNotExist)
 	})
-	err := e.ingest(names)
-	if pebble.IsCorruptionError(err) {
-		// Pebble reads the neighboring keys to choose a level, and one of their blocks is corrupt.
-		err = e.copyTables(names)
-	}
-	panicIfFailed(err, "ingest %d tables", len(names))
+	panicIfFailed(e.addTables(names), "ingest %d tables", len(names))
 
 	b := e.NewBatch()
 	b.Delete(IngestionKey())
 	e.Commit(b)
+}
+
+// addTables ingests staged tables, or else copies them.
+func (e *Engine) addTables(names []string) error {
+	if e.sim.forcesFallback() {
+		return e.copyTables(names)
+	}
+	err := e.ingest(names)
+	if pebble.IsCorruptionError(err) {
+		// Pebble reads the neighboring keys to choose a level, and one of their blocks is corrupt.
+		return e.copyTables(names)
+	}
+	return err
 }
 
 // ingest passes staged tables to Pebble, which removes their files if it succeeds.
