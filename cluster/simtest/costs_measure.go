@@ -51,6 +51,8 @@ func (cm *costMeter) measureWrites() {
 		nodes := slices.Concat(cm.cluster.Stores(), cm.cluster.PDs())
 		put := func() error { return kv.Put(context.Background(), key, fmt.Sprintf("%*d", measuredBytes, p.Now())) }
 		for range measuredWrites {
+			// A move that outlasts the wait has stalled, and sends little.
+			_ = retryUntil(p, p.Now().Add(measurementPatience), cm.checkNoMove)
 			_, before := cm.trafficFrom(nodes...)
 			if err := retryUntil(p, p.Now().Add(measurementPatience), put); err != nil {
 				cm.cutShort("a write has failed: %v", err)
@@ -66,6 +68,17 @@ func (cm *costMeter) measureWrites() {
 		followers := float64(cm.cfg.Replicas - 1)
 		cm.recordCost(costSent, median(sent)/measuredBytes/followers, subject)
 	}
+}
+
+// checkNoMove returns an error if a region has an additional replica. Its snapshot and its entries would
+// count as the cost of a write, and one move can span most of the measured writes.
+func (cm *costMeter) checkNoMove() error {
+	for _, r := range cm.cluster.Regions() {
+		if len(r.Peers) > cm.cfg.Replicas {
+			return fmt.Errorf("region %d has %d replicas", r.ID, len(r.Peers))
+		}
+	}
+	return nil
 }
 
 // measureIdleDisks deletes the value that measureWrites has overwritten, and records the size of
