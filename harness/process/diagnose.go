@@ -169,8 +169,9 @@ func (m *machine) recordExit(started world.Time, status string) {
 	if !e.isRecent() {
 		e.recent = 0
 	}
-	// The details are replaced until they are those of a failed start.
-	if e.consecutive == 0 || e.crashed {
+	// The details are replaced until they are those of a failed start. A panic replaces those of an
+	// orderly exit too, which may only have been a start before the peers were ready.
+	if e.consecutive == 0 || e.crashed || (status == goPanicStatus && e.status != goPanicStatus) {
 		output := m.recentOutput()
 		e = exitHistory{
 			recent:  e.recent,

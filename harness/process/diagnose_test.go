@@ -208,3 +208,13 @@ func TestLogOfRunningNodeIsNotBlamed(t *testing.T) {
 	require.NoError(t, m.kill())
 	require.ErrorContains(t, m.explainNotServing(err), `log: "error: first attempt to join failed"`)
 }
+
+func TestPanicReplacesAnEarlierFailedStart(t *testing.T) {
+	t.Parallel()
+	m := startInMemory(t, new(counterSystem)).nodes[0]
+	m.served.Store(false)
+	for _, status := range []string{"exit status 1", goPanicStatus, goPanicStatus} {
+		m.recordExit(0 /* started */, status)
+	}
+	require.Contains(t, m.exits().String(), "exited 2 times in a row, first with "+goPanicStatus)
+}
