@@ -89,3 +89,32 @@ func TestWritesMakeProgress(t *testing.T) {
 		})
 	}
 }
+
+// hangingCounters has clients whose puts succeed, but whose increments get no answer.
+type hangingCounters struct{ *counterSystem }
+
+func (hangingCounters) Dial(context.Context, *Node) (Client, error) { return hangingIncrementer{}, nil }
+
+type hangingIncrementer struct{ writingClient }
+
+func (hangingIncrementer) Supports(method string) bool {
+	return method == "Put" || method == "Increment"
+}
+
+func (hangingIncrementer) Put(context.Context, string, string) error { return nil }
+
+func (hangingIncrementer) Increment(ctx context.Context, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestOptionalCallsMustBeAnswered(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, hangingCounters{new(counterSystem)})
+		v, ok := errors.AsType[*checker.Violation](s.checkProgress(true /* acceptedPuts */))
+		require.True(t, ok)
+		require.Equal(t, answerProperty.Title, v.Check)
+		require.Equal(t, "Increment", v.Part)
+	})
+}
