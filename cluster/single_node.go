@@ -58,6 +58,10 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 		return nil, err
 	}
 	disk := engine.NewDirDisk(filepath.Join(dir, EngineDir))
+	if cfg.OnDiskFailure != nil {
+		disk.OnFailure = cfg.OnDiskFailure
+		net.Panicked = disk.ReportFailure
+	}
 	sn := &SingleNode{World: real.New(net), Disk: disk, inspections: make(chan func())}
 
 	var node world.Node

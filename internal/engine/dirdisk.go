@@ -24,6 +24,10 @@ type DirDisk struct {
 	// ReserveFileBytes is the size of the reserve file, or 0 for none; see space.go. It must be set
 	// before Open.
 	ReserveFileBytes uint64
+	// OnFailure receives a failure of the disk that no caller can handle, such as a write that
+	// Pebble would retry forever. It may run on any goroutine, and must not return. The default
+	// panics with the error. It must be set before Open.
+	OnFailure func(error)
 
 	path string
 	// dbMu guards db. Sync holds it for reading, so that it never uses a database that is being
@@ -40,9 +44,6 @@ type DirDisk struct {
 	lock *pebble.Lock
 	// sizes configures the log.
 	sizes logSizes
-	// onDiskFull is called when a write fails with ENOSPC and no reserve file is left, before
-	// Pebble retries. It may run on any of Pebble's goroutines.
-	onDiskFull func()
 	// baseFS is the underlying file system.
 	baseFS vfs.FS
 	// committed counts commits since this process first opened the disk. Positions are only
@@ -55,13 +56,10 @@ var _ Disk = (*DirDisk)(nil)
 // NewDirDisk returns a disk in the directory path. Open creates the directory if necessary.
 func NewDirDisk(path string) *DirDisk {
 	return &DirDisk{
-		path:   path,
-		sizes:  dirLogSizes,
-		baseFS: vfs.Default,
-		onDiskFull: func() {
-			// Pebble would retry forever and block all commits in the meantime.
-			panic(&FailedError{Op: "write to disk " + path, Cause: syscall.ENOSPC})
-		},
+		OnFailure: func(err error) { panic(err) },
+		path:      path,
+		sizes:     dirLogSizes,
+		baseFS:    vfs.Default,
 	}
 }
 
@@ -158,6 +156,7 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		reads:  &readCache{bytesMax: dirReadCacheBytes},
 		blobs:  blobs,
 		blocks: o.Cache,
+		disk:   d,
 	}
 	d.reclaimer.ctx, d.reclaimer.cancel = context.WithCancel(context.Background())
 	blobs.start(d.reclaimer.ctx, d.db)
@@ -174,7 +173,8 @@ func (d *DirDisk) guardSpace(memTableBytes uint64) *spaceGuardFS {
 	space := &diskSpace{fs: d.baseFS, dir: d.path, reserveBytes: d.ReserveFileBytes}
 	onFull := func() {
 		if freed := space.releaseReserve(); !freed {
-			d.onDiskFull()
+			// Pebble would retry forever and block all commits in the meantime.
+			d.OnFailure(&FailedError{Op: "write to disk " + d.path, Cause: syscall.ENOSPC})
 		}
 	}
 	guard := &spaceGuardFS{FS: vfs.OnDiskFull(d.baseFS, onFull), dir: d.path, memTableBytes: memTableBytes, space: space}

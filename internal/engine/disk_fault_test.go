@@ -194,17 +194,13 @@ func (f *fullFile) Write(p []byte) (int, error) {
 func TestFullDirDisk(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir()
-	bad := requireFailedError(t, func() { NewDirDisk(path).onDiskFull() })
-	require.Equal(t, DiskFull, bad.DiskFailure())
-	require.ErrorContains(t, bad, path)
-
 	fs := &fullFS{FS: vfs.Default}
 	d := NewDirDisk(path)
 	d.baseFS = fs
-	reported := make(chan struct{}, 100)
-	d.onDiskFull = func() {
+	reported := make(chan error, 100)
+	d.OnFailure = func(err error) {
 		select {
-		case reported <- struct{}{}:
+		case reported <- err:
 		default:
 		}
 	}
@@ -217,7 +213,10 @@ func TestFullDirDisk(t *testing.T) {
 	fs.full.Store(true)
 	_, err := d.db.(*pebble.DB).AsyncFlush()
 	require.NoError(t, err)
-	<-reported // Pebble keeps retrying
+	failure := <-reported // Pebble keeps retrying
+	bad := requireFailedError(t, func() { NewDirDisk(path).OnFailure(failure) })
+	require.Equal(t, DiskFull, bad.DiskFailure())
+	require.ErrorContains(t, bad, path)
 	fs.full.Store(false)
 	require.NoError(t, d.db.Flush())
 	require.NoError(t, d.Close())

@@ -40,6 +40,7 @@ type pass struct {
 
 // reclaimer runs the passes of a real disk (see reclaim.go), one at a time.
 type reclaimer struct {
+	disk  *DirDisk
 	db    database
 	log   *engineLog
 	fs    *spaceGuardFS
@@ -90,6 +91,7 @@ func (r *reclaimer) request(p pass) {
 // needs.
 func (r *reclaimer) runAndUnlock(held *sync.Mutex, run func(pass) error, p pass) {
 	defer held.Unlock()
+	defer r.disk.reportPanic()
 	if err := run(p); err != nil && r.ctx.Err() == nil {
 		slog.Error("engine: reclaim space: " + err.Error())
 	}
@@ -295,6 +297,7 @@ func (d *DirDisk) Compact() error {
 	}
 	r.running.Lock()
 	defer r.running.Unlock()
+	defer d.reportPanic()
 	if err := r.run(pass{all: true, memory: true}); err != nil {
 		return fmt.Errorf("compact disk %s: %w", d.path, err)
 	}

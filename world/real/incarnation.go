@@ -46,6 +46,7 @@ type incarnation struct {
 // goroutines. boots is the number of the node's earlier incarnations, which varies the actors'
 // random sources.
 func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, error) {
+	defer w.reportPanic()
 	inc := &incarnation{
 		w:       w,
 		node:    node,
@@ -88,12 +89,31 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 		inc.actors = append(inc.actors, a)
 	}
 	for _, a := range inc.actors {
-		inc.wg.Go(a.run)
-		inc.wg.Go(func() { a.tasks.drain(inc.ctx.Done(), a.runTasks) })
+		inc.start(a.run)
+		inc.start(func() { a.tasks.drain(inc.ctx.Done(), a.runTasks) })
 	}
-	inc.wg.Go(func() { inc.barriers.drain(inc.ctx.Done(), inc.sync) })
+	inc.start(func() { inc.barriers.drain(inc.ctx.Done(), inc.sync) })
 	inc.wg.Go(inc.accept)
 	return inc, nil
+}
+
+// start runs f, which may use the node's disk, on a new goroutine of the incarnation.
+func (inc *incarnation) start(f func()) {
+	inc.wg.Go(func() {
+		defer inc.w.reportPanic()
+		f()
+	})
+}
+
+// reportPanic passes the value of a panic to Config.Panicked. It must be deferred.
+func (w *World) reportPanic() {
+	if w.cfg.Panicked == nil {
+		return
+	}
+	if value := recover(); value != nil {
+		w.cfg.Panicked(value)
+		panic(value)
+	}
 }
 
 // shutdown stops the incarnation, waits for its goroutines and closes the disk.
