@@ -76,6 +76,7 @@ func serverNeeds() map[string]string {
 	for _, c := range []requirement{
 		needClocks, needHeldMessages, needJointMembers, needBatchSplits, needDecommissions, needHealth,
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
+		needFileErrors,
 	} {
 		needs[c.String()] = storeOnly
 	}

@@ -102,6 +102,9 @@ func GenerateEpisodes(
 	if includes(enabled, reconfigurations.Name) {
 		s = append(s, g.reconfigurations(len(enabled) <= fewFamilies)...)
 	}
+	if includes(enabled, fileErrors.Name) {
+		s = append(g.fileErrors(enabled), s...)
+	}
 	return s, episodes
 }
 
@@ -111,7 +114,7 @@ func (g *generator) isEpisodic(f Family) bool {
 		return !g.hasSimulatedDisks()
 	}
 	return f.hasEntries() && f.Name != upgrades.Name && f.Name != interruptions.Name &&
-		f.Name != reconfigurations.Name
+		f.Name != reconfigurations.Name && f.Name != fileErrors.Name
 }
 
 // newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash

@@ -36,6 +36,9 @@ func HealAll(p world.Proc, t Target) (Evidence, error) {
 	if a, ok := As[TargetedCrashes](t); ok {
 		a.EndTargetedCrashes()
 	}
+	if e, ok := As[FileErrors](t); ok {
+		e.EndFileErrors()
+	}
 	if a, ok := As[TargetedCommands](t); ok {
 		a.EndTargetedCommands()
 	}

@@ -57,6 +57,7 @@ var (
 	needManyRuns      = requirementOf[ManyRuns]("simulated time")
 
 	needTargetedCrashes = requirementOf[TargetedCrashes]("crashes triggered by syncs")
+	needFileErrors      = requirementOf[FileErrors]("errors of single file operations")
 
 	needProcesses          = processOnly(requirementOf[Processes]("killing and stopping processes"))
 	needDataFaults         = processOnly(requirementOf[DataFaults]("damaged files"))

@@ -18,6 +18,7 @@ var (
 	_ nemesis.Storage          = (*Sim)(nil)
 	_ nemesis.Clocks           = (*Sim)(nil)
 	_ nemesis.FailpointControl = (*Sim)(nil)
+	_ nemesis.FileErrors       = (*Sim)(nil)
 	_ nemesis.TargetedCrashes  = (*Sim)(nil)
 	_ nemesis.StateWatch       = (*Sim)(nil)
 	_ nemesis.HeldMessages     = (*Sim)(nil)

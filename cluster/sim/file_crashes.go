@@ -120,14 +120,15 @@ func (fc *fileCrashes) restartAfterFileCrash(n world.NodeID, point string) {
 		return
 	}
 	fc.last += fmt.Sprintf(", and it did not start: %v", err)
-	if fc.sim.OnFailedRestart != nil && fc.hasSoundDisk(fc.sim.store(n)) {
-		fc.sim.OnFailedRestart(n, description, err)
-	}
+	fc.sim.reportFailedRestart(n, description, err)
 }
 
-// hasSoundDisk reports whether the disk of a store has no fault, and was never damaged.
-func (fc *fileCrashes) hasSoundDisk(s *simStore) bool {
-	isCorrupted := func(c *corruption) bool { return c.storeID == s.id }
-	return !s.lost && !s.diskFault.CausesErrors() && !slices.ContainsFunc(fc.sim.corruptions, isCorrupted) &&
-		len(fc.sim.wiped) == 0
+// reportFailedRestart calls OnFailedRestart, unless the node's disk has a fault or was damaged.
+func (c *Sim) reportFailedRestart(n world.NodeID, crash string, err error) {
+	s := c.store(n)
+	isLost := s != nil && s.lost
+	isSound := !isLost && !c.disk(n).HasFailingFault() && !c.hasCorruption(n) && len(c.wiped) == 0
+	if c.OnFailedRestart != nil && isSound {
+		c.OnFailedRestart(n, crash, err)
+	}
 }

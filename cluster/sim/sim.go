@@ -29,9 +29,9 @@ type Sim struct {
 	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address. calls
 	// counts such calls since that client last tried to look the store up.
 	OnOutdatedAddress func(store world.NodeID, calls int)
-	// OnFailedRestart, if not nil, is called if a store with a sound disk does not start after a crash at a
-	// file operation. crash describes that operation.
-	OnFailedRestart func(store world.NodeID, crash string, err error)
+	// OnFailedRestart, if not nil, is called if a node with a sound disk does not start after a crash or an
+	// error at a file operation. crash describes that operation.
+	OnFailedRestart func(node world.NodeID, crash string, err error)
 
 	// storeSet holds the stores, with their disks and engines.
 	storeSet
@@ -45,6 +45,8 @@ type Sim struct {
 	failpoints
 	// fileCrashes crashes stores at the file operations of their disks.
 	fileCrashes
+	// fileErrors makes single file operations of stores and PD members fail.
+	fileErrors
 	// conditions lets a nemesis wait until a node reaches a coverage state.
 	conditions
 	// clientSteps lets it wait until a client makes a certain call.
@@ -86,6 +88,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.machineFaults = machineFaults{sim: c, faults: map[world.NodeID]faultState{}}
 	c.failpoints = failpoints{sim: c}
 	c.fileCrashes = fileCrashes{sim: c, hits: map[string]uint64{}}
+	c.fileErrors = fileErrors{sim: c}
 	c.conditions = conditions{sim: c}
 	c.clientSteps = clientSteps{sim: c, lastCall: map[callShape]world.Time{}, pairs: map[string]uint64{}}
 	c.messageHolds = messageHolds{sim: c}
@@ -172,6 +175,7 @@ func (c *Sim) onCrash(n world.NodeID, crash *world.Crash) {
 	c.recordCrashPoint(crash.Point)
 	c.recordStoreCrash(n)
 	c.restartAfterFileCrash(n, crash.Point)
+	c.restartAfterFileError(n, crash.Point)
 }
 
 // adminTimeout bounds one admin call that a nemesis makes.

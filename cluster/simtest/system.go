@@ -142,8 +142,8 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	}
 	testbed.SetTarget(r.cluster)
 	r.cluster.OnOutdatedAddress = r.clients.checkOutdatedCalls
-	r.cluster.OnFailedRestart = func(store world.NodeID, crash string, err error) {
-		r.fail("store %d does not start after a crash (%s): %v", store, crash, err)
+	r.cluster.OnFailedRestart = func(node world.NodeID, crash string, err error) {
+		r.fail("node %d does not start after a crash (%s): %v", node, crash, err)
 	}
 	r.observer.inv.View = r.cluster
 	r.observer.members.View = r.cluster
@@ -190,6 +190,7 @@ func (sys system) AddToSummary(s *harness.Summary) {
 	addSituations(s, "catch-ups", r.observer.catchUps.Counts)
 	addSituations(s, "repeated failures", r.observer.retries.Counts)
 	addSituations(s, "crashes at file operations", r.cluster.FileCrashes())
+	addSituations(s, "errors of file operations", r.cluster.FileErrors())
 	s.Changes = r.observer.changes.counts
 	s.Costs = r.costs.highest
 	details := Details{

@@ -22,7 +22,7 @@ func TestRemovedFileKeepsReachableData(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, f.Sync())
 		require.NoError(t, f.Close())
-		fs.syncDir()
+		require.NoError(t, fs.syncDir())
 		return fs
 	}
 	open := func(fs *crashFS, name string) vfs.File {
@@ -39,25 +39,25 @@ func TestRemovedFileKeepsReachableData(t *testing.T) {
 	fs := newFS()
 	f := open(fs, "a")
 	require.NoError(t, fs.Remove(simDir+"/a"))
-	fs.syncDir()
+	require.NoError(t, fs.syncDir())
 	requireIntact(f)
 
 	fs = newFS()
 	require.NoError(t, fs.Link(simDir+"/a", simDir+"/b"))
 	require.NoError(t, fs.Remove(simDir+"/a"))
-	fs.syncDir()
+	require.NoError(t, fs.syncDir())
 	requireIntact(open(fs, "b"))
 
 	fs = newFS()
 	require.NoError(t, fs.Remove(simDir+"/a"))
 	fs.freeze()
 	fs.thaw()
-	fs.syncDir()
+	require.NoError(t, fs.syncDir())
 	requireIntact(open(fs, "a"))
 
 	fs = newFS()
 	removed := fs.names["a"]
 	require.NoError(t, fs.Remove(simDir+"/a"))
-	fs.syncDir()
+	require.NoError(t, fs.syncDir())
 	require.Empty(t, removed.data)
 }

@@ -55,6 +55,7 @@ func (d *SimDisk) CorruptBlock(n uint64, match func(*Block) bool) (*Block, error
 		return nil, err
 	}
 	b := found[world.Pick(n, len(found))]
+	d.corrupted = true
 	d.fs.flipBit(b.Table, (b.From+b.To)/2, 0)
 	return b, nil
 }
@@ -84,6 +85,7 @@ func (d *SimDisk) CorruptKey(key []byte) error {
 	if len(found) == 0 {
 		return fmt.Errorf("corrupt disk: no table contains key %x", key)
 	}
+	d.corrupted = true
 	for _, b := range found {
 		d.fs.flipBit(b.Table, (b.From+b.To)/2, 0)
 	}

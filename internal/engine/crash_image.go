@@ -35,6 +35,7 @@ func (d *SimDisk) CompleteSync(upTo uint64) {
 		d.syncOrExit()
 	} else {
 		d.provokeCrash()
+		d.provokeError()
 	}
 	d.synced = max(d.synced, upTo)
 }
@@ -42,14 +43,8 @@ func (d *SimDisk) CompleteSync(upTo uint64) {
 // syncOrExit syncs the log. If that fails, it panics with a *FailedError, and FinishCrash then keeps
 // whatever has been written.
 func (d *SimDisk) syncOrExit() {
-	durable := d.writeDurableCommits()
-	err := d.flusher.syncLog()
-	if err != nil {
-		d.fs.mu.Lock()
-		d.image = d.captureImage(durable, false /* powerLoss */)
-		d.fs.mu.Unlock()
-	}
-	panicIfFailed(err, "sync after commit %d", d.committed.Load())
+	d.writeDurableCommits()
+	panicIfFailed(d.flusher.syncLog(), "sync after commit %d", d.committed.Load())
 }
 
 // writeDurableCommits writes the durable commits that are still only in memory, and returns the
@@ -68,19 +63,27 @@ func (d *SimDisk) writeDurableCommits() (durable uint64) {
 
 // FinishCrash implements world.FileDisk.
 func (d *SimDisk) FinishCrash() bool {
+	if d.image == nil && d.db != nil && d.flusher.log.log.Err() != nil {
+		d.exit(d.Durable(), false /* powerLoss */) // Crash could not write the log
+	}
 	image := d.image
 	if image == nil {
 		return false
 	}
 	d.image = nil
-	d.abort(func() {
+	resetFS := func() {
 		d.fs.restore(image.files)
 		if image.powerLoss {
 			d.fs.thaw()
 		} else {
 			d.fs.unfreeze()
 		}
-	})
+	}
+	if d.db != nil {
+		d.abort(resetFS)
+	} else {
+		resetFS() // a failed recovery has closed the database
+	}
 	d.committed.Store(image.committed)
 	d.lastSeq = image.lastSeq
 

@@ -62,7 +62,7 @@ func (k fileKind) isWrittenInBackground() bool {
 	return k == stagedFile || k == tableFile || k == blobFile
 }
 
-// FileOp is an operation that changes a file or a directory, or makes it durable.
+// FileOp is an operation on a file or a directory.
 type FileOp string
 
 // The file operations at which a simulated disk can crash.
@@ -73,6 +73,14 @@ const (
 	opRemoveFile FileOp = "removal"
 	OpSyncFile   FileOp = "sync"
 	OpRenameFile FileOp = "rename"
+)
+
+// The file operations that change nothing. They can only fail.
+const (
+	opOpenFile  FileOp = "opening"
+	opReadFile  FileOp = "read"
+	opStatFile  FileOp = "stat"
+	opCloseFile FileOp = "closing"
 )
 
 // moment is the position of a crash relative to a file operation.

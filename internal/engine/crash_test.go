@@ -103,7 +103,7 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 			}
 			// The sync mark would record a later position.
 			require.NoError(t, d.fs.Remove(simDir+"/"+wal.MarkName))
-			d.fs.syncDir()
+			require.NoError(t, d.fs.syncDir())
 			d.fs.thaw()
 			d.lastSeq = uint64(whole)
 			require.NotPanics(t, func() { requireNumbered(t, open(t, d), whole) }, "log truncated at byte %d", at)

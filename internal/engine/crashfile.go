@@ -36,6 +36,9 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	if err := f.fs.checkReadable(f.name); err != nil {
 		return 0, err
 	}
+	if err := f.fs.errorPicker.fail(opReadFile, f.kind, f.name); err != nil {
+		return 0, err
+	}
 	if off > int64(f.inode.data.size()) {
 		return 0, io.EOF
 	}
@@ -61,6 +64,11 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	}
 
 	fits := f.fs.bytesThatFit(f, int(off), len(p))
+	if err := f.fs.errorPicker.fail(opWriteFile, f.kind, f.name); err != nil {
+		written := f.fs.errorPicker.writtenBeforeFailure(fits)
+		f.inode.writeAt(p[:written], int(off))
+		return written, err
+	}
 	f.fs.perform(opWriteFile, f.kind, func() {
 		if picker := f.fs.picker; picker != nil && fits > 1 {
 			f.inode.writeAt(p[:picker.tearAt(fits)], int(off))
@@ -78,6 +86,10 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 func (f *file) Sync() (err error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
+	if err := f.fs.errorPicker.fail(OpSyncFile, f.kind, f.name); err != nil {
+		_ = f.inode.sync(true /* fails */)
+		return err
+	}
 	f.fs.perform(OpSyncFile, f.kind, func() { err = f.inode.sync(f.fs.syncsFail) })
 	return err
 }
@@ -92,6 +104,9 @@ func (f *file) SyncTo(int64) (fullSync bool, err error) { return false, nil }
 func (f *file) Stat() (vfs.FileInfo, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
+	if err := f.fs.errorPicker.fail(opStatFile, f.kind, f.name); err != nil {
+		return nil, err
+	}
 	return fileInfo{name: f.name, size: int64(f.inode.data.size())}, nil
 }
 
@@ -124,10 +139,10 @@ type dir struct {
 
 // Sync implements vfs.File. It makes the current directory entries durable.
 func (d *dir) Sync() error {
-	if d.path == simDir {
-		d.fs.syncDir()
+	if d.path != simDir {
+		return nil
 	}
-	return nil
+	return d.fs.syncDir()
 }
 
 // SyncData implements vfs.File.

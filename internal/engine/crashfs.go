@@ -31,6 +31,8 @@ type crashFS struct {
 	rng *rand.Rand
 	// picker is notified of each file operation. It is nil unless the current activity crashes.
 	picker *crashPicker
+	// errorPicker may make an operation fail. It is usually nil; see file_errors.go.
+	errorPicker *errorPicker
 	// frozen is set on power loss. Writes are then ignored, including those of a database that is
 	// being closed.
 	frozen bool
@@ -83,10 +85,14 @@ func (fs *crashFS) setPicker(p *crashPicker) {
 }
 
 // syncDir makes the current directory entries durable.
-func (fs *crashFS) syncDir() {
+func (fs *crashFS) syncDir() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	if err := fs.errorPicker.fail(OpSyncFile, directoryFile, simDir); err != nil {
+		return err
+	}
 	fs.perform(OpSyncFile, directoryFile, fs.sync)
+	return nil
 }
 
 // perform calls do between the crash points of a file operation, unless the file system is frozen.
@@ -101,8 +107,14 @@ func (fs *crashFS) perform(op FileOp, kind fileKind, do func()) {
 }
 
 // changeDir performs an operation that changes the directory. The caller must hold the mutex.
-func (fs *crashFS) changeDir(op FileOp, c dirChange) {
-	fs.perform(op, kindOfFile(cmp.Or(c.added, c.removed)), func() { fs.change(c) })
+func (fs *crashFS) changeDir(op FileOp, c dirChange) error {
+	name := cmp.Or(c.added, c.removed)
+	kind := kindOfFile(name)
+	if err := fs.errorPicker.fail(op, kind, name); err != nil {
+		return err
+	}
+	fs.perform(op, kind, func() { fs.change(c) })
+	return nil
 }
 
 // openInode returns an open file of n. The caller must hold the mutex.
@@ -139,7 +151,9 @@ func (fs *crashFS) createInode(op, p string) (vfs.File, error) {
 		return nil, err
 	}
 	n := &inode{}
-	fs.changeDir(opCreateFile, dirChange{added: name, inode: n})
+	if err := fs.changeDir(opCreateFile, dirChange{added: name, inode: n}); err != nil {
+		return nil, err
+	}
 	return fs.openInode(name, n), nil
 }
 
@@ -148,7 +162,7 @@ func (fs *crashFS) Open(p string, opts ...vfs.OpenOption) (vfs.File, error) {
 	fs.mu.Lock()
 	n, name, err := fs.lookup("open", p)
 	if err == nil {
-		err = fs.checkDescriptors(p)
+		err = fs.checkOpening(kindOfFile(name), p)
 	}
 	if err != nil {
 		fs.mu.Unlock()
@@ -181,17 +195,26 @@ func (fs *crashFS) OpenReadWrite(p string, _ vfs.DiskWriteCategory, _ ...vfs.Ope
 	if err != nil {
 		return fs.createInode("open for writing", p)
 	}
-	if err := fs.checkDescriptors(p); err != nil {
+	if err := fs.checkOpening(kindOfFile(name), p); err != nil {
 		return nil, err
 	}
 	return fs.openInode(name, n), nil
+}
+
+// checkOpening returns the error with which the opening of an existing file fails, if any. The caller
+// must hold the mutex.
+func (fs *crashFS) checkOpening(kind fileKind, p string) error {
+	if err := fs.checkDescriptors(p); err != nil {
+		return err
+	}
+	return fs.errorPicker.fail(opOpenFile, kind, p)
 }
 
 // OpenDir implements vfs.FS.
 func (fs *crashFS) OpenDir(p string) (vfs.File, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if err := fs.checkDescriptors(p); err != nil {
+	if err := fs.checkOpening(directoryFile, p); err != nil {
 		return nil, err
 	}
 	return &dir{fs: fs, path: path.Clean(p)}, nil
@@ -202,10 +225,10 @@ func (fs *crashFS) Remove(p string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	n, name, err := fs.lookup("remove", p)
-	if err == nil {
-		fs.changeDir(opRemoveFile, dirChange{removed: name, inode: n})
+	if err != nil {
+		return err
 	}
-	return err
+	return fs.changeDir(opRemoveFile, dirChange{removed: name, inode: n})
 }
 
 // Rename implements vfs.FS.
@@ -234,8 +257,7 @@ func (fs *crashFS) addName(op FileOp, oldPath, newPath string) error {
 	if op == OpRenameFile {
 		c.removed = oldName
 	}
-	fs.changeDir(op, c)
-	return nil
+	return fs.changeDir(op, c)
 }
 
 // MkdirAll implements vfs.FS. The directory always exists.
@@ -275,6 +297,9 @@ func (fs *crashFS) List(p string) ([]string, error) {
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	if err := fs.errorPicker.fail(opReadFile, directoryFile, p); err != nil {
+		return nil, err
+	}
 	return slices.Sorted(maps.Keys(fs.names)), nil
 }
 
@@ -286,6 +311,9 @@ func (fs *crashFS) Stat(p string) (vfs.FileInfo, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	n, name, err := fs.lookup("stat", p)
+	if err == nil {
+		err = fs.errorPicker.fail(opStatFile, kindOfFile(name), p)
+	}
 	if err != nil {
 		return nil, err
 	}

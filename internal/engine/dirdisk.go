@@ -117,7 +117,8 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	guard := d.guardSpace(o.MemTableSize)
 	fs := &orderedFS{FS: guard}
 	d.compactions = newScheduler()
-	o.FS = fs
+	o.FS = &failStopFS{FS: fs, stop: d.stopInPebble}
+	o.Logger = logger{onFailure: d.OnFailure}
 	o.Lock = d.lock
 	o.Experimental.CompactionScheduler = d.compactions
 	// The log is opened after the database, which may flush in the meantime.

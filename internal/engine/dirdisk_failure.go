@@ -17,6 +17,13 @@ func (d *DirDisk) ReportFailure(panicked any) {
 	}
 }
 
+// stopInPebble implements failStopFS.stop. OnFailure returns only in tests, which must then be able to
+// close the disk.
+func (d *DirDisk) stopInPebble(failure *FailedError) (repeat bool) {
+	d.OnFailure(failure)
+	return true
+}
+
 // reportPanic passes the value of a panic to ReportFailure, and otherwise lets the panic continue.
 // It must be deferred.
 func (d *DirDisk) reportPanic() {

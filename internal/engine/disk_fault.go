@@ -52,6 +52,9 @@ func (e *FailedError) Unwrap() error { return e.Cause }
 
 // DiskFailure implements world.DiskFailure.
 func (e *FailedError) DiskFailure() string {
+	if injected, ok := errors.AsType[injectedError](e.Cause); ok {
+		return FileError + injected.describe()
+	}
 	switch {
 	case errors.Is(e.Cause, syscall.ENOSPC):
 		return DiskFull
@@ -106,6 +109,13 @@ func (d *SimDisk) FailPermanently() {
 	d.fs.fault = diskFault{permanent: true}
 }
 
+// HasFailingFault reports whether a fault of InjectFault or FailPermanently can make operations fail.
+func (d *SimDisk) HasFailingFault() bool {
+	d.fs.mu.Lock()
+	defer d.fs.mu.Unlock()
+	return d.fs.fault.permanent || d.fs.fault.CausesErrors()
+}
+
 // FailedOps returns the number of operations that have failed since the fault began.
 func (d *SimDisk) FailedOps() uint64 {
 	d.fs.mu.Lock()
@@ -126,19 +136,22 @@ func (d *SimDisk) ClearFaults() (failedOps uint64) {
 	return failedOps
 }
 
-// WithoutFaults calls f with all faults and crashes suspended. It is intended for observers.
+// WithoutFaults calls f with all faults, crashes and errors suspended. It is intended for observers.
 func (d *SimDisk) WithoutFaults(f func()) {
 	d.fs.mu.Lock()
 	saved := d.fs.fault
+	picker := d.fs.errorPicker
 	d.fs.fault = diskFault{}
+	d.fs.errorPicker = nil
 	d.fs.mu.Unlock()
-	crashes := d.crashes
-	d.crashes = nil
+	crashes, errs := d.crashes, d.errors
+	d.crashes, d.errors = nil, nil
 	defer func() {
-		d.crashes = crashes
+		d.crashes, d.errors = crashes, errs
 		d.fs.mu.Lock()
 		defer d.fs.mu.Unlock()
 		d.fs.fault = saved
+		d.fs.errorPicker = picker
 	}()
 	f()
 }

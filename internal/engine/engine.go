@@ -31,7 +31,7 @@
 // After a disk failure the engine's content is unknown, so reads and commits panic with a
 // [*FailedError]. Open, Sync and Close return errors. Read, ReadRange and views return a
 // [*CorruptError] on a checksum mismatch, because that affects only some keys. No other package
-// imports Pebble.
+// imports Pebble, and Pebble itself never sees a failure of the disk (fail_stop.go).
 package engine
 
 import (

@@ -18,9 +18,8 @@ import (
 // falls inside a corrupt block, it returns a *CorruptError and removes nothing. The excision and
 // all earlier commits are durable when it returns.
 func (e *Engine) Excise(start, end []byte) error {
-	defer e.sim.beginActivity(excisionActivity)()
 	if e.flusher != nil {
-		e.flusher.flush()
+		e.flusher.flushOrCrash()
 	} else {
 		err := e.db.Flush()
 		panicIfFailed(err, "excise [%x, %x): flush", start, end)
@@ -40,6 +39,7 @@ func (e *Engine) Excise(start, end []byte) error {
 		return bad
 	}
 
+	defer e.sim.beginActivity(excisionActivity)()
 	e.views.excise(start, end)
 	defer e.cache.clear()
 	e.damages.clearRecent()

@@ -23,7 +23,7 @@ func TestFailedSyncLosesPages(t *testing.T) {
 	_, err = f.Write(old)
 	require.NoError(t, err)
 	require.NoError(t, f.Sync())
-	fs.syncDir()
+	require.NoError(t, fs.syncDir())
 	fs.failSyncs(true)
 	_, err = f.WriteAt(fresh, 0)
 	require.NoError(t, err)

@@ -27,6 +27,8 @@ const (
 	excisionActivity   activity = "excision"
 	formatActivity     activity = "format change"
 	recoveryActivity   activity = "recovery"
+	// readActivity stands for the reads between the other activities.
+	readActivity activity = "serving"
 )
 
 // crashOdds holds, for each activity that a node starts by itself, the n for which one in n crashes.
@@ -86,8 +88,6 @@ type crashState struct {
 	requested bool
 	// prepared is set once the log has been prepared for that crash.
 	prepared bool
-	// busy is set during an activity, whose parts do not count as activities of their own.
-	busy bool
 	// consecutive counts the crashes since the last recovery that completed.
 	consecutive int
 	// awaitsPowerLoss is set if the last crash has kept the page cache, and the next one must not.
@@ -98,7 +98,11 @@ type crashState struct {
 const FileCrash = "file operation: "
 
 // crashError is the value with which a disk panics to crash its node.
-type crashError struct{ description string }
+type crashError struct {
+	// prefix is FileCrash or FileError.
+	prefix      string
+	description string
+}
 
 var _ world.DiskFailure = crashError{}
 
@@ -106,7 +110,7 @@ var _ world.DiskFailure = crashError{}
 func (e crashError) Error() string { return "engine: " + e.description }
 
 // DiskFailure implements world.DiskFailure.
-func (e crashError) DiskFailure() string { return FileCrash + e.description }
+func (e crashError) DiskFailure() string { return e.prefix + e.description }
 
 // StartCrashes makes the disk crash its node at random file operations, until StopCrashes. Rand must
 // not be nil. A crash is a panic with a world.DiskFailure, which FinishCrash must follow.
@@ -147,12 +151,17 @@ func (d *SimDisk) provokeCrash() {
 	c.requested = false
 	c.prepared = false
 	defer d.beginCrash(a)()
+	s.provoke(a)
+}
+
+// provoke performs an activity that is not due.
+func (s *flushScheduler) provoke(a activity) {
 	switch a {
 	case syncActivity:
 		// A real disk releases segments while later commits are not durable yet.
 		_, err := s.log.release(s.db)
-		panicIfFailed(err, "release log after commit %d", d.committed.Load())
-		panicIfFailed(s.syncLog(), "sync after commit %d", d.committed.Load())
+		panicIfFailed(err, "release log after commit %d", s.committed.Load())
+		panicIfFailed(s.syncLog(), "sync after commit %d", s.committed.Load())
 	case flushActivity:
 		s.flush()
 	case compactionActivity:
@@ -171,23 +180,42 @@ func (d *SimDisk) provokeCrash() {
 // forcesFallback reports whether the engine must take a path that is otherwise only for a damaged disk.
 // Damage and a crash would hardly ever coincide there. It returns false if d is nil.
 func (d *SimDisk) forcesFallback() bool {
-	return d != nil && d.crashes != nil && xrand.OneIn(d.Rand, fallbackOdds)
+	return d != nil && (d.crashes != nil || d.errors != nil) && xrand.OneIn(d.Rand, fallbackOdds)
 }
 
-// beginActivity marks the start of an activity, which may crash. The caller must defer the returned
-// function. beginActivity does nothing if d is nil, as it is for the engine of a real disk.
+// beginActivity marks the start of an activity, which may crash or fail. The caller must defer the
+// returned function. beginActivity does nothing if d is nil, as it is for the engine of a real disk.
 func (d *SimDisk) beginActivity(a activity) (end func()) {
-	if d == nil || d.crashes == nil || d.crashes.busy {
+	switch {
+	case d == nil || d.busy || (d.crashes == nil && d.errors == nil):
 		return func() {}
+	case d.mayCrash(a):
+		return d.beginCrash(a)
+	case d.mayFail(a):
+		return d.beginErrors(a)
 	}
+	return d.enterActivity()
+}
+
+// enterActivity marks the disk as busy until the returned function is called.
+func (d *SimDisk) enterActivity() (leave func()) {
+	d.busy = true
+	d.fs.setErrorPicker(nil) // a read that is still waiting to fail
+	return func() { d.busy = false }
+}
+
+// mayCrash reports whether an activity that the node has started must crash.
+func (d *SimDisk) mayCrash(a activity) bool {
 	c := d.crashes
+	if c == nil {
+		return false
+	}
 	allowed := !c.SnapshotsOnly || a == stagingActivity || a == ingestionActivity || c.consecutive > 0
 	if allowed && c.consecutive <= recoveryCrashesMax && xrand.OneIn(d.Rand, crashOdds[a]) {
-		return d.beginCrash(a)
+		return true
 	}
-	c.busy = true
 	c.consecutive = 0
-	return func() { c.busy = false }
+	return false
 }
 
 // beginCrash marks the start of an activity that crashes at one of its file operations, unless none of
@@ -202,10 +230,10 @@ func (d *SimDisk) beginCrash(a activity) (end func()) {
 		durable:   d.writeDurableCommits(),
 		visits:    map[crashPoint]int{},
 	}
-	c.busy = true
+	leave := d.enterActivity()
 	d.fs.setPicker(picker)
 	return func() {
-		c.busy = false
+		leave()
 		d.fs.setPicker(nil)
 		// A failure of the activity takes precedence, because it may be a bug.
 		if failure := recover(); failure != nil {
@@ -227,10 +255,10 @@ func (d *SimDisk) crashAt(picker *crashPicker) {
 	c.consecutive++
 	c.awaitsPowerLoss = c.PowerLoss && !picker.powerLoss
 	if picker.powerLoss {
-		panic(crashError{description: "power loss " + picker.point.String()})
+		panic(crashError{prefix: FileCrash, description: "power loss " + picker.point.String()})
 	}
 	if c.awaitsPowerLoss {
 		c.requested = true // tests whether recovery makes the content of the page cache durable
 	}
-	panic(crashError{description: "process killed " + picker.point.String()})
+	panic(crashError{prefix: FileCrash, description: "process killed " + picker.point.String()})
 }

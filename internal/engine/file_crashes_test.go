@@ -107,7 +107,7 @@ func TestPowerLossKeepsParts(t *testing.T) {
 		require.NoError(t, err)
 		_, err = f.Write(bytes.Repeat([]byte("o"), 2*pageBytes+1))
 		require.NoError(t, errors.Join(err, f.Sync()))
-		fs.syncDir()
+		require.NoError(t, fs.syncDir())
 		_, err = f.WriteAt(bytes.Repeat([]byte("n"), 4*pageBytes+1), 0)
 		require.NoError(t, errors.Join(err, fs.Link(simDir+"/a", simDir+"/b"), fs.Rename(simDir+"/a", simDir+"/c")))
 

@@ -2,10 +2,12 @@ package engine
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
 	"sync/atomic" //tidy:sync Pebble reports flushes from its own goroutines
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -30,8 +32,8 @@ const (
 	bloomBitsPerKey = 10
 	// simBlockBytes is small, so that even a simulation's small data set spans many blocks.
 	simBlockBytes = 1 << 10
-	// simPreallocBytes is the preallocation of the log in an incarnation that starts between
-	// StartCrashes and StopCrashes. Other incarnations save that work.
+	// simPreallocBytes is the preallocation of the log in an incarnation that starts while its
+	// file operations may crash or fail. Other incarnations save that work.
 	simPreallocBytes = 1 << 10
 	// simFiles bounds the number of open tables of a simulated disk.
 	simFiles = 64
@@ -140,7 +142,10 @@ func (immediateScheduler) Done() {}
 
 // logger logs background errors, which Pebble retries, and panics on fatal ones. It discards
 // informational messages.
-type logger struct{}
+type logger struct {
+	// onFailure, if not nil, receives a fatal error of a file operation that failStopFS has let pass.
+	onFailure func(error)
+}
 
 // Infof implements pebble.Logger.
 func (logger) Infof(string, ...any) {}
@@ -151,6 +156,12 @@ func (logger) Errorf(format string, args ...any) {
 }
 
 // Fatalf implements pebble.Logger.
-func (logger) Fatalf(format string, args ...any) {
+func (l logger) Fatalf(format string, args ...any) {
+	for _, arg := range args {
+		err, _ := arg.(error)
+		if _, isErrno := errors.AsType[syscall.Errno](err); isErrno && l.onFailure != nil {
+			l.onFailure(&FailedError{Op: "update of the manifest", Cause: err})
+		}
+	}
 	panic("engine: " + fmt.Sprintf(format, args...))
 }

@@ -13,7 +13,8 @@ import (
 
 // SimDisk is a simulated disk: a real Pebble on an in-memory file system, with crashes that lose
 // exactly the commits that the caller chooses. After StartCrashes, it also crashes by itself at file
-// operations. Like everything in the simulation, it is not safe for concurrent use.
+// operations, and after StartErrors, single operations fail. Like everything in the simulation, it is not
+// safe for concurrent use.
 type SimDisk struct {
 	// Shrink makes the disk flush, and move the live entries of its log, after 2^Shrink times less
 	// data. It takes effect when the disk is opened.
@@ -24,6 +25,10 @@ type SimDisk struct {
 
 	fs *crashFS
 	db database
+	// engine is the engine of the current incarnation.
+	engine *Engine
+	// blocks is Pebble's block cache in that incarnation.
+	blocks blockCache
 	// flusher schedules the flushes of the current incarnation.
 	flusher *flushScheduler
 	// views holds the open views of the current incarnation.
@@ -46,6 +51,12 @@ type SimDisk struct {
 	firstUnflushed uint64
 	// crashes is nil unless StartCrashes is in effect.
 	crashes *crashState
+	// errors is nil unless StartErrors is in effect.
+	errors *errorState
+	// busy is set during an activity, whose parts do not count as activities of their own.
+	busy bool
+	// corrupted is set once a block of a table has been corrupted.
+	corrupted bool
 	// image is set from a crash at a file operation until FinishCrash.
 	image *crashImage
 }
@@ -71,13 +82,27 @@ func (d *SimDisk) Open() (*Engine, error) {
 		return nil, &FailedError{Op: "open simulated disk", Cause: err} // recovery needs to write
 	}
 	defer d.beginActivity(recoveryActivity)()
+	e, err := d.open()
+	if isInjected(err) {
+		panic(&FailedError{Op: "open simulated disk", Cause: err}) // the process exits
+	}
+	if err != nil {
+		d.Crash(d.committed.Load(), false /* torn */) // closes the database, if it is open
+		return nil, fmt.Errorf("open simulated disk after %d commits: %w", d.committed.Load(), err)
+	}
+	return e, nil
+}
+
+// open starts an incarnation. It may leave the database open although it fails.
+func (d *SimDisk) open() (*Engine, error) {
 	d.fs.rng = d.Rand
 	tracker := &damageTracker{}
 	ordered := &orderedFS{FS: d.fs}
+	stop := func(failure *FailedError) bool { return d.stopInPebble(failure, ordered) }
 	flusher := &flushScheduler{
 		disk:           d,
 		fs:             d.fs,
-		pebbleFS:       &deferringFS{FS: ordered},
+		pebbleFS:       &deferringFS{FS: &failStopFS{FS: ordered, stop: stop}},
 		committed:      &d.committed,
 		flushes:        &d.flushes,
 		tableBytes:     &d.tableBytes,
@@ -86,6 +111,8 @@ func (d *SimDisk) Open() (*Engine, error) {
 		shrink:         d.Shrink,
 	}
 	o := simOptions(flusher.pebbleFS, tracker, flusher.flushesStarted)
+	o.Cache = pebble.NewCache(simCacheBytes)
+	defer o.Cache.Unref() // the database has its own reference
 	separation := newValueSeparation(o)
 	db, err := pebble.Open(simDir, o)
 	if err == nil {
@@ -94,12 +121,13 @@ func (d *SimDisk) Open() (*Engine, error) {
 		err = d.recover(flusher, ordered)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open simulated disk after %d commits: %w", d.committed.Load(), err)
+		return nil, err
 	}
 	d.db = db
+	d.blocks = o.Cache
 	d.flusher = flusher
 	d.views = &viewSet{}
-	e := &Engine{
+	d.engine = &Engine{
 		db:        db,
 		log:       flusher.log,
 		fs:        d.fs,
@@ -112,11 +140,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 		writers:   writers{},
 		cache:     &readCache{bytesMax: simReadCacheBytes},
 	}
-	if err := e.recoverIngestion(); err != nil {
-		d.Crash(d.committed.Load(), false /* torn */)
-		return nil, fmt.Errorf("open simulated disk after %d commits: %w", d.committed.Load(), err)
-	}
-	return e, nil
+	return d.engine, d.engine.recoverIngestion()
 }
 
 // recover opens the log and replays it into the newly opened database. This may trigger a
@@ -140,7 +164,7 @@ func (d *SimDisk) recover(flusher *flushScheduler, ordered *orderedFS) (err erro
 	sizes := simLogSizes
 	sizes.GarbageBytes >>= d.Shrink
 	sizes.MoveBytes >>= d.Shrink
-	if d.crashes != nil {
+	if d.crashes != nil || d.errors != nil {
 		sizes.PreallocBytes = simPreallocBytes
 	}
 	var replayed bool
@@ -217,8 +241,15 @@ func (d *SimDisk) abort(resetFS func()) {
 		panic(fmt.Sprintf("engine: crash: operation in progress or iterator still open: %v", err))
 	}
 	resetFS()
+	d.endIncarnation()
+}
+
+// endIncarnation forgets the database, which the caller closes.
+func (d *SimDisk) endIncarnation() {
 	d.firstUnflushed = d.flusher.nextSeq
 	d.db = nil
+	d.engine = nil
+	d.blocks = nil
 	d.flusher = nil
 }
 
@@ -237,9 +268,7 @@ func (d *SimDisk) Close() error {
 	}
 	db := d.db
 	log := d.flusher.log.log
-	d.firstUnflushed = d.flusher.nextSeq
-	d.db = nil
-	d.flusher = nil
+	d.endIncarnation()
 	d.views.closeAll()
 	var err error
 	d.WithoutFaults(func() { err = errors.Join(log.Close(), db.Close()) })

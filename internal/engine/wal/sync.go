@@ -28,6 +28,13 @@ func (l *Log) Sync() error {
 	return l.err
 }
 
+// Err returns the error with which a write has failed, or nil.
+func (l *Log) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
+}
+
 // writeTail writes the buffered records. The caller must hold the lock, which is released during
 // the write. No other write may be in progress. A failure is recorded in l.err. Waiters are woken
 // in either case.

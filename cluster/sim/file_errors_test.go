@@ -1,0 +1,48 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/world"
+)
+
+// TestFileErrors checks that file operations of stores and of PD fail, that the nodes restart at once,
+// and that the errors end with the fault.
+func TestFileErrors(t *testing.T) {
+	t.Parallel()
+	c := newLoadedCluster(t)
+	c.OnFailedRestart = func(n world.NodeID, crash string, err error) {
+		t.Errorf("node %d does not start after %s: %v", n, crash, err)
+	}
+	write := func(p world.Proc) {
+		for i := range 100 {
+			_, _ = c.Client(p).Put(fmt.Appendf(nil, "k%d", i%20), []byte("w"))
+			p.Sleep(20 * time.Millisecond)
+		}
+	}
+	for _, nodes := range [][]world.NodeID{c.Stores(), c.PDs()} {
+		for _, n := range nodes {
+			c.StartFileErrors(n)
+		}
+		for range 10 {
+			if do(t, c, write); c.fileErrors.log.Count > 0 {
+				break
+			}
+		}
+		failed, last := c.EndFileErrors()
+		require.Positive(t, failed)
+		require.Regexp(t, "^(EIO|ENOSPC) at the ", last)
+		for _, n := range nodes {
+			require.True(t, c.World.Up(n))
+		}
+	}
+
+	do(t, c, write)
+	failed, _ := c.EndFileErrors()
+	require.Zero(t, failed)
+	require.Empty(t, c.WaitQuiescent(time.Minute))
+}

@@ -1,0 +1,329 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"syscall"
+
+	"ordeal/internal/xrand"
+)
+
+// A simulated disk can make a single file operation fail, and leaves it to the engine whether the node
+// stops or continues. The operation is one of an activity (file_crashes.go), or a read between two
+// activities.
+//
+// A real node stops at once if an operation of Pebble fails; see fail_stop.go. A simulated one saves its
+// files at that moment, lets Pebble finish as if nothing had failed, and then returns to those files.
+
+// errorOdds holds, for each activity that a node starts by itself, the n for which one in n has an
+// operation that may fail. Rare activities fail most often.
+var errorOdds = map[activity]int{
+	flushActivity:     8,
+	reclaimActivity:   8,
+	stagingActivity:   16,
+	ingestionActivity: 1,
+	excisionActivity:  1,
+	formatActivity:    2,
+	recoveryActivity:  3,
+}
+
+// failingActivities lists the activities that RequestError starts, in proportion to their frequency.
+var failingActivities = []activity{
+	syncActivity,
+	flushActivity,
+	compactionActivity,
+	recyclingActivity,
+	reclaimActivity,
+	excisionActivity, excisionActivity,
+	readActivity,
+}
+
+// errorHazards holds the probabilities with which an operation may fail. Each activity gets one of them.
+// The highest favors its first operations, and the lowest lets a long activity reach its last.
+var errorHazards = []float64{1.0 / 2, 1.0 / 5, 1.0 / 5, 1.0 / 20}
+
+const (
+	// recoveryErrorsMax bounds the consecutive recoveries that fail.
+	recoveryErrorsMax = 3
+	// After one in errorPowerLossOdds errors, the power fails at the next sync. That shows whether the
+	// node has relied on a write that is only in the page cache.
+	errorPowerLossOdds = 2
+)
+
+// FileErrors collects the errors that simulated disks have injected. Several disks may share it.
+type FileErrors struct {
+	// Hits counts the errors by activity, operation and kind of file. The disks prefer the least frequent.
+	Hits map[string]uint64
+	// Count is the number of errors.
+	Count uint64
+	// Last describes the last error.
+	Last string
+}
+
+// errorState is the state of a disk between StartErrors and StopErrors.
+type errorState struct {
+	*FileErrors
+	// requested is set if the next sync must start an activity that may fail.
+	requested bool
+	// failedRecoveries counts the recoveries that have failed since the last one that completed.
+	failedRecoveries int
+	// awaitsPowerLoss is set if the power must fail at the next sync.
+	awaitsPowerLoss bool
+}
+
+// injectedError is the error of an operation that StartErrors has made fail.
+type injectedError struct {
+	errno syscall.Errno
+	point crashPoint
+}
+
+// Error implements error.
+func (e injectedError) Error() string { return e.errno.Error() }
+
+// Unwrap returns the error number.
+func (e injectedError) Unwrap() error { return e.errno }
+
+// describe describes the error, as in "EIO at the sync of the manifest (flush)".
+func (e injectedError) describe() string {
+	name := "EIO"
+	if e.errno == syscall.ENOSPC {
+		name = "ENOSPC"
+	}
+	return fmt.Sprintf("%s at the %s of the %s (%s)", name, e.point.op, e.point.file, e.point.activity)
+}
+
+// isInjected reports whether err is due to an error of StartErrors.
+func isInjected(err error) bool {
+	_, injected := errors.AsType[injectedError](err)
+	return injected
+}
+
+// FileError starts the Point of the world.Crash of a node that has stopped because of StartErrors.
+const FileError = "file error: "
+
+// StartErrors makes random single file operations fail with EIO or ENOSPC, until StopErrors, and records
+// them in log. Rand must not be nil. If the node stops, it panics with a world.DiskFailure, which
+// FinishCrash must follow.
+func (d *SimDisk) StartErrors(log *FileErrors) { d.errors = &errorState{FileErrors: log} }
+
+// StopErrors ends the errors of StartErrors, if any.
+func (d *SimDisk) StopErrors() {
+	d.errors = nil
+	d.fs.setErrorPicker(nil)
+}
+
+// RequestError makes the next sync start work that a real disk may do at any time, such as a compaction.
+// One of its operations will probably fail. RequestError does nothing unless StartErrors is in effect.
+func (d *SimDisk) RequestError() {
+	if d.errors != nil {
+		d.errors.requested = true
+	}
+}
+
+// provokeError performs the work of RequestError, or the power loss that follows an earlier error.
+func (d *SimDisk) provokeError() {
+	state := d.errors
+	if state == nil || d.fs.refusesNewFiles() {
+		return
+	}
+	if state.awaitsPowerLoss {
+		state.awaitsPowerLoss = false
+		d.exit(d.writeDurableCommits(), true /* powerLoss */)
+		panic(crashError{prefix: FileError, description: "power loss at the next sync after an error"})
+	}
+	if !state.requested {
+		return
+	}
+	state.requested = false
+
+	switch a := xrand.Pick(d.Rand, failingActivities...); a {
+	case readActivity:
+		d.fs.setErrorPicker(d.newErrorPicker(a))
+	case excisionActivity:
+		d.exciseEmptyRange()
+	default:
+		defer d.beginErrors(a)()
+		d.flusher.provoke(a)
+	}
+}
+
+// mayFail reports whether an activity that the node has started gets an operation that may fail.
+func (d *SimDisk) mayFail(a activity) bool {
+	state := d.errors
+	if state == nil {
+		return false
+	}
+	if state.failedRecoveries >= recoveryErrorsMax || !xrand.OneIn(d.Rand, errorOdds[a]) {
+		state.failedRecoveries = 0
+		return false
+	}
+	return true
+}
+
+// beginErrors marks the start of an activity of which one operation may fail. The caller must defer the
+// returned function, which panics if the node has stopped.
+func (d *SimDisk) beginErrors(a activity) (end func()) {
+	leave := d.enterActivity()
+	picker := d.newErrorPicker(a)
+	d.fs.setErrorPicker(picker)
+	return func() {
+		leave()
+		d.fs.setErrorPicker(nil)
+		failure := recover()
+		failed, isFailedError := failure.(*FailedError)
+		switch {
+		case failure != nil && !isFailedError:
+			panic(failure) // it may be a bug
+		case picker.stopped != nil:
+			failed = picker.stopped // the process has ended there, so a later failure never happened
+		case failure == nil:
+			return
+		case isInjected(failed):
+			d.exit(picker.durable, false /* powerLoss */)
+		}
+		if a == recoveryActivity {
+			picker.state.failedRecoveries++
+		}
+		panic(failed)
+	}
+}
+
+// exit saves the files for FinishCrash. durable is the number of commits that must survive.
+func (d *SimDisk) exit(durable uint64, powerLoss bool) {
+	d.fs.mu.Lock()
+	defer d.fs.mu.Unlock()
+	d.image = d.captureImage(durable, powerLoss)
+}
+
+// stopInPebble implements failStopFS.stop. Outside an activity, and for the lasting faults of InjectFault,
+// it leaves the error to the engine's call of Pebble, which then stops the node.
+func (d *SimDisk) stopInPebble(failure *FailedError, ordered *orderedFS) (repeat bool) {
+	d.fs.mu.Lock()
+	defer d.fs.mu.Unlock()
+	picker := d.fs.errorPicker
+	if picker == nil || picker.activity == readActivity || !isInjected(failure) {
+		return false
+	}
+	if picker.stopped == nil {
+		picker.stopped = failure
+		d.image = d.captureImage(picker.durable, false /* powerLoss */)
+	}
+	ordered.log.Store(nil) // a log that has failed would fail the repetition too
+	return true
+}
+
+// errorPicker picks at most one operation of an activity at random, and makes it fail. It is guarded by
+// the mutex of the file system.
+type errorPicker struct {
+	state    *errorState
+	rng      *rand.Rand
+	activity activity
+	// hazard is the probability with which an operation of a new kind fails.
+	hazard float64
+	// durable is the number of commits that were durable when the activity began.
+	durable uint64
+
+	// visits counts how often the activity has performed each kind of operation.
+	visits map[crashPoint]int
+	// done is set once an operation has failed.
+	done bool
+	// stopped is the failure with which failStopFS has stopped the node, or nil.
+	stopped *FailedError
+}
+
+// newErrorPicker returns a picker for an activity. It empties the caches and writes the log's durable
+// records, as a real disk may do at any time, so that reads reach the files.
+func (d *SimDisk) newErrorPicker(a activity) *errorPicker {
+	if d.db != nil {
+		d.blocks.Reserve(simCacheBytes)()
+	}
+	return &errorPicker{
+		state:    d.errors,
+		rng:      rand.New(rand.NewPCG(d.Rand.Uint64(), 0)),
+		activity: a,
+		hazard:   xrand.Pick(d.Rand, errorHazards...),
+		durable:  d.writeDurableCommits(),
+		visits:   map[crashPoint]int{},
+	}
+}
+
+// fail returns the error with which an operation on the named file fails, or nil if the operation may
+// proceed. It returns nil if p is nil.
+func (p *errorPicker) fail(op FileOp, kind fileKind, name string) error {
+	if p == nil || p.done || (p.activity == readActivity && op != opReadFile) {
+		return nil
+	}
+	point := crashPoint{activity: p.activity, file: kind, op: op}
+	p.visits[point]++
+	// As for crashes, prefer new situations, and keep a repeated operation from crowding out the others.
+	novelty := 1 / float64(1+p.state.Hits[point.situation()])
+	if p.rng.Float64() >= p.hazard*novelty/math.Sqrt(float64(p.visits[point])) {
+		return nil
+	}
+
+	injected := injectedError{errno: syscall.EIO, point: point}
+	if op.needsSpace() && xrand.OneIn(p.rng, 2) {
+		injected.errno = syscall.ENOSPC
+	}
+	p.done = true
+	p.state.awaitsPowerLoss = op.needsSpace() && xrand.OneIn(p.rng, errorPowerLossOdds)
+	p.state.Hits[point.situation()]++
+	p.state.Count++
+	p.state.Last = injected.describe()
+	return &os.PathError{Op: string(op), Path: name, Err: injected}
+}
+
+// writtenBeforeFailure returns how many of its n bytes a failed write has stored: none in half of the
+// cases, and otherwise any proper prefix.
+func (p *errorPicker) writtenBeforeFailure(n int) int {
+	if n == 0 || xrand.OneIn(p.rng, 2) {
+		return 0
+	}
+	return xrand.Pick(p.rng, p.rng.IntN(n), n-1)
+}
+
+// needsSpace reports whether the operation can fail because the disk is full.
+func (op FileOp) needsSpace() bool {
+	return op == opCreateFile || op == opWriteFile || op == OpSyncFile || op == opLinkFile || op == OpRenameFile
+}
+
+// setErrorPicker sets the picker of errors, which may be nil.
+func (fs *crashFS) setErrorPicker(p *errorPicker) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.errorPicker = p
+}
+
+// exciseEmptyRange excises a range without keys from the user data, which splits the tables there and
+// must change nothing else. Stores excise only corrupt data, which is too rare to meet an error.
+func (d *SimDisk) exciseEmptyRange() {
+	if d.corrupted || d.views.count() > 0 {
+		return // the excision would hide corrupt blocks, or remove deleted keys from a view
+	}
+	var keys [][]byte
+	d.WithoutFaults(func() {
+		start, end := DataRange(nil, nil)
+		d.engine.Scan(start, end, func(key, _ []byte) bool {
+			keys = append(keys, append([]byte{}, key...))
+			return len(keys) < excisionKeysMax
+		})
+	})
+	if len(keys) < 2 {
+		return
+	}
+	// The range starts right after one key, and ends at the next.
+	i := d.Rand.IntN(len(keys) - 1)
+	start, end := append(keys[i], 0), keys[i+1]
+	if string(start) == string(end) {
+		return
+	}
+	if err := d.engine.Excise(start, end); err != nil {
+		panic(fmt.Sprintf("engine: excise [%x, %x) from a sound disk: %v", start, end, err))
+	}
+}
+
+// excisionKeysMax bounds the keys among which exciseEmptyRange chooses.
+const excisionKeysMax = 256
