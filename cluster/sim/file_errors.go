@@ -28,17 +28,16 @@ type fileErrors struct {
 	// rng chooses the times and disks of the requests. It is nil until the first fault.
 	rng *rand.Rand
 	// log records the errors. Its Count and Last cover those since the last call of EndFileErrors.
-	log engine.FileErrors
+	log *engine.FileErrors
 }
 
 // StartFileErrors implements nemesis.FileErrors.
 func (fe *fileErrors) StartFileErrors(n world.NodeID) {
 	if fe.rng == nil {
 		fe.rng = fe.sim.World.NewRand("error requests", cluster.NemesisNode)
-		fe.log.Hits = map[string]uint64{}
 	}
 	disk := fe.sim.disk(n)
-	disk.StartErrors(&fe.log)
+	disk.StartErrors(fe.log)
 	fe.disks = append(fe.disks, disk)
 	if !fe.requesting {
 		fe.scheduleErrorRequest()

@@ -88,7 +88,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.machineFaults = machineFaults{sim: c, faults: map[world.NodeID]faultState{}}
 	c.failpoints = failpoints{sim: c}
 	c.fileCrashes = fileCrashes{sim: c, hits: map[string]uint64{}}
-	c.fileErrors = fileErrors{sim: c}
+	c.fileErrors = fileErrors{sim: c, log: engine.NewFileErrors()}
 	c.conditions = conditions{sim: c}
 	c.clientSteps = clientSteps{sim: c, lastCall: map[callShape]world.Time{}, pairs: map[string]uint64{}}
 	c.messageHolds = messageHolds{sim: c}

@@ -39,12 +39,10 @@ func (e *Engine) Excise(start, end []byte) error {
 		return bad
 	}
 
-	defer e.sim.beginActivity(excisionActivity)()
 	e.views.excise(start, end)
 	defer e.cache.clear()
 	e.damages.clearRecent()
-	err = e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{Start: start, End: end})
-	panicIfFailed(err, "excise [%x, %x)", start, end)
+	e.exciseTables(start, end)
 	if e.flusher != nil {
 		e.flusher.waitAndReleaseLog()
 	} else {
@@ -54,6 +52,14 @@ func (e *Engine) Excise(start, end []byte) error {
 		panicIfFailed(err, "excise [%x, %x): flush", start, end)
 	}
 	return nil
+}
+
+// exciseTables passes an excision to Pebble. A read that fails in that call stops the node, because
+// Pebble would mistake it for the end of the table; see fail_stop.go.
+func (e *Engine) exciseTables(start, end []byte) {
+	defer e.sim.beginActivity(excisionActivity)()
+	err := e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{Start: start, End: end})
+	panicIfFailed(err, "excise [%x, %x)", start, end)
 }
 
 // checkExciseBounds reads the keys that Pebble needs to split tables at the bounds: the last key

@@ -1,9 +1,9 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"os"
 	"syscall"
@@ -37,15 +37,16 @@ var failingActivities = []activity{
 	compactionActivity,
 	recyclingActivity,
 	reclaimActivity,
-	excisionActivity, excisionActivity,
+	excisionActivity, excisionActivity, excisionActivity,
 	readActivity,
 }
 
-// errorHazards holds the probabilities with which an operation may fail. Each activity gets one of them.
-// The highest favors its first operations, and the lowest lets a long activity reach its last.
-var errorHazards = []float64{1.0 / 2, 1.0 / 5, 1.0 / 5, 1.0 / 20}
-
 const (
+	// firstLength is the length that is assumed for an activity that has not run yet; see errorPicker.
+	firstLength = 12
+	// fullWeightVisits is the number of times that an activity may repeat an operation before the
+	// repetitions lose weight. They would otherwise crowd out the other operations.
+	fullWeightVisits = 8
 	// recoveryErrorsMax bounds the consecutive recoveries that fail.
 	recoveryErrorsMax = 3
 	// After one in errorPowerLossOdds errors, the power fails at the next sync. That shows whether the
@@ -55,12 +56,19 @@ const (
 
 // FileErrors collects the errors that simulated disks have injected. Several disks may share it.
 type FileErrors struct {
-	// Hits counts the errors by activity, operation and kind of file. The disks prefer the least frequent.
+	// Hits counts the errors by activity, operation and kind of file.
 	Hits map[string]uint64
 	// Count is the number of errors.
 	Count uint64
 	// Last describes the last error.
 	Last string
+	// lengths holds the length of the last complete activity of each kind; see errorPicker.
+	lengths map[activity]float64
+}
+
+// NewFileErrors returns an empty collection.
+func NewFileErrors() *FileErrors {
+	return &FileErrors{Hits: map[string]uint64{}, lengths: map[activity]float64{}}
 }
 
 // errorState is the state of a disk between StartErrors and StopErrors.
@@ -172,6 +180,9 @@ func (d *SimDisk) beginErrors(a activity) (end func()) {
 	return func() {
 		leave()
 		d.fs.setErrorPicker(nil)
+		if !picker.done || picker.stopped != nil {
+			picker.state.lengths[a] = picker.length // no error has cut the activity short
+		}
 		failure := recover()
 		failed, isFailedError := failure.(*FailedError)
 		switch {
@@ -215,19 +226,23 @@ func (d *SimDisk) stopInPebble(failure *FailedError, ordered *orderedFS) (repeat
 	return true
 }
 
-// errorPicker picks at most one operation of an activity at random, and makes it fail. It is guarded by
-// the mutex of the file system.
+// errorPicker picks at most one operation of an activity at random, and makes it fail. Unlike a
+// crashPicker, it must decide before it has seen the later operations. It therefore picks a position
+// within the length of the previous such activity, which is the sum of the weights of its operations.
+// It is guarded by the mutex of the file system.
 type errorPicker struct {
 	state    *errorState
 	rng      *rand.Rand
 	activity activity
-	// hazard is the probability with which an operation of a new kind fails.
-	hazard float64
+	// target is the position of the operation that fails.
+	target float64
 	// durable is the number of commits that were durable when the activity began.
 	durable uint64
 
 	// visits counts how often the activity has performed each kind of operation.
 	visits map[crashPoint]int
+	// length is the sum of the weights of these operations.
+	length float64
 	// done is set once an operation has failed.
 	done bool
 	// stopped is the failure with which failStopFS has stopped the node, or nil.
@@ -240,11 +255,12 @@ func (d *SimDisk) newErrorPicker(a activity) *errorPicker {
 	if d.db != nil {
 		d.blocks.Reserve(simCacheBytes)()
 	}
+	length := cmp.Or(d.errors.lengths[a], firstLength)
 	return &errorPicker{
 		state:    d.errors,
 		rng:      rand.New(rand.NewPCG(d.Rand.Uint64(), 0)),
 		activity: a,
-		hazard:   xrand.Pick(d.Rand, errorHazards...),
+		target:   length * d.Rand.Float64(),
 		durable:  d.writeDurableCommits(),
 		visits:   map[crashPoint]int{},
 	}
@@ -253,14 +269,13 @@ func (d *SimDisk) newErrorPicker(a activity) *errorPicker {
 // fail returns the error with which an operation on the named file fails, or nil if the operation may
 // proceed. It returns nil if p is nil.
 func (p *errorPicker) fail(op FileOp, kind fileKind, name string) error {
-	if p == nil || p.done || (p.activity == readActivity && op != opReadFile) {
+	if p == nil || (p.activity == readActivity && op != opReadFile) {
 		return nil
 	}
 	point := crashPoint{activity: p.activity, file: kind, op: op}
 	p.visits[point]++
-	// As for crashes, prefer new situations, and keep a repeated operation from crowding out the others.
-	novelty := 1 / float64(1+p.state.Hits[point.situation()])
-	if p.rng.Float64() >= p.hazard*novelty/math.Sqrt(float64(p.visits[point])) {
+	p.length += min(1, fullWeightVisits/float64(p.visits[point]))
+	if p.done || p.length < p.target {
 		return nil
 	}
 

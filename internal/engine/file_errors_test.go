@@ -77,7 +77,7 @@ func (l *errorLoop) replace(value string) {
 func TestFileErrors(t *testing.T) {
 	t.Parallel()
 	run := func() (trace []string, continued int) {
-		log := &FileErrors{Hits: map[string]uint64{}}
+		log := NewFileErrors()
 		for seed := range uint64(4) {
 			l := &errorLoop{crashLoop: crashLoop{t: t, disk: NewSimDisk()}}
 			l.disk.Rand = rand.New(rand.NewPCG(seed, 1))
