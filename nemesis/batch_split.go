@@ -59,6 +59,6 @@ const batchKeysMax = 5
 
 // randomBatchSplit chooses the number of keys, and the side that keeps the ID, uniformly.
 func randomBatchSplit(g *generator) Fault {
-	keys := batchSplitMin + g.rng.Uint64N(batchKeysMax-batchSplitMin+1)
+	keys := g.between(batchSplitMin, batchKeysMax)
 	return batchSplit{Region: g.region(), Keys: keys, Right: g.rng.IntN(2) == 0}
 }

@@ -68,6 +68,6 @@ func randomClockStrobe(g *generator) Fault {
 	return clockStrobe{
 		Nodes: g.randomNodeSelector(clockPDOdds),
 		By:    g.logUniform(jumpMin, jumpMax),
-		Times: 1 + g.rng.Uint64N(strobesMax),
+		Times: g.between(1, strobesMax),
 	}
 }

@@ -1,7 +1,6 @@
 package nemesis
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -177,7 +176,7 @@ func (g *generator) subset(all []Family) (in []Family) {
 	if len(all) <= fewFamilies || g.isSharded() && xrand.OneIn(g.rng, allFamiliesOdds) {
 		return all
 	}
-	size := int(math.Pow(float64(len(all)+1), g.rng.Float64()))
+	size := xrand.LogBetween(g.rng, 1, len(all))
 	left := slices.Clone(all)
 	for range size {
 		i := g.weightedIndex(weightsOf(left))

@@ -42,7 +42,7 @@ func TestEpisodesVary(t *testing.T) {
 		}
 	}
 	require.InDelta(t, 120, fewFamilies, 80)
-	require.InDelta(t, 90, repeated, 40)
+	require.InDelta(t, 50, repeated, 25)
 	require.Greater(t, len(repeatedFamilies), 2)
 }
 

@@ -127,7 +127,7 @@ func (g *generator) recoveryCrashes(faults Schedule) (s Schedule) {
 			continue
 		}
 		if f := g.faultOn([]Family{kills}, g.affectedStore(e.Fault), stopsStore); f != nil {
-			times := 1 + g.rng.IntN(recoveryCrashesMax)
+			times := xrand.Between(g.rng, 1, recoveryCrashesMax)
 			s = append(s, g.repeat(f, e.end()+time.Millisecond, times)...)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -50,11 +51,14 @@ func (g *generator) gap(mean time.Duration) time.Duration {
 	return max(time.Millisecond, time.Duration(g.rng.ExpFloat64()*float64(mean)).Truncate(time.Millisecond))
 }
 
-// logUniform returns a log-uniform duration in [lo, hi], truncated to milliseconds.
+// logUniform returns a duration in [lo, hi], truncated to milliseconds. It is often one of the bounds,
+// and otherwise log-uniform.
 func (g *generator) logUniform(lo, hi time.Duration) time.Duration {
-	x := float64(lo) * math.Pow(float64(hi)/float64(lo), g.rng.Float64())
-	return max(time.Millisecond, time.Duration(x).Truncate(time.Millisecond))
+	return max(time.Millisecond, xrand.LogBetween(g.rng, lo, hi).Truncate(time.Millisecond))
 }
+
+// between returns a number in [lo, hi]. It is often one of the bounds, and otherwise uniform.
+func (g *generator) between(lo, hi uint64) uint64 { return xrand.Between(g.rng, lo, hi) }
 
 // weightedIndex returns a random index with probability proportional to its rate.
 func (g *generator) weightedIndex(rates []float64) int {
@@ -136,14 +140,13 @@ func (g *generator) leader() Selector {
 	return leaderSelector(k)
 }
 
-// mask returns a random non-empty subset of n nodes, which is a proper subset if n > 1.
-func (g *generator) mask(n int) uint64 {
-	all := ^uint64(0) >> (64 - min(max(n, 1), 64))
-	for all > 1 {
-		// Only two of the 2^n values are rejected, so this terminates quickly.
-		if m := g.rng.Uint64() & all; m != 0 && m != all {
-			return m
-		}
+// mask returns a random non-empty subset of n nodes, which is a proper subset if n > 1. It often
+// has one node, or all but one.
+func (g *generator) mask(n int) (m uint64) {
+	n = min(max(n, 1), 64)
+	size := xrand.Between(g.rng, 1, max(1, n-1))
+	for _, i := range g.rng.Perm(n)[:size] {
+		m |= 1 << i
 	}
-	return all
+	return m
 }

@@ -3,6 +3,8 @@ package nemesis
 import (
 	"slices"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 const (
@@ -91,7 +93,7 @@ func (g *generator) rolloutSteps() (steps []upgradeFault) {
 	if u.Rollbacks() == RollbackMixed {
 		turn--
 	}
-	turn -= g.rng.IntN(turn/2 + 1)
+	turn -= xrand.Between(g.rng, 0, turn/2)
 	early, late := nodes[:turn], nodes[turn:]
 	// With RollbackMixed, a node can return only while another of its role has not been upgraded.
 	back := filter(early, func(n NodeVersion) bool {

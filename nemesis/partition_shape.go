@@ -140,7 +140,7 @@ func randomShape(g *generator) Fault {
 		f.Over = g.rng.Uint64N(uint64(g.stores))
 	case shapeFlap:
 		f.Nodes = g.store()
-		f.Times = 2 + g.rng.Uint64N(flapsMax-1)
+		f.Times = g.between(2, flapsMax)
 		f.Nodes = g.maybeLeader(2, f.Nodes)
 	case shapeSwizzle:
 		f.Mask = g.mask(g.stores)

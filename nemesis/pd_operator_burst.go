@@ -162,5 +162,5 @@ func (s *splitMix64) intN(n int) int {
 const generatedBurstMax = 32
 
 func randomPDOperatorBurst(g *generator) Fault {
-	return pdOperatorBurst{Orders: 1 + g.rng.Uint64N(generatedBurstMax), Pick: uint64(g.rng.Uint32())}
+	return pdOperatorBurst{Orders: g.between(1, generatedBurstMax), Pick: uint64(g.rng.Uint32())}
 }

@@ -54,7 +54,7 @@ const (
 // randomPDReplay chooses the three percentages independently. If all are zero, it duplicates
 // messages, so that the fault can have an effect.
 func randomPDReplay(g *generator) Fault {
-	percent := func() uint64 { return g.rng.Uint64N(tamperPercentMax + 1) }
+	percent := func() uint64 { return g.between(0, tamperPercentMax) }
 	f := LinkFault{Reorder: percent(), Duplicate: percent(), Replay: percent()}
 	f.Delay = g.logUniform(replayMin, replayMax)
 	if f.Reorder+f.Duplicate+f.Replay == 0 {

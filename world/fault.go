@@ -51,7 +51,7 @@ type LinkFault struct {
 	// Replay is the percentage of messages that are accompanied by a copy of an arbitrarily old
 	// message from the same link. Networks of processes do not support it.
 	Replay uint64
-	// Delay is the maximum additional latency, sampled uniformly for each message. Beyond 0.2 s,
+	// Delay is the maximum additional latency, sampled for each message. Beyond 0.2 s,
 	// TCP retransmits and slows down.
 	Delay time.Duration
 }

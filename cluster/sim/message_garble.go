@@ -7,6 +7,7 @@ import (
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -42,7 +43,7 @@ func (mh *messageHolds) garble(from, to world.Addr, payload []byte) []byte {
 	for _, c := range packet.GetSnapshotChunks() {
 		switch {
 		case len(c.Data) > 0 && rng.IntN(2) == 0:
-			c.Data[rng.IntN(len(c.Data))]++
+			c.Data[xrand.Between(rng, 0, len(c.Data)-1)]++
 		case rng.IntN(3) > 0:
 			// The chunk loses its pairs but remains valid. Only the stream's checksum reveals that.
 			c.Data = nil

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 )
 
@@ -187,7 +188,7 @@ func (t Tolerances) damageFile(
 		return "", nil, err
 	}
 	file := path.Join(dir, name)
-	from := rng.IntN(len(data))
+	from := xrand.Between(rng, 0, len(data)-1)
 	if rng.IntN(nearEndOdds) == 0 {
 		distance := from >> rng.IntN(nearEndShifts)
 		from = len(data) - 1 - distance
@@ -200,7 +201,7 @@ func (t Tolerances) damageFile(
 	switch f {
 	case nemesis.FlipBit:
 		// A single flip would mostly hit a record that has since been overwritten.
-		flips := 1 << rng.IntN(flipsBits)
+		flips := 1 << xrand.Between(rng, 0, flipsBits-1)
 		at := from
 		for range flips {
 			mask := byte(1) << rng.IntN(8)

@@ -3,7 +3,6 @@ package process
 import (
 	"context"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"ordeal/harness/simproc"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -263,10 +263,11 @@ func (m *machine) signalUnlessPaused(s syscall.Signal) {
 	}
 }
 
-// logUniform returns a random duration between two positive bounds. Each order of magnitude is
-// equally likely, which suits a delay whose most effective size is unknown.
+// logUniform returns a random duration between two positive bounds. It is often one of them.
+// Otherwise each order of magnitude is equally likely, which suits a delay whose most effective size is
+// unknown.
 func logUniform(low, high time.Duration) time.Duration {
-	return time.Duration(float64(low) * math.Pow(float64(high)/float64(low), rand.Float64()))
+	return xrand.LogBetween(rand.New(rand.NewPCG(rand.Uint64(), 0)), low, high)
 }
 
 // awaitLeader waits until the node is the leader. It returns "" if ctx ends first.

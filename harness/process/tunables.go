@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/internal/xrand"
 )
 
 // Tuner is implemented by an adapter whose server has settings that each seed chooses. Their
@@ -119,7 +120,7 @@ func settingRand(seed uint64, purpose, name string) *rand.Rand {
 // sampleAny returns a random value of a random choice. The choices must be valid.
 func sampleAny(choices []string, r *rand.Rand) string {
 	choice := choices[r.IntN(len(choices))]
-	value, _ := Sample(choice, r.Float64())
+	value, _ := Sample(choice, xrand.Fraction(r))
 	return value
 }
 

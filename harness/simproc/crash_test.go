@@ -49,7 +49,7 @@ func checkOverlayCrashes(t *testing.T, program string) {
 		require.ErrorContains(t, err, frame)
 	}
 
-	// The power loss reverts the directory for half of the seeds.
+	// The power loss reverts the directory for most seeds.
 	for seed := range seedsMax {
 		n, _, err := runWithPauses(t, program, seed, "unseen entry")
 		require.NoError(t, err)

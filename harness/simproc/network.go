@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -78,7 +79,7 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 		retransmitAt := map[streamID]int64{} // each connection has its own timer
 		for _, p := range held {
 			if retransmitAt[p.stream()] == 0 {
-				retransmitAt[p.stream()] = w.now + w.rng.Int64N(retransmitDelayMax)
+				retransmitAt[p.stream()] = w.now + xrand.Between[int64](w.rng, 0, retransmitDelayMax)
 			}
 			w.scheduleArrival(l, p, retransmitAt[p.stream()])
 		}
@@ -165,7 +166,7 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 		if stream {
 			limit = l.ConnectionDelay(p.stream().connection)
 		}
-		at += w.rng.Int64N(int64(limit))
+		at += int64(xrand.Between(w.rng, 0, limit))
 	}
 
 	p.at = at + int64(w.cfg.Latency) + w.rng.Int64N(jitterMax)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -208,7 +209,7 @@ func (n *Node) Start(c Command) error {
 	}
 	// Each waiting dialer retransmits its request within a second.
 	for _, p := range n.pendingConnects {
-		retransmitAt := w.now + w.rng.Int64N(int64(time.Second))
+		retransmitAt := w.now + int64(xrand.Between(w.rng, 0, time.Second))
 		w.scheduleArrival(w.link(p.from, n), p, retransmitAt)
 	}
 	n.pendingConnects = nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/internal/engine/wal"
+	"ordeal/internal/xrand"
 )
 
 // fileKind is the role of a file in a disk's directory.
@@ -177,7 +178,5 @@ func (p *crashPicker) weight(point crashPoint) float64 {
 }
 
 // tearAt returns the number of bytes after which a crash interrupts a write of n bytes. The number is
-// log-uniform, because headers are short and come first.
-func (p *crashPicker) tearAt(n int) int {
-	return min(n-1, int(math.Pow(float64(n), p.rng.Float64())))
-}
+// often 1 or n-1, and otherwise log-uniform, because headers are short and come first.
+func (p *crashPicker) tearAt(n int) int { return xrand.LogBetween(p.rng, 1, n-1) }

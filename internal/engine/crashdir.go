@@ -66,29 +66,39 @@ func (d *directory) hasName(n *inode) bool {
 }
 
 // losePower reduces the directory and its files to their state on disk. rng decides which unsynced
-// changes have reached the disk. If it is nil, none have.
+// changes have reached the disk. If it is nil, none have. It first decides for the disk as a whole,
+// because separate choices for many files would hardly ever all lose everything.
 //
 // A prefix of the directory's changes survives, because journaling file systems commit them in order.
 // Pebble relies on that. Syncing a file does not make its name durable.
 func (d *directory) losePower(rng *rand.Rand) {
-	var seed uint64
+	extent := noWriteback
 	if rng != nil {
+		extent = xrand.Pick(rng, diskWritebacks...)
+	}
+	var seed uint64
+	survivors := 0
+	switch extent {
+	case partialWriteback:
 		seed = rng.Uint64()
-		survivors := xrand.Pick(rng, 0, rng.IntN(len(d.changes)+1), len(d.changes))
-		for _, c := range d.changes[:survivors] {
-			c.applyTo(d.durable)
-		}
+		survivors = xrand.Between(rng, 0, len(d.changes))
+	case fullWriteback:
+		survivors = len(d.changes)
+	}
+	for _, c := range d.changes[:survivors] {
+		c.applyTo(d.durable)
 	}
 	d.changes = nil
 	d.names = maps.Clone(d.durable)
 	for _, name := range slices.Sorted(maps.Keys(d.names)) {
 		switch n := d.names[name]; {
-		case rng == nil:
-			n.losePower(nil)
+		case extent != partialWriteback:
+			n.losePower(extent, nil /* rng */)
 		case !n.isDurable():
 			// The size of an unfinished table depends on the timing of Pebble's goroutines. Each file
 			// has its own random source, so that this size cannot affect another file.
-			n.losePower(rand.New(rand.NewPCG(seed, xxhash.Sum64String(name))))
+			own := rand.New(rand.NewPCG(seed, xxhash.Sum64String(name)))
+			n.losePower(xrand.Pick(own, fileWritebacks...), own)
 		}
 	}
 }

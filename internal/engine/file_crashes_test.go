@@ -121,8 +121,37 @@ func TestPowerLossKeepsParts(t *testing.T) {
 		contents[string(data.read(0, 1))+string(data.read(pageBytes, 1))] = true
 	}
 	require.Equal(t, map[string]bool{"[a]": true, "[a b]": true, "[b c]": true}, names)
-	require.Equal(t, map[int]bool{2*pageBytes + 1: true, 3 * pageBytes: true, 4*pageBytes + 1: true}, sizes)
+	require.Equal(t, map[int]bool{2*pageBytes + 1: true, 3 * pageBytes: true, 4 * pageBytes: true, 4*pageBytes + 1: true},
+		sizes)
 	require.Equal(t, map[string]bool{"oo": true, "on": true, "no": true, "nn": true}, contents)
+}
+
+// TestPowerLossOftenLosesAllFiles checks that the outcomes for the whole disk do not become rare with
+// the number of files.
+func TestPowerLossOftenLosesAllFiles(t *testing.T) {
+	t.Parallel()
+	const files, seeds = 20, 200
+	bySurvivors := map[int]int{}
+	for seed := range uint64(seeds) {
+		fs := newCrashFS()
+		fs.rng = rand.New(rand.NewPCG(seed, 1))
+		for i := range files {
+			f, err := fs.Create(fmt.Sprint(simDir, "/", i), "")
+			require.NoError(t, err)
+			_, err = f.Write([]byte("x"))
+			require.NoError(t, err)
+		}
+		fs.syncDir()
+		fs.freeze()
+		fs.thaw()
+		survivors := 0
+		for _, n := range fs.names {
+			survivors += n.data.size()
+		}
+		bySurvivors[survivors]++
+	}
+	require.Greater(t, bySurvivors[0], seeds/4)
+	require.Greater(t, bySurvivors[files], seeds/10)
 }
 
 // TestFailedLogWrite checks that a node exits if it cannot write its log, and then recovers.

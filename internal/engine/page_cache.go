@@ -89,29 +89,43 @@ func (n *inode) sync(fails bool) error {
 	return syscall.EIO
 }
 
-// writeback describes how many of a file's dirty pages have reached the disk when the power fails.
+// writeback describes how many of the unsynced changes of a file, or of a whole disk, have reached the
+// disk when the power fails.
 type writeback uint8
 
 const (
 	noWriteback writeback = iota
-	// partialWriteback keeps appended bytes up to a page boundary, and each overwritten page or
-	// sector with probability 1/2.
+	// partialWriteback keeps appended bytes up to a page boundary, and a random subset of the
+	// overwritten pages or sectors.
 	partialWriteback
 	fullWriteback
 )
 
-// losePower reduces the file to its content on disk. rng decides which unsynced writes have reached
-// the disk. If it is nil, none have.
-func (n *inode) losePower(rng *rand.Rand) {
-	extent, unit := noWriteback, pageBytes
-	if rng != nil {
-		extent = xrand.Pick(rng, noWriteback, partialWriteback, partialWriteback, fullWriteback)
+// The outcomes of a power loss, in proportion to their frequencies.
+var (
+	diskWritebacks = []writeback{
+		noWriteback, noWriteback,
+		partialWriteback, partialWriteback, partialWriteback,
+		fullWriteback,
+	}
+	// fileWritebacks applies to each file of a disk with partialWriteback.
+	fileWritebacks = []writeback{noWriteback, partialWriteback, partialWriteback, fullWriteback}
+	// writtenShares holds the probabilities with which a file with partialWriteback keeps each
+	// overwritten page or sector.
+	writtenShares = []float64{0.1, 0.5, 0.5, 0.9}
+)
+
+// losePower reduces the file to its content on disk. rng is needed only for partialWriteback.
+func (n *inode) losePower(extent writeback, rng *rand.Rand) {
+	unit, share := pageBytes, 0.0
+	if extent == partialWriteback {
 		unit = xrand.Pick(rng, pageBytes, sectorBytes)
+		share = xrand.Pick(rng, writtenShares...)
 	}
 
 	size := n.synced
 	if appended := n.data.size() - n.synced; appended > 0 && extent == partialWriteback {
-		size = max(size, (size+rng.IntN(appended))/pageBytes*pageBytes)
+		size = max(size, xrand.Between(rng, size, size+appended-1)/pageBytes*pageBytes)
 	} else if extent == fullWriteback {
 		size = n.data.size()
 	}
@@ -123,7 +137,7 @@ func (n *inode) losePower(rng *rand.Rand) {
 		copy(onDisk[:], p.onDisk)
 		from := p.number * pageBytes
 		for at := 0; at < pageBytes && from+at < size; at += unit {
-			written := extent == fullWriteback || extent == partialWriteback && xrand.OneIn(rng, 2)
+			written := extent == fullWriteback || extent == partialWriteback && rng.Float64() < share
 			if !p.dirty || !written {
 				n.data.writeAt(onDisk[at:min(at+unit, size-from)], from+at)
 			}

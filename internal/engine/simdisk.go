@@ -227,6 +227,9 @@ func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 	if err != nil {
 		panic(fmt.Sprintf("engine: crash: write log of %d commits: %v", position, err))
 	}
+	if keep < position && keep == d.Durable() && !torn {
+		d.fs.rng = nil // no byte of the log was written back, and neither was any other change
+	}
 	d.abort(d.fs.thaw)
 	d.rollBack(keep, keep)
 	return position - keep

@@ -1,5 +1,5 @@
-// Package xrand provides the random choices that math/rand/v2 lacks. Each function calls IntN of
-// its generator exactly once; the meaning of every recorded seed depends on that.
+// Package xrand provides the random choices that math/rand/v2 lacks. The meaning of every recorded
+// seed depends on how each function uses its generator.
 package xrand
 
 import "math/rand/v2"

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -123,11 +124,11 @@ func BenchmarkQueue(b *testing.B) {
 	var ev event
 	rng := newStream(1, "bench")
 	for range 1000 {
-		q.push(at(uniformDuration(rng, 0, time.Second)), &ev)
+		q.push(at(xrand.Between(rng, 0, time.Second)), &ev)
 	}
 	b.ReportAllocs()
 	for b.Loop() {
 		now := q.pop(&ev)
-		q.push(now.Add(uniformDuration(rng, 0, time.Second)), &ev)
+		q.push(now.Add(xrand.Between(rng, 0, time.Second)), &ev)
 	}
 }

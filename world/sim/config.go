@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // Config describes a world. For every field except Seed, the zero value selects the default.
@@ -39,7 +41,8 @@ type Config struct {
 // Like a TCP connection, a link preserves order: a slow message delays those sent after it, except
 // for the few that Reorder lets overtake.
 type NetConfig struct {
-	// LatencyMin is the lower bound of the normal one-way latency, which is uniformly distributed.
+	// LatencyMin is the lower bound of the normal one-way latency. Like all durations, a
+	// latency is often exactly at one of its bounds, and otherwise uniformly distributed.
 	LatencyMin time.Duration
 	// LatencyMax is its upper bound.
 	LatencyMax time.Duration
@@ -62,14 +65,13 @@ type NetConfig struct {
 
 // DiskConfig describes every disk.
 type DiskConfig struct {
-	// SyncMin is the lower bound of the normal duration of an fsync, which is uniformly
-	// distributed.
+	// SyncMin is the lower bound of the normal duration of an fsync.
 	SyncMin time.Duration
 	// SyncMax is its upper bound.
 	SyncMax time.Duration
 	// Stall is the probability that an fsync takes up to StallMax longer.
 	Stall float64
-	// StallMax bounds the additional duration, which is uniformly distributed.
+	// StallMax bounds the additional duration.
 	StallMax time.Duration
 	// Bandwidth is the rate at which an fsync writes, in bytes per second, or 0 for no limit. The
 	// time adds to the normal duration. It applies only to a disk that is a world.WriteMeter.
@@ -142,16 +144,16 @@ func mustBeRange(name string, low, high time.Duration) {
 // latency samples the latency of one message.
 func (c NetConfig) latency(rng *rand.Rand) time.Duration {
 	if withProbability(rng, c.Tail) {
-		return uniformDuration(rng, c.LatencyMax, c.LatencyTail)
+		return xrand.Between(rng, c.LatencyMax, c.LatencyTail)
 	}
-	return uniformDuration(rng, c.LatencyMin, c.LatencyMax)
+	return xrand.Between(rng, c.LatencyMin, c.LatencyMax)
 }
 
 // sync samples the duration of one fsync, without the time for its bytes.
 func (c DiskConfig) sync(rng *rand.Rand) time.Duration {
-	d := uniformDuration(rng, c.SyncMin, c.SyncMax)
+	d := xrand.Between(rng, c.SyncMin, c.SyncMax)
 	if withProbability(rng, c.Stall) {
-		d += uniformDuration(rng, 0, c.StallMax)
+		d += xrand.Between(rng, 0, c.StallMax)
 	}
 	return d
 }

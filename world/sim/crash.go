@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -50,8 +51,11 @@ func (w *World) notifyCrash(n *node, c *world.Crash) {
 	}
 }
 
+// One in tornOdds power failures leaves a part of the first lost commit, as an interrupted write does.
+const tornOdds = 2
+
 // crash simulates a power failure. The disk keeps a random prefix of the commits that were not yet
-// durable.
+// durable, which is often empty however many there are.
 func (w *World) crash(n *node) (lost uint64) {
 	torn := false
 	if n.disk != nil {
@@ -60,9 +64,8 @@ func (w *World) crash(n *node) (lost uint64) {
 			panic(fmt.Sprintf("sim: node %d made %d commits, but %d are durable", n.id, committed, n.syncs.durable))
 		}
 		unsynced := committed - n.syncs.durable
-		kept := n.syncs.durable + n.crashRand.Uint64N(unsynced+1)
-		// torn lets the disk leave a part of the first lost commit, as an interrupted write does.
-		torn = n.crashRand.IntN(2) == 0 && kept < committed
+		kept := n.syncs.durable + xrand.Survivors(n.crashRand, unsynced)
+		torn = xrand.OneIn(n.crashRand, tornOdds) && kept < committed
 		lost = n.disk.Crash(kept, torn)
 		if left := n.position(); left < kept || left > committed || lost != committed-left {
 			panic(fmt.Sprintf("sim: the disk of node %d had %d commits and should have kept %d, "+

@@ -412,3 +412,26 @@ func TestRemovedNode(t *testing.T) {
 		"node already exists")
 	require.NoError(t, w.Close())
 }
+
+// TestCrashOftenLosesEverything checks that the extreme outcomes stay frequent after a long stall.
+func TestCrashOftenLosesEverything(t *testing.T) {
+	t.Parallel()
+	const commits, seeds = 1000, 100
+	byLoss := map[uint64]int{}
+	for seed := range uint64(seeds) {
+		w := New(Config{Seed: seed})
+		disk := &memDisk{}
+		require.NoError(t, w.AddNode(oneActor(1, disk, func(world.Env) stepFunc { return storeActor(disk) })))
+		for n := range uint64(commits) {
+			disk.commit(n)
+		}
+		lost, err := w.CrashNode(1)
+		require.NoError(t, err)
+		byLoss[lost]++
+		w.Close()
+	}
+	require.Greater(t, byLoss[commits], seeds/4)
+	for _, lost := range []uint64{0, 1, commits - 1} {
+		require.Positive(t, byLoss[lost], lost)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -130,7 +131,7 @@ func (f *linkFault) delay() time.Duration {
 		return 0
 	}
 	f.effects.Delayed++
-	return uniformDuration(f.rng, 0, f.Delay)
+	return xrand.Between(f.rng, 0, f.Delay)
 }
 
 // pickReplay picks an earlier message of the link to deliver again with ev, or returns nil.
@@ -153,16 +154,16 @@ func (w *World) tamperWith(l *link, ev *event) (late time.Duration) {
 		return 0
 	}
 	if old := f.pickReplay(l, ev); old != nil {
-		delay := uniformDuration(f.rng, 0, f.Delay)
+		delay := xrand.Between(f.rng, 0, f.Delay)
 		w.queue.push(w.timeAfter(delay), old)
 	}
 	if f.sampleAndCount(f.Duplicate, &f.effects.Duplicated) {
-		delay := uniformDuration(f.rng, 0, f.Delay)
+		delay := xrand.Between(f.rng, 0, f.Delay)
 		w.queue.push(w.timeAfter(delay), ev)
 	}
 	if f.sampleAndCount(f.Reorder, &f.effects.Reordered) {
 		// At least 1 ns, because a result of 0 would leave the message in order.
-		return uniformDuration(f.rng, 1, f.Delay)
+		return xrand.Between(f.rng, 1, f.Delay)
 	}
 	return 0
 }

@@ -57,14 +57,6 @@ func withProbability(rng *rand.Rand, p float64) bool {
 	return p > 0 && rng.Float64() < p
 }
 
-// uniformDuration returns a uniformly random duration in [low, high].
-func uniformDuration(rng *rand.Rand, low, high time.Duration) time.Duration {
-	if low == high {
-		return low
-	}
-	return low + time.Duration(rng.Int64N(int64(high-low)+1))
-}
-
 // clockOffsetMax bounds how far a node's clock is ahead of the world's. It is several hours, so
 // that code that compares the clocks of two machines never works by accident.
 const clockOffsetMax = 4 * time.Hour
@@ -82,7 +74,7 @@ type nodeClock struct {
 // trusts clocks.
 func newNodeClock(seed uint64, id world.NodeID, drift float64) nodeClock {
 	rng := newStream(seed, "clock", uint64(id))
-	c := nodeClock{offset: uniformDuration(rng, 0, clockOffsetMax)}
+	c := nodeClock{offset: time.Duration(rng.Int64N(int64(clockOffsetMax) + 1))}
 	if maxPPM := int64(drift * million); maxPPM > 0 {
 		// Of eight clocks, three have no drift, four have the maximum, and one is in between.
 		switch rng.IntN(8) {

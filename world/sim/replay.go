@@ -13,7 +13,7 @@ const (
 
 // replayBuffer holds a sample of the messages that a link has delivered, so that old ones can be
 // delivered again. Nearly all messages are alike, so it keeps a few of each kind (reservoir
-// sampling).
+// sampling). These always include the first and the latest.
 type replayBuffer struct {
 	rng *rand.Rand
 	// kinds is in the order of first appearance. A map would make pick nondeterministic.
@@ -26,12 +26,12 @@ type replayKind struct {
 	kind uint64
 	// seen counts the messages that were offered to the sample.
 	seen uint64
-	// kept holds 1 to replaysPerKind of them.
+	// kept holds 1 to replaysPerKind of them. It starts with the first, and ends with the latest.
 	kept []event
 }
 
-// sample adds a message to the retained sample with some probability. All messages of a kind are
-// equally likely to be retained.
+// sample retains a message as the latest of its kind. All messages between the first and the latest
+// are equally likely to be retained.
 func (b *replayBuffer) sample(kind uint64, ev *event) {
 	if len(ev.payload) > replayBytesMax {
 		return
@@ -50,9 +50,14 @@ func (b *replayBuffer) sample(kind uint64, ev *event) {
 	k.seen++
 	if len(k.kept) < replaysPerKind {
 		k.kept = append(k.kept, *ev)
-	} else if at := b.rng.Uint64N(k.seen); at < replaysPerKind {
-		k.kept[at] = *ev
+		return
 	}
+	const latest = replaysPerKind - 1
+	between := k.seen - 2 // now includes the previous latest message
+	if at := 1 + b.rng.Uint64N(between); at < latest {
+		k.kept[at] = k.kept[latest]
+	}
+	k.kept[latest] = *ev
 }
 
 // pick returns a random message of the sample, or nil if the sample is empty.

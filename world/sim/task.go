@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"ordeal/internal/xrand"
 	"ordeal/world"
 )
 
@@ -16,7 +17,7 @@ const (
 // startTask schedules a task after the actor's earlier ones. The task runs at the end of its
 // duration, so a crash before then leaves nothing of its work.
 func (w *World) startTask(n *node, actorID uint16, t world.Task) {
-	duration := uniformDuration(n.taskRand, taskDelayMin, taskDelayMax)
+	duration := xrand.Between(n.taskRand, taskDelayMin, taskDelayMax)
 	duration += n.syncs.transferTime(uint64(t.Bytes))
 	if t.Syncs {
 		duration += w.cfg.Disk.sync(n.taskRand) + n.syncs.fault.Slow

@@ -16,6 +16,7 @@ import (
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xrand"
 	"ordeal/system/kvclient"
 	"ordeal/system/kvclient/multiplex"
 	"ordeal/world"
@@ -82,9 +83,9 @@ func (a *App) shouldInject(every int) bool {
 	return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0
 }
 
-// randDuration returns a uniformly random duration from 0 to d, inclusive.
+// randDuration returns a random duration from 0 to d, inclusive.
 func (a *App) randDuration(d time.Duration) time.Duration {
-	return time.Duration(a.rand.Int64N(int64(d) + 1))
+	return xrand.Between(a.rand, 0, d)
 }
 
 // Caller returns the kvclient.Caller for a client that runs in p.

@@ -1,12 +1,12 @@
 package knobs
 
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"ordeal/cluster/internal/simrpc"
+	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
 	"ordeal/world/sim"
@@ -19,7 +19,7 @@ import (
 func randomBurst(rng *rand.Rand, _ bool) bool { return rng.IntN(8) > 0 }
 
 // randomStartLoss returns a loss rate of up to one half.
-func randomStartLoss(rng *rand.Rand, _ float64) float64 { return rng.Float64() / 2 }
+func randomStartLoss(rng *rand.Rand, _ float64) float64 { return xrand.Fraction(rng) / 2 }
 
 // randomMerging returns merge settings that the regions of a churn run reach.
 func randomMerging(rng *rand.Rand, _ pd.Merging) pd.Merging {
@@ -35,27 +35,25 @@ func randomMerging(rng *rand.Rand, _ pd.Merging) pd.Merging {
 func randomNet(rng *rand.Rand, _ sim.NetConfig) sim.NetConfig {
 	n := sim.DefaultNet()
 	if rng.IntN(3) == 0 {
-		n.Loss = rng.Float64() * 0.05
-		n.Duplicate = rng.Float64() * 0.05
-		n.Reorder = rng.Float64() * 0.2
+		n.Loss = xrand.Fraction(rng) * 0.05
+		n.Duplicate = xrand.Fraction(rng) * 0.05
+		n.Reorder = xrand.Fraction(rng) * 0.2
 		// A duplicate can arrive after an election or a snapshot.
-		n.Late = 4 * time.Second >> rng.IntN(9)
+		n.Late = 4 * time.Second >> xrand.Between(rng, 0, 8)
 	}
 	return n
 }
 
 // randomSlowDisk returns a disk whose syncs take up to 1 to 20 ms, and occasionally stall.
 func randomSlowDisk(rng *rand.Rand, d sim.DiskConfig) sim.DiskConfig {
-	d.SyncMax = ms * time.Duration(1+rng.IntN(20))
-	d.Stall = rng.Float64() * 0.01
+	d.SyncMax = ms * xrand.Between[time.Duration](rng, 1, 20)
+	d.Stall = xrand.Fraction(rng) * 0.01
 	return d
 }
 
-// randomTick returns a tick interval from a log-uniform distribution.
+// randomTick returns one of the bounds of the tick interval, or a log-uniform interval between them.
 func randomTick(rng *rand.Rand, _ time.Duration) time.Duration {
-	const ratio = float64(TickMax) / float64(TickMin)
-	factor := math.Pow(ratio, rng.Float64())
-	return time.Duration(float64(TickMin) * factor)
+	return xrand.LogBetween(rng, TickMin, TickMax)
 }
 
 // randomOpTimeout returns a short timeout in half of the runs.
@@ -105,11 +103,12 @@ func randomHighID(rng *rand.Rand, _ uint64) uint64 {
 
 // randomPause returns a pause that is long enough for all regions to hibernate.
 func (k *Knobs) randomPause(rng *rand.Rand, _ time.Duration) time.Duration {
-	return k.Ticks(k.Store.HibernateTicks + 2*k.Store.HeartbeatTicks + rng.IntN(2*k.Store.ElectionTicks))
+	extra := xrand.Between(rng, 0, 2*k.Store.ElectionTicks-1)
+	return k.Ticks(k.Store.HibernateTicks + 2*k.Store.HeartbeatTicks + extra)
 }
 
 // randomPauseInterval returns an interval that leaves the clients at least as much time to work as
 // to pause.
 func (k *Knobs) randomPauseInterval(rng *rand.Rand, _ time.Duration) time.Duration {
-	return 2*k.Traffic.PauseFor + time.Duration(100+rng.IntN(900))*ms
+	return 2*k.Traffic.PauseFor + xrand.Between[time.Duration](rng, 100, 999)*ms
 }

@@ -142,17 +142,17 @@ type integer interface{ int | uint64 | time.Duration }
 // doubled returns a generator that doubles the given value i times, for a random i in [0, n).
 // For example, doubled(16, 3) yields 16, 32 or 64.
 func doubled[T integer](base T, n int) generator[T] {
-	return func(rng *rand.Rand, _ T) T { return base << rng.IntN(n) }
+	return func(rng *rand.Rand, _ T) T { return base << xrand.Between(rng, 0, n-1) }
 }
 
 // between returns a generator of numbers between the two arguments, inclusive.
 func between(low, high int) generator[int] {
-	return func(rng *rand.Rand, _ int) int { return low + rng.IntN(high-low+1) }
+	return func(rng *rand.Rand, _ int) int { return xrand.Between(rng, low, high) }
 }
 
 // multiple returns a generator that multiplies the unit by a random number from 1 to n.
 func multiple[T integer](unit T, n int) generator[T] {
-	return func(rng *rand.Rand, _ T) T { return unit * T(1+rng.IntN(n)) }
+	return func(rng *rand.Rand, _ T) T { return unit * T(xrand.Between(rng, 1, n)) }
 }
 
 // oneOf returns a generator that picks one of the values uniformly.

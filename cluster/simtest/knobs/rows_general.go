@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // generalStreams returns the knobs of the environment and the read path.
@@ -100,7 +102,7 @@ func (k *Knobs) readRows(cfg Params) []row {
 	s := &k.Store
 	t := &k.Traffic
 	// A run has 8 to 32 hot keys, and at least one per client.
-	hotKeys := func(rng *rand.Rand, _ int) int { return max(8+rng.IntN(25), cfg.Clients) }
+	hotKeys := func(rng *rand.Rand, _ int) int { return max(xrand.Between(rng, 8, 32), cfg.Clients) }
 	return []row{
 		// The checker's running time is exponential in the number of clients per key, so runs
 		// with more clients get more keys.

@@ -197,7 +197,7 @@ func (o *operation) schema(r *rand.Rand) (fields []apigen.Field) {
 	for _, name := range slices.Sorted(maps.Keys(o.Parameters)) {
 		draw := func() any {
 			choice := xrand.Pick(r, o.Parameters[name]...)
-			value, _ := process.Sample(choice, r.Float64()) // checkParameters has checked it
+			value, _ := process.Sample(choice, xrand.Fraction(r)) // checkParameters has checked it
 			return value
 		}
 		fields = append(fields, apigen.Field{Name: name, Presence: apigen.Required, Draw: draw})

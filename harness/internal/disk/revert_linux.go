@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"ordeal/internal/xrand"
 )
 
 // revert reverts all changes that are not durable. The files must not be modified concurrently.
@@ -51,6 +53,7 @@ func (u *undoLog) writeBackPart() {
 	}
 
 	u.commitJournal() // the journal has the new sizes, so it also has all earlier changes
+	rng := rand.New(rand.NewPCG(rand.Uint64(), 0))
 	for _, f := range u.files {
 		first, last := f.appendedBoundaries()
 		if first > last {
@@ -61,7 +64,7 @@ func (u *undoLog) writeBackPart() {
 			delete(f.old, first-1)
 			u.pages--
 		}
-		f.setDurableSize((first + rand.Int64N(last-first+1)) * pageSize)
+		f.setDurableSize(xrand.Between(rng, first, last) * pageSize)
 	}
 }
 

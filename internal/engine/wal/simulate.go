@@ -10,7 +10,7 @@ import (
 const tornHeaderOdds = 3
 
 // SimulateCrash simulates a power failure. It writes the records whose sequence numbers are at most
-// keep, plus half of the next record if torn is set, and closes the files. It panics if a later
+// keep, plus a part of the next record if torn is set, and closes the files. It panics if a later
 // record has already been written.
 //
 // Few records start a segment, but any might have, had it been larger. Some torn writes therefore
@@ -96,7 +96,7 @@ func (l *Log) SimulateFailedSync(upTo uint64) (last uint64, err error) {
 }
 
 // truncateTail discards the buffered records after keep and returns the chunks that remain to be
-// written, including half of the next record if torn is set.
+// written, including a part of the next record if torn is set.
 func (l *Log) truncateTail(keep uint64, torn bool) (remaining []chunk) {
 	seq := l.synced
 	if keep < seq || keep >= l.next {
@@ -113,7 +113,7 @@ func (l *Log) truncateTail(keep uint64, torn bool) (remaining []chunk) {
 		}
 		whole := seq < keep || at == len(c.data)
 		if !whole && torn {
-			at += recordBytes(c.data[at:]) / 2
+			at += tear(c.data[at:], keep/tornHeaderOdds)
 		}
 		if at > begin {
 			c.data = c.data[:at]
@@ -126,6 +126,17 @@ func (l *Log) truncateTail(keep uint64, torn bool) (remaining []chunk) {
 	l.tail = nil
 	l.next = keep + 1
 	return remaining
+}
+
+// tear interrupts the write of the record at the start of b, and returns the number of bytes to write.
+// The intact part is one byte, the header, half of the record, or all but its last byte, as choice selects.
+func tear(b []byte, choice uint64) int {
+	size := recordBytes(b)
+	lengths := [...]int{1, min(recordHeader, size-1), size / 2, size - 1}
+	written := lengths[choice%uint64(len(lengths))]
+	// The old content of the file must not complete the record by chance.
+	b[written] = ^b[written]
+	return written + 1
 }
 
 // recordBytes returns the length of the record at the start of b.

@@ -174,14 +174,17 @@ func (c *simNameChange) written() {
 	c.old.release()
 }
 
-// simLoseNames selects a random suffix of the directory changes to lose. It returns their number
-// and the time of the last journal commit.
-func simLoseNames() (lost int, journal int64) {
+// simLoseNames selects all directory changes to be lost, or else a random suffix. It returns their
+// number and the time of the last journal commit.
+func simLoseNames(all bool) (lost int, journal int64) {
 	journal = simNow() - simNamesWritten
 	for len(simNames) > 0 && simNames[0].at < simNow()-simNamesWritten {
 		simWriteNames(1)
 	}
-	lost = int(simDraw() % uint64(len(simNames)+1))
+	lost = len(simNames)
+	if !all {
+		lost = simUpTo(simDraw(), lost)
+	}
 	if kept := len(simNames) - lost; kept > 0 {
 		journal = simNames[kept-1].at
 		simWriteNames(kept)

@@ -2,6 +2,29 @@ package syscall
 
 import "unsafe"
 
+// One in simTotalLossOdds power losses reverts every change that is not durable. Separate choices for
+// many files would hardly ever do that.
+const simTotalLossOdds = 3
+
+// The relative frequencies of the results of simUpTo. They are those of package xrand, which the
+// standard library cannot import.
+const (
+	simEndWeight    = 1
+	simInsideWeight = 4
+)
+
+// simUpTo maps a random number to [0, n]. The result is often 0 or n, and otherwise uniform.
+func simUpTo(random uint64, n int) int {
+	const total = simEndWeight + simInsideWeight + simEndWeight
+	switch class := random % total; {
+	case class < simEndWeight:
+		return 0
+	case class < 2*simEndWeight:
+		return n
+	}
+	return int(random / total % uint64(n+1))
+}
+
 // simCrash simulates a power loss, reports the number of lost writes and their paths, and exits. It
 // reverts the real files in place, so the node's next process finds what a disk would have kept.
 // Contents are reverted before names, because a removed file is restored from its content.
@@ -12,10 +35,11 @@ func simCrash() {
 	}
 	simCollectStores()
 	var paths []byte
-	lost, journal := simLoseNames()
+	all := simDraw()%simTotalLossOdds == 0
+	lost, journal := simLoseNames(all)
 	for _, f := range simWritten {
 		f.drop(max(f.writtenBack(), f.journaled(journal)))
-		if reverted := f.crash(); reverted > 0 {
+		if reverted := f.crash(all); reverted > 0 {
 			lost += reverted
 			paths = simAppendPath(paths, f.currentPath())
 		}
@@ -87,15 +111,18 @@ func (f *simFile) writtenBack() int {
 	return n
 }
 
-// crash undoes a random part of the changes, newest first. A file grows in write order, because
+// crash undoes all changes, or else a random part, newest first. A file grows in write order, because
 // ext4 never exposes allocated but unwritten blocks. If the size is unchanged, pages may be written
 // in any order, each in some past state. It returns the number of changes and pages that were lost.
-func (f *simFile) crash() (lost int) {
+func (f *simFile) crash(all bool) (lost int) {
 	// Either the first inOrder changes are kept or, in one of four crashes, pages are written in
 	// any order.
 	choices := uint64(len(f.changes) + 1)
-	inOrder := int(simDraw() % choices)
-	anyOrder := simDraw()%4 == 0
+	inOrder, anyOrder := 0, false
+	if !all {
+		inOrder = simUpTo(simDraw(), len(f.changes))
+		anyOrder = simDraw()%4 == 0
+	}
 	salt := simDraw()
 	for i := range f.changes {
 		anyOrder = anyOrder && f.changes[i].size < 0
@@ -105,7 +132,7 @@ func (f *simFile) crash() (lost int) {
 		}
 	}
 
-	if !anyOrder && inOrder < len(f.changes) {
+	if !all && !anyOrder && inOrder < len(f.changes) {
 		f.tear(&f.changes[inOrder], salt)
 	}
 
@@ -145,7 +172,7 @@ func (f *simFile) tear(c *simChange, choice uint64) {
 	if c.size < 0 || c.erases || first > last || choice%wholeOdds == 0 {
 		return
 	}
-	boundary := (first + int64(choice/wholeOdds%uint64(last-first+1))) * simPage
+	boundary := (first + int64(simUpTo(choice/wholeOdds, int(last-first)))) * simPage
 	f.rewritten(&simChange{offset: c.offset, end: boundary})
 	*c = simChange{at: c.at, offset: boundary, end: c.end, size: boundary}
 }
