@@ -40,7 +40,8 @@ func (s *simStore) eachReplica(
 }
 
 // inspectEvery is the number of calls of InspectData after which a store is inspected again, unless
-// one of its peers was reshaped, restored or destroyed meanwhile.
+// one of its peers was reshaped, restored or destroyed meanwhile, or it has continued after a failed
+// file operation.
 const inspectEvery = 10
 
 // InspectData publishes the replicas of each running store that has written to its disk and is due
@@ -48,6 +49,9 @@ const inspectEvery = 10
 func (c *Sim) InspectData() {
 	for _, s := range c.runningStores() {
 		s.inspectIn--
+		if s.disk.TakeSurvivedError() {
+			s.inspectIn = 0 // before later writes can hide a loss
+		}
 		if s.inspectIn > 0 || s.disk.Position() == s.inspectedAt || c.hasCorruption(s.id) {
 			continue
 		}

@@ -80,6 +80,9 @@ type errorState struct {
 	failedRecoveries int
 	// awaitsPowerLoss is set if the power must fail at the next sync.
 	awaitsPowerLoss bool
+	// survived is set if an operation has failed since the last start and the last call of
+	// TakeSurvivedError.
+	survived bool
 }
 
 // injectedError is the error of an operation that StartErrors has made fail.
@@ -129,6 +132,16 @@ func (d *SimDisk) RequestError() {
 	if d.errors != nil {
 		d.errors.requested = true
 	}
+}
+
+// TakeSurvivedError reports whether the running node has continued after a failed operation since the
+// last call.
+func (d *SimDisk) TakeSurvivedError() bool {
+	if d.errors == nil || !d.errors.survived {
+		return false
+	}
+	d.errors.survived = false
+	return true
 }
 
 // provokeError performs the work of RequestError, or the power loss that follows an earlier error.
@@ -260,7 +273,7 @@ func (d *SimDisk) newErrorPicker(a activity) *errorPicker {
 		state:    d.errors,
 		rng:      rand.New(rand.NewPCG(d.Rand.Uint64(), 0)),
 		activity: a,
-		target:   length * d.Rand.Float64(),
+		target:   length * xrand.Fraction(d.Rand),
 		durable:  d.writeDurableCommits(),
 		visits:   map[crashPoint]int{},
 	}
@@ -284,6 +297,7 @@ func (p *errorPicker) fail(op FileOp, kind fileKind, name string) error {
 		injected.errno = syscall.ENOSPC
 	}
 	p.done = true
+	p.state.survived = true
 	p.state.awaitsPowerLoss = op.needsSpace() && xrand.OneIn(p.rng, errorPowerLossOdds)
 	p.state.Hits[point.situation()]++
 	p.state.Count++
@@ -291,13 +305,10 @@ func (p *errorPicker) fail(op FileOp, kind fileKind, name string) error {
 	return &os.PathError{Op: string(op), Path: name, Err: injected}
 }
 
-// writtenBeforeFailure returns how many of its n bytes a failed write has stored: none in half of the
-// cases, and otherwise any proper prefix.
+// writtenBeforeFailure returns how many of its n bytes a failed write has stored: any proper prefix,
+// and most often none.
 func (p *errorPicker) writtenBeforeFailure(n int) int {
-	if n == 0 || xrand.OneIn(p.rng, 2) {
-		return 0
-	}
-	return xrand.Pick(p.rng, p.rng.IntN(n), n-1)
+	return xrand.Survivors(p.rng, max(n-1, 0))
 }
 
 // needsSpace reports whether the operation can fail because the disk is full.
@@ -330,7 +341,7 @@ func (d *SimDisk) exciseEmptyRange() {
 		return
 	}
 	// The range starts right after one key, and ends at the next.
-	i := d.Rand.IntN(len(keys) - 1)
+	i := xrand.Between(d.Rand, 0, len(keys)-2)
 	start, end := append(keys[i], 0), keys[i+1]
 	if string(start) == string(end) {
 		return

@@ -81,6 +81,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 	if err := d.fs.checkNewFiles(); err != nil {
 		return nil, &FailedError{Op: "open simulated disk", Cause: err} // recovery needs to write
 	}
+	d.TakeSurvivedError() // the previous incarnation has not survived it
 	defer d.beginActivity(recoveryActivity)()
 	e, err := d.open()
 	if isInjected(err) {
