@@ -326,11 +326,14 @@ func (fs *crashFS) setErrorPicker(p *errorPicker) {
 // exciseEmptyRange excises a range without keys from the user data, which splits the tables there and
 // must change nothing else. Stores excise only corrupt data, which is too rare to meet an error.
 func (d *SimDisk) exciseEmptyRange() {
-	if d.corrupted || d.views.count() > 0 {
-		return // the excision would hide corrupt blocks, or remove deleted keys from a view
+	if d.corrupted || d.HasFailingFault() || d.views.count() > 0 {
+		return // the excision would hide corrupt blocks, fail anyway, or remove deleted keys from a view
 	}
 	var keys [][]byte
 	d.WithoutFaults(func() {
+		if !xrand.OneIn(d.Rand, uncompactedExcisionOdds) {
+			d.flusher.provoke(compactionActivity)
+		}
 		start, end := DataRange(nil, nil)
 		d.engine.Scan(start, end, func(key, _ []byte) bool {
 			keys = append(keys, append([]byte{}, key...))
@@ -351,5 +354,10 @@ func (d *SimDisk) exciseEmptyRange() {
 	}
 }
 
-// excisionKeysMax bounds the keys among which exciseEmptyRange chooses.
-const excisionKeysMax = 256
+const (
+	// excisionKeysMax bounds the keys among which exciseEmptyRange chooses.
+	excisionKeysMax = 256
+	// All but one in uncompactedExcisionOdds of its excisions follow a compaction. As on a real disk,
+	// most keys are then in a single table. The other tables of a run hold mostly overwritten values.
+	uncompactedExcisionOdds = 4
+)
