@@ -93,6 +93,7 @@ func (e *Engine) UsedBytes() uint64 {
 	if e.flusher != nil {
 		return uint64(*e.flusher.tableBytes + e.flusher.pendingBytes)
 	}
+	// Pebble's estimate is good only for whole tables. For a range of keys, use ReadSizes.
 	n, err := e.db.EstimateDiskUsage([]byte{0}, keysEnd)
 	panicIfFailed(err, "estimate disk usage")
 	return n
@@ -105,16 +106,6 @@ func (e *Engine) FreeBytes() uint64 {
 		return e.space.freeBytes()
 	}
 	return freeBytes(e.fs, e.dir)
-}
-
-// RangeBytes returns the approximate size in bytes of the tables' parts that hold the keys in
-// [start, end].
-func (e *Engine) RangeBytes(start, end []byte) uint64 {
-	n, err := e.db.EstimateDiskUsage(start, end)
-	if err != nil {
-		return 0 // a table is corrupt or unreadable, which the next read reports
-	}
-	return n
 }
 
 // NewBatch returns an empty batch for this engine. Commit resets the batch, so it can be reused.

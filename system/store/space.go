@@ -52,6 +52,8 @@ type space struct {
 	measured uint64 `restart:"volatile"`
 	// committed is the number of bytes that were committed since then.
 	committed uint64 `restart:"volatile"`
+	// scanBudget is the number of bytes that replacesAtLeast may read before the next tick.
+	scanBudget int `restart:"volatile"`
 	// others holds the stores that have reported a state other than ample, by ID.
 	others map[uint64]reportedSpace `restart:"volatile"`
 }
@@ -63,8 +65,10 @@ type reportedSpace struct {
 	since uint64
 }
 
-// tick measures the free space periodically, because other programs use the disk too.
+// tick resets the scan budget. It measures the free space periodically, because other programs use
+// the disk too.
 func (s *space) tick() {
+	s.scanBudget = s.cfg.SplitCheckBytesPerTick
 	if s.ticks%uint64(s.cfg.StoreHeartbeatTicks) == 0 {
 		s.measure()
 	}
@@ -128,19 +132,65 @@ func (s *space) availableBytes() uint64 {
 	return available
 }
 
-// fitsSnapshot reports whether the store can receive a snapshot of r that needs size bytes on the
-// disk. A full store accepts a snapshot that is smaller than the data it replaces, because that is
-// how a follower that has fallen behind learns of deletes.
-func (s *space) fitsSnapshot(r *metapb.Region, size uint64) bool {
+// fitsSnapshot reports whether p can receive a snapshot of r that needs size bytes on the disk. A
+// full store accepts a snapshot that is smaller than the data it replaces, because that is how a
+// follower that has fallen behind learns of deletes.
+func (s *space) fitsSnapshot(p *peer, r *metapb.Region, size uint64) bool {
 	s.measure()
 	free := s.freeBytes()
 	left := free - min(free, size)
 	if left >= s.fullBytes() {
 		return true
 	}
-	lo, hi := engine.DataRange(r.GetStartKey(), r.GetEndKey())
-	replaced := s.eng.RangeBytes(lo, hi) + s.cfg.ReserveBytes/measureDivisor // both sizes are estimates
-	return size <= replaced && left >= s.exhaustedBytes()
+	tolerance := s.cfg.ReserveBytes / measureDivisor // the snapshot's size is an estimate
+	return left >= s.exhaustedBytes() && s.replacesAtLeast(p, r, size-min(size, tolerance))
+}
+
+// replacedData is the progress of a scan that measures the data that a snapshot would replace.
+//
+// No estimate is good enough for that. A follower's own includes every overwrite, and omits the
+// data from before a restart. Pebble's is wrong by more than tenfold next to large values.
+type replacedData struct {
+	// version is the version of the snapshot's region, which determines its range.
+	version uint64
+	// applied is the receiving peer's applied index when the scan began.
+	applied uint64
+	// next is the user key at which the scan resumes.
+	next []byte
+	// bytes is the size of the keys and values before next.
+	bytes uint64
+	// done is set once the scan has ended.
+	done bool
+}
+
+// replacesAtLeast reports whether the store is known to hold at least size bytes in the range of r,
+// of which p was offered a snapshot. It reads no more than the tick's budget allows. The leader
+// repeats a refused offer, and the scan then continues.
+func (s *space) replacesAtLeast(p *peer, r *metapb.Region, size uint64) bool {
+	version := r.GetRegionEpoch().GetVersion()
+	scan := p.replaced
+	if scan == nil || scan.version != version || scan.applied != p.applied.Index {
+		scan = &replacedData{version: version, applied: p.applied.Index, next: r.GetStartKey()}
+		p.replaced = scan
+	}
+	if scan.done || scan.bytes >= size || s.scanBudget <= 0 {
+		return scan.bytes >= size
+	}
+
+	scan.done = true
+	lo, hi := engine.DataRange(scan.next, r.GetEndKey())
+	// The data after a corrupt block does not count. The next read of a replica reports that block.
+	_ = s.eng.ReadSizes(lo, hi, func(k []byte, valueBytes, readBytes int) bool {
+		if scan.bytes >= size || s.scanBudget <= 0 {
+			scan.next = slices.Clone(engine.UserKey(k))
+			scan.done = false
+			return false
+		}
+		s.scanBudget -= len(k) + readBytes + scanOverhead
+		scan.bytes += uint64(len(engine.UserKey(k)) + valueBytes)
+		return true
+	})
+	return scan.bytes >= size
 }
 
 // onReport records the state in a message of another store.
