@@ -7,6 +7,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 	"ordeal/world"
@@ -17,6 +18,13 @@ var checkCommitAboveReads = newCheck("commit below an earlier read",
 
 // recentReadsMax is the number of recent reads of keys that are remembered.
 const recentReadsMax = 256
+
+// rebuildGap is the time that a rebuilt PD skips after the bound in its checkpoint, as a difference
+// of timestamps. Those hold milliseconds above logicalBits bits of a counter.
+const (
+	logicalBits = 18
+	rebuildGap  = 15_000 << logicalBits
+)
 
 // keysRead returns the keys whose values, or whose absence, a read has returned. It omits the keys
 // that a scan has found absent.
@@ -47,6 +55,16 @@ type servedRead struct {
 	store world.NodeID
 	// at is when it did so.
 	at world.Time
+	// checkpoint is the store's checkpoint of PD at that time, or nil.
+	checkpoint *ordealpb.PDCheckpoint
+}
+
+// isLostInRebuild reports whether PD has been rebuilt since the read, and need not know its
+// timestamp. That happens if PD's clock jumped ahead while the store could not reach PD. The store
+// cannot tell such a timestamp from an invented one, so it must not pass it on to the new PD.
+func (r servedRead) isLostInRebuild(rebuiltAt uint64) bool {
+	isCovered := r.ts <= r.checkpoint.GetTimestampBound()<<logicalBits+rebuildGap
+	return rebuiltAt > r.checkpoint.GetRebuiltAt() && !isCovered
 }
 
 // readWatcher is the state of watchReadTimestamps.
@@ -58,12 +76,24 @@ type readWatcher struct {
 	reads int
 	// checked holds the index of the last checked prewrite, by region.
 	checked map[uint64]uint64
+	// checkpoints holds the latest checkpoint of each store.
+	checkpoints map[world.NodeID]*ordealpb.PDCheckpoint
+	// rebuiltAt identifies the last rebuild of PD of which any store knows, or is 0.
+	rebuiltAt uint64
 }
 
 // watchReadTimestamps checks that no write commits at or below the timestamp of an earlier read of
 // its key. Repeating that read would return a different value, which breaks snapshot isolation.
 func watchReadTimestamps(ob *Observer) {
-	w := &readWatcher{Observer: ob, checked: map[uint64]uint64{}}
+	w := &readWatcher{
+		Observer:    ob,
+		checked:     map[uint64]uint64{},
+		checkpoints: map[world.NodeID]*ordealpb.PDCheckpoint{},
+	}
+	ob.CheckpointAdopted.On(func(e event.CheckpointAdopted) {
+		w.checkpoints[e.Store] = e.Checkpoint
+		w.rebuiltAt = max(w.rebuiltAt, e.Checkpoint.GetRebuiltAt())
+	})
 	ob.TxnRead.On(w.onTxnRead)
 	ob.Wrote.On(w.onWrote)
 	ob.TxnApplied.On(w.onTxnApplied)
@@ -76,10 +106,11 @@ func (w *readWatcher) onTxnRead(e event.TxnRead) {
 			continue
 		}
 		w.recent[w.reads%recentReadsMax] = servedRead{
-			key:   string(mvcc.Encode(key)),
-			ts:    mvcc.ReadTimestamp(e.Request),
-			store: e.Store,
-			at:    w.clock(),
+			key:        string(mvcc.Encode(key)),
+			ts:         mvcc.ReadTimestamp(e.Request),
+			store:      e.Store,
+			at:         w.clock(),
+			checkpoint: w.checkpoints[e.Store],
 		}
 		w.reads++
 	}
@@ -124,7 +155,9 @@ func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 // violation, action describes what the entry at index has done at that timestamp.
 func (w *readWatcher) checkAboveReads(region, index uint64, keys keyRange, ts uint64, action string) {
 	w.countCheck(checkCommitAboveReads)
-	conflicts := func(r servedRead) bool { return r.ts >= ts && keys.contains(r.key) }
+	conflicts := func(r servedRead) bool {
+		return r.ts >= ts && keys.contains(r.key) && !r.isLostInRebuild(w.rebuiltAt)
+	}
 	i := slices.IndexFunc(w.recent[:], conflicts)
 	if i < 0 {
 		return

@@ -5,6 +5,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/system/mvcc"
 )
 
@@ -26,7 +27,37 @@ func TestCommitAboveReads(t *testing.T) {
 			Key:    append(mvcc.Encode(key), versionSuffix+timestampSuffix(ts)...),
 		})
 	}
+	rebuild := func(v *Observer) {
+		v.Configured.Publish(event.Configured{Store: 1})
+		v.CheckpointAdopted.Publish(event.CheckpointAdopted{Store: 1, Checkpoint: &ordealpb.PDCheckpoint{RebuiltAt: 5}})
+	}
 	runScenarios(t, []scenario{
+		{
+			name:  "commit after a rebuild, below a read that a checkpoint covers",
+			check: checkCommitAboveReads,
+			do: func(v *Observer) {
+				read(v, rebuildGap, nil)
+				rebuild(v)
+				commit(v, 8)
+			},
+		},
+		{
+			name:  "commit after a rebuild, below a read that no checkpoint covers",
+			check: nil,
+			do: func(v *Observer) {
+				read(v, rebuildGap+1, nil)
+				rebuild(v)
+				commit(v, 8)
+			},
+		},
+		{
+			name:  "commit without a rebuild, below a read that no checkpoint covers",
+			check: checkCommitAboveReads,
+			do: func(v *Observer) {
+				read(v, rebuildGap+1, nil)
+				commit(v, 8)
+			},
+		},
 		{
 			name:  "commit at the timestamp of a read",
 			check: checkCommitAboveReads,

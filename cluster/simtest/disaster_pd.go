@@ -69,7 +69,8 @@ func (l *pdLoss) prepare() {
 	l.advance(l.knobs.Ticks(checkpointHeartbeats * l.knobs.Store.StoreHeartbeatTicks))
 
 	// If the clocks jump while the stores cannot reach PD, no checkpoint covers the timestamps.
-	// Those in the stores' data must still be exceeded, which the ledger checks.
+	// The stores must then refuse writes, or the rebuilt PD must exceed their timestamps. The
+	// ledger checks that.
 	sc, _, hides := l.choose(hidePDAction, hidePDOdds)
 	if hides && l.workload.Transactions && len(l.failed) == 0 && sc.allows("pd-partition") {
 		for _, n := range l.cluster.PDs() {

@@ -26,7 +26,7 @@ import (
 var (
 	checkShortage = phaseCheck("region unavailable during a prolonged fault",
 		"Regions stay available while one store is partitioned or slow, or PD is unreachable. "+
-			"While a disk is full, they serve reads and deletes.")
+			"While a disk is full, they serve reads and deletes. Transactions need PD to write.")
 	checkReserve = phaseCheck("store with a full disk accepts writes",
 		"A leader whose disk has reached its reserve rejects all writes that add data.").countedAs(checkShortage)
 	checkNoMoveToFullStore = phaseCheck("PD moves a replica to a store with a full disk",
@@ -62,6 +62,8 @@ type sustainedFault struct {
 	unresponsive bool
 	// losesQuorum is true if regions may become unavailable.
 	losesQuorum bool
+	// losesPD is true if the stores cannot verify timestamps, and so refuse transactional writes.
+	losesPD bool
 }
 
 // sustainedFaults lists the shortages.
@@ -104,6 +106,7 @@ var sustainedFaults = []sustainedFault{
 		families:    []string{"pd-partition"},
 		weight:      1,
 		begin:       (*shortages).isolatePD,
+		losesPD:     true,
 	},
 }
 
@@ -330,6 +333,8 @@ func (c *shortageClients) explainUnavailable(round int, g nemesis.Region, cause 
 func (c *shortageClients) exerciseRegion(writer, reader workloads.KV, key string, end world.Time) error {
 	return retryUntil(c.p, end, func() (err error) {
 		switch {
+		case c.fault.losesPD && c.workload.Transactions:
+			// Only reads are served.
 		case !c.fault.diskFull:
 			err = writer.Put(context.Background(), key, uniqueValue(c.p))
 		case !c.workload.Transactions: // a transactional delete also needs space

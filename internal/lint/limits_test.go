@@ -23,7 +23,7 @@ var constantLimits = map[string]string{
 		peersMax membersMax allocCountMax tsoCountMax SlowScoreMax`,
 	"validates a setting or a request": `
 		SnapshotsSendingMax SnapshotWindowMax SnapshotChunkBytesMax messageBytesMax clockDriftMax labelsMax
-		pauseMax policyMax gcBarriersMax`,
+		pauseMax policyMax gcBarriersMax lockTTLMax aheadMax`,
 	"bounds a message for the real transport": `packetMax scanRegionsMax scanBytesMax`,
 	"protects memory by dropping work, so a tiny value breaks liveness by design": `
 		MaxPDCalls confirmationsMax MaxNonMembers batchedSnapshotBytesMax maxHashing readiesMax

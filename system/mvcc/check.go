@@ -42,24 +42,24 @@ func ReadTimestamp(req proto.Message) (ts uint64) {
 			ts = r.GetStartVersion()
 		}
 	}
-	if ts == latestTS {
-		return 0
-	}
-	return ts
+	return unlessLatest(ts)
 }
 
-// WriteTimestamp returns the highest timestamp that req supplies for the records that it writes. A
-// commit timestamp that a store chooses exceeds the result by at most one.
+// WriteTimestamp returns the highest timestamp in req that names its transaction or can enter a
+// record, or 0 if req is a read. A commit timestamp that a store chooses exceeds the result by at
+// most one, unless earlier reads or commits require a higher one.
 func WriteTimestamp(req proto.Message) (ts uint64) {
 	switch r := req.(type) {
 	case *kvrpcpb.PrewriteRequest:
 		return max(r.GetStartVersion(), r.GetForUpdateTs(), r.GetMinCommitTs())
 	case *kvrpcpb.PessimisticLockRequest:
-		return max(r.GetStartVersion(), r.GetForUpdateTs())
+		return max(r.GetStartVersion(), r.GetForUpdateTs(), r.GetMinCommitTs())
 	case *kvrpcpb.CommitRequest:
-		return r.GetCommitVersion()
+		return max(r.GetStartVersion(), r.GetCommitVersion())
 	case *kvrpcpb.CheckTxnStatusRequest:
-		return r.GetLockTs()
+		// The other two can become the lock's minimum commit timestamp, except for latestTS: such a
+		// caller pushes no lock, and at such a time every lock has expired; see lockTTLMax.
+		return max(r.GetLockTs(), unlessLatest(r.GetCallerStartTs()), unlessLatest(r.GetCurrentTs()))
 	case *kvrpcpb.ResolveLockRequest:
 		for _, txn := range r.GetTxnInfos() {
 			ts = max(ts, txn.GetTxn(), txn.GetStatus())
@@ -69,6 +69,23 @@ func WriteTimestamp(req proto.Message) (ts uint64) {
 		return r.GetStartVersion()
 	}
 	return 0
+}
+
+// unlessLatest returns ts, or 0 if ts stands for the latest version.
+func unlessLatest(ts uint64) uint64 {
+	if ts == latestTS {
+		return 0
+	}
+	return ts
+}
+
+// ClaimedTimestamp returns the timestamp that PD must have reached for req to be valid, or 0. A
+// write may exceed an allocated timestamp by one, as minimum commit timestamps and the commit
+// timestamps that stores choose usually do. No later transaction can start below such a timestamp.
+//
+// TestEveryTimestampIsClaimed fails for a new command or field until this function covers it.
+func ClaimedTimestamp(req proto.Message) uint64 {
+	return max(ReadTimestamp(req), max(WriteTimestamp(req), 1)-1)
 }
 
 // Keys returns the unencoded keys of a request, all of which must be in the region. Range bounds
@@ -96,6 +113,9 @@ const (
 	// requestSizeMax is the maximum request size in bytes. It leaves space in a log entry for a
 	// copy of the first key.
 	requestSizeMax = region.RaftEntrySizeMax - 2*region.MaxKeySize
+	// lockTTLMax is the maximum TTL of a lock, in milliseconds: about a thousand years. Every lock
+	// has thus expired at latestTS, which clients pass as the current time to end a transaction.
+	lockTTLMax = 1 << 45
 )
 
 // ErrNotTransactional is wrapped by the error of [Check] for a request of an unsupported type.
@@ -112,8 +132,8 @@ var prewriteOps = []kvrpcpb.Op{
 
 // Check validates a request independently of its region. It returns an error if the request type or
 // a mutation is unsupported, or if a size limit is exceeded. It also rejects an empty key, a
-// missing primary key, and a commit timestamp that is not after the start timestamp. Every request
-// except a scan or a range deletion needs at least one key.
+// missing primary key, a lock that would never expire, and a commit timestamp that is not after the
+// start timestamp. Every request except a scan or a range deletion needs at least one key.
 func Check(req proto.Message) error {
 	keys := Keys(req)
 	if n := wire.Size(req); len(keys) > keysMax || n > requestSizeMax {
@@ -181,6 +201,21 @@ func Check(req proto.Message) error {
 	if r, ok := req.(*kvrpcpb.CommitRequest); ok && r.GetCommitVersion() <= r.GetStartVersion() {
 		return fmt.Errorf("commit: timestamp %d is not after the start timestamp %d",
 			r.GetCommitVersion(), r.GetStartVersion())
+	}
+	return checkLockTTL(req)
+}
+
+// checkLockTTL returns an error if req would give locks a TTL above lockTTLMax.
+func checkLockTTL(req proto.Message) error {
+	var ttl uint64
+	switch r := req.(type) {
+	case interface{ GetLockTtl() uint64 }:
+		ttl = r.GetLockTtl()
+	case *kvrpcpb.TxnHeartBeatRequest:
+		ttl = r.GetAdviseLockTtl()
+	}
+	if ttl > lockTTLMax {
+		return fmt.Errorf("lock TTL too large: %d ms (limit: %d ms)", ttl, uint64(lockTTLMax))
 	}
 	return nil
 }

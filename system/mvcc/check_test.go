@@ -38,6 +38,12 @@ func TestCheck(t *testing.T) {
 		"request too large: 1 keys and 9437": &kvrpcpb.PrewriteRequest{
 			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 9<<20)}},
 		},
+		"TTL too large: 35184372088833": &kvrpcpb.TxnHeartBeatRequest{PrimaryLock: key[0], AdviseLockTtl: lockTTLMax + 1},
+		"TTL too large: 18446744073709": &kvrpcpb.PrewriteRequest{
+			PrimaryLock: key[0],
+			Mutations:   []*kvrpcpb.Mutation{{Key: key[0]}},
+			LockTtl:     latestTS,
+		},
 		// The error reports the size of the value, which is one byte over 1 MiB.
 		"1048577": &kvrpcpb.PrewriteRequest{
 			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 1<<20+1)}},

@@ -3,6 +3,7 @@ package store
 import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/world"
 )
 
 // For one-phase and async commit, the leader chooses the commit timestamp. It must exceed the
@@ -44,6 +45,10 @@ type timestampRounds struct {
 	done uint64
 	// pending is set while a request is outstanding. There is at most one.
 	pending bool
+	// call is the ID of the outstanding request.
+	call uint64
+	// member is the member of PD to which that request was sent.
+	member world.Addr
 	// ts is the timestamp that request done returned.
 	ts uint64
 }
@@ -66,6 +71,11 @@ func (s *pdClient) requestTimestamp() { s.requestRound(&s.rounds, func() {}) }
 // requestRound sends the next request of r, if one is wanted and none is pending. It calls onDone
 // when the timestamp has arrived.
 func (s *pdClient) requestRound(r *timestampRounds, onDone func()) {
+	// Writes may be waiting, so a request to a member that has fallen silent is not left to time
+	// out.
+	if r.pending && r.member != s.finder.Leader() {
+		s.failCall(r.call)
+	}
 	if r.pending || r.done >= r.wanted {
 		return
 	}
@@ -82,6 +92,9 @@ func (s *pdClient) requestRound(r *timestampRounds, onDone func()) {
 	onFailure := func() { r.pending = false }
 	r.sent++
 	r.pending = s.call(0, &pdpb.TsoRequest{Header: s.header(), Count: 1}, onResponse, onFailure)
+	if r.pending {
+		r.call, r.member = s.calls[len(s.calls)-1].id, s.finder.Leader()
+	}
 }
 
 // maxTimestamp returns a timestamp at or above every read of p's region, or 0 if p does not know

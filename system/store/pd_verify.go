@@ -12,24 +12,35 @@ import (
 )
 
 // A read at a timestamp that PD has not allocated would push later commits into the future, where
-// other clients miss them. A safe point in the future would end all transactions. A store therefore
-// holds a request with a timestamp above the last one that it has obtained from PD, obtains
-// another, and rejects the request if its timestamp is still higher. One request to PD serves all
-// requests that are held when it is sent.
+// other clients miss them. A write at such a timestamp would block its key until then, and a
+// rebuilt PD would have to continue from there. A safe point in the future would end all
+// transactions. A store therefore holds a request with a timestamp above the last one that it has
+// obtained from PD, obtains another, and rejects the request if its timestamp is still higher. One
+// request to PD serves all requests that are held when it is sent.
 //
 // Nearly every transaction starts above the store's last timestamp, so that alone would add a round
 // trip to each. Timestamps follow PD's clock, however. For a short time after a response, the store
-// presumes that a read is valid if it is not ahead of that clock.
+// presumes that a timestamp is valid if it is not ahead of that clock. The presumption always
+// starts from a response of PD, so errors do not accumulate: no timestamp in the data is ever more
+// than aheadMax ahead of PD.
 //
-// If PD does not respond, the leader serves a read unverified, and does not record its timestamp.
-// It chooses no commit timestamps until PD has returned a new timestamp, which exceeds that of the
-// read if the read was valid. See docs/decisions/transactions.md.
+// Stores choose commit timestamps above those of reads and earlier commits, and clients pass them
+// on. A correct client can thus inherit a timestamp that was wrongly presumed valid. A write that
+// is at most aheadMax ahead therefore gets a retryable error instead of a rejection.
+//
+// If PD does not respond, a write gets a retryable error too. The leader serves a read unverified,
+// and does not record its timestamp. It chooses no commit timestamps until PD has returned a new
+// timestamp, which exceeds that of the read if the read was valid. See
+// docs/decisions/transactions.md.
 
 const (
 	// presumeFor is the time after a response of PD during which the store extrapolates PD's clock.
 	presumeFor = 100 * time.Millisecond
 	// presumeSlack covers the rounding of timestamps to milliseconds, and the jitter of a response.
 	presumeSlack = 2 * time.Millisecond
+	// aheadMax exceeds the time by which a presumed timestamp, or a commit timestamp that a store
+	// chooses above it, can be ahead of PD.
+	aheadMax = presumeFor + 2*presumeSlack
 )
 
 // verifier holds the requests whose timestamps are being verified.
@@ -57,7 +68,7 @@ type heldRequest struct {
 // claimedTimestamp returns the highest timestamp in a request that PD must have allocated, or 0.
 func claimedTimestamp(body *ordealpb.Request) uint64 {
 	if call := body.GetTxn(); call != nil {
-		return mvcc.ReadTimestamp(wire.Inner(call))
+		return mvcc.ClaimedTimestamp(wire.Inner(call))
 	}
 	gc := body.GetAdmin().GetCollectGarbage()
 	return max(gc.GetSafePoint(), gc.GetLocksUntil())
@@ -71,16 +82,12 @@ func (s *pdClient) holdUnlessVerified(req *request) bool {
 	}
 	v := &s.verifier
 	ts := claimedTimestamp(req.body)
-	if ts <= v.rounds.ts {
+	if s.isAllocated(ts) {
 		return false
 	}
-
-	age := s.now.Sub(v.respondedAt)
-	isRecent := v.rounds.done > 0 && age >= 0 && age <= presumeFor
-	clock := v.rounds.ts>>logicalBits + uint64((age+presumeSlack)/time.Millisecond)
-	if isRecent && ts>>logicalBits <= clock && req.body.GetAdmin() == nil {
+	if s.isPresumed(req, ts) {
 		// Renew the timestamp early, so that a busy store holds no requests.
-		if age > presumeFor/2 && !v.rounds.pending {
+		if s.now.Sub(v.respondedAt) > presumeFor/2 && !v.rounds.pending {
 			s.requestVerification()
 		}
 		return false
@@ -92,6 +99,22 @@ func (s *pdClient) holdUnlessVerified(req *request) bool {
 		s.releaseHeld()
 	}
 	return true
+}
+
+// isAllocated reports whether PD is known to have reached ts.
+func (s *pdClient) isAllocated(ts uint64) bool { return ts <= max(s.verifier.rounds.ts, s.rounds.ts) }
+
+// isPresumed reports whether ts, which req claims, is presumed valid. Safe points never are.
+func (s *pdClient) isPresumed(req *request, ts uint64) bool {
+	v := &s.verifier
+	age := s.now.Sub(v.respondedAt)
+	isRecent := v.rounds.done > 0 && age >= 0 && age <= presumeFor
+	return isRecent && req.body.GetAdmin() == nil && v.isWithin(ts, age+presumeSlack)
+}
+
+// isWithin reports whether ts is at most d ahead of the last timestamp from PD.
+func (v *verifier) isWithin(ts uint64, d time.Duration) bool {
+	return ts>>logicalBits <= v.rounds.ts>>logicalBits+uint64(d/time.Millisecond)
 }
 
 // requestVerification requests a timestamp now, or after the pending request has ended.
@@ -124,16 +147,21 @@ func (s *pdClient) releaseHeld() {
 	v.held = nil
 	for i := range held {
 		h := &held[i]
+		isAnswered := h.round <= v.rounds.done
+		isWrite := h.req.body.GetTxn() != nil && !isRead(h.req.body)
 		switch {
-		case h.ts <= v.rounds.ts:
+		case s.isAllocated(h.ts) || s.isPresumed(&h.req, h.ts):
 			s.ops.restart(h.req)
-		case h.round <= v.rounds.done:
+		case isAnswered && isWrite && v.isWithin(h.ts, aheadMax):
+			busy := region.BusyWithBackoff("the timestamp is slightly ahead of PD's", storeBackoff)
+			s.ops.replyError(&h.req, nil, busy)
+		case isAnswered:
 			reason := fmt.Sprintf("timestamp %d has not been allocated by PD, whose latest is %d: "+
 				"obtain timestamps from PD", h.ts, v.rounds.ts)
 			s.ops.reply(&h.req, wire.RejectRequest(h.req.body, nil, reason))
 		case !v.unreachable:
 			v.held = append(v.held, *h)
-		case h.req.body.GetAdmin() != nil || h.ts>>logicalBits >= physicalYear2200:
+		case isWrite || h.req.body.GetAdmin() != nil || h.ts>>logicalBits >= physicalYear2200:
 			busy := region.BusyWithBackoff("cannot reach PD to verify the timestamp", storeBackoff)
 			s.ops.replyError(&h.req, nil, busy)
 		default:

@@ -114,6 +114,7 @@ func TestUnknownPartsOfRequestsStayOutOfTheLog(t *testing.T) {
 	context := &kvrpcpb.Context{RegionId: FirstRegion, RegionEpoch: p.region.GetRegionEpoch(), Peer: p.meta}
 	withUnknownField(context)
 
+	es.s.pd.rounds.ts = 10 // as if from PD, so that the prewrite is not held
 	prewrite := withUnknownField(&kvrpcpb.PrewriteRequest{
 		Context:        context,
 		StartVersion:   5,

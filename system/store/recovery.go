@@ -39,7 +39,7 @@ const (
 	// timestamp that raised it. The bound is therefore written at most once per step.
 	timestampStep = 5_000
 	// physicalYear2200 is the physical part of a timestamp in the year 2200. Higher timestamps were
-	// not allocated by PD, but made up by clients.
+	// not allocated by PD, but made up by clients. Earlier builds have let those into logs.
 	physicalYear2200 = 7_258_118_400_000
 )
 

@@ -157,14 +157,7 @@ func formatResponse(resp *ordealpb.Response) string {
 
 // requestError returns the error message for an invalid request, or "".
 func requestError(resp *ordealpb.Response) string {
-	why := resp.GetError()
-	for _, r := range []interface{ GetError() string }{
-		resp.GetGet(), resp.GetPut(), resp.GetBatchPut(), resp.GetDelete(),
-		resp.GetDeleteRange(), resp.GetCas(), resp.GetAdmin(),
-	} {
-		why += r.GetError()
-	}
-	return why
+	return resp.GetError() + wire.Rejection(wire.Inner(resp))
 }
 
 // sendDataRequest sends a data operation: put K V, mput K V K V..., get K, mget K..., delete K,

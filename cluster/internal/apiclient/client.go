@@ -57,6 +57,8 @@ const (
 	timestampOdds = 8
 	// misaddressOdds applies to each of the ways in which a hostile call may be misaddressed.
 	misaddressOdds = 12
+	// futureOdds applies to each timestamp of a hostile call, which then lies in the future.
+	futureOdds = 3
 	// onePhaseOdds applies to a prewrite that requests one-phase commit.
 	onePhaseOdds = 4
 	// repeatOdds applies to the repetition of an earlier write of a transaction, as by a retry.

@@ -37,20 +37,24 @@ func (c *Client) pools() []apigen.Pool {
 		}
 	}
 
+	// Any timestamp of a call may lie in the future.
+	orFuture := func(valid func() any) func() any {
+		return func() any {
+			if !c.library && c.hostile && xrand.OneIn(c.rand, futureOdds) {
+				return c.futureTimestamp()
+			}
+			return valid()
+		}
+	}
+
 	return []apigen.Pool{
 		apigen.Always("context|mutations|pairs|ranges|pessimistic_actions|assertion", nil),
 		apigen.Always("key|keys|primary_key|primary_lock|secondaries", c.key),
 		apigen.Always("start_key|end_key", c.bound),
 		apigen.Always("value|previous_value", c.value),
-		apigen.Always("start_version|lock_ts|txn", c.startTimestamp),
+		apigen.Always("start_version|lock_ts|txn", orFuture(c.startTimestamp)),
 		apigen.Optional("resolved_locks|committed_locks", c.startTimestamp),
-		apigen.Always("version|max_version|current_ts", func() any {
-			if !c.library && c.hostile && xrand.OneIn(c.rand, 2) {
-				return xrand.Pick[uint64](c.rand, apimodel.Unallocated, math.MaxUint64-1)
-			}
-			return c.readTimestamp()
-		}),
-		apigen.Always("caller_start_ts", c.readTimestamp),
+		apigen.Always("version|max_version|current_ts|caller_start_ts", orFuture(c.readTimestamp)),
 		apigen.Always("use_async_commit|force_sync_commit|verify_is_primary", func() any {
 			return xrand.OneIn(c.rand, 2)
 		}),
@@ -59,8 +63,8 @@ func (c *Client) pools() []apigen.Pool {
 		apigen.Optional("max_commit_ts", func() any {
 			return xrand.Pick[any](c.rand, c.anyTimestamp(), c.recentTimestamp()+farFuture)
 		}),
-		apigen.Always("commit_version|status", c.commitTimestamp),
-		apigen.Optional(`\w+_ts`, c.anyTimestamp),
+		apigen.Always("commit_version|status", orFuture(c.commitTimestamp)),
+		apigen.Optional(`\w+_ts`, orFuture(c.anyTimestamp)),
 		apigen.Always("op", c.op),
 		apigen.Always("limit", numbers(0, 1, 1, 2, 3, 5, 9, 9, 300)),
 		// Other clients may have to wait for the locks.
@@ -171,6 +175,11 @@ func (c *Client) startTimestamp() any {
 	return xrand.Pick(c.rand, c.startTS, c.startTS, c.startTS, c.recentTimestamp())
 }
 
+// futureTimestamp returns a timestamp that PD never allocates.
+func (c *Client) futureTimestamp() uint64 {
+	return xrand.Pick[uint64](c.rand, apimodel.Unallocated, math.MaxUint64-1, math.MaxUint64)
+}
+
 // anyTimestamp returns a timestamp at or right after one that other calls use, or the maximum.
 func (c *Client) anyTimestamp() any {
 	ts := c.recentTimestamp()
@@ -185,7 +194,7 @@ func (c *Client) commitTimestamp() any {
 		return uint64(0)
 	}
 	bound := c.model.Lock(c.focus).GetMinCommitTs()
-	if bound != 0 && bound != math.MaxUint64 && xrand.OneIn(c.rand, 2) {
+	if bound != 0 && xrand.OneIn(c.rand, 2) {
 		return xrand.Pick(c.rand, bound, bound, bound-1)
 	}
 	return ts

@@ -155,3 +155,24 @@ func TestChosenTimestamps(t *testing.T) {
 		})
 	}
 }
+
+// TestFutureTimestamps checks which calls with a timestamp in the future a store must reject.
+func TestFutureTimestamps(t *testing.T) {
+	t.Parallel()
+	key := []byte("p/a")
+	keys := [][]byte{key}
+	put := []*kv.Mutation{{Key: key}}
+	for call, invalid := range map[wire.Call]bool{
+		&kv.PrewriteRequest{Mutations: put, PrimaryLock: key, StartVersion: 5, MinCommitTs: latest}: true,
+		&kv.PrewriteRequest{Mutations: put, PrimaryLock: key, StartVersion: 5, MaxCommitTs: latest}: false,
+		&kv.CommitRequest{Keys: keys, StartVersion: 5, CommitVersion: Unallocated}:                  true,
+		&kv.ResolveLockRequest{Keys: keys, TxnInfos: []*kv.TxnInfo{{Txn: 5, Status: Unallocated}}}:  true,
+		&kv.CheckTxnStatusRequest{PrimaryKey: key, LockTs: 5, CallerStartTs: Unallocated}:           true,
+		&kv.CheckTxnStatusRequest{PrimaryKey: key, LockTs: 5, CallerStartTs: latest}:                false,
+		&kv.PessimisticRollbackRequest{Keys: keys, StartVersion: 5, ForUpdateTs: latest}:            false,
+		&kv.GetRequest{Key: key, Version: latest, NeedCommitTs: true}:                               false,
+	} {
+		step := New("p/", true /* txn */).Step(call, Span{}, false /* misaddressed */)
+		require.Equal(t, invalid, step.invalid, "%T{%v}", call, call)
+	}
+}

@@ -7,8 +7,10 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	kv "ordeal/internal/proto/kvrpcpb"
 )
@@ -25,18 +27,7 @@ const latest = math.MaxUint64
 // transactional returns the response to a call of the transactional API. The keys of one command
 // are evaluated against the state before the command, even if they repeat.
 func (s *Step) transactional() proto.Message {
-	// The only valid read timestamp in the future is the one that stands for the latest version.
-	var ts uint64
-	switch r := s.call.(type) {
-	case interface{ GetVersion() uint64 }:
-		ts = r.GetVersion()
-	case *kv.ScanLockRequest:
-		ts = r.MaxVersion
-	case *kv.CheckTxnStatusRequest:
-		ts = r.CurrentTs
-	}
-	s.require(ts < Unallocated || ts == latest)
-
+	s.require(!s.hasFutureTimestamp(s.call.ProtoReflect()))
 	switch r := s.call.(type) {
 	case *kv.GetRequest:
 		return s.get(r)
@@ -73,6 +64,30 @@ func (s *Step) transactional() proto.Message {
 		return s.heartbeat(r)
 	}
 	panic(fmt.Sprintf("apimodel: no model of %T", s.call))
+}
+
+// hasFutureTimestamp reports whether m, which is the call or a part of it, has a timestamp that PD
+// cannot have allocated. It finds timestamps by their names, so that it also covers new calls.
+func (s *Step) hasFutureTimestamp(m protoreflect.Message) (found bool) {
+	_, isRollback := s.call.(*kv.PessimisticRollbackRequest)
+	fields := m.Descriptor().Fields()
+	for i := 0; i < fields.Len() && !found; i++ {
+		value := m.Get(fields.Get(i))
+		switch name := string(fields.Get(i).Name()); {
+		case name == "txn_infos":
+			for n := range value.List().Len() {
+				found = found || s.hasFutureTimestamp(value.List().Get(n).Message())
+			}
+		case name == "max_commit_ts", name == "for_update_ts" && isRollback:
+			// These are only limits.
+		case name == "version", name == "max_version", name == "current_ts", name == "caller_start_ts":
+			found = value.Uint() >= Unallocated && value.Uint() != latest
+		case name == "txn", name == "status", strings.HasSuffix(name, "_version"), strings.HasSuffix(name, "_ts"):
+			ts, isNumber := value.Interface().(uint64)
+			found = isNumber && ts >= Unallocated
+		}
+	}
+	return found
 }
 
 // get returns the value of one key, or the lock that blocks the read.
@@ -164,6 +179,8 @@ func (s *Step) keysOrRegion(keys [][]byte) [][]byte {
 	if len(keys) > 0 {
 		return keys
 	}
+	// Only the timestamps of the parts are verified, and without locks there are no parts.
+	s.forbidIf(s.hasFutureTimestamp(s.call.ProtoReflect()))
 	s.optional = true
 	s.InParts = true
 	return s.keyRange(nil, nil, false /* begins */, false /* ends */)

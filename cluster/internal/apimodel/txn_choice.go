@@ -80,8 +80,6 @@ func (s *Step) lowestCommit(r *kv.PrewriteRequest, fresh []string) uint64 {
 		k := s.Next.keys[key]
 		lowest = max(lowest, k.lock.MinCommitTs, k.committedAt+1, s.before.readAt[key]+1)
 	}
-	// No transaction could follow a commit at the maximum.
-	s.forbidIf(r.ForUpdateTs == latest || lowest == latest)
 	return lowest
 }
 
