@@ -30,7 +30,8 @@ type RegionInfo struct {
 	Progress []*Progress `restart:"volatile"`
 	// ApproximateSize is the size in bytes, or 0 if unknown.
 	ApproximateSize uint64 `restart:"volatile"`
-	// ApproximateKeys is the number of keys. It is meaningful only if the size is known.
+	// ApproximateKeys is the number of keys. It is meaningful only if the size is known, and is 1
+	// only if the region certainly has no second key.
 	ApproximateKeys uint64 `restart:"volatile"`
 	// Load is the client traffic of the region.
 	Load Load `restart:"volatile"`

@@ -39,14 +39,14 @@ func (sr SplitRegion) Done(r *core.RegionInfo) bool {
 
 // CheckInProgress implements Step. It rejects a region in a joint configuration, because the new
 // regions would inherit that configuration and no operator would take them out of it. It also
-// rejects a region that turns out to be below the split thresholds.
+// rejects a region that turns out to be below the split thresholds, or to have a single key.
 func (sr SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) string {
 	if region.IsJoint(r.Region) {
 		return "the region is in a joint configuration"
 	}
 	hasThreshold := sr.BytesMin+sr.KeysMin > 0
 	isLarge := reachesThreshold(r.ApproximateSize, sr.BytesMin) || reachesThreshold(r.ApproximateKeys, sr.KeysMin)
-	if hasThreshold && r.ApproximateSize > 0 && !isLarge {
+	if hasThreshold && r.ApproximateSize > 0 && (!isLarge || isIndivisible(r)) {
 		return fmt.Sprintf("the region has only %d B and %d keys", r.ApproximateSize, r.ApproximateKeys)
 	}
 	return ""

@@ -6,6 +6,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/kvrpcpb"
 )
 
 // TestSizeScansAreFair checks that size scans are fair. Regions just below the split limit that are
@@ -40,4 +42,67 @@ func TestSizeScansAreFair(t *testing.T) {
 		}
 	}
 	require.Fail(t, "a region at five times the split limit was not split")
+}
+
+// reportedKeys returns the number of keys that the first region reports to PD.
+func (s *script) reportedKeys() uint64 {
+	node := s.machine(1).node
+	_, keys := node.peers[1].size.reportedBytes(&node.cfg)
+	return keys
+}
+
+// TestSingleKeyIsReported checks that a region reports one key exactly as long as it cannot be
+// split, because PD requests a split of every other large region.
+func TestSingleKeyIsReported(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=1", "put s1 a 1")
+	require.Zero(t, s.reportedKeys(), "without a scan, the count is not certain")
+
+	s.do("put s1 a 2", "split region=1 by-pd", "tick n=20")
+	require.EqualValues(t, 1, s.reportedKeys())
+	s.do("put s1 a 3", "put s1 a 4")
+	require.EqualValues(t, 1, s.reportedKeys())
+
+	s.do("put s1 b 1")
+	require.Greater(t, s.reportedKeys(), uint64(1))
+	s.do("split region=1 by-pd", "tick n=20")
+	require.Equal(t, 2, s.machine(1).node.ranges.len())
+}
+
+// TestSingleTransactionalKeyIsReported is like TestSingleKeyIsReported for a key with many records,
+// whose scan takes several ticks.
+func TestSingleTransactionalKeyIsReported(t *testing.T) {
+	t.Parallel()
+	for _, duringScan := range []string{"k", "a"} {
+		s := &script{t: t}
+		s.do("cluster stores=1 txn look=1")
+		start := uint64(0)
+		commit := func(key string) {
+			start += 10
+			s.write(&kvrpcpb.PrewriteRequest{
+				Context:      s.context(s.machine(1), 1, nil),
+				Mutations:    []*kvrpcpb.Mutation{{Key: []byte(key)}},
+				PrimaryLock:  []byte(key),
+				StartVersion: start,
+			})
+			s.write(&kvrpcpb.CommitRequest{
+				Context:       s.context(s.machine(1), 1, nil),
+				Keys:          [][]byte{[]byte(key)},
+				StartVersion:  start,
+				CommitVersion: start + 1,
+			})
+		}
+		commit("k")
+		s.do("split region=1 by-pd")
+		size := &s.machine(1).node.peers[1].size
+		for size.scan == nil {
+			s.do("tick")
+		}
+		commit(duringScan)
+		s.do("tick n=20")
+		require.Nil(t, size.scan)
+		commit("k")
+		require.Equal(t, duringScan == "k", s.reportedKeys() == 1, "wrote %s during the scan", duringScan)
+	}
 }

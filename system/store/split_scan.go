@@ -36,6 +36,8 @@ type sizeScan struct {
 	spacingKeys uint64
 	// last is the last key read, whether or not it is a candidate.
 	last splitCandidate
+	// mayMissKeys is set once a key other than the last one read has been written during the scan.
+	mayMissKeys bool
 }
 
 // splitCandidate is a possible split key, with the size and the number of the region's keys before
@@ -105,6 +107,10 @@ func (s *splits) scanSize(p *peer) bool {
 	size.expired = false
 	size.scannedBytes = scan.bytes
 	size.scannedKeys = scan.keys
+	size.soleKey = nil
+	if scan.keys == 1 && !scan.mayMissKeys {
+		size.soleKey = scan.last.key
+	}
 	// Keep the writes that were applied during the scan.
 	size.bytes = size.scannedBytes + size.bytes - scan.before.bytes
 	size.keys = size.scannedKeys + size.keys - scan.before.keys

@@ -26,6 +26,9 @@ type sizeState struct {
 	scannedBytes uint64
 	// scannedKeys is the number of keys that the last scan found.
 	scannedKeys uint64
+	// soleKey is the only key that the last scan found, unless another one has been written since.
+	// Otherwise it is nil. Such a region cannot be split, however often the key is overwritten.
+	soleKey []byte
 	// deleted counts the deletions since that scan.
 	deleted uint64
 	// expired is set if the estimate is due for a scan because of its age; see expire.
@@ -70,6 +73,29 @@ func (s *sizeState) recordOp(op *ordealpb.Op) {
 		s.keys++
 	}
 	s.bytes += uint64(opSize(op) - len(op.GetExpect()))
+}
+
+// recordKeys notes whether an operation may have added a second key to the region.
+func (s *sizeState) recordKeys(c *Config, op *ordealpb.Op) {
+	if s.soleKey != nil && c.addsOtherKey(op, s.soleKey) {
+		s.soleKey = nil
+	}
+	if s.scan != nil && c.addsOtherKey(op, s.scan.last.key) {
+		s.scan.mayMissKeys = true
+	}
+}
+
+// addsOtherKey reports whether an operation writes a value to any key except the given one. All
+// records of a transactional key count as that key.
+func (c *Config) addsOtherKey(op *ordealpb.Op, key []byte) bool {
+	isOther := func(record []byte) bool { return !bytes.Equal(c.splitKeyFor(record), key) }
+	switch op.GetKind() {
+	case ordealpb.Op_DELETE, ordealpb.Op_COMPARE_AND_DELETE, ordealpb.Op_DELETE_RANGE:
+		return false
+	case ordealpb.Op_BATCH_PUT:
+		return slices.ContainsFunc(op.GetPairs(), func(pair *ordealpb.KeyValue) bool { return isOther(pair.GetKey()) })
+	}
+	return isOther(op.GetKey())
 }
 
 // expire makes a scan due if the region has been written since the last one. It is called at every
@@ -118,11 +144,21 @@ func (s *sizeState) divide(c *Config, parts []*metapb.Region) []sizeState {
 
 // reportedBytes returns the size to report to PD. It is the estimate, but at least 1 byte, because
 // 0 means that the size is unknown. It is 0 if the region must be scanned first.
+//
+// PD does not split a region that reports one key, so that count must be certain. It must also be
+// reported whenever it is known, or PD would keep requesting a split that cannot succeed.
 func (s *sizeState) reportedBytes(c *Config) (bytes, keys uint64) {
 	if s.partial && c.sizeTrackingEnabled() {
 		return 0, 0
 	}
-	return max(s.bytes, 1), s.keys
+	keys = s.keys
+	switch {
+	case s.soleKey != nil:
+		keys = 1
+	case keys == 1 && !s.known:
+		keys = 0
+	}
+	return max(s.bytes, 1), keys
 }
 
 // rescanBytes is the minimum number of bytes written before a region's size is rescanned.

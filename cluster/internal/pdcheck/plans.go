@@ -143,10 +143,11 @@ func (l *leader) newLeaderProblem(o *operator) string {
 	return ""
 }
 
-// splitProblem checks that r, which PD splits for its size, is not known to be small.
+// splitProblem checks that r, which PD splits for its size, is not known to be small or to have a
+// single key.
 func splitProblem(o *operator, r *regionState) string {
 	isLarge := reaches(r.size, o.rules.SplitBytes) || reaches(r.keys, o.rules.SplitKeys)
-	if o.is(schedule.KindSplit) && r.size > 0 && !isLarge {
+	if o.is(schedule.KindSplit) && r.size > 0 && (!isLarge || r.keys == 1) {
 		return fmt.Sprintf("%d B and %d keys are too little to split", r.size, r.keys)
 	}
 	return ""

@@ -155,6 +155,16 @@ func TestSplitsAndMerges(t *testing.T) {
 		{want: "too little to split", do: func(f *fixture) {
 			f.start(schedule.KindSplit, schedule.SplitRegion{})
 		}},
+		{want: "1 keys are too little to split", do: func(f *fixture) {
+			f.left.ApproximateSize = 200
+			f.left.ApproximateKeys = 1
+			f.start(schedule.KindSplit, schedule.SplitRegion{})
+		}},
+		{want: "", do: func(f *fixture) {
+			f.left.ApproximateSize = 200
+			f.left.ApproximateKeys = 2
+			f.start(schedule.KindSplit, schedule.SplitRegion{})
+		}},
 		{want: "", do: func(f *fixture) { f.startMerge() }},
 		{want: "does not reserve", do: func(f *fixture) { f.start(schedule.KindAdmin, schedule.MergeInto{}) }},
 		{want: "target has no live leader", do: func(f *fixture) {
