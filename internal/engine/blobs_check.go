@@ -2,8 +2,10 @@ package engine
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -46,7 +48,7 @@ func (fs blobCheckFS) Unwrap() vfs.FS { return fs.FS }
 // Create implements vfs.FS.
 func (fs blobCheckFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if c == blobRewrites {
-		input := fmt.Sprintf("%06d%s", fs.rewriting.Load(), blobSuffix)
+		input := blobName(fs.rewriting.Load())
 		if err := fs.readAll(fs.PathJoin(fs.PathDir(path), input)); err != nil {
 			return nil, err
 		}
@@ -58,8 +60,14 @@ func (fs blobCheckFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, er
 	return &blobOutput{File: f, fs: fs.FS, path: path}, nil
 }
 
-// Pebble documents the index block of a blob file, but does not export its decoder.
+// blobName returns the name of the blob file with the given number.
+func blobName(number uint64) string { return fmt.Sprintf("%06d%s", number, blobSuffix) }
+
+// Pebble documents the index block and the footer of a blob file, but does not export their
+// decoders.
 const (
+	// blobNumberFromEnd is the distance in bytes from the file's number in the footer to its end.
+	blobNumberFromEnd = 16
 	// blobIndexHeaderBytes is the size of the block's own header.
 	blobIndexHeaderBytes = 4
 	// blobIndexOffsets is the column with the offset of each value block, and the end of the last.
@@ -169,14 +177,26 @@ func (f *checkedBlob) checkFooter() error {
 		return err
 	}
 	f.size = info.Size()
-	_, err = newBlobReader(f.File)
-	return err
+	if _, err := newBlobReader(f.File); err != nil {
+		return err
+	}
+	var number [8]byte
+	if _, err := f.File.ReadAt(number[:], f.size-blobNumberFromEnd); err != nil {
+		return err
+	}
+	if name := blobName(binary.LittleEndian.Uint64(number[:])); name != f.name {
+		return f.corruption(fmt.Errorf("it has the content of %s", name))
+	}
+	return nil
 }
 
 // ReadAt implements vfs.File. Pebble reads either the footer, or exactly one block with its
 // trailer.
 func (f *checkedBlob) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(p, off)
+	if errors.Is(err, io.EOF) {
+		return 0, f.corruption(fmt.Errorf("it ends before byte %d", off+int64(len(p))))
+	}
 	if isFooter := off+int64(len(p)) == f.size; err != nil || isFooter {
 		return n, err
 	}

@@ -95,7 +95,7 @@ func TestCorruptGarbageIsRemoved(t *testing.T) {
 	e.Commit(b)
 	require.NoError(t, d.Compact())
 	path := blobFiles(t, d)[0]
-	require.NoError(t, flipBlobBit(func(int) int { return 100 })(path))
+	require.NoError(t, flipBit(func(int) int { return 100 })(path))
 	b.Delete(reclaimKey(0))
 	e.Commit(b)
 	want := dump(e, "", "")
@@ -105,8 +105,8 @@ func TestCorruptGarbageIsRemoved(t *testing.T) {
 	require.False(t, e.HasDamage())
 }
 
-// flipBlobBit returns a function that corrupts a file at an offset that depends on its size.
-func flipBlobBit(offset func(size int) int) func(path string) error {
+// flipBit returns a function that corrupts a file at an offset that depends on its size.
+func flipBit(offset func(size int) int) func(path string) error {
 	return func(path string) error {
 		content, err := os.ReadFile(path)
 		if err != nil {
@@ -122,9 +122,9 @@ func flipBlobBit(offset func(size int) int) func(path string) error {
 func TestCorruptBlobFile(t *testing.T) {
 	t.Parallel()
 	for name, corrupt := range map[string]func(path string) error{
-		"value":   flipBlobBit(func(int) int { return 100 }),
-		"index":   flipBlobBit(func(size int) int { return size - 50 }),
-		"footer":  flipBlobBit(func(size int) int { return size - 20 }),
+		"value":   flipBit(func(int) int { return 100 }),
+		"index":   flipBit(func(size int) int { return size - 50 }),
+		"footer":  flipBit(func(size int) int { return size - 20 }),
 		"missing": os.Remove,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -104,6 +104,11 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		return fmt.Errorf("lock directory (is another process using it?): %w", err)
 	}
 
+	found, err := checkDir(&failStopFS{FS: d.baseFS, stop: d.stopInPebble}, d.path, d.lock)
+	if err != nil {
+		return err
+	}
+
 	osmem.MapLargeAllocations()
 	o := dirOptions(tracker)
 	if d.ReadsBeforeWrites {
@@ -116,37 +121,29 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	defer o.Cache.Unref() // the database has its own reference
 	guard := d.guardSpace(o.MemTableSize)
 	fs := &orderedFS{FS: guard}
-	d.compactions = newScheduler()
-	o.FS = &failStopFS{FS: fs, stop: d.stopInPebble}
-	o.Logger = logger{onFailure: d.OnFailure}
-	o.Lock = d.lock
-	o.Experimental.CompactionScheduler = d.compactions
-	// The log is opened after the database, which may flush in the meantime.
-	var openedLog atomic.Pointer[engineLog]
-	o.EventListener.FlushBegin = func(pebble.FlushInfo) { guard.space.onFlushBegin() }
-	o.EventListener.FlushEnd = func(info pebble.FlushInfo) {
-		if info.Err == nil {
-			guard.space.onFlushed()
-		}
-		if l := openedLog.Load(); l != nil {
-			l.flushed.Store(true)
-			l.unflushedDataOps.Store(0)
-		}
+	// The log is checked before Pebble changes any file.
+	log, unflushed, err := recoverLog(fs, d.path, found.flushed, d.sizes)
+	if err != nil {
+		return err
 	}
+	d.log = log
+	if err := found.checkLogStart(log.firstRecovered); err != nil {
+		return err
+	}
+	fs.log.Store(log.log)
+
+	d.connect(o, fs, guard.space)
+	watchTables(o, found.files, d.OnFailure)
 	blobs := newBlobKeeper(d.path, o, tracker)
+	watchCompactions(o, d.OnFailure)
 	db, err := pebble.Open(d.path, o)
 	if err != nil {
 		return err
 	}
 	d.db = db
-
-	var replayed bool
-	d.log, replayed, err = openLog(fs, d.path, d.db, d.sizes)
-	if err != nil {
+	if err := log.replayAll(db, unflushed); err != nil {
 		return err
 	}
-	fs.log.Store(d.log.log)
-	openedLog.Store(d.log)
 
 	d.views = &viewSet{}
 	d.reclaimer = &reclaimer{
@@ -161,11 +158,31 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	}
 	d.reclaimer.ctx, d.reclaimer.cancel = context.WithCancel(context.Background())
 	blobs.start(d.reclaimer.ctx, d.db)
-	if replayed {
+	if len(unflushed) > 0 {
 		// Flush, so that the log does not keep growing across short-lived incarnations.
 		_, err = d.db.(*pebble.DB).AsyncFlush()
 	}
 	return err
+}
+
+// connect makes the database that is opened with o use fs and the disk's lock, and report its flushes
+// and its failures.
+func (d *DirDisk) connect(o *pebble.Options, fs vfs.FS, space *diskSpace) {
+	d.compactions = newScheduler()
+	o.FS = unusedFilesFS{FS: &failStopFS{FS: fs, stop: d.stopInPebble}}
+	o.Logger = logger{onFailure: d.OnFailure}
+	o.Lock = d.lock
+	o.Experimental.CompactionScheduler = d.compactions
+	log := d.log
+	o.EventListener.FlushBegin = func(pebble.FlushInfo) { space.onFlushBegin() }
+	o.EventListener.FlushEnd = func(info pebble.FlushInfo) {
+		if info.Err == nil {
+			space.onFlushed()
+		}
+		log.flushed.Store(true)
+		log.unflushedDataOps.Store(0)
+	}
+	markManifests(d.path, o, d.OnFailure)
 }
 
 // guardSpace creates or removes the reserve file, and returns the file system for Pebble and the

@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"slices"
 	"sync"        //tidy:sync commits, reads and syncs run concurrently on a real disk
 	"sync/atomic" //tidy:sync see engine.go
@@ -26,6 +28,8 @@ type engineLog struct {
 	// lastRecoveredSegment is the last segment that an earlier incarnation wrote. Only reads up to
 	// that segment consult checkReadable.
 	lastRecoveredSegment uint32
+	// firstRecovered is the sequence number of the first record that recovery has found, or 0.
+	firstRecovered uint64
 
 	// mu guards entries, refs and applying. It is held during an append, so that the index changes
 	// in the order of the records.
@@ -133,24 +137,52 @@ func (l *engineLog) appendWithFlags(flags uint32, ops, batch []byte) {
 	l.unflushedBytes.Add(int64(len(ops) + len(batch)))
 }
 
+// flushedState is the part of a database's state on which the recovery of the log depends.
+type flushedState struct {
+	// marker is the replay marker in the tables.
+	marker uint64
+	// hasFormat2 is set if the database has the formats of cluster version 2.
+	hasFormat2 bool
+}
+
+// readFlushedState returns the flushedState of db.
+func readFlushedState(db database) (flushedState, error) {
+	marker, err := readMarker(db)
+	return flushedState{marker: marker, hasFormat2: hasFormat2(db)}, err
+}
+
 // openLog opens the log in db's directory and replays the batches that db has not flushed. It
 // reports whether there were any.
 func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (l *engineLog, replayed bool, err error) {
-	marker, err := readMarker(db)
+	flushed, err := readFlushedState(db)
 	if err != nil {
 		return nil, false, err
 	}
+	l, unflushed, err := recoverLog(fs, dirPath, flushed, sizes)
+	if err != nil {
+		return nil, false, err
+	}
+	if err := l.replayAll(db, unflushed); err != nil {
+		return nil, false, errors.Join(err, l.log.Close())
+	}
+	return l, len(unflushed) > 0, nil
+}
+
+// recoverLog opens the log in a directory, and returns the batches that the tables lack.
+func recoverLog(
+	fs vfs.FS, dirPath string, flushed flushedState, sizes logSizes,
+) (l *engineLog, unflushed []loggedBatch, err error) {
 	l = &engineLog{sizes: sizes, entries: newEntries()}
-	l.refs = references{enabled: hasFormat2(db), lastReferrer: map[uint32]uint64{}}
+	l.refs = references{enabled: flushed.hasFormat2, lastReferrer: map[uint32]uint64{}}
 	// A batch may refer to earlier records, which can be read only once the log is open.
-	var unflushed []loggedBatch
 	index := func(r wal.Record) error {
+		l.firstRecovered = cmp.Or(l.firstRecovered, r.Seq)
 		ops, batch := splitRecord(r.Body)
 		r.At.Offset += opsOffset
 		// Every record rebuilds the index of entries, but only those after the marker are applied
 		// to Pebble.
 		l.entries.apply(ops, r.At)
-		if r.Seq <= marker || len(batch) == 0 {
+		if r.Seq <= flushed.marker || len(batch) == 0 {
 			return nil
 		}
 		unflushed = append(unflushed, loggedBatch{
@@ -163,21 +195,26 @@ func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (l *engineL
 	}
 	opts := sizes.Options
 	// The log is synced before each flush, so the tables can be ahead of it only if it has lost records.
-	opts.AppliedSeq = marker
+	opts.AppliedSeq = flushed.marker
 	l.log, err = wal.Open(logDir{fs: fs, path: dirPath}, opts, index)
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
 
 	if segs := l.log.Segments(); len(segs) > 0 {
 		l.lastRecoveredSegment = segs[len(segs)-1].Number
 	}
+	return l, unflushed, nil
+}
+
+// replayAll applies the batches that recoverLog has returned to db.
+func (l *engineLog) replayAll(db database, unflushed []loggedBatch) error {
 	for _, b := range unflushed {
 		if err := l.replay(db, b); err != nil {
-			return nil, false, errors.Join(fmt.Errorf("replay log record %d: %w", b.seq, err), l.log.Close())
+			return fmt.Errorf("replay log record %d: %w", b.seq, err)
 		}
 	}
-	return l, len(unflushed) > 0, nil
+	return nil
 }
 
 // loggedBatch locates the Pebble batch of a record.
@@ -247,8 +284,9 @@ func (l *engineLog) read(region uint64, e entry, dst []byte) ([]byte, error) {
 	if err == nil {
 		err = l.log.Read(e.at, dst)
 	}
-	if err == nil && crc32.Checksum(dst, castagnoli) != e.checksum {
-		err = fmt.Errorf("log segment %d is corrupt at byte %d", e.at.Segment, e.at.Offset)
+	if errors.Is(err, io.EOF) || (err == nil && crc32.Checksum(dst, castagnoli) != e.checksum) {
+		problem := fmt.Sprintf("is corrupt at byte %d", e.at.Offset)
+		err = &FileDamagedError{File: l.log.FileName(e.at.Segment), Problem: problem}
 		return nil, &CorruptError{Op: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err}
 	}
 	if err != nil {

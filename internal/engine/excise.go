@@ -114,6 +114,14 @@ func (e *Engine) checkSeek(t pebble.SSTableInfo, seek func(sstable.Iterator)) er
 	})
 }
 
+// tableReaderOptions returns the options for reading a table without Pebble's cache.
+func tableReaderOptions() sstable.ReaderOptions {
+	opts := &pebble.Options{}
+	setCommonOptions(opts, &damageTracker{})
+	opts.EnsureDefaults()
+	return opts.MakeReaderOptions()
+}
+
 // withTable opens a table, bypassing Pebble's cache, and calls read with an iterator over it. It
 // returns the error of read, or else that of the iterator.
 func withTable(
@@ -127,10 +135,7 @@ func withTable(
 	if err != nil {
 		return err
 	}
-	opts := &pebble.Options{}
-	setCommonOptions(opts, &damageTracker{})
-	opts.EnsureDefaults()
-	r, err := sstable.NewReader(context.Background(), readable, opts.MakeReaderOptions())
+	r, err := sstable.NewReader(context.Background(), readable, tableReaderOptions())
 	if err != nil {
 		return err
 	}

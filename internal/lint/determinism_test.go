@@ -46,6 +46,7 @@ var exemptFiles = []struct{ files, why string }{
 	{files: "internal/engine/reclaim_real.go", why: "compacts a real disk in the background"},
 	{files: "internal/engine/blobs_real.go", why: "repairs a real disk in the background"},
 	{files: "internal/engine/space_guard.go", why: "delays the compactions of a real disk"},
+	{files: "internal/engine/stuck_compactions.go", why: "delays the compactions of a real disk"},
 	{files: "checker/parallel.go", why: "checks the histories of finished runs in parallel"},
 	{files: "harness/wall.go", why: "executes runs in real time and measures the duration of simulated ones"},
 	{files: "harness/runner.go", why: "waits for a run or a signal but is not part of the run"},

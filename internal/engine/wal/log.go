@@ -214,6 +214,16 @@ func (l *Log) Read(at Addr, b []byte) error {
 	return nil
 }
 
+// FileName returns the name of a segment's file, or "" if the segment has none or was released.
+func (l *Log) FileName(number uint32) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.segment(uint64(number)); s != nil && s.slot != nil {
+		return s.slot.name
+	}
+	return ""
+}
+
 // segment returns the segment with the given number, or nil if it was released.
 func (l *Log) segment(number uint64) *segment {
 	if len(l.segs) == 0 || number < l.segs[0].number || number > l.newest {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 )
 
 // DamagedError reports that a log has lost or corrupted synced records.
@@ -15,12 +16,37 @@ type DamagedError struct {
 	At int64
 	// Reason is the evidence that more was synced.
 	Reason string
+	// MayLackFile is set if the loss of a whole file would explain the evidence.
+	MayLackFile bool
+	// Headerless lists the files without a valid header, one of which may hold the lost records.
+	Headerless []string
 }
 
 // Error implements error.
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("log is corrupt: %s is readable up to byte %d, but %s; acknowledged writes were lost",
-		e.File, e.At, e.Reason)
+	suspect := ""
+	switch {
+	case len(e.Headerless) > 0:
+		suspect = " (no valid header in " + strings.Join(e.Headerless, ", ") + ")"
+	case e.MayLackFile:
+		suspect = " (a file " + SlotPrefix + "* may be missing)"
+	}
+	return fmt.Sprintf("log is corrupt: %s is readable up to byte %d, but %s%s; acknowledged writes were lost",
+		e.File, e.At, e.Reason, suspect)
+}
+
+// abandon closes the files of a log whose recovery has failed, and returns err. If err is a
+// *DamagedError, it sets Headerless.
+func (l *Log) abandon(err error) error {
+	if damaged, ok := errors.AsType[*DamagedError](err); ok {
+		for _, s := range l.free {
+			if s.header.number == 0 {
+				damaged.Headerless = append(damaged.Headerless, s.name)
+			}
+		}
+		slices.Sort(damaged.Headerless)
+	}
+	return errors.Join(err, l.closeFiles())
 }
 
 // Record is a record found by recovery. Its Body is valid only during the callback.
@@ -53,7 +79,7 @@ func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
 	// This precedes the removal, because the missing records may be in a file with a damaged header.
 	if last := l.next - 1; last < opts.AppliedSeq {
 		reason := fmt.Sprintf("last record is %d, but the tables contain record %d", last, opts.AppliedSeq)
-		return nil, errors.Join(&DamagedError{File: "the log", Reason: reason}, l.closeFiles())
+		return nil, l.abandon(&DamagedError{File: "the log", Reason: reason, MayLackFile: true})
 	}
 	if err := l.removeUnusedFiles(); err != nil {
 		return nil, errors.Join(fmt.Errorf("wal: %w", err), l.closeFiles())
@@ -81,7 +107,7 @@ func openWith(
 	l := &Log{dir: dir, opts: opts, roll: true, next: 1, mark: mark}
 	l.writeDone.L = &l.mu
 	if err := l.recover(persist, fn); err != nil {
-		return nil, errors.Join(err, l.closeFiles())
+		return nil, l.abandon(err)
 	}
 	return l, nil
 }
@@ -183,8 +209,9 @@ func (l *Log) loadSegments(newest *slot) error {
 		s := byNumber[number]
 		if s == nil {
 			return &DamagedError{
-				File:   fmt.Sprintf("segment %d", number),
-				Reason: fmt.Sprintf("%s refers to it", newest.name),
+				File:        fmt.Sprintf("segment %d", number),
+				Reason:      fmt.Sprintf("%s refers to it", newest.name),
+				MayLackFile: true,
 			}
 		}
 		l.segs = append(l.segs, &segment{
@@ -206,7 +233,8 @@ func (l *Log) loadSegments(newest *slot) error {
 // *DamagedError if the records end before one that is known to have been synced.
 func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Record) error) error {
 	damaged := func(format string, args ...any) error {
-		return &DamagedError{File: s.slot.name, At: s.end, Reason: fmt.Sprintf(format, args...)}
+		// The last segment that was found need not be the last one that was written.
+		return &DamagedError{File: s.slot.name, At: s.end, Reason: fmt.Sprintf(format, args...), MayLackFile: until == 0}
 	}
 	if s.first != l.next {
 		return damaged("it starts with record %d instead of %d", s.first, l.next)

@@ -1,0 +1,194 @@
+package engine
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+)
+
+// requireDamage checks that err is due to a damaged file, with a description that contains want.
+func requireDamage(t *testing.T, err error, want string) {
+	t.Helper()
+	description, isDamage := DescribeDamage(err)
+	require.True(t, isDamage, "%v", err)
+	require.Contains(t, description, want)
+	require.NotContains(t, description, "\n")
+}
+
+// lastFile returns the path of the last file in dir whose name matches the pattern.
+func lastFile(t *testing.T, dir, pattern string) string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(dir, pattern))
+	require.NoError(t, err)
+	require.NotEmpty(t, paths, pattern)
+	return slices.Max(paths)
+}
+
+// readFiles returns the content of each file in dir.
+func readFiles(t *testing.T, dir string) map[string]string {
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	files := map[string]string{}
+	for _, entry := range entries {
+		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		require.NoError(t, err)
+		files[entry.Name()] = string(content)
+	}
+	return files
+}
+
+// usedDir returns a directory with two manifests and a log that has released segments, and the hash
+// of its pairs. The last change of the manifest is an ingestion, which the log cannot repeat.
+func usedDir(t *testing.T) (dir string, hash uint64) {
+	d := NewDirDisk(t.TempDir())
+	d.sizes = smallLogSizes
+	for nth := 1; nth <= 2; nth++ {
+		e := open(t, d)
+		for range 3 {
+			putSweepKeys(e, nth)
+			require.NoError(t, e.db.Flush())
+			require.NoError(t, d.Sync())
+		}
+		s := e.NewStaging(1 << 20)
+		require.NoError(t, s.Add(stagedKey(nth*sweepKeys), []byte("ingested")))
+		require.NoError(t, s.Finish())
+		b := e.NewBatch()
+		b.Ingest(s)
+		e.Commit(b)
+		e.FinishIngestion()
+		hash = content(e)
+		require.NoError(t, d.Close())
+	}
+	return d.path, hash
+}
+
+// truncateBy returns a function that removes the last n bytes of a file.
+func truncateBy(n int64) func(path string) error {
+	return func(path string) error {
+		info, err := os.Stat(path)
+		if err != nil {
+			return err
+		}
+		return os.Truncate(path, info.Size()-n)
+	}
+}
+
+// overwrite replaces the content of a file.
+func overwrite(path string) error { return os.WriteFile(path, []byte("not what it was\n"), 0o644) }
+
+// TestDamagedDirIsRefused checks that Open names a damaged file, and changes nothing.
+func TestDamagedDirIsRefused(t *testing.T) {
+	t.Parallel()
+	used, _ := usedDir(t)
+	pointToFirstManifest := func(path string) error {
+		return os.Rename(path, filepath.Join(filepath.Dir(path), "marker.manifest.000001.MANIFEST-000001"))
+	}
+	for _, tc := range []struct {
+		name    string
+		pattern string
+		damage  func(path string) error
+		// want is a part of the description, in which FILE stands for the name of the file.
+		want string
+	}{
+		{"missing table", "*.sst", os.Remove, "FILE is missing"},
+		{"short table", "*.sst", truncateBy(1), "FILE has "},
+		{"missing manifest", "MANIFEST-*", os.Remove, "FILE is missing"},
+		{"short manifest", "MANIFEST-*", truncateBy(1), "FILE has "},
+		{"corrupt manifest", "MANIFEST-*", flipBit(func(size int) int { return size - 9 }), "FILE is corrupt"},
+		{"missing manifest marker", manifestMarkerName, os.Remove, manifestMarkerName + " is missing"},
+		{"old manifest marker", manifestMarkerName, pointToFirstManifest, "names MANIFEST-000001"},
+		{"missing format marker", formatMarkerName, os.Remove, formatMarkerName + " is missing"},
+		{"missing segment", "turns-0*", os.Remove, "turns-* may be missing"},
+		{"segment without header", "turns-0*", overwrite, "no valid header in FILE"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			require.NoError(t, os.CopyFS(dir, os.DirFS(used)))
+			path := lastFile(t, dir, tc.pattern)
+			require.NoError(t, tc.damage(path))
+			before := readFiles(t, dir)
+			_, err := NewDirDisk(dir).Open()
+			requireDamage(t, err, strings.ReplaceAll(tc.want, "FILE", filepath.Base(path)))
+			require.Equal(t, before, readFiles(t, dir))
+		})
+	}
+}
+
+// TestDamageOfDispensableFiles checks that a disk loses nothing with the files that hold no data.
+func TestDamageOfDispensableFiles(t *testing.T) {
+	t.Parallel()
+	used, hash := usedDir(t)
+	for _, pattern := range []string{"OPTIONS-*", "*.log", manifestMarkName, "turns-synced"} {
+		for _, damage := range []func(string) error{os.Remove, overwrite} {
+			d := NewDirDisk(t.TempDir())
+			require.NoError(t, os.CopyFS(d.path, os.DirFS(used)))
+			require.NoError(t, damage(lastFile(t, d.path, pattern)))
+			require.Equal(t, hash, content(open(t, d)), pattern)
+			require.NoError(t, d.Close())
+		}
+	}
+}
+
+// TestTornManifestIsAccepted checks that the mark permits an unsynced tail, and a later manifest.
+func TestTornManifestIsAccepted(t *testing.T) {
+	t.Parallel()
+	dir, hash := usedDir(t)
+	files := readFiles(t, dir)
+	manifest := lastFile(t, dir, "MANIFEST-*")
+	require.NoError(t, os.WriteFile(manifest, []byte(files[filepath.Base(manifest)]+"torn"), 0o644))
+	d := NewDirDisk(dir)
+	require.Equal(t, hash, content(open(t, d)))
+	require.NoError(t, d.Compact())
+	require.NoError(t, d.Close())
+
+	require.NotEqual(t, manifest, lastFile(t, dir, "MANIFEST-*"))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, manifestMarkName), []byte(files[manifestMarkName]), 0o644))
+	require.Equal(t, hash, content(open(t, d)))
+	require.NoError(t, d.Close())
+}
+
+// TestLostFlushWithoutMark checks that the log reveals an older manifest if there is no mark.
+func TestLostFlushWithoutMark(t *testing.T) {
+	t.Parallel()
+	d := NewDirDisk(t.TempDir())
+	d.sizes = smallLogSizes
+	e := open(t, d)
+	manifest := lastFile(t, d.path, "MANIFEST-*")
+	older, err := os.ReadFile(manifest)
+	require.NoError(t, err)
+	for i := range 4 {
+		writeNumbered(e, i, i+1, smallLogSizes.SegmentBytes)
+		require.NoError(t, e.db.Flush())
+		require.NoError(t, d.Sync())
+	}
+	require.NoError(t, d.Close())
+	require.NoError(t, os.WriteFile(manifest, older, 0o644))
+	require.NoError(t, os.Remove(filepath.Join(d.path, manifestMarkName)))
+	_, err = d.Open()
+	requireDamage(t, err, filepath.Base(manifest)+" is incomplete")
+}
+
+func TestAllLiveFilesAreChecked(t *testing.T) {
+	t.Parallel()
+	d := NewDirDisk(t.TempDir())
+	e := open(t, d)
+	defer func() { require.NoError(t, d.Close()) }()
+	putSweepKeys(e, 1)
+	require.NoError(t, e.db.Flush())
+
+	var want []liveFile
+	for name, content := range readFiles(t, d.path) {
+		if strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, blobSuffix) {
+			want = append(want, liveFile{name: name, size: int64(len(content))})
+		}
+	}
+	require.NotEmpty(t, blobFiles(t, d))
+	require.ElementsMatch(t, want, listLiveFiles(d.db))
+	require.NoError(t, checkSizes(vfs.Default, d.path, want))
+}
