@@ -101,7 +101,7 @@ type LocalCluster struct {
 func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	for id := range uint64(localNodeCount) {
 		for _, role := range []Role{RolePD, Store} {
-			if err := checkDataDir(filepath.Join(o.Dir, role.nodeName(id+1))); err != nil {
+			if err := checkLocalDataDir(o.Dir, role, id+1); err != nil {
 				return nil, err
 			}
 		}
@@ -223,6 +223,7 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	name := role.nodeName(at.ID)
 	p := &process{
 		name:    name,
+		role:    role,
 		args:    []string{string(role), "-config=" + config},
 		addrs:   at,
 		logPath: filepath.Join(o.Dir, name+".log"),
@@ -372,6 +373,10 @@ func (c *LocalCluster) Wait(ctx context.Context, w io.Writer) {
 		case p := <-c.exits:
 			if p.isRemoved() {
 				fmt.Fprintf(w, "%s exited: %s\n", p.name, p.describeRemoval())
+				continue
+			}
+			if line := p.lastLogLine(); strings.Contains(line, remedyIntro) {
+				fmt.Fprintf(w, "%s exited: %s\n", p.name, line)
 				continue
 			}
 			fmt.Fprintf(w, "%s exited: %v. To restart it: ordeal %s\n", p.name, p.err, strings.Join(p.args, " "))

@@ -13,6 +13,8 @@ import (
 type process struct {
 	// name is the name of the node and of its data directory, such as store2.
 	name string
+	// role is the kind of the node.
+	role Role
 	// args are the arguments with which a user can restart the node.
 	args []string
 	// addrs holds the addresses on which the node listens.
@@ -30,7 +32,7 @@ type process struct {
 	err error
 }
 
-func (p *process) isStore() bool { return strings.HasPrefix(p.name, string(Store)) }
+func (p *process) isStore() bool { return p.role == Store }
 
 // describeRemoval explains the exit of a process for which isRemoved is true.
 func (p *process) describeRemoval() string {
@@ -53,7 +55,8 @@ func (p *process) lastLogLine() string {
 		return p.err.Error()
 	}
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return strings.TrimPrefix(lines[len(lines)-1], "ordeal: ")
+	line := strings.TrimPrefix(lines[len(lines)-1], "ordeal: ")
+	return withLocalRemedy(line, filepath.Dir(p.logPath), p.role, p.addrs.ID)
 }
 
 // stop closes the process's standard input and waits for it to exit. It kills the process after

@@ -39,14 +39,8 @@ func (s *Settings) checkNotOutdated() error {
 
 // errOutdated returns the error for an outdated data directory.
 func (s *Settings) errOutdated(evidence string) error {
-	replace := fmt.Sprintf("start a store with a new ID and an empty directory, "+
-		"and run `ordeal ctl decommission %d`", s.ID)
-	if s.Role == RolePD {
-		replace = fmt.Sprintf("run `ordeal ctl remove-member %s`, "+
-			"and start a member with -join, a new ID and an empty directory", s.name())
-	}
 	return fmt.Errorf("data directory %s is an older copy, or its disk has lost writes, so %s must not rejoin "+
 		"the cluster (%s). Start the node with its latest directory. If that is lost, %s. "+
 		"Only if the other replicas are lost too, delete %s to use this directory anyway",
-		s.Data, s.name(), evidence, replace, filepath.Join(s.Data, outdatedFile))
+		s.Data, s.name(), evidence, s.replacement(), filepath.Join(s.Data, outdatedFile))
 }
