@@ -41,8 +41,11 @@ func panicIfFailed(err error, format string, args ...any) {
 // Error implements error.
 func (e *FailedError) Error() string {
 	advice := ""
-	if e.DiskFailure() == DiskFull {
+	switch {
+	case errors.Is(e.Cause, syscall.ENOSPC):
 		advice = " (free some space and restart; no acknowledged writes were lost)"
+	case errors.Is(e.Cause, syscall.EIO):
+		advice = " (check the disk and restart; if the error recurs, replace the node)"
 	}
 	return fmt.Sprintf("engine: %s: %v%s", e.Op, e.Cause, advice)
 }

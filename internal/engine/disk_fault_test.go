@@ -228,6 +228,7 @@ func TestFailedErrorMessage(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, diskFailed, (&FailedError{Op: "x", Cause: pebble.ErrClosed}).DiskFailure())
 	require.True(t, strings.HasPrefix((&FailedError{Op: "x", Cause: syscall.EIO}).Error(), "engine: x: "))
+	require.ErrorContains(t, &FailedError{Op: "x", Cause: syscall.EIO}, "check the disk and restart")
 }
 
 // TestCrashAfterInterruptedFlush checks that a node can lose power after a read has failed in a
