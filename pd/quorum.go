@@ -87,7 +87,11 @@ func (r *replica) sendQuery() {
 		if member.GetId() != r.self {
 			p := r.sendNow.getOrCreate(member.GetId())
 			p.Question = r.quorum.lastQuery
-			p.MembersVersion = list.GetVersion()
+			// A response in the same packet must keep the version on disk. As the version of the
+			// query, it can only cause the receiver to send a list that this member already has.
+			if p.GetAnswer() == 0 {
+				p.MembersVersion = list.GetVersion()
+			}
 		}
 	}
 }

@@ -318,3 +318,24 @@ func TestMemberListPropagatesWithoutLeader(t *testing.T) {
 	d.awaitLeader(first)
 	require.NotZero(t, d.mustCall(allocID(1)).GetAllocId().GetId())
 }
+
+// TestResponseReportsListOnDisk checks that a query in the same packet as a response does not make
+// the response confirm a member list that is only in memory. A removed member would then stop while
+// a crash can still make its vote necessary.
+func TestResponseReportsListOnDisk(t *testing.T) {
+	t.Parallel()
+	d := newPDGroup(t, 3)
+	defer d.close()
+	r := d.members[0].rep
+	other := memberID(memberAddr(1))
+	onDisk := r.members.GetVersion()
+	r.members = proto.CloneOf(r.members)
+	r.members.Version++
+
+	r.respondToQuery(other, &ordealpb.PDPacket{Question: 7})
+	r.sendQuery()
+	packet := r.sendNow.getOrCreate(other)
+	require.NotZero(t, packet.GetQuestion())
+	require.Equal(t, uint64(7), packet.GetAnswer())
+	require.Equal(t, onDisk, packet.GetMembersVersion())
+}
