@@ -12,6 +12,9 @@
 // publishes the event. They see the shared state of peers.go as it was before the event. Liveness
 // invariants have no event to wait for, and subscribe to the polls of poll.go instead.
 //
+// The simulator also publishes each write to a disk, and each message that leaves a node. disks.go
+// derives the durable state from the former, and messages.go compares the latter with that state.
+//
 // An invariant remembers a bounded history. It skips what it no longer remembers, so a bound can
 // hide a violation but must not cause a false one.
 //

@@ -126,32 +126,46 @@ func (ob *Observer) recordLogWrite(store world.NodeID, region, index, offset uin
 	p.log.put(index, made+offset)
 }
 
-// checkDurableOnMajority checks that an entry is durable on a majority when it is first applied. A
-// store that has since lost its disk counts as having the entry.
+// checkDurableOnMajority checks that an entry is durable on a majority when it is first applied.
 func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
 	r := ob.region(e.region)
 	if ob.commits == nil || len(r.members.keys) == 0 {
 		return
 	}
 	ob.countCheck(checkMajorityDurable)
-	need := r.majority()
-	have := 0
+	have, need := ob.countDurableCopies(r, e.index)
+	if have < need {
+		ob.fail(checkMajorityDurable,
+			untimedEvent("entry %d of %s was acknowledged before it was synced (synced: %s)",
+				e.index, phrase.Region(e.region), describeDurableLogs(r)),
+			ob.eventNow("the entry was applied when it was durable on only %d stores; a majority requires %d",
+				have, need))
+	}
+}
+
+// countDurableCopies returns the number of stores on which an entry is durable, and the number that
+// forms a majority. A store that has since lost its disk counts as having the entry. It advances
+// r.majorityIndex if the copies suffice.
+func (ob *Observer) countDurableCopies(r *regionModel, index uint64) (have, need int) {
 	for _, p := range r.peers {
 		made, durable := ob.commits(p.store)
 		p.state.log.sync(durable)
 		lostDisk := made == 0
-		if lostDisk || p.state.log.durableIndex >= e.index {
+		if lostDisk || p.state.log.durableIndex >= index {
 			have++
 		}
 	}
+	need = r.majority()
 	if have >= need {
-		return
+		r.majorityIndex = max(r.majorityIndex, index)
 	}
+	return have, need
+}
+
+// describeDurableLogs lists the last durable index of each of a region's peers.
+func describeDurableLogs(r *regionModel) phrase.Text {
 	kept := xslices.Map(r.peers, func(p storePeer) phrase.Text {
 		return phrase.Format("%s up to %d", phrase.Store(p.store), p.state.log.durableIndex)
 	})
-	ob.fail(checkMajorityDurable,
-		untimedEvent("entry %d of %s was acknowledged before it was synced (synced: %s)",
-			e.index, phrase.Region(e.region), phrase.Join(kept, ", ")),
-		ob.eventNow("the entry was applied when it was durable on only %d stores; a majority requires %d", have, need))
+	return phrase.Join(kept, ", ")
 }

@@ -62,6 +62,8 @@ type Observer struct {
 	regionsByStore map[world.NodeID][]uint64
 	// endedRegions lists the latest endedMax regions that lost their last peer.
 	endedRegions []uint64
+	// disks holds the model of each node's disk.
+	disks map[world.NodeID]*diskModel
 	// committed publishes each entry when it is first known to be committed.
 	committed event.Topic[entryCommitted]
 	// mergeTargets maps each merged region to its target.
@@ -89,6 +91,7 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 		regions:        map[uint64]*regionModel{},
 		peers:          map[peerKey]*peerState{},
 		regionsByStore: map[world.NodeID][]uint64{},
+		disks:          map[world.NodeID]*diskModel{},
 		mergeTargets:   map[uint64]uint64{},
 	}
 	for _, row := range registry {
@@ -122,15 +125,15 @@ func (ob *Observer) WatchDisks(commits func(world.NodeID) (made, durable uint64)
 func (ob *Observer) AllowLostHistory() {
 	ob.enforced = []*check{
 		checkLeader, checkLogMatch, checkOrder, checkHardState, checkTombstone, checkEpoch, checkRange, checkMembers,
-		checkIDs, checkHashes, checkMemoryMatchesDisk, checkLeftoverData, checkRecoveryDurable, checkRecoveryStep,
+		checkIDs, checkHashes, checkMemoryMatchesDisk, checkLeftoverData, checkSentEarly, checkRecoveryStep,
 		checkSelfConsistent,
 	}
 }
 
 // AllowRestartedGroups prepares the observer for groups that start over under their old IDs, as
-// PD's does when it is rebuilt. From then on, it only compares the state of nodes.
+// PD's does when it is rebuilt. From then on, it only checks the state of single nodes.
 func (ob *Observer) AllowRestartedGroups() {
-	ob.enforced = []*check{checkHashes, checkMemoryMatchesDisk, checkLeftoverData, checkSelfConsistent}
+	ob.enforced = []*check{checkHashes, checkMemoryMatchesDisk, checkLeftoverData, checkSelfConsistent, checkSentEarly}
 }
 
 // Violations returns the first few violations of each invariant, in the order in which they

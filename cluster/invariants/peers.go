@@ -32,6 +32,10 @@ type regionModel struct {
 	log regionLog
 	// lastCommitted is the last entry that any store has reported as committed.
 	lastCommitted logPosition
+	// majorityIndex is the highest index that was found to be durable on a majority.
+	majorityIndex uint64
+	// majorityTerm is the latest term for whose leader the durable votes were counted.
+	majorityTerm uint64
 	// data tracks the checksum of the region's key-value pairs.
 	data regionData
 	// applyProgress records when each index was first applied.
@@ -77,12 +81,8 @@ type peerState struct {
 	destroyed bool
 	// removed is true if the peer was removed from the region but still follows its log.
 	removed bool
-	// epochWrites holds the latest region changes, oldest first. They may not be durable yet.
-	epochWrites []epochWrite
 	// log tracks the region's log on the store's disk.
 	log storedLog
-	// votes holds the latest votes that this store cast in the region.
-	votes []voteRecord
 	// confChangeIndex is the log index of the last membership change, or 0 if it was overwritten.
 	confChangeIndex uint64
 	// reads holds the minimum valid read index for each recent read. It is cleared when the store
@@ -131,7 +131,6 @@ func (ob *Observer) trackPeers() {
 		p.durable = p.hard
 		p.commit = 0
 		p.destroyed = false
-		p.epochWrites = nil
 		p.reads = nil
 		p.applied = e.Applied
 		p.appliedKnown = true
@@ -169,21 +168,19 @@ func (ob *Observer) trackPeers() {
 			durableTombstone: p.durableTombstone,
 			epoch:            p.epoch,
 			initialEpoch:     p.epoch,
-			votes:            p.votes,
 		}
 	})
 	ob.PeerDestroyed.On(func(e event.PeerDestroyed) {
 		p := ob.peer(e.Store, e.Region)
 		wasDestroyed := p.destroyed
 		dead := max(p.tombstone, e.Peer)
-		// The log and the votes are kept, because they may have counted toward a majority.
+		// The log is kept, because it may have counted toward a majority.
 		*p = peerState{
 			tombstone:        dead,
 			durableTombstone: dead,
 			epoch:            p.epoch,
 			destroyed:        true,
 			log:              p.log,
-			votes:            p.votes,
 		}
 		if !wasDestroyed {
 			ob.onPeerGone(e.Region)

@@ -18,10 +18,10 @@ func KindOf(payload []byte) uint64 {
 	// for the message in field n.
 	var fields [1 + nestedMax]uint64
 	for d := codec.NewDecoder(payload); d.More(); {
-		n, content := nextField(&d)
+		n, _, content := d.AnyField()
 		fields[0] |= 1 << (n % 64)
 		for nested := codec.NewDecoder(content); n <= nestedMax && nested.More(); {
-			m, _ := nextField(&nested)
+			m, _, _ := nested.AnyField()
 			fields[n] |= 1 << (m % 64)
 		}
 	}
@@ -31,19 +31,4 @@ func KindOf(payload []byte) uint64 {
 		b = protowire.AppendFixed64(b, f)
 	}
 	return xxhash.Sum64(b)
-}
-
-// nextField reads a field, and returns its number and, if it is length-delimited, its content. A
-// malformed field ends the message.
-func nextField(d *codec.Decoder) (number uint64, content []byte) {
-	tag := d.Number()
-	switch tag & 7 {
-	case codec.Varint:
-		d.Number()
-	case codec.Delimited:
-		content = d.Delimited()
-	default:
-		d.Require(false) // no schema has another wire type
-	}
-	return tag >> 3, content
 }

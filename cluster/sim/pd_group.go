@@ -39,7 +39,7 @@ type pdGroup struct {
 // addPD adds and starts a PD member, whose ID must follow that of the last member created. If join
 // is true, the member joins the running members. Otherwise it is one of the initial members.
 func (g *pdGroup) addPD(id world.NodeID, join bool) error {
-	disk := g.sim.newDisk(id)
+	disk := g.sim.newDisk(id, &g.sim.cfg.PD.Events.Bus)
 	g.pds = append(g.pds, nil) // set by bootPD
 	g.pdDisks = append(g.pdDisks, disk)
 	boot := func(cfg pd.Config, env world.Env, eng *engine.Engine) (world.Actor, error) {

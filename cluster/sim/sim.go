@@ -106,6 +106,8 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 		Txn:        cfg.Store.Txn,
 	})
 	w.OnCrash(c.onCrash)
+	w.OnTurn(c.publishRequests)
+	w.OnDeparture(c.publishDeparture)
 
 	for _, id := range cfg.PDIDs() {
 		if err := c.addPD(id, false /* join */); err != nil {
@@ -155,9 +157,10 @@ func (c *Sim) subscribe() {
 	})
 }
 
-// newDisk returns an empty disk for a node.
-func (c *Sim) newDisk(id world.NodeID) *engine.SimDisk {
+// newDisk returns an empty disk for a node, whose changes are published on bus.
+func (c *Sim) newDisk(id world.NodeID, bus *event.Bus) *engine.SimDisk {
 	disk := engine.NewSimDisk()
+	disk.Observe(diskPublisher{node: id, bus: bus})
 	disk.Rand = c.World.NewRand("disk", id)
 	return disk
 }

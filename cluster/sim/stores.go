@@ -71,7 +71,7 @@ func (ss *storeSet) AddEmptyStore() (world.NodeID, error) {
 			len(ss.stores), cluster.StoresMax)
 	}
 	s := &simStore{id: ss.allocStoreID()}
-	s.disk = ss.sim.newDisk(s.id)
+	s.disk = ss.sim.newDisk(s.id, ss.sim.cfg.Store.Events)
 	s.disk.Shrink = ss.sim.cfg.DiskShrink
 	ss.stores = append(ss.stores, s)
 	boot := func(cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {

@@ -49,5 +49,6 @@ func (d *SimDisk) Wipe() error {
 	d.flushes = 0
 	d.tableBytes = 0
 	d.synced = d.committed.Load()
+	d.reportWipe()
 	return nil
 }

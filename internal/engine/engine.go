@@ -134,6 +134,7 @@ func (e *Engine) Commit(b *Batch) {
 			panic(&FailedError{Op: fmt.Sprintf("commit %d", e.committed.Load()+1), Cause: err})
 		}
 		e.flusher.beforeCommit(b)
+		e.sim.beginCommit(b)
 	}
 
 	written := b.batch.Repr() // Pebble empties a large batch when it applies it
@@ -149,6 +150,7 @@ func (e *Engine) Commit(b *Batch) {
 	}
 	e.committed.Add(1)
 	if e.flusher != nil {
+		e.sim.endCommit()
 		e.flusher.afterCommit(b)
 	}
 	b.Reset()

@@ -59,6 +59,8 @@ type SimDisk struct {
 	corrupted bool
 	// image is set from a crash at a file operation until FinishCrash.
 	image *crashImage
+	// watch notifies the observer of Observe.
+	watch diskWatch
 }
 
 var (
@@ -177,8 +179,10 @@ func (d *SimDisk) recover(flusher *flushScheduler, ordered *orderedFS) (err erro
 		err := fmt.Errorf("log has lost synced records: got %d records, want %d", last, d.lastSeq)
 		return errors.Join(err, flusher.log.log.Close())
 	}
+	recoveredSeq := flusher.log.log.Next() - 1
 	ordered.log.Store(flusher.log.log)
 	flusher.start(replayed)
+	d.reportRecovery(recoveredSeq)
 	flusher.log.checkReadable = d.fs.checkEntriesReadable // set only now, so that recovery is not affected
 	return nil
 }

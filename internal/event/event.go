@@ -39,4 +39,5 @@ type Bus struct {
 	DataTopics
 	RegionTopics
 	DecisionTopics
+	MachineTopics
 }

@@ -21,7 +21,6 @@ type StoreTopics struct {
 	StoreRemoved        Topic[StoreRemoved]
 	Suspended           Topic[Suspended]
 	PlanPrepared        Topic[PlanPrepared]
-	RecoveryConfirmed   Topic[RecoveryConfirmed]
 	Resumed             Topic[Resumed]
 	Load                Topic[Load]
 	Reached             Topic[Reached]
@@ -117,10 +116,6 @@ type PlanPrepared struct {
 	Store world.NodeID
 	Plan  *ordealpb.RecoveryPlan
 }
-
-// RecoveryConfirmed reports that the store is about to confirm its suspension or its plan to the
-// coordinator of a recovery.
-type RecoveryConfirmed struct{ Store world.NodeID }
 
 // Resumed reports that the attempt for which the store was suspended has ended.
 type Resumed struct {

@@ -206,7 +206,6 @@ func (s *recovery) suspend(attempt uint64) error {
 	if settled := s.turn.settle(); !settled {
 		return errBusy("the store has yet to finish and sync its work")
 	}
-	s.cfg.Events.RecoveryConfirmed.Publish(event.RecoveryConfirmed{Store: s.id()})
 	return nil
 }
 
@@ -227,7 +226,6 @@ func (s *recovery) prepare(plan *ordealpb.RecoveryPlan) (*ordealpb.AdminResponse
 	if settled := s.turn.settle(); !settled {
 		return nil, errBusy("the store has yet to sync the plan")
 	}
-	s.cfg.Events.RecoveryConfirmed.Publish(event.RecoveryConfirmed{Store: s.id()})
 	return &ordealpb.AdminResponse{}, nil
 }
 

@@ -331,6 +331,7 @@ func (w *World) runTurn(n *node, actorID uint16) {
 		Hash:  effectCounts(out),
 	})
 	w.checkInbox(n, actorID)
+	w.notifyTurn(n, a.inbox)
 	clear(a.inbox)
 	a.inbox = a.inbox[:0]
 	a.sums = a.sums[:0]
@@ -388,6 +389,7 @@ func (w *World) applyEffects(n *node, actorID uint16, out *world.Effects) {
 // send puts a one-way message on the network. sum is the result of payloadHash at the time when the
 // actor gave up the payload.
 func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
+	w.notifyDeparture(Departure{From: n.id, To: s.To.Node, Payload: s.Payload})
 	from := world.Addr{Node: n.id, Actor: actorID}
 	if w.filter != nil && n.id != s.To.Node {
 		s.Payload = w.filter(from, s.To, s.Payload)

@@ -68,6 +68,48 @@ func (d *Decoder) Delimited() []byte {
 	return d.data[start:d.next]
 }
 
+// AnyField reads a field of any type, for code that reads a message without decoding all of it. It
+// returns the field's number, and the value of a varint field or the content of a delimited one.
+// The content is a part of the decoder's data.
+func (d *Decoder) AnyField() (number, value uint64, content []byte) {
+	var tag Tag
+	if rest := d.data[min(d.next, len(d.data)):]; len(rest) >= 2 && rest[0]|rest[1] < continued {
+		// Most tags, lengths and values have one byte.
+		tag, value = Tag(rest[0]), uint64(rest[1])
+		d.next += 2
+	} else {
+		tag = d.Number()
+		value = d.Number()
+	}
+	switch {
+	case tag&7 == Varint:
+		return tag >> 3, value, nil
+	case tag&7 == Delimited && d.next <= len(d.data) && value <= uint64(len(d.data)-d.next):
+		start := d.next
+		d.next += int(value)
+		return tag >> 3, 0, d.data[start:d.next]
+	}
+	d.Require(false) // no schema has another wire type
+	return tag >> 3, 0, nil
+}
+
+// Field is the value of a varint field, or the content of a delimited one.
+type Field struct {
+	Value   uint64
+	Content []byte
+}
+
+// FindField returns the first field of an encoded message that has the given number, or the zero
+// Field if there is none.
+func FindField(data []byte, number uint64) Field {
+	for d := NewDecoder(data); d.More(); {
+		if n, value, content := d.AnyField(); n == number {
+			return Field{Value: value, Content: content}
+		}
+	}
+	return Field{}
+}
+
 // PresentBytes reads a copy of a bytes field whose presence matters, such as an element of a list.
 // The result is never nil.
 func (d *Decoder) PresentBytes() []byte {
