@@ -76,10 +76,9 @@ const (
 	garbageValueMax = 400
 )
 
-// collector returns a client for garbage collection, which is as impatient as those of the
-// workload. It abandons its pass once stop returns true, since a pass in tiny parts may take
-// minutes.
-func (tx *transactions) collector(p world.Proc, stop func() bool) *kvclient.Client {
+// collector returns a client for garbage collection, which has the habits of those of the workload.
+// It abandons its pass once stop returns true, since a pass in tiny parts may take minutes.
+func (tx *transactions) collector(p world.Proc, opts kvclient.Options, stop func() bool) *kvclient.Client {
 	deadline := tx.clients.habitsOf(p).Deadline
 	habits := clustersim.Habits{
 		Deadline: func(asked time.Duration) (time.Duration, bool) {
@@ -89,7 +88,7 @@ func (tx *transactions) collector(p world.Proc, stop func() bool) *kvclient.Clie
 			return deadline(asked)
 		},
 	}
-	return tx.cluster.ClientWith(kvclient.ProcCaller(p), tx.knobs.Client, habits)
+	return tx.cluster.ClientWith(kvclient.ProcCaller(p), opts, habits)
 }
 
 // collectGarbage runs garbage collection during the workload, as PD's leader does in a real
@@ -108,7 +107,8 @@ func (tx *transactions) collectGarbage(step *harness.StepRun) {
 			if step.Performs(pass) {
 				began := p.Now()
 				end := step.Record(newAction(noFamily, pass, phrase.Format("collects garbage in all regions")))
-				collector := tx.collector(seededProc{Proc: p, rng: step.Rand(pass)}, tx.handle.Stopped)
+				seeded := seededProc{Proc: p, rng: step.Rand(pass)}
+				collector := tx.collector(seeded, tx.knobs.Client, tx.handle.Stopped)
 				end(describeResult(collector.CollectGarbage(tx.knobs.GCLifeTime)), false /* inert */)
 				took = p.Now().Sub(began)
 			}
@@ -176,7 +176,10 @@ func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
 func (tx *transactions) finishGarbage() {
 	tx.do("garbage", harness.RecoveryTimeout+drainTimeout, func(p world.Proc) {
 		end := p.Now().Add(harness.RecoveryTimeout)
-		cl := tx.collector(p, func() bool { return p.Now() >= end })
+		// The workload's timeout may leave no time to repeat a call, and even healthy links lose some.
+		patient := tx.knobs.Client
+		patient.OpTimeout = harness.RecoveryTimeout
+		cl := tx.collector(p, patient, func() bool { return p.Now() >= end })
 		firstErr := cl.CollectGarbage(ms)
 		points, pointsErr := cl.SafePoints(nil, nil)
 		secondErr := cl.CollectGarbage(ms)
