@@ -130,6 +130,8 @@ var titleRules = []struct {
 var selectorPhrases = map[SelectorKind]string{
 	SelectAny:          "one store",
 	SelectLeader:       "the leader",
+	SelectFollower:     "a follower",
+	SelectHeldStore:    "the held store",
 	SelectMajority:     "a majority without the leader",
 	SelectStores:       "some stores",
 	SelectAll:          "all stores",

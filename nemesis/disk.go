@@ -26,7 +26,7 @@ var diskFaults = Family{
 			text:      "disk {Nodes:nodes} stalls",
 			prototype: diskFault{DiskFault: DiskFault{Stalls: true}},
 			traits:    outlastsTimeouts,
-			about:     "blocks every fsync until the fault ends",
+			about:     "blocks every fsync until the fault ends, including those of background tasks",
 			step:      "blocks every fsync of {Nodes}",
 		},
 		{

@@ -77,6 +77,7 @@ func serverNeeds() map[string]string {
 		needClocks, needHeldMessages, needJointMembers, needBatchSplits, needDecommissions, needHealth,
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
 		needFileErrors,
+		needHeldWork,
 	} {
 		needs[c.String()] = storeOnly
 	}

@@ -57,6 +57,24 @@ func (g *generator) entryOf(f Fault, at time.Duration, length lengthFunc) (e Ent
 	return e, true
 }
 
+// plannedEntry returns the entry of a fault whose times a pattern has chosen. It returns nil if f is
+// nil, belongs to none of the families, or is not possible at that time. lasts applies only if f has a
+// duration.
+func (g *generator) plannedEntry(families []Family, f Fault, at, lasts time.Duration) Schedule {
+	if f == nil || !includes(families, FamilyOf(f)) || !g.allows(f) {
+		return nil
+	}
+	e := Entry{At: at, Fault: f}
+	if hasDuration(f) {
+		e.For = lasts
+		if e.end() > g.end || !g.fits(e) {
+			return nil
+		}
+		g.timedEntries = append(g.timedEntries, e)
+	}
+	return Schedule{e}
+}
+
 // faultsEnd returns the time by which a fault of the current episode must end. In a system with a
 // single group, a fault that outlasted its episode would take the quorum from the next pattern.
 func (g *generator) faultsEnd() time.Duration {

@@ -28,7 +28,7 @@ const (
 	// episodes of a very long run longer.
 	episodeEntriesMin = 40
 	// In one of backgroundOdds episodes with a pattern, independent faults are added. A sharded
-	// system always gets them.
+	// system gets them unless the pattern excludes them.
 	backgroundOdds = 2
 	// In one of allFamiliesOdds episodes of a sharded system, the subset has all families.
 	allFamiliesOdds = 2
@@ -50,7 +50,7 @@ const (
 type Episode struct {
 	// From and To are offsets from the start of the chaos phase.
 	From, To time.Duration
-	// Pattern is "independent", "chain", "repetition", "outage" or "race".
+	// Pattern is "independent", "chain", "repetition", "outage", "race" or "window".
 	Pattern string
 	// Families names the families from which the episode's independent faults were chosen. It is
 	// empty if the episode has none.
@@ -93,6 +93,7 @@ func (g *generator) episode(all []Family, from time.Duration) (Episode, Schedule
 			episode.Pattern = p.name
 			s = append(s, faults...)
 			background = p.needsBackground || g.isSharded() || xrand.OneIn(g.rng, backgroundOdds)
+			background = background && !p.excludesBackground
 		}
 	}
 	if !background {

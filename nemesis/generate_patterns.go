@@ -19,6 +19,8 @@ type pattern struct {
 	weight float64
 	// needsBackground is set if the pattern is pointless without independent faults.
 	needsBackground bool
+	// excludesBackground is set if independent faults would take the runner's time from the pattern's.
+	excludesBackground bool
 	// generate returns the faults between from and g.episodeEnd. It returns none if the families or the
 	// target do not allow the pattern, and the episode then has independent faults.
 	generate func(g *generator, all []Family, from time.Duration) Schedule
@@ -31,6 +33,7 @@ func patterns() []pattern {
 		{name: "repetition", weight: 2, generate: (*generator).repetition},
 		{name: "outage", weight: 1, needsBackground: true, generate: (*generator).outage},
 		{name: "race", needs: []string{conditionalFaults.Name}, weight: 2, generate: (*generator).races},
+		{name: "window", weight: 2, excludesBackground: true, generate: (*generator).windows},
 	}
 }
 
@@ -40,7 +43,7 @@ const (
 	// independentWeight is the weight of such episodes, and shardedIndependentWeight replaces it for
 	// a sharded system.
 	independentWeight        = 2
-	shardedIndependentWeight = 9
+	shardedIndependentWeight = 7
 )
 
 // randomPattern chooses a pattern and generates its faults. It returns no faults for an episode of
@@ -251,24 +254,18 @@ func (g *generator) randomAbsence(all []Family) (f Fault) {
 	return f
 }
 
-// randomStoreAbsence returns a fault that makes a random store absent, or nil. It ignores the
-// families' weights, because a system detects each kind of absence with a mechanism of its own.
+// randomStoreAbsence returns a fault that makes a random store absent or holds a part of its work,
+// or nil. It ignores the families' weights, because a system detects each kind of absence with a
+// mechanism of its own.
 func (g *generator) randomStoreAbsence(all []Family) Fault {
 	store := g.rng.IntN(g.stores)
-	isWanted := func(f Fault) bool { return isAbsence(f) || stallsDisk(f) }
+	isWanted := func(f Fault) bool { return isAbsence(f) || holdsWindow(f) }
 	for _, i := range g.rng.Perm(len(all)) {
 		if f := g.faultOn(all[i:i+1], store, isWanted); f != nil {
 			return f
 		}
 	}
 	return nil
-}
-
-// stallsDisk reports whether a fault blocks all syncs. The node then still sends messages, but cannot
-// acknowledge anything.
-func stallsDisk(f Fault) bool {
-	d, ok := f.(diskFault)
-	return ok && d.Stalls
 }
 
 // In one of pdOutageOdds outages, the absent node is a member of PD, if PD can spare one.

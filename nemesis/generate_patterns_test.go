@@ -34,7 +34,12 @@ func TestPatternsDependOnlyOnCapabilities(t *testing.T) {
 		opts Options
 		want []string
 	}{
-		{name: "simulated store", opts: storeOptions, want: append([]string{"race"}, common...)},
+		{name: "simulated store", opts: storeOptions, want: append([]string{"race", "window"}, common...)},
+		{
+			name: "server with disks",
+			opts: OptionsFor(manyRunsTarget{processTarget: newProcessTarget(3)}),
+			want: append([]string{"window"}, common...),
+		},
 		{name: "fast server", opts: OptionsFor(slowTarget{newProcessTarget(3), 100 * time.Millisecond}), want: common},
 		{name: "slow server", opts: OptionsFor(slowTarget{newProcessTarget(3), 2 * time.Second}), want: common},
 	} {
@@ -49,6 +54,36 @@ func TestPatternsDependOnlyOnCapabilities(t *testing.T) {
 			}
 			require.Subset(t, seen, c.want)
 		})
+	}
+}
+
+// TestWindowsAimAtTheHold checks that the faults of a window concern its node or its region, and that
+// the node often loses power before the hold ends.
+func TestWindowsAimAtTheHold(t *testing.T) {
+	t.Parallel()
+	seen := map[string]int{}
+	for seed := range uint64(100) {
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 5*time.Second, 5, storeOptions)
+		enabled := filter(Families(), func(f Family) bool { return g.isEpisodic(f) && f.Unavailable(5, g.opts) == "" })
+		s := g.window(enabled, window{region: 7, to: 2 * time.Second})
+		hold := s[0]
+		require.True(t, holdsWindow(hold.Fault))
+		require.GreaterOrEqual(t, hold.For, 2*time.Second)
+		seen[strings.Join(strings.Fields(Text(hold.Fault))[:2], " ")]++
+		for _, e := range s[1:] {
+			require.Regexp(t, `held-store|\(7\)|pd`, Text(e.Fault))
+			require.NotEqual(t, healingFamily(hold.Fault), healingFamily(e.Fault), "it would end the hold")
+			seen[FamilyOf(e.Fault)]++
+			if e.At > 2*time.Second && e.At < hold.end() {
+				seen["power loss at the end"]++
+			}
+		}
+	}
+	for _, want := range []string{
+		"hold apply", "hold tasks", "disk pd", "disk follower(7)", "disk leader(7)", "power loss at the end",
+		"transfer-leader", "conf-change", "split", "merge", "kill", "partition", "pd-partition",
+	} {
+		require.Greater(t, seen[want], 2, want)
 	}
 }
 

@@ -32,6 +32,8 @@ const (
 	// In one of raceSlowOdds of the others, all disks are slow. The interruption then falls between a
 	// write and its sync.
 	raceSlowOdds = 2
+	// In one of raceHoldOdds of the remaining races, a store's work is held.
+	raceHoldOdds = 2
 	// One in raceUninterruptedOdds races has no conditional fault.
 	raceUninterruptedOdds = 3
 	// After one in raceRestartOdds operations, the region's leader loses power, and must recover the
@@ -68,22 +70,7 @@ func (g *generator) race(all []Family, region uint64, at time.Duration) (s Sched
 	defer func() { g.pinnedRegion = nil }()
 
 	length := raceElections * g.election()
-	// add appends f unless it is nil, or is not possible at this time. lasts applies only if f has a
-	// duration.
-	add := func(f Fault, at, lasts time.Duration) {
-		if f == nil || !includes(all, FamilyOf(f)) || !g.allows(f) {
-			return
-		}
-		e := Entry{At: at, Fault: f}
-		if hasDuration(f) {
-			e.For = lasts
-			if e.end() > g.end || !g.fits(e) {
-				return
-			}
-			g.timedEntries = append(g.timedEntries, e)
-		}
-		s = append(s, e)
-	}
+	add := func(f Fault, at, lasts time.Duration) { s = append(s, g.plannedEntry(all, f, at, lasts)...) }
 
 	add(g.raceBackground(all), at, length-time.Millisecond) // the next race must not overlap it
 	if !xrand.OneIn(g.rng, raceUninterruptedOdds) {
@@ -114,6 +101,8 @@ func (g *generator) raceBackground(all []Family) Fault {
 	case xrand.OneIn(g.rng, raceSlowOdds):
 		slow := g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))
 		return diskFault{Nodes: everyStore, DiskFault: DiskFault{Slow: slow}}
+	case xrand.OneIn(g.rng, raceHoldOdds):
+		return g.fault(holds)
 	}
 	return nil
 }

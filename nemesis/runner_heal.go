@@ -16,16 +16,19 @@ const (
 )
 
 // HealAll undoes all faults. It disarms failpoints, restores links and disks, releases held
-// messages, resumes paused nodes, restarts nodes that are down, adds replacements for departing and
-// lost stores, and takes every region out of its joint configuration. Finally it waits until all
-// disk corruption is detected and repaired. Steps for which the target lacks the capability are
-// skipped. HealAll is idempotent, and continues after a step fails.
+// messages and work, resumes paused nodes, restarts nodes that are down, adds replacements for
+// departing and lost stores, and takes every region out of its joint configuration. Finally it waits
+// until all disk corruption is detected and repaired. Steps for which the target lacks the capability
+// are skipped. HealAll is idempotent, and continues after a step fails.
 func HealAll(p world.Proc, t Target) (Evidence, error) {
 	// First end the faults of links, disks and processes, which needs no response from the cluster.
 	r := Evidence{hits: callOptional(t, FailpointControl.Disarm), Text: endTamper(t).Text}
 	healNetwork(t)
 	if h, ok := As[HeldMessages](t); ok {
 		h.ReleaseMessages()
+	}
+	if h, ok := As[HeldWork](t); ok {
+		h.ReleaseWork()
 	}
 	if q, ok := As[LinkQuality](t); ok {
 		for _, f := range allFamilies {

@@ -40,6 +40,10 @@ const (
 	SelectPDLeader
 	// SelectPDMember selects the N-th PD member, whether or not it is up.
 	SelectPDMember
+	// SelectFollower selects one running follower of the region whose leader SelectLeader selects.
+	SelectFollower
+	// SelectHeldStore selects the store of the schedule's latest hold or disk stall.
+	SelectHeldStore
 )
 
 // Selector selects the nodes that a fault affects: either stores or PD members. It is resolved when
@@ -54,6 +58,7 @@ type Selector struct {
 var (
 	everyStore    = Selector{Kind: SelectAll}
 	everyPDMember = Selector{Kind: SelectAllPD}
+	heldStore     = Selector{Kind: SelectHeldStore}
 	rest          = Selector{Kind: SelectRest} // the stores outside the other group of a partition
 )
 
@@ -115,6 +120,16 @@ func (sel Selector) selectNodes(t Target) []world.NodeID {
 		return []world.NodeID{nth(up, sel.N)}
 	case SelectLeader:
 		return []world.NodeID{selectRegionWithLeader(t, sel.N).Leader}
+	case SelectFollower:
+		r := selectRegionWithLeader(t, sel.N)
+		followers := nonEmpty(upOnly(t, r.followers()), "region %d has no running follower", r.ID)
+		return []world.NodeID{nth(followers, sel.N)}
+	case SelectHeldStore:
+		held, _ := As[heldNode](t)
+		if !slices.Contains(stores, world.NodeID(held)) {
+			skipf("no store has been held")
+		}
+		return []world.NodeID{world.NodeID(held)}
 	case SelectMajority:
 		r := selectRegion(t, sel.N)
 		followers := nonEmpty(r.followers(), "region %d has no replica besides its leader", r.ID)

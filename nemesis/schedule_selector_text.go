@@ -48,6 +48,8 @@ var selectorWords = [...]struct {
 	SelectAllPD:        {word: "all"},
 	SelectPDLeader:     {word: "leader"},
 	SelectPDMember:     {word: "any", valid: ordinalRange},
+	SelectFollower:     {word: "follower", valid: ordinalRange},
+	SelectHeldStore:    {word: "held-store"},
 }
 
 // selectorGroup is a set of kinds that are valid in the same places.
@@ -60,8 +62,13 @@ type selectorGroup struct {
 // SelectRest is in no group, because forms spell it out as a literal.
 var (
 	storeSelectors = selectorGroup{
-		kinds: []SelectorKind{SelectStore, SelectAny, SelectLeader, SelectMajority, SelectStores, SelectAll},
-		usage: []string{"store(ID)", "any(K)", "leader(K)", "majority(K)", "stores(MASK)", "all"},
+		kinds: []SelectorKind{
+			SelectStore, SelectAny, SelectLeader, SelectFollower, SelectMajority, SelectStores, SelectHeldStore,
+			SelectAll,
+		},
+		usage: []string{
+			"store(ID)", "any(K)", "leader(K)", "follower(K)", "majority(K)", "stores(MASK)", "held-store", "all",
+		},
 	}
 	matchSelectors = selectorGroup{
 		kinds: []SelectorKind{SelectMatchedStore, SelectItsLeader, SelectOtherLeader},

@@ -286,6 +286,9 @@ func TestFaultText(t *testing.T) {
 		"clock store(2) jump(1.200s)":                                              clockFault{Nodes: Store(2), Jump: 1200 * time.Millisecond},
 		"clock pd all speed(50)":                                                   clockFault{Nodes: everyPDMember, Speed: 50},
 		"clock all back(3600.000s)":                                                clockFault{Nodes: Selector{Kind: SelectAll}, Back: time.Hour},
+		"hold apply follower(3) region(3)":                                         holdApply{Nodes: Selector{SelectFollower, 3}, Region: 3},
+		"hold apply held-store everything":                                         holdApply{Nodes: heldStore, AllRegions: true},
+		"hold tasks all":                                                           holdTasks{everyStore},
 		"kill majority(1) process":                                                 killProcess{Selector{SelectMajority, 1}},
 		"admin-command compact leader(0)":                                          adminCommand{"compact", leaderSelector(0)},
 		"crash-on rename store(2) process":                                         CrashOn{OnRename, Store(2), true},
@@ -349,8 +352,8 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s partitoin halves":                        `column 5: want for, partition, kill, transfer-leader, conf-change, joint`,
 		"+1s kill all":                                `line 1, column 5: kill needs a duration, such as for 0.800s`,
 		"+1s for 1s split region(1)":                  `line 1, column 5: split is instantaneous and takes no duration`,
-		"+1s for 1s kill":                             `line 1, column 16: want all, store(ID), any(K), leader(K), majority(K), stores(MASK) or pd, found the end of the line`,
-		"+1s for 1s kill rest":                        `column 17: want all, store(ID), any(K), leader(K), majority(K), stores(MASK) or pd, found "rest"`,
+		"+1s for 1s kill":                             `line 1, column 16: want all, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or pd, found the end of the line`,
+		"+1s for 1s kill rest":                        `column 17: want all, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or pd, found "rest"`,
 		"+1s for 1s kill store":                       `line 1, column 22: want "(", found the end of the line`,
 		"+1s for 1s kill store(x)":                    `line 1, column 23: want a number in 0..4294967295, found "x)"`,
 		"+1s for 1s kill store(4294967296)":           `want a number in 0..4294967295, found "4294967296)"`,
@@ -371,7 +374,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s clock any(1) back(0s)":                                            `column 23: want a time in 1ns.., found "0s)"`,
 		"+1s admin-command (":                                                  `column 19: want a name, found "("`,
 		"+1s admin-command compact":                                            `want store(ID)`,
-		"+1s replace-member":                                                   `column 19: want pd, store(ID), any(K), leader(K), majority(K), stores(MASK) or all, found the end of the line`,
+		"+1s replace-member":                                                   `column 19: want pd, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or all, found the end of the line`,
 		"+1s for 1s delayed-leader first(1s) others(1s) heard(1s)":             `column 57: want times, found the end of the line`,
 		"+1s for 1s delayed-leader first(1s) others(1s) heard(1s) times(21)":   `column 64: want a number in 1..20, found "21)"`,
 		"+1s clock any(1) jump(0s)":                                            `column 23: want a time in 1ns.., found "0s)"`,
@@ -380,7 +383,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s partition halves(0x1ffffffffffffffff)":                     `want a mask of up to 64 nodes`,
 		"+1s for 1s partition isolate(rest)":                                   `line 1, column 30: want store(ID)`,
 		"+1s for 1s partition oneway(0x1->rest)":                               `line 1, column 29: want store(ID)`,
-		"+1s for 1s partition oneway(rest->rest)":                              `column 35: want store(ID), any(K), leader(K), majority(K), stores(MASK) or all, found "rest)"`,
+		"+1s for 1s partition oneway(rest->rest)":                              `column 35: want store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or all, found "rest)"`,
 		"+1s for 1s partition oneway(all)":                                     `line 1, column 32: want "->", found ")"`,
 		"+1s for 1s partition isolate(any(1)) pd=left":                         `column 41: want in, out, both or a mask of up to 64 nodes such as 0x15, found "left"`,
 		"+1s for 1s partition isolate(any(1)) clients=in pd=in":                `column 49: want the end of the line, found "pd=in"`,
@@ -388,7 +391,7 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s snapshot-crash store(1)":                                   `column 35: want a name, found the end of the line`,
 		"+1s for 1s crash-at (1)":                                              `column 21: want a name or points, found "(1)"`,
 		"+1s for 1s kill pd store(1)":                                          `column 20: want all, leader, any(K) or the end of the line, found "store(1)"`,
-		"+1s for 1s crash-at crashAfterApply pd leader":                        `column 37: want store(ID), any(K), leader(K), majority(K), stores(MASK) or all, found "pd leader"`,
+		"+1s for 1s crash-at crashAfterApply pd leader":                        `column 37: want store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or all, found "pd leader"`,
 		"+1s for 1s kill pd leader process":                                    `column 27: want the end of the line, found "process"`,
 		"+1s for 1s partition isolate(pd leader)":                              `column 30: want store(ID)`,
 		"+1s for 1s kill pd any":                                               `column 23: want "(", found the end of the line`,
@@ -453,7 +456,7 @@ func TestParseFamilies(t *testing.T) {
 	require.Equal(t, "kill", some[0].Name)
 	require.Equal(t, "split", some[1].Name)
 	_, err = ParseFamilies("kill,fire")
-	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster,move,resize,reconfigure`)
+	require.EqualError(t, err, `unknown nemesis "fire": want all, none, or a list of partition,kill,transfer-leader,conf-change,joint,learner,replace,split,batch-split,merge,deposed-leader,snapshot-crash,crash-at,bit-rot,wipe,decommission,pd-kill,pd-partition,pd-leader-transfer,pd-replay,pd-operator-burst,evict-leader,pause,restart,net,disk,clock,delayed-leader,admin-command,replace-member,when,delay-messages,clock-strobe,crash-on,other-cluster,upgrade,interrupt,disaster,move,resize,reconfigure,file-error,hold`)
 	_, err = ParseFamilies("")
 	require.ErrorContains(t, err, `unknown nemesis "": want all`)
 	_, err = ParseFamilies("kill,all")

@@ -39,6 +39,7 @@ var (
 	needFailpoints    = requirementOf[FailpointControl]("failpoints")
 	needStates        = requirementOf[StateWatch]("state-triggered faults")
 	needHeldMessages  = requirementOf[HeldMessages]("holding individual messages")
+	needHeldWork      = requirementOf[HeldWork]("holding the work of a store")
 	needRegions       = requirementOf[RegionMap]("region lookup")
 	needTransfers     = requirementOf[Transfers]("leader transfers")
 	needMembers       = requirementOf[Members]("membership changes")

@@ -54,7 +54,9 @@ type member struct {
 	durable uint64
 	// stalled prevents the disk from syncing.
 	stalled bool
-	down    bool
+	// held prevents committed entries from being applied.
+	held bool
+	down bool
 	// data is the state machine: the payloads in order.
 	data      []string
 	applied   ID
@@ -79,6 +81,7 @@ type member struct {
 //	                      propose a membership change
 //	cut N..., heal N...   isolate or reconnect peers
 //	stall N, sync N       block or resume disk syncs
+//	hold N, release N     block or resume the application of committed entries
 //	crash N, restart N    stop a peer, losing unsynced writes, or load it from its disk
 //	compact N to=INDEX    truncate the log
 //	logs, status          print the log or the state of each peer
@@ -131,6 +134,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.peer(d).stalled = true
 	case "sync":
 		s.peer(d).stalled = false
+		s.settle()
+	case "hold", "release":
+		s.peer(d).held = d.Cmd == "hold"
 		s.settle()
 	case "crash":
 		s.crash(s.peer(d))
@@ -229,6 +235,7 @@ func (s *script) start(m *member) {
 		Applied:        m.applied,
 		Truncated:      m.truncated,
 		Snapshot:       func() []byte { return []byte(strings.Join(m.data, " ")) },
+		HoldsApply:     func(int) bool { return m.held },
 	}, m.eng)
 	if err != nil {
 		panic(err)

@@ -10,7 +10,7 @@ import (
 type DiskFault struct {
 	// Slow is the additional time that each fsync takes.
 	Slow time.Duration
-	// Stalls blocks every fsync until the fault ends.
+	// Stalls blocks every fsync, including those of background tasks, until the fault ends.
 	Stalls bool
 	// Fails makes the next fsync fail with EIO. The data may or may not be durable, so the node
 	// must stop.

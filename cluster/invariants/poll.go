@@ -144,10 +144,10 @@ func (ps *pollState) canRoundTrip(from, to world.NodeID, region uint64, kind eve
 }
 
 // availableLeader returns a region's leader, and reports whether it can exchange messages with a
-// majority of voters that need no snapshot.
+// majority of voters that need no snapshot, and apply what they commit.
 func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
 	leader, ok = g.leader()
-	if !ok || region.IsJoint(leader.Region) {
+	if !ok || leader.ApplyHeld || region.IsJoint(leader.Region) {
 		return leader, false
 	}
 	reachable := xslices.Count(g.peers, func(p event.Peer) bool {

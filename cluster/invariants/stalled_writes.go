@@ -92,13 +92,16 @@ func stallReason(leader event.Peer, refusal string) phrase.Text {
 // isWritable reports whether a region should be able to commit writes, and returns its leader, if
 // any. A region is writable if a healthy majority of its voters follows the leader or could elect
 // one. It is not writable while links lose messages or while it is frozen for a merge. Nor is it
-// writable while the leader's disk is nearly full, because such a leader rejects writes but does
-// not step down.
+// writable while the leader's disk is nearly full, or while a fault holds its entries, because
+// such a leader completes no writes but does not step down.
 func (ps *pollState) isWritable(g group) (leader event.Peer, able bool) {
 	if !ps.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
 		return leader, false
 	}
 	leader, able = ps.availableLeader(g)
+	if leader.ApplyHeld {
+		return leader, false
+	}
 	if able {
 		return leader, !ps.Machine(leader.Store).DiskLow
 	}

@@ -63,6 +63,24 @@ func TestStalledWrites(t *testing.T) {
 				return now
 			}),
 		},
+		{
+			name:  "a fault holds the leader's entries",
+			check: nil,
+			do: pollWith(nil, false, func(s int) fakeView {
+				now := waiting(1, 1)(s)
+				now.peers[0].ApplyHeld = true
+				return now
+			}),
+		},
+		{
+			name:  "a fault holds a follower's entries",
+			check: checkStalledWrites,
+			do: pollWith(nil, false, func(s int) fakeView {
+				now := waiting(1, 1)(s)
+				now.peers[1].ApplyHeld = true
+				return now
+			}),
+		},
 		{name: "some writes succeed", check: nil, do: pollWith(busy, true, waiting(1, 1))},
 		{name: "no writes requested", check: nil, do: pollWith(nil, false, waiting(1, 0))},
 		{name: "writes sent to the wrong region", check: nil, do: pollWith(elsewhere, false, waiting(1, 0))},

@@ -22,6 +22,7 @@ var (
 	_ nemesis.TargetedCrashes  = (*Sim)(nil)
 	_ nemesis.StateWatch       = (*Sim)(nil)
 	_ nemesis.HeldMessages     = (*Sim)(nil)
+	_ nemesis.HeldWork         = (*Sim)(nil)
 	_ nemesis.RegionMap        = (*Sim)(nil)
 	_ nemesis.Transfers        = (*Sim)(nil)
 	_ nemesis.Members          = (*Sim)(nil)

@@ -34,8 +34,8 @@ func (mf *machineFaults) lastResume() world.Time { return mf.resumedAt }
 // healthyAfter is how long the effects of a fault can last after it has ended.
 const healthyAfter = time.Second
 
-// Healthy reports whether the cluster has been free of pauses, disk faults, degraded links and
-// clock jumps for at least one second.
+// Healthy reports whether the cluster has been free of pauses, holds, disk faults, degraded links
+// and clock jumps for at least one second.
 func (mf *machineFaults) Healthy() bool { return mf.isHealthy(wholeCluster) }
 
 // faultKind is a set of faults that make a cluster unhealthy.
@@ -50,6 +50,8 @@ const (
 	faultDisk
 	// faultDrops is active while messages of chosen types are dropped.
 	faultDrops
+	// faultHold is active while a store's entries or tasks are held.
+	faultHold
 )
 
 // faultState describes the faults of one machine, or of the whole cluster.

@@ -53,6 +53,8 @@ type Sim struct {
 	clientSteps
 	// messageHolds holds back selected messages between stores.
 	messageHolds
+	// heldWork holds back the application of entries, and background tasks.
+	heldWork
 	// confChanges tracks the membership changes that may still take effect.
 	confChanges
 	// comparisons checks each node's memory against what it would load from its disk.
@@ -85,6 +87,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.replacements = replacements{sim: c}
 	c.reconfigurations = reconfigurations{sim: c, changes: map[world.NodeID][]cluster.Change{}}
 	c.damage = damage{sim: c}
+	c.heldWork = heldWork{sim: c}
 	c.machineFaults = machineFaults{sim: c, faults: map[world.NodeID]faultState{}}
 	c.failpoints = failpoints{sim: c}
 	c.fileCrashes = fileCrashes{sim: c, hits: map[string]uint64{}}

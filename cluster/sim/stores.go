@@ -93,6 +93,7 @@ func (ss *storeSet) bootStore(s *simStore, cfg store.Config, env world.Env, eng 
 	cfg.Jitter = func(peer, term uint64) int { return int(raftjitter.Hash(jitter, peer, term) % ticks) }
 	cfg.PD = ss.sim.cfg.PDAddrs() // members may have been replaced since the store was created
 	cfg.Failpoint = func(point string, region uint64) bool { return ss.sim.onFailpoint(s.id, point, region) }
+	cfg.HoldsApply = func(region uint64, entries int) bool { return ss.sim.holdsApply(s.id, region, entries) }
 
 	started, err := store.New(cfg, env, eng)
 	if err != nil {

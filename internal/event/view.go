@@ -84,6 +84,8 @@ type Peer struct {
 	Term   uint64
 	// Applied is the index of the last applied entry.
 	Applied uint64
+	// ApplyHeld is true if a fault keeps the peer from applying committed entries.
+	ApplyHeld bool
 	// Last is the index of the last entry in the log.
 	Last uint64
 	// Commit is the commit index.

@@ -36,6 +36,7 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 	eng := s.eng.Inert()
 	cfg.Events = nil
 	cfg.Failpoint = nil
+	cfg.HoldsApply = nil
 	loaded, err := New(cfg, world.Env{Addr: s.env.Addr}, eng)
 	if err != nil {
 		return nil, err

@@ -84,6 +84,7 @@ func (w *World) endIncarnation(n *node, lost uint64, torn bool) {
 	n.paused = false
 	n.actors = nil
 	n.deferred = nil
+	n.tasks.due = nil
 	n.syncs.held = false
 	n.syncs.running.reset()
 	n.syncs.waiting.reset()

@@ -26,6 +26,7 @@ func (w *World) InjectDiskFault(id world.NodeID, fault world.DiskFault) error {
 	n.syncs.fault = fault
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindDisk, Node: id})
 	w.releaseHeldSync(n)
+	w.resumeTasks(n)
 	return nil
 }
 

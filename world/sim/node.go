@@ -39,7 +39,8 @@ type node struct {
 	disk        world.Disk // nil if the node has no disk
 	syncs       syncQueue
 	taskRand    *rand.Rand // determines the durations of tasks
-	incarnation uint64     // counts boots
+	tasks       taskQueue
+	incarnation uint64 // counts boots
 	// up is set from a successful boot until the next crash.
 	up bool
 	// paused is set during a pause. The node still counts as up.

@@ -49,3 +49,41 @@ func TestTasksRunInOrderUntilACrash(t *testing.T) {
 	require.Len(t, starter.finished, 2)
 	require.Greater(t, starter.finished[0].Seconds(), 1.0, "a task takes time for its bytes")
 }
+
+// TestBlockedTasks checks that a hold blocks all tasks, and a disk stall those from the first that syncs.
+func TestBlockedTasks(t *testing.T) {
+	t.Parallel()
+	var ran []string
+	task := func(name string, syncs bool) world.Task {
+		return world.Task{Run: func() { ran = append(ran, name) }, Syncs: syncs}
+	}
+	starter := &taskStarter{tasks: []world.Task{task("write", false), task("sync", true), task("read", false)}}
+	w := New(Config{Seed: 1})
+	defer w.Close()
+	boot := func([]world.Env) ([]world.Actor, error) { return []world.Actor{starter}, nil }
+	require.NoError(t, w.AddNode(world.Node{ID: 1, Actors: 1, Boot: boot, Disk: &memDisk{}}))
+	requireRan := func(want ...string) {
+		t.Helper()
+		w.Run(w.Now().Add(time.Minute))
+		require.Equal(t, want, ran)
+		require.Len(t, starter.finished, len(want))
+	}
+
+	w.HoldTasks(1)
+	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Stalls: true}))
+	requireRan()
+	require.EqualValues(t, 3, w.ReleaseTasks())
+	requireRan("write")
+	w.HealDisks()
+	requireRan("write", "sync", "read")
+
+	w.HoldTasks(1)
+	for range 2 {
+		require.NoError(t, w.Crash(1))
+		starter.tasks = []world.Task{task("restarted", false)}
+		require.NoError(t, w.Restart(1))
+		requireRan("write", "sync", "read")
+	}
+	w.ReleaseTasks()
+	requireRan("write", "sync", "read", "restarted") // the second crash has discarded one
+}

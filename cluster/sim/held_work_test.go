@@ -1,0 +1,42 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// TestHeldReplicaMissesSplit checks that a replica applies a split only after its hold, although its
+// store has restarted meanwhile, and that later faults find that store.
+func TestHeldReplicaMissesSplit(t *testing.T) {
+	t.Parallel()
+	c := newLoadedCluster(t)
+	s, err := nemesis.ParseSchedule(`
+		+0s for 6s hold apply follower(0) region(0)
+		+0.5s split region(0)
+		+2s for 0.1s kill held-store`)
+	require.NoError(t, err)
+	var records []nemesis.Record
+	do(t, c, func(p world.Proc) { records = nemesis.Run(p, c, s, time.Minute, nil) })
+	for _, r := range records {
+		require.True(t, r.TookEffect, r.String())
+	}
+	held := records[0].Outcome(0).Nodes
+	require.Len(t, held, 1)
+	require.Equal(t, held, records[2].Outcome(0).Nodes)
+
+	peers := func() int {
+		return xslices.Count(c.Peers(nil), func(p event.Peer) bool { return p.Store == held[0] })
+	}
+	require.Equal(t, 2, peers())
+	require.False(t, c.Machine(held[0]).Healthy)
+	c.World.Run(c.World.Now().Add(2 * healthyAfter))
+	require.Equal(t, 3, peers())
+	require.True(t, c.Machine(held[0]).Healthy)
+}
