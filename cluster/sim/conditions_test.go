@@ -83,7 +83,7 @@ func TestConditionalFaultHealedOnce(t *testing.T) {
 	waited := records[0]
 	other := records[2]
 	require.True(t, waited.TookEffect, waited.String())
-	require.Contains(t, waited.Text, "ended early when kill s3 was healed")
+	require.Contains(t, waited.Text, "ended early when "+other.Title+" was healed")
 	require.Equal(t, other.HealedAt, waited.HealedAt)
 	require.Empty(t, other.Skipped)
 }

@@ -12,17 +12,24 @@ import (
 	"ordeal/world"
 )
 
+// writer returns a proc that writes for a few seconds. It does not wait for a number of writes, because
+// frequent restarts may prevent all of them.
+func writer(c *Sim) func(world.Proc) {
+	return func(p world.Proc) {
+		end := p.Now().Add(3 * time.Second)
+		for i := 0; p.Now() < end; i++ {
+			_, _ = c.Client(p).Put(fmt.Appendf(nil, "k%d", i%20), []byte("w"))
+			p.Sleep(20 * time.Millisecond)
+		}
+	}
+}
+
 // TestFileCrashes checks that stores crash only at the requested file operations, restart at once,
 // and stop crashing when the fault ends.
 func TestFileCrashes(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)
-	write := func(p world.Proc) {
-		for i := range 100 {
-			_, _ = c.Client(p).Put(fmt.Appendf(nil, "k%d", i%20), []byte("w"))
-			p.Sleep(20 * time.Millisecond)
-		}
-	}
+	write := writer(c)
 	for _, n := range c.Stores() {
 		c.StartTargetedCrashes(n, nemesis.OnSync, false /* powerLoss */)
 	}

@@ -1,12 +1,12 @@
 package sim
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/proto/pdpb"
 	"ordeal/world"
 )
 
@@ -19,10 +19,10 @@ func TestFileErrors(t *testing.T) {
 		t.Errorf("node %d does not start after %s: %v", n, crash, err)
 	}
 	write := func(p world.Proc) {
-		for i := range 100 {
-			_, _ = c.Client(p).Put(fmt.Appendf(nil, "k%d", i%20), []byte("w"))
-			p.Sleep(20 * time.Millisecond)
-		}
+		writer(c)(p)
+		// Puts do not make PD write.
+		barrier := &pdpb.GCBarrierInfo{BarrierId: "test", BarrierTs: uint64(p.Now()), TtlSeconds: 1}
+		_, _ = c.Client(p).SafePoints(nil /* raise */, barrier)
 	}
 	for _, nodes := range [][]world.NodeID{c.Stores(), c.PDs()} {
 		for _, n := range nodes {
