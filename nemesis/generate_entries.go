@@ -57,9 +57,9 @@ func (g *generator) entryOf(f Fault, at time.Duration, length lengthFunc) (e Ent
 	return e, true
 }
 
-// plannedEntry returns the entry of a fault whose times a pattern has chosen. It returns nil if f is
-// nil, belongs to none of the families, or is not possible at that time. lasts applies only if f has a
-// duration.
+// plannedEntry returns the entry of a fault whose times a pattern has chosen. It returns nil if f
+// is nil, belongs to none of the families, or is not possible at that time. lasts applies only if f
+// has a duration.
 func (g *generator) plannedEntry(families []Family, f Fault, at, lasts time.Duration) Schedule {
 	if f == nil || !includes(families, FamilyOf(f)) || !g.allows(f) {
 		return nil

@@ -9,8 +9,9 @@ import (
 )
 
 // A window is the time between two steps of a node's work, such as a write and its sync. It usually
-// lasts a millisecond, so that no election or conf change fits into it. This pattern holds one window
-// open for several election times, while other faults aim at the same node and region. For example:
+// lasts a millisecond, so that no election or conf change fits into it. This pattern holds one
+// window open for several election times, while other faults aim at the same node and region. For
+// example:
 //
 //	+0.000s for 2.050s disk follower(3) stalls
 //	+0.150s transfer-leader region(3) to(1)
@@ -111,8 +112,8 @@ func (g *generator) aimedFaults(all []Family, w window) (s Schedule) {
 	return s
 }
 
-// windowHold returns a fault that holds a window open on a replica of a region, or on PD. node selects
-// the held node in later faults. hold is nil if the target supports no such fault.
+// windowHold returns a fault that holds a window open on a replica of a region, or on PD. node
+// selects the held node in later faults. hold is nil if the target supports no such fault.
 func (g *generator) windowHold(all []Family, region uint64) (hold Fault, node Selector) {
 	stall := func(node Selector) Fault { return diskFault{Nodes: node, DiskFault: DiskFault{Stalls: true}} }
 	holdsDisk := !includes(all, holds.Name) || includes(all, diskFaults.Name) && xrand.OneIn(g.rng, heldDiskOdds)

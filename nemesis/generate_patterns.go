@@ -19,7 +19,8 @@ type pattern struct {
 	weight float64
 	// needsBackground is set if the pattern is pointless without independent faults.
 	needsBackground bool
-	// excludesBackground is set if independent faults would take the runner's time from the pattern's.
+	// excludesBackground is set if independent faults would take the runner's time from the
+	// pattern's.
 	excludesBackground bool
 	// generate returns the faults between from and g.episodeEnd. It returns none if the families or the
 	// target do not allow the pattern, and the episode then has independent faults.

@@ -57,8 +57,8 @@ func TestPatternsDependOnlyOnCapabilities(t *testing.T) {
 	}
 }
 
-// TestWindowsAimAtTheHold checks that the faults of a window concern its node or its region, and that
-// the node often loses power before the hold ends.
+// TestWindowsAimAtTheHold checks that the faults of a window concern its node or its region, and
+// that the node often loses power before the hold ends.
 func TestWindowsAimAtTheHold(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}

@@ -51,8 +51,8 @@ func (g *generator) gap(mean time.Duration) time.Duration {
 	return max(time.Millisecond, time.Duration(g.rng.ExpFloat64()*float64(mean)).Truncate(time.Millisecond))
 }
 
-// logUniform returns a duration in [lo, hi], truncated to milliseconds. It is often one of the bounds,
-// and otherwise log-uniform.
+// logUniform returns a duration in [lo, hi], truncated to milliseconds. It is often one of the
+// bounds, and otherwise log-uniform.
 func (g *generator) logUniform(lo, hi time.Duration) time.Duration {
 	return max(time.Millisecond, xrand.LogBetween(g.rng, lo, hi).Truncate(time.Millisecond))
 }

@@ -17,9 +17,9 @@ const (
 
 // HealAll undoes all faults. It disarms failpoints, restores links and disks, releases held
 // messages and work, resumes paused nodes, restarts nodes that are down, adds replacements for
-// departing and lost stores, and takes every region out of its joint configuration. Finally it waits
-// until all disk corruption is detected and repaired. Steps for which the target lacks the capability
-// are skipped. HealAll is idempotent, and continues after a step fails.
+// departing and lost stores, and takes every region out of its joint configuration. Finally it
+// waits until all disk corruption is detected and repaired. Steps for which the target lacks the
+// capability are skipped. HealAll is idempotent, and continues after a step fails.
 func HealAll(p world.Proc, t Target) (Evidence, error) {
 	// First end the faults of links, disks and processes, which needs no response from the cluster.
 	r := Evidence{hits: callOptional(t, FailpointControl.Disarm), Text: endTamper(t).Text}

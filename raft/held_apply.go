@@ -6,12 +6,12 @@ import "go.etcd.io/raft/v3/raftpb"
 // usually too short for anything to happen in it. Config.HoldsApply lets a test widen it, as a slow
 // apply thread would. The group meanwhile continues to append, vote and campaign.
 
-// heldApply holds the library's messages to the apply thread that the owner has not received yet. The
-// library limits their entries to Bounds.ApplyBytes.
+// heldApply holds the library's messages to the apply thread that the owner has not received yet.
+// The library limits their entries to Bounds.ApplyBytes.
 type heldApply struct {
 	// entries directly follow the applied index.
 	entries []*raftpb.Entry
-	// responses holds the messages that tell the library that the entries are applied.
+	// responses holds the messages that notify the library that the entries are applied.
 	responses []*raftpb.Message
 }
 
@@ -23,8 +23,8 @@ func (g *Group) canReleaseHeld() bool {
 	return g.IsApplyHeld() && !g.cfg.HoldsApply(len(g.held.entries))
 }
 
-// holdOrRelease takes the committed entries out of a Ready while the hold lasts. Afterward it puts the
-// held entries in front of them.
+// holdOrRelease takes the committed entries out of a Ready while the hold lasts. Afterward it puts
+// the held entries in front of them.
 func (g *Group) holdOrRelease(out *Ready) {
 	if out.Snapshot != nil {
 		// The snapshot includes the held entries. The library must still stop counting their size.

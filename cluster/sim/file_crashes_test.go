@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// writer returns a proc that writes for a few seconds. It does not wait for a number of writes, because
-// frequent restarts may prevent all of them.
+// writer returns a proc that writes for a few seconds. It does not wait for a number of writes,
+// because frequent restarts may prevent all of them.
 func writer(c *Sim) func(world.Proc) {
 	return func(p world.Proc) {
 		end := p.Now().Add(3 * time.Second)

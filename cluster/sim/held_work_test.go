@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// TestHeldReplicaMissesSplit checks that a replica applies a split only after its hold, although its
-// store has restarted meanwhile, and that later faults find that store.
+// TestHeldReplicaMissesSplit checks that a replica applies a split only after its hold, although
+// its store has restarted meanwhile, and that later faults find that store.
 func TestHeldReplicaMissesSplit(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)

@@ -176,7 +176,8 @@ func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
 func (tx *transactions) finishGarbage() {
 	tx.do("garbage", harness.RecoveryTimeout+drainTimeout, func(p world.Proc) {
 		end := p.Now().Add(harness.RecoveryTimeout)
-		// The workload's timeout may leave no time to repeat a call, and even healthy links lose some.
+		// The workload's timeout may leave no time to repeat a call, and even healthy links lose
+		// some.
 		patient := tx.knobs.Client
 		patient.OpTimeout = harness.RecoveryTimeout
 		cl := tx.collector(p, patient, func() bool { return p.Now() >= end })

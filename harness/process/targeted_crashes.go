@@ -264,8 +264,8 @@ func (m *machine) signalUnlessPaused(s syscall.Signal) {
 }
 
 // logUniform returns a random duration between two positive bounds. It is often one of them.
-// Otherwise each order of magnitude is equally likely, which suits a delay whose most effective size is
-// unknown.
+// Otherwise each order of magnitude is equally likely, which suits a delay whose most effective
+// size is unknown.
 func logUniform(low, high time.Duration) time.Duration {
 	return xrand.LogBetween(rand.New(rand.NewPCG(rand.Uint64(), 0)), low, high)
 }

@@ -126,8 +126,8 @@ func TestPowerLossKeepsParts(t *testing.T) {
 	require.Equal(t, map[string]bool{"oo": true, "on": true, "no": true, "nn": true}, contents)
 }
 
-// TestPowerLossOftenLosesAllFiles checks that the outcomes for the whole disk do not become rare with
-// the number of files.
+// TestPowerLossOftenLosesAllFiles checks that the outcomes for the whole disk do not become rare
+// with the number of files.
 func TestPowerLossOftenLosesAllFiles(t *testing.T) {
 	t.Parallel()
 	const files, seeds = 20, 200

@@ -89,8 +89,8 @@ func (n *inode) sync(fails bool) error {
 	return syscall.EIO
 }
 
-// writeback describes how many of the unsynced changes of a file, or of a whole disk, have reached the
-// disk when the power fails.
+// writeback describes how many of the unsynced changes of a file, or of a whole disk, have reached
+// the disk when the power fails.
 type writeback uint8
 
 const (

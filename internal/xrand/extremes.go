@@ -5,8 +5,9 @@ import (
 	"math/rand/v2"
 )
 
-// Bugs cluster at the ends of a range, which a uniform choice from a large range almost never yields.
-// The functions in this file make the ends frequent. docs/decisions/extremes.md lists their uses.
+// Bugs cluster at the ends of a range, which a uniform choice from a large range almost never
+// yields. The functions in this file make the ends frequent. docs/decisions/extremes.md lists their
+// uses.
 
 // The relative frequencies of the results of Fraction.
 const (
@@ -27,8 +28,8 @@ type integer interface {
 	~int | ~int64 | ~uint64
 }
 
-// Between returns a number in [low, high] that is often one of the bounds, and otherwise uniform. It
-// panics if high is less than low.
+// Between returns a number in [low, high] that is often one of the bounds, and otherwise uniform.
+// It panics if high is less than low.
 func Between[T integer](r *rand.Rand, low, high T) T {
 	if high < low {
 		panic("xrand: invalid range: the upper bound is less than the lower bound")
@@ -41,8 +42,8 @@ func Between[T integer](r *rand.Rand, low, high T) T {
 	return low + T(offset)
 }
 
-// LogBetween is like Between, but the other results are log-uniform: each order of magnitude is equally
-// likely. The bounds must be positive.
+// LogBetween is like Between, but the other results are log-uniform: each order of magnitude is
+// equally likely. The bounds must be positive.
 func LogBetween[T integer](r *rand.Rand, low, high T) T {
 	fraction := Fraction(r)
 	if fraction == 1 {
@@ -51,8 +52,8 @@ func LogBetween[T integer](r *rand.Rand, low, high T) T {
 	return T(float64(low) * math.Pow(float64(high)/float64(low), fraction))
 }
 
-// The relative frequencies of the results of Survivors. The loss of everything is the most frequent,
-// because it alone reveals every missing sync.
+// The relative frequencies of the results of Survivors. The loss of everything is the most
+// frequent, because it alone reveals every missing sync.
 const (
 	noneWeight       = 4
 	firstWeight      = 1
@@ -61,8 +62,8 @@ const (
 	anyWeight        = 2
 )
 
-// Survivors returns how many of n unsynced changes, oldest first, survive a power loss. The result is
-// usually none, only the first, all but the last, or all.
+// Survivors returns how many of n unsynced changes, oldest first, survive a power loss. The result
+// is usually none, only the first, all but the last, or all.
 func Survivors[T integer](r *rand.Rand, n T) T {
 	switch x := r.IntN(noneWeight + firstWeight + allButLastWeight + allWeight + anyWeight); {
 	case x < noneWeight || n == 0:

@@ -51,7 +51,8 @@ func (w *World) notifyCrash(n *node, c *world.Crash) {
 	}
 }
 
-// One in tornOdds power failures leaves a part of the first lost commit, as an interrupted write does.
+// One in tornOdds power failures leaves a part of the first lost commit, as an interrupted write
+// does.
 const tornOdds = 2
 
 // crash simulates a power failure. The disk keeps a random prefix of the commits that were not yet

@@ -50,7 +50,8 @@ func TestTasksRunInOrderUntilACrash(t *testing.T) {
 	require.Greater(t, starter.finished[0].Seconds(), 1.0, "a task takes time for its bytes")
 }
 
-// TestBlockedTasks checks that a hold blocks all tasks, and a disk stall those from the first that syncs.
+// TestBlockedTasks checks that a hold blocks all tasks, and a disk stall those from the first that
+// syncs.
 func TestBlockedTasks(t *testing.T) {
 	t.Parallel()
 	var ran []string

@@ -51,7 +51,8 @@ func randomSlowDisk(rng *rand.Rand, d sim.DiskConfig) sim.DiskConfig {
 	return d
 }
 
-// randomTick returns one of the bounds of the tick interval, or a log-uniform interval between them.
+// randomTick returns one of the bounds of the tick interval, or a log-uniform interval between
+// them.
 func randomTick(rng *rand.Rand, _ time.Duration) time.Duration {
 	return xrand.LogBetween(rng, TickMin, TickMax)
 }

@@ -128,8 +128,9 @@ func (l *Log) truncateTail(keep uint64, torn bool) (remaining []chunk) {
 	return remaining
 }
 
-// tear interrupts the write of the record at the start of b, and returns the number of bytes to write.
-// The intact part is one byte, the header, half of the record, or all but its last byte, as choice selects.
+// tear interrupts the write of the record at the start of b, and returns the number of bytes to
+// write. The intact part is one byte, the header, half of the record, or all but its last byte, as
+// choice selects.
 func tear(b []byte, choice uint64) int {
 	size := recordBytes(b)
 	lengths := [...]int{1, min(recordHeader, size-1), size / 2, size - 1}

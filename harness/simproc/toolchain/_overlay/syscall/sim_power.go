@@ -2,8 +2,8 @@ package syscall
 
 import "unsafe"
 
-// One in simTotalLossOdds power losses reverts every change that is not durable. Separate choices for
-// many files would hardly ever do that.
+// One in simTotalLossOdds power losses reverts every change that is not durable. Separate choices
+// for many files would hardly ever do that.
 const simTotalLossOdds = 3
 
 // The relative frequencies of the results of simUpTo. They are those of package xrand, which the
@@ -111,9 +111,10 @@ func (f *simFile) writtenBack() int {
 	return n
 }
 
-// crash undoes all changes, or else a random part, newest first. A file grows in write order, because
-// ext4 never exposes allocated but unwritten blocks. If the size is unchanged, pages may be written
-// in any order, each in some past state. It returns the number of changes and pages that were lost.
+// crash undoes all changes, or else a random part, newest first. A file grows in write order,
+// because ext4 never exposes allocated but unwritten blocks. If the size is unchanged, pages may be
+// written in any order, each in some past state. It returns the number of changes and pages that
+// were lost.
 func (f *simFile) crash(all bool) (lost int) {
 	// Either the first inOrder changes are kept or, in one of four crashes, pages are written in
 	// any order.
