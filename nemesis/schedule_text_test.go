@@ -288,6 +288,8 @@ func TestFaultText(t *testing.T) {
 		"clock all back(3600.000s)":                                                clockFault{Nodes: Selector{Kind: SelectAll}, Back: time.Hour},
 		"hold apply follower(3) region(3)":                                         holdApply{Nodes: Selector{SelectFollower, 3}, Region: 3},
 		"hold apply held-store everything":                                         holdApply{Nodes: heldStore, AllRegions: true},
+		"hold apply all everything":                                                holdApply{Nodes: everyStore, AllRegions: true},
+		"hold apply all region(1)":                                                 holdApply{Nodes: everyStore, Region: 1},
 		"hold tasks all":                                                           holdTasks{everyStore},
 		"kill majority(1) process":                                                 killProcess{Selector{SelectMajority, 1}},
 		"admin-command compact leader(0)":                                          adminCommand{"compact", leaderSelector(0)},
