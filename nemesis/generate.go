@@ -204,6 +204,10 @@ func (g *generator) ensureEffect(families []Family, s Schedule) Schedule {
 	return s
 }
 
+// ensureTries is the number of faults of each family among which ensureFault searches. It is large,
+// because only a rare form of a family may qualify.
+const ensureTries = 256
+
 // ensureFault adds a fault that satisfies want, unless s has one or the families yield none that
 // fits.
 func (g *generator) ensureFault(families []Family, s Schedule, want func(Fault) bool) Schedule {
@@ -211,7 +215,7 @@ func (g *generator) ensureFault(families []Family, s Schedule, want func(Fault) 
 		return s
 	}
 	for range faultTries {
-		f := g.matchingFault(families, want)
+		f := g.sampleFault(families, ensureTries*len(families), want)
 		if f == nil {
 			break
 		}

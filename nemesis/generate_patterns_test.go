@@ -214,3 +214,12 @@ func TestRacesAimAtOneRegion(t *testing.T) {
 	}
 	require.Len(t, seen, 5, "every enabled family takes part")
 }
+
+// TestShortScheduleOfHoldsTakesEffect checks that ensureEffect finds a rare form of a family.
+func TestShortScheduleOfHoldsTakesEffect(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(200) {
+		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), 3*time.Second, 3, storeOptions)
+		require.Contains(t, g.ensureEffect([]Family{holds}, nil).String(), "hold apply all everything")
+	}
+}
