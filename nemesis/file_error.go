@@ -58,15 +58,15 @@ func endFileErrors(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 }
 
 const (
-	// One in fileErrorOdds runs has failing file operations. Most errors restart a node, which hides
-	// wrong state in its memory.
+	// One in fileErrorOdds runs has failing file operations. Most errors restart a node, which
+	// hides wrong state in its memory.
 	fileErrorOdds = 4
 	// In one of pdFileErrorOdds of those runs, the disks of PD fail too.
 	pdFileErrorOdds = 2
 )
 
-// fileErrors generates failing file operations for the whole run. Like the crashes at file operations,
-// they belong to no episode.
+// fileErrors generates failing file operations for the whole run. Like the crashes at file
+// operations, they belong to no episode.
 func (g *generator) fileErrors(enabled []Family) Schedule {
 	hasManyRegions := len(g.opts.BusyRegions) > 0
 	if len(enabled) > fewFamilies && (g.opts.Light || hasManyRegions || !xrand.OneIn(g.rng, fileErrorOdds)) {

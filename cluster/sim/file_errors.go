@@ -13,12 +13,12 @@ import (
 	"ordeal/world"
 )
 
-// errorRequestGap is the mean time between two errors that are requested from all disks together. The
-// disks add errors during their recoveries and their rare activities.
+// errorRequestGap is the mean time between two errors that are requested from all disks together.
+// The disks add errors during their recoveries and their rare activities.
 const errorRequestGap = 100 * time.Millisecond
 
-// fileErrors is the component of [Sim] that makes single file operations of stores and PD members fail,
-// and restarts a node that stops because of that.
+// fileErrors is the component of [Sim] that makes single file operations of stores and PD members
+// fail, and restarts a node that stops because of that.
 type fileErrors struct {
 	sim *Sim
 	// disks holds the disks whose operations may fail.
@@ -68,11 +68,13 @@ func (fe *fileErrors) EndFileErrors() (failed uint64, last string) {
 	return failed, last
 }
 
-// FileErrors returns the number of failed operations so far, by activity, operation and kind of file.
+// FileErrors returns the number of failed operations so far, by activity, operation and kind of
+// file.
 func (fe *fileErrors) FileErrors() map[string]uint64 { return fe.log.Hits }
 
 // restartAfterFileError restarts node n if it has stopped because of a failed file operation. Like
-// restartAfterFileCrash, it reports a node that does not start, unless a fault of its disk explains that.
+// restartAfterFileCrash, it reports a node that does not start, unless a fault of its disk explains
+// that.
 func (fe *fileErrors) restartAfterFileError(n world.NodeID, point string) {
 	description, isFileError := strings.CutPrefix(point, engine.FileError)
 	if !isFileError {

@@ -10,8 +10,8 @@ import (
 	"ordeal/world"
 )
 
-// TestFileErrors checks that file operations of stores and of PD fail, that the nodes restart at once,
-// and that the errors end with the fault.
+// TestFileErrors checks that file operations of stores and of PD fail, that the nodes restart at
+// once, and that the errors end with the fault.
 func TestFileErrors(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)

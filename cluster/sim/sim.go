@@ -29,8 +29,8 @@ type Sim struct {
 	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address. calls
 	// counts such calls since that client last tried to look the store up.
 	OnOutdatedAddress func(store world.NodeID, calls int)
-	// OnFailedRestart, if not nil, is called if a node with a sound disk does not start after a crash or an
-	// error at a file operation. crash describes that operation.
+	// OnFailedRestart, if not nil, is called if a node with a sound disk does not start after a
+	// crash or an error at a file operation. crash describes that operation.
 	OnFailedRestart func(node world.NodeID, crash string, err error)
 
 	// storeSet holds the stores, with their disks and engines.

@@ -201,8 +201,8 @@ func (fs *crashFS) OpenReadWrite(p string, _ vfs.DiskWriteCategory, _ ...vfs.Ope
 	return fs.openInode(name, n), nil
 }
 
-// checkOpening returns the error with which the opening of an existing file fails, if any. The caller
-// must hold the mutex.
+// checkOpening returns the error with which the opening of an existing file fails, if any. The
+// caller must hold the mutex.
 func (fs *crashFS) checkOpening(kind fileKind, p string) error {
 	if err := fs.checkDescriptors(p); err != nil {
 		return err

@@ -165,8 +165,8 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	return err
 }
 
-// connect makes the database that is opened with o use fs and the disk's lock, and report its flushes
-// and its failures.
+// connect makes the database that is opened with o use fs and the disk's lock, and report its
+// flushes and its failures.
 func (d *DirDisk) connect(o *pebble.Options, fs vfs.FS, space *diskSpace) {
 	d.compactions = newScheduler()
 	o.FS = unusedFilesFS{FS: &failStopFS{FS: fs, stop: d.stopInPebble}}

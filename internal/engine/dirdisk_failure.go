@@ -72,8 +72,8 @@ func (d *DirDisk) ReportFailure(panicked any) {
 	}
 }
 
-// stopInPebble implements failStopFS.stop. OnFailure returns only in tests, which must then be able to
-// close the disk.
+// stopInPebble implements failStopFS.stop. OnFailure returns only in tests, which must then be able
+// to close the disk.
 func (d *DirDisk) stopInPebble(failure *FailedError) (repeat bool) {
 	d.OnFailure(failure)
 	return true

@@ -112,7 +112,8 @@ func (d *SimDisk) FailPermanently() {
 	d.fs.fault = diskFault{permanent: true}
 }
 
-// HasFailingFault reports whether a fault of InjectFault or FailPermanently can make operations fail.
+// HasFailingFault reports whether a fault of InjectFault or FailPermanently can make operations
+// fail.
 func (d *SimDisk) HasFailingFault() bool {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
@@ -139,7 +140,8 @@ func (d *SimDisk) ClearFaults() (failedOps uint64) {
 	return failedOps
 }
 
-// WithoutFaults calls f with all faults, crashes and errors suspended. It is intended for observers.
+// WithoutFaults calls f with all faults, crashes and errors suspended. It is intended for
+// observers.
 func (d *SimDisk) WithoutFaults(f func()) {
 	d.fs.mu.Lock()
 	saved := d.fs.fault

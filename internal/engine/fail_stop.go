@@ -8,34 +8,34 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Pebble cannot be trusted with a failed file operation. Version 2.1 mistakes a failed read during an
-// excision for the end of a table, and drops the rest of that table. It repeats a failed flush or
-// compaction without a pause, and it cannot continue after a failed write of its manifest.
+// Pebble cannot be trusted with a failed file operation. Version 2.1 mistakes a failed read during
+// an excision for the end of a table, and drops the rest of that table. It repeats a failed flush
+// or compaction without a pause, and it cannot continue after a failed write of its manifest.
 //
-// The node therefore stops inside the failed operation, before Pebble sees the error. To Pebble that
-// is a crash, from which it recovers. See docs/decisions/file-errors.md.
+// The node therefore stops inside the failed operation, before Pebble sees the error. To Pebble
+// that is a crash, from which it recovers. See docs/decisions/file-errors.md.
 
 // failStopFS is the file system of Pebble. It stops the node when the disk fails an operation.
 //
-// It does not intercept Link, whose failure makes Pebble copy the file, or the hints Preallocate and
-// Prefetch.
+// It does not intercept Link, whose failure makes Pebble copy the file, or the hints Preallocate
+// and Prefetch.
 type failStopFS struct {
 	vfs.FS
 	// stop ends the process. It may be called on any of Pebble's goroutines. A simulated process
-	// cannot end there, so its stop returns: true to repeat the operation, and false to pass the error
-	// on to Pebble.
+	// cannot end there, so its stop returns: true to repeat the operation, and false to pass the
+	// error on to Pebble.
 	stop func(*FailedError) (repeat bool)
 }
 
-// isDiskFailure reports whether err is a failure of the disk. Pebble expects missing files, and a lack
-// of descriptors may pass before anything depends on the file.
+// isDiskFailure reports whether err is a failure of the disk. Pebble expects missing files, and a
+// lack of descriptors may pass before anything depends on the file.
 func isDiskFailure(err error) bool {
 	errno, isErrno := errors.AsType[syscall.Errno](err)
 	return isErrno && !errno.Is(os.ErrNotExist) && errno != syscall.EMFILE && errno != syscall.ENFILE
 }
 
-// check stops the node if err, the result of an operation on path, is a failure of the disk. It reports
-// whether the operation must be repeated.
+// check stops the node if err, the result of an operation on path, is a failure of the disk. It
+// reports whether the operation must be repeated.
 func (fs *failStopFS) check(op FileOp, path string, err error) (repeat bool) {
 	if err == nil || !isDiskFailure(err) {
 		return false

@@ -23,8 +23,8 @@ import (
 type failingDisk struct {
 	*DirDisk
 	files *vfs.MemFS
-	// remaining is the number of operations up to and including the one that fails. None fails if it is
-	// not positive.
+	// remaining is the number of operations up to and including the one that fails. None fails if
+	// it is not positive.
 	remaining atomic.Int64
 	errno     syscall.Errno
 
@@ -243,8 +243,9 @@ func (s *sweep) recover(files *vfs.MemFS) uint64 {
 	return content(e)
 }
 
-// TestEveryOperationMayFail makes each file operation of each call fail in turn. The call must either
-// take its full effect, or stop the node with the disk's error and take its full effect or none.
+// TestEveryOperationMayFail makes each file operation of each call fail in turn. The call must
+// either take its full effect, or stop the node with the disk's error and take its full effect or
+// none.
 func TestEveryOperationMayFail(t *testing.T) {
 	t.Parallel()
 	for name, call := range sweptCalls {

@@ -11,12 +11,13 @@ import (
 	"ordeal/internal/xrand"
 )
 
-// A simulated disk can make a single file operation fail, and leaves it to the engine whether the node
-// stops or continues. The operation is one of an activity (file_crashes.go), or a read between two
-// activities.
+// A simulated disk can make a single file operation fail, and leaves it to the engine whether the
+// node stops or continues. The operation is one of an activity (file_crashes.go), or a read between
+// two activities.
 //
-// A real node stops at once if an operation of Pebble fails; see fail_stop.go. A simulated one saves its
-// files at that moment, lets Pebble finish as if nothing had failed, and then returns to those files.
+// A real node stops at once if an operation of Pebble fails; see fail_stop.go. A simulated one
+// saves its files at that moment, lets Pebble finish as if nothing had failed, and then returns to
+// those files.
 
 // errorOdds holds, for each activity that a node starts by itself, the n for which one in n has an
 // operation that may fail. Rare activities fail most often.
@@ -30,7 +31,8 @@ var errorOdds = map[activity]int{
 	recoveryActivity:  3,
 }
 
-// failingActivities lists the activities that RequestError starts, in proportion to their frequency.
+// failingActivities lists the activities that RequestError starts, in proportion to their
+// frequency.
 var failingActivities = []activity{
 	syncActivity,
 	flushActivity,
@@ -42,15 +44,16 @@ var failingActivities = []activity{
 }
 
 const (
-	// firstLength is the length that is assumed for an activity that has not run yet; see errorPicker.
+	// firstLength is the length that is assumed for an activity that has not run yet; see
+	// errorPicker.
 	firstLength = 12
 	// fullWeightVisits is the number of times that an activity may repeat an operation before the
 	// repetitions lose weight. They would otherwise crowd out the other operations.
 	fullWeightVisits = 8
 	// recoveryErrorsMax bounds the consecutive recoveries that fail.
 	recoveryErrorsMax = 3
-	// After one in errorPowerLossOdds errors, the power fails at the next sync. That shows whether the
-	// node has relied on a write that is only in the page cache.
+	// After one in errorPowerLossOdds errors, the power fails at the next sync. That shows whether
+	// the node has relied on a write that is only in the page cache.
 	errorPowerLossOdds = 2
 )
 
@@ -115,9 +118,9 @@ func isInjected(err error) bool {
 // FileError starts the Point of the world.Crash of a node that has stopped because of StartErrors.
 const FileError = "file error: "
 
-// StartErrors makes random single file operations fail with EIO or ENOSPC, until StopErrors, and records
-// them in log. Rand must not be nil. If the node stops, it panics with a world.DiskFailure, which
-// FinishCrash must follow.
+// StartErrors makes random single file operations fail with EIO or ENOSPC, until StopErrors, and
+// records them in log. Rand must not be nil. If the node stops, it panics with a world.DiskFailure,
+// which FinishCrash must follow.
 func (d *SimDisk) StartErrors(log *FileErrors) { d.errors = &errorState{FileErrors: log} }
 
 // StopErrors ends the errors of StartErrors, if any.
@@ -126,16 +129,17 @@ func (d *SimDisk) StopErrors() {
 	d.fs.setErrorPicker(nil)
 }
 
-// RequestError makes the next sync start work that a real disk may do at any time, such as a compaction.
-// One of its operations will probably fail. RequestError does nothing unless StartErrors is in effect.
+// RequestError makes the next sync start work that a real disk may do at any time, such as a
+// compaction. One of its operations will probably fail. RequestError does nothing unless
+// StartErrors is in effect.
 func (d *SimDisk) RequestError() {
 	if d.errors != nil {
 		d.errors.requested = true
 	}
 }
 
-// TakeSurvivedError reports whether the running node has continued after a failed operation since the
-// last call.
+// TakeSurvivedError reports whether the running node has continued after a failed operation since
+// the last call.
 func (d *SimDisk) TakeSurvivedError() bool {
 	if d.errors == nil || !d.errors.survived {
 		return false
@@ -184,8 +188,8 @@ func (d *SimDisk) mayFail(a activity) bool {
 	return true
 }
 
-// beginErrors marks the start of an activity of which one operation may fail. The caller must defer the
-// returned function, which panics if the node has stopped.
+// beginErrors marks the start of an activity of which one operation may fail. The caller must defer
+// the returned function, which panics if the node has stopped.
 func (d *SimDisk) beginErrors(a activity) (end func()) {
 	leave := d.enterActivity()
 	picker := d.newErrorPicker(a)
@@ -222,8 +226,8 @@ func (d *SimDisk) exit(durable uint64, powerLoss bool) {
 	d.image = d.captureImage(durable, powerLoss)
 }
 
-// stopInPebble implements failStopFS.stop. Outside an activity, and for the lasting faults of InjectFault,
-// it leaves the error to the engine's call of Pebble, which then stops the node.
+// stopInPebble implements failStopFS.stop. Outside an activity, and for the lasting faults of
+// InjectFault, it leaves the error to the engine's call of Pebble, which then stops the node.
 func (d *SimDisk) stopInPebble(failure *FailedError, ordered *orderedFS) (repeat bool) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
@@ -240,9 +244,9 @@ func (d *SimDisk) stopInPebble(failure *FailedError, ordered *orderedFS) (repeat
 }
 
 // errorPicker picks at most one operation of an activity at random, and makes it fail. Unlike a
-// crashPicker, it must decide before it has seen the later operations. It therefore picks a position
-// within the length of the previous such activity, which is the sum of the weights of its operations.
-// It is guarded by the mutex of the file system.
+// crashPicker, it must decide before it has seen the later operations. It therefore picks a
+// position within the length of the previous such activity, which is the sum of the weights of its
+// operations. It is guarded by the mutex of the file system.
 type errorPicker struct {
 	state    *errorState
 	rng      *rand.Rand
@@ -262,8 +266,8 @@ type errorPicker struct {
 	stopped *FailedError
 }
 
-// newErrorPicker returns a picker for an activity. It empties the caches and writes the log's durable
-// records, as a real disk may do at any time, so that reads reach the files.
+// newErrorPicker returns a picker for an activity. It empties the caches and writes the log's
+// durable records, as a real disk may do at any time, so that reads reach the files.
 func (d *SimDisk) newErrorPicker(a activity) *errorPicker {
 	if d.db != nil {
 		d.blocks.Reserve(simCacheBytes)()
@@ -279,8 +283,8 @@ func (d *SimDisk) newErrorPicker(a activity) *errorPicker {
 	}
 }
 
-// fail returns the error with which an operation on the named file fails, or nil if the operation may
-// proceed. It returns nil if p is nil.
+// fail returns the error with which an operation on the named file fails, or nil if the operation
+// may proceed. It returns nil if p is nil.
 func (p *errorPicker) fail(op FileOp, kind fileKind, name string) error {
 	if p == nil || (p.activity == readActivity && op != opReadFile) {
 		return nil
@@ -305,8 +309,8 @@ func (p *errorPicker) fail(op FileOp, kind fileKind, name string) error {
 	return &os.PathError{Op: string(op), Path: name, Err: injected}
 }
 
-// writtenBeforeFailure returns how many of its n bytes a failed write has stored: any proper prefix,
-// and most often none.
+// writtenBeforeFailure returns how many of its n bytes a failed write has stored: any proper
+// prefix, and most often none.
 func (p *errorPicker) writtenBeforeFailure(n int) int {
 	return xrand.Survivors(p.rng, max(n-1, 0))
 }
@@ -323,8 +327,9 @@ func (fs *crashFS) setErrorPicker(p *errorPicker) {
 	fs.errorPicker = p
 }
 
-// exciseEmptyRange excises a range without keys from the user data, which splits the tables there and
-// must change nothing else. Stores excise only corrupt data, which is too rare to meet an error.
+// exciseEmptyRange excises a range without keys from the user data, which splits the tables there
+// and must change nothing else. Stores excise only corrupt data, which is too rare to meet an
+// error.
 func (d *SimDisk) exciseEmptyRange() {
 	if d.corrupted || d.HasFailingFault() || d.views.count() > 0 {
 		return // the excision would hide corrupt blocks, fail anyway, or remove deleted keys from a view
@@ -357,7 +362,8 @@ func (d *SimDisk) exciseEmptyRange() {
 const (
 	// excisionKeysMax bounds the keys among which exciseEmptyRange chooses.
 	excisionKeysMax = 256
-	// All but one in uncompactedExcisionOdds of its excisions follow a compaction. As on a real disk,
-	// most keys are then in a single table. The other tables of a run hold mostly overwritten values.
+	// All but one in uncompactedExcisionOdds of its excisions follow a compaction. As on a real
+	// disk, most keys are then in a single table. The other tables of a run hold mostly overwritten
+	// values.
 	uncompactedExcisionOdds = 4
 )

@@ -72,8 +72,8 @@ func (l *errorLoop) replace(value string) {
 	l.e.FinishIngestion()
 }
 
-// TestFileErrors checks that errors of single file operations lose nothing durable, reach every kind of
-// operation, and are reproducible.
+// TestFileErrors checks that errors of single file operations lose nothing durable, reach every
+// kind of operation, and are reproducible.
 func TestFileErrors(t *testing.T) {
 	t.Parallel()
 	run := func() (trace []string, continued int) {

@@ -13,8 +13,8 @@ import (
 
 // SimDisk is a simulated disk: a real Pebble on an in-memory file system, with crashes that lose
 // exactly the commits that the caller chooses. After StartCrashes, it also crashes by itself at file
-// operations, and after StartErrors, single operations fail. Like everything in the simulation, it is not
-// safe for concurrent use.
+// operations, and after StartErrors, single operations fail. Like everything in the simulation, it
+// is not safe for concurrent use.
 type SimDisk struct {
 	// Shrink makes the disk flush, and move the live entries of its log, after 2^Shrink times less
 	// data. It takes effect when the disk is opened.
