@@ -127,9 +127,6 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 		return err
 	}
 	d.log = log
-	if err := found.checkLogStart(log.firstRecovered); err != nil {
-		return err
-	}
 	fs.log.Store(log.log)
 
 	d.connect(o, fs, guard.space)

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -30,8 +29,6 @@ const (
 type checkedDir struct {
 	// flushed is the state of the tables.
 	flushed flushedState
-	// unverifiedManifest is the name of the manifest if its mark could not prove it complete.
-	unverifiedManifest string
 	// files lists the live tables and blob files.
 	files []liveFile
 }
@@ -69,12 +66,8 @@ func checkDir(fs vfs.FS, dir string, lock *pebble.Lock) (c checkedDir, err error
 	}
 
 	manifest := fs.PathBase(found.ManifestFilename)
-	verified, err := mark.verify(fs, dir, manifest)
-	if err != nil {
+	if err := mark.verify(fs, dir, manifest); err != nil {
 		return c, err
-	}
-	if !verified {
-		c.unverifiedManifest = manifest
 	}
 	return c, c.checkTables(fs, dir, lock, manifest)
 }
@@ -148,18 +141,6 @@ func checkSizes(fs vfs.FS, dir string, files []liveFile) error {
 		}
 	}
 	return nil
-}
-
-// checkLogStart returns an error if the log has released records that the tables lack, which means
-// that the manifest has lost a flush. first is the log's first record. The mark detects more, so
-// this matters only if the mark is missing, as it is after a build that wrote none.
-func (c checkedDir) checkLogStart(first uint64) error {
-	if c.unverifiedManifest == "" || first <= c.flushed.marker+1 {
-		return nil
-	}
-	problem := fmt.Sprintf("is incomplete: its tables end at record %d, but the log starts at record %d",
-		c.flushed.marker, first)
-	return &FileDamagedError{File: c.unverifiedManifest, Problem: problem}
 }
 
 // unusedFilesFS makes two kinds of files appear empty, so that their damage has no effect: Pebble's

@@ -5,9 +5,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 )
 
@@ -153,25 +155,53 @@ func TestTornManifestIsAccepted(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestLostFlushWithoutMark checks that the log reveals an older manifest if there is no mark.
-func TestLostFlushWithoutMark(t *testing.T) {
+// TestInterruptedStartIsNoDamage checks that a directory opens after a kill at any write of a
+// start, with and without the manifest's mark, which earlier builds do not write.
+func TestInterruptedStartIsNoDamage(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())
 	d.sizes = smallLogSizes
-	e := open(t, d)
-	manifest := lastFile(t, d.path, "MANIFEST-*")
-	older, err := os.ReadFile(manifest)
-	require.NoError(t, err)
-	for i := range 4 {
-		writeNumbered(e, i, i+1, smallLogSizes.SegmentBytes)
-		require.NoError(t, e.db.Flush())
-		require.NoError(t, d.Sync())
-	}
+	writeNumbered(open(t, d), 0, 10, 100)
+	require.NoError(t, d.Sync())
+	// The second compaction releases records that hold no batch, and so have advanced no table.
+	require.NoError(t, d.Compact())
+	require.NoError(t, d.Compact())
 	require.NoError(t, d.Close())
-	require.NoError(t, os.WriteFile(manifest, older, 0o644))
+
+	copies := copyAtEachWriteOfStart(t, d.path)
+	require.NotEmpty(t, copies)
 	require.NoError(t, os.Remove(filepath.Join(d.path, manifestMarkName)))
-	_, err = d.Open()
-	requireDamage(t, err, filepath.Base(manifest)+" is incomplete")
+	for i, dir := range append(copies, d.path) {
+		restarted := NewDirDisk(dir)
+		restarted.sizes = smallLogSizes
+		_, err := restarted.Open()
+		require.NoError(t, err, "after %d writes", i)
+		require.NoError(t, restarted.Close())
+	}
+}
+
+// copyAtEachWriteOfStart opens a copy of dir, and returns directories that hold its files as they
+// were before each operation that changed them.
+func copyAtEachWriteOfStart(t *testing.T, dir string) (copies []string) {
+	d := NewDirDisk(t.TempDir())
+	d.sizes = smallLogSizes
+	require.NoError(t, os.CopyFS(d.path, os.DirFS(dir)))
+	var mu sync.Mutex
+	d.baseFS = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind.ReadOrWrite() != errorfs.OpIsWrite {
+			return nil
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		// The copy fails if Pebble deletes a file in the meantime.
+		if target := t.TempDir(); os.CopyFS(target, os.DirFS(d.path)) == nil {
+			copies = append(copies, target)
+		}
+		return nil
+	}))
+	open(t, d)
+	require.NoError(t, d.Close())
+	return copies
 }
 
 func TestAllLiveFilesAreChecked(t *testing.T) {

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -28,8 +27,6 @@ type engineLog struct {
 	// lastRecoveredSegment is the last segment that an earlier incarnation wrote. Only reads up to
 	// that segment consult checkReadable.
 	lastRecoveredSegment uint32
-	// firstRecovered is the sequence number of the first record that recovery has found, or 0.
-	firstRecovered uint64
 
 	// mu guards entries, refs and applying. It is held during an append, so that the index changes
 	// in the order of the records.
@@ -176,7 +173,6 @@ func recoverLog(
 	l.refs = references{enabled: flushed.hasFormat2, lastReferrer: map[uint32]uint64{}}
 	// A batch may refer to earlier records, which can be read only once the log is open.
 	index := func(r wal.Record) error {
-		l.firstRecovered = cmp.Or(l.firstRecovered, r.Seq)
 		ops, batch := splitRecord(r.Body)
 		r.At.Offset += opsOffset
 		// Every record rebuilds the index of entries, but only those after the marker are applied

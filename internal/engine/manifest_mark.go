@@ -81,26 +81,26 @@ func manifestNumber(name string) uint64 {
 }
 
 // verify returns an error if the current manifest, which has the given name, lacks something that
-// was durable. It reports whether the mark describes that manifest, rather than an earlier one.
-func (m manifestMark) verify(fs vfs.FS, dir, name string) (verified bool, err error) {
+// was durable. The mark of an earlier manifest proves nothing.
+func (m manifestMark) verify(fs vfs.FS, dir, name string) error {
 	number := manifestNumber(name)
 	if number < m.Number {
 		problem := fmt.Sprintf("names %s, which %s%06d has replaced", name, manifestPrefix, m.Number)
-		return false, &FileDamagedError{File: manifestMarkerName, Problem: problem}
+		return &FileDamagedError{File: manifestMarkerName, Problem: problem}
 	}
 	content, err := readFile(fs, fs.PathJoin(dir, name))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return false, errMissing(name)
+		return errMissing(name)
 	case err != nil || number > m.Number:
-		return false, err
+		return err
 	case int64(len(content)) < m.Size:
 		problem := fmt.Sprintf("has %d bytes, but %d were synced", len(content), m.Size)
-		return false, &FileDamagedError{File: name, Problem: problem}
+		return &FileDamagedError{File: name, Problem: problem}
 	case crc32.Checksum(content[:m.Size], castagnoli) != m.Checksum:
-		return false, errCorrupt(name, errors.New("checksum mismatch"))
+		return errCorrupt(name, errors.New("checksum mismatch"))
 	}
-	return true, nil
+	return nil
 }
 
 // markingFS keeps the manifest's mark up to date. Pebble writes its manifests under one lock.
@@ -117,7 +117,8 @@ type markingFS struct {
 func markManifests(dir string, o *pebble.Options, fail func(error)) {
 	fs := &markingFS{FS: o.FS, dir: dir, fail: fail}
 	o.FS = fs
-	// Pebble syncs a new manifest before it makes it the current one, and then reports the creation.
+	// Pebble syncs a new manifest before it makes it the current one, and then reports the
+	// creation.
 	o.EventListener.ManifestCreated = func(info pebble.ManifestCreateInfo) {
 		if info.Err == nil {
 			fs.newest.isCurrent = true
