@@ -10,7 +10,8 @@ import (
 
 // DamagedError reports that a log has lost or corrupted synced records.
 type DamagedError struct {
-	// File names the damaged part of the log.
+	// File names the damaged file. It is empty if records are missing, and no file is known to be
+	// theirs.
 	File string
 	// At is the offset up to which File is readable.
 	At int64
@@ -31,8 +32,11 @@ func (e *DamagedError) Error() string {
 	case e.MayLackFile:
 		suspect = " (a file " + SlotPrefix + "* may be missing)"
 	}
-	return fmt.Sprintf("log is corrupt: %s is readable up to byte %d, but %s%s; acknowledged writes were lost",
-		e.File, e.At, e.Reason, suspect)
+	problem := e.Reason
+	if e.File != "" {
+		problem = fmt.Sprintf("%s is readable up to byte %d, but %s", e.File, e.At, e.Reason)
+	}
+	return "log is corrupt: " + problem + suspect + "; acknowledged writes were lost on this node"
 }
 
 // abandon closes the files of a log whose recovery has failed, and returns err. If err is a
@@ -79,7 +83,7 @@ func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
 	// This precedes the removal, because the missing records may be in a file with a damaged header.
 	if last := l.next - 1; last < opts.AppliedSeq {
 		reason := fmt.Sprintf("last record is %d, but the tables contain record %d", last, opts.AppliedSeq)
-		return nil, l.abandon(&DamagedError{File: "the log", Reason: reason, MayLackFile: true})
+		return nil, l.abandon(&DamagedError{Reason: reason, MayLackFile: true})
 	}
 	if err := l.removeUnusedFiles(); err != nil {
 		return nil, errors.Join(fmt.Errorf("wal: %w", err), l.closeFiles())
@@ -150,7 +154,8 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 	if newest == nil || newest.header.number == 0 {
 		// No file has a valid header, so the log is new, unless the mark proves otherwise.
 		if l.mark.last.synced > 0 {
-			return &DamagedError{File: slotName(1), Reason: fmt.Sprintf("%d records were synced", l.mark.last.synced)}
+			reason := fmt.Sprintf("it is empty, but %d records were synced", l.mark.last.synced)
+			return &DamagedError{Reason: reason, MayLackFile: true}
 		}
 		return nil
 	}
@@ -209,8 +214,7 @@ func (l *Log) loadSegments(newest *slot) error {
 		s := byNumber[number]
 		if s == nil {
 			return &DamagedError{
-				File:        fmt.Sprintf("segment %d", number),
-				Reason:      fmt.Sprintf("%s refers to it", newest.name),
+				Reason:      fmt.Sprintf("no file holds its segment %d", number),
 				MayLackFile: true,
 			}
 		}
