@@ -55,6 +55,8 @@ type servedRead struct {
 	store world.NodeID
 	// at is when it did so.
 	at world.Time
+	// unverified is true if the store could not reach PD to verify ts.
+	unverified bool
 	// checkpoint is the store's checkpoint of PD at that time, or nil.
 	checkpoint *ordealpb.PDCheckpoint
 }
@@ -64,7 +66,7 @@ type servedRead struct {
 // cannot tell such a timestamp from an invented one, so it must not pass it on to the new PD.
 func (r servedRead) isLostInRebuild(rebuiltAt uint64) bool {
 	isCovered := r.ts <= r.checkpoint.GetTimestampBound()<<logicalBits+rebuildGap
-	return rebuiltAt > r.checkpoint.GetRebuiltAt() && !isCovered
+	return r.unverified && rebuiltAt > r.checkpoint.GetRebuiltAt() && !isCovered
 }
 
 // readWatcher is the state of watchReadTimestamps.
@@ -110,6 +112,7 @@ func (w *readWatcher) onTxnRead(e event.TxnRead) {
 			ts:         mvcc.ReadTimestamp(e.Request),
 			store:      e.Store,
 			at:         w.clock(),
+			unverified: e.Unverified,
 			checkpoint: w.checkpoints[e.Store],
 		}
 		w.reads++

@@ -27,34 +27,50 @@ func TestCommitAboveReads(t *testing.T) {
 			Key:    append(mvcc.Encode(key), versionSuffix+timestampSuffix(ts)...),
 		})
 	}
+	readUnverified := func(v *Observer, ts uint64) {
+		v.TxnRead.Publish(event.TxnRead{
+			Request:    &kvrpcpb.GetRequest{Key: key, Version: ts},
+			Response:   &kvrpcpb.GetResponse{},
+			Unverified: true,
+		})
+	}
 	rebuild := func(v *Observer) {
 		v.Configured.Publish(event.Configured{Store: 1})
 		v.CheckpointAdopted.Publish(event.CheckpointAdopted{Store: 1, Checkpoint: &ordealpb.PDCheckpoint{RebuiltAt: 5}})
 	}
 	runScenarios(t, []scenario{
 		{
-			name:  "commit after a rebuild, below a read that a checkpoint covers",
+			name:  "commit after a rebuild, below a verified read that no checkpoint covers",
 			check: checkCommitAboveReads,
 			do: func(v *Observer) {
-				read(v, rebuildGap, nil)
+				read(v, rebuildGap+1, nil)
 				rebuild(v)
 				commit(v, 8)
 			},
 		},
 		{
-			name:  "commit after a rebuild, below a read that no checkpoint covers",
+			name:  "commit after a rebuild, below an unverified read that a checkpoint covers",
+			check: checkCommitAboveReads,
+			do: func(v *Observer) {
+				readUnverified(v, rebuildGap)
+				rebuild(v)
+				commit(v, 8)
+			},
+		},
+		{
+			name:  "commit after a rebuild, below an unverified read that no checkpoint covers",
 			check: nil,
 			do: func(v *Observer) {
-				read(v, rebuildGap+1, nil)
+				readUnverified(v, rebuildGap+1)
 				rebuild(v)
 				commit(v, 8)
 			},
 		},
 		{
-			name:  "commit without a rebuild, below a read that no checkpoint covers",
+			name:  "commit without a rebuild, below an unverified read that no checkpoint covers",
 			check: checkCommitAboveReads,
 			do: func(v *Observer) {
-				read(v, rebuildGap+1, nil)
+				readUnverified(v, rebuildGap+1)
 				commit(v, 8)
 			},
 		},

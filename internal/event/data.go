@@ -64,6 +64,8 @@ type TxnRead struct {
 	Store    world.NodeID
 	Request  proto.Message
 	Response proto.Message
+	// Unverified is true if the store could not confirm that PD has allocated the read's timestamp.
+	Unverified bool
 }
 
 // Deleted reports that an entry deleted the keys in [Start, End).

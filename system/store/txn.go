@@ -160,7 +160,8 @@ func (c overlayReader) Read(key []byte) ([]byte, bool, error) {
 }
 
 // readTxn serves a transactional read.
-func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request) (*ordealpb.Response, error) {
+func (s *operations) readTxn(p *peer, req *request) (*ordealpb.Response, error) {
+	call := req.body.GetTxn()
 	data := mvcc.Region{
 		Snapshot:  engineSnapshot{Engine: s.eng},
 		Start:     p.region.GetStartKey(),
@@ -170,7 +171,12 @@ func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request)
 	}
 	resp, next, err := mvcc.Read(data, wire.Inner(call))
 	if err == nil {
-		s.cfg.Events.TxnRead.Publish(event.TxnRead{Store: s.id(), Request: wire.Inner(call), Response: resp})
+		s.cfg.Events.TxnRead.Publish(event.TxnRead{
+			Store:      s.id(),
+			Request:    wire.Inner(call),
+			Response:   resp,
+			Unverified: req.unverified,
+		})
 	}
 	return &ordealpb.Response{
 		Body:    &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)},
