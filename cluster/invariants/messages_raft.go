@@ -101,14 +101,22 @@ func (m *sentMessage) requireVote(candidate uint64) bool {
 	if r.hasVoted(m.raft.Term, candidate) || r.endedPeer >= m.raft.From {
 		return true
 	}
-	m.fail(m.describeHardState(r), phrase.Format("term %d and vote %d", m.raft.Term, candidate))
+	m.fail(m.describeHardState(r), phrase.Format("term %d with %s", m.raft.Term, describeVote(candidate)))
 	return false
 }
 
 // describeHardState describes the sender's durable term and vote.
 func (m *sentMessage) describeHardState(r *diskReplica) phrase.Text {
-	return phrase.Format("%s had synced term %d and vote %d of %s",
-		phrase.Store(m.Store), r.term, r.vote, phrase.Region(m.region))
+	return phrase.Format("%s had synced term %d of %s with %s",
+		phrase.Store(m.Store), r.term, phrase.Region(m.region), describeVote(r.vote))
+}
+
+// describeVote describes the vote for a peer, or 0 for none.
+func describeVote(candidate uint64) phrase.Text {
+	if candidate == 0 {
+		return phrase.Format("no vote")
+	}
+	return phrase.Format("a vote for peer %d", candidate)
 }
 
 func checkVoteResponse(m *sentMessage, _ codec.Field) {
