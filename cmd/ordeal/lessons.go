@@ -137,7 +137,7 @@ var lessons = []lesson{
 		Name:     "election",
 		About:    "the leader's machine crashes, and another replica is elected",
 		regions:  1,
-		schedule: "+0.300s for 2.000s kill store(1)\n",
+		schedule: "+0.300s for 2.000s kill leader(0)\n",
 		from:     journal.Campaigned,
 		to:       journal.Elected,
 		duration: time.Second,
