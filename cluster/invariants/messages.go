@@ -104,7 +104,8 @@ type handledCall struct {
 	request []byte
 	// lastIndex is the end of a PD member's log after the turn in which it received the call.
 	lastIndex uint64
-	// membersVersion is the version of its list of members at that time.
+	// membersVersion is the version of its durable list of members at that time. A newer list may
+	// have been written after the response, in the same turn.
 	membersVersion uint64
 }
 
@@ -143,7 +144,7 @@ func watchMessages(ob *Observer) {
 				store:          e.Store,
 				request:        bytes.Clone(e.Payload),
 				lastIndex:      ob.replicaOnDisk(e.Store, pdGroup).latest().lastIndex(),
-				membersVersion: ob.nodeOnDisk(e.Store).latest().membersVersion,
+				membersVersion: ob.nodeOnDisk(e.Store).durable.membersVersion,
 			}
 		case codec.FindField(e.Payload, adminRequestField).Content != nil:
 			calls[e.Call] = handledCall{store: e.Store, request: bytes.Clone(e.Payload)}

@@ -315,8 +315,8 @@ func checkClusterVersion(m *sentMessage, f codec.Field) {
 	}
 }
 
-// checkMemberChange checks the lists since the one that the sender had at the time of the call. One
-// of them must have the change, and be durable on a majority of its voters.
+// checkMemberChange checks the lists since the one that the sender had synced at the time of the
+// call. One of them must have the change, and be durable on a majority of its voters.
 func checkMemberChange(m *sentMessage, f codec.Field) {
 	group := m.regionWithMajority(pdGroup)
 	if group == nil || decode[ordealpb.ChangePDMemberResponse](f.Content).GetHeader().GetError() != nil {

@@ -309,6 +309,21 @@ func TestMessagesWaitForSync(t *testing.T) {
 	}
 }
 
+// TestMemberChangeBeforeLaterList checks that the response to a change does not rest on a list that
+// the leader writes in the same turn. A single voter can promote a learner that quickly.
+func TestMemberChangeBeforeLaterList(t *testing.T) {
+	t.Parallel()
+	f := newMessageFixture()
+	f.region(testGroup).members.put(2, []RegionPeer{{ID: 1, Votes: true}, {ID: 4}}, versionsMax, 0)
+	writeKey(f.Observer, 1, oldCommit, pdMembersKey, &ordealpb.PDMembers{Version: 1})
+	f.setVoters(3, 1, 4)
+	f.write(pdMembersKey, &ordealpb.PDMembers{Version: 2})
+
+	add := &ordealpb.ChangePDMemberRequest_Add{Add: &ordealpb.PDMember{Id: 4}}
+	f.callPD(&ordealpb.ChangePDMemberRequest{Change: add}, &ordealpb.ChangePDMemberResponse{})
+	require.Empty(t, f.Violations())
+}
+
 // TestPDResponsesWaitForCommit sends each response before and after a member has applied the record
 // on which it rests.
 func TestPDResponsesWaitForCommit(t *testing.T) {
