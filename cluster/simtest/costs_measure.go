@@ -32,6 +32,10 @@ const (
 // sync can outlast a short timeout. The few retries do not change a median.
 const measurementPatience = 2 * time.Second
 
+// backlogPatience is how long the first measured write is retried. After an overload, a leader may
+// still be working through the requests that their clients have given up.
+const backlogPatience = harness.RecoveryTimeout
+
 // measureWrites records the disk usage and the network amplification of a healthy cluster.
 func (cm *costMeter) measureWrites() {
 	regions := cm.cluster.Regions()
@@ -45,21 +49,23 @@ func (cm *costMeter) measureWrites() {
 	}
 
 	var sent []float64 // the bytes that all nodes have sent during each write
-	cm.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
+	cm.do("costs", backlogPatience+harness.RecoveryTimeout, func(p world.Proc) {
 		kv := cm.cluster.KV(p, kvclient.Leader)
 		key := cm.cluster.FirstKey(regions[0])
 		nodes := slices.Concat(cm.cluster.Stores(), cm.cluster.PDs())
 		put := func() error { return kv.Put(context.Background(), key, fmt.Sprintf("%*d", measuredBytes, p.Now())) }
+		patience := backlogPatience
 		for range measuredWrites {
 			// A move that outlasts the wait has stalled, and sends little.
 			_ = retryUntil(p, p.Now().Add(measurementPatience), cm.checkNoMove)
 			_, before := cm.trafficFrom(nodes...)
-			if err := retryUntil(p, p.Now().Add(measurementPatience), put); err != nil {
+			if err := retryUntil(p, p.Now().Add(patience), put); err != nil {
 				cm.cutShort("a write has failed: %v", err)
 				return
 			}
 			_, after := cm.trafficFrom(nodes...)
 			sent = append(sent, float64(after-before))
+			patience = measurementPatience
 		}
 	})
 	// A failed write voids the measurement. Availability is the subject of other checks.
