@@ -129,6 +129,13 @@ func (g *pdGroup) PDMember(n world.NodeID) *pd.Member {
 	return g.pds[n-cluster.PDNode]
 }
 
+// PDReserved returns the result of [pd.Member.Reserved] for a running member. It suspends the
+// faults of the member's disk, because an observer's reads must not fail.
+func (g *pdGroup) PDReserved(n world.NodeID) (id uint64, ms int64) {
+	g.sim.disk(n).WithoutFaults(func() { id, ms = g.PDMember(n).Reserved() })
+	return id, ms
+}
+
 // PDLeader implements nemesis.PDMembers. It returns the running member that leads in the highest
 // term, or 0 if none leads.
 func (g *pdGroup) PDLeader() world.NodeID {

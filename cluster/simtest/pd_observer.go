@@ -187,7 +187,7 @@ func (po *pdObserver) reserved(member world.NodeID, incarnation *pd.Member) (id 
 	if incarnation == nil || po.cluster.PDMember(member) != incarnation {
 		return 0, 0, false
 	}
-	id, ms = incarnation.Reserved()
+	id, ms = po.cluster.PDReserved(member)
 	return id, ms, true
 }
 
