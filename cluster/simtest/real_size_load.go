@@ -20,8 +20,11 @@ import (
 )
 
 const (
-	// loadWriters is the number of concurrent puts with which a steadyLoad keeps its rate.
-	loadWriters = 8
+	// loadWritersMin is the least number of concurrent puts with which a steadyLoad keeps its rate.
+	loadWritersMin = 8
+	// putSyncs is the number of consecutive syncs for which a put may wait. A transaction has two
+	// phases, and each may find a sync in progress.
+	putSyncs = 4
 	// putElections bounds the time for one of its puts, in election timeouts. The slowest put meets
 	// the crash of a leader, and then a split vote or a leader transfer.
 	putElections = 15
@@ -88,7 +91,9 @@ func (l *steadyLoad) String() string {
 
 // start starts the writers. The returned function stops them, and waits for their last puts.
 func (l *steadyLoad) start() (stop func()) {
-	wait := l.spawn(cluster.ProbeNode, "load", loadWriters, func(p world.Proc, _ int) { l.write(p) })
+	// On slow disks, the writers would otherwise limit the rate, and not the cluster.
+	writers := max(loadWritersMin, int(putSyncs*l.knobs.Disk.SyncMax/l.interval))
+	wait := l.spawn(cluster.ProbeNode, "load", writers, func(p world.Proc, _ int) { l.write(p) })
 	return func() {
 		l.stopped = true
 		wait(l.knobs.Elections(putElections) + drainTimeout)
