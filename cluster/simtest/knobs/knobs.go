@@ -272,7 +272,13 @@ func (k *Knobs) resolve(cfg Params, production []string) {
 	if k.LateSnapshots {
 		s.SnapshotsSendingMax = 1
 	}
+	// A store drops all messages while it is at this limit. If its healthy disk kept it there most
+	// of the time, no leader would last.
+	s.BarriersMax = max(s.BarriersMax, int(k.Disk.SyncMax/syncTimePerBarrier))
 }
+
+// A store may have at least one pending sync for each syncTimePerBarrier that a sync can take.
+const syncTimePerBarrier = 2500 * time.Microsecond
 
 // limitForSize overrides the knobs that a cluster with many regions cannot tolerate.
 func (k *Knobs) limitForSize(cfg Params) {
