@@ -115,6 +115,14 @@ func (g *groupModel) contact(id uint64) *contact {
 // version returns the version of the member list.
 func (g *groupModel) version() uint64 { return max(g.list.GetRegionEpoch().GetConfVer(), 1) - 1 }
 
+// ticksPerTimer returns the number of ticks that the member's next timer counts.
+func (g *groupModel) ticksPerTimer() int {
+	if len(g.list.GetPeers()) == 1 {
+		return singleMemberTicks
+	}
+	return 1
+}
+
 // onApplied records a new member list.
 func (g *groupModel) onApplied(e event.RegionChanged) {
 	for _, p := range g.list.GetPeers() {
@@ -134,10 +142,8 @@ func (g *groupModel) beforeStep(events []world.Event, isLeader bool) {
 	for _, ev := range events {
 		req := wire.MustDecode[ordealpb.PDRequest](ev.Payload)
 		switch {
-		case ev.Kind == world.EventTimer && len(g.list.GetPeers()) == 1:
-			g.ticks += singleMemberTicks
 		case ev.Kind == world.EventTimer:
-			g.ticks++
+			g.ticks += g.ticksPerTimer()
 		case req.GetPdPacket() != nil:
 			g.onReceived(uint64(ev.From.Node), req.GetPdPacket())
 		case req.GetChangePdMember() != nil:
@@ -194,7 +200,9 @@ func (g *groupModel) onSent(to uint64, p *ordealpb.PDPacket) {
 
 // onRequest records a request for a membership change.
 func (g *groupModel) onRequest(call world.CallID, req *ordealpb.ChangePDMemberRequest) {
-	r := &changeRequest{ChangePDMemberRequest: req, arrivedAt: g.step, deadline: g.ticks + changeTimeoutTicks}
+	// All ticks of the next timer but one may have passed before the request arrived.
+	latestArrival := g.ticks + g.ticksPerTimer() - 1
+	r := &changeRequest{ChangePDMemberRequest: req, arrivedAt: g.step, deadline: latestArrival + changeTimeoutTicks}
 	g.requests[call] = r
 	last := g.timedOut
 	switch {
