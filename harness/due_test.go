@@ -1,6 +1,7 @@
 package harness_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -120,4 +122,37 @@ func TestDueChecksAreSaved(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(out, harness.ReportFile))
 	require.NoError(t, err)
 	require.Regexp(t, `<td>comparison</td>.*unfinished.*out of luck`, string(page))
+}
+
+// readOnlySystem is a toy whose clients cannot write.
+type readOnlySystem struct{ toy }
+
+func (s readOnlySystem) Client(p world.Proc, i int) workloads.KV {
+	return readOnlyClient{KV: s.toy.Client(p, i), proc: p}
+}
+
+type readOnlyClient struct {
+	workloads.KV
+	proc world.Proc
+}
+
+func (c readOnlyClient) refuse() error {
+	c.proc.Sleep(time.Millisecond)
+	return workloads.NoEffect(errors.New("no such table"))
+}
+
+func (c readOnlyClient) Put(context.Context, string, string) error { return c.refuse() }
+func (c readOnlyClient) Delete(context.Context, string) error      { return c.refuse() }
+
+func (c readOnlyClient) CompareAndSwap(context.Context, string, workloads.Value, string) (workloads.Swap, error) {
+	return workloads.Swap{}, c.refuse()
+}
+
+func TestRunWithoutSuccessfulWritesIsInconclusive(t *testing.T) {
+	t.Parallel()
+	s, err := harness.Run(harness.Config{System: readOnlySystem{}, Nemesis: "none", Duration: time.Second})
+	require.NoError(t, err)
+	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
+	require.Equal(t, harness.KindFewOperations, s.Kind)
+	require.Regexp(t, `only 0 of \d+ writes succeeded.*no such table`, s.Reason())
 }

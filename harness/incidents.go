@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,6 +23,9 @@ type Incidents struct {
 	// that the system has checked.
 	Assertions []checker.CheckCount
 }
+
+// digits matches the parts of a headline that vary between occurrences, such as ports.
+var digits = regexp.MustCompile(`\d+`)
 
 // addIncidents fails the run for each kind of incident that no fault explains, and counts the others.
 func (vd *verdict) addIncidents(incidents Incidents) {

@@ -149,9 +149,8 @@ func (vd *verdict) markInconclusive(kind string, cause error) {
 	vd.reasons = append(vd.reasons, kind)
 }
 
-// conclude makes the run INCONCLUSIVE if no operation succeeded, no fault
-// took effect or a requested upgrade did not begin. stoppedEarly is set if the run was stopped at
-// its first violation.
+// conclude makes the run INCONCLUSIVE if almost no operation succeeded, no fault took effect or a
+// requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first violation.
 func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
 	if stoppedEarly && vd.worst == checker.FAIL {
 		vd.reasons = append(vd.reasons,
@@ -168,6 +167,9 @@ func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
 	}
 	for _, t := range rec.traffic {
 		vd.checkProgress(rec, t)
+	}
+	if err := rec.successes().CheckEnough(); err != nil && rec.cfg.Script == nil {
+		vd.markInconclusive(KindFewOperations, err)
 	}
 	if rec.missedUpgrade() {
 		vd.markInconclusive(KindNoUpgrade, nil)
@@ -191,7 +193,9 @@ func (vd *verdict) checkProgress(rec *record, t *traffic) {
 		vd.markInconclusive(KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
 			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
 	}
-	warning := describeErrors(t.history)
+	var successes checker.Successes
+	successes.AddHistory(t.history)
+	warning := successes.Warning()
 	if rec.counts().OK > 0 && t.history.Count().Ok == 0 {
 		warning = "one of the workloads had no successful operation: " + t.Load.Name
 	}

@@ -194,7 +194,7 @@ type Queues interface {
 
 // ErrUnconfirmed is the result of a write that was sent, but that the server never confirms. Its
 // outcome is unknown, although nothing has gone wrong.
-var ErrUnconfirmed = errors.New("sent without confirmation")
+var ErrUnconfirmed = checker.ErrUnconfirmed
 
 // Backlogs is implemented by a client of Queues that can count messages. A lost message is then
 // distinguished from one that is stuck.

@@ -193,8 +193,8 @@ func (e noEffect) Is(target error) bool { return target == ErrNoEffect }
 // ErrClientCrashed is the error of a transaction whose client the test has crashed on purpose, so
 // that other clients find its locks. Such errors do not count toward the warning that most
 // operations failed.
-var ErrClientCrashed = errors.New("client crashed")
+var ErrClientCrashed = checker.ErrClientCrashed
 
 // ErrWithheld is the error of a request that the test did not send on purpose, so that a part of
 // the system stays idle. It indicates no problem with the system or its client.
-var ErrWithheld = errors.New("not sent: the test keeps this key range cold")
+var ErrWithheld = checker.ErrWithheld

@@ -2,6 +2,8 @@ package formats
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
@@ -27,6 +29,19 @@ func parseInteger(v *value) (string, error) {
 		return fmt.Sprint(n), nil
 	}
 	return "", fmt.Errorf("invalid value %.60s: want an integer", v)
+}
+
+// parseAmount returns the number that an increment or a decrement adds to a counter.
+func (cv *converter) parseAmount(c *call, v *value) (string, error) {
+	amount, err := parseInteger(v)
+	switch {
+	case err != nil || amount == "0" || !slices.Contains(decrementOps, c.f):
+		return amount, err
+	case strings.HasPrefix(amount, "-"):
+		return "", notUnderstood("the amount %s is negative already\nif it is to be added: %s",
+			amount, cv.f.command("-ops="+c.f+"=increment"))
+	}
+	return "-" + amount, nil
 }
 
 // parseTransfer parses {:from account, :to account, :amount n}, or {:changes {account n, ...}} as

@@ -221,7 +221,7 @@ func (cv *converter) parseValues(c *call, in, out *value, op *checker.Op) (err e
 	case checker.CAS:
 		err = cv.parseCAS(c, in, op)
 	case checker.Increment:
-		op.Value, err = parseInteger(in)
+		op.Value, err = cv.parseAmount(c, in)
 	case checker.Transfer:
 		op.Pairs, err = cv.parseTransfer(in)
 	case checker.Drain:

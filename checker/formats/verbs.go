@@ -34,6 +34,13 @@ var opKindsByName = map[string]checker.OpKind{
 	"increment":      checker.Increment,
 	"inc":            checker.Increment,
 	"incr":           checker.Increment,
+	"incrby":         checker.Increment,
+	"decrement":      checker.Increment,
+	"dec":            checker.Increment,
+	"decr":           checker.Increment,
+	"decrby":         checker.Increment,
+	"subtract":       checker.Increment,
+	"sub":            checker.Increment,
 	"acquire":        checker.Acquire,
 	"lock":           checker.Acquire,
 	fencedLock:       checker.Acquire,
@@ -56,6 +63,9 @@ var opKindsByName = map[string]checker.OpKind{
 	"consume":        checker.Poll,
 	"fetch":          checker.Poll,
 }
+
+// decrementOps are the increments whose argument is subtracted.
+var decrementOps = []string{"decrement", "dec", "decr", "decrby", "subtract", "sub"}
 
 // streamControlOps are the operations that change which records a consumer of a stream polls.
 var streamControlOps = []string{"assign", "subscribe", "crash", "seek", "debug-topic-partitions"}
@@ -201,11 +211,20 @@ func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 	supported := joinNames(cv.model.Kinds, func(k checker.OpKind) string {
 		return ":" + cmp.Or(jepsenNames[k], string(k))
 	})
-	return notUnderstood("unsupported by model %s: want one of %s%s; valid for -model: %s\nto ignore it: %s",
+	return notUnderstood("unsupported by model %s: want one of %s%s; valid for -model: %s\n%s",
 		// A compare-and-delete has no name of its own in a file: it is a cas whose new value is
 		// nil.
 		cv.model.Name, strings.Replace(supported, ", :cad", "", 1), hint, modelNames(),
-		cv.f.command("-ops="+c.f+"=ignore"))
+		cv.f.ignoreAdvice(kind.Writes(), "-ops="+c.f+"=ignore"))
+}
+
+// ignoreAdvice returns a line about the flags that ignore some operations. It has no command if they may
+// be writes, because reads of their effects would then fail, and reads that miss them would pass.
+func (f *File) ignoreAdvice(mayWrite bool, flags ...string) string {
+	if mayWrite {
+		return "do not ignore an operation that changes what others read: the verdict would be wrong"
+	}
+	return "to ignore it: " + f.command(flags...)
 }
 
 // ignored is the meaning of an operation that the user declares irrelevant.
@@ -279,11 +298,13 @@ func (r *reader) wordOf(v *value) *word {
 func (f *File) rejectUnknownOps() error {
 	var first *call
 	var mapped, dropped []string
+	mayWrite := false
 	for _, c := range f.calls {
 		named := c.kind != "" || c.f == txnCall || slices.Contains(streamControlOps, c.f)
 		if named || c.ops != nil || c.in.isStreamOps() {
 			continue
 		}
+		mayWrite = mayWrite || (!c.in.isEmpty() && c.outcome != checker.Failed)
 		if drop := "-ops=" + c.f + "=ignore"; len(dropped) < uncheckedMax && !slices.Contains(dropped, drop) {
 			first = cmp.Or(first, c)
 			mapped = append(mapped, "-ops="+c.f+"="+string(f.proposeKind(c.f)))
@@ -296,8 +317,8 @@ func (f *File) rejectUnknownOps() error {
 	}
 	slices.Sort(mapped)
 	return f.wrapCallError(first, notUnderstood("unknown operation, with the argument %.60s and the result %.60s\n"+
-		"if the suggested mapping is correct: %s\nto ignore these operations: %s\nvalid meanings for -ops: %s",
-		first.in, first.out, f.command(mapped...), f.command(dropped...), opNames()))
+		"if the suggested mapping is correct: %s\n%s\nvalid meanings for -ops: %s",
+		first.in, first.out, f.command(mapped...), f.ignoreAdvice(mayWrite, dropped...), opNames()))
 }
 
 // proposeKind returns a likely meaning of an operation, from the arguments and results in the file.
@@ -339,6 +360,8 @@ func (f *File) proposeKind(name string) checker.OpKind {
 		return checker.Send
 	case arg == nil:
 		return checker.Get
+	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Increment }):
+		return checker.Increment
 	case arg.isPair():
 		return checker.CAS
 	case appends:

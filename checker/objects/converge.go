@@ -1,113 +1,164 @@
 package objects
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
-// Converged checks eventually consistent counters and sets. Every final read must reflect all
-// acknowledged updates, and no update that was never attempted. All reads in h are treated as final
-// reads. Unless marked is set, the replicas may not have had time to converge, so a missing update
-// yields INCONCLUSIVE instead of FAIL. Converged returns an error if an operation is malformed.
-func Converged(h checker.Operations, marked bool, opts checker.Options) (checker.Result, error) {
+// Converged checks eventually consistent counters and sets. A read may miss updates, but may reflect
+// only those that were invoked before it returned. A final read, which isFinal selects among the
+// successful ones, must also reflect all acknowledged updates. Unless marked is set, the replicas may not
+// have had time to converge, so a missing update yields INCONCLUSIVE instead of FAIL.
+//
+// Converged returns an error if an operation is malformed.
+func Converged(
+	h checker.Operations, isFinal func(read *checker.Op) bool, marked bool, opts checker.Options,
+) (checker.Result, error) {
 	return check(h, "", opts, (*checker.Op).Validate, func(k *keyed) *violation {
+		// The reads of a counter have a number, even if all its increments have failed.
+		isCounter := slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return isIncrement(o) || o.Read != "" })
+		checkOrigins, checkReads := k.checkElementOrigins, k.checkFinalSet
+		if isCounter {
+			checkOrigins, checkReads = k.checkSumOrigins, k.checkFinalCounter
+		}
+		if v := checkOrigins(); v != nil {
+			return v
+		}
+
+		k.ops = slices.DeleteFunc(k.ops, func(o *checker.Op) bool { return isGet(o) && !isFinal(o) })
 		if !slices.ContainsFunc(k.ops, isGet) {
 			k.Lower(checker.INCONCLUSIVE, "no read after the last write: nothing to check")
 			return nil
 		}
-		checkReads := k.checkFinalSet
-		if slices.ContainsFunc(k.ops, isIncrement) {
-			checkReads = k.checkFinalCounter
+		late := checkReads()
+		if late == nil || marked {
+			return late
 		}
-		never, late := checkReads()
-		if marked {
-			return cmp.Or(late, never) // the missing update occurs first in the history
-		}
-		if never == nil && late != nil {
-			k.Lower(checker.INCONCLUSIVE,
-				"%s; replicas may not have converged yet: mark the final reads with :final? true", late.Message)
-		}
-		return never
+		k.Lower(checker.INCONCLUSIVE,
+			"%s; replicas may not have converged yet: mark the final reads with :final? true", late.Message)
+		return nil
 	})
+}
+
+// checkElementOrigins returns the first read of a set with an element whose addition had not been invoked.
+func (k *keyed) checkElementOrigins() *violation {
+	addedAt := map[string]world.Time{}
+	for _, o := range slices.Backward(k.ops) {
+		if o.Kind == checker.Add {
+			addedAt[o.Value] = o.Invoke
+		}
+	}
+	for _, o := range xslices.Filter(k.ops, isGet) {
+		for _, element := range o.Items {
+			if at, added := addedAt[element]; !added || at > o.Return {
+				return k.unwritten(o, element)
+			}
+		}
+	}
+	return nil
+}
+
+// partialSumsMax bounds the sums that checkSumOrigins remembers. Beyond it, a read needs only to lie
+// between the smallest and the largest sum.
+const partialSumsMax = 1 << 10
+
+// checkSumOrigins returns the first read of a counter that is not the sum of any subset of the increments
+// that were invoked before it returned.
+func (k *keyed) checkSumOrigins() *violation {
+	pending := xslices.Filter(k.ops, isIncrement)
+	sums := map[int64]bool{0: true}
+	var low, high int64
+	for _, o := range completed(xslices.Filter(k.ops, isGet)) {
+		for ; len(pending) > 0 && pending[0].Invoke <= o.Return; pending = pending[1:] {
+			n, err := strconv.ParseInt(pending[0].Value, 10, 64)
+			if err != nil {
+				k.Lower(checker.UNKNOWN, "%s: increment is not an integer", pending[0])
+				return nil
+			}
+			low += min(n, 0)
+			high += max(n, 0)
+			if len(sums) <= partialSumsMax {
+				addToEach(sums, n)
+			}
+		}
+		read, valid := counterValue(o)
+		switch {
+		case !valid || read < low || read > high:
+			return checker.NewViolation(o, nil, ", although the increments invoked by %s allow only %d to %d",
+				o.Return, low, high)
+		case len(sums) <= partialSumsMax && !sums[read]:
+			return checker.NewViolation(o, nil, ", which is no sum of any of the increments invoked by %s", o.Return)
+		}
+	}
+	return nil
+}
+
+// addToEach extends the sums of all subsets of some numbers by another number.
+func addToEach(sums map[int64]bool, n int64) {
+	// The keys are copied, because the loop adds to the map.
+	for _, sum := range slices.Sorted(maps.Keys(sums)) {
+		sums[sum+n] = true
+	}
 }
 
 // sumsMax bounds the number of distinct sums of the increments of unknown outcome. Each such
 // increment can double that number. Beyond the bound, the verdict is UNKNOWN.
 const sumsMax = 1 << 20
 
-// checkFinalCounter checks the final reads of a counter. The result late is the first wrong read
-// that could be due to increments that have not propagated yet. The result never is the first wrong
-// read that delayed propagation cannot explain; the check stops at that read. Either may be nil.
-func (k *keyed) checkFinalCounter() (never, late *violation) {
-	// sure is the sum of the acknowledged increments. Any subset of all increments has a sum
-	// between low and high.
-	var sure, low, high int64
+// checkFinalCounter returns the first final read of a counter that is not the sum of the acknowledged
+// increments and of some of the others, or nil.
+func (k *keyed) checkFinalCounter() *violation {
+	// sure is the sum of the acknowledged increments.
+	var sure int64
 	// sums holds the sum of each subset of the increments of unknown outcome.
 	sums := map[int64]bool{0: true}
 	for _, o := range xslices.Filter(k.ops, isIncrement) {
 		n, err := strconv.ParseInt(o.Value, 10, 64)
 		if err != nil {
 			k.Lower(checker.UNKNOWN, "%s: increment is not an integer", o)
-			return nil, nil
+			return nil
 		}
-		low += min(n, 0)
-		high += max(n, 0)
 		if o.Outcome == checker.Ok {
 			sure += n
 			continue
 		}
-		// The keys are copied, because the loop adds to the map.
-		for _, sum := range slices.Sorted(maps.Keys(sums)) {
-			sums[sum+n] = true
-		}
+		addToEach(sums, n)
 		if len(sums) > sumsMax {
 			k.Lower(checker.UNKNOWN, "too many increments with an unknown outcome")
-			return nil, nil
+			return nil
 		}
 	}
 
 	for _, o := range xslices.Filter(k.ops, isGet) {
-		read, valid := counterValue(o)
-		if valid && sums[read-sure] {
-			// The read is the acknowledged sum plus some subset of the other increments.
-			continue
+		if read, _ := counterValue(o); !sums[read-sure] { // checkSumOrigins has validated the value
+			return checker.NewViolation(o, nil, ": the acknowledged increments sum to %d", sure)
 		}
-		v := checker.NewViolation(o, nil, ": the acknowledged increments sum to %d", sure)
-		if !valid || read < low || read > high {
-			return v, late
-		}
-		late = cmp.Or(late, v)
 	}
-	return nil, late
+	return nil
 }
 
-// checkFinalSet checks a set, with the same results as checkFinalCounter. Removed elements are not
-// required to be present, since the order of an add and a remove is unknown.
-func (k *keyed) checkFinalSet() (never, late *violation) {
-	added := map[string]bool{}
+// checkFinalSet returns the first final read of a set that lacks an acknowledged element, or nil. Removed
+// elements are not required to be present, since the order of an add and a remove is unknown.
+func (k *keyed) checkFinalSet() *violation {
 	removed := map[string]bool{}
 	for _, o := range k.ops {
-		added[o.Value] = added[o.Value] || o.Kind == checker.Add
 		removed[o.Value] = removed[o.Value] || o.Kind == checker.Remove
 	}
 
 	for _, o := range xslices.Filter(k.ops, isGet) {
-		if i := slices.IndexFunc(o.Items, func(e string) bool { return !added[e] }); i >= 0 {
-			return k.unwritten(o, o.Items[i]), late
-		}
 		present := elementSet(o)
 		for _, a := range k.ops {
 			required := a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value]
-			if late == nil && required && !present[a.Value] {
-				late = checker.NewViolation(o, nil,
+			if required && !present[a.Value] {
+				return checker.NewViolation(o, nil,
 					": the final read is missing %q, although %s had been acknowledged", a.Value, a)
 			}
 		}
 	}
-	return nil, late
+	return nil
 }

@@ -104,6 +104,19 @@ func NameNodes(message string, nodes []Node) string {
 	return (&Data{Nodes: nodes}).rename(storeInMessage, message)
 }
 
+// NameNodesOfFault returns a fault whose evidence calls the nodes by the names that a report gives them.
+// FaultRecord.Fault stays as a schedule spells it.
+func NameNodesOfFault(f world.FaultRecord, nodes []Node) world.FaultRecord {
+	if len(nodes) == 0 {
+		return f
+	}
+	d := &Data{Nodes: nodes}
+	f.Named = d.rename(storeInFault, f.Named)
+	f.Evidence = d.rename(storeInFault, f.Evidence)
+	f.Skipped = d.rename(storeInFault, f.Skipped)
+	return f
+}
+
 // renameInViolation returns v with the names of nodes in place of their IDs.
 func (d *Data) renameInViolation(v checker.Violation) checker.Violation {
 	v.Headline = d.rename(storeInMessage, v.Headline)

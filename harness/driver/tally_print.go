@@ -8,6 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"ordeal/checker"
 	"ordeal/harness"
 )
 
@@ -52,7 +53,7 @@ func (d *Driver) describeTally(t *Tally) (lines []string) {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
 		n := t.Warnings[topic]
-		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == harness.OutageWarning && !d.Verbose {
+		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == checker.MostFailed && !d.Verbose {
 			continue
 		}
 		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)

@@ -17,14 +17,14 @@ func TestRareOutagesAreLeftToVerbose(t *testing.T) {
 	var d Driver
 	var tally Tally
 	printed := func() string { return strings.Join(d.describeTally(&tally), "\n") }
-	tally.Add(&harness.Summary{Verdict: checker.OK, Warnings: []string{harness.OutageWarning + ": 3 of 4", "another"}})
+	tally.Add(&harness.Summary{Verdict: checker.OK, Warnings: []string{checker.MostFailed + ": 3 of 4", "another"}})
 	for range outageOdds {
-		require.Contains(t, printed(), harness.OutageWarning)
+		require.Contains(t, printed(), checker.MostFailed)
 		tally.Add(&harness.Summary{Verdict: checker.OK})
 	}
-	require.NotContains(t, printed(), harness.OutageWarning)
+	require.NotContains(t, printed(), checker.MostFailed)
 	require.Contains(t, printed(), "another")
 
 	d.Verbose = true
-	require.Contains(t, printed(), harness.OutageWarning)
+	require.Contains(t, printed(), checker.MostFailed)
 }

@@ -1,0 +1,78 @@
+package checker
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// successesOf counts groups of operations.
+func successesOf(groups ...[]Op) *Successes {
+	var s Successes
+	s.AddHistory(&History{Ops: slices.Concat(groups...)})
+	return &s
+}
+
+// repeated returns n equal operations.
+func repeated(n int, kind OpKind, outcome Outcome, err string) []Op {
+	return slices.Repeat([]Op{{Kind: kind, Outcome: outcome, Err: err}}, n)
+}
+
+func TestAlmostNothingSucceeded(t *testing.T) {
+	t.Parallel()
+	ok := func(n int, kind OpKind) []Op { return repeated(n, kind, Ok, "") }
+	failed := func(n int, kind OpKind) []Op { return repeated(n, kind, Failed, "no table") }
+	const cause = ` succeeded; the others ended most often with "no table"`
+	for name, c := range map[string]struct {
+		ops  [][]Op
+		want string
+	}{
+		"too few attempts":      {ops: [][]Op{failed(19, Put), failed(19, Get)}},
+		"no write":              {ops: [][]Op{failed(20, Put), ok(500, Get)}, want: "only 0 of 20 writes" + cause},
+		"no read":               {ops: [][]Op{ok(500, Put), failed(20, Get)}, want: "only 0 of 20 reads" + cause},
+		"one in twenty":         {ops: [][]Op{ok(5, Put), failed(95, Put)}},
+		"fewer":                 {ops: [][]Op{ok(5, Put), failed(96, Put)}, want: "only 5 of 101 writes" + cause},
+		"many in any case":      {ops: [][]Op{ok(1000, Put), failed(50_000, Put)}},
+		"not quite":             {ops: [][]Op{ok(999, Put), failed(20_000, Put)}, want: "only 999 of 20999 writes" + cause},
+		"timeouts":              {ops: [][]Op{repeated(20, Add, Unknown, "")}, want: "only 0 of 20 writes succeeded"},
+		"contended lock":        {ops: [][]Op{failed(50, Acquire)}},
+		"empty queue and stack": {ops: [][]Op{failed(50, Dequeue), failed(50, Pop)}},
+		"mismatches":            {ops: [][]Op{repeated(50, CAS, Failed, ""), repeated(50, CAD, Failed, "")}},
+		"refused swaps":         {ops: [][]Op{failed(20, CAS)}, want: "only 0 of 20 writes" + cause},
+		"unanswered swaps":      {ops: [][]Op{repeated(20, CAS, Unknown, "")}, want: "only 0 of 20 writes succeeded"},
+		"unanswered dequeues":   {ops: [][]Op{repeated(20, Dequeue, Unknown, "")}, want: "only 0 of 20 reads succeeded"},
+		"consumers are no writers": {
+			ops:  [][]Op{failed(20, Send), ok(9, Poll), ok(9, Dequeue), ok(9, Pop), ok(9, Drain), ok(9, Notify)},
+			want: "only 0 of 20 writes" + cause,
+		},
+		"initial values are no writes": {
+			ops:  [][]Op{slices.Repeat([]Op{InitialPut("k", "v")}, 9), failed(20, Put)},
+			want: "only 0 of 20 writes" + cause,
+		},
+		"intended errors": {ops: [][]Op{
+			repeated(50, Ack, Unknown, ErrUnconfirmed.Error()),
+			repeated(50, Put, Failed, ErrClientCrashed.Error()),
+			repeated(50, Put, Failed, "put: "+ErrWithheld.Error()),
+		}},
+	} {
+		if err := successesOf(c.ops...).CheckEnough(); c.want == "" {
+			require.NoError(t, err, name)
+		} else {
+			require.EqualError(t, err, c.want, name)
+		}
+	}
+}
+
+func TestMostOperationsFailed(t *testing.T) {
+	t.Parallel()
+	half := slices.Concat(
+		repeated(2, Get, Ok, ""),
+		repeated(1, Put, Unknown, "timeout"),
+		repeated(1, Put, Failed, "n1 is not the leader"),
+	)
+	require.Empty(t, successesOf(half).Warning())
+	require.Equal(t, MostFailed+`: 3 of 5, most often with "n1 is not the leader"`,
+		successesOf(repeated(1, Get, Failed, "n2 is not the leader"), half).Warning())
+	require.Equal(t, "a", MostFrequent([]string{"a", "b"}), "the first wins a tie")
+}
