@@ -132,3 +132,22 @@ func TestFailureIsNotConfusedWithAnother(t *testing.T) {
 	require.True(t, FailureOf(listed).In(fresh), "the rule may not cover the next version")
 	require.False(t, FailureOf(listed).In(run("stale read", "issue 2", harness.StatusKnown)))
 }
+
+func TestRateExceeds(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		rate, other Rate
+		want        bool
+	}{
+		{Rate{6, 6}, Rate{0, 6}, false}, // the probability is 1 in 924
+		{Rate{7, 7}, Rate{0, 7}, true},
+		{Rate{8, 9}, Rate{1, 9}, false}, // 82 in 48,620
+		{Rate{9, 10}, Rate{1, 10}, true},
+		{Rate{1000, 2000}, Rate{250, 1000}, false}, // only twice as high
+		{Rate{1000, 2000}, Rate{249, 1000}, true},
+		{Rate{0, 50}, Rate{50, 50}, false},
+		{Rate{50, 50}, Rate{}, false},
+	} {
+		require.Equal(t, c.want, c.rate.Exceeds(c.other), "%v and %v", c.rate, c.other)
+	}
+}

@@ -48,3 +48,31 @@ func (r Rate) PassesNeeded() int {
 	}
 	return max(passesMin, margin*passes)
 }
+
+// excessErrorMax bounds the probability with which Exceeds reports a difference between equal rates. It is
+// far below ErrorMax, because a search asks again after each failure.
+const excessErrorMax = 0.001
+
+// Exceeds reports whether a failure is evidently more frequent in r than in other: its rate is more than
+// twice as high, and Fisher's exact test, one-sided, rules out chance.
+func (r Rate) Exceeds(other Rate) bool {
+	if r.Failures*other.Attempts <= margin*other.Failures*r.Attempts {
+		return false
+	}
+	failures := r.Failures + other.Failures
+	all := logChoose(r.Attempts+other.Attempts, failures)
+	probability := 0.0
+	for n := r.Failures; n <= min(failures, r.Attempts); n++ {
+		probability += math.Exp(logChoose(r.Attempts, n) + logChoose(other.Attempts, failures-n) - all)
+	}
+	return probability < excessErrorMax
+}
+
+// logChoose returns the natural logarithm of the number of ways to choose k of n things.
+func logChoose(n, k int) float64 {
+	logFactorial := func(n int) float64 {
+		result, _ := math.Lgamma(float64(n + 1))
+		return result
+	}
+	return logFactorial(n) - logFactorial(k) - logFactorial(n-k)
+}

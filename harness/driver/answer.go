@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/internal/xslices"
 )
 
 // Outcome is the answer to the question whether a build still has a failure.
@@ -47,6 +48,8 @@ type Answer struct {
 	Reason string `json:"reason"`
 	// Attempts is the number of runs that were performed on the build.
 	Attempts int `json:"attempts"`
+	// Passes counts those among them that have finished all checks, and could have had the failure.
+	Passes int `json:"passes"`
 	// ProcessorS is the processor time of those runs in seconds, or their duration in real time.
 	ProcessorS float64 `json:"processor_s"`
 	// NowKnown is the status of a failure that was new, if a rule or an excuse now explains it; otherwise "".
@@ -61,6 +64,14 @@ type Answer struct {
 
 // String returns the outcome and its reason.
 func (a Answer) String() string { return string(a.Outcome) + ": " + a.Reason }
+
+// describePasses returns a phrase such as "20 attempts", and mentions those that did not count.
+func (a Answer) describePasses() string {
+	if a.Passes == a.Attempts {
+		return plural(a.Passes, "attempt")
+	}
+	return fmt.Sprintf("%s (not counted: %d that tested nothing)", plural(a.Passes, "attempt"), a.Attempts-a.Passes)
+}
 
 // cannotTell returns an answer with the outcome CannotTell.
 func cannotTell(format string, args ...any) Answer {
@@ -77,8 +88,10 @@ const (
 	// An answer gives up if fewer than one in wasteMax attempts counts, after wasteMin attempts.
 	wasteMax = 20
 	wasteMin = 60
-	// undecidedMax is the number of UNKNOWN attempts that still permits the answer Fixed.
-	undecidedMax = 1
+	// The attempts that did not finish their checks may be exactly those that would have failed. The answer
+	// Fixed permits one in unfinishedOdds, and only undecidedMax of a kind that the recorded build did not have.
+	unfinishedOdds = 4
+	undecidedMax   = 1
 	// serialAttempts is the number of attempts that are performed one at a time, and write their files
 	// in case they fail. For most cases, that is all it takes to show the failure.
 	serialAttempts = 6
@@ -101,7 +114,9 @@ type inquiry struct {
 	passes int
 	// wasted counts the other attempts without the failure, by their reasons.
 	wasted map[string]int
-	// undecided counts those among them that were UNKNOWN, for a reason that the recorded build did not have.
+	// unfinished counts those among them that were UNKNOWN or INCONCLUSIVE.
+	unfinished int
+	// undecided counts the unfinished attempts whose reason the recorded build did not have.
 	undecided int
 	// failed is the first attempt with the failure, and other the first with a failure that the recorded
 	// build did not have, or did not have as a known one.
@@ -124,10 +139,12 @@ func (q *inquiry) take(s *harness.Summary) {
 			q.other = s
 		}
 	case s.Verdict != checker.OK:
-		if s.Verdict == checker.UNKNOWN && !slices.Contains(q.Also, name) {
+		q.unfinished++
+		mayHideFailure := s.Verdict == checker.UNKNOWN || lacking == ""
+		if mayHideFailure && !slices.Contains(q.Also, name) {
 			q.undecided++
 		}
-		q.wasted[fmt.Sprintf("were %s (%s)", s.Verdict, name)]++
+		q.wasted[fmt.Sprintf("ended %s (%s)", s.Verdict, name)]++
 	case lacking != "":
 		q.wasted[fmt.Sprintf("lacked %q", lacking)]++
 	default:
@@ -143,8 +160,17 @@ func (q *inquiry) isOver() bool {
 
 // answer returns the result of the attempts so far.
 func (q *inquiry) answer() Answer {
-	a := Answer{Outcome: CannotTell, Attempts: q.attempts, ProcessorS: q.spent.Seconds(), Run: cmp.Or(q.failed, q.other)}
+	a := Answer{
+		Outcome:    CannotTell,
+		Attempts:   q.attempts,
+		Passes:     q.passes,
+		ProcessorS: q.spent.Seconds(),
+		Run:        cmp.Or(q.failed, q.other),
+	}
 	passed := plural(q.passes, "attempt") + " passed"
+	if len(q.wasted) > 0 {
+		passed += fmt.Sprintf(" (not counted: %s)", q.describeWasted())
+	}
 	switch {
 	case q.failed != nil:
 		a.Outcome = StillFails
@@ -152,17 +178,15 @@ func (q *inquiry) answer() Answer {
 	case q.other != nil:
 		a.Reason = fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
 			plural(q.attempts, "attempt"), q.other.Signature().Name, q.other.Signature().Status)
-	case q.undecided > undecidedMax:
-		a.Reason = fmt.Sprintf("%d of %d attempts were UNKNOWN, which may be the same bug in another form",
-			q.undecided, q.attempts)
+	case q.undecided > undecidedMax || q.unfinished*unfinishedOdds > q.attempts:
+		a.Reason = fmt.Sprintf("%d of %d attempts did not finish their checks, and may hide the failure: %s",
+			q.unfinished, q.attempts, q.describeWasted())
 	case q.passes >= q.needed:
 		a.Outcome = Fixed
 		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v, and would pass that many with a chance below %g%%",
 			passed, q.Rate, 100*cases.ErrorMax)
 	case 2*q.passes < q.attempts:
-		reasons := slices.Sorted(maps.Keys(q.wasted))
-		main := slices.MaxFunc(reasons, func(x, y string) int { return q.wasted[x] - q.wasted[y] })
-		a.Reason = fmt.Sprintf("%d of %d attempts %s, so they did not test the failure", q.wasted[main], q.attempts, main)
+		a.Reason = fmt.Sprintf("only %d of %d attempts tested the failure: %s", q.passes, q.attempts, q.describeWasted())
 	case q.Rate.Failures == 0:
 		a.Reason = fmt.Sprintf("%s, but the unfixed build also passed all %d; on that build, "+
 			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails", passed, q.Rate.Attempts)
@@ -171,6 +195,14 @@ func (q *inquiry) answer() Answer {
 			passed, q.Rate, q.needed, min(repetitionsMax, 2*q.needed))
 	}
 	return a
+}
+
+// describeWasted lists the attempts that have neither passed nor had the failure, by their reasons. The
+// most frequent reason comes first.
+func (q *inquiry) describeWasted() string {
+	reasons := slices.Sorted(maps.Keys(q.wasted))
+	slices.SortStableFunc(reasons, func(x, y string) int { return q.wasted[y] - q.wasted[x] })
+	return xslices.Join(reasons, ", ", func(reason string) string { return fmt.Sprint(q.wasted[reason], " ", reason) })
 }
 
 // ask performs the attempts of a case until they give an answer. It writes Answer.Run to the directory

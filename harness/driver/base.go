@@ -5,37 +5,61 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
 )
 
-const (
-	// baseComparisonsMax is the number of failures with one name that are each compared with the base. A
-	// new bug may have the symptom of an old one, so one comparison is too few. If the base has all of those
-	// failures, it is assumed to have the later ones too.
-	baseComparisonsMax = 3
-	// independentMin is the number of attempts in which a later failure of a run must recur, to count as
-	// more than an accidental consequence of the run's main failure.
-	independentMin = 3
-)
+// With -base, a failure does not count if another revision has it too. That excuse needs evidence for each
+// failure of a run by itself: a run of the base that has had it. A failure stays new in case of doubt or an
+// error, and if the change has made it far more frequent.
+
+// baseComparisonsMax is the number of failures with one name that each need their own run on the base. A
+// new bug may have the symptom of an old one, so one comparison is too few. If the base has all of those
+// failures, only the seeds of the later ones are tried there.
+const baseComparisonsMax = 3
+
+// baseComparison is the state of the comparison of a search with the base.
+type baseComparison struct {
+	// runs counts the runs of the build under test.
+	runs int
+	// failures is keyed by Finding.Name.
+	failures map[string]*baseRecord
+}
+
+// baseRecord is the history of one kind of failure.
+type baseRecord struct {
+	// traced counts the latest consecutive comparisons in which a run of the base had the failure.
+	traced int
+	// occurrences counts the runs of the build under test that had it.
+	occurrences int
+	// onSameSeeds is its rate on the base, with the seeds of those runs. It is zero in real time.
+	onSameSeeds cases.Rate
+}
 
 // compareWithBase gives those failures of a run the status StatusOnBase that the revision of -base has too.
-// That takes a run that fails there: a failure stays new in case of doubt or an error.
 func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
+	s.comparison.runs++
 	if s.Base == nil || !isNewFailure(sum) {
 		return
 	}
-	if !s.isOnBase(sum, sum.MainFinding(), func() (Answer, error) { return s.askBaseAboutMain(ctx, sum) }) {
+	twin, err := s.onBase().runSeedOf(ctx, sum, "" /* out */)
+	if err != nil {
+		s.Console.Line("%s: it counts as new, because of an error on %s: %v", sum.Title(), s.BaseRevision, err)
 		return
 	}
-	// A frequent old bug must not hide a new one in the same runs.
+	q := &baseQuestion{search: s, sum: sum, twin: twin}
 	findings := slices.Clone(sum.Findings)
 	for i, f := range findings {
-		ask := func() (Answer, error) { return s.askBaseAboutOther(ctx, sum, f) }
-		if f.Status == harness.StatusNew && (i == 0 || f.Follows || s.isOnBase(sum, f, ask)) {
+		switch {
+		case f.Status != harness.StatusNew:
+		case q.isOnBase(ctx, f, i == 0):
 			findings[i].Status = harness.StatusOnBase
 			findings[i].Suggested = nil
+		case i == 0:
+			return // the run is new, whatever its other failures
 		}
 	}
 	sum.Findings = findings
@@ -47,72 +71,115 @@ func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 	}
 }
 
-// isOnBase reports whether the base has a failure of a run. It calls ask and prints the answer, unless
-// earlier answers suffice.
-func (s *search) isOnBase(sum *harness.Summary, f harness.Finding, ask func() (Answer, error)) bool {
-	if s.foundOnBase[f.Name] >= baseComparisonsMax {
+// baseQuestion compares the failures of one run with the base.
+type baseQuestion struct {
+	*search
+	// sum is the run.
+	sum *harness.Summary
+	// twin is the run of the base with the same seed, or nil if there can be none.
+	twin *harness.Summary
+	// witnesses lists the other runs of the base that had one of the failures.
+	witnesses []*harness.Summary
+}
+
+// isOnBase reports whether the base has a failure of the run, and prints the reason unless earlier answers
+// suffice. isMain is set for the failure that shrinking preserves.
+func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Finding, isMain bool) bool {
+	record := q.count(f)
+	rate := cases.Rate{Failures: record.occurrences, Attempts: q.comparison.runs}
+	if rate.Exceeds(record.onSameSeeds) {
+		q.Console.Line("%s: it counts as new, because %d of %d runs had it, but only %d of their seeds do on %s",
+			f.Name, rate.Failures, rate.Attempts, record.onSameSeeds.Failures, q.BaseRevision)
+		return false
+	}
+	if record.traced >= baseComparisonsMax {
 		return true
 	}
-	s.Console.Line("looking for the failure of %s (%s) in %s", sum.Title(), f.Name, s.BaseRevision)
-	a, err := ask()
+
+	q.Console.Line("looking for the failure of %s (%s) in %s", q.sum.Title(), f.Name, q.BaseRevision)
+	a, err := q.find(ctx, f, isMain)
 	switch {
 	case err != nil:
-		s.Console.Line("%s: it counts as new, because of an error: %v", f.Name, err)
+		q.Console.Line("%s: it counts as new, because of an error: %v", f.Name, err)
 	case a.Outcome == Fixed:
-		s.Console.Line("%s: it is new: %s has passed %s", f.Name, s.BaseRevision, plural(a.Attempts, "attempt"))
+		q.Console.Line("%s: it is new: %s has passed %s", f.Name, q.BaseRevision, a.describePasses())
 	case a.Outcome == CannotTell:
-		s.Console.Line("%s", Wrap(f.Name+": it counts as new, because "+a.Reason, lineWidth, 2))
+		q.Console.Line("%s", Wrap(f.Name+": it counts as new, because "+a.Reason, lineWidth, 2))
 	default:
-		s.Console.Line("%s: it is not new: %s", f.Name, a.Reason)
-		s.foundOnBase[f.Name]++
+		q.Console.Line("%s: it is not new: %s", f.Name, a.Reason)
+		record.traced++
 		return true
 	}
-	s.foundOnBase[f.Name] = 0
+	record.traced = 0
 	return false
 }
 
-// askBaseAboutMain tells whether the base has the main failure of a run. Unless the run's seed fails there
-// too, that takes its case.
-func (s *search) askBaseAboutMain(ctx context.Context, sum *harness.Summary) (Answer, error) {
-	a, err := s.onBase().repeatSeed(ctx, sum, "" /* out */)
-	if err != nil || a.Outcome == StillFails {
+// count adds a failure of the run to its record, which it returns.
+func (q *baseQuestion) count(f harness.Finding) *baseRecord {
+	record := cmp.Or(q.comparison.failures[f.Name], new(baseRecord))
+	q.comparison.failures[f.Name] = record
+	record.occurrences++
+	if q.twin != nil {
+		record.onSameSeeds.Attempts++
+		if hasFailure(q.twin, f) {
+			record.onSameSeeds.Failures++
+		}
+	}
+	return record
+}
+
+// hasFailure reports whether a run has a new failure with the name of f. Liveness failures count as alike,
+// because it varies which check detects one first.
+func hasFailure(s *harness.Summary, f harness.Finding) bool {
+	return s != nil && s.Verdict == checker.FAIL && slices.ContainsFunc(s.Findings, func(other harness.Finding) bool {
+		return other.Status == harness.StatusNew && (other.Name == f.Name || (other.Follows && f.Follows))
+	})
+}
+
+// find looks for a run of the base that has a failure: first among those that it has performed already, and
+// then among the attempts of a case.
+func (q *baseQuestion) find(ctx context.Context, f harness.Finding, isMain bool) (Answer, error) {
+	if hasFailure(q.twin, f) {
+		return Answer{Outcome: StillFails, Reason: "the recorded seed had the same failure"}, nil
+	}
+	if slices.ContainsFunc(q.witnesses, func(s *harness.Summary) bool { return hasFailure(s, f) }) {
+		return Answer{Outcome: StillFails, Reason: "an earlier attempt had this failure too"}, nil
+	}
+
+	budget := cmp.Or(q.shrinkBudget, defaultShrink)
+	var c *cases.Case
+	var err error
+	if isMain {
+		c, err = q.caseOfMain(ctx, budget)
+	} else {
+		c, err = q.measureWhole(ctx, q.sum, f, budget)
+	}
+	if err != nil {
+		return Answer{}, err
+	}
+	a, err := q.onBase().ask(ctx, c, "" /* out */)
+	if err != nil || a.Outcome != StillFails {
 		return a, err
 	}
-	if path := filepath.Join(sum.RunDir, harness.CaseFile); sum.RunDir != "" && exists(path) {
-		c, err := cases.Read(path)
-		if err != nil {
-			return Answer{}, err
-		}
-		return s.askBase(ctx, c)
+	q.witnesses = append(q.witnesses, a.Run)
+	if !hasFailure(a.Run, f) { // a case knows only the symptom
+		return cannotTell("an attempt failed only in a similar way: %s", a.Run.Signature().Name), nil
 	}
+	return a, nil
+}
 
-	small, err := s.Shrink(ctx, sum, cmp.Or(s.shrinkBudget, defaultShrink))
+// caseOfMain returns the case of the run's main failure. Unless the run has one, it shrinks the run within
+// the budget, and makes one.
+func (q *baseQuestion) caseOfMain(ctx context.Context, budget time.Duration) (*cases.Case, error) {
+	if path := filepath.Join(q.sum.RunDir, harness.CaseFile); q.sum.RunDir != "" && exists(path) {
+		return cases.Read(path)
+	}
+	small, err := q.Shrink(ctx, q.sum, budget)
 	if err != nil {
-		return Answer{}, err
+		return nil, err
 	}
 	// A case that seldom fails would blame the change for an old bug, so it gets a generous budget.
-	c, err := s.makeAndSaveCase(ctx, sum, small, max(s.shrinkBudget, lateCaseBudget))
-	if err != nil {
-		return Answer{}, err
-	}
-	return s.askBase(ctx, c)
-}
-
-// askBaseAboutOther is askBaseAboutMain for another failure of the run, which shrinking does not preserve.
-func (s *search) askBaseAboutOther(ctx context.Context, sum *harness.Summary, f harness.Finding) (Answer, error) {
-	c, err := s.measureWhole(ctx, sum, f, cmp.Or(s.shrinkBudget, defaultShrink))
-	if err != nil {
-		return Answer{}, err
-	}
-	if c.Rate.Failures < independentMin {
-		return Answer{Outcome: StillFails, Reason: "it seldom recurs, so it is taken for a consequence of the other"}, nil
-	}
-	return s.askBase(ctx, c)
-}
-
-// askBase performs the attempts of a case on the base.
-func (s *search) askBase(ctx context.Context, c *cases.Case) (Answer, error) {
-	return s.onBase().ask(ctx, c, "" /* out */)
+	return q.makeAndSaveCase(ctx, q.sum, small, max(budget, lateCaseBudget))
 }
 
 // onBase returns a driver that performs its runs on the base.

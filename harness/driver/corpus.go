@@ -110,7 +110,7 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 	}
 	if a.Outcome == Fixed {
 		s.casesPassed++
-		s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, plural(a.Attempts, "attempt")))
+		s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.describePasses()))
 		return false, nil
 	}
 	s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: %v", c.path, a))

@@ -241,7 +241,10 @@ func (d *Driver) Open(ctx context.Context) error {
 	if err := d.CheckFlags(); err != nil {
 		return err
 	}
-	// An unusable -junit path must be reported before the runs, and not after them.
+	// An unusable path must be reported before the build and the runs, and not after them.
+	if err := checkOutDir(d.Out); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(filepath.Dir(d.JUnit), 0o755); err != nil {
 		return harness.Usagef("-junit=%s: %w", d.JUnit, err)
 	}
@@ -266,6 +269,17 @@ func (d *Driver) Open(ctx context.Context) error {
 	}
 	closeErr := d.Close()
 	return errors.Join(err, closeErr)
+}
+
+// checkOutDir returns a usage error if a file is in the way of the directory of -out.
+func checkOutDir(dir string) error {
+	for path := dir; path != filepath.Dir(path) && dir != ""; path = filepath.Dir(path) {
+		if info, err := os.Stat(path); err == nil && !info.IsDir() {
+			return harness.Usagef("%s is a file, so the runs cannot be written to %s; choose a directory with -out",
+				path, dir)
+		}
+	}
+	return nil
 }
 
 // commonExcept returns the names of the common flags, except for the given ones.

@@ -1,6 +1,9 @@
 package driver_test
 
 import (
+	"context"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -51,4 +54,16 @@ func TestSeedsFromZero(t *testing.T) {
 		"-nemesis=none", "-v")
 	require.Contains(t, text, "register seed 0: OK")
 	require.Contains(t, text, "register seed 1: OK")
+}
+
+func TestFileInPlaceOfOutIsReportedBeforeTheBuild(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "out")
+	require.NoError(t, os.WriteFile(file, nil, 0o644))
+	for _, out := range []string{file, filepath.Join(file, "today")} {
+		d, output := newDriver(harness.Config{System: toy{}})
+		d.Prepare = func(context.Context) error { panic("the build has begun") }
+		require.Equal(t, driver.ExitUsage, d.Main([]string{"-out=" + out}))
+		require.Contains(t, output.String(), "choose a directory with -out")
+	}
 }

@@ -63,8 +63,8 @@ type search struct {
 	caseNotes []string
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
-	// foundOnBase counts the latest consecutive failures that the base has too, by their names.
-	foundOnBase map[string]int
+	// comparison holds what is known about the revision of -base.
+	comparison baseComparison
 	// verdicts counts the runs of this search, by their verdicts alone.
 	verdicts Tally
 	// examples holds the summaries of the findings' first runs, or is nil if none will be shrunk.
@@ -86,15 +86,15 @@ type search struct {
 // newSearch returns a search that has not begun.
 func (d *Driver) newSearch(results *Results, series Series) *search {
 	s := &search{
-		Driver:      d,
-		results:     results,
-		series:      series,
-		around:      directly,
-		aroundCase:  func(_ string, perform func()) { perform() },
-		foundOnBase: map[string]int{},
-		matches:     map[string]int{},
-		began:       time.Now(),
-		planned:     d.Seeds * len(d.Workloads()) * d.repetitions,
+		Driver:     d,
+		results:    results,
+		series:     series,
+		around:     directly,
+		aroundCase: func(_ string, perform func()) { perform() },
+		comparison: baseComparison{failures: map[string]*baseRecord{}},
+		matches:    map[string]int{},
+		began:      time.Now(),
+		planned:    d.Seeds * len(d.Workloads()) * d.repetitions,
 	}
 	if d.RunsMax > 0 {
 		s.planned = min(s.planned, d.RunsMax)

@@ -182,15 +182,17 @@ func (s *search) progress() string {
 }
 
 // describeUnavailable returns lines about the requested faults that the system does not support.
-// Unless -v is set, it replaces many reasons with a count, and omits them for -nemesis=all, which
-// requests only the supported faults.
+// Unless -v is set, it replaces many reasons with a count. -nemesis=all requests only the supported
+// faults, so the others are then merely counted, and only with -v.
 func (d *Driver) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
 	switch {
-	case d.Verbose:
-		return reasons
+	case len(reasons) > 0 && d.Verbose && d.Nemesis == harness.DefaultNemesis:
+		return []string{fmt.Sprintf("unavailable fault families: %d (-nemesis=list gives the reasons)", len(reasons))}
 	case d.Nemesis == harness.DefaultNemesis:
 		return nil
+	case d.Verbose:
+		return reasons
 	case len(reasons) > listedMax:
 		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
 	}

@@ -166,7 +166,7 @@ func countSteps(s *harness.Summary) int {
 }
 
 // sizeOf describes the size of a run, such as "40 operations of 1 client and 2 faults in 300ms, and 5
-// actions".
+// actions". It adds the time until the failure if that is most of the run.
 func sizeOf(s *harness.Summary) string {
 	duration := s.Config.Duration
 	if s.Config.CutAt > 0 {
@@ -176,6 +176,9 @@ func sizeOf(s *harness.Summary) string {
 		plural(clientsOf(s.Config), "client"), plural(s.Attempted(), "fault"), duration.Round(time.Millisecond))
 	if actions := len(actionsOf(s)); actions > 0 {
 		text += ", and " + plural(actions, "action")
+	}
+	if wait := s.Times.Failure.Sub(s.Times.FaultsEnd); s.Times.FaultsEnd > 0 && wait > max(duration, time.Second) {
+		text += fmt.Sprintf(", %v before the failure", wait.Round(time.Second))
 	}
 	return text
 }

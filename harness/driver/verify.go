@@ -146,24 +146,12 @@ func lostInShrinking(dir string, recorded *harness.Summary) (names []string) {
 // repeatSeed performs a recorded run in simulated time on the build under test. The answer is StillFails if
 // that run has the same failure, and is then in the directory out. Otherwise the answer is zero.
 func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out string) (Answer, error) {
-	if d.Wall {
-		return Answer{}, nil
-	}
-	c := &cases.Case{Failure: cases.FailureOf(recorded)}
-	c.Config = recorded.Config
-	c.Options = d.caseOptions(c.Options)
-	t, unusable := d.timelineFor(c)
-	if unusable != "" {
-		return Answer{}, nil
-	}
-	t.Out = out
-	t.FailedOnly = true
-	s, err := d.Run(ctx, t.Config)
-	if err != nil {
+	s, err := d.runSeedOf(ctx, recorded, out)
+	if s == nil || err != nil {
 		return Answer{}, err
 	}
 	isExact := s.TraceHash != "" && s.Reproduces(recorded)
-	if !isExact && !c.Failure.In(s) {
+	if !isExact && !cases.FailureOf(recorded).In(s) {
 		if out != "" {
 			err = harness.RemoveRun(out)
 		}
@@ -171,6 +159,21 @@ func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out 
 	}
 	reason := "the recorded seed had the same failure"
 	return Answer{Outcome: StillFails, Reason: reason, Attempts: 1, ProcessorS: s.ProcessorS, Run: s, isExact: isExact}, nil
+}
+
+// runSeedOf performs a recorded run on the build under test, and writes it to the directory out if it is not
+// OK. It returns nil in real time, and if this driver cannot perform the run.
+func (d *Driver) runSeedOf(ctx context.Context, recorded *harness.Summary, out string) (*harness.Summary, error) {
+	c := new(cases.Case)
+	c.Config = recorded.Config
+	c.Options = d.caseOptions(c.Options)
+	t, unusable := d.timelineFor(c)
+	if d.Wall || unusable != "" {
+		return nil, nil
+	}
+	t.Out = out
+	t.FailedOnly = true
+	return d.Run(ctx, t.Config)
 }
 
 // copyCase copies the case in one run's directory to another, unless there is none or the other has one

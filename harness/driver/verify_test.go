@@ -146,7 +146,7 @@ func TestReplayOnChangedBuildGivesOneOfThreeAnswers(t *testing.T) {
 	require.NoDirExists(t, again)
 
 	require.Contains(t, p.ordeal("renamed", driver.ExitUnknown, "replay", dir),
-		`cannot tell: 60 of 60 attempts lacked "await flushing`)
+		`cannot tell: only 0 of 60 attempts tested the failure: 60 lacked "await flushing`)
 	require.Contains(t, p.ordeal("fixed", driver.ExitUnknown, "replay", dir, "-repeat=5"), "so 20 must pass")
 	require.Contains(t, p.ordeal("fixed stale-reads", driver.ExitUnknown, "replay", dir), "had another: stale read")
 	require.Contains(t, p.ordeal("fixed", driver.ExitOK, "replay", dir, "-json"), `"outcome":"fixed"`)

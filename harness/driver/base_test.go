@@ -1,0 +1,185 @@
+package driver_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/driver"
+)
+
+// buggyBuild is a build whose runs have the failures that the function names. Those that start with "no"
+// are liveness failures, and one in parentheses is a known one. The text after a comma is the failure's part.
+type buggyBuild func(c harness.Config) []string
+
+// Run implements harness.Executor.
+func (b buggyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	s := &harness.Summary{Verdict: checker.OK, VirtualS: 10, Events: 100, ProcessorS: 0.2}
+	for _, name := range b(c) {
+		f := harness.Finding{Follows: strings.HasPrefix(name, "no ")}
+		f.Signature = harness.Signature{Verdict: checker.FAIL, Name: name, Status: harness.StatusNew}
+		if strings.HasPrefix(name, "(") {
+			f.Status = harness.StatusKnown
+		}
+		f.Symptom, _, _ = strings.Cut(strings.Trim(name, "()"), ",")
+		s.Verdict = checker.FAIL
+		s.Findings = append(s.Findings, f)
+		s.Kind = s.Findings[0].Symptom
+	}
+	return s, nil
+}
+
+// always returns a build whose runs all have the same failures.
+func always(failures ...string) buggyBuild { return func(harness.Config) []string { return failures } }
+
+// inAttempts returns a build that has failures only in the attempts of cases, and never with a plain seed.
+func inAttempts(failures ...string) buggyBuild {
+	return func(c harness.Config) []string {
+		if c.SecondSeed == 0 {
+			return nil
+		}
+		return failures
+	}
+}
+
+// sometimes returns a build that has a failure in one of n runs.
+func sometimes(n int, salt uint64, failure string) buggyBuild {
+	return func(c harness.Config) []string {
+		if rand.New(rand.NewPCG(c.Seed+salt<<32, c.SecondSeed)).IntN(n) != 0 {
+			return nil
+		}
+		return []string{failure}
+	}
+}
+
+// compare searches a change with -base, and returns the exit code and the output.
+func compare(t *testing.T, change, base harness.Executor, args ...string) (int, string) {
+	d, out := newDriver(harness.Config{Out: t.TempDir()})
+	d.Executor = change
+	d.Base = base
+	d.Workers = 1
+	code := d.Main(append(args, "-base=main", "-shrink=5s", "-keep=0"))
+	return code, strings.Join(strings.Fields(out.String()), " ")
+}
+
+func TestEachFailureOfARunNeedsEvidenceOnTheBase(t *testing.T) {
+	t.Parallel()
+	secondOnlyWithSeeds := func(c harness.Config) []string {
+		if c.SecondSeed != 0 {
+			return []string{"panic"}
+		}
+		return []string{"panic", "lost write"}
+	}
+	for name, c := range map[string]struct {
+		change, base buggyBuild
+		code         int
+		output       string
+	}{
+		"both on base": {
+			always("panic", "lost write"), always("lost write", "panic"), driver.ExitOK, "the recorded seed had",
+		},
+		"both in one attempt": {
+			always("panic", "lost write"), inAttempts("panic", "lost write"), driver.ExitOK, "an earlier attempt had",
+		},
+		"first is new":   {always("panic", "lost write"), always(), driver.ExitFail, "panic: it is new"},
+		"second is new":  {always("panic", "lost write"), always("panic"), driver.ExitFail, "lost write: it counts as new"},
+		"second is rare": {secondOnlyWithSeeds, always("panic"), driver.ExitFail, "lost write: it counts as new"},
+		"outage is new":  {always("panic", "no reads"), always("panic"), driver.ExitFail, "no reads: it counts as new"},
+		"another outage": {always("no reads"), always("no writes"), driver.ExitOK, "no reads: it is not new"},
+		"second is known": {
+			always("panic", "(lost write)"), always("panic"), driver.ExitOK, "panic: it is not new",
+		},
+		"known on base": {always("no reads"), always("(no reads)"), driver.ExitFail, "it counts as new"},
+		"another part": {
+			always("diverged, of members"), always("diverged, of users"), driver.ExitFail, "only in a similar way",
+		},
+	} {
+		code, output := compare(t, c.change, c.base, "-seeds=1")
+		require.Equal(t, c.code, code, "%s: %s", name, output)
+		require.Contains(t, output, c.output, name)
+	}
+}
+
+// TestConsequenceOfAnOldFailureIsNotExcusedAlone lets a new failure accompany an old one for a while.
+func TestConsequenceOfAnOldFailureIsNotExcusedAlone(t *testing.T) {
+	t.Parallel()
+	change := buggyBuild(func(c harness.Config) []string {
+		switch {
+		case c.SecondSeed != 0:
+			return []string{"panic"}
+		case c.Seed <= 4:
+			return []string{"panic", "lost write"}
+		}
+		return []string{"lost write"}
+	})
+	code, output := compare(t, change, always("panic"), "-seeds=6")
+	require.Equal(t, driver.ExitFail, code, output)
+	require.Equal(t, 6, strings.Count(output, "lost write: it counts as new"))
+}
+
+func TestFailureThatTheChangeMakesFrequentIsNew(t *testing.T) {
+	t.Parallel()
+	code, output := compare(t, always("lost write"), sometimes(5, 1, "lost write"), "-seeds=30")
+	require.Equal(t, driver.ExitFail, code, output)
+	require.Regexp(t, `it counts as new, because (\d+) of \d+ runs had it, but only \d of their seeds do on main`, output)
+
+	code, output = compare(t, sometimes(3, 2, "lost write"), sometimes(3, 1, "lost write"), "-seeds=200")
+	require.Equal(t, driver.ExitOK, code, output)
+	require.Equal(t, 3, strings.Count(output, "looking for the failure"), "later ones need no case")
+}
+
+// TestFailuresAreComparedUntilThreeInARowAreOld uses a base that lacks the failure of the third seed.
+func TestFailuresAreComparedUntilThreeInARowAreOld(t *testing.T) {
+	t.Parallel()
+	base := buggyBuild(func(c harness.Config) []string {
+		if c.Seed == 3 {
+			return nil
+		}
+		return []string{"panic"}
+	})
+	code, output := compare(t, always("panic"), base, "-seeds=8")
+	require.Equal(t, driver.ExitFail, code, output)
+	require.Equal(t, 6, strings.Count(output, "looking for the failure"))
+}
+
+// brokenBuild fails to perform the runs that the function selects, and passes the others.
+type brokenBuild func(c harness.Config) bool
+
+// Run implements harness.Executor.
+func (b brokenBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+	if b(c) {
+		return nil, harness.Usagef("no executable")
+	}
+	return always().Run(ctx, c)
+}
+
+func TestErrorOfTheBaseExcusesNothing(t *testing.T) {
+	t.Parallel()
+	for _, base := range []brokenBuild{
+		func(harness.Config) bool { return true },
+		func(c harness.Config) bool { return c.SecondSeed != 0 },
+	} {
+		code, output := compare(t, always("panic"), base, "-seeds=1")
+		require.Equal(t, driver.ExitFail, code, output)
+		require.Regexp(t, "it counts as new, because of an error.*no executable", output)
+	}
+}
+
+func TestStatusOnBaseIsSaved(t *testing.T) {
+	t.Parallel()
+	out := t.TempDir()
+	code, output := compare(t, always("panic", "(stale read)"), always("panic"), "-seeds=1", "-out="+out)
+	require.Equal(t, driver.ExitOK, code, output)
+	s, err := harness.ReadSummary(out + "/register-1")
+	require.NoError(t, err)
+	var statuses []harness.Status
+	for _, f := range s.Findings {
+		statuses = append(statuses, f.Status)
+	}
+	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusKnown}, statuses)
+}
