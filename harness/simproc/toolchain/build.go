@@ -113,7 +113,7 @@ func ID(ctx context.Context) (string, error) {
 // overlay writes the patched Go sources if necessary and returns the path of the overlay file.
 // Later commands use the same Go installation.
 func (b *builder) overlay() (string, error) {
-	text, err := b.goCommand("env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOMODCACHE")
+	text, err := b.goCommand("env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOMODCACHE", "GOEXPERIMENT")
 	if err != nil {
 		return "", err
 	}
@@ -128,6 +128,7 @@ func (b *builder) overlay() (string, error) {
 		return "", err
 	}
 	b.goroot = installation.GOROOT
+	b.Env = append(slices.Clone(b.Env), "GOEXPERIMENT="+installation.experiments())
 	return installation.writeOverlay()
 }
 

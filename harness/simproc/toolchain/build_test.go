@@ -107,7 +107,6 @@ without delay: connection reset by peer
 clock: true processors: 1
 calls of C: [c] 1 1h0m0s
 garbage is collected early: true
-reused arena: zeroed true resident false
 `, p.out.String())
 }
 
@@ -164,6 +163,9 @@ func build(t *testing.T, name string) string {
 // goroutinePauses delays a goroutine at one in this many allocations.
 const goroutinePauses = 500
 
+// timerCrashed takes the place of the next timer in the report of a crash of the overlay.
+const timerCrashed = 2
+
 // process is a simulated process without peers.
 type process struct {
 	t       *testing.T
@@ -174,6 +176,8 @@ type process struct {
 	out     bytes.Buffer
 	now     int64
 	timer   int64
+	// blamesOverlay is set once the process has reported a crash of the overlay.
+	blamesOverlay bool
 }
 
 // start starts a simulated program, with the test in the role of the simulator, and reads its first
@@ -213,6 +217,7 @@ func (p *process) readReport() bool {
 		return false
 	}
 	p.timer = int64(binary.LittleEndian.Uint64(header[:]))
+	p.blamesOverlay = p.blamesOverlay || p.timer == timerCrashed
 	packets, err := io.CopyN(io.Discard, p.reports, int64(binary.LittleEndian.Uint64(header[8:])))
 	require.NoError(p.t, err, packets)
 	return true

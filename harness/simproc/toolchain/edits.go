@@ -1,164 +1,244 @@
 package toolchain
 
 // edits lists all patches to Go's sources. The functions that they call are defined in the overlay
-// files.
+// files. An edit may still apply to a new release that no longer executes it, so each names the effect by
+// which TestEffectsOfEdits notices that.
 var edits = []edit{
 	// Random values from before the bubble exists (hash keys, the heap base) are fixed.
-	{file: "runtime/os_linux.go", decl: "osinit", at: entry, code: "simReadEnvironment()"},
+	{file: "runtime/os_linux.go", decl: "osinit", at: entry, code: "simReadEnvironment()", effect: "clocks"},
 	{
 		file: "runtime/os_linux.go", decl: "osinit", at: after, anchor: "numCPUStartup",
-		code: "if simOn { numCPUStartup = 1 }",
+		code:   "if simOn { numCPUStartup = 1 }",
+		effect: "processors",
 	},
 	{
 		file: "runtime/rand.go", decl: "randinit", at: before, anchor: "state Init",
-		code: "if simOn { *seed = [32]byte{1} }",
+		code:   "if simOn { *seed = [32]byte{1} }",
+		effect: "addresses",
 	},
 	// The collector occasionally starts a thread, which must not consume randomness.
-	{file: "runtime/rand.go", decl: "mrandinit", at: after, anchor: "chacha8 Init64", code: "if simOn { return }"},
-	{file: "runtime/rand.go", decl: "rand", at: entry, code: "if simOn && getg().bubble != nil { return simDraw() }"},
-	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "cheaprandn := simRandn"},
+	{
+		file: "runtime/rand.go", decl: "mrandinit", at: after, anchor: "chacha8 Init64", code: "if simOn { return }",
+		effect: "addresses",
+	},
+	{
+		file: "runtime/rand.go", decl: "rand", at: entry, code: "if simOn && getg().bubble != nil { return simDraw() }",
+		effect: "randomness",
+	},
+	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "cheaprandn := simRandn", effect: "select"},
 	// Type assertions and switches update their caches at random, which allocates.
-	{file: "runtime/iface.go", decl: "typeAssert", at: entry, code: "cheaprand := simCheaprand"},
-	{file: "runtime/iface.go", decl: "interfaceSwitch", at: entry, code: "cheaprand := simCheaprand"},
+	{file: "runtime/iface.go", decl: "typeAssert", at: entry, code: "cheaprand := simCheaprand", effect: "type-caches"},
+	{
+		file: "runtime/iface.go", decl: "interfaceSwitch", at: entry, code: "cheaprand := simCheaprand",
+		effect: "type-caches",
+	},
 	// Draw once per timer, because removal from and reinsertion into the heap is not deterministic.
 	{
 		file: "runtime/time.go", decl: "timer.maybeAdd", at: instead, anchor: "rand cheaprand",
-		code: "if t.rand == 0 { t.rand = 1 + simRandn(1<<31) }",
+		code:   "if t.rand == 0 { t.rand = 1 + simRandn(1<<31) }",
+		effect: "timers",
 	},
 	// Select locks and waits in address order.
-	{file: "runtime/chan.go", decl: "hchan", at: field, code: "simID uintptr"},
+	{file: "runtime/chan.go", decl: "hchan", at: field, code: "simID uintptr", effect: "channel-order"},
 	{
 		file: "runtime/chan.go", decl: "makechan", at: after, anchor: "c elemsize Size_",
-		code: "if simOn { c.simID = simChan() }",
+		code:   "if simOn { c.simID = simChan() }",
+		effect: "channel-order",
 	},
-	{file: "runtime/select.go", decl: "hchan.sortkey", at: entry, code: "if simOn { return c.simID }"},
+	{
+		file: "runtime/select.go", decl: "hchan.sortkey", at: entry, code: "if simOn { return c.simID }",
+		effect: "channel-order",
+	},
 
 	// Disable preemption and rescheduling after slow system calls.
-	{file: "runtime/proc.go", decl: "main", at: instead, anchor: "newm sysmon"},
-	{file: "runtime/proc.go", decl: "runExitHooks", at: entry, code: "if simOn { simEnd() }"},
-	{file: "runtime/panic.go", decl: "fatalpanic", at: entry, code: "if simOn { simEnd() }"},
+	{file: "runtime/proc.go", decl: "main", at: instead, anchor: "newm sysmon", effect: "preemption"},
+	{file: "runtime/proc.go", decl: "runExitHooks", at: entry, code: "if simOn { simEnd() }", effect: "end-at-exit"},
+	{file: "runtime/panic.go", decl: "fatalpanic", at: entry, code: "if simOn { simEnd() }", effect: "end-at-panic"},
 	{
 		file: "runtime/panic.go", decl: "fatalthrow", at: entry,
-		code: "if simOn { simCheckCrash(sys.GetCallerPC(), sys.GetCallerSP(), getg()); simEnd() }",
+		code:   "if simOn { simCheckCrash(sys.GetCallerPC(), sys.GetCallerSP(), getg()); simEnd() }",
+		effect: "end-at-throw",
 	},
 	// The global queue has priority on every 61st tick, but ticks outside the bubble count too.
-	{file: "runtime/proc.go", decl: "findRunnable", at: instead, anchor: "schedtick runq"},
-	{file: "runtime/proc.go", decl: "runqput", at: entry, code: "if next && simShuffle(gp) { next = false }"},
+	{file: "runtime/proc.go", decl: "findRunnable", at: instead, anchor: "schedtick runq", effect: "global-queue"},
+	{
+		file: "runtime/proc.go", decl: "runqput", at: entry, code: "if next && simShuffle(gp) { next = false }",
+		effect: "shuffle",
+	},
 	{
 		file: "runtime/runtime2.go", decl: "waitReason.isIdleInSynctest", at: entry,
-		code: "if simIdle(w) { return true }",
+		code:   "if simIdle(w) { return true }",
+		effect: "idle-locks",
 	},
 	// Callers inline Gosched itself.
-	{file: "runtime/proc.go", decl: "gosched_m", at: entry, code: "if simOn && simSpins(gp) { park_m(gp) }"},
+	{
+		file: "runtime/proc.go", decl: "gosched_m", at: entry, code: "if simOn && simSpins(gp) { park_m(gp) }",
+		effect: "spinning",
+	},
 	// The holder of a descriptor's lock may be sleeping, like the holder of a mutex.
 	{
 		file: "runtime/sema.go", decl: "poll_runtime_Semacquire", at: entry,
-		code: "if simOn { semacquire1(addr, false, semaBlockProfile, 0, waitReasonSyncMutexLock); return }",
+		code:   "if simOn { semacquire1(addr, false, semaBlockProfile, 0, waitReasonSyncMutexLock); return }",
+		effect: "idle-descriptors",
 	},
 	// A locked thread would hand off its processor when it waits, nondeterministically to a new
 	// thread.
-	{file: "runtime/proc.go", decl: "main", at: instead, anchor: "lockOSThread"},
+	{file: "runtime/proc.go", decl: "main", at: instead, anchor: "lockOSThread", effect: "main-thread"},
 	{
 		file: "runtime/proc.go", decl: "unlockOSThread", at: entry,
-		code: "if simOn && getg().m.lockedInt == 0 { return }",
+		code:   "if simOn && getg().m.lockedInt == 0 { return }",
+		effect: "main-thread",
 	},
 	{
 		file: "runtime/proc.go", decl: "main", at: before, anchor: "firstmoduledata doInit",
-		code: "if simOn { simEnter(); simHold(true) }",
+		code:   "if simOn { simEnter(); simHold(true) }",
+		effect: "clocks",
 	},
 	// Pauses would only make package initialization slow.
-	{file: "runtime/proc.go", decl: "main", at: before, anchor: "main_main", code: "if simOn { simHold(false) }"},
+	{
+		file: "runtime/proc.go", decl: "main", at: before, anchor: "main_main", code: "if simOn { simHold(false) }",
+		effect: "allocation-pauses",
+	},
 
 	// The runtime's own clocks, which many programs use too.
-	{file: "runtime/time_nofake.go", decl: "nanotime", at: entry, code: "if simOn { return simNow() }"},
-	{file: "runtime/time.go", decl: "time_runtimeNow", at: entry, code: "if simOn { return simTime() }"},
+	{
+		file: "runtime/time_nofake.go", decl: "nanotime", at: entry, code: "if simOn { return simNow() }",
+		effect: "clocks",
+	},
+	{
+		file: "runtime/time.go", decl: "time_runtimeNow", at: entry, code: "if simOn { return simTime() }",
+		effect: "clocks",
+	},
 	// Computation takes no simulated time, but programs rely on a measured duration being positive.
 	{
 		file: "time/time.go", decl: "Since", at: entry,
-		code: "if runtimeIsBubbled() { if d := Now().Sub(t); d != 0 { return d }; return 1 }",
+		code:   "if runtimeIsBubbled() { if d := Now().Sub(t); d != 0 { return d }; return 1 }",
+		effect: "clocks",
 	},
 	// Programs see this time as MemStats.LastGC, which Prometheus metrics include.
 	{
 		file: "runtime/mgc.go", decl: "gcMarkTermination", at: after, anchor: "time_now",
-		code: "if simOn { sec, nsec, _ = simTime() }",
+		code:   "if simOn { sec, nsec, _ = simTime() }",
+		effect: "clocks",
 	},
 	// Without vgetrandom, random bytes come from the simulated system call.
-	{file: "runtime/vgetrandom_linux.go", decl: "vgetrandomInit", at: entry, code: "if simOn { return }"},
+	{
+		file: "runtime/vgetrandom_linux.go", decl: "vgetrandomInit", at: entry, code: "if simOn { return }",
+		effect: "randomness",
+	},
 
 	// Package syscall signals the readiness of simulated sockets.
-	{file: "runtime/netpoll_epoll.go", decl: "netpollinit", at: entry, code: "if simOn { return }"},
-	{file: "runtime/netpoll_epoll.go", decl: "netpollopen", at: entry, code: "if simOn { return simPollOpen(fd, pd) }"},
-	{file: "runtime/netpoll_epoll.go", decl: "netpollclose", at: entry, code: "if simOn { return simPollClose(fd) }"},
-	{file: "runtime/netpoll.go", decl: "netpollAdjustWaiters", at: entry, code: "if simOn { return }"},
+	{file: "runtime/netpoll_epoll.go", decl: "netpollinit", at: entry, code: "if simOn { return }", effect: "sockets"},
+	{
+		file: "runtime/netpoll_epoll.go", decl: "netpollopen", at: entry, code: "if simOn { return simPollOpen(fd, pd) }",
+		effect: "sockets",
+	},
+	{
+		file: "runtime/netpoll_epoll.go", decl: "netpollclose", at: entry, code: "if simOn { return simPollClose(fd) }",
+		effect: "sockets",
+	},
+	{
+		file: "runtime/netpoll.go", decl: "netpollAdjustWaiters", at: entry, code: "if simOn { return }",
+		effect: "sockets",
+	},
 
 	// This function would spin, waiting for a goroutine that does not exist.
-	{file: "runtime/sigqueue.go", decl: "signalWaitUntilIdle", at: entry, code: "if simOn { return }"},
+	{
+		file: "runtime/sigqueue.go", decl: "signalWaitUntilIdle", at: entry, code: "if simOn { return }",
+		effect: "signals",
+	},
 	// The scavenger runs in real time and allocates.
 	{
 		file: "runtime/mgcscavenge.go", decl: "bgscavenge", at: before, anchor: "scavenger run",
-		code: "for simOn { scavenger.park() }",
+		code:   "for simOn { scavenger.park() }",
+		effect: "scavenger",
 	},
 	// Short-lived processes mostly touch fresh memory, and a fault per page costs more than zeroing
 	// a huge page.
 	{
 		file: "runtime/mem_linux.go", decl: "sysMapOS", at: after, anchor: "mmap",
-		code: "if simOn { sysHugePageOS(v, n) }",
+		code:   "if simOn { sysHugePageOS(v, n) }",
+		effect: "huge-pages",
 	},
 	{
 		file: "runtime/malloc.go", decl: "memclrNoHeapPointersChunked", at: entry,
-		code: "if simOn && simRelease(x, size) { return }",
+		code:   "if simOn && simRelease(x, size) { return }",
+		effect: "arenas",
 	},
 	{
 		file: "runtime/malloc.go", decl: "mallocgc", at: before, anchor: "gcBlackenEnabled deductAssistCredit",
-		code: "if simArgs.pause != 0 || simChosenPoints != 0 { simPause() }",
+		code:   "if simArgs.pause != 0 || simChosenPoints != 0 { simPause() }",
+		effect: "allocation-pauses",
 	},
 	{
 		file: "runtime/malloc.go", decl: "mallocgc", at: before, anchor: "gcBlackenEnabled elemsize",
-		code: "if simArgs.notes != 0 { simNote(uintptr(x)) }",
+		code:   "if simArgs.notes != 0 { simNote(uintptr(x)) }",
+		effect: "notes",
 	},
 
 	// Goroutines pause before they synchronize. RWMutex.Lock begins with Mutex.Lock.
-	{file: "sync/mutex.go", decl: "Mutex.Lock", at: entry, code: "simPauseAtSync(simAtLock)"},
-	{file: "sync/rwmutex.go", decl: "RWMutex.RLock", at: entry, code: "simPauseAtSync(simAtLock)"},
-	{file: "runtime/chan.go", decl: "chansend", at: entry, code: "simPauseAtSync(simAtChannel)"},
-	{file: "runtime/chan.go", decl: "chanrecv", at: entry, code: "simPauseAtSync(simAtChannel)"},
-	{file: "runtime/chan.go", decl: "closechan", at: entry, code: "simPauseAtSync(simAtChannel)"},
-	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "simPauseAtSync(simAtChannel)"},
+	{file: "sync/mutex.go", decl: "Mutex.Lock", at: entry, code: "simPauseAtSync(simAtLock)", effect: "sync-pauses"},
+	{
+		file: "sync/rwmutex.go", decl: "RWMutex.RLock", at: entry, code: "simPauseAtSync(simAtLock)",
+		effect: "sync-pauses",
+	},
+	{file: "runtime/chan.go", decl: "chansend", at: entry, code: "simPauseAtSync(simAtChannel)", effect: "sync-pauses"},
+	{file: "runtime/chan.go", decl: "chanrecv", at: entry, code: "simPauseAtSync(simAtChannel)", effect: "sync-pauses"},
+	{
+		file: "runtime/chan.go", decl: "closechan", at: entry, code: "simPauseAtSync(simAtChannel)",
+		effect: "sync-pauses",
+	},
+	{
+		file: "runtime/select.go", decl: "selectgo", at: entry, code: "simPauseAtSync(simAtChannel)",
+		effect: "sync-pauses",
+	},
 
 	// A crash in the overlay is reported as such; see also fatalthrow.
-	{file: "runtime/panic.go", decl: "gopanic", at: entry, code: "if simOn { simCheckPanic(e) }"},
+	{
+		file: "runtime/panic.go", decl: "gopanic", at: entry, code: "if simOn { simCheckPanic(e) }",
+		effect: "overlay-panic",
+	},
 	{
 		file: "runtime/signal_unix.go", decl: "fatalsignal", at: entry,
-		code: "if simOn && !c.sigFromUser() && sig != _SIGQUIT { simCheckCrash(c.sigpc(), c.sigsp(), gp) }",
+		code:   "if simOn && !c.sigFromUser() && sig != _SIGQUIT { simCheckCrash(c.sigpc(), c.sigsp(), gp) }",
+		effect: "overlay-signal",
 	},
 	// The simulated disk write-protects mapped files to see the stores to them.
 	{
 		file: "runtime/signal_unix.go", decl: "sighandler", at: entry,
-		code: "if simOn && simIsStore(sig, &sigctxt{info, ctxt}) { return }",
+		code:   "if simOn && simIsStore(sig, &sigctxt{info, ctxt}) { return }",
+		effect: "mapped-files",
 	},
 
 	// Signals come from the scheduler.
-	{file: "os/signal/signal_unix.go", decl: "loop", at: entry, code: "if simOn { select {} }"},
-	{file: "os/signal/signal_unix.go", decl: "enableSignal", at: entry, code: "if simOn { return }"},
-	{file: "os/signal/signal_unix.go", decl: "disableSignal", at: entry, code: "if simOn { return }"},
-	{file: "os/signal/signal_unix.go", decl: "ignoreSignal", at: entry, code: "if simOn { return }"},
+	{file: "os/signal/signal_unix.go", decl: "loop", at: entry, code: "if simOn { select {} }", effect: "signals"},
+	{file: "os/signal/signal_unix.go", decl: "enableSignal", at: entry, code: "if simOn { return }", effect: "signals"},
+	{
+		file: "os/signal/signal_unix.go", decl: "disableSignal", at: entry, code: "if simOn { return }",
+		effect: "signals",
+	},
+	{file: "os/signal/signal_unix.go", decl: "ignoreSignal", at: entry, code: "if simOn { return }", effect: "signals"},
 
 	// Intercept all system calls, including those of other packages.
 	{
 		file: "syscall/syscall_linux.go", decl: "Syscall", at: entry,
-		code: "if simOn { return simSyscall(trap, a1, a2, a3, 0, 0, 0) }",
+		code:   "if simOn { return simSyscall(trap, a1, a2, a3, 0, 0, 0) }",
+		effect: "system-calls",
 	},
 	{
 		file: "syscall/syscall_linux.go", decl: "Syscall6", at: entry,
-		code: "if simOn { return simSyscall(trap, a1, a2, a3, a4, a5, a6) }",
+		code:   "if simOn { return simSyscall(trap, a1, a2, a3, a4, a5, a6) }",
+		effect: "system-calls",
 	},
 	{
 		file: "syscall/syscall_linux.go", decl: "RawSyscall", at: entry,
-		code: "if simOn { return simSyscall(trap, a1, a2, a3, 0, 0, 0) }",
+		code:   "if simOn { return simSyscall(trap, a1, a2, a3, 0, 0, 0) }",
+		effect: "system-calls",
 	},
 	{
 		file: "syscall/exec_unix.go", decl: "forkExec", at: entry,
-		code: "if simOn { simFatal(\"starting another program (os/exec)\") }",
+		code:   "if simOn { simFatal(\"starting another program (os/exec)\") }",
+		effect: "exec",
 	},
 	// Package os gets the PID without calling any Go function that is not inlined. 39 is
 	// SYS_GETPID.
@@ -166,6 +246,7 @@ var edits = []edit{
 		file: "syscall/asm_linux_amd64.s", decl: "rawSyscallNoError", at: before, anchor: "SYSCALL",
 		code: "\tCMPQ\tAX, $39\n\tJNE\treal\n\tCMPB\t·simOn(SB), $1\n\tJNE\treal\n" +
 			"\tMOVQ\t$1, r1+32(FP)\n\tRET\nreal:\n",
+		effect: "system-calls",
 	},
 	// Gettimeofday would read the real clock through the vDSO, without a system call.
 	{
@@ -175,18 +256,27 @@ var edits = []edit{
 			"\tMOVQ\t·simTimeOfDay+0(SB), AX\n\tMOVQ\tAX, (DI)\n" +
 			"\tMOVQ\t·simTimeOfDay+8(SB), AX\n\tMOVQ\tAX, 8(DI)\n" +
 			"\tMOVQ\t$0, err+8(FP)\n\tRET\nreal:\n",
+		effect: "clocks",
 	},
 
 	// List the interfaces of the simulated machine instead of the real ones.
 	{
 		file: "net/interface_linux.go", decl: "interfaceTable", at: entry,
-		code: "if simOn { return simInterfaces(ifindex), nil }",
+		code:   "if simOn { return simInterfaces(ifindex), nil }",
+		effect: "interfaces",
 	},
 	{
 		file: "net/interface_linux.go", decl: "interfaceAddrTable", at: entry,
-		code: "if simOn { return simAddresses(ifi), nil }",
+		code:   "if simOn { return simAddresses(ifi), nil }",
+		effect: "interfaces",
 	},
 	// Resolve names from /etc/hosts only.
-	{file: "net/conf.go", decl: "conf.hostLookupOrder", at: entry, code: "if simOn { return hostLookupFiles, nil }"},
-	{file: "net/conf.go", decl: "conf.addrLookupOrder", at: entry, code: "if simOn { return hostLookupFiles, nil }"},
+	{
+		file: "net/conf.go", decl: "conf.hostLookupOrder", at: entry, code: "if simOn { return hostLookupFiles, nil }",
+		effect: "names",
+	},
+	{
+		file: "net/conf.go", decl: "conf.addrLookupOrder", at: entry, code: "if simOn { return hostLookupFiles, nil }",
+		effect: "names",
+	},
 }

@@ -16,7 +16,7 @@ import (
 
 // supportedVersions lists the tested Go versions. Test a new version with pairs of runs, since it
 // can break determinism even if all edits apply.
-var supportedVersions = []string{"go1.25", "go1.26", "go1.27"}
+var supportedVersions = []string{"go1.26", "go1.27"}
 
 // overlayFiles holds the files that are added to standard library packages, in directories named
 // after the packages.
@@ -39,6 +39,14 @@ type goInstallation struct {
 	GOARCH string
 	// GOMODCACHE is the module cache, which also holds downloaded toolchains.
 	GOMODCACHE string
+	// GOEXPERIMENT lists the experiments that the user has turned on or off, with commas.
+	GOEXPERIMENT string
+}
+
+// experiments returns the value of GOEXPERIMENT for a simulated program. Since Go 1.27, the compiler calls
+// specialized functions for small allocations, which would bypass the edits of mallocgc.
+func (g goInstallation) experiments() string {
+	return strings.TrimPrefix(g.GOEXPERIMENT+",nosizespecializedmalloc", ",")
 }
 
 // version returns the release version without experiment tags.

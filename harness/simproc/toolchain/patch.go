@@ -41,6 +41,8 @@ type edit struct {
 	anchor string
 	// code is the text to insert.
 	code string
+	// effect names the probe in testdata/effects whose output depends on the edit.
+	effect string
 }
 
 // String describes the target of the edit, for error messages.

@@ -3,7 +3,6 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"net"
@@ -61,8 +60,6 @@ func main() {
 	names, process, slept := callsOfC()
 	fmt.Println("calls of C:", names, process, slept)
 	fmt.Println("garbage is collected early:", heapAfterGarbage() < 32<<20)
-	zeroed, resident := reuseArena()
-	fmt.Println("reused arena: zeroed", zeroed, "resident", resident)
 }
 
 // allocation keeps the compiler from removing allocations.
@@ -77,25 +74,6 @@ func heapAfterGarbage() uint64 {
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return stats.HeapSys
-}
-
-// reuseArena allocates a large buffer in place of one that it has freed. It reports whether the old
-// content is gone, and whether most of the untouched buffer is resident.
-func reuseArena() (zeroed, resident bool) {
-	const size = 32 << 20
-	allocation = make([]byte, size)
-	allocation[size/2] = 1
-	allocation = nil
-	runtime.GC()
-	allocation = make([]byte, size)
-
-	pages := make([]byte, size/os.Getpagesize())
-	_, _, errno := syscall.Syscall(syscall.SYS_MINCORE, uintptr(unsafe.Pointer(&allocation[0])), size,
-		uintptr(unsafe.Pointer(&pages[0])))
-	if errno != 0 {
-		panic(errno)
-	}
-	return bytes.IndexByte(allocation, 1) < 0, bytes.Count(pages, []byte{1}) > len(pages)/2
 }
 
 // callsOfC makes legacy system calls that only C code uses, including SQLite translated to Go.
