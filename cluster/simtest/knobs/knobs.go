@@ -249,6 +249,10 @@ func (k *Knobs) resolve(cfg Params, production []string) {
 	if cfg.AllowsProductionValues() {
 		k.PD.ClockOrigin = productionClockOrigin
 	}
+	if !cfg.Faults {
+		k.Net = QuietNet()
+		k.Disk.Stall = 0
+	}
 	if k.contendedKeys > 0 {
 		k.Traffic.HotKeys = k.contendedKeys
 	}
