@@ -48,9 +48,10 @@ type Check struct {
 	//
 	//   - nil if the check has finished;
 	//   - a *checker.Violation, which fails the run, or ErrViolated if it has reported one itself;
-	//   - an error that wraps ErrVanished, ErrCatchingUp or ErrNoResponse, which also fails the run;
+	//   - an error that wraps ErrVanished, ErrCatchingUp, ErrNoResponse or ErrNotStarted, which also
+	//     fails the run;
 	//   - an [Inapplicable] if the run lacks a precondition; or
-	//   - any other error, which makes the run INCONCLUSIVE.
+	//   - any other error, which makes the run INCONCLUSIVE, or fails it if a node is in a crash loop.
 	Run func() error
 }
 
@@ -85,6 +86,9 @@ var (
 	// ErrNoResponse indicates that a node of a healed system has left a request unanswered for as
 	// long as the system may take to recover.
 	ErrNoResponse = errors.New("no response")
+	// ErrNotStarted indicates that a node of a healed system has not served since its last start, within
+	// the time that the system may take to recover.
+	ErrNotStarted = errors.New("a node failed to start")
 )
 
 // Inapplicable is the result of a check whose precondition the run lacks, and names that

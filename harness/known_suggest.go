@@ -43,8 +43,12 @@ func suggestRule(o Observation) Rule {
 	return r
 }
 
-// faultsPattern returns a regular expression for the faults of the same kind as one of faults.
+// faultsPattern returns a regular expression for the faults of the same kind as one of faults, or "" if
+// there are none.
 func faultsPattern(faults []string) string {
+	if len(faults) == 0 {
+		return ""
+	}
 	var kinds []string
 	for _, fault := range faults {
 		kind, _, _ := strings.Cut(fault, " ")

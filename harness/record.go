@@ -126,8 +126,12 @@ func (rec *record) hadClockFault() bool {
 }
 
 // hadNoFaults reports whether the system has run undisturbed. That is never so in a simulated world
-// of actors, which loses messages even without a fault.
+// of actors, which may lose messages even without a fault, nor in a check of the setup, whose faults are
+// not recorded.
 func (rec *record) hadNoFaults() bool {
+	if len(rec.steps) > 0 && rec.steps[0].kind.ChecksSetup {
+		return false
+	}
 	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && len(rec.injected) == 0 && !rec.actions.hasFault(anyFamily)
 }
 

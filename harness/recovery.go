@@ -38,6 +38,9 @@ const (
 	crashLoopWait = 3 * time.Second
 )
 
+// nodeNotStarted begins the message for a node that does not start, and precedes the system's diagnosis.
+const nodeNotStarted = "a node failed to start" + AfterHealing
+
 // supervisor keeps the nodes of a healed system running, and explains why they do not serve.
 type supervisor struct {
 	env     *environment

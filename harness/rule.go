@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"ordeal/checker/report"
+	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // Rule describes a known failure. It matches a violation if all of its fields that are set match.
@@ -17,6 +19,9 @@ import (
 //
 // A rule needs a symptom: Check, Crash, Message or Pattern. Circumstances alone, such as a
 // partition, would match every bug that they bring out.
+//
+// A circumstance counts only if it has preceded the failure on a node of the failure. Those are the nodes
+// that have served its operations or that its message names, the recent leaders, and the services.
 type Rule struct {
 	// Name names the bug. Ordeal reports all runs that match rules of one name together.
 	//
@@ -63,21 +68,22 @@ type Rule struct {
 	//
 	// Example: [register, set]
 	Workload List `json:"workload,omitempty" yaml:"workload"`
-	// Fault is a regular expression for a fault that was active during the failure, as the run's
-	// schedule.txt spells it. If no fault was active, it is matched against the word none.
+	// Fault is a regular expression for a fault that was active on a node of the failure at the time, as
+	// the run's schedule.txt spells it. If no fault was active anywhere, it is matched against the word none.
 	//
 	// Example: partition
 	Fault string `json:"fault,omitempty" yaml:"fault"`
 	// Setting lists the values of settings with which the bug occurs, by the setting's name. A changeable
-	// setting matches if any node has had one of them by the time of the failure.
+	// setting matches if the run began with one of them, or a node of the failure has had one since.
 	//
 	// Example: {sync_interval: [default, 2s]}
 	Setting map[string]List `json:"setting,omitempty" yaml:"setting"`
-	// Changed lists changeable settings, of which a fault must have changed one before the failure.
+	// Changed lists changeable settings, of which a fault must have changed one on a node of the failure
+	// before it.
 	//
 	// Example: compression
 	Changed List `json:"changed,omitempty" yaml:"changed"`
-	// Log is a regular expression for a line that any node logged during the failure, or up to 10 s
+	// Log is a regular expression for a line that a node of the failure logged during it, or up to 10 s
 	// before it.
 	//
 	// Example: snapshot is out of date
@@ -88,7 +94,7 @@ type Rule struct {
 	// Example: compacting
 	LogBeforePowerLoss string `json:"log_before_power_loss,omitempty" yaml:"log_before_power_loss"`
 	// Operation is a regular expression for an earlier administrative operation on an object that
-	// the failure names.
+	// the failure names. Rejected operations do not count.
 	//
 	// Example: purge
 	Operation string `json:"operation,omitempty" yaml:"operation"`
@@ -103,11 +109,13 @@ type Rule struct {
 type Circumstances struct {
 	// UpgradedTo is the new version if an upgrade had begun before the failure, and otherwise "".
 	UpgradedTo string
+	// Bystanders lists the nodes that are not those of the failure.
+	Bystanders []world.NodeID
 	// Settings holds the settings with which the run started, by name.
 	Settings map[string]string
-	// ChangedSettings holds the values that faults had given to any node before the failure, by name.
+	// ChangedSettings holds the values that faults had given to a node of the failure before it, by name.
 	ChangedSettings map[string][]string
-	// Log holds the lines that any node logged during the failure or shortly before it.
+	// Log holds the lines that the nodes of the failure logged during it or shortly before it.
 	Log []string
 	// LogBeforePowerLoss holds the lines that a node of the failure logged just before a power loss
 	// reverted its writes.
@@ -217,17 +225,19 @@ func (o Observation) errors() (texts []string) {
 	return texts
 }
 
-// activeFaults returns the texts of the faults that were active during the violation, or else
-// "none".
+// activeFaults returns the texts of the faults that were active during the violation, except those that
+// have disturbed only bystanders. It returns "none" if no fault was active at all.
 func (o Observation) activeFaults() (texts []string) {
 	from, to := report.Span(&o.Violation)
-	for _, f := range o.Faults {
-		if f.During(from, to) {
+	active := xslices.Filter(o.Faults, func(f Fault) bool { return f.During(from, to) })
+	if len(active) == 0 {
+		return []string{noFaults}
+	}
+	isConcerned := func(n world.NodeID) bool { return !slices.Contains(o.Circumstances.Bystanders, n) }
+	for _, f := range active {
+		if len(f.Nodes) == 0 || slices.ContainsFunc(f.Nodes, isConcerned) {
 			texts = append(texts, f.Fault)
 		}
-	}
-	if len(texts) == 0 {
-		return []string{noFaults}
 	}
 	return texts
 }

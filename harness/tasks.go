@@ -95,11 +95,17 @@ func (p *player) recordViolation(result error) error {
 		p.supervisor.failRecovery("replication is incomplete"+AfterHealing+" (%v)", result)
 	case errors.Is(result, ErrNoResponse):
 		p.supervisor.failRecovery("a node does not respond"+AfterHealing+" (%v)", result)
+	case errors.Is(result, ErrNotStarted), isUnfinished(result) && p.supervisor.crashLoopDuration > 0:
+		// The node explains why the check could not finish.
+		p.supervisor.failRecovery(nodeNotStarted)
 	default:
 		return result
 	}
 	return ErrViolated
 }
+
+// isUnfinished reports whether the result of a check or a step makes the run INCONCLUSIVE.
+func isUnfinished(result error) bool { return dueCheck("", result).State == checker.Unfinished }
 
 // startSteps starts the steps that run concurrently with the workload. In an unhealed run, it reports
 // the others as omitted.

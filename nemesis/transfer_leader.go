@@ -54,7 +54,10 @@ func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evi
 	}
 	e := withEffect("leadership of %s moved from %s to %s",
 		phrase.Region(before.ID), nameOf(t, before.Leader), nameOf(t, now.Leader))
-	e.TookEffect = err == nil || now.Leader == to // otherwise something else has moved it
+	if now.Leader != to { // an election has moved it, whether or not the transfer has caused that
+		e.TookEffect = false
+		e.Text += fmt.Sprintf(" instead of %s", nameOf(t, to))
+	}
 	if now.Term != 0 {
 		e.Text += fmt.Sprintf(" (term %d to %d)", before.Term, now.Term)
 	}

@@ -78,6 +78,7 @@ func (s *System) CheckSetup(step nemesis.Step) (warnings []string, err error) {
 	err = c.run()
 	if errors.Is(err, errNoRecovery) {
 		c.warn("the check is incomplete, probably because of the server, which the runs will test: %v", err)
+		s.incompleteCheck.Store(true)
 		err = nil // the runs will report the server
 	}
 	s.passedCheck.Store(err == nil)

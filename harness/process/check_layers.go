@@ -116,7 +116,7 @@ type layerCheck struct {
 // server, which the driver reports.
 func (c layerCheck) run(ctx context.Context) error {
 	fmt.Fprintln(c.status, "checking the start of the nodes and the client")
-	err := c.attempt(ctx, checkDir, c.driver.StartLimit())
+	_, err := c.attempt(ctx, checkDir, c.driver.StartLimit())
 	failure, ok := errors.AsType[*checkFailure](err)
 	if !ok {
 		return err
@@ -220,7 +220,11 @@ func (c layerCheck) attemptWithout(ctx context.Context, l layer, after *checkFai
 	}
 	fmt.Fprintf(c.status, "checking again without %s, in case Ordeal is the cause\n", l.name)
 	c.set(l, l.off)
-	return c.attempt(ctx, checkDir+"-"+l.flag+"-"+l.off, limit)
+	facts, err := c.attempt(ctx, checkDir+"-"+l.flag+"-"+l.off, limit)
+	if err == nil && facts.Incomplete && c.driver.Failed == nil {
+		return &checkFailure{error: errors.New("the check is incomplete"), crashed: facts.Exited}
+	}
+	return err
 }
 
 // continueWithout names the layer that has made the check fail, and records its removal for
@@ -229,6 +233,9 @@ func (c layerCheck) continueWithout(l layer) error {
 	cause := fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal and no fault of the server", l.name)
 	if l.doubt != "" {
 		cause = fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal or %s", l.name, l.doubt)
+	}
+	if c.driver.Failed != nil {
+		cause = fmt.Sprintf("the nodes serve without %s, but then fail", l.name)
 	}
 	if c.requires(l) {
 		return fmt.Errorf("%s: use -%s=%s", cause, l.flag, l.off)
@@ -241,7 +248,7 @@ func (c layerCheck) continueWithout(l layer) error {
 // attempt starts the system, calls CheckSetup and prints its warnings. dir is the directory, below
 // -out, for the logs of a failure. The error is a *checkFailure unless the client or the setup
 // is evidently at fault.
-func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Duration) error {
+func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Duration) (startFacts, error) {
 	d := c.driver
 	// The plan of this run replaces its workload, which is only nominal.
 	run := harness.Config{
@@ -268,19 +275,30 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 
 	s, err := d.Run(ctx, run)
 	if err != nil {
-		return err
+		return startFacts{}, err
+	}
+	facts := factsOf(s)
+	if isServerFailure(s, facts) {
+		d.Failed = s
+		return facts, nil
 	}
 	for _, warning := range s.Warnings {
 		fmt.Fprintln(c.status, "warning:", warning)
 	}
-	facts := factsOf(s)
-	if s.Verdict == checker.FAIL && facts.Passed {
-		// A node has crashed at its first start, although the layers evidently let it run.
-		d.Failed = s
-	} else if err := checkError(s); err != nil {
-		return err
+	if err := checkError(s); err != nil && !(s.Verdict == checker.FAIL && facts.Passed) {
+		return facts, err
 	}
-	return c.dropWorkloads(facts.Lacks)
+	return facts, c.dropWorkloads(facts.Lacks)
+}
+
+// isServerFailure reports whether a check has a new failure that needs no further attempts, because the
+// layers evidently let the server run. An orderly exit may still be the response to a mistake in the setup,
+// unless the check has passed.
+func isServerFailure(s *harness.Summary, facts startFacts) bool {
+	if s.Verdict != checker.FAIL || s.Signature().Status != harness.StatusNew {
+		return false
+	}
+	return facts.Passed || (facts.Served && !strings.HasPrefix(s.Kind, kindExit))
 }
 
 // factsOf returns the facts in the summary of a check.
@@ -309,10 +327,10 @@ func checkError(s *harness.Summary) error {
 	if facts.Mistake {
 		return err // removing a layer cannot help
 	}
-	if facts.Served && !facts.Exited {
+	if facts.Served && !facts.Exited && s.Verdict != checker.FAIL {
 		return err // the server works, so the errors are those of the client
 	}
-	failure := &checkFailure{error: err, crashed: facts.Exited}
+	failure := &checkFailure{error: err, crashed: facts.Exited || s.Verdict == checker.FAIL}
 	if s.Verdict == checker.FAIL {
 		failure.failed = s
 	}

@@ -94,6 +94,8 @@ type startFacts struct {
 	Mistake bool `json:"mistake,omitempty"`
 	// Passed is set if the system became ready, and CheckSetup found no error.
 	Passed bool `json:"passed,omitempty"`
+	// Incomplete is set together with Passed if the system did not recover from a fault of the check.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Lacks has the reason for each workload whose writes have always failed in the check.
 	Lacks map[string]string `json:"lacks,omitempty"`
 }
@@ -112,6 +114,7 @@ func (s *System) startFacts() (facts startFacts) {
 		facts.Advice, facts.Mistake = s.startAdvice()
 	}
 	facts.Passed = s.passedCheck.Load()
+	facts.Incomplete = s.incompleteCheck.Load()
 	facts.Lacks = map[string]string{}
 	for workload, reason := range s.unusable.Range {
 		facts.Lacks[workload.(string)] = reason.(string)

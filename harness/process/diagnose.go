@@ -73,6 +73,23 @@ func (s *System) hasCrashLoop() bool {
 	return slices.ContainsFunc(s.nodes, func(m *machine) bool { return m.exits().inCrashLoop() && !m.suspect.Load() })
 }
 
+// checkStarts checks that each node has served since its last start. The clients need not notice one that
+// has not, as long as the others form a quorum. A suspect node is excused by the fault that has damaged it.
+func (s *System) checkStarts() error {
+	return retry(s.recoveryLimit, watchInterval, func() error {
+		for _, m := range present(s.nodes) {
+			if (m.served.Load() && m.isUp()) || m.suspect.Load() {
+				continue
+			}
+			if m.exits().inCrashLoop() {
+				return harness.Permanent(harness.ErrNotStarted)
+			}
+			return harness.ErrNotStarted
+		}
+		return nil
+	})
+}
+
 // Diagnose implements harness.Supervised. If any nodes keep exiting, it lists only those, because
 // the others may merely lack a quorum.
 func (s *System) Diagnose() harness.Diagnosis {

@@ -138,7 +138,7 @@ func (s *System) failure(o harness.Observation) Failure {
 	f := Failure{
 		Observation:     o,
 		Settings:        s.settings,
-		ChangedSettings: s.changedValues(o.Seen),
+		ChangedSettings: changedValues(s.nodes, o.Seen),
 		Nodes:           s.cfg.Nodes,
 		losses:          s.lossesBetween(o.Since, o.Seen),
 	}

@@ -309,12 +309,11 @@ func (s *System) Incidents(faults []harness.Fault) harness.Incidents {
 		m.causesMu.Unlock()
 	}
 	violations, checks := s.findings.results()
-	result.Violations = slices.Concat(result.Violations, s.alarms(), violations)
 	if s.setupCheckedAt > 0 {
-		// The check of the setup pauses and kills nodes, and warns of their exits itself.
-		isLater := func(v checker.Violation) bool { return v.At > s.setupCheckedAt }
-		result.Violations = slices.DeleteFunc(result.Violations, isLater)
+		// The check of the setup takes a wrong response for a mistake in the client, and reports it itself.
+		violations = slices.DeleteFunc(violations, func(v checker.Violation) bool { return v.At > s.setupCheckedAt })
 	}
+	result.Violations = slices.Concat(result.Violations, s.alarms(), violations)
 	result.Assertions = append(checks, assertionChecks(reached)...)
 	return result
 }

@@ -37,6 +37,10 @@ func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.C
 		return nil
 	}
 	all = append(all, harness.Check{At: harness.FaultsEnded, Run: restartSurvivors})
+	starts := func() error {
+		return run.Await("starts", quietTimeout, func(world.Proc) error { return s.checkStarts() })
+	}
+	all = append(all, harness.Check{Name: "start of each node", At: harness.Quiescent, Run: starts})
 	if s.resizer != nil {
 		all = append(all, s.resizer.check(run))
 	}
@@ -60,10 +64,19 @@ func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.C
 	loads, _ := run.Config().Loads() // the harness has reported the error
 	if slices.ContainsFunc(loads, workloads.Workload.IsKeyValue) {
 		progress := func() error {
-			acceptedPuts := hasAcknowledgedPut(run.History())
-			return run.Await("progress", quietTimeout, func(world.Proc) error { return s.checkProgress(acceptedPuts) })
+			history := run.History()
+			acceptedPuts := hasAcknowledgedPut(history)
+			return run.Await("progress", quietTimeout, func(world.Proc) error {
+				if err := s.checkProgress(acceptedPuts); err != nil || !acceptedPuts {
+					return err
+				}
+				return s.checkWritesEverywhere(writtenKeys(history))
+			})
 		}
 		all = append(all, harness.Check{Name: "calls through each node", At: harness.Quiescent, Run: progress})
+	}
+	if s.shards != nil {
+		all = append(all, s.shards.leadersCheck(run))
 	}
 	return all
 }
@@ -104,7 +117,8 @@ func (s *System) setupKind(run *harness.Handle) harness.StepKind {
 		Uses:        []string{killFamily, TransferFamily, pauseFamily},
 		Run: func(step *harness.StepRun) error {
 			s.setupCheckedAt = s.findings.now()
-			warnings := make(chan []string, 1) // the check may outlast its limit
+			s.operations.disturbedAt.Store(int64(s.setupCheckedAt)) // no record shows the faults of the check
+			warnings := make(chan []string, 1)                      // the check may outlast its limit
 			limit := setupCheckStarts * max(harness.DefaultStartTimeout, s.startTimeout)
 			err := run.Await("check", limit, func(world.Proc) error {
 				found, err := s.CheckSetup(step.Step)

@@ -21,7 +21,7 @@ import (
 // high for minutes, is therefore a leak.
 
 var leakProperty = checker.Property{
-	Title: "resources leak",
+	Title: "resource leak",
 	Text:  "The goroutines and descriptors of a server do not grow with the number of clients that have left.",
 }
 

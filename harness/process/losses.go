@@ -3,6 +3,7 @@ package process
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -148,8 +150,18 @@ func describeSimultaneous(losses []Loss, from world.Time) (texts []string) {
 // Circumstances implements harness.Circumstantial.
 func (s *System) Circumstances(o harness.Observation) harness.Circumstances {
 	f := s.failure(o)
-	c := harness.Circumstances{Settings: f.Settings.Values, Log: s.recentLogs(o), Operations: s.operationsOn(o)}
-	c.ChangedSettings = f.ChangedSettings
+	concerned := xslices.Filter(s.nodes, f.concerns)
+	c := harness.Circumstances{
+		Settings:        f.Settings.Values,
+		ChangedSettings: changedValues(concerned, o.Seen),
+		Log:             recentLogs(concerned, o),
+		Operations:      s.operationsOn(o),
+	}
+	for _, m := range s.nodes {
+		if !f.concerns(m) {
+			c.Bystanders = append(c.Bystanders, world.NodeID(m.ID))
+		}
+	}
 	_, c.MajorityLostPower = f.LostData(func(l Loss) bool { return l.Power })
 	for _, l := range f.losses {
 		if l.Power && f.reaches(l) {
@@ -166,11 +178,31 @@ func (s *System) Circumstances(o harness.Observation) harness.Circumstances {
 // recentLogWindow is the time before a failure in which the nodes' logs are related to it.
 const recentLogWindow = 10 * time.Second
 
+// concerns reports whether the cause of the failure may lie on a node: it is one of the failure's nodes or a
+// service, or has been a leader during the failure's operations or at most recentLogWindow before them. A
+// failure that identifies no node may concern any.
+func (f Failure) concerns(m *machine) bool {
+	from := cmp.Or(f.Since, f.Seen).Add(-recentLogWindow)
+	// isLeader holds, by region, whether the node was the latest leader before from.
+	isLeader := map[uint64]bool{}
+	for _, l := range f.leaders {
+		leads := l.Store == world.NodeID(m.ID)
+		switch {
+		case l.From <= from && l.Store != 0:
+			isLeader[l.Region] = leads
+		case l.From <= f.Seen && leads:
+			return true
+		}
+	}
+	wasLeader := slices.Contains(slices.Collect(maps.Values(isLeader)), true)
+	return wasLeader || len(f.involved) == 0 || slices.Contains(f.involved, m) || m.Service != ""
+}
+
 // recentLogs returns the lines that the nodes have logged during a failure's operations, or at most
 // recentLogWindow before them.
-func (s *System) recentLogs(o harness.Observation) (lines []string) {
+func recentLogs(nodes []*machine, o harness.Observation) (lines []string) {
 	from := cmp.Or(o.Since, o.Seen).Add(-recentLogWindow)
-	for _, m := range s.nodes {
+	for _, m := range nodes {
 		for _, line := range m.log.Since(0) {
 			if line.At >= from && line.At <= o.Seen {
 				lines = append(lines, line.Text)
@@ -180,8 +212,11 @@ func (s *System) recentLogs(o harness.Observation) (lines []string) {
 	return lines
 }
 
+// rejectedNote is the part of the note on an operation that marks it as rejected; see operations.callOf.
+const rejectedNote = " ago: rejected"
+
 // operationsOn returns a line for each generated operation that precedes a failure, and shares the
-// name of an object with its message.
+// name of an object with its message. It omits those that were rejected, and so had no effect.
 func (s *System) operationsOn(o harness.Observation) (lines []string) {
 	objects := map[string]bool{}
 	for _, name := range namePattern.FindAllString(o.Message, -1) {
@@ -194,7 +229,8 @@ func (s *System) operationsOn(o harness.Observation) (lines []string) {
 	for _, m := range s.nodes {
 		for _, line := range m.log.Since(0) {
 			text, ok := strings.CutPrefix(line.Text, notePrefix+operationNote)
-			if ok && line.At <= o.Seen && slices.ContainsFunc(namePattern.FindAllString(text, -1), isObject) {
+			isEarlier := ok && line.At <= o.Seen && !strings.Contains(text, rejectedNote)
+			if isEarlier && slices.ContainsFunc(namePattern.FindAllString(text, -1), isObject) {
 				lines = append(lines, text)
 			}
 		}

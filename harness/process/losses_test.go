@@ -1,8 +1,13 @@
 package process
 
 import (
+	"context"
+	"errors"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +16,8 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
+	"ordeal/nemesis"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -85,4 +92,65 @@ func TestCircumstances(t *testing.T) {
 	require.Empty(t, s.Circumstances(o).UpgradedTo)
 	o.Faults = []harness.Fault{{Kind: upgradeFamily}}
 	require.Equal(t, "v2.0.0", s.Circumstances(o).UpgradedTo)
+}
+
+// TestCircumstancesAreThoseOfTheFailuresNodes checks what counts for a violation of n1 at second 20.
+func TestCircumstancesAreThoseOfTheFailuresNodes(t *testing.T) {
+	t.Parallel()
+	const second = world.Time(time.Second)
+	leads := func(store world.NodeID, from world.Time) report.Leader {
+		return report.Leader{Store: store, From: from * second}
+	}
+	for name, c := range map[string]struct {
+		leaders   []report.Leader
+		service   string
+		concerned bool
+	}{
+		"follower":         {leaders: []report.Leader{leads(1, 1)}},
+		"service":          {service: "scheduler", concerned: true},
+		"lasting leader":   {leaders: []report.Leader{leads(2, 1)}, concerned: true},
+		"recent leader":    {leaders: []report.Leader{leads(2, 1), leads(0, 5), leads(1, 11)}, concerned: true},
+		"former leader":    {leaders: []report.Leader{leads(2, 1), leads(1, 10)}},
+		"new leader":       {leaders: []report.Leader{leads(1, 1), leads(2, 20)}, concerned: true},
+		"later leader":     {leaders: []report.Leader{leads(1, 1), leads(2, 21)}},
+		"leader elsewhere": {leaders: []report.Leader{leads(2, 1), {Region: 2, Store: 1, From: second}}, concerned: true},
+	} {
+		s := &System{cfg: Config{Nodes: 2}, leaders: &leaderTracker{history: c.leaders}}
+		for i, name := range []string{"n1", "n2"} {
+			w, err := nodelog.Create(filepath.Join(t.TempDir(), name), logLinesMax)
+			require.NoError(t, err)
+			t.Cleanup(func() { require.NoError(t, w.Close()) })
+			n := &Node{ID: i + 1, Name: name, changes: new(atomic.Pointer[[]settingChange])}
+			s.nodes = append(s.nodes, &machine{Node: n, log: &nodeLog{Writer: w, now: func() world.Time { return 15 * second }}})
+		}
+		n2 := s.nodes[1]
+		n2.Service = c.service
+		n2.changeSetting(nemesis.SettingChange{Node: 2, Name: "cipher", To: "aes"})
+		o := harness.Observation{Violation: checker.Violation{Message: "n1 is empty", At: 20 * second}, Seen: 20 * second}
+		o.Faults = []harness.Fault{{Fault: "pause store(2)", Nodes: []world.NodeID{2}, AtS: 19, HealS: 21}}
+		o.Circumstances = s.Circumstances(o)
+		for _, r := range []harness.Rule{{Log: "setting changed"}, {Changed: harness.List{"cipher"}}, {Fault: "pause"}} {
+			require.Equal(t, c.concerned, r.Matches(o), "%s: %v", name, r)
+		}
+		require.False(t, harness.Rule{Fault: "none"}.Matches(o), name)
+	}
+}
+
+func TestOnlyEarlierOperationsWithAnEffectAreCircumstances(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(counterSystem))
+		perform := func(name, object string, result error) {
+			op := Operation{Name: name, Parameters: object, Do: func(context.Context) error { return result }}
+			_, _ = s.operations.callOf(s.nodes[1], op).Do()
+			time.Sleep(time.Second)
+		}
+		perform("Succeeded", "GEN1", nil)
+		perform("TimedOut", "GEN1", context.DeadlineExceeded)
+		perform("Rejected", "GEN1", workloads.NoEffect(errors.New("refused")))
+		perform("Elsewhere", "GEN2 on n1", nil)
+		o := harness.Observation{Violation: checker.Violation{Message: "GEN1 differs on n1"}, Seen: s.findings.now() - 1}
+		perform("Later", "GEN1", nil)
+		require.Regexp(t, `^Succeeded[^\n]*\nTimedOut[^\n]*$`, strings.Join(s.Circumstances(o).Operations, "\n"))
+	})
 }

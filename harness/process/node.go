@@ -7,7 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ordeal/harness"
 	"ordeal/harness/internal/network"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
 
@@ -51,6 +53,8 @@ type Node struct {
 	// changes is shared by the copies of the node; see reconfigure.go. It is nil for a node that no
 	// System runs.
 	changes *atomic.Pointer[[]settingChange]
+	// ownID is shared by the copies of the node; see SetOwnID. It is nil for a node that no System runs.
+	ownID *atomic.Pointer[string]
 	// runsServer is set if the node's executable is Settings.Bin.
 	runsServer bool
 	// clients is shared by the nodes of a run.
@@ -61,6 +65,27 @@ type Node struct {
 
 // Up reports whether the node's process is running.
 func (n *Node) Up() bool { return n.up == nil || n.up() }
+
+// SetOwnID records the ID that the system itself has assigned to the node, and that its logs use instead
+// of Name. The node's log and the report of a failure then show both. It is safe for concurrent use.
+func (n *Node) SetOwnID(id string) {
+	if n.ownID == nil {
+		return
+	}
+	if old := n.ownID.Swap(&id); old == nil || *old != id {
+		n.Note("the system calls this node " + id)
+	}
+}
+
+// describeOwnIDs returns a reason that lists the arguments of SetOwnID, or "" if there are none.
+func describeOwnIDs(nodes []*machine) string {
+	known := xslices.Filter(nodes, func(m *machine) bool { return m.ownID.Load() != nil })
+	if len(known) == 0 {
+		return ""
+	}
+	describe := func(m *machine) string { return m.Name + " is " + *m.ownID.Load() }
+	return harness.OwnIDsPrefix + xslices.Join(known, ", ", describe)
+}
 
 // Dial calls Adapter.Dial for a node that a System runs. It lets a client reach other nodes than its
 // own.

@@ -77,10 +77,10 @@ func withChangedSettings(n *Node) *Node {
 	return withSettings(n, s)
 }
 
-// changedValues returns the values that faults have given to any node up to a time, by the name of the
-// setting. It returns nil if there are none.
-func (s *System) changedValues(until world.Time) (values map[string][]string) {
-	for _, m := range s.nodes {
+// changedValues returns the values that faults have given to any of the nodes up to a time, by the name of
+// the setting. It returns nil if there are none.
+func changedValues(nodes []*machine, until world.Time) (values map[string][]string) {
+	for _, m := range nodes {
 		for _, c := range m.settingChanges() {
 			if c.at > until || slices.Contains(values[c.Name], c.To) {
 				continue

@@ -123,7 +123,7 @@ func TestSetupCheck(t *testing.T) {
 			code: driver.ExitOK,
 			want: "warning: a put took effect, but its error (not the leader",
 		},
-		{flaw: "server crashes", code: driver.ExitOK, want: "warning: during the check, n1 "},
+		{flaw: "server crashes", code: driver.ExitFail, want: "Unexpected exit of n1 with exit status 3"},
 		{flaw: "always unknown", code: driver.ExitOK, want: "warning: a write whose connection was refused"},
 		{flaw: "always unknown", code: driver.ExitOK, want: `a client program should report it as rejected ("failed")`},
 		{flaw: "no swap", code: driver.ExitOK, want: "always fails, so the runs cannot test it: bad request"},

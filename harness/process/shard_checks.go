@@ -155,8 +155,12 @@ func (t *shardTracker) settle() shardResults {
 				history.restless.ID, history.restless.replicaNames(), history.returns, elapsed.Round(time.Second))
 			return results
 		case elapsed >= settlePatiences*t.patience():
-			return undecided(fmt.Errorf("the shards are still changing after %v, in which they changed %d times",
-				elapsed.Round(time.Second), history.changes))
+			err := fmt.Errorf("the shards are still changing after %v, in which they changed %d times",
+				elapsed.Round(time.Second), history.changes)
+			if isViolation(results.ownership) {
+				err = fmt.Errorf("%w; at last, %v", err, results.ownership) // not wrapped: the list may be stale
+			}
+			return undecided(err)
 		}
 	}
 }

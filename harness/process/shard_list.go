@@ -87,6 +87,9 @@ func (g Sharding) holds(s Shard, key string) bool {
 	return g.SlotOf != nil && s.hasSlot(g.SlotOf(key))
 }
 
+// hasKeys reports whether any key belongs to a shard, which may have given away all its slots.
+func (g Sharding) hasKeys(s Shard) bool { return g.Slots == 0 || len(s.Slots) > 0 }
+
 // overlap reports whether two shards have a key in common.
 func (g Sharding) overlap(a, b Shard) bool {
 	if g.Slots == 0 {

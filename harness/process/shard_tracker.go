@@ -92,6 +92,8 @@ type shardTracker struct {
 	reserved map[string]bool
 	// move is the move in progress, or nil.
 	move *shardMove
+	// listsLeaders is set if the system transfers leaders, or once any list has named one.
+	listsLeaders bool
 	// removedReplicas is set once a fault has requested the removal or the move of a replica.
 	removedReplicas bool
 }
@@ -113,6 +115,7 @@ func newShardTracker(s *System, now func() world.Time) (*shardTracker, error) {
 		regionIDs: map[uint64]bool{},
 		reserved:  map[string]bool{},
 	}
+	t.listsLeaders = t.sharding.can(TransferShard)
 	for _, m := range s.allStores() {
 		t.listings = append(t.listings, listing{node: m.Node, err: errNotPolled})
 	}
@@ -216,6 +219,7 @@ func (t *shardTracker) register(list []Shard) {
 				add(s, region)
 			}
 		}
+		t.listsLeaders = t.listsLeaders || s.Leader != nil
 		record := t.records[s.ID]
 		for i, counter := range s.Epoch {
 			if i == len(record.highest) {
@@ -398,13 +402,11 @@ func (t *shardTracker) checkReady() error {
 	if best.owners != nil {
 		return fmt.Errorf("in the list of shards from %s, %w", best.node.Name, best.owners)
 	}
-	listsLeaders := t.sharding.can(TransferShard) ||
-		slices.ContainsFunc(best.shards, func(s Shard) bool { return s.Leader != nil })
 	for _, s := range best.shards {
 		if wanted := t.replicasWanted(); len(s.Replicas) < wanted {
 			return fmt.Errorf("shard %s has replicas on %s, but needs %d", s.ID, s.replicaNames(), wanted)
 		}
-		if listsLeaders && s.Leader == nil {
+		if t.listsLeaders && s.Leader == nil && t.sharding.hasKeys(s) {
 			return fmt.Errorf("shard %s has no leader", s.ID)
 		}
 	}

@@ -92,6 +92,16 @@ func (s *shardedSystem) create(nodes []*Node) {
 			{ID: "b", Slots: []SlotRange{{32, 63}}, Replicas: nodes[2:4], Leader: nodes[2]},
 		}
 	}
+	switch s.quirk {
+	case "has an unused range":
+		s.shards[1].End = "x"
+		s.shards = append(s.shards, Shard{ID: "30", Start: "x", Replicas: nodes[0:3], Leader: nodes[2]})
+	case "has an empty shard":
+		s.shards = append(s.shards, Shard{ID: "c", Replicas: nodes[4:5]})
+	case "has no leaders":
+		s.shards[0].Leader = nil
+		s.shards[1].Leader = nil
+	}
 	s.initial = slices.Clone(s.shards)
 }
 

@@ -123,6 +123,8 @@ type System struct {
 	setupCheckedAt world.Time
 	// passedCheck is set if CheckSetup has found no error.
 	passedCheck atomic.Bool
+	// incompleteCheck is set if CheckSetup has ended early, because the system did not recover.
+	incompleteCheck atomic.Bool
 	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
 	// watchers counts the goroutines that run watch.
@@ -311,6 +313,7 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	n.note = log.note
 	n.poller = new(atomic.Pointer[Client])
 	n.changes = new(atomic.Pointer[[]settingChange])
+	n.ownID = new(atomic.Pointer[string])
 	points := s.points // the next Start replaces the field
 	log.onHook = func(report string) { points.handleReport(m, report) }
 	states := s.states

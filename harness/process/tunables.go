@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/xrand"
 )
@@ -226,6 +227,9 @@ func hasFlag(args []string, flag string) bool {
 func (s *System) AddToSummary(sum *harness.Summary) {
 	sum.Settings = s.settings.Values
 	sum.Warnings = append(sum.Warnings, s.diskWarnings()...)
+	if ids := describeOwnIDs(s.nodes); ids != "" && sum.Verdict == checker.FAIL {
+		sum.Reasons = append(sum.Reasons, ids)
+	}
 	sum.Details, _ = json.Marshal(s.startFacts()) // cannot fail
 	sum.Reached = s.points.countReached()
 	s.rollout.addReached(sum.Reached)

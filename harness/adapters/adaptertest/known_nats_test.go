@@ -102,8 +102,6 @@ func natsLosses() []ruleCase {
 	reset.Circumstances.Settings = map[string]string{"sync_interval": "default"}
 	converted := limits
 	converted.Circumstances.ChangedSettings = map[string][]string{"cipher": {"aes"}}
-	encrypted := limits
-	encrypted.Circumstances.Settings = map[string]string{"cipher": "aes"}
 	return []ruleCase{
 		{
 			name:    "a replica skips new messages after a power loss",
@@ -140,7 +138,11 @@ func natsLosses() []ruleCase {
 			bug:     limits.beforePowerLoss("[INF] Catchup for stream '$G > GEN1' complete"),
 			similar: limits.beforePowerLoss("[INF] JetStream cluster new stream leader"),
 		},
-		{name: "messages are lost while encryption is enabled", bug: converted, similar: encrypted},
+		{
+			name:    "messages are lost while encryption is enabled",
+			bug:     converted.beforePowerLoss("[INF]   Encrypting stream '$G > GEN1'"),
+			similar: converted.logging("[INF]   Encrypting stream '$G > GEN1'"), // nothing has interrupted it
+		},
 		{
 			name:    "purged messages return after a restart",
 			bug:     limits.after(`Purge(GEN1 {"keep":3}), sent 1ms ago: ok`),

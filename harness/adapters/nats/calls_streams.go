@@ -65,17 +65,24 @@ func (d *draw) mayMove() bool {
 
 // lacksStream reports whether too few streams are known to exist.
 func (d *draw) lacksStream() bool {
-	live := d.live()
-	return len(live) < streamsMax || slices.ContainsFunc(live, func(s *streamRecord) bool { return !s.created })
+	return d.mayAddStream() || slices.ContainsFunc(d.live(), func(s *streamRecord) bool { return !s.created })
+}
+
+// mayAddStream reports whether there is room for another stream. A quiet turn that can use none of the
+// existing ones gets more room, because its check could otherwise make no call at all.
+func (d *draw) mayAddStream() bool {
+	if d.Quiet && !d.hasStream() && !d.degraded() {
+		return len(d.live()) < quietStreamsMax
+	}
+	return len(d.live()) < streamsMax
 }
 
 // createStream creates a stream, or repeats a creation that was not acknowledged.
 func (d *draw) createStream() call {
-	live := d.live()
-	if len(live) < streamsMax {
+	if d.mayAddStream() {
 		d.addStream()
 	} else {
-		d.stream = xrand.Pick(d.Rand, slices.DeleteFunc(live, func(s *streamRecord) bool { return s.created })...)
+		d.stream = xrand.Pick(d.Rand, slices.DeleteFunc(d.live(), func(s *streamRecord) bool { return s.created })...)
 	}
 	s := d.stream
 	return d.request("STREAM.CREATE."+s.name, s.config, func(err error) {
@@ -93,6 +100,7 @@ func (d *draw) addStream() {
 		sizeBits: xrand.Pick(d.Rand, 8, 13, 15, 16),
 		had:      map[string]bool{},
 		ledger:   newLedger(),
+		quiet:    d.Quiet,
 	}
 	if d.storeBytes > 0 && !xrand.OneIn(d.Rand, 3) {
 		s.sizeMin = min(d.storeBytes/messagesPerStore, sizeMinMax)

@@ -26,6 +26,8 @@ const (
 	generatedPrefix = "GEN"
 	// streamsMax is the number of generated streams in use. With few, operations meet often.
 	streamsMax = 3
+	// quietStreamsMax replaces it for a quiet turn that can use none of them.
+	quietStreamsMax = 4 * streamsMax
 	// consumersMax is the number of generated consumers in use on each stream.
 	consumersMax = 2
 	// One run in plainOdds has no operations, which leaves the servers to the workload.
@@ -159,10 +161,10 @@ func (g *generator) newDraw(turn process.Turn) *draw {
 		case !s.created || !turn.Quiet:
 			return !s.created
 		case d.degraded():
-			return !g.isIntact(s) || s.thin
+			return !g.isUsable(s) || s.thin
 		default:
 			// The views are compared without Restore, so no update may race with copied messages.
-			return !g.isIntact(s) || s.isFed()
+			return !g.isUsable(s) || s.isFed()
 		}
 	})
 	if len(streams) == 0 {

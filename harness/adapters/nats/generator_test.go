@@ -262,3 +262,20 @@ func TestContentsView(t *testing.T) {
 		require.Equal(t, tc.shows, !reflect.DeepEqual(v.ofStream(empty), v.ofStream(filled)), name)
 	}
 }
+
+// TestQuietTurnCreatesTheStreamThatItNeeds begins with the maximum of streams, none of which is fit for a
+// quiet call.
+func TestQuietTurnCreatesTheStreamThatItNeeds(t *testing.T) {
+	t.Parallel()
+	stores := []*process.Node{{ID: 1}, {ID: 2}, {ID: 3}}
+	g := newGenerator(stores, 1)
+	g.minor = 12
+	for range streamsMax {
+		g.streams = append(g.streams, &streamRecord{created: true, unchecked: true})
+	}
+	turn := process.Turn{Node: stores[0], Rand: rand.New(rand.NewPCG(1, 0)), Quiet: true}
+	op, err := g.Next(t.Context(), turn)
+	require.NoError(t, err)
+	require.Equal(t, "StreamCreate", op.Name)
+	require.Len(t, g.streams, streamsMax+1)
+}

@@ -144,6 +144,7 @@ known:
     versions: v2.15.3
     check: [lost write, lost message, skipped record, replicas diverged]
     changed: cipher
+    log_before_power_loss: Encrypting stream
   - name: purged messages return after a restart
     link: findings/nats-purged-messages-return-after-a-restart.sh
     versions: *tested

@@ -29,6 +29,8 @@ type streamRecord struct {
 
 	// created is set once the creation was acknowledged.
 	created bool
+	// quiet is set if a quiet turn has added the stream, which no fault can therefore have damaged.
+	quiet bool
 	// retired is set once the stream is no longer in use, and may have been deleted.
 	retired bool
 	// unchecked is set once a request has given up the stream's guarantees.
@@ -94,6 +96,11 @@ func (g *generator) live() []*streamRecord {
 // isIntact reports whether a correct cluster still has all state of a stream. g.mu must be held.
 func (g *generator) isIntact(s *streamRecord) bool {
 	return !s.retired && !s.unchecked && survives(g.stores[0], isVolatile(s.config), s.thin)
+}
+
+// isUsable reports whether a stream is certain to have a quorum in a healed cluster. g.mu must be held.
+func (g *generator) isUsable(s *streamRecord) bool {
+	return g.isIntact(s) || (s.quiet && !s.unchecked && !s.thin && !isVolatile(s.config))
 }
 
 // isVolatile reports whether a restart may lose the state of a stream or a consumer.
