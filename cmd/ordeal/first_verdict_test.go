@@ -170,3 +170,21 @@ func TestTwoNodes(t *testing.T) { ordealtest.Run(t, "../ordeal.yaml", 1, "-nodes
 	require.Contains(t, string(out), "this failure needs no fault")
 	require.Equal(t, 2, strings.Count(string(out), "checking the start"), "once for each test")
 }
+
+// TestCrashDuringTheCheckFails uses a server that starts and answers reads, but ends at each write.
+func TestCrashDuringTheCheckFails(t *testing.T) {
+	t.Parallel()
+	const crash = `if r.Method != "GET" && os.Args[2] == "panic" { go func() { panic("out of ink") }() }
+		if r.Method != "GET" && os.Args[2] == "exit" { log.Fatal("out of ink") }
+		if r.Method != "GET" { select {} }`
+	dir := writeTinyServer(t, "value, err := io", crash+"\nvalue, err := io", "nodes: 1", "nodes: 1\nstart_timeout: 2s")
+	code, stdout, stderr := ordeal(t, dir, "test", "-args=panic", "-shrink=0")
+	require.Equal(t, driver.ExitFail, code, stdout+stderr)
+	require.Contains(t, stdout, "Panic on n1: out of ink")
+	require.NotContains(t, stdout+stderr, "Ordeal is the cause")
+	require.NotContains(t, stdout+stderr, harness.KindInvalidSetup)
+
+	code, stdout, stderr = ordeal(t, dir, "test", "-args=exit", "-shrink=0", "-simulated")
+	require.Equal(t, driver.ExitFail, code, stdout+stderr)
+	require.Regexp(t, `(?s)Unexpected exit of n1.*out of ink`, stdout)
+}

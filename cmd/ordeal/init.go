@@ -78,6 +78,10 @@ func writeTemplates(ctx context.Context, language string) error {
 	if err != nil {
 		return err
 	}
+	if result.IsComplete && !exists {
+		fmt.Printf("wrote %s: now run `ordeal test`\n", names)
+		return nil
+	}
 	if err := os.WriteFile(scaffold.SchemaFile, []byte(scaffold.Schema), 0o644); err != nil {
 		return asFailure(err)
 	}

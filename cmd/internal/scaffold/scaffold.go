@@ -47,8 +47,9 @@ const (
 type Client string
 
 const (
-	// StockClient is an example of a stock client, whose protocol the user must adjust.
-	StockClient Client = "{protocol: etcd, port: PORT}"
+	// StockClient is a stock client, whose protocol the user must choose. Until then, the error of the file
+	// lists the protocols.
+	StockClient Client = "{protocol: CHOOSE, port: PORT}"
 	// PythonClient runs client.py.
 	PythonClient Client = "{run: 'python3 client.py $HOST:PORT,${others $HOST:PORT}'}"
 	// GoClient builds and runs the package testclient.
@@ -63,7 +64,20 @@ type Result struct {
 	Source string
 	// Notes lists guesses and untranslated input, one line each. Text has them as comments.
 	Notes []string
+	// IsComplete is set if the file needs no changes.
+	IsComplete bool
 }
+
+// tinyKVModule is the path of the module in each solution of the course TinyKV.
+const tinyKVModule = "github.com/pingcap-incubator/tinykv"
+
+// tinyKVFile is the file for such a solution. Its protocol has defaults for all other keys, which
+// the schema would miss.
+const tinyKVFile = `build: ./kv
+services:
+  scheduler: {build: ./scheduler}
+client: {protocol: tinykv}
+`
 
 // document holds the parts of the file that depend on the project. Lines end with a newline.
 type document struct {
@@ -98,6 +112,9 @@ func Generate(ctx context.Context, dir string, client Client) (Result, error) {
 	root, err = filepath.EvalSymlinks(root)
 	if err != nil {
 		return Result{}, err
+	}
+	if importPath(root) == tinyKVModule && client == StockClient {
+		return Result{Text: tinyKVFile, IsComplete: true}, nil
 	}
 	var n notes
 	doc := scan(root).describe(ctx, &n)

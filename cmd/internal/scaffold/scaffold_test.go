@@ -27,6 +27,7 @@ func write(t *testing.T, dir, name, text string) {
 func load(t *testing.T, dir, text string) *spec.Adapter {
 	t.Helper()
 	etcd := spec.NewProtocol("etcd", func(string, struct{}) (idleClient, error) { return idleClient{}, nil })
+	text = strings.Replace(text, "CHOOSE", "etcd", 1)
 	write(t, dir, "ordeal.yaml", text)
 	adapter, err := spec.Load(filepath.Join(dir, "ordeal.yaml"), etcd)
 	require.NoError(t, err, text)
@@ -68,6 +69,16 @@ func TestGenerate(t *testing.T) {
 			return ""
 		})
 	})
+}
+
+func TestTinyKVIsRecognized(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, dir, "go.mod", "module "+tinyKVModule+"\n")
+	result, err := Generate(t.Context(), dir, StockClient)
+	require.NoError(t, err)
+	require.True(t, result.IsComplete)
+	require.Contains(t, result.Text, "client: {protocol: tinykv}")
 }
 
 // summarize returns the keys, the candidates for build, and the notes that dir results in.

@@ -28,8 +28,10 @@ type client struct {
 	address string
 	// regionSize is the size in bytes above which the stores split a region.
 	regionSize int
-	conns      connections
-	scheduler  *schedulerClient
+	// splitSize bounds the size of a key together with its value.
+	splitSize int
+	conns     connections
+	scheduler *schedulerClient
 	// routes holds the regions that the client has looked up. Their ranges do not overlap.
 	routes []*route
 	// lastAddress is the address to which the last request was sent.
@@ -80,6 +82,10 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 
 // Put implements workloads.KV.
 func (c *client) Put(ctx context.Context, key, value string) error {
+	if size := len(key) + len(value); size > c.splitSize {
+		return workloads.NoEffect(fmt.Errorf("tinykv: a pair of %d bytes exceeds region_split_size, which is %d",
+			size, c.splitSize))
+	}
 	_, err := c.send(ctx, rawPut, key, value)
 	return err
 }

@@ -2,6 +2,7 @@ package tinykv
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -152,4 +153,14 @@ func TestSplitFillsTheShard(t *testing.T) {
 		}
 		require.Greater(t, size, c.regionSize)
 	}
+}
+
+func TestValueThatFillsARegionIsRefused(t *testing.T) {
+	t.Parallel()
+	f, c := newFake(t, func(putRequest) (rawResponse, error) { return rawResponse{}, nil })
+	require.NoError(t, c.Put(testContext(t), "k", strings.Repeat("v", c.splitSize-1)))
+	err := c.Put(testContext(t), "k", strings.Repeat("v", c.splitSize))
+	require.ErrorIs(t, err, workloads.ErrNoEffect)
+	require.ErrorContains(t, err, "exceeds region_split_size")
+	require.Len(t, f.received(), 1)
 }

@@ -5,6 +5,8 @@ build:
 start: $BIN -addr $HOST:20160 -scheduler $PROXY -path $DIR
 # Regions have three replicas. The fourth store lets them move.
 nodes: 4
+# A store would split off empty regions forever if one value exceeded region_split_size.
+value_bytes: 5000
 services:
   scheduler:
     build:
@@ -24,6 +26,7 @@ client:
   port: 20160
   schedulers: ${scheduler $HOST:2379}
   region_size: $REGION_MAX_SIZE
+  split_size: $REGION_SPLIT_SIZE
 settings:
   # An election takes 10 to 20 ticks. A store disables a task whose interval is less than a tick.
   tick: {values: 100ms, constant: config.Config.RaftBaseTickInterval time.Duration}
@@ -33,7 +36,5 @@ settings:
   log_check: {values: 500ms, constant: config.Config.RaftLogGCTickInterval time.Duration}
   # A short log makes lagging replicas need snapshots.
   log_limit: {values: [default, 10..1000, 10..1000], constant: config.Config.RaftLogGcCountLimit uint64}
-  # A store would split off an empty region if one value exceeded region_split_size. The largest
-  # value that Ordeal writes has 5,000 bytes.
   region_split_size: {values: 8192, constant: config.Config.RegionSplitSize uint64}
   region_max_size: {values: 12288, constant: config.Config.RegionMaxSize uint64}

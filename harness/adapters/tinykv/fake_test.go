@@ -58,7 +58,8 @@ func newFake(t *testing.T, serve func(putRequest) (rawResponse, error)) (*fake, 
 	f.region = region{ID: 5, Epoch: epoch{3, 1}, Peers: []peer{{ID: 11, Store: 1}, {ID: 12, Store: 2}}}
 	f.stores = []store{{1, startServer(t, f.handleStore)}, {2, startServer(t, f.handleStore)}}
 	f.scheduler = startServer(t, f.handleScheduler)
-	c, err := newClient(f.stores[0].Address, options{Schedulers: f.scheduler, RegionSize: 2 * fillerSize})
+	o := options{Schedulers: f.scheduler, RegionSize: 2 * fillerSize, SplitSize: splitSizeMin}
+	c, err := newClient(f.stores[0].Address, o)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return f, c

@@ -17,6 +17,8 @@ const (
 	replicas = 3
 	// fillerSize is the size in bytes of each value that is written to cause a split.
 	fillerSize = 4096
+	// splitSizeMin leaves room for a filler and its key.
+	splitSizeMin = fillerSize + 100
 	// regionSizeMax bounds the option region_size, and so the writes of a split.
 	regionSizeMax = 64 * fillerSize
 )
@@ -77,6 +79,7 @@ func (c *client) nodeOf(ctx context.Context, store uint64, nodes []*process.Node
 		return nil, fmt.Errorf("%w: store %d has the address %q; start it with -addr $HOST:%d",
 			process.ErrMalformedShards, store, address, storePort)
 	}
+	nodes[i].SetOwnID(strconv.FormatUint(store, 10))
 	return nodes[i], nil
 }
 

@@ -43,6 +43,12 @@ type options struct {
 	// Default: the setting `region_max_size`
 	// Example: 16384
 	RegionSize int `yaml:"region_size"`
+	// SplitSize is the size in bytes of the first part of a region that is split, at least 4196. The
+	// client refuses to write a larger pair, because a store would split off empty regions forever.
+	//
+	// Default: the setting `region_split_size`
+	// Example: 8192
+	SplitSize int `yaml:"split_size"`
 }
 
 // newClient returns a client that is assigned to the store at address. It performs no I/O.
@@ -53,10 +59,15 @@ func newClient(address string, o options) (*client, error) {
 	if o.RegionSize < 1 || o.RegionSize > regionSizeMax {
 		return nil, fmt.Errorf("region_size: want 1 to %d; it follows the setting region_max_size", regionSizeMax)
 	}
+	if o.SplitSize < splitSizeMin || o.SplitSize > o.RegionSize {
+		return nil, fmt.Errorf("split_size: want %d to %d, which is region_size; it follows the setting region_split_size",
+			splitSizeMin, o.RegionSize)
+	}
 	conns := connections{}
 	return &client{
 		address:    address,
 		regionSize: o.RegionSize,
+		splitSize:  o.SplitSize,
 		conns:      conns,
 		scheduler:  &schedulerClient{conns: conns, addresses: strings.Split(o.Schedulers, ",")},
 	}, nil
