@@ -139,6 +139,9 @@ type checkRow struct {
 	Broken bool
 }
 
+// NodeName returns the name by which the page calls a node.
+func (v *view) NodeName(id world.NodeID) string { return v.nodeName(id) }
+
 // newView prepares everything that the template shows, within the given limits.
 func newView(d *Data, size pageLimits) (*view, error) {
 	v := &view{
