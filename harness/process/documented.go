@@ -11,6 +11,7 @@ import (
 	"ordeal/checker/anomaly"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/internal/nodelog"
 	"ordeal/world"
 )
 
@@ -32,6 +33,9 @@ type Failure struct {
 	ChangedSettings map[string][]string
 	// Nodes is the number of data nodes.
 	Nodes int
+	// Logged reports whether any node has logged a line that contains the text, between a time and the
+	// failure.
+	Logged func(text string, from world.Time) bool
 
 	// losses lists the losses between Since and Seen.
 	losses []Loss
@@ -141,6 +145,10 @@ func (s *System) failure(o harness.Observation) Failure {
 		ChangedSettings: changedValues(s.nodes, o.Seen),
 		Nodes:           s.cfg.Nodes,
 		losses:          s.lossesBetween(o.Since, o.Seen),
+	}
+	f.Logged = func(text string, from world.Time) bool {
+		matches := func(l nodelog.Line) bool { return l.At >= from && l.At <= o.Seen && strings.Contains(l.Text, text) }
+		return slices.ContainsFunc(s.nodes, func(m *machine) bool { return slices.ContainsFunc(m.log.Since(0), matches) })
 	}
 	if s.shards != nil {
 		f.leaders = s.shards.pastLeaders()

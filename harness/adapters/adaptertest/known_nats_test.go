@@ -100,13 +100,15 @@ func natsLosses() []ruleCase {
 	interest := divergence("contents of interest stream GEN1", "first_seq")
 	reset := failure("assertion", `Reset clustered state {"err":"last sequence mismatch","stream":"GEN3"}`)
 	reset.Circumstances.Settings = map[string]string{"sync_interval": "default"}
+	const reverted = "ordeal: the power loss reverted unsynced changes of jetstream/"
+	end := divergence("end of stream KV_ordeal", "last_seq")
 	converted := limits
 	converted.Circumstances.ChangedSettings = map[string][]string{"cipher": {"aes"}}
 	return []ruleCase{
 		{
 			name:    "a replica skips new messages after a power loss",
-			bug:     divergence("end of stream KV_ordeal", "last_seq").afterBlackout("default"),
-			similar: divergence("end of stream KV_ordeal", "last_seq").afterBlackout("always"),
+			bug:     end.afterBlackout("default").beforePowerLoss(reverted + "$SYS/_js_/S-R3F-eOv2GfyN/msgs/2.blk"),
+			similar: end.afterBlackout("default").beforePowerLoss(reverted + "$G/streams/KV_ordeal/msgs/8.blk"),
 		},
 		{
 			name:    "a replica skips new messages after a power loss",

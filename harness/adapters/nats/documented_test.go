@@ -19,12 +19,14 @@ func TestStaleReadsOfADeposedLeader(t *testing.T) {
 	for _, c := range []struct {
 		name             string
 		readAt, persists time.Duration
-		excused          bool
+		// keepsLeader is set if the only election has preceded the partition.
+		keepsLeader, excused bool
 	}{
 		{name: anomaly.StaleRead, readAt: 5 * time.Second, excused: true},
 		{name: anomaly.LostOrStale, readAt: 5 * time.Second, persists: time.Second, excused: true},
 		{name: anomaly.LostOrStale, readAt: 5 * time.Second, persists: time.Minute},
 		{name: anomaly.LostOrStale, readAt: time.Minute},
+		{name: anomaly.StaleRead, readAt: 5 * time.Second, keepsLeader: true},
 		{name: anomaly.LostWrite, readAt: 5 * time.Second},
 	} {
 		f := process.Failure{Nodes: 3}
@@ -33,6 +35,7 @@ func TestStaleReadsOfADeposedLeader(t *testing.T) {
 		f.Seen = world.Time(c.readAt)
 		f.Persists = c.persists
 		f.Faults = []harness.Fault{{Kind: "partition", Fault: "partition isolate(store(1))", AtS: 2, HealS: 10}}
+		f.Logged = func(_ string, from world.Time) bool { return !c.keepsLeader || from < world.Time(2*time.Second) }
 		excuse := new(adapter).Documented(f)
 		require.Equal(t, c.excused, excuse != nil, "%+v", c)
 		if c.excused {

@@ -7,6 +7,7 @@
 package nats
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"regexp"
@@ -62,13 +63,20 @@ func storeLimit(n *process.Node) int {
 	return limit
 }
 
+// hadElection reports whether a stream got a new leader after the first fault, and at most window before the
+// operations of a failure. f must have a fault.
+func hadElection(f process.Failure, window time.Duration) bool {
+	from := max(cmp.Or(f.Since, f.Seen).Add(-window), f.Faults[0].From())
+	return f.Logged("new stream leader", from)
+}
+
 // Documented implements process.Documenter.
 func (*adapter) Documented(f process.Failure) *harness.Excuse {
 	const manual = "https://docs.nats.io/nats-concepts/jetstream/key-value-store"
 	// deposedMax bounds the time after a fault for which a deposed leader may still serve reads.
 	const deposedMax = 20 * time.Second
 	families, fault := f.TransientStaleRead(deposedMax)
-	deposed := f.Nodes > 1 && fault != ""
+	deposed := f.Nodes > 1 && fault != "" && hadElection(f, deposedMax)
 
 	unsynced := f.Settings.Values["sync_interval"] != "always"
 	isPower := func(l process.Loss) bool { return l.Power }

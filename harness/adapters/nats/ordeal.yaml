@@ -103,6 +103,7 @@ known:
     message: view (end|contents|state) of .* on n\d+ but|last sequence mismatch
     setting: {sync_interval: [default, 2s]}
     majority_lost_power: true
+    log_before_power_loss: reverted unsynced changes of .*/S-R\d\w-\w+/msgs/ # the Raft log of a stream
   # If the stream outlasts the log on a single node, the replicas disagree about the next sequence.
   - name: a replica skips new messages after a power loss
     link: findings/nats-replica-skips-new-messages-after-a-power-loss.sh

@@ -16,6 +16,8 @@ files:
     cluster-port ${port 16379}
     cluster-node-timeout 1500
     cluster-replica-validity-factor 0
+    # Otherwise one shard without a master makes all others refuse requests, and little is tested.
+    cluster-require-full-coverage no
     cluster-announce-ip $ADDR
     cluster-announce-port ${port 6379}
     cluster-announce-bus-port ${port 16379}

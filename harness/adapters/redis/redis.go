@@ -32,10 +32,11 @@ const failoverMax = 30 * time.Second
 
 // Documented implements process.Documenter.
 func (adapter) Documented(f process.Failure) *harness.Excuse {
-	_, fault := f.RecentFaults(failoverMax)
+	families, fault := f.RecentFaults(failoverMax)
 	lags := f.IsStaleRead() && f.Settings.Read == replica
 	// A failover loses writes, but the replicas must then converge on the new master.
-	failedOver := fault != "" && f.IsLoss() && !f.IsDivergence()
+	hasNewMaster := f.LeaderChanged(failoverMax) || slices.Contains(families, process.TransferFamily)
+	failedOver := fault != "" && hasNewMaster && f.IsLoss() && !f.IsDivergence()
 	if f.Nodes == 1 || !(lags || failedOver) {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// TestDocumented checks that an excuse needs a fault or a read from a replica.
+// TestDocumented checks that an excuse needs a failover or a read from a replica.
 func TestDocumented(t *testing.T) {
 	t.Parallel()
 	f := process.Failure{Nodes: 3}
@@ -24,7 +24,10 @@ func TestDocumented(t *testing.T) {
 
 	f.Settings.Read = ""
 	f.Faults = []harness.Fault{{Fault: "crash n1"}}
-	require.NotNil(t, adapter{}.Documented(f), "the master after a fault")
+	require.Nil(t, adapter{}.Documented(f), "the same master after a fault")
+
+	f.Faults = []harness.Fault{{Kind: process.TransferFamily}}
+	require.NotNil(t, adapter{}.Documented(f), "the master after a failover")
 
 	f.Name = harness.KindDiverged
 	require.Nil(t, adapter{}.Documented(f), "a lasting divergence")
