@@ -65,6 +65,9 @@ type Driver struct {
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
+	// Opening, if not "", is the plan of a run that follows those of Baseline, and counts like the others.
+	// It is for faults that a search must try even if its first seed fails.
+	Opening string
 	// SharesCluster is set if the system supports companions, which an open-ended search then adds.
 	SharesCluster bool
 

@@ -432,3 +432,24 @@ func TestSameHistoryIsNoDivergence(t *testing.T) {
 		require.Equal(t, !sameHistory, strings.Contains(text, "replay diverged"), text)
 	}
 }
+
+func TestOpeningPrecedesTheSeeds(t *testing.T) {
+	t.Parallel()
+	const opening = "+1.000s split region(0)\n"
+	for fails, want := range map[bool]string{false: "3 runs in", true: "1 run in"} {
+		var schedules []string
+		d, out := newDriver(harness.Config{})
+		d.Opening = opening
+		d.Workers = 1
+		d.Executor = buggyBuild(func(c harness.Config) []string {
+			schedules = append(schedules, c.Schedule)
+			if fails {
+				return []string{"panic"}
+			}
+			return nil
+		})
+		d.Main([]string{"-seeds=2", "-until-fail", "-out="})
+		require.Equal(t, opening, schedules[0])
+		require.Contains(t, out.String(), want)
+	}
+}

@@ -110,8 +110,8 @@ func (d *Driver) Search(ctx context.Context, results *Results, series Series) (n
 	return s.notes(), err
 }
 
-// run performs the cases, the runs without faults, and then the seeds. It returns the error that has
-// ended the search, or nil.
+// run performs the cases, the runs without faults, the opening, and then the seeds. It returns the error
+// that has ended the search, or nil.
 func (s *search) run(ctx context.Context) error {
 	defer s.Console.done()
 	// The progress within a run is shown only if runs do not overlap.
@@ -131,7 +131,33 @@ func (s *search) run(ctx context.Context) error {
 	if failed, err := s.runBaseline(ctx); err != nil || failed {
 		return err
 	}
+	if ends, err := s.runOpening(ctx); err != nil || ends {
+		return err
+	}
 	return s.runSeeds(ctx)
+}
+
+// runOpening performs the run of Opening, and reports whether the search ends with it.
+func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
+	if s.Opening == "" {
+		return false, nil
+	}
+	c := s.ConfigFor(s.Workloads()[0], s.Seed).WithSchedule(s.Opening)
+	if c.Out != "" {
+		c.Out += "-opening"
+	}
+	var addErr error
+	err = s.Each(ctx, slices.Values([]harness.Config{c}), func(_ int, sum *harness.Summary) bool {
+		s.compareWithBase(ctx, sum)
+		ends = s.untilFail && isNewFailure(sum)
+		s.planned++
+		addErr = s.add(ctx, sum)
+		return true
+	})
+	if ends {
+		s.planned = s.verdicts.Count()
+	}
+	return ends, cmp.Or(err, addErr)
 }
 
 // isNewFailure reports whether a run has a failure that is neither known nor documented.

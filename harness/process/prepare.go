@@ -109,6 +109,9 @@ func (c *command) prepareInSandbox(ctx context.Context, d *driver.Driver, box *s
 		if c.upgrade == nil { // a run without faults would not upgrade
 			d.Baseline = baselineDuration
 		}
+		if sharded, ok := As[Shards](c.Adapter); ok && d.SearchesByDefault() && d.Nemesis == harness.DefaultNemesis {
+			d.Opening = sharded.Sharding().openingPlan(electionMax(c.Adapter))
+		}
 	}
 	c.setDefaults(d)
 	c.offerBuilds(d, box)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -35,6 +36,28 @@ func (g Sharding) check() error {
 		return fmt.Errorf("shards: the steps of a move require the role %s", MoveShard)
 	}
 	return nil
+}
+
+// openingPlan returns a plan with one change of each of the main kinds that the system supports, one election
+// time apart, and without any other fault. It returns "" if there are none.
+func (g Sharding) openingPlan(election time.Duration) string {
+	var plan strings.Builder
+	at := time.Second
+	for _, change := range []struct {
+		role  ShardRole
+		fault string
+	}{
+		{role: TransferShard, fault: "transfer-leader region(0) to(0)"},
+		{role: AddReplica, fault: "conf-change add region(0) on(0)"},
+		{role: SplitShard, fault: "split region(0)"},
+		{role: RemoveReplica, fault: "conf-change remove region(0) from(0)"},
+	} {
+		if g.can(change.role) {
+			fmt.Fprintf(&plan, "+%v %s\n", at, change.fault)
+			at += election
+		}
+	}
+	return plan.String()
 }
 
 // normalize returns a copy of a list, in which the shards, their slots and their replicas are sorted. A

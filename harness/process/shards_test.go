@@ -529,3 +529,13 @@ func TestFaultsOfACoordinator(t *testing.T) {
 		})
 	}
 }
+
+func TestOpeningChangesTheShards(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, slotSystem("none").sharding.openingPlan(time.Second))
+	synctest.Test(t, func(t *testing.T) {
+		a := rangeSystem("none")
+		s := execute(t, shardedConfig(a, a.sharding.openingPlan(2*time.Second)))
+		require.Equal(t, map[string]int{harness.LeaderTransfer: 1, harness.ConfChange: 2, harness.Split: 1}, s.Changes)
+	})
+}
