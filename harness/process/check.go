@@ -51,6 +51,9 @@ const (
 	writeDuration = 100 * time.Millisecond
 	// writesMax bounds the writes of each client in that time.
 	writesMax = 1000
+	// patientStarts is the time after which the check repeats no failed call, as a multiple of the start limit.
+	// It leaves time to restart the nodes before setupCheckStarts ends the check.
+	patientStarts = 2
 )
 
 // setupCheck holds the state of CheckSetup. Its methods are safe for concurrent use.
@@ -61,6 +64,8 @@ type setupCheck struct {
 
 	// step limits the faults of the check.
 	step nemesis.Step
+	// began is the time at which the check has begun.
+	began time.Time
 	// mu guards warnings, to which abandoned calls may add even after the check has ended.
 	mu sync.Mutex
 	// warnings holds the first warning of each format.
@@ -74,7 +79,7 @@ type setupCheck struct {
 // An error describes a client that would falsify verdicts. A warning describes a result that a
 // correct client may have: a missing operation, an imprecise error, or an anomaly of the server.
 func (s *System) CheckSetup(step nemesis.Step) (warnings []string, err error) {
-	c := &setupCheck{sys: s, step: step, warnings: map[string]string{}}
+	c := &setupCheck{sys: s, step: step, began: time.Now(), warnings: map[string]string{}}
 	err = c.run()
 	if errors.Is(err, errNoRecovery) {
 		c.warn("the check is incomplete, probably because of the server, which the runs will test: %v", err)
@@ -196,9 +201,13 @@ func (c *setupCheck) newKey() string {
 // retry repeats f, which uses a client of n, until it succeeds or fails permanently, for at most
 // the start limit. timeout applies to each attempt. Nodes that have exited are restarted,
 // because a crash of the server is no flaw of the client.
+//
+// If so many calls have needed repetitions that the check is running out of time, the error wraps
+// errNoRecovery. The client evidently works then, but the server is unreliable.
 func (c *setupCheck) retry(timeout time.Duration, n *Node, f func(context.Context) error) error {
 	var first error
-	err := retry(c.sys.startTimeout, checkRetryInterval, func() error {
+	left := patientStarts*c.sys.checkTimeUnit() - time.Since(c.began)
+	err := retry(min(left, c.sys.startTimeout), checkRetryInterval, func() error {
 		for _, m := range c.sys.nodes {
 			if m.unexpectedExit() != "" {
 				c.warn("during the check, %s %v", m.title(), m.exits())
@@ -220,7 +229,16 @@ func (c *setupCheck) retry(timeout time.Duration, n *Node, f func(context.Contex
 	if err.Error() != first.Error() {
 		err = fmt.Errorf("%w (the first attempt failed with: %v)", err, first)
 	}
-	return fmt.Errorf("client of %s: %w", n.Name, err)
+	err = fmt.Errorf("client of %s: %w", n.Name, err)
+	if left < c.sys.startTimeout {
+		return blameServer(err)
+	}
+	return err
+}
+
+// checkTimeUnit returns the start limit of which the limits of the whole check are multiples.
+func (s *System) checkTimeUnit() time.Duration {
+	return max(harness.DefaultStartTimeout, s.startTimeout)
 }
 
 var (

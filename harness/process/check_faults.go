@@ -69,7 +69,7 @@ func permanentOnly(err error) error {
 // blameServer wraps errNoRecovery around an error that is not permanent. It is for calls that have
 // already worked with this client.
 func blameServer(err error) error {
-	if err == nil || harness.IsPermanent(err) {
+	if err == nil || harness.IsPermanent(err) || errors.Is(err, errNoRecovery) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", errNoRecovery, err)

@@ -102,6 +102,7 @@ type startFacts struct {
 
 // startFacts returns the facts about a system that has stopped.
 func (s *System) startFacts() (facts startFacts) {
+	facts.Served = s.ready.Load() // the nodes may have exited since
 	for _, m := range s.nodes {
 		if m.Role == nemesis.RoleStore && m.served.Load() {
 			facts.Served = true

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -60,7 +61,7 @@ func TestOnlyHangAtStartEndsSimulation(t *testing.T) {
 
 func TestCheckReportsFirstError(t *testing.T) {
 	t.Parallel()
-	c := &setupCheck{sys: New(Config{})}
+	c := &setupCheck{sys: New(Config{}), began: time.Now()}
 	errs := []error{errors.New("cause"), harness.Permanent(errors.New("consequence"))}
 	err := c.retry(commandTimeout, &Node{Name: "n1"}, func(context.Context) (err error) {
 		err = errs[0]

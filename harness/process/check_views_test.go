@@ -30,7 +30,7 @@ func checkStatusPage(t *testing.T, p statusPage, rejected ...Operation) (err err
 	for _, n := range s.planNodes("/") {
 		s.nodes = append(s.nodes, &machine{Node: n, sys: s})
 	}
-	d := &declaredCheck{setupCheck: &setupCheck{sys: s}, adapter: p, rejected: rejected}
+	d := &declaredCheck{setupCheck: &setupCheck{sys: s, began: time.Now()}, adapter: p, rejected: rejected}
 	synctest.Test(t, func(*testing.T) { err = d.checkQuietViews() })
 	return errors.Join(err, d.unstableError())
 }

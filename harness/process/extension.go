@@ -119,7 +119,7 @@ func (s *System) setupKind(run *harness.Handle) harness.StepKind {
 			s.setupCheckedAt = s.findings.now()
 			s.operations.disturbedAt.Store(int64(s.setupCheckedAt)) // no record shows the faults of the check
 			warnings := make(chan []string, 1)                      // the check may outlast its limit
-			limit := setupCheckStarts * max(harness.DefaultStartTimeout, s.startTimeout)
+			limit := setupCheckStarts * s.checkTimeUnit()
 			err := run.Await("check", limit, func(world.Proc) error {
 				found, err := s.CheckSetup(step.Step)
 				warnings <- found

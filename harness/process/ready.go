@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"ordeal/harness"
@@ -64,13 +65,33 @@ func (s *System) checkAllServing() error {
 		}
 		s.isSetUp = true
 	}
-	// All nodes are probed even after an error, because it matters whether any of them serves.
-	return eachConcurrently(s.nodes, func(m *machine) error {
+	return s.probeAll()
+}
+
+// probeAll returns the first reason why a node does not serve. It probes all nodes even after an error,
+// because it matters whether any of them serves.
+//
+// A server that drops concurrent requests has a bug, which only the runs can report. At the start, the
+// probes are therefore repeated one at a time if some have timed out while another has succeeded.
+func (s *System) probeAll() error {
+	probe := func(m *machine) error {
 		if err := s.checkServing(m); err != nil {
 			return m.explainNotServing(err)
 		}
 		return nil
-	})
+	}
+	began := time.Now()
+	err := eachConcurrently(s.nodes, probe)
+	hasServed := func(m *machine) bool { return m.served.Load() }
+	if err == nil || s.ready.Load() || time.Since(began) < queryTimeout || !slices.ContainsFunc(s.stores(), hasServed) {
+		return err
+	}
+	for _, m := range s.nodes {
+		if err := probe(m); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkServing returns nil if the node is ready.
