@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/harness/process"
@@ -21,6 +22,9 @@ const (
 	// lookupTimeout bounds a lookup of a region, so that time remains to try the old route.
 	lookupTimeout = 500 * time.Millisecond
 )
+
+// errNoRegion begins the error for a key whose region the scheduler does not know.
+var errNoRegion = errors.New("scheduler: no region holds the key")
 
 // client sends each request to the leader of its key's region. It is not safe for concurrent use.
 type client struct {
@@ -117,12 +121,22 @@ func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
-	return process.ProbeRead(ctx, c)
+	if err = process.ProbeRead(ctx, c); errors.Is(err, errNoRegion) {
+		return fmt.Errorf("%w; the scheduler learns of regions in processRegionHeartbeat, which is project 3C", err)
+	}
+	return err
 }
 
 // send makes a call of the leader of the key's region. It repeats a write only while all attempts
-// have had no effect, and its error wraps workloads.ErrNoEffect in that case.
-func (c *client) send(ctx context.Context, method, key, value string) (rawResponse, error) {
+// have had no effect, and its error wraps workloads.ErrNoEffect in that case. The error quotes the
+// earlier responses, since each of them may be the one that wrongly denied an effect.
+func (c *client) send(ctx context.Context, method, key, value string) (_ rawResponse, err error) {
+	var earlier []string
+	defer func() {
+		if err != nil && len(earlier) > 0 {
+			err = fmt.Errorf("%w (earlier attempts: %s)", err, strings.Join(earlier, "; "))
+		}
+	}()
 	for attempt := 1; ; attempt++ {
 		r, err := c.routeOf(ctx, key)
 		if err != nil {
@@ -136,6 +150,7 @@ func (c *client) send(ctx context.Context, method, key, value string) (rawRespon
 
 		f := classify(err)
 		redirected := r.correct(f)
+		text, _, _ := strings.Cut(err.Error(), ":<") // without the fields of a region error
 		err = fmt.Errorf("tinykv: region %d: %w", r.ID, err)
 		if f.noEffect {
 			err = workloads.NoEffect(err)
@@ -143,6 +158,9 @@ func (c *client) send(ctx context.Context, method, key, value string) (rawRespon
 		mayRetry := (f.noEffect || method == rawGet) && attempt < attemptsMax && ctx.Err() == nil
 		if !mayRetry || !redirected && !process.Sleep(ctx, retryPause) {
 			return rawResponse{}, err
+		}
+		if !slices.Contains(earlier, text) {
+			earlier = append(earlier, text)
 		}
 	}
 }
@@ -203,7 +221,7 @@ func (c *client) lookUp(ctx context.Context, key string) (status regionStatus, e
 		return status, err
 	}
 	if len(status.Region.Peers) == 0 || !status.Region.contains(key) {
-		return status, fmt.Errorf("scheduler: no region holds the key %q", key)
+		return status, fmt.Errorf("%w %q", errNoRegion, key)
 	}
 	return status, nil
 }
