@@ -112,7 +112,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{args: "run --seeds=many", want: []string{"-seeds=many", "0 to 1000000"}},
 		{args: "run -workload=register -seeds=1", want: []string{"out/register-1", "refusing to replace"}},
 		{args: "run -trace=x -seeds=2 -out=traces", want: []string{"-trace=x", "requires a single run"}},
-		{args: "run -out=cut.jsonl/deep -seeds=1", want: []string{"cut.jsonl/deep", "not a directory"}},
+		{args: "run -out=cut.jsonl/deep -seeds=1", want: []string{"cut.jsonl/deep", "cut.jsonl is a file"}},
 		{args: "nightly -merge -out=empty", want: []string{"no nightly.json found under empty"}},
 		{args: "nightly fly", want: []string{`unknown system "fly"`, "etcd"}},
 		{args: "nightly etcd -stores=3", want: []string{"unknown flag -stores", "-nodes"}},
