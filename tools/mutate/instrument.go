@@ -1,0 +1,219 @@
+package main
+
+import (
+	"cmp"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// switchSource is the package that the instrumented code calls.
+//
+//go:embed _switch/mutant.go
+var switchSource []byte
+
+// switchPackage is its path in the repository, where only the overlay has it.
+const switchPackage = "internal/mutant"
+
+// mutant is one change of the code.
+type mutant struct {
+	// id selects the mutant at run time. It is positive.
+	id       int
+	file     string
+	line     int
+	function string
+	// change is "true", "false" or "omit".
+	change string
+	// code is the condition or the statement.
+	code string
+}
+
+// description identifies the mutant, apart from its line.
+func (m mutant) description() string { return fmt.Sprintf("%s: %s: %s", m.function, m.change, m.code) }
+
+func (m mutant) String() string { return fmt.Sprintf("%s:%d: %s", m.file, m.line, m.description()) }
+
+// instrumentAll writes copies of the files with all their mutants to the directory work. It returns the
+// mutants, and the path of a file for `go build -overlay`.
+func instrumentAll(files []string, work string) (all []mutant, overlay string, err error) {
+	sources := map[string][]byte{switchPackage + "/mutant.go": switchSource}
+	for _, file := range files {
+		source, err := os.ReadFile(filepath.Join(*root, file))
+		if err != nil {
+			return nil, "", err
+		}
+		if sources[file], all, err = instrument(file, source, all); err != nil {
+			return nil, "", err
+		}
+	}
+	replaced := map[string]string{}
+	for file, source := range sources {
+		path := filepath.Join(work, strings.ReplaceAll(file, "/", "-"))
+		replaced[filepath.Join(*root, file)] = path
+		if err := os.WriteFile(path, source, 0o644); err != nil {
+			return nil, "", err
+		}
+	}
+	text, _ := json.Marshal(map[string]any{"Replace": replaced}) // cannot fail
+	overlay = filepath.Join(work, "overlay.json")
+	return all, overlay, os.WriteFile(overlay, text, 0o644)
+}
+
+// instrumenter collects the insertions into one file. They add no lines, so stack traces stay true.
+type instrumenter struct {
+	file    string
+	source  []byte
+	fileSet *token.FileSet
+	// function is the name of the current function.
+	function string
+	mutants  []mutant
+	// wrapped is the set of the conditions that have their mutants.
+	wrapped    map[ast.Expr]bool
+	insertions []insertion
+}
+
+// insertion is text to insert before a position.
+type insertion struct {
+	at   token.Pos
+	text string
+	// order sorts the insertions at one position, so that they nest. No node starts where another ends.
+	order int
+}
+
+// instrument returns the source of a file with all its mutants, which it appends to earlier.
+func instrument(file string, source []byte, earlier []mutant) (_ []byte, all []mutant, err error) {
+	in := &instrumenter{file: file, source: source, fileSet: token.NewFileSet(), mutants: earlier}
+	in.wrapped = map[ast.Expr]bool{}
+	syntax, err := parser.ParseFile(in.fileSet, file, source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, declaration := range syntax.Decls {
+		if f, ok := declaration.(*ast.FuncDecl); ok && f.Body != nil {
+			in.function = f.Name.Name
+			ast.Inspect(f.Body, in.visit)
+		}
+	}
+	if len(in.insertions) > 0 {
+		in.insertions = append(in.insertions, insertion{at: syntax.Name.End(), text: `; import "ordeal/` + switchPackage + `"`})
+	}
+	slices.SortFunc(in.insertions, func(a, b insertion) int { return cmp.Or(int(a.at-b.at), a.order-b.order) })
+	source = slices.Clone(source)
+	for _, i := range slices.Backward(in.insertions) {
+		source = slices.Insert(source, in.fileSet.Position(i.at).Offset, []byte(i.text)...)
+	}
+	return source, in.mutants, nil
+}
+
+// visit adds the mutants of a node, and reports whether its children may have any.
+func (in *instrumenter) visit(n ast.Node) bool {
+	switch n := n.(type) {
+	case *ast.IfStmt:
+		if in.onlyReturnsError(n) {
+			return false
+		}
+		in.mutateCondition(n.Cond)
+	case *ast.SwitchStmt:
+		for _, clause := range n.Body.List {
+			for _, condition := range clause.(*ast.CaseClause).List {
+				if n.Tag == nil {
+					in.mutateCondition(condition)
+				}
+			}
+		}
+	case *ast.BinaryExpr:
+		if n.Op.Precedence() <= token.EQL.Precedence() { // a comparison, && or ||
+			in.mutateCondition(n)
+		}
+	case *ast.BlockStmt:
+		in.mutateStatements(n.List)
+	case *ast.CaseClause:
+		in.mutateStatements(n.Body)
+	}
+	return true
+}
+
+// onlyReturnsError reports whether a statement merely passes an error on to the caller. That is no rule.
+func (in *instrumenter) onlyReturnsError(s *ast.IfStmt) bool {
+	if in.text(s.Cond) != "err != nil" || len(s.Body.List) != 1 || s.Else != nil {
+		return false
+	}
+	result, returns := s.Body.List[0].(*ast.ReturnStmt)
+	return returns && strings.HasSuffix(strings.TrimSuffix(in.text(result), ")"), " err")
+}
+
+// mutateCondition adds two mutants for each operand of the condition's logical operators.
+func (in *instrumenter) mutateCondition(e ast.Expr) {
+	switch e := ast.Unparen(e).(type) {
+	case *ast.UnaryExpr:
+		if e.Op == token.NOT {
+			in.mutateCondition(e.X)
+			return
+		}
+	case *ast.BinaryExpr:
+		if e.Op == token.LAND || e.Op == token.LOR {
+			in.mutateCondition(e.X)
+			in.mutateCondition(e.Y)
+			return
+		}
+	}
+	if e = ast.Unparen(e); !in.wrapped[e] {
+		in.wrapped[e] = true
+		in.wrap(e, fmt.Sprintf("mutant.Condition(%d, %d, ", in.add(e, "true"), in.add(e, "false")), ")")
+	}
+}
+
+// mutateStatements adds a mutant for each statement that can be omitted, unless it only prints.
+func (in *instrumenter) mutateStatements(list []ast.Stmt) {
+	for _, s := range list {
+		switch s := s.(type) {
+		case *ast.AssignStmt:
+			if s.Tok == token.DEFINE {
+				continue
+			}
+		case *ast.ExprStmt:
+			if text := in.text(s); strings.Contains(text, ".Console.") || strings.HasPrefix(text, "panic(") {
+				continue
+			}
+		case *ast.IncDecStmt:
+		default:
+			continue
+		}
+		in.wrap(s, fmt.Sprintf("if mutant.Keeps(%d) { ", in.add(s, "omit")), " }")
+	}
+}
+
+// add records a mutant of a node, and returns its ID.
+func (in *instrumenter) add(n ast.Node, change string) int {
+	m := mutant{
+		id:       len(in.mutants) + 1,
+		file:     in.file,
+		line:     in.fileSet.Position(n.Pos()).Line,
+		function: in.function,
+		change:   change,
+		code:     in.text(n),
+	}
+	in.mutants = append(in.mutants, m)
+	return m.id
+}
+
+// wrap inserts texts before and after a node.
+func (in *instrumenter) wrap(n ast.Node, before, after string) {
+	length := int(n.End() - n.Pos())
+	in.insertions = append(in.insertions,
+		insertion{at: n.Pos(), text: before, order: -length},
+		insertion{at: n.End(), text: after, order: length})
+}
+
+// text returns the source of a node on one line.
+func (in *instrumenter) text(n ast.Node) string {
+	source := in.source[in.fileSet.Position(n.Pos()).Offset:in.fileSet.Position(n.End()).Offset]
+	return strings.Join(strings.Fields(string(source)), " ")
+}
