@@ -92,3 +92,60 @@ func TestRuleOfAnotherVersion(t *testing.T) {
 			s.Context())
 	}
 }
+
+// TestEachFieldOfARuleMustMatch gives each field a value that matches an observation, and one that does not.
+func TestEachFieldOfARuleMustMatch(t *testing.T) {
+	t.Parallel()
+	o := Observation{
+		Violation: checker.Violation{
+			Check:    "panic in store/apply.go:apply",
+			Message:  "index out of range",
+			Workload: "set",
+			Ops:      []checker.Op{{Err: "refused"}, {}},
+		},
+		Name:    "crash",
+		Version: "v1.2.0",
+		Circumstances: Circumstances{
+			Settings:           map[string]string{"sync": "2s"},
+			LogBeforePowerLoss: []string{"compacting"},
+			Operations:         []string{"purge"},
+		},
+	}
+	for matching, other := range map[string]string{
+		"check: CRASH":                                    "check: cras",
+		"check: panic in store/apply.go:apply":            "check: panic",
+		"crash: apply":                                    "crash: ply",
+		"crash: apply.go:apply":                           "crash: ply.go:apply",
+		"message: ^index":                                 "message: ^range",
+		"check: crash, versions: v1.2":                    "check: crash, versions: v1.3",
+		"check: crash, workload: [bank, set]":             "check: crash, workload: bank",
+		"check: crash, error: refused":                    "check: crash, error: ^$",
+		"check: crash, fault: none":                       "check: crash, fault: kill",
+		"check: crash, operation: purge":                  "check: crash, operation: create",
+		"check: crash, setting: {sync: 2s}":               "check: crash, setting: {sync: 1s}",
+		"check: crash":                                    "check: crash, majority_lost_power: true",
+		"check: crash, log_before_power_loss: compacting": "check: crash, log_before_power_loss: flushing",
+	} {
+		for text, want := range map[string]bool{matching: true, other: false} {
+			r, err := ParseRule("{" + text + "}")
+			require.NoError(t, err)
+			require.Equal(t, want, r.Matches(o), text)
+		}
+	}
+	require.False(t, Rule{Setting: map[string]List{"absent": {""}}}.Matches(o))
+	require.False(t, Rule{Pattern: string(StatusDocumented)}.Matches(o))
+	require.False(t, Rule{Crash: List{"apply"}}.Matches(Observation{Violation: checker.Violation{Check: "apply"}}))
+
+	o.Circumstances.MajorityLostPower = true
+	o.Faults = []Fault{{Fault: "net loss", HealS: 1, TookEffect: true}}
+	require.True(t, Rule{MajorityLostPower: true, Fault: "loss"}.Matches(o), "a fault without nodes concerns all")
+}
+
+func TestEdgesOfVersions(t *testing.T) {
+	t.Parallel()
+	for _, item := range []string{"", "..", "main..v1.2", "v1.2..main", "v1.x"} {
+		require.Error(t, checkVersions(item), item)
+	}
+	require.True(t, includesVersion("..v0.1", "v0.0.0"))
+	require.False(t, includesVersion("..v0.1", "..v0.1"))
+}

@@ -3,7 +3,6 @@ package harness
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -44,7 +43,6 @@ func (m fixedMonitor) Result() checker.Result {
 
 func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	t.Parallel()
-	const second = world.Time(time.Second)
 	stuck := checker.Violation{Check: KindNoRecovery, At: second}
 	cause := checker.Violation{Check: "view changed", Part: "members", At: 2 * second}
 	crash := checker.Violation{Check: "panic in a.go:b", Stack: "stack", At: 3 * second}

@@ -86,7 +86,7 @@ func Happenings(s *harness.Summary) (names []string) {
 		}
 	}
 	for _, a := range s.FaultActions() {
-		if !a.Inert && inTime(a.At.Seconds()) {
+		if inTime(a.At.Seconds()) {
 			names = append(names, a.Family+" in step "+a.StepName)
 		}
 	}

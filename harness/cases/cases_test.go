@@ -14,6 +14,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // golden is a case that version 1 has written. Every later version must read it, and derive the same
@@ -150,4 +152,63 @@ func TestRateExceeds(t *testing.T) {
 	} {
 		require.Equal(t, c.want, c.rate.Exceeds(c.other), "%v and %v", c.rate, c.other)
 	}
+}
+
+func TestLivenessFailuresAreAlike(t *testing.T) {
+	t.Parallel()
+	run := func(kind string, follows bool, status harness.Status) *harness.Summary {
+		f := harness.Finding{Signature: harness.Signature{Name: kind, Status: status}, Symptom: kind, Follows: follows}
+		return &harness.Summary{Verdict: checker.FAIL, Kind: kind, Findings: []harness.Finding{f}}
+	}
+	stuck := run("no leader", true, harness.StatusNew)
+	unrecovered := run(harness.KindNoRecovery, false, harness.StatusNew)
+	loss := run("lost write", false, harness.StatusNew)
+	require.True(t, FailureOf(stuck).In(unrecovered))
+	require.False(t, FailureOf(stuck).In(loss))
+	require.False(t, FailureOf(loss).In(stuck))
+	require.Empty(t, FailureOf(loss).Known)
+
+	known := run("lost write", false, harness.StatusKnown)
+	require.True(t, FailureOf(known).In(known))
+	loss.Verdict = checker.UNKNOWN
+	require.False(t, FailureOf(known).In(loss))
+}
+
+func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {
+	t.Parallel()
+	const second = world.Time(time.Second)
+	s := &harness.Summary{
+		Faults: []harness.Fault{{Fault: "partition", AtS: 1, TookEffect: true}, {Fault: "kill", AtS: 3, TookEffect: true}},
+		Actions: []harness.Action{
+			{Family: "split", StepName: "storm", At: second},
+			{Family: "merge", StepName: "storm", At: second, Inert: true},
+			{Family: "pause", StepName: "storm", At: 3 * second},
+		},
+	}
+	require.Equal(t, []string{"kill", "partition", "pause in step storm", "split in step storm"}, Happenings(s))
+	s.Times.Failure = 2 * second
+	require.Equal(t, []string{"partition", "split in step storm"}, Happenings(s))
+}
+
+func TestAttemptsVaryOnlyWhatIsFree(t *testing.T) {
+	t.Parallel()
+	var timeline Timeline
+	timeline.Duration = time.Second
+	timeline.Plan.Steps = []nemesis.Step{{Seed: AnySeed}, {Seed: 7}}
+	attempt := timeline.Attempt(1)
+	require.NotEqual(t, timeline.Plan.Steps[0], attempt.Plan.Steps[0])
+	require.Equal(t, timeline.Plan.Steps[1], attempt.Plan.Steps[1])
+	require.Equal(t, time.Second, attempt.Duration, "there are no times to shift")
+
+	timeline = timeline.With(nemesis.Entry{Fault: nemesis.PauseGoroutine{}})
+	long := 0
+	for n := range uint64(800) {
+		if timeline.Attempt(n).Times()[0] > leadMax {
+			long++
+		}
+	}
+	require.InDelta(t, 800/longLeadOdds, long, 40)
+
+	c := Case{Timeline: timeline, Rate: Rate{Failures: evidenceMin - 1}}
+	require.Empty(t, c.Pauses(), "they may be an accident")
 }

@@ -3,14 +3,18 @@ package process
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 func TestEveryCallIsAnswered(t *testing.T) {
@@ -117,4 +121,100 @@ func TestOptionalCallsMustBeAnswered(t *testing.T) {
 		require.Equal(t, answerProperty.Title, v.Check)
 		require.Equal(t, "Increment", v.Part)
 	})
+}
+
+func TestOnlyAnAcknowledgedPutDemandsFurtherPuts(t *testing.T) {
+	t.Parallel()
+	require.False(t, hasAcknowledgedPut(nil))
+	h := &checker.History{Ops: []checker.Op{{Kind: checker.Put, Outcome: checker.Failed}, {Kind: checker.Get, Outcome: checker.Ok}}}
+	require.False(t, hasAcknowledgedPut(h))
+	h.Ops = append(h.Ops, checker.Op{Kind: checker.Put, Outcome: checker.Ok})
+	require.True(t, hasAcknowledgedPut(h))
+}
+
+// oneClientSystem uses the same client for all nodes.
+type oneClientSystem struct {
+	*counterSystem
+	client Client
+}
+
+func (s oneClientSystem) Dial(context.Context, *Node) (Client, error) { return s.client, nil }
+
+// swappingClient is a client whose puts succeed, and whose other calls return an error after a delay.
+type swappingClient struct {
+	workloads.NoKV
+	// methods lists the supported methods.
+	methods string
+	delay   time.Duration
+	err     error
+}
+
+func (c swappingClient) Supports(method string) bool             { return strings.Contains(c.methods, method) }
+func (swappingClient) Close()                                    {}
+func (swappingClient) Put(context.Context, string, string) error { return nil }
+
+func (c swappingClient) Delete(context.Context, string) error {
+	time.Sleep(c.delay)
+	return c.err
+}
+
+func (c swappingClient) CompareAndSwap(ctx context.Context, key string, _ workloads.Value, _ string) (workloads.Swap, error) {
+	return workloads.Swap{}, c.Delete(ctx, key)
+}
+
+func TestWhichCallsNeedAnAnswer(t *testing.T) {
+	t.Parallel()
+	busy := errors.New("busy")
+	for name, c := range map[string]struct {
+		client swappingClient
+		// unanswered is the method that is accused, or "".
+		unanswered string
+	}{
+		"late success": {client: swappingClient{methods: "Put Delete", delay: commandTimeout}},
+		"prompt error": {client: swappingClient{methods: "Put Delete", err: busy}},
+		"unsupported":  {client: swappingClient{methods: "Put", delay: commandTimeout, err: busy}},
+		"late error":   {swappingClient{methods: "Put Delete", delay: commandTimeout, err: busy}, "Delete"},
+		"late swap":    {swappingClient{methods: "Put CompareAndSwap", delay: commandTimeout, err: busy}, "CompareAndSwap"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := startInMemory(t, oneClientSystem{new(counterSystem), c.client})
+			err := s.checkProgress(true /* acceptedPuts */)
+			require.Positive(t, countsOf(s)[answerProperty.Title])
+			if c.unanswered == "" {
+				require.NoError(t, err, name)
+				return
+			}
+			v, _ := errors.AsType[*checker.Violation](err)
+			require.Equal(t, c.unanswered, v.Part)
+			require.Equal(t, []world.NodeID{1}, v.Concerns.Nodes)
+		})
+	}
+}
+
+func TestPutsBeginAtTheStoreThatHasWorked(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		results [3]error
+		// nodes lists the nodes that get the first puts.
+		nodes  []int
+		counts uint64
+		want   string
+	}{
+		"leader":      {results: [3]error{errRefused, errRefused, nil}, nodes: []int{1, 2, 3, 3}, counts: 2, want: "<nil>"},
+		"unsupported": {results: [3]error{errRefused, errors.ErrUnsupported, nil}, nodes: []int{1, 2}, want: "<nil>"},
+		"none":        {[3]error{errors.New("first"), errRefused, errRefused}, []int{1, 2, 3, 1}, 1, `"a" fails .*: first$`},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var nodes []int
+			put := func(_ context.Context, node int) error {
+				nodes = append(nodes, node)
+				return c.results[node-1]
+			}
+			s := startInMemory(t, writingSystem{counterSystem: new(counterSystem), put: put})
+			require.Regexp(t, c.want, fmt.Sprint(s.checkWritesEverywhere([]string{"a", "b"})), name)
+			require.Equal(t, c.nodes, nodes[:min(len(nodes), 4)], name)
+			require.Equal(t, c.counts, countsOf(s)[successProperty.Title], name)
+		})
+	}
+	require.Empty(t, new(shardTracker).describeOwner("a"))
 }

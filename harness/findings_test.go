@@ -1,0 +1,262 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// explainingSystem has one excuse for all failures, and knows their circumstances.
+type explainingSystem struct {
+	System
+	excuse        *Excuse
+	circumstances Circumstances
+}
+
+func (s explainingSystem) Documented(Observation) *Excuse          { return s.excuse }
+func (s explainingSystem) Circumstances(Observation) Circumstances { return s.circumstances }
+
+// namedNodes is a target with the store n7.
+type namedNodes struct{ nemesis.Target }
+
+func (namedNodes) Nodes() []nemesis.Node {
+	return []nemesis.Node{{ID: 7, Name: "n7", Role: nemesis.RoleStore}}
+}
+
+func TestObservation(t *testing.T) {
+	t.Parallel()
+	r := passingRun(t)
+	r.env.target = namedNodes{}
+	o := r.triage.observe(checker.Violation{Headline: "store 7 differs", Message: "store 7 has less"})
+	require.Equal(t, []string{"n7 differs", "n7 has less", DefaultWorkload}, []string{o.Headline, o.Message, o.Workload})
+
+	ops := []checker.Op{{ID: 1, Invoke: 10, Return: 20}, {ID: 2, Invoke: 30, Return: checker.Never}, {ID: 3, Invoke: 5, Return: 60}}
+	for _, c := range []struct {
+		checker.Violation
+		since, seen world.Time
+	}{
+		{seen: second},
+		{Violation: checker.Violation{Ops: ops[:1]}, seen: 20},
+		{Violation: checker.Violation{Ops: ops, Wrong: 1}, since: 5, seen: 20},
+		{Violation: checker.Violation{Ops: ops, Wrong: 2}, since: 5, seen: 60},
+	} {
+		o := r.triage.observe(c.Violation)
+		require.Equal(t, []world.Time{c.since, c.seen}, []world.Time{o.Since, o.Seen}, c)
+	}
+}
+
+func TestEachExcuseIsGivenOnce(t *testing.T) {
+	t.Parallel()
+	r := failedRun(t)
+	excuse := &Excuse{Name: "lazy sync", Note: "see the manual", Evidence: "n1 lost power", Flag: "-sync", Without: []string{"kill"}}
+	r.triage.cfg.System = explainingSystem{excuse: excuse}
+	r.verdict.recorded = []checker.Violation{{Check: "loss"}, {Check: "loss"}, {Check: "gap"}}
+	text := "): see the manual; n1 lost power; to prevent it, run with -sync and without kill"
+	require.Equal(t, []string{"documented (loss" + text, "documented (gap" + text}, r.triage.documentedReasons())
+	names := xslices.Map(r.triage.findings(), func(f Finding) string { return f.Name + ": " + f.Symptom })
+	require.Equal(t, []string{"lazy sync: loss", "lazy sync: gap"}, names)
+}
+
+func TestViolationsAreGrouped(t *testing.T) {
+	t.Parallel()
+	r := failedRun(t, Rule{Message: "one"}, Rule{Message: "two"}, Rule{Message: "one", Versions: List{"v9.9"}})
+	r.triage.cfg.System = explainingSystem{circumstances: Circumstances{UpgradedTo: "v2.0.1"}}
+	r.verdict.recorded = []checker.Violation{
+		{Check: "loss", Message: "one", At: 3 * second},
+		{Check: "loss", Message: "two", At: 2 * second},
+		{Check: "loss", Message: "other", At: 4 * second},
+		{Check: "loss", Message: "other", At: 5 * second},
+	}
+	found := r.triage.findings()
+	require.Len(t, found, 2)
+	require.Equal(t, []Rule{{Name: "loss", Versions: List{"v2.0.1"}, Check: List{"loss"}, Message: "other"}}, found[0].Suggested)
+	require.Equal(t, 2.0, found[1].AtS)
+	require.Len(t, found[1].Rules, 2)
+	require.Nil(t, r.triage.classify(r.verdict.recorded[0]).Resembles)
+}
+
+func TestFirstNamedRuleNamesAFailure(t *testing.T) {
+	t.Parallel()
+	c := Config{Known: []Rule{{Pattern: "loss"}, {Name: "bug 1", Pattern: "loss"}, {Name: "bug 2", Pattern: "loss"}}}
+	f := c.classify(Observation{Name: "loss"}, nil /* excuse */, nil /* circumstances, which patterns do not need */)
+	require.Equal(t, "bug 1", f.Name)
+}
+
+func TestUndiagnosedKeysCountOnlyAlone(t *testing.T) {
+	t.Parallel()
+	undiagnosed := checker.Violation{Check: "not linearizable", Workload: DefaultWorkload}
+	diagnosed := checker.Violation{Check: "loss", Workload: DefaultWorkload, Ops: []checker.Op{{ID: 1}}}
+	for want, violations := range map[string][]checker.Violation{
+		"not linearizable": {undiagnosed},
+		"loss":             {diagnosed, undiagnosed},
+	} {
+		r := failedRun(t)
+		r.verdict.histories.result.Violations = violations
+		require.Equal(t, []string{want}, xslices.Map(r.triage.findings(), func(f Finding) string { return f.Name }))
+	}
+}
+
+func TestOnlyDistinctViolationsAreRevealed(t *testing.T) {
+	t.Parallel()
+	r := failedRun(t, Rule{Message: "one"}, Rule{Message: "two"})
+	var all []checker.Violation
+	for _, message := range []string{"one", "one again", "two", "two again", "other"} {
+		all = append(all, checker.Violation{Check: "loss", Message: message})
+	}
+	all = append(all, checker.Violation{Check: "gap", Message: "other"})
+	require.Equal(t, []checker.Violation{all[0], all[2], all[4], all[5]}, r.triage.appendDistinct(all[:1:1], all[1:]))
+}
+
+func TestWhenAllKeysAreDiagnosed(t *testing.T) {
+	t.Parallel()
+	violationOf := func(workload, check string) checker.Violation {
+		return checker.Violation{Workload: workload, Check: check, Ops: []checker.Op{{ID: 1}}}
+	}
+	known := violationOf(DefaultWorkload, "known")
+	undiagnosed := checker.Violation{Workload: DefaultWorkload, Check: "undiagnosed"}
+	for _, c := range []struct {
+		listed   checker.Violation
+		complete bool
+		// want lists the checks of the violations afterward.
+		want []string
+	}{
+		{listed: known, want: []string{"known", "hidden"}},
+		{listed: known, complete: true, want: []string{"known", "undiagnosed"}},
+		{listed: violationOf(DefaultWorkload, "new"), want: []string{"new", "undiagnosed"}},
+		{listed: violationOf("other", "new"), want: []string{"new", "hidden"}},
+		{listed: checker.Violation{Workload: "other", Check: "new"}, want: []string{"new", "hidden"}},
+	} {
+		r := failedRun(t, Rule{Check: List{"known"}})
+		main := r.record.main()
+		read := checker.Op{ID: 1, Client: 1, Kind: checker.Get, Key: "k", Found: true, Read: "1", Invoke: 1, Return: 2}
+		read.Outcome = checker.Ok
+		main.history = &checker.History{Ops: []checker.Op{read}}
+		main.abridged = !c.complete
+		r.verdict.histories.result.Violations = []checker.Violation{c.listed, undiagnosed}
+		require.NoError(t, r.triage.revealHidden())
+		checks := xslices.Map(r.verdict.histories.result.Violations, func(v checker.Violation) string {
+			if len(v.Requests) > 0 && v.Workload == DefaultWorkload {
+				return "hidden"
+			}
+			return v.Check
+		})
+		require.Equal(t, c.want, checks)
+	}
+}
+
+// findingOf returns a finding of a failed run.
+func findingOf(status Status, name, symptom string, atS float64) Finding {
+	return Finding{Signature: Signature{Verdict: checker.FAIL, Name: name, Status: status}, Symptom: symptom, AtS: atS}
+}
+
+func TestDescriptionsOfKnownFailures(t *testing.T) {
+	t.Parallel()
+	linked := findingOf(StatusKnown, "gap", "gap", 3)
+	linked.Link = "page"
+	excused := findingOf(StatusDocumented, "bug 1", "loss", 4)
+	excused.Excuse = &Excuse{Note: "see the manual"}
+	s := &Summary{Verdict: checker.FAIL, Findings: []Finding{
+		findingOf(StatusKnown, "bug 1", "loss", 1),
+		findingOf(StatusKnown, "bug 1", "stale read", 1),
+		findingOf(StatusKnown, "outage", "outage", 3),
+		linked,
+		excused,
+	}}
+	lines := []string{`known (loss): "bug 1"`, `known (stale read): "bug 1"`, `known (gap): "gap" (page)`}
+	require.Equal(t, lines, s.describeKnown())
+
+	s.Findings = append(s.Findings, findingOf(StatusNew, "diverged (users)", "diverged", 2))
+	require.Equal(t, []string{`may be a consequence of the earlier known failure "bug 1"`, lines[2]}, s.describeKnown())
+	require.Equal(t, []report.Known{
+		{Name: "bug 1", Status: "known"},
+		{Name: "outage", Status: "known", Other: true},
+		{Name: "gap", Status: "known", Other: true, Link: "page"},
+		{Name: "bug 1", Status: "documented", Other: true, Note: "see the manual"},
+	}, s.knownForReport())
+}
+
+func TestOnlyAFailedRunHasFindings(t *testing.T) {
+	t.Parallel()
+	require.Zero(t, (&Summary{Verdict: checker.OK}).Signature())
+	s := &Summary{Verdict: checker.UNKNOWN, Kind: KindInternal}
+	require.Zero(t, s.MainFinding())
+	s.Findings = []Finding{findingOf(StatusKnown, "bug 1", "loss", 1)}
+	require.Equal(t, Signature{Verdict: checker.UNKNOWN, Name: KindInternal, Status: StatusNew}, s.Signature())
+}
+
+// executorFunc is an Executor.
+type executorFunc func(c Config) (*Summary, error)
+
+func (f executorFunc) Run(_ context.Context, c Config) (*Summary, error) { return f(c) }
+
+// runWithControl performs a run with two failures that have one excuse, and a third whose excuse needs no
+// control run. control returns the result of the control run. It returns the configurations of all runs.
+func runWithControl(ctx context.Context, t *testing.T, control executorFunc) (s *Summary, runs []Config, err error) {
+	excusedBy := func(symptom string, e *Excuse) Finding {
+		f := findingOf(StatusDocumented, symptom, symptom, 1)
+		f.Excuse = e
+		return f
+	}
+	lazy := &Excuse{Flag: "-sync"}
+	executor := executorFunc(func(c Config) (*Summary, error) {
+		if runs = append(runs, c); c.Prevention != "" {
+			return control(c)
+		}
+		findings := []Finding{excusedBy("loss", lazy), excusedBy("gap", lazy), excusedBy("duplicate", new(Excuse))}
+		s := &Summary{Verdict: checker.FAIL, Kind: "loss", Findings: findings, Schedule: "+1s for 1s kill all"}
+		return s, writeReportData(c.Out, report.Data{Verdict: checker.FAIL, History: new(checker.History)})
+	})
+	c := Config{Out: t.TempDir(), Trace: "trace", OnProgress: func(Progress) {}, ConfirmExcuses: true}.WithDefaults()
+	s, err = Runner{Executor: executor}.Run(ctx, c)
+	return s, runs, err
+}
+
+func TestResultsOfControlRuns(t *testing.T) {
+	t.Parallel()
+	failing := func(f Finding) *Summary { return &Summary{Verdict: checker.FAIL, Kind: f.Name, Findings: []Finding{f}} }
+	for name, c := range map[string]struct {
+		control *Summary
+		refuted []string
+		state   checker.CheckState
+	}{
+		"passes":          {control: &Summary{Verdict: checker.OK}, state: checker.Finished},
+		"same failure":    {failing(Finding{Symptom: "gap"}), []string{"gap"}, checker.Finished},
+		"another failure": {control: failing(Finding{Symptom: "panic"}), state: checker.Finished},
+		"another excuse":  {control: failing(Finding{Symptom: "gap", Excuse: new(Excuse)}), state: checker.Finished},
+		"no result":       {control: Unfinished(checker.INCONCLUSIVE, "too slow"), state: checker.Unfinished},
+	} {
+		s, runs, err := runWithControl(t.Context(), t, func(Config) (*Summary, error) { return c.control, nil })
+		require.NoError(t, err)
+		require.Len(t, runs, 2+len(c.refuted), name)
+		require.Equal(t, c.refuted, s.Config.Refuted, name)
+		require.Equal(t, "-sync", runs[1].Prevention)
+		require.Empty(t, runs[1].Out+runs[1].Trace+runs[1].Schedule)
+		require.Nil(t, runs[1].OnProgress)
+
+		require.Len(t, s.Due, 1, name)
+		require.Equal(t, c.state, s.Due[0].State, name)
+		require.Equal(t, c.state == checker.Unfinished, len(s.Warnings) > 0, name)
+		page, err := readReportData(s.RunDir)
+		require.NoError(t, err)
+		require.Equal(t, s.Due, page.Due)
+		require.Equal(t, s.Warnings, page.Warnings)
+	}
+}
+
+func TestCanceledControlRunConfirmsNothing(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	_, _, err := runWithControl(ctx, t, func(Config) (*Summary, error) {
+		cancel()
+		return nil, errors.New("killed")
+	})
+	require.ErrorIs(t, err, context.Canceled)
+}

@@ -1,0 +1,290 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// second is that duration after the start of a run.
+const second = world.Time(time.Second)
+
+// passingRun returns the results of a run without faults that has lasted a second, and has found nothing.
+func passingRun(t *testing.T) *results {
+	r := failedRun(t)
+	r.verdict.worst = checker.OK
+	r.record.cfg.Nemesis = noFaults
+	r.env.waitWhile(func() bool { return true }, time.Second)
+	return r
+}
+
+// opsOf returns n operations of one client.
+func opsOf(n int, kind checker.OpKind, outcome checker.Outcome, errText string) []checker.Op {
+	return slices.Repeat([]checker.Op{{Client: 1, Kind: kind, Outcome: outcome, Err: errText}}, n)
+}
+
+// addWorkload adds a workload with a history to a run.
+func addWorkload(r *results, name string, ops ...[]checker.Op) {
+	h := &checker.History{Ops: slices.Concat(ops...)}
+	r.record.traffic = append(r.record.traffic, &traffic{Load: workloads.Workload{Name: name}, history: h, counts: h.Count()})
+}
+
+// upgradable is a target that can be upgraded.
+type upgradable struct {
+	nemesis.Target
+	nemesis.Upgrades
+}
+
+func TestConclusionOfARun(t *testing.T) {
+	t.Parallel()
+	reads := opsOf(30, checker.Get, checker.Ok, "")
+	timeouts := func(n int) []checker.Op { return opsOf(n, checker.Put, checker.Unknown, "timeout") }
+	inRealTime := func(r *results) { r.record.cfg.Wall = true }
+	withScript := func(r *results) { r.record.cfg.Script = new(workloads.Script) }
+	withFaults := func(r *results) { r.record.cfg.Nemesis = "kill" }
+	withUpgrade := func(r *results) { r.env.target = upgradable{} }
+	failed := func(r *results) { r.verdict.worst = checker.FAIL }
+	panicked := func(r *results) { r.verdict.panicked = true }
+	type changes = []func(*results)
+	for name, c := range map[string]struct {
+		ops          [][]checker.Op
+		changes      changes
+		stoppedEarly bool
+		// reasons has the start of each reason.
+		reasons []string
+		warning string
+	}{
+		"good":          {ops: [][]checker.Op{reads}},
+		"no operations": {reasons: []string{KindNoOperations}},
+		"only timeouts": {
+			ops: [][]checker.Op{timeouts(attemptsMin)}, changes: changes{inRealTime},
+			reasons: []string{KindNoOperations}, warning: checker.MostFailed,
+		},
+		"no writes":            {ops: [][]checker.Op{reads, timeouts(20)}, reasons: []string{KindFewOperations}},
+		"some timeouts":        {ops: [][]checker.Op{reads, timeouts(attemptsMin)}},
+		"timeouts, no faults":  {[][]checker.Op{reads, timeouts(attemptsMin)}, changes{inRealTime}, false, []string{KindInvalidSetup}, ""},
+		"reads, no faults":     {ops: [][]checker.Op{reads}, changes: changes{inRealTime}},
+		"no faults":            {ops: [][]checker.Op{reads}, changes: changes{withFaults}, reasons: []string{KindNoFaults}},
+		"no upgrade":           {ops: [][]checker.Op{reads}, changes: changes{withUpgrade}, reasons: []string{KindNoUpgrade}},
+		"script":               {ops: [][]checker.Op{timeouts(20)}, changes: changes{withScript}, warning: checker.MostFailed},
+		"script without fault": {changes: changes{withScript, withFaults}, reasons: []string{KindNoFaults}},
+		"failed script":        {changes: changes{withScript, withFaults, failed}},
+		"failed":               {changes: changes{failed}, reasons: []string{KindNoOperations}},
+		"panicked":             {changes: changes{panicked}},
+		"cut":                  {stoppedEarly: true},
+		"stopped":              {changes: changes{failed}, stoppedEarly: true, reasons: []string{"the run was stopped at"}},
+		"no updates": {
+			ops:     [][]checker.Op{reads, opsOf(1, checker.Put, checker.Failed, workloads.ErrNoUpdates.Error())},
+			reasons: []string{KindInvalidSetup + ": workload main: "},
+		},
+		"sent without confirmation": {
+			ops:     [][]checker.Op{reads, opsOf(attemptsMin, checker.Send, checker.Unknown, workloads.ErrUnconfirmed.Error())},
+			changes: changes{inRealTime},
+		},
+	} {
+		r := passingRun(t)
+		addWorkload(r, "main", c.ops...)
+		for _, change := range c.changes {
+			change(r)
+		}
+		r.verdict.conclude(r.record, c.stoppedEarly)
+		require.Len(t, r.verdict.reasons, len(c.reasons), name)
+		for i, want := range c.reasons {
+			require.True(t, strings.HasPrefix(r.verdict.reasons[i], want), "%s: %v", name, r.verdict.reasons)
+			require.NotEqual(t, checker.OK, r.verdict.worst, name)
+		}
+		warning, _, _ := strings.Cut(strings.Join(r.verdict.warnings, "\n"), ":")
+		require.Equal(t, c.warning, warning, name)
+	}
+}
+
+func TestWorkloadWithoutASuccessIsNamed(t *testing.T) {
+	t.Parallel()
+	r := passingRun(t)
+	addWorkload(r, "main", opsOf(30, checker.Get, checker.Ok, ""))
+	addWorkload(r, "other", opsOf(3, checker.Get, checker.Failed, "busy"))
+	r.verdict.conclude(r.record, false /* stoppedEarly */)
+	require.Equal(t, []string{"one of the workloads had no successful operation: other"}, r.verdict.warnings)
+}
+
+func TestViolationsAndReasons(t *testing.T) {
+	t.Parallel()
+	found := []checker.Violation{{Check: "found"}}
+	for _, find := range []func(*verdict){
+		func(vd *verdict) { vd.histories.result.Violations = found },
+		func(vd *verdict) { vd.monitor = fixedMonitor(found) },
+	} {
+		vd := passingRun(t).verdict
+		require.False(t, vd.violated())
+		find(vd)
+		require.True(t, vd.violated())
+	}
+
+	vd := passingRun(t).verdict
+	vd.merge(checker.Result{Verdict: checker.UNKNOWN, Reasons: []string{"too long"}})
+	vd.add(&checker.Violation{Message: "now"})
+	vd.add(&checker.Violation{Message: "earlier", At: 1})
+	require.Equal(t, []string{"too long", "now", "earlier"}, vd.reasons)
+	require.Equal(t, []checker.Violation{{Message: "now", At: second}, {Message: "earlier", At: 1}}, vd.recorded)
+}
+
+func TestWhosePanicItIs(t *testing.T) {
+	t.Parallel()
+	stackIn := func(function string) string {
+		return "panic({0x1, 0x2})\n\t/go/panic.go:860 +0x13a\n" + modulePrefix + function + "(0x1)\n\t/src/a.go:1 +0x1\n"
+	}
+	ours := stackIn("harness.(*injector).injectFaults")
+	theirs := stackIn("system/store.(*Store).Step")
+
+	vd := passingRun(t).verdict
+	vd.recordPanic("boom", ours)
+	require.Equal(t, checker.UNKNOWN, vd.worst)
+	require.Equal(t, KindInternal, vd.kind)
+	require.True(t, vd.panicked)
+
+	r := passingRun(t)
+	r.verdict.recordPanic(sim.ProcPanic{Proc: "c1", Value: "boom", Stack: theirs}, ours)
+	require.Equal(t, checker.FAIL, r.verdict.worst)
+	require.Equal(t, theirs, r.verdict.recorded[0].Stack)
+	require.Equal(t, "panic: c1: boom\n"+theirs+"\n"+r.env.sim.DumpState()+"\n", r.verdict.notes)
+	require.Equal(t, "panic in system/store/a.go:Step", r.triage.observe(r.verdict.recorded[0]).Check)
+}
+
+func TestOnlyADecidedHistoryCounts(t *testing.T) {
+	t.Parallel()
+	for result, want := range map[checker.Verdict]checker.DueCheck{
+		checker.OK:      {Name: historyCheck, State: checker.Finished},
+		checker.FAIL:    {Name: historyCheck, State: checker.Finished},
+		checker.UNKNOWN: {Name: historyCheck, State: checker.Unfinished, Reason: "why"},
+	} {
+		vd := passingRun(t).verdict
+		vd.endHistoryCheck(checker.Result{Verdict: result, Reasons: []string{"why"}})
+		require.Equal(t, []checker.DueCheck{want}, vd.due)
+	}
+}
+
+func TestReasonsOfUnfinishedChecks(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		before checker.Verdict
+		// check has timed out, unless it is "". Another check has not begun.
+		check string
+		want  []string
+	}{
+		{before: checker.OK, want: []string{KindUnchecked + ": last: " + notReached}},
+		{before: checker.OK, check: historyCheck, want: []string{KindUnchecked + ": history: timeout"}},
+		{before: checker.INCONCLUSIVE, check: historyCheck},
+		{before: checker.INCONCLUSIVE, check: "views", want: []string{KindUnchecked + ": views: timeout"}},
+		{before: checker.UNKNOWN, check: "views"},
+		{before: checker.FAIL, check: "views"},
+	} {
+		vd := passingRun(t).verdict
+		vd.worst = c.before
+		if c.check != "" {
+			vd.endCheck(c.check, errors.New("timeout"))
+		}
+		vd.expect("last")
+		vd.requireChecks()
+		require.Equal(t, c.want, vd.reasons, c)
+		require.Equal(t, checker.Worst(c.before, checker.INCONCLUSIVE), vd.worst)
+		require.Len(t, (&Summary{Due: vd.due}).DescribeChecks(), len(vd.due))
+	}
+}
+
+// idlePlayer returns the player of a passingRun.
+func idlePlayer(t *testing.T) *player {
+	r := passingRun(t)
+	return newPlayer(r.cfg, Parameters{}, r.env, r.record, r.verdict)
+}
+
+func TestResultsThatFailARun(t *testing.T) {
+	t.Parallel()
+	timeout := errors.New("timeout")
+	for _, c := range []struct {
+		result            error
+		failed, crashLoop bool
+		// want is the check of the new violation, or "" for none.
+		want string
+	}{
+		{result: timeout},
+		{result: ErrVanished, want: KindVanished},
+		{result: ErrVanished, failed: true, want: KindVanished},
+		{result: ErrCatchingUp, want: KindNoRecovery},
+		{result: ErrCatchingUp, failed: true},
+		{result: timeout, crashLoop: true, want: KindNoRecovery},
+		{result: nil, crashLoop: true},
+		{result: Inapplicable("no views"), crashLoop: true},
+	} {
+		p := idlePlayer(t)
+		if c.failed {
+			p.verdict.worst = checker.FAIL
+		}
+		if c.crashLoop {
+			p.supervisor.crashLoopDuration = time.Second
+		}
+		err := p.recordViolation(c.result)
+		if c.want == "" {
+			require.Equal(t, c.result, err, c)
+			require.Empty(t, p.verdict.recorded, c)
+			continue
+		}
+		require.Equal(t, ErrViolated, err, c)
+		require.Equal(t, c.want, p.verdict.recorded[0].Check)
+	}
+}
+
+// stagesOf returns the names of the stages that have begun.
+func stagesOf(p *player) (names []string) {
+	for _, start := range p.record.stages.starts {
+		names = append(names, start.name)
+	}
+	return names
+}
+
+func TestChecksThatFollowAViolation(t *testing.T) {
+	t.Parallel()
+	p := idlePlayer(t)
+	p.verdict.worst = checker.FAIL
+	for _, phase := range []Phase{Healed, Quiescent, Stepped, Checked} {
+		p.extension.Checks = []Check{{Name: fmt.Sprint(phase), At: phase, Run: func() error { return nil }}}
+		p.performAll(p.checksAt(phase))
+	}
+	require.Equal(t, []string{fmt.Sprint(Healed), fmt.Sprint(Checked)}, stagesOf(p))
+}
+
+// stepOf returns a step with a constant result.
+func stepOf(label string, stage nemesis.Stage, result error) *StepRun {
+	return &StepRun{Step: nemesis.Step{Stage: stage}, label: label, kind: StepKind{Run: func(*StepRun) error { return result }}}
+}
+
+func TestStartOfSteps(t *testing.T) {
+	t.Parallel()
+	p := idlePlayer(t)
+	p.cfg.Unhealed = true
+	p.record.steps = []*StepRun{
+		stepOf("starts", nemesis.During, nil),
+		stepOf("does not start", nemesis.During, errors.New("busy")),
+		stepOf("needs healing", nemesis.After, nil),
+	}
+	p.startSteps()
+	want := []checker.DueCheck{
+		{Name: "does not start", State: checker.Unfinished, Reason: "busy"},
+		{Name: "needs healing", State: checker.Inapplicable, Reason: "the run ends without healing"},
+	}
+	require.Equal(t, want, p.verdict.due)
+
+	p.checkSetup(stepOf("check", nemesis.After, errors.New("wrong result")))
+	require.Equal(t, []string{"check"}, stagesOf(p))
+	require.Equal(t, KindInvalidSetup, p.verdict.kind)
+}
