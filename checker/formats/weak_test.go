@@ -68,7 +68,8 @@ func TestDecrements(t *testing.T) {
 	t.Parallel()
 	for _, name := range decrementOps {
 		for result, want := range map[string]checker.Verdict{"44": checker.OK, "70": checker.FAIL, "96": checker.FAIL} {
-			_, r := checkText(t, oneAfterAnother("ok increment 70", "ok "+name+" 25", "ok "+name+" nil", "ok read nil -> "+result))
+			text := oneAfterAnother("ok increment 70", "ok "+name+" 25", "ok "+name+" nil", "ok read nil -> "+result)
+			_, r := checkText(t, text)
 			require.Equal(t, want, r.Verdict, "%s, and a read of %s", name, result)
 		}
 	}

@@ -26,23 +26,33 @@ func Converged(
 		if isCounter {
 			checkOrigins, checkReads = k.checkSumOrigins, k.checkFinalCounter
 		}
-		if v := checkOrigins(); v != nil {
-			return v
-		}
+		invented := checkOrigins()
 
 		k.ops = slices.DeleteFunc(k.ops, func(o *checker.Op) bool { return isGet(o) && !isFinal(o) })
-		if !slices.ContainsFunc(k.ops, isGet) {
-			k.Lower(checker.INCONCLUSIVE, "no read after the last write: nothing to check")
-			return nil
-		}
 		late := checkReads()
-		if late == nil || marked {
+		switch {
+		case invented != nil && late != nil && (late.Wrong == invented.Wrong || (marked && isEarlier(late, invented))):
+			return late // it is earlier, or has the more precise reason
+		case invented != nil:
+			return invented
+		case !slices.ContainsFunc(k.ops, isGet):
+			k.Lower(checker.INCONCLUSIVE, "no read after the last write: nothing to check")
+		case late != nil && marked:
 			return late
+		case late != nil:
+			k.Lower(checker.INCONCLUSIVE,
+				"%s; replicas may not have converged yet: mark the final reads with :final? true", late.Message)
 		}
-		k.Lower(checker.INCONCLUSIVE,
-			"%s; replicas may not have converged yet: mark the final reads with :final? true", late.Message)
 		return nil
 	})
+}
+
+// isEarlier reports whether the wrong result of one violation has preceded that of another.
+func isEarlier(a, b *violation) bool {
+	returned := func(v *violation) world.Time {
+		return xslices.Find(v.Ops, func(o checker.Op) bool { return o.ID == v.Wrong }).Return
+	}
+	return returned(a) < returned(b)
 }
 
 // checkElementOrigins returns the first read of a set with an element whose addition had not been invoked.
@@ -135,7 +145,7 @@ func (k *keyed) checkFinalCounter() *violation {
 	}
 
 	for _, o := range xslices.Filter(k.ops, isGet) {
-		if read, _ := counterValue(o); !sums[read-sure] { // checkSumOrigins has validated the value
+		if read, valid := counterValue(o); valid && !sums[read-sure] { // checkSumOrigins reports the others
 			return checker.NewViolation(o, nil, ": the acknowledged increments sum to %d", sure)
 		}
 	}
