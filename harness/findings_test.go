@@ -3,6 +3,7 @@ package harness
 import (
 	"context"
 	"errors"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,7 +39,11 @@ func TestObservation(t *testing.T) {
 	o := r.triage.observe(checker.Violation{Headline: "store 7 differs", Message: "store 7 has less"})
 	require.Equal(t, []string{"n7 differs", "n7 has less", DefaultWorkload}, []string{o.Headline, o.Message, o.Workload})
 
-	ops := []checker.Op{{ID: 1, Invoke: 10, Return: 20}, {ID: 2, Invoke: 30, Return: checker.Never}, {ID: 3, Invoke: 5, Return: 60}}
+	ops := []checker.Op{
+		{ID: 1, Invoke: 10, Return: 20},
+		{ID: 2, Invoke: 30, Return: checker.Never},
+		{ID: 3, Invoke: 5, Return: 60},
+	}
 	for _, c := range []struct {
 		checker.Violation
 		since, seen world.Time
@@ -56,7 +61,13 @@ func TestObservation(t *testing.T) {
 func TestEachExcuseIsGivenOnce(t *testing.T) {
 	t.Parallel()
 	r := failedRun(t)
-	excuse := &Excuse{Name: "lazy sync", Note: "see the manual", Evidence: "n1 lost power", Flag: "-sync", Without: []string{"kill"}}
+	excuse := &Excuse{
+		Name:     "lazy sync",
+		Note:     "see the manual",
+		Evidence: "n1 lost power",
+		Flag:     "-sync",
+		Without:  []string{"kill"},
+	}
 	r.triage.cfg.System = explainingSystem{excuse: excuse}
 	r.verdict.recorded = []checker.Violation{{Check: "loss"}, {Check: "loss"}, {Check: "gap"}}
 	text := "): see the manual; n1 lost power; to prevent it, run with -sync and without kill"
@@ -77,7 +88,8 @@ func TestViolationsAreGrouped(t *testing.T) {
 	}
 	found := r.triage.findings()
 	require.Len(t, found, 2)
-	require.Equal(t, []Rule{{Name: "loss", Versions: List{"v2.0.1"}, Check: List{"loss"}, Message: "other"}}, found[0].Suggested)
+	suggested := Rule{Name: "loss", Versions: List{"v2.0.1"}, Check: List{"loss"}, Message: "other"}
+	require.Equal(t, []Rule{suggested}, found[0].Suggested)
 	require.Equal(t, 2.0, found[1].AtS)
 	require.Len(t, found[1].Rules, 2)
 	require.Nil(t, r.triage.classify(r.verdict.recorded[0]).Resembles)
@@ -259,4 +271,14 @@ func TestCanceledControlRunConfirmsNothing(t *testing.T) {
 		return nil, errors.New("killed")
 	})
 	require.ErrorIs(t, err, context.Canceled)
+}
+
+func TestControlRunWithoutADirectoryReadsNoReport(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile(ReportDataFile, []byte("the user's own file"), 0o644))
+	executor := executorFunc(func(Config) (*Summary, error) {
+		return &Summary{Verdict: checker.FAIL, Findings: []Finding{{Excuse: &Excuse{Flag: "-sync"}}}}, nil
+	})
+	_, err := Runner{Executor: executor}.Run(t.Context(), Config{ConfirmExcuses: true}.WithDefaults())
+	require.NoError(t, err)
 }

@@ -51,9 +51,6 @@ func (tr *triage) diagnoseAllKeys(t *traffic) error {
 
 // appendDistinct appends each of the candidates that has a finding or a rule of its own.
 func (tr *triage) appendDistinct(listed, candidates []checker.Violation) []checker.Violation {
-	if len(candidates) == 0 {
-		return listed
-	}
 	var seen []Finding
 	for _, v := range listed {
 		seen = append(seen, tr.classify(v))

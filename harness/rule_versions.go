@@ -44,7 +44,7 @@ func checkVersions(item string) error {
 	if !valid {
 		return fmt.Errorf("invalid versions %q: want a version, or a range of releases such as v1.2.0..v1.2.5", item)
 	}
-	if hasFirst && hasLast && slices.Compare(first, last) > 0 {
+	if hasLast && slices.Compare(first, last) > 0 {
 		return fmt.Errorf("invalid versions %q: the range is empty", item)
 	}
 	return nil

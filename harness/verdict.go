@@ -101,7 +101,7 @@ func (vd *verdict) recordPanic(recovered any, stack string) {
 	message := fmt.Sprint(recovered)
 	// The panic of a proc was rethrown on that goroutine, whose own stack does not show the cause.
 	var procPanic sim.ProcPanic
-	if err, ok := recovered.(error); ok && errors.As(err, &procPanic) {
+	if err, _ := recovered.(error); errors.As(err, &procPanic) {
 		message = fmt.Sprintf("%s: %v", procPanic.Proc, procPanic.Value)
 		stack = procPanic.Stack
 	}

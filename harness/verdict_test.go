@@ -37,7 +37,8 @@ func opsOf(n int, kind checker.OpKind, outcome checker.Outcome, errText string) 
 // addWorkload adds a workload with a history to a run.
 func addWorkload(r *results, name string, ops ...[]checker.Op) {
 	h := &checker.History{Ops: slices.Concat(ops...)}
-	r.record.traffic = append(r.record.traffic, &traffic{Load: workloads.Workload{Name: name}, history: h, counts: h.Count()})
+	added := &traffic{Load: workloads.Workload{Name: name}, history: h, counts: h.Count()}
+	r.record.traffic = append(r.record.traffic, added)
 }
 
 // upgradable is a target that can be upgraded.
@@ -71,13 +72,18 @@ func TestConclusionOfARun(t *testing.T) {
 			ops: [][]checker.Op{timeouts(attemptsMin)}, changes: changes{inRealTime},
 			reasons: []string{KindNoOperations}, warning: checker.MostFailed,
 		},
-		"no writes":            {ops: [][]checker.Op{reads, timeouts(20)}, reasons: []string{KindFewOperations}},
-		"some timeouts":        {ops: [][]checker.Op{reads, timeouts(attemptsMin)}},
-		"timeouts, no faults":  {[][]checker.Op{reads, timeouts(attemptsMin)}, changes{inRealTime}, false, []string{KindInvalidSetup}, ""},
-		"reads, no faults":     {ops: [][]checker.Op{reads}, changes: changes{inRealTime}},
-		"no faults":            {ops: [][]checker.Op{reads}, changes: changes{withFaults}, reasons: []string{KindNoFaults}},
-		"no upgrade":           {ops: [][]checker.Op{reads}, changes: changes{withUpgrade}, reasons: []string{KindNoUpgrade}},
-		"script":               {ops: [][]checker.Op{timeouts(20)}, changes: changes{withScript}, warning: checker.MostFailed},
+		"no writes":     {ops: [][]checker.Op{reads, timeouts(20)}, reasons: []string{KindFewOperations}},
+		"some timeouts": {ops: [][]checker.Op{reads, timeouts(attemptsMin)}},
+		"timeouts, no faults": {
+			ops: [][]checker.Op{reads, timeouts(attemptsMin)}, changes: changes{inRealTime},
+			reasons: []string{KindInvalidSetup},
+		},
+		"reads, no faults": {ops: [][]checker.Op{reads}, changes: changes{inRealTime}},
+		"no faults":        {ops: [][]checker.Op{reads}, changes: changes{withFaults}, reasons: []string{KindNoFaults}},
+		"no upgrade":       {ops: [][]checker.Op{reads}, changes: changes{withUpgrade}, reasons: []string{KindNoUpgrade}},
+		"script": {
+			ops: [][]checker.Op{timeouts(20)}, changes: changes{withScript}, warning: checker.MostFailed,
+		},
 		"script without fault": {changes: changes{withScript, withFaults}, reasons: []string{KindNoFaults}},
 		"failed script":        {changes: changes{withScript, withFaults, failed}},
 		"failed":               {changes: changes{failed}, reasons: []string{KindNoOperations}},
@@ -265,7 +271,8 @@ func TestChecksThatFollowAViolation(t *testing.T) {
 
 // stepOf returns a step with a constant result.
 func stepOf(label string, stage nemesis.Stage, result error) *StepRun {
-	return &StepRun{Step: nemesis.Step{Stage: stage}, label: label, kind: StepKind{Run: func(*StepRun) error { return result }}}
+	kind := StepKind{Run: func(*StepRun) error { return result }}
+	return &StepRun{Step: nemesis.Step{Stage: stage}, label: label, kind: kind}
 }
 
 func TestStartOfSteps(t *testing.T) {

@@ -212,3 +212,8 @@ func TestAttemptsVaryOnlyWhatIsFree(t *testing.T) {
 	c := Case{Timeline: timeline, Rate: Rate{Failures: evidenceMin - 1}}
 	require.Empty(t, c.Pauses(), "they may be an accident")
 }
+
+func TestAbsurdRateNeedsTheMostPasses(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, passesMax, Rate{Failures: 1, Attempts: math.MaxInt}.PassesNeeded())
+}

@@ -27,22 +27,24 @@ const (
 	passesMin = 20
 	// passesMax is the largest result of PassesNeeded.
 	passesMax = math.MaxInt32
+	// A rate of one in rarestOdds counts as 0, which bounds the computation of PassesNeeded.
+	rarestOdds = 100_000
 )
 
 // PassesNeeded returns the number of consecutive attempts that must pass before a build may be called
-// fixed. It returns math.MaxInt32 if no attempt has failed.
+// fixed. It returns math.MaxInt32 if no attempt has failed, or almost none.
 //
 // This is Fisher's exact test. If the failure were as likely as before, its k occurrences would be spread
 // evenly over the n earlier and the m new attempts. All would then be among the earlier ones with
 // probability C(n, k) / C(n+m, k). Unlike (1 - k/n)^m, that allows for a rate that was measured too high.
 func (r Rate) PassesNeeded() int {
-	if r.Failures == 0 {
+	if r.Failures <= r.Attempts/rarestOdds {
 		return passesMax
 	}
 	probability := 1.0
 	passes := 0
 	// A measurement ends at a failure, which flatters the rate a little. Half of ErrorMax allows for that.
-	for probability >= ErrorMax/2 && passes < passesMax/margin {
+	for probability >= ErrorMax/2 {
 		passes++
 		probability *= 1 - float64(r.Failures)/float64(r.Attempts+passes)
 	}

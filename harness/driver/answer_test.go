@@ -82,7 +82,8 @@ func TestAnswers(t *testing.T) {
 func TestAnswerWithTooFewPasses(t *testing.T) {
 	t.Parallel()
 	q := newTestInquiry(attemptsOf(5, checker.OK, ""), idleAttempts(5, checker.OK))
-	require.Contains(t, q.answer().String(), "but the unfixed build failed only 12 of 12 attempts, so 20 must pass; -repeat=40")
+	require.Contains(t, q.answer().String(),
+		"but the unfixed build failed only 12 of 12 attempts, so 20 must pass; -repeat=40")
 	require.Equal(t, "5 attempts (not counted: 5 that tested nothing)", q.answer().describePasses())
 	require.Equal(t, 5.0, q.answer().ProcessorS)
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,11 +39,12 @@ func TestFailedAttemptIsSaved(t *testing.T) {
 		runs, written int
 		diverges      bool
 	}{
-		"early":                {build: failsInAttempt(2, 1, "loss"), runs: 2, written: 2},
-		"late":                 {build: failsInAttempt(late, 1, "loss"), runs: late + 1, written: serialAttempts + 1},
-		"not repeatable":       {failsInAttempt(late, 0, "loss"), false, late + 1, serialAttempts + 1, true},
-		"late in real time":    {build: failsInAttempt(late, 1, "loss"), wall: true, runs: late, written: late},
-		"another in real time": {build: failsInAttempt(2, 1, "panic"), wall: true, runs: 21, written: 21},
+		"early":                   {build: failsInAttempt(2, 1, "loss"), runs: 2, written: 2},
+		"late":                    {build: failsInAttempt(late, 1, "loss"), runs: late + 1, written: serialAttempts + 1},
+		"not repeatable":          {failsInAttempt(late, 0, "loss"), false, late + 1, serialAttempts + 1, true},
+		"another, not repeatable": {failsInAttempt(2, 0, "panic"), false, 22, serialAttempts + 1, true},
+		"late in real time":       {build: failsInAttempt(late, 1, "loss"), wall: true, runs: late, written: late},
+		"another in real time":    {build: failsInAttempt(2, 1, "panic"), wall: true, runs: 21, written: 21},
 	} {
 		d := driverOf(c.build)
 		d.Wall = c.wall
@@ -264,55 +266,46 @@ func TestFilesOfTheCorpus(t *testing.T) {
 	require.ErrorContains(t, err, "not a directory")
 }
 
-func TestWhatTheBaseIsAsked(t *testing.T) {
+// waitingBuild is an Executor whose first late attempt lasts until it is canceled. The next one calls second.
+type waitingBuild struct {
+	runs   *atomic.Int64
+	second func() checker.Verdict
+}
+
+// Run implements harness.Executor.
+func (b waitingBuild) Run(ctx context.Context, _ harness.Config) (*harness.Summary, error) {
+	switch b.runs.Add(1) {
+	case serialAttempts + 1:
+		<-ctx.Done()
+		return nil, ctx.Err()
+	case serialAttempts + 2:
+		return &harness.Summary{Verdict: b.second(), Kind: "loss"}, nil
+	}
+	return &harness.Summary{Verdict: checker.OK}, nil
+}
+
+func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {
 	t.Parallel()
-	compare := func(dir failedDir, base *scriptedBuild, failures ...string) (*harness.Summary, *scriptedBuild) {
-		change := failsWhen("old", anyRun, failures...)
-		d := dir.driver(change, nil /* old */)
-		d.Base = base
-		d.Options = dir.config.Options
-		sum, err := harness.ReadSummary(dir.path)
-		require.NoError(t, err)
-		sum.RunDir = dir.path
-		sum.Findings[0].Suggested = []harness.Rule{{Pattern: "loss"}}
-		d.newSearch(new(Results), noSeries{}).compareWithBase(t.Context(), sum)
-		return sum, change
-	}
-	statuses := func(s *harness.Summary) []harness.Status {
-		return xslices.Map(s.Findings, func(f harness.Finding) harness.Status { return f.Status })
-	}
+	d := driverOf(fixedBuild())
+	d.Workers = 2
+	d.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict { return checker.FAIL }}
+	a, err := d.ask(t.Context(), lossCase(40), "" /* out */)
+	require.NoError(t, err)
+	require.Equal(t, StillFails, a.Outcome)
 
-	base := failsWhen("base", isAttempt, "loss")
-	sum, change := compare(recordFailure(t, nil, "loss", "(old)").withCase(lossCase(40)), base, "loss")
-	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusKnown}, statuses(sum))
-	require.Empty(t, sum.Findings[0].Suggested)
-	require.Empty(t, change.runs, "the run has a case")
-	require.Empty(t, base.runs[0].Options, "-bin selects the build under test")
+	ctx, cancel := context.WithCancel(t.Context())
+	d.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict {
+		cancel()
+		return checker.OK
+	}}
+	_, err = d.ask(ctx, lossCase(40), "" /* out */)
+	require.ErrorIs(t, err, context.Canceled)
+}
 
-	sum, _ = compare(recordFailure(t, nil, "loss", "gap").withCase(lossCase(40)), failsWhen("base", isAttempt, "gap"))
-	require.Equal(t, []harness.Status{harness.StatusNew, harness.StatusNew}, statuses(sum))
-
-	// The second failure is not that of the run's case, and only other attempts have it.
-	base = new(scriptedBuild)
-	base.failures = func(c harness.Config) []string {
-		return map[bool][]string{false: {"loss"}, true: {"gap"}}[isAttempt(c)]
-	}
-	sum, _ = compare(recordFailure(t, nil, "loss", "gap").withCase(lossCase(40)), base, "loss", "gap")
-	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusOnBase}, statuses(sum))
-
-	sum, _ = compare(recordFailure(t, nil, "loss", "gap"), failsWhen("base", anyRun, "loss"), "loss", "gap")
-	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusNew}, statuses(sum))
-
-	sum, _ = compare(recordFailure(t, inRealTime, "loss").withCase(lossCase(40)), failsWhen("base", anyRun, "loss"))
-	require.Equal(t, []harness.Status{harness.StatusOnBase}, statuses(sum))
-
-	for _, other := range []string{"(loss)", "no reads"} {
-		sum, _ = compare(recordFailure(t, nil, "loss").withCase(lossCase(40)), failsWhen("base", anyRun, other))
-		require.Equal(t, []harness.Status{harness.StatusNew}, statuses(sum), other)
-	}
-	require.False(t, hasFailure(&harness.Summary{Verdict: checker.UNKNOWN, Findings: sum.Findings}, sum.Findings[0]))
-
-	base = fixedBuild()
-	compare(recordFailure(t, nil, "(loss)"), base)
-	require.Empty(t, base.runs, "the failure is known")
+func TestRepeatLiftsTheBudget(t *testing.T) {
+	t.Parallel()
+	d := driverOf(fixedBuild())
+	d.ReplayPath = "run"
+	require.NoError(t, d.FlagSet.Parse([]string{"-repeat=500"}))
+	require.Greater(t, d.newInquiry(lossCase(40)).budget, answerBudget)
 }

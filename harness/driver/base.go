@@ -158,7 +158,7 @@ func (q *baseQuestion) find(ctx context.Context, f harness.Finding, isMain bool)
 		return Answer{}, err
 	}
 	a, err := q.onBase().ask(ctx, c, "" /* out */)
-	if err != nil || a.Outcome != StillFails {
+	if a.Outcome != StillFails {
 		return a, err
 	}
 	q.witnesses = append(q.witnesses, a.Run)

@@ -160,13 +160,13 @@ func (b brokenBuild) Run(ctx context.Context, c harness.Config) (*harness.Summar
 
 func TestErrorOfTheBaseExcusesNothing(t *testing.T) {
 	t.Parallel()
-	for _, base := range []brokenBuild{
-		func(harness.Config) bool { return true },
-		func(c harness.Config) bool { return c.SecondSeed != 0 },
+	for want, base := range map[string]brokenBuild{
+		" on main: no executable": func(harness.Config) bool { return true },
+		": no executable":         func(c harness.Config) bool { return c.SecondSeed != 0 },
 	} {
 		code, output := compare(t, always("panic"), base, "-seeds=1")
 		require.Equal(t, driver.ExitFail, code, output)
-		require.Regexp(t, "it counts as new, because of an error.*no executable", output)
+		require.Contains(t, output, "it counts as new, because of an error"+want)
 	}
 }
 

@@ -46,7 +46,7 @@ func (d *Driver) loadCorpus() error {
 		return nil
 	}
 	paths, err := caseFiles(d.casesPath)
-	isDefault := !IsSet(d.FlagSet, "cases") || d.casesPath == d.FlagSet.Lookup("cases").DefValue
+	isDefault := d.casesPath == d.FlagSet.Lookup("cases").DefValue
 	if err != nil && (!isDefault || !errors.Is(err, fs.ErrNotExist)) {
 		return harness.Usagef("-cases=%s: %w", d.casesPath, err)
 	}
@@ -91,7 +91,7 @@ func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
 			continue
 		}
 		s.aroundCase(caseName(c.path), func() { ends, err = s.runCase(ctx, c) })
-		if ends || err != nil || ctx.Err() != nil {
+		if ends || err != nil {
 			break
 		}
 	}

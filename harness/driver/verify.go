@@ -45,7 +45,7 @@ func (d *Driver) Verify(ctx context.Context, dir string) (Answer, error) {
 		return Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
 	}
 	a, err := d.answerFor(ctx, dir, recorded)
-	if name := recorded.Signature().Name; a.Outcome == Fixed && slices.Contains(a.untested, name) {
+	if slices.Contains(a.untested, recorded.Signature().Name) {
 		return cannotTell("its case tests only another failure of the same run, which is fixed"), err
 	}
 	if a.Run == nil || !isNewFailure(recorded) || isNewFailure(a.Run) {
@@ -103,18 +103,22 @@ func (d *Driver) answerFor(ctx context.Context, dir string, recorded *harness.Su
 	if err != nil {
 		return Answer{}, err
 	}
-	a, err = d.ask(ctx, c, out)
-	if err == nil && a.Run == nil && smallest != recorded {
-		var last Answer
-		if last, err = d.repeatSeed(ctx, recorded, out); last.Outcome == StillFails {
+	if a, err = d.ask(ctx, c, out); err != nil {
+		return Answer{}, err
+	}
+	if a.Run == nil && smallest != recorded {
+		last, err := d.repeatSeed(ctx, recorded, out)
+		if err != nil {
+			return Answer{}, err
+		}
+		if last.Outcome == StillFails {
 			a = last
 		}
 	}
 	switch {
-	case err != nil:
 	case a.Outcome == StillFails:
 		err = copyCase(dir, out)
-	case a.Outcome == CannotTell && missing != nil && a.Run == nil:
+	case missing != nil && a.Run == nil:
 		a.Reason = fmt.Sprintf("%s did not fail, but the run has no case, and %v; "+
 			"on that build, `ordeal replay -shrink=1m DIR` makes one", plural(a.Attempts, "attempt"), missing)
 	case a.Outcome == Fixed && !d.Wall && !d.hasChanged(recorded):
@@ -147,18 +151,24 @@ func lostInShrinking(dir string, recorded *harness.Summary) (names []string) {
 // that run has the same failure, and is then in the directory out. Otherwise the answer is zero.
 func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out string) (Answer, error) {
 	s, err := d.runSeedOf(ctx, recorded, out)
-	if s == nil || err != nil {
+	if err != nil {
 		return Answer{}, err
+	}
+	if s == nil {
+		return Answer{}, nil
 	}
 	isExact := s.TraceHash != "" && s.Reproduces(recorded)
 	if !isExact && !cases.FailureOf(recorded).In(s) {
-		if out != "" {
-			err = harness.RemoveRun(out)
-		}
-		return Answer{}, err
+		return Answer{}, harness.RemoveRun(out)
 	}
-	reason := "the recorded seed had the same failure"
-	return Answer{Outcome: StillFails, Reason: reason, Attempts: 1, ProcessorS: s.ProcessorS, Run: s, isExact: isExact}, nil
+	return Answer{
+		Outcome:    StillFails,
+		Reason:     "the recorded seed had the same failure",
+		Attempts:   1,
+		ProcessorS: s.ProcessorS,
+		Run:        s,
+		isExact:    isExact,
+	}, nil
 }
 
 // runSeedOf performs a recorded run on the build under test, and writes it to the directory out if it is not
@@ -166,7 +176,6 @@ func (d *Driver) repeatSeed(ctx context.Context, recorded *harness.Summary, out 
 func (d *Driver) runSeedOf(ctx context.Context, recorded *harness.Summary, out string) (*harness.Summary, error) {
 	c := new(cases.Case)
 	c.Config = recorded.Config
-	c.Options = d.caseOptions(c.Options)
 	t, unusable := d.timelineFor(c)
 	if d.Wall || unusable != "" {
 		return nil, nil
@@ -232,7 +241,6 @@ func (d *Driver) caseOf(
 	}
 	c = &cases.Case{Headline: recorded.Headline, Program: builtinSystem(d.Name), Failure: cases.FailureOf(recorded)}
 	c.Timeline, err = timelineOf(recorded)
-	c.Options = d.caseOptions(c.Options)
 	c.Wall = d.Wall
 	return c, missing, err
 }
@@ -297,11 +305,8 @@ func (d *Driver) makeAndSaveCase(
 		return nil, err
 	}
 	c.Effort = budget
-	dirs := []string{original.RunDir}
-	if small != original {
-		// The issue of the original run is built from the other, and either may have a better case.
-		dirs = []string{original.RunDir, small.RunDir, original.RunDir}
-	}
+	// The issue of the original run is built from the other, and either may have a better case.
+	dirs := slices.Compact([]string{original.RunDir, small.RunDir, original.RunDir})
 	d.Console.Line("made a case in %.1fs that fails %v", spent.Seconds(), c.Rate)
 	for _, dir := range dirs {
 		if dir == "" {

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/cases"
 )
@@ -179,19 +181,26 @@ func TestWhichRunsShowThatAFailureRemains(t *testing.T) {
 		want  string
 		runs  int
 	}{
-		"shrunk run": {failsWhen("new", isShrunk, "loss"), "still fails: the recorded seed", 1},
-		"attempt":    {failsWhen("new", isAttempt, "loss"), "still fails: attempt 1", 2},
-		"whole run":  {failsWhen("new", isWhole, "loss"), "still fails: the recorded seed", 22},
-		"none":       {fixedBuild(), "fixed: 20 attempts passed", 22},
-		"another":    {failsWhen("new", isShrunk, "panic"), "fixed", 22},
-		"same build": {failsWhen("old", anyRun), "cannot tell: the failure did not recur, but the build is unchanged", 22},
+		"shrunk run":                {failsWhen("new", isShrunk, "loss"), "still fails: the recorded seed", 1},
+		"attempt":                   {failsWhen("new", isAttempt, "loss"), "still fails: attempt 1", 2},
+		"whole run":                 {failsWhen("new", isWhole, "loss"), "still fails: the recorded seed", 22},
+		"none":                      {fixedBuild(), "fixed: 20 attempts passed", 22},
+		"another":                   {failsWhen("new", isShrunk, "panic"), "fixed", 22},
+		"another, in the whole run": {failsWhen("new", isWhole, "panic"), "fixed", 22},
+		"another, same build":       {failsWhen("old", isAttempt, "panic"), "cannot tell: the failure did not recur in", 0},
+		"same build":                {failsWhen("old", anyRun), "but the build is unchanged", 22},
 	} {
 		dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
 		a := dir.verify(c.build, nil /* old */)
 		require.Contains(t, a.String(), c.want, name)
 		require.NotContains(t, a.Reason, "other failures", name)
 		require.Empty(t, a.NowKnown, name)
-		require.Len(t, c.build.runs, c.runs, name)
+		if c.runs > 0 {
+			require.Len(t, c.build.runs, c.runs, name)
+		}
+		require.Equal(t, c.build.name == "old", a.Outcome == CannotTell, name)
+		require.True(t, c.build.runs[0].FailedOnly)
+		require.Equal(t, a.Run != nil, exists(filepath.Join(dir.path, harness.ReplayDir)), name)
 		require.NotEqual(t, "old", c.build.runs[0].Options["bin"], "the recorded build is not selected")
 		_, err := os.Stat(filepath.Join(dir.path, harness.ReplayDir, harness.CaseFile))
 		require.Equal(t, a.Outcome == StillFails, err == nil, name)
@@ -249,6 +258,7 @@ func TestFailureThatARuleNowExplains(t *testing.T) {
 	withRule := func(name string) func(*harness.Config) {
 		return func(c *harness.Config) { c.Known = []harness.Rule{{Name: name, Pattern: "unused"}} }
 	}
+	inAttempts := func(failure string) *scriptedBuild { return failsWhen("new", isAttempt, failure) }
 	exact := func(failure string) *scriptedBuild {
 		b := failsWhen("new", anyRun, failure)
 		b.trace = "recorded"
@@ -260,8 +270,8 @@ func TestFailureThatARuleNowExplains(t *testing.T) {
 		want  harness.Status
 	}{
 		"same trace":   {recordFailure(t, withRule("rule"), "loss"), exact("(loss)"), harness.StatusKnown},
-		"added rule":   {recordFailure(t, withRule("other"), "loss"), failsWhen("new", isAttempt, "(loss)"), harness.StatusKnown},
-		"old rule":     {recordFailure(t, withRule("rule"), "loss"), failsWhen("new", isAttempt, "(loss)"), ""},
+		"added rule":   {recordFailure(t, withRule("other"), "loss"), inAttempts("(loss)"), harness.StatusKnown},
+		"old rule":     {recordFailure(t, withRule("rule"), "loss"), inAttempts("(loss)"), ""},
 		"still new":    {recordFailure(t, nil, "loss"), exact("loss"), ""},
 		"known before": {recordFailure(t, nil, "(loss)"), exact("(loss)"), ""},
 	} {
@@ -389,10 +399,46 @@ func TestEditedShrunkRunIsNotRepeated(t *testing.T) {
 
 func TestRunWithOtherOptionsIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	recorded, err := harness.ReadSummary(recordFailure(t, func(c *harness.Config) { c.Options["sync"] = "never" }, "loss").path)
+	dir := recordFailure(t, func(c *harness.Config) { c.Options["sync"] = "never" }, "loss")
+	recorded, err := harness.ReadSummary(dir.path)
 	require.NoError(t, err)
 	b := failsWhen("new", anyRun, "loss")
 	s, err := driverOf(b).runSeedOf(t.Context(), recorded, "" /* out */)
 	require.NoError(t, err)
 	require.Nil(t, s)
+}
+
+func TestSeedProvesNothingWithoutATrace(t *testing.T) {
+	t.Parallel()
+	recorded, err := harness.ReadSummary(recordFailure(t, nil, "loss").path)
+	require.NoError(t, err)
+	recorded.TraceHash = "" // the process has died
+	d := driverOf(failsWhen("new", anyRun, "panic"))
+	a, err := d.repeatSeed(t.Context(), recorded, t.TempDir())
+	require.NoError(t, err)
+	require.Zero(t, a)
+
+	d.Wall = true
+	recorded.Config.Wall = true
+	s, err := d.runSeedOf(t.Context(), recorded, "" /* out */)
+	require.NoError(t, err)
+	require.Nil(t, s)
+}
+
+func TestCaseHasTheRecordedPlanAndIsInTheReport(t *testing.T) {
+	t.Parallel()
+	dir := recordFailure(t, nil, "loss")
+	require.NoError(t, os.WriteFile(filepath.Join(dir.path, harness.ScheduleFile), []byte("+0s for 1s kill all\n"), 0o644))
+	var data bytes.Buffer
+	require.NoError(t, report.Encode(&data, report.Data{Verdict: checker.FAIL, History: new(checker.History)}))
+	require.NoError(t, os.WriteFile(filepath.Join(dir.path, harness.ReportDataFile), data.Bytes(), 0o644))
+
+	// Like a process that has died, this build returns no plan.
+	b := failsWhen("old", func(c harness.Config) bool { return strings.Contains(c.Schedule, "kill") }, "loss")
+	require.NoError(t, dir.driver(b, nil /* old */).EnsureCase(t.Context(), dir.path))
+	made := dir.readCase("")
+	require.Len(t, made.Plan.Schedule, 1)
+	page, err := os.ReadFile(filepath.Join(dir.path, harness.ReportFile))
+	require.NoError(t, err)
+	require.Contains(t, string(page), made.Rate.String())
 }

@@ -51,7 +51,7 @@ func (g *scriptedGenerator) Next(ctx context.Context, turn Turn) (Operation, err
 	g.turns++
 	name := g.kind(g)
 	if name == "" {
-		return Operation{}, errors.New("nothing to do")
+		return Operation{Name: "a"}, errors.New("nothing to do")
 	}
 	return Operation{Name: name, Do: func(ctx context.Context) error {
 		g.calls++
@@ -125,13 +125,32 @@ func TestGeneratorWithoutOperationsChecksNothing(t *testing.T) {
 	require.Empty(t, violatedKinds(q.sys))
 }
 
+func TestShrunkStepNeedsNoOperation(t *testing.T) {
+	t.Parallel()
+	_, err := (&scriptedGenerator{kind: cycle("")}).check(t, func(q *quietChecks) error {
+		q.step.Only = []int{}
+		return q.checkEveryCall()
+	})
+	require.NoError(t, err)
+}
+
 func TestAnswersToOneKind(t *testing.T) {
 	t.Parallel()
 	late := context.DeadlineExceeded
 	wrong := &checker.Violation{Check: "wrong response"}
 	onlyOnce := func(g *scriptedGenerator) string { return map[int]string{1: "a"}[g.turns] }
-	afterRestores := func(g *scriptedGenerator) string { return map[bool]string{true: "a"}[g.turns == 1 || g.restores > 1] }
-	failLater := func(g *scriptedGenerator) error { return map[bool]error{true: errors.New("busy")}[g.restores > 1] }
+	afterRestores := func(g *scriptedGenerator) string {
+		if g.restores > 1 {
+			return "a"
+		}
+		return onlyOnce(g)
+	}
+	failLater := func(g *scriptedGenerator) error {
+		if g.restores > 1 {
+			return errors.New("busy")
+		}
+		return nil
+	}
 	for name, c := range map[string]struct {
 		generator scriptedGenerator
 		// results lists the results of the calls, all of which must be made.

@@ -138,6 +138,9 @@ func TestKeysOfProgress(t *testing.T) {
 	}
 	_, ok := Sharding{Slots: 1}.inventKey(Shard{Slots: []SlotRange{{0, 0}}})
 	require.False(t, ok, "the hash function is unknown")
+	g.SlotOf = func(string) int { panic("the search is futile") }
+	_, ok = g.inventKey(Shard{})
+	require.False(t, ok)
 }
 
 // misledSystem is a shardedSystem that lists other leaders for its first shard once the faults have begun.

@@ -126,7 +126,10 @@ func TestOptionalCallsMustBeAnswered(t *testing.T) {
 func TestOnlyAnAcknowledgedPutDemandsFurtherPuts(t *testing.T) {
 	t.Parallel()
 	require.False(t, hasAcknowledgedPut(nil))
-	h := &checker.History{Ops: []checker.Op{{Kind: checker.Put, Outcome: checker.Failed}, {Kind: checker.Get, Outcome: checker.Ok}}}
+	h := &checker.History{Ops: []checker.Op{
+		{Kind: checker.Put, Outcome: checker.Failed},
+		{Kind: checker.Get, Outcome: checker.Ok},
+	}}
 	require.False(t, hasAcknowledgedPut(h))
 	h.Ops = append(h.Ops, checker.Op{Kind: checker.Put, Outcome: checker.Ok})
 	require.True(t, hasAcknowledgedPut(h))
@@ -147,9 +150,12 @@ type swappingClient struct {
 	methods string
 	delay   time.Duration
 	err     error
+	// onlyCreates is set if a swap can only expect an absent key.
+	onlyCreates bool
 }
 
 func (c swappingClient) Supports(method string) bool             { return strings.Contains(c.methods, method) }
+func (c swappingClient) SwapsFrom(old workloads.Value) bool      { return !old.Found || !c.onlyCreates }
 func (swappingClient) Close()                                    {}
 func (swappingClient) Put(context.Context, string, string) error { return nil }
 
@@ -158,7 +164,9 @@ func (c swappingClient) Delete(context.Context, string) error {
 	return c.err
 }
 
-func (c swappingClient) CompareAndSwap(ctx context.Context, key string, _ workloads.Value, _ string) (workloads.Swap, error) {
+func (c swappingClient) CompareAndSwap(
+	ctx context.Context, key string, _ workloads.Value, _ string,
+) (workloads.Swap, error) {
 	return workloads.Swap{}, c.Delete(ctx, key)
 }
 
@@ -173,8 +181,11 @@ func TestWhichCallsNeedAnAnswer(t *testing.T) {
 		"late success": {client: swappingClient{methods: "Put Delete", delay: commandTimeout}},
 		"prompt error": {client: swappingClient{methods: "Put Delete", err: busy}},
 		"unsupported":  {client: swappingClient{methods: "Put", delay: commandTimeout, err: busy}},
-		"late error":   {swappingClient{methods: "Put Delete", delay: commandTimeout, err: busy}, "Delete"},
-		"late swap":    {swappingClient{methods: "Put CompareAndSwap", delay: commandTimeout, err: busy}, "CompareAndSwap"},
+		"only creates": {
+			client: swappingClient{methods: "Put CompareAndSwap", delay: commandTimeout, err: busy, onlyCreates: true},
+		},
+		"late error": {swappingClient{methods: "Put Delete", delay: commandTimeout, err: busy}, "Delete"},
+		"late swap":  {swappingClient{methods: "Put CompareAndSwap", delay: commandTimeout, err: busy}, "CompareAndSwap"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := startInMemory(t, oneClientSystem{new(counterSystem), c.client})

@@ -78,21 +78,17 @@ func (t *shardTracker) checks(run *harness.Handle) []harness.Check {
 	}
 	all := []harness.Check{{At: harness.ClientsStarted, Run: followKeys}}
 	limit := (settlePatiences + 1) * t.patience()
-	var repairErr error
 	if t.sharding.can(RepairShards) || len(t.sharding.MoveSteps) > 1 {
 		all = append(all, harness.Check{Name: "repair of shards", At: harness.Healed, Run: func() error {
-			repairErr = run.Await("repair", limit, func(world.Proc) error { return t.repair() })
-			if repairErr != nil {
+			err := run.Await("repair", limit, func(world.Proc) error { return t.repair() })
+			if err != nil {
 				run.End() // the keys of a shard that is half moved need not be readable
 			}
-			return repairErr
+			return err
 		}})
 	}
 
-	observe := sync.OnceValue(func() shardResults {
-		if repairErr != nil {
-			return undecided(errors.New("the shards were not repaired"))
-		}
+	observe := sync.OnceValues(func() (shardResults, error) {
 		results := make(chan shardResults, 1) // the proc may outlast its limit
 		err := run.Await("settle", limit, func(world.Proc) error {
 			settled := t.settle()
@@ -103,13 +99,17 @@ func (t *shardTracker) checks(run *harness.Handle) []harness.Check {
 			return nil
 		})
 		if err != nil {
-			return undecided(err)
+			return shardResults{}, err
 		}
-		return <-results
+		return <-results, nil
 	})
 	add := func(name string, p checker.Property, result func(shardResults) error) {
 		all = append(all, harness.Check{Name: name, At: harness.Quiescent, Run: func() error {
-			err := result(observe())
+			observed, err := observe()
+			if err != nil {
+				return err
+			}
+			err = result(observed)
 			if err == nil || isViolation(err) {
 				t.sys.findings.count(p, 1)
 			}

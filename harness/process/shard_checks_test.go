@@ -146,7 +146,9 @@ func TestSettlingOfShards(t *testing.T) {
 				defer func() { tracker.sys.cfg.simulation = nil }()
 			}
 			began := time.Now()
-			require.Regexp(t, c.want, describeResults(tracker.settle()), name)
+			results := describeResults(tracker.settle())
+			require.Regexp(t, c.want, results, name)
+			require.NotContains(t, results, "<nil>", name)
 			require.InDelta(t, c.seconds, time.Since(began).Seconds(), 0.5, name)
 		})
 	}

@@ -69,7 +69,8 @@ type stuckSystem struct {
 func (s stuckSystem) Ready(_ context.Context, n *Node) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n.ID == 3 && !s.began.IsZero() && time.Since(s.began) > quirkTime && time.Duration(s.probes.Add(1))*watchInterval < s.stuckFor {
+	hasBegun := !s.began.IsZero() && time.Since(s.began) > quirkTime
+	if n.ID == 3 && hasBegun && time.Duration(s.probes.Add(1))*watchInterval < s.stuckFor {
 		return errors.New("still loading")
 	}
 	return nil

@@ -102,7 +102,8 @@ func instrument(file string, source []byte, earlier []mutant) (_ []byte, all []m
 		}
 	}
 	if len(in.insertions) > 0 {
-		in.insertions = append(in.insertions, insertion{at: syntax.Name.End(), text: `; import "ordeal/` + switchPackage + `"`})
+		text := `; import "ordeal/` + switchPackage + `"`
+		in.insertions = append(in.insertions, insertion{at: syntax.Name.End(), text: text})
 	}
 	slices.SortFunc(in.insertions, func(a, b insertion) int { return cmp.Or(int(a.at-b.at), a.order-b.order) })
 	source = slices.Clone(source)

@@ -28,7 +28,9 @@ const (
 type test struct {
 	// pkg is the directory of its package in the repository, and binary the package's test binary.
 	pkg, binary string
-	name        string
+	// dir is the working directory of the test.
+	dir  string
+	name string
 	// duration is its duration without a mutant.
 	duration time.Duration
 	// affectedBy is the set of the IDs of the mutants that change its execution.
@@ -37,6 +39,10 @@ type test struct {
 
 // findTests builds the tests of the packages, runs each without a mutant, and returns those that pass in time.
 func findTests(packages []string, overlay, work string) (tests []*test, err error) {
+	checkout := filepath.Join(work, "checkout")
+	if err := copyCheckout(checkout); err != nil {
+		return nil, err
+	}
 	for _, pkg := range packages {
 		binary := filepath.Join(work, strings.ReplaceAll(pkg, "/", "-")+".test")
 		build := exec.Command("go", "test", "-c", "-vet=off", "-overlay="+overlay, "-o="+binary, "./"+pkg)
@@ -49,11 +55,24 @@ func findTests(packages []string, overlay, work string) (tests []*test, err erro
 			return nil, fmt.Errorf("list the tests of %s: %w", pkg, err)
 		}
 		for name := range strings.FieldsSeq(string(names)) {
-			tests = append(tests, &test{pkg: pkg, binary: binary, name: name})
+			tests = append(tests, &test{pkg: pkg, binary: binary, dir: filepath.Join(checkout, pkg), name: name})
 		}
 	}
 	inParallel(len(tests), func(i int) { tests[i].measure(filepath.Join(work, fmt.Sprint("log-", i))) })
 	return slices.DeleteFunc(tests, func(t *test) bool { return len(t.affectedBy) == 0 }), nil
+}
+
+// copyCheckout copies the files of the repository that Git does not ignore. The tests run in the copy, because
+// a mutant may write to its working directory.
+func copyCheckout(to string) error {
+	const script = `mkdir "$0" && git ls-files -z --cached --others --exclude-standard |
+		tar --create --null --files-from=- --ignore-failed-read | tar --extract --directory="$0"`
+	command := exec.Command("bash", "-o", "pipefail", "-c", script, to)
+	command.Dir = *root
+	if output, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("copy the repository: %w\n%s", err, output)
+	}
+	return nil
 }
 
 // measure sets the duration of the test and, if it passes in time, the mutants that affect it.
@@ -85,7 +104,7 @@ func (t *test) run(variable string, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	command := exec.CommandContext(ctx, t.binary, "-test.failfast", "-test.run=^"+t.name+"$")
-	command.Dir = filepath.Join(*root, t.pkg)
+	command.Dir = t.dir
 	command.Env = append(os.Environ(), variable, "TMPDIR="+temp)
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }

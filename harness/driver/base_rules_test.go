@@ -1,0 +1,130 @@
+package driver
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+)
+
+// statusesOf returns the statuses of a run's findings.
+func statusesOf(s *harness.Summary) []harness.Status {
+	return xslices.Map(s.Findings, func(f harness.Finding) harness.Status { return f.Status })
+}
+
+// compareLoss compares n runs of a search with the base. Both builds always lose a write. It returns the last
+// run, and the output.
+func compareLoss(t *testing.T, n int, wall bool, runDir string) (sum *harness.Summary, output string) {
+	d := driverOf(failsWhen("new", anyRun, "loss"))
+	var console bytes.Buffer
+	d.Console = NewConsole(&console)
+	d.Wall = wall
+	d.Base = failsWhen("base", isAttempt, "loss")
+	s := d.newSearch(new(Results), noSeries{})
+	for range n {
+		var err error
+		sum, err = d.Run(t.Context(), d.Config)
+		require.NoError(t, err)
+		sum.RunDir = runDir
+		s.compareWithBase(t.Context(), sum)
+	}
+	return sum, console.String()
+}
+
+func TestRatesAreNotComparedInRealTime(t *testing.T) {
+	t.Parallel()
+	sum, output := compareLoss(t, 30, true /* wall */, "" /* runDir */)
+	require.Equal(t, []harness.Status{harness.StatusOnBase}, statusesOf(sum), output)
+}
+
+func TestSummaryThatCannotBeUpdatedIsReported(t *testing.T) {
+	t.Parallel()
+	dir := recordFailure(t, inRealTime, "loss").withCase(lossCase(40))
+	_, output := compareLoss(t, 1, true /* wall */, dir.path)
+	require.NotContains(t, output, "ordeal:")
+
+	summary := filepath.Join(dir.path, harness.SummaryFile)
+	require.NoError(t, os.Remove(summary))
+	require.NoError(t, os.Mkdir(summary, 0o755))
+	_, output = compareLoss(t, 1, true /* wall */, dir.path)
+	require.Contains(t, output, "ordeal:")
+}
+
+func TestRunWithoutADirectoryUsesNoFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const text = "the user's own file"
+	require.NoError(t, os.WriteFile(harness.CaseFile, []byte(text), 0o644))
+	sum, output := compareLoss(t, 1, false /* wall */, "" /* runDir */)
+	require.Equal(t, []harness.Status{harness.StatusOnBase}, statusesOf(sum), output)
+	require.NoFileExists(t, harness.SummaryFile)
+	after, err := os.ReadFile(harness.CaseFile)
+	require.NoError(t, err)
+	require.Equal(t, text, string(after))
+}
+
+func TestOnlyANewFailureOfTheBaseIsEvidence(t *testing.T) {
+	t.Parallel()
+	f := harness.Finding{Signature: harness.Signature{Name: "loss", Status: harness.StatusNew}}
+	base := &harness.Summary{Verdict: checker.FAIL, Findings: []harness.Finding{f}}
+	require.True(t, hasFailure(base, f))
+	base.Verdict = checker.UNKNOWN
+	require.False(t, hasFailure(base, f))
+	base.Verdict = checker.FAIL
+	base.Findings[0].Status = harness.StatusKnown
+	require.False(t, hasFailure(base, f))
+}
+
+func TestWhatTheBaseIsAsked(t *testing.T) {
+	t.Parallel()
+	compare := func(dir failedDir, base *scriptedBuild, failures ...string) (*harness.Summary, *scriptedBuild) {
+		change := failsWhen("old", anyRun, failures...)
+		d := dir.driver(change, nil /* old */)
+		d.Base = base
+		d.Options = dir.config.Options
+		sum, err := harness.ReadSummary(dir.path)
+		require.NoError(t, err)
+		sum.RunDir = dir.path
+		sum.Findings[0].Suggested = []harness.Rule{{Pattern: "loss"}}
+		d.newSearch(new(Results), noSeries{}).compareWithBase(t.Context(), sum)
+		return sum, change
+	}
+
+	base := failsWhen("base", isAttempt, "loss")
+	sum, change := compare(recordFailure(t, nil, "loss", "(old)").withCase(lossCase(40)), base, "loss")
+	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusKnown}, statusesOf(sum))
+	require.Empty(t, sum.Findings[0].Suggested)
+	require.Empty(t, change.runs, "the run has a case")
+	require.Empty(t, base.runs[0].Options, "-bin selects the build under test")
+
+	sum, _ = compare(recordFailure(t, nil, "loss", "gap").withCase(lossCase(40)), failsWhen("base", isAttempt, "gap"))
+	require.Equal(t, []harness.Status{harness.StatusNew, harness.StatusNew}, statusesOf(sum))
+
+	// The second failure is not that of the run's case, and only other attempts have it.
+	base = new(scriptedBuild)
+	base.failures = func(c harness.Config) []string {
+		return map[bool][]string{false: {"loss"}, true: {"gap"}}[isAttempt(c)]
+	}
+	sum, _ = compare(recordFailure(t, nil, "loss", "gap").withCase(lossCase(40)), base, "loss", "gap")
+	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusOnBase}, statusesOf(sum))
+
+	sum, _ = compare(recordFailure(t, nil, "loss", "gap"), failsWhen("base", anyRun, "loss"), "loss", "gap")
+	require.Equal(t, []harness.Status{harness.StatusOnBase, harness.StatusNew}, statusesOf(sum))
+
+	sum, _ = compare(recordFailure(t, inRealTime, "loss").withCase(lossCase(40)), failsWhen("base", anyRun, "loss"))
+	require.Equal(t, []harness.Status{harness.StatusOnBase}, statusesOf(sum))
+
+	for _, other := range []string{"(loss)", "no reads"} {
+		sum, _ = compare(recordFailure(t, nil, "loss").withCase(lossCase(40)), failsWhen("base", anyRun, other))
+		require.Equal(t, []harness.Status{harness.StatusNew}, statusesOf(sum), other)
+	}
+
+	base = fixedBuild()
+	compare(recordFailure(t, nil, "(loss)"), base)
+	require.Empty(t, base.runs, "the failure is known")
+}
