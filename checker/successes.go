@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -40,7 +39,12 @@ const MostFailed = "most operations failed, so little was tested"
 
 // Successes counts the operations of one or more histories that have succeeded, to tell whether their
 // check means anything. The zero value has no operations.
-type Successes struct{ reads, writes attempts }
+type Successes struct {
+	all, reads, writes attempts
+	// endsWithCollection is set if a read of a whole set, list or queue has followed the last write. It
+	// tests all writes, however many other reads have failed.
+	endsWithCollection bool
+}
 
 // attempts counts operations.
 type attempts struct {
@@ -52,27 +56,22 @@ type attempts struct {
 // total returns the number of operations.
 func (a attempts) total() int { return a.succeeded + len(a.errs) }
 
-// AddHistory counts the operations of h, except those that are expected to fail under contention, such
-// as attempts to acquire a lock.
+// AddHistory counts the operations of h, except refusals that the state of their object explains, such as
+// attempts to acquire a lock that is taken.
 func (s *Successes) AddHistory(h Operations) {
-	for _, o := range Each(h) {
-		if o.Client != Start && !failsByDesign(o) {
-			s.Add(o.Kind.Writes() && !o.Kind.onlyReceives(), o.Outcome, o.Err)
+	explained := explainedRefusals(h)
+	for i, o := range Each(h) {
+		if o.Client == Start || explained[i] {
+			continue
+		}
+		reads := !o.Kind.Writes() || o.Kind.onlyReceives()
+		s.Add(reads, !reads && !o.Kind.onlyRemoves(), o.Outcome, o.Err)
+		if o.Outcome == Ok && (o.Kind == Get || o.Kind == Drain) && len(o.Items) > 0 {
+			s.endsWithCollection = true
+		} else if o.Outcome == Ok && !reads {
+			s.endsWithCollection = false
 		}
 	}
-}
-
-// failsByDesign reports whether o is an operation that a correct system may refuse most of the time.
-func failsByDesign(o *Op) bool {
-	switch o.Kind {
-	case Acquire:
-		return true
-	case Dequeue, Pop: // other tools record an empty queue as a failure
-		return o.Outcome == Failed
-	case CAS, CAD: // and a mismatch as a failure without an error
-		return o.Outcome == Failed && o.Err == ""
-	}
-	return false
 }
 
 // onlyReceives reports whether an operation of an object returns data, and adds none.
@@ -80,12 +79,23 @@ func (k OpKind) onlyReceives() bool {
 	return k == Dequeue || k == Pop || k == Drain || k == Poll || k == Notify
 }
 
-// Add counts one operation or transaction. errText is its error, and may be "".
-func (s *Successes) Add(writes bool, outcome Outcome, errText string) {
-	a := &s.reads
-	if writes {
-		a = &s.writes
+// onlyRemoves reports whether a write stores nothing. It may succeed although nothing can be stored.
+func (k OpKind) onlyRemoves() bool { return k == Delete || k == CAD || k == Remove || k == Release }
+
+// Add counts one operation or transaction, which may both read and write. errText is its error, and may
+// be "".
+func (s *Successes) Add(reads, writes bool, outcome Outcome, errText string) {
+	s.all.add(outcome, errText)
+	if reads {
+		s.reads.add(outcome, errText)
 	}
+	if writes {
+		s.writes.add(outcome, errText)
+	}
+}
+
+// add counts an operation, unless the test itself has made it fail.
+func (a *attempts) add(outcome Outcome, errText string) {
 	switch {
 	case outcome == Ok:
 		a.succeeded++
@@ -104,7 +114,7 @@ func isIntended(errText string) bool {
 // That means fewer than 5% of at least 20, and fewer than 1,000. Such a history is INCONCLUSIVE unless it
 // has a violation.
 func (s *Successes) CheckEnough() error {
-	if err := s.writes.checkEnough("writes"); err != nil {
+	if err := s.writes.checkEnough("writes"); err != nil || s.endsWithCollection {
 		return err
 	}
 	return s.reads.checkEnough("reads")
@@ -121,8 +131,8 @@ func (a attempts) checkEnough(name string) error {
 
 // Warning returns a warning if more than half of the operations have not succeeded, and otherwise "".
 func (s *Successes) Warning() string {
-	errs := slices.Concat(s.reads.errs, s.writes.errs)
-	total := s.reads.total() + s.writes.total()
+	errs := s.all.errs
+	total := s.all.total()
 	if 2*len(errs) <= total {
 		return ""
 	}

@@ -23,6 +23,9 @@ func TestAlmostNothingSucceeded(t *testing.T) {
 	t.Parallel()
 	ok := func(n int, kind OpKind) []Op { return repeated(n, kind, Ok, "") }
 	failed := func(n int, kind OpKind) []Op { return repeated(n, kind, Failed, "no table") }
+	whole := func(kind OpKind, outcome Outcome) []Op {
+		return []Op{{Kind: kind, Outcome: outcome, Items: []string{"a"}}}
+	}
 	const cause = ` succeeded; the others ended most often with "no table"`
 	for name, c := range map[string]struct {
 		ops  [][]Op
@@ -36,12 +39,23 @@ func TestAlmostNothingSucceeded(t *testing.T) {
 		"many in any case":      {ops: [][]Op{ok(1000, Put), failed(50_000, Put)}},
 		"not quite":             {ops: [][]Op{ok(999, Put), failed(20_000, Put)}, want: "only 999 of 20999 writes" + cause},
 		"timeouts":              {ops: [][]Op{repeated(20, Add, Unknown, "")}, want: "only 0 of 20 writes succeeded"},
-		"contended lock":        {ops: [][]Op{failed(50, Acquire)}},
+		"contended lock":        {ops: [][]Op{ok(1, Acquire), failed(50, Acquire)}},
 		"empty queue and stack": {ops: [][]Op{failed(50, Dequeue), failed(50, Pop)}},
 		"mismatches":            {ops: [][]Op{repeated(50, CAS, Failed, ""), repeated(50, CAD, Failed, "")}},
 		"refused swaps":         {ops: [][]Op{failed(20, CAS)}, want: "only 0 of 20 writes" + cause},
 		"unanswered swaps":      {ops: [][]Op{repeated(20, CAS, Unknown, "")}, want: "only 0 of 20 writes succeeded"},
 		"unanswered dequeues":   {ops: [][]Op{repeated(20, Dequeue, Unknown, "")}, want: "only 0 of 20 reads succeeded"},
+		"deletes store nothing": {
+			ops:  [][]Op{failed(20, Put), ok(9, Delete), ok(9, CAD), ok(9, Remove), ok(9, Release)},
+			want: "only 0 of 20 writes" + cause,
+		},
+		"final read of a set":    {ops: [][]Op{ok(50, Add), failed(50, Get), whole(Get, Ok), ok(1, Get)}},
+		"final drain":            {ops: [][]Op{failed(50, Get), whole(Drain, Ok), failed(1, Add)}},
+		"writes follow the read": {[][]Op{whole(Get, Ok), ok(1, Add), failed(20, Get)}, "only 1 of 21 reads" + cause},
+		"no whole collection": {
+			ops:  [][]Op{failed(70, Get), ok(1, Get), whole(Poll, Ok), whole(Get, Unknown)},
+			want: "only 2 of 73 reads" + cause,
+		},
 		"consumers are no writers": {
 			ops:  [][]Op{failed(20, Send), ok(9, Poll), ok(9, Dequeue), ok(9, Pop), ok(9, Drain), ok(9, Notify)},
 			want: "only 0 of 20 writes" + cause,

@@ -31,12 +31,26 @@ func parseInteger(v *value) (string, error) {
 	return "", fmt.Errorf("invalid value %.60s: want an integer", v)
 }
 
+// subtractsPositive reports whether some decrement with the given name has a positive amount. Its negative
+// amounts are then subtracted too.
+func (cv *converter) subtractsPositive(name string) bool {
+	return slices.ContainsFunc(cv.f.calls, func(c *call) bool {
+		if c.f != name {
+			return false
+		}
+		amount, err := parseInteger(c.in)
+		return err == nil && amount != "0" && !strings.HasPrefix(amount, "-")
+	})
+}
+
 // parseAmount returns the number that an increment or a decrement adds to a counter.
 func (cv *converter) parseAmount(c *call, v *value) (string, error) {
 	amount, err := parseInteger(v)
 	switch {
 	case err != nil || amount == "0" || !slices.Contains(decrementOps, c.f):
 		return amount, err
+	case strings.HasPrefix(amount, "-") && cv.subtractsPositive(c.f):
+		return amount[1:], nil
 	case strings.HasPrefix(amount, "-"):
 		return "", notUnderstood("the amount %s is negative already\nif it is to be added: %s",
 			amount, cv.f.command("-ops="+c.f+"=increment"))

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 )
 
 // opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is
@@ -219,12 +220,13 @@ func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 }
 
 // ignoreAdvice returns a line about the flags that ignore some operations. It has no command if they may
-// be writes, because reads of their effects would then fail, and reads that miss them would pass.
+// be writes, because reads of their effects would then fail, and reads that miss them would pass. Even an
+// operation without an argument may be one, which only the user knows.
 func (f *File) ignoreAdvice(mayWrite bool, flags ...string) string {
 	if mayWrite {
 		return "do not ignore an operation that changes what others read: the verdict would be wrong"
 	}
-	return "to ignore it: " + f.command(flags...)
+	return "if it changes nothing that others read, ignore it: " + f.command(flags...)
 }
 
 // ignored is the meaning of an operation that the user declares irrelevant.
@@ -299,6 +301,7 @@ func (f *File) rejectUnknownOps() error {
 	var first *call
 	var mapped, dropped []string
 	mayWrite := false
+	withResults := f.namesWithResults()
 	for _, c := range f.calls {
 		named := c.kind != "" || c.f == txnCall || slices.Contains(streamControlOps, c.f)
 		if named || c.ops != nil || c.in.isStreamOps() {
@@ -307,7 +310,7 @@ func (f *File) rejectUnknownOps() error {
 		mayWrite = mayWrite || (!c.in.isEmpty() && c.outcome != checker.Failed)
 		if drop := "-ops=" + c.f + "=ignore"; len(dropped) < uncheckedMax && !slices.Contains(dropped, drop) {
 			first = cmp.Or(first, c)
-			mapped = append(mapped, "-ops="+c.f+"="+string(f.proposeKind(c.f)))
+			mapped = append(mapped, "-ops="+c.f+"="+string(f.proposeKind(c.f, withResults[c.f])))
 			dropped = append(dropped, drop)
 		}
 	}
@@ -317,13 +320,39 @@ func (f *File) rejectUnknownOps() error {
 	}
 	slices.Sort(mapped)
 	return f.wrapCallError(first, notUnderstood("unknown operation, with the argument %.60s and the result %.60s\n"+
-		"if the suggested mapping is correct: %s\n%s\nvalid meanings for -ops: %s",
-		first.in, first.out, f.command(mapped...), f.ignoreAdvice(mayWrite, dropped...), opNames()))
+		"%s\n%s\nvalid meanings for -ops: %s",
+		first.in, first.out, f.mappingAdvice(mapped), f.ignoreAdvice(mayWrite, dropped...), opNames()))
+}
+
+// namesWithResults returns the set of the names of the operations that have ever had a result.
+func (f *File) namesWithResults() map[string]bool {
+	names := map[string]bool{}
+	for _, c := range f.calls {
+		if !c.out.isEmpty() {
+			names[c.f] = true
+		}
+	}
+	return names
+}
+
+// mappingAdvice returns the lines that suggest values of -ops. A file does not show whether an operation of
+// a counter adds or subtracts, and the wrong guess reverses the verdict, so the user gets both.
+func (f *File) mappingAdvice(flags []string) string {
+	subtracting := xslices.Map(flags, func(flag string) string {
+		if prefix, ok := strings.CutSuffix(flag, "="+string(checker.Increment)); ok {
+			return prefix + "=decrement"
+		}
+		return flag
+	})
+	if slices.Equal(flags, subtracting) {
+		return "if the suggested mapping is correct: " + f.command(flags...)
+	}
+	return "if it raises the counter: " + f.command(flags...) + "\nif it lowers the counter: " + f.command(subtracting...)
 }
 
 // proposeKind returns a likely meaning of an operation, from the arguments and results in the file.
 // The proposal only appears in a message: the user has to confirm it.
-func (f *File) proposeKind(name string) checker.OpKind {
+func (f *File) proposeKind(name string, hasResults bool) checker.OpKind {
 	// arg is the first argument of the operation.
 	var arg *value
 	// appends is set if some result seems to accumulate arguments.
@@ -353,15 +382,16 @@ func (f *File) proposeKind(name string) checker.OpKind {
 		}
 	}
 
+	hasCounter := slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Increment })
 	switch {
 	case advances && arg == nil:
 		return checker.Poll
 	case advances:
 		return checker.Send
+	case hasCounter && (arg != nil || !hasResults):
+		return checker.Increment
 	case arg == nil:
 		return checker.Get
-	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Increment }):
-		return checker.Increment
 	case arg.isPair():
 		return checker.CAS
 	case appends:

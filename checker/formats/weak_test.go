@@ -2,6 +2,7 @@ package formats
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +32,9 @@ func TestEventualReadsMayBeIncompleteButNotInvented(t *testing.T) {
 	t.Parallel()
 	const finalSum = "ok read nil -> 7, :final? true"
 	const finalSet = "ok read nil -> [1 2], :final? true"
+	manyTens := slices.Repeat([]string{"ok add 10"}, 1100)
+	const allTens = "ok read nil -> 11000, :final? true"
+	removal := []string{"ok add 1", "ok add 2", "ok remove 1"}
 	for name, c := range map[string]struct {
 		ops  []string
 		want checker.Verdict
@@ -44,6 +48,14 @@ func TestEventualReadsMayBeIncompleteButNotInvented(t *testing.T) {
 		"future sum":       {[]string{"ok add 4", "ok read nil -> 7", "ok add 3", finalSum}, checker.FAIL},
 		"failed increment": {[]string{"ok add 7", "fail add 1", "ok read nil -> 8", finalSum}, checker.FAIL},
 		"incomplete final": {[]string{"ok add 7", "ok add 1", finalSum}, checker.FAIL},
+		"no multiple":      {slices.Concat(manyTens, []string{"ok read nil -> 7"}), checker.FAIL},
+		"some multiple":    {slices.Concat(manyTens, []string{"ok read nil -> 70", allTens}), checker.OK},
+		"early final read": {[]string{"ok add 4", "ok read nil -> 4, :final? true", "ok add 3", finalSum}, checker.OK},
+		"removed":          {slices.Concat(removal, []string{finalSet, finalSet}), checker.OK},
+		"diverged":         {slices.Concat(removal, []string{"ok read nil -> [2], :final? true", finalSet}), checker.FAIL},
+		"late removal": {
+			[]string{"ok add 1", "ok add 2", "info remove 1", finalSet, "ok read nil -> [2], :final? true"}, checker.OK,
+		},
 		"stale set":        {[]string{"ok add 1", "ok add 2", "ok read nil -> [2]", finalSet}, checker.OK},
 		"invented element": {[]string{"ok add 1", "ok add 2", "ok read nil -> [3]", finalSet}, checker.FAIL},
 		"future element":   {[]string{"ok add 1", "ok read nil -> [2]", "ok add 2", finalSet}, checker.FAIL},
@@ -76,6 +88,41 @@ func TestDecrements(t *testing.T) {
 	f := read(t, oneAfterAnother("ok decrement -25", "ok read nil -> -25"))
 	_, err := Check(f, ModelFor(f), checker.Options{})
 	require.ErrorContains(t, err, "-ops=decrement=increment")
+	_, r := checkText(t, oneAfterAnother("ok inc 70", "ok dec 25", "ok dec -5", "ok read nil -> 50"))
+	require.Equal(t, checker.OK, r.Verdict)
+}
+
+func TestUnknownOperationOfACounterMaySubtract(t *testing.T) {
+	t.Parallel()
+	for _, op := range []string{"ok withdraw 25", "ok withdraw nil"} {
+		f, err := Read(strings.NewReader(oneAfterAnother("ok increment 70", op, "ok read nil -> 45")), Auto)
+		if err == nil {
+			_, err = Check(f, ModelFor(f), checker.Options{})
+		}
+		require.Regexp(t, "if it raises .*=increment.*\nif it lowers .*=decrement", err)
+	}
+}
+
+func TestNoReadMissesTheInitialValue(t *testing.T) {
+	t.Parallel()
+	for result, want := range map[string]checker.Verdict{"100": checker.OK, "4": checker.FAIL} {
+		f := read(t, oneAfterAnother("ok add 4", "ok read nil -> "+result, "ok read nil -> 104, :final? true"))
+		f.Initial = "100"
+		r, err := Check(f, ModelFor(f), checker.Options{Reads: checker.EventualReads})
+		require.NoError(t, err)
+		require.Equal(t, want, r.Verdict, r.Reasons)
+	}
+}
+
+func TestBlindWritesShowNothing(t *testing.T) {
+	t.Parallel()
+	var ops []string
+	for i := range 30 {
+		ops = append(ops, fmt.Sprintf("ok txn [[:append 0 %d]]", i), fmt.Sprintf("fail txn [[:r 0 nil] [:append 1 %d]]", i))
+	}
+	result, err := CheckTransactions(read(t, oneAfterAnother(ops...)), txn.Options{Level: txn.Serializable})
+	require.NoError(t, err)
+	require.Contains(t, result.Reasons, "only 0 of 30 reads succeeded")
 }
 
 func TestIgnoringAWriteIsNotSuggested(t *testing.T) {

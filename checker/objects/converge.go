@@ -12,8 +12,8 @@ import (
 
 // Converged checks eventually consistent counters and sets. A read may miss updates, but may reflect
 // only those that were invoked before it returned. A final read, which isFinal selects among the
-// successful ones, must also reflect all acknowledged updates. Unless marked is set, the replicas may not
-// have had time to converge, so a missing update yields INCONCLUSIVE instead of FAIL.
+// successful ones after the last update, must also reflect all acknowledged updates. Unless marked is set,
+// the replicas may not have had time to converge, so a missing update yields INCONCLUSIVE instead of FAIL.
 //
 // Converged returns an error if an operation is malformed.
 func Converged(
@@ -28,7 +28,15 @@ func Converged(
 		}
 		invented := checkOrigins()
 
-		k.ops = slices.DeleteFunc(k.ops, func(o *checker.Op) bool { return isGet(o) && !isFinal(o) })
+		lastUpdate := checker.Beginning
+		for _, o := range k.ops {
+			if !isGet(o) && o.Outcome == checker.Ok {
+				lastUpdate = max(lastUpdate, o.Return)
+			}
+		}
+		k.ops = slices.DeleteFunc(k.ops, func(o *checker.Op) bool {
+			return isGet(o) && (!isFinal(o) || o.Invoke < lastUpdate)
+		})
 		late := checkReads()
 		switch {
 		case invented != nil && late != nil && (late.Wrong == invented.Wrong || (marked && isEarlier(late, invented))):
@@ -74,15 +82,16 @@ func (k *keyed) checkElementOrigins() *violation {
 }
 
 // partialSumsMax bounds the sums that checkSumOrigins remembers. Beyond it, a read needs only to lie
-// between the smallest and the largest sum.
+// between the smallest and the largest sum, and to be a multiple of the increments' common divisor.
 const partialSumsMax = 1 << 10
 
 // checkSumOrigins returns the first read of a counter that is not the sum of any subset of the increments
 // that were invoked before it returned.
 func (k *keyed) checkSumOrigins() *violation {
 	pending := xslices.Filter(k.ops, isIncrement)
+	// The sums omit initial, which no read may miss. divisor is the greatest common divisor of the others.
 	sums := map[int64]bool{0: true}
-	var low, high int64
+	var initial, low, high, divisor int64
 	for _, o := range completed(xslices.Filter(k.ops, isGet)) {
 		for ; len(pending) > 0 && pending[0].Invoke <= o.Return; pending = pending[1:] {
 			n, err := strconv.ParseInt(pending[0].Value, 10, 64)
@@ -90,6 +99,11 @@ func (k *keyed) checkSumOrigins() *violation {
 				k.Lower(checker.UNKNOWN, "%s: increment is not an integer", pending[0])
 				return nil
 			}
+			if pending[0].Client == checker.Start {
+				initial += n
+				continue
+			}
+			divisor = gcd(divisor, n)
 			low += min(n, 0)
 			high += max(n, 0)
 			if len(sums) <= partialSumsMax {
@@ -97,15 +111,24 @@ func (k *keyed) checkSumOrigins() *violation {
 			}
 		}
 		read, valid := counterValue(o)
+		sum := read - initial
 		switch {
-		case !valid || read < low || read > high:
+		case !valid || sum < low || sum > high:
 			return checker.NewViolation(o, nil, ", although the increments invoked by %s allow only %d to %d",
-				o.Return, low, high)
-		case len(sums) <= partialSumsMax && !sums[read]:
+				o.Return, initial+low, initial+high)
+		case (len(sums) <= partialSumsMax && !sums[sum]) || (divisor != 0 && sum%divisor != 0):
 			return checker.NewViolation(o, nil, ", which is no sum of any of the increments invoked by %s", o.Return)
 		}
 	}
 	return nil
+}
+
+// gcd returns the greatest common divisor of two numbers, with either sign.
+func gcd(a, b int64) int64 {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
 }
 
 // addToEach extends the sums of all subsets of some numbers by another number.
@@ -153,16 +176,25 @@ func (k *keyed) checkFinalCounter() *violation {
 }
 
 // checkFinalSet returns the first final read of a set that lacks an acknowledged element, or nil. Removed
-// elements are not required to be present, since the order of an add and a remove is unknown.
+// elements are not required to be present, since the order of an add and a remove is unknown. But all final
+// reads must agree on such an element, unless an update of it has an unknown outcome.
 func (k *keyed) checkFinalSet() *violation {
 	removed := map[string]bool{}
+	uncertain := map[string]bool{}
 	for _, o := range k.ops {
 		removed[o.Value] = removed[o.Value] || o.Kind == checker.Remove
+		uncertain[o.Value] = uncertain[o.Value] || o.Outcome != checker.Ok
 	}
 
-	for _, o := range xslices.Filter(k.ops, isGet) {
+	reads := xslices.Filter(k.ops, isGet)
+	for _, o := range reads {
 		present := elementSet(o)
+		inFirst := elementSet(reads[0])
 		for _, a := range k.ops {
+			if a.Kind == checker.Remove && !uncertain[a.Value] && present[a.Value] != inFirst[a.Value] {
+				return checker.NewViolation(o, nil, ": the replicas have not converged, since %s differs in %q",
+					reads[0], a.Value)
+			}
 			required := a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value]
 			if required && !present[a.Value] {
 				return checker.NewViolation(o, nil,
