@@ -184,6 +184,10 @@ func TestCrashDuringTheCheckFails(t *testing.T) {
 	require.NotContains(t, stdout+stderr, "Ordeal is the cause")
 	require.NotContains(t, stdout+stderr, harness.KindInvalidSetup)
 
+	_, stdout, stderr = ordeal(t, dir, "test", "-args=panic", "-seeds=1", "-known={name: ink, message: out of ink}")
+	require.Contains(t, stderr, `the check is incomplete, because of the known failure "ink"`, stdout)
+	require.NotContains(t, stderr, "Ordeal is the cause")
+
 	code, stdout, stderr = ordeal(t, dir, "test", "-args=exit", "-shrink=0", "-simulated")
 	require.Equal(t, driver.ExitFail, code, stdout+stderr)
 	require.Regexp(t, `(?s)Unexpected exit of n1.*out of ink`, stdout)

@@ -278,8 +278,13 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		return startFacts{}, err
 	}
 	facts := factsOf(s)
-	if isServerFailure(s, facts) {
+	switch status := s.Signature().Status; {
+	case !isServerFailure(s, facts):
+	case status == harness.StatusNew:
 		d.Failed = s
+		return facts, nil
+	case !facts.Passed:
+		fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n", status, s.Signature().Name)
 		return facts, nil
 	}
 	for _, warning := range s.Warnings {
@@ -291,11 +296,11 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 	return facts, c.dropWorkloads(facts.Lacks)
 }
 
-// isServerFailure reports whether a check has a new failure that needs no further attempts, because the
+// isServerFailure reports whether a check has a failure that needs no further attempts, because the
 // layers evidently let the server run. An orderly exit may still be the response to a mistake in the setup,
 // unless the check has passed.
 func isServerFailure(s *harness.Summary, facts startFacts) bool {
-	if s.Verdict != checker.FAIL || s.Signature().Status != harness.StatusNew {
+	if s.Verdict != checker.FAIL {
 		return false
 	}
 	return facts.Passed || (facts.Served && !strings.HasPrefix(s.Kind, kindExit))

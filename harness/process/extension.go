@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -65,9 +66,9 @@ func (s *System) checks(run *harness.Handle, quiet *quietSteps) (all []harness.C
 	if slices.ContainsFunc(loads, workloads.Workload.IsKeyValue) {
 		progress := func() error {
 			history := run.History()
-			acceptedPuts := hasAcknowledgedPut(history)
+			acknowledged := acknowledgedWrites(history)
 			return run.Await("progress", quietTimeout, func(world.Proc) error {
-				if err := s.checkProgress(acceptedPuts); err != nil || !acceptedPuts {
+				if err := s.checkProgress(acknowledged); err != nil || !acknowledged[checker.Put] {
 					return err
 				}
 				return s.checkWritesEverywhere(writtenKeys(history))

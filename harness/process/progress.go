@@ -64,9 +64,11 @@ func (s *System) isUnanswered(began time.Time, err error) bool {
 type keyCall struct {
 	// method is the name of the method.
 	method string
-	// mustSucceed is unset for a call that a server may lack without its client knowing.
-	mustSucceed bool
-	do          func(ctx context.Context, c Client, key string) error
+	// kind, if not "", is the kind of the operations whose success shows that the server accepts the call.
+	kind checker.OpKind
+	// stores is set if the call may store a value.
+	stores bool
+	do     func(ctx context.Context, c Client, key string) error
 }
 
 // optionalCall returns a call of an interface that a client need not implement.
@@ -79,23 +81,32 @@ func optionalCall[I any](method string, do func(ctx context.Context, c I, key st
 	}}
 }
 
+// storing returns the call with the field stores set, and with the given kind.
+func (c keyCall) storing(kind checker.OpKind) keyCall {
+	c.stores = true
+	c.kind = kind
+	return c
+}
+
 // keyCalls returns the calls of the key-value workloads. The final reads have covered Get.
 func keyCalls() []keyCall { return slices.Concat(basicKeyCalls(), optionalKeyCalls()) }
 
 // basicKeyCalls returns the writes of workloads.KV.
 func basicKeyCalls() []keyCall {
 	return []keyCall{
-		{method: "Put", mustSucceed: true, do: func(ctx context.Context, c Client, key string) error {
+		{method: "Put", kind: checker.Put, stores: true, do: func(ctx context.Context, c Client, key string) error {
 			return c.Put(ctx, key, one.Value)
 		}},
-		{method: "CompareAndSwap", do: func(ctx context.Context, c Client, key string) error {
+		{method: "CompareAndSwap", stores: true, do: func(ctx context.Context, c Client, key string) error {
 			if !workloads.CanSwap(c, one) {
 				return errors.ErrUnsupported
 			}
 			_, err := c.CompareAndSwap(ctx, key, one, two.Value)
 			return err
 		}},
-		{method: "Delete", do: func(ctx context.Context, c Client, key string) error { return c.Delete(ctx, key) }},
+		{method: "Delete", kind: checker.Delete, do: func(ctx context.Context, c Client, key string) error {
+			return c.Delete(ctx, key)
+		}},
 	}
 }
 
@@ -104,17 +115,17 @@ func optionalKeyCalls() []keyCall {
 	return []keyCall{
 		optionalCall("Increment", func(ctx context.Context, c workloads.Incrementer, key string) error {
 			return c.Increment(ctx, key+"/counter")
-		}),
+		}).storing(checker.Increment),
 		optionalCall("AppendValue", func(ctx context.Context, c workloads.Appender, key string) error {
 			return c.AppendValue(ctx, key, one.Value)
-		}),
+		}).storing(""),
 		optionalCall("CompareAndDelete", func(ctx context.Context, c workloads.CompareAndDeleter, key string) error {
 			_, err := c.CompareAndDelete(ctx, key, one.Value)
 			return err
 		}),
 		optionalCall("BatchPut", func(ctx context.Context, c workloads.Batches, key string) error {
 			return c.BatchPut(ctx, []checker.KV{{Key: key, Value: one.Value}})
-		}),
+		}).storing(""),
 		optionalCall("BatchGet", func(ctx context.Context, c workloads.Batches, key string) error {
 			_, err := c.BatchGet(ctx, []string{key})
 			return err
@@ -131,54 +142,88 @@ func optionalKeyCalls() []keyCall {
 			write := func([]workloads.Value) []checker.KV { return []checker.KV{{Key: key, Value: one.Value}} }
 			_, err := c.Transact(ctx, []string{key}, write)
 			return err
-		}),
+		}).storing(""),
 	}
 }
 
-// hasAcknowledgedPut reports whether a put has succeeded in h, which may be nil. Other writes do not show
-// that a system accepts puts: it may be configured to serve only transactions, for example.
-func hasAcknowledgedPut(h *checker.History) bool {
+// acknowledgedWrites returns the set of the kinds of writes that have succeeded in h, which may be nil.
+func acknowledgedWrites(h *checker.History) map[checker.OpKind]bool {
+	kinds := map[checker.OpKind]bool{}
 	if h == nil {
-		return false
+		return kinds
 	}
 	for _, op := range checker.Each(h) {
-		if op.Kind == checker.Put && op.Outcome == checker.Ok {
-			return true
+		if op.Kind.Writes() && op.Outcome == checker.Ok {
+			kinds[op.Kind] = true
 		}
 	}
-	return false
+	return kinds
 }
 
-// checkProgress checks that each kind of call is answered through each store. If the system has accepted
-// puts, one must also succeed through at least one store. The result is that of a harness.Check.
-func (s *System) checkProgress(acceptedPuts bool) error {
+// checkProgress checks that each kind of call is answered through each store. A kind of write that the
+// system has acknowledged must also succeed through at least one store. The result is that of a
+// harness.Check.
+//
+// Other writes do not show that a system accepts puts: it may be configured to serve only transactions,
+// for example. But it must then accept some write.
+func (s *System) checkProgress(acknowledged map[checker.OpKind]bool) error {
 	clients := ClientPool[Client]{Dial: s.cfg.Adapter.Dial}
 	defer clients.Close()
+	persist := func(f func() error) error { return retry(s.recoveryLimit, electionMax(s.cfg.Adapter)/4, f) }
 	for _, call := range keyCalls() {
-		call.mustSucceed = call.mustSucceed && acceptedPuts
-		err := retry(s.recoveryLimit, electionMax(s.cfg.Adapter)/4, func() error { return s.callAll(&clients, call) })
+		err := persist(func() error { return s.callAll(&clients, call, acknowledged[call.kind]) })
 		s.findings.count(answerProperty, len(s.stores()))
 		if err != nil {
 			return err
 		}
 	}
-	return nil
+	if len(acknowledged) == 0 || acknowledged[checker.Put] {
+		return nil
+	}
+	return persist(func() error { return s.writeSomehow(&clients) })
+}
+
+// writeSomehow returns nil once any call that stores a value has succeeded through any store, or if the
+// client has no such call.
+func (s *System) writeSomehow(clients *ClientPool[Client]) error {
+	var first error
+	for _, call := range keyCalls() {
+		if !call.stores {
+			continue
+		}
+		for _, m := range s.stores() {
+			err := s.callThrough(clients, m, call)
+			if err == nil {
+				return nil
+			}
+			if first == nil && !errors.Is(err, errors.ErrUnsupported) {
+				first = successProperty.Violation("every write fails through all nodes %v"+harness.AfterHealing+": %s: %v",
+					s.recoveryLimit, call.method, err)
+			}
+		}
+	}
+	return first
+}
+
+// callThrough makes a call through a store, on a key of that store.
+func (s *System) callThrough(clients *ClientPool[Client], m *machine, call keyCall) error {
+	return withTimeout(s.answerTimeout(), func(ctx context.Context) error {
+		return clients.With(ctx, m.Node, func(c Client) error {
+			if !workloads.Supports(c, call.method) {
+				return errors.ErrUnsupported
+			}
+			return call.do(ctx, c, "progress/"+m.Name)
+		})
+	})
 }
 
 // callAll makes a call through all stores at once, and returns a violation or nil.
-func (s *System) callAll(clients *ClientPool[Client], call keyCall) error {
+func (s *System) callAll(clients *ClientPool[Client], call keyCall, mustSucceed bool) error {
 	stores := s.stores()
 	results := make([]error, len(stores))
 	err := eachConcurrently(stores, func(m *machine) error {
 		began := time.Now()
-		err := withTimeout(s.answerTimeout(), func(ctx context.Context) error {
-			return clients.With(ctx, m.Node, func(c Client) error {
-				if !workloads.Supports(c, call.method) {
-					return errors.ErrUnsupported
-				}
-				return call.do(ctx, c, "progress/"+m.Name)
-			})
-		})
+		err := s.callThrough(clients, m, call)
 		results[slices.Index(stores, m)] = err
 		if s.isUnanswered(began, err) {
 			return unanswered(call.method, m, err)
@@ -189,7 +234,7 @@ func (s *System) callAll(clients *ClientPool[Client], call keyCall) error {
 		return v
 	}
 	isFine := func(err error) bool { return err == nil || errors.Is(err, errors.ErrUnsupported) }
-	if !call.mustSucceed || slices.ContainsFunc(results, isFine) {
+	if !mustSucceed || slices.ContainsFunc(results, isFine) {
 		return nil
 	}
 	return successProperty.Violation("%s fails through all nodes %v"+harness.AfterHealing+": %v",

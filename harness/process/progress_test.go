@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -63,7 +64,7 @@ func TestWritesMakeProgress(t *testing.T) {
 		name string
 		// results is indexed by the node's ID-1. context.DeadlineExceeded stands for no answer.
 		results [3]error
-		// noPuts is set if the system has accepted other writes, but never a put.
+		// noPuts is set if the system has never accepted a write.
 		noPuts bool
 		want   string
 	}{
@@ -82,7 +83,11 @@ func TestWritesMakeProgress(t *testing.T) {
 			}
 			s := startInMemory(t, writingSystem{counterSystem: new(counterSystem), put: put})
 			s.lastAck.Store(1)
-			err := s.checkProgress(!c.noPuts)
+			acknowledged := onlyPuts
+			if c.noPuts {
+				acknowledged = nil
+			}
+			err := s.checkProgress(acknowledged)
 			if c.want == "" {
 				require.NoError(t, err, c.name)
 				return
@@ -116,23 +121,72 @@ func TestOptionalCallsMustBeAnswered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := startInMemory(t, hangingCounters{new(counterSystem)})
-		v, ok := errors.AsType[*checker.Violation](s.checkProgress(true /* acceptedPuts */))
+		v, ok := errors.AsType[*checker.Violation](s.checkProgress(onlyPuts))
 		require.True(t, ok)
 		require.Equal(t, answerProperty.Title, v.Check)
 		require.Equal(t, "Increment", v.Part)
 	})
 }
 
-func TestOnlyAnAcknowledgedPutDemandsFurtherPuts(t *testing.T) {
+// onlyPuts is a result of acknowledgedWrites.
+var onlyPuts = map[checker.OpKind]bool{checker.Put: true}
+
+func TestOnlyAcknowledgedWritesDemandFurtherOnes(t *testing.T) {
 	t.Parallel()
-	require.False(t, hasAcknowledgedPut(nil))
+	require.Empty(t, acknowledgedWrites(nil))
 	h := &checker.History{Ops: []checker.Op{
-		{Kind: checker.Put, Outcome: checker.Failed},
+		{Kind: checker.Delete, Outcome: checker.Failed},
 		{Kind: checker.Get, Outcome: checker.Ok},
+		{Kind: checker.Put, Outcome: checker.Ok},
 	}}
-	require.False(t, hasAcknowledgedPut(h))
-	h.Ops = append(h.Ops, checker.Op{Kind: checker.Put, Outcome: checker.Ok})
-	require.True(t, hasAcknowledgedPut(h))
+	require.Equal(t, onlyPuts, acknowledgedWrites(h))
+}
+
+// selectiveClient supports the listed methods, of which only those in accepted succeed.
+type selectiveClient struct {
+	writingClient
+	methods, accepted string
+}
+
+func (c selectiveClient) Supports(method string) bool {
+	return slices.Contains(strings.Fields(c.methods), method)
+}
+
+func (c selectiveClient) result(method string) error {
+	if !strings.Contains(c.accepted, method) {
+		return errors.New(method + " is refused")
+	}
+	return nil
+}
+
+func (c selectiveClient) Put(context.Context, string, string) error { return c.result("Put") }
+func (c selectiveClient) Delete(context.Context, string) error      { return c.result("Delete") }
+func (c selectiveClient) Increment(context.Context, string) error   { return c.result("Increment") }
+
+func TestAcknowledgedKindsOfWritesMustSucceedAgain(t *testing.T) {
+	t.Parallel()
+	const all = "Put Delete Increment"
+	for _, c := range []struct {
+		acknowledged      checker.OpKind
+		methods, accepted string
+		want              string
+	}{
+		{checker.Put, all, "Put", "<nil>"},
+		{checker.Put, "Increment", "", "<nil>"},
+		{checker.Delete, all, "Put", "Delete fails through all nodes"},
+		{checker.Increment, all, "Put", "Increment fails through all nodes"},
+		{checker.Increment, all, "Increment", "<nil>"},
+		{checker.Append, all, "Increment", "<nil>"},
+		{checker.Append, all, "Delete", "every write fails through all nodes .*: Put is refused"},
+		{checker.Append, "Delete", "", "<nil>"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			client := selectiveClient{methods: c.methods, accepted: c.accepted}
+			s := startInMemory(t, oneClientSystem{new(counterSystem), client})
+			err := s.checkProgress(map[checker.OpKind]bool{c.acknowledged: true})
+			require.Regexp(t, c.want, fmt.Sprint(err), c)
+		})
+	}
 }
 
 // oneClientSystem uses the same client for all nodes.
@@ -189,7 +243,7 @@ func TestWhichCallsNeedAnAnswer(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := startInMemory(t, oneClientSystem{new(counterSystem), c.client})
-			err := s.checkProgress(true /* acceptedPuts */)
+			err := s.checkProgress(onlyPuts)
 			require.Positive(t, countsOf(s)[answerProperty.Title])
 			if c.unanswered == "" {
 				require.NoError(t, err, name)
