@@ -107,13 +107,14 @@ func (c *Case) Lacks(happened []string) string {
 // evidenceMin is the number of failures below which the pauses of a case may have been chosen by accident.
 const evidenceMin = 3
 
-// Pauses describes the pauses of goroutines on which the case depends. They usually name the race.
+// Pauses describes the pauses of goroutines that have occurred in every failed attempt. They usually name
+// the race.
 func (c *Case) Pauses() (descriptions []string) {
 	if c.Rate.Failures < evidenceMin {
 		return nil
 	}
 	for _, e := range c.Plan.Schedule {
-		if p, ok := e.Fault.(nemesis.PauseGoroutine); ok {
+		if p, ok := e.Fault.(nemesis.PauseGoroutine); ok && slices.Contains(c.Needs, nemesis.Text(p)) {
 			descriptions = append(descriptions, p.GoroutinePause.String())
 		}
 	}

@@ -145,8 +145,9 @@ func TestRateExceeds(t *testing.T) {
 		{Rate{7, 7}, Rate{0, 7}, true},
 		{Rate{8, 9}, Rate{1, 9}, false}, // 82 in 48,620
 		{Rate{9, 10}, Rate{1, 10}, true},
-		{Rate{1000, 2000}, Rate{250, 1000}, false}, // only twice as high
-		{Rate{1000, 2000}, Rate{249, 1000}, true},
+		{Rate{1000, 2000}, Rate{333, 999}, false}, // the odds are only twice as high
+		{Rate{1000, 2000}, Rate{332, 999}, true},
+		{Rate{30, 30}, Rate{18, 30}, true},
 		{Rate{0, 50}, Rate{50, 50}, false},
 		{Rate{50, 50}, Rate{}, false},
 	} {
@@ -208,9 +209,17 @@ func TestAttemptsVaryOnlyWhatIsFree(t *testing.T) {
 		}
 	}
 	require.InDelta(t, 800/longLeadOdds, long, 40)
+}
 
-	c := Case{Timeline: timeline, Rate: Rate{Failures: evidenceMin - 1}}
-	require.Empty(t, c.Pauses(), "they may be an accident")
+func TestPauseIsNamedOnlyWithEvidence(t *testing.T) {
+	t.Parallel()
+	c, err := Read(golden)
+	require.NoError(t, err)
+	rare := *c
+	rare.Rate.Failures = evidenceMin - 1
+	require.Empty(t, rare.Pauses(), "it may be an accident")
+	c.Needs = nil
+	require.Empty(t, c.Pauses(), "some attempts have failed without it")
 }
 
 func TestAbsurdRateNeedsTheMostPasses(t *testing.T) {

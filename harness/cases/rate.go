@@ -55,10 +55,10 @@ func (r Rate) PassesNeeded() int {
 // far below ErrorMax, because a search asks again after each failure.
 const excessErrorMax = 0.001
 
-// Exceeds reports whether a failure is evidently more frequent in r than in other: its rate is more than
+// Exceeds reports whether a failure is evidently more frequent in r than in other: its odds are more than
 // twice as high, and Fisher's exact test, one-sided, rules out chance.
 func (r Rate) Exceeds(other Rate) bool {
-	if r.Failures*other.Attempts <= margin*other.Failures*r.Attempts {
+	if r.Failures*(other.Attempts-other.Failures) <= margin*other.Failures*(r.Attempts-r.Failures) {
 		return false
 	}
 	failures := r.Failures + other.Failures

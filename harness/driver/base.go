@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/internal/xslices"
 )
 
 // With -base, a failure does not count if another revision has it too. That excuse needs evidence for each
@@ -18,7 +19,7 @@ import (
 
 // baseComparisonsMax is the number of failures with one name that each need their own run on the base. A
 // new bug may have the symptom of an old one, so one comparison is too few. If the base has all of those
-// failures, only the seeds of the later ones are tried there.
+// failures, only the seeds of the later ones are tried there, as long as they follow the same kinds of faults.
 const baseComparisonsMax = 3
 
 // baseComparison is the state of the comparison of a search with the base.
@@ -33,10 +34,33 @@ type baseComparison struct {
 type baseRecord struct {
 	// traced counts the latest consecutive comparisons in which a run of the base had the failure.
 	traced int
+	// causes lists the kinds of faults that have taken effect in all runs of the base that had it. It is nil
+	// until there is such a run.
+	causes []string
 	// occurrences counts the runs of the build under test that had it.
 	occurrences int
 	// onSameSeeds is its rate on the base, with the seeds of those runs. It is zero in real time.
 	onSameSeeds cases.Rate
+}
+
+// addWitness adds a run of the base that has had the failure.
+func (r *baseRecord) addWitness(s *harness.Summary) {
+	faults := faultKinds(s)
+	if r.causes == nil {
+		r.causes = faults
+	}
+	r.causes = slices.DeleteFunc(r.causes, func(kind string) bool { return !slices.Contains(faults, kind) })
+}
+
+// faultKinds returns the kinds of the faults that have taken effect in a run. The result is not nil.
+func faultKinds(s *harness.Summary) []string {
+	kinds := []string{}
+	for _, f := range s.Faults {
+		if f.TookEffect {
+			kinds = append(kinds, f.Kind)
+		}
+	}
+	return kinds
 }
 
 // compareWithBase gives those failures of a run the status StatusOnBase that the revision of -base has too.
@@ -92,7 +116,9 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Finding, isMain b
 			f.Name, rate.Failures, rate.Attempts, record.onSameSeeds.Failures, q.BaseRevision)
 		return false
 	}
-	if record.traced >= baseComparisonsMax {
+	faults := faultKinds(q.sum)
+	isAbsent := func(kind string) bool { return !slices.Contains(faults, kind) }
+	if record.traced >= baseComparisonsMax && !slices.ContainsFunc(record.causes, isAbsent) {
 		return true
 	}
 
@@ -100,7 +126,7 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Finding, isMain b
 	a, err := q.find(ctx, f, isMain)
 	switch {
 	case err != nil:
-		q.Console.Line("%s: it counts as new, because of an error: %v", f.Name, err)
+		q.Console.Line("%s: it counts as new, because the comparison did not finish: %v", f.Name, err)
 	case a.Outcome == Fixed:
 		q.Console.Line("%s: it is new: %s has passed %s", f.Name, q.BaseRevision, a.describePasses())
 	case a.Outcome == CannotTell:
@@ -108,6 +134,7 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f harness.Finding, isMain b
 	default:
 		q.Console.Line("%s: it is not new: %s", f.Name, a.Reason)
 		record.traced++
+		record.addWitness(a.Run)
 		return true
 	}
 	record.traced = 0
@@ -123,6 +150,7 @@ func (q *baseQuestion) count(f harness.Finding) *baseRecord {
 		record.onSameSeeds.Attempts++
 		if hasFailure(q.twin, f) {
 			record.onSameSeeds.Failures++
+			record.addWitness(q.twin)
 		}
 	}
 	return record
@@ -140,10 +168,10 @@ func hasFailure(s *harness.Summary, f harness.Finding) bool {
 // then among the attempts of a case.
 func (q *baseQuestion) find(ctx context.Context, f harness.Finding, isMain bool) (Answer, error) {
 	if hasFailure(q.twin, f) {
-		return Answer{Outcome: StillFails, Reason: "the recorded seed had the same failure"}, nil
+		return Answer{Outcome: StillFails, Reason: "the recorded seed had the same failure", Run: q.twin}, nil
 	}
-	if slices.ContainsFunc(q.witnesses, func(s *harness.Summary) bool { return hasFailure(s, f) }) {
-		return Answer{Outcome: StillFails, Reason: "an earlier attempt had this failure too"}, nil
+	if s := xslices.Find(q.witnesses, func(s *harness.Summary) bool { return hasFailure(s, f) }); s != nil {
+		return Answer{Outcome: StillFails, Reason: "an earlier attempt had this failure too", Run: s}, nil
 	}
 
 	budget := cmp.Or(q.shrinkBudget, defaultShrink)

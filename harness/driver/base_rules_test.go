@@ -2,8 +2,10 @@ package driver
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -127,4 +129,33 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 	base = fixedBuild()
 	compare(recordFailure(t, nil, "(loss)"), base)
 	require.Empty(t, base.runs, "the failure is known")
+}
+
+// faultyBuild is a build whose runs have a kill, unless their seed is 5, and a pause if it is 1. They lose a
+// write after a kill, or always.
+type faultyBuild struct{ alwaysLoses bool }
+
+// Run implements harness.Executor.
+func (b faultyBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+	kills := c.Seed != 5
+	s, err := failsWhen("", func(harness.Config) bool { return kills || b.alwaysLoses }, "loss").Run(ctx, c)
+	s.Faults = []harness.Fault{{Kind: "kill", TookEffect: kills}, {Kind: "pause", TookEffect: c.Seed == 1}}
+	return s, err
+}
+
+func TestFailureWithoutTheUsualFaultIsComparedAgain(t *testing.T) {
+	t.Parallel()
+	d := driverOf(fixedBuild())
+	var console bytes.Buffer
+	d.Console = NewConsole(&console)
+	d.Executor = faultyBuild{alwaysLoses: true}
+	d.Base = faultyBuild{}
+	s := d.newSearch(new(Results), noSeries{})
+	for seed := uint64(1); seed <= 5; seed++ {
+		sum, err := d.Run(t.Context(), d.ConfigFor("register", seed))
+		require.NoError(t, err)
+		s.compareWithBase(t.Context(), sum)
+		require.Equal(t, seed == 5, isNewFailure(sum), console.String())
+	}
+	require.Equal(t, baseComparisonsMax+1, strings.Count(console.String(), "looking for the failure"))
 }

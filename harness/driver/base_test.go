@@ -161,12 +161,12 @@ func (b brokenBuild) Run(ctx context.Context, c harness.Config) (*harness.Summar
 func TestErrorOfTheBaseExcusesNothing(t *testing.T) {
 	t.Parallel()
 	for want, base := range map[string]brokenBuild{
-		" on main: no executable": func(harness.Config) bool { return true },
-		": no executable":         func(c harness.Config) bool { return c.SecondSeed != 0 },
+		"of an error on main: no executable":           func(harness.Config) bool { return true },
+		"the comparison did not finish: no executable": func(c harness.Config) bool { return c.SecondSeed != 0 },
 	} {
 		code, output := compare(t, always("panic"), base, "-seeds=1")
 		require.Equal(t, driver.ExitFail, code, output)
-		require.Contains(t, output, "it counts as new, because of an error"+want)
+		require.Contains(t, output, "it counts as new, because "+want)
 	}
 }
 

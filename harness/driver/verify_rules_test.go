@@ -91,6 +91,7 @@ func driverOf(b *scriptedBuild) *Driver {
 	d := New("scripted", flags, harness.Config{})
 	d.Console = NewConsole(io.Discard)
 	d.Stdout = io.Discard
+	d.Out = ""
 	d.Executor = b
 	d.Workers = 1
 	d.BuildOptions = []string{"bin"}
