@@ -28,8 +28,8 @@ func TestThousandRegions(t *testing.T) {
 	}
 }
 
-// TestTenThousandRegions is like TestThousandRegions with ten times as many regions. It takes about
-// a minute.
+// TestTenThousandRegions is like TestThousandRegions with ten times as many regions. It takes a few
+// minutes.
 func TestTenThousandRegions(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
@@ -80,8 +80,9 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 			require.Greater(t, rest.Hibernating*100, rest.Peers*hibernatePct, rest.When)
 		}
 	}
-	// The probe wrote to every region, so each leader must have woken up and then hibernated again.
-	require.Greater(t, hibernations, r.hibernation.samples[0].Hibernating+regions)
+	// The probe wrote to every region, so each leader must have woken up and then hibernated again. Only
+	// leaders report that state, whereas a sample counts all peers.
+	require.Greater(t, hibernations, r.hibernation.samples[0].Hibernating/cfg.Replicas+regions)
 }
 
 // peakMemory returns the peak resident size of this process, if the system reports it.

@@ -142,7 +142,12 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 		for _, e := range faults {
 			// The simulator traces the end of a fault of links or disks like its start.
 			mayBeHealing := e.Kind == sim.KindNet || e.Kind == sim.KindDisk
-			isCause := func(a harness.Action) bool { return a.At == e.Time && (a.Family != noFamily || mayBeHealing) }
+			isCause := func(a harness.Action) bool {
+				if a.Family == "merge" && e.Kind == sim.KindNet { // it replays messages while it retries
+					return a.At <= e.Time && e.Time <= a.Ended
+				}
+				return a.At == e.Time && (a.Family != noFamily || mayBeHealing)
+			}
 			require.True(t, slices.ContainsFunc(s.Actions, isCause), "seed %d: %v", s.Seed, e)
 		}
 	}
