@@ -59,7 +59,10 @@ func TestMain(m *testing.M) {
 	if !filepath.IsAbs(storeDriver.Out) && storeDriver.Out != "" {
 		storeDriver.Out = filepath.Join("..", storeDriver.Out)
 	}
-	if cases := storeDriver.FlagSet.Lookup("cases").Value; !filepath.IsAbs(cases.String()) && cases.String() != "" {
+	switch cases := storeDriver.FlagSet.Lookup("cases").Value; {
+	case cases.String() == driver.CasesDir:
+		storeDriver.SetDefault("cases", filepath.Join("..", driver.CasesDir)) // only the default may be missing
+	case cases.String() != "" && !filepath.IsAbs(cases.String()):
 		_ = cases.Set(filepath.Join("..", cases.String())) // it accepts any text
 	}
 	storeDriver.ReplayCommand = func(dir string) string {
