@@ -32,3 +32,8 @@ reached:
 views:
   status: {get: "http://$HOST:8080/status?checksum", except: [role, term]}
 rollback: always
+known:
+  - name: a follower never catches up after a compaction
+    link: https://github.com/hashicorp/raft/issues/86
+    check: replicas diverged
+    log: "failed to get log entry: .*log not found"

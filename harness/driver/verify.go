@@ -237,6 +237,7 @@ func (d *Driver) caseOf(
 	case missing == nil:
 		return made, nil, nil
 	case c != nil:
+		d.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", missing)
 		return c, nil, nil
 	}
 	c = &cases.Case{Headline: recorded.Headline, Program: builtinSystem(d.Name), Failure: cases.FailureOf(recorded)}
