@@ -22,8 +22,8 @@ func TestRaceIsFoundOnOtherBuilds(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "racy")
 	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/racy")))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module racy\n\ngo 1.26\n"), 0o644))
-	edit := func(old, replacement string) {
-		file := filepath.Join(dir, "main.go")
+	edit := func(name, old, replacement string) {
+		file := filepath.Join(dir, name)
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		require.Contains(t, string(text), old)
@@ -38,14 +38,16 @@ func TestRaceIsFoundOnOtherBuilds(t *testing.T) {
 
 	found := run(driver.ExitFail, "test", "-nemesis=kill", "-duration=10s", "-until-fail", "-shrink=0")
 	runDir := regexp.MustCompile(`(?m)^replay: .* (\S+)$`).FindStringSubmatch(found)[1]
-	edit("fixed = false", "fixed = true")
+	edit("main.go", "fixed = false", "fixed = true")
+	edit("main.go", "os.Args[1]", "os.Args[2]")
+	edit("ordeal.yaml", "$BIN ", "$BIN serve ") // the kept executable starts only with the earlier file
 	require.Contains(t, run(driver.ExitOK, "replay", runDir), "fixed: ")
 
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, driver.CasesDir), 0o755))
 	regression := filepath.Join(dir, driver.CasesDir, "lost-write.yaml")
 	require.NoError(t, os.Link(filepath.Join(runDir, harness.CaseFile), regression))
-	edit("fixed = true", "fixed = false")
-	edit("verbose = false", "verbose = true")
+	edit("main.go", "fixed = true", "fixed = false")
+	edit("main.go", "verbose = false", "verbose = true")
 	require.Contains(t, run(driver.ExitFail, "replay", regression), "still fails: ")
 	require.Contains(t, run(driver.ExitFail, "test", "-seeds=0", "-shrink=0"), "lost-write.yaml: still fails")
 }

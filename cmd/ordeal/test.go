@@ -75,6 +75,12 @@ func newTestDriver(name, version string) (*driver.Driver, error) {
 	if file := systems.File(name); file != "" {
 		casesDir = filepath.Join(filepath.Dir(file), casesDir)
 		name = harness.Absolute(file) // guests and replays have other working directories
+		text, err := process.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		in.File = name
+		in.FileText = string(text)
 	}
 	in.GuestDir = sourceOf("cmd/internal/guest")
 	in.GuestArgs = []string{name}

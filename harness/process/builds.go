@@ -24,6 +24,7 @@ type buildSetup struct {
 	Simulated bool
 	Guest     string
 	GuestArgs []string
+	FileText  string `json:",omitempty"`
 	Nodes     int
 	Timeout   time.Duration
 	Pauses    int
@@ -52,9 +53,7 @@ func (c *command) describeBuild() harness.Build {
 		add(c.guest, true /* needed */)
 	}
 	add(driver.OwnExecutable(), false /* needed */)
-	for _, arg := range c.invocation.GuestArgs { // the system's file, if it has one
-		add(arg, false /* needed */)
-	}
+	add(c.invocation.File, false /* needed */)
 
 	b.Setup, _ = json.Marshal(buildSetup{ // cannot fail
 		Settings:  c.Settings,
@@ -62,6 +61,7 @@ func (c *command) describeBuild() harness.Build {
 		Simulated: c.simulated,
 		Guest:     c.guest,
 		GuestArgs: c.invocation.GuestArgs,
+		FileText:  c.invocation.FileText,
 		Nodes:     c.Nodes,
 		Timeout:   c.timeout,
 		Pauses:    c.pauses,
@@ -83,6 +83,7 @@ func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[str
 	old.upgrade = setup.Upgrade
 	old.guest = setup.Guest
 	old.invocation.GuestArgs = setup.GuestArgs
+	old.invocation.FileText = setup.FileText
 	old.Nodes = setup.Nodes
 	old.timeout = setup.Timeout
 	old.pauses = setup.Pauses
@@ -104,12 +105,13 @@ func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[str
 // newSimulator returns the executor of the command's runs in simulated time.
 func (c *command) newSimulator(box *sandbox.Sandbox) *simulator {
 	return &simulator{
-		Config:  c.Config,
-		sandbox: box,
-		program: c.guest,
-		args:    c.invocation.GuestArgs,
-		pauses:  c.pauses,
-		blocks:  c.blocks,
+		Config:   c.Config,
+		sandbox:  box,
+		program:  c.guest,
+		args:     c.invocation.GuestArgs,
+		fileText: c.invocation.FileText,
+		pauses:   c.pauses,
+		blocks:   c.blocks,
 	}
 }
 

@@ -159,6 +159,10 @@ type Invocation struct {
 	GuestDir func() (string, error)
 	// GuestArgs holds the arguments with which that program selects the same system.
 	GuestArgs []string
+	// File is the path of the file that describes the system, or "". It must be among GuestArgs.
+	File string
+	// FileText is the content of File. Guests get this text from ReadFile, even if the file has changed.
+	FileText string
 }
 
 // NewDriver returns the driver for a system. It first calls Guest, so it does not return in the

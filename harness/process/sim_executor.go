@@ -32,6 +32,8 @@ type simulator struct {
 	program string
 	// args holds the arguments that make that program select the same system.
 	args []string
+	// fileText is Invocation.FileText.
+	fileText string
 	// sandbox removes the directory of a run that is killed.
 	sandbox *sandbox.Sandbox
 	// pauses is simproc.Command.GoroutinePauses for nodes.
@@ -46,6 +48,8 @@ type simulator struct {
 const (
 	// planFile holds the runPlan, which the host writes for the guest.
 	planFile = "plan.json"
+	// systemFile holds Invocation.FileText, which the host writes for the guest.
+	systemFile = "system.yaml"
 	// resultsFile holds the guestResults, which the guest writes for the host.
 	resultsFile = "results.json"
 	// reportDir is the guest's output directory.
@@ -275,6 +279,9 @@ func (s *simulator) createRunDir(ctx context.Context, plan []byte) (dir string, 
 		return dir, end, err
 	}
 	if err := os.WriteFile(filepath.Join(dir, planFile), plan, 0o644); err != nil {
+		return dir, end, err
+	}
+	if err := os.WriteFile(filepath.Join(dir, systemFile), []byte(s.fileText), 0o644); err != nil {
 		return dir, end, err
 	}
 	err = os.Mkdir(filepath.Join(dir, dataDir), 0o755)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,6 +39,16 @@ func Guest(a Adapter) {
 		fmt.Println(err)
 	}
 	os.Exit(driver.ExitOK)
+}
+
+// ReadFile returns the content of the file that describes a system. If a simulation has started this
+// process for that file, the content is Invocation.FileText. A search is thus unaffected by an edit of the
+// file, and the runs of an earlier build can be repeated after one.
+func ReadFile(path string) ([]byte, error) {
+	if os.Getenv(simulatedVariable) != "" && slices.Contains(os.Args[1:], path) {
+		path = systemFile
+	}
+	return os.ReadFile(path)
 }
 
 // runSimulated performs the run that this process was started for, in simulated time.

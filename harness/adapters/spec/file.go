@@ -10,7 +10,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -142,7 +141,7 @@ type file struct {
 //
 // An error about the content has one line for each mistake, in the form PATH:LINE: MESSAGE.
 func Load(path string, protocols ...Protocol) (*Adapter, error) {
-	text, err := os.ReadFile(path)
+	text, err := process.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
