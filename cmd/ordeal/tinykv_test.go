@@ -15,7 +15,9 @@ import (
 // same modules as Ordeal, so that it shares their compiled packages.
 func writeFakeTinyKV(t *testing.T) string {
 	dir := filepath.Join(t.TempDir(), "tinykv")
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "config"), os.DirFS("testdata/tinykv/config")))
+	for _, library := range []string{"config", "runner"} {
+		require.NoError(t, os.CopyFS(filepath.Join(dir, library), os.DirFS("testdata/tinykv/"+library)))
+	}
 	copyFile := func(from, to string, replacements ...string) {
 		text, err := os.ReadFile(filepath.Join("..", "..", from))
 		require.NoError(t, err)

@@ -36,5 +36,8 @@ settings:
   log_check: {values: 500ms, constant: config.Config.RaftLogGCTickInterval time.Duration}
   # A short log makes lagging replicas need snapshots.
   log_limit: {values: [default, 10..1000, 10..1000], constant: config.Config.RaftLogGcCountLimit uint64}
-  region_split_size: {values: 8192, constant: config.Config.RegionSplitSize uint64}
+  region_split_size: {values: 8192, constant: runner.sizeSplitChecker.splitSize uint64}
+  # A leader checks a region's size again only if SizeDiffHint has reached an eighth of this field. The
+  # course's tests pass even if a solution never raises that hint, and its regions would then never split.
+  size_hint: {values: 0, constant: config.Config.RegionSplitSize uint64}
   region_max_size: {values: 12288, constant: config.Config.RegionMaxSize uint64}

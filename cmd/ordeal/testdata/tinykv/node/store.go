@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"google.golang.org/grpc"
@@ -11,7 +12,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"tinykv/config"
+	"tinykv/runner"
 )
+
+// sizeDiffHint is the amount by which a region is known to have grown. Like most solutions, this one never
+// raises it.
+const sizeDiffHint = 0
 
 // storeServer has no state of its own.
 type storeServer struct {
@@ -59,7 +65,11 @@ func (s *storeServer) handle(_ any, stream grpc.ServerStream) error {
 func (s *storeServer) heartbeat() error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.config.SchedulerHeartbeatTickInterval)
 	defer cancel()
-	self := storeRequest{Address: s.address, SplitSize: s.config.RegionSplitSize, MaxSize: s.config.RegionMaxSize}
+	splitSize := runner.SplitSize(s.config.RegionSplitSize)
+	self := storeRequest{Address: s.address, SplitSize: splitSize, MaxSize: math.MaxInt64}
+	if sizeDiffHint >= s.config.RegionSplitSize/8 { // otherwise TinyKV does not check the sizes
+		self.MaxSize = s.config.RegionMaxSize
+	}
 	var led regionsResponse
 	if err := s.scheduler.Invoke(ctx, register, self, new(encoded)); err != nil {
 		return err
