@@ -52,6 +52,8 @@ func lockCore(dir string) (c core) {
 // release makes the core available to other worlds.
 func (c *core) release() {
 	if c.lock != nil {
+		// A child between its fork and its exec shares the descriptor, so closing it may leave the lock held.
+		_ = unix.Flock(int(c.lock.Fd()), unix.LOCK_UN)
 		_ = c.lock.Close() // nothing was written
 	}
 }
