@@ -74,16 +74,14 @@ func (s *likelyState) apply(o *Op) (changed bool) {
 // state of their object. It errs in their favor.
 func explainedRefusals(h Operations) map[int]bool {
 	states := map[string]*likelyState{}
-	for _, o := range Each(h) {
-		if isRefusal(o) && states[o.Key] == nil {
-			states[o.Key] = &likelyState{changedUntil: Beginning}
-		}
-	}
 	explained := map[int]bool{}
 	for i, o := range Each(h) {
 		s := states[o.Key]
+		if s == nil {
+			s = &likelyState{changedUntil: Beginning}
+			states[o.Key] = s
+		}
 		switch {
-		case s == nil:
 		case isRefusal(o) && s.explains(o):
 			explained[i] = true
 		case isRefusal(o):

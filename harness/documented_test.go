@@ -70,3 +70,13 @@ func TestControlRunRefutesAnExcuse(t *testing.T) {
 		require.Equal(t, c.runs+1, system.runs, "a replay needs no control run")
 	}
 }
+
+func TestExcuseIsConfirmedWithoutADirectory(t *testing.T) {
+	t.Parallel()
+	system := &excusing{needsFault: true}
+	config := harness.Config{System: system, Duration: time.Second / 2, Clients: 1}
+	s, err := harness.Run(config.WithSchedule("+0.1s for 0.1s kill store(2)"))
+	require.NoError(t, err)
+	require.Equal(t, harness.StatusDocumented, s.Signature().Status)
+	require.Equal(t, 2, system.runs)
+}

@@ -34,8 +34,8 @@ type baseComparison struct {
 type baseRecord struct {
 	// traced counts the latest consecutive comparisons in which a run of the base had the failure.
 	traced int
-	// causes lists the kinds of faults that have taken effect in all runs of the base that had it. It is nil
-	// until there is such a run.
+	// causes lists the kinds of faults that have taken effect in all runs of the base that answered a
+	// comparison. It is nil until there is such a run.
 	causes []string
 	// occurrences counts the runs of the build under test that had it.
 	occurrences int
@@ -150,7 +150,6 @@ func (q *baseQuestion) count(f harness.Finding) *baseRecord {
 		record.onSameSeeds.Attempts++
 		if hasFailure(q.twin, f) {
 			record.onSameSeeds.Failures++
-			record.addWitness(q.twin)
 		}
 	}
 	return record

@@ -159,3 +159,13 @@ func TestFailureWithoutTheUsualFaultIsComparedAgain(t *testing.T) {
 	}
 	require.Equal(t, baseComparisonsMax+1, strings.Count(console.String(), "looking for the failure"))
 }
+
+func TestCausesAreCommonToAllWitnesses(t *testing.T) {
+	t.Parallel()
+	var record baseRecord
+	for _, other := range []string{"pause", "partition"} {
+		faults := []harness.Fault{{Kind: "kill", TookEffect: true}, {Kind: other, TookEffect: true}}
+		record.addWitness(&harness.Summary{Faults: faults})
+	}
+	require.Equal(t, []string{"kill"}, record.causes)
+}

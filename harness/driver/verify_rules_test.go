@@ -367,6 +367,22 @@ func TestCaseIsMadeOnTheBuildThatFailed(t *testing.T) {
 	require.ErrorContains(t, err, "no longer repeats")
 }
 
+// TestLateCaseHasTheRecordedFaults uses a build whose runs return no schedule, like those that have died.
+func TestLateCaseHasTheRecordedFaults(t *testing.T) {
+	t.Parallel()
+	const schedule = "+0.000s for 1.000s kill all\n"
+	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss")
+	for _, path := range []string{dir.path, filepath.Join(dir.path, harness.ShrunkDir)} {
+		s, err := harness.ReadSummary(path)
+		require.NoError(t, err)
+		s.Schedule = schedule
+		require.NoError(t, harness.WriteSummary(path, s))
+		require.NoError(t, os.WriteFile(filepath.Join(path, harness.ScheduleFile), []byte(schedule), 0o644))
+	}
+	require.NoError(t, dir.driver(failsWhen("old", anyRun, "loss"), nil /* old */).EnsureCase(t.Context(), dir.path))
+	require.Equal(t, schedule, dir.readCase("").Plan.String())
+}
+
 func TestBetterCaseIsKept(t *testing.T) {
 	t.Parallel()
 	dir := recordFailure(t, nil, "loss").withCase(lossCase(10))

@@ -97,48 +97,25 @@ func loseEpoch(s *Shard, age time.Duration) {
 	}
 }
 
-func TestSettlingOfShards(t *testing.T) {
-	t.Parallel()
-	// growing changes the shard each second, without a return to an earlier placement.
-	growing := func(s *Shard, age time.Duration) { s.End = fmt.Sprint(age.Truncate(time.Second)) }
-	splitting := func(n *Node, age time.Duration) ([]Shard, error) {
-		list := slices.Concat(wholeShard(n, nil /* epoch */, 1), wholeShard(n, nil /* epoch */, 1))
-		growing(&list[0], age)
-		list[1].ID = "8"
-		list[1].Start = list[0].End
-		return list, nil
-	}
-	// undoing has the same placement in each list, but ever higher epochs.
-	undoing := func(s *Shard, age time.Duration) { s.Epoch = []uint64{uint64(age.Seconds()), 5} }
-	const never = time.Hour
-	for name, c := range map[string]struct {
-		script    script
-		simulated bool
-		// seconds is the duration of the wait.
-		seconds float64
-		// want matches the results, in the order balancing, ownership, epochs, replicas.
-		want string
-	}{
-		"still":                   {script: defective(0, nil), seconds: 2, want: "^ok; ok; ok; ok$"},
-		"still, simulated":        {script: defective(0, nil), simulated: true, seconds: 5, want: "^ok; ok; ok; ok$"},
-		"one change":              {script: defective(time.Second/2, undoing), seconds: 6.5, want: "^ok; ok; ok; ok$"},
-		"no epochs":               {script: switching(), seconds: 2, want: "^ok; ok; the list .* no epochs; ok$"},
-		"keys return":             {script: defective(9*time.Second, loseKeys), seconds: 15, want: "^ok; ok; ok; ok$"},
-		"replica returns":         {script: defective(9*time.Second, loseReplicas), seconds: 15, want: "^ok; ok; ok; ok$"},
-		"epoch returns":           {script: defective(9*time.Second, loseEpoch), seconds: 15, want: "^ok; ok; ok; ok$"},
-		"keys are lost":           {script: defective(never, loseKeys), seconds: 30, want: "^ok; FAIL .*; ok; ok$"},
-		"replica is lost":         {script: defective(never, loseReplicas), seconds: 30, want: "^ok; ok; ok; FAIL "},
-		"epoch is lost":           {script: defective(never, loseEpoch), seconds: 30, want: "^ok; ok; FAIL .*; ok$"},
-		"keeps splitting":         {script: splitting, seconds: 120, want: `^(.* changed 1\d\d times(; |$)){4}`},
-		"keeps losing other keys": {script: defective(never, growing), seconds: 120, want: "^the shards .*; at last, "},
-		"moves back and forth": {
-			script:  switching(every(1, 1000)...),
-			seconds: 30,
-			want:    `^FAIL shard 7 has returned to n1 15 times .*(; the shards keep changing){3}$`,
-		},
-		"undoes each change at once": {script: defective(never, undoing), seconds: 30, want: "^FAIL shard 7 has returned"},
-		"returns often, but stops":   {script: switching(every(1, 29)...), seconds: 35, want: "^ok; ok; .*; ok$"},
-	} {
+// undoing keeps the placement of a shard, but raises its epoch each second.
+func undoing(s *Shard, age time.Duration) { s.Epoch = []uint64{uint64(age.Seconds()), 5} }
+
+// never is a time after the end of each wait.
+const never = time.Hour
+
+// settling describes how the wait for the shards of a script ends.
+type settling struct {
+	script    script
+	simulated bool
+	// seconds is the duration of the wait.
+	seconds float64
+	// want matches the results, in the order balancing, ownership, epochs, replicas.
+	want string
+}
+
+// requireSettling waits for the shards of each script, and compares the results.
+func requireSettling(t *testing.T, cases map[string]settling) {
+	for name, c := range cases {
 		synctest.Test(t, func(t *testing.T) {
 			tracker := trackScript(t, 1, c.script)
 			if c.simulated {
@@ -152,6 +129,65 @@ func TestSettlingOfShards(t *testing.T) {
 			require.InDelta(t, c.seconds, time.Since(began).Seconds(), 0.5, name)
 		})
 	}
+}
+
+func TestShardsThatSettle(t *testing.T) {
+	t.Parallel()
+	partlySilent := func(n *Node, age time.Duration) ([]Shard, error) {
+		if n.ID == 3 {
+			return nil, errors.New("busy")
+		}
+		return defective(0, nil)(n, age)
+	}
+	requireSettling(t, map[string]settling{
+		"still":             {script: defective(0, nil), seconds: 2, want: "^ok; ok; ok; ok$"},
+		"still, simulated":  {script: defective(0, nil), simulated: true, seconds: 5, want: "^ok; ok; ok; ok$"},
+		"one change":        {script: defective(time.Second/2, undoing), seconds: 6.5, want: "^ok; ok; ok; ok$"},
+		"no epochs":         {script: switching(), seconds: 2, want: "^ok; ok; the list .* no epochs; ok$"},
+		"keys return":       {script: defective(9*time.Second, loseKeys), seconds: 15, want: "^ok; ok; ok; ok$"},
+		"replica returns":   {script: defective(9*time.Second, loseReplicas), seconds: 15, want: "^ok; ok; ok; ok$"},
+		"epoch returns":     {script: defective(9*time.Second, loseEpoch), seconds: 15, want: "^ok; ok; ok; ok$"},
+		"a store is silent": {script: partlySilent, seconds: 2, want: "^ok; ok; ok; ok$"},
+	})
+}
+
+func TestShardsWithLastingDefects(t *testing.T) {
+	t.Parallel()
+	requireSettling(t, map[string]settling{
+		"keys are lost":   {script: defective(never, loseKeys), seconds: 30, want: "^ok; FAIL .*; ok; ok$"},
+		"replica is lost": {script: defective(never, loseReplicas), seconds: 30, want: "^ok; ok; ok; FAIL "},
+		"epoch is lost":   {script: defective(never, loseEpoch), seconds: 30, want: "^ok; ok; FAIL .*; ok$"},
+	})
+}
+
+func TestShardsThatKeepChanging(t *testing.T) {
+	t.Parallel()
+	// growing changes the shard each second, without a return to an earlier placement.
+	growing := func(s *Shard, age time.Duration) { s.End = fmt.Sprint(age.Truncate(time.Second)) }
+	splitting := func(n *Node, age time.Duration) ([]Shard, error) {
+		list := slices.Concat(wholeShard(n, nil /* epoch */, 1), wholeShard(n, nil /* epoch */, 1))
+		growing(&list[0], age)
+		list[1].ID = "8"
+		list[1].Start = list[0].End
+		return list, nil
+	}
+	requireSettling(t, map[string]settling{
+		"keeps splitting":         {script: splitting, seconds: 120, want: `^(.* changed 1\d\d times(; |$)){4}`},
+		"keeps losing other keys": {script: defective(never, growing), seconds: 120, want: "^the shards .*; at last, "},
+	})
+}
+
+func TestShardsThatMoveBack(t *testing.T) {
+	t.Parallel()
+	requireSettling(t, map[string]settling{
+		"moves back and forth": {
+			script:  switching(every(1, 1000)...),
+			seconds: 30,
+			want:    `^FAIL shard 7 has returned to n1 15 times .*(; the shards keep changing){3}$`,
+		},
+		"undoes each change at once": {script: defective(never, undoing), seconds: 30, want: "^FAIL shard 7 has returned"},
+		"returns often, but stops":   {script: switching(every(1, 29)...), seconds: 35, want: "^ok; ok; .*; ok$"},
+	})
 }
 
 // describeResults returns the results of the checks of shards on one line.
@@ -207,6 +243,8 @@ func TestRestlessShardHasTheMostReturns(t *testing.T) {
 	}
 	require.Equal(t, "1", history.restless.ID)
 	require.Equal(t, 2, history.returns)
+
+	require.False(t, history.justReturned, "the second return was in the previous list")
 }
 
 func TestDefectIsNoOlderThanTheFirstList(t *testing.T) {
