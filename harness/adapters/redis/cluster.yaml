@@ -28,8 +28,3 @@ known:
     versions: 7.0.15
     check: the system does not recover
     message: corrupted cluster config file
-  - name: a manual failover after a restart loses writes
-    link: findings/redis-cluster-manual-failover-loses-writes-after-a-restart.sh
-    versions: 7.0.15
-    check: [lost write, lost write or stale read]
-    log: 'Received replication offset for paused master manual failover: 0\b'
