@@ -147,6 +147,16 @@ var edits = []edit{
 		file: "runtime/sigqueue.go", decl: "signalWaitUntilIdle", at: entry, code: "if simOn { return }",
 		effect: "signals",
 	},
+	// Only simCollect starts collections.
+	{
+		file: "runtime/mgcpacer.go", decl: "setGCPercent", at: entry, code: "if simOn { return simSetGCPercent(in) }",
+		effect: "gc-settings",
+	},
+	{
+		file: "runtime/mgcpacer.go", decl: "setMemoryLimit", at: entry,
+		code:   "if simOn { return simSetMemoryLimit(in) }",
+		effect: "gc-settings",
+	},
 	// The scavenger runs in real time and allocates.
 	{
 		file: "runtime/mgcscavenge.go", decl: "bgscavenge", at: before, anchor: "scavenger run",

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"time"
@@ -81,6 +82,22 @@ func scavenger() {
 	}
 	runtime.ReadMemStats(&after)
 	show("released", after.HeapReleased > before.HeapReleased)
+}
+
+// gcSettings asks for constant collections. It reports how many interrupt its allocations, and whether the
+// settings can be read back.
+func gcSettings() {
+	simHold(true) // a pause would end the turn, after which the simulation may collect
+	debug.SetGCPercent(1)
+	debug.SetMemoryLimit(1 << 20)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range 32 {
+		bytesSink = make([]byte, 1<<20)
+	}
+	runtime.ReadMemStats(&after)
+	show("collections", after.NumGC-before.NumGC)
+	show("settings", debug.SetGCPercent(100), debug.SetMemoryLimit(-1))
 }
 
 // arenas allocates a large buffer in place of one that it has freed. It reports whether the old content is
