@@ -28,6 +28,10 @@ const (
 	pollInterval = 20 * time.Millisecond
 	// startTimeout bounds the start of a server without Ordeal.
 	startTimeout = time.Minute
+	// gcFlag makes a server collect its garbage early. Badger's large, untouched arenas otherwise
+	// postpone the first collection, so that its peak grows with each request. A run has requests
+	// that are not replayed, such as scans and those that time out.
+	gcFlag = "-gc-percent=5"
 )
 
 // mark is a last argument, which the servers ignore. It identifies the processes of this test.
@@ -57,9 +61,10 @@ func compareMemory(t *testing.T, bin, mode, padding string) {
 	engine := filepath.Base(bin)
 	dir := outDir(t)
 	with := peakMemory(t, engine, func() {
-		// The rate keeps a run in real time near the size of a simulated one.
+		// The search must have one run, because only one history is replayed. The rate keeps a run in
+		// real time near the size of a simulated one.
 		search(t, engine, dir, "-"+mode, "-set="+padding, "-check=false", "-duration=10s", "-rate=500",
-			"-args="+mark, fmt.Sprint("-seed=", *firstSeed))
+			"-workload=register", "-args="+gcFlag+" "+mark, fmt.Sprint("-seed=", *firstSeed))
 	})
 	history := readHistory(t, filepath.Join(dir, fmt.Sprint("register-", *firstSeed), "history.jsonl"))
 
@@ -136,7 +141,7 @@ func startServer(t *testing.T, bin string, args ...string) (url string, kill fun
 	address := listener.Addr().String()
 	must(t, listener.Close())
 
-	server := exec.CommandContext(t.Context(), bin, append(args, "-listen", address, mark)...)
+	server := exec.CommandContext(t.Context(), bin, append(args, "-listen", address, gcFlag, mark)...)
 	must(t, server.Start())
 	kill = func() {
 		time.Sleep(5 * pollInterval) // lets peakMemory see the final peak

@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"sync"
 	"syscall"
 )
@@ -42,11 +43,16 @@ func Main(open func(dir string) (Engine, error)) {
 	listen := flag.String("listen", "localhost:8080", "`address` to serve HTTP on")
 	dir := flag.String("dir", "data", "data `directory`")
 	padding := flag.Int("padding", 0, "`bytes` that are stored with each value, to fill the engine")
+	gcPercent := flag.Int("gc-percent", 100, "growth of the heap that starts a collection, in `percent`")
 	flag.Parse()
 
 	Check(os.MkdirAll(*dir, 0o755))
+	// A collection during the recovery would let a large arena reuse the memory of an earlier one, which
+	// Go must then clear. The peak memory would depend on that chance.
+	debug.SetGCPercent(-1)
 	engine, err := open(*dir)
 	Check(err)
+	debug.SetGCPercent(*gcPercent)
 	Check(Sync(*dir))
 	Check(Sync(filepath.Dir(*dir)))
 
